@@ -18,7 +18,7 @@ static uint64_t count_characters(struct slice text)
 {
 	uint64_t count = 0;
 	for (size_t i = 0; i < text.len; i++)
-		count += ((uint8_t)text.ptr[i] & 0xc0) != 0x80;
+		count += ((uint8_t)AT(text, i) & 0xc0) != 0x80;
 	return count;
 }
 

@@ -136,9 +136,9 @@ static const char *operation_id(struct arena *arena, const struct admin_route *r
 			continue;
 		buf_append_char(&id, '_');
 		for (size_t i = 0; i < part.len; i++)
-			if (part.ptr[i] != '{' && part.ptr[i] != '}')
+			if (AT(part, i) != '{' && AT(part, i) != '}')
 				buf_append_char(
-					&id, ascii_is_alpha(part.ptr[i]) ? part.ptr[i] : '_');
+					&id, ascii_is_alpha(AT(part, i)) ? AT(part, i) : '_');
 	}
 	return arena_cstr(arena, buf_as_slice(&id));
 }

@@ -110,7 +110,7 @@ struct error *admin_path_user(struct admin_request *request, struct user_info *r
 static void append_encoded(struct buf *out, struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
+		char c = AT(text, i);
 		if (ascii_is_alpha(c) || ascii_is_digit(c) || (c && strchr("-._~@", c)))
 			buf_append_char(out, c);
 		else

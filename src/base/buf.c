@@ -135,7 +135,7 @@ static uint64_t read_big_endian(struct reader *reader, size_t size)
 	struct slice bytes = reader_bytes(reader, size);
 	uint64_t value = 0;
 	for (size_t i = 0; i < bytes.len; i++)
-		value = value << 8 | (uint8_t)bytes.ptr[i];
+		value = value << 8 | (uint8_t)AT(bytes, i);
 	return value;
 }
 

@@ -81,7 +81,7 @@ static inline struct slice reader_bytes(struct reader *reader, size_t len)
 static inline uint8_t reader_u8(struct reader *reader)
 {
 	struct slice byte = reader_bytes(reader, 1);
-	return byte.len ? (uint8_t)*byte.ptr : 0;
+	return byte.len ? (uint8_t)AT(byte, 0) : 0;
 }
 
 uint16_t reader_u16(struct reader *reader);

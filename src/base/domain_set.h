@@ -18,7 +18,7 @@ static inline bool domain_set_next(struct slice *set, struct slice *ret_domain)
 static inline struct slice domain_of_name(struct slice name)
 {
 	size_t start = name.len;
-	while (start && name.ptr[start - 1] != '@')
+	while (start && AT(name, start - 1) != '@')
 		start--;
 	return slice_from(name, start);
 }

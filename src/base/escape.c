@@ -20,11 +20,11 @@ static size_t sequence_length(struct slice text, size_t at)
 
 static uint32_t code_point(struct slice sequence)
 {
-	uint32_t point = (unsigned char)sequence.ptr[0];
+	uint32_t point = (unsigned char)AT(sequence, 0);
 	if (sequence.len > 1)
 		point &= 0xffU >> (sequence.len + 1);
 	for (size_t i = 1; i < sequence.len; i++)
-		point = point << 6 | ((unsigned char)sequence.ptr[i] & 0x3fU);
+		point = point << 6 | ((unsigned char)AT(sequence, i) & 0x3fU);
 	return point;
 }
 

@@ -57,7 +57,7 @@ static bool is_plain(struct slice text)
 	if (!text.len)
 		return false;
 	for (size_t i = 0; i < text.len; i++) {
-		unsigned char c = (unsigned char)text.ptr[i];
+		unsigned char c = (unsigned char)AT(text, i);
 		if (c <= 0x20 || c >= 0x7f || c == '"' || c == '=' || c == '\\')
 			return false;
 	}

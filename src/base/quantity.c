@@ -65,7 +65,7 @@ static struct slice skip_spaces(struct slice text)
 static struct slice take_while(struct slice *rest, bool (*matches)(char))
 {
 	size_t end = 0;
-	while (end < rest->len && matches(rest->ptr[end]))
+	while (end < rest->len && matches(AT(*rest, end)))
 		end++;
 	struct slice taken = slice_range(*rest, 0, end);
 	*rest = slice_from(*rest, end);
@@ -78,7 +78,7 @@ static const char *take_term(struct slice *rest, struct term *ret_term)
 	*ret_term = (struct term){.whole = take_while(rest, ascii_is_digit)};
 	if (!ret_term->whole.len)
 		return "expected a number";
-	if (slice_starts_with(*rest, SLICE(".")) && rest->len > 1 && ascii_is_digit(rest->ptr[1])) {
+	if (slice_starts_with(*rest, SLICE(".")) && rest->len > 1 && ascii_is_digit(AT(*rest, 1))) {
 		*rest = slice_from(*rest, 1);
 		ret_term->fraction = take_while(rest, ascii_is_digit);
 	}
@@ -88,7 +88,7 @@ static const char *take_term(struct slice *rest, struct term *ret_term)
 	if (rest->len && !ret_term->unit.len)
 		return "write the number without thousands separators or a decimal comma";
 	if (ret_term->fraction.len == 3 && ret_term->whole.len <= 3 &&
-		ret_term->whole.ptr[0] != '0')
+		AT(ret_term->whole, 0) != '0')
 		return "the point could be a thousands separator; use a smaller unit";
 	if (ret_term->fraction.len && !ret_term->unit.len)
 		return "a fraction requires a unit";
@@ -101,7 +101,7 @@ static const char *add_term(const struct term *term, uint64_t factor, uint64_t *
 	if (term->fraction.len > FRACTION_DIGITS_MAX)
 		return "it has too many decimal places";
 	for (size_t i = 0; i < term->fraction.len; i++) {
-		numerator = numerator * 10 + (uint64_t)(term->fraction.ptr[i] - '0');
+		numerator = numerator * 10 + (uint64_t)(AT(term->fraction, i) - '0');
 		denominator *= 10;
 	}
 	if (!slice_parse_u64(term->whole, &whole) ||

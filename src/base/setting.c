@@ -84,8 +84,8 @@ static bool is_spelling_of(struct slice text, const char *name)
 	if (text.len != strlen(name))
 		return false;
 	for (size_t i = 0; i < text.len; i++)
-		if (ascii_lower(text.ptr[i]) != ascii_lower(name[i]) &&
-			!(memchr("-_", text.ptr[i], 2) && memchr("-_", name[i], 2)))
+		if (ascii_lower(AT(text, i)) != ascii_lower(name[i]) &&
+			!(memchr("-_", AT(text, i), 2) && memchr("-_", name[i], 2)))
 			return false;
 	return true;
 }
@@ -140,9 +140,9 @@ static struct slice as_words(struct op *op, struct slice value)
 {
 	struct buf words = buf_in(&op->arena);
 	for (size_t i = 0; i < value.len; i++) {
-		if (!memchr(", \t\n", value.ptr[i], 4))
-			buf_append_char(&words, value.ptr[i]);
-		else if (words.len && words.ptr[words.len - 1] != ' ')
+		if (!memchr(", \t\n", AT(value, i), 4))
+			buf_append_char(&words, AT(value, i));
+		else if (words.len && AT(words, words.len - 1) != ' ')
 			buf_append_char(&words, ' ');
 	}
 	return slice_trim(buf_as_slice(&words));

@@ -15,7 +15,7 @@ bool slice_equal_nocase(struct slice a, struct slice b)
 	if (a.len != b.len)
 		return false;
 	for (size_t i = 0; i < a.len; i++)
-		if (ascii_lower(a.ptr[i]) != ascii_lower(b.ptr[i]))
+		if (ascii_lower(AT(a, i)) != ascii_lower(AT(b, i)))
 			return false;
 	return true;
 }
@@ -69,9 +69,9 @@ struct slice slice_trim(struct slice s)
 {
 	size_t from = 0;
 	size_t to = s.len;
-	while (from < to && is_blank(s.ptr[from]))
+	while (from < to && is_blank(AT(s, from)))
 		from++;
-	while (to > from && is_blank(s.ptr[to - 1]))
+	while (to > from && is_blank(AT(s, to - 1)))
 		to--;
 	return slice_range(s, from, to);
 }
@@ -92,10 +92,10 @@ bool slice_parse_u64(struct slice s, uint64_t *ret_value)
 		return false;
 	uint64_t value = 0;
 	for (size_t i = 0; i < s.len; i++) {
-		if (!ascii_is_digit(s.ptr[i]))
+		if (!ascii_is_digit(AT(s, i)))
 			return false;
 		if (__builtin_mul_overflow(value, 10, &value) ||
-			__builtin_add_overflow(value, (uint64_t)(s.ptr[i] - '0'), &value))
+			__builtin_add_overflow(value, (uint64_t)(AT(s, i) - '0'), &value))
 			return false;
 	}
 	*ret_value = value;
@@ -114,7 +114,7 @@ bool slice_parse_u32(struct slice s, uint32_t *ret_value)
 bool slice_is_ascii(struct slice s)
 {
 	for (size_t i = 0; i < s.len; i++)
-		if ((unsigned char)s.ptr[i] >= 0x80)
+		if ((unsigned char)AT(s, i) >= 0x80)
 			return false;
 	return true;
 }

@@ -38,7 +38,7 @@ static uint32_t unit_at(struct slice bytes, size_t at, struct encoding encoding)
 	uint32_t unit = 0;
 	for (size_t i = 0; i < encoding.width; i++) {
 		size_t offset = encoding.is_big_endian ? i : encoding.width - 1 - i;
-		unit = unit << 8 | (uint8_t)bytes.ptr[at + offset];
+		unit = unit << 8 | (uint8_t)AT(bytes, at + offset);
 	}
 	return unit;
 }

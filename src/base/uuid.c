@@ -107,10 +107,10 @@ bool uuid_parse(struct slice text, struct uuid *ret_uuid)
 	struct uuid uuid;
 	size_t at = 0;
 	for (int i = 0; i < 16; i++) {
-		if ((i == 4 || i == 6 || i == 8 || i == 10) && text.ptr[at++] != '-')
+		if ((i == 4 || i == 6 || i == 8 || i == 10) && AT(text, at++) != '-')
 			return false;
-		int high = hex_value(text.ptr[at]);
-		int low = hex_value(text.ptr[at + 1]);
+		int high = hex_value(AT(text, at));
+		int low = hex_value(AT(text, at + 1));
 		if (high < 0 || low < 0)
 			return false;
 		uuid.bytes[i] = (uint8_t)(high << 4 | low);

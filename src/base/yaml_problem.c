@@ -58,9 +58,9 @@ const char *yaml_problem(const yaml_parser_t *parser, struct slice text, size_t 
 	if (slice_starts_with(line, SLICE("```")))
 		return "remove the Markdown code fence (```)";
 	size_t indent = 0;
-	while (indent < line.len && line.ptr[indent] == ' ')
+	while (indent < line.len && AT(line, indent) == ' ')
 		indent++;
-	if (indent < line.len && line.ptr[indent] == '\t')
+	if (indent < line.len && AT(line, indent) == '\t')
 		return "YAML does not allow tabs for indentation; use spaces";
 	return parser->problem ? parser->problem : "invalid YAML";
 }

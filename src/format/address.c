@@ -30,7 +30,7 @@ static struct header_address *add(struct parser *parser, enum address_kind kind)
 
 static char peek(const struct parser *parser)
 {
-	return parser->rest.len ? parser->rest.ptr[0] : '\0';
+	return parser->rest.len ? AT(parser->rest, 0) : '\0';
 }
 
 static void skip(struct parser *parser, size_t count)
@@ -42,7 +42,7 @@ static void skip(struct parser *parser, size_t count)
 static size_t find_any(struct slice text, struct slice characters)
 {
 	size_t at = 0;
-	while (at < text.len && !memchr(characters.ptr, text.ptr[at], characters.len))
+	while (at < text.len && !memchr(characters.ptr, AT(text, at), characters.len))
 		at++;
 	return at;
 }
@@ -54,13 +54,13 @@ static void take_comment(struct parser *parser)
 	size_t depth = 0;
 	size_t i = 0;
 	for (; i < parser->rest.len; i++) {
-		char c = parser->rest.ptr[i];
+		char c = AT(parser->rest, i);
 		if (c == '(' && depth++ == 0)
 			continue;
 		if (c == ')' && --depth == 0)
 			break;
 		if (c == '\\' && i + 1 < parser->rest.len)
-			c = parser->rest.ptr[++i];
+			c = AT(parser->rest, ++i);
 		if (c != '\r' && c != '\n')
 			buf_append_char(&text, c);
 	}
@@ -104,7 +104,7 @@ static bool ends_atom(char c)
 static struct slice take_atom(struct parser *parser)
 {
 	size_t len = 0;
-	while (len < parser->rest.len && !ends_atom(parser->rest.ptr[len]))
+	while (len < parser->rest.len && !ends_atom(AT(parser->rest, len)))
 		len++;
 	struct slice atom = slice_range(parser->rest, 0, len);
 	skip(parser, len);
@@ -130,7 +130,7 @@ static struct slice take_domain(struct parser *parser)
 			break;
 		/* Two words without a dot between them are not one domain. */
 		bool dotted =
-			domain.len == 0 || domain.ptr[domain.len - 1] == '.' || atom.ptr[0] == '.';
+			domain.len == 0 || AT(domain, domain.len - 1) == '.' || AT(atom, 0) == '.';
 		if (!dotted) {
 			parser->rest = rest;
 			break;
@@ -202,7 +202,7 @@ static void take_angle(struct parser *parser, struct header_address *address)
 	}
 	/* A missing `>` must not swallow the next address. */
 	size_t end = find_any(parser->rest, SLICE(">,"));
-	bool is_closed = end < parser->rest.len && parser->rest.ptr[end] == '>';
+	bool is_closed = end < parser->rest.len && AT(parser->rest, end) == '>';
 	skip(parser, end + is_closed);
 }
 
@@ -217,7 +217,7 @@ static void end_address(struct parser *parser)
 	}
 	struct slice close = slice_range(parser->rest, 0, ROUTE_MAX);
 	size_t near = find_any(close, SLICE("@,;"));
-	if (near && near < close.len && close.ptr[near] == '@')
+	if (near && near < close.len && AT(close, near) == '@')
 		return;
 	while (parser->rest.len && peek(parser) != ',' && peek(parser) != ';') {
 		if (peek(parser) == '"')

@@ -80,7 +80,7 @@ static void put_apple_text(struct buf *out, const char *key, struct slice text)
 {
 	buf_printf(out, "    <key>%s</key><string>", key);
 	for (size_t i = 0; i < text.len; i++)
-		buf_printf(out, strchr("&<>", text.ptr[i]) ? "&#%d;" : "%c", text.ptr[i]);
+		buf_printf(out, strchr("&<>", AT(text, i)) ? "&#%d;" : "%c", AT(text, i));
 	buf_append(out, SLICE("</string>\n"));
 }
 
@@ -107,7 +107,7 @@ static void put_apple_payload(struct arena *arena, struct buf *out, struct slice
 static bool is_login_text(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if ((unsigned char)text.ptr[i] < ' ')
+		if ((unsigned char)AT(text, i) < ' ')
 			return false;
 	return text.len && text.len <= LOGIN_MAX && utf8_is_valid(text);
 }
@@ -155,7 +155,7 @@ static struct slice requested_address(struct slice request)
 	request = slice_from(request, tag.len);
 	struct slice address = slice_trim(slice_range(request, 0, slice_find_char(request, '<')));
 	for (size_t i = 0; i < address.len; i++)
-		if ((unsigned char)address.ptr[i] < ' ' || strchr("&>", address.ptr[i]))
+		if ((unsigned char)AT(address, i) < ' ' || strchr("&>", AT(address, i)))
 			return SLICE_NONE;
 	return address.len <= LOGIN_MAX && utf8_is_valid(address) ? address : SLICE_NONE;
 }

@@ -23,7 +23,7 @@ struct slice csv_trim(struct slice text)
 
 static bool skip(struct csv *csv, char wanted)
 {
-	if (!csv->rest.len || *csv->rest.ptr != wanted)
+	if (!csv->rest.len || AT(csv->rest, 0) != wanted)
 		return false;
 	csv->rest = slice_from(csv->rest, 1);
 	csv->lines += wanted == '\n';
@@ -34,7 +34,7 @@ static struct slice read_plain(struct csv *csv)
 {
 	struct slice text = csv->rest;
 	size_t end = 0;
-	while (end < text.len && text.ptr[end] != csv->separator && text.ptr[end] != '\n')
+	while (end < text.len && AT(text, end) != csv->separator && AT(text, end) != '\n')
 		end++;
 	csv->rest = slice_from(text, end);
 	return csv_trim(slice_range(text, 0, end));
@@ -49,7 +49,7 @@ static bool read_quoted(struct arena *arena, struct csv *csv, struct slice *ret_
 		if (end == csv->rest.len)
 			return false;
 		for (size_t i = 0; i < end; i++)
-			csv->lines += csv->rest.ptr[i] == '\n';
+			csv->lines += AT(csv->rest, i) == '\n';
 		buf_append(&cell, slice_range(csv->rest, 0, end));
 		csv->rest = slice_from(csv->rest, end + 1);
 		if (!skip(csv, '"'))

@@ -84,7 +84,7 @@ static unsigned month_of(struct slice name)
 static void skip_cfws(struct slice *text)
 {
 	for (size_t depth = 0; text->len; *text = slice_from(*text, 1)) {
-		char c = text->ptr[0];
+		char c = AT(*text, 0);
 		if (c == '(')
 			depth++;
 		else if (depth && c == ')')
@@ -99,7 +99,7 @@ static void skip_cfws(struct slice *text)
 static void skip_space(struct slice *text)
 {
 	skip_cfws(text);
-	while (text->len && (text->ptr[0] == ',' || text->ptr[0] == '-')) {
+	while (text->len && (AT(*text, 0) == ',' || AT(*text, 0) == '-')) {
 		*text = slice_from(*text, 1);
 		skip_cfws(text);
 	}
@@ -110,8 +110,8 @@ static bool take_number(struct slice *text, size_t most, unsigned *ret_value, si
 {
 	size_t digits = 0;
 	unsigned value = 0;
-	while (digits < most && digits < text->len && ascii_is_digit(text->ptr[digits]))
-		value = value * 10 + (unsigned)(text->ptr[digits++] - '0');
+	while (digits < most && digits < text->len && ascii_is_digit(AT(*text, digits)))
+		value = value * 10 + (unsigned)(AT(*text, digits++) - '0');
 	if (digits == 0)
 		return false;
 	*text = slice_from(*text, digits);
@@ -123,7 +123,7 @@ static bool take_number(struct slice *text, size_t most, unsigned *ret_value, si
 
 static bool take_char(struct slice *text, char c)
 {
-	if (text->len == 0 || text->ptr[0] != c)
+	if (text->len == 0 || AT(*text, 0) != c)
 		return false;
 	*text = slice_from(*text, 1);
 	return true;
@@ -132,7 +132,7 @@ static bool take_char(struct slice *text, char c)
 static struct slice take_word(struct slice *text)
 {
 	size_t len = 0;
-	while (len < text->len && ascii_is_alpha(text->ptr[len]))
+	while (len < text->len && ascii_is_alpha(AT(*text, len)))
 		len++;
 	struct slice word = slice_range(*text, 0, len);
 	*text = slice_from(*text, len);
@@ -176,11 +176,11 @@ static int32_t named_zone(struct slice name)
 /* "+0130"; false for what is no such zone. */
 static bool take_offset(struct slice *text, int32_t *ret_minutes)
 {
-	bool west = text->len && text->ptr[0] == '-';
+	bool west = text->len && AT(*text, 0) == '-';
 	struct slice digits = slice_from(*text, 1);
 	unsigned value;
 	size_t count;
-	if (text->len == 0 || (!west && text->ptr[0] != '+') ||
+	if (text->len == 0 || (!west && AT(*text, 0) != '+') ||
 		!take_number(&digits, 4, &value, &count) || count != 4 || value % 100 >= 60)
 		return false;
 	int32_t minutes = (int32_t)(value / 100 * 60 + value % 100);
@@ -203,7 +203,7 @@ bool date_parse_rfc5322(struct slice text, struct date *ret_date)
 	unsigned year;
 	size_t digits;
 	skip_space(&text);
-	if (text.len && ascii_is_alpha(text.ptr[0]))
+	if (text.len && ascii_is_alpha(AT(text, 0)))
 		take_word(&text);
 	skip_space(&text);
 	if (!take_number(&text, 2, &civil.day, NULL))

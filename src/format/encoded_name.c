@@ -6,7 +6,7 @@
 static bool is_plain_encoded_word(struct slice word)
 {
 	for (size_t i = 0; i < word.len; i++)
-		if (strchr("()[]:;\"\\", word.ptr[i]))
+		if (strchr("()[]:;\"\\", AT(word, i)))
 			return false;
 	return slice_starts_with(word, SLICE("=?")) && slice_ends_with(word, SLICE("?="));
 }
@@ -20,9 +20,9 @@ struct slice encoded_names_mask(struct arena *arena, struct slice value)
 	/* Backwards, because the "<" that follows makes the words a name. */
 	for (size_t end = value.len; end;) {
 		size_t start = end;
-		while (start && !strchr(" \t\r\n<>,", value.ptr[start - 1]))
+		while (start && !strchr(" \t\r\n<>,", AT(value, start - 1)))
 			start--;
-		char before = start ? value.ptr[start - 1] : ' ';
+		char before = start ? AT(value, start - 1) : ' ';
 		if (is_name && before != '<' &&
 			is_plain_encoded_word(slice_range(value, start, end)))
 			for (size_t i = start; i < end; i++)

@@ -11,15 +11,15 @@ static struct slice take_line(struct slice *rest)
 
 static bool line_is_empty(struct slice line)
 {
-	return line.len == 0 || line.ptr[0] == '\n' ||
-	       (line.len >= 2 && line.ptr[0] == '\r' && line.ptr[1] == '\n');
+	return line.len == 0 || AT(line, 0) == '\n' ||
+	       (line.len >= 2 && AT(line, 0) == '\r' && AT(line, 1) == '\n');
 }
 
 static struct slice without_line_break(struct slice line)
 {
-	if (line.len && line.ptr[line.len - 1] == '\n')
+	if (line.len && AT(line, line.len - 1) == '\n')
 		line.len--;
-	if (line.len && line.ptr[line.len - 1] == '\r')
+	if (line.len && AT(line, line.len - 1) == '\r')
 		line.len--;
 	return line;
 }
@@ -37,7 +37,7 @@ size_t header_length(struct slice message)
 
 static bool line_continues(struct slice rest)
 {
-	return rest.len && (rest.ptr[0] == ' ' || rest.ptr[0] == '\t');
+	return rest.len && (AT(rest, 0) == ' ' || AT(rest, 0) == '\t');
 }
 
 /* Returns the name before the colon, or an empty slice if it is no valid field name. */
@@ -46,10 +46,10 @@ static struct slice name_of(struct slice line, size_t colon)
 	if (colon == line.len)
 		return slice_range(line, 0, 0);
 	size_t end = colon;
-	while (end && (line.ptr[end - 1] == ' ' || line.ptr[end - 1] == '\t'))
+	while (end && (AT(line, end - 1) == ' ' || AT(line, end - 1) == '\t'))
 		end--;
 	for (size_t i = 0; i < end; i++)
-		if (line.ptr[i] <= ' ' || line.ptr[i] == 0x7f)
+		if (AT(line, i) <= ' ' || AT(line, i) == 0x7f)
 			return slice_range(line, 0, 0);
 	return slice_range(line, 0, end);
 }
@@ -98,8 +98,8 @@ struct slice header_unfold(struct arena *arena, struct slice value)
 	char *text = arena_alloc_raw(arena, value.len);
 	size_t len = 0;
 	for (size_t i = 0; i < value.len; i++)
-		if (value.ptr[i] != '\r' && value.ptr[i] != '\n')
-			text[len++] = value.ptr[i];
+		if (AT(value, i) != '\r' && AT(value, i) != '\n')
+			text[len++] = AT(value, i);
 	return slice_of(text, len);
 }
 

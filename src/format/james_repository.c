@@ -21,7 +21,7 @@ struct slice james_repository_name(struct arena *arena, struct slice url)
 			buf_append_char(&name, '-');
 		for (size_t i = 0; i < part.len; i++)
 			buf_append_char(
-				&name, (char)(part.ptr[i] == '.' ? '_' : ascii_lower(part.ptr[i])));
+				&name, (char)(AT(part, i) == '.' ? '_' : ascii_lower(AT(part, i))));
 	}
 	return slice_equal(buf_as_slice(&name), SLICE("error")) ? SLICE("errors")
 								: buf_as_slice(&name);

@@ -41,7 +41,7 @@ struct slice list_fields_pick(struct arena *arena, struct slice header)
 			continue;
 		/* A last field without a line break would run into the empty line. */
 		if (picked.len + field.raw.len > LIST_FIELDS_MAX_BYTES ||
-			field.raw.ptr[field.raw.len - 1] != '\n')
+			AT(field.raw, field.raw.len - 1) != '\n')
 			return SLICE_NONE;
 		buf_append(&picked, field.raw);
 	}
@@ -61,7 +61,7 @@ static bool is_message_id(struct slice id)
 {
 	bool is = id.len > 2 && id.len <= MESSAGE_ID_MAX_BYTES;
 	for (size_t i = 0; is && i < id.len; i++)
-		is = (uint8_t)id.ptr[i] > ' ';
+		is = (uint8_t)AT(id, i) > ' ';
 	return is;
 }
 
@@ -69,9 +69,9 @@ static bool next_id(struct slice *rest, struct slice *ret_id)
 {
 	size_t open = SIZE_MAX;
 	for (size_t at = 0; at < rest->len; at++) {
-		if (rest->ptr[at] == '<')
+		if (AT(*rest, at) == '<')
 			open = at;
-		if (rest->ptr[at] != '>' || open == SIZE_MAX)
+		if (AT(*rest, at) != '>' || open == SIZE_MAX)
 			continue;
 		*ret_id = slice_range(*rest, open, at + 1);
 		open = SIZE_MAX;

@@ -40,9 +40,9 @@ static struct slice zone_of(const struct slice *words, size_t count)
 	struct slice name = SLICE("+0000");
 	/* The zone is next to the year; UUCP adds "remote from host" after it. */
 	for (size_t i = MIN_OF(count, 3); i-- > 0;) {
-		if (words[i].len == 5 && (words[i].ptr[0] == '+' || words[i].ptr[0] == '-'))
+		if (words[i].len == 5 && (AT(words[i], 0) == '+' || AT(words[i], 0) == '-'))
 			return words[i];
-		if (words[i].len <= 4 && ascii_is_alpha(words[i].ptr[0]))
+		if (words[i].len <= 4 && ascii_is_alpha(AT(words[i], 0)))
 			name = words[i];
 	}
 	for (size_t i = 0; i < ARRAY_SIZE(zones); i++)
@@ -71,7 +71,7 @@ static uint64_t from_date(struct slice line)
 		if (slice_find_char(words[at + 1], ':') == words[at + 1].len)
 			continue;
 		for (size_t i = at + 2; i < count; i++)
-			if (words[i].len == 4 && ascii_is_digit(words[i].ptr[0]))
+			if (words[i].len == 4 && ascii_is_digit(AT(words[i], 0)))
 				year = words[i];
 		if (!year.len || words[at].len > 2 || words[at - 1].len != 3 ||
 			words[at + 1].len > 8)
@@ -89,9 +89,9 @@ static uint64_t from_date(struct slice line)
 static bool starts_with_field(struct slice text)
 {
 	size_t at = 0;
-	while (at < text.len && text.ptr[at] > ' ' && text.ptr[at] < 0x7f && text.ptr[at] != ':')
+	while (at < text.len && AT(text, at) > ' ' && AT(text, at) < 0x7f && AT(text, at) != ':')
 		at++;
-	return at && at < text.len && text.ptr[at] == ':';
+	return at && at < text.len && AT(text, at) == ':';
 }
 
 static bool starts_with_two_fields(struct slice text)
@@ -100,7 +100,7 @@ static bool starts_with_two_fields(struct slice text)
 		return false;
 	do
 		take_line(&text);
-	while (text.len && (text.ptr[0] == ' ' || text.ptr[0] == '\t'));
+	while (text.len && (AT(text, 0) == ' ' || AT(text, 0) == '\t'));
 	return starts_with_field(text);
 }
 
@@ -183,7 +183,7 @@ static bool take_length(struct slice *rest, size_t length, struct slice *ret_bod
 static size_t length_with_crlf(struct slice text, size_t length)
 {
 	for (size_t at = 0; at < length && at + 1 < text.len; at++)
-		length += text.ptr[at] == '\r' && text.ptr[at + 1] == '\n';
+		length += AT(text, at) == '\r' && AT(text, at + 1) == '\n';
 	return length;
 }
 
@@ -242,7 +242,7 @@ bool mbox_next(struct slice *rest, enum mbox_format format, struct mbox_message 
 static bool is_quoted(struct slice line, enum mbox_format format)
 {
 	size_t at = 0;
-	while (at < line.len && line.ptr[at] == '>')
+	while (at < line.len && AT(line, at) == '>')
 		at++;
 	return at && format != MBOX_CL2 && (format == MBOX_RD || at == 1) &&
 	       slice_starts_with(slice_from(line, at), from_mark);
@@ -263,7 +263,7 @@ static size_t count_bare(struct slice bytes)
 {
 	size_t count = 0;
 	for (size_t i = 0; i < bytes.len; i++)
-		count += bytes.ptr[i] == '\n' && !(i && bytes.ptr[i - 1] == '\r');
+		count += AT(bytes, i) == '\n' && !(i && AT(bytes, i - 1) == '\r');
 	return count;
 }
 
@@ -275,9 +275,9 @@ struct slice lines_with_crlf(struct arena *arena, struct slice bytes)
 	char *out = arena_alloc_raw(arena, bytes.len + bare);
 	size_t len = 0;
 	for (size_t i = 0; i < bytes.len; i++) {
-		if (bytes.ptr[i] == '\n' && !(i && bytes.ptr[i - 1] == '\r'))
+		if (AT(bytes, i) == '\n' && !(i && AT(bytes, i - 1) == '\r'))
 			out[len++] = '\r';
-		out[len++] = bytes.ptr[i];
+		out[len++] = AT(bytes, i);
 	}
 	return slice_of(out, len);
 }

@@ -161,10 +161,10 @@ static size_t before_line_break(const struct scan *scan, unsigned *ret_breaks)
 {
 	size_t end = scan->at;
 	*ret_breaks = 0;
-	if (end && scan->message.ptr[end - 1] == '\n') {
+	if (end && AT(scan->message, end - 1) == '\n') {
 		end--;
 		*ret_breaks = 1;
-		if (end && scan->message.ptr[end - 1] == '\r')
+		if (end && AT(scan->message, end - 1) == '\r')
 			end--;
 	}
 	return end;
@@ -183,7 +183,7 @@ static bool handle_delimiter(struct scan *scan, struct slice line, size_t next)
 		unsigned breaks;
 		size_t end = before_line_break(scan, &breaks);
 		close_parts(scan, part, end, breaks);
-		scan->lines += next > scan->at && scan->message.ptr[next - 1] == '\n';
+		scan->lines += next > scan->at && AT(scan->message, next - 1) == '\n';
 		if (found == DELIMITER_OPEN && scan->part_count < mime_limits.parts)
 			open_part(scan, part, next);
 		else
@@ -207,10 +207,10 @@ struct mime_part *mime_scan(struct arena *arena, struct slice message)
 		size_t length = MIN_OF(slice_find_char(rest, '\n') + 1, rest.len);
 		struct slice line = slice_range(rest, 0, length);
 		size_t next = scan.at + length;
-		bool delimits = length > 2 && line.ptr[0] == '-' && line.ptr[1] == '-' &&
+		bool delimits = length > 2 && AT(line, 0) == '-' && AT(line, 1) == '-' &&
 				handle_delimiter(&scan, line, next);
 		if (!delimits) {
-			scan.lines += line.ptr[length - 1] == '\n';
+			scan.lines += AT(line, length - 1) == '\n';
 			if (scan.in_header && is_empty_line(line))
 				end_header(&scan, next);
 		}

@@ -20,7 +20,7 @@ static void skip_comment(struct slice *text)
 	size_t depth = 0;
 	size_t i = 0;
 	for (; i < text->len; i++) {
-		char c = text->ptr[i];
+		char c = AT(*text, i);
 		if (c == '\\')
 			i++;
 		else if (c == '(')
@@ -34,9 +34,9 @@ static void skip_comment(struct slice *text)
 static void skip_space(struct slice *text)
 {
 	while (text->len) {
-		if (text->ptr[0] == '(')
+		if (AT(*text, 0) == '(')
 			skip_comment(text);
-		else if (is_space(text->ptr[0]))
+		else if (is_space(AT(*text, 0)))
 			*text = slice_from(*text, 1);
 		else
 			return;
@@ -47,7 +47,7 @@ struct slice mime_token(struct slice *text)
 {
 	skip_space(text);
 	size_t len = 0;
-	while (len < text->len && is_token_char(text->ptr[len]))
+	while (len < text->len && is_token_char(AT(*text, len)))
 		len++;
 	struct slice token = slice_range(*text, 0, len);
 	*text = slice_from(*text, len);
@@ -57,7 +57,7 @@ struct slice mime_token(struct slice *text)
 static bool take_char(struct slice *text, char c)
 {
 	skip_space(text);
-	if (text->len == 0 || text->ptr[0] != c)
+	if (text->len == 0 || AT(*text, 0) != c)
 		return false;
 	*text = slice_from(*text, 1);
 	return true;
@@ -69,8 +69,8 @@ static struct slice take_quoted(struct arena *arena, struct slice *text)
 {
 	size_t end = 0;
 	bool plain = true;
-	while (end < text->len && text->ptr[end] != '"') {
-		char c = text->ptr[end];
+	while (end < text->len && AT(*text, end) != '"') {
+		char c = AT(*text, end);
 		if (c == '\\' || c == '\r' || c == '\n')
 			plain = false;
 		end += c == '\\' && end + 1 < text->len ? 2 : 1;
@@ -82,10 +82,10 @@ static struct slice take_quoted(struct arena *arena, struct slice *text)
 	char *value = arena_alloc_raw(arena, raw.len);
 	size_t len = 0;
 	for (size_t i = 0; i < raw.len; i++) {
-		if (raw.ptr[i] == '\\' && i + 1 < raw.len)
+		if (AT(raw, i) == '\\' && i + 1 < raw.len)
 			i++;
-		if (raw.ptr[i] != '\r' && raw.ptr[i] != '\n')
-			value[len++] = raw.ptr[i];
+		if (AT(raw, i) != '\r' && AT(raw, i) != '\n')
+			value[len++] = AT(raw, i);
 	}
 	return slice_of(value, len);
 }
@@ -96,8 +96,8 @@ static struct slice take_bare_value(struct slice *text)
 {
 	skip_space(text);
 	size_t len = 0;
-	while (len < text->len && text->ptr[len] != ';' && !is_space(text->ptr[len]) &&
-		text->ptr[len] != '(')
+	while (len < text->len && AT(*text, len) != ';' && !is_space(AT(*text, len)) &&
+		AT(*text, len) != '(')
 		len++;
 	struct slice value = slice_range(*text, 0, len);
 	*text = slice_from(*text, len);
@@ -180,10 +180,10 @@ static bool is_whole(const struct pieces *pieces, const struct mime_parameter *p
 static void append_escaped(struct buf *out, struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++) {
-		if (text.ptr[i] == '%')
+		if (AT(text, i) == '%')
 			buf_append(out, SLICE("%25"));
 		else
-			buf_append_char(out, text.ptr[i]);
+			buf_append_char(out, AT(text, i));
 	}
 }
 

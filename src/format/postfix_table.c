@@ -17,8 +17,8 @@ static size_t word_end(struct slice text, const char *separators)
 {
 	bool is_quoted = false;
 	size_t end = 0;
-	for (; end < text.len && (is_quoted || !strchr(separators, text.ptr[end])); end++)
-		is_quoted ^= text.ptr[end] == '"';
+	for (; end < text.len && (is_quoted || !strchr(separators, AT(text, end))); end++)
+		is_quoted ^= AT(text, end) == '"';
 	return end;
 }
 
@@ -30,8 +30,8 @@ static bool next_entry(
 	while (rest->len) {
 		struct slice line = slice_range(*rest, 0, slice_find_char(*rest, '\n'));
 		struct slice text = slice_trim(line);
-		bool is_comment = !text.len || text.ptr[0] == '#';
-		if (entry.len && !is_comment && !is_blank(line.ptr[0]))
+		bool is_comment = !text.len || AT(text, 0) == '#';
+		if (entry.len && !is_comment && !is_blank(AT(line, 0)))
 			break;
 		*rest = slice_from(*rest, line.len + 1);
 		++*lines;
@@ -54,7 +54,7 @@ static bool next_entry(
 
 static struct slice without_quotes(struct slice word)
 {
-	bool is_quoted = word.len > 1 && word.ptr[0] == '"' && word.ptr[word.len - 1] == '"';
+	bool is_quoted = word.len > 1 && AT(word, 0) == '"' && AT(word, word.len - 1) == '"';
 	return is_quoted ? slice_range(word, 1, word.len - 1) : word;
 }
 
@@ -71,11 +71,11 @@ static size_t comment_end(struct slice text)
 {
 	size_t depth = 0;
 	for (size_t i = 0; i < text.len; i++)
-		if (text.ptr[i] == '\\')
+		if (AT(text, i) == '\\')
 			i++;
-		else if (text.ptr[i] == '(')
+		else if (AT(text, i) == '(')
 			depth++;
-		else if (text.ptr[i] == ')' && !--depth)
+		else if (AT(text, i) == ')' && !--depth)
 			return i + 1;
 	return 0;
 }
@@ -87,10 +87,10 @@ static struct error *drop_names(struct op *op, struct slice rest, struct slice *
 	struct buf out = buf_in(&op->arena);
 	size_t name_start = 0;
 	while ((rest = slice_trim(rest)).len) {
-		char first = rest.ptr[0];
+		char first = AT(rest, 0);
 		size_t end;
 		/* A remark after the targets is no comment to Postfix, but was meant as one. */
-		if (first == '#' && (rest.len == 1 || is_blank(rest.ptr[1])))
+		if (first == '#' && (rest.len == 1 || is_blank(AT(rest, 1))))
 			break;
 		if (first == '(') {
 			if (!(end = comment_end(rest)))
@@ -119,14 +119,14 @@ static struct error *read_targets(struct op *op, struct sheet_row *row)
 	struct buf kept = buf_in(&op->arena), dropped = buf_in(&op->arena);
 	TRY(drop_names(op, row->targets, &row->targets));
 	for (struct slice rest = row->targets; (rest = slice_trim(rest)).len;) {
-		bool is_command = rest.ptr[0] == '|' || rest.ptr[0] == ':';
+		bool is_command = AT(rest, 0) == '|' || AT(rest, 0) == ':';
 		size_t end = word_end(rest, is_command ? "," : ", \t");
 		struct slice word = without_quotes(slice_range(rest, 0, end));
 		rest = slice_from(rest, end + 1);
 		if (!word.len)
 			continue;
 		bool is_address =
-			!strchr("|/:", word.ptr[0]) && slice_find_char(word, ' ') == word.len;
+			!strchr("|/:", AT(word, 0)) && slice_find_char(word, ' ') == word.len;
 		struct buf *list = is_address ? &kept : &dropped;
 		if (list->len)
 			buf_append(list, SLICE(", "));
@@ -156,7 +156,7 @@ static struct error *check_row(struct op *op, struct hash_map *names, struct she
 	const struct sheet_row *first = hash_map_find(names, row->address);
 	if (!row->address.len || row->address.len > NAME_BYTES_MAX)
 		return op_fail(op, ERR_INVALID, "the name is missing or too long");
-	if (row->address.ptr[0] == '/')
+	if (AT(row->address, 0) == '/')
 		return op_fail(op, ERR_INVALID, "it is a regular expression; use `pattern set`");
 	if (first)
 		return op_fail(op, ERR_INVALID,

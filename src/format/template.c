@@ -42,11 +42,11 @@ const char *template_check(struct arena *arena, struct slice text, const char *c
 static void append_safely(struct buf *out, struct slice value)
 {
 	size_t length = MIN_OF(value.len, (size_t)VALUE_MAX);
-	while (length && length < value.len && ((uint8_t)value.ptr[length] & 0xc0) == 0x80)
+	while (length && length < value.len && ((uint8_t)AT(value, length) & 0xc0) == 0x80)
 		length--;
 	bool is_utf8 = utf8_is_valid(slice_range(value, 0, length));
 	for (size_t i = 0; i < length; i++) {
-		unsigned char c = (unsigned char)value.ptr[i];
+		unsigned char c = (unsigned char)AT(value, i);
 		bool is_safe = c >= ' ' && (c < 0x7f || (c > 0x7f && is_utf8));
 		buf_append_char(out, is_safe ? (char)c : '?');
 	}

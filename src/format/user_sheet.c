@@ -73,9 +73,9 @@ static enum sheet_column column_called(struct slice title)
 	char letters[32] = "";
 	size_t len = 0;
 	for (size_t i = 0; i < title.len && len < sizeof(letters); i++)
-		if (ascii_is_alpha(title.ptr[i]) || ascii_is_digit(title.ptr[i]) ||
-			title.ptr[i] == ':')
-			letters[len++] = title.ptr[i];
+		if (ascii_is_alpha(AT(title, i)) || ascii_is_digit(AT(title, i)) ||
+			AT(title, i) == ':')
+			letters[len++] = AT(title, i);
 	enum sheet_column column = ADDRESS;
 	while (column < COLUMN_COUNT && !is_one_of(slice_of(letters, len), titles[column]))
 		column++;
@@ -190,7 +190,7 @@ static struct slice name_of(struct arena *arena, const struct slice *cells)
 		given = slice_trim(slice_from_cstr(arena_printf(arena, SLICE_FMT " " SLICE_FMT,
 			SLICE_ARG(cells[FIRST_NAME]), SLICE_ARG(cells[LAST_NAME]))));
 	for (size_t i = 0; i < given.len; i++)
-		buf_append_char(&name, (char)((uint8_t)given.ptr[i] < ' ' ? ' ' : given.ptr[i]));
+		buf_append_char(&name, (char)((uint8_t)AT(given, i) < ' ' ? ' ' : AT(given, i)));
 	return buf_as_slice(&name);
 }
 
@@ -209,7 +209,7 @@ static struct error *read_quota(struct op *op, struct slice cell, uint64_t *ret_
 	if (!cell.len)
 		return NULL;
 	TRY(quantity_parse_size(op, cell, 1, ret_bytes));
-	if (*ret_bytes && *ret_bytes < BARE_QUOTA_MIN && ascii_is_digit(cell.ptr[cell.len - 1]))
+	if (*ret_bytes && *ret_bytes < BARE_QUOTA_MIN && ascii_is_digit(AT(cell, cell.len - 1)))
 		return op_fail(op, ERR_INVALID,
 			"the quota " SLICE_FMT " needs a unit, such as MB or GB", SLICE_ARG(cell));
 	return NULL;
@@ -322,7 +322,7 @@ bool user_sheet_next_address(struct slice *rest, struct slice *ret_address)
 {
 	while (rest->len) {
 		size_t end = 0;
-		while (end < rest->len && !strchr(",; \t\n", rest->ptr[end]))
+		while (end < rest->len && !strchr(",; \t\n", AT(*rest, end)))
 			end++;
 		*ret_address = csv_trim(slice_range(*rest, 0, end));
 		*rest = slice_from(*rest, end + 1);
@@ -344,7 +344,7 @@ bool user_sheet_next_proxy(struct slice *rest, struct slice *ret_address)
 	/* Whatever separates the entries, it is no part of a domain. */
 	size_t end = 0;
 	for (bool is_in_domain = false; end < rest->len; end++) {
-		const char c = rest->ptr[end];
+		const char c = AT(*rest, end);
 		const bool fits_domain =
 			ascii_is_alpha(c) || ascii_is_digit(c) || c == '.' || c == '-' || c & 0x80;
 		if ((is_in_domain && !fits_domain) ||

@@ -15,14 +15,14 @@ static struct error *resolve(struct op *op, struct slice text, struct addrinfo *
 {
 	size_t colon = text.len;
 	uint32_t port;
-	while (colon && text.ptr[colon - 1] != ':')
+	while (colon && AT(text, colon - 1) != ':')
 		colon--;
 	if (!colon || !slice_parse_u32(slice_from(text, colon), &port) || port > UINT16_MAX)
 		return op_fail(op, ERR_INVALID,
 			"\"" SLICE_FMT "\" is not address:port with a port up to 65535",
 			SLICE_ARG(text));
 	struct slice host = slice_range(text, 0, colon - 1);
-	if (host.len > 1 && host.ptr[0] == '[' && host.ptr[host.len - 1] == ']')
+	if (host.len > 1 && AT(host, 0) == '[' && AT(host, host.len - 1) == ']')
 		host = slice_range(host, 1, host.len - 1);
 	const struct addrinfo hints = {
 		.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV};

@@ -37,10 +37,10 @@ static bool parse_network(struct slice text, struct network *ret_network)
 static bool next_item(struct slice *rest, struct slice *ret_item)
 {
 	size_t begin = 0;
-	while (begin < rest->len && strchr(", \t\n", rest->ptr[begin]))
+	while (begin < rest->len && strchr(", \t\n", AT(*rest, begin)))
 		begin++;
 	size_t end = begin;
-	while (end < rest->len && !strchr(", \t\n", rest->ptr[end]))
+	while (end < rest->len && !strchr(", \t\n", AT(*rest, end)))
 		end++;
 	*ret_item = slice_range(*rest, begin, end);
 	*rest = slice_from(*rest, end);

@@ -81,7 +81,7 @@ static struct slice fold_name(char buffer[static HOST_NAME_SIZE], struct slice n
 {
 	name.len = MIN_OF(name.len, (size_t)HOST_NAME_SIZE);
 	for (size_t i = 0; i < name.len; i++)
-		buffer[i] = ascii_lower(name.ptr[i]);
+		buffer[i] = ascii_lower(AT(name, i));
 	return slice_of(buffer, name.len);
 }
 

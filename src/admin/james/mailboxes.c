@@ -91,7 +91,7 @@ static struct error *empty(struct james_call *call, struct slice path, json_t **
 static bool is_within(struct slice path, struct slice top)
 {
 	return !top.len ||
-	       (slice_starts_with(path, top) && (path.len == top.len || path.ptr[top.len] == '/'));
+	       (slice_starts_with(path, top) && (path.len == top.len || AT(path, top.len) == '/'));
 }
 
 /* Children come after their parents in the list, so it is read backwards. INBOX always exists. */

@@ -16,7 +16,7 @@ static size_t find_separator(struct slice regex, unsigned *ret_groups)
 	bool is_in_class = false;
 	*ret_groups = 0;
 	for (size_t i = 0; i < regex.len; i++) {
-		const char c = regex.ptr[i];
+		const char c = AT(regex, i);
 		if (c == '\\') {
 			i++;
 		} else if (is_in_class || c == '[') {
@@ -41,10 +41,10 @@ static bool matches_domain(struct op *op, struct slice regex, struct slice domai
 	struct buf plain = buf_in(&op->arena);
 	if (slice_ends_with(regex, SLICE("$")))
 		regex.len--;
-	if (regex.len >= 2 && regex.ptr[0] == '(' && regex.ptr[regex.len - 1] == ')')
+	if (regex.len >= 2 && AT(regex, 0) == '(' && AT(regex, regex.len - 1) == ')')
 		regex = slice_range(regex, 1, regex.len - 1);
 	for (size_t i = 0; i < regex.len; i++)
-		if (regex.ptr[i] != '\\')
+		if (AT(regex, i) != '\\')
 			buf_append(&plain, slice_range(regex, i, i + 1));
 	return slice_equal(regex, SLICE(".*")) || slice_equal(regex, SLICE(".+")) ||
 	       slice_equal_nocase(buf_as_slice(&plain), domain);

@@ -679,7 +679,7 @@ static struct slice bare_name(struct slice id)
 	if (open < close && close < id.len)
 		id = slice_range(id, open + 1, close);
 	for (size_t i = 0; i < id.len; i++)
-		if (id.ptr[i] <= ' ' || id.ptr[i] > '~' || id.ptr[i] == '"' || id.ptr[i] == '\\')
+		if (AT(id, i) <= ' ' || AT(id, i) > '~' || AT(id, i) == '"' || AT(id, i) == '\\')
 			return SLICE_NONE;
 	return id;
 }

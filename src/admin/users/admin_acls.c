@@ -71,7 +71,7 @@ static struct error *put_entry(struct admin_request *request)
 	unsigned rights = 0;
 	grantee.name = slice_from(name, grantee.is_negative);
 	for (size_t i = 0; i < given.len; i++) {
-		const char *letter = memchr(letters, given.ptr[i], strlen(letters));
+		const char *letter = memchr(letters, AT(given, i), strlen(letters));
 		if (!letter)
 			return op_fail(&request->op, ERR_INVALID,
 				"\"rights\" takes only the letters %s", letters);

@@ -250,7 +250,7 @@ static struct slice hex_of(struct arena *arena, struct slice bytes)
 {
 	struct buf text = buf_in(arena);
 	for (size_t i = 0; i < bytes.len; i++)
-		buf_printf(&text, "%02x", (uint8_t)bytes.ptr[i]);
+		buf_printf(&text, "%02x", (uint8_t)AT(bytes, i));
 	return buf_as_slice(&text);
 }
 
@@ -264,8 +264,8 @@ static int digit_of(char c)
 static bool read_hex(struct slice text, struct buf *bytes)
 {
 	for (size_t i = 0; i + 1 < text.len; i += 2) {
-		int high = digit_of(text.ptr[i]);
-		int low = digit_of(text.ptr[i + 1]);
+		int high = digit_of(AT(text, i));
+		int low = digit_of(AT(text, i + 1));
 		if (high < 0 || low < 0)
 			return false;
 		buf_u8(bytes, (uint8_t)(high * 16 + low));

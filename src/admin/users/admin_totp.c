@@ -53,7 +53,7 @@ static struct error *offer(struct admin_request *request)
 	const char *secret = totp_key_base32(arena, slice_of(key, sizeof(key)));
 	buf_append(&url, SLICE("otpauth://totp/Mail:"));
 	for (size_t i = 0; i < user.address.len; i++) {
-		char c = user.address.ptr[i];
+		char c = AT(user.address, i);
 		buf_printf(&url,
 			ascii_is_alpha(c) || ascii_is_digit(c) || c == '.' ? "%c" : "%%%02X",
 			(uint8_t)c);

@@ -268,7 +268,7 @@ static struct error *plan_password(struct import *import, struct addition *add)
 	struct op *op = import->op;
 	const struct sheet_row *row = add->row;
 	if (row->password.len) {
-		if (strchr("{$", *row->password.ptr) &&
+		if (strchr("{$", AT(row->password, 0)) &&
 			!foreign_hash_parse(op, row->password, &add->secret, &add->is_clear))
 			return op_fail(op, ERR_INVALID,
 				"the password is a hash; name its column password_hash");
@@ -354,7 +354,7 @@ static struct error *plan_user(struct import *import, struct addition *add, stru
 static bool is_vacation_hook(struct slice target, struct slice user)
 {
 	size_t at = slice_find_char(user, '@');
-	return target.len > user.len && target.ptr[at] == '#' && target.ptr[user.len] == '@' &&
+	return target.len > user.len && AT(target, at) == '#' && AT(target, user.len) == '@' &&
 	       slice_equal_nocase(slice_range(target, 0, at), slice_range(user, 0, at)) &&
 	       slice_equal_nocase(slice_range(target, at + 1, user.len), slice_from(user, at + 1));
 }

@@ -114,8 +114,8 @@ static struct entry *find_entry(struct op *op, const struct config *config, stru
 	if (entry || at == name.len)
 		return entry;
 	char *other = arena_cstr(&op->arena, name);
-	other[at + 4] = name.ptr[at + 5];
-	other[at + 5] = name.ptr[at + 4];
+	other[at + 4] = AT(name, at + 5);
+	other[at + 5] = AT(name, at + 4);
 	return hash_map_find(&config->by_name, slice_of(other, name.len));
 }
 
@@ -124,7 +124,7 @@ static bool is_section(void *context, struct slice name)
 	struct config *config = context;
 	for (size_t i = 0; i < config->count; i++) {
 		struct slice row = slice_from_cstr(config->entries[i].row->name);
-		if (slice_starts_with(row, name) && row.len > name.len && row.ptr[name.len] == '.')
+		if (slice_starts_with(row, name) && row.len > name.len && AT(row, name.len) == '.')
 			return true;
 	}
 	return false;

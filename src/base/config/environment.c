@@ -16,7 +16,7 @@ static struct slice setting_of(struct arena *arena, struct slice variable)
 			buf_append_char(&name, '.');
 			i++;
 		} else {
-			buf_append_char(&name, ascii_lower(variable.ptr[i]));
+			buf_append_char(&name, ascii_lower(AT(variable, i)));
 		}
 	}
 	return buf_as_slice(&name);

@@ -20,7 +20,7 @@ static const struct engine_row *find_row(
 {
 	for (size_t i = 0; i < rows->count; i++) {
 		struct slice key = rows->rows[i].key;
-		if (key.len && key.ptr[0] == (char)kind && slice_equal(slice_from(key, 1), name))
+		if (key.len && AT(key, 0) == (char)kind && slice_equal(slice_from(key, 1), name))
 			return &rows->rows[i];
 	}
 	return NULL;

@@ -38,7 +38,7 @@ static const struct {
 static bool is_name(struct slice name)
 {
 	for (size_t i = 0; i < name.len; i++) {
-		char c = name.ptr[i];
+		char c = AT(name, i);
 		if (!(c >= 'a' && c <= 'z') && !ascii_is_digit(c) && c != '-')
 			return false;
 	}
@@ -70,7 +70,7 @@ static bool next_word(struct slice *line, struct slice *ret_word)
 {
 	*line = slice_trim(*line);
 	size_t end = 0;
-	while (end < line->len && line->ptr[end] != ' ' && line->ptr[end] != '\t')
+	while (end < line->len && AT(*line, end) != ' ' && AT(*line, end) != '\t')
 		end++;
 	*ret_word = slice_range(*line, 0, end);
 	*line = slice_from(*line, end);
@@ -111,7 +111,7 @@ struct error *webhooks_parse(struct op *op, struct slice text,
 	size_t count = 0;
 	for (size_t number = 1; slice_split(&text, '\n', &line); number++) {
 		line = slice_trim(line);
-		if (!line.len || line.ptr[0] == '#')
+		if (!line.len || AT(line, 0) == '#')
 			continue;
 		if (count == WEBHOOKS_MAX)
 			return op_fail(op, ERR_INVALID, "line %zu: more than %d webhooks", number,

@@ -73,13 +73,13 @@ static const char *add_name(enum extension_kind kind, struct slice name)
 {
 	bool is_valid = name.len && name.len <= NAME_LENGTH_MAX, is_upper = true;
 	for (size_t i = 0; i < name.len; i++) {
-		char c = name.ptr[i];
+		char c = AT(name, i);
 		is_valid &= ascii_is_alpha(c) || ascii_is_digit(c) || c == '-' || c == '_';
 		is_upper &= ascii_upper(c) == c;
 	}
 	if (!is_valid)
 		return "a name has 1 to 64 letters, digits, '-' or '_'";
-	if (kind == EXTENSION_IMAP && (!is_upper || name.ptr[0] != 'X'))
+	if (kind == EXTENSION_IMAP && (!is_upper || AT(name, 0) != 'X'))
 		return "an IMAP command is in upper case and starts with X";
 	if (kind == EXTENSION_LISTENER && !webhook_event_named(name))
 		return "there is no such event";

@@ -35,7 +35,7 @@ static void push_lower(lua_State *lua, struct slice text)
 	luaL_Buffer buffer;
 	char *lower = luaL_buffinitsize(lua, &buffer, text.len);
 	for (size_t i = 0; i < text.len; i++)
-		lower[i] = ascii_lower(text.ptr[i]);
+		lower[i] = ascii_lower(AT(text, i));
 	luaL_pushresultsize(&buffer, text.len);
 }
 
@@ -107,7 +107,7 @@ static bool is_leaf_type(struct slice type)
 	size_t slash = slice_find_char(type, '/');
 	bool is_valid = slash && slash + 1 < type.len && type.len <= TYPE_MAX_BYTES;
 	for (size_t i = 0; i < type.len; i++) {
-		char c = type.ptr[i];
+		char c = AT(type, i);
 		is_valid &= i == slash || ascii_is_alpha(c) || ascii_is_digit(c) || c == '-' ||
 			    c == '.' || c == '+' || c == '_';
 	}

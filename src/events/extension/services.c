@@ -107,7 +107,7 @@ static const char *line_at(lua_State *lua, int index, struct op *op)
 {
 	struct slice text = service_text_at(lua, index);
 	for (size_t i = 0; i < text.len; i++)
-		if ((unsigned char)text.ptr[i] < ' ')
+		if ((unsigned char)AT(text, i) < ' ')
 			luaL_error(lua, "a URL or header must not contain control characters");
 	return arena_cstr(&op->arena, text);
 }

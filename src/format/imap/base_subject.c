@@ -7,11 +7,11 @@ static struct slice single_spaces(struct arena *arena, struct slice subject)
 {
 	struct buf out = buf_in(arena);
 	for (size_t i = 0; i < subject.len; i++) {
-		char c = subject.ptr[i];
+		char c = AT(subject, i);
 		bool is_blank = c == ' ' || c == '\t' || c == '\r' || c == '\n';
 		if (!is_blank)
 			buf_append_char(&out, c);
-		else if (!out.len || out.ptr[out.len - 1] != ' ')
+		else if (!out.len || AT(out, out.len - 1) != ' ')
 			buf_append_char(&out, ' ');
 	}
 	return buf_as_slice(&out);
@@ -19,7 +19,7 @@ static struct slice single_spaces(struct arena *arena, struct slice subject)
 
 static struct slice skip_blanks(struct slice text)
 {
-	while (text.len && text.ptr[0] == ' ')
+	while (text.len && AT(text, 0) == ' ')
 		text = slice_from(text, 1);
 	return text;
 }
@@ -29,7 +29,7 @@ static struct slice without_trailers(struct slice text, bool *inout_is_reply)
 {
 	static const struct slice forwarded = SLICE_INIT("(fwd)");
 	for (;;) {
-		if (text.len && text.ptr[text.len - 1] == ' ') {
+		if (text.len && AT(text, text.len - 1) == ' ') {
 			text.len--;
 		} else if (text.len >= forwarded.len &&
 			   slice_equal_nocase(
@@ -45,10 +45,10 @@ static struct slice without_trailers(struct slice text, bool *inout_is_reply)
 /* subj-blob = "[" *BLOBCHAR "]" *WSP */
 static bool take_blob(struct slice *text)
 {
-	if (!text->len || text->ptr[0] != '[')
+	if (!text->len || AT(*text, 0) != '[')
 		return false;
-	for (size_t i = 1; i < text->len && text->ptr[i] != '['; i++)
-		if (text->ptr[i] == ']') {
+	for (size_t i = 1; i < text->len && AT(*text, i) != '['; i++)
+		if (AT(*text, i) == ']') {
 			*text = skip_blanks(slice_from(*text, i + 1));
 			return true;
 		}
@@ -64,7 +64,7 @@ static bool take_reply_mark(struct slice *text)
 			continue;
 		struct slice rest = skip_blanks(slice_from(*text, marks[i].len));
 		take_blob(&rest);
-		if (!rest.len || rest.ptr[0] != ':')
+		if (!rest.len || AT(rest, 0) != ':')
 			continue;
 		*text = slice_from(rest, 1);
 		return true;
@@ -76,7 +76,7 @@ static bool take_reply_mark(struct slice *text)
 static bool take_leader(struct slice *text, bool *inout_is_reply)
 {
 	struct slice rest = *text;
-	if (rest.len && rest.ptr[0] == ' ') {
+	if (rest.len && AT(rest, 0) == ' ') {
 		*text = skip_blanks(rest);
 		return true;
 	}
@@ -105,7 +105,7 @@ static bool unwrap(struct slice *text)
 {
 	static const struct slice begin = SLICE_INIT("[fwd:");
 	if (!text->ptr || !slice_starts_with_nocase(*text, begin) ||
-		text->ptr[text->len - 1] != ']')
+		AT(*text, text->len - 1) != ']')
 		return false;
 	*text = slice_range(*text, begin.len, text->len - 1);
 	return true;

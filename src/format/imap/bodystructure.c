@@ -159,7 +159,7 @@ void bodystructure_print(struct buf *out, struct arena *scratch, struct slice me
 
 static bool next_is(struct slice rest, char c)
 {
-	return rest.len && rest.ptr[0] == c;
+	return rest.len && AT(rest, 0) == c;
 }
 
 /* Returns the length of the string, literal or single character with which `text` begins. */
@@ -167,12 +167,12 @@ static size_t token_length(struct slice text)
 {
 	size_t at = 1, literal = 0;
 	if (next_is(text, '"')) {
-		while (at < text.len && text.ptr[at] != '"')
-			at += text.ptr[at] == '\\' ? 2 : 1;
+		while (at < text.len && AT(text, at) != '"')
+			at += AT(text, at) == '\\' ? 2 : 1;
 		at++;
 	} else if (next_is(text, '{')) {
-		for (; at < text.len && text.ptr[at] != '}' && literal < text.len; at++)
-			literal = literal * 10 + (unsigned char)text.ptr[at] % 16;
+		for (; at < text.len && AT(text, at) != '}' && literal < text.len; at++)
+			literal = literal * 10 + (unsigned char)AT(text, at) % 16;
 		at += strlen("}\r\n") + literal;
 	}
 	return MIN_OF(at, text.len);
@@ -184,10 +184,10 @@ static struct slice take_field(struct slice *inout_rest)
 	const struct slice text = *inout_rest;
 	size_t at = next_is(text, ' ');
 	for (size_t depth = 0; at < text.len; at += token_length(slice_from(text, at))) {
-		if (!depth && (text.ptr[at] == ' ' || text.ptr[at] == ')'))
+		if (!depth && (AT(text, at) == ' ' || AT(text, at) == ')'))
 			break;
-		depth += text.ptr[at] == '(';
-		depth -= text.ptr[at] == ')';
+		depth += AT(text, at) == '(';
+		depth -= AT(text, at) == ')';
 	}
 	*inout_rest = slice_from(text, at);
 	return slice_range(text, 0, at);

@@ -10,17 +10,17 @@ bool imap_list_match(struct slice pattern, struct slice name)
 	memset(reach, 0, sizeof(reach));
 	reach[0] = 1;
 	for (size_t p = 0; p < pattern.len; p++) {
-		char c = pattern.ptr[p];
-		if (p && c == '*' && pattern.ptr[p - 1] == '*')
+		char c = AT(pattern, p);
+		if (p && c == '*' && AT(pattern, p - 1) == '*')
 			continue;
 		if (c == '*' || c == '%') {
 			for (size_t i = 1; i <= name.len; i++)
-				if (reach[i - 1] && (c == '*' || name.ptr[i - 1] != '/'))
+				if (reach[i - 1] && (c == '*' || AT(name, i - 1) != '/'))
 					reach[i] = 1;
 			continue;
 		}
 		for (size_t i = name.len; i > 0; i--)
-			reach[i] = reach[i - 1] && name.ptr[i - 1] == c;
+			reach[i] = reach[i - 1] && AT(name, i - 1) == c;
 		reach[0] = 0;
 		if (!memchr(reach, 1, name.len + 1))
 			return false;

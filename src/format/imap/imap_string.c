@@ -8,7 +8,7 @@ static bool fits_quotes(struct slice text, bool *ret_has_nul)
 	bool fits = text.len <= QUOTED_MAX;
 	*ret_has_nul = false;
 	for (size_t i = 0; i < text.len; i++) {
-		unsigned char c = (unsigned char)text.ptr[i];
+		unsigned char c = (unsigned char)AT(text, i);
 		if (c == 0)
 			*ret_has_nul = true;
 		if (c == 0 || c == '\r' || c == '\n' || c >= 0x7f)
@@ -21,9 +21,9 @@ static void print_quoted(struct buf *out, struct slice text)
 {
 	buf_append_char(out, '"');
 	for (size_t i = 0; i < text.len; i++) {
-		if (text.ptr[i] == '"' || text.ptr[i] == '\\')
+		if (AT(text, i) == '"' || AT(text, i) == '\\')
 			buf_append_char(out, '\\');
-		buf_append_char(out, text.ptr[i]);
+		buf_append_char(out, AT(text, i));
 	}
 	buf_append_char(out, '"');
 }
@@ -33,15 +33,15 @@ static void print_literal(struct buf *out, struct slice text, bool has_nul)
 	size_t len = text.len;
 	if (has_nul)
 		for (size_t i = 0; i < text.len; i++)
-			len -= text.ptr[i] == 0;
+			len -= AT(text, i) == 0;
 	buf_printf(out, "{%zu}\r\n", len);
 	if (!has_nul) {
 		buf_append(out, text);
 		return;
 	}
 	for (size_t i = 0; i < text.len; i++)
-		if (text.ptr[i])
-			buf_append_char(out, text.ptr[i]);
+		if (AT(text, i))
+			buf_append_char(out, AT(text, i));
 }
 
 void imap_print_string(struct buf *out, struct slice text)

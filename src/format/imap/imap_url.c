@@ -14,7 +14,7 @@ static bool take_word(struct slice *rest, struct slice word)
 static bool take_number(struct slice *rest, uint32_t *ret_number)
 {
 	size_t len = 0;
-	while (len < rest->len && ascii_is_digit(rest->ptr[len]))
+	while (len < rest->len && ascii_is_digit(AT(*rest, len)))
 		len++;
 	if (!slice_parse_u32(slice_range(*rest, 0, len), ret_number))
 		return false;

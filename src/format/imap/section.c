@@ -46,7 +46,7 @@ static struct slice lower(struct arena *arena, struct slice name)
 {
 	struct slice copy = arena_dup(arena, name);
 	for (size_t i = 0; i < copy.len; i++)
-		((char *)(uintptr_t)copy.ptr)[i] = ascii_lower(copy.ptr[i]);
+		((char *)(uintptr_t)copy.ptr)[i] = ascii_lower(AT(copy, i));
 	return copy;
 }
 

@@ -7,11 +7,11 @@ static struct slice without_quotes(struct arena *arena, struct slice id)
 		return id;
 	struct buf plain = buf_in(arena);
 	for (size_t i = 0; i < id.len; i++) {
-		if (id.ptr[i] == '\\' && i + 1 < id.len)
+		if (AT(id, i) == '\\' && i + 1 < id.len)
 			i++;
-		else if (id.ptr[i] == '"')
+		else if (AT(id, i) == '"')
 			continue;
-		buf_append_char(&plain, id.ptr[i]);
+		buf_append_char(&plain, AT(id, i));
 	}
 	return buf_as_slice(&plain);
 }
@@ -21,7 +21,7 @@ void message_ids_read(struct arena *arena, struct slice value, size_t most, stru
 {
 	size_t count = 0, kept = 0;
 	for (size_t i = 0; i < value.len; i++)
-		count += value.ptr[i] == '<';
+		count += AT(value, i) == '<';
 	struct slice *ids = ARENA_ARRAY(arena, struct slice, count + 1);
 	struct slice rest = value;
 	while (rest.len) {

@@ -15,10 +15,10 @@ static bool take_quoted(struct arena *arena, struct slice *rest, struct slice *r
 {
 	struct buf text = buf_in(arena);
 	size_t at = 0;
-	for (; at < rest->len && rest->ptr[at] != '"'; at++) {
-		if (rest->ptr[at] == '\\' && at + 1 < rest->len)
+	for (; at < rest->len && AT(*rest, at) != '"'; at++) {
+		if (AT(*rest, at) == '\\' && at + 1 < rest->len)
 			at++;
-		buf_append_char(&text, rest->ptr[at]);
+		buf_append_char(&text, AT(*rest, at));
 	}
 	*rest = slice_from(*rest, at);
 	*ret_text = buf_as_slice(&text);

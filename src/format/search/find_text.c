@@ -29,9 +29,9 @@ static bool visit_spaced(struct arena *arena, struct slice text, text_visitor vi
 		return true;
 	struct buf single = buf_in(arena);
 	for (size_t i = 0; i < text.len; i++)
-		if (!is_blank(text.ptr[i]))
-			buf_append_char(&single, text.ptr[i]);
-		else if (!i || !is_blank(text.ptr[i - 1]))
+		if (!is_blank(AT(text, i)))
+			buf_append_char(&single, AT(text, i));
+		else if (!i || !is_blank(AT(text, i - 1)))
 			buf_append_char(&single, ' ');
 	return visit(context, arena, buf_as_slice(&single));
 }

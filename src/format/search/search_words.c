@@ -155,7 +155,7 @@ static size_t end_of_run(struct slice text, size_t at)
 static size_t add_ascii(struct words *words, struct slice text, size_t at)
 {
 	size_t end = at;
-	while (end < text.len && (ascii_is_alpha(text.ptr[end]) || ascii_is_digit(text.ptr[end])))
+	while (end < text.len && (ascii_is_alpha(AT(text, end)) || ascii_is_digit(AT(text, end))))
 		end++;
 	size_t room =
 		SEARCH_WORD_CHARACTERS_MAX - MIN_OF(words->characters, SEARCH_WORD_CHARACTERS_MAX);
@@ -252,7 +252,7 @@ static size_t count_characters(struct slice word)
 {
 	size_t count = 0;
 	for (size_t i = 0; i < word.len; i++)
-		count += ((unsigned char)word.ptr[i] & 0xc0) != 0x80;
+		count += ((unsigned char)AT(word, i) & 0xc0) != 0x80;
 	return count;
 }
 
@@ -311,7 +311,7 @@ unsigned search_word_likeness(struct slice wanted, struct slice word)
 	if (slice_starts_with(word, wanted) && search_word_may_begin(wanted))
 		return WORD_BEGINS;
 	unsigned edits = search_word_edits(wanted);
-	if (!edits || !word.len || word.ptr[0] != wanted.ptr[0])
+	if (!edits || !word.len || AT(word, 0) != AT(wanted, 0))
 		return 0;
 	size_t a_count = spell(wanted, a), b_count = spell(word, b);
 	if (!a_count || !b_count || a[0] != b[0] || a_count > b_count + edits ||

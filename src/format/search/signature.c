@@ -27,7 +27,7 @@ static void add_text(uint8_t *bits, size_t size, enum text_field field, struct s
 {
 	uint32_t window = 0;
 	for (size_t i = 0; i < text.len; i++) {
-		window = window << 8 | (uint8_t)text.ptr[i];
+		window = window << 8 | (uint8_t)AT(text, i);
 		set_bit(bits, size, hash_of_three(window, field));
 		set_bit(bits, size, hash_of_four(window, field));
 	}
@@ -75,7 +75,7 @@ void signature_needle_make(
 	uint32_t window = 0;
 	ret_needle->count = 0;
 	for (size_t i = 0; i < needle.len && ret_needle->count + 2 <= SIGNATURE_NEEDLE_BITS; i++) {
-		window = window << 8 | (uint8_t)needle.ptr[i];
+		window = window << 8 | (uint8_t)AT(needle, i);
 		if (i >= 3)
 			ret_needle->hashes[ret_needle->count++] = hash_of_four(window, field);
 		if (i >= 2)
@@ -89,7 +89,7 @@ bool signature_may_have(struct slice signature, const struct signature_needle *n
 		return true;
 	for (size_t i = 0; i < needle->count; i++) {
 		uint32_t hash = needle->hashes[i];
-		if (!((uint8_t)signature.ptr[hash >> 3 & (signature.len - 1)] >> (hash & 7) & 1))
+		if (!((uint8_t)AT(signature, hash >> 3 & (signature.len - 1)) >> (hash & 7) & 1))
 			return false;
 	}
 	return true;

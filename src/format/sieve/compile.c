@@ -33,7 +33,7 @@ static bool advance(struct compiler *c)
 
 static bool is_at(const struct compiler *c, char symbol)
 {
-	return c->token.kind == TOKEN_SYMBOL && c->token.text.ptr[0] == symbol;
+	return c->token.kind == TOKEN_SYMBOL && AT(c->token.text, 0) == symbol;
 }
 
 static bool fail_expecting(struct compiler *c, const char *expected)

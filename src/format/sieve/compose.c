@@ -22,8 +22,8 @@ static struct slice one_line(struct arena *arena, struct slice text)
 		text = charset_decode(arena, SLICE("utf-8"), text);
 	struct buf line = buf_in(arena);
 	for (size_t i = 0; i < text.len; i++) {
-		unsigned char c = (unsigned char)text.ptr[i];
-		if (c != '\n' || !i || text.ptr[i - 1] != '\r')
+		unsigned char c = (unsigned char)AT(text, i);
+		if (c != '\n' || !i || AT(text, i - 1) != '\r')
 			buf_append_char(&line, c < ' ' || c == 0x7f ? ' ' : (char)c);
 	}
 	return slice_trim(buf_as_slice(&line));
@@ -58,7 +58,7 @@ static void begin_word(struct field *field, size_t len)
 static struct slice take_word(struct slice *rest)
 {
 	size_t len = 0;
-	while (len < rest->len && rest->ptr[len] == ' ')
+	while (len < rest->len && AT(*rest, len) == ' ')
 		len++;
 	len += slice_find_char(slice_from(*rest, len), ' ');
 	struct slice word = slice_range(*rest, 0, len);
@@ -152,9 +152,9 @@ static bool put_phrase(struct field *field, struct slice text)
 		begin_word(field, phrase.len + 2);
 		buf_append_char(out, '"');
 		for (size_t i = 0; i < phrase.len; i++) {
-			if (phrase.ptr[i] == '"' || phrase.ptr[i] == '\\')
+			if (AT(phrase, i) == '"' || AT(phrase, i) == '\\')
 				buf_append_char(out, '\\');
-			buf_append_char(out, phrase.ptr[i]);
+			buf_append_char(out, AT(phrase, i));
 		}
 		buf_append_char(out, '"');
 	}
@@ -199,7 +199,7 @@ void compose_groups(
 static struct slice take_line(struct slice *rest)
 {
 	size_t len = 0;
-	while (len < rest->len && rest->ptr[len] != '\r' && rest->ptr[len] != '\n')
+	while (len < rest->len && AT(*rest, len) != '\r' && AT(*rest, len) != '\n')
 		len++;
 	struct slice line = slice_range(*rest, 0, len);
 	*rest = slice_from(*rest, len);
@@ -288,14 +288,14 @@ struct slice message_id_next(struct slice *rest)
 	for (;;) {
 		*rest = slice_from(*rest, slice_find_char(*rest, '<'));
 		size_t len = 1;
-		while (len < rest->len && (unsigned char)rest->ptr[len] > ' ' &&
-			(unsigned char)rest->ptr[len] < 0x7f && rest->ptr[len] != '<' &&
-			rest->ptr[len] != '>')
+		while (len < rest->len && (unsigned char)AT(*rest, len) > ' ' &&
+			(unsigned char)AT(*rest, len) < 0x7f && AT(*rest, len) != '<' &&
+			AT(*rest, len) != '>')
 			len++;
 		struct slice id = slice_range(*rest, 0, len + 1);
 		*rest = slice_from(*rest, len);
 		if (!id.len ||
-			(id.len > 2 && id.len <= MESSAGE_ID_MAX && id.ptr[id.len - 1] == '>'))
+			(id.len > 2 && id.len <= MESSAGE_ID_MAX && AT(id, id.len - 1) == '>'))
 			return id;
 	}
 }

@@ -50,7 +50,7 @@ void do_addheader(struct run *run, const struct node *node)
 	struct slice raw = arena_dup(run->arena, buf_as_slice(&text));
 	size_t at = node_has(node, TAG_LAST) ? header->count : 0;
 	/* A leading line that begins with white space would continue the new field. */
-	if (!at && header->count && memchr(" \t", header->fields[0].raw.ptr[0], 2))
+	if (!at && header->count && memchr(" \t", AT(header->fields[0].raw, 0), 2))
 		at = 1;
 	memmove(&header->fields[at + 1], &header->fields[at],
 		(header->count++ - at) * sizeof(*header->fields));

@@ -20,8 +20,8 @@ static struct slice canonical(struct slice flag)
 		if (slice_equal_nocase(flag, system_flags[i]))
 			return system_flags[i];
 	for (size_t i = 0; i < flag.len; i++)
-		if ((unsigned char)flag.ptr[i] <= ' ' || (unsigned char)flag.ptr[i] >= 0x7f ||
-			strchr("(){%*\"\\]", flag.ptr[i]))
+		if ((unsigned char)AT(flag, i) <= ' ' || (unsigned char)AT(flag, i) >= 0x7f ||
+			strchr("(){%*\"\\]", AT(flag, i)))
 			return SLICE_NONE;
 	return flag.len <= FLAG_BYTES_MAX ? flag : SLICE_NONE;
 }

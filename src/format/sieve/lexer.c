@@ -9,9 +9,9 @@ static struct slice take(struct compiler *c, size_t len)
 {
 	struct slice taken = slice_range(c->rest, 0, len);
 	for (size_t i = 0; i < taken.len; i++) {
-		if (taken.ptr[i] == '\n')
+		if (AT(taken, i) == '\n')
 			c->place = (struct place){c->place.line + 1, 1};
-		else if ((taken.ptr[i] & 0xc0) != 0x80)
+		else if ((AT(taken, i) & 0xc0) != 0x80)
 			c->place.column++;
 	}
 	c->rest = slice_from(c->rest, taken.len);
@@ -29,9 +29,9 @@ static struct slice take_line(struct compiler *c)
 static bool skip_space(struct compiler *c)
 {
 	while (c->rest.len) {
-		if (memchr(" \t\r\n", c->rest.ptr[0], 4)) {
+		if (memchr(" \t\r\n", AT(c->rest, 0), 4)) {
 			take(c, 1);
-		} else if (c->rest.ptr[0] == '#') {
+		} else if (AT(c->rest, 0) == '#') {
 			take_line(c);
 		} else if (slice_starts_with(c->rest, SLICE("/*"))) {
 			size_t end = 2 + slice_find(slice_from(c->rest, 2), SLICE("*/"));
@@ -49,8 +49,8 @@ static bool skip_space(struct compiler *c)
 size_t identifier_length(struct slice text)
 {
 	size_t len = 0;
-	while (len < text.len && (ascii_is_alpha(text.ptr[len]) || text.ptr[len] == '_' ||
-					 (len && ascii_is_digit(text.ptr[len]))))
+	while (len < text.len && (ascii_is_alpha(AT(text, len)) || AT(text, len) == '_' ||
+					 (len && ascii_is_digit(AT(text, len)))))
 		len++;
 	return len;
 }
@@ -58,12 +58,12 @@ size_t identifier_length(struct slice text)
 static bool read_number(struct compiler *c)
 {
 	size_t len = 0;
-	while (len < c->rest.len && ascii_is_digit(c->rest.ptr[len]))
+	while (len < c->rest.len && ascii_is_digit(AT(c->rest, len)))
 		len++;
 	c->token.kind = TOKEN_NUMBER;
 	bool fits = slice_parse_u64(take(c, len), &c->token.number);
 	static const char units[] = "KMG";
-	const char *unit = c->rest.len ? memchr(units, ascii_upper(c->rest.ptr[0]), 3) : NULL;
+	const char *unit = c->rest.len ? memchr(units, ascii_upper(AT(c->rest, 0)), 3) : NULL;
 	unsigned shift = unit ? 10 * (unsigned)(unit - units + 1) : 0;
 	take(c, unit != NULL);
 	if (!fits || c->token.number > (uint64_t)INT64_MAX >> shift)
@@ -78,15 +78,15 @@ static bool read_quoted(struct compiler *c, struct buf *text)
 {
 	take(c, 1);
 	for (size_t i = 0; i < c->rest.len; i++) {
-		if (c->rest.ptr[i] == '"') {
+		if (AT(c->rest, i) == '"') {
 			take(c, i + 1);
 			return true;
 		}
-		if (c->rest.ptr[i] == '\\' && i + 1 < c->rest.len)
+		if (AT(c->rest, i) == '\\' && i + 1 < c->rest.len)
 			i++;
-		if (c->rest.ptr[i] == '\n' && (!i || c->rest.ptr[i - 1] != '\r'))
+		if (AT(c->rest, i) == '\n' && (!i || AT(c->rest, i - 1) != '\r'))
 			buf_append_char(text, '\r');
-		buf_append_char(text, c->rest.ptr[i]);
+		buf_append_char(text, AT(c->rest, i));
 	}
 	return compile_fail(c, c->token.place, "the string is not closed with a double quote");
 }
@@ -95,7 +95,7 @@ static bool read_lines(struct compiler *c, struct buf *text)
 {
 	take(c, strlen("text:"));
 	struct slice after = slice_trim(take_line(c));
-	if (after.len && after.ptr[0] != '#')
+	if (after.len && AT(after, 0) != '#')
 		return compile_fail(
 			c, c->token.place, "the text must begin on the line after text:");
 	while (c->rest.len) {
@@ -111,7 +111,7 @@ static bool read_lines(struct compiler *c, struct buf *text)
 static bool read_string(struct compiler *c)
 {
 	struct buf text = buf_heap();
-	bool is_read = c->rest.ptr[0] == '"' ? read_quoted(c, &text) : read_lines(c, &text);
+	bool is_read = AT(c->rest, 0) == '"' ? read_quoted(c, &text) : read_lines(c, &text);
 	c->token.kind = TOKEN_STRING;
 	c->token.text = arena_dup(&c->program->arena, buf_as_slice(&text));
 	c->program->bytes += text.len;
@@ -128,7 +128,7 @@ bool lexer_advance(struct compiler *c)
 	c->token = (struct token){.kind = TOKEN_END, .place = c->place};
 	if (!c->rest.len)
 		return true;
-	char first = c->rest.ptr[0];
+	char first = AT(c->rest, 0);
 	if (first == '"' || slice_starts_with_nocase(c->rest, SLICE("text:")))
 		return read_string(c);
 	if (ascii_is_digit(first))

@@ -62,7 +62,7 @@ const char *mailto_parse(struct arena *arena, struct slice uri, struct mailto *r
 	if (uri.len > URI_MAX)
 		return "it is longer than 64 KiB";
 	for (size_t i = 0; i < uri.len; i++)
-		if ((unsigned char)uri.ptr[i] <= ' ')
+		if ((unsigned char)AT(uri, i) <= ' ')
 			return "spaces and control characters must be percent-encoded";
 	struct slice rest = slice_from(uri, strlen("mailto:")), part;
 	slice_split(&rest, '?', &part);

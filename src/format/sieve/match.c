@@ -49,9 +49,9 @@ static struct slice to_upper(char *restrict out, struct slice text)
 static struct slice to_number(struct slice text)
 {
 	size_t start = 0, end = 0;
-	while (end < text.len && ascii_is_digit(text.ptr[end]))
+	while (end < text.len && ascii_is_digit(AT(text, end)))
 		end++;
-	while (start + 1 < end && text.ptr[start] == '0')
+	while (start + 1 < end && AT(text, start) == '0')
 		start++;
 	return slice_range(text, start, end);
 }
@@ -68,7 +68,7 @@ static struct slice fold(struct arena *arena, enum match_comparator comparator, 
 static size_t character_length(struct slice text, size_t at)
 {
 	size_t len = 1;
-	while (at + len < text.len && (text.ptr[at + len] & 0xc0) == 0x80 && len < 4)
+	while (at + len < text.len && (AT(text, at + len) & 0xc0) == 0x80 && len < 4)
 		len++;
 	return len;
 }
@@ -110,7 +110,7 @@ static void capture(struct wildcard *w, size_t start, size_t end)
 static bool take_segment(struct wildcard *w)
 {
 	while (w->in_pattern < w->pattern.len) {
-		char c = w->pattern.ptr[w->in_pattern];
+		char c = AT(w->pattern, w->in_pattern);
 		if (c == '*')
 			return true;
 		if (w->in_value == w->value.len)
@@ -123,8 +123,8 @@ static bool take_segment(struct wildcard *w)
 			continue;
 		}
 		if (c == '\\' && w->in_pattern < w->pattern.len)
-			c = w->pattern.ptr[w->in_pattern++];
-		if (w->value.ptr[w->in_value++] != c)
+			c = AT(w->pattern, w->in_pattern++);
+		if (AT(w->value, w->in_value++) != c)
 			return false;
 	}
 	return w->in_value == w->value.len;
@@ -134,11 +134,11 @@ static enum match_result take_star(struct wildcard *w, uint64_t *steps)
 {
 	const size_t segment = ++w->in_pattern, start = w->in_value, count = w->count;
 	bool is_last = segment == w->pattern.len;
-	bool is_plain = !is_last && !memchr("*?\\", w->pattern.ptr[segment], 3);
+	bool is_plain = !is_last && !memchr("*?\\", AT(w->pattern, segment), 3);
 	for (size_t at = is_last ? w->value.len : start; at <= w->value.len;
 		at += w->is_unicode ? character_length(w->value, at) : 1) {
 		if (is_plain)
-			at += slice_find_char(slice_from(w->value, at), w->pattern.ptr[segment]);
+			at += slice_find_char(slice_from(w->value, at), AT(w->pattern, segment));
 		w->in_pattern = segment;
 		w->in_value = at;
 		w->count = count;
@@ -159,7 +159,7 @@ static size_t unfolded_offset(struct arena *arena, struct slice text, size_t off
 	for (size_t folded = 0; folded < offset && at < text.len;) {
 		struct slice one = slice_range(text, at, at + character_length(text, at));
 		struct arena_mark mark = arena_mark(arena);
-		folded += one.len == 1 && !(one.ptr[0] & 0x80) ? 1 : casemap_key(arena, one).len;
+		folded += one.len == 1 && !(AT(one, 0) & 0x80) ? 1 : casemap_key(arena, one).len;
 		arena_release(arena, mark);
 		at += one.len;
 	}

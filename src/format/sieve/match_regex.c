@@ -33,14 +33,14 @@ struct translation {
 
 static char take(struct translation *t)
 {
-	char c = t->rest.ptr[0];
+	char c = AT(t->rest, 0);
 	t->rest = slice_from(t->rest, 1);
 	return c;
 }
 
 static bool take_if(struct translation *t, char c)
 {
-	if (!t->rest.len || t->rest.ptr[0] != c)
+	if (!t->rest.len || AT(t->rest, 0) != c)
 		return false;
 	take(t);
 	return true;
@@ -66,11 +66,11 @@ static const char *translate_class(struct translation *t)
 	if (end[0] != ':') {
 		if (len != 1)
 			return "a collating element must be one character";
-		put_literal(t, name.ptr[0]);
+		put_literal(t, AT(name, 0));
 		return NULL;
 	}
 	for (size_t i = 0; i < len; i++)
-		if (!ascii_is_alpha(name.ptr[i]))
+		if (!ascii_is_alpha(AT(name, i)))
 			return "unknown character class";
 	buf_printf(&t->out, "[:" SLICE_FMT ":]", SLICE_ARG(name));
 	return NULL;
@@ -86,7 +86,7 @@ static const char *translate_brackets(struct translation *t)
 			buf_append_char(&t->out, c);
 			return NULL;
 		}
-		if (c == '[' && t->rest.len && memchr(":.=", t->rest.ptr[0], 3)) {
+		if (c == '[' && t->rest.len && memchr(":.=", AT(t->rest, 0), 3)) {
 			const char *problem = translate_class(t);
 			if (problem)
 				return problem;

@@ -16,7 +16,7 @@ uint32_t view_name_hash(struct slice name)
 {
 	uint32_t hash = 0;
 	for (size_t i = 0; i < name.len; i++)
-		hash = hash * 33 + ((unsigned char)name.ptr[i] | 0x20);
+		hash = hash * 33 + ((unsigned char)AT(name, i) | 0x20);
 	return hash;
 }
 
@@ -81,8 +81,8 @@ struct slice view_text(struct message_view *view, struct view_field *field)
 static bool needs_quotes(struct slice local)
 {
 	for (size_t i = 0; i < local.len; i++)
-		if ((unsigned char)local.ptr[i] <= ' ' ||
-			memchr("()<>[]:;@\\,\"", local.ptr[i], 12))
+		if ((unsigned char)AT(local, i) <= ' ' ||
+			memchr("()<>[]:;@\\,\"", AT(local, i), 12))
 			return true;
 	return local.len == 0;
 }
@@ -98,9 +98,9 @@ static struct view_address address_of(struct arena *arena, struct slice local, s
 	if (quotes)
 		all[len++] = '"';
 	for (size_t i = 0; i < local.len; i++) {
-		if (local.ptr[i] == '"' || local.ptr[i] == '\\')
+		if (AT(local, i) == '"' || AT(local, i) == '\\')
 			all[len++] = '\\';
-		all[len++] = local.ptr[i];
+		all[len++] = AT(local, i);
 	}
 	if (quotes)
 		all[len++] = '"';
@@ -144,12 +144,12 @@ struct view_address view_envelope_address(struct arena *arena, struct slice text
 		return (struct view_address){.all = text};
 	struct slice local = slice_range(text, 0, (size_t)(at - text.ptr));
 	struct slice domain = slice_from(text, local.len + 1);
-	if (local.len >= 2 && local.ptr[0] == '"' && local.ptr[local.len - 1] == '"') {
+	if (local.len >= 2 && AT(local, 0) == '"' && AT(local, local.len - 1) == '"') {
 		char *plain = arena_alloc_raw(arena, local.len);
 		size_t len = 0;
 		for (size_t i = 1; i + 1 < local.len; i++) {
-			i += local.ptr[i] == '\\';
-			plain[len++] = local.ptr[i];
+			i += AT(local, i) == '\\';
+			plain[len++] = AT(local, i);
 		}
 		return address_of(arena, slice_of(plain, len), domain);
 	}
@@ -238,7 +238,7 @@ struct slice view_parameter(
 	struct arena *arena, const struct mime_parameter *first, struct slice name)
 {
 	for (const struct mime_parameter *p = first; p; p = p->next) {
-		if (p->name.len != name.len + 1 || p->name.ptr[name.len] != '*' ||
+		if (p->name.len != name.len + 1 || AT(p->name, name.len) != '*' ||
 			!slice_starts_with_nocase(p->name, name))
 			continue;
 		struct slice charset, bytes;

@@ -37,7 +37,7 @@ static void write_into_uri(struct buf *out, struct slice value)
 {
 	bool is_whole = out->len == 0;
 	for (size_t i = 0; i < value.len; i++) {
-		unsigned char c = (unsigned char)value.ptr[i];
+		unsigned char c = (unsigned char)AT(value, i);
 		if (!is_whole && (c <= ' ' || c == '&' || c == '?'))
 			buf_printf(out, "%%%02X", c);
 		else

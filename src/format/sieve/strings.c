@@ -28,15 +28,15 @@ static size_t decode_sequence(struct slice text, struct buf *out, bool *ret_is_o
 		return 0;
 	size_t at = slice_find_char(text, ':') + 1;
 	for (size_t count = 0;; count++) {
-		while (at < text.len && memchr(" \t\r\n", text.ptr[at], 4))
+		while (at < text.len && memchr(" \t\r\n", AT(text, at), 4))
 			at++;
-		if (count && at < text.len && text.ptr[at] == '}')
+		if (count && at < text.len && AT(text, at) == '}')
 			return at + 1;
 		size_t start = at;
 		uint32_t code = 0;
-		for (; at < text.len && hex_digit(text.ptr[at]) >= 0; at++)
+		for (; at < text.len && hex_digit(AT(text, at)) >= 0; at++)
 			if (code <= CODE_POINT_MAX)
-				code = code * 16 + (uint32_t)hex_digit(text.ptr[at]);
+				code = code * 16 + (uint32_t)hex_digit(AT(text, at));
 		if (at == start || (is_hex && at - start > 2))
 			return 0;
 		if (is_hex)
@@ -61,7 +61,7 @@ static bool decode_characters(struct compiler *c, struct string *string)
 				"a Unicode character must be in 0 to D7FF or E000 to 10FFFF");
 		if (!len) {
 			out.len = before;
-			buf_append_char(&out, rest.ptr[len++]);
+			buf_append_char(&out, AT(rest, len++));
 		}
 		rest = slice_from(rest, len);
 	}
@@ -123,7 +123,7 @@ bool string_declare_global(struct compiler *c, const struct string *string)
 static size_t digits_length(struct slice text)
 {
 	size_t len = 0;
-	while (len < text.len && ascii_is_digit(text.ptr[len]))
+	while (len < text.len && ascii_is_digit(AT(text, len)))
 		len++;
 	return len;
 }
@@ -141,16 +141,16 @@ static struct slice reference_at(struct slice text)
 		at += len;
 		if (!len || at == text.len)
 			return SLICE_NONE;
-		if (text.ptr[at] == '}')
+		if (AT(text, at) == '}')
 			return slice_range(text, 0, at);
-		if (text.ptr[at] != '.' || is_number)
+		if (AT(text, at) != '.' || is_number)
 			return SLICE_NONE;
 	}
 }
 
 static bool resolve_reference(struct compiler *c, struct piece *piece, struct place place)
 {
-	if (!ascii_is_digit(piece->text.ptr[0])) {
+	if (!ascii_is_digit(AT(piece->text, 0))) {
 		piece->kind = PIECE_VARIABLE;
 		return use_variable(c, piece->text, place, &piece->index);
 	}

@@ -158,8 +158,8 @@ static void write_into_entity(struct buf *out, struct slice value)
 			    slice_find(so_far, SLICE("\r\n\r\n")) == so_far.len;
 	buf_append(out, value);
 	for (size_t i = so_far.len; i < out->len && is_in_header; i++)
-		if (out->ptr[i] == '\r' || out->ptr[i] == '\n')
-			out->ptr[i] = ' ';
+		if (AT(*out, i) == '\r' || AT(*out, i) == '\n')
+			AT(*out, i) = ' ';
 }
 
 static void put_subject(struct run *run, const struct node *node, struct buf *out)

@@ -20,14 +20,14 @@ struct slice first_characters(struct slice text, uint64_t count)
 {
 	size_t len = 0;
 	for (; len < text.len; len++)
-		if (!is_continuation(text.ptr[len]) && count-- == 0)
+		if (!is_continuation(AT(text, len)) && count-- == 0)
 			break;
 	return slice_range(text, 0, len);
 }
 
 struct slice first_bytes(struct slice text, size_t len)
 {
-	for (int i = 0; i < 3 && len && len < text.len && is_continuation(text.ptr[len]); i++)
+	for (int i = 0; i < 3 && len && len < text.len && is_continuation(AT(text, len)); i++)
 		len--;
 	return slice_range(text, 0, len);
 }
@@ -54,7 +54,7 @@ bool is_listed(struct slice list, struct slice word)
 static bool is_plain_text(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if ((unsigned char)text.ptr[i] < ' ' || text.ptr[i] == 0x7f)
+		if ((unsigned char)AT(text, i) < ' ' || AT(text, i) == 0x7f)
 			return false;
 	return utf8_is_valid(text);
 }
@@ -63,7 +63,7 @@ static bool is_plain_text(struct slice text)
 static bool consists_of(struct slice text, const char *others, bool allows_utf8)
 {
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
+		char c = AT(text, i);
 		if (!ascii_is_alpha(c) && !ascii_is_digit(c) && !(c && strchr(others, c)) &&
 			!(allows_utf8 && (c & 0x80)))
 			return false;
@@ -73,11 +73,11 @@ static bool consists_of(struct slice text, const char *others, bool allows_utf8)
 
 static bool is_quoted_string(struct slice text)
 {
-	if (text.len < 2 || text.ptr[0] != '"')
+	if (text.len < 2 || AT(text, 0) != '"')
 		return false;
 	size_t at = 1;
-	while (at < text.len && text.ptr[at] != '"')
-		at += text.ptr[at] == '\\' ? 2 : 1;
+	while (at < text.len && AT(text, at) != '"')
+		at += AT(text, at) == '\\' ? 2 : 1;
 	return at == text.len - 1;
 }
 
@@ -108,14 +108,14 @@ static bool unquote_name(struct arena *arena, struct slice text, struct slice *r
 	struct buf name = buf_in(arena);
 	bool is_quoted = false;
 	for (size_t i = 0; i < text.len; i++) {
-		if (text.ptr[i] == '"') {
+		if (AT(text, i) == '"') {
 			is_quoted = !is_quoted;
 			continue;
 		}
-		if (!is_quoted && memchr("@<>", text.ptr[i], 3))
+		if (!is_quoted && memchr("@<>", AT(text, i), 3))
 			return false;
-		i += is_quoted && text.ptr[i] == '\\' && i + 1 < text.len;
-		buf_append_char(&name, text.ptr[i]);
+		i += is_quoted && AT(text, i) == '\\' && i + 1 < text.len;
+		buf_append_char(&name, AT(text, i));
 	}
 	*ret_name = buf_as_slice(&name);
 	return !is_quoted;
@@ -124,7 +124,7 @@ static bool unquote_name(struct arena *arena, struct slice text, struct slice *r
 /* Takes "<...>" or "(...)" off the end of the text. */
 static bool take_last(struct slice *text, const char *brackets, struct slice *ret_inside)
 {
-	if (!text->len || text->ptr[text->len - 1] != brackets[1])
+	if (!text->len || AT(*text, text->len - 1) != brackets[1])
 		return false;
 	const char *open = memrchr(text->ptr, brackets[0], text->len);
 	if (!open)
@@ -152,10 +152,10 @@ bool mailbox_parse(struct arena *arena, struct slice text, struct mailbox *ret_m
 bool zone_parse(struct slice text, int32_t *ret_minutes)
 {
 	uint32_t digits;
-	if (text.len != 5 || (text.ptr[0] != '+' && text.ptr[0] != '-') ||
+	if (text.len != 5 || (AT(text, 0) != '+' && AT(text, 0) != '-') ||
 		!slice_parse_u32(slice_from(text, 1), &digits))
 		return false;
-	*ret_minutes = (int32_t)(digits / 100 * 60 + digits % 100) * (text.ptr[0] == '-' ? -1 : 1);
+	*ret_minutes = (int32_t)(digits / 100 * 60 + digits % 100) * (AT(text, 0) == '-' ? -1 : 1);
 	return true;
 }
 
@@ -172,8 +172,8 @@ enum date_part date_part_named(struct slice name)
 static bool is_field_name(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if ((unsigned char)text.ptr[i] <= ' ' || (unsigned char)text.ptr[i] >= 0x7f ||
-			text.ptr[i] == ':')
+		if ((unsigned char)AT(text, i) <= ' ' || (unsigned char)AT(text, i) >= 0x7f ||
+			AT(text, i) == ':')
 			return false;
 	return text.len && text.len <= FIELD_NAME_MAX;
 }
@@ -206,7 +206,7 @@ static const char *expectation(struct arena *arena, enum value_kind kind, struct
 	if (kind == VALUE_ZONE && !zone_parse(text, &minutes))
 		return "a time zone such as \"+0100\"";
 	if ((kind == VALUE_SPECIAL_USE || kind == VALUE_SPECIAL_USES) &&
-		!(is_name(text) && text.ptr[0] == '\\' &&
+		!(is_name(text) && AT(text, 0) == '\\' &&
 			consists_of(slice_from(text, 1), "-_.", false)))
 		return "a special-use attribute such as \"\\\\Junk\"";
 	if (kind == VALUE_IMPORTANCE && !is_listed(SLICE("1 2 3"), text))

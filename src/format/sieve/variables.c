@@ -97,9 +97,9 @@ static struct slice quote(struct arena *arena, struct slice value, struct slice 
 {
 	struct buf out = buf_in(arena);
 	for (size_t i = 0; i < value.len; i++) {
-		if (slice_find_char(special, value.ptr[i]) < special.len)
+		if (slice_find_char(special, AT(value, i)) < special.len)
 			buf_append_char(&out, '\\');
-		buf_append_char(&out, value.ptr[i]);
+		buf_append_char(&out, AT(value, i));
 	}
 	return buf_as_slice(&out);
 }
@@ -109,7 +109,7 @@ static struct slice encode_url(struct arena *arena, struct slice value)
 	static const char digits[] = "0123456789ABCDEF";
 	struct buf out = buf_in(arena);
 	for (size_t i = 0; i < value.len; i++) {
-		char c = value.ptr[i];
+		char c = AT(value, i);
 		const char escape[] = {'%', digits[(c >> 4) & 15], digits[c & 15]};
 		bool is_plain = ascii_is_alpha(c) || ascii_is_digit(c) || memchr("-._~", c, 4);
 		buf_append(&out, is_plain ? slice_of(&c, 1) : slice_of(escape, 3));
@@ -121,7 +121,7 @@ static struct slice length_of(struct arena *arena, struct slice value)
 {
 	size_t count = 0;
 	for (size_t i = 0; i < value.len; i++)
-		count += (value.ptr[i] & 0xc0) != 0x80;
+		count += (AT(value, i) & 0xc0) != 0x80;
 	return slice_from_cstr(arena_printf(arena, "%zu", count));
 }
 

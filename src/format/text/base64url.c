@@ -10,10 +10,10 @@ const char *base64url_encode(struct arena *arena, struct slice bytes)
 	base64_encode(&text, bytes);
 	text.len = slice_find_char(buf_as_slice(&text), '=');
 	for (size_t i = 0; i < text.len; i++) {
-		if (text.ptr[i] == '+')
-			text.ptr[i] = '-';
-		if (text.ptr[i] == '/')
-			text.ptr[i] = '_';
+		if (AT(text, i) == '+')
+			AT(text, i) = '-';
+		if (AT(text, i) == '/')
+			AT(text, i) = '_';
 	}
 	buf_append_char(&text, '\0');
 	return text.ptr;
@@ -24,12 +24,12 @@ bool base64url_decode(struct arena *arena, struct slice text, struct slice *ret_
 	struct buf plain = buf_in(arena);
 	buf_append(&plain, text);
 	for (size_t i = 0; i < plain.len; i++) {
-		if (plain.ptr[i] == '+' || plain.ptr[i] == '/')
+		if (AT(plain, i) == '+' || AT(plain, i) == '/')
 			return false;
-		if (plain.ptr[i] == '-')
-			plain.ptr[i] = '+';
-		if (plain.ptr[i] == '_')
-			plain.ptr[i] = '/';
+		if (AT(plain, i) == '-')
+			AT(plain, i) = '+';
+		if (AT(plain, i) == '_')
+			AT(plain, i) = '/';
 	}
 	while (plain.len % 4)
 		buf_append_char(&plain, '=');

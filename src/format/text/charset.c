@@ -26,7 +26,7 @@ static size_t ascii_length(struct slice text)
 		if (eight & 0x8080808080808080U)
 			break;
 	}
-	while (at < text.len && (unsigned char)text.ptr[at] < 0x80)
+	while (at < text.len && (unsigned char)AT(text, at) < 0x80)
 		at++;
 	return at;
 }
@@ -73,7 +73,7 @@ static struct slice from_latin10(struct arena *arena, struct slice bytes)
 	char *utf8 = arena_alloc_raw(arena, bytes.len * 3);
 	int32_t len = 0;
 	for (size_t i = 0; i < bytes.len; i++) {
-		unsigned char c = (unsigned char)bytes.ptr[i];
+		unsigned char c = (unsigned char)AT(bytes, i);
 		UChar32 code = c < 0xa0 ? c : from_a0[c - 0xa0];
 		U8_APPEND_UNSAFE(utf8, len, code);
 	}
@@ -149,7 +149,7 @@ bool utf8_is_valid(struct slice text)
 {
 	size_t i = 0;
 	while (i < text.len) {
-		unsigned char c = (unsigned char)text.ptr[i];
+		unsigned char c = (unsigned char)AT(text, i);
 		if (c < 0x80) {
 			i += ascii_length(slice_from(text, i));
 			continue;
@@ -228,7 +228,7 @@ static struct slice fold_ascii(struct arena *arena, struct slice text)
 {
 	char *folded = arena_alloc_raw(arena, text.len + 1);
 	for (size_t i = 0; i < text.len; i++)
-		folded[i] = ascii_lower(text.ptr[i]);
+		folded[i] = ascii_lower(AT(text, i));
 	return slice_of(folded, text.len);
 }
 
@@ -248,7 +248,7 @@ static size_t unicode_length(struct slice text)
 {
 	size_t end = 0;
 	for (size_t at = 0; at < text.len && at < end + ASCII_RUN_MIN; at++)
-		if ((unsigned char)text.ptr[at] >= 0x80)
+		if ((unsigned char)AT(text, at) >= 0x80)
 			end = at + 1;
 	return end;
 }
@@ -283,7 +283,7 @@ static size_t piece_length(struct slice text)
 	if (line)
 		return (size_t)(line - text.ptr) + 1;
 	size_t end = PIECE_SIZE;
-	while (end > PIECE_SIZE - 4 && ((unsigned char)text.ptr[end] & 0xc0) == 0x80)
+	while (end > PIECE_SIZE - 4 && ((unsigned char)AT(text, end) & 0xc0) == 0x80)
 		end--;
 	return end;
 }

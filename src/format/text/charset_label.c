@@ -104,7 +104,7 @@ const struct charset *charset_find(struct slice label)
 	if (slice_starts_with_nocase(label, SLICE("x-")))
 		label = slice_from(label, 2);
 	for (size_t i = 0; i < label.len; i++) {
-		char c = label.ptr[i];
+		char c = AT(label, i);
 		if (ascii_is_alpha(c) || ascii_is_digit(c))
 			key[len++] = ascii_lower(c);
 		else if (c < ' ' || c > '~')

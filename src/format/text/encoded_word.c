@@ -22,10 +22,10 @@ static bool take_word(struct slice text, struct word *ret_word)
 	text = slice_range(text, 0, WORD_MAX);
 	struct slice rest = slice_from(text, 2);
 	size_t first = slice_find_char(rest, '?');
-	if (first + 2 >= rest.len || rest.ptr[first + 2] != '?')
+	if (first + 2 >= rest.len || AT(rest, first + 2) != '?')
 		return false;
 	ret_word->charset = slice_range(rest, 0, first);
-	ret_word->encoding = ascii_lower(rest.ptr[first + 1]);
+	ret_word->encoding = ascii_lower(AT(rest, first + 1));
 	rest = slice_from(rest, first + 3);
 	size_t end = slice_find(rest, SLICE("?="));
 	if (end == rest.len)
@@ -44,10 +44,10 @@ static struct slice decode_q(struct arena *arena, struct slice text)
 	char *bytes = arena_alloc_raw(arena, text.len + 1);
 	size_t len = 0;
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
-		if (c == '=' && i + 2 < text.len && hex_digit(text.ptr[i + 1]) >= 0 &&
-			hex_digit(text.ptr[i + 2]) >= 0) {
-			c = (char)(hex_digit(text.ptr[i + 1]) * 16 + hex_digit(text.ptr[i + 2]));
+		char c = AT(text, i);
+		if (c == '=' && i + 2 < text.len && hex_digit(AT(text, i + 1)) >= 0 &&
+			hex_digit(AT(text, i + 2)) >= 0) {
+			c = (char)(hex_digit(AT(text, i + 1)) * 16 + hex_digit(AT(text, i + 2)));
 			i += 2;
 		} else if (c == '_') {
 			c = ' ';
@@ -86,7 +86,7 @@ static void decode_run(struct arena *arena, struct buf *out, struct slice *text,
 		buf_append(&bytes, piece);
 		*text = slice_from(*text, word.length);
 		size_t space = 0;
-		while (space < text->len && (text->ptr[space] == ' ' || text->ptr[space] == '\t'))
+		while (space < text->len && (AT(*text, space) == ' ' || AT(*text, space) == '\t'))
 			space++;
 		struct slice next = slice_from(*text, space);
 		struct word following;
@@ -139,10 +139,10 @@ bool encoded_parameter_split(
 	char *bytes = arena_alloc_raw(arena, rest.len + 1);
 	size_t len = 0;
 	for (size_t i = 0; i < rest.len; i++) {
-		char c = rest.ptr[i];
-		if (c == '%' && i + 2 < rest.len && hex_digit(rest.ptr[i + 1]) >= 0 &&
-			hex_digit(rest.ptr[i + 2]) >= 0) {
-			c = (char)(hex_digit(rest.ptr[i + 1]) * 16 + hex_digit(rest.ptr[i + 2]));
+		char c = AT(rest, i);
+		if (c == '%' && i + 2 < rest.len && hex_digit(AT(rest, i + 1)) >= 0 &&
+			hex_digit(AT(rest, i + 2)) >= 0) {
+			c = (char)(hex_digit(AT(rest, i + 1)) * 16 + hex_digit(AT(rest, i + 2)));
 			i += 2;
 		}
 		bytes[len++] = c;

@@ -50,7 +50,7 @@ static bool is_base64_line(struct slice text, size_t at)
 	struct slice line = slice_from(text, at);
 	line = slice_trim(slice_range(line, 0, slice_find_char(line, '\n')));
 	for (size_t i = 0; i < line.len; i++)
-		if (base64_digit(line.ptr[i]) < 0 && line.ptr[i] != '=')
+		if (base64_digit(AT(line, i)) < 0 && AT(line, i) != '=')
 			return false;
 	return true;
 }
@@ -63,13 +63,13 @@ static struct slice decode_base64(struct arena *arena, struct slice text)
 	unsigned digits = 0;
 	bool is_padded = false;
 	for (size_t i = 0; i < text.len; i++) {
-		int digit = base64_digit(text.ptr[i]);
-		bool begins_line = i && text.ptr[i - 1] == '\n';
+		int digit = base64_digit(AT(text, i));
+		bool begins_line = i && AT(text, i - 1) == '\n';
 		if (is_padded && begins_line && !is_base64_line(text, i))
 			break;
 		if (digit < 0) {
 			/* Padding ends a group. */
-			if (text.ptr[i] == '=') {
+			if (AT(text, i) == '=') {
 				digits = 0;
 				is_padded = true;
 			}
@@ -89,10 +89,10 @@ static struct slice decode_base64(struct arena *arena, struct slice text)
 static size_t trailing_space(struct slice text, size_t at)
 {
 	size_t end = at;
-	while (end < text.len && (text.ptr[end] == ' ' || text.ptr[end] == '\t'))
+	while (end < text.len && (AT(text, end) == ' ' || AT(text, end) == '\t'))
 		end++;
-	bool ends_line = end == text.len || text.ptr[end] == '\n' ||
-			 (text.ptr[end] == '\r' && end + 1 < text.len && text.ptr[end + 1] == '\n');
+	bool ends_line = end == text.len || AT(text, end) == '\n' ||
+			 (AT(text, end) == '\r' && end + 1 < text.len && AT(text, end + 1) == '\n');
 	return ends_line ? end - at : 0;
 }
 
@@ -100,15 +100,15 @@ static size_t trailing_space(struct slice text, size_t at)
  * stray `=`. */
 static size_t decode_escape(struct slice text, size_t at, int *ret_byte)
 {
-	if (at + 2 < text.len && hex_digit(text.ptr[at + 1]) >= 0 &&
-		hex_digit(text.ptr[at + 2]) >= 0) {
-		*ret_byte = hex_digit(text.ptr[at + 1]) * 16 + hex_digit(text.ptr[at + 2]);
+	if (at + 2 < text.len && hex_digit(AT(text, at + 1)) >= 0 &&
+		hex_digit(AT(text, at + 2)) >= 0) {
+		*ret_byte = hex_digit(AT(text, at + 1)) * 16 + hex_digit(AT(text, at + 2));
 		return 3;
 	}
 	size_t end = at + 1 + trailing_space(text, at + 1);
-	if (end < text.len && text.ptr[end] == '\r')
+	if (end < text.len && AT(text, end) == '\r')
 		end++;
-	if (end >= text.len || text.ptr[end] == '\n') {
+	if (end >= text.len || AT(text, end) == '\n') {
 		*ret_byte = -1;
 		return MIN_OF(end + 1, text.len) - at;
 	}
@@ -122,7 +122,7 @@ static struct slice decode_quoted_printable(struct arena *arena, struct slice te
 	size_t len = 0;
 	size_t i = 0;
 	while (i < text.len) {
-		char c = text.ptr[i];
+		char c = AT(text, i);
 		if (c == '=') {
 			int byte;
 			i += decode_escape(text, i, &byte);
@@ -137,9 +137,9 @@ static struct slice decode_quoted_printable(struct arena *arena, struct slice te
 		}
 		/* Copy a whole run of spaces here, or trailing_space would rescan it for each. */
 		do {
-			bytes[len++] = text.ptr[i++];
+			bytes[len++] = AT(text, i++);
 		} while (i < text.len && (c == ' ' || c == '\t') &&
-			 (text.ptr[i] == ' ' || text.ptr[i] == '\t'));
+			 (AT(text, i) == ' ' || AT(text, i) == '\t'));
 	}
 	return slice_of(bytes, len);
 }
@@ -160,7 +160,7 @@ bool base64_decode(struct arena *arena, struct slice text, struct slice *ret_byt
 		return false;
 	size_t padding = slice_ends_with(text, SLICE("==")) ? 2 : slice_ends_with(text, SLICE("="));
 	for (size_t i = 0; i + padding < text.len; i++)
-		if (base64_digit(text.ptr[i]) < 0)
+		if (base64_digit(AT(text, i)) < 0)
 			return false;
 	*ret_bytes = decode_base64(arena, text);
 	return true;
@@ -172,7 +172,7 @@ void base64_encode(struct buf *out, struct slice bytes)
 		size_t have = MIN_OF(bytes.len - i, 3);
 		uint32_t group = 0;
 		for (size_t j = 0; j < 3; j++)
-			group = group << 8 | (j < have ? (unsigned char)bytes.ptr[i + j] : 0);
+			group = group << 8 | (j < have ? (unsigned char)AT(bytes, i + j) : 0);
 		for (size_t j = 0; j < 4; j++)
 			buf_append_char(
 				out, j <= have ? alphabet[group >> (18 - 6 * j) & 63] : '=');
@@ -184,10 +184,10 @@ bool percent_decode(struct arena *arena, struct slice text, struct slice *ret_te
 	char *out = arena_alloc_raw(arena, text.len + 1);
 	size_t len = 0;
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
+		char c = AT(text, i);
 		if (c == '%') {
-			int high = i + 2 < text.len ? hex_digit(text.ptr[i + 1]) : -1;
-			int low = i + 2 < text.len ? hex_digit(text.ptr[i + 2]) : -1;
+			int high = i + 2 < text.len ? hex_digit(AT(text, i + 1)) : -1;
+			int low = i + 2 < text.len ? hex_digit(AT(text, i + 2)) : -1;
 			if (high < 0 || low < 0)
 				return false;
 			c = (char)(high * 16 + low);

@@ -17,12 +17,12 @@ static struct line take_line(struct slice *rest)
 	struct line line = {0};
 	size_t end = whole.len;
 	*rest = slice_from(*rest, whole.len);
-	end -= end && whole.ptr[end - 1] == '\n';
-	end -= end && whole.ptr[end - 1] == '\r';
-	while (line.depth < end && whole.ptr[line.depth] == '>')
+	end -= end && AT(whole, end - 1) == '\n';
+	end -= end && AT(whole, end - 1) == '\r';
+	while (line.depth < end && AT(whole, line.depth) == '>')
 		line.depth++;
 	/* RFC 3676 4.4: one leading space is stuffing. */
-	size_t start = line.depth + (line.depth < end && whole.ptr[line.depth] == ' ');
+	size_t start = line.depth + (line.depth < end && AT(whole, line.depth) == ' ');
 	line.marks = slice_range(whole, 0, line.depth ? start : 0);
 	line.text = slice_range(whole, start, end);
 	line.ending = slice_from(whole, end);

@@ -41,7 +41,7 @@ static const struct entity *read_named(struct slice text, bool in_attribute)
 {
 	size_t len = 0;
 	while (len < text.len && len <= NAME_MAX_LENGTH &&
-		(ascii_is_alpha(text.ptr[len]) || ascii_is_digit(text.ptr[len])))
+		(ascii_is_alpha(AT(text, len)) || ascii_is_digit(AT(text, len))))
 		len++;
 	const struct entity *entity = NULL;
 	struct slice after = slice_from(text, len);
@@ -58,19 +58,19 @@ static const struct entity *read_named(struct slice text, bool in_attribute)
 /* "&#228;", "&#xe4;"; the semicolon may be missing. */
 static bool read_number(struct slice text, size_t *ret_length, uint32_t *ret_code)
 {
-	bool is_hex = text.len > 2 && ascii_lower(text.ptr[2]) == 'x';
+	bool is_hex = text.len > 2 && ascii_lower(AT(text, 2)) == 'x';
 	size_t start = is_hex ? 3 : 2;
 	size_t at = start;
 	uint32_t code = 0;
 	for (; at < text.len; at++) {
-		int digit = hex_digit(text.ptr[at]);
+		int digit = hex_digit(AT(text, at));
 		if (digit < 0 || (!is_hex && digit > 9))
 			break;
 		code = MIN_OF(code * (is_hex ? 16 : 10) + (uint32_t)digit, CODE_MAX + 1U);
 	}
 	if (at == start)
 		return false;
-	*ret_length = at < text.len && text.ptr[at] == ';' ? at + 1 : at;
+	*ret_length = at < text.len && AT(text, at) == ';' ? at + 1 : at;
 	*ret_code = code >= 0x80 && code < 0xa0 ? windows_1252[code - 0x80] : code;
 	return true;
 }

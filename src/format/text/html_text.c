@@ -104,7 +104,7 @@ static struct slice take(struct slice *rest, size_t length)
 static struct slice take_name(struct slice *rest)
 {
 	size_t length = 0;
-	while (length < rest->len && is_name_char(rest->ptr[length]))
+	while (length < rest->len && is_name_char(AT(*rest, length)))
 		length++;
 	return take(rest, length);
 }
@@ -112,7 +112,7 @@ static struct slice take_name(struct slice *rest)
 static void skip_spaces(struct slice *rest)
 {
 	size_t length = 0;
-	while (length < rest->len && is_space(rest->ptr[length]))
+	while (length < rest->len && is_space(AT(*rest, length)))
 		length++;
 	take(rest, length);
 }
@@ -120,14 +120,14 @@ static void skip_spaces(struct slice *rest)
 static struct slice take_value(struct slice *rest)
 {
 	size_t length = 0;
-	char quote = rest->len ? rest->ptr[0] : '\0';
+	char quote = rest->len ? AT(*rest, 0) : '\0';
 	if (quote == '"' || quote == '\'') {
 		take(rest, 1);
 		struct slice value = take(rest, slice_find_char(*rest, quote));
 		take(rest, 1);
 		return value;
 	}
-	while (length < rest->len && !is_space(rest->ptr[length]) && rest->ptr[length] != '>')
+	while (length < rest->len && !is_space(AT(*rest, length)) && AT(*rest, length) != '>')
 		length++;
 	return take(rest, length);
 }
@@ -155,7 +155,7 @@ static bool take_attributes(struct document *document, struct slice *rest)
 {
 	while (rest->len) {
 		skip_spaces(rest);
-		if (rest->len && rest->ptr[0] == '>') {
+		if (rest->len && AT(*rest, 0) == '>') {
 			take(rest, 1);
 			return true;
 		}
@@ -165,7 +165,7 @@ static bool take_attributes(struct document *document, struct slice *rest)
 			continue;
 		}
 		skip_spaces(rest);
-		if (!rest->len || rest->ptr[0] != '=')
+		if (!rest->len || AT(*rest, 0) != '=')
 			continue;
 		take(rest, 1);
 		skip_spaces(rest);
@@ -204,7 +204,7 @@ static bool is_passed_over(const struct document *document, struct slice name)
 static bool take_tag(struct document *document)
 {
 	struct slice rest = slice_from(document->rest, 1);
-	bool is_end = rest.len && rest.ptr[0] == '/';
+	bool is_end = rest.len && AT(rest, 0) == '/';
 	if (document->has_no_ends)
 		return false;
 	if (slice_starts_with(rest, SLICE("!--"))) {
@@ -212,14 +212,14 @@ static bool take_tag(struct document *document)
 		document->rest = rest;
 		return true;
 	}
-	if (rest.len && (rest.ptr[0] == '!' || rest.ptr[0] == '?')) {
+	if (rest.len && (AT(rest, 0) == '!' || AT(rest, 0) == '?')) {
 		skip_behind(&rest, SLICE(">"));
 		document->rest = rest;
 		return true;
 	}
 	if (is_end)
 		take(&rest, 1);
-	if (!rest.len || !ascii_is_alpha(rest.ptr[0]))
+	if (!rest.len || !ascii_is_alpha(AT(rest, 0)))
 		return false;
 	struct slice name = take_name(&rest);
 	if (!take_attributes(document, &rest)) {
@@ -253,8 +253,8 @@ static void take_plain(struct document *document)
 {
 	size_t length = 0;
 	struct slice rest = document->rest;
-	while (length < rest.len && !is_space(rest.ptr[length]) && rest.ptr[length] != '<' &&
-		rest.ptr[length] != '&')
+	while (length < rest.len && !is_space(AT(rest, length)) && AT(rest, length) != '<' &&
+		AT(rest, length) != '&')
 		length++;
 	put(document, take(&document->rest, length));
 }
@@ -264,7 +264,7 @@ static struct slice convert(struct arena *arena, struct slice html, bool is_show
 	struct document document = {
 		.rest = html, .text = buf_in(arena), .aside = buf_in(arena), .is_shown = is_shown};
 	while (document.rest.len) {
-		char c = document.rest.ptr[0];
+		char c = AT(document.rest, 0);
 		if (is_space(c)) {
 			skip_spaces(&document.rest);
 			put_space(&document);
@@ -295,7 +295,7 @@ struct slice html_declared_charset(struct slice html)
 		while (tag.len && !slice_starts_with_nocase(tag, SLICE("charset")))
 			take(&tag, 1);
 		take(&tag, strlen("charset"));
-		while (tag.len && (is_space(tag.ptr[0]) || memchr("=\"'", tag.ptr[0], 3)))
+		while (tag.len && (is_space(AT(tag, 0)) || memchr("=\"'", AT(tag, 0), 3)))
 			take(&tag, 1);
 		if (tag.len)
 			return take_name(&tag);

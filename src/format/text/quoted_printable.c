@@ -6,8 +6,8 @@ void append_quoted_printable(struct buf *out, struct slice bytes)
 {
 	static const char hex[] = "0123456789ABCDEF";
 	for (size_t i = 0, column = 0; i < bytes.len; i++) {
-		unsigned char c = (unsigned char)bytes.ptr[i];
-		if (c == '\r' && i + 1 < bytes.len && bytes.ptr[i + 1] == '\n')
+		unsigned char c = (unsigned char)AT(bytes, i);
+		if (c == '\r' && i + 1 < bytes.len && AT(bytes, i + 1) == '\n')
 			continue;
 		if (c == '\n') {
 			buf_append(out, SLICE("\r\n"));
@@ -19,7 +19,7 @@ void append_quoted_printable(struct buf *out, struct slice bytes)
 			column = 0;
 		}
 		bool is_last =
-			i + 1 == bytes.len || bytes.ptr[i + 1] == '\r' || bytes.ptr[i + 1] == '\n';
+			i + 1 == bytes.len || AT(bytes, i + 1) == '\r' || AT(bytes, i + 1) == '\n';
 		bool is_plain = c == ' ' || c == '\t'
 					? !is_last
 					: c > ' ' && c < 0x7f && c != '=' && (column || c != '-');

@@ -54,7 +54,7 @@ static bool decode_run(struct buf *out, struct slice digits)
 	uint32_t bits = 0;
 	unsigned count = 0;
 	for (size_t i = 0; i < digits.len; i++) {
-		int digit = digit_of(digits.ptr[i]);
+		int digit = digit_of(AT(digits, i));
 		if (digit < 0)
 			return false;
 		bits = bits << 6 | (uint32_t)digit;
@@ -73,10 +73,10 @@ bool utf7_to_utf8(struct arena *arena, struct slice text, struct slice *ret_utf8
 {
 	struct buf out = buf_in(arena);
 	for (size_t i = 0; i < text.len; i++) {
-		if (!is_direct((unsigned char)text.ptr[i]))
+		if (!is_direct((unsigned char)AT(text, i)))
 			return false;
-		if (text.ptr[i] != '&') {
-			buf_append_char(&out, text.ptr[i]);
+		if (AT(text, i) != '&') {
+			buf_append_char(&out, AT(text, i));
 			continue;
 		}
 		struct slice rest = slice_from(text, i + 1);
@@ -88,8 +88,8 @@ bool utf7_to_utf8(struct arena *arena, struct slice text, struct slice *ret_utf8
 		else if (!decode_run(&out, slice_range(rest, 0, end)))
 			return false;
 		/* Adjacent runs are not canonical, and would give a mailbox a second name. */
-		if (end && end + 2 < rest.len && rest.ptr[end + 1] == '&' &&
-			rest.ptr[end + 2] != '-')
+		if (end && end + 2 < rest.len && AT(rest, end + 1) == '&' &&
+			AT(rest, end + 2) != '-')
 			return false;
 		i += end + 1;
 	}

@@ -26,7 +26,7 @@ static enum MHD_Result count_header(
 	count->transfer_encoding += slice_equal_nocase(key, SLICE("Transfer-Encoding"));
 	count->host += slice_equal_nocase(key, SLICE("Host"));
 	for (size_t i = 0; i < key.len; i++)
-		count->has_bad_name = count->has_bad_name || !is_name_character(key.ptr[i]);
+		count->has_bad_name = count->has_bad_name || !is_name_character(AT(key, i));
 	for (; value && *value; value++)
 		count->has_bad_value =
 			count->has_bad_value || ((uint8_t)*value < ' ' && *value != '\t');

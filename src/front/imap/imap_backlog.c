@@ -15,8 +15,8 @@ void imap_append_literal_bytes(struct buf *out, struct slice bytes, bool is_bina
 	size_t first_nul = out->len + (is_binary ? bytes.len : slice_find_char(bytes, 0));
 	buf_append(out, bytes);
 	for (size_t i = first_nul; i < out->len; i++)
-		if (!out->ptr[i])
-			out->ptr[i] = (char)0x80;
+		if (!AT(*out, i))
+			AT(*out, i) = (char)0x80;
 }
 
 void imap_backlog_add(struct imap_session *session, const struct download *download, bool is_binary)

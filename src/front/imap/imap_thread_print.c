@@ -11,7 +11,7 @@ static void write_number(struct buf *out, const struct thread_node *node)
 {
 	if (!node->number)
 		return;
-	if (out->ptr[out->len - 1] != '(')
+	if (AT(*out, out->len - 1) != '(')
 		buf_append_char(out, ' ');
 	buf_decimal(out, node->number);
 }

@@ -93,14 +93,14 @@ struct frame syntax_feed(void *state, unsigned mode, struct slice input)
 static const char *take_quoted(struct arena *arena, struct slice *rest, struct slice *ret_text)
 {
 	struct buf text = buf_in(arena);
-	for (size_t i = 1; i < rest->len && rest->ptr[i] != '\n'; i++) {
-		if (rest->ptr[i] == '"') {
+	for (size_t i = 1; i < rest->len && AT(*rest, i) != '\n'; i++) {
+		if (AT(*rest, i) == '"') {
 			*ret_text = text.len ? buf_as_slice(&text) : SLICE("");
 			*rest = slice_from(*rest, i + 1);
 			return NULL;
 		}
-		i += rest->ptr[i] == '\\' && i + 1 < rest->len;
-		buf_append_char(&text, rest->ptr[i]);
+		i += AT(*rest, i) == '\\' && i + 1 < rest->len;
+		buf_append_char(&text, AT(*rest, i));
 	}
 	return "A quoted string is not closed";
 }
@@ -135,10 +135,10 @@ const char *syntax_parse(struct arena *arena, struct slice line, struct slice bo
 			return "Too many arguments";
 		struct syntax_word *word = &ret_command->words[ret_command->count++];
 		const char *problem = NULL;
-		word->is_string = *line.ptr == '"' || *line.ptr == '{';
-		if (*line.ptr == '"') {
+		word->is_string = AT(line, 0) == '"' || AT(line, 0) == '{';
+		if (AT(line, 0) == '"') {
 			problem = take_quoted(arena, &line, &word->text);
-		} else if (*line.ptr == '{') {
+		} else if (AT(line, 0) == '{') {
 			problem = take_literal(&line, body, &word->text);
 		} else {
 			word->text = slice_range(line, 0, slice_find_char(line, ' '));
@@ -154,8 +154,8 @@ void syntax_put_string(struct buf *out, struct slice text)
 {
 	bool is_plain = text.len <= QUOTED_MAX;
 	for (size_t i = 0; i < text.len && is_plain; i++)
-		is_plain = (unsigned char)text.ptr[i] >= ' ' && text.ptr[i] != '"' &&
-			   text.ptr[i] != '\\';
+		is_plain = (unsigned char)AT(text, i) >= ' ' && AT(text, i) != '"' &&
+			   AT(text, i) != '\\';
 	if (is_plain)
 		buf_append_char(out, '"');
 	else

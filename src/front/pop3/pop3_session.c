@@ -19,8 +19,8 @@ void pop3_reply(struct pop3 *pop3, const char *format, ...)
 	va_end(args);
 	/* A reply must stay one line, whatever the error's message contains. */
 	for (size_t i = begin; i < out->len; i++)
-		if ((unsigned char)out->ptr[i] < 0x20)
-			out->ptr[i] = ' ';
+		if ((unsigned char)AT(*out, i) < 0x20)
+			AT(*out, i) = ' ';
 	buf_append(out, SLICE("\r\n"));
 }
 

@@ -16,14 +16,14 @@ static bool line_ended(struct pop3_stuffing *stuffing, bool was_empty)
  * it. */
 static void write_run(struct pop3_stuffing *stuffing, struct buf *out, struct slice run)
 {
-	bool is_line = run.ptr[run.len - 1] == '\n';
-	bool has_cr = run.len > 1 ? run.ptr[run.len - 2] == '\r' : stuffing->had_cr;
+	bool is_line = AT(run, run.len - 1) == '\n';
+	bool has_cr = run.len > 1 ? AT(run, run.len - 2) == '\r' : stuffing->had_cr;
 	bool is_lone = is_line && !has_cr;
 	buf_append(out, slice_range(run, 0, run.len - is_lone));
 	if (is_lone)
 		buf_append(out, SLICE("\r\n"));
 	stuffing->ends_in_crlf = is_line;
-	stuffing->had_cr = run.ptr[run.len - 1] == '\r';
+	stuffing->had_cr = AT(run, run.len - 1) == '\r';
 }
 
 /* Does `run` complete a line that has only its line end? */
@@ -42,7 +42,7 @@ bool pop3_stuff(struct pop3_stuffing *stuffing, struct buf *out, struct slice pi
 		bool is_line = end < piece.len;
 		struct slice run = slice_range(piece, 0, end + is_line);
 		piece = slice_from(piece, run.len);
-		if (stuffing->line == LINE_EMPTY && run.ptr[0] == '.')
+		if (stuffing->line == LINE_EMPTY && AT(run, 0) == '.')
 			buf_append_char(out, '.');
 		bool was_empty = is_empty_line(stuffing, run);
 		write_run(stuffing, out, run);

@@ -14,7 +14,7 @@ static enum step signed_in(struct op *op, struct smtp *smtp)
 		free(smtp->login);
 		smtp->login = NULL;
 		/* It counts and waits like a wrong password, which it must not be told from. */
-		bool may_go_on = refusal.ptr[0] == '4' ||
+		bool may_go_on = AT(refusal, 0) == '4' ||
 				 session_auth_failed(smtp->session, sasl_user_name(smtp->exchange));
 		smtp_reply(smtp, SLICE_FMT, SLICE_ARG(refusal));
 		return may_go_on ? STEP_DONE : STEP_CLOSE;

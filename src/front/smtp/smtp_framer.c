@@ -109,7 +109,7 @@ static size_t plain_run(struct slice input, size_t from)
 		if (has_byte(eight, '\r') || has_byte(eight, '\n'))
 			break;
 	}
-	while (from < input.len && input.ptr[from] != '\r' && input.ptr[from] != '\n')
+	while (from < input.len && AT(input, from) != '\r' && AT(input, from) != '\n')
 		from++;
 	return from;
 }
@@ -146,7 +146,7 @@ static struct frame feed_data(struct smtp_framer *framer, struct slice input)
 		return (struct frame){.kind = FRAME_MORE};
 	size_t at = 0;
 	while (at < input.len) {
-		char c = input.ptr[at];
+		char c = AT(input, at);
 		/* Remove a dot at the start of a line (RFC 5321 4.5.2). Hold back a CR after it,
 		 * which may belong to the terminator. */
 		if (framer->data_state == DATA_LINE_START && c == '.') {
@@ -162,7 +162,7 @@ static struct frame feed_data(struct smtp_framer *framer, struct slice input)
 		if (framer->data_state == DATA_IN_LINE)
 			at = plain_run(input, at);
 		if (at < input.len)
-			framer->data_state = data_next(framer, input.ptr[at], &at);
+			framer->data_state = data_next(framer, AT(input, at), &at);
 	}
 	return body_part(framer, input, input.len);
 }

@@ -15,9 +15,9 @@ void smtp_log_refusal(
 {
 	const struct envelope *envelope = smtp->envelope;
 	struct slice reply = last_reply(smtp);
-	if (!mail_log_is_on() || !reply.len || reply.ptr[0] < '4')
+	if (!mail_log_is_on() || !reply.len || AT(reply, 0) < '4')
 		return;
-	struct mail_event event = {.outcome = reply.ptr[0] == '4' ? MAIL_DEFERRED : MAIL_REFUSED,
+	struct mail_event event = {.outcome = AT(reply, 0) == '4' ? MAIL_DEFERRED : MAIL_REFUSED,
 		.mail = op->id,
 		.sender = envelope ? envelope->sender : SLICE_NONE,
 		.client = slice_from_cstr(session_peer(smtp->session)),

@@ -122,7 +122,7 @@ struct slice smtp_ask_rules(struct op *op, struct smtp *smtp, enum rule_stage st
 
 enum step smtp_refuse_by_rule(struct smtp *smtp, struct slice reply)
 {
-	if (reply.ptr[0] == '5' && smtp->kind != SMTP_LMTP)
+	if (AT(reply, 0) == '5' && smtp->kind != SMTP_LMTP)
 		return smtp_refuse(smtp, SLICE_FMT, SLICE_ARG(reply));
 	smtp_reply(smtp, SLICE_FMT, SLICE_ARG(reply));
 	return STEP_DONE;

@@ -15,8 +15,8 @@ static PRINTF_LIKE(2, 0) void reply_line(struct smtp *smtp, const char *format, 
 	buf_vprintf(out, format, args);
 	/* A reply must stay one line, whatever the error's message contains. */
 	for (size_t i = begin; i < out->len; i++)
-		if ((unsigned char)out->ptr[i] < 0x20)
-			out->ptr[i] = ' ';
+		if ((unsigned char)AT(*out, i) < 0x20)
+			AT(*out, i) = ' ';
 	buf_append(out, SLICE("\r\n"));
 }
 
@@ -72,7 +72,7 @@ static bool keep_name(struct smtp *smtp, struct slice name)
 		return false;
 	name = slice_range(name, 0, sizeof(smtp->hello) - 1);
 	for (size_t i = 0; i < name.len; i++) {
-		unsigned char c = (unsigned char)name.ptr[i];
+		unsigned char c = (unsigned char)AT(name, i);
 		bool is_safe = c > 0x20 && c < 0x7f && !strchr("()<>\\\",;@", c);
 		smtp->hello[i] = is_safe ? (char)c : '_';
 	}

@@ -46,7 +46,7 @@ struct restoring {
 static bool is_within(struct slice path, struct slice folder)
 {
 	return slice_equal(path, folder) ||
-	       (slice_starts_with(path, folder) && path.ptr[folder.len] == '/');
+	       (slice_starts_with(path, folder) && AT(path, folder.len) == '/');
 }
 
 /* A folder that has been renamed since gets its mail under the new name. */

@@ -103,9 +103,9 @@ static struct error *take_head_row(
 {
 	const struct slice name = slice_from(row->key, 1);
 	struct account_annotation annotation;
-	if (row->key.ptr[0] == ACCOUNT_MAILBOX)
+	if (AT(row->key, 0) == ACCOUNT_MAILBOX)
 		return take_folder(op, account, row);
-	if (row->key.ptr[0] != ACCOUNT_ANNOTATION ||
+	if (AT(row->key, 0) != ACCOUNT_ANNOTATION ||
 		!slice_starts_with(name, ID_SLICE(document_shelf)) ||
 		!slice_equal(slice_from(name, sizeof(document_shelf)), SCRIPT_SET_DOCUMENT))
 		return NULL;

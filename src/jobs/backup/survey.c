@@ -19,7 +19,7 @@ static struct slice destination_key(struct arena *arena, const struct engine *en
 	else
 		buf_printf(&key, " %s/%s/%s", c->s3.endpoint, c->s3.bucket,
 			c->s3_prefix ? c->s3_prefix : "");
-	while (key.ptr[key.len - 1] == '/')
+	while (AT(key, key.len - 1) == '/')
 		key.len--;
 	return buf_as_slice(&key);
 }

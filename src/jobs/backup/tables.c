@@ -42,7 +42,7 @@ static struct uuid content_of(
 	struct uuid id = {0};
 	if (table == &repository_mail_table || table == &maildrop_message_table)
 		uuid_from_slice(slice_from(row->key, 1), &id);
-	else if (table == &queue_mail_table && row->key.ptr[0] == QUEUE_ENVELOPE &&
+	else if (table == &queue_mail_table && AT(row->key, 0) == QUEUE_ENVELOPE &&
 		 !row_decode(op, &queue_envelope_row, row->value, &envelope))
 		id = envelope.content_id;
 	return id;

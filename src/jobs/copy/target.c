@@ -132,7 +132,7 @@ static struct error *differs(struct op *op, const struct table *table)
 /* The target keeps its own installation id too, because its bucket may be marked with it. */
 static bool is_kept(const struct table *table, struct slice key)
 {
-	return table == &task_table && key.len && key.ptr[0] == INSTALLATION_ID;
+	return table == &task_table && key.len && AT(key, 0) == INSTALLATION_ID;
 }
 
 /* Builds the CAS that makes the target's partition equal to `wanted`. Both are in key order. */
@@ -174,7 +174,7 @@ static void clear_trimmed_log(struct op *op, const struct mutations *wanted, str
 {
 	for (size_t i = 1; cas->table == &account_table && cas->expected.ptr && i < wanted->count;
 		i++) {
-		if (wanted->items[i].key.ptr[0] == ACCOUNT_LOG) {
+		if (AT(wanted->items[i].key, 0) == ACCOUNT_LOG) {
 			cas->cleared_from = key_account_log(&op->arena, 0);
 			cas->cleared_to = wanted->items[i].key;
 			return;

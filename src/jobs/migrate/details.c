@@ -92,12 +92,12 @@ static unsigned rights_of(struct slice given, bool has_new_rights)
 	const struct slice letters = SLICE("lrswipkxtea");
 	unsigned rights = 0;
 	for (size_t i = 0; i < given.len; i++) {
-		size_t at = slice_find_char(letters, given.ptr[i]);
+		size_t at = slice_find_char(letters, AT(given, i));
 		if (at < letters.len)
 			rights |= 1U << at;
-		else if (!has_new_rights && given.ptr[i] == 'c')
+		else if (!has_new_rights && AT(given, i) == 'c')
 			rights |= RIGHT_CREATE | RIGHT_DELETE;
-		else if (!has_new_rights && given.ptr[i] == 'd')
+		else if (!has_new_rights && AT(given, i) == 'd')
 			rights |= RIGHT_DELETE_MAIL | RIGHT_EXPUNGE;
 	}
 	return rights;
@@ -209,8 +209,8 @@ static bool is_servers_own(struct slice name)
 static bool is_entry_name(struct slice name)
 {
 	for (size_t i = 0; i < name.len; i++)
-		if (name.ptr[i] < ' ' || name.ptr[i] > '~' || name.ptr[i] == '*' ||
-			name.ptr[i] == '%')
+		if (AT(name, i) < ' ' || AT(name, i) > '~' || AT(name, i) == '*' ||
+			AT(name, i) == '%')
 			return false;
 	return name.len <= METADATA_NAME_MAX && (slice_starts_with(name, SLICE("/private/")) ||
 							slice_starts_with(name, SLICE("/shared/")));

@@ -21,8 +21,8 @@ static bool parse_header(struct slice line, struct uidlist *list, bool *ret_has_
 		       slice_parse_u32(take_word(&line), &list->uidnext) && list->uidvalidity;
 	while (*ret_has_fields && line.len) {
 		struct slice word = take_word(&line);
-		uint32_t *target = word.ptr[0] == 'V'   ? &list->uidvalidity
-				   : word.ptr[0] == 'N' ? &list->uidnext
+		uint32_t *target = AT(word, 0) == 'V'   ? &list->uidvalidity
+				   : AT(word, 0) == 'N' ? &list->uidnext
 							: NULL;
 		if (target && !slice_parse_u32(slice_from(word, 1), target))
 			return false;
@@ -36,9 +36,9 @@ static bool parse_entry(
 {
 	if (!slice_parse_u32(take_word(&line), &entry->uid))
 		return false;
-	while (has_fields && line.len && line.ptr[0] != ':') {
+	while (has_fields && line.len && AT(line, 0) != ':') {
 		struct slice field = take_word(&line);
-		if (field.ptr[0] == 'P')
+		if (AT(field, 0) == 'P')
 			entry->uidl = slice_from(field, 1);
 	}
 	line = slice_from(line, has_fields);
@@ -79,13 +79,13 @@ bool uidl_expand(struct arena *arena, struct slice format, uint32_t uidvalidity,
 	struct buf out = buf_in(arena);
 	for (size_t i = 0; i < format.len; i++) {
 		int width = 0;
-		if (format.ptr[i] != '%') {
-			buf_append_char(&out, format.ptr[i]);
+		if (AT(format, i) != '%') {
+			buf_append_char(&out, AT(format, i));
 			continue;
 		}
-		while (++i < format.len && ascii_is_digit(format.ptr[i]) && width <= WIDTH_MAX)
-			width = width * 10 + format.ptr[i] - '0';
-		bool is_hex = i < format.len && format.ptr[i] == 'X';
+		while (++i < format.len && ascii_is_digit(AT(format, i)) && width <= WIDTH_MAX)
+			width = width * 10 + AT(format, i) - '0';
+		bool is_hex = i < format.len && AT(format, i) == 'X';
 		i += is_hex;
 		struct slice variable = slice_range(format, i, i + 1);
 		bool is_uid = slice_equal(variable, SLICE("u"));

@@ -120,8 +120,8 @@ static struct slice plain_text(struct arena *arena, struct slice bytes)
 		bytes = slice_from(bytes, 3);
 	buf_reserve(&text, bytes.len + 1);
 	for (size_t i = 0; i < bytes.len; i++)
-		if (bytes.ptr[i] != '\n' || !i || bytes.ptr[i - 1] != '\r')
-			buf_append_char(&text, bytes.ptr[i] == '\r' ? '\n' : bytes.ptr[i]);
+		if (AT(bytes, i) != '\n' || !i || AT(bytes, i - 1) != '\r')
+			buf_append_char(&text, AT(bytes, i) == '\r' ? '\n' : AT(bytes, i));
 	return buf_as_slice(&text);
 }
 

@@ -55,7 +55,7 @@ void flag_list_add_label(struct arena *arena, struct buf *list, struct slice lab
 	name.len = MIN_OF(name.len, KEYWORD_LENGTH_MAX);
 	for (size_t i = 0; i < name.len; i++)
 		if (!keyword_is_valid(slice_of(name.ptr + i, 1)))
-			name.ptr[i] = '_';
+			AT(name, i) = '_';
 	flag_list_add(list, buf_as_slice(&name));
 }
 

@@ -33,7 +33,7 @@ bool folder_path_check(struct arena *arena, struct slice text, struct slice *ret
 	if (!text.len || !utf8_to_nfc(arena, text, ret_path))
 		return false;
 	for (size_t i = 0; i < text.len; i++)
-		if ((uint8_t)text.ptr[i] < ' ' || text.ptr[i] == 0x7f)
+		if ((uint8_t)AT(text, i) < ' ' || AT(text, i) == 0x7f)
 			return false;
 	while (slice_split(&text, '/', &level))
 		if (!level.len)
@@ -54,7 +54,7 @@ bool folder_name_decode(
 			buf_append(&path, escape->meant);
 		else
 			buf_append_char(
-				&path, splits_at_dots && *text.ptr == '.' ? '/' : *text.ptr);
+				&path, splits_at_dots && AT(text, 0) == '.' ? '/' : AT(text, 0));
 		text = slice_from(text, escape ? escape->written.len : 1);
 	}
 	return folder_path_check(arena, buf_as_slice(&path), ret_path);
@@ -66,10 +66,10 @@ static struct buf encode(struct arena *arena, struct slice path)
 	struct buf name = buf_in(arena);
 	buf_append_char(&escaped, '.');
 	for (; path.len; path = slice_from(path, 1)) {
-		if (*path.ptr == '.' || escape_at(path))
-			buf_printf(&escaped, "\\%02x", *path.ptr);
+		if (AT(path, 0) == '.' || escape_at(path))
+			buf_printf(&escaped, "\\%02x", AT(path, 0));
 		else
-			buf_append_char(&escaped, *path.ptr == '/' ? '.' : *path.ptr);
+			buf_append_char(&escaped, AT(path, 0) == '/' ? '.' : AT(path, 0));
 	}
 	utf7_print(&name, buf_as_slice(&escaped));
 	return name;

@@ -75,13 +75,13 @@ static struct slice take_label(struct arena *arena, struct slice *rest)
 	struct slice text = slice_trim(*rest);
 	bool is_quoted = slice_starts_with(text, SLICE("\""));
 	size_t at = is_quoted;
-	for (; at < text.len && (is_quoted || text.ptr[at] != ','); at++) {
-		bool is_quote = is_quoted && text.ptr[at] == '"';
-		if (is_quote && (at + 1 == text.len || text.ptr[at + 1] != '"')) {
+	for (; at < text.len && (is_quoted || AT(text, at) != ','); at++) {
+		bool is_quote = is_quoted && AT(text, at) == '"';
+		if (is_quote && (at + 1 == text.len || AT(text, at + 1) != '"')) {
 			is_quoted = false;
 			continue;
 		}
-		buf_append_char(&label, text.ptr[at]);
+		buf_append_char(&label, AT(text, at));
 		at += is_quote;
 	}
 	*rest = slice_from(text, at + 1);

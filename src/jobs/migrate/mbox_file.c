@@ -5,7 +5,7 @@
 static bool looks_like_from(struct slice line)
 {
 	size_t at = 0;
-	while (at < line.len && line.ptr[at] == '>')
+	while (at < line.len && AT(line, at) == '>')
 		at++;
 	return slice_starts_with(slice_from(line, at), SLICE("From "));
 }

@@ -37,7 +37,7 @@ static bool is_named(const struct header_field *field, const char *name)
 static bool is_list_of(struct slice value, struct slice alphabet)
 {
 	for (size_t i = 0; i < value.len; i++) {
-		char c = value.ptr[i];
+		char c = AT(value, i);
 		if (c != ' ' && c != '$' &&
 			(slice_find_char(alphabet, c) == alphabet.len ||
 				slice_find_char(value, c) < i))
@@ -79,7 +79,7 @@ static bool read_hex(struct slice content, struct slice name, uint32_t *ret_valu
 	uint32_t value = 0;
 	for (size_t i = 0; i < digits.len; i++) {
 		size_t digit =
-			slice_find_char(SLICE("0123456789abcdef"), ascii_lower(digits.ptr[i]));
+			slice_find_char(SLICE("0123456789abcdef"), ascii_lower(AT(digits, i)));
 		if (digit == 16 || i == 8)
 			return false;
 		value = value << 4 | (uint32_t)digit;
@@ -182,7 +182,7 @@ struct slice mbox_with_flags(
 	for (struct slice rest = content; header_next(&rest, &field); content = rest)
 		if (!is_state_field(&field))
 			buf_append(&out, field.raw);
-	if (out.len && out.ptr[out.len - 1] != '\n')
+	if (out.len && AT(out, out.len - 1) != '\n')
 		buf_append(&out, SLICE("\r\n"));
 	/* The first letter, R, belongs in Status. */
 	for (size_t i = 1; i < ARRAY_SIZE(letters); i++)

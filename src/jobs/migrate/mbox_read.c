@@ -116,7 +116,7 @@ static struct error *find_start(struct op *op, const char *path, struct slice *i
 	const char *fault = NULL;
 	if (slice_starts_with(bytes, SLICE("\xef\xbb\xbf")))
 		bytes = slice_from(bytes, 3);
-	while (bytes.len && (*bytes.ptr == '\r' || *bytes.ptr == '\n'))
+	while (bytes.len && (AT(bytes, 0) == '\r' || AT(bytes, 0) == '\n'))
 		bytes = slice_from(bytes, 1);
 	if (slice_starts_with(bytes, SLICE("\xff\xfe")) ||
 		slice_starts_with(bytes, SLICE("\xfe\xff")))

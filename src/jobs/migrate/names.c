@@ -43,7 +43,7 @@ static enum source_space space_of(
 			struct slice prefix = namespaces->items[space][i].prefix;
 			struct slice bare = prefix;
 			if (bare.len &&
-				bare.ptr[bare.len - 1] == namespaces->items[space][i].delimiter)
+				AT(bare, bare.len - 1) == namespaces->items[space][i].delimiter)
 				bare.len--;
 			*ret_rest = slice_from(raw, prefix.len);
 			if (prefix.len &&
@@ -62,19 +62,19 @@ bool source_is_foreign(const struct imap_namespaces *namespaces, struct slice ra
 static void append_levels(struct buf *path, struct slice name, char delimiter)
 {
 	for (size_t i = 0; i < name.len; i++) {
-		if (delimiter && name.ptr[i] == delimiter)
+		if (delimiter && AT(name, i) == delimiter)
 			buf_append_char(path, '/');
-		else if (name.ptr[i] == '/')
+		else if (AT(name, i) == '/')
 			buf_append(path, SLICE(SLASH_LIKE));
 		else
-			buf_append_char(path, name.ptr[i]);
+			buf_append_char(path, AT(name, i));
 	}
 }
 
 static bool has_control(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if ((uint8_t)text.ptr[i] < ' ' || text.ptr[i] == 0x7f)
+		if ((uint8_t)AT(text, i) < ' ' || AT(text, i) == 0x7f)
 			return true;
 	return false;
 }
@@ -176,12 +176,12 @@ static void append_wide(struct buf *name, char c)
 static void append_their_levels(struct buf *name, struct slice path, char delimiter)
 {
 	for (size_t i = 0; i < path.len; i++) {
-		if (path.ptr[i] == '/' && delimiter)
+		if (AT(path, i) == '/' && delimiter)
 			buf_append_char(name, delimiter);
-		else if (path.ptr[i] == delimiter)
+		else if (AT(path, i) == delimiter)
 			append_wide(name, delimiter);
 		else
-			buf_append_char(name, path.ptr[i]);
+			buf_append_char(name, AT(path, i));
 	}
 }
 
@@ -209,7 +209,7 @@ bool source_is_named(const struct import_request *request, const struct source_m
 {
 	for (size_t i = 0; i < request->pattern_count; i++) {
 		struct slice pattern = request->patterns[i];
-		if (pattern.len && !strchr("!*%", pattern.ptr[0]) &&
+		if (pattern.len && !strchr("!*%", AT(pattern, 0)) &&
 			imap_list_match(pattern, mailbox->own))
 			return true;
 	}

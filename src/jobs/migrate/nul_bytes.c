@@ -12,7 +12,7 @@ static bool restore_whole(char *body, size_t length, struct slice binary)
 	if (length != binary.len)
 		return false;
 	for (size_t i = 0; i < length; i++)
-		if (body[i] != binary.ptr[i] && (body[i] != SUBSTITUTE || binary.ptr[i]))
+		if (body[i] != AT(binary, i) && (body[i] != SUBSTITUTE || AT(binary, i)))
 			return false;
 	memcpy(body, binary.ptr, length);
 	return true;
@@ -49,7 +49,7 @@ bool nul_bytes_restore(char *body, size_t length, struct slice binary)
 	while (next_line(&binary, &line)) {
 		key.len = 0;
 		for (size_t i = 0; i < line.len; i++)
-			buf_append_char(&key, line.ptr[i] ? line.ptr[i] : SUBSTITUTE);
+			buf_append_char(&key, AT(line, i) ? AT(line, i) : SUBSTITUTE);
 		if (!hash_map_find(&wanted, buf_as_slice(&key)))
 			continue;
 		const char *other = hash_map_find(&originals, buf_as_slice(&key));

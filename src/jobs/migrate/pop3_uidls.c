@@ -40,7 +40,7 @@ static void add_line(struct fingerprint *print, struct slice line)
 	}
 	print->is_in_body |= !line.len;
 	for (size_t from = 0, i = 0; i <= line.len; i++)
-		if (i == line.len || !line.ptr[i] || line.ptr[i] == '\x80' || line.ptr[i] == '\r') {
+		if (i == line.len || !AT(line, i) || AT(line, i) == '\x80' || AT(line, i) == '\r') {
 			sha256_add(print->hash, slice_range(line, from, i));
 			from = i + 1;
 		}

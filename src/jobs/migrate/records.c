@@ -11,7 +11,7 @@ struct uuid record_id(const struct import_request *request, bool goes_out, struc
 	uint8_t digest[SHA256_SIZE];
 	struct uuid id;
 	for (size_t i = 0; i < request->host.len; i++)
-		buf_append_char(&host, ascii_lower(request->host.ptr[i]));
+		buf_append_char(&host, ascii_lower(AT(request->host, i)));
 	buf_slice(&text, buf_as_slice(&host));
 	buf_slice(&text, request->act_as.len ? request->act_as : request->user);
 	buf_slice(&text, raw);

@@ -84,8 +84,8 @@ struct slice import_request_source(struct arena *arena, const struct import_requ
 static bool is_host(struct slice host)
 {
 	for (size_t i = 0; i < host.len; i++)
-		if (!ascii_is_digit(host.ptr[i]) && !ascii_is_alpha(host.ptr[i]) &&
-			!strchr(".-_:", host.ptr[i]))
+		if (!ascii_is_digit(AT(host, i)) && !ascii_is_alpha(AT(host, i)) &&
+			!strchr(".-_:", AT(host, i)))
 			return false;
 	return host.len != 0 && host.len <= 255;
 }
@@ -94,7 +94,7 @@ static bool is_host(struct slice host)
 static bool is_line(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if ((uint8_t)text.ptr[i] < ' ' || text.ptr[i] == 0x7f)
+		if ((uint8_t)AT(text, i) < ' ' || AT(text, i) == 0x7f)
 			return false;
 	return utf8_is_valid(text);
 }

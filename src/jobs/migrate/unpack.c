@@ -137,7 +137,7 @@ static const struct packing *packing_of(struct slice bytes)
 {
 	/* A header field could start with "BZh", but not with a block size after it. */
 	if (slice_starts_with(bytes, SLICE("BZh")) &&
-		(bytes.len < 4 || !ascii_is_digit(bytes.ptr[3])))
+		(bytes.len < 4 || !ascii_is_digit(AT(bytes, 3))))
 		return NULL;
 	for (size_t i = 0; i < ARRAY_SIZE(packings); i++)
 		if (slice_starts_with(bytes, packings[i].magic))

@@ -104,7 +104,7 @@ struct error *task_index_step(struct op *op, struct task_run *run, bool *ret_mor
 {
 	struct task_account next;
 	struct slice cursor = buf_as_slice(&run->cursor);
-	bool is_begun = cursor.len && cursor.ptr[0];
+	bool is_begun = cursor.len && AT(cursor, 0);
 	struct slice after = arena_dup(&op->arena, slice_from(cursor, cursor.len > 0));
 	bool rebuilds = run->kind->parts == VERIFY_RENEWS &&
 			!task_subject_parse(run->task->subject).path.len;

@@ -273,7 +273,7 @@ static struct error *directory_step(struct op *op, struct task_run *run, bool *r
 {
 	struct repair_report report = {0};
 	struct slice cursor = buf_as_slice(&run->cursor);
-	uint8_t what = cursor.len ? (uint8_t)cursor.ptr[0] : DIRECTORY_DOMAIN;
+	uint8_t what = cursor.len ? (uint8_t)AT(cursor, 0) : DIRECTORY_DOMAIN;
 	unsigned kind = what & ~LISTED_NAMES;
 	struct slice last = arena_dup(&op->arena, slice_from(cursor, cursor.len > 0));
 	struct buf next = buf_in(&op->arena);

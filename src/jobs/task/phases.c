@@ -6,7 +6,7 @@
 static const struct task_phase *current_phase(const struct task_run *run)
 {
 	const struct task_phase *phase = run->kind->phases;
-	for (uint8_t skip = run->cursor.len ? (uint8_t)run->cursor.ptr[0] : 0; skip && phase->kind;
+	for (uint8_t skip = run->cursor.len ? (uint8_t)AT(run->cursor, 0) : 0; skip && phase->kind;
 		skip--)
 		phase++;
 	return phase;

@@ -26,7 +26,7 @@ struct task_subject task_subject_parse(struct slice text)
 {
 	struct task_subject subject = {.address = text};
 	size_t at = slice_find_char(text, '@');
-	while (at < text.len && text.ptr[at] != '/')
+	while (at < text.len && AT(text, at) != '/')
 		at++;
 	if (at >= text.len)
 		return subject;

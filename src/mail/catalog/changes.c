@@ -123,7 +123,7 @@ static void take_expunge(
 		if (!history->is_mark_known)
 			history->is_marked = item->is_deletion
 						     ? gone->flags & FLAG_DELETED
-						     : i < target_marks.len && target_marks.ptr[i];
+						     : i < target_marks.len && AT(target_marks, i);
 	}
 }
 
@@ -140,7 +140,7 @@ static struct error *take_account_row(
 {
 	const struct log_account_row *change = &item->account_row;
 	struct account_mailbox row;
-	if (change->key.len && change->key.ptr[0] == ACCOUNT_SUBSCRIPTION &&
+	if (change->key.len && AT(change->key, 0) == ACCOUNT_SUBSCRIPTION &&
 		modseq <= r->at[UNTIL]) {
 		const struct slice name = arena_dup(&r->kept, slice_from(change->key, 1));
 		buf_append(&r->subscriptions, slice_of(&name, sizeof(name)));

@@ -76,9 +76,9 @@ static struct error *read_message_rows(struct op *op, struct mail_store *store, 
 		SIZE_MAX, false, READ_NORMAL, &rows));
 	for (size_t i = 0; i < rows.count; i++) {
 		const struct engine_row *row = &rows.rows[i];
-		if (row->key.ptr[0] == MESSAGE_SUMMARY)
+		if (AT(row->key, 0) == MESSAGE_SUMMARY)
 			TRY(read_summary(op, row, c));
-		else if (row->key.ptr[0] == MESSAGE_LOCATION)
+		else if (AT(row->key, 0) == MESSAGE_LOCATION)
 			c->has_location = true;
 		else
 			TRY(read_deletion(op, row, c));

@@ -83,7 +83,7 @@ static struct error *copy_head(struct op *op, const struct head *head, void *con
 		head->epoch, head->state, head_rows(&op->arena, head, &head->state)};
 	for (struct engine_row *row = copy->rows.rows; row < copy->rows.rows + copy->rows.count;
 		row++) {
-		if (!row->key.len || row->key.ptr[0] != ACCOUNT_MAILBOX)
+		if (!row->key.len || AT(row->key, 0) != ACCOUNT_MAILBOX)
 			continue;
 		struct folder *folder = ARENA_PUSH(&op->arena, copy->folders, copy->folder_count);
 		*folder = (struct folder){0};
@@ -231,7 +231,7 @@ static struct slice row_name(struct arena *arena, struct mutation row)
 static void note_change(struct reading *r, const struct row_change *change)
 {
 	struct arena *arena = &r->op->arena;
-	bool is_gone = change->table == &message_table && change->key.ptr[0] == MESSAGE_DELETION;
+	bool is_gone = change->table == &message_table && AT(change->key, 0) == MESSAGE_DELETION;
 	if (!is_gone && change->table != &mailbox_message_table &&
 		change->table != &thread_key_table && change->table != &vault_table)
 		return;
@@ -523,7 +523,7 @@ static struct uuid held_content_of(struct op *op, const struct engine_row *row)
 	struct account_annotation annotation;
 	struct account_intent intent;
 	struct uuid id = {0};
-	int kind = row->key.len ? row->key.ptr[0] : 0;
+	int kind = row->key.len ? AT(row->key, 0) : 0;
 	if (kind == ACCOUNT_ANNOTATION &&
 		slice_starts_with(slice_from(row->key, 1), ID_SLICE(document_shelf)) &&
 		!row_decode(op, &account_annotation_row, row->value, &annotation))
@@ -543,7 +543,7 @@ static void add_head(struct reading *r)
 		mutations_put(&r->rows, &account_table, partition, row->key, row->value, 0);
 		if (!uuid_is_nil(held))
 			add_content(r, held,
-				row->key.ptr[0] == ACCOUNT_INTENT ? IMAGE_HELD : IMAGE_DOCUMENT);
+				AT(row->key, 0) == ACCOUNT_INTENT ? IMAGE_HELD : IMAGE_DOCUMENT);
 	}
 }
 

@@ -144,7 +144,7 @@ static struct error *derive_from_message_table(struct op *op, const struct image
 	struct message_id id;
 	if (!uuid_from_slice(row->partition, &id.uuid) || !row->key.len)
 		return bad_key(op, row);
-	if (row->key.ptr[0] == MESSAGE_DELETION)
+	if (AT(row->key, 0) == MESSAGE_DELETION)
 		return derive_from_deletion(op, writer, id, row, out);
 	TRY(row_decode(op, &message_summary_row, row->value, &summary));
 	put_message_name(
@@ -196,7 +196,7 @@ struct error *image_writer_add(struct op *op, struct image_writer *writer,
 			key_account(&writer->arena, writer->account, 0),
 			arena_dup(&writer->arena, row->key), arena_dup(&writer->arena, row->value),
 			0);
-		bool is_log = row->key.len && row->key.ptr[0] == ACCOUNT_LOG;
+		bool is_log = row->key.len && AT(row->key, 0) == ACCOUNT_LOG;
 		return is_log ? derive_from_log(op, writer, row, out) : NULL;
 	}
 	mutations_put(out, row->table, row->partition, row->key, row->value, row->version);
@@ -299,7 +299,7 @@ struct error *image_writer_finish(struct op *op, struct image_writer *writer)
 	reset_state(engine->sites, &state);
 	mutations_init(&rows, &op->arena);
 	for (size_t i = 1; i < writer->head.count; i++) {
-		int kind = head[i].key.len ? head[i].key.ptr[0] : 0;
+		int kind = head[i].key.len ? AT(head[i].key, 0) : 0;
 		if (kind == ACCOUNT_MAILBOX)
 			TRY(finish_folder(op, writer, &head[i], &state, &rows));
 		if (kind == ACCOUNT_INTENT)

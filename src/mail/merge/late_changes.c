@@ -65,7 +65,7 @@ static struct error *take_row(struct op *op, struct late *late, const struct log
 		has.folders |= item.kind == LOG_MAILBOX || item.kind == LOG_METADATA;
 		/* A changed document, such as the Sieve scripts, has no other item. */
 		has.folders |= item.account_row.key.len &&
-			       item.account_row.key.ptr[0] == ACCOUNT_ANNOTATION;
+			       AT(item.account_row.key, 0) == ACCOUNT_ANNOTATION;
 		for (size_t i = 0; item.kind == LOG_GRANTS && i < item.grant_count; i++) {
 			const struct grant_key key = {item.mailbox, item.grants[i].account};
 			hash_map_put(&late->grants, slice_of(&key, sizeof(key)), late);

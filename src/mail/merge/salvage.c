@@ -43,7 +43,7 @@ static struct error *take_folders(struct salvage *s, const struct engine_rows *r
 {
 	for (size_t i = 1; i < rows->count; i++) {
 		const struct engine_row *row = &rows->rows[i];
-		if (row->key.ptr[0] != ACCOUNT_MAILBOX || row->is_damaged)
+		if (AT(row->key, 0) != ACCOUNT_MAILBOX || row->is_damaged)
 			continue;
 		struct account_mailbox *folder = ARENA_NEW(&s->op->arena, struct account_mailbox);
 		struct account_mailbox *known = hash_map_find(&s->folders, slice_from(row->key, 1));
@@ -58,8 +58,8 @@ static void take_settings(struct salvage *s, const struct engine_rows *rows)
 {
 	for (size_t i = 1; i < rows->count; i++) {
 		const struct engine_row *row = &rows->rows[i];
-		if (!row->is_damaged && (row->key.ptr[0] == ACCOUNT_SUBSCRIPTION ||
-						row->key.ptr[0] == ACCOUNT_ANNOTATION))
+		if (!row->is_damaged && (AT(row->key, 0) == ACCOUNT_SUBSCRIPTION ||
+						AT(row->key, 0) == ACCOUNT_ANNOTATION))
 			mutations_put(
 				&s->rows, &account_table, SLICE_NONE, row->key, row->value, 0);
 	}

@@ -18,8 +18,8 @@ bool keyword_is_valid(struct slice name)
 	if (!name.len || name.len > KEYWORD_LENGTH_MAX)
 		return false;
 	for (size_t i = 0; i < name.len; i++)
-		if ((uint8_t)name.ptr[i] <= ' ' || (uint8_t)name.ptr[i] >= 0x7f ||
-			strchr("(){%*\"\\]", name.ptr[i]))
+		if ((uint8_t)AT(name, i) <= ' ' || (uint8_t)AT(name, i) >= 0x7f ||
+			strchr("(){%*\"\\]", AT(name, i)))
 			return false;
 	return true;
 }
@@ -42,7 +42,7 @@ bool keyword_set_decode(struct slice bytes, struct keyword_set *ret_set)
 		return false;
 	*ret_set = (struct keyword_set){0};
 	for (size_t i = 0; i < bytes.len; i++)
-		ret_set->bits[i / 8] |= (uint64_t)(uint8_t)bytes.ptr[i] << (i % 8 * 8);
+		ret_set->bits[i / 8] |= (uint64_t)(uint8_t)AT(bytes, i) << (i % 8 * 8);
 	return true;
 }
 

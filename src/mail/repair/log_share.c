@@ -35,7 +35,7 @@ size_t log_share_capacity(const struct log_selection *only)
 
 static bool is_gone(const struct row_change *change)
 {
-	return change->table == &message_table && change->key.ptr[0] == MESSAGE_DELETION;
+	return change->table == &message_table && AT(change->key, 0) == MESSAGE_DELETION;
 }
 
 static bool is_selected(const struct log_selection *only, const struct row_change *change)
@@ -50,7 +50,7 @@ static bool is_selected(const struct log_selection *only, const struct row_chang
 		       change->table == &shared_to_table || change->table == &idempotency_table ||
 		       change->table == &thread_key_table;
 	struct reader key = reader_of(slice_from(change->key, 1));
-	bool is_place = change->table == &message_table && change->key.ptr[0] == MESSAGE_LOCATION;
+	bool is_place = change->table == &message_table && AT(change->key, 0) == MESSAGE_LOCATION;
 	if (!is_place && change->table != &mailbox_message_table)
 		return false;
 	struct slice mailbox =

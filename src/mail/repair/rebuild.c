@@ -169,11 +169,11 @@ static struct error *rewrite_rows(struct op *op, struct work *w)
 	w->state.used_bytes = w->state.used_count = 0;
 	for (const struct engine_row *row = w->rows.rows + 1; row < w->rows.rows + w->rows.count;
 		row++) {
-		if (row->key.ptr[0] == ACCOUNT_MAILBOX)
+		if (AT(row->key, 0) == ACCOUNT_MAILBOX)
 			TRY(count_folder(op, w, row));
-		else if (row->key.ptr[0] != ACCOUNT_LOG && row->is_damaged)
+		else if (AT(row->key, 0) != ACCOUNT_LOG && row->is_damaged)
 			return op_fail(op, ERR_CORRUPT, "a row of the account's head is damaged");
-		else if (row->key.ptr[0] != ACCOUNT_LOG)
+		else if (AT(row->key, 0) != ACCOUNT_LOG)
 			mutations_put(
 				&w->changes, &account_table, w->partition, row->key, row->value, 0);
 	}

@@ -52,7 +52,7 @@ static void find_deletions(struct vault_repair *r, const struct row_changes *cha
 	for (size_t i = 0; i < changes->count; i++) {
 		const struct row_change *change = &changes->items[i];
 		bool is_gone =
-			change->table == &message_table && change->key.ptr[0] == MESSAGE_DELETION;
+			change->table == &message_table && AT(change->key, 0) == MESSAGE_DELETION;
 		if (!is_gone || change->modseq < from || change->modseq > r->bounds->applied)
 			continue;
 		struct deletion *deletion = hash_map_find(&r->deletions, change->partition);
@@ -86,7 +86,7 @@ void vault_expect_marks(
 		return;
 	struct slice key = vault_idempotency_key(op, id, vault->modseq);
 	struct marks *logged = ARENA_NEW(arena, struct marks);
-	logged->first_byte = (uint8_t)key.ptr[0];
+	logged->first_byte = (uint8_t)AT(key, 0);
 	hash_map_put(marks, slice_from(key, 1), logged);
 }
 
@@ -96,7 +96,7 @@ void vault_record_mark(const struct hash_map *marks, const struct log_row *row)
 	struct marks *logged = key.len ? hash_map_find(marks, slice_from(key, 1)) : NULL;
 	if (!logged)
 		return;
-	int state = (uint8_t)key.ptr[0] ^ logged->first_byte;
+	int state = (uint8_t)AT(key, 0) ^ logged->first_byte;
 	if (state == GONE_PURGED)
 		logged->purged = row->modseq;
 	else if (state == GONE_RESTORED)
@@ -206,7 +206,7 @@ static struct error *find_fate(
 	TRY(engine_scan(r->store->engine, r->op, &message_table, deletion->gone->partition,
 		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_DELETION), 2,
 		false, READ_NORMAL, &rows));
-	bool is_kept = rows.count == 1 && rows.rows[0].key.ptr[0] == MESSAGE_SUMMARY;
+	bool is_kept = rows.count == 1 && AT(rows.rows[0].key, 0) == MESSAGE_SUMMARY;
 	if (is_candidate && !rows.count)
 		TRY(has_content(r, deletion, &is_kept));
 	if (is_candidate && is_kept)

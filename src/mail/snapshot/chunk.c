@@ -189,7 +189,7 @@ static uint64_t pass_modseqs(struct reader *reader, uint64_t modseq, uint32_t co
 			continue;
 		}
 		for (size_t i = 0; i < sizeof(steps); i++)
-			modseq = step_from(modseq, (uint8_t)reader->rest.ptr[i]);
+			modseq = step_from(modseq, (uint8_t)AT(reader->rest, i));
 		reader->rest = slice_from(reader->rest, sizeof(steps));
 		count -= sizeof(steps);
 	}

@@ -124,7 +124,7 @@ static struct error *check_text(
 			is_subject ? "expected a subject of at most 300 bytes"
 				   : "expected a text of at most 16 KiB");
 	for (size_t i = 0; i < text.len; i++)
-		if ((unsigned char)text.ptr[i] < ' ' && text.ptr[i] != '\n' && text.ptr[i] != '\t')
+		if ((unsigned char)AT(text, i) < ' ' && AT(text, i) != '\n' && AT(text, i) != '\t')
 			return fault(op, node, "the text must not contain control characters");
 	if (is_subject && slice_find(text, SLICE("${details}")) < text.len)
 		return fault(op, node, "${details} has several lines, so it belongs in the text");

@@ -556,7 +556,7 @@ struct slice vault_mark_key(
 {
 	struct buf key = buf_in(&op->arena);
 	struct slice once = vault_idempotency_key(op, id, modseq);
-	buf_u8(&key, (uint8_t)((uint8_t)once.ptr[0] ^ state));
+	buf_u8(&key, (uint8_t)((uint8_t)AT(once, 0) ^ state));
 	buf_append(&key, slice_from(once, 1));
 	return buf_as_slice(&key);
 }

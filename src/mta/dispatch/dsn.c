@@ -264,11 +264,11 @@ struct slice xtext_decode(struct arena *arena, struct slice text)
 {
 	struct buf out = buf_in(arena);
 	for (size_t i = 0; i < text.len; i++) {
-		bool is_code = text.ptr[i] == '+' && i + 2 < text.len &&
-			       hex_digit(text.ptr[i + 1]) >= 0 && hex_digit(text.ptr[i + 2]) >= 0;
-		buf_append_char(&out, is_code ? (char)(hex_digit(text.ptr[i + 1]) << 4 |
-							hex_digit(text.ptr[i + 2]))
-					      : text.ptr[i]);
+		bool is_code = AT(text, i) == '+' && i + 2 < text.len &&
+			       hex_digit(AT(text, i + 1)) >= 0 && hex_digit(AT(text, i + 2)) >= 0;
+		buf_append_char(&out, is_code ? (char)(hex_digit(AT(text, i + 1)) << 4 |
+							hex_digit(AT(text, i + 2)))
+					      : AT(text, i));
 		i += is_code ? 2 : 0;
 	}
 	return buf_as_slice(&out);

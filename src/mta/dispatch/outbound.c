@@ -177,7 +177,7 @@ static struct slice orcpt_of(struct arena *arena, const struct queue_recipient *
 		return given;
 	buf_append(&out, SLICE("rfc822;"));
 	for (size_t i = 0; i < recipient->original.len; i++) {
-		unsigned char c = (unsigned char)recipient->original.ptr[i];
+		unsigned char c = (unsigned char)AT(recipient->original, i);
 		if (c >= 0x7f)
 			return SLICE_NONE;
 		if (c <= ' ' || c == '+' || c == '=')

@@ -44,12 +44,12 @@ static bool has_hidden_address(struct slice value, const struct address_list *li
 	size_t seen = 0, written = 0;
 	bool is_quoted = false;
 	for (size_t i = 0; i < value.len; i++) {
-		if (value.ptr[i] == '\\' && is_quoted)
+		if (AT(value, i) == '\\' && is_quoted)
 			i++;
-		else if (value.ptr[i] == '"')
+		else if (AT(value, i) == '"')
 			is_quoted = !is_quoted;
 		else
-			written += !is_quoted && value.ptr[i] == '<';
+			written += !is_quoted && AT(value, i) == '<';
 	}
 	for (size_t i = 0; i < list->count; i++)
 		seen += list->items[i].kind == ADDRESS_MAILBOX;

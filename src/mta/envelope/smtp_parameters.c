@@ -67,9 +67,9 @@ static bool take_priority(struct mail_parameters *given, struct slice value)
 {
 	bool is_negative = slice_starts_with(value, SLICE("-"));
 	struct slice digit = slice_from(value, is_negative || slice_starts_with(value, SLICE("+")));
-	if (digit.len != 1 || !ascii_is_digit(digit.ptr[0]))
+	if (digit.len != 1 || !ascii_is_digit(AT(digit, 0)))
 		return false;
-	given->priority = (digit.ptr[0] - '0') * (is_negative ? -1 : 1);
+	given->priority = (AT(digit, 0) - '0') * (is_negative ? -1 : 1);
 	return true;
 }
 

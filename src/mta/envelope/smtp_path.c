@@ -8,9 +8,9 @@
 static size_t quoted_length(struct slice text, size_t at)
 {
 	for (size_t i = at + 1; i < text.len; i++) {
-		if (text.ptr[i] == '\\')
+		if (AT(text, i) == '\\')
 			i++;
-		else if (text.ptr[i] == '"')
+		else if (AT(text, i) == '"')
 			return i + 1 - at;
 	}
 	return 0;
@@ -20,12 +20,12 @@ static size_t quoted_length(struct slice text, size_t at)
 static size_t find_unquoted(struct slice text, const char *wanted)
 {
 	for (size_t i = 0; i < text.len; i++) {
-		if (text.ptr[i] == '"') {
+		if (AT(text, i) == '"') {
 			size_t length = quoted_length(text, i);
 			if (!length)
 				return text.len;
 			i += length - 1;
-		} else if (text.ptr[i] && strchr(wanted, text.ptr[i])) {
+		} else if (AT(text, i) && strchr(wanted, AT(text, i))) {
 			return i;
 		}
 	}
@@ -35,7 +35,7 @@ static size_t find_unquoted(struct slice text, const char *wanted)
 /* "@one,@two:user@domain" means user@domain (RFC 5321 4.1.1.3: routes are to be ignored). */
 static struct slice without_route(struct slice address)
 {
-	if (!address.len || address.ptr[0] != '@')
+	if (!address.len || AT(address, 0) != '@')
 		return address;
 	return slice_from(address, slice_find_char(address, ':') + 1);
 }
@@ -47,7 +47,7 @@ static bool is_plausible(struct slice address, bool *ret_is_ascii)
 	bool is_escaped = false;
 	*ret_is_ascii = true;
 	for (size_t i = 0; i < address.len; i++) {
-		unsigned char c = (unsigned char)address.ptr[i];
+		unsigned char c = (unsigned char)AT(address, i);
 		if (c < 0x20 || c == 0x7f)
 			return false;
 		if (c >= 0x80)
@@ -69,7 +69,7 @@ static bool is_plausible(struct slice address, bool *ret_is_ascii)
 static bool split_address(struct slice text, struct slice *ret_address, struct slice *ret_rest)
 {
 	size_t open = find_unquoted(text, "<"), word_end = find_unquoted(text, " \t");
-	if (open == text.len || (open && text.ptr[open - 1] == '=')) {
+	if (open == text.len || (open && AT(text, open - 1) == '=')) {
 		*ret_address = slice_range(text, 0, word_end);
 		*ret_rest = slice_from(text, word_end);
 		return word_end > 0;
@@ -124,10 +124,10 @@ static bool is_hex(char c)
 bool smtp_is_xtext(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++) {
-		unsigned char c = (unsigned char)text.ptr[i];
+		unsigned char c = (unsigned char)AT(text, i);
 		if (c == '+') {
-			if (i + 2 >= text.len || !is_hex(text.ptr[i + 1]) ||
-				!is_hex(text.ptr[i + 2]))
+			if (i + 2 >= text.len || !is_hex(AT(text, i + 1)) ||
+				!is_hex(AT(text, i + 2)))
 				return false;
 			i += 2;
 		} else if (c < 0x21 || c > 0x7e || c == '=') {
@@ -157,7 +157,7 @@ bool smtp_parse_time(struct slice text, int64_t *ret_seconds)
 	if (text.len >= sizeof(upper))
 		return false;
 	for (size_t i = 0; i < text.len; i++)
-		upper[i] = ascii_upper(text.ptr[i]);
+		upper[i] = ascii_upper(AT(text, i));
 	upper[text.len] = '\0';
 	const char *rest = strptime(upper, "%Y-%m-%dT%H:%M:%S", &time);
 	if (rest && *rest == '.')

@@ -4,7 +4,7 @@ struct slice smtp_parameter_value(struct slice parameters, struct slice name)
 {
 	struct slice word;
 	while (slice_split(&parameters, ' ', &word))
-		if (word.len > name.len && word.ptr[name.len] == '=' &&
+		if (word.len > name.len && AT(word, name.len) == '=' &&
 			slice_starts_with_nocase(word, name))
 			return slice_from(word, name.len + 1);
 	return SLICE_NONE;

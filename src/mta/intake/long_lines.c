@@ -10,7 +10,7 @@
 static size_t line_length(struct slice text)
 {
 	size_t end = slice_find_char(text, '\n');
-	return end - (end && text.ptr[end - 1] == '\r');
+	return end - (end && AT(text, end - 1) == '\r');
 }
 
 static bool has_long_line(struct slice text)
@@ -58,13 +58,13 @@ static bool is_blank(char c)
 static size_t find_break(struct slice line, size_t room)
 {
 	for (size_t at = room; at > 1; at--)
-		if (is_blank(line.ptr[at]) && !is_blank(line.ptr[at - 1]))
+		if (is_blank(AT(line, at)) && !is_blank(AT(line, at - 1)))
 			return at;
 	for (size_t at = room; at > 1; at--)
-		if (line.ptr[at - 1] == ',')
+		if (AT(line, at - 1) == ',')
 			return at;
 	size_t at = room;
-	while (at > room - 3 && ((uint8_t)line.ptr[at] & 0xc0) == 0x80)
+	while (at > room - 3 && ((uint8_t)AT(line, at) & 0xc0) == 0x80)
 		at--;
 	return at;
 }
@@ -77,7 +77,7 @@ static struct slice fold(struct arena *arena, struct slice rest)
 		size_t end = is_long ? find_break(rest, room) : slice_find_char(rest, '\n') + 1;
 		buf_append(&out, slice_range(rest, 0, end));
 		rest = slice_from(rest, end);
-		bool needs_space = is_long && !is_blank(rest.ptr[0]);
+		bool needs_space = is_long && !is_blank(AT(rest, 0));
 		if (is_long)
 			buf_append(&out, needs_space ? SLICE("\r\n ") : SLICE("\r\n"));
 		room = LONG_LINE_MAX - needs_space;

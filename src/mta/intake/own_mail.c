@@ -15,7 +15,7 @@
 static struct slice domain_of(struct slice address)
 {
 	size_t start = address.len;
-	while (start && address.ptr[start - 1] != '@')
+	while (start && AT(address, start - 1) != '@')
 		start--;
 	return start ? slice_from(address, start) : SLICE("");
 }

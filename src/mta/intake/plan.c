@@ -176,7 +176,7 @@ static struct rule_decision decision_of(const struct scan_verdict *verdict, stru
 {
 	if (verdict->action == SCAN_REFUSE)
 		return (struct rule_decision){.reply = verdict->reply,
-			.verdict = verdict->reply.ptr[0] == '4' ? VERDICT_DEFER : VERDICT_REJECT};
+			.verdict = AT(verdict->reply, 0) == '4' ? VERDICT_DEFER : VERDICT_REJECT};
 	for (size_t i = 0; i < verdict->rejection_count; i++)
 		if (slice_equal(verdict->rejections[i].address, address))
 			return (struct rule_decision){

@@ -91,8 +91,8 @@ struct slice submission_fix_line_ends(struct arena *arena, struct slice content,
 		size_t begin = out.len;
 		buf_append(&out, line);
 		for (size_t i = begin; i < out.len; i++)
-			if (out.ptr[i] == '\r')
-				out.ptr[i] = ' ';
+			if (AT(out, i) == '\r')
+				AT(out, i) = ' ';
 		buf_append(&out, SLICE("\r\n"));
 	}
 	return buf_as_slice(&out);

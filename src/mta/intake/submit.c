@@ -413,13 +413,13 @@ static struct slice mailbox_of(struct arena *arena, const struct header_address 
 	struct buf out = buf_in(arena);
 	bool needs_quotes = false;
 	for (size_t i = 0; i < address->local.len; i++)
-		needs_quotes |= strchr(" \"(),:;<>@[\\]", address->local.ptr[i]) != NULL;
+		needs_quotes |= strchr(" \"(),:;<>@[\\]", AT(address->local, i)) != NULL;
 	if (needs_quotes)
 		buf_append_char(&out, '"');
 	for (size_t i = 0; i < address->local.len; i++) {
-		if (address->local.ptr[i] == '"' || address->local.ptr[i] == '\\')
+		if (AT(address->local, i) == '"' || AT(address->local, i) == '\\')
 			buf_append_char(&out, '\\');
-		buf_append_char(&out, address->local.ptr[i]);
+		buf_append_char(&out, AT(address->local, i));
 	}
 	if (needs_quotes)
 		buf_append_char(&out, '"');

@@ -15,7 +15,7 @@ static size_t skip_comment(struct slice text, size_t at)
 {
 	size_t depth = 0;
 	for (; at < text.len; at++) {
-		char c = text.ptr[at];
+		char c = AT(text, at);
 		if (c == '\\')
 			at++;
 		else if (c == '(')
@@ -29,15 +29,15 @@ static size_t skip_comment(struct slice text, size_t at)
 /* The next word outside comments, up to the ';' before the date. */
 static bool next_word(struct slice text, size_t *at, struct slice *ret_word)
 {
-	while (*at < text.len && text.ptr[*at] != ';') {
-		if (text.ptr[*at] == '(') {
+	while (*at < text.len && AT(text, *at) != ';') {
+		if (AT(text, *at) == '(') {
 			*at = skip_comment(text, *at);
-		} else if (is_space(text.ptr[*at])) {
+		} else if (is_space(AT(text, *at))) {
 			++*at;
 		} else {
 			size_t begin = *at;
-			while (*at < text.len && !is_space(text.ptr[*at]) && text.ptr[*at] != ';' &&
-				text.ptr[*at] != '(')
+			while (*at < text.len && !is_space(AT(text, *at)) && AT(text, *at) != ';' &&
+				AT(text, *at) != '(')
 				++*at;
 			*ret_word = slice_range(text, begin, *at);
 			return true;

@@ -184,8 +184,8 @@ static struct error *plan_reject(struct op *op, const struct filing *filing,
 	if (!reason.len || !slice_is_ascii(reason))
 		reason = SLICE("Rejected by the recipient's mail filter");
 	for (size_t i = 0; i < MIN_OF(reason.len, REASON_MAX); i++)
-		if (reason.ptr[i] != '\r')
-			buf_append_char(&text, reason.ptr[i] < ' ' ? ' ' : reason.ptr[i]);
+		if (AT(reason, i) != '\r')
+			buf_append_char(&text, AT(reason, i) < ' ' ? ' ' : AT(reason, i));
 	return op_fail(op, ERR_DENIED, SLICE_FMT, SLICE_ARG(buf_as_slice(&text)));
 }
 

@@ -13,13 +13,13 @@
 bool domain_is_within(struct slice name, struct slice parent)
 {
 	return slice_ends_with(name, parent) &&
-	       (name.len == parent.len || name.ptr[name.len - parent.len - 1] == '.');
+	       (name.len == parent.len || AT(name, name.len - parent.len - 1) == '.');
 }
 
 struct slice domain_part(struct slice address)
 {
 	size_t at = address.len;
-	while (at && address.ptr[at - 1] != '@')
+	while (at && AT(address, at - 1) != '@')
 		at--;
 	return slice_from(address, at ? at : address.len);
 }
@@ -27,7 +27,7 @@ struct slice domain_part(struct slice address)
 static void add_domain(struct op *op, struct authors *authors, struct slice text)
 {
 	struct slice domain;
-	if (!text.len || text.ptr[0] == '[' || authors->is_incomplete)
+	if (!text.len || AT(text, 0) == '[' || authors->is_incomplete)
 		return;
 	if (domain_normalise(op, text, &domain) || slice_ends_with(domain, SLICE("."))) {
 		/* Without a dot it is rather a word of an unquoted name, as in Team @ Home! */
@@ -71,9 +71,9 @@ static void scan_value(struct op *op, struct authors *authors, struct slice rest
 	size_t addresses = 0;
 	while (rest.len && !authors->is_incomplete) {
 		struct slice quoted;
-		if (is_well_formed && rest.ptr[0] == '"') {
+		if (is_well_formed && AT(rest, 0) == '"') {
 			is_well_formed = lex_take_quoted(&op->arena, &rest, &quoted);
-		} else if (is_well_formed && rest.ptr[0] == '(') {
+		} else if (is_well_formed && AT(rest, 0) == '(') {
 			is_well_formed = lex_skip_comment(&rest);
 		} else if (lex_take_char(&rest, '@')) {
 			struct slice text = take_domain(&op->arena, &rest);

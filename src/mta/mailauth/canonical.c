@@ -14,7 +14,7 @@ static struct slice take_line(struct slice *rest)
 {
 	size_t end = slice_find_char(*rest, '\n');
 	struct slice line = slice_range(*rest, 0, end);
-	if (end < rest->len && line.len && line.ptr[line.len - 1] == '\r')
+	if (end < rest->len && line.len && AT(line, line.len - 1) == '\r')
 		line.len--;
 	*rest = slice_from(*rest, end + 1);
 	return line;
@@ -70,11 +70,11 @@ static void sink_add_relaxed(struct body_sink *sink, struct slice line)
 {
 	size_t start = 0;
 	for (size_t i = 0; i < line.len; i++) {
-		if (!is_blank(line.ptr[i]) || (line.ptr[i] == ' ' && !is_blank(line.ptr[i + 1])))
+		if (!is_blank(AT(line, i)) || (AT(line, i) == ' ' && !is_blank(AT(line, i + 1))))
 			continue;
 		sink_add(sink, slice_range(line, start, i));
 		sink_add(sink, SLICE(" "));
-		while (is_blank(line.ptr[i]))
+		while (is_blank(AT(line, i)))
 			i++;
 		start = i;
 	}
@@ -87,7 +87,7 @@ static struct body_hash hash_body(struct slice body, enum canonicalization canon
 	size_t empty_lines = 0;
 	while (body.len) {
 		struct slice line = take_line(&body);
-		while (canon == CANON_RELAXED && line.len && is_blank(line.ptr[line.len - 1]))
+		while (canon == CANON_RELAXED && line.len && is_blank(AT(line, line.len - 1)))
 			line.len--;
 		if (!line.len) {
 			empty_lines++;
@@ -125,19 +125,19 @@ static void relaxed_field(struct buf *out, struct slice raw)
 	size_t colon = slice_find_char(raw, ':');
 	struct slice name = slice_trim(slice_range(raw, 0, colon));
 	for (size_t i = 0; i < name.len; i++)
-		buf_append_char(out, ascii_lower(name.ptr[i]));
+		buf_append_char(out, ascii_lower(AT(name, i)));
 	buf_append_char(out, ':');
 	size_t start = out->len;
 	bool is_after_blank = false;
 	for (struct slice rest = slice_from(raw, colon + 1); rest.len;) {
 		struct slice line = take_line(&rest);
 		for (size_t i = 0; i < line.len; i++) {
-			if (!is_blank(line.ptr[i])) {
+			if (!is_blank(AT(line, i))) {
 				if (is_after_blank && out->len > start)
 					buf_append_char(out, ' ');
-				buf_append_char(out, line.ptr[i]);
+				buf_append_char(out, AT(line, i));
 			}
-			is_after_blank = is_blank(line.ptr[i]);
+			is_after_blank = is_blank(AT(line, i));
 		}
 	}
 }

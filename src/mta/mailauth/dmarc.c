@@ -21,7 +21,7 @@ static size_t count_labels(struct slice domain)
 {
 	size_t count = domain.len > 0;
 	for (size_t i = 0; i < domain.len; i++)
-		count += domain.ptr[i] == '.';
+		count += AT(domain, i) == '.';
 	return count;
 }
 

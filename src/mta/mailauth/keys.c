@@ -159,7 +159,7 @@ bool dkim_selector_is_valid(struct slice selector)
 		if (!label.len || label.len > LABEL_MAX)
 			return false;
 		for (size_t i = 0; i < label.len; i++) {
-			char c = label.ptr[i];
+			char c = AT(label, i);
 			if (!ascii_is_alpha(c) && !ascii_is_digit(c) && c != '-' && c != '_')
 				return false;
 		}

@@ -6,7 +6,7 @@
 
 bool lex_take_char(struct slice *rest, char c)
 {
-	if (!rest->len || rest->ptr[0] != c)
+	if (!rest->len || AT(*rest, 0) != c)
 		return false;
 	*rest = slice_from(*rest, 1);
 	return true;
@@ -15,7 +15,7 @@ bool lex_take_char(struct slice *rest, char c)
 struct slice lex_take_while(struct slice *rest, bool (*accepts)(char c))
 {
 	size_t len = 0;
-	while (len < rest->len && accepts(rest->ptr[len]))
+	while (len < rest->len && accepts(AT(*rest, len)))
 		len++;
 	struct slice taken = slice_range(*rest, 0, len);
 	*rest = slice_from(*rest, len);
@@ -28,7 +28,7 @@ bool lex_skip_comment(struct slice *rest)
 		return false;
 	size_t depth = 0;
 	for (size_t i = 0; i < rest->len; i++) {
-		char c = rest->ptr[i];
+		char c = AT(*rest, i);
 		if (c == '\\') {
 			i++;
 		} else if (c == '(') {
@@ -59,14 +59,14 @@ bool lex_take_quoted(struct arena *arena, struct slice *rest, struct slice *ret_
 		return false;
 	struct buf text = buf_in(arena);
 	for (size_t i = 1; i < rest->len; i++) {
-		if (rest->ptr[i] == '"') {
+		if (AT(*rest, i) == '"') {
 			*ret_text = buf_as_slice(&text);
 			*rest = slice_from(*rest, i + 1);
 			return true;
 		}
-		if (rest->ptr[i] == '\\' && i + 1 < rest->len)
+		if (AT(*rest, i) == '\\' && i + 1 < rest->len)
 			i++;
-		buf_append_char(&text, rest->ptr[i]);
+		buf_append_char(&text, AT(*rest, i));
 	}
 	return false;
 }

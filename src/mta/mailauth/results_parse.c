@@ -58,7 +58,7 @@ static bool skip_to_next_result(struct arena *arena, struct slice *rest)
 	while (rest->len) {
 		if (lex_take_char(rest, ';'))
 			return true;
-		if (rest->ptr[0] != '"' && rest->ptr[0] != '(')
+		if (AT(*rest, 0) != '"' && AT(*rest, 0) != '(')
 			*rest = slice_from(*rest, 1);
 		else if (!lex_skip_comment(rest) && !lex_take_quoted(arena, rest, &quoted))
 			return false;
@@ -102,12 +102,12 @@ static bool starts_with_name(struct op *op, struct slice value, struct slice ser
 	lex_skip_cfws(&value);
 	if (lex_take_quoted(&op->arena, &value, &quoted))
 		value = quoted;
-	while (value.len && !is_name_char(value.ptr[0]))
+	while (value.len && !is_name_char(AT(value, 0)))
 		value = slice_from(value, 1);
 	/* The second test is for a server name with unusual characters. */
 	struct slice after = slice_from(value, server_name.len);
 	return (slice_starts_with_nocase(value, server_name) &&
-		       (!after.len || !is_name_char(after.ptr[0]))) ||
+		       (!after.len || !is_name_char(AT(after, 0)))) ||
 	       is_same_domain(op, lex_take_while(&value, is_name_char), server_name);
 }
 
@@ -139,7 +139,7 @@ struct slice auth_results_remove(struct op *op, struct slice server_name, struct
 	if (!domain_normalise(op, server_name, &normal))
 		server_name = normal;
 	struct buf kept = buf_in(&op->arena);
-	bool is_changed = content.len && (content.ptr[0] == ' ' || content.ptr[0] == '\t');
+	bool is_changed = content.len && (AT(content, 0) == ' ' || AT(content, 0) == '\t');
 	if (is_changed)
 		buf_append(&kept, SLICE("X-Malformed-Line:"));
 	size_t copied = 0;

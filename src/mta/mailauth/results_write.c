@@ -20,11 +20,11 @@ static void write_value(struct buf *out, struct slice text)
 	text = slice_range(text, 0, VALUE_MAX);
 	bool is_token = text.len > 0;
 	for (size_t i = 0; i < text.len; i++)
-		is_token = is_token && is_token_char(text.ptr[i]);
+		is_token = is_token && is_token_char(AT(text, i));
 	if (!is_token)
 		buf_append_char(out, '"');
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
+		char c = AT(text, i);
 		if (!is_token_char(c) && !(c && strchr("+/:[]", c)))
 			c = '?';
 		buf_append_char(out, c);

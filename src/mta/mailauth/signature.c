@@ -122,7 +122,7 @@ static struct signature_result check_names(struct slice names, const struct spli
 {
 	size_t separators = 0, from_fields = 0;
 	for (size_t i = 0; i < names.len; i++)
-		separators += names.ptr[i] == ':';
+		separators += AT(names, i) == ':';
 	if (separators >= SIGNED_NAMES_MAX)
 		return result_of(AUTH_PERMERROR, "the h tag is too long");
 	size_t from_names = list_count(names, ':', SLICE("from"));

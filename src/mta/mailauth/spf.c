@@ -110,7 +110,7 @@ static bool is_in_network(const struct ip_address *client, struct slice network,
 	if (network.len != client->len || memcmp(client->bytes, network.ptr, prefix / 8) != 0)
 		return false;
 	return prefix % 8 == 0 ||
-	       (client->bytes[prefix / 8] ^ (uint8_t)network.ptr[prefix / 8]) >> (8 - prefix % 8) ==
+	       (client->bytes[prefix / 8] ^ (uint8_t)AT(network, prefix / 8)) >> (8 - prefix % 8) ==
 		       0;
 }
 
@@ -148,7 +148,7 @@ static bool is_within(struct slice name, struct slice parent)
 		return false;
 	size_t start = name.len - parent.len;
 	return slice_equal_nocase(slice_from(name, start), parent) &&
-	       (!start || name.ptr[start - 1] == '.');
+	       (!start || AT(name, start - 1) == '.');
 }
 
 static struct slice best_validated_name(struct evaluation *e)
@@ -333,7 +333,7 @@ static struct slice explain(struct evaluation *e, const struct outcome *outcome)
 			&e->op->arena, answer.records[0].data, true, macro_value, e, &text))
 		return SLICE_NONE;
 	for (size_t i = 0; i < text.len; i++)
-		if ((unsigned char)text.ptr[i] < ' ' || (unsigned char)text.ptr[i] > '~')
+		if ((unsigned char)AT(text, i) < ' ' || (unsigned char)AT(text, i) > '~')
 			return SLICE_NONE;
 	return slice_range(text, 0, EXPLANATION_MAX);
 }

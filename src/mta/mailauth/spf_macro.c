@@ -27,9 +27,9 @@ static bool is_delimiter(char c)
 static bool take_macro(struct slice *rest, bool is_explanation, struct piece *piece)
 {
 	const char *letters = is_explanation ? "slodiphvcrt" : "slodiphv";
-	if (!rest->len || !rest->ptr[0] || !strchr(letters, ascii_lower(rest->ptr[0])))
+	if (!rest->len || !AT(*rest, 0) || !strchr(letters, ascii_lower(AT(*rest, 0))))
 		return false;
-	piece->letter = rest->ptr[0];
+	piece->letter = AT(*rest, 0);
 	*rest = slice_from(*rest, 1);
 	if (!slice_parse_u32(lex_take_while(rest, ascii_is_digit), &piece->keep))
 		piece->keep = UINT32_MAX;
@@ -43,7 +43,7 @@ static bool take_macro(struct slice *rest, bool is_explanation, struct piece *pi
 /* *rest is not empty. False for a syntax error. */
 static bool take_piece(struct slice *rest, bool is_explanation, struct piece *piece)
 {
-	unsigned char c = (unsigned char)rest->ptr[0];
+	unsigned char c = (unsigned char)AT(*rest, 0);
 	*piece = (struct piece){.is_macro = c == '%', .literal = slice_range(*rest, 0, 1)};
 	*rest = slice_from(*rest, 1);
 	if (!piece->is_macro)
@@ -85,13 +85,13 @@ static bool ends_in_top_label(struct slice text)
 		text.len--;
 	size_t start = text.len;
 	bool is_numeric = true;
-	for (; start && text.ptr[start - 1] != '.'; start--) {
-		char c = text.ptr[start - 1];
+	for (; start && AT(text, start - 1) != '.'; start--) {
+		char c = AT(text, start - 1);
 		if (!ascii_is_alpha(c) && !ascii_is_digit(c) && c != '-')
 			return false;
 		is_numeric = is_numeric && ascii_is_digit(c);
 	}
-	return start && !is_numeric && text.ptr[start] != '-' && text.ptr[text.len - 1] != '-';
+	return start && !is_numeric && AT(text, start) != '-' && AT(text, text.len - 1) != '-';
 }
 
 bool spf_is_domain_spec(struct slice text)
@@ -103,7 +103,7 @@ bool spf_is_domain_spec(struct slice text)
 static void append_escaped(struct buf *out, struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
+		char c = AT(text, i);
 		if (ascii_is_alpha(c) || ascii_is_digit(c) || (c && strchr("-._~", c)))
 			buf_append_char(out, c);
 		else
@@ -117,7 +117,7 @@ static void append_macro(struct buf *out, const struct piece *piece, struct slic
 	size_t count = 0, start = 0;
 	for (size_t i = 0; i <= value.len; i++) {
 		if (i == value.len ||
-			slice_find_char(piece->delimiters, value.ptr[i]) < piece->delimiters.len) {
+			slice_find_char(piece->delimiters, AT(value, i)) < piece->delimiters.len) {
 			parts[count++] = slice_range(value, start, i);
 			start = i + 1;
 		}

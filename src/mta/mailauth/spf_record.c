@@ -44,20 +44,20 @@ struct slice ip_address_text(struct arena *arena, const struct ip_address *addre
 bool spf_is_record(struct slice text)
 {
 	return slice_starts_with_nocase(text, VERSION) &&
-	       (text.len == VERSION.len || text.ptr[VERSION.len] == ' ');
+	       (text.len == VERSION.len || AT(text, VERSION.len) == ' ');
 }
 
 /* Takes `separator` and a number off the end, if they are there. False for an invalid number. */
 static bool take_prefix(struct slice *text, struct slice separator, unsigned *prefix)
 {
 	size_t start = text->len;
-	while (start && ascii_is_digit(text->ptr[start - 1]))
+	while (start && ascii_is_digit(AT(*text, start - 1)))
 		start--;
 	struct slice digits = slice_from(*text, start);
 	if (!digits.len || !slice_ends_with(slice_range(*text, 0, start), separator))
 		return true;
 	uint32_t value;
-	if ((digits.len > 1 && digits.ptr[0] == '0') || !slice_parse_u32(digits, &value) ||
+	if ((digits.len > 1 && AT(digits, 0) == '0') || !slice_parse_u32(digits, &value) ||
 		value > *prefix)
 		return false;
 	*prefix = value;
@@ -160,7 +160,7 @@ bool spf_record_parse(struct arena *arena, struct slice text, struct spf_record 
 		return false;
 	size_t spaces = 0;
 	for (size_t i = 0; i < text.len; i++)
-		spaces += text.ptr[i] == ' ';
+		spaces += AT(text, i) == ' ';
 	struct spf_record record = {
 		.directives = ARENA_ARRAY(arena, struct spf_directive, spaces + 1)};
 	struct slice rest = slice_from(text, VERSION.len), term;
@@ -169,7 +169,7 @@ bool spf_record_parse(struct arena *arena, struct slice text, struct spf_record 
 			continue;
 		struct slice value = term;
 		struct slice name = lex_take_while(&value, is_name_char);
-		bool is_modifier = ascii_is_alpha(term.ptr[0]) && lex_take_char(&value, '=');
+		bool is_modifier = ascii_is_alpha(AT(term, 0)) && lex_take_char(&value, '=');
 		if (is_modifier ? !parse_modifier(name, value, &record)
 				: !parse_directive(term, &record.directives[record.count++]))
 			return false;

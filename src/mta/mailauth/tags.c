@@ -6,11 +6,11 @@
 
 static bool is_tag_name(struct slice name)
 {
-	if (!name.len || !ascii_is_alpha(name.ptr[0]))
+	if (!name.len || !ascii_is_alpha(AT(name, 0)))
 		return false;
 	for (size_t i = 1; i < name.len; i++)
-		if (!ascii_is_alpha(name.ptr[i]) && !ascii_is_digit(name.ptr[i]) &&
-			name.ptr[i] != '_')
+		if (!ascii_is_alpha(AT(name, i)) && !ascii_is_digit(AT(name, i)) &&
+			AT(name, i) != '_')
 			return false;
 	return true;
 }
@@ -70,7 +70,7 @@ bool tag_base64(struct arena *arena, struct slice value, struct slice *ret_bytes
 	struct buf text = buf_in(arena);
 	for (size_t i = 0; i < value.len; i++)
 		if (slice_trim(slice_range(value, i, i + 1)).len)
-			buf_append_char(&text, value.ptr[i]);
+			buf_append_char(&text, AT(value, i));
 	while (text.len % 4)
 		buf_append_char(&text, '=');
 	return text.len && base64_decode(arena, buf_as_slice(&text), ret_bytes);

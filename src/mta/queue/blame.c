@@ -129,7 +129,7 @@ static uint64_t provider_of(struct slice peer)
 	const size_t end = slice_find_char(peer, '[');
 	size_t start = end;
 	for (unsigned dots = 0; start && dots < 2;)
-		dots += peer.ptr[--start] == '.';
+		dots += AT(peer, --start) == '.';
 	return XXH3_64bits(peer.ptr + start, end - start);
 }
 

@@ -40,11 +40,11 @@ static bool address_matches(struct slice pattern, struct slice address)
 {
 	if (slice_equal(pattern, SLICE("<>")))
 		return !address.len;
-	if (pattern.ptr[0] == '@')
+	if (AT(pattern, 0) == '@')
 		pattern = slice_from(pattern, 1);
 	if (slice_find_char(pattern, '@') < pattern.len)
 		return slice_equal_nocase(pattern, address);
-	return address.len > pattern.len && address.ptr[address.len - pattern.len - 1] == '@' &&
+	return address.len > pattern.len && AT(address, address.len - pattern.len - 1) == '@' &&
 	       slice_equal_nocase(pattern, slice_from(address, address.len - pattern.len));
 }
 

@@ -65,7 +65,7 @@ static struct error *read_name(struct op *op, struct engine *engine, struct uuid
 		SLICE_NONE, ROWS_MAX, false, READ_NORMAL, &rows));
 	for (const struct engine_row *row = rows.rows; row < rows.rows + rows.count; row++) {
 		struct queue_step step = {.mail = name};
-		if (row->key.ptr[0] == QUEUE_LINK) {
+		if (AT(row->key, 0) == QUEUE_LINK) {
 			if (uuid_from_slice(slice_from(row->key, 1), &step.mail))
 				add_mail(history, step.mail);
 			continue;

@@ -89,7 +89,7 @@ static bool address_matches(struct slice address, struct slice pattern)
 		return true;
 	if (slice_equal(pattern, SLICE("<>")))
 		return !address.len;
-	return address.len > pattern.len && address.ptr[address.len - pattern.len - 1] == '@' &&
+	return address.len > pattern.len && AT(address, address.len - pattern.len - 1) == '@' &&
 	       slice_equal_nocase(slice_from(address, address.len - pattern.len), pattern);
 }
 

@@ -15,7 +15,7 @@ METRIC_COUNTER(stored, "repository_stored_total", "Messages stored in a mail rep
 bool repository_name_is_valid(struct slice name)
 {
 	for (size_t i = 0; i < name.len; i++) {
-		char c = name.ptr[i];
+		char c = AT(name, i);
 		if (!(c >= 'a' && c <= 'z') && !ascii_is_digit(c) && c != '-' && c != '_')
 			return false;
 	}
@@ -42,7 +42,7 @@ struct slice repository_encode(struct arena *arena, const struct repository_mail
 static struct slice shortened(struct slice text)
 {
 	size_t length = MIN_OF(text.len, (size_t)TEXT_MAX);
-	while (length && length < text.len && ((uint8_t)text.ptr[length] & 0xc0) == 0x80)
+	while (length && length < text.len && ((uint8_t)AT(text, length) & 0xc0) == 0x80)
 		length--;
 	return slice_range(text, 0, length);
 }

@@ -51,9 +51,9 @@ static struct error *parse_reply(
 	if (!slice_equal(text, printable_text(&p->op->arena, text, text.len)))
 		return parse_fail(p, node, "an SMTP reply must be ASCII");
 	if (slice_find_char(text, ' ') == 3 && slice_parse_u32(slice_range(text, 0, 3), &number)) {
-		if (text.ptr[0] != code.ptr[0] || text.ptr[1] > '5')
+		if (AT(text, 0) != AT(code, 0) || AT(text, 1) > '5')
 			return parse_fail(p, node, "the reply code must be between %c00 and %c59",
-				code.ptr[0], code.ptr[0]);
+				AT(code, 0), AT(code, 0));
 		if (number == 421 && stage != STAGE_CONNECT)
 			return parse_fail(
 				p, node, "the reply code 421 is only for the connect stage");
@@ -62,9 +62,9 @@ static struct error *parse_reply(
 	}
 	size_t length = status_length(text);
 	if (length) {
-		if (text.ptr[0] != code.ptr[0])
+		if (AT(text, 0) != AT(code, 0))
 			return parse_fail(
-				p, node, "the status code must start with %c", code.ptr[0]);
+				p, node, "the status code must start with %c", AT(code, 0));
 		status = slice_range(text, 0, length - 1);
 		text = slice_from(text, length);
 	}

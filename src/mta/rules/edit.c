@@ -48,7 +48,7 @@ int edits_compare(const struct edits *a, const struct edits *b)
 static bool needs_encoding(struct slice word)
 {
 	for (size_t i = 0; i < word.len; i++)
-		if ((unsigned char)word.ptr[i] < ' ' || (unsigned char)word.ptr[i] >= 0x7f)
+		if ((unsigned char)AT(word, i) < ' ' || (unsigned char)AT(word, i) >= 0x7f)
 			return true;
 	return word.len > WORD_MAX;
 }
@@ -69,7 +69,7 @@ static void append_encoded(struct buf *out, struct slice text, size_t *column)
 {
 	while (text.len) {
 		size_t len = MIN_OF(text.len, (size_t)ENCODED_WORD_BYTES);
-		while (len > 1 && len < text.len && (text.ptr[len] & 0xc0) == 0x80)
+		while (len > 1 && len < text.len && (AT(text, len) & 0xc0) == 0x80)
 			len--;
 		struct buf word = buf_heap();
 		buf_append(&word, SLICE("=?utf-8?b?"));
@@ -112,7 +112,7 @@ static struct slice edit_header(struct arena *arena, struct slice content, struc
 	struct buf out = buf_in(arena);
 	struct header_field field;
 	buf_reserve(&out, content.len + KIB(1));
-	while (rest.len && (rest.ptr[0] == ' ' || rest.ptr[0] == '\t') &&
+	while (rest.len && (AT(rest, 0) == ' ' || AT(rest, 0) == '\t') &&
 		header_next(&rest, &field)) {
 		buf_append(&out, field.raw);
 		if (!slice_ends_with(field.raw, SLICE("\n")))

@@ -39,7 +39,7 @@ void rewrite_part(
 	struct header_field field;
 	bool needs_version = drops && (!part->parent || part->parent->kind == MIME_MESSAGE);
 	buf_append(out, slice_range(rewrite->content, rewrite->copied, part->header_start));
-	if (out->len && out->ptr[out->len - 1] != '\n')
+	if (out->len && AT(*out, out->len - 1) != '\n')
 		buf_append(out, SLICE("\r\n"));
 	while (header_next(&header, &field)) {
 		needs_version &= !slice_equal_nocase(field.name, SLICE("MIME-Version"));

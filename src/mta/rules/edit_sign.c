@@ -10,8 +10,8 @@
 static bool is_seven_bit(struct slice body)
 {
 	for (size_t i = 0, column = 0; i < body.len; i++) {
-		unsigned char c = (unsigned char)body.ptr[i];
-		if (c == '\r' && i + 1 < body.len && body.ptr[i + 1] == '\n') {
+		unsigned char c = (unsigned char)AT(body, i);
+		if (c == '\r' && i + 1 < body.len && AT(body, i + 1) == '\n') {
 			column = 0;
 			i++;
 		} else if (!c || c > 0x7f || c == '\r' || c == '\n' || ++column > LINE_MAX_BYTES) {

@@ -21,7 +21,7 @@ static struct error *test_name(struct search *s, struct slice name)
 {
 	bool matches = false;
 	while (name.len &&
-		(name.ptr[name.len - 1] == '.' || (unsigned char)name.ptr[name.len - 1] <= ' '))
+		(AT(name, name.len - 1) == '.' || (unsigned char)AT(name, name.len - 1) <= ' '))
 		name.len--;
 	if (name.len && !s->found.len)
 		TRY(patterns_match(s->op, s->patterns, name, s->steps, &matches));
@@ -36,7 +36,7 @@ static struct error *test_forms(struct search *s, struct slice name)
 	TRY(test_name(s, name));
 	struct slice base = slice_range(name, 0, slice_find_char(name, '\0'));
 	for (size_t at = base.len; at-- > 0;)
-		if (base.ptr[at] == '/' || base.ptr[at] == '\\') {
+		if (AT(base, at) == '/' || AT(base, at) == '\\') {
 			base = slice_from(base, at + 1);
 			break;
 		}
@@ -73,12 +73,12 @@ static struct error *test_unquoted(struct search *s, struct slice text)
 {
 	struct buf value = buf_in(&s->op->arena);
 	for (size_t i = 0; i < text.len; i++)
-		if (text.ptr[i] != '"' &&
-			(text.ptr[i] != '\\' || (i + 1 < text.len && text.ptr[i + 1] != '"')))
-			buf_append_char(&value, text.ptr[i]);
+		if (AT(text, i) != '"' &&
+			(AT(text, i) != '\\' || (i + 1 < text.len && AT(text, i + 1) != '"')))
+			buf_append_char(&value, AT(text, i));
 	struct slice name = slice_trim(buf_as_slice(&value));
-	if (name.len > 2 && name.ptr[0] == '\'' && name.ptr[1] != '\'' &&
-		name.ptr[name.len - 1] == '\'')
+	if (name.len > 2 && AT(name, 0) == '\'' && AT(name, 1) != '\'' &&
+		AT(name, name.len - 1) == '\'')
 		name = slice_range(name, 1, name.len - 1);
 	return test_value(s, name);
 }
@@ -94,13 +94,13 @@ static bool is_name_parameter(struct slice name)
 static struct error *test_loosely(struct search *s, struct slice field)
 {
 	for (size_t at = 0; at < field.len && !s->found.len; at++) {
-		if (field.ptr[at] != '=')
+		if (AT(field, at) != '=')
 			continue;
 		size_t end = at;
-		while (end && (field.ptr[end - 1] == ' ' || field.ptr[end - 1] == '\t'))
+		while (end && (AT(field, end - 1) == ' ' || AT(field, end - 1) == '\t'))
 			end--;
 		size_t start = end;
-		while (start && !memchr("; \t\"=)", field.ptr[start - 1], 6))
+		while (start && !memchr("; \t\"=)", AT(field, start - 1), 6))
 			start--;
 		struct slice name = slice_range(field, start, end);
 		/* One piece of a continued name is no name. */

@@ -45,7 +45,7 @@ static struct slice text_footer(struct footing *f, bool is_flowed)
 		if (is_flowed && !slice_equal(line, SLICE("-- "))) {
 			while (slice_ends_with(line, SLICE(" ")))
 				line.len--;
-			if (line.len && (line.ptr[0] == ' ' || line.ptr[0] == '>' ||
+			if (line.len && (AT(line, 0) == ' ' || AT(line, 0) == '>' ||
 						slice_starts_with(line, SLICE("From "))))
 				buf_append_char(&out, ' ');
 		}
@@ -82,7 +82,7 @@ static size_t html_footer_offset(struct slice html)
 	const struct slice tags[] = {SLICE("</body"), SLICE("</html")};
 	for (size_t i = 0; i < ARRAY_SIZE(tags); i++)
 		for (size_t at = html.len; at--;)
-			if (html.ptr[at] == '<' &&
+			if (AT(html, at) == '<' &&
 				slice_starts_with_nocase(slice_from(html, at), tags[i]))
 				return at;
 	return html.len;
@@ -125,7 +125,7 @@ static bool may_be_boundary(const struct mime_part *part, struct slice line)
 static bool fits_unencoded(const struct mime_part *part, struct slice before, struct slice footer)
 {
 	size_t start = before.len;
-	while (start && before.ptr[start - 1] != '\n')
+	while (start && AT(before, start - 1) != '\n')
 		start--;
 	bool fits = !may_be_boundary(part, slice_from(before, start)) &&
 		    (slice_is_ascii(footer) || slice_equal_nocase(part->encoding, SLICE("8bit")) ||
@@ -162,7 +162,7 @@ static void write_part(struct footing *f, const struct mime_part *part, struct s
 		buf_append(out, body);
 	/* A message ends with a line break, and so does what precedes a boundary. */
 	struct slice rest = slice_from(f->rewrite.content, part->body_end);
-	if (!slice_ends_with(buf_as_slice(out), SLICE("\n")) && (!rest.len || rest.ptr[0] == '-'))
+	if (!slice_ends_with(buf_as_slice(out), SLICE("\n")) && (!rest.len || AT(rest, 0) == '-'))
 		buf_append(out, SLICE("\r\n"));
 }
 

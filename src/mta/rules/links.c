@@ -31,7 +31,7 @@ static void add_host(struct arena *arena, struct slice host, struct link_domains
 	if (!name_to_ascii(arena, host, &name))
 		return;
 	for (size_t at = name.len, labels = 0; at-- && labels < 3;)
-		if ((!at || name.ptr[at - 1] == '.') && ++labels > 1)
+		if ((!at || AT(name, at - 1) == '.') && ++labels > 1)
 			add(domains, slice_from(name, at));
 }
 
@@ -40,17 +40,17 @@ static struct slice take_host(struct slice text, size_t *inout_at)
 {
 	struct slice rest = slice_range(text, *inout_at, *inout_at + AUTHORITY_MAX);
 	size_t start = 0, end = 0;
-	for (; end < rest.len && (unsigned char)rest.ptr[end] > ' ' &&
-		!strchr("/\\?#\"<>", rest.ptr[end]);
+	for (; end < rest.len && (unsigned char)AT(rest, end) > ' ' &&
+		!strchr("/\\?#\"<>", AT(rest, end));
 		end++)
-		if (rest.ptr[end] == '@')
+		if (AT(rest, end) == '@')
 			start = end + 1;
 	*inout_at += end;
 	size_t stop = start;
-	while (stop < end && (ascii_is_alpha(rest.ptr[stop]) || ascii_is_digit(rest.ptr[stop]) ||
-				     rest.ptr[stop] & 0x80 || strchr(".-_", rest.ptr[stop])))
+	while (stop < end && (ascii_is_alpha(AT(rest, stop)) || ascii_is_digit(AT(rest, stop)) ||
+				     AT(rest, stop) & 0x80 || strchr(".-_", AT(rest, stop))))
 		stop++;
-	while (stop > start && rest.ptr[stop - 1] == '.')
+	while (stop > start && AT(rest, stop - 1) == '.')
 		stop--;
 	return slice_range(rest, start, stop);
 }
@@ -66,7 +66,7 @@ void link_domains_add(
 	for (size_t at = 0, links = 0;
 		at < text.len && links < LINKS_MAX && domains->count < LINK_DOMAINS_MAX; at++) {
 		struct slice rest = slice_from(text, at);
-		char first = ascii_lower(*rest.ptr);
+		char first = ascii_lower(AT(rest, 0));
 		if (first == 'h' && slice_starts_with_nocase(rest, SLICE("http://")))
 			at += strlen("http://");
 		else if (first == 'h' && slice_starts_with_nocase(rest, SLICE("https://")))

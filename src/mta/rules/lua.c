@@ -152,7 +152,7 @@ static int add_scalar(struct arena *arena, yaml_document_t *document, struct sli
 {
 	struct buf safe = buf_in(arena);
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
+		char c = AT(text, i);
 		bool is_control = ((unsigned char)c < ' ' && !(c == '\n' && freedom != ONE_LINE)) ||
 				  c == 0x7f;
 		buf_append_char(&safe, is_control ? ' ' : c);

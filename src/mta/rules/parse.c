@@ -157,8 +157,8 @@ static struct error *parse_name(struct rule_parser *p, const yaml_node_t *node)
 	struct slice name = node_text(node);
 	bool is_valid = name.len && name.len <= RULE_NAME_MAX;
 	for (size_t i = 0; i < name.len; i++)
-		is_valid &= ascii_is_alpha(name.ptr[i]) || ascii_is_digit(name.ptr[i]) ||
-			    name.ptr[i] == '-' || name.ptr[i] == '_';
+		is_valid &= ascii_is_alpha(AT(name, i)) || ascii_is_digit(AT(name, i)) ||
+			    AT(name, i) == '-' || AT(name, i) == '_';
 	if (!is_valid)
 		return parse_fail(
 			p, node, "a name has 1 to %d letters, digits, '-' or '_'", RULE_NAME_MAX);

@@ -36,11 +36,11 @@ static void append_parameters(
 	struct slice rest = slice_from(field.value, slice_find_char(field.value, ';'));
 	while (rest.len) {
 		size_t end = 1;
-		for (bool is_quoted = false; end < rest.len && (is_quoted || rest.ptr[end] != ';');
+		for (bool is_quoted = false; end < rest.len && (is_quoted || AT(rest, end) != ';');
 			end++)
-			if (is_quoted && rest.ptr[end] == '\\')
+			if (is_quoted && AT(rest, end) == '\\')
 				end++;
-			else if (rest.ptr[end] == '"')
+			else if (AT(rest, end) == '"')
 				is_quoted = !is_quoted;
 		struct slice parameter = slice_trim(slice_range(rest, 1, end));
 		if (parameter.len &&
@@ -57,11 +57,11 @@ static void append_file_name(struct buf *out, struct slice name)
 {
 	bool is_plain = true;
 	for (size_t i = 0; i < name.len; i++)
-		is_plain &= ascii_is_alpha(name.ptr[i]) || ascii_is_digit(name.ptr[i]) ||
-			    (name.ptr[i] && strchr(" .-_", name.ptr[i]));
+		is_plain &= ascii_is_alpha(AT(name, i)) || ascii_is_digit(AT(name, i)) ||
+			    (AT(name, i) && strchr(" .-_", AT(name, i)));
 	buf_append(out, is_plain ? SLICE(";\r\n filename=\"") : SLICE(";\r\n filename*=utf-8''"));
 	for (size_t i = 0; i < name.len; i++)
-		buf_printf(out, is_plain ? "%c" : "%%%02X", (unsigned char)name.ptr[i]);
+		buf_printf(out, is_plain ? "%c" : "%%%02X", (unsigned char)AT(name, i));
 	if (is_plain)
 		buf_append_char(out, '"');
 }

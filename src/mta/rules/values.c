@@ -112,7 +112,7 @@ static struct error *parse_text(
 		return parse_fail(p, node, "expected a text");
 	TRY(parse_charge(p, node, text.len));
 	for (size_t i = 0; i < text.len; i++) {
-		unsigned char c = (unsigned char)text.ptr[i];
+		unsigned char c = (unsigned char)AT(text, i);
 		if ((c < ' ' || c == 0x7f) && !(has_lines && (c == '\n' || c == '\t')))
 			return parse_fail(p, node, "the text must not contain %s",
 				c == '\n' ? "a line break" : "control characters");
@@ -137,7 +137,7 @@ struct error *parse_field_name(
 	TRY(parse_line(p, node, ret_name));
 	bool is_valid = ret_name->len <= FIELD_NAME_MAX;
 	for (size_t i = 0; i < ret_name->len; i++) {
-		unsigned char c = (unsigned char)ret_name->ptr[i];
+		unsigned char c = (unsigned char)AT(*ret_name, i);
 		is_valid &= c > ' ' && c < 0x7f && c != ':';
 	}
 	if (!is_valid)

@@ -84,7 +84,7 @@ struct slice printable_text(struct arena *arena, struct slice text, size_t max)
 	size_t len = MIN_OF(text.len, max);
 	char *copy = arena_alloc(arena, len + 1);
 	for (size_t i = 0; i < len; i++) {
-		unsigned char c = (unsigned char)text.ptr[i];
+		unsigned char c = (unsigned char)AT(text, i);
 		copy[i] = c >= ' ' && c < 0x7f ? (char)c : '?';
 	}
 	return slice_of(copy, len);

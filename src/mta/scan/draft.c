@@ -40,12 +40,12 @@ static void append_folded(struct buf *out, struct slice value)
 		if (!is_first && !slice_trim(line).len)
 			continue;
 		if (!is_first)
-			buf_append(out, line.ptr[0] == ' ' || line.ptr[0] == '\t'
+			buf_append(out, AT(line, 0) == ' ' || AT(line, 0) == '\t'
 						? SLICE("\r\n")
 						: SLICE("\r\n\t"));
 		for (size_t i = 0; i < line.len; i++)
-			if (line.ptr[i] != '\r' && line.ptr[i] != '\0')
-				buf_append_char(out, line.ptr[i]);
+			if (AT(line, i) != '\r' && AT(line, i) != '\0')
+				buf_append_char(out, AT(line, i));
 	}
 }
 

@@ -90,7 +90,7 @@ static struct error *was_in_junk(struct lesson *lesson, struct uuid message, boo
 		struct message_deletion gone;
 		struct message_location place;
 		struct uuid mailbox;
-		if (row->key.ptr[0] == MESSAGE_DELETION) {
+		if (AT(row->key, 0) == MESSAGE_DELETION) {
 			TRY(row_decode(op, &message_deletion_row, row->value, &gone));
 			*ret_was |= gone.modseq > lesson->event->modseq &&
 				    role_of(lesson, gone.mailbox_id) == ROLE_JUNK;

@@ -48,7 +48,7 @@ struct replay {
 static void add_string(struct buf *out, struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		buf_append_char(out, text.ptr[i] ? text.ptr[i] : ' ');
+		buf_append_char(out, AT(text, i) ? AT(text, i) : ' ');
 	buf_append_char(out, '\0');
 }
 
@@ -67,21 +67,21 @@ static struct slice smtp_reply_of(struct arena *arena, struct slice text)
 {
 	struct buf out = buf_in(arena);
 	struct slice line;
-	char class = text.ptr[0];
+	char class = AT(text, 0);
 	buf_append(&out,
 		slice_starts_with(text, SLICE("421")) ? SLICE("451") : slice_range(text, 0, 3));
 	for (bool is_first = true; slice_split(&text, '\n', &line); is_first = false) {
 		line = slice_trim(slice_from(line, 4));
-		bool has_status = line.len > 4 && ascii_is_digit(line.ptr[0]) && line.ptr[1] == '.';
+		bool has_status = line.len > 4 && ascii_is_digit(AT(line, 0)) && AT(line, 1) == '.';
 		size_t status = has_status ? slice_find_char(line, ' ') : 0;
-		if (is_first && has_status && line.ptr[0] == class)
+		if (is_first && has_status && AT(line, 0) == class)
 			buf_printf(&out, " " SLICE_FMT, (int)status, line.ptr);
 		else if (is_first)
 			buf_printf(&out, " %c.7.1", class);
 		line = slice_trim(slice_from(line, status));
 		buf_append_char(&out, ' ');
 		for (size_t i = 0; i < line.len; i++) {
-			buf_append_char(&out, line.ptr[i]);
+			buf_append_char(&out, AT(line, i));
 			i += slice_starts_with(slice_from(line, i), SLICE("%%"));
 		}
 	}
@@ -238,7 +238,7 @@ static struct error *send_recipients(struct replay *r)
 		TRY(run_with_macros(r, &rcpt_step, string_of(&r->op->arena, address, true),
 			(const struct macro[]){
 				{"i", scan->request->id}, {"{rcpt_addr}", address}, {0}}));
-		if (result->action != SCAN_REFUSE || result->reply.ptr[0] != '5' ||
+		if (result->action != SCAN_REFUSE || AT(result->reply, 0) != '5' ||
 			++rejected == scan->recipient_count)
 			continue;
 		const struct scan_rejection rejection = {address, result->reply};
@@ -279,7 +279,7 @@ static struct error *send_field(struct replay *r, const struct header_field *fie
 	add_string(&out, slice_range(field->name, 0, FIELD_NAME_MAX));
 	for (size_t i = 0; i < value.len; i++)
 		if (!slice_starts_with(slice_from(value, i), SLICE("\r\n")))
-			buf_append_char(&out, value.ptr[i] ? value.ptr[i] : ' ');
+			buf_append_char(&out, AT(value, i) ? AT(value, i) : ' ');
 	buf_append_char(&out, '\0');
 	return run_step(r, &header_step, buf_as_slice(&out));
 }

@@ -105,7 +105,7 @@ struct slice scan_printable(struct arena *arena, struct slice text)
 	text = slice_range(slice_trim(text), 0, REPLY_TEXT_MAX);
 	char *copy = arena_alloc(arena, text.len + 1);
 	for (size_t i = 0; i < text.len; i++) {
-		uint8_t c = (uint8_t)text.ptr[i];
+		uint8_t c = (uint8_t)AT(text, i);
 		copy[i] = (char)(c < ' ' ? ' ' : c > '~' ? '?' : c);
 	}
 	return slice_of(copy, text.len);

@@ -66,7 +66,7 @@ static struct slice signed_bytes(
 	struct slice bytes = slice_range(
 		message, root->first_child->header_start, root->last_child->header_start - 1);
 	size_t end = bytes.len;
-	while (end && bytes.ptr[--end] != '\n')
+	while (end && AT(bytes, --end) != '\n')
 		;
 	bytes = slice_range(bytes, 0, end);
 	if (slice_ends_with(bytes, SLICE("\r")))
@@ -74,9 +74,9 @@ static struct slice signed_bytes(
 	/* The message has the line ends of a Unix file, but CRLF was signed. */
 	struct buf out = buf_in(arena);
 	for (size_t i = 0; i < bytes.len; i++) {
-		if (bytes.ptr[i] == '\n' && (!i || bytes.ptr[i - 1] != '\r'))
+		if (AT(bytes, i) == '\n' && (!i || AT(bytes, i - 1) != '\r'))
 			buf_append_char(&out, '\r');
-		buf_append_char(&out, bytes.ptr[i]);
+		buf_append_char(&out, AT(bytes, i));
 	}
 	return buf_as_slice(&out);
 }
@@ -186,7 +186,7 @@ static void end_turn(void)
 static bool is_printable(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if ((unsigned char)text.ptr[i] < ' ' || text.ptr[i] == 0x7f)
+		if ((unsigned char)AT(text, i) < ' ' || AT(text, i) == 0x7f)
 			return false;
 	return text.len <= SMIME_DETAIL_MAX && utf8_is_valid(text);
 }

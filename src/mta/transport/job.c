@@ -90,11 +90,11 @@ struct slice job_domain_of(struct arena *arena, struct slice address)
 
 static bool is_quoted_string(struct slice text)
 {
-	if (text.len < 2 || text.ptr[0] != '"')
+	if (text.len < 2 || AT(text, 0) != '"')
 		return false;
 	size_t at = 1;
-	while (at < text.len && text.ptr[at] != '"')
-		at += text.ptr[at] == '\\' ? 2 : 1;
+	while (at < text.len && AT(text, at) != '"')
+		at += AT(text, at) == '\\' ? 2 : 1;
 	return at == text.len - 1;
 }
 
@@ -106,17 +106,17 @@ static bool make_path(struct arena *arena, struct slice address, struct slice *r
 	struct slice local = slice_range(address, 0, address.len - name_domain_of(address).len - 1);
 	bool has_specials = false;
 	for (size_t i = 0; i < local.len; i++) {
-		if ((uint8_t)local.ptr[i] < ' ' || local.ptr[i] == 0x7f)
+		if ((uint8_t)AT(local, i) < ' ' || AT(local, i) == 0x7f)
 			return false;
-		has_specials |= strchr(" \"(),:;<>@[\\]", local.ptr[i]) != NULL;
+		has_specials |= strchr(" \"(),:;<>@[\\]", AT(local, i)) != NULL;
 	}
 	struct buf path = buf_in(arena);
 	if (has_specials && !is_quoted_string(local)) {
 		buf_append_char(&path, '"');
 		for (size_t i = 0; i < local.len; i++) {
-			if (local.ptr[i] == '"' || local.ptr[i] == '\\')
+			if (AT(local, i) == '"' || AT(local, i) == '\\')
 				buf_append_char(&path, '\\');
-			buf_append_char(&path, local.ptr[i]);
+			buf_append_char(&path, AT(local, i));
 		}
 		buf_append_char(&path, '"');
 	} else {

@@ -184,7 +184,7 @@ static bool matches(const struct domain_patterns *patterns, struct slice domain)
 {
 	for (size_t i = 0; i < patterns->count; i++) {
 		struct slice pattern = patterns->items[i];
-		if (pattern.ptr[0] == '.' ? slice_ends_with(domain, pattern)
+		if (AT(pattern, 0) == '.' ? slice_ends_with(domain, pattern)
 					  : slice_equal(domain, pattern))
 			return true;
 	}

@@ -63,7 +63,7 @@ static struct error *parse_patterns(
 {
 	size_t capacity = 1;
 	for (size_t i = 0; i < list.len; i++)
-		capacity += list.ptr[i] == ',';
+		capacity += AT(list, i) == ',';
 	*ret_patterns =
 		(struct domain_patterns){.items = ARENA_ARRAY(&op->arena, struct slice, capacity)};
 	struct slice entry;
@@ -82,8 +82,8 @@ static struct error *set_name(struct op *op, struct route *route, struct slice n
 {
 	bool is_valid = name.len <= ROUTE_NAME_MAX && !slice_equal(name, SLICE("default"));
 	for (size_t i = 0; i < name.len; i++)
-		is_valid &= (name.ptr[i] >= 'a' && name.ptr[i] <= 'z') ||
-			    ascii_is_digit(name.ptr[i]) || name.ptr[i] == '-';
+		is_valid &= (AT(name, i) >= 'a' && AT(name, i) <= 'z') ||
+			    ascii_is_digit(AT(name, i)) || AT(name, i) == '-';
 	route->name = arena_cstr(&op->arena, name);
 	return is_valid ? NULL
 			: op_fail(op, ERR_INVALID,

@@ -13,7 +13,7 @@ static bool parse_id(struct slice record, struct slice *ret_id)
 			continue;
 		*ret_id = slice_from(field, 3);
 		for (size_t i = 0; i < ret_id->len; i++)
-			if (!ascii_is_alpha(ret_id->ptr[i]) && !ascii_is_digit(ret_id->ptr[i]))
+			if (!ascii_is_alpha(AT(*ret_id, i)) && !ascii_is_digit(AT(*ret_id, i)))
 				return false;
 		return ret_id->len && ret_id->len <= STS_ID_MAX;
 	}

@@ -112,7 +112,7 @@ static void add_dsn_parameter(
 		(!self->is_utf8 && smtp_has_8bit(value)))
 		return;
 	for (size_t i = 0; i < value.len; i++)
-		if ((uint8_t)value.ptr[i] <= ' ' || value.ptr[i] == 0x7f)
+		if ((uint8_t)AT(value, i) <= ' ' || AT(value, i) == 0x7f)
 			return;
 	buf_printf(line, " %s=" SLICE_FMT, name, SLICE_ARG(value));
 }

@@ -364,7 +364,7 @@ static void find_hosts(struct walk *walk)
 			    : setback_of(op, hosts->status, "%s", hosts->reason);
 		note_fault(walk, &fault);
 	} else if (transport_config.uses_sts && policy_follows_domain(job) &&
-		   job->domain.ptr[0] != '[') {
+		   AT(job->domain, 0) != '[') {
 		walk->domain.sts_failure = sts_find(op, transport->sts, transport->resolver,
 			&transport->is_cancelled, job->domain, &walk->domain.sts);
 		if (walk->domain.sts.is_unreadable) {

@@ -27,7 +27,7 @@ bool line_framer_cut(struct line_framer *framer, struct slice input, size_t max,
 		return false;
 	}
 	struct slice line = slice_range(input, 0, end);
-	bool has_cr = line.len && line.ptr[line.len - 1] == '\r';
+	bool has_cr = line.len && AT(line, line.len - 1) == '\r';
 	line.len -= has_cr;
 	*ret_is_clean = has_cr && slice_find_char(line, '\r') == line.len;
 	*ret_frame = (struct frame){.kind = FRAME_COMMAND, .taken = end + 1, .bytes = line};

@@ -46,7 +46,7 @@ static struct shard *shard_of(struct slice key)
 {
 	uint32_t hash = 2166136261u;
 	for (size_t i = 0; i < key.len; i++)
-		hash = (hash ^ (uint8_t)key.ptr[i]) * 16777619u;
+		hash = (hash ^ (uint8_t)AT(key, i)) * 16777619u;
 	return &shards[hash % SHARDS];
 }
 

@@ -122,11 +122,11 @@ static size_t edit_distance(struct slice a, struct slice b)
 				costs[i][j] = i + j;
 				continue;
 			}
-			size_t cost = costs[i - 1][j - 1] + (a.ptr[i - 1] != b.ptr[j - 1]);
+			size_t cost = costs[i - 1][j - 1] + (AT(a, i - 1) != AT(b, j - 1));
 			size_t gap = MIN_OF(costs[i - 1][j], costs[i][j - 1]) + 1;
 			cost = MIN_OF(cost, gap);
-			if (i > 1 && j > 1 && a.ptr[i - 1] == b.ptr[j - 2] &&
-				a.ptr[i - 2] == b.ptr[j - 1])
+			if (i > 1 && j > 1 && AT(a, i - 1) == AT(b, j - 2) &&
+				AT(a, i - 2) == AT(b, j - 1))
 				cost = MIN_OF(cost, costs[i - 2][j - 2] + 1);
 			costs[i][j] = cost;
 		}

@@ -67,7 +67,7 @@ static struct watched *see(struct health_notice *notice, struct slice text)
 	struct watched seen = {.first_ns = notice->now_ns}, *known = notice->watched;
 	/* It may quote a remote server. */
 	for (size_t i = 0; i < MIN_OF(text.len, (size_t)TEXT_MAX); i++)
-		seen.text[i] = text.ptr[i] >= ' ' && text.ptr[i] <= '~' ? (char)text.ptr[i] : '?';
+		seen.text[i] = AT(text, i) >= ' ' && AT(text, i) <= '~' ? (char)AT(text, i) : '?';
 	while (known < notice->watched + notice->count && !is_same_finding(known->text, seen.text))
 		known++;
 	if (known == notice->watched + WATCHED_MAX)

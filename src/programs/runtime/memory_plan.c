@@ -65,7 +65,7 @@ static uint64_t limit_along(struct op *op, const char *mount, struct slice path,
 	uint64_t lowest = UINT64_MAX, bytes;
 	struct slice text;
 	for (size_t end = 0; end <= path.len; end++)
-		if ((end == path.len || path.ptr[end] == '/') &&
+		if ((end == path.len || AT(path, end) == '/') &&
 			!text_file_read(op,
 				arena_printf(
 					&op->arena, "%s%.*s/%s", mount, (int)end, path.ptr, file),

@@ -129,9 +129,9 @@ bool index_takes_needle(struct slice needle)
 {
 	size_t characters = 0;
 	for (size_t i = 0; i < needle.len; i++) {
-		if (needle.ptr[i] == '\0')
+		if (AT(needle, i) == '\0')
 			return false;
-		characters += ((unsigned char)needle.ptr[i] & 0xc0) != 0x80;
+		characters += ((unsigned char)AT(needle, i) & 0xc0) != 0x80;
 	}
 	return characters >= INDEX_NEEDLE_MIN;
 }

@@ -20,7 +20,7 @@ struct error *tika_open(struct op *op, const struct tika_options *options, struc
 		.connect_ms = options->connect_ms, .timeout_ms = options->timeout_ms};
 	if (!http_is_origin(url))
 		return op_fail(op, ERR_INVALID, "search.tika must be http://host:port");
-	if (url.ptr[url.len - 1] == '/')
+	if (AT(url, url.len - 1) == '/')
 		url.len--;
 	struct tika *tika = HEAP_NEW(struct tika);
 	tika->http = http_client_new(&http);

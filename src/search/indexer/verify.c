@@ -82,10 +82,10 @@ static struct error *probe(struct probing *p, unsigned fields, struct slice text
 static struct slice random_piece(struct slice text)
 {
 	size_t at = random_below(text.len);
-	while (at > 0 && ((unsigned char)text.ptr[at] & 0xc0) == 0x80)
+	while (at > 0 && ((unsigned char)AT(text, at) & 0xc0) == 0x80)
 		at--;
 	size_t end = MIN_OF(at + PROBE_BYTES, text.len);
-	while (end < text.len && ((unsigned char)text.ptr[end] & 0xc0) == 0x80)
+	while (end < text.len && ((unsigned char)AT(text, end) & 0xc0) == 0x80)
 		end++;
 	return slice_range(text, at, end);
 }
@@ -98,7 +98,7 @@ static struct error *probe_word(struct probing *p)
 	struct slice word = SLICE_NONE;
 	struct slice words = search_words_make(arena, TEXT_BODY, p->texts->fields[TEXT_BODY]);
 	size_t at = words.len ? random_below(words.len) : 0;
-	while (at > 0 && words.ptr[at - 1] != ' ')
+	while (at > 0 && AT(words, at - 1) != ' ')
 		at--;
 	struct slice rest = slice_from(words, at);
 	if (rest.len)

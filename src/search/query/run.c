@@ -22,7 +22,7 @@ static struct slice needle_of(struct op *op, const struct search_node *node)
 	if (node->kind != SEARCH_HEADER || node->text.len)
 		return node->text;
 	for (size_t i = 0; i < node->field.len; i++) {
-		char c = node->field.ptr[i];
+		char c = AT(node->field, i);
 		if (!ascii_is_alpha(c) && !ascii_is_digit(c) && c != '-')
 			return SLICE_NONE;
 	}

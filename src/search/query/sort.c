@@ -18,7 +18,7 @@ static void write_text(struct buf *out, struct slice text)
 {
 	size_t plain = 0;
 	for (size_t i = 0; i < text.len; i++) {
-		const uint8_t byte = (uint8_t)text.ptr[i];
+		const uint8_t byte = (uint8_t)AT(text, i);
 		if (byte > 1)
 			continue;
 		buf_append(out, slice_range(text, plain, i));
@@ -55,7 +55,7 @@ static void add_item(struct op *op, struct sorting *sorting, struct arena *scrat
 		size_t at = key.len;
 		write_key(&key, order->keys[i].key, keys, item.score);
 		for (; order->keys[i].is_reverse && at < key.len; at++)
-			key.ptr[at] = (char)~key.ptr[at];
+			AT(key, at) = (char)~AT(key, at);
 	}
 	item.key = arena_dup(&op->arena, buf_as_slice(&key)).ptr;
 	item.key_length = (uint32_t)key.len;

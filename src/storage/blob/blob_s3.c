@@ -47,7 +47,7 @@ static struct slice key_of(struct op *op, struct blob_store *store, struct blob_
 
 static bool parse_name(struct slice name, struct blob_id *ret_id)
 {
-	return name.len > 3 && name.ptr[2] == '/' && uuid_parse(slice_from(name, 3), &ret_id->uuid);
+	return name.len > 3 && AT(name, 2) == '/' && uuid_parse(slice_from(name, 3), &ret_id->uuid);
 }
 
 static bool is_blob_name(struct slice name)
@@ -217,7 +217,7 @@ static const struct blob_ops s3_ops = {
 static struct error *check_prefix(struct op *op, struct slice prefix)
 {
 	for (size_t i = 0; i < prefix.len; i++) {
-		char c = prefix.ptr[i];
+		char c = AT(prefix, i);
 		if (!ascii_is_alpha(c) && !ascii_is_digit(c) && !strchr("/-_.", c))
 			return op_fail(op, ERR_INVALID,
 				"s3.prefix may contain only letters, digits and /-_.");

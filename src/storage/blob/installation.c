@@ -24,11 +24,11 @@ static struct error *read_stored(
 		const struct engine_row *row = &rows.rows[i];
 		if (!row->key.len) {
 			stored.expected = row->value;
-		} else if (row->key.ptr[0] == INSTALLATION_ID) {
+		} else if (AT(row->key, 0) == INSTALLATION_ID) {
 			if (!uuid_from_slice(
 				    slice_from(row->key, 1), &stored.ids.items[stored.ids.count++]))
 				return op_fail(op, ERR_CORRUPT, "the installation id is damaged");
-		} else if (row->key.ptr[0] == INSTALLATION_ORPHANS) {
+		} else if (AT(row->key, 0) == INSTALLATION_ORPHANS) {
 			/* The next orphan collection counts again before it removes anything. */
 			struct error *err =
 				row_decode(op, &orphan_alarm_row, row->value, &stored.alarm);

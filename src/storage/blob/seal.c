@@ -28,7 +28,7 @@ static bool parse_key(struct slice hex, uint8_t *ret_bytes)
 	if (hex.len != 2 * (size_t)SEAL_KEY_BYTES)
 		return false;
 	for (size_t i = 0; i < hex.len; i++) {
-		char c = ascii_lower(hex.ptr[i]);
+		char c = ascii_lower(AT(hex, i));
 		if (!ascii_is_digit(c) && !(c >= 'a' && c <= 'f'))
 			return false;
 		int digit = ascii_is_digit(c) ? c - '0' : c - 'a' + 10;
@@ -73,7 +73,7 @@ struct error *seal_keys_parse(struct op *op, struct slice text, struct seal_keys
 	struct seal_keys keys = {0};
 	for (size_t number = 1; slice_split(&text, '\n', &line); number++) {
 		line = slice_trim(line);
-		if (line.len && line.ptr[0] != '#')
+		if (line.len && AT(line, 0) != '#')
 			TRY(parse_line(op, line, number, &keys));
 	}
 	if (!keys.count)
@@ -224,7 +224,7 @@ static struct slice fixed_header(struct op *op, const struct seal_key *key, stru
 static void write_length(struct buf *sealed, size_t at, size_t length)
 {
 	for (int i = 0; i < 4; i++)
-		sealed->ptr[at + (size_t)i] = (char)(length >> (24 - 8 * i));
+		AT(*sealed, at + (size_t)i) = (char)(length >> (24 - 8 * i));
 }
 
 static struct error *add_frame(struct op *op, struct cipher *cipher, uint32_t number,

@@ -154,7 +154,7 @@ static bool is_path(struct slice path)
 static bool is_hex(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if (!ascii_is_digit(text.ptr[i]) && (text.ptr[i] < 'a' || text.ptr[i] > 'f'))
+		if (!ascii_is_digit(AT(text, i)) && (AT(text, i) < 'a' || AT(text, i) > 'f'))
 			return false;
 	return text.len == SHA256_HEX_SIZE;
 }

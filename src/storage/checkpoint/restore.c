@@ -40,7 +40,7 @@ static struct error *write_placeholder(struct op *op, const struct restoring *r)
 static struct error *make_parents(struct op *op, const struct restoring *r, struct slice path)
 {
 	for (size_t i = 0; i < path.len; i++)
-		if (path.ptr[i] == '/')
+		if (AT(path, i) == '/')
 			TRY(file_make_folder(op,
 				arena_printf(&op->arena, "%s/%.*s", r->target, (int)i, path.ptr)));
 	return NULL;

@@ -12,8 +12,8 @@
 static bool is_base64url(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if (!ascii_is_alpha(text.ptr[i]) && !ascii_is_digit(text.ptr[i]) &&
-			text.ptr[i] != '-' && text.ptr[i] != '_')
+		if (!ascii_is_alpha(AT(text, i)) && !ascii_is_digit(AT(text, i)) &&
+			AT(text, i) != '-' && AT(text, i) != '_')
 			return false;
 	return text.len && text.len <= PART_MAX;
 }

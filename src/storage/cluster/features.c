@@ -57,9 +57,9 @@ static struct error *read_gate(
 		const struct engine_row *row = &rows.rows[i];
 		if (!row->key.len) {
 			round->expected = row->value;
-		} else if (row->key.ptr[0] == FEATURE_NODE) {
+		} else if (AT(row->key, 0) == FEATURE_NODE) {
 			take_node(op, round, row);
-		} else if (row->key.ptr[0] == FEATURE_ENABLED) {
+		} else if (AT(row->key, 0) == FEATURE_ENABLED) {
 			if (row->key.len != 1 + sizeof(uint32_t))
 				return op_fail(op, ERR_CORRUPT, "the feature level is damaged");
 			struct reader key = reader_of(slice_from(row->key, 1));

@@ -99,7 +99,7 @@ static struct error *find_ended_in(
 	for (size_t i = 0; i < rows.count; i++) {
 		struct ended_account ended = {
 			.is_unlock =
-				rows.rows[i].key.len && rows.rows[i].key.ptr[0] == NODE_UNLOCKED};
+				rows.rows[i].key.len && AT(rows.rows[i].key, 0) == NODE_UNLOCKED};
 		/* A row of NODE_ENDED has the first of these columns. */
 		struct node_unlocked row;
 		struct error *err = row_decode(op, &node_unlocked_row, rows.rows[i].value, &row);

@@ -27,7 +27,7 @@ static int compare_keys(const void *one, const void *other)
 
 static bool is_of_kind(const struct mutation *mutation, uint8_t kind)
 {
-	return mutation->key.len && (uint8_t)mutation->key.ptr[0] == kind;
+	return mutation->key.len && (uint8_t)AT(mutation->key, 0) == kind;
 }
 
 static bool deletes_any(const struct cas *cas, uint8_t kind)

@@ -233,7 +233,7 @@ static bool has_intents(const struct commit_plan *plan)
 {
 	bool has = plan->head->intents.count > 0;
 	for (size_t i = 0; i < plan->extras.count; i++)
-		has |= plan->extras.items[i].key.ptr[0] == ACCOUNT_INTENT;
+		has |= AT(plan->extras.items[i].key, 0) == ACCOUNT_INTENT;
 	return has;
 }
 

@@ -104,7 +104,7 @@ static struct error *install_static(struct op *op, struct head *head, struct sli
 static bool sorts_before(struct slice path, struct slice name, unsigned char next)
 {
 	if (path.len > name.len && slice_starts_with(path, name))
-		return (unsigned char)path.ptr[name.len] < next;
+		return (unsigned char)AT(path, name.len) < next;
 	return slice_compare(path, name) <= 0;
 }
 
@@ -307,7 +307,7 @@ static struct error *install_row(
 	if (!key.len)
 		return install_static(op, head, value);
 	struct slice id = slice_from(key, 1);
-	switch ((enum account_row_kind)key.ptr[0]) {
+	switch ((enum account_row_kind)AT(key, 0)) {
 	case ACCOUNT_MAILBOX:
 		return install_mailbox(op, head, id, value, is_delete);
 	case ACCOUNT_LOG:
@@ -323,7 +323,7 @@ static struct error *install_row(
 	case ACCOUNT_ANNOTATION:
 		return install_annotation(op, head, id, value, is_delete);
 	}
-	return op_fail(op, ERR_CORRUPT, "an account has a row of kind %d", key.ptr[0]);
+	return op_fail(op, ERR_CORRUPT, "an account has a row of kind %d", AT(key, 0));
 }
 
 /* Checks that the log runs without a gap from `trimmed` to the account's MODSEQ. A read that races

@@ -134,7 +134,7 @@ struct head_range head_descendants(const struct head *head, struct slice path);
 
 static inline bool path_is_below(struct slice path, struct slice parent)
 {
-	return path.len > parent.len && path.ptr[parent.len] == '/' &&
+	return path.len > parent.len && AT(path, parent.len) == '/' &&
 	       slice_starts_with(path, parent);
 }
 

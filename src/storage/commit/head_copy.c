@@ -174,7 +174,7 @@ struct error *commit_read_copy(struct op *op, struct commit *commit, struct acco
 		ARENA_ARRAY(&op->arena, struct engine_row, now.count + image.count + unbroken);
 	memcpy(rows, now.rows, now.count * sizeof(*rows));
 	for (size_t i = 1; i < image.count; i++)
-		if (image.rows[i].key.len && image.rows[i].key.ptr[0] == ACCOUNT_LOG)
+		if (image.rows[i].key.len && AT(image.rows[i].key, 0) == ACCOUNT_LOG)
 			rows[now.count++] = image.rows[i];
 	for (size_t i = 0; i < unbroken; i++)
 		rows[now.count++] = (struct engine_row){

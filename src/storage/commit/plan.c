@@ -414,7 +414,7 @@ bool plan_is_subscribed(struct commit_plan *plan, struct slice name)
 {
 	for (size_t i = plan->extras.count; i-- > 0;) {
 		struct mutation *extra = &plan->extras.items[i];
-		if (extra->key.ptr[0] == ACCOUNT_SUBSCRIPTION &&
+		if (AT(extra->key, 0) == ACCOUNT_SUBSCRIPTION &&
 			slice_equal(slice_from(extra->key, 1), name))
 			return !extra->is_delete;
 	}
@@ -488,7 +488,7 @@ void plan_annotations(struct op *op, struct commit_plan *plan,
 	}
 	for (size_t i = 0; i < plan->extras.count; i++) {
 		const struct mutation *extra = &plan->extras.items[i];
-		if (extra->key.ptr[0] == ACCOUNT_ANNOTATION && !extra->is_delete &&
+		if (AT(extra->key, 0) == ACCOUNT_ANNOTATION && !extra->is_delete &&
 			last_extra(plan, extra->key, i) == extra)
 			all[count++] = annotation_of(slice_from(extra->key, 1), extra->value.len);
 	}

@@ -281,7 +281,7 @@ static bool has_same_values(struct op *op, const struct pending *row, struct sli
 {
 	if (slice_equal(row->value, stored))
 		return true;
-	const struct row_type *type = row->table->rows[(uint8_t)row->key.ptr[0]];
+	const struct row_type *type = row->table->rows[(uint8_t)AT(row->key, 0)];
 	void *decoded = arena_alloc(&op->arena, type->size);
 	return !row_decode(op, type, stored, decoded) &&
 	       slice_equal(row->value, row_encode_in(&op->arena, type, decoded));

@@ -148,7 +148,7 @@ struct error *buckets_list_later(struct op *op, struct engine *engine,
 
 static bool is_receipt(const struct engine_row *row)
 {
-	return row->key.len && row->key.ptr[0] == BUCKET_RECEIPT;
+	return row->key.len && AT(row->key, 0) == BUCKET_RECEIPT;
 }
 
 /* A damaged receipt finishes nothing: the work is done again. */
@@ -167,7 +167,7 @@ static void find_pending(struct arena *arena, const struct engine_rows *rows, st
 {
 	size_t entries = 0;
 	for (size_t i = 0; i < rows->count; i++) {
-		entries += rows->rows[i].key.ptr[0] == BUCKET_ENTRY;
+		entries += AT(rows->rows[i].key, 0) == BUCKET_ENTRY;
 		bucket->newest = MAX_OF(bucket->newest, MAX_OF(rows->rows[i].version, UINT64_C(1)));
 	}
 	bucket->pending = ARENA_ARRAY(arena, struct engine_row, entries + 1);

@@ -26,7 +26,7 @@ static bool is_spelling_of(struct slice text, const char *name)
 	if (text.len != strlen(name))
 		return false;
 	for (size_t i = 0; i < text.len; i++)
-		if ((text.ptr[i] == '-' ? '_' : ascii_lower(text.ptr[i])) != name[i])
+		if ((AT(text, i) == '-' ? '_' : ascii_lower(AT(text, i))) != name[i])
 			return false;
 	return true;
 }

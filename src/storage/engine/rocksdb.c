@@ -136,7 +136,7 @@ static size_t stripe_of(struct arena *arena, const struct table *table, struct s
 	struct slice key = rocksdb_key(arena, table, partition, SLICE_NONE);
 	uint64_t hash = UINT64_C(14695981039346656037);
 	for (size_t i = 0; i < key.len; i++)
-		hash = (hash ^ (uint8_t)key.ptr[i]) * UINT64_C(1099511628211);
+		hash = (hash ^ (uint8_t)AT(key, i)) * UINT64_C(1099511628211);
 	return (size_t)(hash >> 32) % LOCK_COUNT;
 }
 

@@ -254,7 +254,7 @@ struct error *change_log_remove(struct op *op, struct change_log *log, struct sl
 	rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
 	struct error *err = NULL;
 	uint64_t count = 0;
-	for (; !err && names.len >= CHANGE_NAME_SIZE && names.ptr[0] == HEADER[0];
+	for (; !err && names.len >= CHANGE_NAME_SIZE && AT(names, 0) == HEADER[0];
 		names = slice_from(names, CHANGE_NAME_SIZE)) {
 		struct slice value;
 		err = get(op, log, slice_of(names.ptr, CHANGE_NAME_SIZE), &value);

@@ -37,9 +37,9 @@ struct slice rocksdb_key(struct arena *arena, const struct table *table, struct 
  * always a byte to increment. */
 static struct slice prefix_end(struct buf *prefix)
 {
-	while ((uint8_t)prefix->ptr[prefix->len - 1] == UINT8_MAX)
+	while ((uint8_t)AT(*prefix, prefix->len - 1) == UINT8_MAX)
 		prefix->len--;
-	prefix->ptr[prefix->len - 1]++;
+	AT(*prefix, prefix->len - 1)++;
 	return buf_as_slice(prefix);
 }
 

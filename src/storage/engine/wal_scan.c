@@ -42,7 +42,7 @@ static uint32_t crc_of(const struct record *record)
 {
 	uint32_t crc = UINT32_MAX;
 	for (size_t i = 0; i <= record->length; i++)
-		crc = crc >> 8 ^ crc_table[(uint8_t)crc ^ (uint8_t)record->rest.ptr[i]];
+		crc = crc >> 8 ^ crc_table[(uint8_t)crc ^ (uint8_t)AT(record->rest, i)];
 	return ~crc;
 }
 

@@ -49,12 +49,12 @@ struct row_type {
 
 static inline bool row_has_checksum(struct slice stored)
 {
-	return stored.len && (uint8_t)stored.ptr[0] == ROW_CHECKSUM_MARK;
+	return stored.len && (uint8_t)AT(stored, 0) == ROW_CHECKSUM_MARK;
 }
 
 static inline bool row_may_be_unsealed(struct slice stored)
 {
-	return stored.len && (uint8_t)stored.ptr[0] <= ROW_MAX_COLUMNS;
+	return stored.len && (uint8_t)AT(stored, 0) <= ROW_MAX_COLUMNS;
 }
 
 /* Appends the encoding of *row. */

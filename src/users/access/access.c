@@ -221,7 +221,7 @@ static void mark_parent(const struct mailbox_list *list)
 	for (size_t i = 0; i < ARRAY_SIZE(candidates); i++) {
 		struct mailbox_status *above = &list->items[candidates[i]];
 		above->has_children |= path.len > above->path.len &&
-				       path.ptr[above->path.len] == '/' &&
+				       AT(path, above->path.len) == '/' &&
 				       slice_starts_with(path, above->path);
 	}
 }

@@ -24,7 +24,7 @@ static struct error *check_create(struct op *op, struct principal who, struct ac
 		return NULL;
 	for (size_t at = name.path.len; at-- > 0;) {
 		struct mailbox_status parent;
-		if (name.path.ptr[at] != '/')
+		if (AT(name.path, at) != '/')
 			continue;
 		struct error *err = mailbox_find(
 			op, who.store, name.owner, slice_range(name.path, 0, at), &parent);

@@ -150,7 +150,7 @@ struct slice recorder_text(struct arena *arena, struct slice bytes, size_t max)
 {
 	struct slice text = bytes.len ? charset_decode(arena, SLICE("utf-8"), bytes) : SLICE("");
 	size_t len = MIN_OF(text.len, max);
-	while (len && len < text.len && ((unsigned char)text.ptr[len] & 0xc0) == 0x80)
+	while (len && len < text.len && ((unsigned char)AT(text, len) & 0xc0) == 0x80)
 		len--;
 	char *copy = arena_cstr(arena, slice_range(text, 0, len));
 	for (size_t i = 0; i < len; i++)

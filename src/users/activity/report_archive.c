@@ -119,7 +119,7 @@ struct error *report_parse(struct op *op, struct slice bytes, struct report *ret
 	if (slice_starts_with(bytes, SLICE("\xef\xbb\xbf")))
 		bytes = slice_from(bytes, 3);
 	/* Some reporters put a line break before the XML declaration. */
-	while (bytes.len && strchr(" \t\r\n", bytes.ptr[0]) && bytes.ptr[0])
+	while (bytes.len && strchr(" \t\r\n", AT(bytes, 0)) && AT(bytes, 0))
 		bytes = slice_from(bytes, 1);
 	*ret_report = (struct report){0};
 	TRY(slice_starts_with(bytes, SLICE("{")) ? report_parse_tls(op, bytes, ret_report)

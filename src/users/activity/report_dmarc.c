@@ -115,7 +115,7 @@ static void end_element(void *context, const char *name)
 		end_record(p);
 
 	size_t end = p->path.len;
-	while (end && p->path.ptr[--end] != '/')
+	while (end && AT(p->path, --end) != '/')
 		continue;
 	p->path.len = end;
 }

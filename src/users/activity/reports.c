@@ -43,7 +43,7 @@ static bool is_about(struct slice name, struct slice domain)
 {
 	size_t start = name.len - MIN_OF(name.len, domain.len);
 	return slice_equal_nocase(slice_from(name, start), domain) &&
-	       (!start || name.ptr[start - 1] == '.');
+	       (!start || AT(name, start - 1) == '.');
 }
 
 /* A report that arrives twice has the same key. */

@@ -83,7 +83,7 @@ static struct error *read_row(struct op *op, const struct engine_row *row,
 	if (row->key.len != 1 + sizeof(id.bytes) || !uuid_from_slice(slice_from(row->key, 1), &id))
 		return op_fail(op, ERR_CORRUPT, "a row of admin_token has a key of %zu bytes",
 			row->key.len);
-	if (row->key.ptr[0] == TOKEN_ROW) {
+	if (AT(row->key, 0) == TOKEN_ROW) {
 		struct admin_token_info *info = &infos[*inout_count];
 		*info = (struct admin_token_info){.id = id};
 		TRY(row_decode(op, &admin_token_row, row->value, &info->token));

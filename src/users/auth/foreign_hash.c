@@ -48,7 +48,7 @@ static uint64_t crypt_digit(char c)
 static bool has_crypt_digits(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if (crypt_digit(text.ptr[i]) == 64)
+		if (crypt_digit(AT(text, i)) == 64)
 			return false;
 	return true;
 }
@@ -56,7 +56,7 @@ static bool has_crypt_digits(struct slice text)
 static bool is_salt(struct slice text, size_t most)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if (text.ptr[i] <= ' ' || text.ptr[i] > '~' || strchr("$:;\\*!", text.ptr[i]))
+		if (AT(text, i) <= ' ' || AT(text, i) > '~' || strchr("$:;\\*!", AT(text, i)))
 			return false;
 	return text.len <= most;
 }
@@ -106,11 +106,11 @@ static const char *scrypt_memory_fault(uint64_t log2, uint64_t size, uint64_t la
 static const char *yescrypt_fault(struct slice settings)
 {
 	struct slice salt = slice_from(settings, 4);
-	if (settings.len < 5 || settings.ptr[0] != 'j' || settings.ptr[3] != '$' ||
+	if (settings.len < 5 || AT(settings, 0) != 'j' || AT(settings, 3) != '$' ||
 		!has_crypt_digits(slice_range(settings, 1, 3)) || !has_crypt_digits(salt))
 		return malformed;
 	return scrypt_memory_fault(
-		crypt_digit(settings.ptr[1]) + 1, crypt_digit(settings.ptr[2]) + 1, 1);
+		crypt_digit(AT(settings, 1)) + 1, crypt_digit(AT(settings, 2)) + 1, 1);
 }
 
 /* Decodes five digits, least significant first. */
@@ -118,7 +118,7 @@ static uint64_t scrypt_number(struct slice digits)
 {
 	uint64_t number = 0;
 	for (size_t i = digits.len; i > 0; i--)
-		number = number << 6 | crypt_digit(digits.ptr[i - 1]);
+		number = number << 6 | crypt_digit(AT(digits, i - 1));
 	return number;
 }
 
@@ -127,7 +127,7 @@ static const char *scrypt_fault(struct slice settings)
 {
 	if (settings.len < 12 || !has_crypt_digits(settings))
 		return malformed;
-	return scrypt_memory_fault(crypt_digit(settings.ptr[0]),
+	return scrypt_memory_fault(crypt_digit(AT(settings, 0)),
 		scrypt_number(slice_range(settings, 1, 6)),
 		scrypt_number(slice_range(settings, 6, 11)));
 }
@@ -159,7 +159,7 @@ static const char *crypt_fault(struct op *op, const struct scheme *scheme, struc
 		if (settings.len <= method->digits)
 			return malformed;
 		size_t end = settings.len - method->digits - 1;
-		if (settings.ptr[end] != '$' || !has_crypt_digits(slice_from(settings, end + 1)))
+		if (AT(settings, end) != '$' || !has_crypt_digits(slice_from(settings, end + 1)))
 			return malformed;
 		return method->fault(slice_range(settings, 0, end));
 	}
@@ -211,8 +211,8 @@ static bool take_number(struct slice *rest, const char *name, char end, uint64_t
 static bool is_bare_base64(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if (!ascii_is_alpha(text.ptr[i]) && !ascii_is_digit(text.ptr[i]) &&
-			text.ptr[i] != '+' && text.ptr[i] != '/')
+		if (!ascii_is_alpha(AT(text, i)) && !ascii_is_digit(AT(text, i)) &&
+			AT(text, i) != '+' && AT(text, i) != '/')
 			return false;
 	return text.len % 4 != 1;
 }
@@ -256,7 +256,7 @@ static bool hex_decode(struct arena *arena, struct slice text, struct slice *ret
 {
 	char *bytes = arena_alloc(arena, text.len / 2 + 1);
 	for (size_t i = 0; i < text.len; i++) {
-		int digit = hex_digit(text.ptr[i]);
+		int digit = hex_digit(AT(text, i));
 		if (digit < 0)
 			return false;
 		bytes[i / 2] = (char)((uint8_t)bytes[i / 2] << 4 | digit);
@@ -437,7 +437,7 @@ static struct slice with_scheme(struct op *op, struct slice given)
 static bool fits_a_field(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if ((uint8_t)text.ptr[i] < ' ' || text.ptr[i] == ':')
+		if ((uint8_t)AT(text, i) < ' ' || AT(text, i) == ':')
 			return false;
 	return true;
 }

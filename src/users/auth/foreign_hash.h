@@ -12,7 +12,7 @@
 /* Our own hashes are stored without a scheme prefix. */
 static inline bool hash_is_foreign(struct slice stored)
 {
-	return stored.len && stored.ptr[0] == '{';
+	return stored.len && AT(stored, 0) == '{';
 }
 
 /* Validates a hash, and returns its stored form, which has a scheme prefix. ERR_INVALID: it is

@@ -84,11 +84,11 @@ const char *james_hash_fault(struct op *op, struct slice text)
 static void append_latin1(struct buf *out, struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++) {
-		const uint8_t lead = (uint8_t)text.ptr[i];
+		const uint8_t lead = (uint8_t)AT(text, i);
 		if (lead < 0x80)
 			buf_u8(out, lead);
 		else if ((lead == 0xc2 || lead == 0xc3) && i + 1 < text.len)
-			buf_u8(out, (uint8_t)(lead << 6 | (text.ptr[i + 1] & 0x3f)));
+			buf_u8(out, (uint8_t)(lead << 6 | (AT(text, i + 1) & 0x3f)));
 		else if (lead >= 0xc0)
 			buf_u8(out, '?');
 	}

@@ -70,7 +70,7 @@ bool jwt_algorithm_is_supported(struct slice name)
 static bool is_base64url(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
+		char c = AT(text, i);
 		if (!ascii_is_alpha(c) && !ascii_is_digit(c) && c != '-' && c != '_')
 			return false;
 	}

@@ -21,7 +21,7 @@ struct error *login_name_check_settings(struct op *op)
 	while (slice_split(&rest, '.', &label)) {
 		is_valid &= label.len > 0;
 		for (size_t i = 0; i < label.len; i++) {
-			char c = label.ptr[i];
+			char c = AT(label, i);
 			is_valid &= ascii_is_alpha(c) || ascii_is_digit(c) || c == '-' ||
 				    c == '_' || (uint8_t)c >= 0x80;
 		}

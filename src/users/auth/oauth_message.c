@@ -33,7 +33,7 @@ static bool decode_name(struct arena *arena, struct slice text, struct slice *re
 {
 	struct buf name = buf_in(arena);
 	while (text.len) {
-		char c = text.ptr[0];
+		char c = AT(text, 0);
 		size_t taken = c == '=' ? 3 : 1;
 		if (slice_starts_with_nocase(text, SLICE("=2C")))
 			c = ',';

@@ -48,7 +48,7 @@ bool oidc_url_is_safe(struct slice url)
 	for (size_t i = 0; i < ARRAY_SIZE(loopback); i++) {
 		struct slice start = slice_from_cstr(loopback[i]);
 		if (slice_starts_with(origin, start))
-			return origin.len == start.len || origin.ptr[start.len] == ':';
+			return origin.len == start.len || AT(origin, start.len) == ':';
 	}
 	return slice_starts_with(origin, SLICE("https://"));
 }
@@ -298,7 +298,7 @@ struct error *oidc_introspect(
 static bool is_bearer_token(struct slice token)
 {
 	for (size_t i = 0; i < token.len; i++)
-		if (token.ptr[i] <= ' ' || token.ptr[i] > '~')
+		if (AT(token, i) <= ' ' || AT(token, i) > '~')
 			return false;
 	return true;
 }

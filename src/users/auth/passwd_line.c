@@ -62,7 +62,7 @@ static bool take_extra(struct op *op, struct slice field, struct passwd_line *li
 		return slice_parse_u64(value, &line->quota.count) && line->quota.count <= INT64_MAX;
 	if (slice_equal(name, SLICE("nologin")) || slice_equal(name, SLICE("fail")))
 		line->is_disabled |= !slice_starts_with_nocase(value, SLICE("n"));
-	else if (name.len && ascii_is_alpha(*name.ptr) && !is_location(name) &&
+	else if (name.len && ascii_is_alpha(AT(name, 0)) && !is_location(name) &&
 		 line->dropped.len < DROPPED_MAX)
 		line->dropped = slice_from_cstr(arena_printf(&op->arena, "%s%s" SLICE_FMT,
 			line->dropped.len ? line->dropped.ptr : "", line->dropped.len ? ", " : "",
@@ -79,7 +79,7 @@ static bool next_extra(struct op *op, struct slice *rest, struct slice *ret_fiel
 	struct slice next = slice_trim(*rest);
 	next = slice_range(next, 0, slice_find_char(next, ' '));
 	struct slice unit = slice_range(next, 0, slice_find_char(next, ':'));
-	if (!ret_field->len || !ascii_is_digit(ret_field->ptr[ret_field->len - 1]) || !unit.len ||
+	if (!ret_field->len || !ascii_is_digit(AT(*ret_field, ret_field->len - 1)) || !unit.len ||
 		!parse_size(op,
 			slice_from_cstr(arena_printf(&op->arena, "1" SLICE_FMT, SLICE_ARG(unit))),
 			1, &bytes))
@@ -95,7 +95,7 @@ struct error *passwd_line_parse(
 	struct passwd_line line = {0};
 	struct slice fields[FIXED_FIELDS] = {{0}}, extra;
 	text = slice_trim(text);
-	*ret_has_user = text.len && text.ptr[0] != '#';
+	*ret_has_user = text.len && AT(text, 0) != '#';
 	if (!*ret_has_user)
 		return NULL;
 	/* A local part may contain a bar, but a domain cannot. */

@@ -165,7 +165,7 @@ struct error *password_check_length(struct op *op, struct slice password)
 {
 	uint64_t characters = 0;
 	for (size_t i = 0; i < password.len; i++)
-		characters += ((uint8_t)password.ptr[i] & 0xc0) != 0x80;
+		characters += ((uint8_t)AT(password, i) & 0xc0) != 0x80;
 	if (characters < config.min_length)
 		return op_fail(op, ERR_INVALID, "a password must have at least %llu characters",
 			(unsigned long long)config.min_length);

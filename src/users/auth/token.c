@@ -213,7 +213,7 @@ bool looks_like_app_password(struct slice password)
 	if (text.len != form.len)
 		return false;
 	for (size_t i = 0; i < form.len; i++)
-		if (form.ptr[i] != 'x' && form.ptr[i] != ascii_lower(text.ptr[i]))
+		if (AT(form, i) != 'x' && AT(form, i) != ascii_lower(AT(text, i)))
 			return false;
 	return true;
 }

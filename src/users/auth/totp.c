@@ -45,8 +45,8 @@ const char *totp_key_base32(struct arena *arena, struct slice key)
 {
 	struct buf out = buf_in(arena);
 	for (size_t bit = 0; bit < key.len * 8; bit += 5) {
-		unsigned next = bit / 8 + 1 < key.len ? (uint8_t)key.ptr[bit / 8 + 1] : 0;
-		unsigned pair = (unsigned)(uint8_t)key.ptr[bit / 8] << 8 | next;
+		unsigned next = bit / 8 + 1 < key.len ? (uint8_t)AT(key, bit / 8 + 1) : 0;
+		unsigned pair = (unsigned)(uint8_t)AT(key, bit / 8) << 8 | next;
 		buf_append_char(
 			&out, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"[pair >> (11 - bit % 8) & 31]);
 	}
@@ -78,7 +78,7 @@ static uint64_t step_of(struct arena *arena, struct slice key, struct slice code
 	for (uint64_t step = now + 1; step >= now - 1; step--) {
 		/* RFC 4226 5.3 */
 		struct slice mac = sign(arena, EVP_sha1(), key, step);
-		struct reader part = reader_of(slice_from(mac, mac.ptr[mac.len - 1] & 15));
+		struct reader part = reader_of(slice_from(mac, AT(mac, mac.len - 1) & 15));
 		if (is_same(code, arena_printf(arena, "%06u",
 					  (reader_u32(&part) & 0x7fffffff) % 1000000)))
 			return step;
@@ -186,7 +186,7 @@ static void hash_recovery_code(
 	struct sha256 *state = sha256_new();
 	sha256_add(state, key);
 	for (size_t i = 0; i < code.len; i++) {
-		char c = ascii_lower(code.ptr[i]);
+		char c = ascii_lower(AT(code, i));
 		if (c == '0' || c == '1')
 			sha256_add(state, c == '0' ? SLICE("o") : SLICE("i"));
 		else if (c != '-' && c != ' ')

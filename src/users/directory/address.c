@@ -14,7 +14,7 @@ struct slice lower_ascii(struct op *op, struct slice text)
 {
 	struct slice copy = arena_dup(&op->arena, text);
 	for (size_t i = 0; i < copy.len; i++)
-		((char *)(uintptr_t)copy.ptr)[i] = ascii_lower(copy.ptr[i]);
+		((char *)(uintptr_t)copy.ptr)[i] = ascii_lower(AT(copy, i));
 	return copy;
 }
 
@@ -50,13 +50,13 @@ static bool is_local_char(unsigned char c)
 static struct error *normalise_local(struct op *op, struct slice text, struct slice *ret_local)
 {
 	/* A quoted local part that needs no quotes is the same address without them. */
-	if (text.len >= 2 && text.ptr[0] == '"' && text.ptr[text.len - 1] == '"')
+	if (text.len >= 2 && AT(text, 0) == '"' && AT(text, text.len - 1) == '"')
 		text = slice_range(text, 1, text.len - 1);
 	if (!text.len || text.len > LOCAL_PART_MAX)
 		return op_fail(op, ERR_INVALID, "the local part must be 1 to %d octets long",
 			LOCAL_PART_MAX);
 	for (size_t i = 0; i < text.len; i++)
-		if (!is_local_char((unsigned char)text.ptr[i]))
+		if (!is_local_char((unsigned char)AT(text, i)))
 			return op_fail(
 				op, ERR_INVALID, "the local part contains an invalid character");
 	if (!slice_is_ascii(text))
@@ -72,7 +72,7 @@ static bool is_plain_domain(struct slice text)
 	bool is_after_word = false;
 	size_t label = 0;
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
+		char c = AT(text, i);
 		bool is_word = ascii_is_alpha(c) || ascii_is_digit(c);
 		if (!is_word && !(is_after_word && (c == '-' || c == '.')))
 			return false;
@@ -88,7 +88,7 @@ struct error *domain_normalise(struct op *op, struct slice text, struct slice *r
 {
 	if (!text.len || text.len > DOMAIN_MAX || memchr(text.ptr, 0, text.len))
 		return op_fail(op, ERR_INVALID, "a domain must be 1 to %d octets long", DOMAIN_MAX);
-	if (text.ptr[text.len - 1] == '.')
+	if (AT(text, text.len - 1) == '.')
 		text.len--;
 	if (is_plain_domain(text)) {
 		*ret_domain = lower_ascii(op, text);
@@ -102,9 +102,9 @@ struct error *domain_normalise(struct op *op, struct slice text, struct slice *r
 	struct slice domain = lower_ascii(op, slice_from_cstr(ascii));
 	idn2_free(ascii);
 	for (size_t i = 0; i < domain.len; i++) {
-		char c = domain.ptr[i];
+		char c = AT(domain, i);
 		bool is_good = ascii_is_alpha(c) || ascii_is_digit(c) || c == '-' || c == '_' ||
-			       (c == '.' && i && domain.ptr[i - 1] != '.');
+			       (c == '.' && i && AT(domain, i - 1) != '.');
 		if (!is_good)
 			return op_fail(op, ERR_INVALID, "invalid domain");
 	}
@@ -119,7 +119,7 @@ struct error *address_normalise(
 {
 	(void)accounts;
 	size_t at = text.len;
-	while (at && text.ptr[at - 1] != '@')
+	while (at && AT(text, at - 1) != '@')
 		at--;
 	if (at < 2)
 		return op_fail(op, ERR_INVALID,
@@ -142,5 +142,5 @@ struct error *address_normalise(
 bool name_is_in_domain(struct slice address, struct slice domain)
 {
 	return address.len > domain.len + 1 && slice_ends_with(address, domain) &&
-	       address.ptr[address.len - domain.len - 1] == '@';
+	       AT(address, address.len - domain.len - 1) == '@';
 }

@@ -146,7 +146,7 @@ struct error *accounts_remove_stale_names(struct op *op, struct accounts *accoun
 	struct repair_report *inout_report)
 {
 	struct engine_rows rows = {0};
-	uint8_t shard = after.len ? (uint8_t)after.ptr[0] : 0;
+	uint8_t shard = after.len ? (uint8_t)AT(after, 0) : 0;
 	struct slice name = slice_from(after, after.len > 0);
 	struct slice partition = SLICE_NONE;
 	for (; !rows.count && shard < DIRECTORY_SHARDS; shard += !rows.count) {

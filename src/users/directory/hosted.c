@@ -14,7 +14,7 @@ struct error *hosted_domain_of(
 	bool is_ours = false;
 	TRY(domain_normalise(op, name, &name));
 	for (size_t i = 0; i < name.len; i++)
-		labels += name.ptr[i] == '.';
+		labels += AT(name, i) == '.';
 	for (bool is_first = true; name.len; is_first = false, labels--) {
 		if (is_first || labels <= PARENT_LABELS_MAX)
 			TRY(domain_is_ours(op, accounts, name, &is_ours));

@@ -16,7 +16,7 @@ const char *ldap_domain_dn(struct op *op, struct ldap_record record)
 {
 	struct slice dn = domain_sid(record).len ? record.dn : SLICE_NONE;
 	for (size_t i = 0; i < dn.len; i++)
-		if (dn.ptr[i] == '\\')
+		if (AT(dn, i) == '\\')
 			i++;
 		else if (slice_starts_with_nocase(slice_from(dn, i), SLICE(",DC=")))
 			return arena_cstr(&op->arena, slice_from(dn, i + 1));
@@ -56,7 +56,7 @@ struct error *ldap_primary_members(struct op *op, struct accounts *accounts,
 	if (!domain_sid(group).len)
 		return NULL;
 	for (unsigned i = 1; i <= RID_SIZE; i++)
-		rid = rid << 8 | (uint8_t)sid.ptr[sid.len - i];
+		rid = rid << 8 | (uint8_t)AT(sid, sid.len - i);
 	buf_printf(&alternatives, "(primaryGroupID=%u)", rid);
 	TRY(ldap_search_any(op, accounts, query, &alternatives, &result));
 	while (ldap_record_take(&result, &user))

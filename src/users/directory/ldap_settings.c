@@ -113,9 +113,9 @@ struct ldap_layout ldap_settings_layout(void)
 static size_t find_item_end(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++) {
-		if (text.ptr[i] == '\\') {
+		if (AT(text, i) == '\\') {
 			i++;
-		} else if (text.ptr[i] == ',') {
+		} else if (AT(text, i) == ',') {
 			struct slice next = slice_from(text, i + 1);
 			next = slice_range(next, 0, slice_find_char(next, ','));
 			if (slice_find_char(next, ':') <= slice_find_char(next, '='))

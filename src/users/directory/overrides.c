@@ -13,7 +13,7 @@ static uint64_t version_in(const struct user *user, enum override_kind kind)
 
 static void apply(struct op *op, const struct engine_row *row, struct user *user)
 {
-	enum override_kind kind = (enum override_kind)row->key.ptr[0];
+	enum override_kind kind = (enum override_kind)AT(row->key, 0);
 	struct user stored;
 	if (kind >= OVERRIDE_KINDS || row->version <= version_in(user, kind))
 		return;

@@ -49,10 +49,10 @@ static struct error *compile(struct op *op, struct slice expression, pcre2_code 
 /* The number of the group that "$N" at this position names, or 0. */
 static unsigned group_at(struct slice target, size_t at)
 {
-	bool is_group = target.ptr[at] == '$' && at + 1 < target.len &&
-			ascii_is_digit(target.ptr[at + 1]) &&
+	bool is_group = AT(target, at) == '$' && at + 1 < target.len &&
+			ascii_is_digit(AT(target, at + 1)) &&
 			!slice_starts_with(target, ERROR_PREFIX);
-	return is_group ? (unsigned)(target.ptr[at + 1] - '0') : 0;
+	return is_group ? (unsigned)(AT(target, at + 1) - '0') : 0;
 }
 
 /* Empty if the result is not an address. */

@@ -322,7 +322,7 @@ static struct error *follow_unknown(struct walk *walk, struct slice name)
 	/* Delimiters other than + also occur in names, so the whole name was tried first. */
 	const char *delimiters = account_config.deliver_detail ? account_config.delimiters : NULL;
 	for (size_t i = 1; delimiters && i < local.len; i++)
-		if (strchr(delimiters, local.ptr[i]))
+		if (strchr(delimiters, AT(local, i)))
 			return lead(walk, name, "detail",
 				join_texts(op, slice_range(name, 0, i), slice_from(name, at)));
 	if (walk->purpose == FOR_SENDER)

@@ -34,12 +34,12 @@ static bool split(
 	struct slice local = slice_range(address, 0, (size_t)(at - address.ptr));
 	*ret_domain = slice_from(address, local.len + 1);
 	*ret_local = local;
-	if (local.len < 2 || local.ptr[0] != '"' || local.ptr[local.len - 1] != '"')
+	if (local.len < 2 || AT(local, 0) != '"' || AT(local, local.len - 1) != '"')
 		return true;
 	struct buf plain = buf_in(&op->arena);
 	for (size_t i = 1; i < local.len - 1; i++) {
-		i += local.ptr[i] == '\\';
-		buf_append_char(&plain, local.ptr[i]);
+		i += AT(local, i) == '\\';
+		buf_append_char(&plain, AT(local, i));
 	}
 	*ret_local = buf_as_slice(&plain);
 	return true;
@@ -48,7 +48,7 @@ static bool split(
 static bool has_prefix(struct slice local, struct slice prefix)
 {
 	return slice_starts_with_nocase(local, prefix) && local.len > PREFIX_LENGTH &&
-	       memchr("=+-", local.ptr[prefix.len], 3);
+	       memchr("=+-", AT(local, prefix.len), 3);
 }
 
 bool srs_is_address(struct slice address)
@@ -143,8 +143,8 @@ struct error *srs_forward(struct op *op, struct accounts *accounts, struct slice
 
 static bool is_fresh(struct slice stamp)
 {
-	const char *high = stamp.len == 2 ? memchr(base32, ascii_lower(stamp.ptr[0]), 32) : NULL;
-	const char *low = high ? memchr(base32, ascii_lower(stamp.ptr[1]), 32) : NULL;
+	const char *high = stamp.len == 2 ? memchr(base32, ascii_lower(AT(stamp, 0)), 32) : NULL;
+	const char *low = high ? memchr(base32, ascii_lower(AT(stamp, 1)), 32) : NULL;
 	if (!low)
 		return false;
 	unsigned day = (unsigned)((high - base32) * 32 + (low - base32));

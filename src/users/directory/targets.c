@@ -16,7 +16,7 @@ struct slice join_texts(struct op *op, struct slice first, struct slice second)
 static bool is_refusal(struct slice reply)
 {
 	for (size_t i = 0; i < reply.len; i++)
-		if (reply.ptr[i] < ' ' || reply.ptr[i] > '~')
+		if (AT(reply, i) < ' ' || AT(reply, i) > '~')
 			return false;
 	struct slice code, status, part;
 	uint32_t number;

@@ -104,7 +104,7 @@ static struct error *change(struct op *op, struct accounts *accounts, struct edi
 static bool is_valid_name(struct slice name)
 {
 	for (size_t i = 0; i < name.len; i++) {
-		const char c = name.ptr[i];
+		const char c = AT(name, i);
 		if (!(c >= 'a' && c <= 'z') && !ascii_is_digit(c) && !(i && memchr("-._", c, 3)))
 			return false;
 	}

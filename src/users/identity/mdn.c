@@ -39,7 +39,7 @@ bool mdn_has_valid_disposition(const struct mdn *mdn)
 bool mdn_is_extension_name(struct slice name)
 {
 	for (size_t i = 0; i < name.len; i++)
-		if (name.ptr[i] <= ' ' || name.ptr[i] > '~' || name.ptr[i] == ':')
+		if (AT(name, i) <= ' ' || AT(name, i) > '~' || AT(name, i) == ':')
 			return false;
 	return name.len && name.len <= NAME_BYTES_MAX && !is_listed(STANDARD_FIELDS, name);
 }
@@ -47,8 +47,8 @@ bool mdn_is_extension_name(struct slice name)
 bool mdn_is_field_value(struct slice value)
 {
 	for (size_t i = 0; i < value.len; i++)
-		if (((unsigned char)value.ptr[i] < ' ' && value.ptr[i] != '\t') ||
-			value.ptr[i] == 0x7f)
+		if (((unsigned char)AT(value, i) < ' ' && AT(value, i) != '\t') ||
+			AT(value, i) == 0x7f)
 			return false;
 	return value.len <= MDN_VALUE_MAX;
 }
@@ -61,7 +61,7 @@ static void parse_disposition(struct arena *arena, struct slice value, struct md
 	struct buf plain = buf_in(arena);
 	size_t depth = 0;
 	for (size_t i = 0; i < value.len; i++) {
-		char c = value.ptr[i];
+		char c = AT(value, i);
 		depth += c == '(';
 		if (!depth && c != ' ' && c != '\t')
 			buf_append_char(&plain, ascii_lower(c));

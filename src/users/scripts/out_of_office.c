@@ -40,8 +40,8 @@ static void put_quoted(struct buf *out, struct slice text)
 {
 	buf_append_char(out, '"');
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
-		if (c == '\r' && i + 1 < text.len && text.ptr[i + 1] == '\n')
+		char c = AT(text, i);
+		if (c == '\r' && i + 1 < text.len && AT(text, i + 1) == '\n')
 			continue;
 		if (c == '"' || c == '\\')
 			buf_append_char(out, '\\');

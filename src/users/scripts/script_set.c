@@ -98,9 +98,9 @@ struct user_script *script_set_active(const struct script_set *set)
 
 static bool begins_with_control(struct slice text)
 {
-	unsigned char c = (unsigned char)text.ptr[0];
+	unsigned char c = (unsigned char)AT(text, 0);
 	return c < 0x20 || c == 0x7f ||
-	       (c == 0xc2 && text.len > 1 && (unsigned char)text.ptr[1] < 0xa0) ||
+	       (c == 0xc2 && text.len > 1 && (unsigned char)AT(text, 1) < 0xa0) ||
 	       slice_starts_with(text, SLICE("\u2028")) || slice_starts_with(text, SLICE("\u2029"));
 }
 

@@ -10,7 +10,7 @@
 enum cql_scan cql_frame_scan(struct slice input, struct cql_frame *ret_frame, size_t *ret_length)
 {
 	*ret_length = CQL_FRAME_HEADER_SIZE;
-	if (input.len && !((uint8_t)input.ptr[0] & RESPONSE_BIT))
+	if (input.len && !((uint8_t)AT(input, 0) & RESPONSE_BIT))
 		return CQL_SCAN_BROKEN;
 	if (input.len < CQL_FRAME_HEADER_SIZE)
 		return CQL_SCAN_PARTIAL;
@@ -45,11 +45,11 @@ static void put_u32_at(char *at, uint32_t value)
 void cql_frame_end(
 	struct buf *out, uint8_t version, uint8_t flags, uint16_t stream, enum cql_opcode opcode)
 {
-	out->ptr[0] = (char)version;
-	out->ptr[1] = (char)flags;
-	out->ptr[2] = (char)(stream >> 8);
-	out->ptr[3] = (char)stream;
-	out->ptr[4] = (char)opcode;
+	AT(*out, 0) = (char)version;
+	AT(*out, 1) = (char)flags;
+	AT(*out, 2) = (char)(stream >> 8);
+	AT(*out, 3) = (char)stream;
+	AT(*out, 4) = (char)opcode;
 	put_u32_at(out->ptr + 5, (uint32_t)(out->len - CQL_FRAME_HEADER_SIZE));
 }
 
@@ -69,7 +69,7 @@ void cql_frame_compress(struct buf *out)
 		return;
 	}
 	packed.len += (size_t)length;
-	packed.ptr[1] = (char)(packed.ptr[1] | CQL_FRAME_COMPRESSED);
+	AT(packed, 1) = (char)(AT(packed, 1) | CQL_FRAME_COMPRESSED);
 	put_u32_at(packed.ptr + 5, (uint32_t)(packed.len - CQL_FRAME_HEADER_SIZE));
 	buf_done(out);
 	*out = packed;

@@ -56,7 +56,7 @@ static const char *text_field(
 /* Decimal, signed, 64 bits. */
 static bool parse_token(struct slice text, int64_t *ret_token)
 {
-	bool negative = text.len && text.ptr[0] == '-';
+	bool negative = text.len && AT(text, 0) == '-';
 	uint64_t number;
 	if (!slice_parse_u64(slice_from(text, negative ? 1 : 0), &number))
 		return false;

@@ -36,7 +36,7 @@ static uint64_t signed_tail(struct slice tail)
 {
 	uint64_t value = 0;
 	for (size_t i = 0; i < tail.len; i++)
-		value ^= (uint64_t)(int64_t)(int8_t)tail.ptr[i] << (8 * i);
+		value ^= (uint64_t)(int64_t)(int8_t)AT(tail, i) << (8 * i);
 	return value;
 }
 

@@ -54,7 +54,7 @@ static uint64_t get_little_endian(struct slice bytes)
 {
 	uint64_t value = 0;
 	for (size_t i = 0; i < bytes.len; i++)
-		value |= (uint64_t)(uint8_t)bytes.ptr[i] << (8 * i);
+		value |= (uint64_t)(uint8_t)AT(bytes, i) << (8 * i);
 	return value;
 }
 

@@ -24,7 +24,7 @@ bool dns_name_is_valid(struct slice name)
 		if (!label.len || label.len > LABEL_MAX)
 			return false;
 		for (size_t i = 0; i < label.len; i++)
-			if (!is_name_char(label.ptr[i]))
+			if (!is_name_char(AT(label, i)))
 				return false;
 	}
 	return true;
@@ -41,10 +41,10 @@ static bool read_name(struct reader *reader, struct buf *out)
 		if (out->len)
 			buf_append_char(out, '.');
 		for (size_t i = 0; i < label.len; i++)
-			if (is_name_char(label.ptr[i]))
-				buf_append_char(out, label.ptr[i]);
+			if (is_name_char(AT(label, i)))
+				buf_append_char(out, AT(label, i));
 			else
-				buf_printf(out, "\\%03u", (uint8_t)label.ptr[i]);
+				buf_printf(out, "\\%03u", (uint8_t)AT(label, i));
 	}
 	return reader_is_complete(reader);
 }

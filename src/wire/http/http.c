@@ -271,10 +271,10 @@ bool http_is_origin(struct slice url)
 		       : slice_starts_with(url, SLICE("https://")) ? 8
 								   : 0;
 	struct slice host = slice_from(url, begin);
-	if (host.len && host.ptr[host.len - 1] == '/')
+	if (host.len && AT(host, host.len - 1) == '/')
 		host.len--;
 	for (size_t i = 0; i < host.len; i++) {
-		char c = host.ptr[i];
+		char c = AT(host, i);
 		if (!ascii_is_alpha(c) && !ascii_is_digit(c) && (!c || !strchr("-.:[]_", c)))
 			return false;
 	}
@@ -290,7 +290,7 @@ bool http_is_url(struct slice url)
 	struct slice host = slice_from(url, begin);
 	host = slice_range(host, 0, slice_find_char(host, '/'));
 	for (size_t i = 0; i < url.len; i++)
-		if (url.ptr[i] <= ' ' || url.ptr[i] > '~')
+		if (AT(url, i) <= ' ' || AT(url, i) > '~')
 			return false;
 	return begin && host.len && slice_find_char(host, '@') == host.len;
 }

@@ -10,8 +10,8 @@ static struct slice without_backslashes(struct arena *arena, struct slice text)
 {
 	struct buf rest = buf_in(arena);
 	for (size_t i = 0; i < text.len; i++)
-		if (text.ptr[i] != '\\')
-			buf_append_char(&rest, text.ptr[i]);
+		if (AT(text, i) != '\\')
+			buf_append_char(&rest, AT(text, i));
 	return buf_as_slice(&rest);
 }
 
@@ -21,10 +21,10 @@ static bool has_base64(struct slice text)
 	size_t run = 0;
 	bool is_mixed = false;
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
+		char c = AT(text, i);
 		run = ascii_is_alpha(c) || ascii_is_digit(c) || c == '+' || c == '/' ? run + 1 : 0;
 		is_mixed =
-			run > 1 && (is_mixed || (c >= 'A' && c <= 'Z' && text.ptr[i - 1] >= 'a'));
+			run > 1 && (is_mixed || (c >= 'A' && c <= 'Z' && AT(text, i - 1) >= 'a'));
 		if (run >= 16 && is_mixed)
 			return true;
 	}

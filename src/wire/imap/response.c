@@ -26,9 +26,9 @@ static bool ends_with_literal(struct slice line, uint64_t *ret_size)
 	if (slice_ends_with(line, SLICE("+")))
 		line.len--;
 	size_t digits = line.len;
-	while (digits && ascii_is_digit(line.ptr[digits - 1]))
+	while (digits && ascii_is_digit(AT(line, digits - 1)))
 		digits--;
-	return digits && line.ptr[digits - 1] == '{' &&
+	return digits && AT(line, digits - 1) == '{' &&
 	       slice_parse_u64(slice_from(line, digits), ret_size);
 }
 
@@ -169,7 +169,7 @@ bool imap_has_word(struct slice words, struct slice word)
 
 static bool take_char(struct slice *rest, char c)
 {
-	if (!rest->len || rest->ptr[0] != c)
+	if (!rest->len || AT(*rest, 0) != c)
 		return false;
 	*rest = slice_from(*rest, 1);
 	return true;
@@ -198,7 +198,7 @@ static bool take_quoted(struct arena *arena, struct slice *rest, struct slice *r
 {
 	struct buf text = arena ? buf_in(arena) : buf_heap();
 	for (size_t i = 1; i < rest->len; i++) {
-		char c = rest->ptr[i];
+		char c = AT(*rest, i);
 		if (c == '"') {
 			*ret_text = arena ? buf_as_slice(&text) : SLICE_NONE;
 			if (!ret_text->ptr)
@@ -211,7 +211,7 @@ static bool take_quoted(struct arena *arena, struct slice *rest, struct slice *r
 		if (c == '\\' && ++i == rest->len)
 			return false;
 		if (arena)
-			buf_append_char(&text, rest->ptr[i]);
+			buf_append_char(&text, AT(*rest, i));
 	}
 	return false;
 }
@@ -225,7 +225,7 @@ static bool is_atom_char(char c)
 static bool take_atom(struct slice *rest, struct slice *ret_atom)
 {
 	size_t end = 0;
-	while (end < rest->len && is_atom_char(rest->ptr[end]))
+	while (end < rest->len && is_atom_char(AT(*rest, end)))
 		end++;
 	*ret_atom = slice_range(*rest, 0, end);
 	*rest = slice_from(*rest, end);
@@ -235,9 +235,9 @@ static bool take_atom(struct slice *rest, struct slice *ret_atom)
 /* An astring or nstring; ret_text->ptr NULL for NIL. */
 static bool take_string(struct arena *arena, struct slice *rest, struct slice *ret_text)
 {
-	if (rest->len && rest->ptr[0] == '"')
+	if (rest->len && AT(*rest, 0) == '"')
 		return take_quoted(arena, rest, ret_text);
-	if (rest->len && (rest->ptr[0] == '{' || slice_starts_with(*rest, SLICE("~{"))))
+	if (rest->len && (AT(*rest, 0) == '{' || slice_starts_with(*rest, SLICE("~{"))))
 		return take_literal(rest, ret_text);
 	if (!take_atom(rest, ret_text))
 		return false;
@@ -314,10 +314,10 @@ static bool take_item_name(struct slice *rest, struct slice *ret_name)
 {
 	size_t end = 0;
 	bool in_section = false;
-	while (end < rest->len && (in_section || is_atom_char(rest->ptr[end]))) {
-		if (rest->ptr[end] == '[')
+	while (end < rest->len && (in_section || is_atom_char(AT(*rest, end)))) {
+		if (AT(*rest, end) == '[')
 			in_section = true;
-		else if (rest->ptr[end] == ']')
+		else if (AT(*rest, end) == ']')
 			in_section = false;
 		end++;
 	}
@@ -389,7 +389,7 @@ static bool take_delimiter(struct arena *arena, struct slice *rest, char *ret_de
 	skip_spaces(rest);
 	if (!take_string(arena, rest, &text) || text.len > 1)
 		return false;
-	*ret_delimiter = (char)(text.len ? text.ptr[0] : 0);
+	*ret_delimiter = (char)(text.len ? AT(text, 0) : 0);
 	return true;
 }
 

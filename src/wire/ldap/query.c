@@ -7,7 +7,7 @@ void ldap_query_add_equal(
 {
 	buf_printf(filter, "(" SLICE_FMT "=%s", SLICE_ARG(attribute), prefix);
 	for (size_t i = 0; i < value.len; i++) {
-		char c = value.ptr[i];
+		char c = AT(value, i);
 		if (ascii_is_alpha(c) || ascii_is_digit(c) || c == '@' || c == '.')
 			buf_append_char(filter, c);
 		else

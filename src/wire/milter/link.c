@@ -27,13 +27,13 @@ bool milter_address_parse(
 		text = slice_from(text, strlen("inet:"));
 	size_t colon = text.len;
 	uint32_t port;
-	while (colon && text.ptr[colon - 1] != ':')
+	while (colon && AT(text, colon - 1) != ':')
 		colon--;
 	if (colon < 2 || !slice_parse_u32(slice_from(text, colon), &port) || !port ||
 		port > UINT16_MAX)
 		return false;
 	struct slice host = slice_range(text, 0, colon - 1);
-	if (host.len > 2 && host.ptr[0] == '[' && host.ptr[host.len - 1] == ']')
+	if (host.len > 2 && AT(host, 0) == '[' && AT(host, host.len - 1) == ']')
 		host = slice_range(host, 1, host.len - 1);
 	else if (slice_find_char(host, ':') < host.len)
 		return false;

@@ -17,7 +17,7 @@ static struct slice read_string(struct reader *reader)
 static bool is_field_name(struct slice name)
 {
 	for (size_t i = 0; i < name.len; i++)
-		if (name.ptr[i] <= ' ' || name.ptr[i] > '~' || name.ptr[i] == ':')
+		if (AT(name, i) <= ' ' || AT(name, i) > '~' || AT(name, i) == ':')
 			return false;
 	return name.len && name.len <= FIELD_NAME_MAX;
 }
@@ -26,10 +26,10 @@ static bool is_field_name(struct slice name)
 static bool read_address(struct reader *reader, struct slice *ret_address)
 {
 	struct slice address = slice_trim(read_string(reader));
-	if (address.len >= 2 && address.ptr[0] == '<' && address.ptr[address.len - 1] == '>')
+	if (address.len >= 2 && AT(address, 0) == '<' && AT(address, address.len - 1) == '>')
 		address = slice_range(address, 1, address.len - 1);
 	for (size_t i = 0; i < address.len; i++)
-		if ((uint8_t)address.ptr[i] < ' ' || strchr("<>\x7f", address.ptr[i]))
+		if ((uint8_t)AT(address, i) < ' ' || strchr("<>\x7f", AT(address, i)))
 			return false;
 	*ret_address = address;
 	return !reader->failed && reader->rest.len <= PARAMETERS_MAX &&
@@ -38,9 +38,9 @@ static bool read_address(struct reader *reader, struct slice *ret_address)
 
 static bool is_refusal(struct slice text)
 {
-	return text.len >= 3 && (text.ptr[0] == '4' || text.ptr[0] == '5') &&
-	       ascii_is_digit(text.ptr[1]) && ascii_is_digit(text.ptr[2]) &&
-	       (text.len == 3 || text.ptr[3] == ' ' || text.ptr[3] == '-');
+	return text.len >= 3 && (AT(text, 0) == '4' || AT(text, 0) == '5') &&
+	       ascii_is_digit(AT(text, 1)) && ascii_is_digit(AT(text, 2)) &&
+	       (text.len == 3 || AT(text, 3) == ' ' || AT(text, 3) == '-');
 }
 
 static bool parse_modification(struct reader *reader, struct milter_reply *reply)

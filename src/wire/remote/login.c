@@ -45,11 +45,11 @@ static struct error *refusal_in(const struct dialogue *d, struct slice rest, con
 {
 	struct slice code = SLICE("");
 	rest = slice_trim(rest);
-	if (rest.len && rest.ptr[0] == brackets[0]) {
+	if (rest.len && AT(rest, 0) == brackets[0]) {
 		code = slice_range(rest, 1, slice_find_char(rest, brackets[1]));
 		rest = slice_trim(slice_from(rest, code.len + 2));
 	}
-	if (rest.len > 1 && rest.ptr[0] == '"' && slice_ends_with(rest, SLICE("\"")))
+	if (rest.len > 1 && AT(rest, 0) == '"' && slice_ends_with(rest, SLICE("\"")))
 		rest = slice_range(rest, 1, rest.len - 1);
 	return refusal(d, code, rest);
 }
@@ -254,7 +254,7 @@ static struct error *sieve_log_in(const struct dialogue *d)
 static bool fits_in_line(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if (!text.ptr[i] || text.ptr[i] == '\r' || text.ptr[i] == '\n')
+		if (!AT(text, i) || AT(text, i) == '\r' || AT(text, i) == '\n')
 			return false;
 	return true;
 }

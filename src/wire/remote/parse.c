@@ -16,7 +16,7 @@ static const struct {
 static bool is_host(struct slice host, bool is_v6)
 {
 	for (size_t i = 0; i < host.len; i++) {
-		char c = host.ptr[i];
+		char c = AT(host, i);
 		if (!ascii_is_digit(c) && !ascii_is_alpha(c) && c != '.' && c != '-' && c != '_' &&
 			!(is_v6 && c == ':'))
 			return false;
@@ -36,7 +36,7 @@ static bool take_host_and_port(struct slice rest, struct remote_address *address
 	rest = slice_from(rest, end + is_v6);
 	if (!rest.len)
 		return true;
-	if (rest.ptr[0] != ':' || !slice_parse_u32(slice_from(rest, 1), &port))
+	if (AT(rest, 0) != ':' || !slice_parse_u32(slice_from(rest, 1), &port))
 		return false;
 	address->port = (uint16_t)port;
 	return port && port <= UINT16_MAX;
@@ -56,7 +56,7 @@ bool remote_url_parse(struct slice url, struct remote_address *ret_address)
 bool uidl_is_valid(struct slice uidl)
 {
 	for (size_t i = 0; i < uidl.len; i++)
-		if (uidl.ptr[i] <= ' ' || uidl.ptr[i] > '~')
+		if (AT(uidl, i) <= ' ' || AT(uidl, i) > '~')
 			return false;
 	return uidl.len && uidl.len <= UIDL_LENGTH_MAX;
 }
@@ -74,13 +74,13 @@ static bool take_quoted(struct arena *arena, struct slice line, struct sieve_lin
 {
 	struct buf text = buf_in(arena);
 	for (size_t i = 1; i < line.len; i++) {
-		if (line.ptr[i] == '"') {
+		if (AT(line, i) == '"') {
 			parsed->string = text.len ? buf_as_slice(&text) : SLICE("");
 			parsed->rest = slice_trim(slice_from(line, i + 1));
 			return true;
 		}
-		i += line.ptr[i] == '\\' && i + 1 < line.len;
-		buf_append_char(&text, line.ptr[i]);
+		i += AT(line, i) == '\\' && i + 1 < line.len;
+		buf_append_char(&text, AT(line, i));
 	}
 	return false;
 }
@@ -91,9 +91,9 @@ static void find_literal(struct slice line, struct sieve_line *parsed)
 		return;
 	line.len -= slice_ends_with(line, SLICE("+}")) ? 2 : 1;
 	size_t start = line.len;
-	while (start && ascii_is_digit(line.ptr[start - 1]))
+	while (start && ascii_is_digit(AT(line, start - 1)))
 		start--;
-	parsed->has_literal = start && line.ptr[start - 1] == '{' &&
+	parsed->has_literal = start && AT(line, start - 1) == '{' &&
 			      slice_parse_u32(slice_from(line, start), &parsed->literal_size);
 }
 
@@ -113,5 +113,5 @@ bool sieve_line_parse(struct arena *arena, struct slice line, struct sieve_line 
 		}
 	if (slice_starts_with(line, SLICE("\"")))
 		return take_quoted(arena, line, ret_line);
-	return ret_line->has_literal && line.ptr[0] == '{';
+	return ret_line->has_literal && AT(line, 0) == '{';
 }

@@ -191,9 +191,9 @@ const char *remote_quote(struct arena *arena, struct slice text)
 	struct buf quoted = buf_in(arena);
 	buf_append_char(&quoted, '"');
 	for (size_t i = 0; i < text.len; i++) {
-		if (text.ptr[i] == '"' || text.ptr[i] == '\\')
+		if (AT(text, i) == '"' || AT(text, i) == '\\')
 			buf_append_char(&quoted, '\\');
-		buf_append_char(&quoted, text.ptr[i]);
+		buf_append_char(&quoted, AT(text, i));
 	}
 	buf_append_char(&quoted, '"');
 	return arena_cstr(arena, buf_as_slice(&quoted));

@@ -21,7 +21,7 @@ HEALTH_SIGNAL(refresh_health, HEALTH_STORAGE, 3, "the S3 credentials cannot be r
 static bool is_plain(struct slice value)
 {
 	for (size_t i = 0; i < value.len; i++)
-		if ((unsigned char)value.ptr[i] <= ' ' || (unsigned char)value.ptr[i] >= 0x7f)
+		if ((unsigned char)AT(value, i) <= ' ' || (unsigned char)AT(value, i) >= 0x7f)
 			return false;
 	return value.len <= VALUE_MAX;
 }

@@ -113,7 +113,7 @@ const char *s3_hex(struct arena *arena, struct slice bytes)
 	static const char digits[] = "0123456789abcdef";
 	char *hex = arena_alloc(arena, 2 * bytes.len + 1); /* NUL-terminated */
 	for (size_t i = 0; i < bytes.len; i++) {
-		uint8_t byte = (uint8_t)bytes.ptr[i];
+		uint8_t byte = (uint8_t)AT(bytes, i);
 		hex[2 * i] = digits[byte >> 4];
 		hex[2 * i + 1] = digits[byte & 15];
 	}
@@ -126,7 +126,7 @@ static bool parse_sha256(struct arena *arena, struct slice hex, struct slice *re
 		return false;
 	char *bytes = arena_alloc(arena, SHA256_SIZE);
 	for (size_t i = 0; i < hex.len; i++) {
-		char c = ascii_lower(hex.ptr[i]);
+		char c = ascii_lower(AT(hex, i));
 		if (!ascii_is_digit(c) && !(c >= 'a' && c <= 'f'))
 			return false;
 		int digit = ascii_is_digit(c) ? c - '0' : c - 'a' + 10;

@@ -12,7 +12,7 @@ static bool is_unreserved(char c)
 void s3_url_encode(struct buf *out, struct slice text, bool keep_slashes)
 {
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
+		char c = AT(text, i);
 		if (is_unreserved(c) || (keep_slashes && c == '/'))
 			buf_append_char(out, c);
 		else
@@ -23,7 +23,7 @@ void s3_url_encode(struct buf *out, struct slice text, bool keep_slashes)
 static bool is_host(struct slice host)
 {
 	for (size_t i = 0; i < host.len; i++) {
-		char c = host.ptr[i];
+		char c = AT(host, i);
 		if (!is_unreserved(c) && c != ':' && c != '[' && c != ']')
 			return false;
 	}
@@ -87,7 +87,7 @@ static struct slice origin_of(struct slice url)
 static bool is_path(struct slice path)
 {
 	for (size_t i = 0; i < path.len; i++)
-		if (!is_unreserved(path.ptr[i]) && path.ptr[i] != '/' && path.ptr[i] != '%')
+		if (!is_unreserved(AT(path, i)) && AT(path, i) != '/' && AT(path, i) != '%')
 			return false;
 	return true;
 }

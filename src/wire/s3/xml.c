@@ -35,7 +35,7 @@ static bool is_all_blank(struct slice text)
 static bool take_name(struct slice tag, struct slice *ret_name, struct slice *ret_rest)
 {
 	size_t end = 0;
-	while (end < tag.len && !is_blank(tag.ptr[end]) && tag.ptr[end] != '/')
+	while (end < tag.len && !is_blank(AT(tag, end)) && AT(tag, end) != '/')
 		end++;
 	struct slice name = slice_range(tag, 0, end);
 	size_t colon = slice_find_char(name, ':');
@@ -52,7 +52,7 @@ static bool take_tag(struct slice *rest, struct slice *ret_tag)
 {
 	char quote = 0;
 	for (size_t i = 0; i < rest->len; i++) {
-		char c = rest->ptr[i];
+		char c = AT(*rest, i);
 		if (quote) {
 			quote = c == quote ? 0 : quote;
 		} else if (c == '"' || c == '\'') {
@@ -116,7 +116,7 @@ static bool parse_character(struct slice entity, uint32_t *ret_code)
 	if (!digits.len || digits.len > 7)
 		return false;
 	for (size_t i = 0; i < digits.len; i++) {
-		char c = ascii_lower(digits.ptr[i]);
+		char c = ascii_lower(AT(digits, i));
 		if (!ascii_is_digit(c) && !(is_hex && c >= 'a' && c <= 'f'))
 			return false;
 		code = code * (is_hex ? 16 : 10) +
@@ -221,7 +221,7 @@ static enum xml_event next(struct xml *xml)
 				  slice_starts_with(xml->rest, SLICE("<!"));
 		if (is_special && !take_special(xml, &event))
 			return XML_BROKEN;
-		if (!is_special && xml->rest.ptr[0] == '<')
+		if (!is_special && AT(xml->rest, 0) == '<')
 			return take_element(xml);
 		if (!is_special)
 			event = take_text(xml);
@@ -245,7 +245,7 @@ enum xml_event xml_next(struct xml *xml)
 void xml_escape(struct buf *out, struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++) {
-		switch (text.ptr[i]) {
+		switch (AT(text, i)) {
 		case '&':
 			buf_append(out, SLICE("&amp;"));
 			break;
@@ -256,7 +256,7 @@ void xml_escape(struct buf *out, struct slice text)
 			buf_append(out, SLICE("&gt;"));
 			break;
 		default:
-			buf_append_char(out, text.ptr[i]);
+			buf_append_char(out, AT(text, i));
 		}
 	}
 }

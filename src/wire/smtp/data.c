@@ -13,7 +13,7 @@ bool smtp_has_8bit(struct slice data)
 		seen |= word;
 	}
 	for (; at < data.len; at++)
-		seen |= (uint8_t)data.ptr[at];
+		seen |= (uint8_t)AT(data, at);
 	return seen & UINT64_C(0x8080808080808080);
 }
 
@@ -23,7 +23,7 @@ struct smtp_data_traits smtp_data_examine(struct slice data)
 		.is_binary = slice_find_char(data, '\0') < data.len};
 	while (data.len) {
 		size_t end = slice_find_char(data, '\n');
-		bool has_crlf = end < data.len && end && data.ptr[end - 1] == '\r';
+		bool has_crlf = end < data.len && end && AT(data, end - 1) == '\r';
 		struct slice line = slice_range(data, 0, end - has_crlf);
 		traits.has_bare_ends |= !has_crlf || slice_find_char(line, '\r') < line.len;
 		traits.is_binary |= line.len > TEXT_LINE_MAX;
@@ -42,7 +42,7 @@ static size_t find_change(struct smtp_encoder *encoder, size_t *ret_skipped)
 	size_t at = 0;
 	*ret_skipped = 0;
 	while (at < data.len) {
-		if (!encoder->is_in_line && encoder->stuffs_dots && data.ptr[at] == '.') {
+		if (!encoder->is_in_line && encoder->stuffs_dots && AT(data, at) == '.') {
 			encoder->is_in_line = true;
 			encoder->pending = SLICE(".");
 			return at;
@@ -55,12 +55,12 @@ static size_t find_change(struct smtp_encoder *encoder, size_t *ret_skipped)
 		encoder->is_in_line = true;
 		if (at == data.len)
 			break;
-		if (data.ptr[at] == '\r' && at + 1 < data.len && data.ptr[at + 1] == '\n') {
+		if (AT(data, at) == '\r' && at + 1 < data.len && AT(data, at + 1) == '\n') {
 			encoder->is_in_line = false;
 			at += 2;
 			continue;
 		}
-		encoder->is_in_line = data.ptr[at] == '\r';
+		encoder->is_in_line = AT(data, at) == '\r';
 		encoder->pending = encoder->is_in_line ? SLICE(" ") : SLICE("\r\n");
 		*ret_skipped = 1;
 		break;

@@ -12,13 +12,13 @@ static unsigned code_of(struct slice line)
 	uint32_t code;
 	bool has_code = line.len >= 3 && slice_parse_u32(slice_range(line, 0, 3), &code) &&
 			code >= 200 && code <= 599 &&
-			(line.len == 3 || !ascii_is_digit(line.ptr[3]));
+			(line.len == 3 || !ascii_is_digit(AT(line, 3)));
 	return has_code ? code : 0;
 }
 
 static bool is_continued(struct slice line)
 {
-	return line.len > 3 && line.ptr[3] == '-';
+	return line.len > 3 && AT(line, 3) == '-';
 }
 
 enum smtp_parsed smtp_response_parse(struct slice input, struct smtp_response *ret_response)

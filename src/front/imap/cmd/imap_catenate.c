@@ -11,11 +11,11 @@ static struct error *bad_url(struct op *op, struct imap_args *args, struct slice
 	struct buf code = buf_in(&op->arena);
 	buf_append(&code, SLICE("BADURL \""));
 	for (size_t i = 0; i < text.len && i < IMAP_URL_MAX; i++) {
-		unsigned char c = (unsigned char)text.ptr[i];
+		unsigned char c = (unsigned char)AT(text, i);
 		if (c < ' ' || c >= 0x7f || c == '"' || c == '\\' || c == ']')
 			buf_printf(&code, "%%%02X", c);
 		else
-			buf_append_char(&code, text.ptr[i]);
+			buf_append_char(&code, AT(text, i));
 	}
 	buf_append_char(&code, '"');
 	args->no_code = buf_as_slice(&code);

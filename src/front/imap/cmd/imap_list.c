@@ -142,7 +142,7 @@ static struct error *take_pattern(
 	struct slice text = buf_as_slice(&whole);
 	/* INBOX is case-insensitive. */
 	if (slice_starts_with_nocase(text, SLICE("INBOX")) &&
-		(text.len == 5 || text.ptr[5] == '/' || text.ptr[5] == '*' || text.ptr[5] == '%'))
+		(text.len == 5 || AT(text, 5) == '/' || AT(text, 5) == '*' || AT(text, 5) == '%'))
 		memcpy(whole.ptr, "INBOX", 5);
 	request->patterns[request->pattern_count++] = text;
 	return NULL;
@@ -242,10 +242,10 @@ static struct entry *add_mailbox(
 	struct slice path = mailbox->path;
 	size_t at = path.len;
 	while (at > 0 &&
-		(path.ptr[at - 1] != '/' || !find_entry(&c->entries, slice_range(path, 0, at - 1))))
+		(AT(path, at - 1) != '/' || !find_entry(&c->entries, slice_range(path, 0, at - 1))))
 		at--;
 	for (; at < path.len && c->levels < LOST_PARENTS_MAX; at++) {
-		if (path.ptr[at] != '/')
+		if (AT(path, at) != '/')
 			continue;
 		struct entry *level = add_named(op, c, slice_range(path, 0, at));
 		level->is_root = true;
@@ -352,7 +352,7 @@ static void add_lost_parents(struct op *op, struct collecting *c, struct slice p
 {
 	for (size_t at = path.len; at-- > 0 && c->lost_parents < LOST_PARENTS_MAX;) {
 		struct slice parent = slice_range(path, 0, at);
-		if (path.ptr[at] != '/')
+		if (AT(path, at) != '/')
 			continue;
 		c->lost_parents++;
 		if (find_entry(&c->entries, parent))
@@ -452,7 +452,7 @@ static void mark_ancestors(struct entries *entries, const struct entry *child)
 		!path_is_reserved(child->path))
 		mark_parent(inbox, child);
 	for (size_t at = child->path.len; at-- > 0;) {
-		struct entry *above = child->path.ptr[at] == '/'
+		struct entry *above = AT(child->path, at) == '/'
 					      ? find_entry(entries, slice_range(child->path, 0, at))
 					      : NULL;
 		if (!above)

@@ -63,7 +63,7 @@ static bool is_meant(struct slice asked, enum metadata_depth depth, struct slice
 {
 	if (slice_equal(name, asked))
 		return true;
-	if (depth == METADATA_DEPTH_0 || name.len <= asked.len || name.ptr[asked.len] != '/' ||
+	if (depth == METADATA_DEPTH_0 || name.len <= asked.len || AT(name, asked.len) != '/' ||
 		!slice_starts_with(name, asked))
 		return false;
 	struct slice below = slice_from(name, asked.len + 1);
@@ -181,7 +181,7 @@ static struct error *read_special_use(
 	change->special_use = 0;
 	while (text.len && slice_split(&text, ' ', &word)) {
 		uint32_t use =
-			word.len && word.ptr[0] == '\\' ? special_use_find(slice_from(word, 1)) : 0;
+			word.len && AT(word, 0) == '\\' ? special_use_find(slice_from(word, 1)) : 0;
 		if (!use)
 			return op_fail(op, ERR_INVALID, "Unsupported special-use attribute");
 		change->special_use |= use;

@@ -165,7 +165,7 @@ static bool is_below(struct slice path, struct slice parent)
 {
 	if (naming_config.has_inbox_prefix && slice_equal(parent, SLICE("INBOX")))
 		return !path_is_reserved(path);
-	return slice_equal(path, parent) || (path.len > parent.len && path.ptr[parent.len] == '/' &&
+	return slice_equal(path, parent) || (path.len > parent.len && AT(path, parent.len) == '/' &&
 						    slice_starts_with(path, parent));
 }
 
@@ -311,7 +311,7 @@ static void report_messages(struct op *op, struct imap_session *session, const s
 static struct slice split_path(struct slice path, struct slice *ret_name)
 {
 	size_t at = path.len;
-	while (at > 0 && path.ptr[at - 1] != '/')
+	while (at > 0 && AT(path, at - 1) != '/')
 		at--;
 	*ret_name = slice_from(path, at);
 	return slice_range(path, 0, at ? at - 1 : 0);

@@ -55,7 +55,7 @@ struct error *imap_setacl_parse(struct op *op, struct imap_args *args, struct ac
 	else if (slice_starts_with(text, SLICE("-")))
 		ret_acl->mode = ACL_REMOVE;
 	for (size_t i = ret_acl->mode != ACL_REPLACE; i < text.len; i++) {
-		unsigned right = right_of(text.ptr[i]);
+		unsigned right = right_of(AT(text, i));
 		if (!right)
 			return imap_bad(op, args, "Unknown right");
 		ret_acl->rights |= right;

@@ -79,7 +79,7 @@ static struct error *take_section_text(
 struct error *imap_section(struct op *op, struct imap_args *args, struct section *section)
 {
 	bool dotted = true;
-	while (dotted && args->rest.len && ascii_is_digit(args->rest.ptr[0])) {
+	while (dotted && args->rest.len && ascii_is_digit(AT(args->rest, 0))) {
 		uint32_t number;
 		TRY(imap_u32(op, args, &number));
 		if (number == 0 || section->part_count == MIME_DEPTH_MAX)
@@ -125,7 +125,7 @@ static struct slice section_label(
 	buf_append(&label, slice_from_cstr(base));
 	size_t names = slice_find_char(section_text, '(');
 	for (size_t i = 0; i < names; i++)
-		buf_append_char(&label, ascii_upper(section_text.ptr[i]));
+		buf_append_char(&label, ascii_upper(AT(section_text, i)));
 	buf_append(&label, slice_from(section_text, names));
 	return buf_as_slice(&label);
 }
@@ -134,8 +134,8 @@ static struct slice take_name(struct imap_args *args)
 {
 	size_t len = 0;
 	while (len < args->rest.len &&
-		(ascii_is_alpha(args->rest.ptr[len]) || ascii_is_digit(args->rest.ptr[len]) ||
-			args->rest.ptr[len] == '.'))
+		(ascii_is_alpha(AT(args->rest, len)) || ascii_is_digit(AT(args->rest, len)) ||
+			AT(args->rest, len) == '.'))
 		len++;
 	struct slice name = slice_range(args->rest, 0, len);
 	args->rest = slice_from(args->rest, len);

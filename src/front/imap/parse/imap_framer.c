@@ -11,7 +11,7 @@ struct literal {
 static struct slice without_line_break(struct slice line)
 {
 	line.len--;
-	if (line.len && line.ptr[line.len - 1] == '\r')
+	if (line.len && AT(line, line.len - 1) == '\r')
 		line.len--;
 	return line;
 }
@@ -20,14 +20,14 @@ static struct slice without_line_break(struct slice line)
 static bool ends_in_literal(struct slice line, struct literal *ret_literal)
 {
 	line = without_line_break(line);
-	if (line.len < 3 || line.ptr[line.len - 1] != '}')
+	if (line.len < 3 || AT(line, line.len - 1) != '}')
 		return false;
 	const char *open = memrchr(line.ptr, '{', line.len);
 	if (!open)
 		return false;
 	struct slice digits = slice_of(open + 1, (size_t)(line.ptr + line.len - 1 - (open + 1)));
 	ret_literal->is_synchronising = true;
-	if (digits.len && digits.ptr[digits.len - 1] == '+') {
+	if (digits.len && AT(digits, digits.len - 1) == '+') {
 		ret_literal->is_synchronising = false;
 		digits.len--;
 	}
@@ -62,7 +62,7 @@ static void read_command(struct imap_framer *framer, struct slice line)
 	if (framer->row && (framer->row->flags & IMAP_TRIES_SIGN_IN))
 		framer->may_append = true;
 	/* A literal that is the first argument is the mailbox name, not the message. */
-	framer->has_arguments = rest.len && slice_trim(rest).ptr[0] != '{';
+	framer->has_arguments = rest.len && AT(slice_trim(rest), 0) != '{';
 }
 
 static bool has_row_flag(const struct imap_framer *framer, unsigned flag)

@@ -7,8 +7,8 @@ static bool is_entry_name(struct slice name)
 		slice_find(name, SLICE("//")) < name.len)
 		return false;
 	for (size_t i = 0; i < name.len; i++)
-		if (name.ptr[i] < ' ' || name.ptr[i] >= 0x7f || name.ptr[i] == '*' ||
-			name.ptr[i] == '%')
+		if (AT(name, i) < ' ' || AT(name, i) >= 0x7f || AT(name, i) == '*' ||
+			AT(name, i) == '%')
 			return false;
 	return slice_starts_with(name, SLICE("/private/")) ||
 	       slice_starts_with(name, SLICE("/shared/")) || slice_equal(name, SLICE("/private")) ||
@@ -20,7 +20,7 @@ static bool may_be_set(struct slice name)
 {
 	size_t parts = 0;
 	for (size_t i = 0; i < name.len; i++)
-		parts += name.ptr[i] == '/';
+		parts += AT(name, i) == '/';
 	bool is_vendor = slice_starts_with(name, SLICE("/private/vendor")) ||
 			 slice_starts_with(name, SLICE("/shared/vendor"));
 	return parts >= (is_vendor ? 4 : 2);
@@ -32,7 +32,7 @@ static struct error *take_name(struct op *op, struct imap_args *args, struct sli
 	TRY(imap_astring(op, args, &name));
 	char *lower = arena_alloc_raw(&op->arena, name.len + 1);
 	for (size_t i = 0; i < name.len; i++)
-		lower[i] = ascii_lower(name.ptr[i]);
+		lower[i] = ascii_lower(AT(name, i));
 	*ret_name = slice_of(lower, name.len);
 	return is_entry_name(*ret_name) ? NULL : imap_bad(op, args, "Invalid entry name");
 }

@@ -43,8 +43,8 @@ bool imap_args_begin(struct slice line, struct imap_args *ret_args, struct slice
 	while (!has_literal && slice_ends_with(ret_args->rest, SLICE(" ")))
 		ret_args->rest.len--;
 	size_t len = 0;
-	while (len < ret_args->rest.len && ret_args->rest.ptr[len] != '+' &&
-		(is_atom_char(ret_args->rest.ptr[len]) || ret_args->rest.ptr[len] == ']'))
+	while (len < ret_args->rest.len && AT(ret_args->rest, len) != '+' &&
+		(is_atom_char(AT(ret_args->rest, len)) || AT(ret_args->rest, len) == ']'))
 		len++;
 	ret_args->tag = take(ret_args, len);
 	if (len == 0 || !imap_take_char(ret_args, ' '))
@@ -60,7 +60,7 @@ bool imap_args_begin(struct slice line, struct imap_args *ret_args, struct slice
 
 bool imap_next_is(const struct imap_args *args, char c)
 {
-	return args->rest.len && args->rest.ptr[0] == c;
+	return args->rest.len && AT(args->rest, 0) == c;
 }
 
 bool imap_at_end(const struct imap_args *args)
@@ -71,7 +71,7 @@ bool imap_at_end(const struct imap_args *args)
 static size_t count_spaces(const struct imap_args *args)
 {
 	size_t count = 0;
-	while (count < args->rest.len && args->rest.ptr[count] == ' ')
+	while (count < args->rest.len && AT(args->rest, count) == ' ')
 		count++;
 	return count;
 }
@@ -81,7 +81,7 @@ static size_t count_spaces(const struct imap_args *args)
 bool imap_take_char(struct imap_args *args, char c)
 {
 	size_t spaces = c == ' ' || c == ')' ? count_spaces(args) : 0;
-	bool closes = spaces < args->rest.len && args->rest.ptr[spaces] == ')';
+	bool closes = spaces < args->rest.len && AT(args->rest, spaces) == ')';
 	if (c == ' ' ? !spaces || closes : c == ')' ? !closes : !imap_next_is(args, c))
 		return false;
 	take(args, spaces + (c != ' '));
@@ -111,7 +111,7 @@ bool imap_take_word(struct imap_args *args, struct slice word)
 {
 	if (!slice_starts_with_nocase(args->rest, word))
 		return false;
-	if (args->rest.len > word.len && is_atom_char(args->rest.ptr[word.len]))
+	if (args->rest.len > word.len && is_atom_char(AT(args->rest, word.len)))
 		return false;
 	take(args, word.len);
 	return true;
@@ -135,7 +135,7 @@ struct error *imap_space(struct op *op, struct imap_args *args)
 struct error *imap_atom(struct op *op, struct imap_args *args, struct slice *ret_atom)
 {
 	size_t len = 0;
-	while (len < args->rest.len && is_atom_char(args->rest.ptr[len]))
+	while (len < args->rest.len && is_atom_char(AT(args->rest, len)))
 		len++;
 	if (len == 0)
 		return imap_bad(op, args, "An atom is missing");
@@ -148,8 +148,8 @@ static struct error *take_quoted(
 {
 	size_t end = 1;
 	bool escaped = false;
-	while (end < args->rest.len && args->rest.ptr[end] != '"') {
-		char c = args->rest.ptr[end];
+	while (end < args->rest.len && AT(args->rest, end) != '"') {
+		char c = AT(args->rest, end);
 		if (c == '\r' || c == '\n' || c == '\0')
 			return imap_bad(op, args, "A quoted string must not contain line breaks");
 		escaped |= c == '\\';
@@ -168,10 +168,10 @@ static struct error *take_quoted(
 	char *text = arena_alloc_raw(&op->arena, raw.len);
 	size_t len = 0;
 	for (size_t i = 0; i < raw.len; i++) {
-		if (raw.ptr[i] == '\\' && ++i < raw.len && raw.ptr[i] != '"' &&
-			raw.ptr[i] != '\\' && !(escapes_any && raw.ptr[i] >= ' '))
+		if (AT(raw, i) == '\\' && ++i < raw.len && AT(raw, i) != '"' &&
+			AT(raw, i) != '\\' && !(escapes_any && AT(raw, i) >= ' '))
 			return imap_bad(op, args, "Invalid escape in a quoted string");
-		text[len++] = raw.ptr[i];
+		text[len++] = AT(raw, i);
 	}
 	*ret_text = slice_of(text, len);
 	return NULL;
@@ -245,7 +245,7 @@ struct error *imap_value(struct op *op, struct imap_args *args, struct slice *re
 struct error *imap_astring(struct op *op, struct imap_args *args, struct slice *ret_text)
 {
 	size_t len = 0;
-	while (len < args->rest.len && is_astring_char(args, args->rest.ptr[len]))
+	while (len < args->rest.len && is_astring_char(args, AT(args->rest, len)))
 		len++;
 	if (len == 0)
 		return imap_string(op, args, ret_text);
@@ -258,8 +258,8 @@ struct error *imap_login_argument(struct op *op, struct imap_args *args, struct 
 	size_t len = 0;
 	if (imap_next_is(args, '"'))
 		return take_quoted(op, args, true, ret_text);
-	while (len < args->rest.len && (is_astring_char(args, args->rest.ptr[len]) ||
-					       memchr("%*\\", args->rest.ptr[len], 3)))
+	while (len < args->rest.len && (is_astring_char(args, AT(args->rest, len)) ||
+					       memchr("%*\\", AT(args->rest, len), 3)))
 		len++;
 	if (len == 0)
 		return imap_string(op, args, ret_text);
@@ -270,7 +270,7 @@ struct error *imap_login_argument(struct op *op, struct imap_args *args, struct 
 struct error *imap_u64(struct op *op, struct imap_args *args, uint64_t *ret_number)
 {
 	size_t len = 0;
-	while (len < args->rest.len && ascii_is_digit(args->rest.ptr[len]))
+	while (len < args->rest.len && ascii_is_digit(AT(args->rest, len)))
 		len++;
 	if (!slice_parse_u64(slice_range(args->rest, 0, len), ret_number))
 		return imap_bad(op, args, "A number is missing or too large");
@@ -310,8 +310,8 @@ static struct error *take_name(struct op *op, struct imap_args *args, struct sli
 {
 	size_t len = 0;
 	while (len < args->rest.len &&
-		(is_astring_char(args, args->rest.ptr[len]) || args->rest.ptr[len] == '%' ||
-			args->rest.ptr[len] == '*'))
+		(is_astring_char(args, AT(args->rest, len)) || AT(args->rest, len) == '%' ||
+			AT(args->rest, len) == '*'))
 		len++;
 	if (len == 0)
 		return imap_string(op, args, ret_name);

@@ -275,7 +275,7 @@ static struct error *begin_key(struct op *op, struct imap_args *args,
 		open_key(op, top, group, 0);
 		return NULL;
 	}
-	if (!args->rest.len || !(ascii_is_digit(args->rest.ptr[0]) || imap_next_is(args, '*') ||
+	if (!args->rest.len || !(ascii_is_digit(AT(args->rest, 0)) || imap_next_is(args, '*') ||
 				       imap_next_is(args, '$')))
 		return take_named_key(op, args, request, top, ret_node);
 	TRY(new_node(op, args, request, SEARCH_UID, ret_node));

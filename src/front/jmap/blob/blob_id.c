@@ -7,8 +7,8 @@
 static bool is_name(struct slice name)
 {
 	for (size_t i = 0; i < name.len; i++)
-		if (!ascii_is_alpha(name.ptr[i]) && !ascii_is_digit(name.ptr[i]) &&
-			name.ptr[i] != '-')
+		if (!ascii_is_alpha(AT(name, i)) && !ascii_is_digit(AT(name, i)) &&
+			AT(name, i) != '-')
 			return false;
 	return name.len && name.len <= JMAP_BLOB_NAME_MAX;
 }
@@ -16,15 +16,15 @@ static bool is_name(struct slice name)
 bool jmap_blob_id_parse(struct slice text, struct jmap_blob_id *ret_id)
 {
 	struct slice step;
-	if (text.len < 2 || !ascii_is_alpha(text.ptr[0]))
+	if (text.len < 2 || !ascii_is_alpha(AT(text, 0)))
 		return false;
-	*ret_id = (struct jmap_blob_id){.kind = text.ptr[0]};
+	*ret_id = (struct jmap_blob_id){.kind = AT(text, 0)};
 	text = slice_from(text, 1);
 	if (!slice_split(&text, '_', &ret_id->name) || !is_name(ret_id->name))
 		return false;
 	while (slice_split(&text, '_', &step))
 		if (ret_id->step_count == JMAP_BLOB_STEPS_MAX ||
-			(step.len > 1 && step.ptr[0] == '0') ||
+			(step.len > 1 && AT(step, 0) == '0') ||
 			!slice_parse_u32(step, &ret_id->steps[ret_id->step_count++]))
 			return false;
 	return true;

@@ -155,7 +155,7 @@ static struct slice sort_key(
 			buf_append(&key, casemap_key(arena, jmap_slice(value)));
 		buf_u8(&key, 0);
 		for (; !sort->items[i].is_ascending && start < key.len; start++)
-			key.ptr[start] = (char)~key.ptr[start];
+			AT(key, start) = (char)~AT(key, start);
 	}
 	return buf_as_slice(&key);
 }

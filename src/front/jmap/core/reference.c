@@ -11,13 +11,13 @@ const char *jmap_pointer_token(struct arena *arena, struct slice token)
 {
 	char *plain = arena_alloc(arena, token.len + 1), *out = plain;
 	for (size_t i = 0; i < token.len; i++) {
-		if (token.ptr[i] != '~') {
-			*out++ = token.ptr[i];
+		if (AT(token, i) != '~') {
+			*out++ = AT(token, i);
 			continue;
 		}
-		if (++i == token.len || (token.ptr[i] != '0' && token.ptr[i] != '1'))
+		if (++i == token.len || (AT(token, i) != '0' && AT(token, i) != '1'))
 			return NULL;
-		*out++ = token.ptr[i] == '0' ? '~' : '/';
+		*out++ = AT(token, i) == '0' ? '~' : '/';
 	}
 	return plain;
 }
@@ -44,7 +44,7 @@ static json_t *evaluate(struct arena *arena, json_t *value, struct slice path)
 {
 	if (!value || !path.len)
 		return json_incref(value);
-	if (path.ptr[0] != '/')
+	if (AT(path, 0) != '/')
 		return NULL;
 	size_t end = 1 + slice_find_char(slice_from(path, 1), '/');
 	struct slice token = slice_range(path, 1, end), rest = slice_from(path, end);
@@ -52,7 +52,7 @@ static json_t *evaluate(struct arena *arena, json_t *value, struct slice path)
 	if (json_is_array(value) && slice_equal(token, SLICE("*")))
 		return evaluate_each(arena, value, rest);
 	if (json_is_array(value))
-		return slice_parse_u32(token, &index) && (token.len == 1 || token.ptr[0] != '0')
+		return slice_parse_u32(token, &index) && (token.len == 1 || AT(token, 0) != '0')
 			       ? evaluate(arena, json_array_get(value, index), rest)
 			       : NULL;
 	struct arena_mark mark = arena_mark(arena);

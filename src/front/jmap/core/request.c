@@ -36,7 +36,7 @@ static void measure(struct slice text, size_t *ret_depth, size_t *ret_values)
 	bool is_in_string = false;
 	*ret_depth = *ret_values = 0;
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
+		char c = AT(text, i);
 		is_in_string ^= c == '"';
 		if (is_in_string) {
 			i += c == '\\';

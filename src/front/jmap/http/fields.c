@@ -98,7 +98,7 @@ const char *safe_media_type(struct arena *arena, struct slice text)
 	size_t slash = slice_find_char(text, '/');
 	bool is_safe = slash && slash + 1 < text.len && text.len <= MEDIA_TYPE_MAX;
 	for (size_t i = 0; i < text.len; i++)
-		is_safe = is_safe && is_printable(text.ptr[i]);
+		is_safe = is_safe && is_printable(AT(text, i));
 	return is_safe ? arena_cstr(arena, text) : "application/octet-stream";
 }
 
@@ -111,7 +111,7 @@ bool is_unreserved(char c)
 static struct slice safe_file_name(struct arena *arena, struct slice name)
 {
 	size_t len = MIN_OF(name.len, (size_t)FILE_NAME_MAX);
-	while (len && len < name.len && ((uint8_t)name.ptr[len] & 0xc0) == 0x80)
+	while (len && len < name.len && ((uint8_t)AT(name, len) & 0xc0) == 0x80)
 		len--;
 	char *safe = arena_cstr(arena, slice_range(name, 0, len));
 	for (size_t i = 0; i < len; i++)
@@ -128,13 +128,13 @@ const char *attachment_disposition(struct arena *arena, struct slice name)
 	buf_append(&value, SLICE("attachment; filename=\""));
 	for (size_t i = 0; i < name.len; i++)
 		buf_printf(&value, "%c",
-			is_printable(name.ptr[i]) && name.ptr[i] != '%' ? name.ptr[i] : '_');
+			is_printable(AT(name, i)) && AT(name, i) != '%' ? AT(name, i) : '_');
 	buf_append(&value, SLICE("\"; filename*=UTF-8''"));
 	for (size_t i = 0; i < name.len; i++) {
-		if (is_unreserved(name.ptr[i]))
-			buf_append_char(&value, name.ptr[i]);
+		if (is_unreserved(AT(name, i)))
+			buf_append_char(&value, AT(name, i));
 		else
-			buf_printf(&value, "%%%02X", (uint8_t)name.ptr[i]);
+			buf_printf(&value, "%%%02X", (uint8_t)AT(name, i));
 	}
 	buf_append_char(&value, '\0');
 	return value.ptr;
@@ -155,7 +155,7 @@ bool accepts_gzip(struct slice header)
 			continue;
 		bool is_wanted = !item.len;
 		for (size_t i = 0; i < item.len; i++)
-			is_wanted |= item.ptr[i] >= '1' && item.ptr[i] <= '9';
+			is_wanted |= AT(item, i) >= '1' && AT(item, i) <= '9';
 		return is_wanted;
 	}
 	return false;

@@ -64,7 +64,7 @@ static bool matches(struct exchange *exchange, const struct route *route, struct
 		return false;
 	struct slice rest = without_final_slash(slice_from(url, path.len));
 	for (size_t i = 0; i < route->parts; i++) {
-		if (rest.len && rest.ptr[0] != '/')
+		if (rest.len && AT(rest, 0) != '/')
 			return false;
 		rest = slice_from(rest, 1);
 		size_t end = i + 1 < route->parts ? slice_find_char(rest, '/') : rest.len;

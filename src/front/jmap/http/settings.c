@@ -78,7 +78,7 @@ static struct error *check_url(struct op *op)
 	struct slice origin = url_origin(url);
 	bool is_valid = http_is_origin(origin);
 	for (size_t i = origin.len; i < url.len; i++)
-		is_valid = is_valid && (url.ptr[i] == '/' || is_unreserved(url.ptr[i]));
+		is_valid = is_valid && (AT(url, i) == '/' || is_unreserved(AT(url, i)));
 	if (!jmap_config.url || is_valid)
 		return NULL;
 	return op_fail(op, ERR_INVALID,

@@ -35,7 +35,7 @@ static struct error *read_rights(
 		json_t *list = json_array();
 		for (size_t bit = 0; bit < letters.len; bit++)
 			if (entry->rights >> bit & 1)
-				jmap_add(list, json_stringn(&letters.ptr[bit], 1));
+				jmap_add(list, json_stringn(&AT(letters, bit), 1));
 		jmap_put(*ret_rights,
 			arena_printf(&call->op->arena, "%s" SLICE_FMT,
 				entry->is_negative ? "-" : "", SLICE_ARG(entry->name)),
@@ -113,7 +113,8 @@ static struct error *add_change(
 		return bad_rights(call, "sharedWith must map names to arrays of rights");
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		struct slice letter = jmap_slice(json_array_get(list, i));
-		size_t bit = letter.len == 1 ? slice_find_char(letters, *letter.ptr) : letters.len;
+		size_t bit =
+			letter.len == 1 ? slice_find_char(letters, AT(letter, 0)) : letters.len;
 		if (bit == letters.len)
 			return bad_rights(call, "A right must be one of the letters lrswipkxtea");
 		rights |= 1U << bit;

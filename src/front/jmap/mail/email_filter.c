@@ -108,8 +108,8 @@ static bool read_header(struct email_filter *f, const json_t *value, struct cond
 	const size_t size = json_array_size(value);
 	out->fields = jmap_slice(json_array_get(value, 0));
 	for (size_t i = 0; i < out->fields.len; i++)
-		if (out->fields.ptr[i] <= ' ' || out->fields.ptr[i] == ':' ||
-			out->fields.ptr[i] > '~')
+		if (AT(out->fields, i) <= ' ' || AT(out->fields, i) == ':' ||
+			AT(out->fields, i) > '~')
 			return false;
 	if (!out->fields.len || size > 2 ||
 		(size == 2 && !read_terms(f, json_array_get(value, 1), out)))
@@ -240,7 +240,7 @@ static struct search_node *search_of(struct arena *arena, const struct condition
 	for (size_t i = 0; i < value->term_count; i++) {
 		struct search_node *any = new_node(arena, SEARCH_OR);
 		for (struct slice rest = value->fields, field; slice_split(&rest, ' ', &field);) {
-			const bool is_body = value->kind == TEXT && field.ptr[0] == '.';
+			const bool is_body = value->kind == TEXT && AT(field, 0) == '.';
 			struct search_node *node =
 				new_node(arena, is_body ? SEARCH_BODY : SEARCH_HEADER);
 			node->field = is_body ? SLICE_NONE : field;

@@ -104,7 +104,7 @@ static struct error *make_keys(const struct email_sort *sort, struct email_filte
 			size_t at = keys->len;
 			add_key(keys, filter, &sort->items[k], messages[i], &stored);
 			for (; !sort->items[k].is_ascending && at < keys->len; at++)
-				keys->ptr[at] = (char)~keys->ptr[at];
+				AT(*keys, at) = (char)~AT(*keys, at);
 		}
 		buf_u32(keys, (uint32_t)i);
 		ret_keys[i].len = keys->len - start;

@@ -47,7 +47,7 @@ static void put_lower_case(json_t *set, struct slice name)
 {
 	char lower[KEYWORD_LENGTH_MAX + 1] = {0};
 	for (size_t i = 0; i < MIN_OF(name.len, KEYWORD_LENGTH_MAX); i++)
-		lower[i] = ascii_lower(name.ptr[i]);
+		lower[i] = ascii_lower(AT(name, i));
 	jmap_put(set, lower, json_true());
 }
 

@@ -12,8 +12,8 @@ static bool is_space(char c)
 /* The index of the quote that closes the phrase at the start of the text, or 0. */
 static size_t phrase_end(struct slice text)
 {
-	for (size_t i = 1; i < text.len; i += 1 + (text.ptr[i] == '\\'))
-		if (text.ptr[i] == text.ptr[0])
+	for (size_t i = 1; i < text.len; i += 1 + (AT(text, i) == '\\'))
+		if (AT(text, i) == AT(text, 0))
 			return i;
 	return 0;
 }
@@ -22,8 +22,8 @@ static struct slice unescape(struct arena *arena, struct slice phrase)
 {
 	struct buf plain = buf_in(arena);
 	for (size_t i = 0; i < phrase.len; i++) {
-		i += phrase.ptr[i] == '\\' && i + 1 < phrase.len;
-		buf_append_char(&plain, phrase.ptr[i]);
+		i += AT(phrase, i) == '\\' && i + 1 < phrase.len;
+		buf_append_char(&plain, AT(phrase, i));
 	}
 	return buf_as_slice(&plain);
 }
@@ -32,12 +32,12 @@ size_t jmap_search_terms(struct arena *arena, struct slice text, struct slice **
 {
 	struct buf terms = buf_in(arena);
 	while ((text = slice_trim(text)).len) {
-		size_t end = text.ptr[0] == '"' || text.ptr[0] == '\'' ? phrase_end(text) : 0;
+		size_t end = AT(text, 0) == '"' || AT(text, 0) == '\'' ? phrase_end(text) : 0;
 		struct slice term;
 		if (end) {
 			term = unescape(arena, slice_range(text, 1, end++));
 		} else {
-			while (end < text.len && !is_space(text.ptr[end]))
+			while (end < text.len && !is_space(AT(text, end)))
 				end++;
 			term = slice_range(text, 0, end);
 			while (slice_ends_with(term, SLICE("*")))

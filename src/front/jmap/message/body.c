@@ -10,7 +10,7 @@ struct slice lower_case(struct arena *arena, struct slice text)
 {
 	char *lower = arena_alloc_raw(arena, text.len + 1);
 	for (size_t i = 0; i < text.len; i++)
-		lower[i] = ascii_lower(text.ptr[i]);
+		lower[i] = ascii_lower(AT(text, i));
 	return slice_of(lower, text.len);
 }
 

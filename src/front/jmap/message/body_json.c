@@ -51,8 +51,8 @@ static json_t *location_json(struct rendering *r, struct slice value)
 {
 	struct buf uri = buf_in(r->arena);
 	for (size_t i = 0; i < value.len; i++)
-		if (value.ptr[i] != ' ' && value.ptr[i] != '\t')
-			buf_append_char(&uri, value.ptr[i]);
+		if (AT(value, i) != ' ' && AT(value, i) != '\t')
+			buf_append_char(&uri, AT(value, i));
 	return text_or_null(r, buf_as_slice(&uri));
 }
 
@@ -147,8 +147,8 @@ static struct slice with_plain_lines(struct arena *arena, struct slice text, siz
 	char *plain = arena_alloc_raw(arena, MIN_OF(text.len, most) + 1);
 	size_t length = 0;
 	for (size_t i = 0; i < text.len && length < most; i++)
-		if (text.ptr[i] != '\r' || i + 1 == text.len || text.ptr[i + 1] != '\n')
-			plain[length++] = text.ptr[i];
+		if (AT(text, i) != '\r' || i + 1 == text.len || AT(text, i + 1) != '\n')
+			plain[length++] = AT(text, i);
 	return slice_of(plain, length);
 }
 
@@ -158,9 +158,9 @@ static size_t open_tag_start(struct slice html)
 	size_t start = html.len;
 	char quote = 0, last = 0;
 	for (size_t i = 0; i < html.len; i++) {
-		char c = html.ptr[i];
+		char c = AT(html, i);
 		if (start == html.len) {
-			char next = i + 1 < html.len ? html.ptr[i + 1] : '/';
+			char next = i + 1 < html.len ? AT(html, i + 1) : '/';
 			if (c == '<' && (ascii_is_alpha(next) || next == '/' || next == '!'))
 				start = i;
 		} else if (quote) {
@@ -178,7 +178,7 @@ static size_t open_tag_start(struct slice html)
 /* The text is longer than `most`. */
 static struct slice truncated(struct slice text, size_t most, bool is_html)
 {
-	while (most && ((uint8_t)text.ptr[most] & 0xc0) == 0x80)
+	while (most && ((uint8_t)AT(text, most) & 0xc0) == 0x80)
 		most--;
 	text = slice_range(text, 0, most);
 	return is_html ? slice_range(text, 0, open_tag_start(text)) : text;

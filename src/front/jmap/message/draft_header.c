@@ -22,7 +22,7 @@ static bool is_control(char c)
 bool draft_is_word(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if (is_control(text.ptr[i]) || strchr(" <>", text.ptr[i]))
+		if (is_control(AT(text, i)) || strchr(" <>", AT(text, i)))
 			return false;
 	return text.len && text.len <= WORD_BYTES_MAX;
 }
@@ -40,7 +40,7 @@ static bool is_folded_properly(struct slice text)
 			if (!slice_trim(slice_range(rest, 0, slice_find_char(rest, '\r'))).len)
 				return false;
 			i++;
-		} else if (is_control(text.ptr[i]) && text.ptr[i] != '\t') {
+		} else if (is_control(AT(text, i)) && AT(text, i) != '\t') {
 			return false;
 		}
 	}
@@ -60,8 +60,8 @@ static bool is_quoted_string(struct slice text)
 	size_t at = 1;
 	if (!slice_starts_with(text, SLICE("\"")))
 		return false;
-	while (at < text.len && text.ptr[at] != '"')
-		at += text.ptr[at] == '\\' ? 2 : 1;
+	while (at < text.len && AT(text, at) != '"')
+		at += AT(text, at) == '\\' ? 2 : 1;
 	return at == text.len - 1;
 }
 
@@ -84,9 +84,9 @@ static struct slice safe_address(struct arena *arena, struct slice email)
 	struct buf quoted = buf_in(arena);
 	buf_append_char(&quoted, '"');
 	for (size_t i = 0; i < local.len; i++) {
-		if (local.ptr[i] == '"' || local.ptr[i] == '\\')
+		if (AT(local, i) == '"' || AT(local, i) == '\\')
 			buf_append_char(&quoted, '\\');
-		buf_append_char(&quoted, local.ptr[i]);
+		buf_append_char(&quoted, AT(local, i));
 	}
 	buf_append_char(&quoted, '"');
 	buf_append(&quoted, slice_from(email, local.len));
@@ -110,7 +110,7 @@ static bool read_mailboxes(struct arena *arena, const json_t *list, struct mailb
 		if (!is_named_object(item, "email") || !email.ptr)
 			return false;
 		for (size_t at = 0; at < email.len; at++)
-			if (is_control(email.ptr[at]))
+			if (is_control(AT(email, at)))
 				return false;
 		members[i] = (struct mailbox){jmap_slice(json_object_get(item, "name")),
 			safe_address(arena, slice_trim(email))};

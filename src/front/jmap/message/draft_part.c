@@ -118,7 +118,7 @@ static struct error *write_property(
 static bool is_fit_for_smtp(struct slice bytes)
 {
 	for (size_t i = 0; i < bytes.len; i++)
-		if ((bytes.ptr[i] == '\n') != (i && bytes.ptr[i - 1] == '\r'))
+		if ((AT(bytes, i) == '\n') != (i && AT(bytes, i - 1) == '\r'))
 			return false;
 	return !slice_ends_with(bytes, SLICE("\r")) && has_proper_lines(bytes);
 }
@@ -175,7 +175,7 @@ static void write_text(struct draft *draft, struct slice type, struct slice text
 		return;
 	}
 	compose_body(draft->out, text);
-	if (text.len && text.ptr[text.len - 1] != '\n' && text.ptr[text.len - 1] != '\r')
+	if (text.len && AT(text, text.len - 1) != '\n' && AT(text, text.len - 1) != '\r')
 		draft->out->len -= strlen("\r\n");
 }
 
@@ -218,7 +218,7 @@ static struct error *write_children(struct draft *draft, const struct draft_head
 	}
 	buf_printf(out, "--%s--\r\n", boundary);
 	if (!slice_is_ascii(slice_from(buf_as_slice(out), start)))
-		out->ptr[start] = '8';
+		AT(*out, start) = '8';
 	return NULL;
 }
 

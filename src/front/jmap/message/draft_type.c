@@ -31,8 +31,8 @@ static void add_word(struct words *words, const char *word)
 static bool is_printable(struct slice text, const char *except)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if ((uint8_t)text.ptr[i] < ' ' || (uint8_t)text.ptr[i] > '~' ||
-			strchr(except, text.ptr[i]))
+		if ((uint8_t)AT(text, i) < ' ' || (uint8_t)AT(text, i) > '~' ||
+			strchr(except, AT(text, i)))
 			return false;
 	return true;
 }

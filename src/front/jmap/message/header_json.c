@@ -23,7 +23,7 @@ static bool is_space(char c)
 
 static size_t skip_while(struct slice text, size_t at, bool space)
 {
-	while (at < text.len && is_space(text.ptr[at]) == space)
+	while (at < text.len && is_space(AT(text, at)) == space)
 		at++;
 	return at;
 }
@@ -51,23 +51,23 @@ static void append_unfolded(struct buf *out, struct slice bytes)
 {
 	struct slice text = charset_decode(out->arena, SLICE_NONE, bytes);
 	for (size_t i = 0; i < text.len; i++)
-		if (text.ptr[i] != '\r' && text.ptr[i] != '\n')
-			buf_append_char(out, text.ptr[i]);
+		if (AT(text, i) != '\r' && AT(text, i) != '\n')
+			buf_append_char(out, AT(text, i));
 }
 
 static void append_decoded(struct buf *out, struct slice words)
 {
 	struct slice text = encoded_words_decode(out->arena, words);
 	for (size_t i = 0; i < text.len; i++)
-		if (((uint8_t)text.ptr[i] >= ' ' && text.ptr[i] != 0x7f) || text.ptr[i] == '\t')
-			buf_append_char(out, text.ptr[i]);
+		if (((uint8_t)AT(text, i) >= ' ' && AT(text, i) != 0x7f) || AT(text, i) == '\t')
+			buf_append_char(out, AT(text, i));
 }
 
 static bool is_plain(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if ((uint8_t)text.ptr[i] < ' ' || (uint8_t)text.ptr[i] > '~' ||
-			(text.ptr[i] == '?' && i && text.ptr[i - 1] == '='))
+		if ((uint8_t)AT(text, i) < ' ' || (uint8_t)AT(text, i) > '~' ||
+			(AT(text, i) == '?' && i && AT(text, i - 1) == '='))
 			return false;
 	return true;
 }
@@ -98,7 +98,7 @@ struct slice header_text(struct arena *arena, struct slice value)
 bool is_address_atom(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
-		if ((uint8_t)text.ptr[i] <= ' ' || strchr("()<>[]:;@\\,\"", text.ptr[i]))
+		if ((uint8_t)AT(text, i) <= ' ' || strchr("()<>[]:;@\\,\"", AT(text, i)))
 			return false;
 	return true;
 }
@@ -117,9 +117,9 @@ static json_t *mailbox_json(struct rendering *r, const struct header_address *ad
 	} else {
 		buf_append_char(&email, '"');
 		for (size_t i = 0; i < address->local.len; i++) {
-			if (address->local.ptr[i] == '"' || address->local.ptr[i] == '\\')
+			if (AT(address->local, i) == '"' || AT(address->local, i) == '\\')
 				buf_append_char(&email, '\\');
-			buf_append_char(&email, address->local.ptr[i]);
+			buf_append_char(&email, AT(address->local, i));
 		}
 		buf_append_char(&email, '"');
 	}
@@ -165,14 +165,14 @@ static json_t *addresses_json(struct rendering *r, struct slice value, bool is_g
 /* The offset of the character that ends the comment or quoted string at `at`. */
 static size_t closing(struct slice text, size_t at)
 {
-	const bool is_comment = text.ptr[at] == '(';
+	const bool is_comment = AT(text, at) == '(';
 	size_t depth = 1;
 	while (depth && ++at < text.len) {
-		if (text.ptr[at] == '\\')
+		if (AT(text, at) == '\\')
 			at++;
-		else if (text.ptr[at] == (is_comment ? ')' : '"'))
+		else if (AT(text, at) == (is_comment ? ')' : '"'))
 			depth--;
-		else if (is_comment && text.ptr[at] == '(')
+		else if (is_comment && AT(text, at) == '(')
 			depth++;
 	}
 	return at;
@@ -185,7 +185,7 @@ static json_t *bracketed_json(struct rendering *r, struct slice value)
 	struct buf item = buf_in(r->arena);
 	bool is_inside = false;
 	for (size_t at = 0; at < value.len && r->bytes_left >= 0; at++) {
-		char c = value.ptr[at];
+		char c = AT(value, at);
 		if (c == '<' || c == '>') {
 			if (c == '>' && item.len)
 				jmap_add(items, rendered_text(r, buf_as_slice(&item)));

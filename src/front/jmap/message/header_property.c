@@ -67,7 +67,7 @@ static bool allows(struct slice field, enum header_form form)
 static bool is_field_name(struct slice name)
 {
 	for (size_t i = 0; i < name.len; i++)
-		if ((uint8_t)name.ptr[i] <= ' ' || (uint8_t)name.ptr[i] > '~')
+		if ((uint8_t)AT(name, i) <= ' ' || (uint8_t)AT(name, i) > '~')
 			return false;
 	return name.len > 0;
 }

@@ -19,7 +19,7 @@ static bool is_continuation(char c)
 /* The first start of a character from `at` on. */
 static size_t character_start(struct slice text, size_t at)
 {
-	while (at < text.len && is_continuation(text.ptr[at]))
+	while (at < text.len && is_continuation(AT(text, at)))
 		at++;
 	return MIN_OF(at, text.len);
 }
@@ -29,8 +29,8 @@ static struct slice single_spaced(struct arena *arena, struct slice text)
 	char *spaced = arena_alloc_raw(arena, text.len + 1);
 	size_t length = 0;
 	for (size_t i = 0; i < text.len; i++) {
-		if ((uint8_t)text.ptr[i] > ' ')
-			spaced[length++] = text.ptr[i];
+		if ((uint8_t)AT(text, i) > ' ')
+			spaced[length++] = AT(text, i);
 		else if (length && spaced[length - 1] != ' ')
 			spaced[length++] = ' ';
 	}
@@ -82,7 +82,7 @@ static size_t first_mark(const bool *marks, size_t count)
 
 static struct slice escaped(struct slice character)
 {
-	switch (character.ptr[0]) {
+	switch (AT(character, 0)) {
 	case '&':
 		return SLICE("&amp;");
 	case '<':
@@ -144,7 +144,7 @@ static size_t context_start(struct slice text, size_t match)
 		written += escaped(slice_range(text, at, at + 1)).len;
 		if (written > CONTEXT_BYTES)
 			break;
-		if (!at || text.ptr[at - 1] == ' ')
+		if (!at || AT(text, at - 1) == ' ')
 			start = at;
 	}
 	return start;

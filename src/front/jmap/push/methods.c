@@ -82,7 +82,7 @@ static struct error *read_url(struct jmap_call *call, json_t *object, struct pus
 	bool is_valid = row->url.len <= URL_MAX && slice_starts_with(row->url, SLICE("https://")) &&
 			http_is_origin(url_origin(row->url));
 	for (size_t i = 0; i < row->url.len; i++)
-		is_valid = is_valid && row->url.ptr[i] > ' ' && row->url.ptr[i] <= '~';
+		is_valid = is_valid && AT(row->url, i) > ' ' && AT(row->url, i) <= '~';
 	if (is_valid)
 		return NULL;
 	return jmap_fail_property(

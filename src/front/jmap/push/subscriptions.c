@@ -13,7 +13,7 @@ static struct error *take_row(struct op *op, const struct engine_row *row, struc
 	struct uuid id;
 	if (!uuid_from_slice(slice_from(row->key, 1), &id))
 		return op_fail(op, ERR_CORRUPT, "a push subscription has an invalid key");
-	if (row->key.ptr[0] == PUSH_SUBSCRIPTION) {
+	if (AT(row->key, 0) == PUSH_SUBSCRIPTION) {
 		struct subscription *next = &all[*inout_count];
 		*next = (struct subscription){.user = user, .id = id, .version = row->version};
 		TRY(row_decode(op, &push_subscription_row, row->value, &next->row));

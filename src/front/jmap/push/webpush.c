@@ -45,7 +45,7 @@ static EVP_PKEY *key_of_point(struct slice point)
 bool webpush_keys_are_valid(struct webpush_keys keys)
 {
 	if (keys.auth.len != WEBPUSH_AUTH_BYTES || keys.point.len != WEBPUSH_POINT_BYTES ||
-		keys.point.ptr[0] != POINT_CONVERSION_UNCOMPRESSED)
+		AT(keys.point, 0) != POINT_CONVERSION_UNCOMPRESSED)
 		return false;
 	EVP_PKEY *key = key_of_point(keys.point);
 	bool is_valid = key != NULL;

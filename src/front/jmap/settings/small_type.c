@@ -41,7 +41,7 @@ static struct error *parse_state(
 	*ret_position = (struct journal_position){0};
 	if (strncmp(state, prefix, strlen(prefix)) != 0 ||
 		!uuid_parse(slice_range(text, 0, UUID_TEXT_LENGTH), &ret_position->version.uuid) ||
-		(offset.len && (offset.ptr[0] != '-' || !slice_parse_u32(slice_from(offset, 1),
+		(offset.len && (AT(offset, 0) != '-' || !slice_parse_u32(slice_from(offset, 1),
 								&ret_position->offset))))
 		return jmap_fail_unknown_state(call);
 	return NULL;

@@ -17,7 +17,7 @@ static bool is_xtext_parameter(struct slice name)
 static bool put_word(struct buf *out, struct slice text, bool is_xtext)
 {
 	for (size_t i = 0; i < text.len; i++) {
-		unsigned char c = (unsigned char)text.ptr[i];
+		unsigned char c = (unsigned char)AT(text, i);
 		bool is_plain = c > ' ' && c <= '~' && c != '=' && !(is_xtext && c == '+');
 		if (is_plain)
 			buf_append_char(out, (char)c);
@@ -149,12 +149,12 @@ static json_t *value_of(struct arena *arena, struct smtp_parameter parameter)
 	if (!is_xtext_parameter(parameter.name) || !smtp_is_xtext(text))
 		return jmap_text(text);
 	for (size_t i = 0; i < text.len; i++) {
-		if (text.ptr[i] != '+') {
-			buf_append_char(&out, text.ptr[i]);
+		if (AT(text, i) != '+') {
+			buf_append_char(&out, AT(text, i));
 			continue;
 		}
 		buf_u8(&out,
-			(uint8_t)(hex_digit(text.ptr[i + 1]) * 16 + hex_digit(text.ptr[i + 2])));
+			(uint8_t)(hex_digit(AT(text, i + 1)) * 16 + hex_digit(AT(text, i + 2))));
 		i += 2;
 	}
 	return jmap_text(buf_as_slice(&out));

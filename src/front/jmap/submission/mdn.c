@@ -123,7 +123,7 @@ static struct error *settle_final_recipient(
 		return jmap_fail(call, "forbiddenFrom",
 			"finalRecipient must be your own address or one of your aliases");
 	for (size_t i = 0; i < address.len; i++)
-		is_ascii &= (unsigned char)address.ptr[i] < 0x80;
+		is_ascii &= (unsigned char)AT(address, i) < 0x80;
 	mdn->final_recipient = slice_from_cstr(arena_printf(&call->op->arena, "%s; " SLICE_FMT,
 		is_ascii ? "rfc822" : "utf-8", SLICE_ARG(address)));
 	return NULL;

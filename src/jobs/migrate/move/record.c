@@ -113,8 +113,8 @@ struct slice move_order_encode(struct arena *arena, const struct move_order *ord
 struct move_order move_order_decode(struct slice input)
 {
 	return (struct move_order){
-		.action = input.len ? (enum move_action)input.ptr[0] : MOVE_FOLLOW,
-		.forces = input.len > 1 && input.ptr[1],
-		.relays_by_smtp = input.len > 2 && input.ptr[2],
+		.action = input.len ? (enum move_action)AT(input, 0) : MOVE_FOLLOW,
+		.forces = input.len > 1 && AT(input, 1),
+		.relays_by_smtp = input.len > 2 && AT(input, 2),
 		.excluded = slice_from(input, 3)};
 }

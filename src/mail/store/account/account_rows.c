@@ -162,7 +162,7 @@ struct error *account_rows_add(
 {
 	if (!row->key.len)
 		return row_decode(op, &account_static_row, row->value, &copy->state);
-	if (row->key.ptr[0] != ACCOUNT_LOG)
+	if (AT(row->key, 0) != ACCOUNT_LOG)
 		put_row(op, copy, row->key, row->value);
 	return NULL;
 }

@@ -65,7 +65,7 @@ static struct error *copy_domain(struct op *op, const struct head *head, void *c
 {
 	const struct slice address = head->state.address;
 	size_t start = address.len;
-	while (start && address.ptr[start - 1] != '@')
+	while (start && AT(address, start - 1) != '@')
 		start--;
 	*(struct slice *)context = arena_dup(&op->arena, slice_from(address, start));
 	return NULL;

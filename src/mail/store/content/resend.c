@@ -120,7 +120,7 @@ static struct error *send_with_followers(struct op *op, struct batch *first)
 		if (read->found && read->table == &blob_table)
 			TRY(add_chunks(op, second, read));
 		else if (read->found && read->table == &message_table &&
-			 read->key.ptr[0] == MESSAGE_SUMMARY)
+			 AT(read->key, 0) == MESSAGE_SUMMARY)
 			TRY(add_name(op, second, read));
 	}
 	return send_rows(op, second);

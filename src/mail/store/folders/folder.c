@@ -18,7 +18,7 @@ static const struct slice inbox = SLICE_INIT("INBOX");
 struct slice canonical_path(struct op *op, struct slice path)
 {
 	if (!slice_starts_with_nocase(path, inbox) ||
-		(path.len > inbox.len && path.ptr[inbox.len] != '/'))
+		(path.len > inbox.len && AT(path, inbox.len) != '/'))
 		return path;
 	struct buf out = buf_in(&op->arena);
 	buf_append(&out, inbox);
@@ -34,8 +34,8 @@ static bool is_inbox(struct slice path)
 /* Control characters, line and paragraph separators (RFC 6855 3). */
 static bool begins_wrongly(struct slice text)
 {
-	unsigned char c = (unsigned char)text.ptr[0];
-	bool is_c1 = c == 0xc2 && text.len > 1 && (unsigned char)text.ptr[1] < 0xa0;
+	unsigned char c = (unsigned char)AT(text, 0);
+	bool is_c1 = c == 0xc2 && text.len > 1 && (unsigned char)AT(text, 1) < 0xa0;
 	return c < 0x20 || c == 0x7f || is_c1 || slice_starts_with(text, SLICE("\u2028")) ||
 	       slice_starts_with(text, SLICE("\u2029"));
 }
@@ -106,8 +106,8 @@ static int compare_paths(const void *left, const void *right)
 	/* '/' sorts before every other byte, so that children directly follow their parent. */
 	size_t common = MIN_OF(a->path.len, b->path.len);
 	for (size_t i = 0; i < common; i++) {
-		unsigned char x = (unsigned char)a->path.ptr[i];
-		unsigned char y = (unsigned char)b->path.ptr[i];
+		unsigned char x = (unsigned char)AT(a->path, i);
+		unsigned char y = (unsigned char)AT(b->path, i);
 		if (x != y)
 			return x == '/' ? -1 : y == '/' ? 1 : x < y ? -1 : 1;
 	}
@@ -196,7 +196,7 @@ static struct slice inherited_acl(struct op *op, struct commit_plan *plan, struc
 {
 	for (size_t at = path.len; at-- > 0;) {
 		struct mailbox_id parent;
-		if (path.ptr[at] == '/' && plan_find_path(plan, slice_range(path, 0, at), &parent))
+		if (AT(path, at) == '/' && plan_find_path(plan, slice_range(path, 0, at), &parent))
 			return arena_dup(&op->arena, plan_mailbox(plan, parent)->acl);
 	}
 	return account_wide_acl(op, plan);
@@ -246,7 +246,7 @@ static bool is_in_hierarchy(struct op *op, struct commit_plan *plan, struct slic
 static size_t known_ancestor(struct op *op, struct commit_plan *plan, struct slice path)
 {
 	for (size_t at = path.len; at-- > 0;)
-		if (path.ptr[at] == '/' && is_in_hierarchy(op, plan, slice_range(path, 0, at)))
+		if (AT(path, at) == '/' && is_in_hierarchy(op, plan, slice_range(path, 0, at)))
 			return at;
 	return 0;
 }
@@ -256,7 +256,7 @@ static void add_parents(
 	struct op *op, struct commit_plan *plan, struct buf *entry, struct slice path, size_t known)
 {
 	for (size_t at = known + 1; at < path.len; at++)
-		if (path.ptr[at] == '/')
+		if (AT(path, at) == '/')
 			add_mailbox(op, plan, entry, (struct mailbox_id){uuid_v7()},
 				slice_range(path, 0, at), 0);
 }

@@ -60,7 +60,7 @@ static struct error *take_if_whole(struct error *err, bool *ret_has)
 static struct error *take_row(
 	struct op *op, const struct engine_row *row, struct message_rows *rows)
 {
-	switch (row->key.ptr[0]) {
+	switch (AT(row->key, 0)) {
 	case MESSAGE_SUMMARY:
 		rows->has_summary = true;
 		return take_if_whole(

@@ -18,14 +18,14 @@ static size_t leading_label(struct slice subject)
 {
 	static const struct slice wide_colon = SLICE_INIT("\xef\xbc\x9a");
 	struct slice start = slice_range(subject, 0, LABEL_BYTES_MAX);
-	size_t opener = slice_find_char(SLICE("*({<"), subject.ptr[0]), end = 0;
+	size_t opener = slice_find_char(SLICE("*({<"), AT(subject, 0)), end = 0;
 	if (opener < 4) {
-		while (end < start.len && start.ptr[end] == subject.ptr[0])
+		while (end < start.len && AT(start, end) == AT(subject, 0))
 			end++;
 		end += slice_find_char(slice_from(start, end), "*)}>"[opener]);
 		if (end >= start.len)
 			return 0;
-		while (end < subject.len && subject.ptr[end] == "*)}>"[opener])
+		while (end < subject.len && AT(subject, end) == "*)}>"[opener])
 			end++;
 		return end;
 	}
@@ -34,7 +34,7 @@ static size_t leading_label(struct slice subject)
 		return end + wide_colon.len;
 	end = slice_find_char(start, ':');
 	/* Not the colon of a time of day. */
-	return end && end < start.len && !ascii_is_digit(start.ptr[end - 1]) ? end + 1 : 0;
+	return end && end < start.len && !ascii_is_digit(AT(start, end - 1)) ? end + 1 : 0;
 }
 
 /* RFC 5256 knows only English prefixes. Messages join only if they also share an id, so any short
@@ -58,7 +58,7 @@ static uint64_t subject_hash(struct arena *arena, struct slice base)
 	char *folded = arena_alloc(arena, base.len + 1);
 	size_t length = 0;
 	for (size_t i = 0; i < base.len; i++) {
-		char c = base.ptr[i];
+		char c = AT(base, i);
 		if (c != ' ' && c != '\t')
 			folded[length++] = c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
 	}

@@ -43,7 +43,7 @@ static bool has_settings(struct slice text)
 		bool is_usual = slice_starts_with(line, SLICE("user:")) ||
 				slice_equal(line, SLICE("data: " USUAL_DATA));
 		line = slice_trim(line);
-		if (line.len && line.ptr[0] != '#' && !slice_ends_with(line, SLICE(":")) &&
+		if (line.len && AT(line, 0) != '#' && !slice_ends_with(line, SLICE(":")) &&
 			!is_usual)
 			return true;
 	}
@@ -329,7 +329,7 @@ static struct error *add_to_section(
 		const struct slice words =
 			slice_trim(slice_range(line, 0, slice_find_char(line, '#')));
 		const int indent = words.len ? (int)(words.ptr - line.ptr) : 0;
-		if (follows_heading && indent && !is_added && words.ptr[0] != '{') {
+		if (follows_heading && indent && !is_added && AT(words, 0) != '{') {
 			buf_printf(&text, "%*s%s\n", indent, "", setting);
 			is_added = true;
 		}

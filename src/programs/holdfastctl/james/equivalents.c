@@ -25,10 +25,10 @@ static const char *without_links(struct draft *d, struct slice text)
 {
 	struct buf out = buf_in(&d->op->arena);
 	for (size_t i = 0; i < text.len; i++) {
-		if (text.ptr[i] == ']')
+		if (AT(text, i) == ']')
 			i += slice_find_char(slice_from(text, i), ')');
-		else if (text.ptr[i] != '[')
-			buf_append_char(&out, text.ptr[i]);
+		else if (AT(text, i) != '[')
+			buf_append_char(&out, AT(text, i));
 	}
 	return arena_cstr(&d->op->arena, buf_as_slice(&out));
 }

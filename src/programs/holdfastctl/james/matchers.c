@@ -235,7 +235,7 @@ static struct predicate by_mailet(struct match *m)
 static struct predicate size(struct match *m)
 {
 	struct slice text = slice_trim(slice_from_cstr(m->argument));
-	const int unit = text.len ? ascii_lower(text.ptr[text.len - 1]) : 0;
+	const int unit = text.len ? ascii_lower(AT(text, text.len - 1)) : 0;
 	const unsigned shift = unit == 'k' ? 10 : unit == 'm' ? 20 : 0;
 	uint32_t number;
 	text.len -= shift != 0;

@@ -78,9 +78,9 @@ static void put_quoted(struct buf *out, struct slice text)
 {
 	buf_append_char(out, '"');
 	for (size_t i = 0; i < text.len; i++) {
-		if (text.ptr[i] == '"' || text.ptr[i] == '\\')
+		if (AT(text, i) == '"' || AT(text, i) == '\\')
 			buf_append_char(out, '\\');
-		buf_append_char(out, (unsigned char)text.ptr[i] < ' ' ? ' ' : text.ptr[i]);
+		buf_append_char(out, (unsigned char)AT(text, i) < ' ' ? ' ' : AT(text, i));
 	}
 	buf_append_char(out, '"');
 }
@@ -233,7 +233,7 @@ static size_t note_reply(const char *line, size_t size, size_t count, void *cont
 {
 	struct call *call = context;
 	struct slice reply = slice_trim(slice_of(line, size * count));
-	if (reply.len && (reply.ptr[0] == '4' || reply.ptr[0] == '5'))
+	if (reply.len && (AT(reply, 0) == '4' || AT(reply, 0) == '5'))
 		snprintf(call->reply, sizeof(call->reply), SLICE_FMT, SLICE_ARG(reply));
 	return size * count;
 }

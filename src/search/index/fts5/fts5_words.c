@@ -99,7 +99,7 @@ static struct error *find_likes(struct op *op, sqlite3 *db, const char *vocabula
 {
 	AUTO_FTS5_STATEMENT(statement);
 	*likes = (struct likes){0};
-	char after = (char)(wanted.ptr[0] + 1);
+	char after = (char)(AT(wanted, 0) + 1);
 	TRY(fts5_prepare(op, db,
 		arena_printf(
 			&op->arena, "SELECT term FROM %s WHERE term >= ? AND term < ?", vocabulary),

@@ -53,7 +53,7 @@ static bool take_generation(const json_t *json, uint64_t *ret_generation)
 	if (!json_is_string(json) || text.len != 16)
 		return false;
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
+		char c = AT(text, i);
 		if (!ascii_is_digit(c) && !(c >= 'a' && c <= 'f'))
 			return false;
 		number = number << 4 | (unsigned)(ascii_is_digit(c) ? c - '0' : c - 'a' + 10);

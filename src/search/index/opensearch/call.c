@@ -257,9 +257,9 @@ static bool is_old(const struct opensearch *shared, struct slice name)
 {
 	struct slice prefix = slice_from_cstr(shared->prefix);
 	struct slice rest = slice_from(name, MIN_OF(prefix.len, name.len));
-	bool is_ours = slice_starts_with(name, prefix) && rest.len == 9 && rest.ptr[0] == '-';
+	bool is_ours = slice_starts_with(name, prefix) && rest.len == 9 && AT(rest, 0) == '-';
 	for (size_t i = 1; i < rest.len && is_ours; i++)
-		is_ours = ascii_is_digit(rest.ptr[i]) || (rest.ptr[i] >= 'a' && rest.ptr[i] <= 'f');
+		is_ours = ascii_is_digit(AT(rest, i)) || (AT(rest, i) >= 'a' && AT(rest, i) <= 'f');
 	return is_ours && !slice_equal(name, slice_from_cstr(shared->index_name));
 }
 

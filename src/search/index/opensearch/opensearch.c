@@ -387,7 +387,7 @@ static struct error *take_hosts(struct op *op, const char *text, struct opensear
 			return op_fail(op, ERR_INVALID,
 				"opensearch.hosts has an entry that is not https://host:port, or "
 				"too many entries");
-		if (host.ptr[host.len - 1] == '/')
+		if (AT(host, host.len - 1) == '/')
 			host.len--;
 		shared->hosts[shared->host_count++] = heap_cstr(host);
 	}
@@ -399,7 +399,7 @@ static struct error *check_name(struct op *op, const char *name)
 	struct slice text = slice_from_cstr(name);
 	bool is_good = text.len && text.len <= 64;
 	for (size_t i = 0; i < text.len; i++) {
-		char c = text.ptr[i];
+		char c = AT(text, i);
 		is_good &= ascii_is_digit(c) || (c >= 'a' && c <= 'z') || (i && c == '-');
 	}
 	return is_good ? NULL
@@ -426,7 +426,7 @@ static struct slice make_definition(struct op *op, const struct opensearch_optio
 				taken = marks[i].mark.len;
 			}
 		if (taken == 1)
-			buf_append_char(&out, rest.ptr[0]);
+			buf_append_char(&out, AT(rest, 0));
 		rest = slice_from(rest, taken);
 	}
 	return buf_as_slice(&out);

@@ -35,7 +35,7 @@ void opensearch_put_text(struct buf *out, struct slice text)
 		text = utf8_fold(&arena, text);
 	buf_append_char(out, '"');
 	for (size_t i = 0; i < text.len; i++)
-		put_byte(out, (unsigned char)text.ptr[i]);
+		put_byte(out, (unsigned char)AT(text, i));
 	buf_append_char(out, '"');
 	arena_done(&arena);
 }
@@ -67,7 +67,7 @@ void opensearch_put_filters(struct buf *out, struct account_id account, uint64_t
 static size_t character_length(struct slice text, size_t at)
 {
 	size_t length = 1;
-	while (at + length < text.len && ((unsigned char)text.ptr[at + length] & 0xc0) == 0x80)
+	while (at + length < text.len && ((unsigned char)AT(text, at + length) & 0xc0) == 0x80)
 		length++;
 	return length;
 }

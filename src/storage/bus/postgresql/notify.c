@@ -146,7 +146,7 @@ static bool decode_message(struct slice hex, struct notification_message *ret_me
 	if (hex.len < 2 * sizeof(bytes))
 		return false;
 	for (size_t i = 0; i < sizeof(bytes); i++) {
-		int high = hex_digit(hex.ptr[2 * i]), low = hex_digit(hex.ptr[2 * i + 1]);
+		int high = hex_digit(AT(hex, 2 * i)), low = hex_digit(AT(hex, 2 * i + 1));
 		if (high < 0 || low < 0)
 			return false;
 		bytes[i] = (char)(high << 4 | low);

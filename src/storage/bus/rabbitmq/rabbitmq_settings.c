@@ -79,7 +79,7 @@ static struct error *read_host(struct op *op, struct slice text, struct rabbitmq
 	}
 	bool is_right = name.len > 0;
 	if (rest.len)
-		is_right = is_right && rest.ptr[0] == ':' &&
+		is_right = is_right && AT(rest, 0) == ':' &&
 			   slice_parse_u32(slice_from(rest, 1), &port) && port > 0 && port <= 65535;
 	if (!is_right)
 		return op_fail(op, ERR_INVALID, "\"" SLICE_FMT "\" is not host or host:port",

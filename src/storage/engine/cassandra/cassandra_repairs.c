@@ -80,7 +80,7 @@ static bool parse_token(struct slice text, int64_t *ret_token)
 static bool parse_range(struct slice text, struct span *span)
 {
 	size_t comma = slice_find_char(text, ',');
-	return comma < text.len && text.ptr[0] == '(' && text.ptr[text.len - 1] == ']' &&
+	return comma < text.len && AT(text, 0) == '(' && AT(text, text.len - 1) == ']' &&
 	       parse_token(slice_range(text, 1, comma), &span->left) &&
 	       parse_token(slice_range(text, comma + 1, text.len - 1), &span->right);
 }

@@ -109,7 +109,7 @@ static const char *create_table_text(
 static bool is_name(struct slice name)
 {
 	for (size_t i = 0; i < name.len; i++) {
-		char c = name.ptr[i];
+		char c = AT(name, i);
 		bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 		if (!letter && !(c >= '0' && c <= '9') && c != '_' && c != '-' && c != '.')
 			return false;
@@ -119,9 +119,9 @@ static bool is_name(struct slice name)
 
 static struct slice trimmed(struct slice text)
 {
-	while (text.len && text.ptr[0] == ' ')
+	while (text.len && AT(text, 0) == ' ')
 		text = slice_from(text, 1);
-	while (text.len && text.ptr[text.len - 1] == ' ')
+	while (text.len && AT(text, text.len - 1) == ' ')
 		text.len--;
 	return text;
 }

@@ -88,9 +88,9 @@ static const char **split(struct op *op, const char *text, size_t *ret_count)
 		struct slice part =
 			slice_of(rest.ptr, comma ? (size_t)(comma - rest.ptr) : rest.len);
 		rest = comma ? slice_from(rest, part.len + 1) : SLICE_NONE;
-		while (part.len && part.ptr[0] == ' ')
+		while (part.len && AT(part, 0) == ' ')
 			part = slice_from(part, 1);
-		while (part.len && part.ptr[part.len - 1] == ' ')
+		while (part.len && AT(part, part.len - 1) == ' ')
 			part.len--;
 		if (part.len)
 			parts[count++] = arena_cstr(&op->arena, part);
