@@ -53,6 +53,7 @@ struct op {
 	bool refuses_copies;  /* it fails rather than read an account whose home is unreachable */
 	bool is_mover;        /* it may change an account that its id has locked for a move */
 	bool reads_all_replicas; /* a read fails unless every replica answers */
+	bool may_have_written;   /* result: a store has applied a write, or may still apply it */
 	bool has_unsent_change;  /* result: a change has not reached every data centre */
 	/* The data centre whose coordinators must take its requests; NULL: the engine chooses. */
 	const char *via;
