@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "mail/repair/internal.h"
+#include "mail/vault/internal.h"
 
 /* The pause after a repair that fixed nothing. Without it, every read would try again. */
 #define VAIN_FOR_NS (5 * NS_PER_S)
@@ -112,6 +113,7 @@ static bool repair_deletions(
 
 void mail_repair_attach(struct mail_store *store)
 {
-	static const struct repair_hook hook = {repair_messages, repair_account, repair_deletions};
+	static const struct repair_hook hook = {
+		repair_messages, repair_account, repair_deletions, vault_finish_purge};
 	store->repair = &hook;
 }

@@ -1,5 +1,5 @@
 /* Finishes the work that an account's intents record: it cleans up deleted mailboxes, undoes
- * copies that were not completed, and queues what is left in the outbox. */
+ * copies that were not completed, queues what is left in the outbox, and completes purges. */
 
 #include "mail/store/internal.h"
 
@@ -161,6 +161,11 @@ static struct error *drive_intent(
 		return undo_copy(op, d->store, d->account, intent->id, removal.mailbox, &reader);
 	case INTENT_SEND:
 		return drive_send(op, d->store, d->account, intent->id, intent->detail);
+	case INTENT_PURGE:
+		if (!d->store->repair)
+			return op_fail(op, ERR_UNAVAILABLE, "this program cannot finish a purge");
+		return d->store->repair->finish_purge(
+			op, d->store, d->account, intent->id, intent->detail);
 	}
 	return op_fail(op, ERR_CORRUPT, "an intent of unknown kind %u", intent->kind);
 }
@@ -205,4 +210,12 @@ struct error *drive_intents(struct op *op, struct mail_store *store, struct acco
 	if (!store->is_stopping)
 		note_result(op, &d, forget_emptied(op, &d));
 	return d.worst;
+}
+
+struct error *finish_intents(struct op *op, void *store, struct account_id account)
+{
+	struct error *err = drive_intents(op, store, account);
+	report_step(op, "intents", err);
+	/* What is not found any more is finished. */
+	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }

@@ -49,6 +49,8 @@ struct repair_hook {
 		bool with_maps, bool *ret_repaired);
 	bool (*vault)(
 		struct op *op, struct mail_store *store, struct account_id account, uint64_t from);
+	struct error *(*finish_purge)(struct op *op, struct mail_store *store,
+		struct account_id account, struct uuid intent, struct slice detail);
 };
 
 struct mail_store {
@@ -73,11 +75,10 @@ struct mail_store {
 	struct mutex outbox_lock; /* held while the finisher runs */
 	outbox_finisher finish_outbox;
 	void *outbox_context;
-	uint64_t opened_ns;              /* boot time */
-	struct uuid instance;            /* identifies this process in the intents that it writes */
-	struct mutex lock;               /* guards the members below */
-	struct hash_map copying;         /* account_id -> number of COPYs in progress */
-	struct hash_map pending_intents; /* account_id -> non-NULL: it has intents to drive */
+	uint64_t opened_ns;      /* boot time */
+	struct uuid instance;    /* identifies this process in the intents that it writes */
+	struct mutex lock;       /* guards the members below */
+	struct hash_map copying; /* account_id -> number of COPYs in progress */
 	/* Uncommitted content that still has to be filed as collection candidates; each item is a
 	 * `detail` for gc_add_candidates(). A crash loses the list, and orphan collection then
 	 * finds the content. */
@@ -86,8 +87,6 @@ struct mail_store {
 	size_t pending_candidate_capacity;
 	struct vain_repair vain_repairs[VAIN_REPAIRS];
 	uint64_t next_sweep_ns;
-	uint64_t next_intents_ns;
-	unsigned intent_failures;         /* consecutive rounds */
 	const struct repair_hook *repair; /* NULL: damage is reported, not repaired */
 	struct hash_map damaged;          /* account_id -> non-NULL: a repair is to be queued */
 };
@@ -201,8 +200,9 @@ MUST_CHECK struct error *read_known(struct op *op, struct mail_store *store,
 /* Asks mail_store_work() to call gc_add_candidates() with a copy of `detail`. */
 void schedule_gc_candidates(struct mail_store *store, struct slice detail);
 
-/* Asks mail_store_work() to drive the account's open intents. */
-void schedule_intents(struct mail_store *store, struct account_id account);
+/* The commit point's intent_finisher. */
+MUST_CHECK struct error *finish_intents(struct op *op, void *store, struct account_id account);
+
 void count_running_copy(struct mail_store *store, struct account_id account, int change);
 bool is_copying(struct mail_store *store, struct account_id account);
 
@@ -347,7 +347,12 @@ MUST_CHECK struct error *expunge_copies(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *account_has_unapplied(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_has_pending);
 
-enum intent_kind { INTENT_REMOVE_MAILBOX = 1, INTENT_UNDO_COPY = 2, INTENT_SEND = 3 };
+enum intent_kind {
+	INTENT_REMOVE_MAILBOX = 1,
+	INTENT_UNDO_COPY = 2,
+	INTENT_SEND = 3,
+	INTENT_PURGE = 4,
+};
 
 /* Hands an abandoned INTENT_SEND to the outbox's finisher. */
 MUST_CHECK struct error *drive_send(struct op *op, struct mail_store *store,

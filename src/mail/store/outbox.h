@@ -2,7 +2,7 @@
 
 /* An account's outbox: mail that a commit has promised to send. An entry is an intent, written by a
  * MAIL_SEND step. The node that commits it queues the mail and removes the entry. If that node does
- * not, the sweep gives the entry to the finisher. */
+ * not, the applier gives the entry to the finisher. */
 
 #include "base/clock.h"
 #include "mail/store/store.h"

@@ -44,6 +44,7 @@ struct mail_store *mail_store_new(
 	store->engine = engine;
 	store->blobs = blobs;
 	store->commit = commit_new(engine, ledger, &rules);
+	commit_set_finisher(store->commit, finish_intents, store);
 	store->summaries =
 		byte_cache_new(mail_settings.summary_cache_bytes, SUMMARY_KEPT_MAX, &summary_bytes);
 	store->places = byte_cache_new(
@@ -56,7 +57,6 @@ struct mail_store *mail_store_new(
 	mutex_init(&store->outbox_lock);
 	hash_map_init(&store->copying);
 	hash_map_init(&store->damaged);
-	hash_map_init(&store->pending_intents);
 	snapshot_cache_init(store);
 	return store;
 }
@@ -72,7 +72,6 @@ void mail_store_free(struct mail_store *store)
 	commit_free(store->commit);
 	hash_map_done(&store->copying);
 	hash_map_done(&store->damaged);
-	hash_map_done(&store->pending_intents);
 	while (store->pending_candidate_count)
 		free((void *)(uintptr_t)store->pending_candidates[--store->pending_candidate_count]
 				.ptr);

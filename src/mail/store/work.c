@@ -10,7 +10,6 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
-#include "base/random.h"
 #include "storage/commit/sweep.h"
 #include "mail/store/messages/recent.h"
 
@@ -22,8 +21,6 @@ METRIC_COUNTER(work_failures, "background_failures_total", "Steps of background 
 HEALTH_SIGNAL(resolve_health, HEALTH_UNCERTAIN, 1,
 	"uncertain commits keep failing to be resolved; see `holdfastctl uncertain list` and check "
 	"the row store");
-HEALTH_SIGNAL(intents_health, HEALTH_STORAGE, FAILURES_REPORTED,
-	"the clean-up of deleted folders or interrupted copies keeps failing; check the row store");
 HEALTH_SIGNAL(undo_health, HEALTH_STORAGE, FAILURES_REPORTED,
 	"the content of failed deliveries keeps failing to be marked for removal; check the row "
 	"store");
@@ -34,12 +31,6 @@ HEALTH_SIGNAL(undo_health, HEALTH_STORAGE, FAILURES_REPORTED,
 #define RECENT_EVERY_NS NS_PER_S
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
 #define RETRY_MAX_NS (5 * NS_PER_S)
-
-void schedule_intents(struct mail_store *store, struct account_id account)
-{
-	AUTO_LOCK(&store->lock);
-	hash_map_put(&store->pending_intents, ID_SLICE(account), store);
-}
 
 void report_step(struct op *op, const char *step, struct error *err)
 {
@@ -119,65 +110,6 @@ static void work_on_candidates(struct op *op, struct mail_store *store)
 	health_record(&undo_health, op, err);
 }
 
-/* Picks a random account, so that one that keeps failing cannot block the others. */
-static bool pop_pending_intents(struct mail_store *store, struct account_id *ret_account)
-{
-	AUTO_LOCK(&store->lock);
-	const struct hash_map *owed = &store->pending_intents;
-	struct slice key;
-	if (!owed->count)
-		return false;
-	struct hash_cursor cursor = {.bucket = random_below(owed->bucket_count)};
-	if (!hash_map_next(owed, &cursor, &key, NULL)) {
-		cursor = (struct hash_cursor){0};
-		hash_map_next(owed, &cursor, &key, NULL);
-	}
-	if (!uuid_from_slice(key, &ret_account->uuid))
-		return false;
-	hash_map_remove(&store->pending_intents, ID_SLICE(*ret_account));
-	return true;
-}
-
-static void work_on_intents(struct op *op, struct mail_store *store)
-{
-	struct account_id failed[64];
-	size_t failures = 0;
-	struct account_id account;
-	struct error *last = NULL;
-	if (clock_monotonic_ns() < store->next_intents_ns)
-		return;
-	while (!store->is_stopping && failures < ARRAY_SIZE(failed) &&
-		pop_pending_intents(store, &account)) {
-		struct arena_mark mark = arena_mark(&op->arena);
-		struct error *err = drive_intents(op, store, account);
-		report_step(op, "intents", err);
-		err = op_release(op, mark, err);
-		if (!err || err->kind == ERR_NOT_FOUND)
-			continue;
-		failed[failures++] = account;
-		last = op_wrap(op, err, "account %s", uuid_text(&op->arena, account.uuid));
-	}
-	health_record(&intents_health, op, last);
-	store->intent_failures = last ? store->intent_failures + 1 : 0;
-	if (store->intent_failures > FAILURES_REPORTED)
-		store->next_intents_ns = retry_at_ns(store->intent_failures - FAILURES_REPORTED);
-	for (size_t i = 0; i < failures; i++)
-		schedule_intents(store, failed[i]);
-}
-
-/* Returns false if the sweep failed. */
-static bool sweep(struct op *op, struct mail_store *store)
-{
-	struct error *err = commit_sweep(op, store->commit);
-	report_step(op, "sweep", err);
-	/* After a restart, and for a dead node's accounts, only the sweep knows of open intents. */
-	struct account_id *accounts;
-	size_t count = commit_list_unfinished(op, store->commit, &accounts);
-	for (size_t i = 0; i < count; i++)
-		schedule_intents(store, accounts[i]);
-	return !err;
-}
-
 void mail_store_stop_work(struct mail_store *store)
 {
 	store->is_stopping = true;
@@ -232,9 +164,11 @@ void mail_store_work(struct op *op, struct mail_store *store)
 	if (!store->has_helpers)
 		mail_helper_work(op, &store->own_helper);
 	if (now >= store->next_sweep_ns || commit_sweep_is_urgent(store->commit)) {
-		store->next_sweep_ns = now + (sweep(op, store) ? SWEEP_EVERY_NS : SWEEP_AGAIN_NS);
+		struct error *err = commit_sweep(op, store->commit);
+		report_step(op, "sweep", err);
+		store->next_sweep_ns = now + (err ? SWEEP_AGAIN_NS : SWEEP_EVERY_NS);
 	}
-	work_on_intents(op, store);
+	commit_finish_pending(op, store->commit);
 	work_on_candidates(op, store);
 	if (now >= store->next_recent_ns) {
 		struct error *err = recent_markers_flush(op, store);

@@ -40,3 +40,22 @@ MUST_CHECK struct error *vault_request(struct op *op, struct mail_store *store,
 	struct append_request *ret_request);
 void vault_mark_restored(struct op *op, struct mail_store *store, struct message_id id,
 	const struct message_rows *rows);
+
+bool vault_has(const struct message_rows *rows, struct account_id account, bool is_on_hold);
+
+/* The error for a message that is not in the vault. */
+struct error *vault_lacks(struct op *op, struct message_id id);
+
+/* Reads the message's rows. If they have no deletion record, or still have a location, repairs the
+ * vault from the log and reads them again. */
+MUST_CHECK struct error *vault_read_rows(struct op *op, struct mail_store *store,
+	struct account_id account, struct message_id id, struct message_rows *ret_rows);
+
+/* Rewrites the deletion record with a new state. Its version is above that of the expunge, so the
+ * mark survives if the expunge is applied again. */
+void vault_put_mark(struct op *op, struct message_id id, const struct message_rows *rows,
+	enum gone_state state, struct mutations *out);
+
+/* Completes the purge that an INTENT_PURGE records, if its request has had time to do that. */
+MUST_CHECK struct error *vault_finish_purge(struct op *op, struct mail_store *store,
+	struct account_id account, struct uuid intent, struct slice detail);

@@ -1,5 +1,5 @@
 sources += files(
-  'vault.c',
+  'purge.c', 'vault.c',
 )
 
 unit_tests += {

@@ -1,4 +1,4 @@
-/* Lists, searches, restores and purges deleted mail: see vault.h. */
+/* Lists, searches and restores deleted mail: see vault.h. */
 
 #include "mail/vault/vault.h"
 
@@ -19,19 +19,13 @@
 #include "mail/store/folders/namespaces.h"
 #include "mail/store/folders/uidvalidity.h"
 #include "mail/store/messages/message_rows.h"
-#include "storage/engine/reserve.h"
 #include "storage/engine/sites.h"
 #include "mail/model/projections.h"
 #include "mail/store/messages/origin.h"
 #include "mail/vault/internal.h"
-#include "mail/vault/purge.h"
-#include "storage/commit/several.h"
-#include "storage/schema/content.h"
 #include "storage/engine/rows.h"
 
 METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were restored");
-METRIC_COUNTER(
-	purged, "vault_purged_total", "Deleted messages purged before the grace period ended");
 
 /* A node whose clock is ahead may collect a message this much too early. */
 #define RECLAIM_EARLY_US (3600 * US_PER_S)
@@ -47,7 +41,7 @@ bool vault_keeps(const struct message_deletion *gone, bool is_on_hold)
 	       (is_on_hold || !retention_us || gone->modseq + retention_us >= clock_realtime_us());
 }
 
-static bool is_in_vault(const struct message_rows *rows, struct account_id account, bool is_on_hold)
+bool vault_has(const struct message_rows *rows, struct account_id account, bool is_on_hold)
 {
 	return rows->has_gone && !rows->places.len && vault_keeps(&rows->gone, is_on_hold) &&
 	       uuid_equal(rows->gone.account_id, account.uuid);
@@ -79,7 +73,7 @@ static struct error *describe(struct op *op, struct mail_store *store, struct me
 	return NULL;
 }
 
-static struct error *not_there(struct op *op, struct message_id id)
+struct error *vault_lacks(struct op *op, struct message_id id)
 {
 	return op_fail(
 		op, ERR_NOT_FOUND, "no message %s in the vault", uuid_text(&op->arena, id.uuid));
@@ -90,9 +84,9 @@ static struct error *require_in_vault(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, const struct message_rows *rows)
 {
 	bool is_on_hold = false;
-	if (!is_in_vault(rows, account, false) && is_in_vault(rows, account, true))
+	if (!vault_has(rows, account, false) && vault_has(rows, account, true))
 		TRY(account_is_on_hold(op, store, account, &is_on_hold));
-	return is_in_vault(rows, account, is_on_hold) ? NULL : not_there(op, id);
+	return vault_has(rows, account, is_on_hold) ? NULL : vault_lacks(op, id);
 }
 
 struct error *vault_get(struct op *op, struct mail_store *store, struct account_id account,
@@ -104,10 +98,8 @@ struct error *vault_get(struct op *op, struct mail_store *store, struct account_
 	return describe(op, store, id, &rows, ret_message);
 }
 
-/* Reads the message's rows. If they have no deletion record, or still have a location, repairs the
- * vault from the log and reads them again. */
-static struct error *read_repaired_rows(struct op *op, struct mail_store *store,
-	struct account_id account, struct message_id id, struct message_rows *ret_rows)
+struct error *vault_read_rows(struct op *op, struct mail_store *store, struct account_id account,
+	struct message_id id, struct message_rows *ret_rows)
 {
 	TRY(message_rows_now(op, store, account, id, ret_rows));
 	if (ret_rows->has_gone && !ret_rows->places.len)
@@ -120,7 +112,7 @@ struct error *vault_find(struct op *op, struct mail_store *store, struct account
 	struct message_id id, struct vault_message *ret_message)
 {
 	struct message_rows rows;
-	TRY(read_repaired_rows(op, store, account, id, &rows));
+	TRY(vault_read_rows(op, store, account, id, &rows));
 	TRY(require_in_vault(op, store, account, id, &rows));
 	return describe(op, store, id, &rows, ret_message);
 }
@@ -340,7 +332,7 @@ static struct error *examine_entry(struct op *op, struct listing *l, const struc
 	bool matches = false;
 	struct arena_mark before = arena_mark(&op->arena);
 	TRY(message_rows_read(op, l->store, &l->owed, entry->id, &rows));
-	if (is_in_vault(&rows, l->account, l->is_on_hold) && rows.gone.modseq == entry->modseq &&
+	if (vault_has(&rows, l->account, l->is_on_hold) && rows.gone.modseq == entry->modseq &&
 		(!l->filter->path.len || slice_equal(l->filter->path, rows.gone.path))) {
 		struct error *err = describe(op, l->store, entry->id, &rows, &message);
 		/* Release the content after matching, because a search may read every deleted
@@ -524,11 +516,9 @@ struct error *vault_young(struct op *op, struct mail_store *store, struct accoun
 	return err;
 }
 
-/* ---- Restoring and purging ---- */
+/* ---- Restoring ---- */
 
-/* Rewrites the deletion record with a new state. Its version is above that of the expunge, so the
- * mark survives if the expunge is applied again. */
-static void mark(struct op *op, struct message_id id, const struct message_rows *rows,
+void vault_put_mark(struct op *op, struct message_id id, const struct message_rows *rows,
 	enum gone_state state, struct mutations *out)
 {
 	struct message_deletion gone = rows->gone;
@@ -593,7 +583,7 @@ void vault_mark_restored(struct op *op, struct mail_store *store, struct message
 	struct mutations marked;
 	metric_add(&restored, 1);
 	mutations_init(&marked, &op->arena);
-	mark(op, id, rows, GONE_RESTORED, &marked);
+	vault_put_mark(op, id, rows, GONE_RESTORED, &marked);
 	/* The mail is restored. If the mark cannot be written, the message merely stays listed. */
 	struct error *err = engine_write(store->engine, op, marked.items, marked.count, DURABLE);
 	if (err)
@@ -652,7 +642,7 @@ struct error *vault_restore(struct op *op, struct mail_store *store, struct acco
 {
 	struct message_rows rows;
 	struct append_request request;
-	TRY(read_repaired_rows(op, store, account, id, &rows));
+	TRY(vault_read_rows(op, store, account, id, &rows));
 	TRY(vault_request(op, store, account, id, &rows, &request));
 	request.account = target;
 	request.path = path_unreserved(&op->arena, path.len ? path : rows.gone.path);
@@ -678,7 +668,7 @@ struct error *vault_mark_replaced(
 	struct op *op, struct mail_store *store, struct account_id account, struct message_id id)
 {
 	struct message_rows rows;
-	struct error *err = read_repaired_rows(op, store, account, id, &rows);
+	struct error *err = vault_read_rows(op, store, account, id, &rows);
 	if (!err)
 		err = require_in_vault(op, store, account, id, &rows);
 	if (err)
@@ -686,129 +676,4 @@ struct error *vault_mark_replaced(
 	vault_mark_restored(op, store, id, &rows);
 	log_mark(op, store, id, &rows.gone, GONE_RESTORED);
 	return NULL;
-}
-
-void put_purged(struct mutations *out, struct message_id id, const struct message_deletion *gone)
-{
-	struct blob_candidate candidate = {
-		.blob_id = gone->blob_id, .account_id = gone->account_id};
-	mutations_put(out, &blob_candidate_table,
-		key_shard(out->arena, candidate_shard(id), CANDIDATE_DAY_PURGED),
-		key_id_row(out->arena, 0, id.uuid),
-		row_encode_in(out->arena, &blob_candidate_row, &candidate), clock_realtime_us());
-}
-
-static struct error *refuse_if_held(
-	struct op *op, struct mail_store *store, struct account_id account)
-{
-	bool is_on_hold;
-	TRY(account_is_on_hold(op, store, account, &is_on_hold));
-	return is_on_hold ? op_fail(op, ERR_DENIED,
-				    "the account is on legal hold, so nothing can be purged")
-			  : NULL;
-}
-
-/* The writes of one purge. */
-struct purging {
-	struct account_id account;
-	struct mutations marked;
-	struct commit_change *logged; /* one for each message */
-	size_t count;
-	size_t repeated; /* messages that were marked already */
-};
-
-static struct purging purging_of(struct op *op, struct account_id account, size_t most)
-{
-	struct purging purging = {
-		account, .logged = ARENA_ARRAY(&op->arena, struct commit_change, most + 1)};
-	mutations_init(&purging.marked, &op->arena);
-	return purging;
-}
-
-static struct error *plan_mark(struct op *op, struct commit_plan *plan, void *context)
-{
-	plan_log(plan, SLICE(""));
-	return NULL;
-}
-
-/* False: the message is not in the vault. */
-static bool add_purge(
-	struct op *op, struct purging *purging, struct message_id id, struct message_rows *rows)
-{
-	/* Purging again is allowed, in case the first attempt wrote only some of its rows. */
-	bool was_purged = rows->gone.state == GONE_PURGED;
-	if (was_purged)
-		rows->gone.state = GONE_KEPT;
-	if (!is_in_vault(rows, purging->account, false))
-		return false;
-	mark(op, id, rows, GONE_PURGED, &purging->marked);
-	put_purged(&purging->marked, id, &rows->gone);
-	purging->repeated += was_purged;
-	purging->logged[purging->count++] = (struct commit_change){.plan = plan_mark,
-		.once_key = vault_mark_key(op, id, rows->gone.modseq, GONE_PURGED)};
-	return true;
-}
-
-/* The commit comes first, so that a message stays listed until its purge is in the log, from which
- * repair can finish it. */
-static struct error *write_purges(struct op *op, struct mail_store *store, struct purging *purging)
-{
-	TRY(commit_run_several(
-		op, store->commit, purging->account, purging->logged, purging->count));
-	TRY(engine_write(store->engine, op, purging->marked.items, purging->marked.count, DURABLE));
-	metric_add(&purged, (int64_t)(purging->count - purging->repeated));
-	return NULL;
-}
-
-struct error *vault_purge_finish(struct op *op, struct mail_store *store, struct account_id account)
-{
-	USE_DISK_RESERVE(op);
-	uint64_t modseq;
-	return step_modseq(op, store, account, &modseq);
-}
-
-struct error *vault_purge(
-	struct op *op, struct mail_store *store, struct account_id account, struct message_id id)
-{
-	USE_DISK_RESERVE(op);
-	struct message_rows rows;
-	struct purging purging = purging_of(op, account, 1);
-	TRY(read_repaired_rows(op, store, account, id, &rows));
-	TRY(refuse_if_held(op, store, account));
-	if (!add_purge(op, &purging, id, &rows))
-		return not_there(op, id);
-	TRY(write_purges(op, store, &purging));
-	return vault_purge_finish(op, store, account);
-}
-
-static struct error *add_purges(struct op *op, struct mail_store *store, struct purging *purging,
-	struct owed *owed, const struct message_id *ids, size_t count)
-{
-	struct account_static state;
-	TRY(commit_read_state(op, store->commit, purging->account, &state));
-	TRY(pending_changes_find(op, store, purging->account, &state, owed));
-	for (size_t i = 0; i < count; i++) {
-		struct message_rows rows;
-		TRY(message_rows_read(op, store, owed, ids[i], &rows));
-		rows.modseq = owed->modseq;
-		add_purge(op, purging, ids[i], &rows);
-	}
-	return NULL;
-}
-
-struct error *vault_purge_many(struct op *op, struct mail_store *store, struct account_id account,
-	const struct message_id *ids, size_t count, size_t *ret_purged)
-{
-	USE_DISK_RESERVE(op);
-	struct purging purging = purging_of(op, account, count);
-	struct owed owed = {0};
-	hash_map_init(&owed.last);
-	struct error *err = add_purges(op, store, &purging, &owed, ids, count);
-	hash_map_done(&owed.last);
-	TRY(err);
-	/* Reading may have taken a while, and the hold must be as recent as for one message. */
-	op_require_fresh_reads(op);
-	TRY(refuse_if_held(op, store, account));
-	*ret_purged = purging.count;
-	return purging.count ? write_purges(op, store, &purging) : NULL;
 }

@@ -286,6 +286,7 @@ struct commit *commit_new(
 	}
 	mutex_init(&commit->pending_lock);
 	hash_map_init(&commit->owed);
+	hash_map_init(&commit->intents.accounts);
 	return commit;
 }
 
@@ -306,6 +307,7 @@ void commit_free(struct commit *commit)
 		mutex_done(&shard->lock);
 	}
 	pending_projections_free(commit);
+	pending_intents_free(commit);
 	mutex_done(&commit->pending_lock);
 	free(commit);
 }

@@ -99,6 +99,12 @@ void commit_listen(struct commit *commit,
 void commit_follow(struct commit *commit,
 	bool (*is_behind)(void *context, struct account_id account), void *context);
 
+/* Works on all intents of an account. One that is not due yet may stay without an error. */
+typedef struct error *(*intent_finisher)(struct op *op, void *context, struct account_id account);
+
+/* Set it before the first commit_finish_pending(). */
+void commit_set_finisher(struct commit *commit, intent_finisher finish, void *context);
+
 struct ledger *commit_ledger(struct commit *commit);
 
 /* ---- Reading ---- */
@@ -349,6 +355,10 @@ MUST_CHECK struct error *plan_find_idempotency_key(struct op *op, struct commit_
  * some. *ret_is_any (optional) says whether any were due. Several threads may call it at once. */
 size_t commit_apply_pending(struct op *op, struct commit *commit, bool *ret_is_any);
 
+/* Gives the finisher each account that has intents and is due. Returns the number of accounts that
+ * stay in the queue. Only one thread may call it. */
+size_t commit_finish_pending(struct op *op, struct commit *commit);
+
 /* Writes the account's pending projections now, whichever node committed them, and with several
  * data centres its copy. It does nothing outside the account's home, unless the id is pinned. */
 MUST_CHECK struct error *commit_apply_now(
@@ -361,8 +371,8 @@ struct replication_backlog {
 };
 struct replication_backlog commit_backlog(struct commit *commit);
 
-/* Reads the dirty markers to find accounts that a crash left with unapplied log rows, and schedules
- * their projections. See sweep.c. */
+/* Reads the dirty markers to find accounts that a crash left with unapplied log rows or intents,
+ * and hands them to the applier. See sweep.c. */
 MUST_CHECK struct error *commit_sweep(struct op *op, struct commit *commit);
 /* A sweep that is under way ends with ERR_CANCELLED, and so does each further one. Applying and
  * resolving stop too; the next start finds what they leave. */

@@ -86,6 +86,16 @@ struct account_shard {
 	struct commit_account *oldest;
 };
 
+/* The accounts that have intents: finish.c. */
+struct intent_queue {
+	intent_finisher finish;
+	void *context;
+	struct hash_map
+		accounts; /* account_id -> its entry; this and the rest under pending_lock */
+	struct due_queue due;
+	size_t reported; /* accounts that health has named */
+};
+
 struct commit {
 	struct engine *engine;
 	struct ledger *ledger;
@@ -106,6 +116,7 @@ struct commit {
 	bool (*has_sessions)(struct uuid account);
 	struct mutex pending_lock;
 	struct sweep_state sweep;
+	struct intent_queue intents;
 	struct hash_map owed; /* account_id -> pending projection work (apply.c) */
 	struct due_queue due; /* those of them that no thread is working on */
 	size_t failing;       /* those of them that keep failing */
@@ -185,6 +196,17 @@ MUST_CHECK struct error *commit_read_serial(
 /* apply.c: schedules the account's projections, after projection_delay_ms or its current pause. */
 void schedule_projections(struct commit *commit, struct account_id account);
 void pending_projections_free(struct commit *commit);
+
+/* finish.c: keeps the account in the queue until its head has no intent. */
+void schedule_intents(struct commit *commit, struct account_id account);
+void pending_intents_free(struct commit *commit);
+
+/* For commits whose content is not at hand, because they were resolved later or made elsewhere. */
+static inline void schedule_all_work(struct commit *commit, struct account_id account)
+{
+	schedule_projections(commit, account);
+	schedule_intents(commit, account);
+}
 
 /* apply.c: may `applied` wait for the account's next commit? If so, returns the MODSEQ of the first
  * change above it. Returns 0 if it may not, or if there is no such change. */

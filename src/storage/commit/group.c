@@ -338,12 +338,6 @@ static struct error *send_cas(struct group_commit *s)
 	return engine_cas(s->commit->engine, s->op, &s->cas, &current);
 }
 
-static void schedule_apply(const struct group_commit *s)
-{
-	if (!s->account->is_pinned)
-		schedule_projections(s->commit, s->account->id);
-}
-
 static void finish_committed(struct group_commit *s)
 {
 	int64_t count = 0;
@@ -362,8 +356,13 @@ static void finish_committed(struct group_commit *s)
 	s->account->unmapped += (uint64_t)count;
 	s->account->last_commit_ns = clock_monotonic_ns();
 	mutex_unlock(&s->account->lock);
+	if (s->account->is_pinned)
+		return;
+
 	if (!engine_is_atomic(s->commit->engine) || s->plan.state.applied != s->plan.state.modseq)
-		schedule_apply(s);
+		schedule_projections(s->commit, s->account->id);
+	if (has_intents(&s->plan))
+		schedule_intents(s->commit, s->account->id);
 }
 
 /* Sends the committed log rows to the other data centres. If that fails, the callers get
@@ -592,7 +591,8 @@ static struct error *settle_conflict(struct group_commit *s)
 		change->err = replicate_change(s, change);
 		change->modseq = row->modseq;
 		change->is_settled = true;
-		schedule_apply(s);
+		if (!s->account->is_pinned)
+			schedule_all_work(s->commit, s->account->id);
 	}
 	return NULL;
 }
@@ -816,6 +816,8 @@ struct error *commit_run(
 	account_put(commit, account);
 	condition_done(&change->wake);
 	metric_observe_ns(&commit_time, clock_monotonic_ns() - begun);
+	if (err || change->modseq)
+		engine_count_write(err);
 	if (!err && change->modseq && commit->listener && !is_pinned)
 		commit->listener(commit->listener_context, id, change->modseq);
 	return err;
@@ -848,6 +850,7 @@ struct error *commit_run_several(struct op *op, struct commit *commit, struct ac
 			struct commit_change *change = &changes[done];
 			lead_while_needed(commit, account, change);
 			condition_done(&change->wake);
+			engine_count_write(change->err);
 			err = err ? err : change->err;
 			modseq = change->err ? modseq : MAX_OF(modseq, change->modseq);
 		}

@@ -3,6 +3,7 @@ sources += files(
   'apply.c',
   'head_copy.c',
   'expire.c',
+  'finish.c',
   'gaps.c',
   'group.c',
   'head.c',

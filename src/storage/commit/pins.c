@@ -47,8 +47,9 @@ void commit_on_lost_home(struct commit *commit,
 struct error *commit_adopt(struct op *op, struct commit *commit, struct account_id account)
 {
 	uint64_t modseq;
-	schedule_projections(commit, account);
-	TRY(commit_read_serial(op, commit, account));
+	struct error *err = commit_read_serial(op, commit, account);
+	schedule_all_work(commit, account);
+	TRY(err);
 	TRY(commit_stored_modseq(op, commit, account, &modseq));
 	if (commit->listener)
 		commit->listener(commit->listener_context, account, modseq);

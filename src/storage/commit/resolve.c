@@ -151,7 +151,7 @@ static struct error *settle(
 		TRY(err);
 	}
 	if (is_applied) {
-		schedule_projections(commit, entry->account);
+		schedule_all_work(commit, entry->account);
 		if (commit->listener)
 			commit->listener(commit->listener_context, entry->account, entry->modseq);
 	}

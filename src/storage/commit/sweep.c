@@ -1,11 +1,9 @@
 /* Sweeps the dirty markers: finds unfinished accounts, wakes the followers of their logs, and
  * retires old buckets.
  *
- * A live node finishes its own work, so a marker is normally checked only once: when it is two to
- * three hours old, together with the account's other markers of that hour. After a node has started
- * or fallen silent, all markers are checked. Where work can be lost without notice, each is also
- * checked when its bucket has closed. Accounts that were found unfinished are checked in every
- * sweep.
+ * Each marker is checked when its bucket has closed, and again when it is two to three hours old,
+ * together with the account's other markers of that hour. After a node has started or fallen
+ * silent, all markers are checked. Accounts that were found unfinished are checked in every sweep.
  *
  * `applied` may lag by a change or two (find_allowed_lag), and the head does not show whether their
  * projections are written. A live node has written them, so the sweep writes them again only when
@@ -42,8 +40,6 @@ HEALTH_SIGNAL(sweep_health, HEALTH_PROJECTIONS, 3,
 /* A dead node's last commits may land late, so open buckets are checked this long after a change.
  */
 #define ALERT_NS (120 * NS_PER_S)
-/* The buckets that were open during that time have closed this long after the change. */
-#define WARY_NS (600 * NS_PER_S)
 #define BUCKETS_PER_HOUR 12
 /* This many unreadable accounts in a row end the sweep. */
 #define UNREADABLE_RUN_MAX 8
@@ -144,6 +140,32 @@ static struct error *inspect(
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
+/* Nearly every account that the sweep meets is finished, and its head is cached on another node.
+ * One normal read shows that, without Paxos and without displacing a cached head. Only an account
+ * that may have work is read as the applier will see it. */
+static struct error *inspect_cheaply(
+	struct sweep *s, struct account_id account, struct inspection *ret_found)
+{
+	struct engine *engine = s->commit->engine;
+	if (!engine->is_shared || sites_are_several(engine->sites) || s->is_alert ||
+		hash_map_find(&s->commit->sweep.unfinished, ID_SLICE(account)))
+		return inspect(s, account, ret_found);
+
+	struct head head;
+	head_init(&head);
+	*ret_found = (struct inspection){engine, FOUND_UNFINISHED};
+	struct error *err = head_load(
+		s->op, engine, key_account(&s->op->arena, account, 0), READ_NORMAL, &head);
+	if (!err && head.exists)
+		err = inspect_head(s->op, &head, ret_found);
+	head_done(&head);
+
+	/* Replicas that have different commits can make the log seem to have a gap. */
+	if (err && err->kind != ERR_CORRUPT)
+		return err;
+	return ret_found->finding == FOUND_UNFINISHED ? inspect(s, account, ret_found) : NULL;
+}
+
 /* A normal read may miss a commit that is decided but has reached few replicas, because its node
  * was killed. The last check of a marker therefore adds a serial read. */
 static struct error *inspect_last(
@@ -177,14 +199,14 @@ static struct error *skip_unreadable(struct sweep *s, struct account_id account,
 	return s->unread.count < UNREADABLE_RUN_MAX ? NULL : err;
 }
 
-/* Hands pending projections to the applier, and keeps the set of unfinished accounts current. */
+/* Hands pending work to the applier, and keeps the set of unfinished accounts current. */
 static struct error *check_account(
 	struct sweep *s, struct account_id account, bool is_last, struct inspection *ret_found)
 {
 	struct hash_map *unfinished = &s->commit->sweep.unfinished;
 	TRY(check_running(s));
 	struct arena_mark mark = arena_mark(&s->op->arena);
-	struct error *err = (is_last ? inspect_last : inspect)(s, account, ret_found);
+	struct error *err = (is_last ? inspect_last : inspect_cheaply)(s, account, ret_found);
 	metric_add(&swept, 1);
 	if (err) {
 		ret_found->finding = err->kind == ERR_CORRUPT ? FOUND_DAMAGED : FOUND_UNREADABLE;
@@ -195,7 +217,7 @@ static struct error *check_account(
 	const enum finding finding = ret_found->finding;
 	bool is_in_doubt = s->is_alert || hash_map_find(unfinished, ID_SLICE(account));
 	if (finding == FOUND_UNFINISHED || (finding == FOUND_LAGGING && is_in_doubt))
-		schedule_projections(s->commit, account);
+		schedule_all_work(s->commit, account);
 	if (finding != FOUND_CLEAN && finding != FOUND_LAGGING && finding != FOUND_ELSEWHERE)
 		hash_map_put(unfinished, ID_SLICE(account), s->commit);
 	else
@@ -203,7 +225,7 @@ static struct error *check_account(
 	return op_release(s->op, mark, err);
 }
 
-size_t commit_list_unfinished(
+static size_t list_unfinished(
 	struct op *op, struct commit *commit, struct account_id **ret_accounts)
 {
 	const struct hash_map *unfinished = &commit->sweep.unfinished;
@@ -316,21 +338,17 @@ static struct error *check_recent(struct sweep *s)
 {
 	struct sweep_state *state = &s->commit->sweep;
 	struct account_id *accounts;
-	size_t count = commit_list_unfinished(s->op, s->commit, &accounts);
+	size_t count = list_unfinished(s->op, s->commit, &accounts);
 
 	/* A bucket is open until it has closed by the slowest clock. */
 	const uint32_t first_open =
 		first_open_bucket(s->now_us - MIN_OF(s->now_us, state->share.clock_lag_us));
 	const uint32_t all_end = bucket_at(s->now_us + CLOCK_AHEAD_US) + 1;
-	const uint64_t interval_us = routine_interval_us(s->commit);
-	const uint64_t calm_ns = clock_monotonic_ns() - state->changed_ns;
-	s->is_alert = !state->share.count || !state->next_bucket || calm_ns < ALERT_NS;
-	uint32_t visit_end = 0;
-	if (!state->next_bucket || interval_us < DIRTY_BUCKET_US)
-		visit_end = all_end;
-	else if (interval_us != UINT64_MAX || calm_ns < WARY_NS ||
-		 !commit_is_followed_locally(s->commit))
-		visit_end = first_open;
+	s->is_alert = !state->share.count || !state->next_bucket ||
+		      clock_monotonic_ns() - state->changed_ns < ALERT_NS;
+	const bool visits_open =
+		!state->next_bucket || routine_interval_us(s->commit) < DIRTY_BUCKET_US;
+	const uint32_t visit_end = visits_open ? all_end : first_open;
 
 	for (uint8_t shard = 0; shard < dirty_list.shards; shard++) {
 		if (!(s->shards >> shard & 1))

@@ -40,7 +40,8 @@ struct sweep_visit {
 	uint64_t marked_us; /* with VISIT_LAST: the time of the oldest marker */
 };
 
-/* What a follower requires of the markers at VISIT_LAST. The highest value of any counts. */
+/* What a follower requires of the markers at VISIT_LAST. If the followers differ, the
+ * value that is last in this list applies. */
 enum marker_fate {
 	MARKER_GOES,
 	MARKER_WAITS, /* work was queued; ten minutes later, `is_behind` decides */
@@ -52,7 +53,8 @@ typedef enum marker_fate (*sweep_visitor)(
 	struct op *op, void *context, const struct sweep_visit *visit);
 
 /* Has the sweep wake the follower that commit_follow() has registered with this context.
- * *interval_ms is its setting for routine visits; 0: it needs none. */
+ * *interval_ms is its setting for routine visits. They come when a bucket closes, and more often
+ * only if that is above 0 and below the length of a bucket. */
 void commit_visit_follower(struct commit *commit, const void *context, sweep_visitor visit,
 	const uint64_t *interval_ms);
 
@@ -65,10 +67,6 @@ void commit_share_sweep(struct commit *commit, struct sweep_share share);
 /* True if the share has changed since the last sweep began, or a follower's interval has passed.
  * For the sweeping thread. */
 bool commit_sweep_is_urgent(struct commit *commit);
-
-/* The accounts that the last sweep left unfinished, in the arena. For the sweeping thread. */
-size_t commit_list_unfinished(
-	struct op *op, struct commit *commit, struct account_id **ret_accounts);
 
 /* Every account that has a dirty marker, sorted and without duplicates, in the arena. */
 MUST_CHECK struct error *commit_list_dirty(

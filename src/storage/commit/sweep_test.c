@@ -122,14 +122,14 @@ static int tear_down(void **state)
 
 /* ---- Recent markers ---- */
 
-static void a_steady_cluster_makes_only_the_last_visit(void **state)
+static void a_calm_cluster_visits_a_marker_at_closing_and_at_the_end(void **state)
 {
 	sweep_at(7);
 	sweep_at(DUE - 15);
 	assert_true(is_marked_since(0));
 	sweep_at(DUE);
 	assert_false(is_marked_since(0));
-	assert_int_equal(follower.visits[VISIT_ROUTINE], 0);
+	assert_int_equal(follower.visits[VISIT_ROUTINE], 1);
 	assert_int_equal(follower.visits[VISIT_LAST], 1);
 }
 
@@ -148,7 +148,7 @@ static void a_new_roster_has_open_and_old_buckets_visited(void **state)
 	assert_int_equal(follower.visits[VISIT_RECOVERY], 2);
 }
 
-static void assert_visit_at_closing(void)
+static void an_open_bucket_is_not_visited(void **state)
 {
 	sweep_at(4);
 	assert_int_equal(follower.visits[VISIT_ROUTINE], 0);
@@ -156,22 +156,56 @@ static void assert_visit_at_closing(void)
 	assert_int_equal(follower.visits[VISIT_ROUTINE], 1);
 }
 
-static void an_interval_has_closed_buckets_visited(void **state)
+static bool has_intents(void)
 {
-	follower.interval_ms = 300000;
-	assert_visit_at_closing();
+	size_t accounts = commit_finish_pending(&world.op, commit);
+	struct commit_account *account = account_get(commit, world.account);
+	const bool has_any = accounts || account->head.intents.count;
+	account_put(commit, account);
+	return has_any;
 }
 
-static void an_older_release_has_closed_buckets_visited(void **state)
+static void a_calm_cluster_finishes_the_intent_of_another_node(void **state)
 {
-	features_use(FEATURE_LEVEL_4);
-	assert_visit_at_closing();
+	struct mail_store *other = mail_store_new(world.engine, world.ledger, world.blobs);
+	assert_null(mailbox_delete(&world.op, other, world.account, SLICE("Junk"), NULL));
+	mail_store_free(other);
+
+	op_require_fresh_reads(&world.op);
+	assert_null(
+		commit_read_state(&world.op, commit, world.account, &(struct account_static){0}));
+	assert_true(has_intents());
+	sweep_at(7);
+	assert_false(has_intents());
 }
 
-static void unequal_followers_have_closed_buckets_visited(void **state)
+static const struct engine_ops *real_ops;
+static size_t head_reads[READ_EVERYWHERE + 1];
+
+static struct error *count_scan(struct engine *engine, struct op *op, const struct table *table,
+	struct slice partition, struct slice from, struct slice to, size_t limit, bool backwards,
+	enum read_level level, struct engine_rows *ret_rows)
 {
-	commit_share_sweep(commit, (struct sweep_share){0, 1, 1, .followers_differ = true});
-	assert_visit_at_closing();
+	head_reads[level] += table == &account_table;
+	return real_ops->scan(
+		engine, op, table, partition, from, to, limit, backwards, level, ret_rows);
+}
+
+static void a_finished_account_costs_one_normal_read(void **state)
+{
+	commit_apply_pending(&world.op, commit, NULL);
+	commit_forget_heads(commit);
+
+	static struct engine_ops ops;
+	real_ops = world.engine->ops;
+	ops = *real_ops;
+	ops.scan = count_scan;
+	world.engine->ops = &ops;
+	sweep_at(7);
+	sweep_at(13);
+	world.engine->ops = real_ops;
+	assert_int_equal(head_reads[READ_NORMAL], 1);
+	assert_int_equal(head_reads[READ_SERIAL], 0);
 }
 
 static void two_data_centres_do_not_follow_locally(void **state)
@@ -316,8 +350,6 @@ static void a_lagging_account_keeps_a_marker_at_its_first_unapplied_change(void 
 	assert_int_equal(applied_before_us(), start_us + 150 * MINUTE_US);
 }
 
-static const struct engine_ops *real_ops;
-
 static struct error *scan_without_paxos(struct engine *engine, struct op *op,
 	const struct table *table, struct slice partition, struct slice from, struct slice to,
 	size_t limit, bool backwards, enum read_level level, struct engine_rows *ret_rows)
@@ -352,11 +384,12 @@ int main(void)
 {
 	log_set_level(LOG_LEVEL_ERROR);
 	const struct CMUnitTest tests[] = {
-		TEST(a_steady_cluster_makes_only_the_last_visit, atomic),
+		TEST(a_calm_cluster_visits_a_marker_at_closing_and_at_the_end, atomic),
 		TEST(a_new_roster_has_open_and_old_buckets_visited, atomic),
-		TEST(an_interval_has_closed_buckets_visited, atomic),
-		TEST(an_older_release_has_closed_buckets_visited, atomic),
-		TEST(unequal_followers_have_closed_buckets_visited, atomic),
+		TEST(an_open_bucket_is_not_visited, atomic),
+		TEST(a_calm_cluster_finishes_the_intent_of_another_node, atomic),
+		TEST(a_calm_cluster_finishes_the_intent_of_another_node, not_atomic),
+		TEST(a_finished_account_costs_one_normal_read, not_atomic),
 		TEST(two_data_centres_do_not_follow_locally, atomic),
 		TEST(a_short_interval_has_open_buckets_visited, atomic),
 		TEST(a_commit_may_end_after_its_bucket, atomic),

@@ -151,6 +151,18 @@ static struct mutation *add_checksums(
 	return checksummed;
 }
 
+static _Thread_local uint64_t possible_writes;
+
+uint64_t engine_possible_writes(void)
+{
+	return possible_writes;
+}
+
+void engine_count_write(const struct error *err)
+{
+	possible_writes += !err || !error_nothing_written(err);
+}
+
 struct error *engine_write(struct engine *engine, struct op *op, const struct mutation *mutations,
 	size_t count, enum engine_durability durability)
 {
@@ -166,6 +178,7 @@ struct error *engine_write(struct engine *engine, struct op *op, const struct mu
 	struct error *err = engine->ops->write(
 		engine, op, add_checksums(&op->arena, mutations, count), count, durability);
 	background_count_write();
+	engine_count_write(err);
 	return may_be_unsent ? unsent_follow(op, engine, mutations, count, begun_ns, err) : err;
 }
 
@@ -191,6 +204,7 @@ struct error *engine_cas(
 	*ret_current = SLICE_NONE;
 	struct error *err = engine->ops->cas(engine, op, &checksummed, ret_current);
 	background_count_write();
+	engine_count_write(err);
 	struct engine_row current = {.value = *ret_current};
 	if (err && err->kind == ERR_CONFLICT && ret_current->ptr) {
 		verify_checksum(cas->table, cas->partition, &current);

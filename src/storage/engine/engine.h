@@ -189,6 +189,13 @@ MUST_CHECK struct error *engine_write(struct engine *engine, struct op *op,
 MUST_CHECK struct error *engine_cas(
 	struct engine *engine, struct op *op, const struct cas *cas, struct slice *ret_current);
 
+/* The number of this thread's writes that were applied or may be. If it is the same after a request
+ * as before, the request has stored nothing, whatever operations it used. */
+uint64_t engine_possible_writes(void);
+
+/* Counts a write with this result, which another thread may have sent for this one. */
+void engine_count_write(const struct error *err);
+
 /* Lists the keys of partitions that have rows, in the engine's own order, starting after `after`
  * (empty: from the beginning). It scans the whole table, so it is for maintenance tasks only. */
 MUST_CHECK struct error *engine_partitions(struct engine *engine, struct op *op,

@@ -36,7 +36,6 @@ struct error *mail_store_empty_account(
 	size_t count;
 	TRY(documents_list(op, store, account, &documents, &count));
 	TRY(commit_run(op, store->commit, account, &change));
-	schedule_intents(store, account);
 	for (size_t i = 0; i < count; i++)
 		TRY(document_release(op, store, account, documents[i].version));
 	return NULL;

@@ -365,10 +365,7 @@ static struct error *delete_mailbox(struct op *op, struct mail_store *store,
 	struct commit_change change = {.plan = plan_delete, .context = &deletion};
 	if (is_inbox(deletion.path))
 		return op_fail(op, ERR_INVALID, "INBOX cannot be deleted");
-	TRY(commit_run(op, store->commit, account, &change));
-	/* The mailbox is deleted. Its rows are cleaned up in the background. */
-	schedule_intents(store, account);
-	return NULL;
+	return commit_run(op, store->commit, account, &change);
 }
 
 struct error *mailbox_delete(struct op *op, struct mail_store *store, struct account_id account,

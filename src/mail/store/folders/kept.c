@@ -209,8 +209,6 @@ struct error *folder_keep_uids(struct op *op, struct mail_store *store, struct a
 		keeping.metadata = metadata_of(&all, request->mailbox);
 	}
 	TRY(commit_run(op, store->commit, account, &change));
-	if (!ID_EQUAL(request->mailbox, keeping.id))
-		schedule_intents(store, account);
 	request->mailbox = keeping.id;
 	return NULL;
 }
@@ -294,7 +292,5 @@ struct error *folders_mirror(struct op *op, struct mail_store *store, struct acc
 	}
 	struct error *err = commit_run(op, store->commit, account, &change);
 	hash_map_done(&m.wanted);
-	if (!err && change.modseq)
-		schedule_intents(store, account);
 	return err;
 }

@@ -266,8 +266,6 @@ static struct error *copy_whole(struct op *op, struct copying *c, struct account
 		*c->result = (struct copy_result){.is_refused = c->result->is_refused};
 	}
 	count_running_copy(c->store, account, -1);
-	if (err)
-		schedule_intents(c->store, account);
 	return err;
 }
 

@@ -169,8 +169,6 @@ static struct error *copy_all(struct op *op, struct across *a)
 		*a->result = (struct copy_result){.is_refused = a->result->is_refused};
 	}
 	count_running_copy(a->store, to, -1);
-	if (err)
-		schedule_intents(a->store, to);
 	return err;
 }
 
