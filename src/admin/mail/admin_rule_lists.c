@@ -61,13 +61,6 @@ static struct error *find_owner(struct admin_request *request, struct list_owner
 	return NULL;
 }
 
-struct error *admin_purge_rule_lists(
-	struct admin_request *request, struct slice domain, struct account_id account)
-{
-	return rule_lists_purge(
-		&request->op, lists_of(request), (struct list_owner){account, domain});
-}
-
 static struct error *read_list(
 	struct admin_request *request, enum list_kind kind, const struct rule_list **ret_list)
 {

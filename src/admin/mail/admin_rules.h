@@ -6,7 +6,3 @@
 
 extern const struct admin_routes admin_rule_routes;
 extern const struct admin_routes admin_rule_list_routes;
-
-/* Removes the lists of a domain, or of a user's account. */
-MUST_CHECK struct error *admin_purge_rule_lists(
-	struct admin_request *request, struct slice domain, struct account_id account);

@@ -1,6 +1,5 @@
 #include "jobs/lifecycle/queued.h"
 #include "jobs/lifecycle/referrers.h"
-#include "users/activity/recorder.h"
 #include "admin/users/admin_lifecycle.h"
 #include "users/auth/ldap_backend.h"
 #include "users/auth/password.h"
@@ -9,17 +8,13 @@
 #include "users/directory/old_server.h"
 #include "users/directory/quota_policy.h"
 #include "users/directory/residence.h"
-#include "admin/mail/admin_rules.h"
 #include "admin/users/admin_user_summary.h"
 #include "admin/users/admin_user_tokens.h"
 #include "users/auth/admin_token.h"
-#include "mta/limits/limits.h"
 #include "mta/mailauth/keys.h"
 #include "mail/store/follow.h"
 #include "mail/store/store.h"
-#include "storage/schema/activity.h"
 #include "mail/repair/repair.h"
-#include "mail/store/account/expiry_rules.h"
 #include "users/directory/tenants.h"
 
 /* The name in paths such as "v1/users/{address}". */
@@ -168,10 +163,8 @@ struct error *admin_add_domain(struct admin_request *request, struct slice name,
 	struct domain_info domain;
 	struct slice folded;
 	TRY(domain_normalise(&request->op, name, &folded));
-	struct error *err = domain_get(&request->op, request->context->accounts, folded, &domain);
-	/* Tokens of the domain's previous owner may have survived its removal. */
-	if (err && err->kind == ERR_NOT_FOUND)
-		TRY(admin_revoke_tokens(request, folded, SLICE_NONE));
+	const struct domain_lifecycle life = admin_domain_lifecycle(request, folded);
+	TRY(lifecycle_prepare_domain(&request->op, &life));
 	TRY(domain_add(&request->op, request->context->accounts, name, is_elsewhere));
 	TRY(read_back(
 		&request->op, domain_get(&request->op, request->context->accounts, name, &domain)));
@@ -193,21 +186,10 @@ static struct error *post_domain(struct admin_request *request)
 
 static struct error *delete_domain(struct admin_request *request)
 {
-	struct domain_info domain;
-	TRY(domain_get(&request->op, request->context->accounts, NAME(request), &domain));
-	TRY(domain_delete(&request->op, request->context->accounts, domain.name));
-	struct error *err = dkim_keys_purge(&request->op, request->context->signer, domain.name);
-	TRY(admin_revoke_tokens(request, domain.name, SLICE_NONE));
-	TRY(recorder_forget(&request->op, mail_store_engine(request->context->store),
-		&sender_report_table, domain.name));
-	TRY(expiry_rules_remove(
-		&request->op, mail_store_engine(request->context->store), domain.name, SLICE_NONE));
-	TRY(admin_purge_rule_lists(request, domain.name, (struct account_id){0}));
-	TRY(sending_limit_set(&request->op, request->context->accounts,
-		(struct limit_owner){.domain = domain.name}, 0));
-	TRY(quota_cap_set(
-		&request->op, request->context->accounts, domain.name, (struct quota_limits){0}));
-	return err;
+	struct slice name;
+	TRY(domain_normalise(&request->op, NAME(request), &name));
+	const struct domain_lifecycle life = admin_domain_lifecycle(request, name);
+	return lifecycle_remove_domain(&request->op, &life);
 }
 
 static struct error *put_domain_quota(struct admin_request *request)

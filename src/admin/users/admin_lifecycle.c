@@ -2,6 +2,7 @@
 
 #include "admin/users/admin_lifecycle.h"
 
+#include "mail/store/store.h"
 #include "mta/rules/rules.h"
 
 static const char *const mail_choices[] = {"keep", "forward", "refuse", NULL};
@@ -41,6 +42,17 @@ struct lifecycle admin_lifecycle_of(struct admin_request *request, const struct 
 		.rule_lists = rules_lists(context->rules),
 		.admin_tokens = request->tokens,
 		.caller_domains = request->caller.domains};
+}
+
+struct domain_lifecycle admin_domain_lifecycle(struct admin_request *request, struct slice name)
+{
+	const struct admin_context *context = request->context;
+	return (struct domain_lifecycle){.name = name,
+		.accounts = context->accounts,
+		.engine = mail_store_engine(context->store),
+		.signer = context->signer,
+		.rule_lists = rules_lists(context->rules),
+		.admin_tokens = request->tokens};
 }
 
 struct error *admin_lifecycle(struct admin_request *request, struct lifecycle *ret_life)
@@ -111,7 +123,7 @@ static struct error *start_afresh(struct admin_request *request)
 static const struct admin_route routes[] = {
 	{"POST", "v1/users/{address}/leave", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, leave, "Ends a user's access, says where new mail goes, and shares the mailbox with a colleague", NULL, leave_fields, steps_fields},
 	{"POST", "v1/users/{address}/lockdown", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, lock_down, "After a stolen password: ends every way in, holds the queued mail, and stops forwards and scripts", NULL, lockdown_fields, steps_fields},
-	{"POST", "v1/users/{address}/delete-data", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, start_afresh, "Removes a user, and adds one with the same address, password and quota"},
+	{"POST", "v1/users/{address}/delete-data", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, start_afresh, "Gives a user an empty account; the password and the quota stay"},
 	{"POST", "v1/users/{address}/confirm-rights", ADMIN_ADMIN, ADMIN_SERVER, 204, confirm_rights, "Gives a later owner of an address the rights that the settings list it for"},
 };
 /* clang-format on */

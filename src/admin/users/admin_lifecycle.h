@@ -1,9 +1,13 @@
 #pragma once
 
 #include "admin/admin_private.h"
+#include "jobs/lifecycle/domain.h"
 #include "jobs/lifecycle/lifecycle.h"
 
 /* Fills in the lifecycle context for the user named in the request path. */
 MUST_CHECK struct error *admin_lifecycle(struct admin_request *request, struct lifecycle *ret_life);
 
 struct lifecycle admin_lifecycle_of(struct admin_request *request, const struct user_info *user);
+
+/* `name` is normalised. */
+struct domain_lifecycle admin_domain_lifecycle(struct admin_request *request, struct slice name);

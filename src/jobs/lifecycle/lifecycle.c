@@ -22,6 +22,7 @@
 #include "users/directory/leavers.h"
 #include "users/directory/memberships.h"
 #include "users/directory/rename.h"
+#include "users/directory/replacement.h"
 #include "users/directory/rewriting.h"
 
 #define WAIT_FOR_COMMANDS_NS (5 * NS_PER_S)
@@ -99,8 +100,9 @@ static struct error *clear_owned_tables(
 	return NULL;
 }
 
-static struct error *remove_belongings(struct op *op, const struct lifecycle *life,
-	struct user_references *ret_removed, struct queued_mail *ret_mail)
+/* Removes what is stored under the account's id, except for its mail. */
+static struct error *clear_account(
+	struct op *op, const struct lifecycle *life, struct queued_mail *ret_mail)
 {
 	const struct account_id account = life->user.account;
 	struct engine *engine = mail_store_engine(life->store);
@@ -111,16 +113,37 @@ static struct error *remove_belongings(struct op *op, const struct lifecycle *li
 	TRY(queued_mail_count(op, life, ret_mail));
 	if (ret_mail->scheduled)
 		TRY(queued_mail_hold(op, life, true));
+
 	TRY(clear_owned_tables(op, engine, account));
 	TRY(import_forget(op, life->store, account, true));
-	if (!life->keeps_references)
-		TRY(user_remove_references(
-			op, life->accounts, life->user.address, account, ret_removed));
 	TRY(rule_lists_purge(op, life->rule_lists, (struct list_owner){account}));
 	TRY(sending_limit_set(op, life->accounts, (struct limit_owner){account}, 0));
-	TRY(expiry_rules_remove(
-		op, engine, slice_from_cstr(uuid_text(&op->arena, account.uuid)), SLICE_NONE));
-	return user_delete(op, life->accounts, life->user.address, account);
+	return expiry_rules_remove(
+		op, engine, slice_from_cstr(uuid_text(&op->arena, account.uuid)), SLICE_NONE);
+}
+
+struct error *lifecycle_finish_replacement(struct op *op, const struct lifecycle *life)
+{
+	struct lifecycle former = *life;
+	former.user.account = life->user.former_account;
+	if (ID_IS_NIL(former.user.account))
+		return NULL;
+
+	TRY(lifecycle_end_sessions(op, life->store, former.user.account));
+	TRY(clear_account(op, &former, &(struct queued_mail){0}));
+	return user_remove_former_account(op, life->accounts, &life->user);
+}
+
+static struct error *remove_belongings(struct op *op, const struct lifecycle *life,
+	struct user_references *ret_removed, struct queued_mail *ret_mail)
+{
+	const struct user_info *user = &life->user;
+	TRY(lifecycle_finish_replacement(op, life));
+	TRY(clear_account(op, life, ret_mail));
+	if (!life->keeps_references)
+		TRY(user_remove_references(
+			op, life->accounts, user->address, user->account, ret_removed));
+	return user_delete(op, life->accounts, user->address, user->account);
 }
 
 struct error *lifecycle_remove(struct op *op, const struct lifecycle *life,

@@ -38,8 +38,12 @@ struct queued_mail;
 MUST_CHECK struct error *lifecycle_remove(struct op *op, const struct lifecycle *life,
 	struct user_references *ret_removed, struct queued_mail *ret_mail);
 
-/* Removes the user, and adds one with the same address, password, quota and state. */
+/* Removes all that a removal would, but the user stays with an empty account, and keeps the
+ * password, quota and state. */
 MUST_CHECK struct error *lifecycle_start_afresh(struct op *op, const struct lifecycle *life);
+
+/* Removes the former account that an interrupted lifecycle_start_afresh() has left, if any. */
+MUST_CHECK struct error *lifecycle_finish_replacement(struct op *op, const struct lifecycle *life);
 
 /* Removes a user who has never had mail, so that the user `heir` can be renamed to the address. The
  * heir gets the password and the quota; aliases and forwards keep the address. ERR_EXISTS: the user

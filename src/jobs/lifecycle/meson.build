@@ -1,4 +1,5 @@
 sources += files(
+  'domain.c',
   'erase.c',
   'lifecycle.c',
   'procedures.c',
@@ -9,3 +10,7 @@ sources += files(
   'ways_in.c',
   'ways_out.c',
 )
+
+unit_tests += {
+  'lifecycle_domain': files('domain_test.c'),
+}

@@ -14,6 +14,7 @@
 #include "users/directory/ldap_users.h"
 #include "users/directory/leavers.h"
 #include "users/directory/memberships.h"
+#include "users/directory/rename.h"
 #include "users/directory/residence.h"
 #include "users/directory/rewriting.h"
 #include "base/domain_set.h"
@@ -285,6 +286,7 @@ struct error *lifecycle_leave(struct op *op, const struct lifecycle *life,
 {
 	struct user_info colleague = {0};
 	TRY(check_lives_here(op, life->accounts, life->user.address));
+	TRY(user_must_be_sole_name(op, life->accounts, life->user.address, life->user.account));
 	if (leaving->forward_to.len)
 		TRY(check_forward(op, life, leaving->forward_to));
 	if (leaving->colleague.len)
@@ -360,6 +362,21 @@ static struct error *first_of(struct error *earlier, struct error *later)
 	return earlier ? earlier : later;
 }
 
+/* A forward belongs to an address, and an unfinished rename has copied it. */
+static struct error *end_other_forward(
+	struct op *op, const struct lifecycle *life, struct procedure *procedure)
+{
+	struct lifecycle other = *life;
+	TRY(user_find_other_name(op, life->accounts, life->user.address, &other.user.address));
+	if (!other.user.address.len)
+		return NULL;
+	procedure_describe(op, procedure,
+		"You should repeat the unfinished rename between this user and " SLICE_FMT
+		". These steps cover both addresses.",
+		SLICE_ARG(other.user.address));
+	return ways_end(op, &other, ON_LOCKDOWN, ~(1U << WAY_FORWARD), procedure);
+}
+
 struct error *lifecycle_lock_down(
 	struct op *op, const struct lifecycle *life, bool keeps_shares, struct procedure *procedure)
 {
@@ -368,6 +385,7 @@ struct error *lifecycle_lock_down(
 			(is_from_ldap(life) ? 1U << WAY_PASSWORD : 0);
 	struct error *err = disable(op, life, procedure);
 	err = first_of(err, ways_end(op, life, ON_LOCKDOWN, kept, procedure));
+	err = first_of(err, end_other_forward(op, life, procedure));
 	err = first_of(err, hold_queued_mail(op, life, procedure));
 	err = first_of(err, cover_delegations(op, life, procedure));
 	name_server_rights(op, life, procedure);

@@ -1,13 +1,16 @@
-/* Removes a user so that another account can have the address. */
+/* Gives a user's address to another account: an empty one, or that of a renamed user. */
 
 #include "jobs/lifecycle/lifecycle.h"
 #include "jobs/lifecycle/queued.h"
+#include "jobs/lifecycle/ways.h"
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/follow.h"
 #include "mta/limits/limits.h"
+#include "storage/engine/reserve.h"
 #include "users/auth/totp.h"
 #include "users/directory/ldap_users.h"
 #include "users/directory/rename.h"
+#include "users/directory/replacement.h"
 #include "users/directory/rewriting.h"
 
 static struct error *read_password(
@@ -51,42 +54,34 @@ static struct error *copy_protections(
 	return totp_copy(op, life->accounts, from, to);
 }
 
-/* A login or a mail makes LDAP add the user too, without protections. That account then goes, and
- * its mail into the vault, as if it had come before the request. */
-static struct error *add_again(
-	struct op *op, const struct lifecycle *life, const struct new_user *user)
+/* Ends what names the address, or must not outlast the change-over if the request then fails. */
+static struct error *detach_account(struct op *op, const struct lifecycle *life)
 {
-	struct lifecycle rival = *life;
-	struct error *err = user_add(op, life->accounts, user, NULL);
-	for (int tries = 0;
-		tries < 10 && err && err->kind == ERR_EXISTS && is_from_ldap(&life->user);
-		tries++) {
-		TRY(user_get(op, life->accounts, user->address, &rival.user));
-		TRY(remove_user(op, &rival));
-		err = user_add(op, life->accounts, user, NULL);
-	}
-	return err || !life->user.has_left ? err
-					   : user_mark_as_left(op, life->accounts, user->address);
+	const struct user_info *user = &life->user;
+	struct error *err = ways_end(op, life, ON_REMOVAL, 1U << WAY_TOTP, &(struct procedure){0});
+	if (err && err->kind != ERR_CORRUPT)
+		return err;
+	TRY(user_remove_references(
+		op, life->accounts, user->address, user->account, &(struct user_references){0}));
+	err = forward_delete(op, life->accounts, user->address);
+	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
 
 struct error *lifecycle_start_afresh(struct op *op, const struct lifecycle *life)
 {
-	/* After a removal that was interrupted, the protections are no longer known. LDAP would add
-	 * the user again without them, so that user comes back disabled. */
-	struct password_record password = {LDAP_PASSWORD_MARK};
-	const struct new_user user = {life->user.address, &password, life->user.quota,
-		!life->user.is_enabled || life->user.is_leaving, life->user.is_locked,
-		.is_replacement = true, .account.uuid = uuid_v7()};
-	if (!is_from_ldap(&life->user) && life->user.is_leaving)
-		return remove_user(op, life);
-	if (!is_from_ldap(&life->user))
-		TRY(read_password(op, life, &password));
+	USE_DISK_RESERVE(op);
+	const struct user_info *user = &life->user;
+	struct lifecycle after = *life;
+	after.user.account.uuid = uuid_v7();
+	after.user.former_account = user->account;
+	TRY(user_must_be_sole_name(op, life->accounts, user->address, user->account));
+	TRY(lifecycle_finish_replacement(op, life));
 
+	TRY(detach_account(op, life));
 	/* First, so that the new account is never without them. */
-	TRY(copy_protections(op, life, life->user.account, user.account));
-	TRY(remove_user(op, life));
-	struct error *err = add_again(op, life, &user);
-	return err ? op_wrap(op, err, "the user is removed, and could not be added again") : NULL;
+	TRY(copy_protections(op, life, user->account, after.user.account));
+	TRY(user_replace_account(op, life->accounts, user, after.user.account));
+	return lifecycle_finish_replacement(op, &after);
 }
 
 static struct error *check_unused(struct op *op, const struct lifecycle *life, struct slice heir)

@@ -158,9 +158,9 @@ static void an_open_bucket_is_not_visited(void **state)
 
 static bool has_intents(void)
 {
-	size_t accounts = commit_finish_pending(&world.op, commit);
+	commit_finish_pending(&world.op, commit);
 	struct commit_account *account = account_get(commit, world.account);
-	const bool has_any = accounts || account->head.intents.count;
+	const bool has_any = account->head.intents.count;
 	account_put(commit, account);
 	return has_any;
 }

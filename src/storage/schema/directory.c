@@ -26,7 +26,9 @@ ROW(user_row, user,
 	COLUMN(user, has_confirmed_rights, COLUMN_U8),
 	COLUMN(user, was_renamed, COLUMN_U8),
 	COLUMN(user, has_left, COLUMN_U8),
-	COLUMN(user, is_locked, COLUMN_U8));
+	COLUMN(user, is_locked, COLUMN_U8),
+	COLUMN(user, former_account, COLUMN_UUID),
+	COLUMN(user, renamed_from, COLUMN_TEXT));
 
 ROW(domain_row, domain,
 	COLUMN(domain, revision, COLUMN_U32),
@@ -41,7 +43,8 @@ ROW(domain_row, domain,
 	COLUMN(domain, may_have_aliases, COLUMN_U8),
 	COLUMN(domain, is_on_old_server, COLUMN_U8),
 	COLUMN(domain, tenant, COLUMN_TEXT),
-	COLUMN(domain, is_elsewhere, COLUMN_U8));
+	COLUMN(domain, is_elsewhere, COLUMN_U8),
+	COLUMN(domain, is_leaving, COLUMN_U8));
 
 ROW(alias_row, alias,
 	COLUMN(alias, revision, COLUMN_U32),

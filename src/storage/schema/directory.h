@@ -31,6 +31,10 @@ struct user {
 	uint8_t was_renamed; /* of a deleted user: a rename has made the address an alias */
 	uint8_t has_left;    /* disabled by the procedure for a leaver */
 	uint8_t is_locked;   /* disabled by the operator; from feature level 5 on */
+	/* From feature level 6 on. Each is set while an operation of several steps is unfinished.
+	 */
+	struct uuid former_account; /* was replaced by an empty one, and has yet to be removed */
+	struct slice renamed_from;  /* that user may still exist, with the same account */
 };
 
 extern const struct table user_table;
@@ -58,6 +62,8 @@ struct domain {
 	/* From feature level 5 on. */
 	struct slice tenant;  /* empty: it is the operator's. A deleted domain keeps it. */
 	uint8_t is_elsewhere; /* our own mail to it follows its MX records */
+	/* From feature level 6 on. */
+	uint8_t is_leaving; /* it is being removed, and takes no new user or alias */
 };
 
 extern const struct table domain_table;

@@ -7,16 +7,19 @@
 enum table_owner {
 	OWNER_UNDECLARED,
 	OWNER_SERVER,
+	/* jobs/lifecycle/domain.c has a step for it, which its test enforces. */
 	OWNER_DOMAIN,
 	/* The partition is an account's id, and the removal of its user clears it. */
 	OWNER_USER,
 	/* A user's, under another key. jobs/lifecycle has a step for it. */
 	OWNER_USER_BY_STEP,
+	/* Some rows are as OWNER_USER_BY_STEP, and some as OWNER_DOMAIN. */
+	OWNER_USER_OR_DOMAIN,
 	/* The rows go with their message or folder. */
 	OWNER_MAIL,
 	/* They outlast their user until they expire. */
 	OWNER_EXPIRY,
-	/* They outlast their user, so that a late write or merge cannot bring the account back. */
+	/* They outlast their owner, so that a late write or merge cannot bring it back. */
 	OWNER_TOMBSTONE,
 };
 

@@ -55,15 +55,15 @@
 	X(blob_candidate,      MAIL,          LEFT_OUT) \
 	X(dirty,               SERVER,        LEFT_OUT) \
 	X(user,                TOMBSTONE,     COPIED) \
-	X(domain,              DOMAIN,        COPIED) \
+	X(domain,              TOMBSTONE,     COPIED) \
 	X(tenant,              SERVER,        COPIED) \
 	X(alias,               USER_BY_STEP,  COPIED) \
-	X(directory,           USER_BY_STEP,  COPIED) \
+	X(directory,           USER_OR_DOMAIN, COPIED) \
 	X(probe,               SERVER,        LEFT_OUT) \
 	X(node,                SERVER,        LEFT_OUT) \
 	X(vault,               MAIL,          IN_IMAGE) \
 	X(task,                SERVER,        LEFT_OUT) \
-	X(admin_token,         USER_BY_STEP,  COPIED) \
+	X(admin_token,         USER_OR_DOMAIN, COPIED) \
 	X(user_token,          USER,          COPIED) \
 	X(push_subscription,   USER,          COPIED) \
 	X(push_key,            SERVER,        COPIED) \
@@ -96,7 +96,7 @@
 	X(sieve_memory,        EXPIRY,        LEFT_OUT) \
 	X(quota_warning,       USER,          LEFT_OUT) \
 	X(quota_policy,        DOMAIN,        COPIED) \
-	X(rule_list,           USER_BY_STEP,  COPIED) \
+	X(rule_list,           USER_OR_DOMAIN, COPIED) \
 	X(greylist,            SERVER,        LEFT_OUT) \
 	X(repository_day,      SERVER,        COPIED) \
 	X(repository_mail,     SERVER,        WITH_CONTENT) \
@@ -106,14 +106,14 @@
 	X(ldap_account,        USER_BY_STEP,  COPIED) \
 	X(delegated_to,        USER,          COPIED) \
 	X(sts_policy,          SERVER,        LEFT_OUT) \
-	X(sending_limit,       USER_BY_STEP,  COPIED) \
+	X(sending_limit,       USER_OR_DOMAIN, COPIED) \
 	X(sent_count,          EXPIRY,        LEFT_OUT) \
 	X(mail_log,            EXPIRY,        LEFT_OUT) \
 	X(mail_count,          SERVER,        LEFT_OUT) \
 	X(last_login,          USER,          LEFT_OUT) \
 	X(sender_report,       DOMAIN,        LEFT_OUT) \
 	X(totp,                USER,          COPIED) \
-	X(retention,           USER_BY_STEP,  COPIED) \
+	X(retention,           USER_OR_DOMAIN, COPIED) \
 	X(restore_mark,        SERVER,        LEFT_OUT) \
 	X(known_damage,        USER,          LEFT_OUT) \
 	X(equal_body,          EXPIRY,        LEFT_OUT) \

@@ -127,8 +127,9 @@ struct user_info {
 	struct slice password;       /* the hash, as in struct login */
 	uint64_t successor_since_us; /* not 0: until then, the address was another account's */
 	bool has_confirmed_rights;
-	bool has_left;  /* user_mark_as_left */
-	bool is_locked; /* disabled by the operator */
+	bool has_left;                    /* user_mark_as_left */
+	bool is_locked;                   /* disabled by the operator */
+	struct account_id former_account; /* not nil: see replacement.h */
 };
 
 /* Stored. */
@@ -168,8 +169,6 @@ struct password_record {
 MUST_CHECK struct error *domain_create(struct op *op, struct accounts *accounts, struct slice name);
 MUST_CHECK struct error *domain_add(
 	struct op *op, struct accounts *accounts, struct slice name, bool is_elsewhere);
-/* ERR_INVALID while it has users or aliases. */
-MUST_CHECK struct error *domain_delete(struct op *op, struct accounts *accounts, struct slice name);
 MUST_CHECK struct error *domain_get(struct op *op, struct accounts *accounts, struct slice name,
 	struct domain_info *ret_domain);
 /* part->domain must be empty. */
@@ -188,8 +187,6 @@ struct new_user {
 	const struct password_record *password;
 	struct quota_limits quota;
 	bool is_disabled;
-	bool is_locked;
-	bool is_replacement;       /* of a user who was just removed, so no limit applies */
 	struct account_id account; /* the id of the new account; nil: any */
 };
 

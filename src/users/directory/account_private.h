@@ -7,6 +7,11 @@
 #include "base/hash_map.h"
 #include "base/sync.h"
 #include "storage/schema/directory.h"
+#include "storage/schema/feature_level.h"
+
+/* A record says which removal, rename or replacement is unfinished. Older nodes would ignore that.
+ */
+#define FEATURE_UNFINISHED_MARKS FEATURE_LEVEL_6
 
 enum record_state { RECORD_LIVE = 0, RECORD_DELETED = 1, USER_DISABLED = 2, USER_LEAVING = 3 };
 
@@ -36,6 +41,12 @@ void user_retire(struct user *user);
 /* For a record that replaces `before` under one address. `before` is zeroed if there was none. */
 void user_succeed(struct user *user, const struct user *before);
 bool user_is_from_ldap(const struct user *user);
+
+/* Create and remove the mailboxes or the maildrop behind a user. */
+MUST_CHECK struct error *user_make_account(struct op *op, struct accounts *accounts,
+	struct account_id account, struct slice name, bool is_away);
+MUST_CHECK struct error *user_remove_account(
+	struct op *op, struct accounts *accounts, struct account_id account, struct slice name);
 
 /* After an alias got these stored targets: adds them to the index of group members. */
 MUST_CHECK struct error *groups_index_targets(struct op *op, struct accounts *accounts,
@@ -103,6 +114,9 @@ static inline struct slice domain_of(struct slice address)
 }
 
 MUST_CHECK struct error *domain_must_exist(
+	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_domain);
+/* The same for a new user or alias. ERR_NOT_FOUND also while the domain is being removed. */
+MUST_CHECK struct error *domain_must_take_names(
 	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_domain);
 /* The same for a mail's recipient: a domain may have gone moments ago, when it had no users left.
  * It is cached, and so comes without alias_of and patterns.

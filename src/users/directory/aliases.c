@@ -140,13 +140,13 @@ static struct error *change_alias(struct op *op, struct accounts *accounts, stru
 	struct slice encoded;
 	bool found;
 	TRY(address_normalise(op, accounts, address, &parsed));
-	TRY(domain_must_exist(op, accounts, parsed.domain, &domain));
+	TRY(domain_must_take_names(op, accounts, parsed.domain, &domain));
 	TRY(record_read(op, accounts, &user_table, parsed.text, &user, &encoded, &found));
 	if (found && user.state != RECORD_DELETED)
 		return op_fail(op, ERR_EXISTS, "a user with this address already exists");
 	TRY(store_targets(op, accounts, parsed.text, targets, edit, false));
 	/* The domain may have been removed meanwhile; see the same check in user_add. */
-	struct error *err = domain_must_exist(op, accounts, parsed.domain, &domain);
+	struct error *err = domain_must_take_names(op, accounts, parsed.domain, &domain);
 	if (!err || err->kind != ERR_NOT_FOUND)
 		return NULL;
 	TRY(alias_delete(op, accounts, parsed.text));

@@ -6,6 +6,7 @@
 #include "users/directory/srs.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
+#include "users/directory/domain_removal.h"
 #include "testing/mail_world.h"
 
 #define ALICE SLICE("alice@example.org")
@@ -322,7 +323,9 @@ static void act(struct meeting *meeting, bool creates)
 	struct accounts *accounts = meeting->w->accounts;
 	/* Either request may be refused; the test checks the state afterwards. */
 	struct error *err = creates ? user_create(&op, accounts, meeting->user, &password, NULL)
-				    : domain_delete(&op, accounts, meeting->domain);
+				    : domain_begin_removal(&op, accounts, meeting->domain);
+	if (!creates && !err)
+		err = domain_end_removal(&op, accounts, meeting->domain);
 	(void)err;
 }
 

@@ -16,6 +16,16 @@ struct error *domain_must_exist(
 	return NULL;
 }
 
+struct error *domain_must_take_names(
+	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_domain)
+{
+	TRY(domain_must_exist(op, accounts, name, ret_domain));
+	return ret_domain->is_leaving
+		       ? op_fail(op, ERR_NOT_FOUND, "the domain " SLICE_FMT " is being removed",
+				 SLICE_ARG(name))
+		       : NULL;
+}
+
 struct error *domain_read_cached(
 	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_domain)
 {
@@ -81,7 +91,9 @@ static struct error *make_domain(struct op *op, void *row, bool found, void *con
 {
 	struct domain *domain = row;
 	if (found && domain->state == RECORD_LIVE)
-		return op_fail(op, ERR_EXISTS, "the domain already exists");
+		return op_fail(op, ERR_EXISTS,
+			domain->is_leaving ? "the domain is being removed; repeat its removal first"
+					   : "the domain already exists");
 	uint32_t revision = domain->revision;
 	*domain = (struct domain){.revision = revision,
 		.created_us = clock_realtime_us(),
@@ -139,70 +151,6 @@ struct error *domain_add(
 	TRY(directory_list_name(
 		op, accounts, DIRECTORY_DOMAIN, domain, (struct account_id){0}, true));
 	return record_change(op, accounts, &change);
-}
-
-static struct error *remove_domain(struct op *op, void *row, bool found, void *context)
-{
-	(void)context;
-	struct domain *domain = row;
-	if (!found || domain->state != RECORD_LIVE)
-		return op_fail(op, ERR_NOT_FOUND, "no such domain");
-	domain->state = RECORD_DELETED;
-	return NULL;
-}
-
-static struct error *must_be_empty(struct op *op, struct accounts *accounts,
-	enum directory_kind kind, struct slice domain, const char *what)
-{
-	struct list_part first = {.domain = domain};
-	TRY(directory_each(op, accounts, kind, &first, NULL, NULL));
-	return first.has_more ? op_fail(op, ERR_INVALID, "the domain still has %s", what) : NULL;
-}
-
-static struct error *nobody_may_be_in_it(
-	struct op *op, struct accounts *accounts, struct slice domain)
-{
-	TRY(must_be_empty(op, accounts, DIRECTORY_USER, domain, "users"));
-	return must_be_empty(op, accounts, DIRECTORY_ALIAS, domain, "aliases");
-}
-
-static struct error *restore_domain(struct op *op, void *row, bool found, void *context)
-{
-	(void)op;
-	(void)found;
-	(void)context;
-	((struct domain *)row)->state = RECORD_LIVE;
-	return NULL;
-}
-
-struct error *domain_delete(struct op *op, struct accounts *accounts, struct slice name)
-{
-	struct domain row;
-	struct slice domain;
-	TRY(domain_normalise(op, name, &domain));
-	TRY(nobody_may_be_in_it(op, accounts, domain));
-	TRY(domain_must_have_no_alias(op, accounts, domain));
-	TRY(domain_may_leave_tenant(op, accounts, domain));
-	struct record_change change = {.table = &domain_table,
-		.name = domain,
-		.row = &row,
-		.revision = &row.revision,
-		.change = remove_domain};
-	TRY(record_change(op, accounts, &change));
-	recent_forget(&accounts->domains);
-	/* A user or an alias may have been added meanwhile. If so, the domain is restored. */
-	struct error *err = nobody_may_be_in_it(op, accounts, domain);
-	if (err) {
-		change.change = restore_domain;
-		TRY(record_change(op, accounts, &change));
-		return err;
-	}
-	if (row.tenant.len)
-		TRY(tenant_release_domain(op, accounts, row.tenant, domain));
-	if (row.is_on_old_server)
-		TRY(residence_forget_relayed(op, accounts, domain));
-	return directory_list_name(
-		op, accounts, DIRECTORY_DOMAIN, domain, (struct account_id){0}, false);
 }
 
 struct error *domain_get(

@@ -49,7 +49,7 @@ static struct error *check(struct op *op, struct renaming *r)
 		return op_fail(
 			op, ERR_INVALID, "the user's move from the old server is not finished");
 	r->account.uuid = r->user.account_id;
-	TRY(domain_must_exist(op, r->accounts, domain_of(r->to), &domain));
+	TRY(domain_must_take_names(op, r->accounts, domain_of(r->to), &domain));
 	TRY(user_read(op, r->accounts, r->to, &other));
 	if (other.state != RECORD_DELETED && !uuid_equal(other.account_id, r->account.uuid) &&
 		!r->ignores_user)
@@ -106,6 +106,13 @@ static struct error *copy_user(struct op *op, void *row, bool found, void *conte
 	*user = r->user;
 	user_succeed(user, &before);
 	user->may_forward = false;
+	user->renamed_from = features_allow(FEATURE_UNFINISHED_MARKS) ? r->from : SLICE_NONE;
+	return NULL;
+}
+
+static struct error *forget_old_address(struct op *op, void *row, bool found, void *context)
+{
+	((struct user *)row)->renamed_from = SLICE_NONE;
 	return NULL;
 }
 
@@ -264,27 +271,52 @@ static struct error *take_steps(struct op *op, struct renaming *r)
 	if (accounts->on_rename)
 		TRY(accounts->on_rename(op, accounts, r->account, r->from));
 	TRY(change(op, r, &user_table, r->from, retire_user));
-	return overrides_delete(op, accounts, r->from, &r->user);
+	TRY(overrides_delete(op, accounts, r->from, &r->user));
+	return change(op, r, &user_table, r->to, forget_old_address);
 }
 
-/* *ret_other: the second user of an unfinished rename from or to this name; empty if none. */
+/* Empties *inout_other unless it is a second user of the account. */
+static struct error *verify_other_name(struct op *op, struct accounts *accounts, struct slice name,
+	struct account_id account, struct slice *inout_other)
+{
+	struct user other = {.state = RECORD_DELETED};
+	if (inout_other->len && !slice_equal(*inout_other, name))
+		TRY(user_read(op, accounts, *inout_other, &other));
+	if (other.state == RECORD_DELETED || !uuid_equal(other.account_id, account.uuid))
+		*inout_other = SLICE_NONE;
+	return NULL;
+}
+
+/* It reads only the directory, so that access can be ended while the account is unreadable. */
+struct error *user_find_other_name(
+	struct op *op, struct accounts *accounts, struct slice name, struct slice *ret_other)
+{
+	struct user user;
+	struct slice *targets;
+	size_t count = 0;
+	bool found;
+	TRY(user_read(op, accounts, name, &user));
+	const struct account_id account = {user.account_id};
+	*ret_other = user.renamed_from;
+	TRY(verify_other_name(op, accounts, name, account, ret_other));
+	if (ret_other->len)
+		return NULL;
+
+	TRY(alias_find(op, accounts, name, &targets, &count, &found));
+	*ret_other = found && count == 1 ? targets[0] : SLICE_NONE;
+	return verify_other_name(op, accounts, name, account, ret_other);
+}
+
+/* Also finds the old name of a rename that began below feature level 6, while the account has it.
+ */
 static struct error *find_other_name(struct op *op, struct accounts *accounts, struct slice name,
 	struct account_id account, struct slice *ret_other)
 {
-	struct slice *targets;
-	struct user other;
-	size_t count = 0;
-	bool found;
-	TRY(alias_find(op, accounts, name, &targets, &count, &found));
-	if (found && count == 1)
-		*ret_other = targets[0];
-	else
-		TRY(account_address(op, accounts, account, ret_other));
-	TRY(user_read(op, accounts, *ret_other, &other));
-	if (slice_equal(*ret_other, name) || other.state == RECORD_DELETED ||
-		!uuid_equal(other.account_id, account.uuid))
-		*ret_other = SLICE_NONE;
-	return NULL;
+	TRY(user_find_other_name(op, accounts, name, ret_other));
+	if (ret_other->len)
+		return NULL;
+	TRY(unless_missing(account_address(op, accounts, account, ret_other)));
+	return verify_other_name(op, accounts, name, account, ret_other);
 }
 
 static struct error *unfinished(struct op *op, struct slice other)

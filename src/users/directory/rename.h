@@ -24,6 +24,11 @@ MUST_CHECK struct error *user_check_rename(
 MUST_CHECK struct error *user_move(
 	struct op *op, struct accounts *accounts, struct slice from, struct slice to);
 
+/* *ret_other: the second user of an unfinished rename from or to this normalised name; empty if
+ * there is none. Whatever ends access must end it for both. */
+MUST_CHECK struct error *user_find_other_name(
+	struct op *op, struct accounts *accounts, struct slice name, struct slice *ret_other);
+
 /* ERR_INVALID if an unfinished rename has left the account with a second user. Removing either
  * would take the other's mail. */
 MUST_CHECK struct error *user_must_be_sole_name(

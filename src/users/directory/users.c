@@ -109,6 +109,7 @@ static void set_password(struct user *user, const struct password_record *passwo
 void user_retire(struct user *user)
 {
 	user->state = RECORD_DELETED;
+	user->renamed_from = SLICE_NONE;
 	set_password(user, &(struct password_record){0});
 }
 
@@ -131,7 +132,6 @@ static struct error *make_user(struct op *op, void *row, bool found, void *conte
 	const struct user before = *user;
 	*user = (struct user){.account_id = making->account.uuid,
 		.state = making->user->is_disabled ? USER_DISABLED : RECORD_LIVE,
-		.is_locked = making->user->is_locked,
 		.quota_bytes = making->user->quota.bytes,
 		.quota_count = making->user->quota.count,
 		.move_state = making->is_away ? LIVES_AWAY : LIVES_HERE,
@@ -152,7 +152,16 @@ static struct error *must_be_free(struct op *op, struct accounts *accounts, stru
 	return NULL;
 }
 
-static struct error *remove_account(
+struct error *user_make_account(struct op *op, struct accounts *accounts, struct account_id account,
+	struct slice name, bool is_away)
+{
+	struct maildrops *drops = mail_store_maildrops(accounts->store);
+	TRY(drops ? maildrop_create(op, drops, account, name)
+		  : mail_store_make_account(op, accounts->store, account, name));
+	return is_away ? account_lock(op, accounts->store, account) : NULL;
+}
+
+struct error *user_remove_account(
 	struct op *op, struct accounts *accounts, struct account_id account, struct slice name)
 {
 	struct maildrops *drops = mail_store_maildrops(accounts->store);
@@ -170,7 +179,7 @@ static struct error *yield_to_winner(
 		return NULL;
 	TRY(directory_list_name(
 		op, accounts, DIRECTORY_USER, name, (struct account_id){winner.account_id}, true));
-	return remove_account(op, accounts, account, name);
+	return user_remove_account(op, accounts, account, name);
 }
 
 static struct error *write_new_user(struct op *op, struct accounts *accounts,
@@ -194,7 +203,7 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 	TRY(address_normalise(op, accounts, user->address, &parsed));
 	if (parsed.detail.len)
 		return op_fail(op, ERR_INVALID, "a user's address must not contain +detail");
-	TRY(domain_must_exist(op, accounts, parsed.domain, &domain));
+	TRY(domain_must_take_names(op, accounts, parsed.domain, &domain));
 	TRY(must_be_free(op, accounts, parsed.text));
 	struct slice encoded;
 	bool found;
@@ -202,18 +211,13 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 	if (found && row.state != RECORD_DELETED)
 		return op_fail(op, ERR_EXISTS, "the user already exists");
 	/* Who is in LDAP is the operator's decision, and their mail must not bounce. */
-	const bool is_limited =
-		!user->is_replacement && !slice_equal(user->password->password, LDAP_PASSWORD_MARK);
+	const bool is_limited = !slice_equal(user->password->password, LDAP_PASSWORD_MARK);
 	if (is_limited)
 		TRY(tenant_check_room(op, accounts, domain.tenant, 1));
 	/* Create the account first: after a crash, an account without a user is harmless, but a
 	 * user without an account is not. */
-	struct maildrops *drops = mail_store_maildrops(accounts->store);
-	TRY(drops ? maildrop_create(op, drops, making.account, parsed.text)
-		  : mail_store_make_account(op, accounts->store, making.account, parsed.text));
 	making.is_away = domain.is_on_old_server;
-	if (making.is_away)
-		TRY(account_lock(op, accounts->store, making.account));
+	TRY(user_make_account(op, accounts, making.account, parsed.text, making.is_away));
 	struct record_change change = {.table = &user_table,
 		.name = parsed.text,
 		.row = &row,
@@ -226,9 +230,9 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 	if (ret_account)
 		*ret_account = making.account;
 	/* The domain may have been removed meanwhile. We write the user and then read the domain,
-	 * and domain_delete does the reverse, so at least one of us sees the other. The same holds
-	 * for two users who take a tenant's last place. */
-	struct error *err = domain_must_exist(op, accounts, parsed.domain, &domain);
+	 * and domain_begin_removal does the reverse, so at least one of us sees the other. The same
+	 * holds for two users who take a tenant's last place. */
+	struct error *err = domain_must_take_names(op, accounts, parsed.domain, &domain);
 	if (!err && is_limited)
 		err = tenant_check_room(op, accounts, domain.tenant, 0);
 	if (!err || (err->kind != ERR_NOT_FOUND && err->kind != ERR_LIMIT))
@@ -299,6 +303,34 @@ static struct error *override_user(
 		editing->password ? OVERRIDE_PASSWORD : OVERRIDE_DISABLING, &user);
 }
 
+static struct error *write_edit(struct op *op, struct accounts *accounts, struct slice name,
+	struct editing *editing, struct user *ret_row)
+{
+	struct error *err = record_change(op, accounts,
+		&(struct record_change){
+			&user_table, name, ret_row, &ret_row->revision, edit_user, editing});
+	bool ends_access = editing->password || (editing->enabled && !*editing->enabled);
+	if (err && (err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT) && ends_access &&
+		overrides_are_allowed(accounts))
+		err = override_user(op, accounts, name, editing);
+	TRY(err);
+	recent_forget(&accounts->quotas);
+	recent_forget(&accounts->recipients);
+	return NULL;
+}
+
+/* During a rename the account has two users, and each can log in. Without this, the other one would
+ * keep a stolen password, or undo the change when the rename is repeated. */
+static struct error *edit_other_name(
+	struct op *op, struct accounts *accounts, struct slice name, struct editing *editing)
+{
+	struct slice other;
+	TRY(user_find_other_name(op, accounts, name, &other));
+	struct error *err =
+		other.len ? write_edit(op, accounts, other, editing, &(struct user){0}) : NULL;
+	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
+}
+
 static struct error *change_user(
 	struct op *op, struct accounts *accounts, struct slice address, struct editing *editing)
 {
@@ -306,20 +338,9 @@ static struct error *change_user(
 	struct address parsed;
 	struct user row;
 	TRY(address_normalise(op, accounts, address, &parsed));
-	struct record_change change = {.table = &user_table,
-		.name = parsed.text,
-		.row = &row,
-		.revision = &row.revision,
-		.change = edit_user,
-		.context = editing};
-	struct error *err = record_change(op, accounts, &change);
-	bool ends_access = editing->password || (editing->enabled && !*editing->enabled);
-	if (err && (err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT) && ends_access &&
-		overrides_are_allowed(accounts))
-		err = override_user(op, accounts, parsed.text, editing);
-	TRY(err);
-	recent_forget(&accounts->quotas);
-	recent_forget(&accounts->recipients);
+	TRY(write_edit(op, accounts, parsed.text, editing, &row));
+	if (!editing->leave && !editing->remove)
+		TRY(edit_other_name(op, accounts, parsed.text, editing));
 	if (editing->password)
 		account_note_setting(op, accounts->store, editing->account, "changed the password");
 	if (editing->enabled)
@@ -329,16 +350,16 @@ static struct error *change_user(
 		return NULL;
 	/* The record is deleted last. If a step fails, the user still exists as leaving, and the
 	 * removal can be repeated. */
-	TRY(remove_account(op, accounts, editing->account, parsed.text));
+	TRY(user_remove_account(op, accounts, editing->account, parsed.text));
 	TRY(overrides_delete(op, accounts, parsed.text, &row));
-	err = forward_delete(op, accounts, parsed.text);
+	struct error *err = forward_delete(op, accounts, parsed.text);
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
 	TRY(ldap_binding_remove(op, accounts, editing->account));
 	TRY(directory_list_name(
 		op, accounts, DIRECTORY_USER, parsed.text, editing->account, false));
 	editing->is_last_step = true;
-	return record_change(op, accounts, &change);
+	return write_edit(op, accounts, parsed.text, editing, &row);
 }
 
 /* Only the leaver's record keeps the entry's password out. */
@@ -504,7 +525,8 @@ static void fill_info(struct slice name, const struct user *user, struct user_in
 		.successor_since_us = user->successor_since_us,
 		.has_confirmed_rights = user->has_confirmed_rights,
 		.is_locked = user->is_locked,
-		.has_left = user->has_left};
+		.has_left = user->has_left,
+		.former_account.uuid = user->former_account};
 }
 
 struct error *user_get(

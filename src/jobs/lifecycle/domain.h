@@ -1,0 +1,28 @@
+#pragma once
+
+/* Removes a domain with all that it owns. After an error, repeat the call. Any thread. */
+
+#include "storage/schema/table.h"
+#include "users/directory/account.h"
+
+/* Everything is borrowed. */
+struct domain_lifecycle {
+	struct slice name; /* normalised */
+	struct accounts *accounts;
+	struct engine *engine;
+	struct dkim_signer *signer;
+	struct rule_lists *rule_lists;
+	struct admin_tokens *admin_tokens;
+};
+
+/* ERR_INVALID while it has users or aliases. A legal hold on the name stays. */
+MUST_CHECK struct error *lifecycle_remove_domain(
+	struct op *op, const struct domain_lifecycle *life);
+
+/* Call it before adding a domain. It clears what the name's last owner may have left, because an
+ * earlier release was interrupted or a request overlapped the removal. */
+MUST_CHECK struct error *lifecycle_prepare_domain(
+	struct op *op, const struct domain_lifecycle *life);
+
+/* Does a removal have a step for this table? */
+bool lifecycle_clears_for_domain(const struct table *table);
