@@ -14,6 +14,7 @@ static const struct {
 	unsigned status;
 	bool shows_message; /* else the client gets `standard`, and the details are only logged */
 	const char *standard;
+	bool says_unchanged; /* unless the request may have written */
 } answers[] = {
 	[ERR_INVALID] = {MHD_HTTP_UNPROCESSABLE_CONTENT, true, "invalid request"},
 	[ERR_DENIED] = {MHD_HTTP_FORBIDDEN, true, "not allowed"},
@@ -21,10 +22,8 @@ static const struct {
 	[ERR_EXISTS] = {MHD_HTTP_CONFLICT, true, "already exists"},
 	[ERR_LIMIT] = {MHD_HTTP_INSUFFICIENT_STORAGE, true, "limit exceeded"},
 	[ERR_CONFLICT] = {MHD_HTTP_CONFLICT, false, "changed concurrently; try again"},
-	[ERR_UNAVAILABLE] = {MHD_HTTP_SERVICE_UNAVAILABLE, false,
-		"the store is unavailable; nothing was changed"},
-	[ERR_TIMEOUT] = {MHD_HTTP_SERVICE_UNAVAILABLE, false,
-		"the request timed out; nothing was changed"},
+	[ERR_UNAVAILABLE] = {MHD_HTTP_SERVICE_UNAVAILABLE, false, "the store is unavailable", true},
+	[ERR_TIMEOUT] = {MHD_HTTP_SERVICE_UNAVAILABLE, false, "the request timed out", true},
 	[ERR_UNCERTAIN] = {MHD_HTTP_SERVICE_UNAVAILABLE, false, "the outcome is not yet known"},
 	[ERR_CORRUPT] = {MHD_HTTP_INTERNAL_SERVER_ERROR, false, "stored data is damaged"},
 	[ERR_CANCELLED] = {MHD_HTTP_SERVICE_UNAVAILABLE, false, "the server is stopping"},
@@ -301,7 +300,11 @@ static struct error *run_route(struct admin_request *request)
 	TRY(check_scope(request));
 	TRY(admin_check_pop3_profile(request));
 	request->op.actor = actor_of(request);
-	TRY(confirm_removal(request, request->route->handler(request)));
+
+	const uint64_t writes = engine_possible_writes();
+	struct error *err = request->route->handler(request);
+	request->op.may_have_written |= engine_possible_writes() != writes;
+	TRY(confirm_removal(request, err));
 	if (request->op.has_unsent_change)
 		request->warning = features_allow(FEATURE_LEVEL_2) ? UNSENT
 					   "; `holdfastctl health` reports this until it has"
@@ -341,6 +344,24 @@ void admin_refuse(struct admin_request *request, unsigned status, const char *de
 	write_json(request, "application/problem+json");
 }
 
+/* An error's kind describes only the last request to a store, so the operation says what the
+ * earlier ones may have done. */
+static const char *explain(struct admin_request *request, const struct error *err)
+{
+	struct arena *arena = &request->op.arena;
+	if (answers[err->kind].shows_message)
+		return err->message;
+
+	const char *standard = answers[err->kind].standard;
+	if (changes_something(request) &&
+		(request->op.may_have_written || err->kind == ERR_UNCERTAIN))
+		return arena_printf(
+			arena, "%s; the request may be partly done, and can be repeated", standard);
+	return answers[err->kind].says_unchanged
+		       ? arena_printf(arena, "%s; nothing was changed", standard)
+		       : standard;
+}
+
 void admin_answer_error(struct admin_request *request, const struct error *err)
 {
 	if (!request->status)
@@ -348,7 +369,7 @@ void admin_answer_error(struct admin_request *request, const struct error *err)
 	bool shown = answers[err->kind].shows_message;
 	if (!shown)
 		log_error(&request->op, "admin-failed", FIELD_ERROR(&request->op, err));
-	const char *detail = shown ? err->message : answers[err->kind].standard;
+	const char *detail = explain(request, err);
 	/* A caller that is not restricted to one domain may see the cause. */
 	if (err->kind == ERR_UNAVAILABLE && request->caller.role > ADMIN_OPEN &&
 		!request->caller.domains.len)

@@ -45,7 +45,9 @@ static struct error *send_request(
 	inner.text = buf_in(&inner.op.arena);
 	set_target(&inner, v1);
 	add_argument(&inner, "after", after);
+	inner.op.may_have_written = outer->op.may_have_written;
 	admin_answer(&inner);
+	outer->op.may_have_written = inner.op.may_have_written;
 	if (inner.status >= 400) {
 		err = james_fail(call, inner.status, SLICE_FMT,
 			SLICE_ARG(james_text(inner.answer, "detail")));

@@ -4,6 +4,7 @@
 #include "users/auth/ldap_backend.h"
 #include "users/auth/password.h"
 #include "base/sync.h"
+#include "mail/store/store.h"
 #include "admin/admin_private.h"
 
 /* How many users are added concurrently. Each takes several writes in sequence, and concurrent
@@ -159,6 +160,7 @@ static void note(struct batch *batch, size_t index, const struct error *err, boo
 {
 	AUTO_LOCK(&batch->lock);
 	struct op *op = &batch->request->op;
+	op->may_have_written |= engine_possible_writes() != 0; /* by this thread, which is new */
 	batch->there += !err && is_there;
 	batch->added += !err && !is_there;
 	if (err && is_of_the_user(err))
