@@ -44,13 +44,15 @@ static const char *const step_names[] = {[SUSPECT_QUEUE] = "queue",
 	[SUSPECT_ATTACHMENTS] = "attachments",
 	[SUSPECT_REPORT] = "report",
 	[SUSPECT_INTAKE] = "intake",
-	[SUSPECT_EVENT] = "event"};
+	[SUSPECT_EVENT] = "event",
+	[SUSPECT_APPEND] = "append"};
 
 static struct mutex lock = MUTEX_INIT;
 static struct condition turn_ended;
 static struct record *record;
 static uint64_t turn, turn_ends_ns;
 static _Thread_local uint64_t own_turn;
+static _Thread_local unsigned own_steps;
 
 static void forget_crashes(void)
 {
@@ -187,8 +189,10 @@ enum suspect_verdict suspect_enter(struct suspect_guard *guard)
 	if (record && guard->crashes && !take_turn(guard))
 		return SUSPECT_WAITS;
 	guard->slot = find_slot(guard->step, guard->id, true);
-	if (guard->slot)
+	if (guard->slot) {
 		guard->slot->workers++;
+		own_steps++;
+	}
 	if (record && guard->sender.len && guard->crashes == SUSPECT_CRASHES_MAX - 1)
 		note_sender(guard);
 	crash_context.step = step_names[guard->step];
@@ -208,6 +212,7 @@ void suspect_leave(struct suspect_guard *guard)
 	AUTO_LOCK(&lock);
 	if (guard->slot) {
 		guard->slot->workers--;
+		own_steps--;
 		guard->slot->crashes = 0;
 		crash_context.step = NULL;
 	}
@@ -217,6 +222,11 @@ void suspect_leave(struct suspect_guard *guard)
 	}
 	guard->slot = NULL;
 	guard->turn = 0;
+}
+
+bool suspect_is_guarded(void)
+{
+	return own_steps;
 }
 
 struct uuid suspect_id_of(struct slice owner, struct slice bytes)
@@ -247,14 +257,18 @@ void suspects_find_faults(struct health_report *report)
 	AUTO_LOCK(&lock);
 	for (size_t i = 0; record && i < ARRAY_SIZE(record->slots); i++) {
 		const struct suspect_slot *slot = &record->slots[i];
-		if (slot->step != SUSPECT_INTAKE || slot->crashes < SUSPECT_CRASHES_MAX)
+		const bool is_append = slot->step == SUSPECT_APPEND;
+		if ((slot->step != SUSPECT_INTAKE && !is_append) ||
+			slot->crashes < SUSPECT_CRASHES_MAX)
 			continue;
 		health_report_add_as(report, HEALTH_SERVICE, HEALTH_IS_LOCAL,
 			arena_printf(report->arena,
-				"a mail from <%.255s> is deferred, because the server crashed on "
-				"it %d times (id %s in the log); report the crash, and then "
-				"upgrade or run holdfastctl suspects release",
-				sender_of(slot->id), SUSPECT_CRASHES_MAX,
-				uuid_text(report->arena, slot->id)));
+				"a %s <%.255s> is %s, because the server crashed on it %d times "
+				"(id %s in "
+				"the log); report the crash, and then upgrade or run holdfastctl "
+				"suspects release",
+				is_append ? "message uploaded by" : "mail from",
+				sender_of(slot->id), is_append ? "refused" : "deferred",
+				SUSPECT_CRASHES_MAX, uuid_text(report->arena, slot->id)));
 	}
 }

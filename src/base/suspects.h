@@ -17,6 +17,7 @@ enum suspect_step {
 	SUSPECT_REPORT = 4,
 	SUSPECT_INTAKE = 5, /* with the local deliveries that bypass the queue */
 	SUSPECT_EVENT = 6,
+	SUSPECT_APPEND = 7, /* a message that no other step has brought, such as an upload */
 };
 
 /* Without this, or after it has failed, nothing is noted. Another `version` than the last one
@@ -34,7 +35,8 @@ struct suspect_guard {
 	struct uuid id;
 	unsigned crashes; /* crashes known to the caller; suspect_enter() raises it to this node's
 			     count */
-	struct slice sender; /* for SUSPECT_INTAKE, so that health can name the mail */
+	struct slice sender; /* for SUSPECT_INTAKE and SUSPECT_APPEND, so that health can name the
+				mail */
 	struct suspect_slot *slot;
 	uint64_t turn;
 };
@@ -52,6 +54,9 @@ bool suspect_await(struct suspect_guard *guard);
 /* The process has survived the step, which clears the item. Does nothing unless it ran. */
 void suspect_leave(struct suspect_guard *guard);
 
+/* Is this thread within a step? */
+bool suspect_is_guarded(void);
+
 unsigned suspect_crashes(enum suspect_step step, struct uuid id);
 /* For a caller that keeps the count itself from now on. */
 void suspect_forget(enum suspect_step step, struct uuid id);
@@ -62,5 +67,6 @@ struct uuid suspect_id_of(struct slice owner, struct slice bytes);
 /* Forgets every crash, so that what was set aside runs again. */
 void suspects_release(void);
 
-/* Names the mail that is deferred at intake. The other steps report theirs themselves. */
+/* Names the mail that is deferred at intake, or refused at an append. The other steps report theirs
+ * themselves. */
 void suspects_find_faults(struct health_report *report);

@@ -42,6 +42,7 @@ sources += files(
   'folders/uidls.c',
   'folders/uidvalidity.c',
   'messages/append.c',
+  'messages/append_guard.c',
   'messages/backfill.c',
   'messages/by_date.c',
   'messages/change_flags.c',

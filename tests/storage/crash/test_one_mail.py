@@ -1,7 +1,9 @@
 """A mail or an event that crashes the server costs only itself, and a server that hangs is restarted."""
 
+import base64
 import concurrent.futures
 import contextlib
+import imaplib
 import json
 import re
 import signal
@@ -11,6 +13,7 @@ import subprocess
 
 import pytest
 
+from support import control
 from support.backups import ALICE, BOB, health, until_health, with_users
 from support.patience import until
 from support.planted import Planted
@@ -54,6 +57,35 @@ def test_a_mail_is_deferred_after_three_crashes_until_it_is_released(tmp_path):
         assert 'protocol="smtp" step="intake"' in crashes(server)[0]
         offsets = re.findall(r"holdfastd\+(0x\w+)", crashes(server)[0])
         assert "mailbox_append" in subprocess.check_output(["addr2line", "-fpie", HOLDFASTD, *offsets], text=True)
+
+
+def test_an_upload_is_refused_after_three_crashes_by_any_protocol(tmp_path):
+    def append(server, content):
+        return server.imap().append("Sent", None, None, content.encode())
+
+    def post(server, content):
+        message = {"mailbox": "Sent", "content": base64.b64encode(content.encode()).decode()}
+        return control.request(server.data, "POST", f"/v1/users/{ALICE}/messages", message)
+
+    fault = Planted(tmp_path)
+    with with_users(tmp_path / "server", {}) as server:
+        server.stop()
+        fault.set("abort hemlock")
+        for attempt, upload in enumerate([post, append, append]):
+            with pytest.raises((imaplib.IMAP4.abort, OSError)):
+                upload(server.start(prefix=fault.prefix), POISON.format(attempt))
+            assert server.process.wait(60) == -signal.SIGABRT
+
+        server.start(prefix=fault.prefix)
+        assert f"a message uploaded by <{ALICE}> is refused" in health(server)
+        status, [text] = append(server, POISON.format(3))
+        assert status == "NO" and b"has crashed the server" in text
+        assert post(server, POISON.format(4))[0] == 422
+        assert append(server, SOUND)[0] == "OK"
+
+        fault.clear()
+        server.ctl("suspects", "release")
+        assert append(server, POISON.format(5))[0] == "OK" and "uploaded" not in health(server)
 
 
 def test_an_event_becomes_a_dead_letter_after_three_crashes(tmp_path):

@@ -14,6 +14,7 @@
 #include "mail/store/content/equal_bodies.h"
 #include "storage/blob/blob_by_size.h"
 #include "mail/model/log_journal.h"
+#include "mail/store/messages/append_guard.h"
 #include "mail/store/messages/by_date.h"
 #include "mail/store/messages/keywords.h"
 #include "mail/store/messages/threads.h"
@@ -800,9 +801,11 @@ static struct error *refuse_copy(struct op *op, const struct head *head, void *c
 static struct error *append_messages(struct op *op, struct append *append)
 {
 	const struct append_request *request = append->request;
-	/* Mail that ignores the quota is being restored or recovered, and is not new. */
-	if (append->part_count && !request->ignores_quota)
+	/* Mail that is being restored or recovered is not new, and may be what ends the damage. */
+	if (append->part_count && !request->ignores_quota && ID_IS_NIL(request->origin))
 		TRY(known_damage_admit(op, request->account));
+	__attribute__((cleanup(append_guard_leave))) struct suspect_guard guard = {0};
+	TRY(append_guard_enter(op, request, append->part_count, &guard));
 
 	append->begun_ns = clock_boottime_ns();
 	for (size_t i = 0; i < append->part_count; i++)

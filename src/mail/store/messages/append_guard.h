@@ -1,0 +1,14 @@
+#pragma once
+
+/* Applies base/suspects.h to an append, whichever protocol or task has brought its messages. */
+
+#include "base/suspects.h"
+#include "mail/store/mailbox.h"
+
+/* ERR_INVALID: they have crashed this node too often. The error is permanent, so that an import
+ * goes on with its other messages; the client keeps its own copy. Within another step, such as a
+ * delivery, this does nothing, because that step counts the crash and keeps the mail. */
+MUST_CHECK struct error *append_guard_enter(struct op *op, const struct append_request *requests,
+	size_t count, struct suspect_guard *guard);
+
+void append_guard_leave(struct suspect_guard *guard);
