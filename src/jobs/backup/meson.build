@@ -14,6 +14,7 @@ sources += files(
   'saved_account.c',
   'scrub.c',
   'settings.c',
+  'shared_content.c',
   'staging.c',
   'store.c',
   'survey.c',

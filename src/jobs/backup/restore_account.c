@@ -4,7 +4,7 @@
 #include "jobs/backup/restore_account.h"
 
 #include "jobs/backup/restore_target.h"
-#include "jobs/backup/saved_account.h"
+#include "jobs/backup/shared_content.h"
 #include "mail/store/content/room.h"
 #include "mail/store/messages/keywords.h"
 #include "mail/vault/vault.h"
@@ -415,6 +415,7 @@ static struct error *search_run(struct op *op, struct restoring *r, const struct
 	if (!entry.index_length || entry.is_removed)
 		return NULL;
 	TRY(saved_account_read(op, r->store, &entry, older));
+	TRY(saved_account_add_shared(op, r->store, &manifest, older));
 	struct arena_mark mark = arena_mark(&op->arena);
 	for (size_t i = 0; i < older->message_count && !*ret_advice; i++) {
 		const struct saved_message *saved = &older->messages[i];
@@ -490,9 +491,10 @@ static struct error *restore(struct op *op, struct restoring *r, struct accounts
 	const struct restore_target target = {
 		r->store, &manifest, r->server->mails, accounts, r->request, r->report};
 	TRY(mail_store_require_room(op, r->server->mails, 0));
-	TRY(run_manifest_choose(op, r->store, r->request->run, &manifest));
+	TRY(run_manifest_choose(op, r->store, r->request->chosen_run, &manifest));
 	TRY(restore_find_source(op, &target, &entry));
 	TRY(saved_account_read(op, r->store, &entry, &r->saved));
+	TRY(saved_account_add_shared(op, r->store, &manifest, &r->saved));
 	TRY(restore_find_target(op, &target, &entry, &r->target));
 	TRY(account_require_unlocked(op, r->server->mails, r->target));
 	report_problems(op, r, &manifest, &entry);

@@ -9,7 +9,8 @@
 #include "users/directory/account.h"
 
 struct account_restoration {
-	uint32_t run;           /* 0: the newest */
+	uint32_t run;           /* as the operator gave it; 0: the newest */
+	uint32_t chosen_run;    /* the one that is read */
 	struct slice account;   /* its address or id in the backup */
 	struct slice to;        /* the address of the user who gets the mail */
 	struct slice folder;    /* only this one and those below it; empty: all */

@@ -1,4 +1,5 @@
-/* One step does it all. A repeated one finds what it has restored to be present. */
+/* The first step chooses the run, and the second does the rest. A repeated one finds what it has
+ * restored to be present. */
 
 #include "jobs/task/restore_account_kind.h"
 
@@ -86,6 +87,17 @@ static struct error *recheck_target(struct op *op, struct task_run *run)
 	return task_recheck_damage(op, run, user.account);
 }
 
+/* The cursor keeps the choice, because a run that is made while the task waits may lack the mail.
+ */
+static struct error *choose_run(
+	struct op *op, struct task_run *run, struct backup_store *store, uint32_t wanted)
+{
+	struct run_manifest manifest;
+	TRY(run_manifest_choose(op, store, wanted, &manifest));
+	buf_u32(&run->cursor, manifest.run.number);
+	return NULL;
+}
+
 struct error *task_restore_account_step(struct op *op, struct task_run *run, bool *ret_more)
 {
 	const struct backup_source server = {run->store, NULL, run->pace, run->pace_context};
@@ -107,10 +119,15 @@ struct error *task_restore_account_step(struct op *op, struct task_run *run, boo
 	struct backup_store *store = staging ? backup_store_new_directory(staging) : NULL;
 	if (!store)
 		TRY(backup_store_open(op, &store));
-	struct error *err =
-		backup_restore_account(op, store, &server, run->accounts, &request, &report);
+
+	struct reader cursor = reader_of(buf_as_slice(&run->cursor));
+	*ret_more = !run->cursor.len;
+	request.chosen_run = reader_u32(&cursor);
+	struct error *err = *ret_more ? choose_run(op, run, store, request.run)
+				      : backup_restore_account(op, store, &server, run->accounts,
+						&request, &report);
 	backup_store_close(store);
-	return err ? err : recheck_target(op, run);
+	return err || *ret_more ? err : recheck_target(op, run);
 }
 
 void task_restore_account_end(struct task_run *run)

@@ -136,6 +136,19 @@ def test_mail_is_deferred_while_backups_cannot_save_it(old):
 
 
 @embedded
+def test_restored_mail_is_not_deferred(old):
+    with old.start().imap() as client:
+        expunge(client, "1:3")
+    _, put_back = cut_head(old, ALICE)
+    end_of(old, start_run(old))
+    put_back()
+    assert f"deferred for {ALICE}" in health(old)
+
+    old.ctl("restore-account", ALICE, "--run", "1")
+    assert old.folders(ALICE)["INBOX"]["messages"] == 100
+
+
+@embedded
 def test_rows_that_the_scrub_finds_lost_stay_a_finding(old):
     with old.start().imap() as client:  # until the deliveries have left the head
         client.select()
@@ -163,6 +176,8 @@ def test_lost_content_defers_nothing_and_its_finding_goes_with_the_user(tmp_path
         server.restart().ctl("check", check=False)
         assert end_of(server, start_run(server))["counts"]["failed"]
         server.restart().deliver(noise("new", 100))
+        for kind in ("recount", "solve"):  # they succeed, but read no content
+            run_task(server, kind, ALICE)
         assert f"damaged or missing for {ALICE}" in health(server)
         control.succeed(server.data, "DELETE", f"/v1/users/{ALICE}")
         assert "damaged or missing for" not in health(server.restart())

@@ -183,3 +183,19 @@ def test_a_damaged_body_is_not_joined_and_the_backup_repairs_each_owner(tmp_path
         for user in ALICE, BOB:
             server.ctl("restore-account", user)
         assert (copies(server, ALICE), copies(server, BOB), saved(server)) == (2, 1, 1)
+
+
+@pytest.mark.embedded("it damages the store's files")
+def test_a_run_that_has_a_body_for_one_owner_restores_it_for_each(tmp_path):
+    with with_users(tmp_path / "server", backing_up(tmp_path) | ON) as server:
+        send(server, MAIL, [ALICE])
+        back_up(server)
+        send(server, MAIL, [BOB])
+        flip_bit(largest_file(server.data / "content"))
+        server.restart().ctl("backup", "run", check=False)
+
+        for user in (BOB, ALICE):
+            server.ctl("restore-account", user)
+            with server.imap(user) as client:
+                [content] = fetch_all(client).values()
+            assert content.endswith(BODY)
