@@ -1057,6 +1057,31 @@ static void a_rejoin_requires_a_repair_since_the_return(void **state)
 	}
 }
 
+/* The other generation may have filed the message elsewhere, and a merge would bring it back. */
+static void nothing_is_collected_while_a_generation_is_unmerged(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *a = &w->nodes[A], *b = &w->nodes[B];
+	size_t removed;
+	deliver(a, "1");
+	reconcile(a);
+	set_cut(w, true);
+	deliver(a, "late");
+	order(b, ORDER_FAILOVER, A, B);
+	expunge(b, 1);
+	set_cut(w, false);
+	repair_and_rejoin(w, A);
+
+	assert_null(commit_apply_now(FOR_OP(b), b->store->commit, w->account));
+	mail_world_commit_nothing(b);
+	clock_sleep_ns(2 * NS_PER_MS);
+	assert_null(mail_store_collect_garbage(FOR_OP(b), b->store, 0, NULL, NULL, &removed));
+	assert_int_equal(removed, 0);
+
+	assert_int_equal(reclaim(a) + reclaim(b), 1);
+	assert_string_equal(texts(b, "INBOX"), "late");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -1090,6 +1115,7 @@ int main(void)
 		TEST(catching_up_is_batched_and_saves_its_progress),
 		TEST(a_slow_store_catches_up_in_smaller_pages),
 		TEST(a_rejoin_requires_a_repair_since_the_return),
+		TEST(nothing_is_collected_while_a_generation_is_unmerged),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

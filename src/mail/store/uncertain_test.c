@@ -10,6 +10,7 @@
 #include "mail/repair/repair.h"
 #include "mail/gc/gc.h"
 #include "storage/schema/content.h"
+#include "mail/vault/vault.h"
 #include "storage/schema/dirty.h"
 
 struct world {
@@ -1236,6 +1237,69 @@ static void a_half_applied_expunge_leaves_nothing(void **state)
 	assert_int_equal(blobs_stored(w), 0);
 }
 
+static const struct engine_ops *answering;
+
+/* The head is loaded with a scan, so this refuses only the read that follows a verdict. */
+static struct error *refuse_serial_get(struct engine *engine, struct op *op,
+	const struct table *table, struct slice partition, struct slice key, enum read_level level,
+	bool *ret_found, struct engine_row *ret_row)
+{
+	if (level == READ_SERIAL)
+		return op_fail(op, ERR_UNAVAILABLE, "no quorum");
+	return answering->get(engine, op, table, partition, key, level, ret_found, ret_row);
+}
+
+static void a_resolved_commit_is_acknowledged_only_when_a_quorum_has_it(void **state)
+{
+	static struct engine_ops ops;
+	struct world *w = *state;
+	w->mail.engine->is_shared = true;
+	commit_settings.resolve_budget_ms = 30;
+	answering = w->mail.engine->ops;
+	ops = *answering;
+	ops.get = refuse_serial_get;
+	w->mail.engine->ops = &ops;
+
+	/* The ledger resolves one entry by itself, and several by one read of the log. */
+	for (size_t count = 1; count <= 2; count++) {
+		given_next_cas_is(w, FAULT_UNCERTAIN_APPLIED);
+		when_appended(w, "");
+		assert_true(w->err && w->err->kind == ERR_UNCERTAIN);
+		assert_non_null(commit_resolve_pending(&w->mail.op, w->mail.store->commit, 0, 1));
+		assert_int_equal(ledger_length(w->mail.ledger), count);
+	}
+
+	w->mail.engine->ops = answering;
+	when_the_resolver_runs(w);
+	assert_int_equal(ledger_length(w->mail.ledger), 0);
+	then_the_mailbox_holds(w, 2);
+}
+
+static void a_deletion_that_is_resolved_later_is_finished_without_a_sweep(void **state)
+{
+	struct world *w = *state;
+	struct mailbox_id id;
+	struct append_result result;
+	struct vault_message deleted;
+	const struct append_request request = {
+		.account = w->mail.account, .path = SLICE("Work"), .content = SLICE("a\r\n")};
+	assert_null(
+		mailbox_create(&w->mail.op, w->mail.store, w->mail.account, request.path, 0, &id));
+	assert_null(mailbox_append(&w->mail.op, w->mail.store, &request, &result));
+
+	given_next_cas_is(w, FAULT_UNCERTAIN_APPLIED);
+	given_reads_fail(w);
+	struct error *err =
+		mailbox_delete(&w->mail.op, w->mail.store, w->mail.account, request.path, NULL);
+	assert_true(err && err->kind == ERR_UNCERTAIN);
+
+	when_the_engine_recovers(w);
+	when_the_resolver_runs(w);
+	commit_finish_pending(&w->mail.op, w->mail.store->commit);
+	assert_null(
+		vault_get(&w->mail.op, w->mail.store, w->mail.account, result.message, &deleted));
+}
+
 int main(void)
 {
 #define SCENARIO(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -1278,6 +1342,8 @@ int main(void)
 		SCENARIO(projections_of_several_accounts_are_written_together),
 		SCENARIO(accounts_that_cannot_be_written_together_are_written_apart),
 		SCENARIO(many_edits_make_the_next_ones_wait_a_second_at_the_most),
+		SCENARIO(a_resolved_commit_is_acknowledged_only_when_a_quorum_has_it),
+		SCENARIO(a_deletion_that_is_resolved_later_is_finished_without_a_sweep),
 	};
 	const struct CMUnitTest about_content[] = {
 		SCENARIO(an_uncertain_append_keeps_its_blob_until_the_truth_is_known),

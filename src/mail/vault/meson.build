@@ -1,7 +1,9 @@
 sources += files(
-  'purge.c', 'vault.c',
+  'purge.c',
+  'vault.c',
 )
 
 unit_tests += {
   'mailbox_vault': files('vault_test.c'),
+  'vault_purge': files('purge_test.c'),
 }

@@ -583,6 +583,42 @@ static void an_adopted_shard_is_kept_while_it_has_mail(void **state)
 	assert_int_equal(count_empty_shards(w), 0);
 }
 
+static const struct engine_ops *unwatched;
+static unsigned entries_written, groups_after_entries;
+
+static struct error *watch_order(struct engine *engine, struct op *op, const struct mutation *rows,
+	size_t count, enum engine_durability durability)
+{
+	bool has_entry = false, has_group = false;
+	for (size_t i = 0; i < count; i++) {
+		has_entry |= rows[i].table == &queue_slot_table && !rows[i].is_delete;
+		has_group |= rows[i].table == &queue_mail_table;
+	}
+	groups_after_entries += has_group && entries_written && !has_entry;
+	entries_written += has_entry && durability == DURABLE;
+	return unwatched->write(engine, op, rows, count, durability);
+}
+
+/* Rows of one write may land in any order, and a group whose entry is lost is never attempted. */
+static void a_rescheduled_group_names_its_entry_only_when_that_is_durable(void **state)
+{
+	static struct engine_ops ops;
+	struct world *w = *state;
+	queue_config.retry_min_ms = queue_config.retry_max_ms = 600000;
+	w->mail.engine->is_atomic = false;
+	w->defers = true;
+	assert_null(add(w, uuid_v7()));
+
+	unwatched = w->mail.engine->ops;
+	ops = *unwatched;
+	ops.write = watch_order;
+	w->mail.engine->ops = &ops;
+	assert_null(queue_work(&w->mail.op, w->queue, queue_take(w->queue, 0)));
+	w->mail.engine->ops = unwatched;
+	assert_int_equal(entries_written, 1);
+	assert_int_equal(groups_after_entries, 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -606,6 +642,7 @@ int main(void)
 		TEST(of_two_orders_at_once_the_one_that_sends_less_wins),
 		TEST(a_listing_that_skips_empty_slots_finds_every_mail),
 		TEST(damaged_mail_is_reported_and_kept_until_it_is_deleted),
+		TEST(a_rescheduled_group_names_its_entry_only_when_that_is_durable),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,6 +9,7 @@
 #include "mail/gc/gc.h"
 #include "mail/vault/vault.h"
 #include "testing/engine_fault.h"
+#include "storage/blob/blob_cache.h"
 #include "testing/engine_memory.h"
 
 #define BODY "the same body\r\n"
@@ -242,6 +243,21 @@ static void a_restored_message_has_its_own_content(void **state)
 	then_is_whole(w, &restored);
 }
 
+static void a_damaged_blob_is_not_joined_although_the_cache_has_it_whole(void **state)
+{
+	struct mail_world cached, *w = &cached;
+	struct engine *engine = memory_engine_new(true);
+	struct blob_store *stored = blob_engine_new(engine);
+	mail_world_open(w, engine, blob_cache_new(stored, MIB(1)), 0);
+	mail_world_make_account(w, SLICE("alice@example.org"));
+
+	const struct append_result first = append(w);
+	assert_null(blob_put_copy(stored, &w->op, first.blob, SLICE("the evil body\r\n"), NULL));
+	then_is_whole(w, &first);
+	assert_false(joins(w, first.blob));
+	mail_world_close(w);
+}
+
 int main(void)
 {
 #define SCENARIO(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -259,6 +275,7 @@ int main(void)
 		SCENARIO(the_body_of_a_failed_append_goes_on_day_nine),
 		SCENARIO(a_crash_leaves_an_orphan_only_after_day_nine),
 		SCENARIO(a_restored_message_has_its_own_content),
+		SCENARIO(a_damaged_blob_is_not_joined_although_the_cache_has_it_whole),
 	};
 	return cmocka_run_group_tests_name("equal bodies", tests, NULL, NULL);
 }
