@@ -616,14 +616,11 @@ static struct error *list_folders(struct admin_request *request)
 static struct error *post_folder(struct admin_request *request)
 {
 	struct account_id account;
-	struct mailbox_id mailbox;
 	struct mailbox_status status;
 	struct slice path = admin_text_field(request, "path");
 	struct mail_store *store = request->context->store;
 	TRY(account_named(request, &account));
-	TRY(mailbox_create(&request->op, store, account, path, 0, &mailbox));
-	/* Most mail clients show only subscribed folders. */
-	TRY(read_back(&request->op, mailbox_subscribe(&request->op, store, account, path, true)));
+	TRY(mailbox_create_subscribed(&request->op, store, account, path, NULL));
 	TRY(read_back(&request->op, mailbox_find(&request->op, store, account, path, &status)));
 	request->answer = folder_json(&status);
 	return NULL;

@@ -130,8 +130,8 @@ struct error *lifecycle_make_way(struct op *op, const struct lifecycle *life, st
 	struct lifecycle keeping = *life;
 	struct password_record password;
 	keeping.keeps_references = true;
-	TRY(user_check_rename(op, life->accounts, heir, life->user.address));
 	TRY(check_unused(op, life, heir));
+	TRY(user_reserve_address(op, life->accounts, heir, life->user.address));
 	/* First, because a repeated call no longer finds the password. */
 	if (!life->user.is_leaving && life->user.password.len && !is_from_ldap(&life->user)) {
 		TRY(read_password(op, life, &password));

@@ -20,10 +20,8 @@
 
 static struct error *make_folder(struct op *op, const struct rebuild *r)
 {
-	struct error *err = mailbox_create(op, r->store, r->account, RECOVERED, 0, NULL);
-	if (err)
-		return err->kind == ERR_EXISTS ? NULL : err;
-	return mailbox_subscribe(op, r->store, r->account, RECOVERED, true);
+	struct error *err = mailbox_create_subscribed(op, r->store, r->account, RECOVERED, NULL);
+	return err && err->kind == ERR_EXISTS ? NULL : err;
 }
 
 /* It is stored as a new message, like one from the vault. */

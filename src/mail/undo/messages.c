@@ -193,7 +193,7 @@ static struct error *restore_from_vault(struct op *op, const struct history *his
 	request.keywords = copy->keywords.names;
 	request.keyword_count = copy->keywords.count;
 	TRY(mailbox_append(op, history->store, &request, &result));
-	vault_mark_restored(op, history->store, source->message, &source->rows);
+	TRY(vault_mark_restored(op, history->store, source->message, &source->rows, true));
 	return NULL;
 }
 

@@ -38,8 +38,9 @@ bool vault_content_is_lost(const struct vault_message *message, const struct err
 MUST_CHECK struct error *vault_request(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, const struct message_rows *rows,
 	struct append_request *ret_request);
-void vault_mark_restored(struct op *op, struct mail_store *store, struct message_id id,
-	const struct message_rows *rows);
+/* `is_logged`: the account's own log has the append, with the request's idempotency key. */
+MUST_CHECK struct error *vault_mark_restored(struct op *op, struct mail_store *store,
+	struct message_id id, const struct message_rows *rows, bool is_logged);
 
 bool vault_has(const struct message_rows *rows, struct account_id account, bool is_on_hold);
 

@@ -551,44 +551,39 @@ struct slice vault_mark_key(
 	return buf_as_slice(&key);
 }
 
-/* Logs the mark after it has been written. The mark is valid without this, but repair needs the log
- * row to rebuild it. */
-static void log_mark(struct op *op, struct mail_store *store, struct message_id id,
-	const struct message_deletion *gone, enum gone_state state)
-{
-	struct error *err = commit_key(op, store, (struct account_id){gone->account_id},
-		vault_mark_key(op, id, gone->modseq, state));
-	if (err)
-		log_warn(op, "vault-mark-failed", FIELD_ID("message", op, id.uuid),
-			FIELD_ERROR(op, err));
-}
-
 static struct error *make_mailbox(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice path)
 {
-	struct mailbox_id id;
 	struct mailbox_status status;
 	struct error *err = mailbox_find(op, store, account, path, &status);
 	if (!err || err->kind != ERR_NOT_FOUND)
 		return err;
-	err = mailbox_create(op, store, account, path, 0, &id);
-	if (!err)
-		err = mailbox_subscribe(op, store, account, path, true);
+	err = mailbox_create_subscribed(op, store, account, path, NULL);
 	return err && err->kind == ERR_EXISTS ? NULL : err;
 }
 
-void vault_mark_restored(struct op *op, struct mail_store *store, struct message_id id,
-	const struct message_rows *rows)
+/* The log comes first, because repair rebuilds the mark from it. */
+struct error *vault_mark_restored(struct op *op, struct mail_store *store, struct message_id id,
+	const struct message_rows *rows, bool is_logged)
 {
 	struct mutations marked;
-	metric_add(&restored, 1);
 	mutations_init(&marked, &op->arena);
 	vault_put_mark(op, id, rows, GONE_RESTORED, &marked);
-	/* The mail is restored. If the mark cannot be written, the message merely stays listed. */
-	struct error *err = engine_write(store->engine, op, marked.items, marked.count, DURABLE);
-	if (err)
-		log_warn(op, "vault-mark-failed", FIELD_ID("message", op, id.uuid),
-			FIELD_ERROR(op, err));
+	struct error *err =
+		is_logged ? NULL
+			  : commit_key(op, store, (struct account_id){rows->gone.account_id},
+				    vault_mark_key(op, id, rows->gone.modseq, GONE_RESTORED));
+	if (!err)
+		err = engine_write(store->engine, op, marked.items, marked.count, DURABLE);
+	if (!err) {
+		metric_add(&restored, 1);
+		return NULL;
+	}
+
+	log_warn(op, "vault-mark-failed", FIELD_ID("message", op, id.uuid), FIELD_ERROR(op, err));
+	return error_reclassify(
+		op_wrap(op, err, "the message is restored, but may still be listed in the vault"),
+		ERR_UNCERTAIN);
 }
 
 struct error *vault_request(struct op *op, struct mail_store *store, struct account_id account,
@@ -658,10 +653,7 @@ struct error *vault_restore(struct op *op, struct mail_store *store, struct acco
 	}
 	if (stays)
 		return NULL;
-	vault_mark_restored(op, store, id, &rows);
-	if (was_there || !ID_EQUAL(account, target))
-		log_mark(op, store, id, &rows.gone, GONE_RESTORED);
-	return NULL;
+	return vault_mark_restored(op, store, id, &rows, !was_there && ID_EQUAL(account, target));
 }
 
 struct error *vault_mark_replaced(
@@ -673,7 +665,5 @@ struct error *vault_mark_replaced(
 		err = require_in_vault(op, store, account, id, &rows);
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
-	vault_mark_restored(op, store, id, &rows);
-	log_mark(op, store, id, &rows.gone, GONE_RESTORED);
-	return NULL;
+	return vault_mark_restored(op, store, id, &rows, false);
 }

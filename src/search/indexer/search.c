@@ -63,7 +63,7 @@ const struct setting search_settings[] = {
 	{"search.watch_rate", SETTING_NUMBER, &search_config.watch_rate, "100", 0, 1000000, NULL, true,
 		"Messages per second that the periodic scrub verifies against the search index; 0: the scrub skips the index."},
 	{"search.sweep_interval", SETTING_DURATION, &search_config.sweep_interval_ms, "5 min", 0, 3600000, NULL, true,
-		"With OpenSearch or PostgreSQL, the maximum interval of the sweep for index updates whose notification was lost without notice. 0: every 5 min, but only where the committing node cannot update the index.", .level_5_default = "0"},
+		"With OpenSearch or PostgreSQL, the maximum interval of the sweep for index updates whose notification was lost without notice. 0 means 5 min.", .level_5_default = "0"},
 	{"search.batch", SETTING_NUMBER, &search_config.batch, "1", 1, 1000, NULL, true,
 		"With OpenSearch, an account is indexed when a folder has received this many messages, when it is searched, and otherwise within a day. Searches read the rest. It does not apply with Tika or several data centres.", .level_5_default = "16"},
 	{"search.small_account", SETTING_BYTES, &search_config.small_bytes, "256 KiB", 0, MIB(16), NULL, true,

@@ -355,12 +355,16 @@ static struct error *check_all(struct op *op, struct renaming *r)
 	return other.len && !slice_equal(other, r->to) ? unfinished(op, other) : NULL;
 }
 
-struct error *user_check_rename(
+struct error *user_reserve_address(
 	struct op *op, struct accounts *accounts, struct slice from, struct slice to)
 {
-	return check_all(
+	TRY(check_all(
 		op, &(struct renaming){
-			    .accounts = accounts, .from = from, .to = to, .ignores_user = true});
+			    .accounts = accounts, .from = from, .to = to, .ignores_user = true}));
+
+	struct renaming back = {.accounts = accounts, .to = from};
+	TRY(directory_list_name(op, accounts, DIRECTORY_ALIAS, to, (struct account_id){0}, true));
+	return change(op, &back, &alias_table, to, lead_to_new);
 }
 
 static struct error *rename_user(struct op *op, struct accounts *accounts, struct slice from,

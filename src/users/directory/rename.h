@@ -16,8 +16,10 @@ void accounts_on_rename(struct accounts *accounts, rename_listener listener);
 MUST_CHECK struct error *user_rename(
 	struct op *op, struct accounts *accounts, struct slice from, struct slice to);
 
-/* Fails as user_rename would before it changes anything, except that `to` may be another user. */
-MUST_CHECK struct error *user_check_rename(
+/* Before the user who has the address `to` is removed in favour of a rename. It fails as
+ * user_rename would, and otherwise makes `to` an alias of `from`, which takes over when that user
+ * leaves. */
+MUST_CHECK struct error *user_reserve_address(
 	struct op *op, struct accounts *accounts, struct slice from, struct slice to);
 
 /* As user_rename, but the old address becomes free. */

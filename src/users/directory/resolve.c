@@ -470,13 +470,15 @@ static struct error *follow(struct walk *walk, struct slice name)
 	TRY(user_read(op, accounts, name, &user));
 	if (has_ldap && user_is_from_ldap(&user))
 		return follow_ldap(walk, name, &user);
-	if (user.state != RECORD_DELETED)
+	if (user.state != RECORD_DELETED && user.state != USER_LEAVING)
 		return follow_user(walk, name, &user);
 	struct alias_info alias;
 	bool found;
 	TRY(alias_read(op, accounts, name, &alias, &found));
 	if (found)
 		return follow_alias(walk, name, &alias);
+	if (user.state == USER_LEAVING)
+		return follow_user(walk, name, &user);
 	return has_ldap ? follow_ldap(walk, name, &user) : follow_unknown(walk, name);
 }
 

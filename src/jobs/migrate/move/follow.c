@@ -29,8 +29,7 @@ static struct error *find_target(struct op *op, const struct mover *mover,
 		*inout_id = named->id;
 		return NULL;
 	}
-	TRY(mailbox_create(op, config->store, config->account, path, 0, inout_id));
-	return mailbox_subscribe(op, config->store, config->account, path, true);
+	return mailbox_create_subscribed(op, config->store, config->account, path, inout_id);
 }
 
 static struct error *add_messages(

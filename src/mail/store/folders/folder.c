@@ -306,6 +306,26 @@ struct error *mailbox_create(struct op *op, struct mail_store *store, struct acc
 	return NULL;
 }
 
+static struct error *plan_create_subscribed(struct op *op, struct commit_plan *plan, void *context)
+{
+	const struct creation *creation = context;
+	TRY(plan_create(op, plan, context));
+	plan_subscribe(plan, creation->path, true);
+	return NULL;
+}
+
+struct error *mailbox_create_subscribed(struct op *op, struct mail_store *store,
+	struct account_id account, struct slice path, struct mailbox_id *ret_id)
+{
+	struct creation creation = {.path = canonical_path(op, path), .id.uuid = uuid_v7()};
+	struct commit_change change = {.plan = plan_create_subscribed, .context = &creation};
+	TRY(check_new_path(op, creation.path));
+	TRY(commit_run(op, store->commit, account, &change));
+	if (ret_id)
+		*ret_id = creation.id;
+	return NULL;
+}
+
 struct deletion {
 	struct slice path;
 	const struct mailbox_id *expected; /* NULL: any mailbox with this path */

@@ -108,7 +108,7 @@ const struct ctl_command ctl_account_commands[] = {
 		"Deletes a user, ends the user's sessions, and removes the user from groups and ACLs. The mail stays in the vault under the account id that is printed.",
 		"alice@example.org", .done = "Removed the user $1."},
 	{"user", "delete-data", "ADDRESS", {"POST /v1/users/{address}/delete-data"},
-		"Removes a user as `user remove` does, and adds one with the same address, password and quota.",
+		"Removes all that `user remove` would, but the user stays with an empty account, and keeps the password and quota.",
 		"alice@example.org", .done = "Deleted the data of $1."},
 	{"user", "password", "ADDRESS", {"PUT /v1/users/{address}/password"},
 		"Changes a password and ends the user's sessions. The password is prompted for, or read from standard input.",
