@@ -1,6 +1,7 @@
 #include "base/op.h"
 
 #include "base/clock.h"
+#include "base/suspects.h"
 
 static const char *const kind_names[ERR_KIND_COUNT] = {
 	[ERR_INVALID] = "invalid",
@@ -56,6 +57,7 @@ void op_init(struct op *op, const char *name)
 
 void op_done(struct op *op)
 {
+	suspect_end_reading(op);
 	arena_done(&op->arena);
 }
 

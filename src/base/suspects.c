@@ -17,6 +17,9 @@
 #define BUCKET_SLOTS 16
 /* A suspect that waits for a slow peer holds up the others for no longer than this. */
 #define TURN_NS (10 * NS_PER_S)
+/* One command may read a message without harm, and the next crash on it. So a read clears its
+ * message only this long after the last crash. */
+#define READING_CLEARS_US (3600 * US_PER_S)
 
 struct suspect_slot {
 	struct uuid id;
@@ -45,7 +48,8 @@ static const char *const step_names[] = {[SUSPECT_QUEUE] = "queue",
 	[SUSPECT_REPORT] = "report",
 	[SUSPECT_INTAKE] = "intake",
 	[SUSPECT_EVENT] = "event",
-	[SUSPECT_APPEND] = "append"};
+	[SUSPECT_APPEND] = "append",
+	[SUSPECT_READING] = "reading"};
 
 static struct mutex lock = MUTEX_INIT;
 static struct condition turn_ended;
@@ -53,6 +57,10 @@ static struct record *record;
 static uint64_t turn, turn_ends_ns;
 static _Thread_local uint64_t own_turn;
 static _Thread_local unsigned own_steps;
+static _Thread_local struct {
+	const struct op *op; /* NULL: the thread is not reading */
+	struct suspect_guard guard;
+} reading;
 
 static void forget_crashes(void)
 {
@@ -181,6 +189,7 @@ static void note_sender(const struct suspect_guard *guard)
 
 enum suspect_verdict suspect_enter(struct suspect_guard *guard)
 {
+	suspect_end_reading(NULL);
 	const unsigned here = suspect_crashes(guard->step, guard->id);
 	guard->crashes = MAX_OF(guard->crashes, here);
 	if (guard->crashes >= SUSPECT_CRASHES_MAX)
@@ -210,10 +219,13 @@ bool suspect_await(struct suspect_guard *guard)
 void suspect_leave(struct suspect_guard *guard)
 {
 	AUTO_LOCK(&lock);
-	if (guard->slot) {
+	if (guard->slot && record) {
 		guard->slot->workers--;
 		own_steps--;
-		guard->slot->crashes = 0;
+		if (guard->step != SUSPECT_READING ||
+			(guard->slot->crashes &&
+				clock_realtime_us() > record->last_crash_us + READING_CLEARS_US))
+			guard->slot->crashes = 0;
 		crash_context.step = NULL;
 	}
 	if (guard->turn && guard->turn == turn) {
@@ -222,6 +234,35 @@ void suspect_leave(struct suspect_guard *guard)
 	}
 	guard->slot = NULL;
 	guard->turn = 0;
+}
+
+struct error *suspect_begin_reading(struct op *op, struct uuid message)
+{
+	if (reading.op == op && uuid_equal(reading.guard.id, message))
+		return NULL;
+	suspect_end_reading(NULL);
+	if (own_steps)
+		return NULL;
+
+	/* A suspect waits for its turn, which a thread that serves other clients must not. */
+	if (op->may_not_wait && suspect_crashes(SUSPECT_READING, message))
+		return op_wait(op);
+	reading.guard = (struct suspect_guard){SUSPECT_READING, message, .sender = op->actor.name};
+	if (!suspect_await(&reading.guard))
+		return op_fail(op, ERR_CORRUPT,
+			"message %s has crashed the server, and is set aside; see holdfastctl "
+			"health",
+			uuid_text(&op->arena, message));
+	reading.op = op;
+	return NULL;
+}
+
+void suspect_end_reading(const struct op *op)
+{
+	if (!reading.op || (op && op != reading.op))
+		return;
+	reading.op = NULL;
+	suspect_leave(&reading.guard);
 }
 
 bool suspect_is_guarded(void)
@@ -252,23 +293,37 @@ static const char *sender_of(struct uuid id)
 	return "";
 }
 
+/* NULL: the step reports its own. */
+static const char *describe(struct arena *arena, const struct suspect_slot *slot)
+{
+	if (slot->step == SUSPECT_INTAKE)
+		return arena_printf(arena, "a mail from <%.255s> is deferred", sender_of(slot->id));
+	if (slot->step == SUSPECT_APPEND)
+		return arena_printf(
+			arena, "a message uploaded by <%.255s> is refused", sender_of(slot->id));
+	if (slot->step == SUSPECT_READING)
+		return arena_printf(arena,
+			"a stored message that <%.255s> asked for cannot be read",
+			sender_of(slot->id));
+	return NULL;
+}
+
 void suspects_find_faults(struct health_report *report)
 {
 	AUTO_LOCK(&lock);
 	for (size_t i = 0; record && i < ARRAY_SIZE(record->slots); i++) {
 		const struct suspect_slot *slot = &record->slots[i];
-		const bool is_append = slot->step == SUSPECT_APPEND;
-		if ((slot->step != SUSPECT_INTAKE && !is_append) ||
-			slot->crashes < SUSPECT_CRASHES_MAX)
-			continue;
-		health_report_add_as(report, HEALTH_SERVICE, HEALTH_IS_LOCAL,
-			arena_printf(report->arena,
-				"a %s <%.255s> is %s, because the server crashed on it %d times "
-				"(id %s in "
-				"the log); report the crash, and then upgrade or run holdfastctl "
-				"suspects release",
-				is_append ? "message uploaded by" : "mail from",
-				sender_of(slot->id), is_append ? "refused" : "deferred",
-				SUSPECT_CRASHES_MAX, uuid_text(report->arena, slot->id)));
+		const char *what =
+			slot->crashes < SUSPECT_CRASHES_MAX ? NULL : describe(report->arena, slot);
+		if (what)
+			health_report_add_as(report, HEALTH_SERVICE, HEALTH_IS_LOCAL,
+				arena_printf(report->arena,
+					"%s, because the server crashed on it %d times (id %s in "
+					"the "
+					"log); report the crash, and then upgrade or run "
+					"holdfastctl "
+					"suspects release",
+					what, SUSPECT_CRASHES_MAX,
+					uuid_text(report->arena, slot->id)));
 	}
 }

@@ -17,7 +17,8 @@ enum suspect_step {
 	SUSPECT_REPORT = 4,
 	SUSPECT_INTAKE = 5, /* with the local deliveries that bypass the queue */
 	SUSPECT_EVENT = 6,
-	SUSPECT_APPEND = 7, /* a message that no other step has brought, such as an upload */
+	SUSPECT_APPEND = 7,  /* a message that no other step has brought, such as an upload */
+	SUSPECT_READING = 8, /* a stored message's content: suspect_begin_reading() */
 };
 
 /* Without this, or after it has failed, nothing is noted. Another `version` than the last one
@@ -35,8 +36,7 @@ struct suspect_guard {
 	struct uuid id;
 	unsigned crashes; /* crashes known to the caller; suspect_enter() raises it to this node's
 			     count */
-	struct slice sender; /* for SUSPECT_INTAKE and SUSPECT_APPEND, so that health can name the
-				mail */
+	struct slice sender; /* or the user, for the steps that health names */
 	struct suspect_slot *slot;
 	uint64_t turn;
 };
@@ -54,6 +54,14 @@ bool suspect_await(struct suspect_guard *guard);
 /* The process has survived the step, which clears the item. Does nothing unless it ran. */
 void suspect_leave(struct suspect_guard *guard);
 
+/* The parsing of a stored message follows its read, in any of many callers. So this step has no
+ * scope: it lasts until the thread reads another message, enters another step, or ends `op` or its
+ * task. Within another step it does nothing. ERR_CORRUPT: the message is set aside. */
+MUST_CHECK struct error *suspect_begin_reading(struct op *op, struct uuid message);
+
+/* Ends this thread's reading if it is that of `op`, or in any case with NULL. */
+void suspect_end_reading(const struct op *op);
+
 /* Is this thread within a step? */
 bool suspect_is_guarded(void);
 
@@ -67,6 +75,6 @@ struct uuid suspect_id_of(struct slice owner, struct slice bytes);
 /* Forgets every crash, so that what was set aside runs again. */
 void suspects_release(void);
 
-/* Names the mail that is deferred at intake, or refused at an append. The other steps report theirs
- * themselves. */
+/* Names the mail that is deferred at intake, refused at an append, or no longer read. The other
+ * steps report theirs themselves. */
 void suspects_find_faults(struct health_report *report);

@@ -63,7 +63,7 @@ int epoll_wait(int fd, struct epoll_event *events, int count, int timeout)
 	return REAL(epoll_wait)(fd, events, count, timeout);
 }
 
-/* A bad sector in the middle of a file. */
+/* A bad sector in the middle of a file, or a crash on what was read. */
 ssize_t pread(int fd, void *bytes, size_t count, off_t offset)
 {
 	char name[32], path[PATH_MAX] = "";
@@ -75,5 +75,9 @@ ssize_t pread(int fd, void *bytes, size_t count, off_t offset)
 		errno = EIO;
 		return -1;
 	}
-	return REAL(pread)(fd, bytes, count, offset);
+
+	const ssize_t got = REAL(pread)(fd, bytes, count, offset);
+	if (got > 0 && is_hit("read", bytes, (size_t)got))
+		abort();
+	return got;
 }

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/world.h"
+#include "base/suspects.h"
 #include "format/text/charset.h"
 #include "format/date.h"
 #include "format/search/envelope_texts.h"
@@ -128,6 +129,7 @@ bool vault_content_is_lost(const struct vault_message *message, const struct err
 struct error *vault_content(struct op *op, struct mail_store *store,
 	const struct vault_message *message, struct slice *ret_bytes)
 {
+	TRY(suspect_begin_reading(op, message->id.uuid));
 	struct error *err =
 		read_content(op, store, message->id, message->blob, 0, UINT64_MAX, ret_bytes);
 	if (vault_content_is_lost(message, err))

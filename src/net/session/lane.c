@@ -9,6 +9,7 @@
 #include "base/sync.h"
 #include "net/session/session_private.h"
 #include "base/hash_map.h"
+#include "base/suspects.h"
 
 #define IDLE_MAX_S 20
 
@@ -181,6 +182,7 @@ static void *work(void *argument)
 	for (struct lane_task *task = take(worker, true); task; task = take(worker, false)) {
 		worker->account = task->account;
 		task->run(task);
+		suspect_end_reading(NULL); /* a long command goes on in another thread */
 	}
 	return NULL;
 }

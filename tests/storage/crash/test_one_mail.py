@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import imaplib
 import json
+import poplib
 import re
 import signal
 import smtplib
@@ -86,6 +87,42 @@ def test_an_upload_is_refused_after_three_crashes_by_any_protocol(tmp_path):
         fault.clear()
         server.ctl("suspects", "release")
         assert append(server, POISON.format(5))[0] == "OK" and "uploaded" not in health(server)
+
+
+@pytest.mark.embedded("the crash is planted in a read of the content's file")
+def test_a_stored_message_gives_an_error_after_three_crashes_by_any_protocol(tmp_path):
+    def fetch(server, number=1):
+        client = server.imap()
+        client.select()
+        return client.fetch(str(number), "BODY.PEEK[]")
+
+    def retrieve(server):
+        return server.pop3().retr(1)
+
+    fault = Planted(tmp_path)
+    with with_users(tmp_path / "server", {}) as server:
+        server.deliver(POISON.format(0) + "hemlock\r\n" * 60000)
+        server.deliver(SOUND)
+        server.settle().stop()
+        for read in (fetch, retrieve, fetch):
+            # A read that succeeds in between does not clear it.
+            fault.clear()
+            assert fetch(server.start(prefix=fault.prefix))[0] == "OK"
+            server.stop()
+            fault.set("read hemlock")
+            with pytest.raises((imaplib.IMAP4.abort, poplib.error_proto, OSError)):
+                read(server.start(prefix=fault.prefix))
+            assert server.process.wait(60) == -signal.SIGABRT
+
+        server.start(prefix=fault.prefix)
+        assert f"a stored message that <{ALICE}> asked for cannot be read" in health(server)
+        assert fetch(server)[0] == "NO" and fetch(server, 2)[0] == "OK"
+        with pytest.raises(poplib.error_proto, match="-ERR"):
+            retrieve(server)
+
+        fault.clear()
+        server.ctl("suspects", "release")
+        assert fetch(server)[0] == "OK" and "a stored message" not in health(server)
 
 
 def test_an_event_becomes_a_dead_letter_after_three_crashes(tmp_path):

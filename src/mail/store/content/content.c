@@ -8,6 +8,7 @@
 #include "format/header.h"
 #include "format/part_map.h"
 #include "base/memory.h"
+#include "base/suspects.h"
 #include "mail/store/content/damage.h"
 
 METRIC_COUNTER(contents_missing, "contents_missing_total",
@@ -86,6 +87,8 @@ struct error *read_content(struct op *op, struct mail_store *store, struct messa
 struct error *message_content(struct op *op, struct mail_store *store,
 	const struct message *message, uint64_t offset, uint64_t length, struct slice *ret_bytes)
 {
+	TRY(suspect_begin_reading(op, message->id.uuid));
+
 	/* Small content has no block checksums to look for. */
 	const bool is_whole = message->size < PART_MAP_FROM || (!offset && length >= message->size);
 	struct error *err = read_content(op, store, message->id, message->blob_id,
