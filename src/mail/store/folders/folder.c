@@ -450,25 +450,49 @@ static struct error *plan_rename(struct op *op, struct commit_plan *plan, void *
 	return NULL;
 }
 
+struct inbox_renaming {
+	struct mail_store *store;
+	struct mailbox_id inbox;
+	struct creation creation;
+	struct uid_set uids;
+	bool rows_are_behind;
+};
+
+static struct error *plan_rename_inbox(struct op *op, struct commit_plan *plan, void *context)
+{
+	struct inbox_renaming *r = context;
+	const struct step_scope scope = {r->store, plan, r->inbox, &r->uids, &r->rows_are_behind};
+	TRY(plan_create(op, plan, &r->creation));
+	TRY(plan_next_step(plan));
+	return plan_copy_step(
+		op, &scope, &(struct mail_step){.kind = MAIL_MOVE, .to = r->creation.id});
+}
+
 /* INBOX keeps its id, UIDVALIDITY, metadata and children. Its messages move (RFC 9051 6.3.6), and
  * its metadata is copied (RFC 5464 4.1). */
 static struct error *rename_inbox(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice to)
 {
 	struct mailbox_status status;
-	struct metadata_list all_metadata, metadata;
-	struct creation creation = {.path = to, .id.uuid = uuid_v7(), .metadata = &metadata};
-	struct commit_change change = {.plan = plan_create, .context = &creation};
-	struct copy_result result;
-	struct uid_set all = {.arena = &op->arena};
-	uid_set_add_range(&all, 1, UINT32_MAX);
+	struct metadata_list all_metadata;
 	TRY(mailbox_find(op, store, account, inbox, &status));
 	TRY(mailbox_metadata(op, store, account, &all_metadata));
-	metadata = metadata_of(&all_metadata, status.id);
+	const struct metadata_list metadata = metadata_of(&all_metadata, status.id);
+	struct inbox_renaming r = {store, status.id,
+		{.path = to, .id.uuid = uuid_v7(), .metadata = &metadata}, {.arena = &op->arena}};
+	uid_set_add_range(&r.uids, 1, status.messages ? status.uidnext - 1 : UINT32_MAX);
+
+	/* One commit if it can be, because a repetition is refused once the folder exists. */
+	struct commit_change change = {.plan = plan_rename_inbox, .context = &r};
+	if (status.messages && status.messages <= CHUNK_OF_MESSAGES)
+		return commit_with_repair(op, store, account, &change, &r.rows_are_behind);
+
+	change = (struct commit_change){.plan = plan_create, .context = &r.creation};
 	TRY(commit_run(op, store->commit, account, &change));
 	/* The folder exists by now, so a failure must not be reported as "not done". */
+	struct copy_result result;
 	return error_reclassify(
-		mailbox_move(op, store, account, status.id, &all, creation.id, &result),
+		mailbox_move(op, store, account, status.id, &r.uids, r.creation.id, &result),
 		ERR_UNCERTAIN);
 }
 
