@@ -45,7 +45,9 @@ struct admin_context {
 	const char *version;
 	const char *engine;
 	const char *durability; /* what a failover of the database risks; NULL: nothing to say */
-	bool has_levels;        /* the engine has consistency levels (consistency/levels.h) */
+	/* What health does not check here, or NULL. Itself NULL until the node has started. */
+	const char *(*promises_off)(struct arena *arena);
+	bool has_levels; /* the engine has consistency levels (consistency/levels.h) */
 	bool (*is_ready)(void *context);
 	void *ready_context;
 	/* Adds the problems that need attention. */

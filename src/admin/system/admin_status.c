@@ -28,6 +28,7 @@ static const struct admin_field health_fields[] = {
 		ADMIN_OPTIONAL},
 	{"durability", ADMIN_TEXT, "With PostgreSQL, the replication mode and what it risks",
 		ADMIN_OPTIONAL},
+	{"off", ADMIN_TEXT, "The checks and notices that the settings switch off", ADMIN_OPTIONAL},
 	{0},
 };
 static const struct admin_field status_fields[] = {
@@ -100,10 +101,11 @@ static struct error *get_faults(struct admin_request *request)
 	json_t *list = json_array();
 	for (size_t i = 0; i < report.count; i++)
 		json_array_append_new(list, admin_json_text(report.items[i].text));
-	request->answer = json_pack("{s:s, s:o, s:o*, s:s*, s:s*}", "status",
+	request->answer = json_pack("{s:s, s:o, s:o*, s:s*, s:s*, s:s*}", "status",
 		report.count ? "ailing" : "well", "findings", list, "outages",
 		outages ? json_integer((json_int_t)outages) : NULL, "crash",
-		recent_crash(&request->op.arena), "durability", context->durability);
+		recent_crash(&request->op.arena), "durability", context->durability, "off",
+		context->promises_off ? context->promises_off(&request->op.arena) : NULL);
 	return NULL;
 }
 

@@ -11,6 +11,7 @@ holdfastd_sources = files(
   'notify.c',
   'pop3_profile.c',
   'preflight.c',
+  'promises.c',
   'sending.c',
   'server.c',
   'site_watch.c',

@@ -19,6 +19,7 @@
 #include "programs/holdfastd/health_notice.h"
 #include "programs/holdfastd/listed_domains.h"
 #include "programs/holdfastd/mail_probe.h"
+#include "programs/holdfastd/promises.h"
 #include "programs/holdfastd/sending.h"
 #include "net/certificate.h"
 #include "net/renewal.h"
@@ -501,6 +502,7 @@ static struct error *open_storage(struct op *op, struct server *server)
 		.version = program_version,
 		.engine = storage_engine_name(),
 		.durability = storage_durability(&server->storage),
+		.promises_off = promises_switched_off,
 		.has_levels = server->storage.cluster != NULL,
 		.is_ready = is_ready,
 		.ready_context = server,

@@ -207,7 +207,7 @@ def test_damage_is_named_and_an_incomplete_run_displaces_nothing(tmp_path):
 @pytest.mark.full
 def test_the_schedule_and_health(tmp_path):
     def health():
-        return server.ctl("health", check=False).stdout
+        return " ".join(server.ctl_json("health")["findings"])
 
     with with_users(tmp_path / "server", backing_up(tmp_path, backup__max_age="1 s")) as server:
         until(lambda: "the destination has no run" in health())

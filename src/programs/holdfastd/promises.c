@@ -1,0 +1,24 @@
+#include "programs/holdfastd/promises.h"
+
+#include "base/buf.h"
+#include "jobs/backup/settings.h"
+#include "programs/runtime/storage_monitor.h"
+
+const char *promises_switched_off(struct arena *arena)
+{
+	const struct {
+		bool is_off;
+		const char *text;
+	} promises[] = {
+		{!health_dns_interval_ms, "DNS checks (health.dns_interval)"},
+		{backup_is_configured() && !backup_config.verify_ms,
+			"backup verification (backup.verify_period)"},
+		{!health_notify_after_ms, "mail to the operator (health.notify_after)"},
+	};
+
+	struct buf line = buf_in(arena);
+	for (size_t i = 0; i < ARRAY_SIZE(promises); i++)
+		if (promises[i].is_off)
+			buf_printf(&line, "%s%s", line.len ? ", " : "", promises[i].text);
+	return line.len ? arena_cstr(arena, buf_as_slice(&line)) : NULL;
+}

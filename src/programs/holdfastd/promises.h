@@ -1,0 +1,9 @@
+#pragma once
+
+/* Tells which promises of docs/guides/health.md this node's settings switch off. Older
+ * compatibility levels do that by default, and "well" must not be trusted for them. */
+
+#include "base/arena.h"
+
+/* One line that names each with its setting; NULL if none is off. */
+const char *promises_switched_off(struct arena *arena);
