@@ -124,7 +124,8 @@ struct error *delegation_grant(struct op *op, struct accounts *accounts, struct 
 		.version = delegation.created_us};
 	TRY(engine_write(engine_of(accounts), op, &put, 1, DURABLE));
 	note_change(op, accounts, owner, "added", delegate);
-	return delegation_index_set(op, accounts, owner, delegate, true);
+	return error_reclassify(
+		delegation_index_set(op, accounts, owner, delegate, true), ERR_UNCERTAIN);
 }
 
 struct error *delegation_revoke(struct op *op, struct accounts *accounts, struct account_id owner,
@@ -133,12 +134,17 @@ struct error *delegation_revoke(struct op *op, struct accounts *accounts, struct
 	struct engine_row row;
 	bool found;
 	TRY(delegation_index_set(op, accounts, owner, delegate, false));
-	TRY(rows_find_to_delete(engine_of(accounts), op, &delegation_table, ID_SLICE(owner),
-		key_of(op, delegate), &found, &row));
+
+	/* JMAP goes by the index, so a failure from here on leaves it revoked in part. */
+	TRY(error_reclassify(rows_find_to_delete(engine_of(accounts), op, &delegation_table,
+				     ID_SLICE(owner), key_of(op, delegate), &found, &row),
+		ERR_UNCERTAIN));
 	if (!found)
 		return op_fail(op, ERR_NOT_FOUND, "delegate not found");
 	row.key = key_of(op, delegate);
-	TRY(rows_delete(engine_of(accounts), op, &delegation_table, ID_SLICE(owner), &row, 1));
+	TRY(error_reclassify(
+		rows_delete(engine_of(accounts), op, &delegation_table, ID_SLICE(owner), &row, 1),
+		ERR_UNCERTAIN));
 	note_change(op, accounts, owner, "removed", delegate);
 	return NULL;
 }

@@ -88,6 +88,7 @@ static void leave_acls(struct op *op, struct mail_store *store, struct account_i
 			failure = err;
 		}
 	}
+	removed->acl_failure = failure;
 	if (failure)
 		log_warn(op, "acl-entries-left", FIELD_ID("account", op, account.uuid),
 			FIELD_ERROR(op, failure));

@@ -340,7 +340,8 @@ static struct error *change_user(
 	TRY(address_normalise(op, accounts, address, &parsed));
 	TRY(write_edit(op, accounts, parsed.text, editing, &row));
 	if (!editing->leave && !editing->remove)
-		TRY(edit_other_name(op, accounts, parsed.text, editing));
+		TRY(error_reclassify(
+			edit_other_name(op, accounts, parsed.text, editing), ERR_UNCERTAIN));
 	if (editing->password)
 		account_note_setting(op, accounts->store, editing->account, "changed the password");
 	if (editing->enabled)

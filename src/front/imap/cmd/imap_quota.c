@@ -114,5 +114,6 @@ IMAP_HANDLER(imap_setquota)
 	log_info(op, "imap-quota-set", FIELD_ID("by", op, session->account.uuid),
 		FIELD_SLICE("user", user.address), FIELD_U64("bytes", limits.bytes),
 		FIELD_U64("messages", limits.count));
-	return write_quota(op, session, &user, root);
+	/* The quota is set by now, so a failure must not be reported as "not done". */
+	return error_reclassify(write_quota(op, session, &user, root), ERR_UNCERTAIN);
 }
