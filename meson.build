@@ -135,6 +135,7 @@ includes = include_directories('src')
 
 subdir('src')
 subdir('tests/simulation')
+subdir('tests/admin/interrupted')
 subdir('tests/storage/damage')
 subdir('tests/engines')
 subdir('bench')

@@ -181,7 +181,7 @@ part_basic() {
 	meson_suite unit build --suite unit
 	simulation_build=build simulate_each_kind "fixed seeds" 1 40
 	in_shards $((cores < 6 ? cores * 2 : 12)) basic build "not full and not ci" --basic tests \
-		--ignore=tests/{engines,release,runner,programs/deploy,storage/postgresql}
+		--ignore=tests/{engines,release,runner,admin/interrupted,programs/deploy,storage/postgresql}
 }
 
 part_style() {
@@ -260,7 +260,7 @@ server_shards() {
 part_server() {
 	local folders others
 	mapfile -t folders < <(transfer_folders)
-	mapfile -t others < <(ignoring tests/{engines,release,programs/deploy} "${folders[@]}")
+	mapfile -t others < <(ignoring tests/{engines,release,admin/interrupted,programs/deploy} "${folders[@]}")
 	prepare_server_tests && in_shards "$(server_shards)" server "$server_build" "$(tier_markers)" tests "${others[@]}"
 }
 
@@ -338,6 +338,12 @@ part_optimised() {
 part_release() {
 	step "release build" build_release &&
 		python_tests release build "$(tier_markers)" tests/release/test_{run,smoke}.py
+}
+
+# On the release build, because it starts the server thousands of times. The part `checkers` runs it under ASan.
+part_interrupted() {
+	step "release build" build_release tests/admin/interrupted/holdfastd-interrupted &&
+		in_shards $((cores < 8 ? cores + 1 : 8)) interrupted build "not soak" tests/admin/interrupted
 }
 
 part_deploy() {

@@ -19,14 +19,19 @@ def pytest_addoption(parser):
     parser.addoption("--shard", metavar="I/N", help="run every Nth file, starting with number I (from 0)")
 
 
+def unit_of(item):
+    """What stays together in one shard."""
+    return item.path, item.name if item.get_closest_marker("divisible") else ""
+
+
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
     if not config.option.shard:
         return
     index, count = map(int, config.option.shard.split("/"))
-    own = set(sorted({item.path for item in items})[index::count])
-    config.hook.pytest_deselected(items=[item for item in items if item.path not in own])
-    items[:] = [item for item in items if item.path in own]
+    own = set(sorted(set(map(unit_of, items)))[index::count])
+    config.hook.pytest_deselected(items=[item for item in items if unit_of(item) not in own])
+    items[:] = [item for item in items if unit_of(item) in own]
 
 
 def note_open(event, arguments):

@@ -1,0 +1,188 @@
+/* Linked into holdfastd-interrupted. It records the requests to the engine that serve a client or a
+ * task, and fails one of them. faults.py controls it through the file that HOLDFAST_FAULTS names.
+ */
+
+#include <execinfo.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "mail/store/store.h"
+
+#define REQUESTS_MAX 30000
+#define FRAMES_MAX 48
+
+enum fault {
+	FAULT_OFF,
+	FAULT_NONE, /* requests are only recorded */
+	FAULT_REFUSED,
+	FAULT_UNCERTAIN_APPLIED,
+	FAULT_UNCERTAIN_NOT_APPLIED,
+};
+
+enum threads { THREADS_OF_CLIENTS = 1, THREADS_OF_TASKS = 2 };
+
+/* All members are 64 bits wide, because faults.py reads this as an array. */
+static struct control {
+	_Atomic int64_t fault;
+	_Atomic int64_t nth;        /* the request that fails, from 1 */
+	_Atomic int64_t stays_down; /* later requests are refused, so no outcome can be resolved */
+	_Atomic int64_t watched;    /* enum threads */
+	_Atomic int64_t count;
+	_Atomic int64_t writes; /* that reached the engine */
+	struct {
+		int64_t is_write;
+		int64_t caller; /* a hash of the call stack */
+	} requests[REQUESTS_MAX];
+} * control;
+
+static const struct engine_ops *real;
+
+/* Background work goes on undisturbed, because it is what must finish an interrupted request. */
+static bool is_watched_thread(void)
+{
+	static const char *const serving[] = {
+		"admin", "add-users", "quick", "store", "bulk", "deliver"};
+	char name[16] = "";
+	pthread_getname_np(pthread_self(), name, sizeof(name));
+	for (size_t i = 0; i < ARRAY_SIZE(serving); i++)
+		if (slice_starts_with(slice_from_cstr(name), slice_from_cstr(serving[i])))
+			return control->watched & THREADS_OF_CLIENTS;
+	return control->watched & THREADS_OF_TASKS &&
+	       slice_starts_with(slice_from_cstr(name), SLICE("task")) &&
+	       strcmp(name, "task-keeper") != 0;
+}
+
+static int64_t hash_caller(void)
+{
+	void *frames[FRAMES_MAX];
+	uint64_t hash = 0;
+	for (int i = backtrace(frames, FRAMES_MAX); i-- > 0;)
+		hash = hash * 1000003 + (uintptr_t)frames[i];
+	return (int64_t)hash;
+}
+
+static enum fault next_fault(bool is_write)
+{
+	const enum fault planned = (enum fault)control->fault;
+	if (planned == FAULT_OFF || !is_watched_thread())
+		return FAULT_NONE;
+
+	const int64_t number = ++control->count;
+	if (planned == FAULT_NONE && number <= REQUESTS_MAX) {
+		control->requests[number - 1].is_write = is_write;
+		control->requests[number - 1].caller = hash_caller();
+	}
+
+	enum fault fault = number == control->nth ? planned : FAULT_NONE;
+	if ((fault != FAULT_NONE && !is_write) || (number > control->nth && control->stays_down))
+		fault = FAULT_REFUSED;
+	control->writes += is_write && (fault == FAULT_NONE || fault == FAULT_UNCERTAIN_APPLIED);
+	return fault;
+}
+
+static struct error *fail(struct op *op, enum fault fault)
+{
+	return fault == FAULT_REFUSED ? op_fail(op, ERR_UNAVAILABLE, "injected refusal")
+				      : op_fail(op, ERR_UNCERTAIN, "injected uncertainty");
+}
+
+static struct error *admit_read(struct op *op)
+{
+	const enum fault fault = next_fault(false);
+	return fault == FAULT_NONE ? NULL : fail(op, fault);
+}
+
+static struct error *get(struct engine *engine, struct op *op, const struct table *table,
+	struct slice partition, struct slice key, enum read_level level, bool *ret_found,
+	struct engine_row *ret_row)
+{
+	TRY(admit_read(op));
+	return real->get(engine, op, table, partition, key, level, ret_found, ret_row);
+}
+
+static struct error *get_many(struct engine *engine, struct op *op, struct engine_read *reads,
+	size_t count, enum read_level level)
+{
+	TRY(admit_read(op));
+	return real->get_many(engine, op, reads, count, level);
+}
+
+static struct error *scan(struct engine *engine, struct op *op, const struct table *table,
+	struct slice partition, struct slice from, struct slice to, size_t limit, bool backwards,
+	enum read_level level, struct engine_rows *ret_rows)
+{
+	TRY(admit_read(op));
+	return real->scan(
+		engine, op, table, partition, from, to, limit, backwards, level, ret_rows);
+}
+
+static struct error *partitions(struct engine *engine, struct op *op, const struct table *table,
+	struct slice after, size_t limit, struct slice **ret_partitions, size_t *ret_count)
+{
+	TRY(admit_read(op));
+	return real->partitions(engine, op, table, after, limit, ret_partitions, ret_count);
+}
+
+static struct error *write_rows(struct engine *engine, struct op *op,
+	const struct mutation *mutations, size_t count, enum engine_durability durability)
+{
+	const enum fault fault = next_fault(true);
+	if (fault == FAULT_NONE || fault == FAULT_UNCERTAIN_APPLIED)
+		TRY(real->write(engine, op, mutations, count, durability));
+	return fault == FAULT_NONE ? NULL : fail(op, fault);
+}
+
+static struct error *compare_and_set(
+	struct engine *engine, struct op *op, const struct cas *cas, struct slice *ret_current)
+{
+	const enum fault fault = next_fault(true);
+	if (fault == FAULT_NONE || fault == FAULT_UNCERTAIN_APPLIED)
+		TRY(real->cas(engine, op, cas, ret_current));
+	return fault == FAULT_NONE ? NULL : fail(op, fault);
+}
+
+/* NOLINTBEGIN(bugprone-reserved-identifier): the linker's option --wrap chooses these names. */
+__typeof__(mail_store_new) __real_mail_store_new, __wrap_mail_store_new;
+
+struct mail_store *__wrap_mail_store_new(
+	struct engine *engine, struct ledger *ledger, struct blob_store *blobs)
+{
+	static struct engine_ops ops;
+	const char *path = getenv("HOLDFAST_FAULTS"); /* NOLINT(concurrency-mt-unsafe) */
+	assert(path);
+	const int file = open(path, O_RDWR | O_CLOEXEC);
+	if (!control)
+		control = mmap(NULL, sizeof(*control), PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+	assert(file >= 0 && control != MAP_FAILED);
+	close(file);
+
+	/* A backup opens a checkpoint as a second store, which is left alone. */
+	if (!real) {
+		real = engine->ops;
+		ops = *real;
+		ops.get = get;
+		ops.get_many = real->get_many ? get_many : NULL;
+		ops.scan = scan;
+		ops.partitions = partitions;
+		ops.write = write_rows;
+		ops.cas = compare_and_set;
+		engine->ops = &ops;
+	}
+	return __real_mail_store_new(engine, ledger, blobs);
+}
+/* NOLINTEND(bugprone-reserved-identifier) */
+
+/* These tests start thousands of servers and cut no power, so they need not wait for the disk. */
+int fsync(int fd)
+{
+	return 0;
+}
+
+int fdatasync(int fildes)
+{
+	return 0;
+}

@@ -1,0 +1,85 @@
+"""Every operation finishes, or says truly that it has not. See README.md."""
+
+import copy
+import re
+
+import pytest
+
+from admin.interrupted import company, protocol_examples, route_examples
+from admin.interrupted.check import Check
+from admin.interrupted.faults import FaultyServer
+from admin.interrupted.views import Viewer
+from support import old_servers
+from support.on_demand import ROOT
+
+pytestmark = [pytest.mark.embedded("each trial starts from a copy of the data directory"), pytest.mark.divisible]
+
+EXAMPLES = route_examples.EXAMPLES + protocol_examples.EXAMPLES
+of_each_example = pytest.mark.parametrize("example", EXAMPLES, ids=[example.name for example in EXAMPLES])
+
+
+@pytest.fixture(scope="module")
+def founded(tmp_path_factory):
+    """The server, the company, and the folder with the company's data."""
+    folder = tmp_path_factory.mktemp("interrupted")
+    with old_servers.running(old_servers.Holdfast) as old, FaultyServer(folder, {}) as server:
+        server.old = company.found_old_server(old)
+        server.settings = company.settings(server)
+        people = company.found(server.start())
+        people.ids["imap"] = server.port("imap")
+        Viewer(server, people)  # the first read gives the default identities their ids
+        server.save(folder / "founded")
+        yield server, people, folder / "founded"
+
+
+def interrupt(founded, example, tmp_path, is_thorough):
+    server, people, saved = founded
+    people = copy.deepcopy(people)
+    server.settings = company.settings(server) | (example.settings(server) if example.settings else {})
+    if example.prepare or example.settings:
+        server.restore(saved)
+        if example.prepare:
+            example.prepare(server, people.ids)
+        saved = tmp_path / "prepared"
+        server.save(saved)
+
+    faults = Check(server, people, example, saved).all_faults(is_thorough)
+    assert not faults, "\n".join(faults)
+
+
+@of_each_example
+def test_each_step_is_interrupted(founded, example, tmp_path):
+    interrupt(founded, example, tmp_path, is_thorough=False)
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(3600)
+@of_each_example
+def test_each_request_is_interrupted_in_every_way(founded, example, tmp_path):
+    interrupt(founded, example, tmp_path, is_thorough=True)
+
+
+def names_in(folder, pattern):
+    sources = [path for path in (ROOT / folder).rglob("*.c") if not re.search("_(test|fuzz)$", path.stem)]
+    names = {name for path in sources for name in re.findall(pattern, path.read_text())}
+    assert names, f"the table of {folder} has another form"
+    return names
+
+
+def test_every_operation_has_an_example(founded):
+    server, _, saved = founded
+    server.restore(saved)
+    paths = server.ask("GET", "/openapi.json").body["paths"]
+    wanted = {f"{method.upper()} {path[4:]}" for path, methods in paths.items() for method in methods if method != "get"}
+    wanted |= {kind["kind"] for kind in server.do("GET", "task-kinds")["kinds"]}
+    wanted |= {f"IMAP {name}" for name in names_in("src/front/imap", r'\{SLICE_INIT\("([A-Z]+)"\),\s+imap_\w+,')}
+    wanted |= {f"ManageSieve {name}" for name in names_in("src/front/managesieve", r'\{"([A-Z]+)", [A-Z_]+, \d')}
+    methods = names_in("src/front/jmap", r'\{"(\w+/\w+)", \w+')
+    wanted |= {f"JMAP {name}" for name in methods if not re.search("/(get|query|.*hanges|parse|echo|validate|lookup)$", name)}
+
+    covered = {example.covers for example in EXAMPLES} | {example.runs for example in EXAMPLES if example.runs}
+    excused = {name for names in route_examples.WITHOUT_EXAMPLE.values() for name in names}
+    reading = {f"{protocol} {name}" for protocol, names in protocol_examples.READING.items() for name in names.split()}
+    assert wanted - covered - excused - reading == set(), "these need an example"
+    assert (covered | excused) - wanted == set(), "these no longer exist"
+    assert covered & excused == set()
