@@ -241,12 +241,24 @@ bool s3_parse_completed(struct arena *arena, struct slice body)
 	       etag.len;
 }
 
+/* Garage lists a key that does not exist as an error, where S3 counts it as deleted. */
 bool s3_parse_deleted(struct arena *arena, struct slice body)
 {
-	bool has_error;
-	struct slice text;
-	return parse_child(arena, body, SLICE("DeleteResult"), SLICE("Error"), &has_error, &text) &&
-	       !has_error;
+	struct walk walk;
+	bool is_missing_key = false;
+	walk_begin(&walk, arena, body);
+	while (walk_next(&walk)) {
+		if (!has_root(&walk, SLICE("DeleteResult")))
+			return false;
+		if (is_within(&walk, SLICE("Error"), SLICE("Code")))
+			is_missing_key = slice_equal(walk.value, SLICE("NoSuchKey"));
+		if (!is_top(&walk, SLICE("Error")))
+			continue;
+		if (!is_missing_key)
+			return false;
+		is_missing_key = false;
+	}
+	return walk.event == XML_END;
 }
 
 bool s3_parse_versioning(struct arena *arena, struct slice body, bool *ret_is_versioned)

@@ -179,6 +179,20 @@ static void the_code_of_an_error_is_found_where_it_belongs(void **state)
 	assert_false(s3_parse_error(&op->arena, SLICE("404 not found"), &code));
 }
 
+static void a_bulk_delete_may_list_missing_keys_but_no_other_error(void **state)
+{
+#define MISSING "<Error><Code>NoSuchKey</Code><Key>a</Key></Error>"
+#define RESULT(errors) SLICE("<DeleteResult>" errors "</DeleteResult>")
+	struct arena *arena = &((struct op *)*state)->arena;
+	assert_true(s3_parse_deleted(arena, RESULT("")));
+	assert_true(s3_parse_deleted(arena, RESULT(MISSING MISSING)));
+	assert_false(s3_parse_deleted(
+		arena, RESULT(MISSING "<Error><Code>AccessDenied</Code></Error>" MISSING)));
+	assert_false(s3_parse_deleted(arena, RESULT(MISSING "<Error><Key>b</Key></Error>")));
+	assert_false(s3_parse_deleted(arena, SLICE("<DeleteResult>" MISSING)));
+	assert_false(s3_parse_deleted(arena, SLICE(MISSING)));
+}
+
 static void times_are_read_or_refused(void **state)
 {
 	uint64_t us;
@@ -220,6 +234,7 @@ int main(void)
 		CASE(what_is_broken_is_no_listing),
 		CASE(unfinished_uploads_are_read_with_their_age),
 		CASE(the_code_of_an_error_is_found_where_it_belongs),
+		CASE(a_bulk_delete_may_list_missing_keys_but_no_other_error),
 		CASE(times_are_read_or_refused),
 		CASE(what_is_escaped_is_read_back),
 	};
