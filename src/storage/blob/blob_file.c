@@ -248,15 +248,22 @@ static int compare_ids(const void *left, const void *right)
 	return compare_by_folder(*(const struct blob_id *)left, *(const struct blob_id *)right);
 }
 
-static void list_folder(struct op *op, const char *path, const struct blob_id *after,
+/* Waiting does not cure a lack of permission. */
+static struct error *fail_listing(struct op *op, const char *path)
+{
+	return fail_io(op, errno == EACCES ? ERR_DENIED : ERR_UNAVAILABLE, "list", path);
+}
+
+static struct error *list_folder(struct op *op, const char *path, const struct blob_id *after,
 	struct blob_id **inout_ids, size_t *inout_count)
 {
 	DIR *folder = opendir(path);
 	size_t from = *inout_count;
 	if (!folder)
-		return;
+		return errno == ENOENT ? NULL : fail_listing(op, path);
+
 	struct dirent *entry;
-	while ((entry = readdir(folder))) {
+	while (errno = 0, (entry = readdir(folder))) {
 		struct blob_id id;
 		if (!uuid_parse(slice_from_cstr(entry->d_name), &id.uuid) ||
 			(after && compare_by_folder(id, *after) <= 0))
@@ -265,9 +272,12 @@ static void list_folder(struct op *op, const char *path, const struct blob_id *a
 			(*inout_count + 1) * sizeof(id));
 		(*inout_ids)[(*inout_count)++] = id;
 	}
+	struct error *err = errno ? fail_listing(op, path) : NULL;
 	closedir(folder);
+
 	if (*inout_count > from)
 		qsort(*inout_ids + from, *inout_count - from, sizeof(struct blob_id), compare_ids);
+	return err;
 }
 
 static struct error *file_list(struct blob_store *store, struct op *op, struct slice after,
@@ -279,10 +289,10 @@ static struct error *file_list(struct blob_store *store, struct op *op, struct s
 	*ret_ids = NULL;
 	*ret_count = 0;
 	for (unsigned place = first; place < 65536 && *ret_count < limit; place++)
-		list_folder(op,
+		TRY(list_folder(op,
 			arena_printf(&op->arena, "%s/%02x/%02x", self(store)->folder, place >> 8,
 				place & 0xff),
-			has_last && place == first ? &last : NULL, ret_ids, ret_count);
+			has_last && place == first ? &last : NULL, ret_ids, ret_count));
 	*ret_count = MIN_OF(*ret_count, limit);
 	return NULL;
 }
