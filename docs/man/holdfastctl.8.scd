@@ -132,7 +132,7 @@ or with *--json*, it prints all fields of the task instead.
 	Deletes a user, ends the user's sessions, and removes the user from groups and ACLs. The mail stays in the vault under the account id that is printed.
 
 *user delete-data* ADDRESS
-	Removes a user as *user remove* does, and adds one with the same address, password and quota.
+	Removes all that *user remove* would, but the user stays with an empty account, and keeps the password and quota.
 
 *user password* ADDRESS
 	Changes a password and ends the user's sessions. The password is prompted for, or read from standard input.
@@ -719,8 +719,8 @@ or with *--json*, it prints all fields of the task instead.
 *backup run* [--full] [--take-over]
 	Writes a run to the destination in the settings (backup.directory or backup.s3\_bucket), and prunes old runs. --full copies everything again. --take-over continues the backup of another installation, such as the one that this was restored from, or one whose runs have gone.
 
-*backup final*
-	Stops every node, writes a last run, and retires the store if that run is complete. Restore it with --keep-uidvalidity.
+*backup final* [--nodes-stopped]
+	Stops every node, writes a last run, and retires the store if that run is complete. Restore it with --keep-uidvalidity. --nodes-stopped confirms that the nodes which have not signed off are stopped.
 
 *backup prune* [--remove N]
 	Removes the runs that the backup.keep settings do not keep, and unused objects. --remove also removes run N, even if it is unreadable or another installation's.
@@ -851,7 +851,7 @@ or with *--json*, it prints all fields of the task instead.
 	Prepares a planned switchover of asynchronous PostgreSQL. It defers mail for two minutes, or until the standby is promoted, and fails unless a standby in postgresql.connection has caught up. With a single host there, check that yourself. A promotion within 90 seconds keeps UIDVALIDITY.
 
 *schema import* DIR
-	Copies everything from the data directory of a stopped embedded server into a PostgreSQL database or Cassandra keyspace without mail, keeping UIDs and ids. If it is interrupted, repeat it.
+	Copies everything from the data directory of a stopped embedded server into a PostgreSQL database or Cassandra keyspace without mail, keeping UIDs and ids. The copy's queue is on hold, and its backups wait for a take-over. If it is interrupted, repeat it.
 
 *store status*
 	Shows which content stores and keys the mail needs, and how many changes a copy lacks.
@@ -859,8 +859,8 @@ or with *--json*, it prints all fields of the task instead.
 *store copy* FILE
 	Copies a running embedded server into the stores that the configuration FILE names, verifies the copy, and catches up with the changes. Repeat it to resume, or to catch up again.
 
-*store switch* FILE
-	Completes the copy: it stops the server, copies the last changes, retires the old store and opens the new one. From PostgreSQL to Cassandra, it stops every node and then copies everything. If it is interrupted, repeat it.
+*store switch* FILE [--nodes-stopped]
+	Completes the copy: it checks that the server can start and read all mail with the new settings, stops the server, copies the last changes, retires the old store and opens the new one. From PostgreSQL to Cassandra, it stops every node and then copies everything. If it is interrupted, repeat it. --nodes-stopped confirms that the nodes which have not signed off are stopped.
 
 *store cancel*
 	Gives up a copy, so that the server stops logging changes for it.

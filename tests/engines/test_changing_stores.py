@@ -24,7 +24,7 @@ from support.backups import (
     with_users,
 )
 from support.everything import change, everything, fill, modseqs, then_same
-from support.growing import as_fallback, refusal, start_store, store, successor
+from support.growing import as_fallback, follow_the_guide, refusal, start_store, store, successor
 from support.name_server import NameServer
 from support.new_server import NewServer
 from support.nodes import PATIENT_DATABASE, cassandra_settings, engine_settings, nodes_over
@@ -51,6 +51,75 @@ def stores(database):
 @pytest.fixture
 def bucket(s3, tmp_path):
     return s3.settings(tmp_path, f"{uuid.uuid4().hex}/")
+
+
+@pytest.mark.full
+def test_the_guide_leads_to_cassandra(cassandra, s3):
+    name = f"test_{uuid.uuid4().hex[:12]}"
+    addresses = {
+        "10.0.0.1, 10.0.0.2, 10.0.0.3": cassandra.address(1),
+        "dc1=3": f"dc1=1\n  keyspace: {name}\n  request_timeout: 30 s",
+        "https://s3.example.org": s3.ENDPOINT,
+        "example-mail": f"{s3.BUCKET}\n  prefix: {name}/",
+    }
+    follow_the_guide("cassandra", addresses, {"cassandra.password": "unused\n", "s3.secret": s3.SECRET_KEY + "\n"})
+    with cassandra.session() as session:
+        session.execute(f"DROP KEYSPACE {name}", timeout=120)
+
+
+def test_a_bucket_is_reused_by_later_attempts_of_its_own_site_until_it_has_served(tmp_path, s3, bucket, postgresql):
+    def attempt(server, verb, settings=bucket, database=None):
+        with postgresql.keyspace() as name:
+            new = successor(server, postgresql.settings(database or name) | PATIENT_DATABASE | settings, in_place=True)
+            return new, store(server, verb, new.config, check=False)
+
+    with with_users(tmp_path / "old", {}) as old, with_users(tmp_path / "other", {}) as other:
+        old.deliver(message("kept"))
+        with postgresql.keyspace() as name:
+            assert not attempt(old, "copy", {}, name)[1].returncode
+            assert "begins again" in attempt(old, "copy", bucket, name)[1].stderr
+        assert "another installation" in attempt(other, "copy")[1].stderr
+
+        store(old, "cancel")
+        assert not attempt(old, "switch")[1].returncode
+        store(old, "revive", "--never-served")
+        new, done = attempt(old, "switch")
+        assert not done.returncode, done.stderr
+        with new.start():
+            assert [mail["Subject"] for mail in inbox(new)] == ["kept"]
+            until(lambda: len(s3.keys(bucket["s3.prefix"] + "installation/")) == 1)
+            assert "installation" not in new.ctl("health", check=False).stdout
+
+        store(old, "revive", "--never-served")
+        assert "another installation" in attempt(old, "copy")[1].stderr
+
+
+def test_a_store_that_the_content_has_left_is_refused_until_it_moves_back(tmp_path, bucket):
+    """The old store still has all the mail, so no sample would refuse it."""
+    with with_users(tmp_path / "site", {}) as server:
+        server.deliver(message())
+        server.settings = bucket | {"content.fallback_store": "database"}
+        store(server.restart(), "move-content")
+        server.stop()
+        server.settings = {}
+        assert "has moved out of the database" in refusal(server)
+
+        server.settings = as_fallback(bucket)
+        store(server.start(), "move-content")
+        server.settings = {}
+        assert len(inbox(server.restart())) == 1
+
+
+@pytest.mark.full
+def test_cassandra_is_retired_only_when_each_node_has_signed_off(tmp_path, cassandra, keyspace):
+    settings = backing_up(tmp_path) | PATIENT_DATABASE | {"health.probe_interval": "200 ms"}
+    with nodes_over(tmp_path, cassandra, keyspace, **settings) as nodes:
+        one, _ = nodes.servers
+        silent = nodes.start(**settings, server__name="silent.example.org")
+        until(lambda: len(one.ctl_json("nodes")["nodes"]) == 3)
+        silent.kill()
+        assert "cut off: silent.example.org. Make" in offline(one, "backup", "final", check=False).stderr
+        assert "retired" in offline(one, "backup", "final", "--nodes-stopped").stdout
 
 
 def test_everything_comes_along(tmp_path, stores, bucket):
@@ -138,6 +207,10 @@ def test_content_moves_to_s3_despite_kills_and_then_the_rows_follow(tmp_path, s3
         server.settings = local | bucket
         assert "content.store" in refusal(server) and not s3.keys(bucket["s3.prefix"])
         server.settings |= {"content.fallback_store": "database"}
+        server.start().stop()
+        del server.settings["content.fallback_store"]
+        assert "content.fallback_store" in refusal(server)
+        server.settings |= {"content.fallback_store": "database"}
         server.start().deliver(message("new"), BOB)
         assert [mail.as_bytes() for mail in inbox(server)] == before
         new = successor(server, postgresql.settings(name) | PATIENT_DATABASE | {"content.fallback_store": "none"})
@@ -153,14 +226,14 @@ def test_content_moves_to_s3_despite_kills_and_then_the_rows_follow(tmp_path, s3
         server.kill()
         server.start()
         s3.start()
-        assert end_of(server, task)["counts"]["failed"] == 1, show(server, task)
+        ended = end_of(server, task)
+        assert ended["counts"]["failed"] == 1 and damaged.name in ended["findings"][0], show(server, task)
         server.stop()
-        for settings in local, local | bucket:
-            server.settings = settings
-            assert "content.fallback_store" in refusal(server)
+        server.settings = local
+        assert "content.fallback_store" in refusal(server)
 
         flip_bit(damaged)
-        server.settings |= {"content.fallback_store": "database"}
+        server.settings = local | bucket | {"content.fallback_store": "database"}
         assert "you can remove" in store(server.start(), "empty-fallback").stdout and not damaged.exists()
         assert "s3.prefix" in store(server, "copy", successor(new, {"s3.prefix": "x/"}, "x").config, check=False).stderr
         store(server, "switch", new.config)

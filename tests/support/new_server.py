@@ -22,6 +22,8 @@ LISTENERS = {
 class NewServer(Server):
     """Environment variables move its ports and its DNS to loopback, and carry `settings`."""
 
+    user = getpass.getuser()
+
     def __init__(self, folder, names, settings=None):
         (folder / "holdfast").mkdir()
         super().__init__(folder / "holdfast", names.settings() | (settings or {}))
@@ -33,7 +35,7 @@ class NewServer(Server):
         return ["env", *(f"HOLDFAST__{name}={value}" for name, value in values.items())]
 
     def init(self, *options, path=os.defpath, host="mail.example.org", password=""):
-        command = [HOLDFASTCTL, "--config", self.config, "--data", self.data, "init", "--user", getpass.getuser()]
+        command = [HOLDFASTCTL, "--config", self.config, "--data", self.data, "init", "--user", self.user]
         command += ["example.org", host, *options]
         variables = [f"PATH={path}", f"PGPASSWORD={password}"]
         return subprocess.check_output([*self.environment(), *variables, *command], text=True)

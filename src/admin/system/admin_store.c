@@ -62,7 +62,7 @@ static struct error *answer_copy(struct admin_request *request)
 	TRY(require_socket(request));
 	if (!base64_decode(&op->arena, admin_text_field(request, "request"), &encoded) ||
 		row_decode(op, &copy_message_row, encoded, &message) ||
-		message.step > COPY_CHANGES || message.position.len > UINT16_MAX)
+		message.step >= COPY_STEP_COUNT || message.position.len > UINT16_MAX)
 		return op_fail(op, ERR_INVALID, "the request cannot be decoded");
 
 	/* The operator needs the reason, which the response to other kinds of error leaves out. */

@@ -61,6 +61,29 @@ struct error *backup_record_restored(struct op *op, struct engine *engine, struc
 		rows_version_above(0));
 }
 
+/* The row's `failure` is the refusal, until a take-over. */
+struct error *backup_record_imported(struct op *op, struct engine *engine)
+{
+	struct backup_state origin;
+	uint64_t version;
+	TRY(read_state(op, engine, BACKUP_RESTORED, &origin, &version));
+	origin.failure = SLICE("this store is a copy by `schema import`, and its source may still "
+			       "make backups; if that no longer serves, or if the destination is "
+			       "this copy's own, run " TAKE_OVER);
+	return write_state(op, engine, BACKUP_RESTORED, &origin, rows_version_above(version));
+}
+
+struct error *backup_end_import(struct op *op, struct engine *engine)
+{
+	struct backup_state origin;
+	uint64_t version;
+	TRY(read_state(op, engine, BACKUP_RESTORED, &origin, &version));
+	if (!origin.failure.len)
+		return NULL;
+	origin.failure = SLICE_NONE;
+	return write_state(op, engine, BACKUP_RESTORED, &origin, rows_version_above(version));
+}
+
 struct error *backup_survey_save(
 	struct op *op, struct engine *engine, struct backup_survey *survey, struct uuid begun)
 {
@@ -230,6 +253,12 @@ struct error *backup_survey(struct op *op, struct backup_store *store, struct en
 		TRY(read_state(op, engine, key, &survey.state, &survey.version));
 	} while (before != survey.version);
 	TRY(compare(op, store, engine, &survey));
+
+	struct backup_state origin;
+	uint64_t origin_version;
+	TRY(read_state(op, engine, BACKUP_RESTORED, &origin, &origin_version));
+	if (origin.failure.len)
+		survey.refusal = arena_cstr(&op->arena, origin.failure);
 	if (takes_over)
 		TRY(take_over(op, store, engine, &survey));
 	for (size_t i = 0; i < survey.runs.count; i++)

@@ -35,3 +35,7 @@ MUST_CHECK struct error *backup_survey_save(
 /* A take-over adopts this run and those before it, and leaves later ones to the operator. */
 MUST_CHECK struct error *backup_record_restored(
 	struct op *op, struct engine *engine, struct uuid run);
+
+/* After the first call, every survey refuses unless it takes over. The second ends that. */
+MUST_CHECK struct error *backup_record_imported(struct op *op, struct engine *engine);
+MUST_CHECK struct error *backup_end_import(struct op *op, struct engine *engine);

@@ -18,6 +18,10 @@ enum copy_step {
 	COPY_BEGIN,    /* begins the change log */
 	COPY_SCAN,     /* returns the page at `position`; an empty one is the start, and the end */
 	COPY_CHANGES,  /* `position` confirms the previous page; none is returned without changes */
+	COPY_COUNT,    /* as COPY_SCAN, but it only counts */
+	COPY_CONTENT,  /* returns a page with the content whose id is `position` */
+	COPY_IDENTIFY, /* returns the installation's id */
+	COPY_STEP_COUNT,
 };
 
 /* A request, and then its reply. */
@@ -29,7 +33,8 @@ struct copy_message {
 	/* Backup records: rows, whole CAS partitions, content and problems. A row without a value
 	 * is deleted; one of the blob table stands for removed content. */
 	struct slice page;
-	uint8_t is_full; /* more changes were waiting */
+	uint8_t is_full;     /* more changes were waiting */
+	uint64_t partitions; /* that a scan has begun; content counts as one */
 };
 
 extern const struct row_type copy_message_row;
@@ -38,16 +43,19 @@ MUST_CHECK struct error *copy_source_answer(
 	struct op *op, const struct copy_end *source, struct copy_message *inout_message);
 
 /* Verifying writes only what differs, and reads that again. */
-enum copy_mode { COPY_WRITES = 1, COPY_VERIFIES = 2 };
+enum copy_mode {
+	COPY_WRITES = 1,
+	COPY_VERIFIES = 2,
+	COPY_SKIPS_SCHEDULE = 4, /* of the queue, which the caller rebuilds */
+};
 
 struct copy_counts {
 	uint64_t rows, contents;
 };
 
-/* It can be repeated. `report` gets the problems in a page that is verified. */
+/* It can be repeated. */
 MUST_CHECK struct error *copy_target_apply(struct op *op, const struct copy_end *target,
-	struct slice page, unsigned mode, void (*report)(const char *text),
-	struct copy_counts *inout_counts);
+	struct slice page, unsigned mode, struct copy_counts *inout_counts);
 
 /* Do its rows describe the nodes and the store itself, so that they are neither copied nor
  * replaced? */

@@ -1,1 +1,3 @@
-sources += files('source.c', 'target.c')
+sources += files('procedure.c', 'retire.c', 'source.c', 'target.c')
+
+unit_tests += {'retire': files('retire_test.c')}

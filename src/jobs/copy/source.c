@@ -4,6 +4,7 @@
 
 #include "base/hash_map.h"
 #include "jobs/backup/record.h"
+#include "storage/blob/installation.h"
 #include "storage/blob/store_record.h"
 #include "storage/engine/change_log.h"
 #include "storage/schema/cluster.h"
@@ -12,7 +13,8 @@
 #include "storage/schema/sites.h"
 
 #define PAGE_RECORDS 2000
-#define PAGE_BYTES MIB(4)
+#define PAGE_BYTES MIB(16)
+#define PAGE_COUNTED 20000
 #define READ_AT_ONCE 256
 
 /* clang-format off */
@@ -22,7 +24,8 @@ ROW(copy_message_row, copy_message,
 	COLUMN(copy_message, round, COLUMN_U64),
 	COLUMN(copy_message, position, COLUMN_BYTES),
 	COLUMN(copy_message, page, COLUMN_BYTES),
-	COLUMN(copy_message, is_full, COLUMN_U8));
+	COLUMN(copy_message, is_full, COLUMN_U8),
+	COLUMN(copy_message, partitions, COLUMN_U64));
 /* clang-format on */
 
 struct scan_position {
@@ -42,7 +45,8 @@ struct page {
 	struct engine *engine;
 	struct blob_store *content; /* NULL: the content stays in its bucket */
 	struct buf out;
-	size_t count;
+	size_t count, partitions;
+	bool only_counts;
 };
 
 bool copy_leaves_table(const struct table *table)
@@ -58,6 +62,8 @@ static bool is_copied(const struct page *page, const struct table *table)
 
 static bool is_full(const struct page *page)
 {
+	if (page->only_counts)
+		return page->partitions >= PAGE_COUNTED;
 	return page->count >= PAGE_RECORDS || page->out.len >= PAGE_BYTES;
 }
 
@@ -88,7 +94,8 @@ static struct error *add_content(struct op *op, struct page *page, struct slice 
 	if (err && err->kind != ERR_CORRUPT)
 		return err;
 
-	/* The source cannot serve damaged content either, so that does not stop the copy. */
+	/* The source cannot serve damaged content either, so that does not stop the copy. The
+	 * proof names it. */
 	if (err)
 		backup_record_put(&page->out, RECORD_PROBLEM,
 			&(struct backup_problem){slice_from_cstr(error_chain(&op->arena, err))});
@@ -151,8 +158,12 @@ static struct error *scan_table(
 			if (!left--)
 				return NULL;
 			at->partition = *partitions++;
+			page->partitions++;
 		}
-		TRY(add_partition(op, page, table, at));
+		if (page->only_counts)
+			at->next_key = SLICE_NONE;
+		else
+			TRY(add_partition(op, page, table, at));
 	}
 	return NULL;
 }
@@ -232,6 +243,15 @@ static void describe(struct op *op, struct change_log *log, struct store_needs n
 		.id = state.id, .round = state.round, .page = buf_as_slice(&lines)};
 }
 
+static struct error *identify(
+	struct op *op, struct engine *engine, struct copy_message *ret_message)
+{
+	struct installation_ids ids;
+	TRY(installation_ids_get(op, engine, &ids));
+	*ret_message = (struct copy_message){.id = ids.items[0]};
+	return NULL;
+}
+
 struct error *copy_source_answer(
 	struct op *op, const struct copy_end *source, struct copy_message *inout_message)
 {
@@ -244,20 +264,32 @@ struct error *copy_source_answer(
 		return NULL;
 	}
 
-	const bool is_logged = message->step != COPY_SCAN || !uuid_is_nil(message->id);
+	if (message->step == COPY_IDENTIFY)
+		return identify(op, source->engine, message);
+
+	struct page page = {source->engine, source->content, buf_in(&op->arena),
+		.only_counts = message->step == COPY_COUNT};
+	if (message->step == COPY_CONTENT) {
+		TRY(add_content(op, &page, message->position));
+		message->page = buf_as_slice(&page.out);
+		return NULL;
+	}
+
+	const bool scans = message->step == COPY_SCAN || page.only_counts;
+	const bool is_logged = !scans || !uuid_is_nil(message->id);
 	if (is_logged && (!log || !features_allow(FEATURE_LEVEL_5)))
 		return op_fail(op, ERR_INVALID,
 			"a copy while serving requires the embedded engine and feature level 5");
 	if (message->step == COPY_BEGIN)
 		return change_log_reset(op, log, message->id);
 
-	struct page page = {source->engine, source->content, buf_in(&op->arena)};
 	for (size_t i = 0; i < needs.count; i++)
 		if (slice_starts_with(needs.items[i], SLICE(NEED_BUCKET)))
 			page.content = NULL;
-	TRY(message->step == COPY_SCAN ? scan(op, &page, &message->position)
-				       : follow(op, &page, log, &message->position));
+	TRY(scans ? scan(op, &page, &message->position)
+		  : follow(op, &page, log, &message->position));
 	message->page = buf_as_slice(&page.out);
+	message->partitions = page.partitions;
 	message->is_full =
 		is_full(&page) || message->position.len / CHANGE_NAME_SIZE == PAGE_RECORDS;
 

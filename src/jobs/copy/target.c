@@ -86,7 +86,9 @@ static struct error *take_row(struct op *op, struct page *page, const struct bac
 	struct uuid id = {0};
 	TRY(backup_row_mutation(op, stored, &row));
 	row.is_delete = !row.value.len;
-	if (is_left_out(op, page->engine, &row))
+	if (is_left_out(op, page->engine, &row) ||
+		(page->mode & COPY_SKIPS_SCHEDULE &&
+			(row.table == &queue_slot_table || row.table == &queue_shard_table)))
 		return NULL;
 	if (page->engine->datacenter.len)
 		TRY(name_data_centre(op, page->engine->datacenter, &row));
@@ -268,7 +270,8 @@ static struct error *apply_contents(struct op *op, struct page *page)
 	if (page->removed_count)
 		TRY(blob_remove_many(page->store, op, page->removed, page->removed_count));
 	if (page->store->is_apart || page->mode & COPY_VERIFIES)
-		return parallel_each(op, page->content_count, apply_content, page);
+		return (page->store->is_apart ? parallel_each_wide : parallel_each)(
+			op, page->content_count, apply_content, page);
 
 	for (size_t i = 0; i < page->content_count; i++)
 		TRY(blob_put_copy(page->store, op, (struct blob_id){page->contents[i].id},
@@ -277,7 +280,7 @@ static struct error *apply_contents(struct op *op, struct page *page)
 }
 
 struct error *copy_target_apply(struct op *op, const struct copy_end *target, struct slice page,
-	unsigned mode, void (*report)(const char *text), struct copy_counts *inout_counts)
+	unsigned mode, struct copy_counts *inout_counts)
 {
 	struct page taken = {.engine = target->engine, .store = target->content, .mode = mode};
 	struct backup_records records = backup_records_of(op, page);
@@ -290,10 +293,6 @@ struct error *copy_target_apply(struct op *op, const struct copy_end *target, st
 		else if (record.kind == RECORD_CONTENT)
 			*ARENA_PUSH(&op->arena, taken.contents, taken.content_count) =
 				record.content;
-		else if (record.kind == RECORD_PROBLEM && mode & COPY_VERIFIES)
-			report(arena_printf(&op->arena,
-				"left out, because it is damaged in the old store: " SLICE_FMT,
-				SLICE_ARG(record.problem.text)));
 	}
 	TRY(records.err);
 

@@ -26,6 +26,7 @@ sources += files(
 )
 
 unit_tests += {
+  'move_content': files('move_content_test.c'),
   'scrub': files('scrub_test.c'),
   'task': files('task_test.c'),
 }

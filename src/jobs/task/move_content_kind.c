@@ -6,18 +6,25 @@
 #include "jobs/task/task_private.h"
 #include "storage/blob/blob_fallback.h"
 #include "storage/blob/blob_owner.h"
+#include "storage/blob/content_proof.h"
 #include "storage/blob/store_record.h"
 #include "storage/cluster/running.h"
 #include "storage/schema/feature_level.h"
 
 #define PAGE 256
+/* Objects below this size are copied 16 at a time, and larger ones alone. Each is in memory up to
+ * three times. */
+#define PARALLEL_BELOW MIB(1)
 
 enum { OBJECTS, VERIFIED, COPIED_BYTES, AUDITED, FAILED, SECONDS_LEFT };
 const char *const task_move_content_counts[] = {
 	"objects", "verified", "copied_bytes", "audited", "failed", "seconds_left", NULL};
 
-/* Each pass lists the fallback. The audit finds what a node has written there during the copy. */
-enum pass { PASS_COUNT, PASS_COPY, PASS_AUDIT, PASS_END };
+/* The first three passes list the fallback. The sweep removes what a node has written there during
+ * the copy, so only empty-fallback has it. The proof goes by the rows. */
+enum pass { PASS_COUNT, PASS_COPY, PASS_SWEEP, PASS_PROVE, PASS_END };
+
+enum outcome { TOO_LARGE, IS_COPIED, IS_DAMAGED };
 
 static struct content_move move;
 
@@ -28,7 +35,10 @@ struct page {
 	struct blob_id *ids;
 	size_t count;
 	_Atomic uint64_t bytes;
-	bool is_damaged[PAGE];
+	enum outcome outcomes[PAGE];
+	const char **losses; /* in `losses_arena` */
+	size_t loss_count;
+	struct arena losses_arena;
 };
 
 void task_move_content_set_stores(const struct content_move *stores)
@@ -50,51 +60,111 @@ static struct error *undo_if_purged(struct op *op, struct engine *engine, struct
 	return has_rows ? NULL : blob_remove(move.to, op, id);
 }
 
-static struct error *copy(struct op *op, struct page *page, struct blob_id id)
+/* Its errors never say that content is missing or damaged, because they are not the fallback's. */
+static struct error *store_copy(
+	struct op *op, struct page *page, struct blob_id id, struct slice bytes)
 {
-	struct slice bytes;
-	bool was_written, has_rows;
-	struct error *err = blob_read(move.from, op, id, 0, UINT64_MAX, &bytes);
-	if (err && err->kind == ERR_CORRUPT) {
-		/* The damage does not matter in an orphan, or if there is a sound copy. */
-		TRY(blob_has_rows(op, page->engine, id, &has_rows));
-		return has_rows && blob_read(move.to, op, id, 0, UINT64_MAX, &bytes) ? err : NULL;
+	bool was_written;
+	struct error *err = blob_ensure_copy(move.to, op, id, bytes, &was_written);
+	if (!err && was_written) {
+		page->bytes += bytes.len;
+		err = undo_if_purged(op, page->engine, id);
 	}
-	if (err)
-		return err->kind == ERR_NOT_FOUND ? NULL : err;
 
-	err = blob_ensure_copy(move.to, op, id, bytes, &was_written);
 	/* It has probably just been purged, which the repeated step will see. */
 	if (err && err->kind == ERR_NOT_FOUND)
 		return error_reclassify(err, ERR_UNAVAILABLE);
-	TRY(err);
-	page->bytes += was_written ? bytes.len : 0;
-	return was_written ? undo_if_purged(op, page->engine, id) : NULL;
+	return err && err->kind == ERR_CORRUPT ? error_reclassify(err, ERR_INVALID) : err;
 }
 
-static struct error *move_one(struct op *op, void *context, size_t index)
+/* No listing has the sizes, so a read of up to `limit` bytes finds out whether the object fits. */
+static struct error *copy_below(struct op *op, struct page *page, size_t index, uint64_t limit)
 {
-	struct page *page = context;
 	const struct blob_id id = page->ids[index];
-	struct slice byte;
-	if (page->pass == PASS_AUDIT && !page->removes && !blob_read(move.to, op, id, 0, 1, &byte))
-		return NULL;
+	struct slice bytes;
+	bool has_rows;
+	struct error *err = blob_read(move.from, op, id, 0, limit, &bytes);
+	page->outcomes[index] = !err && bytes.len == limit ? TOO_LARGE : IS_COPIED;
+	if (!err)
+		return bytes.len == limit ? NULL : store_copy(op, page, id, bytes);
+	if (err->kind != ERR_CORRUPT)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
 
-	struct error *err = copy(op, page, id);
-	page->is_damaged[index] = err && err->kind == ERR_CORRUPT;
-	return page->is_damaged[index] ? NULL : err;
+	/* The damage does not matter in an orphan, or if there is a sound copy. */
+	TRY(blob_has_rows(op, page->engine, id, &has_rows));
+	if (has_rows && (blob_read(move.to, op, id, 0, limit, &bytes) || bytes.len == limit))
+		page->outcomes[index] = IS_DAMAGED;
+	return NULL;
 }
 
-static struct error *move_page(struct op *op, struct page *page)
+static struct error *copy_if_small(struct op *op, void *page, size_t index)
 {
+	return copy_below(op, page, index, PARALLEL_BELOW);
+}
+
+static struct error *keep_pace(struct op *op, struct task_run *run, size_t objects)
+{
+	return run->pace && !run->pace(run->pace_context, objects)
+		       ? op_fail(op, ERR_CANCELLED, "the task is stopping")
+		       : NULL;
+}
+
+static struct error *move_page(struct op *op, struct task_run *run, struct page *page)
+{
+	TRY(parallel_each(op, page->count, copy_if_small, page));
+	struct arena_mark mark = arena_mark(&op->arena);
+	for (size_t i = 0; i < page->count; i++) {
+		if (page->outcomes[i] != TOO_LARGE)
+			continue;
+		TRY(op_release(op, mark, copy_below(op, page, i, UINT64_MAX)));
+		TRY(keep_pace(op, run, 0));
+	}
+
 	struct blob_id verified[PAGE];
 	size_t count = 0;
-	TRY(parallel_each(op, page->count, move_one, page));
 	for (size_t i = 0; page->removes && i < page->count; i++)
-		if (!page->is_damaged[i])
+		if (page->outcomes[i] == IS_COPIED)
 			verified[count++] = page->ids[i];
 	return count ? blob_remove_many(move.from, op, verified, count) : NULL;
 }
+
+/* ---- The proof ---- */
+
+static struct error *copy_from_fallback(struct op *op, void *page, struct blob_id id)
+{
+	struct slice bytes;
+	struct error *err = blob_read(move.from, op, id, 0, UINT64_MAX, &bytes);
+	if (!err)
+		return store_copy(op, page, id, bytes);
+	if (err->kind != ERR_NOT_FOUND && err->kind != ERR_CORRUPT)
+		return err;
+
+	/* Another run may have moved it meanwhile, and an outage of the new store is no loss. */
+	struct error *in_new = blob_read(move.to, op, id, 0, 1, &bytes);
+	return in_new && (in_new->kind == ERR_NOT_FOUND || in_new->kind == ERR_CORRUPT) ? err
+											: in_new;
+}
+
+static void note_loss(void *context, const char *text)
+{
+	struct page *page = context;
+	const char *kept = arena_printf(&page->losses_arena, "%s", text);
+	*ARENA_PUSH(&page->losses_arena, page->losses, page->loss_count) = kept;
+}
+
+static struct error *prove_page(struct op *op, struct page *page, struct slice *inout_position)
+{
+	const struct content_proof proof = {.engine = page->engine,
+		.store = move.to,
+		.skips_inline = true,
+		.copy_from_old = copy_from_fallback,
+		.report_lost = note_loss,
+		.context = page};
+	TRY(content_proof_list(op, page->engine, inout_position, &page->ids, &page->count));
+	return content_prove(op, &proof, page->ids, page->count);
+}
+
+/* ---- Steps ---- */
 
 static bool has_other_stores(const struct node_info *node, const void *context)
 {
@@ -133,24 +203,19 @@ static struct error *require_ready(struct op *op, const struct page *page)
 				 move.from_name);
 }
 
-static void count_page(
-	struct op *op, struct task_run *run, const struct page *page, uint64_t took_ns)
+static void count_page(struct task_run *run, const struct page *page, uint64_t took_ns)
 {
 	uint64_t *counts = run->counts;
-	counts[page->pass == PASS_COUNT   ? OBJECTS
-		: page->pass == PASS_COPY ? VERIFIED
-					  : AUDITED] += page->count;
+	if (page->pass != PASS_SWEEP)
+		counts[page->pass == PASS_COUNT   ? OBJECTS
+			: page->pass == PASS_COPY ? VERIFIED
+						  : AUDITED] += page->count;
 	counts[COPIED_BYTES] += page->bytes;
-	for (size_t i = 0; i < page->count; i++) {
-		if (!page->is_damaged[i])
-			continue;
-		counts[FAILED]++;
-		task_add_finding(
-			run, slice_from_cstr(arena_printf(&op->arena, "content %s is damaged",
-				     uuid_text(&op->arena, page->ids[i].uuid))));
-	}
+	counts[FAILED] += page->loss_count;
+	for (size_t i = 0; i < page->loss_count; i++)
+		task_add_finding(run, slice_from_cstr(page->losses[i]));
 
-	/* The audit makes about a fifth of the requests of the copy. */
+	/* The proof makes about a fifth of the requests of the copy. */
 	const uint64_t all = page->pass == PASS_COPY ? counts[OBJECTS] * 6 / 5 : counts[OBJECTS];
 	const uint64_t done = counts[page->pass == PASS_COPY ? VERIFIED : AUDITED];
 	counts[SECONDS_LEFT] = page->pass != PASS_COUNT && page->count && all > done
@@ -160,20 +225,28 @@ static void count_page(
 
 static struct error *release(struct op *op, struct task_run *run, struct engine *engine)
 {
-	if (run->counts[FAILED]) {
-		task_add_finding(run, SLICE("keep the fallback; restore or purge the damaged mail, "
-					    "and repeat this"));
-		return NULL;
-	}
-	TRY(store_need_set(op, engine, slice_from_cstr(move.from_name), false));
+	TRY(store_place_release(op, engine, slice_from_cstr(move.from_name)));
 	task_add_finding(run, slice_from_cstr(arena_printf(&op->arena,
-				      "no mail needs the content in %s any more; you can remove "
+				      "no %smail needs the content in %s any more; you can remove "
 				      "content.fallback_store",
-				      move.from_name)));
+				      run->counts[FAILED] ? "other " : "", move.from_name)));
 	return NULL;
 }
 
-/* The cursor has a digest of the stores' names, the pass, and the last id. */
+/* The new position is empty at the end of the pass. */
+static struct error *take_page(
+	struct op *op, struct task_run *run, struct page *page, struct slice *inout_position)
+{
+	if (page->pass == PASS_PROVE)
+		return prove_page(op, page, inout_position);
+
+	if (page->pass != PASS_SWEEP || page->removes)
+		TRY(blob_list(move.from, op, *inout_position, PAGE, &page->ids, &page->count));
+	*inout_position = page->count ? ID_SLICE(page->ids[page->count - 1]) : SLICE_NONE;
+	return page->pass == PASS_COUNT ? NULL : move_page(op, run, page);
+}
+
+/* The cursor has a digest of the stores' names, the pass, and the position within it. */
 struct error *task_move_content_step(struct op *op, struct task_run *run, bool *ret_more)
 {
 	const uint64_t begun_ns = clock_monotonic_ns();
@@ -189,20 +262,20 @@ struct error *task_move_content_step(struct op *op, struct task_run *run, bool *
 		.pass = reader_u8(&cursor),
 		.removes = run->kind->parts & MOVE_CONTENT_REMOVES};
 	TRY(require_ready(op, &page));
-	*ret_more = page.pass < (run->counts[FAILED] ? PASS_AUDIT : PASS_END);
+	*ret_more = page.pass < PASS_END;
 	if (!*ret_more)
 		return release(op, run, page.engine);
 
-	TRY(blob_list(move.from, op, cursor.rest, PAGE, &page.ids, &page.count));
-	if (page.pass != PASS_COUNT)
-		TRY(move_page(op, &page));
-	if (run->pace && !run->pace(run->pace_context, page.pass == PASS_COPY ? page.count : 1))
-		return op_fail(op, ERR_CANCELLED, "the task is stopping");
-
-	count_page(op, run, &page, clock_monotonic_ns() - begun_ns);
-	task_set_cursor(run, stores);
-	buf_u8(&run->cursor, page.pass + !page.count);
-	if (page.count)
-		buf_append(&run->cursor, ID_SLICE(page.ids[page.count - 1]));
-	return NULL;
+	struct slice position = cursor.rest;
+	arena_init(&page.losses_arena);
+	struct error *err = take_page(op, run, &page, &position);
+	err = err ? err : keep_pace(op, run, page.pass == PASS_COPY ? page.count : 1);
+	if (!err) {
+		count_page(run, &page, clock_monotonic_ns() - begun_ns);
+		task_set_cursor(run, stores);
+		buf_u8(&run->cursor, page.pass + !position.len);
+		buf_append(&run->cursor, position);
+	}
+	arena_done(&page.losses_arena);
+	return err;
 }

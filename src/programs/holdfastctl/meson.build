@@ -51,6 +51,7 @@ holdfastctl_sources = james_sources + files(
   'storage/ctl_backup_runs.c',
   'storage/ctl_copy_rows.c',
   'storage/ctl_retire.c',
+  'storage/ctl_server_check.c',
   'storage/ctl_store.c',
   'storage/ctl_data_centres.c',
   'storage/ctl_node_commands.c',

@@ -670,6 +670,16 @@ static void stop_serving(struct server *server)
 	lanes_stop();
 }
 
+/* If this fails, whoever retires the store has to confirm that the node is stopped. */
+static void sign_off(const struct storage *storage)
+{
+	AUTO_OP(op, "announce");
+	op.deadline_ns = clock_monotonic_ns() + 2 * NS_PER_S;
+	struct error *err = node_sign_off(&op, storage->engine, storage->node);
+	if (err)
+		log_debug(&op, "announce-failed", FIELD_ERROR(&op, err));
+}
+
 void server_stop(struct server *server)
 {
 	bool was_serving = server->is_serving;
@@ -698,6 +708,8 @@ void server_stop(struct server *server)
 	bus_stop(server->bus);
 	neighbours_stop(server->neighbours);
 	storage_stop_working(&server->storage);
+	if (server->neighbours)
+		sign_off(&server->storage);
 	logins_close(server->logins);
 	storage_close(&server->storage);
 	jmap_pusher_free(server->jmap.pusher);

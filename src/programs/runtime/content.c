@@ -323,6 +323,8 @@ static struct error *check_owner(
 	struct error *err = blob_owner_claim(op, owner, is_stopping);
 	if (err)
 		return err->kind == ERR_INVALID ? NULL : err; /* ERR_INVALID has its own finding */
+	TRY(blob_owner_end_copy(op, owner));
+
 	/* A large store is verified over many probes, so that the other checks go on. */
 	uint64_t until_ns = clock_monotonic_ns() + CHECK_NS;
 	for (bool more = true; more && !*is_stopping && clock_monotonic_ns() < until_ns;) {

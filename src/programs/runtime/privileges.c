@@ -1,10 +1,13 @@
 #include "programs/runtime/privileges.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <ftw.h>
 #include <grp.h>
+#include <linux/capability.h>
 #include <pwd.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 static struct error *find_user(struct op *op, const char *user, struct passwd *ret_user)
@@ -32,10 +35,56 @@ struct error *privileges_check(struct op *op, const char *user)
  * effect. */
 static gid_t *own_groups;
 static int own_group_count = -1;
+static char *own_home; /* NULL unless privileges_lend has changed HOME */
+
+static void set_home(const char *home)
+{
+	/* NOLINTNEXTLINE(concurrency-mt-unsafe): it only replaces the value of a variable. */
+	if (setenv("HOME", home, true) != 0)
+		abort();
+}
+
+/* libpq looks for certificates below HOME, and fails if it may not enter root's. Returns the former
+ * value on the heap, or NULL if it stays. */
+static char *leave_closed_home(const struct passwd *user)
+{
+	const char *home = secure_getenv("HOME");
+	if (!home || faccessat(AT_FDCWD, home, X_OK, AT_EACCESS) == 0 || errno != EACCES)
+		return NULL;
+	char *former = heap_cstr(slice_from_cstr(home));
+	set_home(user->pw_dir ? user->pw_dir : "/");
+	return former;
+}
 
 static struct error *fail_to_act(struct op *op, const char *user)
 {
 	return op_fail(op, ERR_UNAVAILABLE, "cannot act as %s: %s", user, strerror(errno));
+}
+
+/* A user without a name has no further groups. */
+static struct error *lend(struct op *op, const struct passwd *to)
+{
+	const char *name = to->pw_name;
+	const uid_t user = to->pw_uid;
+	const gid_t group = to->pw_gid;
+	const char *shown = name ? name : arena_printf(&op->arena, "user %u", user);
+	int count = getgroups(0, NULL);
+	if (count < 0)
+		return fail_to_act(op, shown);
+	own_groups = heap_alloc(sizeof(gid_t) * ((size_t)count + 1));
+	if (getgroups(count, own_groups) != count ||
+		(name ? initgroups(name, group) : setgroups(1, &group)) != 0) {
+		free(own_groups);
+		return fail_to_act(op, shown);
+	}
+	own_group_count = count;
+	if (setegid(group) == 0 && seteuid(user) == 0) {
+		own_home = leave_closed_home(to);
+		return NULL;
+	}
+	struct error *err = fail_to_act(op, shown);
+	privileges_take_back();
+	return err;
 }
 
 struct error *privileges_lend(struct op *op, const char *user)
@@ -44,22 +93,31 @@ struct error *privileges_lend(struct op *op, const char *user)
 	if (geteuid() != 0 || !user)
 		return NULL;
 	TRY(find_user(op, user, &found));
-	if (found.pw_uid == 0)
+	return found.pw_uid ? lend(op, &found) : NULL;
+}
+
+struct error *privileges_lend_to_owner(struct op *op, const char *path)
+{
+	struct stat status;
+	struct passwd found, *entry;
+	if (geteuid() != 0 || stat(path, &status) != 0 || status.st_uid == 0)
 		return NULL;
-	int count = getgroups(0, NULL);
-	if (count < 0)
-		return fail_to_act(op, user);
-	own_groups = heap_alloc(sizeof(gid_t) * ((size_t)count + 1));
-	if (getgroups(count, own_groups) != count || initgroups(user, found.pw_gid) != 0) {
-		free(own_groups);
-		return fail_to_act(op, user);
-	}
-	own_group_count = count;
-	if (setegid(found.pw_gid) == 0 && seteuid(found.pw_uid) == 0)
-		return NULL;
-	struct error *err = fail_to_act(op, user);
-	privileges_take_back();
-	return err;
+
+	char *strings = arena_alloc(&op->arena, KIB(16));
+	if (getpwuid_r(status.st_uid, &found, strings, KIB(16), &entry) == 0 && entry)
+		return lend(op, &found);
+	return lend(op, &(struct passwd){.pw_uid = status.st_uid, .pw_gid = status.st_gid});
+}
+
+/* If root lacks the capability, an access that needs it fails with an error of its own. */
+void privileges_keep_file_access(void)
+{
+	struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+	struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {0};
+	if (own_group_count < 0 || syscall(SYS_capget, &header, sets) != 0)
+		return;
+	sets[0].effective |= sets[0].permitted & CAP_TO_MASK(CAP_DAC_OVERRIDE);
+	(void)syscall(SYS_capset, &header, sets);
 }
 
 void privileges_take_back(void)
@@ -69,6 +127,10 @@ void privileges_take_back(void)
 	/* The real user is still root, so none of these calls can fail. */
 	if (seteuid(0) < 0 || setegid(0) < 0 || setgroups((size_t)own_group_count, own_groups) < 0)
 		abort();
+	if (own_home)
+		set_home(own_home);
+	free(own_home);
+	own_home = NULL;
 	free(own_groups);
 	own_group_count = -1;
 }
@@ -134,6 +196,7 @@ struct error *privileges_drop(struct op *op, const char *user)
 		setuid(found.pw_uid) < 0)
 		return op_fail(
 			op, ERR_UNAVAILABLE, "cannot switch to user %s: %s", user, strerror(errno));
+	free(leave_closed_home(&found));
 	/* Verify that root cannot be regained. */
 	if (setuid(0) == 0)
 		return op_fail(op, ERR_INTERNAL, "still root after switching to %s", user);

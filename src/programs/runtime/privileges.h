@@ -13,7 +13,12 @@ MUST_CHECK struct error *privileges_check(struct op *op, const char *user);
 /* Takes on the user's effective ids until privileges_take_back. Call it before any other thread
  * starts. It does nothing unless the process runs as root. */
 MUST_CHECK struct error *privileges_lend(struct op *op, const char *user);
+MUST_CHECK struct error *privileges_lend_to_owner(struct op *op, const char *path);
 void privileges_take_back(void);
+
+/* While the ids are lent: new files stay the user's, but this thread and those that it starts can
+ * again open whatever root can. */
+void privileges_keep_file_access(void);
 
 /* Changes the owner of the directory and its contents to the user. */
 MUST_CHECK struct error *privileges_give(struct op *op, const char *user, const char *directory);

@@ -164,9 +164,10 @@ static struct error *complete_sample(
 }
 
 /* A need ends if all mail is readable without it. A sample is enough only for a bucket that was
- * copied by other means, since that replaces the recorded store instead of joining it. */
-static struct error *require_unneeded(
-	struct op *op, const struct storage *storage, struct slice need, bool is_new_place)
+ * copied by other means, since that replaces the recorded store instead of joining it.
+ * *ret_is_replaced says that this is such a case. */
+static struct error *require_unneeded(struct op *op, const struct storage *storage,
+	struct slice need, bool is_new_place, bool *ret_is_replaced)
 {
 	struct sample sample = {0};
 	const char *reason = store_check_explain(op, need)->message;
@@ -184,6 +185,7 @@ static struct error *require_unneeded(
 		store_need_is_place(need)
 			? !sample.missing && (sample.is_everything || is_copy)
 			: !sample.unopened && sample.is_everything && !sample.has_queue;
+	*ret_is_replaced = is_copy && !sample.is_everything;
 	return is_unneeded ? NULL : refuse(op, reason);
 }
 
@@ -241,18 +243,48 @@ static struct error *require_readers(struct op *op, const struct storage *storag
 		     : NULL;
 }
 
-/* *ret_count: how many of the provided needs are to be recorded. */
-static struct error *compare(struct op *op, struct storage *storage, struct store_needs recorded,
-	struct store_needs provided, size_t *ret_count)
+/* A store that was given up still has the oldest mail, so a sample would not show what it lacks. To
+ * move back to it, the operator names the present store as the fallback. */
+static struct error *refuse_released_place(struct op *op, struct engine *engine,
+	struct store_needs recorded, struct store_needs provided)
+{
+	const struct slice place = provided.items[0];
+	bool was_released = false;
+	if (!store_needs_have(recorded, place))
+		TRY(store_place_was_released(op, engine, place, &was_released));
+
+	for (size_t i = 0; was_released && i < recorded.count; i++)
+		if (store_need_is_place(recorded.items[i]) &&
+			!store_needs_have(provided, recorded.items[i]))
+			return refuse(
+				op, arena_printf(&op->arena,
+					    "the content has moved out of " SLICE_FMT ", and %s",
+					    SLICE_ARG(place),
+					    store_check_explain(op, recorded.items[i])->message));
+	return NULL;
+}
+
+/* What a node has to write into the record before it serves. */
+struct record_change {
+	size_t provided_count; /* how many of the provided needs are recorded */
+	struct slice replaced; /* a bucket that the settings replace by its copy; may be empty */
+};
+
+/* Refuses settings with which mail would be unreadable, here or on another node. */
+static struct error *require_fitting_settings(struct op *op, struct storage *storage,
+	struct store_needs recorded, struct store_needs provided, struct record_change *ret_change)
 {
 	const bool is_new_place = !store_needs_have(recorded, provided.items[0]);
 	bool has_marker = true;
-	*ret_count = recorded.count ? WRITTEN_NEEDS : provided.count;
+	*ret_change = (struct record_change){recorded.count ? WRITTEN_NEEDS : provided.count};
 	for (size_t i = 0; i < recorded.count; i++) {
+		bool is_replaced = false;
 		if (store_needs_have(provided, recorded.items[i]))
 			continue;
-		TRY(require_unneeded(op, storage, recorded.items[i], is_new_place));
-		*ret_count = provided.count;
+		TRY(require_unneeded(op, storage, recorded.items[i], is_new_place, &is_replaced));
+		ret_change->provided_count = provided.count;
+		if (is_replaced)
+			ret_change->replaced = recorded.items[i];
 	}
 	if (storage->content.fallback)
 		TRY(require_readers(op, storage));
@@ -270,7 +302,7 @@ static struct error *check(struct op *op, struct storage *storage, bool is_start
 	const struct store_needs provided = store_check_provided(op, storage);
 	struct store_needs recorded;
 	struct store_state state;
-	size_t count;
+	struct record_change change;
 	op->deadline_ns = clock_monotonic_ns() + RECORD_TIMEOUT_NS;
 	TRY(store_state_get(op, storage->engine, &state));
 	TRY(store_require_live(op, &state));
@@ -279,16 +311,19 @@ static struct error *check(struct op *op, struct storage *storage, bool is_start
 
 	/* Another node may have dropped a need of this one while no mail had it. */
 	TRY(store_needs_get(op, storage->engine, &recorded));
+	TRY(refuse_released_place(op, storage->engine, recorded, provided));
 	if (storage->is_checked)
 		return record(op, storage->engine, recorded,
 			(struct store_needs){provided.items, WRITTEN_NEEDS});
 
-	TRY(compare(op, storage, recorded, provided, &count));
+	TRY(require_fitting_settings(op, storage, recorded, provided, &change));
 	/* In a running node, content_probe does the claiming. */
 	if (is_starting)
 		TRY(content_claim(op, &storage->content));
 	op->deadline_ns = clock_monotonic_ns() + RECORD_TIMEOUT_NS;
-	TRY(update(op, storage->engine, recorded, provided, count));
+	TRY(update(op, storage->engine, recorded, provided, change.provided_count));
+	if (change.replaced.len)
+		TRY(store_place_release(op, storage->engine, change.replaced));
 	storage->is_checked = true;
 	return NULL;
 }
@@ -302,6 +337,12 @@ struct error *store_check(struct op *op, struct storage *storage)
 	if (err)
 		log_info(op, "store-unchecked", FIELD_ERROR(op, err));
 	return storage->is_checked ? NULL : content_claim(op, &storage->content);
+}
+
+struct error *store_check_strictly(struct op *op, struct storage *storage)
+{
+	AUTO_OP(checking, "store check");
+	return op_error_copy(op, check(&checking, storage, true));
 }
 
 struct error *store_check_again(struct op *op, struct storage *storage)

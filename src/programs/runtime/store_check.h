@@ -17,6 +17,9 @@ struct error *store_check_explain(struct op *op, struct slice need);
  * because store_check_again catches up. */
 MUST_CHECK struct error *store_check(struct op *op, struct storage *storage);
 
+/* The same, but a check that cannot be made is an error. */
+MUST_CHECK struct error *store_check_strictly(struct op *op, struct storage *storage);
+
 /* For a running node, which must stop after ERR_INVALID. Call it from the thread of content_probe.
  */
 MUST_CHECK struct error *store_check_again(struct op *op, struct storage *storage);

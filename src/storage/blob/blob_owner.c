@@ -23,6 +23,7 @@ HEALTH_SIGNAL(mixed_store, HEALTH_STORAGE, 2,
 	"tidy-force`");
 
 #define UNVERIFIED "unverified"
+#define COPY_OF "copy-of-"
 #define PAGE 256
 #define REQUEST_NS (5 * NS_PER_S)
 
@@ -31,13 +32,15 @@ struct blob_owner {
 	struct engine *engine;
 	bool is_unverified;      /* at the last claim */
 	struct uuid verified_to; /* our rows refer to every object up to this one; nil: the start */
+	struct uuid copy_of;     /* at the last claim */
 };
 
 struct markers {
 	const char *id; /* the name of our marker */
 	bool has_ours;
 	bool has_unverified;
-	struct slice other; /* the name of another installation's marker; empty: none */
+	struct slice other;  /* the name of another installation's marker; empty: none */
+	struct uuid copy_of; /* nil: there is no such marker */
 };
 
 struct blob_owner *blob_owner_new(struct blob_store *s3, struct engine *engine)
@@ -77,6 +80,9 @@ static struct error *read_markers(
 			ret_markers->has_ours = true;
 		else if (slice_equal(names[i], SLICE(UNVERIFIED)))
 			ret_markers->has_unverified = true;
+		else if (slice_starts_with(names[i], SLICE(COPY_OF)) &&
+			 uuid_parse(slice_from(names[i], strlen(COPY_OF)), &ret_markers->copy_of))
+			continue;
 		else if (names[i].len)
 			ret_markers->other = names[i];
 	}
@@ -213,11 +219,53 @@ struct error *blob_owner_claim(
 		health_clear(&shared_store);
 	/* With another installation's marker there, its objects are no news. */
 	owner->is_unverified = markers.has_unverified && !markers.other.len;
+	owner->copy_of = markers.copy_of;
 	if (!owner->is_unverified)
 		health_clear(&mixed_store);
 	renew_deadline(op);
 	blob_s3_retry_failed(op, owner->s3, markers.id);
 	return NULL;
+}
+
+/* ---- Copies ---- */
+
+static const char *copy_marker(struct op *op, struct uuid source)
+{
+	return arena_printf(&op->arena, COPY_OF "%s", uuid_text(&op->arena, source));
+}
+
+struct error *blob_owner_claim_for_copy(struct op *op, struct blob_owner *owner, struct uuid source)
+{
+	struct markers markers;
+	struct blob_id *ids;
+	size_t count;
+	TRY(list_after(op, owner, &(struct uuid){0}, &ids, &count));
+	TRY(read_markers(op, owner, &markers));
+
+	/* This marker comes first, so that an interruption never leaves ours without it. */
+	if (features_allow(FEATURE_COPY_MARKER) && uuid_is_nil(markers.copy_of) &&
+		!markers.other.len && (markers.has_ours || !count)) {
+		TRY(blob_s3_put_marker(op, owner->s3, copy_marker(op, source)));
+		markers.copy_of = source;
+	}
+	if (!uuid_equal(markers.copy_of, source))
+		return blob_owner_claim(op, owner, NULL);
+
+	/* Orphan collection removes what only the earlier copy needed. */
+	while (markers.other.len) {
+		renew_deadline(op);
+		TRY(blob_s3_remove_marker(op, owner->s3, arena_cstr(&op->arena, markers.other)));
+		TRY(read_markers(op, owner, &markers));
+	}
+	return markers.has_ours ? NULL : blob_s3_put_marker(op, owner->s3, markers.id);
+}
+
+struct error *blob_owner_end_copy(struct op *op, struct blob_owner *owner)
+{
+	if (uuid_is_nil(owner->copy_of))
+		return NULL;
+	renew_deadline(op);
+	return blob_s3_remove_marker(op, owner->s3, copy_marker(op, owner->copy_of));
 }
 
 /* ---- Verifying an adopted store ---- */

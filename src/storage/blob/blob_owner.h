@@ -2,9 +2,14 @@
 
 /* Decides whether an S3 bucket and prefix belong to this installation. Each installation that uses
  * the prefix has a marker object there, named by its id. The marker "unverified" says that the
- * store was adopted and may hold objects of an installation that writes no marker. */
+ * store was adopted and may hold objects of an installation that writes no marker. The
+ * marker "copy-of-ID" says that a copy of that installation has filled it, and that no node has
+ * served from it yet. */
 
 #include "storage/blob/blob.h"
+#include "storage/schema/feature_level.h"
+
+#define FEATURE_COPY_MARKER FEATURE_LEVEL_6
 
 /* Borrows the engine and the store, which blob_s3_open returned. */
 struct blob_owner *blob_owner_new(struct blob_store *s3, struct engine *engine);
@@ -15,6 +20,14 @@ void blob_owner_free(struct blob_owner *owner);
  * Each request gets its own deadline. `is_stopping` may be NULL. One thread at a time. */
 MUST_CHECK struct error *blob_owner_claim(
 	struct op *op, struct blob_owner *owner, const _Atomic bool *is_stopping);
+
+/* The same for the target of a copy from the installation `source`. It also takes the store over
+ * from an earlier copy of that installation, unless a node has served from it. */
+MUST_CHECK struct error *blob_owner_claim_for_copy(
+	struct op *op, struct blob_owner *owner, struct uuid source);
+
+/* After a successful claim by a node that serves, in the same thread. */
+MUST_CHECK struct error *blob_owner_end_copy(struct op *op, struct blob_owner *owner);
 
 /* After a successful claim: verifies the next page of an adopted store against the rows, and
  * removes the marker "unverified" after the last one. *ret_more: call again without waiting. The

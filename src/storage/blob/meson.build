@@ -10,6 +10,7 @@ sources += files(
   'blob_s3_settings.c',
   'blob_sealed.c',
   'blob_verified.c',
+  'content_proof.c',
   'installation.c',
   'row_checksum.c',
   'seal.c',

@@ -13,10 +13,15 @@ static struct slice key_of(struct op *op, enum store_row_kind kind, struct slice
 	return buf_as_slice(&key);
 }
 
+static bool is_per_data_centre(enum store_row_kind kind)
+{
+	return kind == STORE_NEED || kind == STORE_RELEASED;
+}
+
 static struct slice partition_of(
 	struct op *op, const struct engine *engine, enum store_row_kind kind)
 {
-	return key_of(op, kind, kind == STORE_NEED ? engine->datacenter : SLICE_NONE);
+	return key_of(op, kind, is_per_data_centre(kind) ? engine->datacenter : SLICE_NONE);
 }
 
 /* `row` NULL deletes. */
@@ -40,7 +45,7 @@ static struct error *replace(struct op *op, struct engine *engine, enum store_ro
 	if (row)
 		change.value = row_encode_in(&op->arena, change.table->rows[kind], row);
 	return engine_write(
-		engine, op, &change, 1, kind == STORE_NEED ? DURABLE : DURABLE_EVERYWHERE);
+		engine, op, &change, 1, is_per_data_centre(kind) ? DURABLE : DURABLE_EVERYWHERE);
 }
 
 static struct error *get(struct op *op, struct engine *engine, enum store_row_kind kind,
@@ -89,6 +94,22 @@ struct error *store_needs_forget(struct op *op, struct engine *engine)
 	for (size_t i = 0; i < needs.count; i++)
 		TRY(store_need_set(op, engine, needs.items[i], false));
 	return NULL;
+}
+
+struct error *store_place_release(struct op *op, struct engine *engine, struct slice place)
+{
+	const struct store_need row = {clock_realtime_us()};
+	if (features_allow(FEATURE_RELEASED_STORES))
+		TRY(replace(op, engine, STORE_RELEASED, place, &row));
+	return store_need_set(op, engine, place, false);
+}
+
+struct error *store_place_was_released(
+	struct op *op, struct engine *engine, struct slice place, bool *ret_was)
+{
+	struct engine_row row;
+	return engine_get(engine, op, &restore_mark_table, partition_of(op, engine, STORE_RELEASED),
+		key_of(op, STORE_RELEASED, place), READ_NORMAL, ret_was, &row);
 }
 
 struct error *store_state_get(struct op *op, struct engine *engine, struct store_state *ret_state)

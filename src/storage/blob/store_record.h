@@ -4,7 +4,10 @@
  * neither backed up nor copied, and requires feature level 5. Any thread. */
 
 #include "storage/engine/engine.h"
+#include "storage/schema/feature_level.h"
 #include "storage/schema/restore_mark.h"
+
+#define FEATURE_RELEASED_STORES FEATURE_LEVEL_6
 
 /* A need is a content store or a key that mail may have been written with, as text. */
 #define NEED_ROWS "the database" /* with the embedded engine, also the files beside it */
@@ -26,6 +29,13 @@ MUST_CHECK struct error *store_needs_get(
 MUST_CHECK struct error *store_need_set(
 	struct op *op, struct engine *engine, struct slice need, bool is_needed);
 MUST_CHECK struct error *store_needs_forget(struct op *op, struct engine *engine);
+
+/* Drops the need for a content store that another has replaced, and remembers that it was given up.
+ * That has no effect while the store is a need again. */
+MUST_CHECK struct error *store_place_release(
+	struct op *op, struct engine *engine, struct slice place);
+MUST_CHECK struct error *store_place_was_released(
+	struct op *op, struct engine *engine, struct slice place, bool *ret_was);
 
 MUST_CHECK struct error *store_state_get(
 	struct op *op, struct engine *engine, struct store_state *ret_state);

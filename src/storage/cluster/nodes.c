@@ -31,6 +31,26 @@ struct error *node_announce(struct op *op, struct engine *engine, const struct n
 	return engine_write(engine, op, rows.items, rows.count, RELAXED);
 }
 
+struct error *node_sign_off(struct op *op, struct engine *engine, struct uuid id)
+{
+	struct mutation change = {
+		&node_table, key_shard(&op->arena, 0, 0), key_id_row(&op->arena, NODE_SEEN, id)};
+	struct engine_row stored;
+	struct node row;
+	bool found = false;
+	if (engine->is_shared && features_allow(FEATURE_SIGN_OFF))
+		TRY(engine_get(engine, op, &node_table, change.partition, change.key, READ_NORMAL,
+			&found, &stored));
+	if (!found)
+		return NULL;
+
+	TRY(row_decode(op, &node_row, stored.value, &row));
+	row.has_stopped = true;
+	change.value = row_encode_in(&op->arena, &node_row, &row);
+	change.version = stored.version + 1;
+	return engine_write(engine, op, &change, 1, DURABLE);
+}
+
 struct error *node_list(
 	struct op *op, struct engine *engine, struct node_info **ret_nodes, size_t *ret_count)
 {
@@ -56,6 +76,7 @@ struct error *node_list(
 			.collect_ms = row.collect_ms,
 			.followers = row.followers,
 			.lacks_bus = row.lacks_bus,
+			.has_stopped = row.has_stopped,
 			.settings = {row.backup, row.shared_name, row.sts_id, row.replication,
 				row.content}};
 		if (!uuid_from_slice(slice_from(rows.rows[i].key, 1), &nodes[count++].id))

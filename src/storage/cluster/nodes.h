@@ -5,6 +5,9 @@
  * to end an account's sessions. Thread-safe. */
 
 #include "storage/engine/engine.h"
+#include "storage/schema/feature_level.h"
+
+#define FEATURE_SIGN_OFF FEATURE_LEVEL_6
 
 /* What must be the same on the nodes. */
 struct node_settings {
@@ -27,7 +30,8 @@ struct node_info {
 	uint64_t collect_ms;
 	/* The names of what follows its commits, separated by spaces; empty from older releases. */
 	struct slice followers;
-	bool lacks_bus; /* its change notifications do not reach the others */
+	bool lacks_bus;   /* its change notifications do not reach the others */
+	bool has_stopped; /* it has signed off since its last announcement */
 };
 
 /* A node that has not announced itself for this long drops out of the list. */
@@ -35,6 +39,9 @@ struct node_info {
 
 MUST_CHECK struct error *node_announce(
 	struct op *op, struct engine *engine, const struct node_info *node);
+
+/* Records that the node has stopped, after its last announcement. */
+MUST_CHECK struct error *node_sign_off(struct op *op, struct engine *engine, struct uuid id);
 
 /* By id. */
 MUST_CHECK struct error *node_list(

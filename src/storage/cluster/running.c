@@ -20,8 +20,7 @@ bool node_contents_agree(struct slice ours, struct slice theirs)
 	       (reads_writes_of(ours, theirs) && reads_writes_of(theirs, ours));
 }
 
-static bool has_announced(
-	const struct node_info *node, const struct node_info *before, size_t count)
+bool node_has_announced(const struct node_info *node, const struct node_info *before, size_t count)
 {
 	for (size_t i = 0; i < count; i++)
 		if (uuid_equal(before[i].id, node->id))
@@ -43,9 +42,10 @@ struct error *node_find_running(struct op *op, struct engine *engine, struct uui
 		bool is_any_recent = false;
 		TRY(node_list(op, engine, &nodes, &count));
 		for (const struct node_info *node = nodes; node < nodes + count; node++) {
-			if (uuid_equal(node->id, self) || (matches && !matches(node, context)))
+			if (node->has_stopped || uuid_equal(node->id, self) ||
+				(matches && !matches(node, context)))
 				continue;
-			if (has_announced(node, before, before_count))
+			if (node_has_announced(node, before, before_count))
 				*ret_node = node;
 			is_any_recent |= node->seen_us + SILENT_S * US_PER_S > clock_realtime_us();
 		}

@@ -10,10 +10,13 @@
 /* Does each of two nodes with these node_settings.content read what the other writes? */
 bool node_contents_agree(struct slice ours, struct slice theirs);
 
+/* Has the node announced itself since the list `before` was read? */
+bool node_has_announced(const struct node_info *node, const struct node_info *before, size_t count);
+
 typedef bool (*node_filter)(const struct node_info *node, const void *context);
 
 /* Finds a running node other than `self` that `matches`, which may be NULL. To tell it from one
- * that has just stopped, this waits up to 15 s for its next announcement. *ret_node is NULL without
+ * that has just died, this waits up to 15 s for its next announcement. *ret_node is NULL without
  * one. */
 MUST_CHECK struct error *node_find_running(struct op *op, struct engine *engine, struct uuid self,
 	node_filter matches, const void *context, const struct node_info **ret_node);

@@ -5,7 +5,7 @@
 #include "storage/schema/keys.h"
 
 /* Partition: the data centre and the destination, as text. Under BACKUP_RESTORED, `last_run` is the
- * run that the installation was restored from. */
+ * run that the installation was restored from, and `failure` says that it is an import. */
 #define BACKUP_RESTORED SLICE("restored")
 
 struct backup_state {

@@ -22,7 +22,8 @@ ROW(node_row, node,
 	COLUMN(node, content, COLUMN_TEXT),
 	COLUMN(node, collect_ms, COLUMN_U64),
 	COLUMN(node, followers, COLUMN_TEXT),
-	COLUMN(node, lacks_bus, COLUMN_U8));
+	COLUMN(node, lacks_bus, COLUMN_U8),
+	COLUMN(node, has_stopped, COLUMN_U8));
 
 ROW(node_steps_row, node_steps,
 	COLUMN(node_steps, name, COLUMN_TEXT),

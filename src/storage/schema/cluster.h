@@ -40,6 +40,7 @@ struct node {
 	uint64_t collect_ms;  /* struct node_info, as are the rest */
 	struct slice followers;
 	uint8_t lacks_bus;
+	uint8_t has_stopped;
 };
 
 struct node_steps {

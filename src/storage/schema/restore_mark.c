@@ -14,6 +14,6 @@ const struct table restore_mark_table = {
 	.id = 121,
 	.kind = TABLE_PLAIN,
 	.partition = {{"kind", KEY_U8}, {"data_center", KEY_BYTES}},
-	.row_key = {[STORE_NEED] = {{"need", KEY_BYTES}}},
-	.rows = {&restore_mark_row, &store_state_row, &store_need_row},
+	.row_key = {[STORE_NEED] = {{"need", KEY_BYTES}}, [STORE_RELEASED] = {{"need", KEY_BYTES}}},
+	.rows = {&restore_mark_row, &store_state_row, &store_need_row, &store_need_row},
 };

@@ -4,8 +4,8 @@
 
 #include "storage/schema/keys.h"
 
-/* The partition is the kind, and for needs also the data centre. */
-enum store_row_kind { STORE_MARK, STORE_STATE, STORE_NEED };
+/* The partition is the kind, and for the last two also the data centre. */
+enum store_row_kind { STORE_MARK, STORE_STATE, STORE_NEED, STORE_RELEASED };
 
 /* Exists while a restore or a copy into the store is incomplete. No server starts on such a store.
  */

@@ -1,7 +1,7 @@
 #pragma once
 
-/* Drives a copy to another engine (jobs/copy). The process has the target's settings, and reads a
- * running source through its control socket. */
+/* Opens the stores for a copy to another engine (jobs/copy). The process has the target's settings,
+ * and reads a running source through its control socket. */
 
 #include "programs/holdfastctl/ctl_command.h"
 

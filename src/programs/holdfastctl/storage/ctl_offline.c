@@ -18,19 +18,48 @@
 #include "storage/engine/postgresql/postgresql.h"
 #include "storage/schema/admin.h"
 
+/* `usual_owner` is for a directory that is root's, and comes before the setting `user`. */
+static struct error *give(struct op *op, const char *directory, uid_t usual_owner)
+{
+	const uid_t owner = privileges_owner(directory);
+	return owner || usual_owner ? privileges_give_to(op, owner ? owner : usual_owner, directory)
+				    : privileges_give(op, app_config.user, directory);
+}
+
+struct error *offline_hand_over(struct op *op, const char *directory, uid_t usual_owner)
+{
+	struct data_directory data;
+	TRY(data_directory_open_for_repair(op, directory, &data));
+	struct error *err = give(op, directory, usual_owner);
+	data_directory_close(&data);
+	return err;
+}
+
+/* Files that root made would keep the server from starting after an interruption. Root's access
+ * stays, because a backup or a key may be readable by nobody else. */
+static struct error *act_as_server(struct op *op, struct offline *offline)
+{
+	if (geteuid() != 0)
+		return NULL;
+	TRY(give(op, offline->data.path, 0));
+	TRY(privileges_lend_to_owner(op, offline->data.path));
+	privileges_keep_file_access();
+	offline->acts_as_server = true;
+	return NULL;
+}
+
 struct error *offline_open(
 	struct op *op, const char *config_path, const char *directory, struct offline *ret_offline)
 {
-	*ret_offline = (struct offline){.config = server_config_new(),
-		.data.lock = -1,
-		.owner = privileges_owner(directory)};
+	*ret_offline = (struct offline){.config = server_config_new(), .data.lock = -1};
 	log_set_level(LOG_LEVEL_WARNING);
 	if (access(arena_printf(&op->arena, "%s/" DATA_FORMAT_FILE, directory), F_OK) != 0)
 		return op_fail(op, ERR_NOT_FOUND,
 			"%s is not a data directory: cannot read its " DATA_FORMAT_FILE " file: %m",
 			directory);
 	TRY(data_directory_open_for_repair(op, directory, &ret_offline->data));
-	return config_load(op, ret_offline->config, config_find(config_path));
+	TRY(config_load(op, ret_offline->config, config_find(config_path)));
+	return act_as_server(op, ret_offline);
 }
 
 static bool does_not_wait(void)
@@ -64,8 +93,8 @@ struct error *offline_open_unchecked(struct op *op, const char *config_path, con
 	if (!creates_schema &&
 		access(arena_printf(&op->arena, "%s/" DATA_FORMAT_FILE, directory), F_OK) != 0)
 		return op_fail(op, ERR_NOT_FOUND, "%s is not a data directory: %m", directory);
-	ret_offline->owner = privileges_owner(directory);
 	TRY(data_directory_open(op, directory, &ret_offline->data));
+	TRY(act_as_server(op, ret_offline));
 	if (creates_schema)
 		TRY(schema_create_for_copy(op));
 	op->deadline_ns = 0;
@@ -134,9 +163,10 @@ struct error *offline_close(struct op *op, struct offline *offline)
 	struct error *err = NULL;
 	if (offline->has_storage)
 		storage_close(&offline->storage);
-	if (offline->data.lock >= 0)
-		err = offline->owner ? privileges_give_to(op, offline->owner, offline->data.path)
-				     : privileges_give(op, app_config.user, offline->data.path);
+	if (offline->acts_as_server)
+		privileges_take_back();
+	else if (offline->data.lock >= 0)
+		err = give(op, offline->data.path, 0);
 	data_directory_close(&offline->data);
 	config_free(offline->config);
 	return err;

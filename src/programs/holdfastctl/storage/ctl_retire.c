@@ -12,12 +12,12 @@
 #include "jobs/backup/part.h"
 #include "jobs/backup/settings.h"
 #include "jobs/backup/take.h"
+#include "jobs/copy/retire.h"
 #include "programs/holdfastctl/ctl_run.h"
 #include "programs/holdfastctl/storage/ctl_offline.h"
 #include "programs/runtime/all_settings.h"
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/privileges.h"
-#include "storage/cluster/running.h"
 #include "storage/engine/change_log.h"
 #include "storage/schema/feature_level.h"
 
@@ -63,20 +63,6 @@ struct error *ctl_stop_server(struct ctl *ctl, const char *directory)
 					     "the server has not stopped; stop it, and repeat the "
 					     "command");
 	return NULL;
-}
-
-struct error *ctl_freeze_store(
-	struct op *op, struct engine *engine, struct uuid self, struct uuid id)
-{
-	const uint64_t end_ns = clock_monotonic_ns() + STOP_TIMEOUT_NS;
-	const struct node_info *node;
-	TRY(store_state_set(op, engine, &(struct store_state){STORE_FROZEN, id}));
-	do
-		TRY(node_find_running(op, engine, self, NULL, NULL, &node));
-	while (node && clock_monotonic_ns() < end_ns);
-	return node ? op_fail(op, ERR_EXISTS, "the node " SLICE_FMT " is still running; stop it",
-			      SLICE_ARG(node->name))
-		    : NULL;
 }
 
 /* ---- The final run ---- */
@@ -150,22 +136,24 @@ static struct error *write_run(struct op *op, struct storage *storage, struct ba
 }
 
 static struct error *retire(struct op *op, struct storage *storage, struct backup_store *store,
-	struct store_state *ret_state)
+	bool are_nodes_stopped, struct store_state *ret_state)
 {
 	struct engine *engine = storage->engine;
+	struct store_freeze freeze = {storage->node, are_nodes_stopped};
 	if (!features_allow(FEATURE_LEVEL_5))
 		return op_fail(op, ERR_INVALID, "this requires that every node is upgraded");
 	TRY(store_state_get(op, engine, ret_state));
 
 	if (ret_state->stage != STORE_RETIRED) {
 		*ret_state = (struct store_state){STORE_RETIRED, uuid_v7()};
-		struct error *err = ctl_freeze_store(op, engine, storage->node, ret_state->id);
+		struct error *err = store_freeze(op, engine, ret_state->id, &freeze);
 		err = err ? err : write_run(op, storage, store, ret_state);
-		TRY(store_state_set(
-			op, engine, err ? &(struct store_state){STORE_LIVE} : ret_state));
-		if (err)
+		err = err ? err : store_retire(op, engine, &freeze, ret_state);
+		if (err) {
+			TRY(store_thaw(op, engine));
 			return op_wrap(
 				op, err, "the store is not retired, so start its nodes again");
+		}
 	}
 	if (!ret_state->run_number)
 		return store_require_live(op, ret_state);
@@ -190,7 +178,8 @@ static struct error *open_and_retire(
 	struct error *err =
 		offline_open_unchecked(op, ctl->config_path, directory, false, &offline);
 	err = err ? err : backup_store_open(op, &store);
-	err = err ? err : retire(op, &offline.storage, store, ret_state);
+	err = err ? err
+		  : retire(op, &offline.storage, store, ctl_has(ctl, "--nodes-stopped"), ret_state);
 
 	backup_store_close(store);
 	privileges_take_back();
@@ -252,7 +241,7 @@ static struct error *revive(struct op *op, struct engine *engine, bool is_confir
 		unmark_final_run(op, &state);
 	if (change_log_of(engine))
 		TRY(change_log_reset(op, change_log_of(engine), (struct uuid){0}));
-	return store_state_set(op, engine, &(struct store_state){STORE_LIVE});
+	return store_thaw(op, engine);
 }
 
 int ctl_revive_store(struct ctl *ctl)

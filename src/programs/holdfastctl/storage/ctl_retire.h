@@ -16,10 +16,6 @@ bool ctl_server_is_running(struct op *op, const char *directory);
  */
 MUST_CHECK struct error *ctl_stop_server(struct ctl *ctl, const char *directory);
 
-/* Freezes the store, and waits until the nodes have seen that and stopped. */
-MUST_CHECK struct error *ctl_freeze_store(
-	struct op *op, struct engine *engine, struct uuid self, struct uuid id);
-
 MUST_CHECK struct error *ctl_run_is_final(
 	struct op *op, struct backup_store *store, const struct backup_run *run, bool *ret_is);
 

@@ -201,7 +201,7 @@ const struct ctl_command ctl_schema_commands[] = {
 		"", .run = run_verb, .context = &(const struct verb){"switchover", NULL, POSTGRESQL_SWITCHOVER,
 			"writes are paused; switch over within 90 s to keep UIDVALIDITY"}},
 	{"schema", "import", "DIR", {0},
-		"Copies everything from the data directory of a stopped embedded server into a PostgreSQL database or Cassandra keyspace without mail, keeping UIDs and ids. If it is interrupted, repeat it.",
+		"Copies everything from the data directory of a stopped embedded server into a PostgreSQL database or Cassandra keyspace without mail, keeping UIDs and ids. The copy's queue is on hold, and its backups wait for a take-over. If it is interrupted, repeat it.",
 		"/var/lib/holdfast", .run = run_verb, .context = &(const struct verb){"import", NULL, POSTGRESQL_BEGIN_IMPORT}},
 	{0},
 };

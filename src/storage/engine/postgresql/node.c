@@ -46,6 +46,38 @@ struct error *postgresql_check_durability(struct op *op, struct engine *engine)
 	return NULL;
 }
 
+/* A constraint binds the nodes of every release, and costs nothing while it does not exist. */
+#define DROP_FENCE "ALTER TABLE holdfast.records DROP CONSTRAINT IF EXISTS the_store_is_given_up"
+
+static struct error *alter_records(struct op *op, struct pool *pool, const char *statement)
+{
+	struct pg_request request = {statement, .is_script = true};
+	struct pg_link *link;
+	TRY(pool_connect(op, pool, &link));
+	struct error *err =
+		pg_run(op, link, &request, deadline_of(op, pool->options->request_timeout_ms));
+	pg_close(link);
+	return err;
+}
+
+struct error *postgresql_fence(
+	struct op *op, struct engine *engine, const struct table *const *open, size_t count)
+{
+	struct buf ids = buf_in(&op->arena);
+	for (size_t i = 0; i < count; i++)
+		buf_printf(&ids, "%s%u", i ? ", " : "", open[i]->id);
+	return alter_records(op, pool_of(engine),
+		arena_printf(&op->arena,
+			DROP_FENCE ", ADD CONSTRAINT the_store_is_given_up "
+				   "CHECK (get_byte(key, 0) IN (" SLICE_FMT ")) NOT VALID",
+			SLICE_ARG(buf_as_slice(&ids))));
+}
+
+struct error *postgresql_remove_fence(struct op *op, struct engine *engine)
+{
+	return alter_records(op, pool_of(engine), DROP_FENCE);
+}
+
 /* A transaction pooler passes a notification only if it happens to arrive during a statement. So
  * another connection sends one while the link is idle. */
 static struct error *test_hearing(

@@ -103,3 +103,9 @@ MUST_CHECK struct error *postgresql_schema_run(
 /* Removes all rows and tombstones of the table. No node may be running. */
 MUST_CHECK struct error *postgresql_truncate(
 	struct op *op, struct engine *engine, const struct table *table);
+
+/* Makes the database refuse every node's writes to all but the `open` tables. It waits for the
+ * writes under way. Both calls can be repeated. */
+MUST_CHECK struct error *postgresql_fence(
+	struct op *op, struct engine *engine, const struct table *const *open, size_t count);
+MUST_CHECK struct error *postgresql_remove_fence(struct op *op, struct engine *engine);

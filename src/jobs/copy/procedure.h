@@ -1,0 +1,63 @@
+#pragma once
+
+/* Runs a whole copy: it begins or continues it, proves the target, and switches over. The caller
+ * opens the stores, and does what depends on the settings and on processes. */
+
+#include "jobs/copy/copy.h"
+#include "jobs/copy/retire.h"
+#include "mail/store/store.h"
+
+enum copy_goal {
+	COPY_CATCH_UP, /* store copy */
+	COPY_SWITCH,   /* store switch */
+	COPY_IMPORT,   /* schema import: the target opens, and the source is not retired */
+};
+
+struct copy;
+
+struct copy_host {
+	/* Sends a request to the running source. */
+	struct error *(*ask_server)(
+		struct op *op, struct copy *copy, struct copy_message *inout_message);
+	/* Stops it, and opens its store as `source`. */
+	struct error *(*stop_server)(struct op *op, struct copy *copy);
+	/* Marks the target as incomplete, and removes its rows. */
+	struct error *(*empty_target)(struct op *op, struct copy *copy);
+	/* Writes the target's record of its needs, and makes the checks of a server's start. */
+	struct error *(*check_start)(struct op *op, struct copy *copy);
+	/* Returns the error for a need that the new settings lack. */
+	struct error *(*explain_need)(struct op *op, struct slice need);
+
+	void (*announce)(struct copy *copy, const char *stage);
+	void (*report)(void *copy, const char *text);
+	/* NULL: nobody watches, so nothing is counted beforehand. */
+	void (*show_progress)(struct copy *copy, const char *text);
+};
+
+/* All of it is borrowed. */
+struct copy {
+	const struct copy_host *host;
+	enum copy_goal goal;
+	bool is_logged; /* the source keeps a change log */
+	struct store_freeze freeze;
+
+	struct copy_end source;         /* without an engine, the server is asked */
+	struct blob_store *source_keys; /* decrypts what the old settings do */
+
+	struct copy_end target;
+	struct mail_store *mails;    /* the target as a server would read it */
+	struct blob_store *stored;   /* its content, below compression and encryption */
+	struct blob_owner *owner;    /* of its bucket; may be NULL */
+	struct store_needs provided; /* by its settings; the first is the content store */
+	bool has_lost_commits;       /* after a failover */
+
+	/* Results, also after an error. */
+	bool has_record;  /* the source has recorded its needs */
+	bool has_stopped; /* this run has stopped the source's nodes */
+	struct store_state state;
+	struct copy_counts written, verified, changed;
+	uint64_t lost; /* content that the old store lacks or has damaged */
+};
+
+/* If it is interrupted, a repetition continues or begins again. */
+MUST_CHECK struct error *copy_run(struct op *op, struct copy *copy);

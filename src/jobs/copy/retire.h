@@ -1,0 +1,31 @@
+#pragma once
+
+/* Takes a store out of service, so that no node acknowledges mail that its successor lacks. */
+
+#include "storage/blob/store_record.h"
+#include "storage/cluster/nodes.h"
+
+/* PostgreSQL refuses the writes itself. An older release could not undo that. */
+#define FEATURE_WRITE_FENCE FEATURE_LEVEL_6
+
+struct store_freeze {
+	struct uuid self;       /* a node whose data directory the caller has locked; may be nil */
+	bool are_nodes_stopped; /* the operator vouches for the nodes that have not signed off */
+
+	/* Set by store_freeze if the database cannot refuse writes, in the operation's arena. */
+	bool relies_on_nodes;
+	struct node_info *nodes;
+	size_t node_count;
+};
+
+/* Freezes the store, and waits until the nodes have seen that and stopped. After success, its mail
+ * no longer changes. It can be repeated. */
+MUST_CHECK struct error *store_freeze(
+	struct op *op, struct engine *engine, struct uuid id, struct store_freeze *inout_freeze);
+
+/* ERR_CONFLICT: a node has run since the freeze, so what was copied since then is void. */
+MUST_CHECK struct error *store_retire(struct op *op, struct engine *engine,
+	const struct store_freeze *freeze, const struct store_state *state);
+
+/* Lets a frozen or retired store serve again. It can be repeated. */
+MUST_CHECK struct error *store_thaw(struct op *op, struct engine *engine);

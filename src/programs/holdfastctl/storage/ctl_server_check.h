@@ -1,0 +1,13 @@
+#pragma once
+
+/* Asks holdfastd whether it would accept a configuration. */
+
+#include "base/op.h"
+
+/* Opens the program beside holdfastctl, in the sbin folder next to its own, or in PATH. Call it
+ * before giving up root, because the server's user may be unable to reach it. */
+MUST_CHECK struct error *server_program_open(struct op *op, int *ret_program);
+
+/* Runs `holdfastd --check` with no more than the effective user's rights. It prints its complaints
+ * and warnings itself. */
+MUST_CHECK struct error *server_program_check(struct op *op, int program, const char *config_path);

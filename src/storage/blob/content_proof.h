@@ -1,0 +1,34 @@
+#pragma once
+
+/* Proves that a new content store can replace an old one. It starts from the rows, so it does not
+ * depend on any listing of either store. Every message, queued mail and document has rows under the
+ * id of its content, without which garbage collection would remove that content. */
+
+#include "storage/blob/blob.h"
+
+struct content_proof {
+	struct engine *engine;    /* the rows that will serve */
+	struct blob_store *store; /* the new one */
+	/* The store is below the layer of inline content, which stays in the rows. */
+	bool skips_inline;
+	bool is_alone; /* no node serves from the new store, so more reads may run at once */
+	/* Copies content that the new store cannot serve from the old one. ERR_NOT_FOUND and
+	 * ERR_CORRUPT must prove that the old one cannot serve it either. Any other error ends the
+	 * proof. It is called for one id at a time, so memory does not add up. */
+	struct error *(*copy_from_old)(struct op *op, void *context, struct blob_id id);
+	/* Gets a sentence about content that mail needs and that neither store can serve. */
+	void (*report_lost)(void *context, const char *text);
+	void *context;
+};
+
+/* Does a partition of this table stand for the content that has its id? */
+bool content_proof_covers(const struct table *table);
+
+/* Lists the next ids that the rows name. An empty position is the start, and the end. The new one
+ * is in the arena. */
+MUST_CHECK struct error *content_proof_list(struct op *op, struct engine *engine,
+	struct slice *inout_position, struct blob_id **ret_ids, size_t *ret_count);
+
+/* After success, the new store serves each of these, or the old one cannot. */
+MUST_CHECK struct error *content_prove(
+	struct op *op, const struct content_proof *proof, const struct blob_id *ids, size_t count);
