@@ -14,6 +14,7 @@ sources += files(
   'admin_self_service.c',
   'admin_sessions.c',
   'admin_tokens.c',
+  'admin_view.c',
   'mail/admin_dkim.c',
   'mail/admin_domain_dns.c',
   'mail/admin_extensions.c',

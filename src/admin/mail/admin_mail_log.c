@@ -8,6 +8,7 @@
 #include "format/text/charset.h"
 #include "admin/mail/admin_mail_history.h"
 #include "mail/store/store.h"
+#include "admin/admin_view.h"
 
 /* In the order of enum mail_outcome. The last is for what the caller may not see. */
 static const char *const outcomes[] = {"refused", "deferred", "quarantined", "discarded", "filed",
@@ -63,7 +64,7 @@ struct finding {
 	struct admin_request *request;
 	struct arena *arena;
 	struct slice sender, recipient, subject; /* folded */
-	struct slice domain;                     /* or a set of them */
+	struct admin_view view;
 	size_t limit;
 	json_t *events;
 	struct arena *kept; /* outlasts a page of the log */
@@ -87,27 +88,45 @@ static bool is_own_forward(const struct finding *f, const struct mail_event *eve
 	if (error_is_temporary(err))
 		request->warning = "the targets of some forwards cannot be shown now";
 	for (size_t i = 0; !err && i < count; i++)
-		if (is_in(steps[i].address, f->domain) &&
+		if (is_in(steps[i].address, f->view.domains) &&
 			slice_equal_nocase(steps[i].result, event->target))
 			return true;
 	return false;
 }
 
+static bool has_tenant_ids(const struct mail_event *event)
+{
+	return !uuid_is_nil(event->tenants.user) || !uuid_is_nil(event->tenants.recipient) ||
+	       !uuid_is_nil(event->tenants.target);
+}
+
+/* Once tenant ids are recorded, an entry without any is the operator's. */
+static bool is_own(struct finding *f, uint64_t at_us, const struct mail_event *event,
+	struct uuid recorded, struct slice address, bool has_account)
+{
+	if (uuid_is_nil(recorded) &&
+		(has_tenant_ids(event) || (f->view.name.len && features_allow(FEATURE_TENANT_IDS))))
+		return false;
+	return slice_find_char(address, '@') < address.len &&
+	       admin_view_has(&f->view, recorded, address, at_us, has_account);
+}
+
 /* The sender does not count, because anyone can forge it. What becomes of the mail in another local
  * domain is that domain's affair. False: nothing of the event may be shown. */
-static bool confine(const struct finding *f, struct mail_event *event)
+static bool confine(struct finding *f, uint64_t at_us, struct mail_event *event)
 {
-	struct slice domain = f->domain;
-	bool is_to_them = is_in(event->recipient, domain);
-	bool is_outside = uuid_is_nil(event->account);
-	if (is_in(event->target, domain))
+	const bool is_outside = uuid_is_nil(event->account);
+	if (is_own(f, at_us, event, event->tenants.target, event->target, !is_outside))
 		return true;
+
+	const bool is_to_them =
+		is_own(f, at_us, event, event->tenants.recipient, event->recipient, false);
 	if (is_to_them && is_outside) {
 		if (!is_own_forward(f, event))
 			event->target = event->place = event->reason = SLICE("");
 		return true;
 	}
-	if (!is_to_them && !is_in(event->user, domain))
+	if (!is_to_them && !is_own(f, at_us, event, event->tenants.user, event->user, true))
 		return false;
 	if (is_outside && slice_equal(event->recipient, event->target) &&
 		event->outcome != MAIL_QUARANTINED)
@@ -205,7 +224,8 @@ static bool take_event(void *context, uint64_t at_us, struct mail_event *event)
 {
 	struct finding *f = context;
 	/* What is hidden must not match either. */
-	if (!matches(f, event) || (f->domain.len && !(confine(f, event) && matches(f, event))))
+	if (!matches(f, event) ||
+		(f->view.domains.len && !(confine(f, at_us, event) && matches(f, event))))
 		return true;
 	json_t *json = json_pack("{s:I, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:s, s:o}",
 		"at_us", (json_int_t)at_us, "mail", uuid_text(f->arena, event->mail), "sender",
@@ -236,14 +256,11 @@ static struct error *search(struct admin_request *request)
 	json_auto_t *events = page.items;
 	AUTO_OP(keeper, "mail log");
 	struct finding f = {request, &op->arena, needle_of(request, "sender"),
-		needle_of(request, "recipient"), needle_of(request, "subject"),
-		admin_argument(request, "domain"), page.limit, events, &keeper.arena};
+		needle_of(request, "recipient"), needle_of(request, "subject"), .limit = page.limit,
+		events, &keeper.arena};
 	struct mail_search query = {admin_number_argument(request, "since_us"),
 		admin_number_argument(request, "until_us"), take_event, &f};
-	if (f.domain.len)
-		TRY(domain_normalise(op, f.domain, &f.domain));
-	else
-		f.domain = request->caller.domains;
+	TRY(admin_view_open(request, admin_argument(request, "domain"), &f.view));
 	if (page.after.len && !uuid_parse(page.after, &query.position))
 		return op_fail(op, ERR_INVALID, "\"after\" must be the \"next\" of a response");
 	TRY(mail_log_search(op, mail_store_engine(request->context->store), &query));

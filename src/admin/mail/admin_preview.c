@@ -7,6 +7,7 @@
 #include "admin/admin_private.h"
 #include "mta/intake/admission.h"
 #include "mta/repository/manage.h"
+#include "users/directory/tenants.h"
 
 #define TEXT_READ_MAX KIB(64)
 #define NAME_MAX_BYTES 200
@@ -98,7 +99,7 @@ static struct error *preview(struct admin_request *request)
 }
 
 /* A repository has the recipients as they were given, so an alias is resolved as a release would.
- */
+ * An address that was on another server, or another tenant's, leads to nobody. */
 static struct error *is_for(struct admin_request *request, const struct repository_mail *mail,
 	struct account_id account, bool *ret_is)
 {
@@ -106,6 +107,14 @@ static struct error *is_for(struct admin_request *request, const struct reposito
 	for (size_t i = 0; i < mail->recipient_count && !*ret_is; i++) {
 		struct delivery_target *targets;
 		size_t count;
+		struct tenant_ref present = {0};
+		const struct uuid recorded = mail->recipients[i].tenant;
+		if (!uuid_is_nil(recorded))
+			TRY(tenant_ref_of(&request->op, request->context->accounts,
+				mail->recipients[i].address, &present));
+		if (mail->recipients[i].is_relayed || !uuid_equal(recorded, present.id))
+			continue;
+
 		struct error *err = account_resolve(&request->op, request->context->accounts,
 			mail->recipients[i].address, &targets, &count);
 		if (error_is_temporary(err))

@@ -3,6 +3,7 @@
 #include "admin/mail/admin_queue.h"
 
 #include "mta/queue/manage.h"
+#include "admin/admin_view.h"
 
 #define CHANGE_PAGE 5000
 #define AGE_MAX_S UINT64_C(315360000)
@@ -135,19 +136,21 @@ static json_t *next_json(const struct queue_page *page)
 
 /* Leaves in a group only what the caller's tenant may see. What an address of others leads to is
  * their affair, and so is a copy that a rule adds. */
-static void confine(const struct admin_caller *caller, struct queue_item *item)
+static void confine(struct admin_view *view, struct queue_item *item)
 {
-	const bool is_own = domain_set_has(caller->domains, queue_item_owner(item));
-	if (!is_own)
+	const uint64_t at_us = item->envelope.accepted_us;
+	if (!admin_view_has(view, item->group.owner_tenant.id, queue_item_owner(item), at_us, true))
 		item->recipient_count = 0;
-	if (!domain_set_has(caller->domains, item->envelope.login))
+	if (!admin_view_has(
+		    view, item->envelope.login_tenant.id, item->envelope.login, at_us, true))
 		item->envelope.login = SLICE_NONE;
 
 	const bool is_own_forward = item->group.via.len && !queue_item_is_local(item);
 	for (size_t i = 0; i < item->recipient_count; i++) {
 		struct queue_recipient *one = &item->recipients[i];
 		if (!is_own_forward && !slice_equal(one->address, one->original) &&
-			!domain_set_has(caller->domains, one->address)) {
+			!admin_view_has(view, one->tenant, one->address, at_us,
+				queue_item_is_local(item))) {
 			one->address = one->original;
 			one->reply = one->peer = SLICE_NONE;
 		}
@@ -156,9 +159,12 @@ static void confine(const struct admin_caller *caller, struct queue_item *item)
 
 static struct error *list(struct admin_request *request)
 {
+	struct admin_view view;
+	TRY(admin_view_open(request, SLICE_NONE, &view));
 	const struct queue_filter filter = {.sender = admin_argument(request, "sender"),
 		.login = admin_argument(request, "login"),
-		.domains = request->caller.domains,
+		.domains = view.domains,
+		.tenant = view.tenant,
 		.recipient = admin_argument(request, "recipient"),
 		.phase = phase_named(admin_argument(request, "state")),
 		.older_than_ms = admin_number_argument(request, "older_than_s") * 1000};
@@ -169,7 +175,7 @@ static struct error *list(struct admin_request *request)
 	json_decref(asked.items);
 	TRY(queue_list(&request->op, request->context->queue, &filter, &page, &items, &count));
 	for (size_t i = 0; filter.domains.len && i < count; i++)
-		confine(&request->caller, &items[i]);
+		confine(&view, &items[i]);
 	request->answer = json_pack("{s:o, s:o}", "recipients",
 		count ? items_json(&request->op, items, count, &filter) : json_array(), "next",
 		next_json(&page));

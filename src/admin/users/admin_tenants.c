@@ -183,12 +183,12 @@ static struct error *end_sessions(struct admin_request *request, struct slice do
 
 /* After these domains have come under a suspension, or out of one. */
 static struct error *follow_suspension(
-	struct admin_request *request, struct slice domains, bool is_suspended)
+	struct admin_request *request, struct uuid tenant, struct slice domains, bool is_suspended)
 {
 	struct op *op = &request->op;
 	struct error *err = is_suspended ? end_sessions(request, domains) : NULL;
 	if (!err)
-		err = queue_reconsider(op, request->context->queue, domains);
+		err = queue_reconsider(op, request->context->queue, tenant, domains);
 	if (!err)
 		return NULL;
 	return op_fail(op, ERR_UNCERTAIN,
@@ -204,7 +204,7 @@ static struct error *set_suspended(struct admin_request *request)
 	TRY(tenant_get(&request->op, accounts, NAME(request), &tenant));
 	TRY(tenant_set_terms(&request->op, accounts, NAME(request),
 		(struct tenant_terms){.is_suspended = &is_suspended}));
-	return follow_suspension(request, tenant.domains, is_suspended);
+	return follow_suspension(request, tenant.id, tenant.domains, is_suspended);
 }
 
 /* ---- Changing ---- */
@@ -265,7 +265,7 @@ static struct error *post_tenant(struct admin_request *request)
 		TRY(give_domain(request, name, domain));
 	admin_made(request, "/v1/tenants/", name);
 	return !err && before.is_suspended
-		       ? follow_suspension(request, buf_as_slice(&domains), true)
+		       ? follow_suspension(request, before.id, buf_as_slice(&domains), true)
 		       : NULL;
 }
 

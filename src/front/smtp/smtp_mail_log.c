@@ -2,6 +2,28 @@
 
 #include "users/activity/mail_log.h"
 #include "front/smtp/smtp_private.h"
+#include "base/clock.h"
+#include "users/directory/tenants.h"
+
+/* The refusal may be due to the store, and must not wait for it a second time. */
+#define LOOKUP_NS (200 * NS_PER_MS)
+
+/* Nil, which leaves the entry to the operator, if the store does not say in time. Mail to a domain
+ * that is hosted elsewhere may have been meant for its real server. */
+static struct uuid tenant_id_of(
+	struct op *op, const struct smtp *smtp, struct slice address, bool is_recipient)
+{
+	struct accounts *accounts = smtp->service->delivery.accounts;
+	struct tenant_ref ref;
+	bool is_elsewhere = false;
+	const uint64_t deadline_ns = op->deadline_ns;
+	op->deadline_ns = clock_monotonic_ns() + LOOKUP_NS;
+	struct error *err = tenant_ref_of(op, accounts, address, &ref);
+	if (!err && is_recipient && !uuid_is_nil(ref.id))
+		err = domain_is_elsewhere(op, accounts, address, &is_elsewhere);
+	op->deadline_ns = deadline_ns;
+	return err || is_elsewhere ? (struct uuid){0} : ref.id;
+}
 
 static struct slice last_reply(const struct smtp *smtp)
 {
@@ -26,9 +48,12 @@ void smtp_log_refusal(
 	size_t count = recipient.len || !envelope ? 0 : envelope->recipient_count;
 	if (content.len)
 		mail_event_describe(&op->arena, content, &event);
+	event.tenants.user = tenant_id_of(op, smtp, event.user, false);
 	for (size_t i = 0; i < MAX_OF(count, (size_t)1); i++) {
 		event.recipient = event.target =
 			count ? envelope->recipients[i].address : recipient;
+		event.tenants.recipient = event.tenants.target =
+			tenant_id_of(op, smtp, event.recipient, true);
 		mail_log_add(&op->arena, event);
 	}
 }

@@ -10,6 +10,7 @@ sources += files(
   'restore.c',
   'restore_account.c',
   'restore_target.c',
+  'restore_tenant.c',
   'runs.c',
   'saved_account.c',
   'scrub.c',

@@ -17,7 +17,8 @@ struct account_restoration {
 	struct slice into;      /* the folders are created below this one; empty: at the top */
 	bool has_chosen_target; /* the operator has named `to`, so it may be another person */
 	bool wants_scripts;
-	struct uuid staging; /* not nil: the run is in this folder of staging.h */
+	bool allows_other_tenant; /* the mail may go to another tenant than it had in the run */
+	struct uuid staging;      /* not nil: the run is in this folder of staging.h */
 };
 
 struct restoration_report {

@@ -3,6 +3,7 @@
 #include "jobs/backup/saved_account.h"
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/documents/documents.h"
+#include "jobs/backup/restore_tenant.h"
 
 /* A user who is created again has a new account. This document has the id of the old one, so that
  * the restore can be repeated. */
@@ -74,6 +75,7 @@ static struct error *add_user(struct op *op, const struct restore_target *t,
 {
 	struct saved_user saved;
 	const struct user *user = &saved.user;
+	TRY(restore_check_tenant(op, t, entry, entry->address));
 	struct error *err = saved_user_read(op, t->store, t->manifest, entry->id, &saved);
 	if (!err && !user->password.len)
 		err = op_fail(op, ERR_NOT_FOUND, "the backup does not have the user");
@@ -128,6 +130,7 @@ static struct error *follow_rename(struct op *op, const struct restore_target *t
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
 	TRY(find_user(op, t, address, &account));
 	if (uuid_equal(account.uuid, entry->id)) {
+		TRY(restore_check_tenant(op, t, entry, address));
 		*ret_account = account;
 		report(op, t, address, "is the account's address now, and gets the mail");
 	}
@@ -139,6 +142,8 @@ struct error *restore_find_target(struct op *op, const struct restore_target *t,
 {
 	const struct account_restoration *request = t->request;
 	TRY(find_user(op, t, request->to, ret_account));
+	if (!ID_IS_NIL(*ret_account))
+		TRY(restore_check_tenant(op, t, entry, request->to));
 	if (!ID_IS_NIL(*ret_account))
 		return request->has_chosen_target ? NULL
 						  : require_same_person(op, t, entry, *ret_account);

@@ -5,6 +5,8 @@
 #include "storage/schema/message.h"
 #include "storage/schema/retention.h"
 #include "users/scripts/script_set.h"
+#include "base/domain_set.h"
+#include "storage/schema/tenant_ref.h"
 
 /* An address may have had several accounts. */
 static bool is_better(
@@ -197,20 +199,90 @@ static struct error *take_user(struct op *op, void *context, const struct backup
 	return records.err;
 }
 
-struct error *saved_user_read(struct op *op, struct backup_store *store,
-	const struct run_manifest *manifest, struct uuid account, struct saved_user *ret_user)
+/* Visits the rows of the tables that belong to no account. */
+static struct error *visit_tables(struct op *op, struct backup_store *store,
+	const struct run_manifest *manifest, struct chunk_visitor *visitor)
 {
-	AUTO_OP(read, "saved user");
-	struct user_search search = {.arena = &op->arena,
-		.account = account,
-		.scope = slice_from_cstr(uuid_text(&op->arena, account))};
+	AUTO_OP(read, "saved tables");
 	struct entry_list tables;
 	struct chunk_list chunks = {0};
 	TRY(segment_entries(op, store, manifest->segments[0].name, &tables));
 	if (tables.count)
 		TRY(chunks_of_entry(op, store, tables.items, &chunks));
-	TRY(op_error_copy(op, chunks_visit(&read, store, rows_among(&op->arena, chunks),
-				      &(struct chunk_visitor){take_user, NULL, &search})));
+	return op_error_copy(
+		op, chunks_visit(&read, store, rows_among(&op->arena, chunks), visitor));
+}
+
+struct error *saved_user_read(struct op *op, struct backup_store *store,
+	const struct run_manifest *manifest, struct uuid account, struct saved_user *ret_user)
+{
+	struct user_search search = {.arena = &op->arena,
+		.account = account,
+		.scope = slice_from_cstr(uuid_text(&op->arena, account))};
+	TRY(visit_tables(op, store, manifest, &(struct chunk_visitor){take_user, NULL, &search}));
 	*ret_user = search.found;
+	return NULL;
+}
+
+struct tenant_search {
+	struct arena *arena;
+	const struct backup_entry *account;
+	bool has_user, has_domain;
+	struct slice name;
+	struct tenant_ref *tenants; /* all, because they may come before the domain */
+	size_t count;
+};
+
+static struct error *take_tenant_row(
+	struct op *op, struct tenant_search *search, const struct backup_record *record)
+{
+	const struct backup_row *row = &record->row;
+	const struct slice address = search->account->address;
+	if (backup_record_is_row_of(record, &user_table) && slice_equal(row->partition, address)) {
+		struct user user;
+		TRY(row_decode(op, &user_row, row->value, &user));
+		search->has_user = uuid_equal(user.account_id, search->account->id);
+	} else if (backup_record_is_row_of(record, &domain_table) &&
+		   slice_equal(row->partition, domain_of_name(address))) {
+		struct domain domain;
+		TRY(row_decode(op, &domain_row, row->value, &domain));
+		search->has_domain = true;
+		search->name = arena_dup(search->arena, domain.tenant);
+	} else if (backup_record_is_row_of(record, &tenant_table)) {
+		struct tenant tenant;
+		TRY(row_decode(op, &tenant_row, row->value, &tenant));
+		const struct tenant_ref ref = {tenant.id, arena_dup(search->arena, row->partition)};
+		*ARENA_PUSH(search->arena, search->tenants, search->count) = ref;
+	}
+	return NULL;
+}
+
+static struct error *take_tenant(struct op *op, void *search, const struct backup_chunk *chunk,
+	struct slice bytes, const struct error *damage)
+{
+	struct backup_records records = backup_records_of(op, bytes);
+	TRY(op_error_copy(op, damage));
+	for (struct backup_record record; backup_record_next(&records, &record);)
+		TRY(take_tenant_row(op, search, &record));
+	return records.err;
+}
+
+struct error *saved_tenant_read(struct op *op, struct backup_store *store,
+	const struct run_manifest *manifest, const struct backup_entry *account,
+	struct uuid *ret_tenant)
+{
+	struct tenant_search search = {&op->arena, account};
+	TRY(visit_tables(op, store, manifest, &(struct chunk_visitor){take_tenant, NULL, &search}));
+
+	/* The tables are copied at another moment than the account, so they count only if they
+	 * have its user. */
+	*ret_tenant = (struct uuid){0};
+	if (!search.has_user || !search.has_domain)
+		return NULL;
+	if (!search.name.len)
+		*ret_tenant = OPERATOR_TENANT_ID;
+	for (size_t i = 0; i < search.count; i++)
+		if (slice_equal(search.tenants[i].name, search.name))
+			*ret_tenant = search.tenants[i].id;
 	return NULL;
 }

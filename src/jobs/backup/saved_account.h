@@ -62,4 +62,10 @@ struct saved_user {
 MUST_CHECK struct error *saved_user_read(struct op *op, struct backup_store *store,
 	const struct run_manifest *manifest, struct uuid account, struct saved_user *ret_user);
 
+/* The id of the tenant that had the account in the run, or OPERATOR_TENANT_ID. Nil: the run does
+ * not say. */
+MUST_CHECK struct error *saved_tenant_read(struct op *op, struct backup_store *store,
+	const struct run_manifest *manifest, const struct backup_entry *account,
+	struct uuid *ret_tenant);
+
 bool backup_record_is_row_of(const struct backup_record *record, const struct table *table);

@@ -19,7 +19,8 @@ enum { TOTAL, RESTORED, PRESENT, FAILED, REPLACED, SCRIPTS };
 const char *const task_restore_account_counts[] = {
 	"total", "restored", "present", "failed", "replaced", "scripts", NULL};
 
-/* An earlier release refuses the last three fields, so they are left out unless they are needed. */
+/* An earlier release refuses the fields after `into`, so they are left out unless they are needed.
+ */
 struct slice task_restore_account_input(
 	struct arena *arena, const struct account_restoration *request)
 {
@@ -29,11 +30,14 @@ struct slice task_restore_account_input(
 	buf_slice(&input, request->folder);
 	buf_slice(&input, request->into);
 	if (request->has_chosen_target == slice_equal(request->account, request->to) ||
-		request->wants_scripts || !uuid_is_nil(request->staging)) {
+		request->wants_scripts || request->allows_other_tenant ||
+		!uuid_is_nil(request->staging)) {
 		buf_u8(&input, request->has_chosen_target);
 		buf_u8(&input, request->wants_scripts);
 		buf_append(&input, uuid_as_slice(&request->staging));
 	}
+	if (request->allows_other_tenant)
+		buf_u8(&input, true);
 	return buf_as_slice(&input);
 }
 
@@ -50,6 +54,7 @@ static bool decode(const struct task *task, struct account_restoration *request)
 		request->wants_scripts = reader_u8(&input);
 		uuid_from_slice(reader_bytes(&input, sizeof(struct uuid)), &request->staging);
 	}
+	request->allows_other_tenant = input.rest.len && reader_u8(&input);
 	return reader_is_complete(&input);
 }
 

@@ -88,6 +88,7 @@ static void log_filed(struct op *op, const struct queue_item *item,
 		.account = account.uuid,
 		.message = result->message,
 		.user = mail->login,
+		.tenants = queue_item_tenants(item, recipient),
 		.place = slice_from_cstr(is_discarded ? result->script : result->folders),
 		.reason = is_discarded ? SLICE("the user's Sieve script") : SLICE_NONE};
 	if (event.outcome == MAIL_FILED && mail->flags & QUEUE_IS_JUNK)
@@ -370,6 +371,7 @@ static void relay_to_old_server(struct op *op, struct outbound *outbound,
 		.target = recipient->address,
 		.account = recipient->account,
 		.user = envelope->login,
+		.tenants = queue_item_tenants(item, recipient),
 		.place = recipient->peer,
 		.reason = recipient->reply};
 	mail_event_describe(&op->arena, content, &event);
@@ -448,13 +450,18 @@ static void send_group(struct op *op, void *context, struct queue_attempt *attem
 
 /* A suspended tenant's mail still reaches its own mailboxes. */
 static struct error *is_held_for(struct op *op, struct accounts *accounts,
-	const struct queue_item *item, struct slice address, bool *ret_is)
+	const struct queue_item *item, struct tenant_ref tenant, struct slice address, bool *ret_is)
 {
 	bool leaves = !queue_item_is_local(item);
-	for (size_t i = 0; address.len && !leaves && i < item->recipient_count; i++)
-		TRY(tenants_differ(op, accounts, address, item->recipients[i].address, &leaves));
+	for (size_t i = 0; address.len && !leaves && i < item->recipient_count; i++) {
+		const struct queue_recipient *recipient = &item->recipients[i];
+		if (uuid_is_nil(tenant.id))
+			TRY(tenants_differ(op, accounts, address, recipient->address, &leaves));
+		else
+			leaves = !uuid_equal(tenant.id, recipient->tenant);
+	}
 	*ret_is = false;
-	return leaves ? tenant_is_suspended(op, accounts, address, ret_is) : NULL;
+	return leaves ? tenant_ref_is_suspended(op, accounts, tenant, address, ret_is) : NULL;
 }
 
 static struct error *check_suspended(
@@ -463,9 +470,11 @@ static struct error *check_suspended(
 	struct accounts *accounts = ((struct outbound *)context)->options.accounts;
 	const struct slice owner = queue_item_owner(item);
 	op->deadline_ns = clock_monotonic_ns() + STORE_DEADLINE_NS;
-	struct error *err = is_held_for(op, accounts, item, owner, ret_is_suspended);
+	struct error *err =
+		is_held_for(op, accounts, item, item->group.owner_tenant, owner, ret_is_suspended);
 	if (!err && !*ret_is_suspended && !slice_equal(owner, item->envelope.login))
-		err = is_held_for(op, accounts, item, item->envelope.login, ret_is_suspended);
+		err = is_held_for(op, accounts, item, item->envelope.login_tenant,
+			item->envelope.login, ret_is_suspended);
 	op->deadline_ns = 0;
 	return err;
 }

@@ -64,7 +64,7 @@ struct error *keep_queued(struct op *op, struct mail_store *store, const struct 
 				.parameters = batch->recipients[i]->parameters,
 				.is_relayed = uuid_is_nil(batch->recipients[i]->account),
 				.route = batch->route};
-	return keep_in_repository(op, store, where,
+	return keep_in_repository(op, store, NULL, where,
 		&(struct rule_client){.login = item->envelope.login}, &mail, recipients,
 		batch->count);
 }

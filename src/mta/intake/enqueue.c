@@ -124,6 +124,20 @@ static struct error *assign_party(
 	return NULL;
 }
 
+/* Records whose the target is now, because its domains may change hands while it is queued. */
+static struct error *record_tenants(struct acceptance *a,
+	const struct delivery_recipient *recipient, struct queue_target *target)
+{
+	struct accounts *accounts = a->service->accounts;
+	struct mail_tenants tenants = {0};
+	TRY(tenants_of_delivery(
+		a->op, accounts, delivery_local_address(recipient), recipient->targets, &tenants));
+	target->recipient.original_tenant = tenants.recipient;
+	target->recipient.tenant = tenants.target;
+	return tenant_ref_of(a->op, accounts, target->via.len ? target->via : a->mail->login,
+		&target->owner_tenant);
+}
+
 static struct error *add_target(struct acceptance *a, const struct delivery_recipient *recipient)
 {
 	const struct delivery_target *from = recipient->targets;
@@ -135,6 +149,7 @@ static struct error *add_target(struct acceptance *a, const struct delivery_reci
 			.parameters = recipient->parameters}};
 	if (features_allow(FEATURE_LEVEL_5))
 		TRY(assign_party(a, from->via, target));
+	TRY(record_tenants(a, recipient, target));
 	switch (from->kind) {
 	case TARGET_ACCOUNT:
 		target->recipient.account = from->account.uuid;
@@ -189,6 +204,8 @@ static struct error *write_mail(struct acceptance *a, struct uuid *ret_id)
 		.content = buf_as_slice(&content),
 		.targets = a->queued,
 		.target_count = a->count};
+	TRY(tenant_ref_of(
+		a->op, a->service->accounts, mail->login, &request.envelope.login_tenant));
 	/* A mail may be split. Its later parts get ids of their own, to which the first one leads.
 	 */
 	if (!uuid_is_nil(mail->queue_id) && !uuid_equal(mail->cause, mail->queue_id))

@@ -136,8 +136,9 @@ static void keep_group(struct processing *p, size_t first, bool is_extra, bool *
 		members[count] = one;
 		recipients[count++] = one->recipient;
 	}
-	struct error *err = keep_in_repository(plan->op, plan->service->store, model,
-		&plan->facts.client, plan->request->mail, recipients, count);
+	struct error *err =
+		keep_in_repository(plan->op, plan->service->store, plan->service->accounts, model,
+			&plan->facts.client, plan->request->mail, recipients, count);
 	for (size_t i = 0; i < count; i++) {
 		if (err && is_open(members[i])) {
 			defer_after(p, members[i], err, "store the message in a repository");

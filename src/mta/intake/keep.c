@@ -1,6 +1,7 @@
 #include "mta/intake/keep.h"
 
 #include "mta/repository/repository.h"
+#include "users/directory/tenants.h"
 
 /* Of a group or a forward, only the target that was held back is kept. */
 static struct repository_recipient kept_form(const struct delivery_recipient *recipient)
@@ -17,14 +18,19 @@ static struct repository_recipient kept_form(const struct delivery_recipient *re
 	return kept;
 }
 
-struct error *keep_in_repository(struct op *op, struct mail_store *store, struct rule_storing where,
-	const struct rule_client *client, const struct delivery_mail *mail,
-	const struct delivery_recipient *recipients, size_t count)
+struct error *keep_in_repository(struct op *op, struct mail_store *store, struct accounts *accounts,
+	struct rule_storing where, const struct rule_client *client,
+	const struct delivery_mail *mail, const struct delivery_recipient *recipients, size_t count)
 {
 	struct repository_recipient *kept =
 		ARENA_ARRAY(&op->arena, struct repository_recipient, count);
-	for (size_t i = 0; i < count; i++)
+	for (size_t i = 0; i < count; i++) {
+		struct tenant_ref tenant = {0};
 		kept[i] = kept_form(&recipients[i]);
+		if (accounts && !kept[i].is_relayed)
+			TRY(tenant_ref_of(op, accounts, kept[i].address, &tenant));
+		kept[i].tenant = tenant.id;
+	}
 	const struct repository_mail stored = {.envelope = {.sender = mail->sender,
 						       .parameters = mail->sender_parameters,
 						       .flags = mail->flags,

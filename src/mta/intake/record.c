@@ -3,6 +3,7 @@
 #include "users/activity/mail_log.h"
 #include "users/activity/reports.h"
 #include "mta/intake/plan.h"
+#include "users/directory/tenants.h"
 
 static bool is_junk(const struct plan *plan, const struct addressee *one)
 {
@@ -75,6 +76,21 @@ static bool is_kept_out(const struct plan *plan, const struct mail_event *event)
 		       (event->outcome == MAIL_REFUSED || event->outcome == MAIL_DISCARDED));
 }
 
+/* An entry whose tenants cannot be read is still written, for the operator. */
+static struct mail_tenants tenants_of(
+	const struct plan *plan, struct slice user, const struct delivery_recipient *recipient)
+{
+	struct accounts *accounts = plan->service->accounts;
+	struct tenant_ref ref;
+	struct mail_tenants tenants = {0};
+	if (tenant_ref_of(plan->op, accounts, user, &ref) ||
+		tenants_of_delivery(plan->op, accounts, delivery_local_address(recipient),
+			recipient->targets, &tenants))
+		return (struct mail_tenants){0};
+	tenants.user = ref.id;
+	return tenants;
+}
+
 static void log_outcomes(const struct plan *plan)
 {
 	const struct delivery_mail *mail = plan->request->mail;
@@ -101,6 +117,7 @@ static void log_outcomes(const struct plan *plan)
 		event.target = target->address;
 		event.account =
 			target->kind == TARGET_ACCOUNT ? target->account.uuid : (struct uuid){0};
+		event.tenants = tenants_of(plan, event.user, &one->recipient);
 		describe(plan, one, &event);
 		mail_log_add(&plan->op->arena, event);
 		is_received |= reaches_account(&event) && !is_junk(plan, one);

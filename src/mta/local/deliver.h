@@ -93,6 +93,12 @@ struct delivery_recipient {
 	struct writer writer; /* for delivery_resolve */
 };
 
+/* The address as given, unless it is on another server. */
+static inline struct slice delivery_local_address(const struct delivery_recipient *recipient)
+{
+	return recipient->is_relayed ? SLICE_NONE : recipient->address;
+}
+
 /* `copies` is the number of mailboxes that the mail goes to. */
 void delivery_prepare(struct delivery_mail *mail, size_t copies);
 

@@ -84,6 +84,7 @@ static void form_groups(struct op *op, struct addition *add)
 					.route = target->route,
 					.via = target->via,
 					.party = target->party,
+					.owner_tenant = target->owner_tenant,
 					.forwarder = target->forwarder,
 					.forwarder_address = target->forwarder_address},
 				.group_version = uuid_made_at_us(request->id),

@@ -63,6 +63,19 @@ bool queue_filter_selects(const struct queue_filter *filter, const struct queue_
 	       !order_is_final(recipient_order(item, recipient));
 }
 
+bool queue_filter_owns(
+	const struct queue_filter *filter, struct uuid recorded, struct slice address)
+{
+	return uuid_is_nil(recorded) ? domain_set_has(filter->domains, address)
+				     : uuid_equal(recorded, filter->tenant);
+}
+
+static bool is_of_tenant(const struct queue_filter *filter, const struct queue_item *item)
+{
+	return queue_filter_owns(filter, item->envelope.login_tenant.id, item->envelope.login) ||
+	       queue_filter_owns(filter, item->group.owner_tenant.id, queue_item_owner(item));
+}
+
 bool filter_matches(const struct queue_filter *filter, const struct queue_item *item)
 {
 	if (!uuid_is_nil(filter->id) && !uuid_equal(filter->id, item->id))
@@ -71,8 +84,7 @@ bool filter_matches(const struct queue_filter *filter, const struct queue_item *
 		!uuid_equal(filter->submitter, item->envelope.submitter) &&
 		!uuid_equal(filter->submitter, item->group.forwarder))
 		return false;
-	if (filter->domains.len && !domain_set_has(filter->domains, queue_item_owner(item)) &&
-		!domain_set_has(filter->domains, item->envelope.login))
+	if (filter->domains.len && !is_of_tenant(filter, item))
 		return false;
 	if (item->is_damaged)
 		return !filter->sender.len && !filter->recipient.len && !filter->older_than_ms &&
@@ -102,7 +114,8 @@ static const struct column command_columns[] = {
 	COLUMN(command_request, filter.older_than_ms, COLUMN_U64),
 	COLUMN(command_request, filter.login, COLUMN_BYTES),
 	COLUMN(command_request, filter.submitter, COLUMN_UUID),
-	COLUMN(command_request, filter.domains, COLUMN_BYTES)};
+	COLUMN(command_request, filter.domains, COLUMN_BYTES),
+	COLUMN(command_request, filter.tenant, COLUMN_UUID)};
 /* clang-format on */
 static const struct row_type command_row = ROW_TYPE(command_request, command_columns);
 

@@ -86,6 +86,7 @@ static struct error *add_copy(struct op *op, struct queue *queue, const struct q
 				.route = item->group.route,
 				.via = item->group.via,
 				.party = item->group.party,
+				.owner_tenant = item->group.owner_tenant,
 				.forwarder = item->group.forwarder,
 				.forwarder_address = item->group.forwarder_address};
 	}

@@ -470,11 +470,13 @@ struct error *queue_hold_for_login(struct op *op, struct queue *queue, struct ac
 	return walk.recipients ? wake_owners(op, queue, walk.action, &filter) : NULL;
 }
 
-struct error *queue_reconsider(struct op *op, struct queue *queue, struct slice domains)
+struct error *queue_reconsider(
+	struct op *op, struct queue *queue, struct uuid tenant, struct slice domains)
 {
 	/* A command must fit into the shard's row, and to flush more mail does no harm. */
 	const struct queue_filter filter = {
-		.domains = domains.len <= COMMAND_DOMAINS_MAX ? domains : SLICE_NONE};
+		.domains = domains.len <= COMMAND_DOMAINS_MAX ? domains : SLICE_NONE,
+		.tenant = tenant};
 	return wake_owners(op, queue, QUEUE_FLUSH, &filter);
 }
 

@@ -28,8 +28,15 @@ struct queue_filter {
 	uint64_t older_than_ms;
 	struct slice login; /* an address or a domain */
 	struct uuid submitter;
-	struct slice domains; /* a set that has the domain of the owner or of the login */
+	/* A tenant, whose is the group's owner or the login. Its set of domains decides for mail
+	 * that has no tenant ids. */
+	struct slice domains;
+	struct uuid tenant;
 };
+
+/* Is an address of queued mail, with the tenant that was recorded for it, the filter's tenant's? */
+bool queue_filter_owns(
+	const struct queue_filter *filter, struct uuid recorded, struct slice address);
 
 /* Does the filter select this recipient? `item` must have been listed with the same filter. */
 bool queue_filter_selects(const struct queue_filter *filter, const struct queue_item *item,
@@ -64,8 +71,9 @@ MUST_CHECK struct error *queue_change(struct op *op, struct queue *queue, enum q
 MUST_CHECK struct error *queue_hold_for_login(struct op *op, struct queue *queue,
 	struct account_id account, bool holds, uint64_t *ret_recipients);
 
-/* Flushes the mail of a set of domains, also if a suspension holds it. It does not wait. */
-MUST_CHECK struct error *queue_reconsider(struct op *op, struct queue *queue, struct slice domains);
+/* Flushes the mail of a tenant, also if a suspension holds it. It does not wait. */
+MUST_CHECK struct error *queue_reconsider(
+	struct op *op, struct queue *queue, struct uuid tenant, struct slice domains);
 
 /* Puts everything on hold and marks it as possibly delivered. Call it before any work starts. */
 MUST_CHECK struct error *queue_hold_restored(

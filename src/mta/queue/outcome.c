@@ -100,6 +100,7 @@ void outcome_log(struct op *op, const struct queue_item *item,
 		event.recipient = one->original;
 		event.target = one->address;
 		event.account = one->account;
+		event.tenants = queue_item_tenants(item, one);
 		event.place = one->peer;
 		event.reason = one->reply;
 		mail_log_add(&op->arena, event);

@@ -56,6 +56,14 @@ static inline struct slice queue_item_owner(const struct queue_item *item)
 						 : item->envelope.login;
 }
 
+/* Who may see an entry of the mail log about this recipient. */
+static inline struct mail_tenants queue_item_tenants(
+	const struct queue_item *item, const struct queue_recipient *recipient)
+{
+	return (struct mail_tenants){
+		item->envelope.login_tenant.id, recipient->original_tenant, recipient->tenant};
+}
+
 /* The address that chooses the route. Mail without a sender, such as a vacation reply, takes its
  * owner's. */
 static inline struct slice queue_item_origin(const struct queue_item *item)
@@ -160,6 +168,7 @@ struct queue_target {
 	struct uuid forwarder;
 	struct slice forwarder_address;
 	struct slice via, party;
+	struct tenant_ref owner_tenant;
 };
 
 struct queue_request {

@@ -21,7 +21,10 @@ ROW(mail_event_row, mail_event,
 	COLUMN(mail_event, spam_score, COLUMN_TEXT),
 	COLUMN(mail_event, spam_reasons, COLUMN_TEXT),
 	COLUMN(mail_event, author_address, COLUMN_TEXT),
-	COLUMN(mail_event, author_standing, COLUMN_U8));
+	COLUMN(mail_event, author_standing, COLUMN_U8),
+	COLUMN(mail_event, tenants.user, COLUMN_UUID),
+	COLUMN(mail_event, tenants.recipient, COLUMN_UUID),
+	COLUMN(mail_event, tenants.target, COLUMN_UUID));
 
 ROW(mail_counts_row, mail_counts,
 	COLUMN(mail_counts, received, COLUMN_U64),

@@ -3,6 +3,7 @@
 /* What the helpdesk looks up. The rows expire, and nothing is decided by them. */
 
 #include "storage/schema/keys.h"
+#include "storage/schema/tenant_ref.h"
 
 #define MAIL_LOG_DAYS 30
 #define SENDER_REPORT_DAYS 90
@@ -43,6 +44,7 @@ struct mail_event {
 	struct slice spam_score, spam_reasons;
 	struct slice author_address; /* empty unless From has exactly one */
 	uint8_t author_standing;     /* enum author_standing */
+	struct mail_tenants tenants; /* who may see it; from feature level 6 */
 };
 
 /* The events of one process in one hour. Partition: the day; row key: the hour and the process. */

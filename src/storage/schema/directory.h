@@ -86,7 +86,7 @@ extern const struct row_type alias_row;
 struct tenant {
 	uint32_t revision;
 	uint8_t state;
-	struct uuid id; /* stands for an account in sent_count */
+	struct uuid id; /* never reused; it also stands for an account in sent_count */
 	/* Each after a space. A domain belongs to the tenant only if its own row says so too. */
 	struct slice domains;
 	uint64_t max_users, daily_recipients; /* 0: unlimited */

@@ -20,7 +20,9 @@ ROW(queue_envelope_row, queue_envelope,
 	COLUMN(queue_envelope, submission, COLUMN_UUID),
 	COLUMN(queue_envelope, submitter, COLUMN_UUID),
 	COLUMN(queue_envelope, login, COLUMN_BYTES),
-	COLUMN(queue_envelope, is_user_priority, COLUMN_U8));
+	COLUMN(queue_envelope, is_user_priority, COLUMN_U8),
+	COLUMN(queue_envelope, login_tenant.id, COLUMN_UUID),
+	COLUMN(queue_envelope, login_tenant.name, COLUMN_TEXT));
 
 ROW(queue_content_row, queue_content,
 	COLUMN(queue_content, bytes, COLUMN_BYTES));
@@ -42,7 +44,9 @@ ROW(queue_recipient_row, queue_recipient,
 	COLUMN(queue_recipient, peer_takes_dsn, COLUMN_U8),
 	COLUMN(queue_recipient, folder, COLUMN_BYTES),
 	COLUMN(queue_recipient, flags, COLUMN_BYTES),
-	COLUMN(queue_recipient, debts, COLUMN_U8));
+	COLUMN(queue_recipient, debts, COLUMN_U8),
+	COLUMN(queue_recipient, original_tenant, COLUMN_UUID),
+	COLUMN(queue_recipient, tenant, COLUMN_UUID));
 
 ROW(queue_group_row, queue_group,
 	COLUMN(queue_group, sender, COLUMN_BYTES),
@@ -61,7 +65,9 @@ ROW(queue_group_row, queue_group,
 	COLUMN(queue_group, forwarder_address, COLUMN_BYTES),
 	COLUMN(queue_group, via, COLUMN_BYTES),
 	COLUMN(queue_group, party, COLUMN_BYTES),
-	COLUMN(queue_group, is_suspended, COLUMN_U8));
+	COLUMN(queue_group, is_suspended, COLUMN_U8),
+	COLUMN(queue_group, owner_tenant.id, COLUMN_UUID),
+	COLUMN(queue_group, owner_tenant.name, COLUMN_TEXT));
 
 ROW(queue_control_row, queue_control,
 	COLUMN(queue_control, order, COLUMN_U8),

@@ -3,6 +3,7 @@
 /* The mail queue: queued mail, its index by due time, shard leases, and delivery history. */
 
 #include "storage/schema/keys.h"
+#include "storage/schema/tenant_ref.h"
 
 /* ---- queue_mail. Partition: the mail's id. Rows are only ever read by their exact keys. ---- */
 
@@ -38,7 +39,8 @@ struct queue_envelope {
 	struct uuid submission; /* the record that follows it (mta/tracking/records.h); nil: none */
 	struct uuid submitter;  /* who submitted it, or whose script sent it; nil: nobody */
 	struct slice login;     /* the address of the user who submitted it; from feature level 2 */
-	uint8_t is_user_priority; /* that user chose `priority`; from feature level 5 */
+	uint8_t is_user_priority;       /* that user chose `priority`; from feature level 5 */
+	struct tenant_ref login_tenant; /* from feature level 6 */
 };
 
 #define QUEUE_PRIORITY_NORMAL 9
@@ -82,6 +84,9 @@ struct queue_recipient {
 	struct slice folder; /* as in struct delivery_recipient */
 	struct slice flags;  /* the same; from feature level 4 */
 	uint8_t debts;       /* enum queue_debt; from feature level 4 */
+	/* The tenants of `original` and `address`; nil outside this server. From feature level 6.
+	 */
+	struct uuid original_tenant, tenant;
 };
 
 /* Recipients that share their attempts. Only the shard's owner writes it. */
@@ -103,8 +108,9 @@ struct queue_group {
 	struct slice forwarder_address;
 	/* From feature level 5 on. */
 	struct slice via; /* the alias, forward or script's owner that passes the mail on, if any */
-	struct slice party;   /* who takes turns with others; empty: the sender */
-	uint8_t is_suspended; /* it is held, because its tenant is suspended */
+	struct slice party;             /* who takes turns with others; empty: the sender */
+	uint8_t is_suspended;           /* it is held, because its tenant is suspended */
+	struct tenant_ref owner_tenant; /* of queue_item_owner(); from feature level 6 */
 };
 
 enum queue_order { ORDER_NONE, ORDER_HOLD, ORDER_DELETE, ORDER_BOUNCE };

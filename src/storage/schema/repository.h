@@ -25,6 +25,7 @@ struct repository_recipient {
 	/* Not empty: this was given in RCPT, and `address` is one of its final targets. A node that
 	 * does not know the column expands `address` again, so it needs no feature level. */
 	struct slice original;
+	struct uuid tenant; /* of `address`, as in tenant_ref.h; from feature level 6 */
 };
 
 struct repository_envelope {

@@ -20,6 +20,7 @@ struct accounts {
 	struct engine *engine;
 	struct recent quotas;        /* account_id -> struct quota_limits */
 	struct recent domains;       /* name -> encoded struct domain, for live domains */
+	struct recent tenants;       /* name -> encoded struct tenant, without its domains */
 	struct recent problems;      /* tenants.c */
 	struct recent recipients;    /* address -> account_id, for users who receive mail */
 	struct recent groups;        /* groups.c */

@@ -366,6 +366,7 @@ struct accounts *accounts_new(struct mail_store *store)
 	accounts->engine = mail_store_engine(store);
 	recent_init(&accounts->quotas, sizeof(struct quota_limits));
 	recent_init(&accounts->domains, 0);
+	recent_init(&accounts->tenants, 0);
 	recent_init(&accounts->problems, 0);
 	recent_init(&accounts->recipients, sizeof(struct account_id));
 	recent_init(&accounts->groups, sizeof(bool));
@@ -379,6 +380,7 @@ void accounts_free(struct accounts *accounts)
 		return;
 	recent_done(&accounts->quotas);
 	recent_done(&accounts->domains);
+	recent_done(&accounts->tenants);
 	recent_done(&accounts->problems);
 	recent_done(&accounts->recipients);
 	recent_done(&accounts->groups);

@@ -96,9 +96,11 @@ static struct error *edit_tenant(struct op *op, void *row, bool found, void *con
 static struct error *change(struct op *op, struct accounts *accounts, struct edit edit)
 {
 	struct tenant row;
-	return record_change(op, accounts,
+	struct error *err = record_change(op, accounts,
 		&(struct record_change){
 			&tenant_table, edit.tenant, &row, &row.revision, edit_tenant, &edit});
+	recent_forget(&accounts->tenants);
+	return err;
 }
 
 static bool is_valid_name(struct slice name)

@@ -7,13 +7,13 @@
 /* The next check replaces the note long before. */
 #define PROBLEM_LASTS_NS (7 * 86400 * NS_PER_S)
 
-/* The row is zeroed for a name that is not ours, which includes a malformed one. */
+/* A name that is not ours, which includes a malformed one, gets an empty row that is deleted. */
 static struct error *read_domain(
 	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_row)
 {
 	struct slice domain;
 	struct domain row;
-	*ret_row = (struct domain){0};
+	*ret_row = (struct domain){.state = RECORD_DELETED};
 	if (!name.len || domain_normalise(op, domain_of_name(name), &domain))
 		return NULL;
 	TRY(domain_read_cached(op, accounts, domain, &row));
@@ -28,6 +28,55 @@ struct error *tenant_of(
 	struct domain row;
 	TRY(read_domain(op, accounts, name, &row));
 	*ret_tenant = row.tenant;
+	return NULL;
+}
+
+/* The row is zeroed if another node has just removed the tenant. */
+static struct error *read_tenant_cached(
+	struct op *op, struct accounts *accounts, struct slice tenant, struct tenant *ret_row)
+{
+	struct slice encoded;
+	if (recent_find_bytes(&accounts->tenants, &op->arena, tenant, &encoded))
+		return row_decode(op, &tenant_row, encoded, ret_row);
+
+	struct error *err = tenant_read(op, accounts, tenant, ret_row);
+	if (err) {
+		*ret_row = (struct tenant){0};
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	}
+	ret_row->domains = SLICE_NONE;
+	recent_keep_bytes(&accounts->tenants, tenant,
+		row_encode_in(&op->arena, &tenant_row, ret_row), RECENT_NS);
+	return NULL;
+}
+
+struct error *tenant_ref_of(
+	struct op *op, struct accounts *accounts, struct slice name, struct tenant_ref *ret_ref)
+{
+	struct domain domain;
+	struct tenant row = {.id = OPERATOR_TENANT_ID};
+	*ret_ref = (struct tenant_ref){0};
+	if (!features_allow(FEATURE_TENANT_IDS))
+		return NULL;
+
+	TRY(read_domain(op, accounts, name, &domain));
+	if (domain.tenant.len)
+		TRY(read_tenant_cached(op, accounts, domain.tenant, &row));
+	if (domain.state == RECORD_LIVE)
+		*ret_ref = (struct tenant_ref){row.id, domain.tenant};
+	return NULL;
+}
+
+struct error *tenants_of_delivery(struct op *op, struct accounts *accounts, struct slice recipient,
+	const struct delivery_target *target, struct mail_tenants *tenants)
+{
+	const struct slice local = target->kind == TARGET_OUTSIDE ? SLICE_NONE : target->address;
+	struct tenant_ref ref;
+	TRY(tenant_ref_of(op, accounts, recipient, &ref));
+	tenants->recipient = ref.id;
+	if (!slice_equal(domain_of_name(recipient), domain_of_name(local)))
+		TRY(tenant_ref_of(op, accounts, local, &ref));
+	tenants->target = ref.id;
 	return NULL;
 }
 
@@ -65,16 +114,22 @@ struct error *tenants_of_accounts_differ(struct op *op, struct accounts *account
 	return tenants_differ(op, accounts, first, second, ret_differ);
 }
 
+struct error *tenant_ref_is_suspended(struct op *op, struct accounts *accounts,
+	struct tenant_ref ref, struct slice name, bool *ret_is)
+{
+	struct tenant row = {0};
+	if (uuid_is_nil(ref.id))
+		TRY(tenant_of(op, accounts, name, &ref.name));
+	struct error *err = ref.name.len ? tenant_read(op, accounts, ref.name, &row) : NULL;
+	*ret_is = !err && row.is_suspended && (uuid_is_nil(ref.id) || uuid_equal(ref.id, row.id));
+	/* The record or the cache may name a tenant that has been removed. */
+	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
+}
+
 struct error *tenant_is_suspended(
 	struct op *op, struct accounts *accounts, struct slice name, bool *ret_is)
 {
-	struct slice tenant = SLICE_NONE;
-	struct tenant row = {0};
-	TRY(tenant_of(op, accounts, name, &tenant));
-	struct error *err = tenant.len ? tenant_read(op, accounts, tenant, &row) : NULL;
-	*ret_is = !err && row.is_suspended;
-	/* The cache may still name a tenant that another node has removed. */
-	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
+	return tenant_ref_is_suspended(op, accounts, (struct tenant_ref){0}, name, ret_is);
 }
 
 struct error *tenant_confine(

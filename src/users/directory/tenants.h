@@ -3,18 +3,30 @@
 /* Tenants: named sets of domains whose owners do not know each other. The domains without a tenant
  * are the operator's, who counts as the tenant with the empty name. Any thread.
  *
- * A `name` is an address or a domain. Its tenant is cached for RECENT_NS; a tenant's own record is
- * never cached, so a suspension applies at once on every node. */
+ * A `name` is an address or a domain. Its tenant is cached for RECENT_NS. A suspension is never
+ * cached, so it applies at once on every node. */
 
 #include "base/domain_set.h"
 #include "storage/schema/directory.h"
 #include "users/directory/account.h"
+#include "storage/schema/tenant_ref.h"
 
 /* ---- Who belongs to whom ---- */
 
 /* Empty also for a name that is not ours. */
 MUST_CHECK struct error *tenant_of(
 	struct op *op, struct accounts *accounts, struct slice name, struct slice *ret_tenant);
+/* What a record stores about the present owner of `name`. It is zeroed for a name that is not ours,
+ * and below FEATURE_TENANT_IDS. */
+MUST_CHECK struct error *tenant_ref_of(
+	struct op *op, struct accounts *accounts, struct slice name, struct tenant_ref *ret_ref);
+/* Whether the tenant that a record names is suspended. Without an id, `name` decides. */
+MUST_CHECK struct error *tenant_ref_is_suspended(struct op *op, struct accounts *accounts,
+	struct tenant_ref ref, struct slice name, bool *ret_is);
+/* Sets the recipient's and the target's tenant. `recipient` is empty if it is on another server.
+ * The names of a domain that is hosted elsewhere so count only for mail that arrives here. */
+MUST_CHECK struct error *tenants_of_delivery(struct op *op, struct accounts *accounts,
+	struct slice recipient, const struct delivery_target *target, struct mail_tenants *tenants);
 MUST_CHECK struct error *tenants_differ(struct op *op, struct accounts *accounts, struct slice name,
 	struct slice other, bool *ret_differ);
 /* An account that is gone belongs with nobody. */

@@ -139,7 +139,7 @@ static int restore_account(struct ctl *ctl)
 
 /* clang-format off */
 const struct ctl_command ctl_restore_account_commands[] = {
-	{"restore-account", "", "FOLDER ADDRESS{account} [BACKUP] [--folder PATH{mailbox}] [--to ADDRESS{to}] [--into PATH{into}] [--scripts{scripts}] [--scratch DIRECTORY]",
+	{"restore-account", "", "FOLDER ADDRESS{account} [BACKUP] [--folder PATH{mailbox}] [--to ADDRESS{to}] [--into PATH{into}] [--scripts{scripts}] [--other-tenant{other_tenant}] [--scratch DIRECTORY]",
 		{"POST /v1/backup/restore-account", "POST /v1/backup/staging", "DELETE /v1/backup/staging/{id}"},
 		"Does the same with a checkpoint backup, which it first unpacks below --scratch (/var/tmp).",
 		"/srv/backup/holdfast alice@example.org", .allows_empty = true, .run = restore_account},

@@ -1,0 +1,22 @@
+#pragma once
+
+/* How a stored record names the tenant that it belonged to when it was written. Domains change
+ * hands and names are reused, so only the id decides. */
+
+#include "base/uuid.h"
+#include "storage/schema/feature_level.h"
+
+#define FEATURE_TENANT_IDS FEATURE_LEVEL_6
+
+/* The owner of the domains that have no tenant. No tenant has this id. */
+#define OPERATOR_TENANT_ID ((struct uuid){.bytes = {[15] = 1}})
+
+struct tenant_ref {
+	struct uuid id;    /* nil: none, or the record is from before FEATURE_TENANT_IDS */
+	struct slice name; /* to find the tenant's own record; empty for the operator */
+};
+
+/* The tenants of the three addresses that describe a mail's path. Each may be nil, as above. */
+struct mail_tenants {
+	struct uuid user, recipient, target;
+};

@@ -1,0 +1,163 @@
+"""A record belongs to the tenant that it had when it was written, whoever has its domain now."""
+
+import pytest
+
+from support import control
+from support.backups import back_up, backing_up
+from support.patience import until
+from support.provider import Customer, count, outsider, running_provider, send, send_as_stranger, until_received
+from support.server import PASSWORD
+
+RULES = "- {name: suspect, stage: data, if: {recipient: 'suspect*'}, then: {store: quarantine}}\n"
+
+
+@pytest.fixture(scope="module")
+def shared_provider(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("provider")
+    (folder / "rules.yaml").write_text(RULES)
+    with running_provider(folder, backing_up(folder) | {"rules.file": folder / "rules.yaml"}) as server:
+        yield server
+
+
+@pytest.fixture(scope="module")
+def level_5(tmp_path_factory):
+    with running_provider(tmp_path_factory.mktemp("level5"), {"tests.feature_level": 5}) as server:
+        yield server
+
+
+@pytest.fixture(params=["provider", "level_5"])
+def any_level(request):
+    server = request.getfixturevalue(request.param)
+    server.receiver.script.clear()
+    return server
+
+
+def log_of(customer):
+    return customer.do("GET", "/v1/mail-log")["events"]
+
+
+def until_logged(server, recipient, outcome):
+    path = f"/v1/mail-log?recipient={recipient}"
+    until(lambda: outcome in [one["outcome"] for one in control.get(server.data, path)["events"]])
+
+
+def hand_over(server, old, new):
+    server.ctl("tenant", "release", old.name, old.domain)
+    server.ctl("tenant", "add", new.name, old.domain)
+
+
+def remove_domain(server, customer):
+    for user in customer.boss, customer.clerk:
+        server.ctl("user", "remove", user)
+    server.ctl("domain", "remove", customer.domain)
+
+
+def test_naming_an_outside_domain_shows_nobody_elses_mail(any_level):
+    server = any_level
+    shop, nosy = Customer(server, "shop").join(), Customer(server, "nosy").join()
+    far = outsider()
+    assert not send(server, shop.boss, f"early{far}")
+    server.ctl("tenant", "add", nosy.name, far.partition("@")[2], "--elsewhere")
+    server.ctl("forward", "set", shop.clerk, f"home{far}")
+    assert not send(server, shop.boss, f"late{far}")
+    send_as_stranger(server, shop.clerk)
+    server.ctl("domain", "sending-limit", shop.domain, "1")
+    assert send(server, shop.boss, f"refused{far}")
+    for name, outcome in ("early", "sent"), ("late", "sent"), ("home", "sent"), ("refused", "deferred"):
+        until_logged(server, name + far, outcome)
+    assert log_of(nosy) == [] and log_of(shop)
+
+    # What arrives here for that domain is the tenant's.
+    server.add_user(far)
+    send_as_stranger(server, far)
+    until(lambda: [one["target"] for one in log_of(nosy)] == [far])
+
+
+def test_the_next_owner_of_a_removed_domain_sees_neither_log_nor_queue(any_level):
+    server = any_level
+    shop, firm = Customer(server, "shop").join(), Customer(server, "firm").join()
+    server.receiver.script["RCPT"] = "450 4.2.0 Later"
+    assert not send(server, shop.boss, far := outsider())
+    until_logged(server, far, "delayed")
+    assert log_of(shop) and shop.queued()
+    remove_domain(server, shop)
+    server.ctl("tenant", "add", firm.name, shop.domain)
+    assert log_of(firm) == [] and firm.queued() == []
+
+
+def test_queued_mail_stays_with_its_tenant_after_a_transfer(provider, shop, firm):
+    provider.receiver.script["RCPT"] = "450 4.2.0 Later"
+    assert not send(provider, shop.boss, far := outsider())
+    until_logged(provider, far, "delayed")
+    hand_over(provider, shop, firm)
+    assert log_of(firm) == [] and firm.queued() == []
+
+    provider.ctl("tenant", "suspend", shop.name)
+    until(lambda: far in provider.ctl("queue", "list", "--state", "held").stdout)
+    provider.receiver.script.clear()
+    provider.ctl("tenant", "suspend", firm.name)
+    provider.ctl("tenant", "resume", shop.name)
+    until_received(provider, far)
+    until_logged(provider, far, "sent")
+    assert log_of(firm) == []
+
+
+def test_the_quarantine_follows_neither_a_domain_nor_its_name(provider, shop, firm):
+    def quarantined(customer, user):
+        return customer.do("GET", f"/v1/users/{user}/quarantine")["mails"]
+
+    far = "suspect" + outsider()
+    provider.ctl("tenant", "add", firm.name, far.partition("@")[2], "--elsewhere")
+    provider.add_user(far)
+    assert not send(provider, shop.boss, far)
+    send_as_stranger(provider, suspect := shop.alias("suspect", shop.boss))
+    assert quarantined(shop, shop.boss)
+    hand_over(provider, shop, firm)
+    firm.do("PUT", f"/v1/aliases/{suspect}", {"targets": [firm.boss]})
+    assert quarantined(firm, far) == [] and quarantined(firm, firm.boss) == []
+
+
+def test_a_name_that_is_used_again_is_another_tenant(provider, shop):
+    send_as_stranger(provider, shop.boss)
+    until(lambda: log_of(shop))
+    provider.ctl("tenant", "release", shop.name, shop.domain)
+    provider.ctl("tenant", "remove", shop.name)
+    assert log_of(shop.join()) == []
+
+
+def test_entries_without_ids_become_the_operators(tmp_path):
+    with running_provider(tmp_path, {"tests.feature_level": 5}) as server:
+        shop = Customer(server, "shop").join()
+        server.receiver.script["RCPT"] = "450 4.2.0 Later"
+        assert not send(server, shop.boss, far := outsider())
+        until_logged(server, far, "delayed")
+        server.ctl("tenant", "suspend", shop.name)
+        assert log_of(shop)
+
+        del server.settings["tests.feature_level"]
+        server.restart()
+        until(lambda: log_of(shop) == [])
+        until(lambda: [row["state"] for row in shop.queued()] == ["held"])
+        server.receiver.script.clear()
+        server.ctl("tenant", "resume", shop.name)
+        until_received(server, far)
+
+
+def test_a_restore_does_not_cross_tenants_unless_it_is_told_to(provider, shop, firm):
+    send_as_stranger(provider, shop.boss)
+    back_up(provider)
+    provider.ctl("restore-account", shop.boss, "--to", shop.clerk)
+    assert count(provider, shop.clerk) == 1
+
+    def is_refused(*options):
+        done = provider.ctl("restore-account", shop.boss, *options, check=False)
+        return done.returncode and "--other-tenant" in done.stdout + done.stderr
+
+    assert is_refused("--to", firm.boss) and count(provider, firm.boss) == 0
+    remove_domain(provider, shop)
+    provider.ctl("tenant", "add", firm.name, shop.domain)
+    assert is_refused() and firm.ask("GET", f"/v1/users/{shop.boss}")[0] == 404
+    firm.do("POST", "/v1/users", {"address": shop.boss, "password": PASSWORD})
+    assert is_refused("--to", shop.boss)
+    provider.ctl("restore-account", shop.boss, "--to", shop.boss, "--other-tenant")
+    assert count(provider, shop.boss) == 1
