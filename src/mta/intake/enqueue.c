@@ -104,8 +104,8 @@ static struct error *attribute(
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
 
-/* Records who is responsible for the target, and so whose turn it takes. */
-static struct error *assign_party(
+/* Records who is responsible for the target, and so which flow of the queue it joins. */
+static struct error *assign_flow(
 	struct acceptance *a, struct slice via, struct queue_target *target)
 {
 	struct accounts *accounts = a->service->accounts;
@@ -116,10 +116,10 @@ static struct error *assign_party(
 			return err;
 	}
 	target->via = via;
-	target->party = via.len ? via : a->mail->login;
-	TRY(tenant_of(a->op, accounts, target->party, &tenant));
+	target->flow = via.len ? via : a->mail->login;
+	TRY(tenant_of(a->op, accounts, target->flow, &tenant));
 	if (tenant.len)
-		target->party = slice_from_cstr(arena_printf(
+		target->flow = slice_from_cstr(arena_printf(
 			&a->op->arena, QUEUE_TENANT_PREFIX SLICE_FMT, SLICE_ARG(tenant)));
 	return NULL;
 }
@@ -148,7 +148,7 @@ static struct error *add_target(struct acceptance *a, const struct delivery_reci
 			.original = recipient->address,
 			.parameters = recipient->parameters}};
 	if (features_allow(FEATURE_LEVEL_5))
-		TRY(assign_party(a, from->via, target));
+		TRY(assign_flow(a, from->via, target));
 	TRY(record_tenants(a, recipient, target));
 	switch (from->kind) {
 	case TARGET_ACCOUNT:

@@ -83,7 +83,7 @@ static void form_groups(struct op *op, struct addition *add)
 					.header = target->header,
 					.route = target->route,
 					.via = target->via,
-					.party = target->party,
+					.flow = target->flow,
 					.owner_tenant = target->owner_tenant,
 					.forwarder = target->forwarder,
 					.forwarder_address = target->forwarder_address},

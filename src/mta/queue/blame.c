@@ -192,12 +192,12 @@ void blame_count(struct op *op, struct queue *queue, const struct queue_item *it
 		/* However many domains dislike one tenant's mail, that is no fault of the server.
 		 */
 		const bool is_tenants =
-			slice_starts_with(item->group.party, SLICE(QUEUE_TENANT_PREFIX)) &&
+			slice_starts_with(item->group.flow, SLICE(QUEUE_TENANT_PREFIX)) &&
 			!is_down && !blame_is_block(op, one, false);
 		if (!is_tenants && has_peer_reply(one, "5"))
 			count_for_provider(op, one);
 		health_share_record_for(&refused, op,
-			is_tenants ? item->group.party : domain_of(one->address),
+			is_tenants ? item->group.flow : domain_of(one->address),
 			op_fail(op, ERR_UNAVAILABLE, SLICE_FMT, SLICE_ARG(one->reply)));
 	}
 }

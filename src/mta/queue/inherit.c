@@ -85,7 +85,7 @@ static struct error *add_copy(struct op *op, struct queue *queue, const struct q
 				.header = item->group.header,
 				.route = item->group.route,
 				.via = item->group.via,
-				.party = item->group.party,
+				.flow = item->group.flow,
 				.owner_tenant = item->group.owner_tenant,
 				.forwarder = item->group.forwarder,
 				.forwarder_address = item->group.forwarder_address};

@@ -71,7 +71,8 @@ static inline struct slice queue_item_origin(const struct queue_item *item)
 	return item->group.sender.len ? item->group.sender : queue_item_owner(item);
 }
 
-/* Begins the party of a tenant's mail. */
+/* A flow is the mail that shares one turn in the scheduler's round-robin: a tenant's, or else one
+ * sender's. A tenant's flow is named by this prefix and the tenant's name. */
 #define QUEUE_TENANT_PREFIX "tenant:"
 
 static inline bool queue_item_is_tracked(const struct queue_item *item)
@@ -167,7 +168,7 @@ struct queue_target {
 	struct slice sender, header, route;
 	struct uuid forwarder;
 	struct slice forwarder_address;
-	struct slice via, party;
+	struct slice via, flow;
 	struct tenant_ref owner_tenant;
 };
 

@@ -41,8 +41,8 @@ struct destination {
 	unsigned failures;
 	unsigned throttles; /* in a row */
 	char *failure;
-	uint64_t paused_party, paused_until_ns; /* who was last asked for less mail */
-	unsigned refusals;                      /* of our address, in a row */
+	uint64_t paused_flow, paused_until_ns; /* who was last asked for less mail */
+	unsigned refusals;                     /* of our address, in a row */
 	uint64_t refused_ns;
 	char *refusal;
 };
@@ -105,18 +105,18 @@ static bool is_down(const struct destination *destination)
 	return destination->down_until_ns && clock_monotonic_ns() < destination->down_until_ns;
 }
 
-/* The job to run next, which is the paused party's only if no other waits. */
+/* The job to run next, which is the paused flow's only if no other waits. */
 static struct queue_job *next_job(const struct destination *line)
 {
 	struct ticket *other = line->paused_until_ns > clock_monotonic_ns()
-				       ? turns_next(&line->waiting, line->paused_party)
+				       ? turns_next(&line->waiting, line->paused_flow)
 				       : NULL;
 	return (struct queue_job *)(other ? other : turns_next(&line->waiting, 0));
 }
 
 static uint64_t allowed_ns_for(const struct destination *line, const struct queue_job *job)
 {
-	return job->ticket.party == line->paused_party
+	return job->ticket.flow == line->paused_flow
 		       ? MAX_OF(line->allowed_ns, line->paused_until_ns)
 		       : line->allowed_ns;
 }
@@ -150,11 +150,11 @@ static void place(struct queue *queue, struct destination *destination)
 
 static struct ticket ticket_of(const struct queue_entry *entry)
 {
-	const struct slice party = entry->party.len ? entry->party : entry->sender;
+	const struct slice flow = entry->flow.len ? entry->flow : entry->sender;
 	const uint8_t urgency = (uint8_t)(2 * QUEUE_PRIORITY_NORMAL -
 					  MIN_OF(entry->priority, 2 * QUEUE_PRIORITY_NORMAL));
 	const bool is_confined = entry->is_user_priority && queue_config.confines_user_priority;
-	return (struct ticket){.party = XXH64(party.ptr, party.len, 0) | 1,
+	return (struct ticket){.flow = XXH64(flow.ptr, flow.len, 0) | 1,
 		.own_urgency = urgency,
 		.urgency = is_confined ? QUEUE_PRIORITY_NORMAL : urgency};
 }
@@ -168,7 +168,7 @@ struct queue_job *job_new(struct queue *queue, struct lease *lease, struct posit
 		destination =
 			destination_new(route->destination.len ? FIRST_WINDOW : LOCAL_CONCURRENCY);
 		destination->is_local = !route->destination.len;
-		/* A local group can take long, so workers are kept for the other parties. */
+		/* A local group can take long, so workers are kept for the other flows. */
 		if (destination->is_local)
 			destination->waiting.running_max = LOCAL_CONCURRENCY * 3 / 4;
 		hash_map_put(&queue->destinations, route->destination, destination);
@@ -218,7 +218,7 @@ void schedule_admit(struct queue *queue, struct queue_job *job)
 	size_t room = queue->job_count > JOBS_MAX ? destination->limit : DESTINATION_JOBS_MAX;
 	if (job->is_fresh)
 		room *= 4;
-	bool overflows = turns_are_full_for(&destination->waiting, job->ticket.party, room) &&
+	bool overflows = turns_are_full_for(&destination->waiting, job->ticket.flow, room) &&
 			 !is_down(destination);
 	wait_in(queue, job, overflows ? queue->overflow : job->destination);
 }
@@ -298,8 +298,8 @@ const char *schedule_excuse(struct arena *arena, const struct queue *queue,
 }
 
 /* Halves the connections and pauses, or else grants one more connection. The pause is only that of
- * `party`, unless this is 0 or the server has just said the same to another party. */
-static void adjust_pace(struct destination *destination, bool is_throttled, uint64_t party)
+ * `flow`, unless this is 0 or the server has just said the same to another flow. */
+static void adjust_pace(struct destination *destination, bool is_throttled, uint64_t flow)
 {
 	if (!is_throttled) {
 		destination->throttles = 0;
@@ -311,8 +311,8 @@ static void adjust_pace(struct destination *destination, bool is_throttled, uint
 		++destination->throttles);
 	destination->window = MAX_OF(destination->window / 2, 1);
 	const bool is_for_all =
-		!party || (destination->throttles > 1 && party != destination->paused_party);
-	destination->paused_party = party;
+		!flow || (destination->throttles > 1 && flow != destination->paused_flow);
+	destination->paused_flow = flow;
 	destination->paused_until_ns = clock_monotonic_ns() + pause_ns;
 	if (is_for_all)
 		destination->allowed_ns =
@@ -323,11 +323,11 @@ void schedule_learn(struct queue_job *job, struct slice failure, bool is_throttl
 {
 	struct destination *destination = job->destination;
 	if (job->is_at_host && (is_throttled || !failure.len))
-		adjust_pace(job->host, is_throttled, failure.len ? 0 : job->ticket.party);
+		adjust_pace(job->host, is_throttled, failure.len ? 0 : job->ticket.flow);
 	if (!failure.len || destination->is_local) {
 		destination->failures = 0;
 		destination->down_until_ns = 0;
-		adjust_pace(destination, is_throttled, job->ticket.party);
+		adjust_pace(destination, is_throttled, job->ticket.flow);
 		return;
 	}
 	destination->window = MAX_OF(destination->window / 2, FIRST_WINDOW);
@@ -460,17 +460,17 @@ void schedule_pause(struct queue *queue, struct queue_job *job)
 }
 
 /* A job that waits for its host keeps its place at the destination. If the host has paused only the
- * job's party, it must give that place to another party. */
+ * job's flow, it must give that place to another flow. */
 static bool keeps_others_waiting(const struct queue_job *job, uint64_t now_ns)
 {
 	return job->place == JOB_WAITING && job->host && job->host->paused_until_ns > now_ns &&
-	       job->host->paused_party == job->ticket.party &&
-	       turns_next(&job->destination->waiting, job->ticket.party);
+	       job->host->paused_flow == job->ticket.flow &&
+	       turns_next(&job->destination->waiting, job->ticket.flow);
 }
 
 static void return_to_destination(struct queue *queue, struct queue_job *job)
 {
-	job->destination->paused_party = job->host->paused_party;
+	job->destination->paused_flow = job->host->paused_flow;
 	job->destination->paused_until_ns = job->host->paused_until_ns;
 	turns_remove(&job->host->waiting, &job->ticket, false);
 	release_places(queue, job);

@@ -19,7 +19,7 @@ struct queue_entry entry_of(const struct queue_item *item)
 		.recipient = is_remote ? item->recipients[0].address : SLICE_NONE,
 		.priority = item->envelope.priority,
 		.route = item->group.route,
-		.party = item->group.party,
+		.flow = item->group.flow,
 		.is_user_priority = item->envelope.is_user_priority};
 }
 

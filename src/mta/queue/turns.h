@@ -1,8 +1,8 @@
 #pragma once
 
-/* The order within one line of the queue. Each party, which is a tenant or else a sender, has its
- * own order: fresh mail first, then by priority, then by arrival. The parties take turns. Not
- * thread-safe. */
+/* Orders the jobs that wait for one destination. A flow is the mail of one tenant, or else of one
+ * sender. Flows are served round-robin. Within a flow, fresh mail goes first, then priority
+ * decides, then arrival. Not thread-safe. */
 
 #include "base/due_queue.h"
 #include "base/hash_map.h"
@@ -15,28 +15,28 @@
 /* Embed it in what waits. */
 struct ticket {
 	struct due_entry rank; /* first, for casts */
-	uint64_t party;        /* a hash; never 0 */
-	/* Lower goes first: within the party, and among the parties. */
+	uint64_t flow;         /* a hash; never 0 */
+	/* Lower goes first: within the flow, and among the flows. */
 	uint8_t own_urgency, urgency;
 };
 
 /* A zeroed one is empty. */
 struct turns {
-	struct hash_map parties;
-	struct due_queue order; /* of the parties that wait and may run */
+	struct hash_map flows;
+	struct due_queue order; /* of the flows that wait and may run */
 	size_t count, fresh_count;
-	size_t running_max; /* for one party; 0: no limit, and turns_finish does nothing */
+	size_t running_max; /* for one flow; 0: no limit, and turns_finish does nothing */
 	uint64_t clock;
 };
 
 void turns_done(struct turns *turns);
 void turns_add(struct turns *turns, struct ticket *ticket, bool is_fresh);
-/* `runs`: its party has had its turn, and turns_finish follows. */
+/* `runs`: its flow has had its turn, and turns_finish follows. */
 void turns_remove(struct turns *turns, struct ticket *ticket, bool runs);
 void turns_finish(struct turns *turns, const struct ticket *ticket);
 
-/* The next ticket that is not of the party `except`; NULL if there is none. */
+/* The next ticket that is not of the flow `except`; NULL if there is none. */
 struct ticket *turns_next(const struct turns *turns, uint64_t except);
 
-/* Is the line `room` long, with this party holding an equal part of that or more? */
-bool turns_are_full_for(const struct turns *turns, uint64_t party, size_t room);
+/* Is the line `room` long, with this flow holding an equal part of that or more? */
+bool turns_are_full_for(const struct turns *turns, uint64_t flow, size_t room);

@@ -64,7 +64,7 @@ ROW(queue_group_row, queue_group,
 	COLUMN(queue_group, forwarder, COLUMN_UUID),
 	COLUMN(queue_group, forwarder_address, COLUMN_BYTES),
 	COLUMN(queue_group, via, COLUMN_BYTES),
-	COLUMN(queue_group, party, COLUMN_BYTES),
+	COLUMN(queue_group, flow, COLUMN_BYTES),
 	COLUMN(queue_group, is_suspended, COLUMN_U8),
 	COLUMN(queue_group, owner_tenant.id, COLUMN_UUID),
 	COLUMN(queue_group, owner_tenant.name, COLUMN_TEXT));
@@ -82,7 +82,7 @@ ROW(queue_entry_row, queue_entry,
 	COLUMN(queue_entry, started_in, COLUMN_U64),
 	COLUMN(queue_entry, written_us, COLUMN_U64),
 	COLUMN(queue_entry, route, COLUMN_BYTES),
-	COLUMN(queue_entry, party, COLUMN_BYTES),
+	COLUMN(queue_entry, flow, COLUMN_BYTES),
 	COLUMN(queue_entry, is_user_priority, COLUMN_U8));
 
 ROW(queue_shard_row, queue_shard,

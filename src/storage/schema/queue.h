@@ -108,7 +108,7 @@ struct queue_group {
 	struct slice forwarder_address;
 	/* From feature level 5 on. */
 	struct slice via; /* the alias, forward or script's owner that passes the mail on, if any */
-	struct slice party;             /* who takes turns with others; empty: the sender */
+	struct slice flow;              /* its name in the round-robin; empty: the sender */
 	uint8_t is_suspended;           /* it is held, because its tenant is suspended */
 	struct tenant_ref owner_tenant; /* of queue_item_owner(); from feature level 6 */
 };
@@ -145,7 +145,7 @@ struct queue_entry {
 	uint64_t started_in; /* the epoch whose owner started it from memory; 0: none */
 	uint64_t written_us; /* shard time of the rescheduling that wrote it; 0: none */
 	struct slice route;  /* of the group */
-	struct slice party;
+	struct slice flow;
 	uint8_t is_user_priority;
 };
 
