@@ -23,7 +23,7 @@
 /* The limit on a request's first line and headers together. */
 #define HEAD_BYTES KIB(96)
 #define PROBE_THREADS 2
-#define CONNECTIONS_MAX 256
+#define DNS_THREADS 16
 #define CONNECTIONS_OF_ADDRESS_MAX 64
 
 static struct {
@@ -54,7 +54,7 @@ const struct setting admin_settings[] = {
 	{"admin.max_message", SETTING_BYTES, &admin_config.max_message_bytes, "50 MiB", 1024, 1073741824, NULL, true,
 		"Maximum size of a message imported by holdfastctl import."},
 	{"admin.threads", SETTING_NUMBER, &admin_config.threads, "4", 1, 64, NULL, false,
-		"Maximum concurrent admin requests, of which one tenant or domain gets half. The self-service listeners have as many threads of their own."},
+		"Maximum concurrent admin requests, of which one tenant or domain gets at most half. The self-service listeners have as many threads of their own."},
 	{"admin.failure_delay", SETTING_DURATION, &admin_config.failure_delay_ms, "250 ms", 0, 10000, NULL, true,
 		"Delay of the response to an invalid token. It doubles with each further failure from the same address, up to 64 times this value."},
 };
@@ -110,7 +110,7 @@ static void init_endpoint(struct admin_endpoint *endpoint, struct admin *admin)
 		.end = admin_http_end,
 		.context = endpoint,
 		.head_bytes = HEAD_BYTES,
-		.connections = CONNECTIONS_MAX,
+		.connections = ADMIN_CONNECTIONS_MAX,
 		.connections_per_address = CONNECTIONS_OF_ADDRESS_MAX,
 		.is_behind_proxies = is_self_service};
 	*endpoint = (struct admin_endpoint){.admin = admin,
@@ -172,20 +172,26 @@ static bool has_self_service(void)
 	       slice_from_cstr(admin_config.self_service_listen_tls).len;
 }
 
+static void start_pool(
+	struct admin *admin, enum admin_pool_kind kind, const char *name, unsigned threads)
+{
+	admin->pools[kind] =
+		(struct admin_pool){http_work_new(name, threads, admin_http_work, admin), threads};
+}
+
 struct error *admin_start(struct op *op, struct admin *admin)
 {
 	admin->tokens = admin_tokens_new(mail_store_engine(admin->context->store));
 	admin->history = admin_history_start();
-	admin->work =
-		http_work_new("admin", (unsigned)admin_config.threads, admin_http_work, admin);
-	admin->probe_work = http_work_new("probe", PROBE_THREADS, admin_http_work, admin);
-	admin->running_max = MAX_OF(admin_config.threads / 2, 1);
+	start_pool(admin, POOL_ADMIN, "admin", (unsigned)admin_config.threads);
+	start_pool(admin, POOL_PROBES, "probe", PROBE_THREADS);
+	start_pool(admin, POOL_DNS, "admin-dns", DNS_THREADS);
 	if (has_self_service())
-		admin->self_service_work = http_work_new(
-			"self-service", (unsigned)admin_config.threads, admin_http_work, admin);
+		start_pool(
+			admin, POOL_SELF_SERVICE, "self-service", (unsigned)admin_config.threads);
 	admin->is_started = true;
 	TRY(open_local_endpoint(op, admin));
-	if (admin->self_service_work)
+	if (has_self_service())
 		TRY(http_server_start(op, &admin->self_service.server, -1));
 	return http_server_start(op, &admin->http.server, -1);
 }
@@ -198,12 +204,9 @@ void admin_stop(struct admin *admin)
 	http_server_stop_accepting(&admin->self_service.server);
 	/* libmicrohttpd cannot stop while a connection is suspended, so the workers finish
 	 * first. */
-	if (admin->work)
-		http_work_finish(admin->work);
-	if (admin->probe_work)
-		http_work_finish(admin->probe_work);
-	if (admin->self_service_work)
-		http_work_finish(admin->self_service_work);
+	for (size_t i = 0; i < ADMIN_POOL_COUNT; i++)
+		if (admin->pools[i].work)
+			http_work_finish(admin->pools[i].work);
 	uint64_t deadline_ns = session_shutdown_deadline_ns();
 	http_server_stop(&admin->local.server, deadline_ns);
 	http_server_stop(&admin->http.server, deadline_ns);
@@ -219,11 +222,12 @@ void admin_free(struct admin *admin)
 {
 	if (!admin)
 		return;
-	http_work_free(admin->work);
-	http_work_free(admin->probe_work);
-	hash_map_done(&admin->running);
+	for (size_t i = 0; i < ADMIN_POOL_COUNT; i++) {
+		http_work_free(admin->pools[i].work);
+		fair_share_done(&admin->pools[i].running);
+	}
+	fair_share_done(&admin->open_requests);
 	mutex_done(&admin->lock);
-	http_work_free(admin->self_service_work);
 	admin_history_stop(admin->history);
 	admin_tokens_free(admin->tokens);
 	free(admin->socket_path);

@@ -14,6 +14,7 @@
 #include "admin/admin_self_service.h"
 #include "admin/james/james.h"
 #include "admin/users/admin_phone.h"
+#include "users/directory/tenants.h"
 
 #define UPLOAD_MAX MIB(1)
 /* The local socket also takes imported messages, in base64. */
@@ -124,8 +125,10 @@ static enum MHD_Result begin_request(struct admin_endpoint *endpoint,
 		request->context = endpoint->admin->context;
 		request->tokens = endpoint->admin->tokens;
 		request->history = endpoint->admin->history;
-		request->work = endpoint->is_self_service ? endpoint->admin->self_service_work
-							  : endpoint->admin->work;
+		request->pool =
+			&endpoint->admin->pools[endpoint->is_self_service ? POOL_SELF_SERVICE
+									  : POOL_ADMIN];
+		request->work = request->pool->work;
 	}
 	request->connection = connection;
 	request->is_local = endpoint->is_local;
@@ -202,6 +205,17 @@ static bool is_probe(const struct admin_request *request)
 		       slice_equal(request->parts[0], SLICE("metrics")));
 }
 
+static void choose_pool(struct admin *admin, struct admin_request *request)
+{
+	const char *allow;
+	const struct admin_route *route = admin_route_find(request, &allow);
+	if (is_probe(request))
+		request->pool = &admin->pools[POOL_PROBES];
+	else if (route && route->waits_for_dns && !request->is_self_service)
+		request->pool = &admin->pools[POOL_DNS];
+	request->work = request->pool->work;
+}
+
 enum MHD_Result admin_http_take(void *context, struct MHD_Connection *connection, const char *url,
 	const char *method, const char *version, const char *upload, size_t *upload_len,
 	void **state)
@@ -232,8 +246,7 @@ enum MHD_Result admin_http_take(void *context, struct MHD_Connection *connection
 	}
 	if (request->is_answered)
 		return send_answer(connection, request, false);
-	if (is_probe(request))
-		request->work = endpoint->admin->probe_work;
+	choose_pool(endpoint->admin, request);
 	if (!http_work_begin(request->work))
 		return refuse(connection, request, MHD_HTTP_SERVICE_UNAVAILABLE,
 			"the server is stopping");
@@ -251,36 +264,81 @@ static struct error *find_caller(const struct admin *admin, struct admin_request
 	return admin_find_caller(request, slice_of(admin->token, admin->token_len));
 }
 
-/* Adds `change` to the running requests of a tenant or domain. False: it has its share. */
-static bool count_running(struct admin *admin, struct slice party, int change)
+/* A domain's token counts for the domain's tenant, or else is a tenant of its own. */
+static uint64_t share_key_of(struct admin_request *request)
 {
-	AUTO_LOCK(&admin->lock);
-	const uintptr_t count =
-		(uintptr_t)hash_map_find(&admin->running, party) + (uintptr_t)change;
-	if (count > admin->running_max)
-		return false;
-	if (count)
-		hash_map_put(&admin->running, party, (void *)count);
-	else
-		hash_map_remove(&admin->running, party);
-	return true;
+	const struct admin_caller *caller = &request->caller;
+	if (caller->tenant.len)
+		return fair_share_key(caller->tenant);
+	const uint64_t key =
+		tenant_share_key(&request->op, request->context->accounts, caller->domains);
+	return key || request->is_self_service ? key : fair_share_key(caller->domains);
 }
 
-/* Returns when the request must run again; 0: it is answered. */
-static uint64_t answer_in_turn(struct admin *admin, struct admin_request *request)
-{
-	const struct slice party = request->caller.domains;
-	const bool is_counted = party.len && request->work == admin->work;
-	uint64_t again_ns = 0;
-	if (is_counted && !count_running(admin, party, 1))
-		return clock_monotonic_ns() + TURN_RETRY_NS;
+enum admission { ADMITTED, MUST_WAIT, TOO_MANY };
 
+static enum admission take_thread(struct admin *admin, struct admin_request *request)
+{
+	struct admin_pool *pool = request->pool;
+	const uint64_t key = request->share_key;
+	AUTO_LOCK(&admin->lock);
+	if (!request->is_waiting) {
+		if (!fair_share_allows(&admin->open_requests, ADMIN_CONNECTIONS_MAX, key, 1))
+			return TOO_MANY;
+		fair_share_take(&admin->open_requests, key, 1);
+	}
+
+	request->is_waiting = !fair_share_allows(&pool->running, pool->threads, key, 1);
+	if (request->is_waiting)
+		return MUST_WAIT;
+	fair_share_take(&pool->running, key, 1);
+	return ADMITTED;
+}
+
+static void release_thread(struct admin *admin, struct admin_request *request)
+{
+	AUTO_LOCK(&admin->lock);
+	fair_share_release(&request->pool->running, request->share_key, 1);
+	fair_share_release(&admin->open_requests, request->share_key, 1);
+}
+
+/* Returns when the request must run again; 0: it is answered. A request that waits for its share
+ * keeps its caller, because a one-time code cannot be checked twice. */
+static uint64_t try_to_answer(struct admin *admin, struct admin_request *request)
+{
+	struct arena_mark mark = arena_mark(&request->op.arena);
+	if (!request->is_waiting) {
+		struct error *err = find_caller(admin, request);
+		if (err) {
+			admin_answer_error(request, err);
+			return 0;
+		}
+		request->share_key = share_key_of(request);
+	}
+
+	const enum admission admission = take_thread(admin, request);
+	if (admission == MUST_WAIT)
+		return clock_monotonic_ns() + TURN_RETRY_NS;
+	if (admission == TOO_MANY) {
+		admin_refuse(request, MHD_HTTP_TOO_MANY_REQUESTS,
+			"the tenant has too many requests under way");
+		return 0;
+	}
+
+	uint64_t again_ns = 0;
 	if (james_has_path(request))
 		again_ns = james_answer(request);
 	else
 		admin_answer(request);
-	if (is_counted)
-		count_running(admin, party, -1);
+	release_thread(admin, request);
+
+	if (again_ns) {
+		/* The token is checked again each time. */
+		if (!request->is_local)
+			request->caller = (struct admin_caller){0};
+		request->pass = NULL;
+		arena_release(&request->op.arena, mark);
+	}
 	return again_ns;
 }
 
@@ -293,19 +351,8 @@ void admin_http_work(void *context, struct http_job *job)
 		(struct admin_request *)((char *)job - offsetof(struct admin_request, job));
 	struct http_work *work = request->work;
 	if (!request->is_answered) {
-		struct arena_mark mark = arena_mark(&request->op.arena);
-		uint64_t again_ns = 0;
-		struct error *err = find_caller(admin, request);
-		if (err)
-			admin_answer_error(request, err);
-		else
-			again_ns = answer_in_turn(admin, request);
+		const uint64_t again_ns = try_to_answer(admin, request);
 		if (again_ns) {
-			/* The token is checked again each time. */
-			if (!request->is_local)
-				request->caller = (struct admin_caller){0};
-			request->pass = NULL;
-			arena_release(&request->op.arena, mark);
 			http_work_add(work, job, again_ns);
 			return;
 		}

@@ -5,14 +5,26 @@
 #include <stdatomic.h>
 
 #include "admin/admin_private.h"
-#include "base/hash_map.h"
+#include "base/fair_share.h"
 #include "base/sync.h"
+
+#define ADMIN_CONNECTIONS_MAX 256
 
 /* The local socket, the admin API over HTTP, or the self-service page. */
 struct admin_endpoint {
 	struct admin *admin;
 	bool is_local, is_self_service;
 	struct http_server server;
+};
+
+/* Threads that the tenants share. Each kind of request has its own, so that it cannot starve the
+ * others. */
+enum admin_pool_kind { POOL_ADMIN, POOL_SELF_SERVICE, POOL_PROBES, POOL_DNS, ADMIN_POOL_COUNT };
+
+struct admin_pool {
+	struct http_work *work; /* NULL: it is not needed */
+	unsigned threads;
+	struct fair_share running; /* under the lock of struct admin */
 };
 
 struct admin {
@@ -24,13 +36,9 @@ struct admin {
 	char *socket_path;
 	int listener; /* the local socket, until libmicrohttpd owns it */
 	struct admin_tokens *tokens;
-	struct http_work *work;
-	struct http_work
-		*self_service_work;   /* separate, so that logins cannot starve administrators */
-	struct http_work *probe_work; /* for /ready and /metrics */
+	struct admin_pool pools[ADMIN_POOL_COUNT];
 	struct mutex lock;
-	struct hash_map running; /* under lock: a restricted caller -> its requests, as a pointer */
-	size_t running_max;
+	struct fair_share open_requests; /* under lock: running or waiting; each has a connection */
 	struct admin_history *history;
 	struct admin_endpoint local;
 	struct admin_endpoint http;

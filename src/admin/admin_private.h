@@ -54,6 +54,7 @@ struct admin_argument {
 
 struct admin_route;
 struct admin_history;
+struct admin_pool;
 struct engine;
 struct admin_tokens;
 struct task;
@@ -68,6 +69,9 @@ struct admin_request {
 	struct admin_tokens *tokens;
 	struct admin_history *history;
 	struct http_work *work;
+	struct admin_pool *pool; /* of `work` */
+	uint64_t share_key;      /* of the caller, as in base/fair_share.h */
+	bool is_waiting;         /* for its tenant's share of the pool; the caller is known */
 	bool is_local;
 	bool is_self_service; /* it came to the users' listener */
 	bool is_tls;
@@ -117,6 +121,7 @@ struct admin_route {
 	const char *content_type;         /* of the response; NULL: JSON */
 	bool is_paged;                    /* takes "limit" and "after", and returns "next" */
 	bool is_audited;                  /* it reveals mail or password hashes */
+	bool waits_for_dns;               /* so it runs on separate threads */
 };
 
 struct admin_routes {
@@ -210,7 +215,7 @@ MUST_CHECK struct error *admin_require_backup(struct admin_request *request);
 void admin_answer_task(struct admin_request *request, const struct task_entry *entry);
 extern const struct admin_field admin_task_fields[];
 
-/* Submits the task, and answers {"id": …}. */
+/* Submits the task for the tenant of its subject, and answers {"id": …}. */
 extern const struct admin_field admin_task_id_fields[];
 MUST_CHECK struct error *admin_submit_task(
 	struct admin_request *request, const struct task_request *task);

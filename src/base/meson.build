@@ -11,6 +11,7 @@ sources += files(
   'disk_room.c',
   'due_queue.c',
   'escape.c',
+  'fair_share.c',
   'file_list.c',
   'hash_map.c',
   'health.c',
@@ -36,6 +37,7 @@ sources += files(
 
 unit_tests += {
   'base': files('base_test.c'),
+  'fair_share': files('fair_share_test.c'),
   'health': files('health_test.c'),
   'health_share': files('health_share_test.c'),
   'periodic': files('periodic_test.c'),

@@ -52,7 +52,7 @@ const struct setting net_settings[] = {
 	{"net.reactors", SETTING_NUMBER, &net_config.reactors, "2", 1, REACTORS_MAX, NULL, false,
 		"Number of network I/O threads."},
 	{"net.max_connections", SETTING_NUMBER, &net_config.max_connections, "20000", 1, 10000000, NULL, true,
-		"Maximum concurrent client connections over all protocols."},
+		"Maximum concurrent client connections over all protocols. The logins of one tenant get at most half of them."},
 	{"net.max_connections_per_address", SETTING_NUMBER, &net_config.max_connections_per_address, "200", 1, 10000000, NULL, true,
 		"Maximum concurrent connections from one address (for IPv6, one /64)."},
 	{"net.count_logins_per_address", SETTING_BOOL, &net_config.counts_logins, "yes", 0, 0, NULL, true,
@@ -137,6 +137,11 @@ struct net {
 	struct mutex lock;
 	struct tls *tls; /* under lock */
 };
+
+uint64_t net_max_connections(void)
+{
+	return net_config.max_connections;
+}
 
 const char *net_server_name(void)
 {

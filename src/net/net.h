@@ -30,6 +30,7 @@ extern const size_t net_setting_count;
 
 /* The server's name in greetings and trace fields. */
 const char *net_server_name(void);
+uint64_t net_max_connections(void);
 
 /* Loads the certificates. It binds and starts nothing. */
 MUST_CHECK struct error *net_new(struct op *op, struct net **ret_net);

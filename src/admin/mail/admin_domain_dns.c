@@ -118,7 +118,7 @@ static struct error *check_records(struct admin_request *request)
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/domains/{domain}/dns", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, list_records, "Lists the DNS records that a domain should publish", NULL, NULL, records_fields},
-	{"GET", "v1/domains/{domain}/dns/check", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, check_records, "Compares those records with DNS", NULL, NULL, records_fields},
+	{"GET", "v1/domains/{domain}/dns/check", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, check_records, "Compares those records with DNS", NULL, NULL, records_fields, .waits_for_dns = true},
 };
 /* clang-format on */
 const struct admin_routes admin_domain_dns_routes = ADMIN_ROUTES(routes);

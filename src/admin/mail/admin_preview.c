@@ -90,7 +90,7 @@ static struct error *preview(struct admin_request *request)
 	if (!repository_name_is_valid(request->parts[2]) || !uuid_parse(request->parts[4], &id))
 		return op_fail(op, ERR_NOT_FOUND, "no such mail");
 	TRY(repository_get(op, request->context->store, request->parts[2], id, &mail));
-	TRY(admission_reserve_memory(op, mail.envelope.size, &memory));
+	TRY(admission_reserve_memory(op, 0, mail.envelope.size, &memory));
 	struct error *err = repository_read_content(op, request->context->store, &mail);
 	if (!err)
 		request->answer = preview_json(&op->arena, mail.content);

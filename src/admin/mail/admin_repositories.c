@@ -192,7 +192,7 @@ static struct error *take_out(struct admin_request *request, struct rules *rules
 	if (!mail.recipient_count)
 		return op_fail(op, ERR_EXISTS, "the mail %s; it can only be downloaded or deleted",
 			mail.is_damaged ? "has a damaged envelope" : "has no recipients");
-	TRY(admission_reserve_memory(op, mail.envelope.size, &memory));
+	TRY(admission_reserve_memory(op, 0, mail.envelope.size, &memory));
 	struct error *err = repository_read_content(op, service->store, &mail);
 	if (!err)
 		err = rules ? reprocess_mail(op, service, rules, &mail)

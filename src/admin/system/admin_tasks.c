@@ -2,6 +2,8 @@
 #include "mail/store/store.h"
 #include "jobs/task/runner.h"
 #include "jobs/task/task.h"
+#include "users/directory/tenants.h"
+#include "admin/admin_view.h"
 
 /* Routes for tasks: background work that outlives the request that submitted it. */
 
@@ -151,7 +153,14 @@ static struct error *answer_task(struct admin_request *request, struct uuid id)
 {
 	struct task_entry entry;
 	TRY(task_get(&request->op, engine_of(request), id, &entry));
-	TRY(admin_may_see(request, task_subject_parse(entry.task.subject).address));
+	const struct slice address = task_subject_parse(entry.task.subject).address;
+	TRY(admin_may_see(request, address));
+
+	struct admin_view view;
+	TRY(admin_view_open(request, SLICE_NONE, &view));
+	if (!admin_view_has(&view, entry.task.tenant, address, entry.task.created_us, true))
+		return op_fail(
+			&request->op, ERR_DENIED, "the task is from a former owner of the domain");
 	admin_answer_task(request, &entry);
 	return NULL;
 }
@@ -196,7 +205,12 @@ static struct error *read_request(struct admin_request *request, struct task_req
 struct error *admin_submit_task(struct admin_request *request, const struct task_request *task)
 {
 	struct uuid id;
-	TRY(task_submit(&request->op, engine_of(request), task, &id));
+	struct tenant_ref tenant;
+	struct task_request owned = *task;
+	TRY(tenant_ref_of(&request->op, request->context->accounts,
+		task_subject_parse(task->subject).address, &tenant));
+	owned.tenant = tenant.id;
+	TRY(task_submit(&request->op, engine_of(request), &owned, &id));
 	task_runner_wake(request->context->tasks);
 	const char *name = uuid_text(&request->op.arena, id);
 	admin_made(request, "/v1/tasks/", slice_from_cstr(name));

@@ -166,7 +166,6 @@ static struct error *submit(struct admin_request *request, bool goes_out)
 	struct op *op = &request->op;
 	struct import_request import;
 	struct user_info user;
-	struct uuid id;
 	bool compares = json_is_true(json_object_get(request->body, "compare"));
 	bool syncs = json_is_true(json_object_get(request->body, "sync"));
 	if (syncs && (goes_out || compares))
@@ -186,12 +185,7 @@ static struct error *submit(struct admin_request *request, bool goes_out)
 		.rate = (uint32_t)admin_number_field(request, "rate"),
 		.source = import_request_source(&op->arena, &import),
 		.input = import_request_encode(&op->arena, &import)};
-	TRY(task_submit(op, mail_store_engine(request->context->store), &task, &id));
-	task_runner_wake(request->context->tasks);
-	const char *name = uuid_text(&op->arena, id);
-	admin_made(request, "/v1/tasks/", slice_from_cstr(name));
-	request->answer = json_pack("{s:s}", "id", name);
-	return NULL;
+	return admin_submit_task(request, &task);
 }
 
 static struct error *submit_import(struct admin_request *request)

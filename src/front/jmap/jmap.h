@@ -23,6 +23,7 @@ struct jmap_user {
 	struct slice base_url; /* the server as this client reaches it, without a final slash */
 	struct slice peer;     /* the client's IP address */
 	bool is_tls;
+	uint64_t tenant;                 /* its key in base/fair_share.h */
 	struct uuid credential;          /* the password or token of the login: auth/backend.h */
 	struct slice credential_name;    /* of an app password or token */
 	const struct auth_backend *auth; /* NULL: the user cannot act as a delegate */

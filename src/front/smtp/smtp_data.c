@@ -99,7 +99,8 @@ static void deliver(struct op *op, struct smtp *smtp, struct spool *spool, bool 
 	struct slice received = SLICE_NONE;
 	struct error *err = spool ? spool_view(op, spool, &received) : NULL;
 	if (!err)
-		err = admission_reserve_memory(op, memory_weight(received), &memory);
+		err = admission_reserve_memory(
+			op, session_tenant(smtp->session), memory_weight(received), &memory);
 	if (!err)
 		err = take_in(op, smtp, spool, has_bare_ends);
 	memory_release(&memory);

@@ -5,6 +5,7 @@
 #include "mta/intake/admission.h"
 #include "mta/intake/submission_checks.h"
 #include "front/smtp/smtp_private.h"
+#include "users/directory/tenants.h"
 
 /* ---- MAIL ---- */
 
@@ -158,7 +159,9 @@ static struct error *rcpt_resolve(struct op *op, struct smtp *smtp, const struct
 		return NULL;
 	envelope->is_for_one = is_alone;
 	if (!envelope->recipient_count)
-		session_work_for(smtp->session, recipient.targets->account.uuid);
+		session_work_for(smtp->session, recipient.targets->account.uuid,
+			tenant_share_key(op, smtp->service->delivery.accounts,
+				delivery_local_address(&recipient)));
 	add_recipient(envelope, path, &recipient);
 	return NULL;
 }

@@ -61,7 +61,7 @@ void smtp_forget_envelope(struct smtp *smtp)
 	arena_done(&envelope->arena);
 	free(envelope);
 	smtp->envelope = NULL;
-	session_work_for(smtp->session, (struct uuid){0});
+	session_work_for(smtp->session, (struct uuid){0}, 0);
 }
 
 /* Keeps the HELO name for the Received field, and replaces characters that could end a comment or a

@@ -204,6 +204,7 @@ struct submitting {
 	struct task task;
 	/* Skip it if the same job was submitted since then; 0: always submit. */
 	uint64_t unless_since_us;
+	bool is_reserved; /* it may take one of the TASKS_RESERVED places */
 };
 
 static bool is_same_job(const struct task *a, const struct task *b)
@@ -260,6 +261,8 @@ static struct error *plan_submit(struct planning *plan, void *context)
 	const struct listing *now = plan->now;
 	if (find_task(now, submitting->id) || !is_due(now, submitting))
 		return NULL;
+	TRY(task_check_room(
+		plan->op, now->tasks, now->count, &submitting->task, submitting->is_reserved));
 	plan_put(plan, submitting->id, &submitting->task);
 	if (!uuid_is_nil(now->damaged))
 		plan_delete(plan, now->damaged);
@@ -270,6 +273,8 @@ static struct error *plan_submit(struct planning *plan, void *context)
 			plan_delete(plan, now->tasks[i].id);
 			return NULL;
 		}
+	if (submitting->is_reserved && now->count < TASKS_MAX + TASKS_RESERVED)
+		return NULL;
 	return op_fail(plan->op, ERR_LIMIT, "the limit of %d queued tasks is reached", TASKS_MAX);
 }
 
@@ -282,8 +287,11 @@ struct error *task_submit(struct op *op, struct engine *engine, const struct tas
 			.rate = request->rate,
 			.source = request->source,
 			.input = request->input,
+			.tenant = request->tenant,
 			.created_us = clock_realtime_us()}};
 	TRY(check_request(op, request));
+	submitting.is_reserved =
+		task_kind_find(request->kind)->is_backup || task_is_scrub_part(&submitting.task);
 	TRY(change_list(op, engine, plan_submit, &submitting));
 	*ret_id = submitting.id;
 	return NULL;
@@ -303,7 +311,8 @@ struct error *task_submit_due(
 	uint64_t now_us = clock_realtime_us();
 	struct submitting submitting = {.id = uuid_v7(),
 		.task = {.kind = kind, .created_us = now_us},
-		.unless_since_us = now_us > interval_us ? now_us - interval_us : 1};
+		.unless_since_us = now_us > interval_us ? now_us - interval_us : 1,
+		.is_reserved = true};
 	return change_list(op, engine, plan_submit, &submitting);
 }
 
@@ -324,7 +333,8 @@ struct error *task_submit_repair(struct op *op, struct engine *engine, struct sl
 	uint64_t now_us = clock_realtime_us();
 	struct submitting submitting = {.id = uuid_v7(),
 		.task = {.kind = SLICE("repair"), .subject = address, .created_us = now_us},
-		.unless_since_us = now_us - REPAIR_AGAIN_US};
+		.unless_since_us = now_us - REPAIR_AGAIN_US,
+		.is_reserved = true};
 	return change_list(op, engine, plan_repair, &submitting);
 }
 
@@ -390,39 +400,6 @@ struct taking {
 	bool found;
 };
 
-static bool is_abandoned(const struct task *task, const struct taking *taking)
-{
-	if (task->state != TASK_RUNNING)
-		return false;
-	if (task->lease_until_us <= taking->now_us)
-		return true;
-	/* A data directory admits one process, so this node's earlier process is dead. */
-	return uuid_equal(task->node_id, taking->holder->node_id) &&
-	       uuid_compare(task->lease, taking->holder->born) < 0;
-}
-
-/* Imports and exports of one account exclude each other, because each relies on the other's records
- * being complete. */
-static bool may_run_beside(const struct task *task, const struct task *other)
-{
-	const struct task_kind *kind = task_kind_find(task->kind);
-	const struct task_kind *other_kind = task_kind_find(other->kind);
-	return !slice_equal(task->kind, other->kind) &&
-	       !(kind && kind->takes_input && other_kind && other_kind->takes_input);
-}
-
-static bool runs_elsewhere(const struct listing *now, const struct task_entry *entry)
-{
-	for (size_t i = 0; i < now->count; i++) {
-		const struct task *other = &now->tasks[i].task;
-		if (&now->tasks[i] != entry && other->state == TASK_RUNNING &&
-			!may_run_beside(&entry->task, other) &&
-			slice_equal(other->subject, entry->task.subject))
-			return true;
-	}
-	return false;
-}
-
 /* The task itself may be what crashes its nodes, so it must not move on from one to the next for
  * ever. */
 static void give_up(struct planning *plan, struct task_entry *entry)
@@ -434,13 +411,14 @@ static void give_up(struct planning *plan, struct task_entry *entry)
 	plan_put(plan, entry->id, &entry->task);
 }
 
-static void clean_up_task(struct planning *plan, struct task_entry *entry, struct taking *taking)
+static void clean_up_task(
+	struct planning *plan, struct task_entry *entry, const struct task_roster *roster)
 {
 	struct task *task = &entry->task;
 	if (may_be_forgotten(plan->now, entry) &&
-		task->ended_us + taking->holder->keep_us < taking->now_us)
+		task->ended_us + roster->holder->keep_us < roster->now_us)
 		plan_delete(plan, entry->id);
-	if (!is_abandoned(task, taking))
+	if (!task_is_abandoned(roster, task))
 		return;
 	if (task->is_cancelling) {
 		end_task(task, TASK_CANCELLED);
@@ -464,11 +442,6 @@ static void take_task(struct planning *plan, struct task_entry *entry, struct ta
 	plan_put(plan, entry->id, task);
 }
 
-static bool is_for_scrubber(const struct task *task)
-{
-	return task_is_full_scrub(task) || task_is_scrub_part(task);
-}
-
 static struct error *plan_take(struct planning *plan, void *context)
 {
 	struct taking *taking = context;
@@ -483,23 +456,18 @@ static struct error *plan_take(struct planning *plan, void *context)
 	}
 	if (taking->found)
 		return NULL;
-	for (size_t i = 0; i < now->count; i++) {
-		struct task_entry *entry = &now->tasks[i];
-		clean_up_task(plan, entry, taking);
-		bool may_run =
-			entry->task.state == TASK_QUEUED || is_abandoned(&entry->task, taking);
-		/* An unknown kind is from a later release, and is left to its nodes. */
-		const struct task_kind *kind = task_kind_find(entry->task.kind);
-		if (taking->found || !may_run || !kind ||
-			kind->is_backup != taking->holder->is_for_backups ||
-			(kind->runs_here && !kind->runs_here(&entry->task)) ||
-			is_for_scrubber(&entry->task) != taking->holder->is_scrubber ||
-			runs_elsewhere(now, entry))
-			continue;
-		take_task(plan, entry, taking);
-		taking->found = true;
-		*taking->ret_task = *entry;
-	}
+
+	const struct task_roster roster = {now->tasks, now->count, taking->holder, taking->now_us};
+	for (size_t i = 0; i < now->count; i++)
+		clean_up_task(plan, &now->tasks[i], &roster);
+	const struct task_entry *chosen = task_choose(&roster);
+	if (!chosen)
+		return NULL;
+
+	struct task_entry *entry = &now->tasks[chosen - now->tasks];
+	take_task(plan, entry, taking);
+	taking->found = true;
+	*taking->ret_task = *entry;
 	return NULL;
 }
 
@@ -549,6 +517,10 @@ static struct error *plan_write(struct planning *plan, void *context)
 	uint64_t until_us = clock_realtime_us() + writing->holder->lease_us;
 	task->lease_until_us = task->state == TASK_RUNNING ? until_us : 0;
 	plan_put(plan, writing->entry->id, task);
+	writing->entry->must_yield =
+		task_must_yield(&(struct task_roster){plan->now->tasks, plan->now->count,
+					writing->holder, clock_realtime_us()},
+			task);
 	return NULL;
 }
 

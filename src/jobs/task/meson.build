@@ -19,6 +19,7 @@ sources += files(
   'schedule.c',
   'scrub.c',
   'scrub_parts.c',
+  'sharing.c',
   'sieve_kind.c',
   'subject.c',
   'undo_kind.c',

@@ -54,7 +54,7 @@ static struct {
 /* clang-format off */
 const struct setting task_settings[] = {
 	{"tasks.at_once", SETTING_NUMBER, &config.workers, "2", 0, WORKERS_MAX, NULL, false,
-		"Maximum concurrent tasks on this node. 0 leaves tasks to other nodes."},
+		"Maximum concurrent tasks on this node. One tenant gets at most half of them. 0 leaves tasks to other nodes."},
 	{"tasks.rate", SETTING_NUMBER, &config.rate, "5000", 0, 10000000, NULL, true,
 		"Default maximum rows per second for a task. 0 means unlimited."},
 	{"tasks.lease", SETTING_DURATION, &config.lease_ms, "30 s", 1000, 3600000, NULL, true,
@@ -143,6 +143,7 @@ static struct task_holder holder_now(struct task_runner *runner)
 		runner->holder.born = uuid_v7();
 	struct task_holder holder = runner->holder;
 	holder.lease_us = config.lease_ms * 1000;
+	holder.workers = (unsigned)config.workers;
 	holder.keep_us = config.keep_ms * 1000;
 	return holder;
 }
@@ -179,6 +180,7 @@ static struct error *write_row(struct op *op, struct work *work, enum task_state
 	TRY(task_write(op, engine_of(work->runner), &holder, &entry, &is_lost));
 	note_renewed(work);
 	work->entry.task.is_cancelling = entry.task.is_cancelling;
+	work->entry.must_yield = entry.must_yield;
 	if (is_lost)
 		work->stop = STOP_LOST;
 	else if (entry.task.is_cancelling && work->stop == STOP_NOT)
@@ -283,11 +285,20 @@ static enum task_state final_state(struct work *work)
 	return TASK_FAILED;
 }
 
+/* A task gives up its worker only after it has advanced or failed a step, so that turns cannot keep
+ * it from ever finishing. */
+static bool yields(const struct work *work)
+{
+	return work->entry.must_yield &&
+	       (work->trouble ||
+		       !slice_equal(buf_as_slice(&work->run.cursor), work->entry.task.cursor));
+}
+
 /* Retries for as long as the store is unavailable. */
 static enum task_state run_steps(struct work *work)
 {
 	unsigned tries = 0;
-	while (wait_in_task(work, 0)) {
+	while (wait_in_task(work, 0) && !yields(work)) {
 		enum stepping step = run_step(work);
 		if (step == STEP_LAST)
 			return final_state(work);

@@ -10,6 +10,8 @@
 #define TASK_COUNTS_MAX 16
 /* The maximum length of the list, including ended tasks. */
 #define TASKS_MAX 256
+/* Further places, for backups and for the tasks that start by themselves. */
+#define TASKS_RESERVED 64
 /* The maximum size of one task's findings. */
 #define TASK_FINDINGS_BYTES 4096
 
@@ -49,6 +51,7 @@ const char *task_state_name(enum task_state state);
 struct task_entry {
 	struct uuid id;
 	struct task task;
+	bool must_yield; /* set by task_write: another tenant waits for its worker */
 };
 
 struct task_request {
@@ -57,6 +60,7 @@ struct task_request {
 	uint32_t rate;        /* maximum rows per second; 0: tasks.rate */
 	struct slice source;  /* see struct task */
 	struct slice input;
+	struct uuid tenant; /* whose share of the list and the workers it takes; nil: none */
 };
 
 /* A task's subject: "alice@example.org", "alice@example.org/Archive/2024", or for one message
@@ -72,7 +76,7 @@ struct task_subject task_subject_parse(struct slice text);
 struct slice task_subject_print(struct arena *arena, const struct task_subject *subject);
 
 /* ERR_INVALID: the kind is unknown or does not take this subject. ERR_LIMIT: the list is full of
- * unfinished tasks. */
+ * unfinished tasks, or the tenant has its share of it. */
 MUST_CHECK struct error *task_submit(struct op *op, struct engine *engine,
 	const struct task_request *request, struct uuid *ret_id);
 

@@ -21,13 +21,15 @@ struct task_holder {
 	struct uuid born;
 	uint64_t lease_us;
 	uint64_t keep_us;    /* how long ended tasks are kept */
+	unsigned workers;    /* of its node, which the tenants share */
 	bool is_scrubber;    /* takes only the scrub of all accounts and its parts; no other holder
 				does */
 	bool is_for_backups; /* the same for the kinds with `is_backup` */
 };
 
-/* Takes the lease of the oldest task that is queued or whose lease has expired, unless a
- * conflicting task with the same subject is running. It also removes old ended tasks. */
+/* Takes the lease of a task that is queued or whose lease has expired, unless a conflicting task
+ * with the same subject is running. Tenants are served round-robin, each with its oldest task. It
+ * also removes old ended tasks. */
 MUST_CHECK struct error *task_take(struct op *op, struct engine *engine,
 	const struct task_holder *holder, struct task_entry *ret_task, bool *ret_found);
 
@@ -40,6 +42,27 @@ MUST_CHECK struct error *task_write(struct op *op, struct engine *engine,
 /* Only renews the lease. It does nothing if another holder has it. */
 MUST_CHECK struct error *task_renew(struct op *op, struct engine *engine,
 	const struct task_holder *holder, struct uuid id, struct uuid lease);
+
+/* ---- sharing.c ---- */
+
+/* The list as one node sees it. */
+struct task_roster {
+	const struct task_entry *tasks;
+	size_t count;
+	const struct task_holder *holder;
+	uint64_t now_us;
+};
+
+/* Is it running in name only, because its node has gone? */
+bool task_is_abandoned(const struct task_roster *roster, const struct task *task);
+
+/* ERR_LIMIT if the list has no place for the task. */
+MUST_CHECK struct error *task_check_room(struct op *op, const struct task_entry *tasks,
+	size_t count, const struct task *task, bool is_reserved);
+/* The task that the holder takes next; NULL if there is none. */
+const struct task_entry *task_choose(const struct task_roster *roster);
+/* Should this running task return to the list, so that another tenant gets its worker? */
+bool task_must_yield(const struct task_roster *roster, const struct task *task);
 
 /* ---- The kinds ---- */
 

@@ -275,6 +275,11 @@ static void the_list_is_bounded(void **state)
 	struct task_entry entry;
 	err = task_get(&w->mail.op, w->mail.engine, id, &entry);
 	assert_int_equal(err->kind, ERR_NOT_FOUND);
+
+	/* The server's own tasks still have room. */
+	submit(w, "backup", "");
+	assert_null(task_submit_due(&w->mail.op, w->mail.engine, SLICE("tidy"), US_PER_S));
+	assert_null(task_submit_repair(&w->mail.op, w->mail.engine, SLICE("a@example.org")));
 }
 
 /* The task may be what crashes them. */

@@ -6,6 +6,7 @@
 #include "base/metric.h"
 #include "base/sync.h"
 #include "mta/envelope/smtp_config.h"
+#include "base/fair_share.h"
 
 METRIC_GAUGE(
 	reserved, "mail_memory_reserved_bytes", "The part of smtp.memory_budget that is in use");
@@ -22,8 +23,7 @@ static const uint64_t copies[MEMORY_POOL_COUNT] = {[MEMORY_INCOMING] = 5, [MEMOR
 static struct mutex lock = MUTEX_INIT;
 static struct condition has_room;
 static bool is_ready;
-static uint64_t used[MEMORY_POOL_COUNT];
-static unsigned waiters[MEMORY_POOL_COUNT];
+static struct fair_share reserved_bytes[MEMORY_POOL_COUNT], waiters[MEMORY_POOL_COUNT];
 
 /* Counted without parsing, so text that only looks like them counts too. The parsers' limits bound
  * the total. */
@@ -50,15 +50,18 @@ uint64_t memory_weight(struct slice message)
 	return message.len + added;
 }
 
-static bool fits(enum memory_pool pool, uint64_t bytes)
+static bool fits(enum memory_pool pool, uint64_t tenant, uint64_t bytes)
 {
-	return !used[pool] || used[pool] + bytes <= smtp_config.memory_budget / MEMORY_POOL_COUNT;
+	const struct fair_share *share = &reserved_bytes[pool];
+	const uint64_t capacity = smtp_config.memory_budget / MEMORY_POOL_COUNT;
+	return !share->used || (share->used + bytes <= capacity &&
+				       fair_share_allows(share, capacity, tenant, bytes));
 }
 
 bool memory_reserve(struct memory_reservation *ret_reservation, enum memory_pool pool,
-	uint64_t message_size, uint64_t wait_ns)
+	uint64_t tenant, uint64_t message_size, uint64_t wait_ns)
 {
-	*ret_reservation = (struct memory_reservation){.pool = pool};
+	*ret_reservation = (struct memory_reservation){.pool = pool, .tenant = tenant};
 	if (message_size <= SMALL_MESSAGE || !smtp_config.memory_budget)
 		return true;
 	uint64_t bytes = message_size * copies[pool], until_ns = clock_monotonic_ns() + wait_ns;
@@ -69,13 +72,15 @@ bool memory_reserve(struct memory_reservation *ret_reservation, enum memory_pool
 	if (!is_ready)
 		condition_init(&has_room);
 	is_ready = true;
-	bool may_wait = waiters[pool]++ < WAITERS_MAX;
-	while (may_wait && !fits(pool, bytes))
+	bool may_wait = waiters[pool].used < WAITERS_MAX &&
+			fair_share_allows(&waiters[pool], WAITERS_MAX, tenant, 1);
+	fair_share_take(&waiters[pool], tenant, 1);
+	while (may_wait && !fits(pool, tenant, bytes))
 		may_wait = condition_wait_until(&has_room, &lock, until_ns);
-	waiters[pool]--;
-	if (!fits(pool, bytes))
+	fair_share_release(&waiters[pool], tenant, 1);
+	if (!fits(pool, tenant, bytes))
 		return false;
-	used[pool] += bytes;
+	fair_share_take(&reserved_bytes[pool], tenant, bytes);
 	ret_reservation->bytes = bytes;
 	metric_add(&reserved, (int64_t)bytes);
 	return true;
@@ -86,7 +91,8 @@ void memory_release(struct memory_reservation *reservation)
 	if (!reservation->bytes)
 		return;
 	AUTO_LOCK(&lock);
-	used[reservation->pool] -= reservation->bytes;
+	fair_share_release(
+		&reserved_bytes[reservation->pool], reservation->tenant, reservation->bytes);
 	metric_add(&reserved, -(int64_t)reservation->bytes);
 	reservation->bytes = 0;
 	condition_broadcast(&has_room);

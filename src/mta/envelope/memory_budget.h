@@ -10,7 +10,7 @@ enum memory_pool { MEMORY_INCOMING, MEMORY_OUTGOING, MEMORY_POOL_COUNT };
 
 struct memory_reservation {
 	enum memory_pool pool;
-	uint64_t bytes;
+	uint64_t bytes, tenant;
 };
 
 /* How long a client may wait for room before it gets a temporary failure. */
@@ -21,9 +21,10 @@ struct memory_reservation {
 uint64_t memory_weight(struct slice message);
 
 /* Reserves room for the working copies of a message of this size. False: there was none within
- * `wait_ns`, or too many are waiting. A message that exceeds the pool runs without another such. */
+ * `wait_ns`, or too many are waiting. A message that exceeds the pool runs without another such.
+ * `tenant` is a key of base/fair_share.h. */
 MUST_CHECK bool memory_reserve(struct memory_reservation *ret_reservation, enum memory_pool pool,
-	uint64_t message_size, uint64_t wait_ns);
+	uint64_t tenant, uint64_t message_size, uint64_t wait_ns);
 
 /* It may be zeroed, or the result of a failed call. */
 void memory_release(struct memory_reservation *reservation);

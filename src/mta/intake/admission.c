@@ -32,11 +32,12 @@ struct rule_decision admission_ask_rules(struct op *op, struct rules *rules, enu
 	return decision;
 }
 
-struct error *admission_reserve_memory(
-	struct op *op, uint64_t message_size, struct memory_reservation *ret_reservation)
+struct error *admission_reserve_memory(struct op *op, uint64_t tenant, uint64_t message_size,
+	struct memory_reservation *ret_reservation)
 {
 	uint64_t began_ns = clock_monotonic_ns();
-	if (!memory_reserve(ret_reservation, MEMORY_INCOMING, message_size, MEMORY_CLIENT_WAIT_NS))
+	if (!memory_reserve(
+		    ret_reservation, MEMORY_INCOMING, tenant, message_size, MEMORY_CLIENT_WAIT_NS))
 		return op_fail(op, ERR_UNAVAILABLE,
 			"too much large mail is being processed; see smtp.memory_budget");
 	if (op->deadline_ns)

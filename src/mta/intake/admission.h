@@ -28,5 +28,5 @@ const char *admission_content_refusal(struct slice content);
 
 /* Waits for room in the memory budget; the wait does not count against the operation's deadline.
  * ERR_UNAVAILABLE. */
-MUST_CHECK struct error *admission_reserve_memory(
-	struct op *op, uint64_t message_size, struct memory_reservation *ret_reservation);
+MUST_CHECK struct error *admission_reserve_memory(struct op *op, uint64_t tenant,
+	uint64_t message_size, struct memory_reservation *ret_reservation);

@@ -18,6 +18,7 @@
 #include "format/sieve/compose.h"
 #include "mta/intake/deferrals.h"
 #include "mta/tracking/records.h"
+#include "users/directory/tenants.h"
 
 /* Rules and filters treat it as mail from this listener. */
 #define LISTENER "submission"
@@ -367,7 +368,9 @@ static struct error *run(struct submitting *s)
 {
 	struct memory_reservation memory;
 	TRY(check_envelope(s));
-	TRY(admission_reserve_memory(s->op, memory_weight(s->request->content), &memory));
+	const uint64_t tenant =
+		tenant_share_key(s->op, s->service->delivery->accounts, s->request->login);
+	TRY(admission_reserve_memory(s->op, tenant, memory_weight(s->request->content), &memory));
 	struct error *err = take_in(s);
 	memory_release(&memory);
 	return err;

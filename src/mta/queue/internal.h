@@ -8,6 +8,7 @@
 #include "mta/queue/manage.h"
 #include "mta/queue/steps.h"
 #include "mta/queue/turns.h"
+#include "base/fair_share.h"
 
 /* No entry is further ahead than this, so readers know which slots to look at. Mail that must wait
  * longer is rescheduled. */
@@ -73,12 +74,13 @@ struct queue_job {
 	struct ticket ticket; /* first, for casts */
 	struct lease *lease;
 	struct destination *destination;
-	struct destination
-		*line; /* where it waits or runs: its destination, its host, or the overflow */
+	struct destination *line; /* where it waits or runs: its destination, its host, a backlog or
+				     the overflow */
 	/* Its MX host, once it has asked for it. In the host's line it keeps its place among the
 	 * active jobs of its destination, but occupies no worker. */
 	struct destination *host;
 	bool is_at_host; /* it is among the host's active jobs */
+	uint64_t tenant; /* its key in base/fair_share.h */
 	struct uuid mail;
 	uint32_t group;
 	uint32_t slot;
@@ -107,6 +109,13 @@ struct inheritance {
 	size_t reported_left; /* of the last whole pass; the queue's lock guards it */
 };
 
+/* The workers for other servers, or those for local mail. */
+struct worker_pool {
+	struct fair_share active;
+	/* By tenant: a line of the jobs that could run, if their tenant did not have its share. */
+	struct hash_map backlogs;
+};
+
 struct queue {
 	struct mail_store *store;
 	struct engine *engine;
@@ -123,7 +132,8 @@ struct queue {
 	struct hash_map destinations; /* and MX hosts */
 	struct destination *overflow;
 	struct due_queue ready, throttled; /* destinations */
-	size_t job_count, active_count;
+	struct worker_pool remote, local;
+	size_t job_count;
 	uint64_t turns;
 	uint64_t swept_ns;
 	struct hash_map overdue; /* by mail and group */

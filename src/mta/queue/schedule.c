@@ -82,14 +82,21 @@ void schedule_init(struct queue *queue)
 	queue->overflow = destination_new(DEFERRING_CONCURRENCY);
 }
 
-void schedule_done(struct queue *queue)
+static void destinations_done(struct hash_map *destinations)
 {
 	struct hash_cursor cursor = {0};
-	struct slice name;
-	void *destination;
-	while (hash_map_next(&queue->destinations, &cursor, &name, &destination))
+	for (void *destination; hash_map_next(destinations, &cursor, NULL, &destination);)
 		destination_free(destination);
-	hash_map_done(&queue->destinations);
+	hash_map_done(destinations);
+}
+
+void schedule_done(struct queue *queue)
+{
+	destinations_done(&queue->destinations);
+	destinations_done(&queue->remote.backlogs);
+	destinations_done(&queue->local.backlogs);
+	fair_share_done(&queue->remote.active);
+	fair_share_done(&queue->local.active);
 	destination_free(queue->overflow);
 	due_queue_done(&queue->ready);
 	due_queue_done(&queue->throttled);
@@ -159,6 +166,12 @@ static struct ticket ticket_of(const struct queue_entry *entry)
 		.urgency = is_confined ? QUEUE_PRIORITY_NORMAL : urgency};
 }
 
+static uint64_t tenant_of_flow(struct slice flow)
+{
+	const struct slice prefix = SLICE(QUEUE_TENANT_PREFIX);
+	return slice_starts_with(flow, prefix) ? fair_share_key(slice_from(flow, prefix.len)) : 0;
+}
+
 struct queue_job *job_new(struct queue *queue, struct lease *lease, struct position at,
 	const struct queue_route *route, const struct queue_entry *entry)
 {
@@ -185,6 +198,7 @@ struct queue_job *job_new(struct queue *queue, struct lease *lease, struct posit
 		 */
 		.slot = MAX_OF(slot_of(MIN_OF(at.due_us, lease->cursor.due_us)), lease->low),
 		.place = JOB_ACTIVE,
+		.tenant = tenant_of_flow(entry->flow),
 		.ticket = ticket_of(entry)};
 	hash_map_put(&lease->jobs, group_key(&key, at.mail, at.group), job);
 	metric_set(&due_jobs, (int64_t)++queue->job_count);
@@ -202,22 +216,33 @@ void job_free(struct queue *queue, struct queue_job *job)
 	free(job);
 }
 
-static void wait_in(struct queue *queue, struct queue_job *job, struct destination *line)
+static void move_to(struct queue *queue, struct queue_job *job, struct destination *line)
 {
 	job->place = JOB_WAITING;
 	job->line = line;
-	job->since_ns = clock_monotonic_ns();
 	turns_add(&line->waiting, &job->ticket, job->is_fresh);
 	place(queue, line);
+}
+
+static void wait_in(struct queue *queue, struct queue_job *job, struct destination *line)
+{
+	job->since_ns = clock_monotonic_ns();
+	move_to(queue, job, line);
+}
+
+/* How many jobs may wait in one line before this one overflows. */
+static size_t room_for(const struct queue *queue, const struct queue_job *job)
+{
+	const size_t room =
+		queue->job_count > JOBS_MAX ? job->destination->limit : DESTINATION_JOBS_MAX;
+	return job->is_fresh ? room * 4 : room;
 }
 
 void schedule_admit(struct queue *queue, struct queue_job *job)
 {
 	const struct destination *destination = job->destination;
 	INVARIANT(job->place != JOB_WAITING); /* invariant 8 of README.md */
-	size_t room = queue->job_count > JOBS_MAX ? destination->limit : DESTINATION_JOBS_MAX;
-	if (job->is_fresh)
-		room *= 4;
+	const size_t room = room_for(queue, job);
 	bool overflows = turns_are_full_for(&destination->waiting, job->ticket.flow, room) &&
 			 !is_down(destination);
 	wait_in(queue, job, overflows ? queue->overflow : job->destination);
@@ -229,6 +254,102 @@ bool schedule_is_full(const struct queue *queue)
 	       queue->job_count > JOBS_MAX + OVERFLOW_JOBS_MAX;
 }
 
+/* ---- The tenants' shares of the workers ---- */
+
+static void release_places(struct queue *queue, struct queue_job *job);
+
+static struct worker_pool *pool_of(struct queue *queue, const struct queue_job *job)
+{
+	return job->destination->is_local ? &queue->local : &queue->remote;
+}
+
+/* A quarter of the workers for other servers is kept for fresh mail. */
+static uint64_t remote_workers(bool is_fresh)
+{
+	return queue_config.concurrency - (is_fresh ? 0 : queue_config.concurrency / 4);
+}
+
+static bool is_within_share(struct queue *queue, const struct queue_job *job)
+{
+	const uint64_t capacity =
+		job->destination->is_local ? LOCAL_CONCURRENCY : remote_workers(job->is_fresh);
+	return fair_share_allows(&pool_of(queue, job)->active, capacity, job->tenant, 1);
+}
+
+static struct destination *find_backlog(struct worker_pool *pool, uint64_t tenant)
+{
+	return tenant ? hash_map_find(&pool->backlogs, slice_of(&tenant, sizeof(tenant))) : NULL;
+}
+
+/* Takes a waiting job out of its line, with the place that it may have at its destination. */
+static void withdraw(struct queue *queue, struct queue_job *job)
+{
+	turns_remove(&job->line->waiting, &job->ticket, false);
+	if (job->host)
+		release_places(queue, job);
+	else
+		place(queue, job->line);
+}
+
+/* Moves a job out of the way of other tenants' jobs. A backlog has no window, so nothing runs from
+ * it. */
+static void hold_back(struct queue *queue, struct queue_job *job)
+{
+	struct worker_pool *pool = pool_of(queue, job);
+	struct destination *backlog = find_backlog(pool, job->tenant);
+	if (!backlog) {
+		backlog = destination_new(0);
+		hash_map_put(&pool->backlogs, slice_of(&job->tenant, sizeof(job->tenant)), backlog);
+	}
+	withdraw(queue, job);
+	move_to(queue, job,
+		backlog->waiting.count < room_for(queue, job) ? backlog : queue->overflow);
+}
+
+/* Returns jobs to their destinations while the tenant's share has room, until one of them can run.
+ * Starting that one calls this again. */
+static void resume_backlog(struct queue *queue, struct destination *backlog)
+{
+	for (struct queue_job *job;
+		backlog && (job = next_job(backlog)) && is_within_share(queue, job);) {
+		withdraw(queue, job);
+		move_to(queue, job, job->destination);
+		if (job->destination->among == &queue->ready)
+			break;
+	}
+}
+
+static void count_active(struct queue *queue, const struct queue_job *job, bool is_active)
+{
+	struct worker_pool *pool = pool_of(queue, job);
+	if (is_active)
+		fair_share_take(&pool->active, job->tenant, 1);
+	else
+		fair_share_release(&pool->active, job->tenant, 1);
+	metric_set(&active_jobs, (int64_t)(queue->remote.active.used + queue->local.active.used));
+	resume_backlog(queue, find_backlog(pool, job->tenant));
+}
+
+/* A tenant's share also grows when others finish. */
+static void sweep_backlogs(struct queue *queue, struct worker_pool *pool)
+{
+	struct hash_map left = {0};
+	struct hash_cursor cursor = {0};
+	struct slice tenant;
+	for (void *value; hash_map_next(&pool->backlogs, &cursor, &tenant, &value);) {
+		struct destination *backlog = value;
+		resume_backlog(queue, backlog);
+		if (backlog->waiting.count)
+			hash_map_put(&left, tenant, backlog);
+		else
+			destination_free(backlog);
+	}
+	hash_map_done(&pool->backlogs);
+	pool->backlogs = left;
+}
+
+/* ---- Running ---- */
+
 /* Local mail has workers of its own, so servers that hang cannot delay it. */
 static struct destination *next_line(struct queue *queue)
 {
@@ -236,13 +357,20 @@ static struct destination *next_line(struct queue *queue)
 	if (local && local->among == &queue->ready)
 		return local;
 	struct due_entry *first = first_of(&queue->ready);
-	uint64_t limit = queue_config.concurrency;
-	/* A quarter of the workers is kept for fresh mail. */
-	if (first && first->at & RANK_RETRY)
-		limit -= limit / 4;
-	return queue->active_count - (local ? local->active : 0) < limit
+	return first && queue->remote.active.used < remote_workers(!(first->at & RANK_RETRY))
 		       ? (struct destination *)first
 		       : NULL;
+}
+
+/* The next line whose first job may run. A job that is only deferred ends at once, so it needs no
+ * share. */
+static struct destination *next_line_within_shares(struct queue *queue)
+{
+	struct destination *line;
+	while ((line = next_line(queue)) && line != queue->overflow && !is_down(line) &&
+		!is_within_share(queue, next_job(line)))
+		hold_back(queue, next_job(line));
+	return line;
 }
 
 static struct queue_job *take_ready(struct queue *queue)
@@ -251,7 +379,7 @@ static struct queue_job *take_ready(struct queue *queue)
 	struct due_entry *first;
 	while ((first = first_of(&queue->throttled)) && first->at <= now_ns)
 		place(queue, (struct destination *)first);
-	struct destination *line = next_line(queue);
+	struct destination *line = next_line_within_shares(queue);
 	if (!line)
 		return NULL;
 	struct queue_job *job = next_job(line);
@@ -264,8 +392,8 @@ static struct queue_job *take_ready(struct queue *queue)
 	if (line->mails_per_minute && !is_down(line))
 		line->allowed_ns = now_ns + 60 * NS_PER_S / line->mails_per_minute;
 	job->place = JOB_ACTIVE;
-	metric_set(&active_jobs, (int64_t)++queue->active_count);
 	place(queue, line);
+	count_active(queue, job, true);
 	if (queue->ready.count || queue->throttled.count)
 		condition_signal(&queue->has_work);
 	return job;
@@ -409,7 +537,7 @@ bool schedule_enter_host(struct queue *queue, struct queue_job *job, struct slic
 
 void schedule_await_host(struct queue *queue, struct queue_job *job)
 {
-	metric_set(&active_jobs, (int64_t)--queue->active_count);
+	count_active(queue, job, false);
 	wait_in(queue, job, job->host);
 }
 
@@ -433,8 +561,8 @@ static void release_places(struct queue *queue, struct queue_job *job)
 
 static void leave_line(struct queue *queue, struct queue_job *job)
 {
-	metric_set(&active_jobs, (int64_t)--queue->active_count);
 	release_places(queue, job);
+	count_active(queue, job, false);
 }
 
 void schedule_finish(struct queue *queue, struct queue_job *job, uint64_t next_due_us)
@@ -494,11 +622,7 @@ static void sweep_lease(struct queue *queue, struct lease *lease, uint64_t now_n
 			schedule_admit(queue, job);
 		} else if (job->place == JOB_WAITING && job->line != queue->overflow &&
 			   (lease->is_lost || now_ns > job->since_ns + WAIT_MAX_NS)) {
-			turns_remove(&job->line->waiting, &job->ticket, false);
-			if (job->host)
-				release_places(queue, job);
-			else
-				place(queue, job->line);
+			withdraw(queue, job);
 			wait_in(queue, job, queue->overflow);
 		} else if (keeps_others_waiting(job, now_ns)) {
 			return_to_destination(queue, job);
@@ -530,5 +654,7 @@ void schedule_sweep(struct queue *queue)
 	uint64_t now_ns = clock_monotonic_ns();
 	for (struct lease *lease = queue->leases; lease; lease = lease->next)
 		sweep_lease(queue, lease, now_ns);
+	sweep_backlogs(queue, &queue->remote);
+	sweep_backlogs(queue, &queue->local);
 	forget_idle_destinations(queue, now_ns);
 }

@@ -10,6 +10,7 @@
 #include "net/session/session_private.h"
 #include "base/hash_map.h"
 #include "base/suspects.h"
+#include "base/fair_share.h"
 
 #define IDLE_MAX_S 20
 
@@ -23,13 +24,19 @@ struct worker {
 	struct lane_task *given;  /* handed to an idle worker; NULL: it must exit */
 	bool was_spare;           /* no other was idle when it was given its task */
 	struct uuid account;      /* of its last task, which may be freed by now */
+	uint64_t tenant;          /* likewise */
 	sem_t wake;
+};
+
+/* Tasks that wait until their account or their tenant may run another. */
+struct backlog {
+	struct lane_task *first, *last;
 };
 
 /* What one account has in a lane. */
 struct share {
-	size_t admitted;                /* tasks that are queued or running */
-	struct lane_task *first, *last; /* each is admitted when one of those ends */
+	size_t admitted; /* tasks that are not in this backlog */
+	struct backlog backlog;
 };
 
 /* Never has both queued tasks and idle workers. */
@@ -43,8 +50,10 @@ struct lane_queue {
 	size_t running_count; /* under lock */
 	bool has_starting;    /* under lock: a new worker has not looked for a task yet */
 	const char *name;
-	struct hash_map shares; /* under lock: account -> struct share */
-	size_t share_max;       /* 0: accounts are not counted */
+	struct hash_map shares;    /* under lock: account -> struct share */
+	size_t share_max;          /* 0: neither accounts nor tenants are counted */
+	struct fair_share tenants; /* under lock: tasks that are queued or running */
+	struct hash_map backlogs;  /* under lock: tenant -> struct backlog, while it has tasks */
 };
 
 static struct lane_queue queues[LANE_COUNT];
@@ -94,7 +103,8 @@ static bool wait_for_task(struct worker *worker)
 	return true;
 }
 
-/* These three are called with the lock held. */
+/* ---- Admission. The caller holds the lock. ---- */
+
 static void append(struct lane_queue *queue, struct lane_task *task)
 {
 	task->next = NULL;
@@ -102,39 +112,131 @@ static void append(struct lane_queue *queue, struct lane_task *task)
 	queue->last = &task->next;
 }
 
-/* False: the account has its share, so the task waits for one of the account's own. */
-static bool admit(struct lane_queue *queue, struct lane_task *task)
+static void backlog_add(struct backlog *backlog, struct lane_task *task)
 {
-	if (!queue->share_max || uuid_is_nil(task->account))
+	task->next = NULL;
+	*(backlog->first ? &backlog->last->next : &backlog->first) = task;
+	backlog->last = task;
+}
+
+static struct lane_task *backlog_take(struct backlog *backlog)
+{
+	struct lane_task *task = backlog->first;
+	backlog->first = task->next;
+	return task;
+}
+
+/* Queues as much of the tenant's backlog as its share allows. A tenant without a task in the lane
+ * is always allowed one, so the end of a task is sure to call this again for the rest. */
+static void admit_backlog(struct lane_queue *queue, uint64_t tenant)
+{
+	const struct slice key = slice_of(&tenant, sizeof(tenant));
+	struct backlog *backlog = tenant ? hash_map_find(&queue->backlogs, key) : NULL;
+	if (!backlog)
+		return;
+	while (backlog->first &&
+		fair_share_allows(&queue->tenants, queue->worker_count, tenant, 1)) {
+		fair_share_take(&queue->tenants, tenant, 1);
+		append(queue, backlog_take(backlog));
+	}
+	if (!backlog->first)
+		free(hash_map_remove(&queue->backlogs, key));
+}
+
+static void admit_for_tenant(struct lane_queue *queue, struct lane_task *task)
+{
+	const uint64_t tenant = task->tenant;
+	const struct slice key = slice_of(&tenant, sizeof(tenant));
+	struct backlog *backlog = tenant ? hash_map_find(&queue->backlogs, key) : NULL;
+	if (!backlog && fair_share_allows(&queue->tenants, queue->worker_count, tenant, 1)) {
+		fair_share_take(&queue->tenants, tenant, 1);
+		append(queue, task);
+		return;
+	}
+
+	if (!backlog) {
+		backlog = HEAP_NEW(struct backlog);
+		hash_map_put(&queue->backlogs, key, backlog);
+	}
+	backlog_add(backlog, task);
+	admit_backlog(queue, tenant);
+}
+
+/* False: the account has its share, so the task waits for one of the account's own. A tenant has
+ * at most half of the lane, so its accounts have their part of that half. */
+static bool admit_for_account(struct lane_queue *queue, struct lane_task *task)
+{
+	if (uuid_is_nil(task->account))
 		return true;
 	struct share *share = hash_map_find(&queue->shares, uuid_as_slice(&task->account));
 	if (!share) {
 		share = HEAP_NEW(struct share);
 		hash_map_put(&queue->shares, uuid_as_slice(&task->account), share);
 	}
-	if (share->admitted < queue->share_max) {
+	if (share->admitted < (task->tenant ? MAX_OF(queue->share_max / 2, 1) : queue->share_max)) {
 		share->admitted++;
 		return true;
 	}
-
-	task->next = NULL;
-	*(share->first ? &share->last->next : &share->first) = task;
-	share->last = task;
+	backlog_add(&share->backlog, task);
 	return false;
 }
 
-/* The caller takes a task next, so none is left queued beside an idle worker. */
-static void release(struct lane_queue *queue, struct uuid account)
+static void admit(struct lane_queue *queue, struct lane_task *task)
 {
-	struct share *share = hash_map_find(&queue->shares, uuid_as_slice(&account));
-	if (!share)
-		return;
-	struct lane_task *task = share->first;
-	if (task) {
-		share->first = task->next;
+	if (!queue->share_max)
 		append(queue, task);
-	} else if (!--share->admitted) {
-		free(hash_map_remove(&queue->shares, uuid_as_slice(&account)));
+	else if (admit_for_account(queue, task))
+		admit_for_tenant(queue, task);
+}
+
+/* The worker's last task has ended. */
+static void release(struct lane_queue *queue, const struct worker *worker)
+{
+	if (!queue->share_max)
+		return;
+	fair_share_release(&queue->tenants, worker->tenant, 1);
+	admit_backlog(queue, worker->tenant);
+
+	struct share *share = hash_map_find(&queue->shares, uuid_as_slice(&worker->account));
+	if (share && share->backlog.first)
+		admit_for_tenant(queue, backlog_take(&share->backlog));
+	else if (share && !--share->admitted)
+		free(hash_map_remove(&queue->shares, uuid_as_slice(&worker->account)));
+}
+
+static struct lane_task *dequeue(struct lane_queue *queue)
+{
+	struct lane_task *task = queue->first;
+	queue->first = task->next;
+	if (!queue->first)
+		queue->last = &queue->first;
+	return task;
+}
+
+/* Gives the queued tasks to idle workers, and returns the list of those workers. The caller passes
+ * it to wake_workers, best after it has released the lock. */
+static struct worker *assign_idle(struct lane_queue *queue)
+{
+	struct worker *assigned = NULL;
+	while (queue->first && queue->idle) {
+		struct worker *worker = queue->idle;
+		queue->idle = worker->next_idle;
+		worker->was_spare = !queue->idle;
+		worker->given = dequeue(queue);
+		worker->next_idle = assigned;
+		assigned = worker;
+	}
+	return assigned;
+}
+
+/* ---- Workers ---- */
+
+static void wake_workers(struct worker *assigned)
+{
+	while (assigned) {
+		struct worker *worker = assigned;
+		assigned = worker->next_idle;
+		sem_post(&worker->wake);
 	}
 }
 
@@ -147,15 +249,13 @@ static struct lane_task *take(struct worker *worker, bool is_new)
 	{
 		AUTO_LOCK(&queue->lock);
 		if (!is_new)
-			release(queue, worker->account);
-		struct lane_task *task = queue->first;
+			release(queue, worker);
+		struct lane_task *task = queue->first ? dequeue(queue) : NULL;
 		queue->has_starting &= !is_new;
-		if (task) {
+		/* The end of one task may have admitted several. */
+		wake_workers(assign_idle(queue));
+		if (task)
 			ensure_spare(queue);
-			queue->first = task->next;
-			if (!queue->first)
-				queue->last = &queue->first;
-		}
 		if (task || queue->stopping)
 			return task;
 		worker->next_idle = queue->idle;
@@ -170,17 +270,12 @@ static struct lane_task *take(struct worker *worker, bool is_new)
 	return worker->given;
 }
 
-static void give(struct worker *worker, struct lane_task *task)
-{
-	worker->given = task;
-	sem_post(&worker->wake);
-}
-
 static void *work(void *argument)
 {
 	struct worker *worker = argument;
 	for (struct lane_task *task = take(worker, true); task; task = take(worker, false)) {
 		worker->account = task->account;
+		worker->tenant = task->tenant;
 		task->run(task);
 		suspect_end_reading(NULL); /* a long command goes on in another thread */
 	}
@@ -210,7 +305,8 @@ static void queue_stop(struct lane_queue *queue)
 	while (queue->idle) {
 		struct worker *worker = queue->idle;
 		queue->idle = worker->next_idle;
-		give(worker, NULL);
+		worker->given = NULL;
+		sem_post(&worker->wake);
 	}
 }
 
@@ -262,6 +358,8 @@ void lanes_stop(void)
 	/* Only now, because a thread of one lane may have been submitting to another. */
 	for (size_t i = 0; i < LANE_COUNT; i++) {
 		hash_map_done(&queues[i].shares);
+		hash_map_done(&queues[i].backlogs);
+		fair_share_done(&queues[i].tenants);
 		mutex_done(&queues[i].lock);
 		queues[i] = (struct lane_queue){0};
 	}
@@ -270,22 +368,14 @@ void lanes_stop(void)
 void lane_submit(enum lane lane, struct lane_task *task)
 {
 	struct lane_queue *queue = &queues[lane];
-	struct worker *worker;
+	struct worker *assigned;
 	{
 		AUTO_LOCK(&queue->lock);
 		assert(queue->last);
-		if (!admit(queue, task))
-			return;
-		worker = queue->idle;
-		if (worker) {
-			queue->idle = worker->next_idle;
-			worker->was_spare = !queue->idle;
-		} else {
-			append(queue, task);
-		}
+		admit(queue, task);
+		assigned = assign_idle(queue);
 	}
-	if (worker)
-		give(worker, task);
+	wake_workers(assigned);
 }
 
 bool lane_has_waiting_tasks(enum lane lane)

@@ -6,6 +6,8 @@
 #include "base/hash_map.h"
 #include "net/session/session_private.h"
 #include "net/session/session_settings.h"
+#include "base/fair_share.h"
+#include "net/net.h"
 
 static struct mutex lock = MUTEX_INIT;
 static struct condition *emptied; /* under lock; NULL unless sessions_stop is waiting */
@@ -13,6 +15,7 @@ static struct session *sessions;  /* under lock */
 static uint64_t last_number;      /* under lock */
 static bool stopping;             /* under lock */
 static struct hash_map accounts;  /* under lock: account -> connection count, as a pointer */
+static struct fair_share tenants; /* under lock: the connections that have logged in */
 /* Under lock: account -> monotonic time before which its sessions must end, as a pointer. */
 static struct hash_map ended;
 
@@ -137,8 +140,11 @@ bool registry_sign_in(struct session *session, struct uuid account)
 {
 	AUTO_LOCK(&lock);
 	uintptr_t count = (uintptr_t)hash_map_find(&accounts, uuid_as_slice(&account));
-	if (count >= session_config.connections_per_account)
+	if (count >= session_config.connections_per_account ||
+		!fair_share_allows(&tenants, net_max_connections(), session->tenant, 1))
 		return false;
+	fair_share_take(&tenants, session->tenant, 1);
+	session->counted_tenant = session->tenant;
 	hash_map_put(&accounts, uuid_as_slice(&account), (void *)(count + 1));
 	session->account = account;
 	session->is_counted = true;
@@ -156,6 +162,7 @@ void registry_sign_out(struct session *session)
 	AUTO_LOCK(&lock);
 	struct uuid account = session->account;
 	session->is_counted = false;
+	fair_share_release(&tenants, session->counted_tenant, 1);
 	uintptr_t count = (uintptr_t)hash_map_find(&accounts, uuid_as_slice(&account));
 	if (count > 1)
 		hash_map_put(&accounts, uuid_as_slice(&account), (void *)(count - 1));

@@ -148,9 +148,11 @@ void session_unlock_(struct session **held)
 	struct reactor *reactor = session->attention_waits ? session->reactor : NULL;
 	bool has_step = session->step_waits;
 	enum lane lane = session->step_lane;
-	if (has_step)
+	if (has_step) {
 		session->step.account =
 			session->signed_in ? session->account : session->beneficiary;
+		session->step.tenant = session_tenant(session);
+	}
 	session->attention_waits = session->step_waits = false;
 	mutex_unlock(&session->lock);
 	if (reactor)
@@ -159,9 +161,20 @@ void session_unlock_(struct session **held)
 		lane_submit(lane, &session->step);
 }
 
-void session_work_for(struct session *session, struct uuid account)
+void session_work_for(struct session *session, struct uuid account, uint64_t tenant)
 {
 	session->beneficiary = account;
+	session->beneficiary_tenant = tenant;
+}
+
+void session_set_tenant(struct session *session, uint64_t tenant)
+{
+	session->tenant = tenant;
+}
+
+uint64_t session_tenant(const struct session *session)
+{
+	return session->signed_in ? session->tenant : session->beneficiary_tenant;
 }
 
 void session_wake(struct session *session)

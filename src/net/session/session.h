@@ -262,6 +262,11 @@ struct uuid session_account(const struct session *session);
 MUST_CHECK bool session_auth_failed(struct session *session, struct slice user_name);
 void session_auth_succeeded(struct session *session);
 
-/* Counts the next steps of a session without a login against this account's part of the lanes. Nil
- * ends that. */
-void session_work_for(struct session *session, struct uuid account);
+/* Counts the next steps of a session without a login against the part of the lanes that this
+ * account and its tenant have. Nil and 0 end that. */
+void session_work_for(struct session *session, struct uuid account, uint64_t tenant);
+
+/* Before session_sign_in: the account's tenant, as a key of base/fair_share.h. */
+void session_set_tenant(struct session *session, uint64_t tenant);
+/* The tenant of the login, or else the one that the session works for. */
+uint64_t session_tenant(const struct session *session);

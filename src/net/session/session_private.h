@@ -87,7 +87,9 @@ struct session {
 	char *refusal;       /* heap; see proxy.h */
 	bool has_refusal;
 	struct uuid account;
-	struct uuid beneficiary;       /* see session_work_for */
+	struct uuid beneficiary; /* see session_work_for */
+	uint64_t tenant, beneficiary_tenant;
+	uint64_t counted_tenant;       /* under the registry's lock */
 	char *login, *credential_name; /* of the actor */
 	struct uuid actor;             /* under the registry's lock; nil: none */
 

@@ -43,7 +43,8 @@ ROW(task_row, task,
 	COLUMN(task, error, COLUMN_TEXT),
 	COLUMN(task, source, COLUMN_TEXT),
 	COLUMN(task, input, COLUMN_BYTES),
-	COLUMN(task, abandoned, COLUMN_U32));
+	COLUMN(task, abandoned, COLUMN_U32),
+	COLUMN(task, tenant, COLUMN_UUID));
 
 ROW(installation_row, installation,
 	COLUMN(installation, created_us, COLUMN_U64));

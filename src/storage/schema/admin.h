@@ -66,6 +66,7 @@ struct task {
 	 * shown, and is erased when the task ends. */
 	struct slice input;
 	uint32_t abandoned; /* nodes that died running it since it last made progress */
+	struct uuid tenant; /* of its subject, as in tenant_ref.h; from feature level 6 */
 };
 
 extern const struct table task_table;

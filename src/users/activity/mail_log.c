@@ -11,6 +11,7 @@
 #include "format/text/encoded_word.h"
 #include "storage/schema/feature_level.h"
 #include "storage/schema/feature_level.h"
+#include "base/fair_share.h"
 
 #define US_PER_HOUR (3600 * US_PER_S)
 #define TEXT_MAX 320
@@ -108,10 +109,11 @@ void mail_log_count_full(struct arena *arena)
 		(struct mail_counts){.full = 1});
 }
 
-/* A sender may have as many entries as there is room left, and so at most half of all. */
+/* A sender may have as many entries as there is room left, and so at most half of all. The logins
+ * of a tenant count as one sender. */
 static bool take_room(uint64_t *all, uint16_t *own, uint64_t most)
 {
-	const bool has_room = *own < most - *all;
+	const bool has_room = *all < most && fair_share_rule(most, *all, *own, 1);
 	*own += has_room;
 	*all += has_room;
 	return has_room;
@@ -122,7 +124,10 @@ static_assert(EVENTS_MAX / 2 < UINT16_MAX, "a sender's count fits");
 static bool count_event(struct arena *arena, uint32_t hour, const struct mail_event *event)
 {
 	const enum mail_outcome outcome = event->outcome;
-	const struct slice sender = event->user.len ? event->user : event->sender;
+	const struct uuid *tenant = &event->tenants.user;
+	struct slice sender = event->user.len ? event->user : event->sender;
+	if (!uuid_is_nil(*tenant) && !uuid_equal(*tenant, OPERATOR_TENANT_ID))
+		sender = uuid_as_slice(tenant);
 	const size_t slot = XXH64(sender.ptr, sender.len, hour) % SENDER_SLOTS;
 	AUTO_LOCK(&tally_lock);
 	begin_hour(hour);

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "net/session/session.h"
+#include "users/directory/tenants.h"
 
 #define LOGGED_NAME_MAX 320
 
@@ -68,6 +69,8 @@ struct error *admit_identity(struct op *op, const struct sasl_terms *terms,
 	known_client_add(actor->account, peer);
 	last_login_record(&op->arena, actor->account, actor->credential,
 		session_protocol(terms->session)->name, peer);
+	session_set_tenant(
+		terms->session, tenant_share_key(op, terms->backend->accounts, user.address));
 	session_set_actor(
 		terms->session, actor->account.uuid, actor->address, actor->credential_name);
 	return NULL;

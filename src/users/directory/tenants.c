@@ -3,6 +3,7 @@
 #include "users/directory/tenants.h"
 
 #include "users/directory/account_private.h"
+#include "base/fair_share.h"
 
 /* The next check replaces the note long before. */
 #define PROBLEM_LASTS_NS (7 * 86400 * NS_PER_S)
@@ -29,6 +30,12 @@ struct error *tenant_of(
 	TRY(read_domain(op, accounts, name, &row));
 	*ret_tenant = row.tenant;
 	return NULL;
+}
+
+uint64_t tenant_share_key(struct op *op, struct accounts *accounts, struct slice name)
+{
+	struct slice tenant = SLICE_NONE;
+	return !accounts || tenant_of(op, accounts, name, &tenant) ? 0 : fair_share_key(tenant);
 }
 
 /* The row is zeroed if another node has just removed the tenant. */

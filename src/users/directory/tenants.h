@@ -16,6 +16,9 @@
 /* Empty also for a name that is not ours. */
 MUST_CHECK struct error *tenant_of(
 	struct op *op, struct accounts *accounts, struct slice name, struct slice *ret_tenant);
+/* The tenant's key in the pools of base/fair_share.h. If it cannot be read, the work counts as the
+ * operator's, because sharing must not stop mail or logins. */
+uint64_t tenant_share_key(struct op *op, struct accounts *accounts, struct slice name);
 /* What a record stores about the present owner of `name`. It is zeroed for a name that is not ours,
  * and below FEATURE_TENANT_IDS. */
 MUST_CHECK struct error *tenant_ref_of(

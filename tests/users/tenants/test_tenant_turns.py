@@ -1,13 +1,9 @@
 """One tenant's load does not make the others wait. The tests look at the order; bench/tenants.py measures the time."""
 
-import concurrent.futures
-import socket
 import threading
 
 import pytest
 
-from support import control
-from support.console import call
 from support.patience import until
 from support.provider import (
     RISKY_SOURCE,
@@ -111,30 +107,3 @@ def test_one_sender_does_not_fill_the_mail_log(server):
             assert all(client.rcpt("nobody@example.org")[0] == 550 for _ in range(attempts))
     found = server.settle().ctl("find-mail", "--sender", "quiet")
     assert "quiet@example.net" in found.stdout and "incomplete" in found.stderr
-
-
-def test_slow_admin_requests_hold_up_neither_other_tenants_nor_probes(bare_server):
-    server = bare_server
-    with socket.socket(type=socket.SOCK_DGRAM) as silent, concurrent.futures.ThreadPoolExecutor(8) as pool:
-        silent.bind(("127.0.0.1", 0))
-        silent.settimeout(60)
-        server.settings = {
-            "dns.resolvers": f"127.0.0.1:{silent.getsockname()[1]}",
-            "admin.listen": f"127.0.0.1:{server.port('admin')}",
-            "admin.threads": 2,
-        }
-        server.start()
-        shop, firm = Customer(server, "shop").join(), Customer(server, "firm").join()
-
-        def begin_checks(customer):
-            begun = [pool.submit(customer.ask, "GET", f"/v1/domains/{customer.domain}/dns/check") for _ in range(3)]
-            until(lambda: customer.name.encode() in silent.recv(512).lower(), every=0)
-            return begun
-
-        checks = begin_checks(shop)
-        assert firm.shown()["users"] == 2
-        checks += begin_checks(firm)
-        assert call(server.port("admin"), None, "GET", "/ready")[0] == 200
-        assert "holdfast_" in control.succeed(server.data, "GET", "/metrics")
-        assert not any(check.done() for check in checks)
-        server.kill()

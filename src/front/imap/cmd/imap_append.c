@@ -105,7 +105,8 @@ static struct error *run(struct op *op, struct imap_session *session, struct ima
 	uint64_t bytes = 0;
 	for (size_t i = 0; i < append->count; i++)
 		bytes += requests[i].content.len;
-	if (!memory_reserve(&memory, MEMORY_INCOMING, bytes, MEMORY_CLIENT_WAIT_NS))
+	if (!memory_reserve(&memory, MEMORY_INCOMING, session_tenant(session->session), bytes,
+		    MEMORY_CLIENT_WAIT_NS))
 		return op_fail(op, ERR_UNAVAILABLE, "Too many large messages are being stored");
 	err = access_append(op, imap_principal(session), batch, results);
 	memory_release(&memory);

@@ -7,6 +7,7 @@
 #include "users/auth/login_share.h"
 #include "users/auth/token.h"
 #include "front/jmap/http/exchange.h"
+#include "users/directory/tenants.h"
 
 static void challenge(struct exchange *exchange, const char *detail)
 {
@@ -76,13 +77,14 @@ static struct error *verify(struct op *op, struct exchange *exchange, bool may_h
 	return NULL;
 }
 
-static void admit(struct exchange *exchange, const struct auth_identity *identity)
+static void admit(struct op *op, struct exchange *exchange, const struct auth_identity *identity)
 {
 	const struct jmap_service *service = exchange->server->service;
 	struct jmap_user *user = &exchange->user;
 	user->who = (struct principal){identity->account, service->store, service->accounts};
 	user->address = arena_dup(&exchange->arena, identity->address);
 	user->peer = slice_from_cstr(exchange->peer.text);
+	user->tenant = tenant_share_key(op, service->accounts, identity->address);
 	user->is_tls = exchange->is_tls;
 	user->auth = exchange->server->auth;
 	user->credential = identity->credential;
@@ -119,7 +121,7 @@ enum login_outcome exchange_log_in(struct exchange *exchange, bool may_hash)
 	if (err)
 		exchange_fail(&op, exchange, err);
 	else if (verdict == PASSWORD_RIGHT)
-		admit(exchange, &identity);
+		admit(&op, exchange, &identity);
 	else if (verdict == PASSWORD_LIMITED)
 		exchange_refuse(exchange, MHD_HTTP_TOO_MANY_REQUESTS,
 			"too many failed logins; try again later");

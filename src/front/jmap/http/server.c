@@ -47,6 +47,7 @@ static void submit(struct exchange *exchange, enum lane lane, void (*run)(struct
 {
 	exchange->task.run = run;
 	exchange->task.account = exchange->user.who.account.uuid;
+	exchange->task.tenant = exchange->user.tenant;
 	lane_submit(lane, &exchange->task);
 }
 

@@ -39,6 +39,7 @@ struct push_stream *push_stream_new(const struct protocol *protocol,
 			.base_url = copy(user->base_url),
 			.peer = copy(user->peer),
 			.is_tls = user->is_tls,
+			.tenant = user->tenant,
 			.auth = user->auth,
 			.credential_name = copy(user->credential_name),
 			.credential = user->credential}};
@@ -78,6 +79,7 @@ void push_stream_closed(struct op *op, struct session *session)
 bool push_stream_sign_in(struct session *session)
 {
 	const struct push_stream *stream = session_context(session);
+	session_set_tenant(session, stream->user.tenant);
 	if (session_sign_in(session, stream->user.who.account.uuid, stream->user.address,
 		    slice_from_cstr(stream->mechanism)))
 		return true;
