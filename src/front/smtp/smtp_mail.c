@@ -50,7 +50,8 @@ static bool mail_is_accepted(struct op *op, struct smtp *smtp, const struct smtp
 
 enum step smtp_mail(struct op *op, struct smtp *smtp, struct command *command, struct slice args)
 {
-	if (smtp_moves_for_rules(smtp, command, STAGE_MAIL))
+	if (smtp_moves_for_rules(smtp, command, STAGE_MAIL) ||
+		smtp_log_has_to_wait(op, smtp, SLICE_NONE))
 		return STEP_MORE;
 	if (!smtp->hello[0] && smtp->must_greet)
 		return smtp_refuse(
@@ -220,6 +221,8 @@ enum step smtp_rcpt(struct op *op, struct smtp *smtp, struct command *command, s
 		smtp_reply(smtp, "452 4.5.3 Too many recipients");
 		return STEP_DONE;
 	}
+	if (smtp_log_has_to_wait(op, smtp, path.address))
+		return STEP_MORE;
 	enum step step = answer_recipient(op, smtp, &path);
 	if (step != STEP_MORE)
 		smtp_log_refusal(op, smtp, path.address, SLICE_NONE);

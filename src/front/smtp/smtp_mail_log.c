@@ -25,6 +25,15 @@ static struct uuid tenant_id_of(
 	return err || is_elsewhere ? (struct uuid){0} : ref.id;
 }
 
+bool smtp_log_has_to_wait(struct op *op, const struct smtp *smtp, struct slice recipient)
+{
+	if (!op->may_not_wait || !mail_log_is_on())
+		return false;
+	tenant_id_of(op, smtp, slice_from_cstr(smtp->login), false);
+	tenant_id_of(op, smtp, recipient, true);
+	return op->has_to_wait;
+}
+
 static struct slice last_reply(const struct smtp *smtp)
 {
 	struct slice output = slice_trim(buf_as_slice(session_output(smtp->session)));

@@ -105,6 +105,9 @@ enum step smtp_rcpt(struct op *op, struct smtp *smtp, struct command *command, s
  * for those of the envelope. `content` may be empty. */
 void smtp_log_refusal(
 	struct op *op, const struct smtp *smtp, struct slice recipient, struct slice content);
+/* For the start of a short command. True: the tenants that a refusal would record are not cached,
+ * so the command must be repeated in its lane. */
+bool smtp_log_has_to_wait(struct op *op, const struct smtp *smtp, struct slice recipient);
 
 /* smtp_data.c */
 enum step smtp_data(struct op *op, struct smtp *smtp, struct command *command, struct slice args);

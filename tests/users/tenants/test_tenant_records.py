@@ -117,6 +117,16 @@ def test_the_quarantine_follows_neither_a_domain_nor_its_name(provider, shop, fi
     assert quarantined(firm, far) == [] and quarantined(firm, firm.boss) == []
 
 
+def test_a_refusal_is_its_tenants_also_before_the_tenant_is_cached(provider, shop):
+    with provider.smtp() as client:
+        client.ehlo("mx.example.net")
+        client.mail(outsider())
+        assert client.rcpt(shop.boss)[0] == 250
+        provider.ctl("tenant", "limit", shop.name, "--users", "9")
+        assert client.rcpt(shop.at("nobody"))[0] == 550
+    until(lambda: [one["recipient"] for one in log_of(shop)] == [shop.at("nobody")])
+
+
 def test_a_name_that_is_used_again_is_another_tenant(provider, shop):
     send_as_stranger(provider, shop.boss)
     until(lambda: log_of(shop))
