@@ -16,15 +16,6 @@ static struct slice joined(struct arena *arena, struct slice first, struct slice
 	return buf_as_slice(&out);
 }
 
-static struct error *is_local_domain(
-	struct op *op, void *accounts, struct slice domain, bool *ret_is_local)
-{
-	struct domain_info info;
-	struct error *err = domain_get(op, accounts, domain, &info);
-	*ret_is_local = !err && !info.is_elsewhere;
-	return err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_INVALID) ? NULL : err;
-}
-
 /* Also without a DMARC record, and if a lookup has failed: the next server may find one. */
 static struct error *mark_forged_author(struct op *op, struct accounts *accounts,
 	const struct auth_results *results, struct delivery_mail *mail)
@@ -52,7 +43,7 @@ static struct error *check_as_mx(
 		.helo = slice_from_cstr(smtp->hello),
 		.sender = mail->sender,
 		.content = mail->content,
-		.is_local_domain = is_local_domain,
+		.is_local_domain = domain_is_hosted_here,
 		.context = smtp->service->delivery.accounts};
 	struct error *err = inbound_check(op, &inbound, &verdict);
 	if (!err)

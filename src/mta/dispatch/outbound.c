@@ -617,6 +617,7 @@ struct error *outbound_open(
 			.filters = options->filters,
 			.server_name = options->server_name,
 			.sent = options->sent,
+			.rules = options->rules,
 			.send_outgoing = outgoing_queue,
 			.queue = queue_new(options->store, options->server_name, &carrier)},
 		.transport = transport,

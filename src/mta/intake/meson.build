@@ -1,6 +1,7 @@
 sources += files(
   'admission.c',
   'allowed.c',
+  'crossing.c',
   'deferrals.c',
   'dsn_request.c',
   'enqueue.c',

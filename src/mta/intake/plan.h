@@ -18,6 +18,8 @@ struct addressee {
 	bool allows_author;  /* so the spam verdict does not apply */
 };
 
+struct inbound_verdict;
+
 struct plan {
 	struct op *op;
 	const struct delivery_service *service;
@@ -34,6 +36,7 @@ struct plan {
 	struct slice author; /* of scanned mail: its only From address, normalised; may be empty */
 	bool has_allowed_author;      /* it is authenticated, and on a list of some recipient */
 	bool may_have_allowed_author; /* a list or the DNS has failed */
+	const struct inbound_verdict *as_stranger; /* crossing.c; NULL: not checked yet */
 };
 
 /* The caller ends plan->run. An addressee whose rules fail is deferred. */
@@ -44,6 +47,10 @@ struct slice plan_charge(struct plan *plan);
 void plan_refund(const struct plan *plan);
 void plan_protect(struct plan *plan);
 void plan_refund_forwards(const struct plan *plan);
+
+/* crossing.c: refuses the addressee, or marks it as junk, if an alias, a forward or a script leads
+ * into another tenant that would not take this mail from outside. */
+MUST_CHECK struct error *plan_check_crossing(struct plan *plan, struct addressee *one);
 
 /* allowed.c. The first sets the plan's fields about the author, and may set facts.auth. */
 void plan_find_allowed_author(struct plan *plan);

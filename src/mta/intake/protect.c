@@ -27,8 +27,10 @@ static struct error *charge_tenant(struct plan *plan, struct slice *ret_refusal)
 		TRY(account_address(plan->op, accounts, request->mail->submitter, &login));
 	TRY(tenant_of(plan->op, accounts, login, &tenant));
 	for (size_t i = 0; tenant.len && i < request->recipient_count; i++)
-		TRY(tenant_count_outside(plan->op, accounts, tenant, request->recipients[i].targets,
-			request->recipients[i].target_count, &outside));
+		TRY(tenant_count_outside(plan->op, accounts, tenant,
+			delivery_local_address(&request->recipients[i]),
+			request->recipients[i].targets, request->recipients[i].target_count,
+			&outside));
 	return sent_counter_charge_tenant(
 		plan->op, plan->service->sent, tenant, outside, &plan->tenant_charge, ret_refusal);
 }
@@ -179,6 +181,9 @@ void plan_protect(struct plan *plan)
 		if (safeguards.limits_backscatter && (is_stranger || recipient->is_partial))
 			recipient->parameters = dsn_without_success(
 				&plan->op->arena, recipient->parameters, recipient->is_partial);
+		struct error *err = plan_check_crossing(plan, one);
+		if (err)
+			defer(plan, one, err);
 		withhold_forward(plan, one);
 		charge_forward(plan, one);
 	}

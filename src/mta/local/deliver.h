@@ -10,6 +10,7 @@
 
 struct outbox_entry;
 struct outgoing;
+struct rules;
 
 struct delivery_service {
 	struct accounts *accounts;
@@ -32,10 +33,17 @@ struct delivery_service {
 	void *old_server_context;
 	/* Asked before a recipient is refused as unknown. An error defers the mail. May be NULL. */
 	struct error *(*confirm_refusal)(struct op *op, struct engine *engine);
+	/* For mail that enters another tenant, also where no stage of the rules runs. May be NULL.
+	 */
+	struct rules *rules;
 };
 
 /* Names the recipient in mail that is relayed to the old server, which shows a loop. */
 #define RELAYED_TO_FIELD "X-Holdfast-Relayed-To"
+
+/* Marks a redirected copy that a script has edited. It stays on through further redirects, because
+ * a script that deletes it has edited the copy too. */
+#define SIEVE_EDITED_FIELD "X-Sieve-Edited-By"
 
 /* Lets a submission follow its mail. With sending on, such mail always goes through the queue. */
 struct delivery_tracker {

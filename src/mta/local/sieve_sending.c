@@ -27,16 +27,19 @@ static void note_skipped(struct op *op, const struct filing *filing, const char 
 
 /* The next delivery adds a Return-Path of its own. */
 static struct slice redirected_content(
-	struct op *op, const struct filing *filing, struct slice content)
+	struct op *op, const struct filing *filing, struct slice content, bool is_edited)
 {
 	struct buf out = buf_in(&op->arena);
 	struct slice rest = content;
 	struct header_field first;
 	if (header_next(&rest, &first) && slice_equal_nocase(first.name, SLICE("Return-Path")))
 		content = rest;
-	buf_reserve(&out, content.len + filing->target->address.len + 64);
+	buf_reserve(&out, content.len + 2 * filing->target->address.len + 64);
 	buf_printf(&out, "X-Sieve-Redirected-From: " SLICE_FMT "\r\n",
 		SLICE_ARG(filing->target->address));
+	if (is_edited)
+		buf_printf(&out, SIEVE_EDITED_FIELD ": " SLICE_FMT "\r\n",
+			SLICE_ARG(filing->target->address));
 	buf_append(&out, content);
 	return buf_as_slice(&out);
 }
@@ -66,11 +69,11 @@ static struct error *plan_redirect(struct op *op, const struct filing *filing,
 				"the user may not write to the group " SLICE_FMT,
 				SLICE_ARG(recipient.address));
 	}
-	if (last->source != action->content.ptr)
-		*last = (struct redirected){
-			action->content.ptr, redirected_content(op, filing, action->content)};
 	/* After editheader, a signature would vouch for fields that the author did not write. */
 	bool is_edited = action->content.ptr != filing->request.content.ptr;
+	if (last->source != action->content.ptr)
+		*last = (struct redirected){action->content.ptr,
+			redirected_content(op, filing, action->content, is_edited)};
 	add(list, &(struct outgoing){.sender = action->sender,
 			  .forwarder = filing->target->address,
 			  .recipients = action->recipients,
@@ -254,8 +257,8 @@ static struct error *charge_tenant(struct op *op, const struct filing *filing,
 	if (!tenant.len || !slice_equal(tenant, own))
 		return NULL;
 
-	TRY(tenant_count_outside(
-		op, accounts, tenant, recipient->targets, recipient->target_count, &outside));
+	TRY(tenant_count_outside(op, accounts, tenant, delivery_local_address(recipient),
+		recipient->targets, recipient->target_count, &outside));
 	TRY(sent_counter_charge_tenant(
 		op, filing->service->sent, tenant, outside, &admission->tenant_charge, &refusal));
 	admission->is_over_limit |= refusal.len > 0;

@@ -6,6 +6,7 @@
 #include "mta/transport/names.h"
 #include "users/directory/own_address.h"
 #include "users/directory/leavers.h"
+#include "users/directory/tenants.h"
 
 static const char *const listeners[] = {"smtp", "submission", "lmtp", NULL};
 
@@ -264,11 +265,20 @@ static struct error *test_over_quota(
 	return NULL;
 }
 
+/* For its own users and networks, a tenant ends where the server ends for a stranger. */
 static struct error *test_recipient_local(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
 	const struct delivery_target *target = run->recipient->target;
 	*ret_holds = !run->recipient->is_relayed && (!target || target->kind != TARGET_OUTSIDE);
+	const struct rule_client *client = &run->facts->client;
+	if (!*ret_holds || (!client->login.len && !client->is_trusted))
+		return NULL;
+
+	bool leaves;
+	TRY(tenants_differ(run->op, run->rules->options.accounts, client->login,
+		run->recipient->address, &leaves));
+	*ret_holds = !leaves && !(target && target->exit.len);
 	return NULL;
 }
 
@@ -312,7 +322,7 @@ const struct condition_kind envelope_conditions[] = {
 	{"sender_local", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_flag_condition, test_sender_local},
 	{"size_over", AT_FROM(STAGE_MAIL), 0, parse_bytes, test_size_over},
 	{"recipient", AT_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_pattern_condition, test_recipient},
-	{"recipient_local", AT_SESSION_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_flag_condition, test_recipient_local},
+	{"recipient_local", AT_SESSION_FROM(STAGE_RCPT), CONDITION_WAITS | CONDITION_RECIPIENT, parse_flag_condition, test_recipient_local},
 	{"given_sender", AT_FROM(STAGE_MAIL), 0, parse_pattern_condition, test_given_sender},
 	{"given_recipient", AT_SESSION_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_pattern_condition, test_given_recipient},
 	{"addressed_to", AT_SESSION_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_pattern_condition, test_addressed_to},

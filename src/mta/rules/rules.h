@@ -210,6 +210,10 @@ void rules_end(struct rule_run *run, bool is_deferred);
 void rules_trace(struct uuid id, uint64_t name_hash, const struct rule_firing *firing,
 	struct slice recipient);
 
+/* Is the sender on a drop list that applies to the recipient? False if no rule uses those lists. */
+MUST_CHECK struct error *rules_drop_lists_deny(struct op *op, struct rules *rules,
+	struct slice sender, const struct rule_recipient *recipient, bool *ret_denies);
+
 /* Sets facts->auth for a complete message, unless it is known. */
 MUST_CHECK struct error *rules_authenticate(
 	struct op *op, struct rules *rules, struct rule_facts *facts);

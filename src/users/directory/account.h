@@ -60,6 +60,8 @@ struct delivery_target {
 	bool is_away;       /* TARGET_ACCOUNT: its mail is on the old server (residence.h) */
 	/* The last address that led out of its tenant or of this server; empty: none did. */
 	struct slice via;
+	/* The first name on the way that is outside the recipient's tenant; empty: none is. */
+	struct slice exit;
 };
 
 /* Resolves a recipient through any levels of aliases, to each account once. The result may include

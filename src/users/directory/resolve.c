@@ -15,8 +15,8 @@ enum purpose { FOR_MAIL, FOR_SENDER, FOR_EXPLAINING, FOR_LOOPS };
 
 /* How the walk came to a name. */
 struct arrival {
-	struct slice via; /* as in struct delivery_target */
-	bool must_exist;  /* another tenant has named it, so its absence is reported */
+	struct slice via, exit; /* as in struct delivery_target */
+	bool must_exist;        /* another tenant has named it, so its absence is reported */
 };
 
 struct walk {
@@ -69,6 +69,7 @@ static void add_target(struct walk *walk, struct delivery_target target)
 {
 	walk->targets = room_for(walk->op, walk->targets, walk->count, sizeof(target));
 	target.via = walk->at.via;
+	target.exit = walk->at.exit;
 	walk->targets[walk->count++] = target;
 }
 
@@ -145,7 +146,8 @@ static struct error *lead(struct walk *walk, struct slice from, const char *rule
 	/* To be the target of another tenant's alias gives no right. */
 	if (leaves && walk->purpose == FOR_SENDER && !slice_starts_with(to, OUTSIDE_PREFIX))
 		to = join_texts(walk->op, OUTSIDE_PREFIX, to);
-	return add_name(walk, to, leaves ? (struct arrival){from, true} : walk->at);
+	const struct arrival crossing = {from, walk->at.exit.len ? walk->at.exit : to, true};
+	return add_name(walk, to, leaves ? crossing : walk->at);
 }
 
 static struct error *follow_outside(struct walk *walk, struct slice name)

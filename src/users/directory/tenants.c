@@ -96,6 +96,15 @@ struct error *domain_is_elsewhere(
 	return NULL;
 }
 
+struct error *domain_is_hosted_here(
+	struct op *op, void *accounts, struct slice domain, bool *ret_is)
+{
+	struct domain_info info;
+	struct error *err = domain_get(op, accounts, domain, &info);
+	*ret_is = !err && !info.is_elsewhere;
+	return err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_INVALID) ? NULL : err;
+}
+
 struct error *tenants_differ(struct op *op, struct accounts *accounts, struct slice name,
 	struct slice other, bool *ret_differ)
 {
@@ -153,14 +162,22 @@ struct error *tenant_confine(
 }
 
 struct error *tenant_count_outside(struct op *op, struct accounts *accounts, struct slice tenant,
-	const struct delivery_target *targets, size_t count, uint64_t *inout_count)
+	struct slice recipient, const struct delivery_target *targets, size_t count,
+	uint64_t *inout_count)
 {
-	for (size_t i = 0; i < count; i++) {
-		struct slice other = tenant;
-		if (targets[i].kind == TARGET_ACCOUNT)
-			TRY(tenant_of(op, accounts, targets[i].address, &other));
-		*inout_count += targets[i].kind == TARGET_OUTSIDE || !slice_equal(other, tenant);
+	struct slice owner = SLICE_NONE;
+	TRY(tenant_of(op, accounts, recipient, &owner));
+	if (!slice_equal(owner, tenant)) {
+		++*inout_count;
+		return NULL;
 	}
+
+	struct hash_map exits = {0};
+	for (size_t i = 0; i < count; i++)
+		if (targets[i].exit.len && targets[i].kind != TARGET_ERROR)
+			hash_map_put(&exits, targets[i].exit, &exits);
+	*inout_count += exits.count;
+	hash_map_done(&exits);
 	return NULL;
 }
 

@@ -40,16 +40,21 @@ MUST_CHECK struct error *tenant_is_suspended(
 /* Restricts a listing to the tenant of `name`. */
 MUST_CHECK struct error *tenant_confine(
 	struct op *op, struct accounts *accounts, struct slice name, struct list_part *part);
-/* Adds the targets that are on other servers or belong to other tenants to *inout_count. */
+/* Adds the addresses by which mail to `recipient` leaves the tenant to *inout_count. An address of
+ * another tenant is one, like an address on another server, whoever is behind it. */
 MUST_CHECK struct error *tenant_count_outside(struct op *op, struct accounts *accounts,
-	struct slice tenant, const struct delivery_target *targets, size_t count,
-	uint64_t *inout_count);
+	struct slice tenant, struct slice recipient, const struct delivery_target *targets,
+	size_t count, uint64_t *inout_count);
 /* ERR_LIMIT if the tenant has no room for so many more users. */
 MUST_CHECK struct error *tenant_check_room(
 	struct op *op, struct accounts *accounts, struct slice tenant, uint64_t more);
 
 MUST_CHECK struct error *domain_is_elsewhere(
 	struct op *op, struct accounts *accounts, struct slice name, bool *ret_is);
+
+/* For struct inbound_mail, whose context is the accounts. */
+MUST_CHECK struct error *domain_is_hosted_here(
+	struct op *op, void *accounts, struct slice domain, bool *ret_is);
 
 /* ---- Administration. Changes fail with ERR_INVALID below feature level 5. ---- */
 
