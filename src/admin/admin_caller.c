@@ -144,6 +144,7 @@ static const struct admin_field caller_fields[] = {
 		ADMIN_NULLABLE},
 	{"tenant", ADMIN_TEXT, "The tenant that the caller is restricted to instead",
 		ADMIN_OPTIONAL},
+	{"suspended", ADMIN_BOOL, "Present if the caller's tenant is suspended", ADMIN_OPTIONAL},
 	{"routes", ADMIN_TEXTS, "The routes that the caller may use, each as a method and a path"},
 	{0},
 };
@@ -171,6 +172,15 @@ static struct error *get_caller(struct admin_request *request)
 		"routes", list);
 	if (caller->tenant.len)
 		json_object_set_new(request->answer, "tenant", admin_json_text(caller->tenant));
+
+	struct slice domains = caller->domains, domain;
+	bool is_suspended = false;
+	if (domain_set_next(&domains, &domain))
+		TRY(tenant_is_suspended(
+			&request->op, request->context->accounts, domain, &is_suspended));
+	if (is_suspended)
+		json_object_set_new(request->answer, "suspended", json_true());
+
 	for (size_t i = 0; (route = admin_route_at(i)); i++) {
 		bool may;
 		TRY(is_offered(request, route, &may));

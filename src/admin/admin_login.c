@@ -111,6 +111,29 @@ static struct error *refuse_if_locked(struct admin_request *request, struct slic
 	return error_is_temporary(err) ? err : NULL;
 }
 
+/* A domain's token could otherwise set their password, and so gain the whole tenant. */
+static struct error *refuse_if_tenant_administrator(
+	struct admin_request *request, struct slice address)
+{
+	struct op *op = &request->op;
+	struct accounts *accounts = request->context->accounts;
+	struct slice name = SLICE_NONE;
+	struct tenant tenant = {0};
+	struct user_info user;
+	if (!request->caller.tenant.len)
+		TRY(tenant_of(op, accounts, address, &name));
+	if (name.len)
+		TRY(tenant_read(op, accounts, name, &tenant));
+	if (!tenant.administrators.len)
+		return NULL;
+
+	struct error *err = user_get(op, accounts, address, &user);
+	if (!err && tenant_has_administrator(&tenant, user.account))
+		return op_fail(op, ERR_DENIED,
+			"a token for one domain cannot change an administrator of the tenant");
+	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
+}
+
 struct error *admin_may_change_user(struct admin_request *request, struct slice name)
 {
 	struct address address;
@@ -118,25 +141,71 @@ struct error *admin_may_change_user(struct admin_request *request, struct slice 
 		address_normalise(&request->op, request->context->accounts, name, &address))
 		return NULL;
 	if (!is_listed(request, SERVER_RIGHT_CONSOLE, address.text) &&
-		!is_listed(request, SERVER_RIGHT_IMPERSONATION, address.text))
+		!is_listed(request, SERVER_RIGHT_IMPERSONATION, address.text)) {
+		TRY(refuse_if_tenant_administrator(request, address.text));
 		return refuse_if_locked(request, address.text);
+	}
 	return op_fail(&request->op, ERR_DENIED,
 		"a token for one domain cannot change an administrator of the server");
 }
 
-struct error *admin_login_is_allowed(
-	struct admin_request *request, const struct auth_identity *identity, bool *ret_is)
+/* `ret_reason` is as in struct login_facts. */
+static struct error *ask_policy(struct admin_request *request, const struct auth_identity *identity,
+	bool *ret_is, const char **ret_reason)
 {
 	const struct login_facts facts = {
 		request->is_self_service ? LOGIN_BY_SELF_SERVICE : LOGIN_BY_CONSOLE,
-		request->peer.text, request->is_tls, identity};
+		request->peer.text, request->is_tls, identity, .ret_reason = ret_reason};
 	*ret_is = true;
 	return request->context->auth
 		       ? login_policy_allows(&request->op, request->context->auth, facts, ret_is)
 		       : NULL;
 }
 
-struct error *admin_log_in(struct admin_request *request, struct auth_identity *ret_identity)
+struct error *admin_login_is_allowed(
+	struct admin_request *request, const struct auth_identity *identity, bool *ret_is)
+{
+	return ask_policy(request, identity, ret_is, NULL);
+}
+
+/* The tenant of `address`, with exactly its domains. The name is empty if there is none. The cache
+ * is not asked, because a domain may just have changed hands. */
+static struct error *read_tenant(struct admin_request *request, struct slice address,
+	struct slice *ret_name, struct tenant *ret_row)
+{
+	struct accounts *accounts = request->context->accounts;
+	struct domain_info domain = {0};
+	*ret_name = SLICE_NONE;
+	*ret_row = (struct tenant){0};
+	struct error *err = domain_get(&request->op, accounts, domain_of_name(address), &domain);
+	if (err || !domain.tenant.len)
+		return err && err->kind != ERR_NOT_FOUND && err->kind != ERR_INVALID ? err : NULL;
+	*ret_name = domain.tenant;
+	return tenant_get(&request->op, accounts, domain.tenant, ret_row);
+}
+
+/* Sets *ret_caller if the user may use the console, and otherwise leaves it without a role. */
+static struct error *find_console_right(struct admin_request *request,
+	const struct auth_identity *user, struct admin_caller *ret_caller)
+{
+	struct admin_caller caller = {.name = user->address,
+		.role = ADMIN_ADMIN,
+		.person = user->address,
+		.account = user->account};
+	if (!is_listed(request, SERVER_RIGHT_CONSOLE, user->address)) {
+		struct tenant tenant;
+		TRY(read_tenant(request, user->address, &caller.tenant, &tenant));
+		caller.domains = tenant.domains;
+		if (!tenant_has_administrator(&tenant, user->account))
+			caller = (struct admin_caller){0};
+	}
+	*ret_caller = caller;
+	return NULL;
+}
+
+/* On the admin listeners, it also sets *ret_caller. */
+static struct error *log_in(struct admin_request *request, struct auth_identity *ret_identity,
+	struct admin_caller *ret_caller)
 {
 	struct slice name, password;
 	enum password_verdict verdict;
@@ -147,33 +216,55 @@ struct error *admin_log_in(struct admin_request *request, struct auth_identity *
 	TRY(verify(request, name, password, ret_identity, &verdict));
 	if (verdict == PASSWORD_LIMITED)
 		return refuse_guessing(request);
+
 	bool is_allowed = false;
+	const char *reason = "the address or the password is wrong";
 	if (verdict == PASSWORD_RIGHT)
-		TRY(admin_login_is_allowed(request, ret_identity, &is_allowed));
-	if (!is_allowed || (!request->is_self_service && !is_listed(request, SERVER_RIGHT_CONSOLE,
-								 ret_identity->address)))
-		return fail(request, name, "the address or the password is wrong");
-	return check_code(request, ret_identity);
+		TRY(ask_policy(request, ret_identity, &is_allowed, &reason));
+	if (is_allowed && !request->is_self_service) {
+		TRY(find_console_right(request, ret_identity, ret_caller));
+		is_allowed = ret_caller->role == ADMIN_ADMIN;
+	}
+	return is_allowed ? check_code(request, ret_identity) : fail(request, name, reason);
+}
+
+struct error *admin_log_in(struct admin_request *request, struct auth_identity *ret_identity)
+{
+	return log_in(request, ret_identity, &(struct admin_caller){0});
+}
+
+/* Where nobody can sign in with a password, the listener does not test any. */
+static struct error *takes_password(struct admin_request *request, bool *ret_takes)
+{
+	struct slice name, password;
+	struct tenant tenant = {0};
+	*ret_takes = slice_starts_with_nocase(
+		http_header(request->connection, "Authorization"), SLICE("Basic "));
+	if (!*ret_takes || admin_users)
+		return NULL;
+	if (read_credentials(request, &name, &password))
+		TRY(tenant_terms_of(&request->op, request->context->accounts, name, &tenant));
+	*ret_takes = tenant.administrators.len > 0;
+	return NULL;
 }
 
 struct error *admin_log_in_administrator(struct admin_request *request)
 {
 	struct auth_identity user = {0};
-	if (!admin_users ||
-		!slice_starts_with_nocase(
-			http_header(request->connection, "Authorization"), SLICE("Basic ")))
+	struct admin_caller caller = {0};
+	bool is_taken, has_right = true;
+	TRY(takes_password(request, &is_taken));
+	if (!is_taken)
 		return NULL;
-	TRY(admin_log_in(request, &user));
-	bool has_right;
-	TRY(server_right_check(&request->op, request->context->accounts, SERVER_RIGHT_CONSOLE,
-		user.address, &has_right));
+
+	TRY(log_in(request, &user, &caller));
+	if (!caller.tenant.len)
+		TRY(server_right_check(&request->op, request->context->accounts,
+			SERVER_RIGHT_CONSOLE, user.address, &has_right));
 	if (!has_right)
 		return op_fail(&request->op, ERR_DENIED,
 			"this address had another owner; an administrator must run holdfastctl "
 			"user confirm-rights");
-	request->caller = (struct admin_caller){.name = user.address,
-		.role = ADMIN_ADMIN,
-		.person = user.address,
-		.account = user.account};
+	request->caller = caller;
 	return NULL;
 }

@@ -74,17 +74,17 @@ static json_t *answer_schema(const struct admin_route *route)
 	return schema;
 }
 
-static json_t *good_answer(const struct admin_route *route)
+static json_t *good_answer(const struct admin_route *route, unsigned status)
 {
 	json_t *answer = json_pack("{s:s}", "description",
-		route->status == MHD_HTTP_CREATED      ? "Created"
-		: route->status == MHD_HTTP_NO_CONTENT ? "Done"
-						       : "Success");
-	if (route->status == MHD_HTTP_CREATED)
+		status == MHD_HTTP_CREATED      ? "Created"
+		: status == MHD_HTTP_NO_CONTENT ? "Done"
+						: "Success");
+	if (status == MHD_HTTP_CREATED)
 		json_object_set_new(answer, "headers",
 			json_pack("{s:{s:s, s:b, s:{s:s}}}", "Location", "description",
 				"The location", "required", false, "schema", "type", "string"));
-	if (route->answer)
+	if (route->answer && status != MHD_HTTP_NO_CONTENT)
 		json_object_set_new(answer, "content",
 			json_pack("{s:{s:o}}", "application/json", "schema", answer_schema(route)));
 	else if (route->content_type)
@@ -99,7 +99,10 @@ static json_t *answers_of(const struct admin_route *route)
 	char status[8];
 	json_t *answers = json_object();
 	snprintf(status, sizeof(status), "%u", route->status);
-	json_object_set_new(answers, status, good_answer(route));
+	json_object_set_new(answers, status, good_answer(route, route->status));
+	/* Such a route has a body only if there is something to report. */
+	if (route->status == MHD_HTTP_NO_CONTENT && route->answer)
+		json_object_set_new(answers, "200", good_answer(route, MHD_HTTP_OK));
 	add_problem(answers, MHD_HTTP_BAD_REQUEST, "The request is malformed");
 	if (route->role != ADMIN_OPEN) {
 		add_problem(answers, MHD_HTTP_UNAUTHORIZED, "A token is required");

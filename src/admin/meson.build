@@ -126,6 +126,7 @@ page_files = files(
   'console/tokens.js',
   'console/totp.js',
   'console/trace.js',
+  'console/unicode.js',
   'console/user.js',
   'console/user_import.js',
   'console/user_summary.js',

@@ -101,7 +101,7 @@ class Customer:
         server.add_user(self.clerk)
 
     def join(self):
-        self.server.ctl("tenant", "add", self.name, self.domain)
+        self.server.ctl("tenant", "add", self.name, self.domain, "--take-over")
         self.token = self.server.ctl_json("token", "create", self.name, "admin", "--tenant", self.name)["token"]
         return self
 

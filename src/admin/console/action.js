@@ -5,6 +5,7 @@ import { closeButton, openDialog } from "./dialog.js";
 import { make, say } from "./dom.js";
 import { form, submitButton } from "./form.js";
 import { refresh } from "./router.js";
+import { unicode } from "./unicode.js";
 
 /**
  * @typedef {import("./form.js").Values} Values
@@ -44,12 +45,12 @@ async function perform(spec, values, dialog) {
 /** @param {Action} spec */
 function askFirst(spec) {
 	const { label, warning, typed, fields = [] } = spec;
-	const confirmation = typed ? [{ name: "typed", label: `Type ${typed} to confirm`, required: true }] : [];
+	const confirmation = typed ? [{ name: "typed", label: `Type ${unicode(typed)} to confirm`, required: true }] : [];
 	const cancel = closeButton("Cancel");
 	/** @param {Values} values */
 	const submit = async ({ typed: given, ...values }) => {
-		if (given !== typed)
-			throw new Problem(0, `Type ${typed} exactly.`);
+		if (typed && given !== typed && given !== unicode(typed))
+			throw new Problem(0, `Type ${unicode(typed)} exactly.`);
 		await perform(spec, values, dialog).catch((problem) => (dialog.open ? Promise.reject(problem) : say(problem.message, true)));
 	};
 	const dialog = openDialog(spec.title ?? label, (warning ?? spec.note) && make("p", {}, warning ?? spec.note),

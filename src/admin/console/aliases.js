@@ -6,6 +6,7 @@ import { closeButton, openDialog } from "./dialog.js";
 import { badge, buttons, heading, shortList, twoLines } from "./dom.js";
 import { filterForm } from "./form.js";
 import { actionsColumn, pageOf, pager, table } from "./table.js";
+import { unicode } from "./unicode.js";
 import { importAction } from "./user_import.js";
 
 const TARGETS_FIELD = { name: "targets", label: "Targets", type: "lines", required: true, help: "One address per line." };
@@ -51,7 +52,7 @@ const actionsOf = (alias) => [
  * @param {{address: string, targets: string[]}} alias
  */
 function targetsOf(alias) {
-	const cell = shortList(alias.targets);
+	const cell = shortList(alias.targets.map(unicode));
 	if (!alias.targets.some((target) => target.startsWith("error:")))
 		get(urlOf(alias)).then(({ accounts }) => accounts === 0 && cell.append(" ", badge("reaches nobody", "wrong")), () => cell.append(" ", badge("not checked")));
 	return cell;
@@ -65,7 +66,7 @@ export async function aliasesView(route) {
 			fields: [{ name: "address", label: "Address", required: true }, TARGETS_FIELD], run: add, done: "Added the alias." })),
 		filterForm("aliases", [{ name: "contains", label: "Address contains", type: "search" }], "Search"),
 		table("Aliases", [
-			["Alias", (alias) => twoLines(alias.address, policyOf(alias))],
+			["Alias", (alias) => twoLines(unicode(alias.address), policyOf(alias))],
 			["Targets", targetsOf],
 			actionsColumn(actionsOf),
 		], aliases, "No alias was found."),

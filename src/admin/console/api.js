@@ -33,12 +33,21 @@ export async function signIn(header, totpCode = "") {
 	authorize(header);
 }
 
+let protectedUrl = "";
+
+/** @param {string} url Of a user whom the caller may not change; empty: none. */
+export function protect(url) {
+	protectedUrl = url;
+}
+
 /**
  * Does one of the caller's routes match this request?
  * @param {string} method
  * @param {string} url
  */
 export function may(method, url) {
+	if (protectedUrl && method !== "GET" && `${url.split("?")[0]}/`.startsWith(`${protectedUrl}/`))
+		return false;
 	const parts = `${method} ${url.split("?")[0]}`.split("/");
 	return caller.routes.map((route) => route.split("/")).some((route) =>
 		route.length === parts.length && route.every((part, at) => part.startsWith("{") || part === parts[at]));

@@ -21,6 +21,7 @@ import { tasksView } from "./tasks.js";
 import { tenantsView } from "./tenants.js";
 import { tokensView } from "./tokens.js";
 import { traceView } from "./trace.js";
+import { unicode } from "./unicode.js";
 import { usersView } from "./users.js";
 import { vaultView } from "./vault.js";
 
@@ -53,8 +54,8 @@ const SECTIONS = [
 
 /** @param {string} whenExpired */
 async function show(whenExpired) {
-	const name = caller.name === "admin.token_file" ? "Administrator" : caller.name;
-	fill(byId("caller"), name, make("small", {}, [caller.role, caller.tenant ?? caller.domain].filter(Boolean).join(", ")));
+	const name = caller.name === "admin.token_file" ? "Administrator" : unicode(caller.name);
+	fill(byId("caller"), name, make("small", {}, [caller.role, caller.tenant ?? unicode(caller.domain ?? "")].filter(Boolean).join(", ")));
 	say("");
 	await start(SECTIONS, () => signOut(whenExpired));
 }
@@ -73,7 +74,7 @@ function signOut(why = "") {
 	fill(byId("node"));
 	say(why, true);
 	const field = { name: "token", label: "API token", type: "password", required: true,
-		help: "Create one with: holdfastctl token create NAME ROLE", attributes: { id: "token", pattern: "[ -~]*" } };
+		help: "The server's operator creates one with: holdfastctl token create NAME ROLE", attributes: { id: "token", pattern: "[ -~]*" } };
 	fill(byId("main"), make("div", { class: "panel sign-in" }, make("h2", {}, "Sign in to the console"),
 		form("sign-in", [field], ({ token }) => enter(token.trim()), submitButton("sign-in", "Sign in")),
 		make("details", {}, make("summary", { id: "use-password" }, "Use your password instead"),

@@ -1,12 +1,13 @@
 /* Modal dialogs. The browser keeps the focus inside, closes on Escape, and gives the focus back. */
 
 import { buttons, copyable, make } from "./dom.js";
+import { unicode } from "./unicode.js";
 
 /** @type {(title: string, ...content: import("./dom.js").Content[]) => HTMLDialogElement} */
 export function openDialog(title, ...content) {
 	closeDialog();
 	const dialog = make("dialog", { "aria-labelledby": "dialog-title", onclose: () => dialog.remove() },
-		make("h2", { id: "dialog-title" }, title), content);
+		make("h2", { id: "dialog-title" }, unicode(title)), content);
 	document.body.append(dialog);
 	dialog.showModal();
 	return dialog;

@@ -1,5 +1,7 @@
 /* Builds elements. Strings always become text, never markup. */
 
+import { unicode } from "./unicode.js";
+
 /** @typedef {any} Content A node, a string, a number or an array of these. null, undefined and false are left out. */
 
 /** @type {(content: Content) => (Node | string)[]} */
@@ -42,7 +44,7 @@ export function say(text, isWrong = false) {
 
 /** @type {(title: string, note?: Content, ...actions: Content[]) => HTMLElement} */
 export const heading = (title, note, ...actions) =>
-	make("div", { class: "heading" }, make("div", {}, make("h2", {}, title), note ? make("p", {}, note) : null), buttons(actions));
+	make("div", { class: "heading" }, make("div", {}, make("h2", {}, unicode(title)), note ? make("p", {}, note) : null), buttons(actions));
 
 /** @type {(title: string, note: Content, actions: Content, ...children: Content[]) => HTMLElement} */
 export const panel = (title, note, actions, ...children) => make("section", { class: "panel", "aria-label": title },

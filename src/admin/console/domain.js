@@ -2,10 +2,11 @@
 
 import { action } from "./action.js";
 import { get, getList, getOrNull, path, query } from "./api.js";
+import { closeButton, openDialog } from "./dialog.js";
 import { dkimPanel } from "./dkim.js";
 import { dlpPanel } from "./dlp.js";
 import { dnsPanel } from "./dns.js";
-import { facts, heading, make, panel } from "./dom.js";
+import { buttons, copyable, facts, heading, make, panel } from "./dom.js";
 import { senderListPanels } from "./drop_list.js";
 import { quota } from "./format.js";
 import { quotaAction } from "./quotas.js";
@@ -16,7 +17,7 @@ import { actionsColumn, table } from "./table.js";
 /** @type {(domain: any, url: string) => Promise<HTMLElement>} */
 async function quotasPanel(domain, url) {
 	const cap = await get(`${url}/quota-cap`);
-	return panel("Quotas", "The cap is the highest quota that a token of this domain may grant.", [
+	return panel("Quotas", "The cap is the highest quota that this domain's administrators may grant. Its tenant's cap applies too.", [
 		quotaAction("set-quota", `Quota of each user in ${domain.name}`, `${url}/quota`, domain.quota),
 		quotaAction("set-cap", `Quota cap of ${domain.name}`, `${url}/quota-cap`, cap, "Set cap", "An empty field means no cap."),
 	], facts(["Quota per user", quota(domain.quota, "none; the server's default applies")], ["Cap", quota(cap, "none")]));
@@ -51,8 +52,11 @@ export async function domainView(route) {
 	const domain = await get(path`/v1/domains/${route.parts[1]}`);
 	const url = path`/v1/domains/${domain.name}`;
 	const remove = action({ id: "remove-domain", label: "Remove domain", method: "DELETE", url, typed: domain.name,
-		warning: "This also deletes its DKIM keys, rule lists and API tokens. The domain must have no users and no aliases.", done: () => {
+		warning: "This also deletes its DKIM keys, rule lists and API tokens. The domain must have no users and no aliases.", done: (answer) => {
 			go("#domains");
+			if (answer)
+				openDialog("Its links with the tenant's other domains were ended", make("p", {}, "These commands recreate them:"),
+					make("div", { class: "lines" }, copyable("links", answer.ended_links.join("\n"))), buttons(closeButton("Close")));
 			return `Removed ${domain.name}.`;
 		} });
 	const hosted = domain.elsewhere ? "here" : "elsewhere";

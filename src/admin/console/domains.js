@@ -11,7 +11,7 @@ import { go, hashOf, link } from "./router.js";
 import { pageOf, pager, table } from "./table.js";
 
 /**
- * A check can take seconds and occupies an admin thread, so one runs at a time, and only while the list is shown.
+ * A check can take seconds and occupies a thread of the server, so one runs at a time, and only while the list is shown.
  * @param {Map<string, HTMLElement>} cells
  */
 async function checkAll(cells) {

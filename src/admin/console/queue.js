@@ -1,7 +1,7 @@
 /* The mail queue: what is waiting and why, and the actions on one mail or on all that match. */
 
 import { action } from "./action.js";
-import { get, may, postUntilDone, query } from "./api.js";
+import { caller, get, may, postUntilDone, query } from "./api.js";
 import { badge, buttons, heading, make, twoLines } from "./dom.js";
 import { filterForm } from "./form.js";
 import { count, size, time } from "./format.js";
@@ -20,10 +20,13 @@ const WARNINGS = { bounce: "is returned to its sender", delete: "is deleted with
 function queueAction(verb, id, selection) {
 	const url = `/v1/queue/${verb}`;
 	const label = verb[0].toUpperCase() + verb.slice(1) + (selection.id ? "" : " all");
-	const what = selection.id ? `The mail to ${selection.recipient ?? "all its recipients"}` : "All mail that matches the filter, on every page,";
+	const what = selection.id ? `The mail to ${selection.recipient ?? "all its recipients"}` : `All mail that ${caller.tenant ? "you have held and that " : ""}matches the filter, on every page,`;
 	return action({ id: `${verb}-${id}`, label, method: "POST", url, warning: WARNINGS[verb] && `${what} ${WARNINGS[verb]}. This cannot be undone.`,
 		run: () => postUntilDone(url, { ...selection, all: true }, "recipients"), done: (recipients) => `${DONE[verb]} mail for ${count(recipients, "recipient")}.` });
 }
+
+/** @param {any} row A tenant decides only on the mail that it has held itself. */
+const mayDecide = (row) => !caller.tenant || row.held_by_tenant;
 
 /** @param {any} row */
 const actionsOf = ({ id, recipient, state }) => [...state === "held" ? ["release"] : ["flush", "hold"], "bounce", "delete"]
@@ -53,7 +56,7 @@ export async function queueView(route) {
 	const { rows, next } = await load(selection, pageOf(route).after);
 	const traceOf = (/** @type {string} */ id) => may("GET", "/v1/trace/*") && make("a", { href: hashOf(["trace"], { id }) }, "Trace");
 	return [
-		heading("Queue", "One row for each recipient that mail has yet to reach.", rows.length > 0 && buttons(Object.keys(DONE).map((verb) => queueAction(verb, "all", selection)))),
+		heading("Queue", "One row for each recipient that mail has yet to reach.", rows.some(mayDecide) && buttons(Object.keys(DONE).map((verb) => queueAction(verb, "all", selection)))),
 		filterForm("queue", [{ name: "sender", label: "Sender or domain" }, { name: "login", label: "Login" },
 			{ name: "recipient", label: "Recipient or domain" },
 			{ name: "state", label: "State", choices: [["", "any"], ...Object.keys(TONES)] }]),
@@ -62,7 +65,7 @@ export async function queueView(route) {
 			["Accepted", (row) => twoLines(time(row.accepted_us), [size(row.bytes), " · ", traceOf(row.id)]), "time"],
 			["State", (row) => twoLines(badge(row.state, TONES[row.state]), [count(row.attempts, "attempt"), row.next_attempt_us ? `, next ${time(row.next_attempt_us)}` : ""])],
 			["Last reply", (row) => twoLines(row.last_reply || "–", row.possible_duplicate && `Possible duplicate: ${row.possible_duplicate}`)],
-			actionsColumn(actionsOf),
+			actionsColumn((row) => mayDecide(row) && actionsOf(row)),
 		], rows),
 		pager("queue", next),
 	];

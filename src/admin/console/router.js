@@ -1,7 +1,8 @@
 /* Shows the view that the URL's fragment names: #section/name/tab?filter=value. */
 
-import { may } from "./api.js";
+import { caller, get, may } from "./api.js";
 import { byId, fill, make, say } from "./dom.js";
+import { unicode } from "./unicode.js";
 
 /**
  * @typedef {{parts: string[], filter: Record<string, string>, pages: string[]}} Route
@@ -39,7 +40,7 @@ export function hashOf(parts, filter = {}, pages = []) {
 }
 
 /** @type {(text: string, ...parts: string[]) => HTMLElement} */
-export const link = (text, ...parts) => make("a", { href: hashOf(parts) }, text);
+export const link = (text, ...parts) => make("a", { href: hashOf(parts) }, unicode(text));
 
 /**
  * Changes the URL. The caller then calls refresh(), as every action does.
@@ -110,6 +111,13 @@ function schedule(section) {
 		timer = setTimeout(() => (isBusy() ? schedule(section) : refresh(true)), section.refreshMs);
 }
 
+/* The view reports a failure itself. */
+async function suspensionNotice() {
+	const isSuspended = (caller.tenant || caller.domain) && caller.role !== "user" && await get("/v1/caller").then(({ suspended }) => suspended, () => false);
+	return isSuspended ? make("p", { id: "suspended", class: "problem" },
+		"Your provider has suspended your organisation. Its users cannot log in, and its outgoing mail is held. Incoming mail still arrives.") : null;
+}
+
 export async function refresh(isTimer = false) {
 	if (!sections.length)
 		return;
@@ -124,7 +132,7 @@ export async function refresh(isTimer = false) {
 	shown = place;
 	main.setAttribute("aria-busy", String(!isTimer));
 	/* failure() lets only an expired login through. */
-	const content = await section.view(route).catch(failure).catch(() => null);
+	const [notice, content] = await Promise.all([suspensionNotice(), section.view(route).catch(failure).catch(() => null)]);
 	if (mine !== turn)
 		return;
 	main.removeAttribute("aria-busy");
@@ -133,7 +141,7 @@ export async function refresh(isTimer = false) {
 		return;
 	}
 	if (!isTimer || !isBusy())
-		fill(main, content);
+		fill(main, notice, content);
 	if (!isTimer)
 		revealCurrentLinks();
 	schedule(section);

@@ -12,6 +12,7 @@ import { journalPanel } from "./journal.js";
 import { refresh, start, stop } from "./router.js";
 import { basic, passwordField, passwordForm } from "./sign_in.js";
 import { totpPanel } from "./totp.js";
+import { unicode } from "./unicode.js";
 import { summaryOf, summaryPanels } from "./user_summary.js";
 import { vacationPanel } from "./vacation.js";
 import { vaultPanel } from "./vault.js";
@@ -60,7 +61,7 @@ const SECTIONS = [
 ];
 
 async function enter() {
-	fill(byId("caller"), caller.name);
+	fill(byId("caller"), unicode(caller.name));
 	say("");
 	await start(SECTIONS, () => signOut("Your password or code is no longer accepted. Sign in again."));
 }

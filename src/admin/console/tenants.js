@@ -4,7 +4,7 @@ import { action } from "./action.js";
 import { caller, get, path, query } from "./api.js";
 import { badge, heading, make, twoLines } from "./dom.js";
 import { filterForm } from "./form.js";
-import { size } from "./format.js";
+import { quota, size } from "./format.js";
 import { link } from "./router.js";
 import { actionsColumn, pageOf, pager, table } from "./table.js";
 
@@ -41,7 +41,8 @@ export async function tenantsView(route) {
 		body: ({ domains, ...values }) => ({ ...values, domains: domains.split(/[\s,]+/).filter(Boolean) }), fields: [
 			{ name: "name", label: "Name", required: true, help: "An existing tenant gets the domains in addition." },
 			{ name: "domains", label: "Domains", required: true },
-			{ name: "elsewhere", label: "They are still hosted elsewhere", type: "checkbox" }] });
+			{ name: "elsewhere", label: "They are still hosted elsewhere", type: "checkbox" },
+			{ name: "take_over", label: "Take them over even if they have users, or are the server's own", type: "checkbox" }] });
 	return [
 		heading("Tenants", null, add),
 		!caller.tenant && filterForm("tenants", [{ name: "contains", label: "Name contains", type: "search" }], "Search"),
@@ -51,6 +52,7 @@ export async function tenantsView(route) {
 			["State", stateOf],
 			["Users", (tenant) => outOf(tenant.users, tenant.max_users), "number"],
 			["In use", ({ bytes }) => (bytes === null ? "–" : size(bytes)), "number"],
+			["Quota cap", (tenant) => quota(tenant.quota_cap, "none")],
 			["Sent today", (tenant) => outOf(tenant.sent_today, tenant.daily_recipients), "number"],
 			actionsColumn(actionsOf),
 		], tenants, contains ? "No tenant matches." : "There are no tenants."),

@@ -2,7 +2,7 @@
 
 import { accessPanels } from "./access.js";
 import { action } from "./action.js";
-import { get, getList, may, path, query } from "./api.js";
+import { get, getList, may, path, protect, query } from "./api.js";
 import { phoneAction } from "./client_setup.js";
 import { closeButton, openDialog } from "./dialog.js";
 import { badge, buttons, copyable, facts, heading, make, meter, panel, shortList } from "./dom.js";
@@ -101,7 +101,8 @@ export async function userView(route) {
 	const user = await get(path`/v1/users/${route.parts[1]}`);
 	const { address } = user;
 	const url = path`/v1/users/${address}`;
-	return [make("p", { class: "back" }, link("Users", "users")), heading(address, null, userActions(user, url)), await tabs(route, [
+	protect(user.protected ? url : "");
+	return [make("p", { class: "back" }, link("Users", "users")), heading(address, user.protected && "Only your provider can change this user.", userActions(user, url)), await tabs(route, [
 		["account", "Account", async () => {
 			const summary = await summaryOf(address);
 			return [await locksPanel(url), accountPanel(user, url, summary), storagePanel(user, url), summaryPanels(summary)];

@@ -31,7 +31,7 @@ async function send(upload, isPreview) {
 /** @param {import("./form.js").Values} values */
 async function preview({ file, domain }) {
 	if (file.size > FILE_MAX)
-		throw new Problem(0, "The file is larger than 750 KiB. Split it, or use holdfastctl user import.");
+		throw new Problem(0, "The file is larger than 750 KiB. Split it. The operator can import a larger one with holdfastctl.");
 	const bytes = Array.from(new Uint8Array(await file.arrayBuffer()), (byte) => String.fromCharCode(byte));
 	return send({ url: query(ROUTE, { domain }), file: btoa(bytes.join("")) }, true);
 }

@@ -7,6 +7,7 @@ import { filterForm } from "./form.js";
 import { quota, size, time } from "./format.js";
 import { go, hashOf, link } from "./router.js";
 import { pageOf, pager, table } from "./table.js";
+import { unicode } from "./unicode.js";
 import { PASSWORD_FIELD, userView } from "./user.js";
 import { importAction } from "./user_import.js";
 
@@ -40,7 +41,7 @@ export async function usersView(route) {
 	const { users, next } = await get(query("/v1/users", { contains, domain, details: 1, ...pageOf(route) }));
 	const warning = takeWarning();
 	return [
-		heading("Users", caller.domain, importAction(), addUser(caller.domain ?? domain)),
+		heading("Users", caller.domain && unicode(caller.domain), importAction(), addUser(caller.domain ?? domain)),
 		Boolean(warning) && make("p", { class: "problem" }, warning),
 		filterForm("users", [{ name: "contains", label: "Address contains", type: "search" }, ...caller.domain ? [] : [{ name: "domain", label: "Domain" }]], "Search"),
 		table("Users", [

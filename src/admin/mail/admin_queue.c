@@ -4,23 +4,27 @@
 
 #include "mta/queue/manage.h"
 #include "admin/admin_view.h"
+#include "users/directory/tenants.h"
 
 #define CHANGE_PAGE 5000
 #define AGE_MAX_S UINT64_C(315360000)
 
-#define FILTER_FIELDS                                                                            \
-	{"sender", ADMIN_TEXT, "Only mail from this address or domain; <> for bounces",          \
-		ADMIN_OPTIONAL, 1, 320},                                                         \
-		{"recipient", ADMIN_TEXT, "Only mail to this address or domain", ADMIN_OPTIONAL, \
-			1, 320},                                                                 \
-		{"login", ADMIN_TEXT,                                                            \
-			"Only mail that this user, or a user of this domain, sends or forwards", \
-			ADMIN_OPTIONAL, 1, 320},                                                 \
-		{"state", ADMIN_TEXT, "Only mail in this state", ADMIN_OPTIONAL,                 \
-			.choices = queue_phase_names},                                           \
-	{                                                                                        \
-		"older_than_s", ADMIN_NUMBER, "Only mail accepted at least so many seconds ago", \
-			ADMIN_OPTIONAL, 0, AGE_MAX_S                                             \
+#define FILTER_FIELDS                                                                              \
+	{"sender", ADMIN_TEXT, "Only mail from this address or domain; <> for bounces",            \
+		ADMIN_OPTIONAL, 1, 320},                                                           \
+		{"recipient", ADMIN_TEXT, "Only mail to this address or domain", ADMIN_OPTIONAL,   \
+			1, 320},                                                                   \
+		{"login", ADMIN_TEXT,                                                              \
+			"Only mail that this user, or a user of this domain, sends or forwards",   \
+			ADMIN_OPTIONAL, 1, 320},                                                   \
+		{"submitted_by", ADMIN_TEXT,                                                       \
+			"Only mail that this tenant's logins have submitted, whatever its sender", \
+			ADMIN_OPTIONAL, 1, 64},                                                    \
+		{"state", ADMIN_TEXT, "Only mail in this state", ADMIN_OPTIONAL,                   \
+			.choices = queue_phase_names},                                             \
+	{                                                                                          \
+		"older_than_s", ADMIN_NUMBER, "Only mail accepted at least so many seconds ago",   \
+			ADMIN_OPTIONAL, 0, AGE_MAX_S                                               \
 	}
 
 static const struct admin_field list_query[] = {FILTER_FIELDS, {0}};
@@ -58,6 +62,9 @@ static const struct admin_field recipient_fields[] = {
 	{"peer", ADMIN_TEXT, "The server of the last attempt"},
 	{"possible_duplicate", ADMIN_TEXT, "Why the recipient may have the mail already",
 		ADMIN_NULLABLE},
+	{"held_by_tenant", ADMIN_BOOL,
+		"Present if the tenant has held it, and so may release, bounce or delete it",
+		ADMIN_OPTIONAL},
 	{0},
 };
 static const struct admin_field list_fields[] = {
@@ -92,8 +99,8 @@ static json_t *recipient_json(
 {
 	enum queue_phase phase = queue_recipient_phase(item, recipient);
 	bool is_pending = recipient->state == QUEUE_PENDING;
-	return json_pack(
-		"{s:s, s:o, s:o, s:o, s:o, s:o, s:s, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:s?}",
+	return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:s, s:I, s:I, s:I, s:o, s:o, s:o, s:o, "
+			 "s:s?, s:o*}",
 		"id", uuid_text(&op->arena, item->id), "sender",
 		admin_json_text(item->envelope.sender), "login",
 		admin_json_text(item->envelope.login), "forwarder",
@@ -109,7 +116,9 @@ static json_t *recipient_json(
 		"peer", admin_json_text(recipient->peer), "possible_duplicate",
 		queue_doubt_text(item->control.is_restored && !queue_item_is_local(item)
 					 ? DOUBT_RESTORE
-					 : recipient->doubt));
+					 : recipient->doubt),
+		"held_by_tenant",
+		phase == PHASE_HELD && !uuid_is_nil(item->control.held_by) ? json_true() : NULL);
 }
 
 /* `filter` NULL: finished recipients too. */
@@ -144,6 +153,8 @@ static void confine(struct admin_view *view, struct queue_item *item)
 	if (!admin_view_has(
 		    view, item->envelope.login_tenant.id, item->envelope.login, at_us, true))
 		item->envelope.login = SLICE_NONE;
+	if (!uuid_equal(item->control.held_by, view->tenant))
+		item->control.held_by = (struct uuid){0};
 
 	const bool is_own_forward = item->group.via.len && !queue_item_is_local(item);
 	for (size_t i = 0; i < item->recipient_count; i++) {
@@ -157,24 +168,40 @@ static void confine(struct admin_view *view, struct queue_item *item)
 	}
 }
 
+static struct error *select_submitter(
+	struct admin_request *request, struct slice name, struct queue_filter *filter)
+{
+	struct tenant tenant;
+	if (!name.len)
+		return NULL;
+	if (request->caller.tenant.len && !slice_equal(request->caller.tenant, name))
+		return op_fail(&request->op, ERR_DENIED, "this token is restricted to one tenant");
+	TRY(tenant_get(&request->op, request->context->accounts, name, &tenant));
+	filter->domains = tenant.domains;
+	filter->tenant = tenant.id;
+	filter->is_only_submitted = true;
+	return NULL;
+}
+
 static struct error *list(struct admin_request *request)
 {
 	struct admin_view view;
 	TRY(admin_view_open(request, SLICE_NONE, &view));
-	const struct queue_filter filter = {.sender = admin_argument(request, "sender"),
+	struct queue_filter filter = {.sender = admin_argument(request, "sender"),
 		.login = admin_argument(request, "login"),
 		.domains = view.domains,
 		.tenant = view.tenant,
 		.recipient = admin_argument(request, "recipient"),
 		.phase = phase_named(admin_argument(request, "state")),
 		.older_than_ms = admin_number_argument(request, "older_than_s") * 1000};
+	TRY(select_submitter(request, admin_argument(request, "submitted_by"), &filter));
 	struct admin_page asked = admin_page_begin(request);
 	struct queue_page page = {.after = asked.after, .limit = asked.limit};
 	struct queue_item *items;
 	size_t count;
 	json_decref(asked.items);
 	TRY(queue_list(&request->op, request->context->queue, &filter, &page, &items, &count));
-	for (size_t i = 0; filter.domains.len && i < count; i++)
+	for (size_t i = 0; view.domains.len && i < count; i++)
 		confine(&view, &items[i]);
 	request->answer = json_pack("{s:o, s:o}", "recipients",
 		count ? items_json(&request->op, items, count, &filter) : json_array(), "next",
@@ -209,8 +236,14 @@ static struct error *change(struct admin_request *request, enum queue_action act
 	uint64_t recipients;
 	if (id.len && (!uuid_parse(id, &filter.id) || uuid_is_nil(filter.id)))
 		return op_fail(op, ERR_NOT_FOUND, "this is not a queue id");
-	if (!id.len && !filter.sender.len && !filter.recipient.len && !filter.phase &&
-		!filter.login.len && !filter.older_than_ms &&
+	TRY(select_submitter(request, admin_text_field(request, "submitted_by"), &filter));
+	if (request->caller.tenant.len) {
+		struct admin_view view;
+		TRY(admin_view_open(request, SLICE_NONE, &view));
+		filter.acting_tenant = view.tenant;
+	}
+	if (!id.len && !filter.is_only_submitted && !filter.sender.len && !filter.recipient.len &&
+		!filter.phase && !filter.login.len && !filter.older_than_ms &&
 		!json_is_true(json_object_get(request->body, "all")))
 		return op_fail(op, ERR_INVALID, "give an id, a filter, or \"all\": true");
 	TRY(queue_change(op, request->context->queue, action, &filter, &page, &recipients));
@@ -250,9 +283,9 @@ static const struct admin_route routes[] = {
 	{"GET", "v1/queue/mails/{mail}", ADMIN_READ, ADMIN_SERVER, 200, show, "Shows one queued mail with all its recipients", NULL, NULL, mail_fields},
 	{"POST", "v1/queue/flush", ADMIN_OPERATE, ADMIN_SERVER, 200, flush, "Attempts queued mail now, unless it is held or scheduled", NULL, change_fields, changed_fields},
 	{"POST", "v1/queue/hold", ADMIN_OPERATE, ADMIN_SERVER, 200, hold, "Keeps mail in the queue until it is released", NULL, change_fields, changed_fields},
-	{"POST", "v1/queue/release", ADMIN_OPERATE, ADMIN_SERVER, 200, release, "Ends the hold on queued mail and attempts it", NULL, change_fields, changed_fields},
-	{"POST", "v1/queue/delete", ADMIN_ADMIN, ADMIN_SERVER, 200, discard, "Deletes queued mail without telling the sender", NULL, change_fields, changed_fields},
-	{"POST", "v1/queue/bounce", ADMIN_ADMIN, ADMIN_SERVER, 200, bounce, "Returns queued mail to its sender", NULL, change_fields, changed_fields},
+	{"POST", "v1/queue/release", ADMIN_OPERATE, ADMIN_TENANT, 200, release, "Ends the hold on queued mail and attempts it; a tenant can end only its own holds", NULL, change_fields, changed_fields},
+	{"POST", "v1/queue/delete", ADMIN_ADMIN, ADMIN_TENANT, 200, discard, "Deletes queued mail without telling the sender; a tenant can delete only what it has held", NULL, change_fields, changed_fields},
+	{"POST", "v1/queue/bounce", ADMIN_ADMIN, ADMIN_TENANT, 200, bounce, "Returns queued mail to its sender; a tenant can return only what it has held", NULL, change_fields, changed_fields},
 };
 /* clang-format on */
 const struct admin_routes admin_queue_routes = ADMIN_ROUTES(routes);

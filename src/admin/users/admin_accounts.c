@@ -16,6 +16,7 @@
 #include "mail/store/store.h"
 #include "mail/repair/repair.h"
 #include "users/directory/tenants.h"
+#include "admin/admin_login.h"
 
 /* The name in paths such as "v1/users/{address}". */
 #define NAME(request) ((request)->parts[2])
@@ -188,8 +189,12 @@ static struct error *delete_domain(struct admin_request *request)
 {
 	struct slice name;
 	TRY(domain_normalise(&request->op, NAME(request), &name));
-	const struct domain_lifecycle life = admin_domain_lifecycle(request, name);
-	return lifecycle_remove_domain(&request->op, &life);
+	struct ended_links links = {0};
+	struct domain_lifecycle life = admin_domain_lifecycle(request, name);
+	life.links = &links;
+	TRY(lifecycle_remove_domain(&request->op, &life));
+	admin_answer_ended_links(request, &links);
+	return NULL;
 }
 
 static struct error *put_domain_quota(struct admin_request *request)
@@ -232,6 +237,7 @@ static const struct admin_field whole_user_fields[] = {
 		.fields = admin_quota_fields},
 	{"home", ADMIN_TEXT, "The data centre that decides its changes; only with Cassandra",
 		ADMIN_OPTIONAL},
+	{"protected", ADMIN_BOOL, "Present if this caller may not change the user", ADMIN_OPTIONAL},
 	{"read_only", ADMIN_BOOL, "Whether its home is unreachable; only with Cassandra",
 		ADMIN_OPTIONAL},
 	{0},
@@ -354,6 +360,9 @@ static struct error *get_user(struct admin_request *request)
 		TRY(account_status_get(
 			&request->op, request->context->store, user.account, &facts));
 	request->answer = user_json(&request->op, &user);
+	if (request->caller.domains.len && !request->is_self_service &&
+		admin_may_change_user(request, user.address))
+		json_object_set_new(request->answer, "protected", json_true());
 	json_object_set_new(request->answer, "used",
 		json_pack("{s:I, s:I}", "bytes", (json_int_t)quota.used_bytes, "count",
 			(json_int_t)quota.used_count));
@@ -662,7 +671,7 @@ static const struct admin_route routes[] = {
 	{"GET", "v1/domains", ADMIN_READ, ADMIN_SCOPE_IS_OWN, 200, list_domains, "Lists the local domains", domains_query, NULL, domains_fields, NULL, true},
 	{"POST", "v1/domains", ADMIN_ADMIN, ADMIN_SERVER, 201, post_domain, "Adds a domain", NULL, new_domain_fields, domain_fields},
 	{"GET", "v1/domains/{domain}", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_domain, "Shows a domain", NULL, NULL, domain_fields},
-	{"DELETE", "v1/domains/{domain}", ADMIN_ADMIN, ADMIN_SERVER, 204, delete_domain, "Removes a domain that has no users and no aliases"},
+	{"DELETE", "v1/domains/{domain}", ADMIN_ADMIN, ADMIN_SERVER, 204, delete_domain, "Removes a domain that has no users and no aliases", NULL, NULL, admin_ended_links_fields},
 	{"PUT", "v1/domains/{domain}/quota", ADMIN_ADMIN, ADMIN_SERVER, 204, put_domain_quota, "Sets the domain's default quota", NULL, admin_quota_fields},
 	{"PUT", "v1/domains/{domain}/hosted", ADMIN_ADMIN, ADMIN_SERVER, 204, put_domain_hosted, "Marks a domain as hosted here or elsewhere", NULL, hosted_fields},
 	{"GET", "v1/users", ADMIN_READ, ADMIN_QUERY_DOMAIN, 200, list_users, "Lists users", list_query, NULL, users_fields, NULL, true},

@@ -55,6 +55,25 @@ struct domain_lifecycle admin_domain_lifecycle(struct admin_request *request, st
 		.admin_tokens = request->tokens};
 }
 
+const struct admin_field admin_ended_links_fields[] = {
+	{"ended_links", ADMIN_TEXTS,
+		"For the links with the tenant's other domains that were ended, the commands that "
+		"recreate them"},
+	{0},
+};
+
+void admin_answer_ended_links(struct admin_request *request, const struct ended_links *links)
+{
+	if (!links->count)
+		return;
+	json_t *commands = json_array();
+	for (size_t i = 0; i < links->count; i++)
+		json_array_append_new(
+			commands, admin_json_text(slice_from_cstr(links->commands[i])));
+	request->answer = json_pack("{s:o}", "ended_links", commands);
+	request->status = MHD_HTTP_OK;
+}
+
 struct error *admin_lifecycle(struct admin_request *request, struct lifecycle *ret_life)
 {
 	struct user_info user;

@@ -5,6 +5,7 @@
 #include "admin/admin_login.h"
 #include "admin/users/admin_lifecycle.h"
 #include "admin/users/admin_user_tokens.h"
+#include "users/directory/quota_policy.h"
 
 static const struct admin_field rename_fields[] = {{"to", ADMIN_TEXT, "The new address", 0, 3, 320},
 	{"replace_unused", ADMIN_BOOL,
@@ -44,6 +45,20 @@ static struct error *replace_unused(
 			    : NULL;
 }
 
+/* A rename into another domain grants the user's quota there, so that domain's cap applies. */
+static struct error *apply_new_cap(
+	struct admin_request *request, const struct user_info *user, const struct address *to)
+{
+	struct accounts *accounts = request->context->accounts;
+	struct quota_limits quota = user->quota;
+	if (!request->caller.domains.len || slice_equal(domain_of_name(user->address), to->domain))
+		return NULL;
+	TRY(quota_cap_apply(&request->op, accounts, to->text, &quota));
+	if (quota.bytes == user->quota.bytes && quota.count == user->quota.count)
+		return NULL;
+	return user_set_quota(&request->op, accounts, user->address, quota);
+}
+
 static struct error *rename_user(struct admin_request *request)
 {
 	struct op *op = &request->op;
@@ -56,6 +71,7 @@ static struct error *rename_user(struct admin_request *request)
 	TRY(admin_may_change_user(request, to.text));
 	if (to.detail.len)
 		return op_fail(op, ERR_INVALID, "a user's address must not contain +detail");
+	TRY(apply_new_cap(request, &user, &to));
 	if (json_is_true(json_object_get(request->body, "replace_unused")))
 		TRY(replace_unused(request, &user, to.text));
 	else

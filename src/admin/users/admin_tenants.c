@@ -8,6 +8,12 @@
 #include "net/certificate.h"
 #include "users/directory/tenants.h"
 #include "base/parallel.h"
+#include "admin/users/admin_lifecycle.h"
+#include "jobs/lifecycle/tenant.h"
+#include "mta/transport/routes.h"
+#include "users/directory/accounts.h"
+#include "users/directory/quota_policy.h"
+#include "net/net.h"
 
 #define NAME(request) ((request)->parts[2])
 #define LIMIT_MAX 1000000000
@@ -22,6 +28,12 @@ static const struct admin_field tenant_fields[] = {
 	{"bytes", ADMIN_NUMBER, "The size of its mail; null without usage.count", ADMIN_NULLABLE},
 	{"sent_today", ADMIN_NUMBER, "Its outside recipients since midnight UTC"},
 	{"daily_recipients", ADMIN_NUMBER, "The limit of those; 0 means unlimited"},
+	{"quota_cap", ADMIN_OBJECT, "The highest quota that it may grant; 0 means no cap",
+		.fields = admin_quota_fields},
+	{"route", ADMIN_TEXT,
+		"The route of its mail to other servers; null if the routes file decides",
+		ADMIN_NULLABLE},
+	{"administrators", ADMIN_TEXTS, "Its users who may sign in to the console"},
 	{"problems", ADMIN_TEXTS, "What this node finds wrong with the tenant"},
 	{0},
 };
@@ -33,12 +45,32 @@ static const struct admin_field new_tenant_fields[] = {
 	{"name", ADMIN_TEXT, "The tenant's name", 0, 1, 64},
 	{"domains", ADMIN_TEXTS, "Domains for it; missing ones are added", ADMIN_NOT_EMPTY, 1, 255},
 	{"elsewhere", ADMIN_BOOL, "Marks these domains as hosted elsewhere", ADMIN_OPTIONAL},
+	{"take_over", ADMIN_BOOL,
+		"Allows the server's name, the domain of server.operator, and domains that have "
+		"users",
+		ADMIN_OPTIONAL},
 	{0},
 };
 static const struct admin_field limit_fields[] = {
 	{"max_users", ADMIN_NUMBER, "Users; 0 means unlimited", ADMIN_OPTIONAL, 0, LIMIT_MAX},
 	{"daily_recipients", ADMIN_NUMBER, "Outside recipients a day; 0 means unlimited",
 		ADMIN_OPTIONAL, 0, LIMIT_MAX},
+	{"cap_bytes", ADMIN_NUMBER, "The largest mailbox that it may grant; 0 means no cap",
+		ADMIN_OPTIONAL, 0, QUOTA_UNLIMITED},
+	{"cap_count", ADMIN_NUMBER, "The same in messages", ADMIN_OPTIONAL, 0, QUOTA_UNLIMITED},
+	{"route", ADMIN_TEXT, "A route of outbound.routes_file for its mail; empty for none",
+		ADMIN_OPTIONAL, 0, 255},
+	{0},
+};
+static const struct admin_field purge_fields[] = {
+	{"preview", ADMIN_BOOL, "Only list the steps", ADMIN_OPTIONAL},
+	{"after", ADMIN_TEXT, "The `next` of the previous response", ADMIN_OPTIONAL, 1, 16},
+	{0},
+};
+static const struct admin_field purged_fields[] = {
+	{"steps", ADMIN_TEXTS, "What is done, a sentence each; only in the first response"},
+	{"next", ADMIN_TEXT, "Repeat the request with this as `after`; null when it is finished",
+		ADMIN_NULLABLE},
 	{0},
 };
 
@@ -49,6 +81,8 @@ struct shown {
 	struct slice name;
 	struct tenant row;
 	uint64_t users, bytes, sent;
+	struct slice *administrators;
+	size_t administrator_count;
 };
 
 static json_t *problems_json(struct admin_request *request, const struct shown *tenant,
@@ -82,13 +116,20 @@ static json_t *tenant_json(const struct shown *tenant, json_t *problems)
 	json_t *domains = json_array();
 	for (struct slice rest = tenant->row.domains, domain; domain_set_next(&rest, &domain);)
 		json_array_append_new(domains, admin_json_text(domain));
-	return json_pack("{s:o, s:o, s:b, s:I, s:I, s:o, s:I, s:I, s:o}", "name",
+	json_t *administrators = json_array();
+	for (size_t i = 0; i < tenant->administrator_count; i++)
+		json_array_append_new(administrators, admin_json_text(tenant->administrators[i]));
+	return json_pack("{s:o, s:o, s:b, s:I, s:I, s:o, s:I, s:I, s:o, s:o, s:o, s:o}", "name",
 		admin_json_text(tenant->name), "domains", domains, "suspended",
 		tenant->row.is_suspended, "users", (json_int_t)tenant->users, "max_users",
 		(json_int_t)tenant->row.max_users, "bytes",
 		usage_is_wanted() ? json_integer((json_int_t)tenant->bytes) : json_null(),
 		"sent_today", (json_int_t)tenant->sent, "daily_recipients",
-		(json_int_t)tenant->row.daily_recipients, "problems", problems);
+		(json_int_t)tenant->row.daily_recipients, "quota_cap",
+		admin_quota_json(
+			(struct quota_limits){tenant->row.cap_bytes, tenant->row.cap_count}),
+		"route", tenant->row.route.len ? admin_json_text(tenant->row.route) : json_null(),
+		"administrators", administrators, "problems", problems);
 }
 
 static struct error *read_use(struct op *op, void *tenants, size_t index)
@@ -118,6 +159,8 @@ static struct error *describe(
 		if (err && err->kind == ERR_NOT_FOUND)
 			continue;
 		TRY(err);
+		TRY(tenant_administrators(op, request->context->accounts, &tenants[found].row,
+			&tenants[found].administrators, &tenants[found].administrator_count));
 		sets[found] = tenants[found].row.domains;
 		tenants[found].context = request->context;
 		tenants[found++].name = names[i];
@@ -231,6 +274,61 @@ static struct error *check_domains(
 	return NULL;
 }
 
+static bool is_domain_of(struct op *op, const char *name, struct slice domain)
+{
+	struct slice normalised;
+	return name && !domain_normalise(op, domain_of_name(slice_from_cstr(name)), &normalised) &&
+	       slice_equal(normalised, domain);
+}
+
+/* Why giving the domain to a tenant takes something from the operator; NULL if it does not. */
+static struct error *find_take_over(
+	struct admin_request *request, struct slice domain, const char **ret_reason)
+{
+	struct op *op = &request->op;
+	struct accounts *accounts = request->context->accounts;
+	struct domain_info info = {0};
+	struct user_info *users;
+	size_t count = 0;
+	*ret_reason = NULL;
+	struct error *err = domain_get(op, accounts, domain, &info);
+	if (err ? err->kind != ERR_NOT_FOUND : info.tenant.len > 0)
+		return err;
+	if (!err)
+		TRY(user_list(op, accounts, &(struct list_part){.domain = domain, .limit = 1},
+			&users, &count));
+
+	if (is_domain_of(op, net_server_name(), domain))
+		*ret_reason = "is the server's name";
+	else if (is_domain_of(op, account_config.operator_address, domain))
+		*ret_reason = "is the domain of server.operator";
+	else if (count)
+		*ret_reason = "has users";
+	return NULL;
+}
+
+/* A sign-up form runs this with whatever the customer has typed. */
+static struct error *guard_take_over(struct admin_request *request, struct slice domains)
+{
+	struct op *op = &request->op;
+	if (json_is_true(json_object_get(request->body, "take_over")))
+		return NULL;
+	for (struct slice domain; domain_set_next(&domains, &domain);) {
+		const char *reason;
+		TRY(find_take_over(request, domain, &reason));
+		if (reason && account_config.guards_take_over)
+			return op_fail(op, ERR_EXISTS,
+				SLICE_FMT
+				" %s; to give it to the tenant nevertheless, add --take-over",
+				SLICE_ARG(domain), reason);
+		if (reason)
+			request->warning = arena_printf(&op->arena,
+				"the tenant has taken over " SLICE_FMT ", which %s",
+				SLICE_ARG(domain), reason);
+	}
+	return NULL;
+}
+
 static struct error *give_domain(
 	struct admin_request *request, struct slice tenant, struct slice domain)
 {
@@ -252,6 +350,7 @@ static struct error *post_tenant(struct admin_request *request)
 	struct buf domains = buf_in(&op->arena);
 	struct tenant before = {0};
 	TRY(check_domains(request, name, &domains));
+	TRY(guard_take_over(request, buf_as_slice(&domains)));
 
 	struct error *err = tenant_read(op, request->context->accounts, name, &before);
 	if (err && err->kind != ERR_NOT_FOUND)
@@ -277,26 +376,93 @@ static struct error *release_domain(struct admin_request *request)
 	TRY(domain_normalise(op, request->parts[4], &domain));
 	TRY(tenant_get(op, request->context->accounts, NAME(request), &tenant));
 	TRY(domain_may_leave_tenant(op, request->context->accounts, domain));
-	/* The tokens go first, because a repeated request no longer finds the domain. */
-	if (domain_set_has(tenant.domains, domain))
+	/* These go first, because a repeated request no longer finds the domain. */
+	struct ended_links links = {0};
+	if (domain_set_has(tenant.domains, domain)) {
 		TRY(admin_revoke_tokens(request, domain, SLICE_NONE));
-	return tenant_release_domain(op, request->context->accounts, NAME(request), domain);
+		TRY(tenant_end_links(
+			op, request->context->accounts, NAME(request), domain, &links));
+	}
+	TRY(tenant_release_domain(op, request->context->accounts, NAME(request), domain));
+	admin_answer_ended_links(request, &links);
+	return NULL;
+}
+
+static struct tenant_lifecycle lifecycle_of(struct admin_request *request)
+{
+	return (struct tenant_lifecycle){NAME(request),
+		admin_lifecycle_of(request, &(struct user_info){0}),
+		admin_domain_lifecycle(request, SLICE_NONE)};
 }
 
 static struct error *delete_tenant(struct admin_request *request)
 {
-	TRY(tenant_delete(&request->op, request->context->accounts, NAME(request)));
-	return admin_revoke_tokens(request, SLICE_NONE, NAME(request));
+	const struct tenant_lifecycle life = lifecycle_of(request);
+	return lifecycle_remove_tenant(&request->op, &life);
+}
+
+static struct error *purge_tenant(struct admin_request *request)
+{
+	const struct tenant_lifecycle life = lifecycle_of(request);
+	struct procedure procedure = {json_is_true(json_object_get(request->body, "preview"))};
+	bool has_more = false;
+	struct error *err = admin_text_field(request, "after").len
+				    ? NULL
+				    : lifecycle_plan_tenant_purge(&request->op, &life, &procedure);
+	/* An earlier request may have been interrupted just after it deleted the record. */
+	if (err && err->kind == ERR_NOT_FOUND && !procedure.is_preview)
+		return lifecycle_remove_tenant(&request->op, &life);
+	TRY(err);
+	if (!procedure.is_preview)
+		TRY(lifecycle_purge_tenant(&request->op, &life, &has_more));
+
+	json_t *steps = json_array();
+	for (size_t i = 0; i < procedure.step_count; i++)
+		json_array_append_new(steps, admin_json_text(slice_from_cstr(procedure.steps[i])));
+	request->answer =
+		json_pack("{s:o, s:s?}", "steps", steps, "next", has_more ? "rest" : NULL);
+	return NULL;
+}
+
+static struct error *check_route(struct op *op, struct slice name)
+{
+	struct routes routes;
+	const char *setting;
+	TRY(routes_load(op, &routes, &setting));
+	if (routes_named(&routes, name))
+		return NULL;
+	return op_fail(op, ERR_INVALID, "outbound.routes_file has no route \"" SLICE_FMT "\"",
+		SLICE_ARG(name));
+}
+
+/* NULL if the body does not have the field. */
+static const uint64_t *number_given(struct admin_request *request, const char *name)
+{
+	uint64_t *number = ARENA_NEW(&request->op.arena, uint64_t);
+	*number = admin_number_field(request, name);
+	return json_object_get(request->body, name) ? number : NULL;
 }
 
 static struct error *put_limits(struct admin_request *request)
 {
-	const uint64_t users = admin_number_field(request, "max_users");
-	const uint64_t recipients = admin_number_field(request, "daily_recipients");
-	const struct tenant_terms terms = {
-		json_object_get(request->body, "max_users") ? &users : NULL,
-		json_object_get(request->body, "daily_recipients") ? &recipients : NULL};
+	const struct slice route = admin_text_field(request, "route");
+	const struct tenant_terms terms = {.max_users = number_given(request, "max_users"),
+		.daily_recipients = number_given(request, "daily_recipients"),
+		.cap_bytes = number_given(request, "cap_bytes"),
+		.cap_count = number_given(request, "cap_count"),
+		.route = json_object_get(request->body, "route") ? &route : NULL};
+	if (route.len)
+		TRY(check_route(&request->op, route));
 	return tenant_set_terms(&request->op, request->context->accounts, NAME(request), terms);
+}
+
+static struct error *set_administrator(struct admin_request *request)
+{
+	struct accounts *accounts = request->context->accounts;
+	struct user_info user;
+	TRY(user_get(&request->op, accounts, request->parts[4], &user));
+	return tenant_set_administrator(
+		&request->op, accounts, NAME(request), &user, strcmp(request->method, "PUT") == 0);
 }
 
 /* clang-format off */
@@ -305,7 +471,10 @@ static const struct admin_route routes[] = {
 	{"POST", "v1/tenants", ADMIN_ADMIN, ADMIN_SERVER, 204, post_tenant, "Adds a tenant, or gives further domains to one", NULL, new_tenant_fields},
 	{"GET", "v1/tenants/{tenant}", ADMIN_READ, ADMIN_TENANT, 200, get_tenant, "Shows a tenant", NULL, NULL, tenant_fields},
 	{"DELETE", "v1/tenants/{tenant}", ADMIN_ADMIN, ADMIN_SERVER, 204, delete_tenant, "Removes a tenant that has no domains, and its tokens"},
-	{"DELETE", "v1/tenants/{tenant}/domains/{domain}", ADMIN_ADMIN, ADMIN_SERVER, 204, release_domain, "Gives a domain back to the operator, and revokes the domain's tokens"},
+	{"DELETE", "v1/tenants/{tenant}/domains/{domain}", ADMIN_ADMIN, ADMIN_SERVER, 204, release_domain, "Gives a domain back to the operator, revokes the domain's tokens, and ends its links with the tenant", NULL, NULL, admin_ended_links_fields},
+	{"POST", "v1/tenants/{tenant}/purge", ADMIN_ADMIN, ADMIN_SERVER, 200, purge_tenant, "Removes a tenant with all its users, mail, aliases and domains", NULL, purge_fields, purged_fields},
+	{"PUT", "v1/tenants/{tenant}/administrators/{address}", ADMIN_ADMIN, ADMIN_SERVER, 204, set_administrator, "Lets a user of a tenant sign in to the console for that tenant"},
+	{"DELETE", "v1/tenants/{tenant}/administrators/{address}", ADMIN_ADMIN, ADMIN_SERVER, 204, set_administrator, "Ends a user's right to administer a tenant"},
 	{"PUT", "v1/tenants/{tenant}/limits", ADMIN_ADMIN, ADMIN_SERVER, 204, put_limits, "Changes the given limits of a tenant", NULL, limit_fields},
 	{"POST", "v1/tenants/{tenant}/suspend", ADMIN_ADMIN, ADMIN_SERVER, 204, set_suspended, "Stops a tenant's logins and holds its outgoing mail"},
 	{"POST", "v1/tenants/{tenant}/resume", ADMIN_ADMIN, ADMIN_SERVER, 204, set_suspended, "Ends a suspension, and sends the mail that it has held"},

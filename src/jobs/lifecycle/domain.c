@@ -107,7 +107,11 @@ static struct error *clear_belongings(struct op *op, const struct domain_lifecyc
 struct error *lifecycle_remove_domain(struct op *op, const struct domain_lifecycle *life)
 {
 	USE_DISK_RESERVE(op);
+	struct domain_info domain;
+	TRY(domain_get(op, life->accounts, life->name, &domain));
 	TRY(domain_begin_removal(op, life->accounts, life->name));
+	if (domain.tenant.len && life->links)
+		TRY(tenant_end_links(op, life->accounts, domain.tenant, life->name, life->links));
 	TRY(clear_belongings(op, life));
 	return domain_end_removal(op, life->accounts, life->name);
 }

@@ -4,6 +4,7 @@
 
 #include "storage/schema/table.h"
 #include "users/directory/account.h"
+#include "users/directory/tenant_links.h"
 
 /* Everything is borrowed. */
 struct domain_lifecycle {
@@ -13,6 +14,8 @@ struct domain_lifecycle {
 	struct dkim_signer *signer;
 	struct rule_lists *rule_lists;
 	struct admin_tokens *admin_tokens;
+	/* Gets the links with its tenant that a removal ends. NULL: the whole tenant goes. */
+	struct ended_links *links;
 };
 
 /* ERR_INVALID while it has users or aliases. A legal hold on the name stays. */

@@ -6,6 +6,7 @@ sources += files(
   'queued.c',
   'referrers.c',
   'replace.c',
+  'tenant.c',
   'ways.c',
   'ways_in.c',
   'ways_out.c',

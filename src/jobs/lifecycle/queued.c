@@ -3,6 +3,7 @@
 #include "jobs/lifecycle/queued.h"
 
 #include "mta/queue/manage.h"
+#include "users/directory/tenants.h"
 
 #define LISTED_PAGE 500
 #define CHANGED_PAGE 10000
@@ -42,7 +43,14 @@ struct error *queued_mail_count(
 
 struct error *queued_mail_hold(struct op *op, const struct lifecycle *life, bool only_scheduled)
 {
+	struct tenant_ref tenant = {0};
+	if (life->caller_domains.len)
+		TRY(tenant_ref_of(op, life->accounts, life->user.address, &tenant));
+	/* A token for one of the operator's domains holds mail as the operator does. */
+	if (!tenant.name.len)
+		tenant.id = (struct uuid){0};
 	const struct queue_filter filter = {.submitter = life->user.account.uuid,
+		.acting_tenant = tenant.id,
 		.phase = only_scheduled ? PHASE_SCHEDULED : PHASE_ANY};
 	struct queue_page page = {.limit = CHANGED_PAGE};
 	uint64_t held;

@@ -138,6 +138,18 @@ static struct error *record_tenants(struct acceptance *a,
 		&target->owner_tenant);
 }
 
+/* A rule's route comes first. */
+static struct error *choose_tenants_route(struct acceptance *a, struct queue_target *target)
+{
+	struct tenant tenant;
+	if (target->route.len || !target->owner_tenant.name.len)
+		return NULL;
+	TRY(tenant_terms_of(a->op, a->service->accounts,
+		target->via.len ? target->via : a->mail->login, &tenant));
+	target->route = tenant.route;
+	return NULL;
+}
+
 static struct error *add_target(struct acceptance *a, const struct delivery_recipient *recipient)
 {
 	const struct delivery_target *from = recipient->targets;
@@ -162,6 +174,7 @@ static struct error *add_target(struct acceptance *a, const struct delivery_reci
 			fail(target, SLICE(LOOP_REPLY));
 		break;
 	case TARGET_OUTSIDE:
+		TRY(choose_tenants_route(a, target));
 		TRY(attribute(a, ID_IS_NIL(from->account) ? a->mail->script_owner : from->account,
 			target));
 		if (!recipient->is_relayed)

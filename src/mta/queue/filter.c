@@ -73,7 +73,8 @@ bool queue_filter_owns(
 static bool is_of_tenant(const struct queue_filter *filter, const struct queue_item *item)
 {
 	return queue_filter_owns(filter, item->envelope.login_tenant.id, item->envelope.login) ||
-	       queue_filter_owns(filter, item->group.owner_tenant.id, queue_item_owner(item));
+	       (!filter->is_only_submitted && queue_filter_owns(filter, item->group.owner_tenant.id,
+						      queue_item_owner(item)));
 }
 
 bool filter_matches(const struct queue_filter *filter, const struct queue_item *item)

@@ -276,6 +276,12 @@ struct error *queue_show(struct op *op, struct queue *queue, struct uuid id,
 
 /* ---- Changing ---- */
 
+static bool is_operators_hold(const struct walk *walk)
+{
+	return walk->action == QUEUE_HOLD && !walk->is_for_login &&
+	       uuid_is_nil(walk->filter->acting_tenant);
+}
+
 /* Changes *order as the action says. False if the action does not apply to this recipient. */
 static bool apply_action(const struct walk *walk, const struct queue_item *item,
 	enum queue_phase phase, enum queue_order *order)
@@ -290,7 +296,9 @@ static bool apply_action(const struct walk *walk, const struct queue_item *item,
 		return !is_held || walk->is_restore ||
 		       (item->control.is_restored == RESTORED && !walk->is_for_login &&
 			       !uuid_is_nil(walk->filter->submitter)) ||
-		       (item->control.is_for_login && !walk->is_for_login);
+		       (item->control.is_for_login && !walk->is_for_login) ||
+		       /* It also replaces a tenant's, which the tenant could end. */
+		       (!uuid_is_nil(item->control.held_by) && is_operators_hold(walk));
 	case QUEUE_RELEASE:
 		*order = ORDER_NONE;
 		return is_held;
@@ -307,7 +315,8 @@ static bool apply_action(const struct walk *walk, const struct queue_item *item,
 static bool selects_everything(const struct queue_filter *filter)
 {
 	return uuid_is_nil(filter->id) && uuid_is_nil(filter->submitter) && !filter->sender.len &&
-	       !filter->recipient.len && !filter->login.len && filter->phase == PHASE_ANY;
+	       !filter->recipient.len && !filter->login.len && !filter->domains.len &&
+	       filter->phase == PHASE_ANY;
 }
 
 static uint8_t restored_mark(
@@ -363,6 +372,29 @@ static uint64_t version_step(const struct walk *walk)
 	return steps[walk->action] - (uint64_t)walk->is_for_login;
 }
 
+/* A tenant must not probe where another tenant's address leads, so it names recipients only in
+ * groups that it owns. */
+static bool is_for_acting_tenant(const struct walk *walk, const struct queue_item *item)
+{
+	const struct uuid tenant = walk->filter->acting_tenant;
+	if (uuid_is_nil(tenant) || walk->action == QUEUE_HOLD)
+		return true;
+	return uuid_equal(item->control.held_by, tenant) &&
+	       (!walk->filter->recipient.len || uuid_equal(item->group.owner_tenant.id, tenant));
+}
+
+/* A tenant's hold does not become its own where somebody else has given an order. */
+static struct uuid next_holder(
+	const struct walk *walk, const struct queue_item *item, const struct queue_control *next)
+{
+	const struct queue_control *now = &item->control;
+	if (is_operators_hold(walk) || (next->order != ORDER_HOLD && !next->exceptions.len))
+		return (struct uuid){0};
+	const bool is_free = !now->is_restored && !now->exceptions.len &&
+			     (now->order == ORDER_NONE || now->is_for_login);
+	return walk->action == QUEUE_HOLD && is_free ? walk->filter->acting_tenant : now->held_by;
+}
+
 static struct error *give_order(struct walk *walk, struct queue_item *item)
 {
 	struct arena *arena = walk->orders.arena;
@@ -372,7 +404,10 @@ static struct error *give_order(struct walk *walk, struct queue_item *item)
 	if (walk->action == QUEUE_RELEASE && item->control.is_restored == RESTORED_AND_HELD &&
 		selects_everything(walk->filter))
 		return NULL;
+	if (!is_for_acting_tenant(walk, item))
+		return NULL;
 	size_t applied = plan_control(walk, item, &control);
+	control.held_by = next_holder(walk, item, &control);
 	control.is_for_login = walk->is_for_login && walk->action == QUEUE_HOLD &&
 			       item->control.order != ORDER_HOLD && !item->control.exceptions.len &&
 			       features_allow(FEATURE_LEVEL_2);
@@ -431,6 +466,9 @@ static struct error *wake_owners(struct op *op, struct queue *queue, enum queue_
 	uint32_t count;
 	if (!command.is_flush)
 		command.filter.phase = PHASE_ANY; /* the order has changed it */
+	/* A command must fit into the shard's row, and to look at more mail does no harm. */
+	if (filter->domains.len > COMMAND_DOMAINS_MAX)
+		command.filter.domains = SLICE_NONE;
 	struct slice encoded = command_encode(&op->arena, &command);
 	TRY(shards_read(op, queue->engine, &rows, &count));
 	for (uint32_t shard = 0; shard < count; shard++)
@@ -473,10 +511,7 @@ struct error *queue_hold_for_login(struct op *op, struct queue *queue, struct ac
 struct error *queue_reconsider(
 	struct op *op, struct queue *queue, struct uuid tenant, struct slice domains)
 {
-	/* A command must fit into the shard's row, and to flush more mail does no harm. */
-	const struct queue_filter filter = {
-		.domains = domains.len <= COMMAND_DOMAINS_MAX ? domains : SLICE_NONE,
-		.tenant = tenant};
+	const struct queue_filter filter = {.domains = domains, .tenant = tenant};
 	return wake_owners(op, queue, QUEUE_FLUSH, &filter);
 }
 

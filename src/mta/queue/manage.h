@@ -32,6 +32,10 @@ struct queue_filter {
 	 * that has no tenant ids. */
 	struct slice domains;
 	struct uuid tenant;
+	bool is_only_submitted; /* by that tenant's logins; not what it only forwards */
+	/* For queue_change; nil: the operator acts. A tenant's hold is recorded as its own, and its
+	 * other actions apply only to such holds. */
+	struct uuid acting_tenant;
 };
 
 /* Is an address of queued mail, with the tenant that was recorded for it, the filter's tenant's? */

@@ -27,7 +27,8 @@ void session_prepare_proxy(struct session *session, const struct proxy_terms *te
 /* For the rest of that step. NULL: the session is served here. */
 const struct proxy_terms *session_proxy(const struct session *session);
 
-/* Keeps the other server's reason for refusing this login. It is copied; "" forgets it. */
+/* Keeps the reason for refusing this login, such as the other server's. It is copied; "" forgets
+ * it. */
 void session_set_refusal(struct session *session, const char *reason);
 
 /* For the reply to a failed login: that reason, once, or else `usual`. */

@@ -73,6 +73,7 @@ holdfastctl_sources = james_sources + files(
   'users/ctl_james.c',
   'users/ctl_sieve.c',
   'users/ctl_sieve_trial.c',
+  'users/ctl_lifecycle_print.c',
   'users/ctl_tenant_commands.c',
   'users/ctl_undo.c',
   'users/ctl_user_sheet.c',

@@ -104,11 +104,11 @@ static void judge(struct round *round, struct op *op, const struct domain_record
 			SLICE_ARG(record->name), record->explanation);
 }
 
-static struct error *check_domain(struct round *round, struct slice name)
+static struct error *check_domain(struct round *round, const struct domain_info *domain)
 {
 	AUTO_OP(op, "dns watch");
 	struct domain_dns dns = round->model;
-	dns.domain = name;
+	dns.domain = domain->name;
 	if (round->watch->job.is_stopping)
 		return &periodic_not_due;
 	struct error *err = domain_dns_plan(&op, round->watch->options.signer, &dns);
@@ -116,6 +116,15 @@ static struct error *check_domain(struct round *round, struct slice name)
 		return err->kind == ERR_NOT_FOUND ? NULL : op_error_copy(round->op, err);
 	domain_dns_check(&op, round->watch->options.resolver, &dns);
 	/* The MX records come first, and have one result. */
+	if (domain->is_elsewhere) {
+		if (dns.records[0].status == RECORD_OK)
+			round->mx.first = arena_printf(&round->op->arena,
+				"the MX records of " SLICE_FMT
+				" lead here, but it is marked as hosted elsewhere; the provider "
+				"ends that with holdfastctl domain hosted " SLICE_FMT " here",
+				SLICE_ARG(domain->name), SLICE_ARG(domain->name));
+		return NULL;
+	}
 	for (size_t i = 0; i < dns.count; i++)
 		if (!i || dns.records[i].purpose != RECORD_MX)
 			judge(round, &op, &dns.records[i]);
@@ -128,13 +137,13 @@ static struct error *check_for_owner(struct round *round, const struct domain_in
 	const struct losses mx = round->mx, others = round->others;
 	if (domain->tenant.len)
 		round->mx = round->others = (struct losses){0};
-	if (!domain->is_elsewhere)
-		TRY(check_domain(round, domain->name));
+	if (!domain->is_elsewhere || domain->tenant.len)
+		TRY(check_domain(round, domain));
 	if (!domain->tenant.len)
 		return NULL;
 
 	tenant_note_dns_problem(round->watch->options.accounts, domain->name,
-		slice_from_cstr(round->mx.count ? round->mx.first : round->others.first));
+		slice_from_cstr(round->mx.first ? round->mx.first : round->others.first));
 	round->mx = mx;
 	round->others = others;
 	return NULL;

@@ -61,7 +61,11 @@ ROW(tenant_row, tenant,
 	COLUMN(tenant, domains, COLUMN_TEXT),
 	COLUMN(tenant, max_users, COLUMN_U64),
 	COLUMN(tenant, daily_recipients, COLUMN_U64),
-	COLUMN(tenant, is_suspended, COLUMN_U8));
+	COLUMN(tenant, is_suspended, COLUMN_U8),
+	COLUMN(tenant, cap_bytes, COLUMN_U64),
+	COLUMN(tenant, cap_count, COLUMN_U64),
+	COLUMN(tenant, route, COLUMN_TEXT),
+	COLUMN(tenant, administrators, COLUMN_BYTES));
 
 ROW(directory_row, directory,
 	COLUMN(directory, account_id, COLUMN_UUID));

@@ -91,6 +91,10 @@ struct tenant {
 	struct slice domains;
 	uint64_t max_users, daily_recipients; /* 0: unlimited */
 	uint8_t is_suspended;
+	/* From feature level 6 on. */
+	uint64_t cap_bytes, cap_count; /* on the quotas that it grants; 0: none */
+	struct slice route;            /* of its mail to other servers; empty: the routes decide */
+	struct slice administrators;   /* account ids, 16 bytes each */
 };
 
 extern const struct table tenant_table;

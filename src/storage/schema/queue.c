@@ -73,7 +73,8 @@ ROW(queue_control_row, queue_control,
 	COLUMN(queue_control, order, COLUMN_U8),
 	COLUMN(queue_control, is_restored, COLUMN_U8),
 	COLUMN(queue_control, exceptions, COLUMN_BYTES),
-	COLUMN(queue_control, is_for_login, COLUMN_U8));
+	COLUMN(queue_control, is_for_login, COLUMN_U8),
+	COLUMN(queue_control, held_by, COLUMN_UUID));
 
 ROW(queue_entry_row, queue_entry,
 	COLUMN(queue_entry, sender, COLUMN_BYTES),

@@ -126,6 +126,8 @@ struct queue_control {
 	/* Recipients with another order: for each, the address as a slice and one byte. */
 	struct slice exceptions;
 	uint8_t is_for_login; /* it is held only because its submitter is disabled */
+	struct uuid held_by;  /* the tenant whose hold it is, and which may end it; from feature
+				 level 6 */
 };
 
 extern const struct table queue_mail_table;

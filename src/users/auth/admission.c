@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "net/session/session.h"
 #include "users/directory/tenants.h"
+#include "net/session/proxy.h"
 
 #define LOGGED_NAME_MAX 320
 
@@ -50,10 +51,15 @@ struct error *admit_identity(struct op *op, const struct sasl_terms *terms,
 	else if (terms->backend->accounts)
 		TRY(delegation_authorize(op, terms->backend, actor, other, &user, &right));
 	bool is_allowed = true;
-	if (right != ACTS_NOT && terms->session)
-		TRY(login_policy_allows(op, terms->backend,
-			login_facts_of(terms->session, actor, &user), &is_allowed));
+	const char *reason = NULL;
+	if (right != ACTS_NOT && terms->session) {
+		struct login_facts facts = login_facts_of(terms->session, actor, &user);
+		facts.ret_reason = &reason;
+		TRY(login_policy_allows(op, terms->backend, facts, &is_allowed));
+	}
 	if (!is_allowed) {
+		if (reason)
+			session_set_refusal(terms->session, reason);
 		*ret_outcome = SASL_WRONG;
 		return NULL;
 	}

@@ -34,6 +34,9 @@ static struct error *check_tenant(struct op *op, const struct auth_backend *back
 	if (is_suspended)
 		log_info(op, "login-suspended", FIELD_SLICE("user", login),
 			FIELD_TEXT("peer", facts->client));
+	if (is_suspended && facts->ret_reason)
+		*facts->ret_reason =
+			"Mail service is suspended for your organisation; ask its administrator";
 	*ret_allows = !is_suspended;
 	return NULL;
 }
@@ -50,7 +53,7 @@ struct error *login_policy_allows(struct op *op, const struct auth_backend *back
 			FIELD_TEXT("peer", facts.client));
 		return NULL;
 	}
-	/* The console is the operator's, and must work while the store does not. */
+	/* The console must work while the store does not, and shows a tenant its suspension. */
 	if (facts.protocol != LOGIN_BY_CONSOLE)
 		TRY(check_tenant(op, backend, &facts, ret_allows));
 	if (!*ret_allows || !backend->ask_rules)

@@ -27,9 +27,13 @@ struct login_facts {
 	bool is_tls;
 	const struct auth_identity *actor; /* whose credential it is */
 	const struct auth_identity *user;  /* whose account is opened; NULL: the actor's */
+	/* May be NULL. It is set if a user who has the right credential should be told why the
+	 * login is refused. */
+	const char **ret_reason;
 };
 
-/* Both the actor and the user must be allowed. Treat a refusal like a wrong password. */
+/* Both the actor and the user must be allowed. Treat a refusal like a wrong password, apart from
+ * its text. */
 MUST_CHECK struct error *login_policy_allows(struct op *op, const struct auth_backend *backend,
 	struct login_facts facts, bool *ret_allows);
 

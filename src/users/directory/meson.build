@@ -31,6 +31,7 @@ sources += files(
   'resolve.c',
   'srs.c',
   'targets.c',
+  'tenant_links.c',
   'tenant_records.c',
   'tenants.c',
   'unknown.c',

@@ -4,6 +4,7 @@
 
 #include "users/directory/account_private.h"
 #include "storage/schema/quota_policy.h"
+#include "users/directory/tenants.h"
 
 #define SERVER SLICE("*")
 
@@ -91,6 +92,11 @@ struct quota_limits quota_in_force(
 		limits.count < QUOTA_UNLIMITED ? limits.count : 0};
 }
 
+static uint64_t lower_cap(uint64_t a, uint64_t b)
+{
+	return a && b ? MIN_OF(a, b) : MAX_OF(a, b);
+}
+
 static bool fits_cap(uint64_t *inout_limit, uint64_t inherited, uint64_t cap)
 {
 	if (cap && !*inout_limit && (!inherited || inherited > cap))
@@ -107,6 +113,12 @@ struct error *quota_cap_apply(struct op *op, struct accounts *accounts, struct s
 	TRY(address_normalise(op, accounts, address, &parsed));
 	TRY(domain_get(op, accounts, parsed.domain, &domain));
 	TRY(quota_cap_get(op, accounts, domain.name, &cap));
+	struct tenant tenant = {0};
+	if (domain.tenant.len)
+		TRY(tenant_read(op, accounts, domain.tenant, &tenant));
+	cap = (struct quota_limits){
+		lower_cap(cap.bytes, tenant.cap_bytes), lower_cap(cap.count, tenant.cap_count)};
+
 	struct quota_limits inherited =
 		quota_inherit(accounts, (struct quota_limits){0}, domain.quota);
 	if (!fits_cap(&inout_limits->bytes, inherited.bytes, cap.bytes))

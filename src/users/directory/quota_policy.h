@@ -26,7 +26,7 @@ MUST_CHECK struct error *quota_cap_get(struct op *op, struct accounts *accounts,
 MUST_CHECK struct error *quota_cap_set(
 	struct op *op, struct accounts *accounts, struct slice domain, struct quota_limits cap);
 
-/* For limits that a domain administrator gives to a user. ERR_DENIED: one is above the cap. A 0
- * that would inherit more than the cap becomes the cap. */
+/* For limits that a domain administrator gives to a user. ERR_DENIED: one is above the cap of the
+ * domain or of its tenant. A 0 that would inherit more than the cap becomes the cap. */
 MUST_CHECK struct error *quota_cap_apply(struct op *op, struct accounts *accounts,
 	struct slice address, struct quota_limits *inout_limits);

@@ -350,6 +350,14 @@ const struct setting account_settings[] = {
 		.help = "The user or alias that gets the mail for root, and for the postmaster of "
 			"a domain that has none. Empty gives root's mail to the postmaster of the "
 			"oldest domain."},
+	{.name = "accounts.guard_take_over",
+		.type = SETTING_BOOL,
+		.target = &account_config.guards_take_over,
+		.default_value = "no",
+		.level_6_default = "yes",
+		.help = "holdfastctl tenant add needs --take-over for the server's name, the "
+			"domain of server.operator, and a domain that has users. Otherwise it only "
+			"warns."},
 	{.name = "accounts.quota_admin",
 		.type = SETTING_TEXT,
 		.target = &account_config.quota_admin,

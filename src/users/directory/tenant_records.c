@@ -7,12 +7,16 @@
 
 #define TENANT_NAME_MAX 64
 #define DOMAINS_MAX 1000
+#define ADMINISTRATORS_MAX 100
 
 struct edit {
 	struct slice tenant, domain;
 	bool adds; /* the domain; otherwise it is taken out */
 	bool creates, removes;
 	struct tenant_terms terms;
+	struct account_id administrator; /* nil: none changes */
+	bool appoints;                   /* otherwise the administrator is dismissed */
+	struct accounts *accounts;
 };
 
 static struct error *no_tenant(struct op *op, struct slice tenant)
@@ -69,6 +73,74 @@ static struct error *edit_domains(struct op *op, struct tenant *tenant, const st
 	return NULL;
 }
 
+/* ---- Administrators ---- */
+
+static bool next_administrator(struct slice *list, struct account_id *ret_account)
+{
+	const bool has_one =
+		uuid_from_slice(slice_range(*list, 0, sizeof(struct uuid)), &ret_account->uuid);
+	*list = slice_from(*list, sizeof(struct uuid));
+	return has_one;
+}
+
+bool tenant_has_administrator(const struct tenant *row, struct account_id account)
+{
+	struct account_id one;
+	for (struct slice rest = row->administrators; next_administrator(&rest, &one);)
+		if (ID_EQUAL(one, account))
+			return true;
+	return false;
+}
+
+/* Empty if the user has been removed, or is in none of these domains. */
+static struct error *find_administrator(struct op *op, struct accounts *accounts,
+	struct slice domains, struct account_id account, struct slice *ret_address)
+{
+	struct error *err = account_address(op, accounts, account, ret_address);
+	if (err || !domain_set_has(domains, *ret_address))
+		*ret_address = SLICE_NONE;
+	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
+}
+
+struct error *tenant_administrators(struct op *op, struct accounts *accounts,
+	const struct tenant *row, struct slice **ret_addresses, size_t *ret_count)
+{
+	struct slice *addresses = NULL, address;
+	struct account_id one;
+	size_t count = 0;
+	for (struct slice rest = row->administrators; next_administrator(&rest, &one);) {
+		TRY(find_administrator(op, accounts, row->domains, one, &address));
+		if (address.len)
+			*ARENA_PUSH(&op->arena, addresses, count) = address;
+	}
+	*ret_addresses = addresses;
+	*ret_count = count;
+	return NULL;
+}
+
+/* It also drops those who have left the tenant. */
+static struct error *edit_administrators(
+	struct op *op, struct tenant *tenant, const struct edit *edit)
+{
+	struct buf list = buf_in(&op->arena);
+	struct account_id one;
+	for (struct slice address; next_administrator(&tenant->administrators, &one);) {
+		TRY(find_administrator(op, edit->accounts, tenant->domains, one, &address));
+		if (address.len && !ID_EQUAL(one, edit->administrator))
+			buf_append(&list, ID_SLICE(one));
+	}
+
+	if (edit->appoints && list.len >= ADMINISTRATORS_MAX * sizeof(struct uuid))
+		return op_fail(
+			op, ERR_LIMIT, "a tenant can have %d administrators", ADMINISTRATORS_MAX);
+	if (edit->appoints)
+		buf_append(&list, ID_SLICE(edit->administrator));
+	tenant->administrators = buf_as_slice(&list);
+	return NULL;
+}
+
+/* ---- Changing the record ---- */
+
 static struct error *edit_tenant(struct op *op, void *row, bool found, void *context)
 {
 	const struct edit *edit = context;
@@ -90,6 +162,14 @@ static struct error *edit_tenant(struct op *op, void *row, bool found, void *con
 		tenant->daily_recipients = *edit->terms.daily_recipients;
 	if (edit->terms.is_suspended)
 		tenant->is_suspended = *edit->terms.is_suspended;
+	if (edit->terms.cap_bytes)
+		tenant->cap_bytes = *edit->terms.cap_bytes;
+	if (edit->terms.cap_count)
+		tenant->cap_count = *edit->terms.cap_count;
+	if (edit->terms.route)
+		tenant->route = *edit->terms.route;
+	if (!ID_IS_NIL(edit->administrator))
+		TRY(edit_administrators(op, tenant, edit));
 	return edit->domain.len ? edit_domains(op, tenant, edit) : NULL;
 }
 
@@ -128,7 +208,7 @@ struct error *tenant_create(struct op *op, struct accounts *accounts, struct sli
 	return change(op, accounts, (struct edit){tenant, .creates = true});
 }
 
-struct error *tenant_delete(struct op *op, struct accounts *accounts, struct slice tenant)
+static struct error *delete_record(struct op *op, struct accounts *accounts, struct slice tenant)
 {
 	struct tenant stored, exact;
 	TRY(tenant_read(op, accounts, tenant, &stored));
@@ -137,14 +217,46 @@ struct error *tenant_delete(struct op *op, struct accounts *accounts, struct sli
 		if (!domain_set_has(exact.domains, name))
 			TRY(change(op, accounts, (struct edit){tenant, name}));
 
-	TRY(change(op, accounts, (struct edit){tenant, .removes = true}));
-	return directory_list_name(
-		op, accounts, DIRECTORY_TENANT, tenant, (struct account_id){0}, false);
+	return change(op, accounts, (struct edit){tenant, .removes = true});
+}
+
+struct error *tenant_delete(struct op *op, struct accounts *accounts, struct slice tenant)
+{
+	struct error *err = delete_record(op, accounts, tenant);
+	if (!err || err->kind == ERR_NOT_FOUND)
+		TRY(directory_list_name(
+			op, accounts, DIRECTORY_TENANT, tenant, (struct account_id){0}, false));
+	return err;
+}
+
+static struct error *require_terms(struct op *op)
+{
+	if (features_allow(FEATURE_TENANT_TERMS))
+		return NULL;
+	return op_fail(op, ERR_INVALID,
+		"a tenant's quota cap, route and administrators require feature level 6; upgrade "
+		"every node");
+}
+
+struct error *tenant_set_administrator(struct op *op, struct accounts *accounts,
+	struct slice tenant, const struct user_info *user, bool is_one)
+{
+	struct tenant row;
+	TRY(require_terms(op));
+	TRY(tenant_get(op, accounts, tenant, &row));
+	if (!domain_set_has(row.domains, user->address))
+		return op_fail(op, ERR_INVALID, SLICE_FMT " is not a user of the tenant",
+			SLICE_ARG(user->address));
+	return change(op, accounts,
+		(struct edit){tenant, .administrator = user->account, .appoints = is_one,
+			.accounts = accounts});
 }
 
 struct error *tenant_set_terms(
 	struct op *op, struct accounts *accounts, struct slice tenant, struct tenant_terms terms)
 {
+	if (terms.cap_bytes || terms.cap_count || terms.route)
+		TRY(require_terms(op));
 	return change(op, accounts, (struct edit){tenant, .terms = terms});
 }
 
@@ -191,6 +303,14 @@ struct error *tenant_release_domain(
 	struct op *op, struct accounts *accounts, struct slice tenant, struct slice domain)
 {
 	struct edit edit = {tenant, domain};
-	TRY(domain_change(op, accounts, domain, assign_domain, &edit, &(struct domain){0}));
+	struct error *err =
+		domain_change(op, accounts, domain, assign_domain, &edit, &(struct domain){0});
+	if (err && err->kind == ERR_NOT_FOUND) {
+		/* An interrupted release has left only the name in the tenant's list. */
+		struct tenant stored;
+		TRY(tenant_read(op, accounts, tenant, &stored));
+		err = domain_set_has(stored.domains, domain) ? NULL : err;
+	}
+	TRY(err);
 	return change(op, accounts, edit);
 }

@@ -57,6 +57,15 @@ static struct error *read_tenant_cached(
 	return NULL;
 }
 
+struct error *tenant_terms_of(
+	struct op *op, struct accounts *accounts, struct slice name, struct tenant *ret_row)
+{
+	struct slice tenant = SLICE_NONE;
+	*ret_row = (struct tenant){0};
+	TRY(tenant_of(op, accounts, name, &tenant));
+	return tenant.len ? read_tenant_cached(op, accounts, tenant, ret_row) : NULL;
+}
+
 struct error *tenant_ref_of(
 	struct op *op, struct accounts *accounts, struct slice name, struct tenant_ref *ret_ref)
 {

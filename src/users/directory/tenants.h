@@ -11,6 +11,9 @@
 #include "users/directory/account.h"
 #include "storage/schema/tenant_ref.h"
 
+/* A tenant's quota cap, route and administrators. Older nodes would drop them from its record. */
+#define FEATURE_TENANT_TERMS FEATURE_LEVEL_6
+
 /* ---- Who belongs to whom ---- */
 
 /* Empty also for a name that is not ours. */
@@ -19,6 +22,9 @@ MUST_CHECK struct error *tenant_of(
 /* The tenant's key in the pools of base/fair_share.h. If it cannot be read, the work counts as the
  * operator's, because sharing must not stop mail or logins. */
 uint64_t tenant_share_key(struct op *op, struct accounts *accounts, struct slice name);
+/* The cached record of the tenant of `name`, without its domains. Zeroed if there is none. */
+MUST_CHECK struct error *tenant_terms_of(
+	struct op *op, struct accounts *accounts, struct slice name, struct tenant *ret_row);
 /* What a record stores about the present owner of `name`. It is zeroed for a name that is not ours,
  * and below FEATURE_TENANT_IDS. */
 MUST_CHECK struct error *tenant_ref_of(
@@ -73,7 +79,8 @@ MUST_CHECK struct error *tenant_count_users(struct op *op, struct accounts *acco
 /* Succeeds also if the tenant exists. */
 MUST_CHECK struct error *tenant_create(
 	struct op *op, struct accounts *accounts, struct slice tenant);
-/* ERR_INVALID while it has domains. */
+/* ERR_INVALID while it has domains. Repeating it finishes it, even if that ends in ERR_NOT_FOUND.
+ */
 MUST_CHECK struct error *tenant_delete(
 	struct op *op, struct accounts *accounts, struct slice tenant);
 /* The domain is normalised. ERR_EXISTS: it is another tenant's. */
@@ -89,9 +96,21 @@ MUST_CHECK struct error *tenant_release_domain(
 struct tenant_terms {
 	const uint64_t *max_users, *daily_recipients;
 	const bool *is_suspended;
+	/* These need FEATURE_TENANT_TERMS. */
+	const uint64_t *cap_bytes, *cap_count;
+	const struct slice *route;
 };
 MUST_CHECK struct error *tenant_set_terms(
 	struct op *op, struct accounts *accounts, struct slice tenant, struct tenant_terms terms);
+
+/* Lets a user of the tenant sign in to the console for it, or ends that. The right belongs to the
+ * account, and holds only while the user's domain is the tenant's. */
+MUST_CHECK struct error *tenant_set_administrator(struct op *op, struct accounts *accounts,
+	struct slice tenant, const struct user_info *user, bool is_one);
+bool tenant_has_administrator(const struct tenant *row, struct account_id account);
+/* The addresses of those who have the right now. `row` is from tenant_get. */
+MUST_CHECK struct error *tenant_administrators(struct op *op, struct accounts *accounts,
+	const struct tenant *row, struct slice **ret_addresses, size_t *ret_count);
 
 MUST_CHECK struct error *domain_set_elsewhere(
 	struct op *op, struct accounts *accounts, struct slice domain, bool is_elsewhere);

@@ -47,7 +47,7 @@ def test_a_token_follows_the_domains_of_its_tenant(provider, shop, firm):
         provider.ctl("tenant", "release", shop.name, domain)
     assert shop.do("GET", "/v1/users")["users"] == [] and shop.ask("GET", "/v1/tokens")[0] == 403
     provider.ctl("tenant", "remove", shop.name)
-    provider.ctl("tenant", "add", shop.name, second)
+    provider.ctl("tenant", "add", shop.name, second, "--take-over")
     assert shop.ask("GET", "/v1/users")[0] == 401
 
 
@@ -146,7 +146,7 @@ def test_a_suspended_tenant_receives_but_its_mail_is_held(provider, shop, firm):
     assert not held.keys() & received(provider)
 
     # The manual's selection of spam leaves out the mail of strangers.
-    own = provider.ctl("queue", "list", "--login", shop.domain, "--sender", shop.domain).stdout
+    own = provider.ctl("queue", "list", "--submitted-by", shop.name).stdout
     assert {address for address in held if address in own} == {waiting, kept}
 
     provider.ctl("tenant", "resume", shop.name)

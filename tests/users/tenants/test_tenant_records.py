@@ -43,7 +43,7 @@ def until_logged(server, recipient, outcome):
 
 def hand_over(server, old, new):
     server.ctl("tenant", "release", old.name, old.domain)
-    server.ctl("tenant", "add", new.name, old.domain)
+    server.ctl("tenant", "add", new.name, old.domain, "--take-over")
 
 
 def remove_domain(server, customer):

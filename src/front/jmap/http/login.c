@@ -97,10 +97,11 @@ static void admit(struct op *op, struct exchange *exchange, const struct auth_id
 
 /* A ticket is a minute old at most, and its client passed the policy to get it. */
 static struct error *apply_policy(struct op *op, const struct exchange *exchange,
-	const struct auth_identity *identity, enum password_verdict *inout_verdict)
+	const struct auth_identity *identity, enum password_verdict *inout_verdict,
+	const char **ret_reason)
 {
-	const struct login_facts facts = {
-		LOGIN_BY_JMAP, exchange->peer.text, exchange->is_tls, identity};
+	const struct login_facts facts = {LOGIN_BY_JMAP, exchange->peer.text, exchange->is_tls,
+		identity, .ret_reason = ret_reason};
 	bool is_allowed = true;
 	if (*inout_verdict == PASSWORD_RIGHT && exchange->credentials.kind != CREDENTIALS_TICKET)
 		TRY(login_policy_allows(op, exchange->server->auth, facts, &is_allowed));
@@ -114,10 +115,11 @@ enum login_outcome exchange_log_in(struct exchange *exchange, bool may_hash)
 	AUTO_OP(op, "jmap login");
 	struct auth_identity identity;
 	enum password_verdict verdict = PASSWORD_WRONG;
+	const char *reason = "authentication failed";
 	op.deadline_ns = command_deadline_ns();
 	struct error *err = verify(&op, exchange, may_hash, &identity, &verdict);
 	if (!err)
-		err = apply_policy(&op, exchange, &identity, &verdict);
+		err = apply_policy(&op, exchange, &identity, &verdict, &reason);
 	if (err)
 		exchange_fail(&op, exchange, err);
 	else if (verdict == PASSWORD_RIGHT)
@@ -130,6 +132,6 @@ enum login_outcome exchange_log_in(struct exchange *exchange, bool may_hash)
 		return LOGIN_DONE;
 	if (verdict == PASSWORD_NEEDS_HASH)
 		return LOGIN_NEEDS_HASH;
-	challenge(exchange, "authentication failed");
+	challenge(exchange, reason);
 	return LOGIN_WRONG;
 }

@@ -3,6 +3,7 @@
 #include "base/text_file.h"
 #include "format/text/encoding.h"
 #include "programs/holdfastctl/ctl_run.h"
+#include "programs/holdfastctl/users/ctl_lifecycle_print.h"
 
 /* The alias is shown as it is now, because it may lead to nobody yet. */
 static int set_alias(struct ctl *ctl)
@@ -74,7 +75,7 @@ const struct ctl_command ctl_address_commands[] = {
 		"example.org here", .done = "The domain $1 is hosted $2."},
 	{"domain", "remove", "DOMAIN", {"DELETE /v1/domains/{domain}"},
 		"Stops accepting mail for a domain.",
-		"example.org", .done = "Removed the domain $1."},
+		"example.org", .print = ctl_print_ended_links, .done = "Removed the domain $1."},
 	{"domain", "sending-limit", "DOMAIN", {"GET /v1/domains/{domain}/sending-limit"},
 		"Shows how many recipients each user of a domain may send to in a day.",
 		"example.org"},

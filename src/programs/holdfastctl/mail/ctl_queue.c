@@ -57,7 +57,7 @@ static int change_mail(struct ctl *ctl)
 #define FILTERS                                                              \
 	"[--sender ADDRESS|DOMAIN{sender}] [--login ADDRESS|DOMAIN{login}] " \
 	"[--recipient ADDRESS|DOMAIN{recipient}] [--state STATE{state}] "    \
-	"[--older-than AGE{older_than_s}]"
+	"[--older-than AGE{older_than_s}] [--submitted-by TENANT{submitted_by}]"
 
 /* clang-format off */
 const struct ctl_command ctl_queue_commands[] = {

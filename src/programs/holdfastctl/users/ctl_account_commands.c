@@ -7,6 +7,7 @@
 #include "programs/holdfastctl/ctl_password.h"
 #include "programs/holdfastctl/ctl_qr_code.h"
 #include "programs/holdfastctl/ctl_run.h"
+#include "programs/holdfastctl/users/ctl_lifecycle_print.h"
 
 static int add_password(struct ctl *ctl)
 {
@@ -32,14 +33,6 @@ static int choose_new_mail(struct ctl *ctl)
 	json_object_set_new(
 		ctl->body, "new_mail", json_string(ctl_has(ctl, "--refuse") ? "refuse" : choice));
 	return EXIT_SUCCESS;
-}
-
-static void print_steps(json_t *answer)
-{
-	const json_t *steps = json_object_get(answer, "steps");
-	for (size_t i = 0; i < json_array_size(steps); i++)
-		printf("- %s\n", json_string_value(json_array_get(steps, i)));
-	puts(json_is_true(json_object_get(answer, "done")) ? "Done." : "Nothing was changed.");
 }
 
 static void print_summary(json_t *answer)
@@ -150,10 +143,10 @@ const struct ctl_command ctl_account_commands[] = {
 		{"POST /v1/users/{address}/leave"},
 		"Ends a user's access, and lists the steps. New mail stays in the mailbox unless it is forwarded or refused. --share-with gives a colleague all folders.",
 		"alice@example.org --forward bob@example.org --share-with bob@example.org --dry-run",
-		.defaults = CTL_JSON({"preview": false}), .prepare = choose_new_mail, .print = print_steps},
+		.defaults = CTL_JSON({"preview": false}), .prepare = choose_new_mail, .print = ctl_print_steps},
 	{"user", "lockdown", "ADDRESS [--keep-shares{keep_shares}] [--dry-run{preview}]", {"POST /v1/users/{address}/lockdown"},
 		"After a stolen password: disables the user, ends every way in, holds the queued mail, and stops forwards and scripts. It lists the steps. --keep-shares leaves the ACLs of the user's folders.",
-		"alice@example.org --dry-run", .print = print_steps},
+		"alice@example.org --dry-run", .print = ctl_print_steps},
 	{"user", "confirm-rights", "ADDRESS", {"POST /v1/users/{address}/confirm-rights"},
 		"Lets admin.users and auth.administrators apply to a user whose address had another owner before.",
 		"alice@example.org", .done = "$1 now has the rights that the settings give this address."},
