@@ -63,7 +63,7 @@ class Run:
     """The neighbour and the waiting tenant use the same node, which is the worse case."""
 
     def __init__(self, servers: list[Server], receiver: Peer, tenants: int) -> None:
-        self.servers, self.node, self.receiver, self.tenants = servers, servers[0], receiver, tenants
+        self.servers, self.node, self.receiver, self.tenants = (servers, servers[0], receiver, tenants)
         in_parallel(self.add_tenant, tenants)
         self.loud, self.quiet = (Customer(self.node, name).join() for name in ("loud", "quiet"))
         self.node.deliver(message(), self.quiet.boss)
@@ -102,7 +102,7 @@ class Run:
         print("  The mail log still records other senders.")
 
     def refusals(self) -> None:
-        risky, far, receiver = Customer(self.node, "shop", "risky.test").join(), outsider(), self.receiver
+        risky, far, receiver = (Customer(self.node, "shop", "risky.test").join(), outsider(), self.receiver)
         receiver.script["GREETING"] = lambda _: receiver.clients[-1] == RISKY_SOURCE and "554 5.7.1 Listed"
         submit(self.node, risky.boss, *[far] * 40)
         until(lambda: all(row["attempts"] for row in risky.queued()), PATIENCE_S, 1)
@@ -113,6 +113,15 @@ class Run:
         submit(self.node, self.loud.boss, *[far] * 40)
         report("A 421 for one sender: mail to that receiver", self.one_mail(far))
         receiver.script.clear()
+
+    def hanging_receivers(self) -> None:
+        gate, neighbours = (threading.Event(), [Customer(self.node, "stale").join() for _ in range(3)])
+        self.receiver.script["MAIL"] = lambda line: gate.wait(PATIENCE_S) and None if "@stale" in line else None
+        for neighbour in neighbours:
+            submit(self.node, neighbour.boss, *(outsider() for _ in range(120)))
+        report("Three neighbours with 120 mails that hang: another mail", self.one_mail(outsider()))
+        gate.set()
+        self.receiver.script.clear()
 
     def searches(self) -> None:
         in_parallel(lambda _: self.node.deliver(message(body=BODY), self.loud.clerk), self.scaled(200))
@@ -188,8 +197,10 @@ def main() -> None:
             node.restart()
             run = Run(set_up.servers, receiver, tenants)
             print(f"{tenants} tenants with {USERS_EACH} users and aliases each. The target is {TARGET_S} s.")
-            for step in run.console, run.searches, run.slow_script, run.newsletter, run.refusals, run.certificates:
+            for step in (run.console, run.searches, run.slow_script, run.newsletter, run.refusals):
                 step()
+            run.hanging_receivers()
+            run.certificates()
 
 
 if __name__ == "__main__":

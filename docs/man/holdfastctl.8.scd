@@ -101,11 +101,11 @@ or with *--json*, it prints all fields of the task instead.
 *tenant show* NAME
 	Shows one tenant.
 
-*tenant add* NAME DOMAIN... [--elsewhere]
-	Creates a tenant, or gives further domains to one. Missing domains are added. --elsewhere marks them as hosted elsewhere.
+*tenant add* NAME DOMAIN... [--elsewhere] [--take-over]
+	Creates a tenant, or gives further domains to one. Missing domains are added. --elsewhere marks them as hosted elsewhere. The server's name, the domain of server.operator and a domain with users need --take-over.
 
-*tenant limit* NAME [--users N] [--recipients RECIPIENTS]
-	Limits a tenant's users, and its outside recipients a day. 0 means unlimited.
+*tenant limit* NAME [--users N] [--recipients RECIPIENTS] [--quota-cap BYTES] [--message-cap MESSAGES] [--route ROUTE]
+	Limits a tenant's users, its outside recipients a day, and the quotas that it may grant; 0 means unlimited. --route sends its mail by that route; '' ends that.
 
 *tenant suspend* NAME
 	Stops a tenant's logins, and holds its queued and forwarded mail. Its incoming mail still arrives.
@@ -114,10 +114,19 @@ or with *--json*, it prints all fields of the task instead.
 	Ends a suspension, and sends the mail that it has held.
 
 *tenant release* NAME DOMAIN
-	Gives a domain, with its users, back to the operator, and revokes the domain's tokens.
+	Gives a domain, with its users, back to the operator, and revokes the domain's tokens. It ends the domain's links with the tenant's other domains, and prints how to recreate each.
 
 *tenant remove* NAME
 	Removes a tenant that has no domains, and revokes its tokens.
+
+*tenant remove* NAME --everything [--dry-run]
+	Removes a tenant with its users, their mail, its aliases and its domains, and lists the steps. It refuses while a legal hold covers any of them.
+
+*tenant add-admin* NAME ADDRESS
+	Lets a user of the tenant sign in to the console with their password and a code, and manage the tenant there.
+
+*tenant remove-admin* NAME ADDRESS
+	Ends a user's right to administer the tenant.
 
 *user list* [DOMAIN]
 	Lists users and their own quotas.
@@ -488,25 +497,25 @@ or with *--json*, it prints all fields of the task instead.
 *find-mail* [--sender TEXT] [--recipient TEXT] [--subject TEXT] [--since TIME] [--until TIME|--older-than TIME] [--domain DOMAIN]
 	Searches the mail log of the last 30 days, newest first, and says what happened for each recipient. Each TEXT may be a part, in any case.
 
-*queue list* [--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
+*queue list* [--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE] [--submitted-by TENANT]
 	Lists each recipient that queued mail has yet to reach, with the last reply and the next attempt. STATE is new, deferred, held, scheduled or damaged.
 
 *queue show* ID
 	Shows every recipient of one queued mail.
 
-*queue flush* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
+*queue flush* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE] [--submitted-by TENANT]
 	Attempts the mail now, unless it is held or scheduled.
 
-*queue hold* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
+*queue hold* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE] [--submitted-by TENANT]
 	Keeps the mail in the queue, without expiry, until it is released.
 
-*queue release* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
+*queue release* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE] [--submitted-by TENANT]
 	Ends the hold and attempts the mail. It does not override outbound.hold.
 
-*queue delete* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
+*queue delete* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE] [--submitted-by TENANT]
 	Deletes the mail without telling the sender. With --recipient, the message's other recipients are kept.
 
-*queue bounce* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
+*queue bounce* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE] [--submitted-by TENANT]
 	Returns the mail to its sender.
 
 *repository list*
@@ -752,10 +761,10 @@ or with *--json*, it prints all fields of the task instead.
 *restore* FOLDER DIRECTORY [BACKUP] [--keep-uidvalidity]
 	Does the same with a checkpoint backup from FOLDER, into an empty DIRECTORY.
 
-*restore-account* ADDRESS [--run N] [--folder PATH] [--to ADDRESS] [--into PATH] [--scripts]
-	Copies the user's mail that is missing or damaged on the running server out of a run (by default the newest). A removed user is created again, disabled. --scripts adds the Sieve scripts, inactive.
+*restore-account* ADDRESS [--run N] [--folder PATH] [--to ADDRESS] [--into PATH] [--scripts] [--other-tenant]
+	Copies the user's mail that is missing or damaged on the running server out of a run (by default the newest). A removed user is created again, disabled. --scripts adds the Sieve scripts, inactive. --other-tenant lets the mail go to another tenant than it had.
 
-*restore-account* FOLDER ADDRESS [BACKUP] [--folder PATH] [--to ADDRESS] [--into PATH] [--scripts] [--scratch DIRECTORY]
+*restore-account* FOLDER ADDRESS [BACKUP] [--folder PATH] [--to ADDRESS] [--into PATH] [--scripts] [--other-tenant] [--scratch DIRECTORY]
 	Does the same with a checkpoint backup, which it first unpacks below --scratch (/var/tmp).
 
 *checkpoint list*

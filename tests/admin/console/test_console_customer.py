@@ -58,7 +58,9 @@ def test_a_customer_signs_in_sees_its_suspension_and_is_offered_only_what_works(
         page.open(place)
         assert page.texts("main .problem:not(:empty)") == page.texts("#suspended") != [], place
     page.look("customer")
-    assert "403" not in json.dumps([entry["message"].partition("status of")[2] for entry in page.browser.get_log("browser")])
+    assert "403" not in json.dumps(
+        [entry["message"].partition("status of")[2] for entry in page.browser.get_log("browser")]
+    )
 
     # The other tests of this server expect no tenant and an empty queue.
     site.ctl("queue", "delete", "--submitted-by", "books")

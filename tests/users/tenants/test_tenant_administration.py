@@ -86,7 +86,7 @@ def test_the_guides_rule_admits_only_customers_from_outside(tmp_path):
 @pytest.mark.alarms
 def test_the_new_terms_wait_for_feature_level_6(server):
     server.ctl("tenant", "add", "shop", "example.org", "--take-over")
-    for command in ("add-admin", "shop", "alice@example.org"), ("limit", "shop", "--quota-cap", "1G"):
+    for command in (("add-admin", "shop", "alice@example.org"), ("limit", "shop", "--quota-cap", "1G")):
         assert "feature level 6" in server.ctl("tenant", *command, check=False).stderr
 
 
@@ -141,7 +141,9 @@ def test_a_suspension_is_told_to_those_who_have_the_password(provider, shop):
             with pytest.raises((imaplib.IMAP4.error, smtplib.SMTPException)) as refusal:
                 log_in(shop.boss, password)
             said.append(str(refusal.value))
-        said.append(str(fetch(provider, "GET", "/jmap/session", headers={"Authorization": basic(shop.boss, password)}).body))
+        said.append(
+            str(fetch(provider, "GET", "/jmap/session", headers={"Authorization": basic(shop.boss, password)}).body)
+        )
         return ["suspended" in text for text in said]
 
     provider.ctl("tenant", "suspend", shop.name)
@@ -156,7 +158,10 @@ def test_a_quota_cap_binds_every_domain_and_a_rename(provider, shop):
     provider.ctl("tenant", "limit", shop.name, "--quota-cap", "5G")
     provider.ctl("quota", "cap", shop.domain, "2G", "0")
     provider.ctl("tenant", "add", shop.name, second := f"second.{shop.domain}")
-    assert shop.do("POST", "/v1/users", {"address": (kim := f"kim@{second}"), "password": PASSWORD})["quota"]["bytes"] == 5 * GIB
+    assert (
+        shop.do("POST", "/v1/users", {"address": (kim := f"kim@{second}"), "password": PASSWORD})["quota"]["bytes"]
+        == 5 * GIB
+    )
     assert [grant(kim, 6 * GIB), grant(kim, 4 * GIB), grant(shop.boss, 4 * GIB)] == [403, 204, 403]
     assert shop.ask("POST", f"/v1/users/{kim}/rename", {"to": shop.at("kim")})[0] == 403
 
@@ -173,7 +178,9 @@ def test_a_route_binds_every_domain_and_the_forwards(provider, shop):
         return sources[far]
 
     sources = {}
-    provider.receiver.script["RCPT"] = lambda line: sources.update({re.search("<(.*?)>", line)[1]: provider.receiver.clients[-1]})
+    provider.receiver.script["RCPT"] = lambda line: sources.update(
+        {re.search("<(.*?)>", line)[1]: provider.receiver.clients[-1]}
+    )
     assert source_of(lambda far: send(provider, shop.boss, far)) != RISKY_SOURCE
     assert "no route" in provider.ctl("tenant", "limit", shop.name, "--route", "nowhere", check=False).stderr
     provider.ctl("tenant", "limit", shop.name, "--route", "risky")

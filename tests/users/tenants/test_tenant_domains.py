@@ -18,7 +18,11 @@ def refusal(server, *command):
 
 def test_the_providers_own_domains_need_an_option(provider):
     used = Customer(provider, "used")
-    for domain, reason in ("MAIL.example.org", "server's name"), ("example.org", "server.operator"), (used.domain, "users"):
+    for domain, reason in (
+        ("MAIL.example.org", "server's name"),
+        ("example.org", "server.operator"),
+        (used.domain, "users"),
+    ):
         said = refusal(provider, "tenant", "add", "sly", "harmless.test", domain, "--elsewhere")
         assert reason in said and "--take-over" in said
     assert "no tenant" in refusal(provider, "tenant", "show", "sly")
@@ -50,11 +54,17 @@ def test_a_domain_that_leaves_loses_its_links_and_says_how_to_recreate_them(prov
     def links():
         paths = [f"/v1/{kind}?domain={one}" for kind in ("aliases", "forwards") for one in (shop.domain, sold)]
         paths += [f"/v1/domains/{twin}/alias", f"/v1/domains/{shop.domain}/patterns"]
-        return [text for status, text in (control.request(provider.data, "GET", path) for path in paths) if status == 200]
+        return [
+            text for status, text in (control.request(provider.data, "GET", path) for path in paths) if status == 200
+        ]
 
     before = links()
     printed = provider.ctl("tenant", "release", shop.name, sold).stdout
-    left = {one["address"]: one["targets"] for one in control.get(provider.data, "/v1/aliases")["aliases"] if shop.domain in one["address"]}
+    left = {
+        one["address"]: one["targets"]
+        for one in control.get(provider.data, "/v1/aliases")["aliases"]
+        if shop.domain in one["address"]
+    }
     assert left == {shop.at("own"): [shop.boss], f"o'neil@{sold}": [kim, firm.boss]}
     assert kim not in links()[2] and "ticket" not in links()[-1] and len(links()) == len(before) - 1
     send_as_stranger(provider, shop.clerk)

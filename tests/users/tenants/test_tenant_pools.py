@@ -110,7 +110,11 @@ def assert_restores(server, customer):
 
 
 def unfinished(server):
-    return [one for one in control.get(server.data, "/v1/tasks?limit=1000")["tasks"] if one["state"] in ("queued", "running")]
+    return [
+        one
+        for one in control.get(server.data, "/v1/tasks?limit=1000")["tasks"]
+        if one["state"] in ("queued", "running")
+    ]
 
 
 def cancel_all(server):

@@ -63,7 +63,7 @@ def test_naming_an_outside_domain_shows_nobody_elses_mail(any_level):
     send_as_stranger(server, shop.clerk)
     server.ctl("domain", "sending-limit", shop.domain, "1")
     assert send(server, shop.boss, f"refused{far}")
-    for name, outcome in ("early", "sent"), ("late", "sent"), ("home", "sent"), ("refused", "deferred"):
+    for name, outcome in (("early", "sent"), ("late", "sent"), ("home", "sent"), ("refused", "deferred")):
         until_logged(server, name + far, outcome)
     assert log_of(nosy) == [] and log_of(shop)
 
