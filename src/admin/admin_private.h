@@ -112,7 +112,7 @@ struct admin_route {
 	const char *path; /* "v1/users/{address}/folders" */
 	enum admin_role role;
 	enum admin_scope scope;
-	unsigned status; /* on success: 200, 201 or 204 */
+	unsigned status; /* on success: 200, 201 or 204; a 204 with `answer` may become 200 */
 	admin_handler handler;
 	const char *summary;
 	const struct admin_field *query;  /* NULL: none */

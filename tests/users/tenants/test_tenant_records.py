@@ -9,6 +9,7 @@ from support.provider import Customer, count, outsider, running_provider, send, 
 from support.server import PASSWORD
 
 RULES = "- {name: suspect, stage: data, if: {recipient: 'suspect*'}, then: {store: quarantine}}\n"
+RULES += "- {name: closed, stage: rcpt, if: {recipient: 'boss+closed*'}, then: reject}\n"
 
 
 @pytest.fixture(scope="module")
@@ -122,9 +123,10 @@ def test_a_refusal_is_its_tenants_also_before_the_tenant_is_cached(provider, sho
         client.ehlo("mx.example.net")
         client.mail(outsider())
         assert client.rcpt(shop.boss)[0] == 250
+        # This empties the cache of tenants. All else that the refusal needs stays cached.
         provider.ctl("tenant", "limit", shop.name, "--users", "9")
-        assert client.rcpt(shop.at("nobody"))[0] == 550
-    until(lambda: [one["recipient"] for one in log_of(shop)] == [shop.at("nobody")])
+        assert client.rcpt(shop.at("boss+closed"))[0] == 550
+    until(lambda: [one["recipient"] for one in log_of(shop)] == [shop.at("boss+closed")])
 
 
 def test_a_name_that_is_used_again_is_another_tenant(provider, shop):
