@@ -80,7 +80,6 @@ struct queue_job {
 	 * active jobs of its destination, but occupies no worker. */
 	struct destination *host;
 	bool is_at_host; /* it is among the host's active jobs */
-	uint64_t tenant; /* its key in base/fair_share.h */
 	struct uuid mail;
 	uint32_t group;
 	uint32_t slot;

@@ -34,7 +34,8 @@ struct destination {
 	struct due_entry turn;   /* first, for casts */
 	struct due_queue *among; /* the queue's `ready` or `throttled`; NULL: neither */
 	struct turns waiting;
-	size_t users, active;
+	size_t users;
+	struct fair_share active;
 	uint64_t limit, window, mails_per_minute;
 	uint64_t allowed_ns, used_ns, down_until_ns;
 	bool is_local;
@@ -71,6 +72,7 @@ static struct destination *destination_new(uint64_t window)
 static void destination_free(struct destination *destination)
 {
 	turns_done(&destination->waiting);
+	fair_share_done(&destination->active);
 	free(destination->refusal);
 	free(destination->failure);
 	free(destination);
@@ -112,13 +114,24 @@ static bool is_down(const struct destination *destination)
 	return destination->down_until_ns && clock_monotonic_ns() < destination->down_until_ns;
 }
 
+/* How many jobs it runs at once. */
+static uint64_t window_of(const struct destination *line)
+{
+	return is_down(line) ? DEFERRING_CONCURRENCY : MIN_OF(line->window, line->limit);
+}
+
+static struct ticket *next_except(const struct destination *line, uint64_t flow)
+{
+	return turns_next(&line->waiting, flow, &line->active, window_of(line));
+}
+
 /* The job to run next, which is the paused flow's only if no other waits. */
 static struct queue_job *next_job(const struct destination *line)
 {
 	struct ticket *other = line->paused_until_ns > clock_monotonic_ns()
-				       ? turns_next(&line->waiting, line->paused_flow)
+				       ? next_except(line, line->paused_flow)
 				       : NULL;
-	return (struct queue_job *)(other ? other : turns_next(&line->waiting, 0));
+	return (struct queue_job *)(other ? other : next_except(line, 0));
 }
 
 static uint64_t allowed_ns_for(const struct destination *line, const struct queue_job *job)
@@ -133,11 +146,9 @@ static void place(struct queue *queue, struct destination *destination)
 {
 	const struct queue_job *best = next_job(destination);
 	bool only_defers = is_down(destination);
-	uint64_t window = only_defers ? DEFERRING_CONCURRENCY
-				      : MIN_OF(destination->window, destination->limit);
 	struct due_queue *among = NULL;
 	uint64_t at = best ? allowed_ns_for(destination, best) : 0;
-	if (best && destination->active < window)
+	if (best && destination->active.used < window_of(destination))
 		among = !only_defers && at > clock_monotonic_ns() ? &queue->throttled
 								  : &queue->ready;
 	if (among == &queue->ready) {
@@ -155,6 +166,12 @@ static void place(struct queue *queue, struct destination *destination)
 	}
 }
 
+static uint64_t tenant_of_flow(struct slice flow)
+{
+	const struct slice prefix = SLICE(QUEUE_TENANT_PREFIX);
+	return slice_starts_with(flow, prefix) ? fair_share_key(slice_from(flow, prefix.len)) : 0;
+}
+
 static struct ticket ticket_of(const struct queue_entry *entry)
 {
 	const struct slice flow = entry->flow.len ? entry->flow : entry->sender;
@@ -162,14 +179,9 @@ static struct ticket ticket_of(const struct queue_entry *entry)
 					  MIN_OF(entry->priority, 2 * QUEUE_PRIORITY_NORMAL));
 	const bool is_confined = entry->is_user_priority && queue_config.confines_user_priority;
 	return (struct ticket){.flow = XXH64(flow.ptr, flow.len, 0) | 1,
+		.tenant = tenant_of_flow(entry->flow),
 		.own_urgency = urgency,
 		.urgency = is_confined ? QUEUE_PRIORITY_NORMAL : urgency};
-}
-
-static uint64_t tenant_of_flow(struct slice flow)
-{
-	const struct slice prefix = SLICE(QUEUE_TENANT_PREFIX);
-	return slice_starts_with(flow, prefix) ? fair_share_key(slice_from(flow, prefix.len)) : 0;
 }
 
 struct queue_job *job_new(struct queue *queue, struct lease *lease, struct position at,
@@ -198,7 +210,6 @@ struct queue_job *job_new(struct queue *queue, struct lease *lease, struct posit
 		 */
 		.slot = MAX_OF(slot_of(MIN_OF(at.due_us, lease->cursor.due_us)), lease->low),
 		.place = JOB_ACTIVE,
-		.tenant = tenant_of_flow(entry->flow),
 		.ticket = ticket_of(entry)};
 	hash_map_put(&lease->jobs, group_key(&key, at.mail, at.group), job);
 	metric_set(&due_jobs, (int64_t)++queue->job_count);
@@ -273,7 +284,7 @@ static bool is_within_share(struct queue *queue, const struct queue_job *job)
 {
 	const uint64_t capacity =
 		job->destination->is_local ? LOCAL_CONCURRENCY : remote_workers(job->is_fresh);
-	return fair_share_allows(&pool_of(queue, job)->active, capacity, job->tenant, 1);
+	return fair_share_allows(&pool_of(queue, job)->active, capacity, job->ticket.tenant, 1);
 }
 
 static struct destination *find_backlog(struct worker_pool *pool, uint64_t tenant)
@@ -296,10 +307,11 @@ static void withdraw(struct queue *queue, struct queue_job *job)
 static void hold_back(struct queue *queue, struct queue_job *job)
 {
 	struct worker_pool *pool = pool_of(queue, job);
-	struct destination *backlog = find_backlog(pool, job->tenant);
+	struct destination *backlog = find_backlog(pool, job->ticket.tenant);
 	if (!backlog) {
 		backlog = destination_new(0);
-		hash_map_put(&pool->backlogs, slice_of(&job->tenant, sizeof(job->tenant)), backlog);
+		hash_map_put(&pool->backlogs,
+			slice_of(&job->ticket.tenant, sizeof(job->ticket.tenant)), backlog);
 	}
 	withdraw(queue, job);
 	move_to(queue, job,
@@ -323,11 +335,11 @@ static void count_active(struct queue *queue, const struct queue_job *job, bool 
 {
 	struct worker_pool *pool = pool_of(queue, job);
 	if (is_active)
-		fair_share_take(&pool->active, job->tenant, 1);
+		fair_share_take(&pool->active, job->ticket.tenant, 1);
 	else
-		fair_share_release(&pool->active, job->tenant, 1);
+		fair_share_release(&pool->active, job->ticket.tenant, 1);
 	metric_set(&active_jobs, (int64_t)(queue->remote.active.used + queue->local.active.used));
-	resume_backlog(queue, find_backlog(pool, job->tenant));
+	resume_backlog(queue, find_backlog(pool, job->ticket.tenant));
 }
 
 /* A tenant's share also grows when others finish. */
@@ -362,15 +374,21 @@ static struct destination *next_line(struct queue *queue)
 		       : NULL;
 }
 
-/* The next line whose first job may run. A job that is only deferred ends at once, so it needs no
+/* The next job that may run. A job that is only deferred ends at once, so it needs no
  * share. */
-static struct destination *next_line_within_shares(struct queue *queue)
+static struct queue_job *next_within_shares(struct queue *queue)
 {
-	struct destination *line;
-	while ((line = next_line(queue)) && line != queue->overflow && !is_down(line) &&
-		!is_within_share(queue, next_job(line)))
-		hold_back(queue, next_job(line));
-	return line;
+	for (struct destination *line; (line = next_line(queue));) {
+		struct queue_job *job = next_job(line);
+		/* Its window may have shrunk since it became ready. */
+		if (!job)
+			place(queue, line);
+		else if (line == queue->overflow || is_down(line) || is_within_share(queue, job))
+			return job;
+		else
+			hold_back(queue, job);
+	}
+	return NULL;
 }
 
 static struct queue_job *take_ready(struct queue *queue)
@@ -379,15 +397,15 @@ static struct queue_job *take_ready(struct queue *queue)
 	struct due_entry *first;
 	while ((first = first_of(&queue->throttled)) && first->at <= now_ns)
 		place(queue, (struct destination *)first);
-	struct destination *line = next_line_within_shares(queue);
-	if (!line)
+	struct queue_job *job = next_within_shares(queue);
+	if (!job)
 		return NULL;
-	struct queue_job *job = next_job(line);
+	struct destination *line = job->line;
 	INVARIANT(job->place == JOB_WAITING); /* invariant 8 of README.md */
 	turns_remove(&line->waiting, &job->ticket, true);
 	due_queue_remove(&queue->ready, &line->turn);
 	line->among = NULL;
-	line->active++;
+	fair_share_take(&line->active, job->ticket.tenant, 1);
 	job->is_at_host = line == job->host;
 	if (line->mails_per_minute && !is_down(line))
 		line->allowed_ns = now_ns + 60 * NS_PER_S / line->mails_per_minute;
@@ -529,9 +547,12 @@ bool schedule_enter_host(struct queue *queue, struct queue_job *job, struct slic
 	host->limit = limit;
 	host->users++;
 	job->host = host;
-	job->is_at_host = !host->waiting.count && host->active < MIN_OF(host->window, limit) &&
-			  allowed_ns_for(host, job) <= clock_monotonic_ns();
-	host->active += job->is_at_host;
+	job->is_at_host =
+		!host->waiting.count && host->active.used < window_of(host) &&
+		fair_share_allows(&host->active, window_of(host), job->ticket.tenant, 1) &&
+		allowed_ns_for(host, job) <= clock_monotonic_ns();
+	if (job->is_at_host)
+		fair_share_take(&host->active, job->ticket.tenant, 1);
 	return job->is_at_host;
 }
 
@@ -546,12 +567,13 @@ static void release_places(struct queue *queue, struct queue_job *job)
 {
 	struct destination *host = job->host;
 	struct destination *line = job->line == host ? job->destination : job->line;
-	line->active--;
+	fair_share_release(&line->active, job->ticket.tenant, 1);
 	turns_finish(&line->waiting, &job->ticket);
 	place(queue, line);
 	if (!host)
 		return;
-	host->active -= job->is_at_host;
+	if (job->is_at_host)
+		fair_share_release(&host->active, job->ticket.tenant, 1);
 	host->users--;
 	host->used_ns = clock_monotonic_ns();
 	job->host = NULL;
@@ -593,7 +615,7 @@ static bool keeps_others_waiting(const struct queue_job *job, uint64_t now_ns)
 {
 	return job->place == JOB_WAITING && job->host && job->host->paused_until_ns > now_ns &&
 	       job->host->paused_flow == job->ticket.flow &&
-	       turns_next(&job->destination->waiting, job->ticket.flow);
+	       next_except(job->destination, job->ticket.flow);
 }
 
 static void return_to_destination(struct queue *queue, struct queue_job *job)

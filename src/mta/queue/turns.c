@@ -93,15 +93,34 @@ void turns_finish(struct turns *turns, const struct ticket *ticket)
 	place(turns, flow);
 }
 
-struct ticket *turns_next(const struct turns *turns, uint64_t except)
+struct search {
+	const struct due_queue *order;
+	uint64_t except;
+	const struct fair_share *active;
+	uint64_t capacity;
+};
+
+/* The best flow at or below this node of the heap. It descends only past flows that are refused,
+ * which have places and so are few. */
+static const struct flow *best_from(const struct search *search, size_t node)
 {
-	const struct flow *best = NULL;
-	/* The second of a heap is a child of the first. */
-	for (size_t i = 1; i <= 3 && i <= turns->order.count; i++) {
-		const struct flow *flow = (const struct flow *)turns->order.heap[i];
-		if (flow->id != except && (!best || flow->rank.at < best->rank.at))
-			best = flow;
-	}
+	if (node > search->order->count)
+		return NULL;
+	const struct flow *flow = (const struct flow *)search->order->heap[node];
+	if (flow->id != search->except &&
+		fair_share_allows(search->active, search->capacity, first_ticket(flow)->tenant, 1))
+		return flow;
+
+	const struct flow *left = best_from(search, 2 * node),
+			  *right = best_from(search, 2 * node + 1);
+	return !left || (right && right->rank.at < left->rank.at) ? right : left;
+}
+
+struct ticket *turns_next(const struct turns *turns, uint64_t except,
+	const struct fair_share *active, uint64_t capacity)
+{
+	const struct flow *best =
+		best_from(&(struct search){&turns->order, except, active, capacity}, 1);
 	return best ? first_ticket(best) : NULL;
 }
 

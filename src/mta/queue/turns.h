@@ -6,6 +6,7 @@
 
 #include "base/due_queue.h"
 #include "base/hash_map.h"
+#include "base/fair_share.h"
 
 /* A rank sorts fresh mail first, then by priority, then by turn. */
 #define RANK_RETRY (UINT64_C(1) << 63)
@@ -16,6 +17,7 @@
 struct ticket {
 	struct due_entry rank; /* first, for casts */
 	uint64_t flow;         /* a hash; never 0 */
+	uint64_t tenant;       /* of the flow, as in base/fair_share.h */
 	/* Lower goes first: within the flow, and among the flows. */
 	uint8_t own_urgency, urgency;
 };
@@ -35,8 +37,10 @@ void turns_add(struct turns *turns, struct ticket *ticket, bool is_fresh);
 void turns_remove(struct turns *turns, struct ticket *ticket, bool runs);
 void turns_finish(struct turns *turns, const struct ticket *ticket);
 
-/* The next ticket that is not of the flow `except`; NULL if there is none. */
-struct ticket *turns_next(const struct turns *turns, uint64_t except);
+/* The next ticket that is not of the flow `except`, and whose tenant may take another of the
+ * `capacity` places that `active` counts. NULL if there is none. */
+struct ticket *turns_next(const struct turns *turns, uint64_t except,
+	const struct fair_share *active, uint64_t capacity);
 
 /* Is the line `room` long, with this flow holding an equal part of that or more? */
 bool turns_are_full_for(const struct turns *turns, uint64_t flow, size_t room);

@@ -23,6 +23,7 @@ ATTEMPTS, CONNECTIONS = 16, 40
 def shared_provider(tmp_path_factory):
     folder = tmp_path_factory.mktemp("provider")
     small = {"outbound.concurrency": ATTEMPTS, "net.max_connections": CONNECTIONS, "smtp.memory_budget": "16 MiB"}
+    small["outbound.host_concurrency"] = 1000  # all receivers have one MX host
     with running_provider(folder, backing_up(folder) | small) as server:
         yield server
 
@@ -55,6 +56,19 @@ def test_three_tenants_with_hanging_mail_leave_attempts_for_a_fourth(provider, f
         until_received(provider, far)
         assert len(seen) == 14
     until_received(provider, *(to for recipients in stale for to in recipients))
+
+
+@pytest.mark.parametrize("has_one_domain", [False, True])
+def test_hanging_mail_leaves_a_connection_to_the_same_receiver(tmp_path, has_one_domain):
+    with running_provider(tmp_path, {"outbound.host_concurrency": 4, "outbound.destination_concurrency": 4}) as server:
+        shop, firm, far = Customer(server, "shop").join(), Customer(server, "firm").join(), outsider()
+        stale = [f"stale{number}{far}" if has_one_domain else outsider() for number in range(6)]
+        with hanging(server, shop) as seen:
+            assert not send(server, shop.boss, *stale)
+            until(lambda: seen)
+            assert not send(server, firm.boss, far)
+            until_received(server, far)
+        until_received(server, *stale)
 
 
 def test_large_mail_that_hangs_leaves_memory_for_another_tenant(provider, shop, firm):
