@@ -220,7 +220,9 @@ static bool wait_in_task(struct work *work, uint64_t until_ns)
 			work->stop = STOP_RUNNER;
 		if (work->stop == STOP_NOT)
 			renew(work);
-		if (work->stop != STOP_NOT || clock_monotonic_ns() >= until_ns)
+		/* A task that waits to retry a step does not keep another tenant waiting too. */
+		const bool gives_way = work->trouble && work->entry.must_yield;
+		if (work->stop != STOP_NOT || gives_way || clock_monotonic_ns() >= until_ns)
 			return work->stop == STOP_NOT;
 		wait_until(work->runner, MIN_OF(until_ns, work->write_ns));
 	}
