@@ -34,6 +34,7 @@ WITHOUT_A_NAME = {"GET /health", "GET /ready", "GET /openapi.json", "GET /v1/tas
         "queue/mails",
     )
 }
+WITHOUT_A_NAME |= {f"POST /v1/queue/{verb}" for verb in ("release", "bounce", "delete")}
 
 
 def sample(name, schema, names):
@@ -246,7 +247,10 @@ def test_a_redirect_with_a_forged_author_is_refused_and_keeps_the_mail(provider,
     for edit in f'deleteheader "From"; addheader "From" "{shop.boss}";', 'addheader "X-Seen" "yes";':
         shop.script(f'require "editheader"; {edit} {redirects}')
         assert not send(provider, firm.boss, shop.boss)
-    assert {mail["From"] for mail in inbox(provider, firm.clerk, 2)} == {shop.boss, firm.boss}
+    assert {mail["From"] for mail in inbox(provider, shop.clerk, 2)} == {shop.boss, firm.boss}
+    # The firm takes no edited copy in its own name, and tells the author.
+    assert inbox(provider, firm.boss, 1)
+    assert [mail["From"] for mail in inbox(provider, firm.clerk, 1)] == [shop.boss]
     until_received(provider, far)
     # With the firm's envelope sender, SPF would vouch for the firm.
     assert not re.search(f"MAIL FROM:<[^>]*@{firm.domain}>", str(provider.receiver.commands))
