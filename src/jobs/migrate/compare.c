@@ -99,8 +99,8 @@ struct error *compare_batch(struct op *op, struct importing *importing,
 		struct arena_mark mark = arena_mark(&op->arena);
 		TRY(compare(op, importing, &messages[i], &found));
 		if (found)
-			import_report_message(
-				op, importing, report, IMPORT_DIFFERENCES, messages[i].uid, found);
+			import_report_dated(
+				op, importing, report, IMPORT_DIFFERENCES, &messages[i], found);
 		arena_release(&op->arena, mark);
 	}
 	return NULL;

@@ -63,13 +63,24 @@ enum import_count {
 	IMPORT_DIFFERENCES,
 	IMPORT_UPDATED, /* new flags were applied */
 	IMPORT_MOVED,
-	IMPORT_NOTES, /* findings that are no fault */
+	IMPORT_LEFT_OUT, /* for a reason that a finding states */
+	IMPORT_NOTES,    /* findings that are no fault */
 	IMPORT_COUNTS
+};
+
+struct import_finding {
+	enum import_count what;
+	struct slice folder; /* at the source; empty: the reason names what it is about */
+	uint32_t uid;        /* 0: it is not about one message */
+	uint64_t date_us;    /* of that message; 0: unknown */
+	struct slice reason;
 };
 
 struct import_report {
 	uint64_t counts[IMPORT_COUNTS];
 	void (*tell)(void *context, struct slice line); /* receives each finding */
+	/* If it is set, it receives them instead. */
+	void (*list)(void *context, const struct import_finding *finding);
 	void *context;
 };
 

@@ -126,6 +126,7 @@ struct known {
 	struct mailbox_work *work;
 	struct uid_set uids;    /* imported under the current UIDVALIDITY */
 	struct hash_map places; /* their locations here */
+	struct uid_set targets; /* of those, the UIDs in the target mailbox */
 	bool has_former;
 };
 
@@ -146,6 +147,8 @@ static struct error *note_known(struct op *op, void *context, const struct recor
 	}
 	uid_set_add(&known->uids, record->source_uid);
 	hash_map_put(&known->places, place_of(&record->message, place), known);
+	if (uuid_equal(record->message.mailbox_id, known->work->target.uuid))
+		uid_set_add(&known->targets, record->message.uid);
 	return NULL;
 }
 
@@ -202,11 +205,14 @@ struct error *import_batch_begin(
 	struct known known = {.work = &importing->work};
 	TRY(find_target(op, importing));
 	uid_set_init(&known.uids, &importing->work.arena);
+	uid_set_init(&known.targets, &importing->work.arena);
 	hash_map_init(&known.places);
 	struct error *err = leave_out_known(op, importing, &known, after, report);
 	importing->work.has_former = known.has_former;
 	hash_map_done(&known.places);
 	TRY(err);
+	if (gmail_shares_content(importing))
+		TRY(gmail_find_unrecorded(op, importing, &known.targets));
 	return keep_uids(op, importing,
 		(struct uid_keeping){
 			.may_begin = uid_set_is_empty(&known.uids) && !known.has_former},
@@ -238,7 +244,7 @@ static void take_flags(struct op *op, struct importing *importing,
 		if (slice_equal_nocase(name, SLICE("\\Recent")))
 			continue;
 		if (!flag && !keyword_is_valid(name)) {
-			import_report_message(op, importing, report, IMPORT_FAILED, message->uid,
+			import_report_dated(op, importing, report, IMPORT_FAILED, message,
 				arena_printf(&op->arena, "without the flag " SLICE_FMT,
 					SLICE_ARG(slice_range(name, 0, 100))));
 			continue;
@@ -251,7 +257,7 @@ static void take_flags(struct op *op, struct importing *importing,
 	*ret_names = import_flag_names(&op->arena, message);
 }
 
-static bool take_former(
+bool import_take_former(
 	struct mailbox_work *work, struct slice sha256, struct imported_message *ret_message)
 {
 	struct former *former = hash_map_find(&work->former, sha256);
@@ -266,7 +272,8 @@ static bool take_former(
 }
 
 static struct error *put(struct op *op, struct importing *importing,
-	const struct source_message *message, struct record *record, struct import_report *report)
+	const struct source_message *message, struct slice sha256, struct record *record,
+	struct import_report *report)
 {
 	const struct import_config *config = &importing->config;
 	struct mailbox_work *work = &importing->work;
@@ -277,16 +284,14 @@ static struct error *put(struct op *op, struct importing *importing,
 		.uid = work->keeps_uids ? message->uid : 0};
 	struct append_result result;
 	struct imported_message *row = &record->message;
-	uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
-	sha256_of(message->content, digest);
 	record->source_uidvalidity = work->uidvalidity;
 	record->source_uid = message->uid;
-	if (take_former(work, slice_of(digest, SHA256_SIZE), row)) {
+	if (import_take_former(work, sha256, row)) {
 		report->counts[IMPORT_THERE]++;
 		return NULL;
 	}
 	take_flags(op, importing, message, &append, &row->flags, report);
-	row->sha256 = slice_of(digest, SHA256_SIZE);
+	row->sha256 = sha256;
 	append.once_key = record_idempotency_key(&op->arena, config->account, work->record, record);
 	TRY(mailbox_append(op, config->store, &append, &result));
 	if (work->keeps_uids && !result.was_done_before && result.uidvalidity != work->uidvalidity)
@@ -314,17 +319,17 @@ struct error *import_batch(struct op *op, struct importing *importing,
 	for (size_t i = 0; i < count && !err; i++) {
 		bool is_done = false;
 		bool replaces = config->syncs && importing->work.keeps_uids;
+		uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
+		const struct slice sha256 = slice_of(digest, SHA256_SIZE);
+		sha256_of(messages[i].content, digest);
 		if (config->syncs && !replaces)
-			err = sync_move(op, importing, &messages[i], report, &is_done);
+			err = sync_move(op, importing, &messages[i], sha256, report, &is_done);
 		if (err || is_done)
 			continue;
 		if (messages[i].may_lack_nul)
-			report->tell(report->context,
-				slice_from_cstr(arena_printf(&op->arena,
-					SLICE_FMT
-					" UID %u: the source may have sent NUL bytes as 0x80",
-					SLICE_ARG(importing->work.from->name), messages[i].uid)));
-		err = put(op, importing, &messages[i], &records[put_count], report);
+			import_report_dated(op, importing, report, IMPORT_NOTES, &messages[i],
+				"the source may have sent NUL bytes as 0x80");
+		err = put(op, importing, &messages[i], sha256, &records[put_count], report);
 		put_count += !err;
 		if (!err && replaces)
 			err = sync_remove_moved(

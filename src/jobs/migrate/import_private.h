@@ -21,6 +21,9 @@ extern struct import_limits import_limits;
 /* In the order of RFC 2342. */
 enum source_space { SPACE_OWN, SPACE_OTHER_USERS, SPACE_SHARED };
 
+/* A folder that shows mail of others. Each kind takes only the mail that those above it lack. */
+enum source_view { VIEW_NONE, VIEW_ALL, VIEW_MARKED /* \Flagged or \Important */ };
+
 struct source_mailbox {
 	struct slice key;  /* its name in the cursor, and the sort key */
 	struct slice raw;  /* the name as the source sends it */
@@ -30,8 +33,10 @@ struct source_mailbox {
 	uint32_t special_use;
 	bool is_selectable;
 	bool is_subscribed;
-	bool is_chosen;   /* by the request's patterns */
-	bool may_be_view; /* \All or \Flagged: see source_is_view */
+	bool is_chosen;        /* by the request's patterns */
+	enum source_view view; /* by its attributes, unless a pattern names it */
+	bool has_all;          /* it has the attribute \All */
+	bool holds_no_mail;    /* Exchange's calendar, contacts or tasks; it is not chosen */
 	enum source_space space;
 	struct slice below; /* `own` without the prefix of another namespace */
 	const char *fault;  /* why it cannot be copied; NULL: it can */
@@ -63,13 +68,30 @@ bool source_is_named(const struct import_request *request, const struct source_m
 /* Is the mailbox in the namespace of other users, or in a shared one? */
 bool source_is_foreign(const struct imap_namespaces *namespaces, struct slice raw);
 
+/* ---- exchange.c ---- */
+
+/* Sets holds_no_mail for the mailboxes of an Exchange server that no pattern names. */
+void exchange_mark_folders(
+	const struct import_request *request, struct source_mailbox *mailboxes, size_t count);
+
+/* Is it the notice that Exchange sends instead of an item that it cannot convert? */
+bool exchange_is_placeholder(struct arena *arena, struct slice content);
+
+#define HOLDS_NO_MAIL "it is left out, because it holds Exchange's calendar, contacts or tasks"
+
 /* ---- source.c ---- */
+
+struct gmail_original;
 
 struct source_message {
 	uint32_t uid;
 	const char *fault;   /* why it cannot be copied, in words that never change; NULL: it can */
 	const char *refusal; /* the source's own words for that; may be NULL */
-	bool has_facts;      /* the flags, date and size are set */
+	bool is_gone;        /* the fault is that it has been expunged since it was listed */
+	bool is_unavailable; /* the source has refused it with a temporary failure */
+	uint64_t gmail_id;   /* 0: none */
+	const struct gmail_original *original; /* not NULL: its content is not fetched */
+	bool has_facts;                        /* the flags, date and size are set */
 	struct slice *flags;
 	size_t flag_count;
 	struct slice date; /* in IMAP's format */
@@ -88,6 +110,8 @@ struct asking_ahead {
 	struct hash_map answered; /* by command */
 };
 
+#define SOURCE_SAMPLES 4
+
 struct source {
 	const struct import_request *request;
 	struct imap_client_config config;
@@ -104,6 +128,15 @@ struct source {
 	struct source_numbers numbers; /* of the selected mailbox */
 	uint32_t exists, recent;       /* its messages when it was opened */
 	const struct source_mailbox *selected;
+	bool is_writable;
+	/* From the last source_uids(): how many messages it counts but does not list, and the UIDs
+	 * of a few that it does; 0: none. */
+	uint32_t shortfall, samples[SOURCE_SAMPLES];
+	struct imap_throttle throttle;
+	bool reads_labels; /* Gmail's Important and Starred become flags */
+	/* The caller has waited long enough, so messages get a fault even if the source serves
+	 * none. The second is set when that happens. */
+	bool gives_up, has_given_up;
 	struct asking_ahead ahead;
 };
 
@@ -125,6 +158,14 @@ int source_compare_keys(const void *left, const void *right);
 
 bool source_offers(const struct source *source, const char *capability);
 
+static inline bool source_is_gmail(const struct source *source)
+{
+	return source_offers(source, "X-GM-EXT-1");
+}
+
+MUST_CHECK struct error *source_sent_malformed(
+	struct op *op, const struct source *source, const char *what);
+
 /* A remote mailbox's PERMANENTFLAGS. "\\*" allows any keyword. An empty list: the server sent
  * none. */
 struct kept_flags {
@@ -136,10 +177,6 @@ struct kept_flags {
 /* Opens the mailbox, read-only if `kept` is NULL. ERR_NOT_FOUND: the source refuses. */
 MUST_CHECK struct error *source_select(struct op *op, struct source *source,
 	const struct source_mailbox *mailbox, struct kept_flags *kept, uint32_t *ret_uidvalidity);
-
-/* Returns the selected mailbox's UIDs in ascending order, in the operation's arena. */
-MUST_CHECK struct error *source_uids(
-	struct op *op, struct source *source, uint32_t **ret_uids, size_t *ret_count);
 
 /* Fetches the flags, dates and sizes of the messages, whose UIDs the caller has set in ascending
  * order. An expunged message is left without has_facts. */
@@ -177,6 +214,20 @@ MUST_CHECK struct error *source_append(struct op *op, struct source *source,
 	const struct source_mailbox *mailbox, const struct outgoing *message,
 	uint32_t *ret_uidvalidity, uint32_t *ret_uid);
 
+/* ---- source_uids.c ---- */
+
+/* Returns the selected mailbox's UIDs in ascending order, in the operation's arena. The caller must
+ * report source->shortfall, and must not take a missing UID for expunged while there is one. */
+MUST_CHECK struct error *source_uids(
+	struct op *op, struct source *source, uint32_t **ret_uids, size_t *ret_count);
+
+/* Returns "the source counts 3 more messages than it lists". */
+const char *source_shortfall_text(struct arena *arena, uint32_t shortfall);
+
+/* Has the message been expunged from the selected mailbox? False if the source does not say. */
+MUST_CHECK struct error *source_has_lost(
+	struct op *op, struct source *source, uint32_t uid, bool *ret_has);
+
 /* ---- source_fetch.c ---- */
 
 /* As source_read_facts. A message that the source refuses, or drops the connection at, gets a
@@ -186,19 +237,60 @@ MUST_CHECK struct error *source_fetch_facts(
 
 struct source_taker {
 	const struct uid_set *known; /* their content is not fetched; may be NULL */
-	/* Gets each message once, in order: either one that has a fault or is known, or several
-	 * with their content and date. They live as long as the call. */
+	/* Gets each message once, in order: either one that has a fault or an original or is known,
+	 * or several with their content and date. They live as long as the call. */
 	struct error *(*take)(
 		struct op *op, void *context, const struct source_message *messages, size_t count);
 	void *context;
-	bool has_failed; /* result: the error is that of `take` */
+	bool has_failed; /* result: the error is that of `take` or `find_original` */
+	/* May set message->original, from the message's facts. May be NULL. */
+	struct error *(*find_original)(
+		struct op *op, void *context, struct source_message *message);
 };
 
 /* Reads these messages of the selected mailbox, BATCH_BYTES at a time. */
 MUST_CHECK struct error *source_fetch(struct op *op, struct source *source, const uint32_t *uids,
 	size_t count, struct source_taker *taker);
 
-/* ---- source_view.c ---- */
+/* ---- census.c ---- */
+
+/* One message in one folder. Equal ids are the same mail; 0 is unknown. */
+struct sighting {
+	uint64_t id;
+	uint32_t uid;
+	uint32_t folder; /* an index into census.folders */
+};
+
+struct census_folder {
+	struct slice raw;
+	enum source_view view;
+	bool is_bin; /* Trash or Junk, which an \All folder may leave out */
+	uint32_t uidvalidity, uidnext, exists;
+};
+
+/* Where each of the user's messages is. It outlasts the connection. Zeroed at first. */
+struct census {
+	uint64_t taken_ns; /* 0: it has not been taken */
+	struct arena arena;
+	struct census_folder *folders;
+	size_t folder_count;
+	struct sighting *sightings; /* on the heap, sorted by id */
+	size_t count, capacity;
+};
+
+/* Reads all of the user's folders, so it changes the selected mailbox. */
+MUST_CHECK struct error *census_take(struct op *op, struct source *source, struct census *census);
+
+/* Frees it, and leaves it as it was at first. */
+void census_forget(struct census *census);
+
+/* Returns the number of sightings with this id. */
+size_t census_find(const struct census *census, uint64_t id, const struct sighting **ret_first);
+
+/* Removes from the UIDs of the selected view those whose mail is in another folder, and those that
+ * have arrived since the census. *ret_elsewhere counts the former. */
+MUST_CHECK struct error *census_keep_own(struct op *op, struct census *census,
+	const struct source *source, uint32_t *uids, size_t *inout_count, size_t *ret_elsewhere);
 
 /* Is it a virtual folder, all of whose mail is in the user's other folders? It changes the selected
  * mailbox. */
@@ -289,6 +381,9 @@ struct mailbox_work {
 	size_t next;
 	/* Messages imported under an earlier UIDVALIDITY: SHA-256 -> list of struct former. */
 	struct hash_map former;
+	/* From Gmail: our UIDs of recent copies in the target that have no record, by message id.
+	 */
+	struct hash_map unrecorded;
 	bool has_former;      /* records of an earlier UIDVALIDITY exist */
 	struct uid_set known; /* when syncing: those of `uids` that were imported earlier */
 	/* For an export. `uids` are then ours, except in a comparison, where they are the other
@@ -314,6 +409,7 @@ struct importing {
 	size_t outgoing_count;
 	struct mailbox_work work;
 	struct sync_state sync;
+	struct census census;
 	uint64_t failing_since_ns; /* 0: the source is responding */
 	uint64_t step_began_ns;    /* a step decides only once whether to give up */
 };
@@ -332,8 +428,35 @@ MUST_CHECK struct error *import_batch_end(
 MUST_CHECK struct error *compare_batch(struct op *op, struct importing *importing,
 	const struct source_message *messages, size_t count, struct import_report *report);
 
+/* Takes the record of a message with this content that was imported under an earlier UIDVALIDITY.
+ */
+bool import_take_former(
+	struct mailbox_work *work, struct slice sha256, struct imported_message *ret_message);
+
 /* Returns the message's flags and keywords that can be stored, as a flag list. */
 struct slice import_flag_names(struct arena *arena, const struct source_message *message);
+
+/* ---- gmail.c ---- */
+
+/* A message here that was imported under another of its Gmail labels. */
+struct gmail_original {
+	struct imported_message record;
+	struct message_id id;
+};
+
+/* Are a message's further labels copied here, instead of downloaded? */
+bool gmail_shares_content(const struct importing *importing);
+
+/* Fills work.unrecorded. `recorded` has the target's UIDs for which a record stands. */
+MUST_CHECK struct error *gmail_find_unrecorded(
+	struct op *op, struct importing *importing, const struct uid_set *recorded);
+
+MUST_CHECK struct error *gmail_find_original(
+	struct op *op, struct importing *importing, struct source_message *message);
+
+/* Imports a message that has an original. */
+MUST_CHECK struct error *gmail_copy(struct op *op, struct importing *importing,
+	const struct source_message *message, struct import_report *report);
 
 /* ---- sync.c ---- */
 
@@ -351,7 +474,8 @@ MUST_CHECK struct error *sync_flags(struct op *op, struct importing *importing,
 
 /* If a new message has the content of a vanished one, moves that one and sets *ret_is_done. */
 MUST_CHECK struct error *sync_move(struct op *op, struct importing *importing,
-	const struct source_message *message, struct import_report *report, bool *ret_is_done);
+	const struct source_message *message, struct slice sha256, struct import_report *report,
+	bool *ret_is_done);
 
 /* The same for a message that has been imported again to keep its UID: expunges the vanished one.
  */
@@ -426,9 +550,22 @@ MUST_CHECK struct error *export_batch(struct op *op, struct importing *importing
 /* True if this error from opening a mailbox means that the mailbox is skipped. */
 bool import_gives_up_mailbox(const struct importing *importing, const struct error *err);
 
+/* Does the import take only that mail of the mailbox which is in no other? A folder that keeps its
+ * UIDs must have all its messages. */
+static inline bool import_takes_own_mail(
+	const struct importing *importing, const struct source_mailbox *mailbox)
+{
+	return mailbox->view && !importing->request.keeps_uids;
+}
+
 /* Counts and reports a message that cannot be copied, or that differs. */
 void import_report_message(struct op *op, const struct importing *importing,
 	struct import_report *report, enum import_count what, uint32_t uid, const char *why);
+
+/* The same, with the message's date. */
+void import_report_dated(struct op *op, const struct importing *importing,
+	struct import_report *report, enum import_count what, const struct source_message *message,
+	const char *why);
 
 /* The same for anything else. */
 void import_note(struct op *op, struct import_report *report, enum import_count what,

@@ -3,6 +3,9 @@
 #include "base/clock.h"
 #include "jobs/migrate/import_private.h"
 
+/* A view is not compared with what the other folders held longer ago than this. */
+#define CENSUS_AGE_MAX_NS (600 * NS_PER_S)
+
 struct import_limits import_limits = {
 	.message_bytes = MIB(50), .connect_ms = 30000, .idle_ms = 60000, .give_up_ms = 600000};
 
@@ -37,6 +40,7 @@ struct importing *importing_new(
 		    import_request_encode(&importing->arena, request), &importing->request))
 		abort();
 	importing->source.request = &importing->request;
+	importing->source.reads_labels = !config->goes_out;
 	importing->source.config.goes_on = config->goes_on;
 	importing->source.config.context = config->context;
 	return importing;
@@ -47,6 +51,7 @@ static void leave_mailbox(struct importing *importing)
 	struct mailbox_work *work = &importing->work;
 	hash_map_done(&work->former);
 	hash_map_done(&work->unclaimed);
+	hash_map_done(&work->unrecorded);
 	arena_done(&work->arena);
 	*work = (struct mailbox_work){0};
 	arena_init(&work->arena);
@@ -72,6 +77,8 @@ void importing_free(struct importing *importing)
 	hash_map_done(&importing->work.former);
 	hash_map_done(&importing->work.unclaimed);
 	arena_done(&importing->work.arena);
+	hash_map_done(&importing->work.unrecorded);
+	census_forget(&importing->census);
 	hash_map_done(&importing->sync.vanished);
 	arena_done(&importing->sync.arena);
 	arena_done(&importing->source.arena);
@@ -88,17 +95,50 @@ static uint32_t shown_uid(const struct mailbox_work *work, uint32_t uid)
 	return uid;
 }
 
+static void add_finding(
+	struct op *op, struct import_report *report, const struct import_finding *finding)
+{
+	struct buf line = buf_in(&op->arena);
+	if (report->list) {
+		report->list(report->context, finding);
+		return;
+	}
+	buf_append(&line, finding->folder);
+	if (finding->uid)
+		buf_printf(&line, " UID %u", finding->uid);
+	if (line.len)
+		buf_append(&line, SLICE(": "));
+	buf_append(&line, finding->reason);
+	report->tell(report->context, buf_as_slice(&line));
+}
+
+void import_report_dated(struct op *op, const struct importing *importing,
+	struct import_report *report, enum import_count what, const struct source_message *message,
+	const char *why)
+{
+	struct import_finding finding = {what, importing->work.from->name,
+		shown_uid(&importing->work, message->uid), .reason = slice_from_cstr(why)};
+	if (message->has_facts)
+		(void)source_date(message, &finding.date_us);
+	report->counts[what]++;
+	add_finding(op, report, &finding);
+}
+
 void import_report_message(struct op *op, const struct importing *importing,
 	struct import_report *report, enum import_count what, uint32_t uid, const char *why)
 {
-	const struct source_mailbox *from = importing->work.from;
-	uid = shown_uid(&importing->work, uid);
-	report->counts[what]++;
-	const char *line =
-		uid ? arena_printf(
-			      &op->arena, SLICE_FMT " UID %u: %s", SLICE_ARG(from->name), uid, why)
-		    : arena_printf(&op->arena, SLICE_FMT ": %s", SLICE_ARG(from->name), why);
-	report->tell(report->context, slice_from_cstr(line));
+	import_report_dated(op, importing, report, what, &(struct source_message){.uid = uid}, why);
+}
+
+/* Accounts for several messages of the current mailbox with one finding. */
+static void report_messages(struct op *op, const struct importing *importing,
+	struct import_report *report, enum import_count what, size_t count, const char *why)
+{
+	report->counts[IMPORT_MESSAGES] += count;
+	report->counts[what] += count;
+	add_finding(op, report,
+		&(struct import_finding){
+			what, importing->work.from->name, .reason = slice_from_cstr(why)});
 }
 
 void import_note(struct op *op, struct import_report *report, enum import_count what,
@@ -112,7 +152,7 @@ void import_note(struct op *op, struct import_report *report, enum import_count 
 		if ((uint8_t)*at < ' ')
 			*at = '?';
 	report->counts[what]++;
-	report->tell(report->context, slice_from_cstr(line));
+	add_finding(op, report, &(struct import_finding){what, .reason = slice_from_cstr(line)});
 }
 
 /* ---- The source ---- */
@@ -252,15 +292,26 @@ static struct error *deal_with(
 	struct importing *importing = ((struct batch *)context)->importing;
 	struct import_report *report = ((struct batch *)context)->report;
 	if (messages->fault) {
-		import_report_message(op, importing, report, IMPORT_FAILED, messages->uid,
+		/* An export's comparison has found a message of ours that the other server lacks.
+		 */
+		const bool is_excused = messages->is_gone && !importing->config.goes_out;
+		import_report_dated(op, importing, report,
+			is_excused ? IMPORT_LEFT_OUT : IMPORT_FAILED, messages,
 			messages->refusal ? messages->refusal : messages->fault);
 		return NULL;
 	}
+	if (messages->original)
+		return gmail_copy(op, importing, messages, report);
 	if (!messages->has_content)
 		return sync_flags(op, importing, messages, report);
 	if (importing->config.only_compares)
 		return compare_batch(op, importing, messages, count, report);
 	return import_batch(op, importing, messages, count, report);
+}
+
+static struct error *find_original(struct op *op, void *context, struct source_message *message)
+{
+	return gmail_find_original(op, ((struct batch *)context)->importing, message);
 }
 
 static struct error *run_batch(struct op *op, struct importing *importing,
@@ -269,6 +320,8 @@ static struct error *run_batch(struct op *op, struct importing *importing,
 	struct mailbox_work *work = &importing->work;
 	size_t count = MIN_OF(work->uid_count - work->next, BATCH_MESSAGES);
 	struct source_taker taker = {&work->known, deal_with, &(struct batch){importing, report}};
+	if (gmail_shares_content(importing))
+		taker.find_original = find_original;
 	/* After an error the batch is repeated, and what was already copied is recognised. */
 	struct error *err =
 		source_fetch(op, &importing->source, work->uids + work->next, count, &taker);
@@ -373,15 +426,94 @@ static struct error *copy_uidls(
 
 /* ---- Steps ---- */
 
-/* A mailbox that cannot be opened is reported and skipped. If its UIDVALIDITY has changed, the
- * cursor's UID means nothing, so `reached` is reset. */
+#define ALL_ELSEWHERE "it is skipped, because all its mail is in other folders"
+
+static struct error *leave_out_non_mail(struct op *op, struct importing *importing,
+	const struct source_mailbox *mailbox, struct import_report *report)
+{
+	uint32_t uidvalidity;
+	struct error *err = source_select(op, &importing->source, mailbox, NULL, &uidvalidity);
+	if (err && !import_gives_up_mailbox(importing, err))
+		return err;
+	report_messages(op, importing, report, IMPORT_LEFT_OUT, err ? 0 : importing->source.exists,
+		HOLDS_NO_MAIL);
+	return NULL;
+}
+
+static bool needs_census(
+	const struct importing *importing, const struct source_mailbox *mailbox, bool resumes)
+{
+	const uint64_t taken_ns = importing->census.taken_ns;
+	if (!import_takes_own_mail(importing, mailbox))
+		return !taken_ns && gmail_shares_content(importing);
+	return !taken_ns || (!resumes && clock_monotonic_ns() - taken_ns > CENSUS_AGE_MAX_NS);
+}
+
+/* Mail that is only in a view has no folder of its own, and goes to Archive. */
+static void direct_to_archive(struct importing *importing, struct source_mailbox *view)
+{
+	const struct slice into = importing->request.into;
+	view->special_use = SPECIAL_ARCHIVE;
+	view->path = slice_from_cstr(arena_printf(&importing->source.arena, SLICE_FMT "%sArchive",
+		SLICE_ARG(into.len ? into : SLICE("")), into.len ? "/" : ""));
+}
+
+/* Opens the mailbox, and accounts for those of its messages that the batches will not see. If its
+ * UIDVALIDITY has changed, the cursor's UID means nothing, so `reached` is reset. */
+static struct error *list_messages(struct op *op, struct importing *importing,
+	struct source_mailbox *mailbox, struct position *reached, struct import_report *report,
+	bool *ret_is_skipped)
+{
+	struct source *source = &importing->source;
+	struct mailbox_work *work = &importing->work;
+	const bool takes_own = import_takes_own_mail(importing, mailbox);
+	size_t elsewhere = 0;
+	if (!takes_own)
+		TRY(source_is_view(op, source, mailbox, ret_is_skipped));
+	if (*ret_is_skipped) {
+		report_messages(
+			op, importing, report, IMPORT_LEFT_OUT, source->exists, ALL_ELSEWHERE);
+		return NULL;
+	}
+
+	if (needs_census(importing, mailbox, reached->uid != 0))
+		TRY(census_take(op, source, &importing->census));
+	TRY(open_mailbox(op, importing, mailbox));
+	if (reached->uidvalidity && reached->uidvalidity != work->uidvalidity)
+		reached->uid = 0;
+	reached->uidvalidity = work->uidvalidity;
+	if (source->shortfall && !importing->config.goes_out)
+		report_messages(op, importing, report, IMPORT_FAILED, source->shortfall,
+			source_shortfall_text(&op->arena, source->shortfall));
+	if (!takes_own)
+		return NULL;
+
+	TRY(census_keep_own(
+		op, &importing->census, source, work->uids, &work->uid_count, &elsewhere));
+	direct_to_archive(importing, mailbox);
+	*ret_is_skipped = !work->uid_count;
+	if (elsewhere && !reached->uid)
+		report_messages(op, importing, report, IMPORT_LEFT_OUT, elsewhere,
+			*ret_is_skipped ? ALL_ELSEWHERE
+					: arena_printf(&op->arena,
+						  "its messages that are in other folders are left "
+						  "out (%zu)",
+						  elsewhere));
+	return NULL;
+}
+
+/* A mailbox that cannot be opened is reported and skipped. */
 static struct error *enter(struct op *op, struct importing *importing,
 	struct source_mailbox *mailbox, struct position *reached, struct import_report *report,
 	bool *ret_is_open, bool *ret_of_source)
 {
 	*ret_is_open = false;
 	importing->work.from = mailbox;
-	bool goes_out = importing->config.goes_out, is_view = false;
+	bool goes_out = importing->config.goes_out, is_skipped = false;
+	if (mailbox->is_selectable && mailbox->holds_no_mail) {
+		*ret_of_source = true;
+		return leave_out_non_mail(op, importing, mailbox, report);
+	}
 	if (!mailbox->is_selectable || (!goes_out && !mailbox->is_chosen))
 		return NULL;
 	if (mailbox->fault) {
@@ -390,24 +522,16 @@ static struct error *enter(struct op *op, struct importing *importing,
 	}
 	if (goes_out && !source_is_chosen(&importing->request, mailbox))
 		return NULL;
-	struct error *err = source_is_view(op, &importing->source, mailbox, &is_view);
-	if (is_view) {
-		import_note(op, report, IMPORT_NOTES,
-			SLICE_FMT ": it is skipped, because all its mail is in other folders",
-			SLICE_ARG(mailbox->name));
-		return NULL;
-	}
-	if (!err)
-		err = open_mailbox(op, importing, mailbox);
+
+	struct error *err = list_messages(op, importing, mailbox, reached, report, &is_skipped);
 	if (err && import_gives_up_mailbox(importing, err)) {
 		import_report_message(op, importing, report, IMPORT_FAILED, 0, err->message);
 		return NULL;
 	}
 	*ret_of_source = err != NULL;
-	TRY(err);
-	if (reached->uidvalidity && reached->uidvalidity != importing->work.uidvalidity)
-		reached->uid = 0;
-	reached->uidvalidity = importing->work.uidvalidity;
+	if (err || is_skipped)
+		return err;
+
 	if (importing->config.goes_out) {
 		TRY(export_begin(op, importing, reached->uid, report, ret_of_source));
 	} else if (!importing->config.only_compares) {
@@ -419,7 +543,7 @@ static struct error *enter(struct op *op, struct importing *importing,
 		}
 		TRY(err);
 	}
-	if (!importing->config.goes_out && !reached->uid)
+	if (!goes_out && !reached->uid && !import_takes_own_mail(importing, mailbox))
 		TRY(copy_details(op, importing, report, ret_of_source));
 	*ret_is_open = true;
 	return NULL;
@@ -442,9 +566,22 @@ static struct error *finish(struct op *op, struct importing *importing,
 static void report_left_out(
 	struct op *op, const struct source *source, struct import_report *report)
 {
-	bool has_chosen = false;
-	for (size_t i = 0; i < source->count; i++)
-		has_chosen |= source->mailboxes[i].is_chosen && source->mailboxes[i].is_selectable;
+	bool has_chosen = false, has_all = false;
+	for (const struct source_mailbox *one = source->mailboxes;
+		one < source->mailboxes + source->count; one++) {
+		has_chosen |= one->is_chosen && one->is_selectable;
+		has_all |= one->has_all && one->is_selectable;
+		if (one->has_all && !one->is_chosen)
+			import_note(op, report, IMPORT_NOTES,
+				SLICE_FMT ": the patterns leave it out, and with it any mail that "
+					  "is in no other folder",
+				SLICE_ARG(one->name));
+	}
+
+	if (source_is_gmail(source) && !has_all)
+		import_note(op, report, IMPORT_FAILED,
+			"Gmail hides All Mail, and with it the mail that has no label; turn on "
+			"\"Show in IMAP\" for it");
 	if (!has_chosen)
 		import_note(op, report, IMPORT_FAILED, "no folder matches the patterns");
 	if (source->foreign_count)
@@ -507,6 +644,8 @@ struct error *importing_step(struct op *op, struct importing *importing, struct 
 	bool of_source = false;
 	TRY(read_cursor(op, inout_cursor, &position));
 	importing->step_began_ns = clock_monotonic_ns();
+	importing->source.gives_up = has_waited_enough(importing);
+	importing->source.has_given_up = importing->source.throttle.is_hit = false;
 	struct error *err = step(op, importing, &position, report, ret_more, &of_source);
 	if (err) {
 		memcpy(report->counts, before.counts, sizeof(before.counts));
@@ -519,7 +658,8 @@ struct error *importing_step(struct op *op, struct importing *importing, struct 
 		leave_mailbox(importing);
 		return err;
 	}
-	importing->failing_since_ns = 0;
+	if (!importing->source.has_given_up)
+		importing->failing_since_ns = 0;
 	write_cursor(inout_cursor, &position);
 	return NULL;
 }

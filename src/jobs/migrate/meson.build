@@ -1,4 +1,5 @@
 sources += files(
+  'census.c',
   'compare.c',
   'courier_keywords.c',
   'details.c',
@@ -7,6 +8,8 @@ sources += files(
   'flag_list.c',
   'folder_names.c',
   'export_batch.c',
+  'exchange.c',
+  'gmail.c',
   'gmail_labels.c',
   'importing.c',
   'maildir_keywords.c',
@@ -32,7 +35,7 @@ sources += files(
   'source.c',
   'source_ahead.c',
   'source_fetch.c',
-  'source_view.c',
+  'source_uids.c',
   'sync.c',
   'import_batch.c',
   'unpack.c',

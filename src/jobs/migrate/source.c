@@ -6,11 +6,10 @@
 #include "jobs/migrate/import_private.h"
 #include "jobs/migrate/nul_bytes.h"
 
-/* Limits on what a source may list, far above any real user's account. */
+/* Far above any real user's account. */
 #define SOURCE_MAILBOXES_MAX 10000
-#define UIDS_MAX 4000000
 
-static struct error *broken(struct op *op, const struct source *source, const char *what)
+struct error *source_sent_malformed(struct op *op, const struct source *source, const char *what)
 {
 	return op_fail(op, ERR_INVALID, SLICE_FMT " sent a malformed %s",
 		SLICE_ARG(source->request->host), what);
@@ -46,7 +45,7 @@ static struct error *note_namespaces(
 	listing->has_namespaces = true;
 	struct slice rest = arena_dup(&listing->source->arena, response->rest);
 	if (!imap_namespaces_parse(&listing->source->arena, rest, &listing->namespaces))
-		return broken(op, listing->source, "NAMESPACE");
+		return source_sent_malformed(op, listing->source, "NAMESPACE");
 	return NULL;
 }
 
@@ -120,9 +119,14 @@ static struct source_mailbox describe(
 	/* No pattern can be matched with a name that cannot be read, which must be reported. */
 	mailbox.is_chosen = !mailbox.own.len || source_is_chosen(request, &mailbox);
 	mailbox.special_use = special_use_of(listed);
-	mailbox.may_be_view = (has_attribute(listed, SLICE("\\All")) ||
-				      has_attribute(listed, SLICE("\\Flagged"))) &&
-			      !slice_equal(mailbox.own, SLICE("INBOX"));
+	mailbox.has_all = has_attribute(listed, SLICE("\\All"));
+	if (slice_equal(mailbox.own, SLICE("INBOX")) || source_is_named(request, &mailbox))
+		return mailbox;
+	if (mailbox.has_all)
+		mailbox.view = VIEW_ALL;
+	else if (has_attribute(listed, SLICE("\\Flagged")) ||
+		 has_attribute(listed, SLICE("\\Important")))
+		mailbox.view = VIEW_MARKED;
 	return mailbox;
 }
 
@@ -146,7 +150,7 @@ static struct error *note_listed(struct op *op, void *context, const struct imap
 	if (!slice_equal_nocase(response->name, SLICE("LIST")))
 		return NULL;
 	if (!parse_listed(listing, response, &listed))
-		return broken(op, source, "LIST");
+		return source_sent_malformed(op, source, "LIST");
 	if (source_is_foreign(&listing->namespaces, listed.name)) {
 		const struct source_mailbox foreign = describe(listing, &listing->scratch, &listed);
 		source->foreign_count += foreign.is_selectable && !foreign.is_chosen;
@@ -166,7 +170,7 @@ static struct error *note_subscribed(
 	if (!slice_equal_nocase(response->name, SLICE("LSUB")))
 		return NULL;
 	if (!parse_listed(listing, response, &listed))
-		return broken(op, listing->source, "LSUB");
+		return source_sent_malformed(op, listing->source, "LSUB");
 	if (has_attribute(&listed, SLICE("\\Noselect")))
 		return NULL;
 	if (source_is_foreign(&listing->namespaces, listed.name) &&
@@ -200,6 +204,15 @@ static size_t at_once(struct slice capabilities)
 	return imap_has_word(capabilities, SLICE("LITERAL-")) ? KIB(4) : 0;
 }
 
+/* Without UIDONLY (RFC 9586), Yahoo shows only a folder's newest messages, and counts no others. So
+ * a refusal is an error. */
+static struct error *see_all_messages(struct op *op, const struct source *source)
+{
+	if (!source_offers(source, "UIDONLY"))
+		return NULL;
+	return imap_client_command(op, source->client, SLICE("ENABLE UIDONLY"), NULL, NULL);
+}
+
 static struct error *ask_for_mailboxes(
 	struct op *op, struct imap_client *client, struct listing *listing)
 {
@@ -208,6 +221,7 @@ static struct error *ask_for_mailboxes(
 		TRY(may_refuse(imap_client_command(
 			op, client, SLICE("NAMESPACE"), note_namespaces, listing)));
 	listing->source->capabilities = arena_dup(&listing->source->arena, listing->capabilities);
+	TRY(see_all_messages(op, listing->source));
 	listing->source->at_once = at_once(listing->capabilities);
 	listing->source->has_binary = imap_has_word(listing->capabilities, SLICE("BINARY")) ||
 				      imap_has_word(listing->capabilities, SLICE("IMAP4rev2"));
@@ -253,6 +267,8 @@ static struct error *list_mailboxes(struct op *op, struct source *source)
 	TRY(err);
 	require_inbox(&listing);
 	qsort(source->mailboxes, source->count, sizeof(*source->mailboxes), source_compare_keys);
+	if (imap_client_is_at_exchange(source->client))
+		exchange_mark_folders(source->request, source->mailboxes, source->count);
 	source_settle_paths(op, &source->arena, source->mailboxes, source->count);
 	return NULL;
 }
@@ -272,6 +288,7 @@ static void configure(struct source *source)
 	config->act_as = request->act_as.len ? arena_cstr(arena, request->act_as) : NULL;
 	config->password = arena_cstr(arena, request->password);
 	config->is_oauth = request->is_oauth;
+	config->throttle = &source->throttle;
 	config->connect_ms = import_limits.connect_ms;
 	config->idle_ms = import_limits.idle_ms;
 	config->literal_bytes = (size_t)import_limits.message_bytes;
@@ -324,7 +341,9 @@ struct error *source_reconnect(struct op *op, struct source *source)
 	TRY(imap_client_open(op, &source->config, &client));
 	imap_client_close(source->client);
 	source->client = client;
-	struct error *err = source_select(op, source, before.selected, NULL, &uidvalidity);
+	struct error *err = see_all_messages(op, source);
+	if (!err)
+		err = source_select(op, source, before.selected, NULL, &uidvalidity);
 	TRY(may_refuse(err));
 	if (err || uidvalidity != before.numbers.uidvalidity)
 		return op_fail(op, ERR_UNAVAILABLE,
@@ -387,6 +406,7 @@ struct error *source_select(struct op *op, struct source *source,
 	source->exists = opening.exists;
 	source->recent = opening.recent;
 	source->selected = mailbox;
+	source->is_writable = kept != NULL;
 	*ret_uidvalidity = opening.numbers.uidvalidity;
 	return NULL;
 }
@@ -409,7 +429,7 @@ static struct error *note_strings(
 	if (!imap_strings_parse(
 		    &op->arena, arena_dup(&op->arena, response->rest), &items, &count) ||
 		strings->count > IMAP_STRINGS_MAX)
-		return broken(op, strings->source, strings->response);
+		return source_sent_malformed(op, strings->source, strings->response);
 	for (size_t i = 1; i < count; i++)
 		*ARENA_PUSH(&op->arena, strings->items, strings->count) = items[i];
 	return NULL;
@@ -449,60 +469,6 @@ struct error *source_make(struct op *op, struct source *source, struct source_ma
 		op, source->client, about(op, "SUBSCRIBE", mailbox), NULL, NULL));
 }
 
-struct found_uids {
-	const struct source *source;
-	uint32_t *items;
-	size_t count, capacity;
-};
-
-static struct error *note_found(struct op *op, void *context, const struct imap_response *response)
-{
-	struct found_uids *found = context;
-	struct slice rest = response->rest;
-	uint32_t uid;
-	if (!slice_equal_nocase(response->name, SLICE("SEARCH")))
-		return NULL;
-	while (imap_search_next(&rest, &uid)) {
-		if (found->count == UIDS_MAX)
-			return op_fail(
-				op, ERR_INVALID, "a mailbox has more than %d messages", UIDS_MAX);
-		if (found->count == found->capacity) {
-			size_t capacity = found->capacity ? found->capacity * 2 : 1024;
-			found->items = arena_grow(&op->arena, found->items,
-				found->capacity * sizeof(uint32_t), capacity * sizeof(uint32_t));
-			found->capacity = capacity;
-		}
-		found->items[found->count++] = uid;
-	}
-	return slice_trim(rest).len ? broken(op, found->source, "SEARCH") : NULL;
-}
-
-static int compare_uids(const void *left, const void *right)
-{
-	uint32_t a = *(const uint32_t *)left;
-	uint32_t b = *(const uint32_t *)right;
-	return a < b ? -1 : a > b;
-}
-
-struct error *source_uids(
-	struct op *op, struct source *source, uint32_t **ret_uids, size_t *ret_count)
-{
-	struct found_uids found = {.source = source};
-	size_t kept = 0;
-	TRY(imap_client_command(op, source->client, SLICE("UID SEARCH ALL"), note_found, &found));
-	if (found.count)
-		qsort(found.items, found.count, sizeof(uint32_t), compare_uids);
-	for (size_t i = 0; i < found.count; i++)
-		if (!kept || found.items[kept - 1] != found.items[i])
-			found.items[kept++] = found.items[i];
-	/* Mail may have arrived since the mailbox was opened, and old servers tell no UIDNEXT. */
-	if (kept && found.items[kept - 1] >= source->numbers.uidnext)
-		source->numbers.uidnext = MIN_OF(found.items[kept - 1], UINT32_MAX - 1) + 1;
-	*ret_uids = found.items;
-	*ret_count = kept;
-	return NULL;
-}
-
 /* ---- Messages ---- */
 
 struct reading {
@@ -526,11 +492,15 @@ static struct error *parse_fetch(struct op *op, struct reading *reading,
 	struct source_message **ret_message)
 {
 	*ret_message = NULL;
-	if (!response->has_number || !slice_equal_nocase(response->name, SLICE("FETCH")))
+	const bool is_by_uid = slice_equal_nocase(response->name, SLICE("UIDFETCH"));
+	if (!response->has_number ||
+		!(is_by_uid || slice_equal_nocase(response->name, SLICE("FETCH"))))
 		return NULL;
 	arena_release(&reading->scratch, (struct arena_mark){0});
 	if (!imap_fetched_parse(&reading->scratch, response->rest, ret_fetched))
-		return broken(op, reading->source, "FETCH");
+		return source_sent_malformed(op, reading->source, "FETCH");
+	if (is_by_uid)
+		ret_fetched->uid = response->number;
 	*ret_message = find_message(reading, ret_fetched->uid);
 	return NULL;
 }
@@ -546,9 +516,14 @@ static struct error *note_facts(struct op *op, void *context, const struct imap_
 		return NULL;
 	message->has_facts = true;
 	message->flag_count = fetched.flag_count;
-	message->flags = ARENA_ARRAY(&op->arena, struct slice, fetched.flag_count + 1);
+	message->flags = ARENA_ARRAY(&op->arena, struct slice, fetched.flag_count + 2);
 	for (size_t i = 0; i < fetched.flag_count; i++)
 		message->flags[i] = arena_dup(&op->arena, fetched.flags[i]);
+	if (fetched.is_important)
+		message->flags[message->flag_count++] = SLICE("$Important");
+	if (fetched.is_starred)
+		message->flags[message->flag_count++] = SLICE("\\Flagged");
+	message->gmail_id = fetched.gmail_id;
 	message->date = arena_dup(&op->arena, fetched.internal_date);
 	message->size = fetched.size;
 	return NULL;
@@ -599,10 +574,28 @@ struct error *source_read_facts(
 	struct op *op, struct source *source, struct source_message *messages, size_t count)
 {
 	struct reading reading = {.source = source, .messages = messages, .count = count};
-	return read_messages(op, &reading, "UID FLAGS INTERNALDATE RFC822.SIZE", note_facts);
+	const bool is_gmail = source_is_gmail(source);
+	return read_messages(op, &reading,
+		arena_printf(&op->arena, "UID FLAGS INTERNALDATE RFC822.SIZE%s%s",
+			is_gmail ? " X-GM-MSGID" : "",
+			is_gmail && source->reads_labels ? " X-GM-LABELS" : ""),
+		note_facts);
 }
 
 #define FLAGS_AT_ONCE 100000
+
+/* The most messages that one command may name (RFC 9738). */
+static size_t flags_at_once(const struct source *source)
+{
+	const struct slice name = SLICE("MESSAGELIMIT=");
+	struct slice rest = source->capabilities, word;
+	uint32_t limit;
+	while (slice_split(&rest, ' ', &word))
+		if (slice_starts_with_nocase(word, name) &&
+			slice_parse_u32(slice_from(word, name.len), &limit) && limit)
+			return MIN_OF(limit, FLAGS_AT_ONCE);
+	return FLAGS_AT_ONCE;
+}
 
 struct flag_reading {
 	struct reading reading;
@@ -626,11 +619,12 @@ struct error *source_read_flags(struct op *op, struct source *source, const uint
 {
 	struct flag_reading flags = {{.source = source}, take, context};
 	struct error *err = NULL;
+	const size_t most = flags_at_once(source);
 	arena_init(&flags.reading.scratch);
-	for (size_t at = 0; at < count && !err; at += FLAGS_AT_ONCE)
+	for (size_t at = 0; at < count && !err; at += most)
 		err = imap_client_command(op, source->client,
 			slice_from_cstr(arena_printf(&op->arena, "UID FETCH %u:%u (UID FLAGS)",
-				uids[at], uids[MIN_OF(at + FLAGS_AT_ONCE, count) - 1])),
+				uids[at], uids[MIN_OF(at + most, count) - 1])),
 			note_flags, &flags);
 	arena_done(&flags.reading.scratch);
 	return err;

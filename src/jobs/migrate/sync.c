@@ -1,7 +1,6 @@
 /* Carries flag changes and moves over from an IMAP source. IMAP has no identity that survives a
  * move, so a move is a new message with the content of one whose UID has vanished. */
 
-#include "base/digest.h"
 #include "format/text/utf7.h"
 #include "jobs/migrate/flag_list.h"
 #include "jobs/migrate/import_private.h"
@@ -72,10 +71,22 @@ static bool find_mailbox(struct op *op, const struct importing *importing,
 static struct error *read_uids(struct op *op, struct importing *importing,
 	const struct source_mailbox *mailbox, struct survey *survey)
 {
+	struct source *source = &importing->source;
+	/* Mail that has been filed in another folder has left a view's own. */
+	const bool is_view =
+		import_takes_own_mail(importing, mailbox) && mailbox->is_chosen && !mailbox->fault;
 	uint32_t *uids;
-	size_t count;
-	TRY(source_select(op, &importing->source, mailbox, NULL, &survey->uidvalidity));
-	TRY(source_uids(op, &importing->source, &uids, &count));
+	size_t count, elsewhere;
+	if (is_view && !importing->census.taken_ns)
+		TRY(census_take(op, source, &importing->census));
+	TRY(source_select(op, source, mailbox, NULL, &survey->uidvalidity));
+	TRY(source_uids(op, source, &uids, &count));
+	if (is_view)
+		TRY(census_keep_own(op, &importing->census, source, uids, &count, &elsewhere));
+
+	/* A message that the source does not list may still be there. */
+	if (source->shortfall)
+		uid_set_add_range(&survey->uids, 1, UINT32_MAX);
 	for (size_t i = 0; i < count; i++)
 		uid_set_add(&survey->uids, uids[i]);
 	return NULL;
@@ -153,8 +164,7 @@ static struct error *apply(struct op *op, struct importing *importing,
 	struct error *err = message_change_apply(op, importing->config.store, &change, &changed);
 	*ret_failed = err && (err->kind == ERR_LIMIT || err->kind == ERR_CORRUPT);
 	if (*ret_failed) {
-		import_report_message(
-			op, importing, report, IMPORT_FAILED, message->uid, err->message);
+		import_report_dated(op, importing, report, IMPORT_FAILED, message, err->message);
 		return NULL;
 	}
 	TRY(err);
@@ -214,15 +224,13 @@ static struct vanished *take_vanished(struct importing *importing, struct slice 
 }
 
 struct error *sync_move(struct op *op, struct importing *importing,
-	const struct source_message *message, struct import_report *report, bool *ret_is_done)
+	const struct source_message *message, struct slice sha256, struct import_report *report,
+	bool *ret_is_done)
 {
 	const struct import_config *config = &importing->config;
 	const struct mailbox_work *work = &importing->work;
-	uint8_t digest[SHA256_SIZE];
 	bool has_failed;
-	sha256_of(message->content, digest);
-	const struct vanished *vanished =
-		take_vanished(importing, slice_of(digest, sizeof(digest)));
+	const struct vanished *vanished = take_vanished(importing, sha256);
 	*ret_is_done = vanished != NULL;
 	if (!vanished)
 		return NULL;

@@ -8,21 +8,22 @@
 
 /* The kinds of task that import, export and compare mail; jobs/migrate does the work. */
 
-static const enum import_count import_order[] = {
-	IMPORT_MAILBOXES, IMPORT_MESSAGES, IMPORT_ADDED, IMPORT_THERE, IMPORT_FAILED, IMPORT_BYTES};
+static const enum import_count import_order[] = {IMPORT_MAILBOXES, IMPORT_MESSAGES, IMPORT_ADDED,
+	IMPORT_THERE, IMPORT_FAILED, IMPORT_BYTES, IMPORT_LEFT_OUT};
 const char *const task_import_counts[] = {
-	"mailboxes", "messages", "added", "there_already", "failed", "bytes", NULL};
+	"mailboxes", "messages", "added", "there_already", "failed", "bytes", "left_out", NULL};
 static_assert(ARRAY_SIZE(task_import_counts) == ARRAY_SIZE(import_order) + 1, "a name for each");
 
 static const enum import_count sync_order[] = {IMPORT_MAILBOXES, IMPORT_MESSAGES, IMPORT_ADDED,
-	IMPORT_THERE, IMPORT_UPDATED, IMPORT_MOVED, IMPORT_FAILED, IMPORT_BYTES};
+	IMPORT_THERE, IMPORT_UPDATED, IMPORT_MOVED, IMPORT_FAILED, IMPORT_BYTES, IMPORT_LEFT_OUT};
 const char *const task_sync_counts[] = {"mailboxes", "messages", "added", "there_already",
-	"updated", "moved", "failed", "bytes", NULL};
+	"updated", "moved", "failed", "bytes", "left_out", NULL};
 static_assert(ARRAY_SIZE(task_sync_counts) == ARRAY_SIZE(sync_order) + 1, "a name for each");
 
 static const enum import_count compare_order[] = {
-	IMPORT_MAILBOXES, IMPORT_MESSAGES, IMPORT_DIFFERENCES, IMPORT_FAILED};
-const char *const task_compare_counts[] = {"mailboxes", "messages", "differences", "failed", NULL};
+	IMPORT_MAILBOXES, IMPORT_MESSAGES, IMPORT_DIFFERENCES, IMPORT_FAILED, IMPORT_LEFT_OUT};
+const char *const task_compare_counts[] = {
+	"mailboxes", "messages", "differences", "failed", "left_out", NULL};
 static_assert(ARRAY_SIZE(task_compare_counts) == ARRAY_SIZE(compare_order) + 1, "a name for each");
 
 static bool goes_on(void *context)

@@ -15,6 +15,7 @@
 #define LOOK_EVERY_MS 200
 #define BACKOFF_DEFAULT_MS 1000
 #define BACKOFF_MAX_MS 300000
+#define BACKOFF_MOMENT_MS 2000
 #define THROTTLED_TRIES 5
 #define READ_BYTES KIB(64)
 /* Large enough for a SEARCH result of over a million messages. */
@@ -31,7 +32,7 @@ struct imap_client {
 	curl_socket_t socket;
 	unsigned tag;
 	bool is_broken;
-	bool is_holdfast;
+	bool is_holdfast, is_exchange;
 	bool was_ended;   /* by the server */
 	bool was_refused; /* the last command got NO or BAD */
 	bool was_put_off; /* the last command got a temporary NO */
@@ -55,10 +56,28 @@ static int is_to_stop(
 	return !config->goes_on(config->context);
 }
 
+static bool says(struct slice text, const char *words)
+{
+	return slice_find(text, slice_from_cstr(words)) < text.len;
+}
+
 /* Exchange Online says this after NO or BAD, without a response code. */
 static bool is_throttled(struct slice text)
 {
-	return slice_find(text, SLICE("Request is throttled")) < text.len;
+	return says(text, "Request is throttled");
+}
+
+/* Gmail says this with the code OVERQUOTA or ALERT, after NO or BYE. */
+static bool is_over_limit(struct slice text)
+{
+	return is_throttled(text) || says(text, "exceeded command or bandwidth limits") ||
+	       says(text, "Too many simultaneous connections");
+}
+
+/* Exchange then refuses every command, until the client logs in again. */
+static bool has_lost_session(struct slice text)
+{
+	return says(text, "authenticated but not connected") || says(text, "AccessTokenExpired");
 }
 
 /* libcurl prefers Kerberos, and when that fails it does not try the password. */
@@ -85,8 +104,13 @@ static size_t take_line(char *bytes, size_t size, size_t count, void *context)
 	}
 
 	client->is_holdfast |= slice_ends_with(line, SLICE("] Holdfast ready\r\n"));
-	client->says_later |= slice_starts_with_nocase(line, SLICE("* BYE")) ||
-			      is_throttled(answer) ||
+	client->is_exchange |=
+		slice_starts_with(line, SLICE("* OK ")) && says(line, "Microsoft Exchange");
+	const bool is_limited =
+		is_over_limit(answer) || slice_starts_with_nocase(answer, SLICE("NO [LIMIT]"));
+	client->config->throttle->is_hit |= is_limited;
+	client->says_later |= slice_starts_with_nocase(line, SLICE("* BYE")) || is_limited ||
+			      says(answer, "authenticated but not connected") ||
 			      slice_starts_with_nocase(answer, SLICE("NO [UNAVAILABLE]"));
 	if (slice_starts_with_nocase(answer, SLICE("NO ")) ||
 		slice_starts_with_nocase(answer, SLICE("BYE "))) {
@@ -376,18 +400,25 @@ static const char *shown(struct op *op, struct slice text)
 	return line;
 }
 
-/* Returns true for a NO with a temporary response code (RFC 5530). Gmail throttles with OVERQUOTA
- * and THROTTLED, and Yahoo with LIMIT. For APPEND, LIMIT may concern the one message, so it does
- * not count. */
-static bool is_for_now(const struct imap_client *client, const struct imap_response *response)
+/* A temporary response code (RFC 5530) that may concern one mailbox or message. */
+static bool is_for_now(const struct imap_response *response)
 {
-	static const struct slice codes[] = {SLICE_INIT("UNAVAILABLE"), SLICE_INIT("INUSE"),
+	return response->status == IMAP_STATUS_NO &&
+	       (slice_equal_nocase(response->code, SLICE("UNAVAILABLE")) ||
+		       slice_equal_nocase(response->code, SLICE("INUSE")));
+}
+
+/* Gmail throttles with OVERQUOTA and THROTTLED, and Yahoo with LIMIT. For APPEND, LIMIT may concern
+ * the one message, so it does not count. */
+static bool is_limited(const struct imap_client *client, const struct imap_response *response)
+{
+	static const struct slice codes[] = {
 		SLICE_INIT("THROTTLED"), SLICE_INIT("OVERQUOTA"), SLICE_INIT("LIMIT")};
 	size_t count = ARRAY_SIZE(codes) - client->is_writing;
-	for (size_t i = 0; response->status == IMAP_STATUS_NO && i < count; i++)
+	for (size_t i = 0; response->status != IMAP_STATUS_BAD && i < count; i++)
 		if (slice_equal_nocase(response->code, codes[i]))
 			return true;
-	return is_throttled(response->rest);
+	return is_over_limit(response->rest);
 }
 
 /* "Suggested Backoff Time: 4000 milliseconds" */
@@ -405,14 +436,30 @@ static struct error *refused(
 	struct op *op, struct imap_client *client, const struct imap_response *response)
 {
 	const char *host = client->config->host;
+	struct imap_throttle *throttle = client->config->throttle;
+	if (has_lost_session(response->rest))
+		return op_fail(op, ERR_UNAVAILABLE, "%s has lost the session: %s", host,
+			shown(op, response->rest));
+
 	client->was_refused = true;
-	client->was_put_off = is_for_now(client, response);
+	throttle->is_hit = is_limited(client, response);
+	client->was_put_off = throttle->is_hit || is_for_now(response);
 	client->backoff_ms = is_throttled(response->rest) ? backoff_ms(response->rest) : 0;
+	throttle->wait_ms = client->backoff_ms;
 	if (client->was_put_off)
 		return op_fail(op, ERR_UNAVAILABLE, "%s reported a temporary failure: %s", host,
 			shown(op, response->rest));
 	return op_fail(
 		op, ERR_NOT_FOUND, "%s rejected the command: %s", host, shown(op, response->rest));
+}
+
+static struct error *said_goodbye(
+	struct op *op, struct imap_client *client, const struct imap_response *response)
+{
+	client->config->throttle->is_hit = is_limited(client, response);
+	client->was_ended = !client->config->throttle->is_hit;
+	return op_fail(op, ERR_UNAVAILABLE, "%s closed the session: %s", client->config->host,
+		shown(op, response->rest));
 }
 
 static struct error *not_asked(struct op *op, const struct imap_client *client)
@@ -449,10 +496,8 @@ static struct error *read_to_end(struct op *op, struct exchange *exchange, bool 
 		}
 		if (!slice_equal(response.tag, SLICE("*")))
 			return not_asked(op, client);
-		client->was_ended = response.status == IMAP_STATUS_BYE;
-		if (client->was_ended)
-			return op_fail(op, ERR_UNAVAILABLE, "%s closed the session: %s",
-				client->config->host, shown(op, response.rest));
+		if (response.status == IMAP_STATUS_BYE)
+			return said_goodbye(op, client, &response);
 		exchange->has_visited |= exchange->visit != NULL;
 		if (exchange->visit)
 			TRY(exchange->visit(op, exchange->context, &response));
@@ -498,6 +543,7 @@ static void begin(
 	note_byte(client, &exchange->patience);
 	client->was_refused = client->was_put_off = false;
 	client->backoff_ms = 0;
+	client->config->throttle->is_hit = false;
 	client->is_writing = is_writing;
 }
 
@@ -535,7 +581,8 @@ static struct error *run(struct op *op, struct imap_client *client, struct slice
 				: send_line(op, &exchange,
 					  arena_printf(&op->arena, SLICE_FMT " " SLICE_FMT "\r\n",
 						  SLICE_ARG(exchange.tag), SLICE_ARG(command))));
-		if (!client->backoff_ms)
+		if (!client->backoff_ms || (client->config->throttle->caller_waits &&
+						   client->backoff_ms > BACKOFF_MOMENT_MS))
 			return err;
 		TRY(back_off(op, &exchange));
 		if (exchange.has_visited || tries == THROTTLED_TRIES)
@@ -567,7 +614,9 @@ static struct error *read_all_ends(struct op *op, struct exchange *exchange, uns
 		struct imap_response response = {0};
 		uint64_t tag;
 		TRY(next_response(op, client, &exchange->patience, &response));
-		if (i == RESPONSES_MAX || response.status == IMAP_STATUS_BYE)
+		if (response.status == IMAP_STATUS_BYE)
+			return said_goodbye(op, client, &response);
+		if (i == RESPONSES_MAX)
 			return was_cut(op, client);
 		if (slice_equal(response.tag, SLICE("*"))) {
 			TRY(exchange->visit(op, exchange->context, &response));
@@ -605,4 +654,9 @@ struct error *imap_client_pipeline(struct op *op, struct imap_client *client,
 bool imap_client_is_at_holdfast(const struct imap_client *client)
 {
 	return client && client->is_holdfast;
+}
+
+bool imap_client_is_at_exchange(const struct imap_client *client)
+{
+	return client && client->is_exchange;
 }

@@ -11,6 +11,14 @@ enum imap_security {
 	IMAP_CLEAR,    /* the password is sent unencrypted */
 };
 
+/* What a server has said about an account that is over a limit of commands, bytes or connections.
+ */
+struct imap_throttle {
+	bool is_hit;       /* the client sets it, and its caller clears it */
+	uint64_t wait_ms;  /* as the server suggests; 0: it does not */
+	bool caller_waits; /* the client returns instead of waiting for more than a moment */
+};
+
 struct imap_client_config {
 	const char *host;
 	uint16_t port;
@@ -23,6 +31,7 @@ struct imap_client_config {
 	uint64_t connect_ms;  /* timeout for connecting and logging in */
 	uint64_t idle_ms;     /* maximum time without any traffic */
 	size_t literal_bytes; /* limit on the literals of one response */
+	struct imap_throttle *throttle;
 	/* Polled during transfers and waits. If it returns false, the call fails with
 	 * ERR_CANCELLED. */
 	bool (*goes_on)(void *context);
@@ -65,7 +74,7 @@ MUST_CHECK struct error *imap_client_append(struct op *op, struct imap_client *c
  * that failure indefinitely. */
 bool imap_client_was_put_off(const struct imap_client *client);
 
-/* Has the server closed the connection, with or without BYE? */
+/* Has the server closed the connection, with or without BYE, and not because of a limit? */
 bool imap_client_was_ended(const struct imap_client *client);
 
 /* Sends the commands at once, and reads to the end of all. They must not depend on each other, and
@@ -77,3 +86,6 @@ MUST_CHECK struct error *imap_client_pipeline(struct op *op, struct imap_client 
 
 /* Was the greeting that of a Holdfast server? Accepts NULL. */
 bool imap_client_is_at_holdfast(const struct imap_client *client);
+
+/* The same for Microsoft Exchange. */
+bool imap_client_is_at_exchange(const struct imap_client *client);

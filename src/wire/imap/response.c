@@ -332,6 +332,21 @@ static bool take_number(struct slice *rest, uint64_t *ret_number)
 	return take_atom(rest, &atom) && slice_parse_u64(atom, ret_number);
 }
 
+/* Gmail quotes its system labels or not, and quotes a user's label if it must. */
+static bool take_labels(struct arena *arena, struct slice *rest, struct imap_fetched *fetched)
+{
+	if (!take_char(rest, '('))
+		return false;
+	while (skip_spaces(rest), !take_char(rest, ')')) {
+		struct slice label;
+		if (!take_string(arena, rest, &label))
+			return false;
+		fetched->is_important |= slice_equal(label, SLICE("\\Important"));
+		fetched->is_starred |= slice_equal(label, SLICE("\\Starred"));
+	}
+	return true;
+}
+
 static bool take_item(
 	struct arena *arena, struct slice *rest, struct slice name, struct imap_fetched *fetched)
 {
@@ -360,6 +375,10 @@ static bool take_item(
 	}
 	if (slice_equal_nocase(name, SLICE("BINARY[]")))
 		return take_string(arena, rest, &fetched->binary);
+	if (slice_equal_nocase(name, SLICE("X-GM-MSGID")))
+		return take_number(rest, &fetched->gmail_id);
+	if (slice_equal_nocase(name, SLICE("X-GM-LABELS")))
+		return take_labels(arena, rest, fetched);
 	return skip_value(rest);
 }
 

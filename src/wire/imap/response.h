@@ -77,8 +77,10 @@ struct imap_fetched {
 	bool has_size;
 	uint64_t size;
 	bool has_body;
-	struct slice body;   /* of BODY[]; ptr NULL: NIL */
-	struct slice binary; /* of BINARY[]; ptr NULL: NIL or absent */
+	struct slice body;             /* of BODY[]; ptr NULL: NIL */
+	struct slice binary;           /* of BINARY[]; ptr NULL: NIL or absent */
+	uint64_t gmail_id;             /* X-GM-MSGID; 0: absent */
+	bool is_important, is_starred; /* by X-GM-LABELS */
 };
 
 /* Parses the data of a FETCH response, and skips unknown items. */

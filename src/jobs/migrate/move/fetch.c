@@ -16,6 +16,16 @@ void fetch_miss_folder(
 		why ? why : "the old server does not open it");
 }
 
+struct error *fetch_uids(struct op *op, struct mover *mover, uint32_t **ret_uids, size_t *ret_count)
+{
+	struct source *source = &mover->source;
+	TRY(source_uids(op, source, ret_uids, ret_count));
+	if (source->shortfall)
+		DIFFERS(op, mover, SLICE_FMT ": %s", SLICE_ARG(source->selected->name),
+			source_shortfall_text(&op->arena, source->shortfall));
+	return NULL;
+}
+
 struct flag_change fetch_flags(struct op *op, struct arena *arena, const struct fetching *fetching,
 	const struct slice *names, size_t count)
 {
@@ -62,6 +72,10 @@ static struct error *take_contents(
 {
 	struct fetching *fetching = context;
 	struct append_request *requests = ARENA_ARRAY(&op->arena, struct append_request, count);
+	if (messages->is_gone) {
+		uid_set_add(fetching->missed, messages->uid);
+		return NULL;
+	}
 	/* The old server's own words may have a time in them, and could then never be accepted. */
 	if (messages->fault) {
 		miss(op, fetching, messages->uid, messages->fault);

@@ -82,17 +82,19 @@ static struct error *follow_folder(struct op *op, struct mover *mover,
 	if (mover->source.numbers.uidnext == position->next_uid &&
 		uid_set_is_empty(&position->missed))
 		return NULL;
-	if (from->may_be_view && ID_IS_NIL(position->mailbox)) {
+	if (from->view && ID_IS_NIL(position->mailbox)) {
 		TRY(pass_over_view(op, &mover->source, from, position, &is_view));
 		if (is_view)
 			return NULL;
 	}
-	TRY(source_uids(op, &mover->source, &uids, &count));
+	TRY(fetch_uids(op, mover, &uids, &count));
 	for (size_t i = 0; i < count; i++)
 		if (uids[i] >= position->next_uid || uid_set_contains(&position->missed, uids[i]))
 			uids[wanted++] = uids[i];
 	TRY(fetch_messages(op, &following.fetching, uids, wanted));
-	position->next_uid = MAX_OF(position->next_uid, mover->source.numbers.uidnext);
+	/* The next pass must look again for what the old server has not listed. */
+	if (!mover->source.shortfall)
+		position->next_uid = MAX_OF(position->next_uid, mover->source.numbers.uidnext);
 	position->missed = missed;
 	return NULL;
 }

@@ -125,9 +125,13 @@ static struct error *mirror_tree(struct op *op, struct mover *mover, struct tree
 	struct mailbox_list here;
 	tree->folders = ARENA_ARRAY(&op->arena, struct mirrored_folder, source->count);
 	tree->pairings = ARENA_ARRAY(&op->arena, struct pairing, source->count);
-	for (size_t i = 0; i < source->count; i++)
-		if (source->mailboxes[i].is_selectable && source->mailboxes[i].is_chosen)
-			TRY(add_to_tree(op, mover, tree, &source->mailboxes[i]));
+	for (size_t i = 0; i < source->count; i++) {
+		const struct source_mailbox *from = &source->mailboxes[i];
+		if (from->is_selectable && from->is_chosen)
+			TRY(add_to_tree(op, mover, tree, from));
+		else if (from->holds_no_mail)
+			move_note(op, mover, SLICE_FMT ": " HOLDS_NO_MAIL, SLICE_ARG(from->name));
+	}
 	if (mover->is_dry)
 		return NULL;
 	op_require_fresh_reads(op);
@@ -199,7 +203,7 @@ static struct error *read_messages(
 	struct arena arena;
 	uint32_t *uids;
 	size_t count;
-	TRY(source_uids(op, &mover->source, &uids, &count));
+	TRY(fetch_uids(op, mover, &uids, &count));
 	arena_init(&arena);
 	struct fetching fetching = {
 		mover, from, .take = add_up, .missed = &(struct uid_set){.arena = &arena}};

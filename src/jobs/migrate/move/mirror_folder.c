@@ -144,6 +144,9 @@ static struct error *append_all(
 static struct uid_set only_here(struct folder_mirror *m)
 {
 	struct uid_set uids = {.arena = &m->arena};
+	/* A message that the old server does not list may still be there. */
+	if (m->fetching.mover->source.shortfall)
+		return uids;
 	for (uint32_t i = 0; i < snapshot_count(m->here); i++)
 		if (!find_there(m, snapshot_at(m->here, i).uid))
 			uid_set_add(&uids, snapshot_at(m->here, i).uid);
@@ -308,7 +311,7 @@ static struct error *run(
 	size_t count = 0, holes = 0;
 	bool needs_new;
 	*ret_outcome = MIRROR_NEEDS_NEW_FOLDER;
-	TRY(source_uids(m->op, source, &m->uids, &m->count));
+	TRY(fetch_uids(m->op, m->fetching.mover, &m->uids, &m->count));
 	TRY(look_here(m));
 	if (is_doubtful)
 		TRY(compare_samples(m));

@@ -87,6 +87,10 @@ struct fetching {
 	bool has_found;         /* for `take` */
 };
 
+/* As source_uids. A shortfall becomes a difference. */
+MUST_CHECK struct error *fetch_uids(
+	struct op *op, struct mover *mover, uint32_t **ret_uids, size_t *ret_count);
+
 /* Messages that cannot be read become differences. */
 MUST_CHECK struct error *fetch_messages(
 	struct op *op, struct fetching *fetching, const uint32_t *uids, size_t count);
