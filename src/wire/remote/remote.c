@@ -42,6 +42,8 @@ struct error *remote_start_tls(
 	/* Text that was injected after STARTTLS must not pass for a protected reply. */
 	if (remote->used < remote->input.len)
 		return op_fail(op, ERR_UNAVAILABLE, "it sent data before the handshake");
+	/* Nor may capabilities from before it (RFC 9051 6.2.1). */
+	remote->capabilities.len = 0;
 	SSL *ssl = SSL_new(login->trust);
 	if (!ssl || !(X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) ||
 			    (SSL_set1_host(ssl, host) && SSL_set_tlsext_host_name(ssl, host)))) {
