@@ -18,6 +18,13 @@ struct certificate_info {
 
 struct certificate_info net_certificate_for(struct net *net, struct slice name);
 
+#define NET_KEY_TYPES_MAX 4
+
+/* The chains that a client may get for the name, one for each type of key. Each is its certificates
+ * in DER, the server's first. Returns their number. */
+size_t net_served_chains(struct arena *arena, struct net *net, struct slice name,
+	struct slice ret_chains[static NET_KEY_TYPES_MAX]);
+
 struct certificate_problem {
 	struct slice domain; /* empty: it concerns the server's own names */
 	const char *text;

@@ -11,6 +11,7 @@ sources += files(
   'relay.c',
   'renewal.c',
   'tls.c',
+  'tls_domains.c',
   'tls_policy.c',
   'unix_socket.c',
 )

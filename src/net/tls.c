@@ -3,8 +3,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
-#include <libgen.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -13,47 +11,19 @@
 #include <openssl/x509v3.h>
 #include <xxhash.h>
 
+#include "base/buf.h"
 #include "base/clock.h"
-#include "base/health.h"
 #include "base/log.h"
 #include "base/random.h"
-#include "base/text_file.h"
 #include "net/certificate.h"
 #include "net/net_private.h"
 #include "net/pem_file.h"
-#include "net/tls_policy.h"
-#include "base/hash_map.h"
-#include "base/sync.h"
+#include "net/tls_private.h"
 
-/* A context takes milliseconds to make, so further domains get theirs when a client asks. */
-#define EAGER_DOMAINS_MAX 50
 #define ENDS_SOON_US (14 * 86400 * US_PER_S)
-#define HOST_NAME_SIZE 256
 
 /* A self-signed certificate lasts ten years; it is meant to be replaced long before. */
 #define SELF_SIGNED_SECONDS (3650L * 24 * 3600)
-
-/* The certificate in a folder of "domains". */
-struct domain_certificate {
-	const char *path;
-	X509 *certificate; /* NULL: it cannot be read */
-	/* Under tls->lock. Both are NULL until it is first used. */
-	SSL_CTX *context;
-	const char *failure;
-};
-
-struct tls {
-	struct mutex lock;
-	struct arena arena; /* under lock */
-	SSL_CTX **contexts; /* of the settings; [0] is the default, for an unknown SNI name */
-	size_t count;
-	struct domain_certificate *domains;
-	size_t domain_count;
-	struct hash_map names; /* in lower case, perhaps with a wildcard -> one of `domains` */
-	struct tls_policy policy;
-	uint64_t files_digest;
-	unsigned references;
-};
 
 /* The first error in OpenSSL's queue is the cause; the later ones are its consequences. */
 static struct error *tls_fail(struct op *op, const char *what, const char *path)
@@ -66,52 +36,74 @@ static struct error *tls_fail(struct op *op, const char *what, const char *path)
 		op, ERR_INVALID, "%s %s: %s", what, path, reason ? reason : "no reason given");
 }
 
+static bool covers(const SSL_CTX *context, struct slice name)
+{
+	X509 *certificate = SSL_CTX_get0_certificate(context);
+	return name.len && certificate &&
+	       X509_check_host(certificate, name.ptr, name.len, 0, NULL) == 1;
+}
+
 /* NULL: no certificate of the settings covers the name. */
 static SSL_CTX *context_for(const struct tls *tls, struct slice name)
 {
-	for (size_t i = 0; tls && name.len && i < tls->count; i++) {
-		X509 *certificate = SSL_CTX_get0_certificate(tls->contexts[i]);
-		if (certificate && X509_check_host(certificate, name.ptr, name.len, 0, NULL) == 1)
+	for (size_t i = 0; tls && i < tls->count; i++)
+		if (covers(tls->contexts[i], name))
 			return tls->contexts[i];
-	}
 	return NULL;
 }
 
-static struct slice fold_name(char buffer[static HOST_NAME_SIZE], struct slice name)
+static int key_type_of(const SSL_CTX *context)
 {
-	name.len = MIN_OF(name.len, (size_t)HOST_NAME_SIZE);
-	for (size_t i = 0; i < name.len; i++)
-		buffer[i] = ascii_lower(AT(name, i));
-	return slice_of(buffer, name.len);
+	return EVP_PKEY_get_base_id(SSL_CTX_get0_privatekey(context));
 }
 
-static struct domain_certificate *domain_for(const struct tls *tls, struct slice name)
+/* The contexts whose certificates a client may get that asks for this name, or for none. Each has
+ * another type of key, and the first is the one to use. */
+static size_t identities_for(
+	struct tls *tls, struct slice name, SSL_CTX *ret[static NET_KEY_TYPES_MAX])
 {
-	char buffer[HOST_NAME_SIZE];
-	name = fold_name(buffer, name);
-	const size_t dot = slice_find_char(name, '.');
-	if (!tls || !dot)
-		return NULL;
-	struct domain_certificate *exact = hash_map_find(&tls->names, name);
-	buffer[dot - 1] = '*';
-	return exact ? exact : hash_map_find(&tls->names, slice_from(name, dot - 1));
+	size_t count = 1;
+	ret[0] = context_for(tls, name);
+	struct domain_certificate *domain = ret[0] ? NULL : tls_domain_for(tls, name);
+	if (domain)
+		ret[0] = tls_domain_context(tls, domain);
+	if (!ret[0]) {
+		ret[0] = tls->contexts[0];
+		name = slice_from_cstr(net_server_name());
+	}
+
+	for (size_t i = 0; i < tls->count && count < NET_KEY_TYPES_MAX; i++) {
+		bool is_new_type = true;
+		for (size_t k = 0; k < count; k++)
+			is_new_type &= key_type_of(ret[k]) != key_type_of(tls->contexts[i]);
+		if (is_new_type && covers(ret[0], name) && covers(tls->contexts[i], name))
+			ret[count++] = tls->contexts[i];
+	}
+	return count;
 }
 
-static SSL_CTX *domain_context(struct tls *tls, struct domain_certificate *domain);
-
+/* OpenSSL then takes the certificate that suits the client's algorithms. */
 static int choose_certificate(SSL *ssl, int *alert, void *argument)
 {
-	(void)alert;
+	struct tls *tls = argument;
+	SSL_CTX *identities[NET_KEY_TYPES_MAX];
 	const struct slice name =
 		slice_from_cstr(SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name));
-	SSL_CTX *context = context_for(argument, name);
-	struct domain_certificate *domain = context ? NULL : domain_for(argument, name);
-	if (domain)
-		context = domain_context(argument, domain);
-	if (!context)
-		return SSL_TLSEXT_ERR_NOACK;
-	SSL_set_SSL_CTX(ssl, context);
-	return SSL_TLSEXT_ERR_OK;
+	const size_t count = identities_for(tls, name, identities);
+	const bool is_known = identities[0] != tls->contexts[0] || covers(identities[0], name);
+	if (is_known)
+		SSL_set_SSL_CTX(ssl, identities[0]);
+
+	for (size_t i = 1; i < count; i++) {
+		STACK_OF(X509) *chain = NULL;
+		SSL_CTX_get0_chain_certs(identities[i], &chain);
+		if (SSL_use_cert_and_key(ssl, SSL_CTX_get0_certificate(identities[i]),
+			    SSL_CTX_get0_privatekey(identities[i]), chain, 1) != 1) {
+			*alert = SSL_AD_INTERNAL_ERROR;
+			return SSL_TLSEXT_ERR_ALERT_FATAL;
+		}
+	}
+	return is_known ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
 }
 
 static SSL_CTX *context_new(struct tls *tls)
@@ -132,7 +124,7 @@ static SSL_CTX *context_new(struct tls *tls)
 	return context;
 }
 
-static struct error *context_load(struct op *op, struct tls *tls, const char *certificate_path,
+struct error *tls_context_load(struct op *op, struct tls *tls, const char *certificate_path,
 	const char *key_path, SSL_CTX **ret_context)
 {
 	ERR_clear_error();
@@ -151,7 +143,7 @@ static struct error *tls_add(
 	struct op *op, struct tls *tls, const char *certificate_path, const char *key_path)
 {
 	SSL_CTX *context = NULL;
-	TRY(context_load(op, tls, certificate_path, key_path, &context));
+	TRY(tls_context_load(op, tls, certificate_path, key_path, &context));
 	*ARENA_PUSH(&tls->arena, tls->contexts, tls->count) = context;
 	return NULL;
 }
@@ -175,83 +167,6 @@ static struct error *tls_add_more(struct op *op, struct tls *tls, const char *li
 	return NULL;
 }
 
-static const char *beside(struct arena *arena, const char *path, const char *name)
-{
-	return arena_printf(arena, "%s/%s", dirname(arena_printf(arena, "%s", path)), name);
-}
-
-static glob_t find_domain_certificates(struct arena *arena)
-{
-	glob_t found = {0};
-	if (net_config.tls_certificate)
-		(void)glob(beside(arena, net_config.tls_certificate, "domains/*/fullchain.pem"), 0,
-			NULL, &found);
-	return found;
-}
-
-/* NULL: it cannot be used. */
-static SSL_CTX *domain_context(struct tls *tls, struct domain_certificate *domain)
-{
-	AUTO_LOCK(&tls->lock);
-	if (domain->context || domain->failure)
-		return domain->context;
-	AUTO_OP(op, "certificate");
-	struct error *err = context_load(&op, tls, domain->path,
-		beside(&op.arena, domain->path, "privkey.pem"), &domain->context);
-	if (err)
-		domain->failure = arena_printf(&tls->arena, "%s", error_chain(&op.arena, err));
-	/* What is left would be taken for an error of the handshake. */
-	ERR_clear_error();
-	return domain->context;
-}
-
-static void index_name(struct tls *tls, struct domain_certificate *domain, const ASN1_STRING *text)
-{
-	char buffer[HOST_NAME_SIZE];
-	const struct slice name = fold_name(
-		buffer, slice_of(ASN1_STRING_get0_data(text), (size_t)ASN1_STRING_length(text)));
-	if (!hash_map_find(&tls->names, name))
-		hash_map_put(&tls->names, name, domain);
-}
-
-static void index_names(struct tls *tls, struct domain_certificate *domain)
-{
-	GENERAL_NAMES *names =
-		X509_get_ext_d2i(domain->certificate, NID_subject_alt_name, NULL, NULL);
-	for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
-		const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
-		if (name->type == GEN_DNS)
-			index_name(tls, domain, name->d.dNSName);
-	}
-
-	const X509_NAME *subject = X509_get_subject_name(domain->certificate);
-	const int at = names ? -1 : X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-	if (at >= 0)
-		index_name(tls, domain, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
-	GENERAL_NAMES_free(names);
-}
-
-/* A domain's certificate serves only its web names, so a bad one must not stop the mail. */
-static void tls_add_domains(struct op *op, struct tls *tls)
-{
-	glob_t found = find_domain_certificates(&op->arena);
-	tls->domains = ARENA_ARRAY(&tls->arena, struct domain_certificate, found.gl_pathc + 1);
-	tls->domain_count = found.gl_pathc;
-	for (size_t i = 0; i < found.gl_pathc; i++) {
-		AUTO_OP(reading, "certificate");
-		struct domain_certificate *domain = &tls->domains[i];
-		domain->path = arena_printf(&tls->arena, "%s", found.gl_pathv[i]);
-		struct error *err =
-			pem_read_certificate(&reading, domain->path, &domain->certificate);
-		if (err)
-			domain->failure =
-				arena_printf(&tls->arena, "%s", error_chain(&reading.arena, err));
-		else if (i >= EAGER_DOMAINS_MAX || domain_context(tls, domain))
-			index_names(tls, domain);
-	}
-	globfree(&found);
-}
-
 static struct error *tls_fill(struct op *op, struct tls *tls)
 {
 	TRY(tls_policy_read(op, &tls->policy));
@@ -261,7 +176,7 @@ static struct error *tls_fill(struct op *op, struct tls *tls)
 	return NULL;
 }
 
-static uint64_t digest_file(uint64_t digest, const char *path)
+uint64_t tls_digest_file(uint64_t digest, const char *path)
 {
 	struct stat status;
 	if (!path || stat(path, &status) != 0)
@@ -278,16 +193,11 @@ uint64_t tls_digest_files(struct arena *arena)
 	struct slice rest = slice_from_cstr(net_config.tls_more_certificates), pair, path;
 	uint64_t digest = 0;
 	for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
-		digest = digest_file(digest, paths[i]);
+		digest = tls_digest_file(digest, paths[i]);
 	while (slice_split(&rest, ',', &pair))
 		while (slice_split(&pair, ':', &path))
-			digest = digest_file(digest, arena_cstr(arena, slice_trim(path)));
-	glob_t found = find_domain_certificates(arena);
-	for (size_t i = 0; i < found.gl_pathc; i++)
-		digest = digest_file(digest_file(digest, found.gl_pathv[i]),
-			beside(arena, found.gl_pathv[i], "privkey.pem"));
-	globfree(&found);
-	return digest;
+			digest = tls_digest_file(digest, arena_cstr(arena, slice_trim(path)));
+	return tls_digest_domain_files(arena, digest);
 }
 
 uint64_t tls_files_digest(const struct tls *tls)
@@ -343,7 +253,7 @@ void tls_unref(struct tls *tls)
 	free(tls);
 }
 
-static uint64_t end_us_of(const X509 *certificate)
+uint64_t tls_certificate_end_us(const X509 *certificate)
 {
 	struct tm end = {0};
 	if (!certificate || ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1)
@@ -354,7 +264,7 @@ static uint64_t end_us_of(const X509 *certificate)
 
 /* ACME clients renew when a third of the lifetime is left, so by now that has failed or is manual.
  */
-static bool ends_soon(const X509 *certificate)
+bool tls_ends_soon(const X509 *certificate)
 {
 	int days, seconds;
 	if (!certificate || !ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(certificate),
@@ -362,7 +272,7 @@ static bool ends_soon(const X509 *certificate)
 		return false;
 	const uint64_t lifetime_us =
 		(uint64_t)MAX_OF((int64_t)days * 86400 + seconds, 0) * US_PER_S;
-	return end_us_of(certificate) <=
+	return tls_certificate_end_us(certificate) <=
 	       clock_realtime_us() + MIN_OF(lifetime_us / 6, ENDS_SOON_US);
 }
 
@@ -370,9 +280,9 @@ uint64_t tls_near_end_us(const struct tls *tls)
 {
 	uint64_t end_us = UINT64_MAX;
 	for (size_t i = 0; tls && i < tls->count; i++)
-		if (ends_soon(SSL_CTX_get0_certificate(tls->contexts[i])))
-			end_us = MIN_OF(
-				end_us, end_us_of(SSL_CTX_get0_certificate(tls->contexts[i])));
+		if (tls_ends_soon(SSL_CTX_get0_certificate(tls->contexts[i])))
+			end_us = MIN_OF(end_us,
+				tls_certificate_end_us(SSL_CTX_get0_certificate(tls->contexts[i])));
 	return end_us == UINT64_MAX ? 0 : end_us;
 }
 
@@ -380,7 +290,8 @@ uint64_t tls_end_us(const struct tls *tls)
 {
 	uint64_t end_us = UINT64_MAX;
 	for (size_t i = 0; tls && i < tls->count; i++)
-		end_us = MIN_OF(end_us, end_us_of(SSL_CTX_get0_certificate(tls->contexts[i])));
+		end_us = MIN_OF(
+			end_us, tls_certificate_end_us(SSL_CTX_get0_certificate(tls->contexts[i])));
 	return end_us == UINT64_MAX ? 0 : end_us;
 }
 
@@ -397,86 +308,48 @@ static enum certificate_state state_of(X509 *certificate)
 	return is_fresh ? CERTIFICATE_OK : CERTIFICATE_EXPIRING;
 }
 
-static const char *failure_of(struct tls *tls, const struct domain_certificate *domain)
-{
-	AUTO_LOCK(&tls->lock);
-	return domain->failure;
-}
-
 struct certificate_info net_certificate_for(struct net *net, struct slice name)
 {
 	struct certificate_info info = {CERTIFICATE_MISSING};
 	struct tls *tls = net_tls(net);
 	const SSL_CTX *context = context_for(tls, name);
-	const struct domain_certificate *domain = context ? NULL : domain_for(tls, name);
+	const struct domain_certificate *domain = context ? NULL : tls_domain_for(tls, name);
 	X509 *certificate = context ? SSL_CTX_get0_certificate(context) : NULL;
-	if (domain && !failure_of(tls, domain))
+	if (domain && !tls_domain_failure(tls, domain))
 		certificate = domain->certificate;
 	if (certificate)
-		info = (struct certificate_info){state_of(certificate), end_us_of(certificate)};
+		info = (struct certificate_info){
+			state_of(certificate), tls_certificate_end_us(certificate)};
 	tls_unref(tls);
 	return info;
 }
 
-/* As get-certificate groups the names. Empty: it is one of the server's own. */
-static struct slice domain_of_web_name(struct slice name)
+static void append_der(struct buf *out, const X509 *certificate)
 {
-	static const char *const labels[] = {"autoconfig.", "autodiscover.", "mta-sts."};
-	for (size_t i = 0; i < ARRAY_SIZE(labels); i++)
-		if (slice_starts_with(name, slice_from_cstr(labels[i])))
-			return slice_from(name, strlen(labels[i]));
-	return SLICE_NONE;
+	unsigned char *der = NULL;
+	const int size = i2d_X509(certificate, &der);
+	assert(size > 0);
+	buf_append(out, slice_of(der, (size_t)size));
+	OPENSSL_free(der);
 }
 
-static void add_failed_renewals(struct op *op, struct certificate_problems *problems)
+size_t net_served_chains(struct arena *arena, struct net *net, struct slice name,
+	struct slice ret_chains[static NET_KEY_TYPES_MAX])
 {
-	const char *path = beside(&op->arena, net_config.tls_certificate, "renewal-failed");
-	struct slice names;
-	if (access(path, F_OK) != 0)
-		return;
-	if (text_file_read(op, path, MIB(16), &names))
-		names = SLICE("some names");
-	names = slice_trim(names);
-	for (struct slice name; slice_split(&names, ',', &name);)
-		*ARENA_PUSH(&op->arena, problems->items,
-			problems->count) = (struct certificate_problem){domain_of_web_name(name),
-			arena_printf(&op->arena,
-				"the last attempt to get a certificate for " SLICE_FMT
-				" failed (%s); run /usr/share/holdfast/get-certificate to see why",
-				SLICE_ARG(slice_range(name, 0, HEALTH_DETAIL_MAX)), path)};
-}
-
-struct certificate_problems net_certificate_problems(struct op *op, struct net *net)
-{
-	struct certificate_problems problems = {0};
+	SSL_CTX *identities[NET_KEY_TYPES_MAX];
 	struct tls *tls = net_tls(net);
-	const uint64_t now_us = clock_realtime_us();
-	if (!tls)
-		return problems;
-	add_failed_renewals(op, &problems);
-
-	for (size_t i = 0; i < tls->domain_count; i++) {
-		const struct domain_certificate *one = &tls->domains[i];
-		const char *failure = failure_of(tls, one);
-		const uint64_t end_us = end_us_of(one->certificate);
-		if (!failure && !ends_soon(one->certificate))
-			continue;
-		const char *domain = basename(dirname(arena_printf(&op->arena, "%s", one->path)));
-		const char *text =
-			failure ? arena_printf(&op->arena,
-					  "a domain's certificate cannot be used; replace or "
-					  "remove its folder: %s",
-					  failure)
-				: arena_printf(&op->arena,
-					  "the certificate of the domain %s %s; renew it, or "
-					  "remove its folder",
-					  domain,
-					  end_us <= now_us ? "has expired" : "expires soon");
-		*ARENA_PUSH(&op->arena, problems.items, problems.count) =
-			(struct certificate_problem){slice_from_cstr(domain), text};
+	const size_t count = tls ? identities_for(tls, name, identities) : 0;
+	for (size_t i = 0; i < count; i++) {
+		struct buf der = buf_in(arena);
+		STACK_OF(X509) *issuers = NULL;
+		SSL_CTX_get0_chain_certs(identities[i], &issuers);
+		append_der(&der, SSL_CTX_get0_certificate(identities[i]));
+		for (int k = 0; k < sk_X509_num(issuers); k++)
+			append_der(&der, sk_X509_value(issuers, k));
+		ret_chains[i] = buf_as_slice(&der);
 	}
 	tls_unref(tls);
-	return problems;
+	return count;
 }
 
 struct error *net_check_tls_policy(struct op *op)

@@ -3,6 +3,7 @@
 import contextlib
 import os
 import pathlib
+import shutil
 import socket
 import ssl
 import subprocess
@@ -97,14 +98,30 @@ def test_a_refused_name_costs_no_other_its_certificate(node, names):
         assert node.ctl_json("health")["findings"] == [] and not (node.folder / "tls/domains/second.test").exists()
 
 
-def test_it_is_renewed_before_it_expires(node, names):
+def served_key(node):
+    return subprocess.check_output(["openssl", "x509", "-noout", "-pubkey"], input=served(node), text=True)
+
+
+def test_it_is_renewed_before_it_expires_and_keeps_its_key(node, names):
     names.add(f"{HOST}. A 127.0.0.1")
+    key = served_key(node)
     with authority(node, names, lifetime_s=6) as (_, get):
         assert get("--timer").returncode == 0
         until(lambda: node.ctl_json("certificate")["names"][0]["certificate"] == "expiring")
         first = served(node)
         assert get("--timer").returncode == 0
         until(lambda: served(node) != first)
+    assert served_key(node) == key
+
+
+def test_a_certificate_that_could_not_be_installed_is_not_requested_again(node, names):
+    names.add(f"{HOST}. A 127.0.0.1")
+    (node.folder / "tls/fullchain.pem.new/fullchain.pem").mkdir(parents=True)
+    with authority(node, names) as (_, get):
+        assert get().returncode == 1
+        issued = (node.folder / "acme/own/holdfast/fullchain.pem").read_text()
+        shutil.rmtree(node.folder / "tls/fullchain.pem.new")
+        assert get().returncode == 0 and (node.folder / "tls/fullchain.pem").read_text() == issued
 
 
 @pytest.mark.parametrize("is_running", [True, False])
