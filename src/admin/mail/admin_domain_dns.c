@@ -1,10 +1,13 @@
 /* The routes that list a domain's DNS records and compare them with DNS. */
 
+#include "admin/mail/admin_domain_dns.h"
+
+#include <assert.h>
+
 #include "storage/cluster/nodes.h"
 #include "admin/mail/admin_dkim.h"
 #include "mail/store/store.h"
-#include "mta/mailauth/domain_dns.h"
-#include "mta/transport/settings.h"
+#include "net/certificate.h"
 #include "net/net.h"
 
 /* In the order of their enums. */
@@ -22,7 +25,7 @@ static const struct admin_field record_fields[] = {
 	{0},
 };
 static const struct admin_field reverse_fields[] = {
-	{"name", ADMIN_TEXT, "The server's name"},
+	{"name", ADMIN_TEXT, "The name that was looked up"},
 	{"status", ADMIN_TEXT, "The result of the check", .choices = statuses},
 	{"explanation", ADMIN_TEXT, "What the check found"},
 	{0},
@@ -30,9 +33,13 @@ static const struct admin_field reverse_fields[] = {
 static const struct admin_field records_fields[] = {
 	{"records", ADMIN_LIST, "The records to publish", .fields = record_fields},
 	{"optional", ADMIN_TEXTS,
-		"Records for mail programs, MTA-STS and TLS reports, in zone file syntax"},
+		"Records for mail programs, MTA-STS, TLS reports and HELO names, in zone file "
+		"syntax"},
 	{"reverse", ADMIN_OBJECT,
 		"After a check, if the server sends without a relay: its PTR records",
+		ADMIN_OPTIONAL, .fields = reverse_fields},
+	{"tlsa", ADMIN_OBJECT,
+		"After a check, if the server has TLSA records: whether they match its keys",
 		ADMIN_OPTIONAL, .fields = reverse_fields},
 	{"signs", ADMIN_BOOL, "Whether the domain has an active DKIM key"},
 	{"matches", ADMIN_BOOL, "After a check: whether the status of each of the records is ok",
@@ -40,14 +47,106 @@ static const struct admin_field records_fields[] = {
 	{0},
 };
 
+/* ---- This node ---- */
+
+/* Receivers never see such an address (RFC 1918, RFC 6598, RFC 4193). */
+static bool is_behind_nat(const struct ip_address *address)
+{
+	const uint8_t first = address->bytes[0], second = address->bytes[1];
+	if (address->len == 16)
+		return (first & 0xfe) == 0xfc;
+	return first == 10 || (first == 172 && second >> 4 == 1) ||
+	       (first == 192 && second == 168) || (first == 100 && second >> 6 == 1);
+}
+
+static struct mail_origin origin_of(const struct route *route, int family, struct slice host)
+{
+	struct mail_origin origin = {.helo = route->helo ? slice_from_cstr(route->helo) : host,
+		.host = host,
+		.lacks_v4 = family != AF_INET,
+		.lacks_v6 = family != AF_INET6};
+	struct ip_address source = {0};
+	if (family == AF_INET && route->source_v4.any.sa_family == AF_INET)
+		memcpy(source.bytes, &route->source_v4.v4.sin_addr, source.len = 4);
+	else if (family == AF_INET6 && route->source_v6.any.sa_family == AF_INET6)
+		memcpy(source.bytes, &route->source_v6.v6.sin6_addr, source.len = 16);
+
+	if (source.len && is_behind_nat(&source))
+		origin.host = origin.helo;
+	else
+		origin.address = source;
+	return origin;
+}
+
+static void add_origins(struct arena *arena, const struct route *route, struct slice host,
+	struct mail_origin **origins, size_t *count)
+{
+	const bool has_v4 = route_allows_family(route, AF_INET),
+		   has_v6 = route_allows_family(route, AF_INET6);
+	struct mail_origin v4 = origin_of(route, AF_INET, host);
+	if (route->relay_count)
+		return;
+	/* Without source addresses, the host's own count, whichever families it has. */
+	const bool is_one = has_v4 && has_v6 && route->source_v4.any.sa_family == AF_UNSPEC;
+	v4.lacks_v6 = !is_one;
+	if (has_v4)
+		*ARENA_PUSH(arena, *origins, *count) = v4;
+	if (has_v6 && !is_one)
+		*ARENA_PUSH(arena, *origins, *count) = origin_of(route, AF_INET6, host);
+}
+
+/* A route that only rules choose counts if it names its senders. */
+static bool takes_mail_from(const struct route *route, struct slice domain)
+{
+	struct route for_all = {.senders = route->senders};
+	const struct routes alone = {&for_all, 1};
+	return (!route->is_for_rules || route->senders.count) &&
+	       routes_find(&alone, domain, domain) == &for_all;
+}
+
+static size_t served_chains(struct arena *arena, void *net, struct slice name,
+	struct slice ret_chains[static SERVED_CHAINS_MAX])
+{
+	static_assert(SERVED_CHAINS_MAX == NET_KEY_TYPES_MAX, "one chain for each type of key");
+	return net_served_chains(arena, net, name, ret_chains);
+}
+
+void admin_domain_dns_describe(
+	struct op *op, const struct routes *routes, struct net *net, struct domain_dns *dns)
+{
+	struct mail_origin *origins = NULL;
+	size_t count = 0;
+	bool takes_all = !sending_is_enabled;
+	for (size_t i = 0; i < routes->count && !takes_all; i++) {
+		const struct route *route = &routes->items[i];
+		if (!takes_mail_from(route, dns->domain))
+			continue;
+		add_origins(&op->arena, route, dns->host, &origins, &count);
+		takes_all = !route->is_for_rules && !route->recipients.count;
+	}
+	if (!takes_all)
+		add_origins(&op->arena, &routes->fallback, dns->host, &origins, &count);
+
+	dns->origins = origins;
+	dns->origin_count = count;
+	dns->served_chains = served_chains;
+	dns->context = net;
+}
+
+/* ---- Routes ---- */
+
 static struct error *plan(struct admin_request *request, struct domain_dns *dns)
 {
 	struct op *op = &request->op;
+	struct routes routes;
+	const char *setting;
 	TRY(domain_normalise(op, request->parts[2], &dns->domain));
 	struct error *err = domain_normalise(op, slice_from_cstr(net_server_name()), &dns->host);
 	if (err)
 		return op_wrap(op, err, "server.name must be a host name");
 	dns->mx_hosts = request->context->clients->mx_hosts;
+	TRY(routes_load(op, &routes, &setting));
+	admin_domain_dns_describe(op, &routes, request->context->net, dns);
 	return domain_dns_plan(op, request->context->signer, dns);
 }
 
@@ -91,6 +190,14 @@ static struct error *list_records(struct admin_request *request)
 	return NULL;
 }
 
+static void add_result(
+	struct admin_request *request, const char *field, struct domain_record record)
+{
+	json_object_set_new(request->answer, field,
+		json_pack("{s:o, s:s, s:s}", "name", admin_json_text(record.name), "status",
+			statuses[record.status], "explanation", record.explanation));
+}
+
 static struct error *check_records(struct admin_request *request)
 {
 	struct op *op = &request->op;
@@ -106,12 +213,13 @@ static struct error *check_records(struct admin_request *request)
 	dns.nodes = names;
 	domain_dns_check(op, request->context->resolver, &dns);
 	answer(request, &dns, true);
-	if (!sending_is_enabled || transport_config.relay)
-		return NULL;
-	struct domain_record ptr = domain_dns_check_reverse(op, request->context->resolver, &dns);
-	json_object_set_new(request->answer, "reverse",
-		json_pack("{s:o, s:s, s:s}", "name", admin_json_text(ptr.name), "status",
-			statuses[ptr.status], "explanation", ptr.explanation));
+	if (dns.origin_count)
+		add_result(request, "reverse",
+			domain_dns_check_reverse(op, request->context->resolver, &dns));
+	const struct domain_record tlsa =
+		domain_dns_check_tlsa(op, request->context->resolver, &dns);
+	if (tlsa.status != RECORD_MISSING)
+		add_result(request, "tlsa", tlsa);
 	return NULL;
 }
 

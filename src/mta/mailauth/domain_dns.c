@@ -12,6 +12,7 @@
 #include "mta/mailauth/key_record.h"
 #include "mta/mailauth/reverse_name.h"
 #include "mta/mailauth/spf.h"
+#include "mta/mailauth/tlsa.h"
 #include "users/directory/account.h"
 #include "base/parallel.h"
 #include "base/random.h"
@@ -47,6 +48,31 @@ static void plan_mx(struct op *op, struct domain_dns *dns)
 		add_mx(&op->arena, dns, hosts[i]);
 }
 
+/* "mx" covers the addresses of this node's name. With -all, some receivers reject forwarded mail
+ * before they look at its signature. */
+static struct slice plan_spf(struct arena *arena, const struct domain_dns *dns)
+{
+	struct buf text = buf_in(arena);
+	buf_append(&text, SLICE("v=spf1 mx "));
+	for (size_t i = 0; i < dns->origin_count; i++) {
+		const struct mail_origin *origin = &dns->origins[i];
+		const size_t size = origin->address.len;
+		if (!size && slice_equal(origin->host, dns->host))
+			continue;
+		const struct slice value =
+			size ? ip_address_text(arena, &origin->address) : origin->host;
+		const struct slice term = slice_from_cstr(arena_printf(arena, " %s:" SLICE_FMT " ",
+			size == 4 ? "ip4"
+			: size    ? "ip6"
+				  : "a",
+			SLICE_ARG(value)));
+		if (slice_find(buf_as_slice(&text), term) == text.len)
+			buf_append(&text, slice_from(term, 1));
+	}
+	buf_append(&text, SLICE("~all"));
+	return buf_as_slice(&text);
+}
+
 struct error *domain_dns_plan(struct op *op, struct dkim_signer *signer, struct domain_dns *dns)
 {
 	struct arena *arena = &op->arena;
@@ -54,9 +80,8 @@ struct error *domain_dns_plan(struct op *op, struct dkim_signer *signer, struct 
 	size_t key_count;
 	TRY(dkim_keys_list(op, signer, dns->domain, &keys, &key_count));
 	plan_mx(op, dns);
-	/* With -all, some receivers reject forwarded mail before they look at its signature. */
 	dns->records[dns->count++] =
-		(struct domain_record){RECORD_SPF, dns->domain, SLICE("v=spf1 mx ~all")};
+		(struct domain_record){RECORD_SPF, dns->domain, plan_spf(arena, dns)};
 	for (size_t i = 0; i < key_count; i++) {
 		dns->has_active_key = dns->has_active_key || keys[i].key.state == DKIM_KEY_ACTIVE;
 		dns->records[dns->count++] = (struct domain_record){RECORD_DKIM,
@@ -70,6 +95,43 @@ struct error *domain_dns_plan(struct op *op, struct dkim_signer *signer, struct 
 			"v=DMARC1; p=%s; rua=mailto:postmaster@" SLICE_FMT,
 			dns->has_active_key ? "quarantine" : "none", SLICE_ARG(dns->domain)))};
 	return NULL;
+}
+
+static void add_line_once(struct buf *out, const char *line)
+{
+	if (slice_find(buf_as_slice(out), slice_from_cstr(line)) == out->len)
+		buf_append(out, slice_from_cstr(line));
+}
+
+/* Receivers check the HELO name for mail with an empty sender (RFC 7208 2.3). The domain itself has
+ * its SPF record already, and must not get a second. */
+static void add_helo_line(
+	struct arena *arena, struct buf *out, const struct domain_dns *dns, struct slice helo)
+{
+	const bool is_in_zone = slice_ends_with(
+		helo, slice_from_cstr(arena_printf(arena, "." SLICE_FMT, SLICE_ARG(dns->domain))));
+	if (!slice_equal_nocase(helo, dns->domain))
+		add_line_once(
+			out, arena_printf(arena, "\n%s" SLICE_FMT ". IN TXT \"v=spf1 a ~all\"",
+				     is_in_zone ? "" : "; In another zone: ", SLICE_ARG(helo)));
+}
+
+static void add_origin_lines(struct arena *arena, struct buf *out, const struct domain_dns *dns)
+{
+	add_helo_line(arena, out, dns, dns->host);
+	for (size_t i = 0; i < dns->origin_count; i++) {
+		const struct mail_origin *origin = &dns->origins[i];
+		add_helo_line(arena, out, dns, origin->helo);
+		if (!origin->address.len)
+			continue;
+		const struct slice reversed = ip_address_reversed(arena, &origin->address);
+		add_line_once(out,
+			arena_printf(arena,
+				"\n; Required, at the address's provider: " SLICE_FMT
+				".%s.arpa. IN PTR " SLICE_FMT ".",
+				SLICE_ARG(reversed), origin->address.len == 4 ? "in-addr" : "ip6",
+				SLICE_ARG(origin->helo)));
+	}
 }
 
 struct slice domain_dns_optional_lines(
@@ -97,6 +159,7 @@ struct slice domain_dns_optional_lines(
 			&out, "_mta-sts.%s. IN TXT \"v=STSv1; id=%s\"\n", domain, clients->sts_id);
 	buf_printf(&out, "_smtp._tls.%s. IN TXT \"v=TLSRPTv1; rua=mailto:postmaster@%s\"", domain,
 		domain);
+	add_origin_lines(arena, &out, dns);
 	return buf_as_slice(&out);
 }
 
@@ -227,6 +290,20 @@ static struct error *conclude_mx(struct checking *c, const char *preface)
 		SLICE_ARG(ip_address_text(&c->op->arena, &ours.items[0])));
 }
 
+static struct error *find_origin_addresses(
+	struct checking *c, const struct mail_origin *origin, struct addresses *found)
+{
+	struct addresses all;
+	*found = (struct addresses){{origin->address}, origin->address.len != 0};
+	if (found->count)
+		return NULL;
+	TRY(find_addresses(c, origin->host, &all));
+	for (size_t i = 0; i < all.count; i++)
+		if (!(all.items[i].len == 4 ? origin->lacks_v4 : origin->lacks_v6))
+			found->items[found->count++] = all.items[i];
+	return NULL;
+}
+
 static struct error *conclude_no_address(struct checking *c)
 {
 	return conclude(c, RECORD_DIFFERENT,
@@ -321,6 +398,22 @@ static struct error *check_spf(struct checking *c)
 				" is %s. Add a:" SLICE_FMT " to the record.",
 				SLICE_ARG(text), auth_result_name(result), SLICE_ARG(c->dns->host));
 	}
+
+	for (size_t n = 0; n < c->dns->origin_count; n++) {
+		TRY(find_origin_addresses(c, &c->dns->origins[n], &ours));
+		for (size_t i = 0; i < ours.count; i++) {
+			if (!evaluate_spf(c, &ours.items[i], &result))
+				return NULL;
+			const char *text = arena_cstr(
+				&c->op->arena, ip_address_text(&c->op->arena, &ours.items[i]));
+			if (result != AUTH_PASS)
+				return conclude(c, RECORD_DIFFERENT,
+					"The domain's mail leaves from %s, whose SPF result is %s. "
+					"Add ip%c:%s to the record.",
+					text, auth_result_name(result),
+					ours.items[i].len == 4 ? '4' : '6', text);
+		}
+	}
 	return conclude(c, RECORD_OK, "The SPF record allows every address of this server.");
 }
 
@@ -390,26 +483,98 @@ static struct error *check_dmarc(struct checking *c)
 					   : "");
 }
 
-static struct error *check_ptr(struct checking *c)
+/* Leaves the status alone if all is well. */
+static struct error *check_origin_ptr(struct checking *c, const struct mail_origin *origin)
 {
 	struct addresses ours;
 	struct slice name;
-	TRY(find_addresses(c, c->dns->host, &ours));
-	if (!ours.count)
+	TRY(find_origin_addresses(c, origin, &ours));
+	if (!ours.count && slice_equal(origin->host, c->dns->host))
 		return conclude_no_address(c);
+	if (!ours.count)
+		return conclude(c, RECORD_MISSING, "The HELO name " SLICE_FMT " has no address.",
+			SLICE_ARG(origin->host));
+
 	for (size_t i = 0; i < ours.count; i++) {
 		struct slice address = ip_address_text(&c->op->arena, &ours.items[i]);
 		TRY(reverse_name_find(c->op, c->resolver, address, &name));
-		if (!slice_equal_nocase(name, c->dns->host))
+		if (!slice_equal_nocase(name, origin->helo))
 			return conclude(c, name.len ? RECORD_DIFFERENT : RECORD_MISSING,
 				SLICE_FMT " has %s" SLICE_FMT ". Ask the provider of that address "
 					  "to name " SLICE_FMT ", or some receivers refuse mail.",
 				SLICE_ARG(address),
 				name.len ? "the reverse name "
 					 : "no PTR record that leads back to it",
-				SLICE_ARG(name.len ? name : SLICE("")), SLICE_ARG(c->dns->host));
+				SLICE_ARG(name.len ? name : SLICE("")), SLICE_ARG(origin->helo));
 	}
-	return conclude(c, RECORD_OK, "Every address of this server has its name.");
+	return NULL;
+}
+
+static struct error *check_ptr(struct checking *c)
+{
+	conclude(c, RECORD_OK, "Every address of this server has its name.");
+	for (size_t i = 0; i < c->dns->origin_count && c->record->status == RECORD_OK; i++)
+		TRY(check_origin_ptr(c, &c->dns->origins[i]));
+	return NULL;
+}
+
+/* Leaves the status alone if the host has no usable record. Records count without DNSSEC too,
+ * because they do harm as soon as the zone is signed. */
+static struct error *check_host_tlsa(struct checking *c, struct slice host)
+{
+	struct arena *arena = &c->op->arena;
+	const struct slice name =
+		slice_from_cstr(arena_printf(arena, "_25._tcp." SLICE_FMT, SLICE_ARG(host)));
+	struct slice chains[SERVED_CHAINS_MAX];
+	struct dns_answer answer;
+	bool has_usable = false;
+	TRY(dns_lookup(c->op, c->resolver, name, DNS_TLSA, &answer));
+	for (size_t i = 0; i < answer.count; i++)
+		has_usable |= tlsa_is_usable(answer.records[i].data);
+	if (!has_usable)
+		return NULL;
+
+	c->record->name = name;
+	const size_t count = c->dns->served_chains(arena, c->dns->context, host, chains);
+	if (!count)
+		return conclude(c, RECORD_DIFFERENT,
+			"This server has no certificate, so senders that use DANE do not deliver.");
+	for (size_t i = 0; i < count; i++) {
+		const enum tlsa_match match = tlsa_compare(arena, &answer, chains[i]);
+		if (match != TLSA_LASTING)
+			return conclude(c, RECORD_DIFFERENT, "Add the TLSA record %s. %s",
+				tlsa_for_key(arena, chains[i]),
+				match == TLSA_MISMATCH
+					? "None matches this key of the server, so senders that "
+					  "use DANE do not deliver."
+					: "The present one matches only this certificate, so its "
+					  "renewal will stop senders that use DANE.");
+	}
+	return conclude(c, RECORD_OK, "The records match every key of this server.");
+}
+
+/* A site may point the name of its former MX host here, and that name has its own records. */
+static struct error *check_tlsa(struct checking *c)
+{
+	const struct domain_dns own = {.host = c->dns->host};
+	struct checking as_own = {c->op, c->resolver, &own};
+	struct dns_answer answer;
+	TRY(check_host_tlsa(c, own.host));
+	if (c->record->status == RECORD_DIFFERENT)
+		return NULL;
+
+	TRY(dns_lookup(c->op, c->resolver, c->dns->domain, DNS_MX, &answer));
+	for (size_t i = 0;
+		i < MIN_OF(answer.count, MX_HOSTS_MAX) && c->record->status != RECORD_DIFFERENT;
+		i++) {
+		const struct slice host = answer.records[i].data;
+		bool is_ours = false;
+		if (host.len && !slice_equal_nocase(host, own.host))
+			TRY(leads_to_us(&as_own, host, &is_ours));
+		if (is_ours)
+			TRY(check_host_tlsa(c, host));
+	}
+	return NULL;
 }
 
 static struct dns_budget budget_of(struct resolver *resolver)
@@ -438,10 +603,11 @@ static void check_record(struct checking *c)
 		[RECORD_SPF] = check_spf,
 		[RECORD_DKIM] = check_dkim,
 		[RECORD_DMARC] = check_dmarc,
-		[RECORD_PTR] = check_ptr};
+		[RECORD_PTR] = check_ptr,
+		[RECORD_TLSA] = check_tlsa};
 	struct error *err = checks[c->record->purpose](c);
 	if (!err && c->record->purpose != RECORD_DKIM && c->record->purpose != RECORD_DMARC &&
-		c->record->status != RECORD_MISSING)
+		c->record->purpose != RECORD_TLSA && c->record->status != RECORD_MISSING)
 		err = refuse_hosts_file(c);
 	if (err)
 		conclude(c, RECORD_LOOKUP_FAILED, "A DNS lookup failed: %s.",
@@ -467,6 +633,15 @@ struct domain_record domain_dns_check_reverse(
 {
 	struct dns_budget budget = budget_of(resolver);
 	struct domain_record record = {RECORD_PTR, dns->host};
+	check_record(&(struct checking){op, &budget.resolver, dns, &record});
+	return record;
+}
+
+struct domain_record domain_dns_check_tlsa(
+	struct op *op, struct resolver *resolver, const struct domain_dns *dns)
+{
+	struct dns_budget budget = budget_of(resolver);
+	struct domain_record record = {RECORD_TLSA, dns->host, .status = RECORD_MISSING};
 	check_record(&(struct checking){op, &budget.resolver, dns, &record});
 	return record;
 }

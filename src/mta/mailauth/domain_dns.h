@@ -6,9 +6,10 @@
 
 #include "format/client_setup.h"
 #include "mta/mailauth/keys.h"
+#include "mta/mailauth/spf.h"
 #include "wire/dns/dns.h"
 
-enum record_purpose { RECORD_MX, RECORD_SPF, RECORD_DKIM, RECORD_DMARC, RECORD_PTR };
+enum record_purpose { RECORD_MX, RECORD_SPF, RECORD_DKIM, RECORD_DMARC, RECORD_PTR, RECORD_TLSA };
 enum record_status { RECORD_OK, RECORD_MISSING, RECORD_DIFFERENT, RECORD_LOOKUP_FAILED };
 
 struct domain_record {
@@ -23,6 +24,17 @@ struct domain_record {
 
 #define MX_HOSTS_MAX 16
 
+#define SERVED_CHAINS_MAX 4
+
+/* A way in which the domain's mail leaves this node without a relay. */
+struct mail_origin {
+	struct slice helo;
+	/* With length 0, the addresses of `host` stand for it. */
+	struct ip_address address;
+	struct slice host;
+	bool lacks_v4, lacks_v6; /* then those of `host` are not used either */
+};
+
 struct domain_dns {
 	struct slice domain;
 	struct slice host;    /* this node's name */
@@ -30,6 +42,12 @@ struct domain_dns {
 	/* The names of the cluster's nodes; an MX record may name any of them. */
 	const struct slice *nodes;
 	size_t node_count;
+	const struct mail_origin *origins;
+	size_t origin_count;
+	/* The certificate chains that this node serves for a name, as in mta/mailauth/tlsa.h. */
+	size_t (*served_chains)(struct arena *arena, void *context, struct slice name,
+		struct slice ret_chains[static SERVED_CHAINS_MAX]);
+	void *context;
 	/* Set by domain_dns_plan(). */
 	struct domain_record records[MX_HOSTS_MAX + DKIM_KEYS_MAX + 2];
 	size_t count;
@@ -42,8 +60,15 @@ MUST_CHECK struct error *domain_dns_plan(
 
 void domain_dns_check(struct op *op, struct resolver *resolver, struct domain_dns *dns);
 
-/* Receivers require that each address of `dns->host` has a PTR record which leads back to it. */
+/* Receivers require that each address of the origins has a PTR record which names its HELO name,
+ * and leads back to it. */
 struct domain_record domain_dns_check_reverse(
+	struct op *op, struct resolver *resolver, const struct domain_dns *dns);
+
+/* Compares the TLSA records of those MX hosts of the domain that are this node with what it serves.
+ * `dns->host` counts as one even before the MX record names it. RECORD_MISSING: there are none,
+ * which is no fault. */
+struct domain_record domain_dns_check_tlsa(
 	struct op *op, struct resolver *resolver, const struct domain_dns *dns);
 
 /* Whether each name has an address, and shares one with any of the first `own_count` names.
@@ -53,12 +78,13 @@ MUST_CHECK struct error *host_names_check(struct op *op, struct resolver *resolv
 	enum record_status *ret_statuses);
 
 /* The records that a domain can do without, as lines of a zone file: those by which mail programs
- * find the server, MTA-STS and TLS reports. */
+ * find the server, MTA-STS, TLS reports, and SPF for HELO names. What belongs in another zone is a
+ * comment. */
 struct slice domain_dns_optional_lines(
 	struct arena *arena, const struct domain_dns *dns, const struct client_setup *clients);
 
 #define DOMAIN_DNS_OPTIONAL_HEADING \
-	"; Optional: settings for mail programs, MTA-STS and TLS reports."
+	"; Optional: settings for mail programs, MTA-STS, TLS reports and the HELO name."
 
 /* One line of a zone file, with TXT data in strings of at most 255 bytes. */
 struct slice domain_record_line(struct arena *arena, const struct domain_record *record);

@@ -8,6 +8,7 @@ sources += files(
   'dmarc_record.c',
   'dns_budget.c',
   'domain_dns.c',
+  'tlsa.c',
   'inbound.c',
   'key_cache.c',
   'key_record.c',

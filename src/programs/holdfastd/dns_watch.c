@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "admin/mail/admin_domain_dns.h"
 #include "base/clock.h"
 #include "base/hash_map.h"
 #include "base/periodic.h"
@@ -29,6 +30,9 @@ HEALTH_SIGNAL(mx_gone, HEALTH_SERVICE, 1, "an MX record no longer leads to this 
 HEALTH_SIGNAL(one_moved, HEALTH_SERVICE, 1, "the MX record of a hosted domain has changed" ADVICE);
 HEALTH_SIGNAL(other_gone, HEALTH_SERVICE, 1,
 	"an SPF, DKIM or DMARC record that was right has changed" ADVICE);
+HEALTH_SIGNAL(tlsa_wrong, HEALTH_SERVICE, 1,
+	"a TLSA record does not match this server's key, or will not after a renewal; see "
+	"holdfastctl domain dns DOMAIN --check");
 
 struct dns_watch {
 	struct dns_watch_options options;
@@ -46,7 +50,8 @@ struct round {
 	struct domain_dns model; /* without a domain */
 	struct hash_map before;
 	struct buf after;
-	struct losses mx, others;
+	struct routes routes;
+	struct losses mx, others, tlsa;
 	bool has_right_mx, has_lost_own_mx;
 };
 
@@ -78,7 +83,8 @@ static struct error *describe_nodes(struct round *round)
 			model->node_count++;
 	model->nodes = names;
 	model->mx_hosts = options->mx_hosts;
-	return NULL;
+	const char *setting;
+	return routes_load(op, &round->routes, &setting);
 }
 
 /* A failed lookup says nothing about the record. */
@@ -104,6 +110,18 @@ static void judge(struct round *round, struct op *op, const struct domain_record
 			SLICE_ARG(record->name), record->explanation);
 }
 
+/* It need not have been right before: a site brings the record along from its former server. Every
+ * domain would report that of the node's own name, so only the first finding is kept. */
+static void judge_tlsa(struct round *round, bool is_tenants, struct domain_record record)
+{
+	const bool is_own_name =
+		slice_equal(slice_from(record.name, strlen("_25._tcp.")), round->model.host);
+	struct losses *losses = is_tenants && !is_own_name ? &round->others : &round->tlsa;
+	if (record.status == RECORD_DIFFERENT && !losses->count)
+		*losses = (struct losses){1, arena_printf(&round->op->arena, SLICE_FMT ": %s",
+						     SLICE_ARG(record.name), record.explanation)};
+}
+
 static struct error *check_domain(struct round *round, const struct domain_info *domain)
 {
 	AUTO_OP(op, "dns watch");
@@ -111,6 +129,7 @@ static struct error *check_domain(struct round *round, const struct domain_info 
 	dns.domain = domain->name;
 	if (round->watch->job.is_stopping)
 		return &periodic_not_due;
+	admin_domain_dns_describe(&op, &round->routes, round->watch->options.net, &dns);
 	struct error *err = domain_dns_plan(&op, round->watch->options.signer, &dns);
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : op_error_copy(round->op, err);
@@ -128,6 +147,8 @@ static struct error *check_domain(struct round *round, const struct domain_info 
 	for (size_t i = 0; i < dns.count; i++)
 		if (!i || dns.records[i].purpose != RECORD_MX)
 			judge(round, &op, &dns.records[i]);
+	judge_tlsa(round, domain->tenant.len != 0,
+		domain_dns_check_tlsa(&op, round->watch->options.resolver, &dns));
 	return NULL;
 }
 
@@ -182,6 +203,7 @@ static struct error *check_all(struct round *round)
 	show(op, &mx_gone, is_outage ? round->mx : none);
 	show(op, &one_moved, is_outage ? none : round->mx);
 	show(op, &other_gone, round->others);
+	show(op, &tlsa_wrong, round->tlsa);
 	const struct slice lines = buf_as_slice(&round->after);
 	if (slice_equal(slice_trim(lines), slice_trim(recalled)))
 		return NULL;
@@ -195,7 +217,7 @@ static struct error *watch_once(struct op *op, void *watch, uint64_t *ret_pause_
 	hash_map_init(&round.before);
 	struct error *err = check_all(&round);
 	hash_map_done(&round.before);
-	const bool is_urgent = err || round.mx.count || round.others.count;
+	const bool is_urgent = err || round.mx.count || round.others.count || round.tlsa.count;
 	*ret_pause_ns =
 		(is_urgent ? MIN_OF(health_dns_interval_ms, SOON_MS) : health_dns_interval_ms) *
 		NS_PER_MS;

@@ -1,13 +1,15 @@
 #pragma once
 
 /* Checks the DNS records of every domain now and then (health.dns_interval). A record that this
- * node once found right, and that no longer is, is a health finding. */
+ * node once found right, and that no longer is, is a health finding. So is any TLSA record that
+ * does not match the server's key. */
 
 #include "mta/mailauth/domain_dns.h"
 #include "programs/runtime/data_directory.h"
 
 struct accounts;
 struct dns_watch;
+struct net;
 
 struct dns_watch_options {
 	const struct data_directory *data;
@@ -15,6 +17,7 @@ struct dns_watch_options {
 	struct accounts *accounts;
 	struct resolver *resolver;
 	struct dkim_signer *signer;
+	struct net *net;
 	const char *host, *mx_hosts;
 };
 

@@ -608,6 +608,7 @@ static struct error *begin_serving(struct op *op, struct server *server)
 				.accounts = server->storage.accounts,
 				.resolver = server->sending.resolver,
 				.signer = server->sending.signer,
+				.net = server->net,
 				.host = net_server_name(),
 				.mx_hosts = server->clients.mx_hosts});
 	server->health_notice = health_notice_start(&server->sending.delivery, &server->data,

@@ -15,6 +15,19 @@ static void print_finding(const json_t *record)
 		printf("    Expected: %s\n", ctl_text_of(record, "zone_line"));
 }
 
+/* For the result of a check that has no record to print. Accepts NULL. */
+static void print_result(const json_t *result, const char *purpose)
+{
+	if (result)
+		printf("%-13s %-5s %s: %s\n", ctl_text_of(result, "status"), purpose,
+			ctl_text_of(result, "name"), ctl_text_of(result, "explanation"));
+}
+
+static bool is_fault(const json_t *result)
+{
+	return result && strcmp(ctl_text_of(result, "status"), "ok") != 0;
+}
+
 static void print_records(const json_t *answer, const char *domain, bool is_checked)
 {
 	const json_t *records = json_object_get(answer, "records");
@@ -24,11 +37,9 @@ static void print_records(const json_t *answer, const char *domain, bool is_chec
 		else
 			puts(ctl_text_of(json_array_get(records, i), "zone_line"));
 	}
-	const json_t *reverse = json_object_get(answer, "reverse");
 	const json_t *optional = json_object_get(answer, "optional");
-	if (reverse)
-		printf("%-13s %-5s %s: %s\n", ctl_text_of(reverse, "status"), "ptr",
-			ctl_text_of(reverse, "name"), ctl_text_of(reverse, "explanation"));
+	print_result(json_object_get(answer, "reverse"), "ptr");
+	print_result(json_object_get(answer, "tlsa"), "tlsa");
 	puts(DOMAIN_DNS_OPTIONAL_HEADING);
 	for (size_t i = 0; i < json_array_size(optional); i++)
 		puts(json_string_value(json_array_get(optional, i)));
@@ -49,16 +60,16 @@ static int show_records(struct ctl *ctl)
 		ctl_print_json(reply.json);
 	else
 		print_records(reply.json, ctl->arguments[0], checks);
-	const json_t *reverse = json_object_get(reply.json, "reverse");
 	bool differs = (checks && !json_is_true(json_object_get(reply.json, "matches"))) ||
-		       (reverse && strcmp(ctl_text_of(reverse, "status"), "ok") != 0);
+		       is_fault(json_object_get(reply.json, "reverse")) ||
+		       is_fault(json_object_get(reply.json, "tlsa"));
 	return differs ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
 /* clang-format off */
 const struct ctl_command ctl_dns_commands[] = {
 	{"domain", "dns", "DOMAIN [--check]", {"GET /v1/domains/{domain}/dns", "GET /v1/domains/{domain}/dns/check"},
-		"Prints the MX, SPF, DKIM and DMARC records to publish, and the optional ones, in zone file syntax. With --check, compares the former and the PTR record with DNS, explains each difference, and exits with 1 if there is one.",
+		"Prints the MX, SPF, DKIM and DMARC records to publish, and the optional ones, in zone file syntax. With --check, compares the former and the PTR and TLSA records with DNS, explains each difference, and exits with 1 if there is one.",
 		"example.org --check", .run = show_records},
 	{0},
 };
