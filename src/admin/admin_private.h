@@ -144,6 +144,7 @@ extern const struct admin_routes admin_expiry_routes;
 extern const struct admin_routes admin_history_routes;
 extern const struct admin_routes admin_identity_routes;
 extern const struct admin_routes admin_import_routes;
+extern const struct admin_routes admin_domain_import_routes;
 extern const struct admin_routes admin_index_routes;
 extern const struct admin_routes admin_leaver_routes;
 extern const struct admin_routes admin_login_lock_routes;

@@ -50,6 +50,7 @@ sources += files(
   'users/admin_delegates.c',
   'users/admin_expiry.c',
   'users/admin_identities.c',
+  'users/admin_domain_imports.c',
   'users/admin_imports.c',
   'users/admin_lifecycle.c',
   'users/admin_login_locks.c',

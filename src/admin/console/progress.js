@@ -3,7 +3,7 @@
 import { get, path } from "./api.js";
 import { closeButton, openDialog } from "./dialog.js";
 import { badge, buttons, fill, make } from "./dom.js";
-import { counters } from "./format.js";
+import { counters, span } from "./format.js";
 import { refresh } from "./router.js";
 
 const POLL_MS = 500;
@@ -21,10 +21,11 @@ export const stateOf = (task) => badge(task.cancelling && isOpen(task) ? "cancel
  * @param {{counts: Record<string, number>, error: string, findings: string[], findings_left_out: number}} task
  */
 export function progressOf(task) {
-	const { total, restored, failed } = task.counts;
+	const { seconds_left: secondsLeft, ...counts } = task.counts;
+	const { total, restored, messages, failed } = counts;
 	const findings = [...task.findings, ...task.findings_left_out ? [`${task.findings_left_out} more are in the log`] : []];
-	return make("div", {}, isOpen(task) && make("progress", { "aria-label": "Progress", ...total ? { max: total, value: restored + failed } : {} }),
-		counters(task.counts) || (!isOpen(task) && "–"), task.error && make("p", { class: "problem" }, task.error),
+	return make("div", {}, isOpen(task) && make("progress", { "aria-label": "Progress", ...total ? { max: total, value: restored === undefined ? messages : restored + failed } : {} }),
+		counters(counts) || (!isOpen(task) && "–"), isOpen(task) && secondsLeft > 0 && make("p", {}, `About ${span(secondsLeft)} left`), task.error && make("p", { class: "problem" }, task.error),
 		findings.length > 0 && make("ul", { class: "findings" }, findings.map((finding) => make("li", {}, finding))));
 }
 

@@ -1,9 +1,10 @@
 #include "base/digest.h"
-#include "admin/admin_private.h"
+#include "admin/users/admin_imports.h"
 #include "jobs/migrate/flag_list.h"
 #include "jobs/migrate/import.h"
 #include "jobs/migrate/message_change.h"
 #include "mail/store/store.h"
+#include "jobs/task/import_domain_kind.h"
 #include "jobs/task/runner.h"
 #include "jobs/task/task.h"
 #include "mail/store/folders/kept.h"
@@ -19,16 +20,10 @@
 #define POP3_PORT_TLS 995
 #define POP3_PORT_CLEAR 110
 
-static const char *const securities[] = {"tls", "starttls", "clear", NULL};
+const char *const admin_import_securities[] = {"tls", "starttls", "clear", NULL};
 
 static const struct admin_field request_fields[] = {
-	{"host", ADMIN_TEXT, "The remote IMAP server", 0, 1, 255},
-	{"port", ADMIN_NUMBER, "Default 993, or 143 without implicit TLS", ADMIN_OPTIONAL, 1,
-		UINT16_MAX},
-	{"security", ADMIN_TEXT, "Default tls; clear sends the password unencrypted",
-		ADMIN_OPTIONAL, .choices = securities},
-	{"certificates", ADMIN_TEXT, "CA certificates in PEM format; default: the system's",
-		ADMIN_OPTIONAL, 1, IMPORT_CA_MAX},
+	ADMIN_IMPORT_SERVER_FIELDS,
 	{"user", ADMIN_TEXT, "The user name on the remote server", 0, 1, 320},
 	{"act_as", ADMIN_TEXT, "The account to access, if the user may act for others",
 		ADMIN_OPTIONAL, 1, 320},
@@ -36,11 +31,7 @@ static const struct admin_field request_fields[] = {
 		1, 1000},
 	{"access_token", ADMIN_TEXT, "An OAuth token for XOAUTH2, instead of the password",
 		ADMIN_OPTIONAL, 1, 16384},
-	{"into", ADMIN_TEXT, "A parent folder for all copied mailboxes", ADMIN_OPTIONAL, 1, 900},
-	{"mailboxes", ADMIN_TEXTS,
-		"Patterns for local mailbox names, with * and %; a leading ! excludes",
-		ADMIN_OPTIONAL, 1, 1000},
-	{"compare", ADMIN_BOOL, "Only compare the two servers; copy nothing", ADMIN_OPTIONAL},
+	ADMIN_IMPORT_MAILBOX_FIELDS,
 	{"sync", ADMIN_BOOL, "Also apply flag changes and moves; for imports only", ADMIN_OPTIONAL},
 	{"keep_uids", ADMIN_BOOL,
 		"Keep UIDVALIDITY, UIDs, UIDNEXT and POP3 UIDLs; for imports only", ADMIN_OPTIONAL},
@@ -115,13 +106,13 @@ static struct error *account_named(struct admin_request *request, struct user_in
 static enum imap_security security_of(struct admin_request *request)
 {
 	struct slice name = admin_text_field(request, "security");
-	for (int i = IMAP_TLS; name.len && securities[i]; i++)
-		if (slice_equal(name, slice_from_cstr(securities[i])))
+	for (int i = IMAP_TLS; name.len && admin_import_securities[i]; i++)
+		if (slice_equal(name, slice_from_cstr(admin_import_securities[i])))
 			return (enum imap_security)i;
 	return IMAP_TLS;
 }
 
-static struct error *read_request(struct admin_request *request, struct import_request *ret_import)
+struct import_request admin_import_source(struct admin_request *request)
 {
 	json_t *list = json_object_get(request->body, "mailboxes");
 	size_t count = json_array_size(list);
@@ -129,12 +120,24 @@ static struct error *read_request(struct admin_request *request, struct import_r
 		.port = (uint16_t)admin_number_field(request, "port"),
 		.security = security_of(request),
 		.ca_pem = admin_text_field(request, "certificates"),
-		.user = admin_text_field(request, "user"),
-		.act_as = admin_text_field(request, "act_as"),
-		.password = admin_text_field(request, "password"),
 		.into = admin_text_field(request, "into"),
 		.patterns = ARENA_ARRAY(&request->op.arena, struct slice, count + 1),
 		.pattern_count = count};
+	if (!import.port)
+		import.port = import.security == IMAP_TLS ? PORT_TLS : PORT_CLEAR;
+	for (size_t i = 0; i < count; i++) {
+		json_t *item = json_array_get(list, i);
+		import.patterns[i] = slice_of(json_string_value(item), json_string_length(item));
+	}
+	return import;
+}
+
+static struct error *read_request(struct admin_request *request, struct import_request *ret_import)
+{
+	struct import_request import = admin_import_source(request);
+	import.user = admin_text_field(request, "user");
+	import.act_as = admin_text_field(request, "act_as");
+	import.password = admin_text_field(request, "password");
 	struct slice token = admin_text_field(request, "access_token");
 	if (!token.len == !import.password.len)
 		return op_fail(&request->op, ERR_INVALID,
@@ -144,17 +147,11 @@ static struct error *read_request(struct admin_request *request, struct import_r
 	import.is_oauth = token.len > 0;
 	if (import.is_oauth)
 		import.password = token;
-	if (!import.port)
-		import.port = import.security == IMAP_TLS ? PORT_TLS : PORT_CLEAR;
 	import.keeps_uids = json_is_true(json_object_get(request->body, "keep_uids"));
 	if (json_object_get(request->body, "pop3_port"))
 		import.pop3_port = (uint16_t)admin_number_field(request, "pop3_port");
 	else if (import.keeps_uids && !import.is_oauth)
 		import.pop3_port = import.security == IMAP_TLS ? POP3_PORT_TLS : POP3_PORT_CLEAR;
-	for (size_t i = 0; i < count; i++) {
-		json_t *item = json_array_get(list, i);
-		import.patterns[i] = slice_of(json_string_value(item), json_string_length(item));
-	}
 	*ret_import = import;
 	return import_request_check(&request->op, ret_import);
 }
@@ -178,6 +175,8 @@ static struct error *submit(struct admin_request *request, bool goes_out)
 			"\"keep_uids\" is for imports, and \"pop3_port\" requires it");
 	if (import.keeps_uids && !features_allow(FEATURE_LEVEL_2))
 		return op_fail(op, ERR_INVALID, "keeping UIDs needs feature level 2");
+	TRY(task_import_domain_refuse_beside(
+		op, mail_store_engine(request->context->store), user.address, user.account));
 	import.account = user.account;
 	const struct task_request task = {
 		.kind = slice_from_cstr(syncs ? "import-sync" : kinds[goes_out][compares]),

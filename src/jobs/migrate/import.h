@@ -53,6 +53,7 @@ MUST_CHECK struct error *import_request_check(struct op *op, const struct import
 
 /* ---- Running it ---- */
 
+/* The values are stored, so add new ones at the end. */
 enum import_count {
 	IMPORT_MAILBOXES,
 	IMPORT_MESSAGES, /* processed */
@@ -85,6 +86,11 @@ struct import_report {
 };
 
 struct accounts;
+struct mutex;
+
+/* Gets an access token for a login, in the operation's arena. `is_refused`: the last one was. */
+typedef struct error *(*import_token_getter)(
+	struct op *op, void *context, bool is_refused, struct slice *ret_token);
 
 struct import_config {
 	struct mail_store *store;
@@ -96,6 +102,12 @@ struct import_config {
 	bool (*goes_on)(void *context); /* polled while waiting for the source; false cancels */
 	bool (*pace)(void *context, size_t messages);
 	void *context;
+
+	/* For a caller that runs several imports, and starts each again after an error. */
+	import_token_getter get_token; /* replaces the request's password; may be NULL */
+	struct mutex *large_messages;  /* held while a large message is in memory; may be NULL */
+	bool waits_out_throttling;     /* it does not count towards import.give_up */
+	uint64_t failed_for_ms;        /* the time that counts towards it already */
 };
 
 struct importing;
@@ -112,6 +124,13 @@ void importing_free(struct importing *importing);
  * repeated; after ERR_UNAVAILABLE or ERR_TIMEOUT that is worth doing later. */
 MUST_CHECK struct error *importing_step(struct op *op, struct importing *importing,
 	struct buf *inout_cursor, struct import_report *report, bool *ret_more);
+
+/* Instead of a step: counts the messages that the steps will go through. It fails as they do. */
+MUST_CHECK struct error *importing_count(
+	struct op *op, struct importing *importing, uint64_t *ret_messages);
+
+/* After an error: whether the source has throttled the account. */
+struct imap_throttle importing_throttle(const struct importing *importing);
 
 /* ---- Records of copied messages ---- */
 

@@ -133,7 +133,9 @@ struct source {
 	 * of a few that it does; 0: none. */
 	uint32_t shortfall, samples[SOURCE_SAMPLES];
 	struct imap_throttle throttle;
-	bool reads_labels; /* Gmail's Important and Starred become flags */
+	import_token_getter get_token; /* with config.context; may be NULL */
+	struct mutex *large_messages;  /* may be NULL */
+	bool reads_labels;             /* Gmail's Important and Starred become flags */
 	/* The caller has waited long enough, so messages get a fault even if the source serves
 	 * none. The second is set when that happens. */
 	bool gives_up, has_given_up;
@@ -306,6 +308,11 @@ bool source_knows_answer(struct source *source, const char *command, const char 
 /* Asks for the status and the details of all chosen mailboxes, in a few round trips. */
 MUST_CHECK struct error *source_ask_ahead(struct op *op, struct source *source);
 
+/* Adds up the messages of the mailboxes that an import accounts for. One whose STATUS is refused
+ * counts as empty, so this serves only to show progress. */
+MUST_CHECK struct error *source_count_messages(
+	struct op *op, struct source *source, uint64_t *ret_count);
+
 struct source_status {
 	struct source_numbers numbers;
 	uint32_t exists;
@@ -411,6 +418,7 @@ struct importing {
 	struct sync_state sync;
 	struct census census;
 	uint64_t failing_since_ns; /* 0: the source is responding */
+	uint64_t failed_before_ns; /* how long it had been failing by then */
 	uint64_t step_began_ns;    /* a step decides only once whether to give up */
 };
 

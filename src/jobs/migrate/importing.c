@@ -41,6 +41,11 @@ struct importing *importing_new(
 		abort();
 	importing->source.request = &importing->request;
 	importing->source.reads_labels = !config->goes_out;
+	importing->source.get_token = config->get_token;
+	importing->source.large_messages = config->large_messages;
+	importing->source.throttle.caller_waits = config->waits_out_throttling;
+	importing->failed_before_ns = config->failed_for_ms * NS_PER_MS;
+	importing->failing_since_ns = config->failed_for_ms ? clock_monotonic_ns() : 0;
 	importing->source.config.goes_on = config->goes_on;
 	importing->source.config.context = config->context;
 	return importing;
@@ -160,14 +165,20 @@ void import_note(struct op *op, struct import_report *report, enum import_count 
 static bool has_waited_enough(const struct importing *importing)
 {
 	return importing->failing_since_ns &&
-	       importing->step_began_ns >=
+	       importing->step_began_ns + importing->failed_before_ns >=
 		       importing->failing_since_ns + import_limits.give_up_ms * NS_PER_MS;
+}
+
+static bool waits_for_throttling(const struct importing *importing)
+{
+	return importing->config.waits_out_throttling && importing->source.throttle.is_hit;
 }
 
 bool import_gives_up_mailbox(const struct importing *importing, const struct error *err)
 {
 	return err->kind == ERR_NOT_FOUND ||
-	       (imap_client_was_put_off(importing->source.client) && has_waited_enough(importing));
+	       (imap_client_was_put_off(importing->source.client) && has_waited_enough(importing) &&
+		       !waits_for_throttling(importing));
 }
 
 /* After ERR_UNAVAILABLE the step is retried, until import_limits.give_up_ms has passed. */
@@ -175,7 +186,7 @@ static struct error *source_failed(struct op *op, struct importing *importing, s
 {
 	source_close(&importing->source);
 	leave_mailbox(importing);
-	if (err->kind != ERR_UNAVAILABLE)
+	if (err->kind != ERR_UNAVAILABLE || waits_for_throttling(importing))
 		return err;
 	if (!importing->failing_since_ns)
 		importing->failing_since_ns = clock_monotonic_ns();
@@ -641,6 +652,7 @@ struct error *importing_step(struct op *op, struct importing *importing, struct 
 {
 	struct position position;
 	struct import_report before = *report;
+	const bool only_prepares = importing->config.syncs && !importing->sync.is_prepared;
 	bool of_source = false;
 	TRY(read_cursor(op, inout_cursor, &position));
 	importing->step_began_ns = clock_monotonic_ns();
@@ -658,8 +670,22 @@ struct error *importing_step(struct op *op, struct importing *importing, struct 
 		leave_mailbox(importing);
 		return err;
 	}
-	if (!importing->source.has_given_up)
-		importing->failing_since_ns = 0;
+	if (!importing->source.has_given_up && !only_prepares)
+		importing->failing_since_ns = importing->failed_before_ns = 0;
 	write_cursor(inout_cursor, &position);
 	return NULL;
+}
+
+struct error *importing_count(struct op *op, struct importing *importing, uint64_t *ret_messages)
+{
+	importing->step_began_ns = clock_monotonic_ns();
+	struct error *err = source_open(op, &importing->source);
+	if (!err)
+		err = source_count_messages(op, &importing->source, ret_messages);
+	return err ? source_failed(op, importing, err) : NULL;
+}
+
+struct imap_throttle importing_throttle(const struct importing *importing)
+{
+	return importing->source.throttle;
 }

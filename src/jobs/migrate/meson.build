@@ -3,6 +3,13 @@ sources += files(
   'compare.c',
   'courier_keywords.c',
   'details.c',
+  'domain/credentials.c',
+  'domain/plan.c',
+  'domain/progress.c',
+  'domain/run.c',
+  'domain/secrets.c',
+  'domain/turn.c',
+  'domain/user_map.c',
   'dovecot_uidlist.c',
   'files.c',
   'flag_list.c',
@@ -49,4 +56,5 @@ unit_tests += {
 fuzz_targets += {
   'mail_files': files('mail_files_fuzz.c'),
   'unpack': files('unpack_fuzz.c'),
+  'user_map': files('domain/user_map_fuzz.c'),
 }

@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/text_file.h"
 #include "format/text/charset.h"
 #include "format/date.h"
 #include "jobs/migrate/import_private.h"
@@ -302,6 +303,27 @@ void source_forget_password(struct source *source)
 	source->config.password = NULL;
 }
 
+static struct error *log_in_with_token(
+	struct op *op, struct source *source, bool is_refused, struct imap_client **ret_client)
+{
+	struct slice token;
+	TRY(source->get_token(op, source->config.context, is_refused, &token));
+	source_forget_password(source);
+	source->config.password = arena_cstr(&source->arena, token);
+	text_wipe(token);
+	return imap_client_open(op, &source->config, ret_client);
+}
+
+/* A token can be revoked before it expires, so a refusal is worth a new one. */
+static struct error *log_in(struct op *op, struct source *source, struct imap_client **ret_client)
+{
+	if (!source->get_token)
+		return imap_client_open(op, &source->config, ret_client);
+	struct error *err = log_in_with_token(op, source, false, ret_client);
+	return err && err->kind == ERR_DENIED ? log_in_with_token(op, source, true, ret_client)
+					      : err;
+}
+
 struct error *source_open(struct op *op, struct source *source)
 {
 	if (source->client)
@@ -315,7 +337,7 @@ struct error *source_open(struct op *op, struct source *source)
 	source->own = (struct imap_namespace){0};
 	source->namespaces = (struct imap_namespaces){0};
 	configure(source);
-	TRY(imap_client_open(op, &source->config, &source->client));
+	TRY(log_in(op, source, &source->client));
 	struct error *err = list_mailboxes(op, source);
 	if (err && err->kind == ERR_NOT_FOUND)
 		err = op_fail(op, ERR_INVALID, "%s", err->message);
@@ -338,7 +360,7 @@ struct error *source_reconnect(struct op *op, struct source *source)
 	const struct source before = *source;
 	struct imap_client *client;
 	uint32_t uidvalidity;
-	TRY(imap_client_open(op, &source->config, &client));
+	TRY(log_in(op, source, &client));
 	imap_client_close(source->client);
 	source->client = client;
 	struct error *err = see_all_messages(op, source);

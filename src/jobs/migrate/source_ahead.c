@@ -109,6 +109,40 @@ struct error *source_ask_ahead(struct op *op, struct source *source)
 	return NULL;
 }
 
+static struct error *add_status(struct op *op, void *context, const struct imap_response *response)
+{
+	struct arena_mark mark = arena_mark(&op->arena);
+	struct slice *strings;
+	size_t count;
+	uint32_t messages;
+	if (slice_equal_nocase(response->name, SLICE("STATUS")) &&
+		imap_strings_parse(&op->arena, response->rest, &strings, &count) && count == 3 &&
+		slice_parse_u32(strings[2], &messages))
+		*(uint64_t *)context += messages;
+	arena_release(&op->arena, mark);
+	return NULL;
+}
+
+struct error *source_count_messages(struct op *op, struct source *source, uint64_t *ret_count)
+{
+	struct slice commands[WINDOW];
+	bool are_ok[WINDOW];
+	size_t count = 0;
+	*ret_count = 0;
+	for (size_t i = 0; i < source->count; i++) {
+		const struct source_mailbox *one = &source->mailboxes[i];
+		if (one->is_selectable && (one->is_chosen || one->holds_no_mail) && !one->fault)
+			commands[count++] = slice_from_cstr(arena_printf(&op->arena,
+				"STATUS %s (MESSAGES)", remote_quote(&op->arena, one->raw)));
+		if (count == WINDOW || (count && i + 1 == source->count)) {
+			TRY(imap_client_pipeline(op, source->client, commands, count, add_status,
+				ret_count, are_ok));
+			count = 0;
+		}
+	}
+	return NULL;
+}
+
 static bool shows(const struct question *status, struct slice item, uint64_t value)
 {
 	uint64_t shown;

@@ -2,6 +2,7 @@
  * connection, so after a failure each message is asked for alone. */
 
 #include "base/clock.h"
+#include "base/sync.h"
 #include "jobs/migrate/import_private.h"
 
 #define TOO_LARGE "it is larger than import.max_message"
@@ -258,9 +259,18 @@ struct error *source_fetch(struct op *op, struct source *source, const uint32_t 
 		while (is_needed && to < count && needs_content(taker, &messages[to]) &&
 			bytes + messages[to].size <= BATCH_BYTES)
 			bytes += messages[to++].size;
-		if (is_needed)
-			TRY(fetch_content(op, source, messages + from, to - from));
-		TRY(op_release(op, mark, hand_over(op, taker, messages + from, to - from)));
+		struct mutex *turn =
+			is_needed && bytes > BATCH_BYTES ? source->large_messages : NULL;
+		if (turn)
+			mutex_lock(turn);
+		struct error *err =
+			is_needed ? fetch_content(op, source, messages + from, to - from) : NULL;
+		if (!err)
+			err = hand_over(op, taker, messages + from, to - from);
+		err = op_release(op, mark, err);
+		if (turn)
+			mutex_unlock(turn);
+		TRY(err);
 	}
 	return NULL;
 }

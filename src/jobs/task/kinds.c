@@ -13,6 +13,7 @@
 #include "jobs/task/accept_loss_kind.h"
 #include "jobs/task/backup_kind.h"
 #include "jobs/task/expire_kind.h"
+#include "jobs/task/import_domain_kind.h"
 #include "jobs/task/move_kind.h"
 #include "jobs/task/reconcile_kind.h"
 #include "jobs/task/vault_kinds.h"
@@ -611,6 +612,15 @@ const struct task_kind task_kinds[] = {
 		.help = "Compares another IMAP server's mail with what was imported. It changes "
 			"nothing.",
 		IMPORTS(task_compare_counts, IMPORT_COMPARES)},
+	{.name = IMPORT_DOMAIN_KIND,
+		.help = "Imports the users of a domain from another IMAP service (holdfastctl "
+			"import domain).",
+		.takes_account = true,
+		.takes_input = true,
+		.counts = task_import_domain_counts,
+		.step = task_import_domain_step,
+		.end = task_import_domain_end,
+		.runs_here = task_import_domain_runs_here},
 	{.name = "export",
 		.help = "Exports an account's mail to another IMAP server (holdfastctl export "
 			"imap).",

@@ -1,6 +1,7 @@
 #include "jobs/task/task_private.h"
 #include "base/background.h"
 #include "base/clock_guard.h"
+#include "jobs/task/import_domain_kind.h"
 #include "jobs/task/reconcile_kind.h"
 #include "jobs/task/upgrade_kind.h"
 
@@ -590,6 +591,8 @@ static struct error *keep(struct op *op, void *argument, uint64_t *ret_pause_ns)
 	submit_repair(runner);
 	op->deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
 	struct error *err = task_reconcile_submit_due(op, engine_of(runner), &runner->reconciled);
+	struct error *undropped = task_import_domain_drop_secrets(op, engine_of(runner));
+	err = err ? err : undropped;
 	if (err)
 		log_debug(op, "task-unwritten", FIELD_ERROR(op, err));
 	if (runner->worker_count && now_ns >= runner->upgrade_ns)
@@ -603,6 +606,11 @@ void task_runner_find_faults(
 	struct op *op, struct task_runner *runner, struct health_report *report)
 {
 	task_schedule_find_faults(op, &runner->schedule, engine_of(runner), report);
+}
+
+bool task_runner_takes_tasks(const struct task_runner *runner)
+{
+	return runner && runner->worker_count;
 }
 
 void task_runner_abstain(void)

@@ -37,3 +37,6 @@ void task_runner_wake(struct task_runner *runner);
 /* Stops the threads, and returns running tasks to the list for another runner to resume. Accepts
  * NULL. */
 void task_runner_stop(struct task_runner *runner);
+
+/* False if tasks.at_once is 0. Accepts NULL. */
+bool task_runner_takes_tasks(const struct task_runner *runner);

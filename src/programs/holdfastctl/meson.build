@@ -65,6 +65,7 @@ holdfastctl_sources = james_sources + files(
   'transfer/ctl_export.c',
   'transfer/ctl_import.c',
   'transfer/ctl_import_imap.c',
+  'transfer/import_report.c',
   'transfer/import.c',
   'transfer/import_manifest.c',
   'transfer/import_verify.c',

@@ -18,7 +18,38 @@ ROW(imported_message_row, imported_message,
 	COLUMN(imported_message, size, COLUMN_U64),
 	COLUMN(imported_message, flags, COLUMN_TEXT),
 	COLUMN(imported_message, received_us, COLUMN_U64));
+
+ROW(import_progress_row, import_progress,
+	COLUMN(import_progress, run, COLUMN_UUID),
+	COLUMN(import_progress, old_name, COLUMN_TEXT),
+	COLUMN(import_progress, state, COLUMN_U8),
+	COLUMN(import_progress, total, COLUMN_U64),
+	COLUMN(import_progress, counts, COLUMN_BYTES),
+	COLUMN(import_progress, cursor, COLUMN_BYTES),
+	COLUMN(import_progress, finding_count, COLUMN_U32),
+	COLUMN(import_progress, trouble, COLUMN_BYTES),
+	COLUMN(import_progress, is_throttled, COLUMN_U8),
+	COLUMN(import_progress, troubled_since_us, COLUMN_U64),
+	COLUMN(import_progress, retry_us, COLUMN_U64));
+
+ROW(import_progress_finding_row, import_progress_finding,
+	COLUMN(import_progress_finding, what, COLUMN_U8),
+	COLUMN(import_progress_finding, folder, COLUMN_BYTES),
+	COLUMN(import_progress_finding, uid, COLUMN_U32),
+	COLUMN(import_progress_finding, date_us, COLUMN_U64),
+	COLUMN(import_progress_finding, reason, COLUMN_BYTES));
 /* clang-format on */
+
+const struct table import_progress_table = {
+	.name = "import_progress",
+	.id = 187,
+	.kind = TABLE_PLAIN,
+	.partition = {{"account_id", KEY_UUID}},
+	.row_key = {[IMPORT_PROGRESS_FINDING] = {{"number", KEY_U32}}},
+	.rows = {[IMPORT_PROGRESS_STATE] = &import_progress_row,
+		[IMPORT_PROGRESS_FINDING] = &import_progress_finding_row},
+	.has_many_deletes = true,
+};
 
 const struct table imported_table = {
 	.name = "imported",

@@ -28,6 +28,37 @@ struct imported_message {
 	uint64_t received_us;
 };
 
+/* ---- import_progress. Partition: the account. How far the last import of its domain has come with
+ * it, and what that has found. It requires feature level 6. ---- */
+
+enum import_progress_row_kind { IMPORT_PROGRESS_STATE = 0, IMPORT_PROGRESS_FINDING = 1 };
+
+struct import_progress {
+	struct uuid run;       /* of the import */
+	struct slice old_name; /* the user at the source */
+	uint8_t state;         /* enum user_import_state */
+	uint64_t total;        /* messages at the source */
+	struct slice counts;   /* varints, by enum import_count */
+	struct slice cursor;
+	uint32_t finding_count; /* rows with higher numbers are left from an earlier import */
+	/* Why the user waits, since when there has been no progress, and until when. */
+	struct slice trouble;
+	uint8_t is_throttled;
+	uint64_t troubled_since_us, retry_us;
+};
+
+/* Key: its number, from 0. The columns are those of struct import_finding. */
+struct import_progress_finding {
+	uint8_t what;
+	struct slice folder;
+	uint32_t uid;
+	uint64_t date_us;
+	struct slice reason;
+};
+
+extern const struct table import_progress_table;
+extern const struct row_type import_progress_row, import_progress_finding_row;
+
 extern const struct table imported_table;
 extern const struct row_type imported_source_row, imported_message_row;
 

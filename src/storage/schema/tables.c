@@ -72,6 +72,7 @@
 	X(usage,               USER_BY_STEP,  COPIED) \
 	X(shared_to,           MAIL,          IN_IMAGE) \
 	X(imported,            USER_BY_STEP,  COPIED) \
+	X(import_progress,     USER,          LEFT_OUT) \
 	X(message_name,        MAIL,          IN_IMAGE) \
 	X(bucket_mark,         SERVER,        LEFT_OUT) \
 	X(thread_key,          USER_BY_STEP,  IN_IMAGE) \

@@ -27,11 +27,11 @@ struct imap_client_config {
 	const char *user;
 	const char *act_as; /* authorization identity (RFC 4616); NULL: the user */
 	const char *password;
-	bool is_oauth;        /* the password is an access token for XOAUTH2 */
-	uint64_t connect_ms;  /* timeout for connecting and logging in */
-	uint64_t idle_ms;     /* maximum time without any traffic */
-	size_t literal_bytes; /* limit on the literals of one response */
-	struct imap_throttle *throttle;
+	bool is_oauth;                  /* the password is an access token for XOAUTH2 */
+	uint64_t connect_ms;            /* timeout for connecting and logging in */
+	uint64_t idle_ms;               /* maximum time without any traffic */
+	size_t literal_bytes;           /* limit on the literals of one response */
+	struct imap_throttle *throttle; /* not NULL */
 	/* Polled during transfers and waits. If it returns false, the call fails with
 	 * ERR_CANCELLED. */
 	bool (*goes_on)(void *context);

@@ -7,7 +7,10 @@
 #include "programs/holdfastctl/ctl_password.h"
 #include "programs/holdfastctl/transfer/import_manifest.h"
 #include "programs/holdfastctl/ctl_run.h"
+#include "programs/holdfastctl/transfer/import_report.h"
 #include "base/text_file.h"
+#include "format/text/encoding.h"
+#include "format/user_sheet.h"
 
 /* Enough for the CA certificates of one server, but not for a system's bundle. */
 #define CERTIFICATES_MAX KIB(16)
@@ -51,11 +54,33 @@ static bool set_token(json_t *body)
 	return text && json_object_set_new(body, "access_token", text) == 0;
 }
 
+/* A service account's key is a whole file. */
+static bool set_key(json_t *body)
+{
+	AUTO_OP(op, "key");
+	struct slice key = SLICE_NONE;
+	struct error *err =
+		text_stream_read(&op, stdin, "the service account's key", TOKEN_MAX, &key);
+	json_t *text = !err && key.len ? json_stringn(key.ptr, key.len) : NULL;
+	if (!text)
+		fprintf(stderr, "holdfastctl: %s\n",
+			err ? err->message
+			    : "expected the service account's JSON key on standard input");
+	text_wipe(key);
+	return text && json_object_set_new(body, "password", text) == 0;
+}
+
+static bool set_secret(struct ctl *ctl)
+{
+	return (ctl_has(ctl, "--google")  ? set_key
+		: ctl_has(ctl, "--oauth") ? set_token
+					  : set_password)(ctl->body);
+}
+
 static int add_connection(struct ctl *ctl)
 {
 	const char *authorities = ctl_option(ctl, "--ca");
-	if ((authorities && !set_certificates(ctl->body, authorities)) ||
-		!(ctl_has(ctl, "--oauth") ? set_token : set_password)(ctl->body))
+	if ((authorities && !set_certificates(ctl->body, authorities)) || !set_secret(ctl))
 		return EX_USAGE;
 	if (ctl_has(ctl, "--starttls"))
 		json_object_set_new(ctl->body, "security", json_string("starttls"));
@@ -73,6 +98,31 @@ static int start_import(struct ctl *ctl)
 	if (!code)
 		ctl_print(ctl, reply.json);
 	return code;
+}
+
+/* ---- A whole domain ---- */
+
+static int add_users_and_connection(struct ctl *ctl)
+{
+	const char *path = ctl_option(ctl, "--users");
+	struct buf file = buf_in(&ctl->op.arena);
+	struct slice text;
+	if (!path)
+		return add_connection(ctl);
+	struct error *err = text_file_read(&ctl->op, path, USER_SHEET_BYTES_MAX, &text);
+	if (err)
+		return ctl_complain(&ctl->op, err);
+	base64_encode(&file, text);
+	json_object_set_new(
+		ctl->body, "users", json_string(arena_cstr(&ctl->op.arena, buf_as_slice(&file))));
+	return add_connection(ctl);
+}
+
+static int import_domain(struct ctl *ctl)
+{
+	AUTO_REPLY(reply);
+	const int code = ctl_call(ctl, 0, NULL, &reply);
+	return code ? code : ctl_await_task(ctl, ctl_announce_task(ctl, reply.json));
 }
 
 /* ---- The manifest: in the form of holdfastctl/transfer/import_manifest.h ---- */
@@ -111,6 +161,14 @@ const struct ctl_command ctl_imap_commands[] = {
 		"Starts a task that copies mail, ACLs and METADATA from another IMAP server. The password, or with --oauth an access token, is read from standard input. The default is TLS on port 993. A pattern that starts with ! excludes mailboxes; --compare only reports differences; --sync also applies flag changes and moves; --keep-uids keeps UIDVALIDITY, UIDs and POP3 UIDLs.",
 		"imap.example.net alice alice@example.org",
 		.allows_empty = true, .prepare = add_connection, .run = start_import, .done = "Submitted the task. Follow it with `holdfastctl task await`."},
+	{"import", "domain", "DOMAIN HOST{host} [--master USER{master}|--microsoft TENANT{tenant}|--google{google}] [--client-id ID{client_id}] [--token-url URL{token_url}] [--users FILE] [--port N{port}] [--starttls|--clear] [--ca FILE] [--into PATH{into}] [--folder PATTERN{mailboxes}]... [--compare{compare}] [--at-once N{at_once}] [--rate N{rate}]",
+		{"POST /v1/domains/{domain}/imports", "GET /v1/tasks/{task}"},
+		"Imports all users of a domain from another IMAP service in one task, and waits for it. Standard input is the master user's password, Microsoft's client secret, or Google's service account key. --users names a CSV file of old names and new addresses. Repeated, it applies what has changed at the source.",
+		"example.org imap.gmail.com --google",
+		.prepare = add_users_and_connection, .run = import_domain},
+	{"import", "report", "DOMAIN", {"GET /v1/domains/{domain}/imports", "GET /v1/users/{address}/imports/findings"},
+		"Prints each user's counts from the last `import domain`, and each message that did not come. Exits with 1 unless everything has come.",
+		"example.org", .run = import_report_print},
 	{"import", "manifest", "ADDRESS", {"GET /v1/users/{address}/imports"},
 		"Prints the manifest of mail copied from and to other IMAP servers.",
 		"alice@example.org", .run = print_manifest},

@@ -1,0 +1,86 @@
+#pragma once
+
+/* Inside migrate/domain only. */
+
+#include <stdatomic.h>
+
+#include "base/sync.h"
+#include "jobs/migrate/domain/domain_import.h"
+
+/* ---- credentials.c ---- */
+
+struct credentials;
+
+/* Borrows the plan and the flag, which ends requests for tokens, and copies the secret. */
+struct credentials *credentials_new(
+	const struct domain_plan *plan, struct slice secret, const atomic_bool *is_cancelled);
+void credentials_free(struct credentials *credentials);
+
+/* The request for one user. It borrows from both arguments. */
+struct import_request credentials_request(
+	const struct credentials *credentials, const struct chosen_user *user);
+
+/* As import_token_getter. Any thread. ERR_DENIED: the service refuses the credentials. */
+MUST_CHECK struct error *credentials_token(struct op *op, struct credentials *credentials,
+	struct slice old_name, bool is_refused, struct slice *ret_token);
+
+/* ---- progress.c ---- */
+
+/* Appends the findings, and writes the progress with their new number. */
+MUST_CHECK struct error *user_progress_put(struct op *op, struct engine *engine,
+	struct account_id account, struct user_progress *progress,
+	const struct import_finding *findings, size_t count);
+
+/* ---- run.c, turn.c ---- */
+
+/* The longest that a user waits for another turn. */
+#define THROTTLED_MAX_US (3600 * US_PER_S)
+
+/* What the scheduler knows of a user's progress. */
+struct user_summary {
+	uint8_t state;
+	uint64_t total, retry_us;
+	uint64_t counts[IMPORT_COUNTS];
+};
+
+struct domain_user {
+	struct chosen_user who;
+	/* Under the import's lock. */
+	struct user_summary summary;
+	bool has_turn;
+	char *fault; /* why the import failed, if that could not be stored; on the heap */
+};
+
+/* A thread that imports one user, until that ends or must wait. */
+struct turn {
+	struct domain_import *import;
+	struct domain_user *user; /* NULL: there is no thread */
+	pthread_t thread;
+	bool has_ended; /* under the import's lock */
+};
+
+struct domain_import {
+	struct arena arena; /* holds the strings, the plan and the users */
+	struct domain_import_config config;
+	struct domain_plan plan;
+	struct actor actor;
+	struct credentials *credentials;
+	struct domain_user *users;
+	size_t user_count;
+	struct turn turns[DOMAIN_IMPORT_AT_ONCE_MAX];
+	struct mutex large_messages;
+	atomic_bool is_stopping;
+
+	struct mutex lock; /* guards the members below */
+	struct condition changed;
+	uint64_t asked,
+		paced; /* messages that the turns have processed, and that the rate has allowed */
+	bool has_logged_in;  /* for any user */
+	unsigned refusals;   /* of logins */
+	char *first_refusal; /* on the heap */
+};
+
+struct user_summary user_summary_of(const struct user_progress *progress);
+
+/* The thread's function. */
+void *user_turn_run(void *turn);

@@ -1,0 +1,241 @@
+/* Decides which users of a domain have a turn, and adds up their progress. */
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "jobs/migrate/domain/private.h"
+#include "users/directory/accounts.h"
+
+#define USERS_PER_PAGE 500
+#define STEP_NS (500 * NS_PER_MS)
+/* Wrong credentials fail for every user, and the source may then block this host or the master. */
+#define REFUSALS_MAX 10
+
+struct user_summary user_summary_of(const struct user_progress *progress)
+{
+	struct user_summary summary = {
+		progress->row.state, progress->row.total, progress->row.retry_us};
+	for (size_t i = 0; i < IMPORT_COUNTS; i++)
+		summary.counts[i] = progress->counts[i];
+	return summary;
+}
+
+/* ---- Opening ---- */
+
+static struct error *load_user(
+	struct op *op, struct domain_import *import, const struct user_info *user)
+{
+	struct user_progress progress;
+	bool is_found;
+	TRY(user_progress_get(
+		op, mail_store_engine(import->config.store), user->account, &is_found, &progress));
+	if (!is_found || !uuid_equal(progress.row.run, import->plan.run) ||
+		import->user_count == import->plan.user_count)
+		return NULL;
+	import->users[import->user_count++] = (struct domain_user){
+		{arena_dup(&import->arena, user->address),
+			arena_dup(&import->arena, progress.row.old_name), user->account},
+		user_summary_of(&progress)};
+	import->has_logged_in |=
+		progress.row.state == USER_COUNTED || progress.row.state == USER_DONE;
+	return NULL;
+}
+
+static struct error *load_users(struct op *op, struct domain_import *import)
+{
+	struct list_part part = {.domain = import->config.domain, .limit = USERS_PER_PAGE};
+	import->users =
+		ARENA_ARRAY(&import->arena, struct domain_user, import->plan.user_count + 1);
+	do {
+		struct arena_mark mark = arena_mark(&op->arena);
+		struct user_info *users;
+		size_t count;
+		TRY(user_list(op, import->config.accounts, &part, &users, &count));
+		for (size_t i = 0; i < count; i++)
+			TRY(load_user(op, import, &users[i]));
+		part.after = arena_dup(&import->arena, part.last);
+		arena_release(&op->arena, mark);
+	} while (part.has_more);
+	return NULL;
+}
+
+struct error *domain_import_open(struct op *op, const struct domain_import_config *config,
+	const struct domain_plan *plan, struct slice secret, struct domain_import **ret_import)
+{
+	struct domain_import *import = HEAP_NEW(struct domain_import);
+	struct arena *arena = &import->arena;
+	arena_init(arena);
+	mutex_init(&import->lock);
+	mutex_init(&import->large_messages);
+	condition_init(&import->changed);
+	import->config = *config;
+	import->config.domain = arena_dup(arena, config->domain);
+	import->actor = (struct actor){.kind = op->actor.kind,
+		.name = arena_dup(arena, op->actor.name),
+		.credential = arena_dup(arena, op->actor.credential)};
+	/* Encoding and decoding makes a deep copy. */
+	if (!domain_plan_decode(arena, domain_plan_encode(&op->arena, plan), &import->plan))
+		abort();
+	import->credentials = credentials_new(&import->plan, secret, &import->is_stopping);
+
+	struct error *err = load_users(op, import);
+	if (err)
+		domain_import_close(import);
+	else
+		*ret_import = import;
+	return err;
+}
+
+void domain_import_close(struct domain_import *import)
+{
+	if (!import)
+		return;
+	mutex_lock(&import->lock);
+	import->is_stopping = true;
+	condition_broadcast(&import->changed);
+	mutex_unlock(&import->lock);
+	for (size_t i = 0; i < import->plan.at_once; i++)
+		if (import->turns[i].user)
+			thread_join(import->turns[i].thread);
+
+	for (size_t i = 0; i < import->user_count; i++)
+		free(import->users[i].fault);
+	free(import->first_refusal);
+	credentials_free(import->credentials);
+	condition_done(&import->changed);
+	mutex_done(&import->large_messages);
+	mutex_done(&import->lock);
+	arena_done(&import->arena);
+	free(import);
+}
+
+/* ---- Turns. The caller holds the lock. ---- */
+
+/* The first user who is not counted yet, or else the first who is due. A time that is far ahead
+ * comes from a clock that has been corrected since. */
+static struct domain_user *next_user(struct domain_import *import)
+{
+	const uint64_t now_us = clock_realtime_us();
+	struct domain_user *due = NULL;
+	for (struct domain_user *one = import->users; one < import->users + import->user_count;
+		one++) {
+		const uint64_t retry_us = one->summary.retry_us;
+		if (one->has_turn || user_import_has_ended(one->summary.state) ||
+			(retry_us > now_us && retry_us - now_us <= THROTTLED_MAX_US))
+			continue;
+		if (one->summary.state == USER_UNCOUNTED)
+			return one;
+		due = due ? due : one;
+	}
+	return due;
+}
+
+static bool is_locked_out(const struct domain_import *import)
+{
+	return !import->has_logged_in && import->refusals >= REFUSALS_MAX;
+}
+
+/* Returns false if every user's import has ended. */
+static bool give_turns(struct domain_import *import)
+{
+	for (struct turn *turn = import->turns; turn < import->turns + import->plan.at_once;
+		turn++) {
+		if (turn->has_ended) {
+			thread_join(turn->thread);
+			turn->user->has_turn = false;
+			*turn = (struct turn){0};
+		}
+		if (turn->user || is_locked_out(import))
+			continue;
+		*turn = (struct turn){import, next_user(import)};
+		if (turn->user &&
+			thread_try_start(&turn->thread, "task-import", user_turn_run, turn))
+			turn->user->has_turn = true;
+		else
+			turn->user = NULL;
+	}
+
+	for (size_t i = 0; i < import->user_count; i++)
+		if (import->users[i].has_turn ||
+			!user_import_has_ended(import->users[i].summary.state))
+			return true;
+	return false;
+}
+
+/* ---- Steps ---- */
+
+/* Returns when a turn has asked for the rate limit or has ended, or at `until_ns`. */
+static struct error *attend(struct op *op, struct domain_import *import, uint64_t until_ns,
+	uint64_t *ret_messages, bool *ret_more)
+{
+	AUTO_LOCK(&import->lock);
+	*ret_more = give_turns(import);
+	if (is_locked_out(import))
+		return op_fail(op, ERR_DENIED, "the source has refused the first %d logins: %s",
+			REFUSALS_MAX, import->first_refusal);
+	if (*ret_more && import->asked == import->paced)
+		condition_wait_until(&import->changed, &import->lock, until_ns);
+	*ret_messages = import->asked - import->paced;
+	return NULL;
+}
+
+struct error *domain_import_step(struct op *op, struct domain_import *import, bool *ret_more)
+{
+	const uint64_t until_ns = clock_monotonic_ns() + STEP_NS;
+	do {
+		uint64_t messages = 0;
+		TRY(attend(op, import, until_ns, &messages, ret_more));
+		if (!import->config.pace(import->config.context, messages))
+			return op_fail(op, ERR_CANCELLED, "the task is stopping");
+		AUTO_LOCK(&import->lock);
+		import->paced += messages;
+		condition_broadcast(&import->changed);
+	} while (*ret_more && clock_monotonic_ns() < until_ns);
+	return NULL;
+}
+
+struct domain_totals domain_import_totals(struct domain_import *import)
+{
+	const uint64_t missing = import->plan.user_count - import->user_count;
+	struct domain_totals totals = {
+		.users_failed = missing, .is_idle = true, .counts[IMPORT_FAILED] = missing};
+	AUTO_LOCK(&import->lock);
+	for (size_t i = 0; i < import->user_count; i++) {
+		const struct user_summary *one = &import->users[i].summary;
+		const uint64_t messages = one->counts[IMPORT_MESSAGES];
+		totals.is_idle &= !import->users[i].has_turn;
+		totals.users_done += one->state == USER_DONE;
+		totals.users_failed += one->state == USER_FAILED;
+		totals.users_waiting += one->retry_us != 0;
+		totals.last_retry_us = MAX_OF(totals.last_retry_us, one->retry_us);
+		totals.total += one->state == USER_FAILED ? messages : MAX_OF(one->total, messages);
+		for (size_t k = 0; k < IMPORT_COUNTS; k++)
+			totals.counts[k] += one->counts[k];
+	}
+	return totals;
+}
+
+void domain_import_tell(struct op *op, const struct domain_import *import,
+	void (*tell)(void *context, struct slice line), void *context)
+{
+	if (import->user_count < import->plan.user_count)
+		tell(context, slice_from_cstr(arena_printf(&op->arena,
+				      "users who were removed meanwhile, or are part of another "
+				      "import: %zu",
+				      import->plan.user_count - import->user_count)));
+	for (const struct domain_user *one = import->users;
+		one < import->users + import->user_count; one++) {
+		const uint64_t *counts = one->summary.counts;
+		const char *why = one->summary.state == USER_FAILED
+					  ? "the import has stopped; see holdfastctl import report"
+				  : counts[IMPORT_FAILED]
+					  ? "not everything has come; see holdfastctl import report"
+				  : counts[IMPORT_DIFFERENCES]
+					  ? "there are differences; see holdfastctl import report"
+					  : NULL;
+		if (why)
+			tell(context, slice_from_cstr(arena_printf(&op->arena, SLICE_FMT ": %s",
+					      SLICE_ARG(one->who.address),
+					      one->fault ? one->fault : why)));
+	}
+}

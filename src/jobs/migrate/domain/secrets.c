@@ -1,0 +1,72 @@
+/* Keeps the secret of each running import of a domain in a file of the data directory. */
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "base/text_file.h"
+#include "jobs/migrate/domain/domain_import.h"
+#include "jobs/migrate/files.h"
+
+#define PREFIX "IMPORT_SECRET-"
+
+static const char *path_of(struct op *op, const char *directory, struct uuid run)
+{
+	return arena_printf(&op->arena, "%s/" PREFIX "%s", directory, uuid_text(&op->arena, run));
+}
+
+static struct error *sync_directory(struct op *op, const char *directory)
+{
+	const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	struct error *err = fd < 0 || fsync(fd) != 0 ? file_error(op, "sync", directory) : NULL;
+	if (fd >= 0)
+		close(fd);
+	return err;
+}
+
+struct error *import_secret_write(
+	struct op *op, const char *directory, struct uuid run, struct slice secret)
+{
+	const char *path = path_of(op, directory, run);
+	const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (fd < 0)
+		return file_error(op, "create", path);
+	errno = ENOSPC; /* the cause of a short write */
+	const bool is_written =
+		write(fd, secret.ptr, secret.len) == (ssize_t)secret.len && fsync(fd) == 0;
+	struct error *err = is_written ? NULL : file_error(op, "write", path);
+	close(fd);
+	return err ? err : sync_directory(op, directory);
+}
+
+struct error *import_secret_read(
+	struct op *op, const char *directory, struct uuid run, struct slice *ret_secret)
+{
+	struct error *err = text_file_read(
+		op, path_of(op, directory, run), DOMAIN_IMPORT_SECRET_MAX, ret_secret);
+	return err ? op_wrap(op, err, "the import's credentials are lost; start it again") : NULL;
+}
+
+struct error *import_secret_remove(struct op *op, const char *directory, struct uuid run)
+{
+	const char *path = path_of(op, directory, run);
+	return unlink(path) != 0 && errno != ENOENT ? file_error(op, "remove", path)
+						    : sync_directory(op, directory);
+}
+
+struct error *import_secret_list(
+	struct op *op, const char *directory, struct uuid **ret_runs, size_t *ret_count)
+{
+	struct file_list files = {0};
+	*ret_runs = NULL;
+	*ret_count = 0;
+	TRY(file_list_add(op, directory, &files));
+	for (size_t i = 0; i < files.count; i++) {
+		const struct slice name = slice_from_cstr(files.items[i].name);
+		struct uuid run;
+		if (slice_starts_with(name, SLICE(PREFIX)) &&
+			uuid_parse(slice_from(name, strlen(PREFIX)), &run))
+			*ARENA_PUSH(&op->arena, *ret_runs, *ret_count) = run;
+	}
+	return NULL;
+}

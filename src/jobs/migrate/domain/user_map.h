@@ -1,0 +1,15 @@
+#pragma once
+
+/* A CSV file that maps users' names at the source to their addresses here. Pure. */
+
+#include "base/op.h"
+
+struct mapped_user {
+	struct slice old_name, address;
+	size_t line;
+};
+
+/* Each row is "OLD,NEW", or one address that stands for both. A header row is optional. The result
+ * is in the operation's arena, and not empty. ERR_INVALID names the line. */
+MUST_CHECK struct error *user_map_parse(
+	struct op *op, struct slice bytes, struct mapped_user **ret_users, size_t *ret_count);

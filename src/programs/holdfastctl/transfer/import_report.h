@@ -1,0 +1,10 @@
+#pragma once
+
+/* holdfastctl import report: what the import of a domain has brought for each user, and what not.
+ */
+
+#include "programs/holdfastctl/ctl_run.h"
+
+/* The row's routes list the users and one user's findings. Exits with 1 unless every user's import
+ * is complete. */
+int import_report_print(struct ctl *ctl);
