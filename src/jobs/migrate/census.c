@@ -286,6 +286,52 @@ struct error *census_keep_own(struct op *op, struct census *census, const struct
 	return NULL;
 }
 
+static struct error *is_imported_elsewhere(
+	struct op *op, const struct importing *importing, const struct sighting *own, bool *ret_is)
+{
+	const struct import_config *config = &importing->config;
+	const struct sighting *equal;
+	const size_t count = census_find(&importing->census, own->id, &equal);
+	for (size_t i = 0; i < count && !*ret_is; i++) {
+		const struct census_folder *folder = &importing->census.folders[equal[i].folder];
+		struct imported_message record;
+		if (equal[i].folder != own->folder)
+			TRY(record_find(op, config->store, config->account,
+				record_id(&importing->request, false, folder->raw),
+				folder->uidvalidity, equal[i].uid, ret_is, &record));
+	}
+	return NULL;
+}
+
+struct error *census_drop_imported(
+	struct op *op, struct importing *importing, size_t *inout_elsewhere)
+{
+	const struct census *census = &importing->census;
+	struct mailbox_work *work = &importing->work;
+	const struct census_folder *view = find_folder(census, work->from->raw);
+	bool *are_imported = ARENA_ARRAY(&op->arena, bool, work->uid_count + 1);
+	size_t kept = 0;
+	for (size_t i = 0; i < census->count; i++) {
+		const struct sighting *one = &census->sightings[i];
+		struct arena_mark mark = arena_mark(&op->arena);
+		const uint32_t *at = &census->folders[one->folder] == view
+					     ? bsearch(&one->uid, work->uids, work->uid_count,
+						       sizeof(uint32_t), compare_uids)
+					     : NULL;
+		if (at)
+			TRY(op_release(op, mark,
+				is_imported_elsewhere(
+					op, importing, one, &are_imported[at - work->uids])));
+	}
+
+	for (size_t i = 0; i < work->uid_count; i++)
+		if (!are_imported[i])
+			work->uids[kept++] = work->uids[i];
+	*inout_elsewhere += work->uid_count - kept;
+	work->uid_count = kept;
+	return NULL;
+}
+
 /* *ret_has_changed: the user may have deleted the mail that was not found. */
 static struct error *examine_view(struct op *op, struct source *source,
 	const struct source_mailbox *mailbox, struct census *census, bool *ret_is,

@@ -82,6 +82,7 @@ bool exchange_is_placeholder(struct arena *arena, struct slice content);
 /* ---- source.c ---- */
 
 struct gmail_original;
+struct importing;
 
 struct source_message {
 	uint32_t uid;
@@ -293,6 +294,11 @@ size_t census_find(const struct census *census, uint64_t id, const struct sighti
  * have arrived since the census. *ret_elsewhere counts the former. */
 MUST_CHECK struct error *census_keep_own(struct op *op, struct census *census,
 	const struct source *source, uint32_t *uids, size_t *inout_count, size_t *ret_elsewhere);
+
+/* Removes from the work's UIDs those whose mail has been imported from another view, which 0.6.0
+ * copied like a folder. Adds their number to *inout_elsewhere. */
+MUST_CHECK struct error *census_drop_imported(
+	struct op *op, struct importing *importing, size_t *inout_elsewhere);
 
 /* Is it a virtual folder, all of whose mail is in the user's other folders? It changes the selected
  * mailbox. */

@@ -501,6 +501,9 @@ static struct error *list_messages(struct op *op, struct importing *importing,
 
 	TRY(census_keep_own(
 		op, &importing->census, source, work->uids, &work->uid_count, &elsewhere));
+	/* A sync moves such mail instead. */
+	if (!importing->config.syncs)
+		TRY(census_drop_imported(op, importing, &elsewhere));
 	direct_to_archive(importing, mailbox);
 	*ret_is_skipped = !work->uid_count;
 	if (elsewhere && !reached->uid)
