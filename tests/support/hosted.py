@@ -30,17 +30,11 @@ class Mail:
 
     @property
     def content(self):
-        return (
-            f"{self.header}\r\nSubject: {self.subject}\r\n\r\n".encode()
-            + b"Some words.\r\n" * (self.size // 13)
-        )
+        return f"{self.header}\r\nSubject: {self.subject}\r\n\r\n".encode() + b"Some words.\r\n" * (self.size // 13)
 
     @property
     def date(self):
-        return time.strftime(
-            "%d-%b-%Y %H:%M:%S +0000",
-            time.gmtime(self.seconds or 1_700_000_000 + self.id % 10**7),
-        )
+        return time.strftime("%d-%b-%Y %H:%M:%S +0000", time.gmtime(self.seconds or 1_700_000_000 + self.id % 10**7))
 
 
 def letters(name, count, **more):
@@ -49,9 +43,7 @@ def letters(name, count, **more):
 
 def placeholder(uid):
     subject = f"Retrieval using the IMAP4 protocol failed for the following message:\r\n {uid}"
-    return Mail(
-        subject, header="From: Microsoft Exchange Server", seconds=1_600_000_000
-    )
+    return Mail(subject, header="From: Microsoft Exchange Server", seconds=1_600_000_000)
 
 
 class Folder:
@@ -105,11 +97,7 @@ class Session(socketserver.StreamRequestHandler):
                     status = str(reply)
                 ends = status.startswith("* BYE")
                 time.sleep(service.latency)
-                self.wfile.write(
-                    b"".join(self.out)
-                    + (status if ends else f"{tag} {status}").encode()
-                    + b"\r\n"
-                )
+                self.wfile.write(b"".join(self.out) + (status if ends else f"{tag} {status}").encode() + b"\r\n")
                 if ends:
                     return
 
@@ -119,9 +107,7 @@ class Session(socketserver.StreamRequestHandler):
     def answer(self, command):
         verb, rest = re.match(r"((?:UID )?\S*) ?(.*)", command).groups()
         if verb == "CAPABILITY":
-            return self.say(
-                f"CAPABILITY IMAP4rev1 SASL-IR AUTH=PLAIN AUTH=XOAUTH2 {self.service.capabilities}".strip()
-            )
+            return self.say(f"CAPABILITY IMAP4rev1 SASL-IR AUTH=PLAIN AUTH=XOAUTH2 {self.service.capabilities}".strip())
         if verb == "LOGOUT":
             return self.say("BYE Logging out")
         if verb == "AUTHENTICATE":
@@ -137,14 +123,9 @@ class Session(socketserver.StreamRequestHandler):
         text = base64.b64decode(response).decode()
         if mechanism == "PLAIN":
             act_as, name, password = text.split("\0")
-            user, is_right = (
-                act_as or name,
-                password == PASSWORD and (not act_as or name == MASTER),
-            )
+            user, is_right = (act_as or name, password == PASSWORD and (not act_as or name == MASTER))
         else:
-            user, self.token = re.fullmatch(
-                "user=(.*)\1auth=Bearer (.*)\1\1", text
-            ).groups()
+            user, self.token = re.fullmatch("user=(.*)\1auth=Bearer (.*)\1\1", text).groups()
             is_right = self.service.tokens.is_valid(self.token, user)
         self.service.logins[user] += 1
         if not is_right or user not in self.service.users:
@@ -159,18 +140,10 @@ class Session(socketserver.StreamRequestHandler):
 
     def visible(self, name):
         uids = list(self.folders[name].mails)
-        return (
-            uids[-self.service.window :]
-            if self.service.window and not self.is_uid_only
-            else uids
-        )
+        return uids[-self.service.window :] if self.service.window and not self.is_uid_only else uids
 
     def do_enable(self, rest):
-        self.is_uid_only = (
-            rest == "UIDONLY"
-            and "UIDONLY" in self.service.capabilities
-            and not self.name
-        )
+        self.is_uid_only = rest == "UIDONLY" and "UIDONLY" in self.service.capabilities and not self.name
         self.say("ENABLED UIDONLY" if self.is_uid_only else "ENABLED")
 
     def do_list(self, _, word="LIST"):
@@ -187,9 +160,7 @@ class Session(socketserver.StreamRequestHandler):
         return name
 
     def do_status(self, rest):
-        self.say(
-            f'STATUS "{self.named(rest)}" (MESSAGES {len(self.visible(self.named(rest)))})'
-        )
+        self.say(f'STATUS "{self.named(rest)}" (MESSAGES {len(self.visible(self.named(rest)))})')
 
     def do_examine(self, rest):
         self.name = self.named(rest)
@@ -201,24 +172,16 @@ class Session(socketserver.StreamRequestHandler):
         """The UIDs that the command processes, and its status (RFC 9738)."""
         wanted = set()
         for part in text.split(","):
-            ends = [
-                self.folders[self.name].next_uid if end == "*" else int(end)
-                for end in part.split(":")
-            ]
+            ends = [self.folders[self.name].next_uid if end == "*" else int(end) for end in part.split(":")]
             wanted.update(range(min(ends), max(ends) + 1))
         wanted -= self.folders[self.name].unlisted
-        uids, limit = (
-            [uid for uid in self.visible(self.name) if uid in wanted],
-            self.service.limit,
-        )
+        uids, limit = ([uid for uid in self.visible(self.name) if uid in wanted], self.service.limit)
         if not limit or len(uids) <= limit:
             return uids, None
         return uids[-limit:], f"OK [MESSAGELIMIT {limit} {uids[-limit]}] Partly done"
 
     def do_uid_search(self, rest):
-        uids, status = self.chosen(
-            "1:*" if rest == "ALL" else rest.removeprefix("UID ")
-        )
+        uids, status = self.chosen("1:*" if rest == "ALL" else rest.removeprefix("UID "))
         self.say("SEARCH" + "".join(f" {uid}" for uid in uids))
         return status
 
@@ -229,15 +192,8 @@ class Session(socketserver.StreamRequestHandler):
         uids, status = self.chosen(text)
         numbers = {uid: number for number, uid in enumerate(self.visible(self.name), 1)}
         for uid in uids:
-            data = b" ".join(
-                self.item(item, self.folders[self.name].mails[uid])
-                for item in items[1:-1].split()[1:]
-            )
-            start = (
-                b"%d UIDFETCH (" % uid
-                if self.is_uid_only
-                else b"%d FETCH (UID %d " % (numbers[uid], uid)
-            )
+            data = b" ".join(self.item(item, self.folders[self.name].mails[uid]) for item in items[1:-1].split()[1:])
+            start = b"%d UIDFETCH (" % uid if self.is_uid_only else b"%d FETCH (UID %d " % (numbers[uid], uid)
             self.out.append(b"* " + start + data + b")\r\n")
         return status
 
@@ -250,11 +206,7 @@ class Session(socketserver.StreamRequestHandler):
             return b"BODY[] {%d}\r\n%s" % (len(mail.content), mail.content)
         if name == "X-GM-LABELS":
             return f"{name} ({' '.join(self.service.labels(self, mail))})".encode()
-        values = {
-            "FLAGS": f"({mail.flags})",
-            "INTERNALDATE": f'"{mail.date}"',
-            "X-GM-MSGID": mail.id,
-        }
+        values = {"FLAGS": f"({mail.flags})", "INTERNALDATE": f'"{mail.date}"', "X-GM-MSGID": mail.id}
         return f"{name} {len(mail.content) if name == 'RFC822.SIZE' else values[name]}".encode()
 
 
@@ -269,12 +221,8 @@ class Service:
         self.users, self.tokens, self.latency = users, tokens, latency
         self.downloads, self.logins = collections.Counter(), collections.Counter()
         self.unavailable = set()  # of mails
-        self.before = lambda session, command: (
-            None
-        )  # may change the folders, or raise Reply
-        self.listener = socketserver.ThreadingTCPServer(
-            ("127.0.0.1", 0), Session, bind_and_activate=False
-        )
+        self.before = lambda session, command: None  # may change the folders, or raise Reply
+        self.listener = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Session, bind_and_activate=False)
         self.listener.request_queue_size = 128
         self.listener.server_bind()
         self.listener.server_activate()
@@ -282,9 +230,7 @@ class Service:
         self.port = self.listener.server_address[1]
 
     def __enter__(self):
-        threading.Thread(
-            target=self.listener.serve_forever, args=(0.02,), daemon=True
-        ).start()
+        threading.Thread(target=self.listener.serve_forever, args=(0.02,), daemon=True).start()
         return self
 
     def __exit__(self, *_):
@@ -299,9 +245,7 @@ class Service:
 
     def check_download(self, session, mail):
         if mail in self.unavailable:
-            raise Reply(
-                "NO [UNAVAILABLE] UID FETCH Server error - Please try again later"
-            )
+            raise Reply("NO [UNAVAILABLE] UID FETCH Server error - Please try again later")
 
 
 class Yahoo(Service):
@@ -334,17 +278,9 @@ class Gmail(Service):
         self.allowance = {}  # by user: how many more messages can be downloaded today
 
     def labels(self, session, mail):
-        names = {
-            "[Gmail]/Important": r'"\\Important"',
-            "[Gmail]/Starred": r"\Starred",
-            "INBOX": r'"\\Inbox"',
-        }
+        names = {"[Gmail]/Important": r'"\\Important"', "[Gmail]/Starred": r"\Starred", "INBOX": r'"\\Inbox"'}
         for name, folder in session.folders.items():
-            if (
-                name != session.name
-                and "\\All" not in folder.attributes
-                and mail in folder.mails.values()
-            ):
+            if name != session.name and "\\All" not in folder.attributes and mail in folder.mails.values():
                 yield names.get(name, f'"{name}"')
 
     def check_login(self, user):
@@ -359,9 +295,7 @@ class Gmail(Service):
             self.allowance[session.user] -= 1
 
 
-def gmail_folders(
-    inbox=(), sent=(), archived=(), important=(), starred=(), trash=(), **labels
-):
+def gmail_folders(inbox=(), sent=(), archived=(), important=(), starred=(), trash=(), **labels):
     """All Mail has everything but the trash."""
     everything = dict.fromkeys(itertools.chain(inbox, sent, archived, *labels.values()))
     return {
@@ -382,30 +316,18 @@ def stored(server, user):
         for path, folder in server.folders(user).items():
             if folder["messages"]:
                 client.select(f'"{path}"', readonly=True)
-                parts = client.fetch(
-                    "1:*", "(FLAGS BODY.PEEK[HEADER.FIELDS (SUBJECT)])"
-                )[1]
+                parts = client.fetch("1:*", "(FLAGS BODY.PEEK[HEADER.FIELDS (SUBJECT)])")[1]
                 pairs = [part for part in parts if isinstance(part, tuple)]
-                found[path] = sorted(
-                    (text.decode().partition(":")[2].strip(), _flags(line))
-                    for line, text in pairs
-                )
+                found[path] = sorted((text.decode().partition(":")[2].strip(), _flags(line)) for line, text in pairs)
     return found
 
 
 def _flags(line):
-    return " ".join(
-        sorted(
-            set(re.search(rb"FLAGS \((.*?)\)", line)[1].decode().split()) - {r"\Recent"}
-        )
-    )
+    return " ".join(sorted(set(re.search(rb"FLAGS \((.*?)\)", line)[1].decode().split()) - {r"\Recent"}))
 
 
 def subjects(server, user):
-    return {
-        path: [subject for subject, _ in mails]
-        for path, mails in stored(server, user).items()
-    }
+    return {path: [subject for subject, _ in mails] for path, mails in stored(server, user).items()}
 
 
 def named(*mails):

@@ -12,11 +12,7 @@ import urllib.parse
 
 class Endpoint(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
-        form = dict(
-            urllib.parse.parse_qsl(
-                self.rfile.read(int(self.headers["Content-Length"])).decode()
-            )
-        )
+        form = dict(urllib.parse.parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode()))
         is_form = self.headers["Content-Type"] == "application/x-www-form-urlencoded"
         status, answer = self.server.tokens.answer(form if is_form else {})
         body = json.dumps(answer).encode()
@@ -38,9 +34,7 @@ class Tokens:
         self.url = f"http://127.0.0.1:{self.listener.server_address[1]}/token"
 
     def __enter__(self):
-        threading.Thread(
-            target=self.listener.serve_forever, args=(0.02,), daemon=True
-        ).start()
+        threading.Thread(target=self.listener.serve_forever, args=(0.02,), daemon=True).start()
         return self
 
     def __exit__(self, *_):
@@ -64,22 +58,13 @@ class Tokens:
 
 
 class Microsoft(Tokens):
-    CLIENT, SECRET = (
-        "00001111-aaaa-2222-bbbb-3333cccc4444",
-        "q8Q~client+secret&of=the%app",
-    )
+    CLIENT, SECRET = ("00001111-aaaa-2222-bbbb-3333cccc4444", "q8Q~client+secret&of=the%app")
 
     def judge(self, form):
-        wanted = {
-            "grant_type": "client_credentials",
-            "scope": "https://outlook.office365.com/.default",
-        }
+        wanted = {"grant_type": "client_credentials", "scope": "https://outlook.office365.com/.default"}
         if form == wanted | {"client_id": self.CLIENT, "client_secret": self.SECRET}:
             return self.issue(None)
-        return 401, {
-            "error": "invalid_client",
-            "error_description": "AADSTS7000215: Invalid client secret provided.",
-        }
+        return 401, {"error": "invalid_client", "error_description": "AADSTS7000215: Invalid client secret provided."}
 
 
 class Google(Tokens):
@@ -88,61 +73,26 @@ class Google(Tokens):
     def __init__(self, folder):
         super().__init__()
         self.folder, self.lock = folder, threading.Lock()
-        subprocess.run(
-            ["openssl", "genrsa", "-out", folder / "google.pem", "2048"],
-            check=True,
-            capture_output=True,
-        )
-        key = {
-            "type": "service_account",
-            "client_email": self.ACCOUNT,
-            "token_uri": self.url,
-        }
-        self.key = json.dumps(
-            key | {"private_key": (folder / "google.pem").read_text()}, indent=2
-        )
+        subprocess.run(["openssl", "genrsa", "-out", folder / "google.pem", "2048"], check=True, capture_output=True)
+        key = {"type": "service_account", "client_email": self.ACCOUNT, "token_uri": self.url}
+        self.key = json.dumps(key | {"private_key": (folder / "google.pem").read_text()}, indent=2)
 
     def is_signed(self, text, signature):
         with self.lock:
             (self.folder / "signature").write_bytes(signature)
-            command = [
-                "openssl",
-                "dgst",
-                "-sha256",
-                "-prverify",
-                "google.pem",
-                "-signature",
-                "signature",
-            ]
-            return (
-                subprocess.run(
-                    command, cwd=self.folder, input=text.encode(), capture_output=True
-                ).returncode
-                == 0
-            )
+            command = ["openssl", "dgst", "-sha256", "-prverify", "google.pem", "-signature", "signature"]
+            return subprocess.run(command, cwd=self.folder, input=text.encode(), capture_output=True).returncode == 0
 
     def judge(self, form):
         if form.get("grant_type") != "urn:ietf:params:oauth:grant-type:jwt-bearer":
             return 400, {"error": "unsupported_grant_type"}
-        header, claims, signature = (
-            base64.urlsafe_b64decode(part + "==")
-            for part in form["assertion"].split(".")
-        )
+        header, claims, signature = (base64.urlsafe_b64decode(part + "==") for part in form["assertion"].split("."))
         claims = json.loads(claims)
-        wanted = {
-            "iss": self.ACCOUNT,
-            "aud": self.url,
-            "scope": "https://www.googleapis.com/auth/gmail.imap_admin",
-        }
-        is_timely = (
-            claims["iat"] - 60 <= time.time() < claims["exp"] <= claims["iat"] + 3600
-        )
+        wanted = {"iss": self.ACCOUNT, "aud": self.url, "scope": "https://www.googleapis.com/auth/gmail.imap_admin"}
+        is_timely = claims["iat"] - 60 <= time.time() < claims["exp"] <= claims["iat"] + 3600
         is_signed = json.loads(header)["alg"] == "RS256" and self.is_signed(
             form["assertion"].rpartition(".")[0], signature
         )
         if is_timely and is_signed and wanted.items() <= claims.items():
             return self.issue(claims["sub"])
-        return 400, {
-            "error": "invalid_grant",
-            "error_description": "Invalid JWT Signature.",
-        }
+        return 400, {"error": "invalid_grant", "error_description": "Invalid JWT Signature."}

@@ -8,18 +8,7 @@ import threading
 import pytest
 
 from support import control, hosted, hosted_tokens
-from support.hosted import (
-    Exchange,
-    Folder,
-    Gmail,
-    Mail,
-    Reply,
-    Service,
-    gmail_folders,
-    letters,
-    named,
-    subjects,
-)
+from support.hosted import Exchange, Folder, Gmail, Mail, Reply, Service, gmail_folders, letters, named, subjects
 from support.patience import until
 from support.server import PASSWORD, Server
 from support.tasks import end_of, show
@@ -38,12 +27,7 @@ def add_company(server, count):
     domain = f"d{next(serial)}.example"
     users = [f"user{number}@{domain}" for number in range(count)]
     server.add_domain(domain)
-    server.ctl(
-        "user",
-        "import",
-        "-",
-        text="".join(f"{user}:{{PLAIN}}{PASSWORD}\n" for user in users),
-    )
+    server.ctl("user", "import", "-", text="".join(f"{user}:{{PLAIN}}{PASSWORD}\n" for user in users))
     return domain, users
 
 
@@ -53,36 +37,19 @@ def inboxes(users, count):
 
 def run(server, domain, source, *options, secret=PASSWORD):
     """The exit status, and the task."""
-    words = (
-        "import",
-        "domain",
-        domain,
-        "127.0.0.1",
-        "--clear",
-        "--port",
-        str(source.port),
-        *options,
-    )
-    done = server.ctl(
-        *words, text=secret + "\n", as_json=True, check=False, seconds=120
-    )
-    return done.returncode, json.loads(
-        done.stdout
-    ) if "counts" in done.stdout else done.stdout + done.stderr
+    words = ("import", "domain", domain, "127.0.0.1", "--clear", "--port", str(source.port), *options)
+    done = server.ctl(*words, text=secret + "\n", as_json=True, check=False, seconds=120)
+    return done.returncode, json.loads(done.stdout) if "counts" in done.stdout else done.stdout + done.stderr
 
 
 def start(server, domain, source, **fields):
     body = {"host": "127.0.0.1", "port": source.port, "security": "clear"} | fields
-    return json.loads(
-        control.succeed(server.data, "POST", f"/v1/domains/{domain}/imports", body)
-    )["id"]
+    return json.loads(control.succeed(server.data, "POST", f"/v1/domains/{domain}/imports", body))["id"]
 
 
 def report(server, domain):
     done = server.ctl("import", "report", domain, as_json=True, check=False)
-    return done.returncode, {
-        user["address"]: user for user in json.loads(done.stdout)["users"]
-    }
+    return done.returncode, {user["address"]: user for user in json.loads(done.stdout)["users"]}
 
 
 def counts(shown, *names):
@@ -97,13 +64,7 @@ def test_a_domain_comes_in_one_task_and_again_only_its_changes(target):
     domain, users = add_company(target, 12)
     with Service(inboxes(users, 3)) as source:
         status, shown = run(target, domain, source, "--master", hosted.MASTER)
-        assert (status, *counts(shown, "users_done", "total", "added", "failed")) == (
-            0,
-            12,
-            36,
-            36,
-            0,
-        )
+        assert (status, *counts(shown, "users_done", "total", "added", "failed")) == (0, 12, 36, 36, 0)
         assert report(target, domain)[0] == 0
 
         folders = source.users[users[0]]
@@ -112,16 +73,11 @@ def test_a_domain_comes_in_one_task_and_again_only_its_changes(target):
         folders["INBOX"].remove(filed)
         source.downloads.clear()
         status, shown = run(target, domain, source, "--master", hosted.MASTER)
-        assert (
-            status,
-            *counts(shown, "added", "updated", "moved", "there_already"),
-        ) == (0, 1, 1, 1, 34)
+        assert (status, *counts(shown, "added", "updated", "moved", "there_already")) == (0, 1, 1, 1, 34)
         assert named(*source.downloads) == ["new", filed.subject]
 
         read.flags = ""
-        status, shown = run(
-            target, domain, source, "--master", hosted.MASTER, "--compare"
-        )
+        status, shown = run(target, domain, source, "--master", hosted.MASTER, "--compare")
         assert (status, *counts(shown, "messages", "differences")) == (1, 37, 1)
     for user in users[1:]:
         assert subjects(target, user) == {"INBOX": named(*letters(user, 3))}
@@ -130,31 +86,13 @@ def test_a_domain_comes_in_one_task_and_again_only_its_changes(target):
 def test_the_report_names_each_message_that_did_not_come(target, tmp_path):
     domain, (ann, bob, gone, other) = add_company(target, 4)
     notices = [hosted.placeholder(uid) for uid in range(2, 1102)]
-    folders = {
-        "ann": {"INBOX": Folder([Mail("for ann"), *notices])},
-        "bob": {"INBOX": Folder([Mail("for bob")])},
-    }
+    folders = {"ann": {"INBOX": Folder([Mail("for ann"), *notices])}, "bob": {"INBOX": Folder([Mail("for bob")])}}
     (tmp_path / "users.csv").write_text(
-        f"New address;Old name\r\n{ann};ann\r\n{bob.upper()}; bob\r\n{gone};gone\r\n",
-        "utf-16",
+        f"New address;Old name\r\n{ann};ann\r\n{bob.upper()}; bob\r\n{gone};gone\r\n", "utf-16"
     )
     with Service(folders) as source:
-        status, shown = run(
-            target,
-            domain,
-            source,
-            "--master",
-            hosted.MASTER,
-            "--users",
-            tmp_path / "users.csv",
-        )
-    assert (status, *counts(shown, "users", "users_done", "users_failed", "added")) == (
-        1,
-        3,
-        2,
-        1,
-        2,
-    )
+        status, shown = run(target, domain, source, "--master", hosted.MASTER, "--users", tmp_path / "users.csv")
+    assert (status, *counts(shown, "users", "users_done", "users_failed", "added")) == (1, 3, 2, 1, 2)
     assert [line.partition(":")[0] for line in shown["findings"]] == [ann, gone]
     assert [subjects(target, user) for user in (ann, bob, other)] == [
         {"INBOX": ["for ann"]},
@@ -163,20 +101,11 @@ def test_the_report_names_each_message_that_did_not_come(target, tmp_path):
     ]
 
     status, users = report(target, domain)
-    assert status == 1 and [user["state"] for user in users.values()] == [
-        "done",
-        "done",
-        "failed",
-    ]
-    assert [finding["uid"] for finding in users[ann]["findings"]] == list(
-        range(2, 1102)
-    )
+    assert status == 1 and [user["state"] for user in users.values()] == ["done", "done", "failed"]
+    assert [finding["uid"] for finding in users[ann]["findings"]] == list(range(2, 1102))
     assert "rejected the login" in users[gone]["findings"][0]["reason"]
     text = target.ctl("import", "report", domain, check=False).stdout
-    assert (
-        "  failed    INBOX UID 2 of 2020-09-13 12:26:40 UTC: Exchange cannot convert it"
-        in text
-    )
+    assert "  failed    INBOX UID 2 of 2020-09-13 12:26:40 UTC: Exchange cannot convert it" in text
     assert f"{bob} (from bob): done, total 1, messages 1, added 1" in text
 
 
@@ -193,104 +122,38 @@ def test_the_report_names_each_message_that_did_not_come(target, tmp_path):
 )
 def test_a_doubtful_file_starts_nothing(target, tmp_path, rows, why):
     (domain, _), (other, _) = add_company(target, 2), add_company(target, 1)
-    (tmp_path / "users.csv").write_text(
-        rows.replace("@D", f"@{domain}").replace("@O", f"@{other}")
-    )
+    (tmp_path / "users.csv").write_text(rows.replace("@D", f"@{domain}").replace("@O", f"@{other}"))
     with Service({}) as source:
-        status, said = run(
-            target,
-            domain,
-            source,
-            "--master",
-            hosted.MASTER,
-            "--users",
-            tmp_path / "users.csv",
-        )
-    assert (
-        status
-        and why in said
-        and not source.logins
-        and report(target, domain) == (1, {})
-    )
+        status, said = run(target, domain, source, "--master", hosted.MASTER, "--users", tmp_path / "users.csv")
+    assert status and why in said and not source.logins and report(target, domain) == (1, {})
 
 
 def test_microsofts_token_is_renewed(target):
     domain, users = add_company(target, 3)
-    with (
-        hosted_tokens.Microsoft() as tokens,
-        Exchange(inboxes(users, 60), tokens) as source,
-    ):
-        options = (
-            "--microsoft",
-            "example.onmicrosoft.com",
-            "--client-id",
-            tokens.CLIENT,
-            "--token-url",
-            tokens.url,
-        )
+    with hosted_tokens.Microsoft() as tokens, Exchange(inboxes(users, 60), tokens) as source:
+        options = ("--microsoft", "example.onmicrosoft.com", "--client-id", tokens.CLIENT, "--token-url", tokens.url)
         fetches = itertools.count(1)
-        source.before = lambda _, command: (
-            "BODY" in command and next(fetches) == 2 and tokens.valid.clear()
-        )
+        source.before = lambda _, command: "BODY" in command and next(fetches) == 2 and tokens.valid.clear()
         source.not_connected, tokens.outages = 2, 1
-        status, shown = run(
-            target, domain, source, *options, "--at-once", "1", secret=tokens.SECRET
-        )
-        assert (status, *counts(shown, "added", "failed"), tokens.issued) == (
-            0,
-            180,
-            0,
-            2,
-        )
+        status, shown = run(target, domain, source, *options, "--at-once", "1", secret=tokens.SECRET)
+        assert (status, *counts(shown, "added", "failed"), tokens.issued) == (0, 180, 0, 2)
 
 
 def test_wrong_credentials_stop_the_task_early(target):
     domain, users = add_company(target, 30)
-    with (
-        hosted_tokens.Microsoft() as tokens,
-        Exchange(inboxes(users, 1), tokens) as source,
-    ):
-        options = (
-            "--microsoft",
-            "example.onmicrosoft.com",
-            "--client-id",
-            tokens.CLIENT,
-            "--token-url",
-            tokens.url,
-        )
+    with hosted_tokens.Microsoft() as tokens, Exchange(inboxes(users, 1), tokens) as source:
+        options = ("--microsoft", "example.onmicrosoft.com", "--client-id", tokens.CLIENT, "--token-url", tokens.url)
         status, shown = run(target, domain, source, *options, secret="wrong")
-        assert (status, shown["state"]) == (1, "failed") and "AADSTS7000215" in shown[
-            "error"
-        ]
-        assert (
-            "rejected the login"
-            in run(target, domain, source, "--master", "m", "--at-once", "1")[1][
-                "error"
-            ]
-        )
+        assert (status, shown["state"]) == (1, "failed") and "AADSTS7000215" in shown["error"]
+        assert "rejected the login" in run(target, domain, source, "--master", "m", "--at-once", "1")[1]["error"]
         assert source.logins.total() == 10 and report(target, domain)[0] == 1
 
 
 def test_a_secret_is_not_sent_to_a_token_url_without_tls(target):
     domain, _ = add_company(target, 1)
     with hosted_tokens.Microsoft() as tokens:
-        options = (
-            "--microsoft",
-            "t",
-            "--client-id",
-            tokens.CLIENT,
-            "--token-url",
-            tokens.url,
-        )
-        done = target.ctl(
-            "import",
-            "domain",
-            domain,
-            "127.0.0.1",
-            *options,
-            text=tokens.SECRET + "\n",
-            check=False,
-        )
+        options = ("--microsoft", "t", "--client-id", tokens.CLIENT, "--token-url", tokens.url)
+        done = target.ctl("import", "domain", domain, "127.0.0.1", *options, text=tokens.SECRET + "\n", check=False)
     assert "must be an https URL" in done.stderr and not tokens.issued
 
 
@@ -300,37 +163,20 @@ def test_one_users_daily_limit_is_waited_out_while_the_others_go_on(target, tmp_
     with (
         hosted_tokens.Google(tmp_path) as tokens,
         Gmail(
-            {
-                user: gmail_folders(own[:60], archived=own[60:], Work=own[:5])
-                for user, own in mails.items()
-            },
-            tokens,
+            {user: gmail_folders(own[:60], archived=own[60:], Work=own[:5]) for user, own in mails.items()}, tokens
         ) as source,
         target.reloaded({"import.give_up": "1 ms"}),
     ):
         source.allowance[limited] = 55
-        task = start(
-            target, domain, source, google=True, password=tokens.key, at_once=1
-        )
+        task = start(target, domain, source, google=True, password=tokens.key, at_once=1)
         until(
-            lambda: (
-                counts(show(target, task), "users_done", "users_waiting") == (2, 1)
-                and source.logins[limited] > 2
-            )
+            lambda: counts(show(target, task), "users_done", "users_waiting") == (2, 1) and source.logins[limited] > 2
         )
         shown, waiting = show(target, task), report(target, domain)[1][limited]
-        assert (
-            shown["counts"]["seconds_left"] > 0 and shown["counts"]["total"] == 3 * 135
-        )
-        assert (
-            waiting["state"] == "unfinished"
-            and "bandwidth limits" in waiting["error"]
-            and waiting["retry_us"]
-        )
+        assert shown["counts"]["seconds_left"] > 0 and shown["counts"]["total"] == 3 * 135
+        assert waiting["state"] == "unfinished" and "bandwidth limits" in waiting["error"] and waiting["retry_us"]
         del source.allowance[limited]
-        assert counts(
-            end_of(target, task), "users_done", "messages", "added", "failed"
-        ) == (3, 3 * 135, 3 * 75, 0)
+        assert counts(end_of(target, task), "users_done", "messages", "added", "failed") == (3, 3 * 135, 3 * 75, 0)
     own = mails[limited]
     assert subjects(target, limited) == {
         "INBOX": named(*own[:60]),
@@ -344,27 +190,14 @@ def test_a_long_backoff_frees_the_thread(target):
 
     def throttle(session, command):
         if session.user == throttled and "BODY" in command:
-            raise Reply(
-                "BAD Request is throttled. Suggested Backoff Time: 299000 milliseconds"
-            )
+            raise Reply("BAD Request is throttled. Suggested Backoff Time: 299000 milliseconds")
 
     with Exchange(inboxes([throttled, other], 1)) as source:
         source.before = throttle
         task = start(target, domain, source, **MASTER, at_once=1)
-        until(
-            lambda: counts(show(target, task), "users_done", "users_waiting") == (1, 1)
-        )
+        until(lambda: counts(show(target, task), "users_done", "users_waiting") == (1, 1))
         assert show(target, task)["counts"]["seconds_left"] > 200
-        single = (
-            "import",
-            "imap",
-            "127.0.0.1",
-            "x",
-            throttled,
-            "--clear",
-            "--port",
-            str(source.port),
-        )
+        single = ("import", "imap", "127.0.0.1", "x", throttled, "--clear", "--port", str(source.port))
         assert task in target.ctl(*single, text="x\n", check=False).stderr
         assert task in run(target, domain, source, "--master", hosted.MASTER)[1]
         target.ctl("task", "cancel", task)
@@ -379,10 +212,7 @@ def test_a_source_that_keeps_failing_for_one_user_is_given_up(target):
         if session.user == broken and command.startswith("EXAMINE"):
             raise Reply("BAD User is authenticated but not connected.")
 
-    with (
-        Exchange(inboxes([broken, other], 1)) as source,
-        target.reloaded({"import.give_up": "500 ms"}),
-    ):
+    with Exchange(inboxes([broken, other], 1)) as source, target.reloaded({"import.give_up": "500 ms"}):
         source.before = fail
         status, shown = run(target, domain, source, "--master", hosted.MASTER)
     assert (status, *counts(shown, "users_done", "users_failed")) == (1, 1, 1)
@@ -399,13 +229,9 @@ def test_only_one_user_at_a_time_reads_a_large_message(target):
             with contextlib.suppress(threading.BrokenBarrierError):
                 met.append(together.wait(1))
 
-    with Service(
-        {user: {"INBOX": Folder([Mail("large", size=4_300_000)])} for user in users}
-    ) as source:
+    with Service({user: {"INBOX": Folder([Mail("large", size=4_300_000)])} for user in users}) as source:
         source.before = meet
-        assert counts(
-            run(target, domain, source, "--master", hosted.MASTER)[1], "added"
-        ) == (2,)
+        assert counts(run(target, domain, source, "--master", hosted.MASTER)[1], "added") == (2,)
     assert not met
 
 
@@ -414,10 +240,7 @@ def test_it_waits_for_its_feature_level(bare_server):
     bare_server.settings["tests.feature_level"] = "5"
     domain, _ = add_company(bare_server.start(), 1)
     with Service({}) as source:
-        assert (
-            "needs feature level 6"
-            in run(bare_server, domain, source, "--master", hosted.MASTER)[1]
-        )
+        assert "needs feature level 6" in run(bare_server, domain, source, "--master", hosted.MASTER)[1]
 
 
 class Gate:
@@ -447,21 +270,22 @@ def test_it_resumes_after_a_crash_and_mail_goes_only_to_the_chosen_accounts(targ
         target.add_user(users[3])
         gate.opened.set()
         shown = end_of(target, task)
-    assert (
-        counts(shown, "users_done", "users_failed", "messages", "added")
-        == (3, 1, 180, 180)
-        and shown["runs"] == 2
-    )
-    assert [target.folders(user)["INBOX"]["messages"] for user in users] == [
-        60,
-        60,
-        60,
-        0,
-    ]
-    assert (
-        set(source.downloads.values()) <= {1, 2}
-        and users[3] not in report(target, domain)[1]
-    )
+    assert counts(shown, "users_done", "users_failed", "messages", "added") == (3, 1, 180, 180) and shown["runs"] == 2
+    assert [target.folders(user)["INBOX"]["messages"] for user in users] == [60, 60, 60, 0]
+    assert set(source.downloads.values()) <= {1, 2} and users[3] not in report(target, domain)[1]
+
+
+def test_a_user_who_is_removed_during_the_turn_stops_only_that_import(target):
+    domain, (removed, other) = add_company(target, 2)
+    with Service(inboxes([removed, other], 60)) as source:
+        gate = Gate(source)
+        task = start(target, domain, source, **MASTER)
+        until(lambda: len(gate.waiting) == 2)
+        target.ctl("user", "remove", removed)
+        gate.opened.set()
+        shown = end_of(target, task)
+    assert counts(shown, "users_done", "users_failed") == (1, 1)
+    assert shown["findings"] == [f"{removed}: the user has been removed or renamed"]
 
 
 @pytest.mark.embedded("it reads the store's files")
@@ -469,23 +293,11 @@ def test_the_secret_is_never_in_the_store_and_goes_with_the_task(target, tmp_pat
     domain, users = add_company(target, 1)
 
     def holders(folder):
-        return [
-            path
-            for path in folder.rglob("*")
-            if path.is_file() and tokens.SECRET.encode() in path.read_bytes()
-        ]
+        return [path for path in folder.rglob("*") if path.is_file() and tokens.SECRET.encode() in path.read_bytes()]
 
-    with (
-        hosted_tokens.Microsoft() as tokens,
-        Exchange(inboxes(users, 60), tokens) as source,
-    ):
+    with hosted_tokens.Microsoft() as tokens, Exchange(inboxes(users, 60), tokens) as source:
         gate = Gate(source)
-        fields = {
-            "tenant": "t",
-            "client_id": tokens.CLIENT,
-            "token_url": tokens.url,
-            "password": tokens.SECRET,
-        }
+        fields = {"tenant": "t", "client_id": tokens.CLIENT, "token_url": tokens.url, "password": tokens.SECRET}
         until(lambda: not secret_files(target))
         task = start(target, domain, source, **fields)
         until(lambda: gate.waiting)

@@ -28,11 +28,7 @@ class Old(socketserver.BaseRequestHandler):
         tag = line.partition(b" ")[0]
         if self.server.protocol != "imap":
             return b"+OK Done\r\n" if self.server.protocol == "pop3" else b"OK\r\n"
-        return (
-            (b"* CAPABILITY IMAP4rev1 STARTTLS\r\n" if b"CAPABILITY" in line else b"")
-            + tag
-            + b" OK Done\r\n"
-        )
+        return (b"* CAPABILITY IMAP4rev1 STARTTLS\r\n" if b"CAPABILITY" in line else b"") + tag + b" OK Done\r\n"
 
     def handle(self):
         greeting, accepting = PROTOCOLS[self.server.protocol]
@@ -40,9 +36,7 @@ class Old(socketserver.BaseRequestHandler):
             self.request.sendall(greeting)
             while (line := self.request.recv(1000)) and b"TLS" not in line:
                 self.request.sendall(self.reply(line))
-            self.request.sendall(
-                self.reply(line) + (accepting if self.server.adds_text else b"")
-            )
+            self.request.sendall(self.reply(line) + (accepting if self.server.adds_text else b""))
             with self.server.tls.wrap_socket(self.request, server_side=True) as secure:
                 if self.server.protocol == "sieve":
                     secure.sendall(b"OK\r\n")
@@ -57,36 +51,14 @@ def site(tmp_path_factory):
     with contextlib.ExitStack() as stack:
         old = {}
         for protocol in PROTOCOLS:
-            one = old[protocol] = stack.enter_context(
-                socketserver.ThreadingTCPServer(("127.0.0.1", 0), Old)
-            )
-            one.protocol, one.tls, one.daemon_threads = (
-                protocol,
-                hosted.tls_context(folder),
-                True,
-            )
-            threading.Thread(
-                target=one.serve_forever, args=(0.02,), daemon=True
-            ).start()
+            one = old[protocol] = stack.enter_context(socketserver.ThreadingTCPServer(("127.0.0.1", 0), Old))
+            one.protocol, one.tls, one.daemon_threads = (protocol, hosted.tls_context(folder), True)
+            threading.Thread(target=one.serve_forever, args=(0.02,), daemon=True).start()
             stack.callback(one.shutdown)
-        urls = {
-            name: f"{name}://127.0.0.1:{one.server_address[1]}"
-            for name, one in old.items()
-        }
-        settings = {
-            "move.imap": urls["imap"],
-            "move.pop3": urls["pop3"],
-            "move.managesieve": urls["sieve"],
-        }
-        settings |= {
-            "move.mail_host": urls["imap"].removeprefix("imap://"),
-            "move.ca_file": folder / "ca.pem",
-        }
-        settings |= {
-            "outbound.enabled": "yes",
-            "auth.failure_delay": "0",
-            "import.give_up": "0",
-        }
+        urls = {name: f"{name}://127.0.0.1:{one.server_address[1]}" for name, one in old.items()}
+        settings = {"move.imap": urls["imap"], "move.pop3": urls["pop3"], "move.managesieve": urls["sieve"]}
+        settings |= {"move.mail_host": urls["imap"].removeprefix("imap://"), "move.ca_file": folder / "ca.pem"}
+        settings |= {"outbound.enabled": "yes", "auth.failure_delay": "0", "import.give_up": "0"}
         new = stack.enter_context(Server(tmp_path_factory.mktemp("new"), settings))
         new.settings |= listening(new)
         new.start()
@@ -102,9 +74,7 @@ def logs_in(new, protocol):
         with ManageSieve(new, None) as client:
             return client.login(USER).startswith("OK")
     with contextlib.suppress(imaplib.IMAP4.error, poplib.error_proto):
-        client = (
-            new.imap(USER, PASSWORD) if protocol == "imap" else new.pop3(USER, PASSWORD)
-        )
+        client = new.imap(USER, PASSWORD) if protocol == "imap" else new.pop3(USER, PASSWORD)
         client.sock.close()
         return True
     return False
@@ -123,12 +93,5 @@ def test_an_import_sends_no_password_after_plain_text(site):
     new, old, authority = site
     for adds_text in (False, True):
         old["imap"].adds_text, old["imap"].protected = adds_text, []
-        importing.run(
-            new,
-            "here@example.org",
-            old["imap"].server_address[1],
-            "--starttls",
-            "--ca",
-            authority,
-        )
+        importing.run(new, "here@example.org", old["imap"].server_address[1], "--starttls", "--ca", authority)
         assert any(b"LOGIN" in line for line in old["imap"].protected) != adds_text
