@@ -84,7 +84,7 @@ struct slice domain_dns_optional_lines(
 	struct arena *arena, const struct domain_dns *dns, const struct client_setup *clients);
 
 #define DOMAIN_DNS_OPTIONAL_HEADING \
-	"; Optional: settings for mail programs, MTA-STS, TLS reports and the HELO name."
+	"; Optional: settings for mail programs, MTA-STS and TLS reports."
 
 /* One line of a zone file, with TXT data in strings of at most 255 bytes. */
 struct slice domain_record_line(struct arena *arena, const struct domain_record *record);
