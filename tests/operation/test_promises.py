@@ -17,7 +17,7 @@ from support.server import Server
     ],
 )
 def test_an_older_compatibility_level_switches_promises_off(tmp_path, level, off):
-    with Server(tmp_path / "server", backing_up(tmp_path) | {"compatibility_level": level}) as server:
+    with Server(tmp_path, backing_up(tmp_path) | {"compatibility_level": level}) as server:
         health = server.start().ctl_json("health")
         assert re.findall(r"\((.*?)\)", health.get("off", "")) == off
         assert ("off" in health) == bool(off)

@@ -18,6 +18,7 @@ from admin.interrupted.company import (
 )
 from admin.interrupted.operations import await_tasks, route, task
 from support import totp
+from support.old_servers import MASTER, MASTER_PASSWORD
 from support.patience import until
 from support.server import PASSWORD
 
@@ -125,6 +126,13 @@ DIRECTORY = [
     route("POST tenants", {"name": "firm", "domains": [PLAIN_DOMAIN, NEW_DOMAIN]}),
     route("DELETE tenants/{tenant}", at=SHOP, prepare=empty_the_shop),
     route("DELETE tenants/{tenant}/domains/{domain}", at=SHOP | {"domain": "shop-two.test"}),
+    route("POST tenants/{tenant}/purge", {}, at=SHOP),
+    route("PUT tenants/{tenant}/administrators/{address}", at=SHOP | {"address": BOSS}),
+    route(
+        "DELETE tenants/{tenant}/administrators/{address}",
+        at=SHOP | {"address": BOSS},
+        prepare=asking(("PUT", f"tenants/shop/administrators/{BOSS}")),
+    ),
     route("PUT tenants/{tenant}/limits", {"max_users": 5}, at=SHOP),
     route("POST tenants/{tenant}/suspend", at=SHOP),
     route("POST tenants/{tenant}/resume", at=SHOP, prepare=asking(("POST", "tenants/shop/suspend"))),
@@ -308,10 +316,16 @@ def with_old_server(server):
     return server.old.settings() | {"move.follow_interval": "0"}
 
 
+def from_old_server(ids):
+    source = {"host": "127.0.0.1", "port": ids["old_imap"], "security": "clear"}
+    return source | {"master": MASTER, "password": MASTER_PASSWORD, "users": encoded(f"{NEWCOMER},{NEWCOMER}\n")}
+
+
 NEW_USER = ("POST", "users", {"address": NEWCOMER, "password": PASSWORD})
 MARK, MOVE = ("POST", f"moves/{NEWCOMER}/mark"), ("POST", f"moves/{NEWCOMER}/run", {})
 move = functools.partial(route, at={"who": NEWCOMER}, settings=with_old_server, runs="move")
 MOVES = [
+    route("POST domains/{domain}/imports", from_old_server, prepare=asking(NEW_USER), runs="import-domain"),
     move("POST moves/{who}/mark", prepare=asking(NEW_USER)),
     move("POST moves/{who}/unmark", prepare=asking(NEW_USER, MARK)),
     move("POST moves/{who}/run", {}, prepare=asking(NEW_USER, MARK)),

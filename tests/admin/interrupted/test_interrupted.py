@@ -26,7 +26,7 @@ def founded(tmp_path_factory):
         server.old = company.found_old_server(old)
         server.settings = company.settings(server)
         people = company.found(server.start())
-        people.ids["imap"] = server.port("imap")
+        people.ids |= {"imap": server.port("imap"), "old_imap": old.port("imap")}
         Viewer(server, people)  # the first read gives the default identities their ids
         server.save(folder / "founded")
         yield server, people, folder / "founded"
