@@ -28,8 +28,11 @@ static struct error *find_or_make(
 	const struct import_config *config = &importing->config;
 	struct slice path = importing->work.from->path;
 	struct mailbox_status status;
-	struct error *err =
-		mailbox_create(op, config->store, config->account, path, special_use, ret_id);
+	/* After a failed step, the folder would no longer count as new, and keep inherited rights.
+	 */
+	struct error *err = (source_offers(&importing->source, "ACL") ? mailbox_create_unshared
+								      : mailbox_create)(
+		op, config->store, config->account, path, special_use, ret_id);
 	importing->work.is_target_new = !err;
 	if (!err || err->kind != ERR_EXISTS)
 		return err;

@@ -69,6 +69,11 @@ MUST_CHECK struct error *mailbox_create(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, uint32_t special_use,
 	struct mailbox_id *ret_id);
 
+/* The same for a folder whose ACL the caller copies from elsewhere: it inherits none. */
+MUST_CHECK struct error *mailbox_create_unshared(struct op *op, struct mail_store *store,
+	struct account_id account, struct slice path, uint32_t special_use,
+	struct mailbox_id *ret_id);
+
 /* The same for a folder that the server makes: most mail programs show it only if it is subscribed.
  * Both are one commit, so a repetition never finds the folder without its subscription. */
 MUST_CHECK struct error *mailbox_create_subscribed(struct op *op, struct mail_store *store,

@@ -167,6 +167,8 @@ struct creation {
 	uint32_t special_use;
 	struct mailbox_id id;
 	const struct metadata_list *metadata; /* initial metadata; NULL: none */
+	bool is_unshared;                     /* it inherits no ACL */
+	bool is_subscribed;
 };
 
 /* The entries of INBOX that are for the whole account. A list that cannot be read grants nothing.
@@ -202,10 +204,9 @@ static struct slice inherited_acl(struct op *op, struct commit_plan *plan, struc
 	return account_wide_acl(op, plan);
 }
 
-void add_mailbox(struct op *op, struct commit_plan *plan, struct buf *entry, struct mailbox_id id,
-	struct slice path, uint32_t special_use)
+static void add_with_acl(struct op *op, struct commit_plan *plan, struct buf *entry,
+	struct mailbox_id id, struct slice path, uint32_t special_use, struct slice acl)
 {
-	struct slice acl = inherited_acl(op, plan, path);
 	struct account_mailbox *row = plan_add_mailbox(plan, id);
 	*row = (struct account_mailbox){.path = path,
 		.uidvalidity =
@@ -218,6 +219,12 @@ void add_mailbox(struct op *op, struct commit_plan *plan, struct buf *entry, str
 	log_entry_mailbox(entry, id);
 	log_entry_notice(entry, id, (struct log_notice){.kind = NOTICE_CREATED, .path = path});
 	log_acl(op, entry, id, acl, true);
+}
+
+void add_mailbox(struct op *op, struct commit_plan *plan, struct buf *entry, struct mailbox_id id,
+	struct slice path, uint32_t special_use)
+{
+	add_with_acl(op, plan, entry, id, path, special_use, inherited_acl(op, plan, path));
 }
 
 static struct error *check_room(struct op *op, struct commit_plan *plan, size_t more)
@@ -271,10 +278,13 @@ static struct error *plan_create(struct op *op, struct commit_plan *plan, void *
 	TRY(check_room(op, plan, MAILBOX_DEPTH_MAX));
 	struct buf entry = log_entry_begin(&op->arena);
 	add_parents(op, plan, &entry, creation->path, known_ancestor(op, plan, creation->path));
-	add_mailbox(op, plan, &entry, creation->id, creation->path, creation->special_use);
+	add_with_acl(op, plan, &entry, creation->id, creation->path, creation->special_use,
+		creation->is_unshared ? SLICE_NONE : inherited_acl(op, plan, creation->path));
 	if (creation->metadata)
 		plan_copied_metadata(op, plan, &entry, creation->metadata, creation->id);
 	plan_log(plan, buf_as_slice(&entry));
+	if (creation->is_subscribed)
+		plan_subscribe(plan, creation->path, true);
 	return NULL;
 }
 
@@ -293,37 +303,37 @@ struct error *plan_folder_step(
 	return NULL;
 }
 
-struct error *mailbox_create(struct op *op, struct mail_store *store, struct account_id account,
-	struct slice path, uint32_t special_use, struct mailbox_id *ret_id)
+static struct error *create(struct op *op, struct mail_store *store, struct account_id account,
+	struct creation creation, struct mailbox_id *ret_id)
 {
-	struct creation creation = {
-		.path = canonical_path(op, path), .special_use = special_use, .id.uuid = uuid_v7()};
-	TRY(check_new_path(op, creation.path));
 	struct commit_change change = {.plan = plan_create, .context = &creation};
+	creation.path = canonical_path(op, creation.path);
+	creation.id.uuid = uuid_v7();
+	TRY(check_new_path(op, creation.path));
 	TRY(commit_run(op, store->commit, account, &change));
 	if (ret_id)
 		*ret_id = creation.id;
 	return NULL;
 }
 
-static struct error *plan_create_subscribed(struct op *op, struct commit_plan *plan, void *context)
+struct error *mailbox_create(struct op *op, struct mail_store *store, struct account_id account,
+	struct slice path, uint32_t special_use, struct mailbox_id *ret_id)
 {
-	const struct creation *creation = context;
-	TRY(plan_create(op, plan, context));
-	plan_subscribe(plan, creation->path, true);
-	return NULL;
+	return create(op, store, account, (struct creation){path, special_use}, ret_id);
+}
+
+struct error *mailbox_create_unshared(struct op *op, struct mail_store *store,
+	struct account_id account, struct slice path, uint32_t special_use,
+	struct mailbox_id *ret_id)
+{
+	return create(op, store, account, (struct creation){path, special_use, .is_unshared = true},
+		ret_id);
 }
 
 struct error *mailbox_create_subscribed(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, struct mailbox_id *ret_id)
 {
-	struct creation creation = {.path = canonical_path(op, path), .id.uuid = uuid_v7()};
-	struct commit_change change = {.plan = plan_create_subscribed, .context = &creation};
-	TRY(check_new_path(op, creation.path));
-	TRY(commit_run(op, store->commit, account, &change));
-	if (ret_id)
-		*ret_id = creation.id;
-	return NULL;
+	return create(op, store, account, (struct creation){path, .is_subscribed = true}, ret_id);
 }
 
 struct deletion {
