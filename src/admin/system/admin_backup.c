@@ -135,8 +135,8 @@ static struct error *prune_at_once(struct op *op, struct engine *engine, uint32_
 	backup_store_close(store);
 	return err ? err
 		   : op_fail(op, ERR_LIMIT,
-			     "%llu runs and %llu objects were pruned, but the disk was too full to "
-			     "record it",
+			     "%llu runs and %llu objects were pruned, but that could not be "
+			     "recorded; the disk may be full",
 			     (unsigned long long)report.runs, (unsigned long long)report.objects);
 }
 
