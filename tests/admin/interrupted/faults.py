@@ -57,6 +57,7 @@ class FaultyServer(Server):
         self.data = self.state / "data"
         self.state.mkdir()
         self.channel = None
+        self.receiver = None  # of its webhooks
         self.old = None  # the server that users move from
         self.use_clock()
 

@@ -14,6 +14,9 @@ from support.jmap import Jmap
 from support.patience import deadline
 from support.sieve import ManageSieve
 
+# How replies say that a request has failed for now, and what it has done so far.
+PARTLY_DONE = "can be repeated|^451 4|stays in the repository for|could not be recorded"
+
 
 class Claim(enum.Enum):
     DONE = "is done"
@@ -61,7 +64,7 @@ def claim_of(response):
     detail = response.body["detail"]
     if "nothing was changed" in detail:
         return Claim.UNCHANGED
-    return Claim.UNKNOWN if "can be repeated" in detail else Claim.REFUSED
+    return Claim.UNKNOWN if re.search(PARTLY_DONE, detail) else Claim.REFUSED
 
 
 def route(covers, body=None, *, query="", at=None, **more):

@@ -44,6 +44,7 @@ WITHOUT_EXAMPLE = {
     "changes only this process or its files": [
         "DELETE sessions/{session}",
         "POST checkpoints/{checkpoint}/renew",
+        "POST checkpoints/{checkpoint}/saved",
         "DELETE checkpoints/{checkpoint}",
         "DELETE backup/staging/{id}",
         "POST certificate/reload",
@@ -236,19 +237,20 @@ def kept(ids):
     return {"repository": "quarantine", "mail": ids["kept"]}
 
 
-def with_dead_webhook(server):
-    (server.folder / "key").write_text("key")
-    (server.folder / "hooks").write_text(f"crm http://127.0.0.1:9/ {server.folder}/key delivered\n")
+def with_webhook(server):
+    (server.folder / "key").write_bytes(server.receiver.key)
+    (server.folder / "hooks").write_text(f"crm {server.receiver.url}/ {server.folder}/key delivered\n")
     return {"webhook.hooks": server.folder / "hooks", "consumer.tries": 1}
 
 
 def make_dead_letter(server, ids):
+    server.receiver.behave["/"] = [500]
     server.deliver(mail("dead"), CAROL)
     until(lambda: server.do("GET", "dead-letters")["dead_letters"])
     ids["letter"] = server.do("GET", "dead-letters")["dead_letters"][0]["id"]
 
 
-DEAD_LETTER = {"settings": with_dead_webhook, "prepare": make_dead_letter}
+DEAD_LETTER = {"settings": with_webhook, "prepare": make_dead_letter}
 IMPORTED = {"mailbox": "Work", "content": encoded(mail("imported")), "source": "old"}
 IMPORT = asking(("POST", f"users/{ALICE}/messages", IMPORTED))
 CHANGE = {
@@ -321,16 +323,17 @@ def from_old_server(ids):
     return source | {"master": MASTER, "password": MASTER_PASSWORD, "users": encoded(f"{NEWCOMER},{NEWCOMER}\n")}
 
 
-NEW_USER = ("POST", "users", {"address": NEWCOMER, "password": PASSWORD})
+# The first read gives the default identity its id.
+NEW_USER = ("POST", "users", {"address": NEWCOMER, "password": PASSWORD}), ("GET", f"users/{NEWCOMER}/identities")
 MARK, MOVE = ("POST", f"moves/{NEWCOMER}/mark"), ("POST", f"moves/{NEWCOMER}/run", {})
 move = functools.partial(route, at={"who": NEWCOMER}, settings=with_old_server, runs="move")
 MOVES = [
-    route("POST domains/{domain}/imports", from_old_server, prepare=asking(NEW_USER), runs="import-domain"),
-    move("POST moves/{who}/mark", prepare=asking(NEW_USER)),
-    move("POST moves/{who}/unmark", prepare=asking(NEW_USER, MARK)),
-    move("POST moves/{who}/run", {}, prepare=asking(NEW_USER, MARK)),
-    move("POST moves/{who}/finish", prepare=asking(NEW_USER, MARK, MOVE)),
-    task("move-follow", settings=with_old_server, prepare=asking(NEW_USER, MARK, MOVE)),
+    route("POST domains/{domain}/imports", from_old_server, prepare=asking(*NEW_USER), runs="import-domain"),
+    move("POST moves/{who}/mark", prepare=asking(*NEW_USER)),
+    move("POST moves/{who}/unmark", prepare=asking(*NEW_USER, MARK)),
+    move("POST moves/{who}/run", {}, prepare=asking(*NEW_USER, MARK)),
+    move("POST moves/{who}/finish", prepare=asking(*NEW_USER, MARK, MOVE)),
+    task("move-follow", settings=with_old_server, prepare=asking(*NEW_USER, MARK, MOVE)),
 ]
 
 # ---- Maintenance ----
@@ -356,7 +359,6 @@ MAINTENANCE = [
     route("POST suspects/release"),
     route("POST clock/accept"),
     route("POST checkpoints"),
-    route("POST checkpoints/{checkpoint}/saved", at=made("checkpoint"), prepare=asking(("POST", "checkpoints"))),
     backup("POST backup", {}, runs="backup"),
     backup("POST backup/prune", {}, prepare=asking(RUN), runs="backup"),
     backup("POST backup/accept-risk"),

@@ -11,6 +11,7 @@ from admin.interrupted.faults import FaultyServer
 from admin.interrupted.views import Viewer
 from support import old_servers
 from support.on_demand import ROOT
+from support.receiver import Receiver
 
 pytestmark = [pytest.mark.embedded("each trial starts from a copy of the data directory"), pytest.mark.divisible]
 
@@ -19,11 +20,18 @@ of_each_example = pytest.mark.parametrize("example", EXAMPLES, ids=[example.name
 
 
 @pytest.fixture(scope="module")
-def founded(tmp_path_factory):
+def receiver():
+    made = Receiver(b"key")
+    yield made
+    made.close()
+
+
+@pytest.fixture(scope="module")
+def founded(tmp_path_factory, receiver):
     """The server, the company, and the folder with the company's data."""
     folder = tmp_path_factory.mktemp("interrupted")
     with old_servers.running(old_servers.Holdfast) as old, FaultyServer(folder, {}) as server:
-        server.old = company.found_old_server(old)
+        server.old, server.receiver = company.found_old_server(old), receiver
         server.settings = company.settings(server)
         people = company.found(server.start())
         people.ids |= {"imap": server.port("imap"), "old_imap": old.port("imap")}
