@@ -102,7 +102,7 @@ or with *--json*, it prints all fields of the task instead.
 	Shows one tenant.
 
 *tenant add* NAME DOMAIN... [--elsewhere] [--take-over]
-	Creates a tenant, or gives further domains to one. Missing domains are added. --elsewhere marks them as hosted elsewhere. The server's name, the domain of server.operator and a domain with users need --take-over.
+	Creates a tenant, or gives further domains to one. Missing domains are added. --elsewhere marks them as hosted elsewhere. The server's name, the domain of server.operator and a domain with users, aliases, patterns or a domain alias need --take-over.
 
 *tenant limit* NAME [--users N] [--recipients RECIPIENTS] [--quota-cap BYTES] [--message-cap MESSAGES] [--route ROUTE]
 	Limits a tenant's users, its outside recipients a day, and the quotas that it may grant; 0 means unlimited. --route sends its mail by that route; '' ends that.
@@ -114,7 +114,7 @@ or with *--json*, it prints all fields of the task instead.
 	Ends a suspension, and sends the mail that it has held.
 
 *tenant release* NAME DOMAIN
-	Gives a domain, with its users, back to the operator, and revokes the domain's tokens. It ends the domain's links with the tenant's other domains, and prints how to recreate each.
+	Gives a domain, with its users, back to the operator, and revokes the domain's tokens. It ends the domain's links with the tenant's other domains, and prints how to recreate each. The users' credentials and scripts, and expiry rules, stay in force.
 
 *tenant remove* NAME
 	Removes a tenant that has no domains, and revokes its tokens.

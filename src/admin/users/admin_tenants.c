@@ -13,6 +13,8 @@
 #include "mta/transport/routes.h"
 #include "users/directory/accounts.h"
 #include "users/directory/quota_policy.h"
+#include "users/directory/rewriting.h"
+#include "users/directory/targets.h"
 #include "net/net.h"
 
 #define NAME(request) ((request)->parts[2])
@@ -47,7 +49,7 @@ static const struct admin_field new_tenant_fields[] = {
 	{"elsewhere", ADMIN_BOOL, "Marks these domains as hosted elsewhere", ADMIN_OPTIONAL},
 	{"take_over", ADMIN_BOOL,
 		"Allows the server's name, the domain of server.operator, and domains that have "
-		"users",
+		"users, aliases, patterns or a domain alias",
 		ADMIN_OPTIONAL},
 	{0},
 };
@@ -281,6 +283,32 @@ static bool is_domain_of(struct op *op, const char *name, struct slice domain)
 	       slice_equal(normalised, domain);
 }
 
+/* What gives an existing domain addresses; NULL if nothing does. */
+static struct error *find_use(
+	struct op *op, struct accounts *accounts, struct slice domain, const char **ret_use)
+{
+	struct user_info *users;
+	struct alias_info *aliases;
+	struct domain_rewriting rewriting;
+	size_t user_count, alias_count;
+	TRY(user_list(op, accounts, &(struct list_part){.domain = domain, .limit = 1}, &users,
+		&user_count));
+	TRY(alias_list(op, accounts, &(struct list_part){.domain = domain, .limit = 1}, &aliases,
+		&alias_count));
+	TRY(domain_get_rewriting(op, accounts, domain, &rewriting));
+	const struct error *aliased = domain_must_have_no_alias(op, accounts, domain);
+	if (aliased && aliased->kind != ERR_INVALID)
+		return op_error_copy(op, aliased);
+
+	*ret_use = user_count                ? "has users"
+		   : alias_count             ? "has aliases"
+		   : rewriting.pattern_count ? "has patterns"
+		   : rewriting.alias_of.len  ? "is an alias of another domain"
+		   : aliased                 ? "has a domain alias"
+					     : NULL;
+	return NULL;
+}
+
 /* Why giving the domain to a tenant takes something from the operator; NULL if it does not. */
 static struct error *find_take_over(
 	struct admin_request *request, struct slice domain, const char **ret_reason)
@@ -288,22 +316,17 @@ static struct error *find_take_over(
 	struct op *op = &request->op;
 	struct accounts *accounts = request->context->accounts;
 	struct domain_info info = {0};
-	struct user_info *users;
-	size_t count = 0;
 	*ret_reason = NULL;
 	struct error *err = domain_get(op, accounts, domain, &info);
 	if (err ? err->kind != ERR_NOT_FOUND : info.tenant.len > 0)
 		return err;
-	if (!err)
-		TRY(user_list(op, accounts, &(struct list_part){.domain = domain, .limit = 1},
-			&users, &count));
 
 	if (is_domain_of(op, net_server_name(), domain))
 		*ret_reason = "is the server's name";
 	else if (is_domain_of(op, account_config.operator_address, domain))
 		*ret_reason = "is the domain of server.operator";
-	else if (count)
-		*ret_reason = "has users";
+	else if (!err)
+		TRY(find_use(op, accounts, domain, ret_reason));
 	return NULL;
 }
 
@@ -385,6 +408,11 @@ static struct error *release_domain(struct admin_request *request)
 	}
 	TRY(tenant_release_domain(op, request->context->accounts, NAME(request), domain));
 	admin_answer_ended_links(request, &links);
+	request->warning =
+		"the users keep their passwords, app passwords, tokens, forwards and Sieve scripts "
+		"until `holdfastctl user lockdown ADDRESS`; expiry rules go on deleting mail until "
+		"`holdfastctl retention remove SCOPE FOLDER`, and `holdfastctl retention list` "
+		"shows them";
 	return NULL;
 }
 

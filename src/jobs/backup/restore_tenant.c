@@ -25,16 +25,18 @@ struct error *restore_check_tenant(struct op *op, const struct restore_target *t
 	size_t count;
 	if (t->request->allows_other_tenant)
 		return NULL;
-	/* On a server without tenants, all mail is the operator's. */
-	TRY(tenant_list(op, t->accounts, &(struct list_part){.limit = 1}, &tenants, &count));
-	if (!count)
-		return NULL;
 
 	struct uuid present, saved = {0};
-	TRY(find_present(op, t->accounts, address, &present));
 	struct error *err = saved_tenant_read(op, t->store, t->manifest, entry, &saved);
 	if (err && !backup_error_is_damage(err))
 		return err;
+
+	/* On a server without tenants, mail is the operator's unless the backup says otherwise. */
+	TRY(tenant_list(op, t->accounts, &(struct list_part){.limit = 1}, &tenants, &count));
+	if (!count && (uuid_is_nil(saved) || uuid_equal(saved, OPERATOR_TENANT_ID)))
+		return NULL;
+
+	TRY(find_present(op, t->accounts, address, &present));
 	if (uuid_equal(present, saved))
 		return NULL;
 	return op_fail(op, ERR_INVALID,

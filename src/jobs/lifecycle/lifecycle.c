@@ -60,8 +60,7 @@ struct error *lifecycle_set_enabled(
 		TRY(lifecycle_end_sessions(op, life->store, life->user.account));
 	if (!life->queue || (!enabled && !forward_policy.disabling_stops_mail))
 		return NULL;
-	struct error *err =
-		queue_hold_for_login(op, life->queue, life->user.account, !enabled, ret_recipients);
+	struct error *err = queued_mail_hold_for_login(op, life, !enabled, ret_recipients);
 	if (err)
 		return op_fail(op, ERR_UNCERTAIN,
 			"the user is %s; repeat the request to %s the queued mail: %s",

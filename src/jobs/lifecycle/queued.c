@@ -8,6 +8,17 @@
 #define LISTED_PAGE 500
 #define CHANGED_PAGE 10000
 
+static struct error *find_acting_tenant(
+	struct op *op, const struct lifecycle *life, struct uuid *ret_tenant)
+{
+	struct tenant_ref tenant = {0};
+	if (life->caller_domains.len)
+		TRY(tenant_ref_of(op, life->accounts, life->user.address, &tenant));
+	/* A token for one of the operator's domains holds mail as the operator does. */
+	*ret_tenant = tenant.name.len ? tenant.id : (struct uuid){0};
+	return NULL;
+}
+
 static void count_item(const struct queue_filter *filter, const struct queue_item *item,
 	struct queued_mail *counts)
 {
@@ -24,7 +35,8 @@ static void count_item(const struct queue_filter *filter, const struct queue_ite
 struct error *queued_mail_count(
 	struct op *op, const struct lifecycle *life, struct queued_mail *ret_counts)
 {
-	const struct queue_filter filter = {.submitter = life->user.account.uuid};
+	struct queue_filter filter = {.submitter = life->user.account.uuid};
+	TRY(find_acting_tenant(op, life, &filter.acting_tenant));
 	struct queue_page page = {.limit = LISTED_PAGE};
 	*ret_counts = (struct queued_mail){0};
 	for (bool has_more = life->queue; has_more; has_more = page.after.len) {
@@ -43,15 +55,9 @@ struct error *queued_mail_count(
 
 struct error *queued_mail_hold(struct op *op, const struct lifecycle *life, bool only_scheduled)
 {
-	struct tenant_ref tenant = {0};
-	if (life->caller_domains.len)
-		TRY(tenant_ref_of(op, life->accounts, life->user.address, &tenant));
-	/* A token for one of the operator's domains holds mail as the operator does. */
-	if (!tenant.name.len)
-		tenant.id = (struct uuid){0};
-	const struct queue_filter filter = {.submitter = life->user.account.uuid,
-		.acting_tenant = tenant.id,
+	struct queue_filter filter = {.submitter = life->user.account.uuid,
 		.phase = only_scheduled ? PHASE_SCHEDULED : PHASE_ANY};
+	TRY(find_acting_tenant(op, life, &filter.acting_tenant));
 	struct queue_page page = {.limit = CHANGED_PAGE};
 	uint64_t held;
 	for (bool has_more = life->queue; has_more; has_more = page.next.len) {
@@ -59,4 +65,13 @@ struct error *queued_mail_hold(struct op *op, const struct lifecycle *life, bool
 		TRY(queue_change(op, life->queue, QUEUE_HOLD, &filter, &page, &held));
 	}
 	return NULL;
+}
+
+struct error *queued_mail_hold_for_login(
+	struct op *op, const struct lifecycle *life, bool holds, uint64_t *ret_recipients)
+{
+	struct uuid tenant;
+	TRY(find_acting_tenant(op, life, &tenant));
+	return queue_hold_for_login(
+		op, life->queue, life->user.account, tenant, holds, ret_recipients);
 }

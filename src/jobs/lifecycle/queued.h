@@ -18,3 +18,7 @@ MUST_CHECK struct error *queued_mail_count(
  * does not end. */
 MUST_CHECK struct error *queued_mail_hold(
 	struct op *op, const struct lifecycle *life, bool only_scheduled);
+
+/* Holds it because the user is disabled, or releases what was held so. */
+MUST_CHECK struct error *queued_mail_hold_for_login(
+	struct op *op, const struct lifecycle *life, bool holds, uint64_t *ret_recipients);

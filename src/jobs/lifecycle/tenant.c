@@ -87,7 +87,11 @@ static struct error *refuse_suspended_mail(const struct purge *p)
 		if (count)
 			return op_fail(p->op, ERR_INVALID,
 				"the tenant is suspended, and removing it would send its queued "
-				"mail; delete or bounce that mail, or resume the tenant");
+				"mail, such as %s; resume the tenant, or run `holdfastctl queue "
+				"bounce` or `queue delete` with that id, or with "
+				"--submitted-by " SLICE_FMT
+				" for all that its users have submitted",
+				uuid_text(&p->op->arena, items[0].id), SLICE_ARG(p->life->name));
 	}
 	return NULL;
 }
@@ -141,15 +145,19 @@ struct error *lifecycle_plan_tenant_purge(
 	TRY(refuse_suspended_mail(&p));
 
 	procedure_describe(op, procedure, "Revoke the tenant's API tokens.");
-	procedure_describe(op, procedure, "Remove its users with their mail (users: %zu).", users);
+	procedure_describe(op, procedure,
+		"Remove its users with their mail (users: %zu). The mail stays in the vault for "
+		"its retention.",
+		users);
 	procedure_describe(op, procedure, "Remove its aliases (aliases: %zu).", aliases);
 	for (struct slice rest = p.row.domains, domain; domain_set_next(&rest, &domain);)
 		procedure_describe(op, procedure,
 			"Remove the domain " SLICE_FMT " with its keys, lists and limits.",
 			SLICE_ARG(domain));
 	procedure_describe(op, procedure,
-		"Remove the tenant. Its queued mail is delivered as usual; scheduled mail is held "
-		"until you decide on it.");
+		"Remove the tenant. Its queued mail is delivered as usual; held mail stays held, "
+		"and "
+		"scheduled mail is held, until you decide on it.");
 	return NULL;
 }
 

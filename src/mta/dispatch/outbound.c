@@ -388,11 +388,19 @@ static void deliver_or_relay(struct op *op, struct outbound *outbound,
 	struct error *err = old_server_is_set() ? residence_get(op, outbound->options.accounts,
 							  recipient->address, &user)
 						: NULL;
-	op->deadline_ns = 0;
 	bool was_unknown =
 		uuid_equal(recipient->account, residence_placeholder(recipient->address).uuid);
+	/* Without an account, only the address says whose mail it is. */
+	bool has_changed = false;
+	if (!err && was_unknown)
+		err = tenant_has_changed(op, outbound->options.accounts, recipient->tenant,
+			recipient->address, &has_changed);
+	op->deadline_ns = 0;
 	if (err)
 		defer_after(op, item, recipient, err);
+	else if (has_changed) /* the placeholder is an unknown recipient */
+		deliver_locally(op, outbound, item, mail, recipient,
+			(struct account_id){recipient->account});
 	else if (user.state == LIVES_AWAY)
 		relay_to_old_server(op, outbound, item, mail->content, recipient);
 	else if (user.state == LIVES_HELD)
@@ -506,24 +514,26 @@ static struct error *keep_unreturnable(struct op *op, struct outbound *outbound,
 	struct repository_mail mail = {.envelope = {.sender = item->envelope.sender,
 					       .parameters = item->envelope.parameters,
 					       .flags = item->envelope.flags,
-					       .protocol = SLICE("queue")},
+					       .protocol = SLICE("queue"),
+					       .sender_tenant = item->envelope.sender_tenant},
 		.received_by_us = item->group.header,
 		.content = content};
 	bool is_kept = false;
 	for (size_t i = 0; i < item->recipient_count; i++) {
 		const struct queue_recipient *one = &item->recipients[i];
-		if (!one->owes_report)
+		if (!one->owes_report || one->state != QUEUE_FAILED)
 			continue;
 		*ARENA_PUSH(&op->arena, failed, mail.recipient_count) =
-			(struct repository_recipient){
-				.address = one->address, .is_relayed = uuid_is_nil(one->account)};
+			(struct repository_recipient){.address = one->address,
+				.is_relayed = uuid_is_nil(one->account),
+				.tenant = one->tenant};
 		mail.envelope.reason = one->reply;
 	}
 	mail.recipients = failed;
-	if (content.len)
+	if (content.len && failed)
 		TRY(repository_keep_undeliverable(op, outbound->options.store, &mail, &is_kept));
 	for (size_t i = 0; i < item->recipient_count; i++)
-		if (item->recipients[i].owes_report)
+		if (item->recipients[i].owes_report && item->recipients[i].state == QUEUE_FAILED)
 			log_warn(op, "queue-unreturnable", FIELD_ID("mail", op, item->id),
 				FIELD_SLICE("recipient", item->recipients[i].address),
 				FIELD_SLICE("reply", item->recipients[i].reply),
@@ -537,7 +547,10 @@ static struct error *report(
 	struct outbound *outbound = context;
 	struct delivery_recipient sender = {.address = item->envelope.sender};
 	struct slice domain;
-	if (!sender.address.len || !mail_may_be_answered(item->envelope.flags))
+	bool has_changed;
+	TRY(tenant_has_changed(op, outbound->options.accounts, item->envelope.sender_tenant,
+		sender.address, &has_changed));
+	if (has_changed || !sender.address.len || !mail_may_be_answered(item->envelope.flags))
 		return keep_unreturnable(op, outbound, item, content);
 	TRY(intake_resolve_own(op, &outbound->delivery, &sender));
 	TRY(own_mail_domain(

@@ -10,6 +10,7 @@
 #include "mta/intake/dsn_request.h"
 #include "mta/intake/own_mail.h"
 #include "users/directory/operator.h"
+#include "users/directory/tenants.h"
 
 #define EVENTS_PER_COMMIT 20
 #define REPLY_MAX 900
@@ -95,12 +96,15 @@ static struct rule_decision decide(struct rule_run *run, const struct queue_reci
 	return rules_decide(run, &(struct rule_recipient){one->original, &target, true, &result});
 }
 
-/* Only storing can fail, and it comes first, so that a repetition sends no notice twice. */
+/* All that can fail comes first, so that a repetition sends no notice twice. */
 static struct error *carry_out(struct op *op, const struct delivery_service *service,
 	struct queue_item *item, const struct rule_decision *decisions, struct slice content)
 {
+	bool has_changed;
+	TRY(tenant_has_changed(op, service->accounts, item->envelope.sender_tenant,
+		item->envelope.sender, &has_changed));
 	struct notifier notifier = {.service = service,
-		.sender = item->envelope.sender,
+		.sender = has_changed ? SLICE_NONE : item->envelope.sender,
 		.content = content,
 		.id = item->id,
 		.name = name_of_results(&op->arena, item),

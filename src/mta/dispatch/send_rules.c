@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "mta/repository/repository.h"
-#include "mta/intake/keep.h"
+#include "mta/repository/repository.h"
 
 struct sending {
 	struct op *op;
@@ -50,23 +50,30 @@ struct rule_facts queued_facts(const struct queue_item *item, struct slice conte
 struct error *keep_queued(struct op *op, struct mail_store *store, const struct queue_item *item,
 	const struct send_batch *batch, struct rule_storing where)
 {
-	const struct delivery_mail mail = {.sender = item->group.sender,
-		.sender_parameters = item->envelope.parameters,
-		.received_by_us = item->group.header,
-		.content = batch->content,
-		.flags = item->envelope.flags,
-		.protocol = "queue"};
-	struct delivery_recipient *recipients =
-		ARENA_ARRAY(&op->arena, struct delivery_recipient, batch->count);
+	struct repository_recipient *recipients =
+		ARENA_ARRAY(&op->arena, struct repository_recipient, batch->count);
 	for (size_t i = 0; i < batch->count; i++)
 		recipients[i] =
-			(struct delivery_recipient){.address = batch->recipients[i]->address,
+			(struct repository_recipient){.address = batch->recipients[i]->address,
 				.parameters = batch->recipients[i]->parameters,
 				.is_relayed = uuid_is_nil(batch->recipients[i]->account),
-				.route = batch->route};
-	return keep_in_repository(op, store, NULL, where,
-		&(struct rule_client){.login = item->envelope.login}, &mail, recipients,
-		batch->count);
+				.route = batch->route,
+				.tenant = batch->recipients[i]->tenant};
+
+	struct repository_mail mail = {.envelope = {.sender = item->group.sender,
+					       .parameters = item->envelope.parameters,
+					       .flags = item->envelope.flags,
+					       .protocol = SLICE("queue"),
+					       .login = item->envelope.login,
+					       .reason = where.reason},
+		.recipients = recipients,
+		.recipient_count = batch->count,
+		.received_by_us = item->group.header,
+		.content = batch->content};
+	/* The queue records no tenant for a rewritten sender. */
+	if (slice_equal(item->group.sender, item->envelope.sender))
+		mail.envelope.sender_tenant = item->envelope.sender_tenant;
+	return repository_store(op, store, where.repository, &mail, NULL);
 }
 
 static void keep(struct sending *s, const struct send_batch *batch, struct slice repository,

@@ -27,10 +27,12 @@ struct error *keep_in_repository(struct op *op, struct mail_store *store, struct
 	for (size_t i = 0; i < count; i++) {
 		struct tenant_ref tenant = {0};
 		kept[i] = kept_form(&recipients[i]);
-		if (accounts && !kept[i].is_relayed)
+		if (!kept[i].is_relayed)
 			TRY(tenant_ref_of(op, accounts, kept[i].address, &tenant));
 		kept[i].tenant = tenant.id;
 	}
+	struct tenant_ref sender_tenant;
+	TRY(tenant_ref_of(op, accounts, mail->sender, &sender_tenant));
 	const struct repository_mail stored = {.envelope = {.sender = mail->sender,
 						       .parameters = mail->sender_parameters,
 						       .flags = mail->flags,
@@ -40,7 +42,8 @@ struct error *keep_in_repository(struct op *op, struct mail_store *store, struct
 						       .client_address = client->address,
 						       .helo = client->helo,
 						       .login = client->login,
-						       .reason = where.reason},
+						       .reason = where.reason,
+						       .sender_tenant = sender_tenant.id},
 		.recipients = kept,
 		.recipient_count = count,
 		.received_by_us = mail->received_by_us,

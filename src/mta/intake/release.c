@@ -4,6 +4,7 @@
 
 #include "base/hash_map.h"
 #include "mta/repository/manage.h"
+#include "users/directory/tenants.h"
 
 /* The idempotency key comes from the mail's id, so a repeated call gives a mailbox no second copy.
  * The operation may handle many mails, so its id cannot name this one. */
@@ -24,6 +25,19 @@ static struct delivery_mail mail_of(struct op *op, const struct repository_mail 
 		.stored_id = stored->id};
 }
 
+static struct error *require_same_tenant(struct op *op, const struct delivery_service *service,
+	struct uuid recorded, struct slice address)
+{
+	bool has_changed;
+	TRY(tenant_has_changed(op, service->accounts, recorded, address, &has_changed));
+	if (!has_changed)
+		return NULL;
+	return op_fail(op, ERR_EXISTS,
+		SLICE_FMT " has passed to another tenant since the mail was stored, so the mail "
+			  "can only be downloaded or deleted",
+		SLICE_ARG(address));
+}
+
 /* A final target is not expanded again, unless its address has stopped being one. An address that
  * was local stays so, even if its domain has been removed since. */
 static struct error *resolve(struct op *op, const struct delivery_service *service,
@@ -32,6 +46,7 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 	struct delivery_recipient *recipient = ret_recipient;
 	*recipient = (struct delivery_recipient){
 		.address = kept->address, .parameters = kept->parameters, .route = kept->route};
+	TRY(require_same_tenant(op, service, kept->tenant, kept->address));
 	struct error *err = delivery_resolve(op, service, kept->is_relayed, recipient);
 	if (err || !kept->original.len)
 		return err ? op_wrap(op, err, "resolve " SLICE_FMT, SLICE_ARG(kept->address))
@@ -89,6 +104,10 @@ static struct error *failure_of(struct op *op, const struct intake_reply *reply)
 struct error *release_mail(
 	struct op *op, const struct delivery_service *service, const struct repository_mail *stored)
 {
+	/* The sender's next owner would get the reports, and see the mail in the log. */
+	TRY(require_same_tenant(
+		op, service, stored->envelope.sender_tenant, stored->envelope.sender));
+
 	size_t count = stored->recipient_count;
 	struct error **errors = ARENA_ARRAY(&op->arena, struct error *, count), *first = NULL;
 	struct delivery_mail mail = mail_of(op, stored);
@@ -130,6 +149,8 @@ struct error *reprocess_mail(struct op *op, const struct delivery_service *servi
 	struct rules *rules, const struct repository_mail *stored)
 {
 	const struct repository_envelope *envelope = &stored->envelope;
+	TRY(require_same_tenant(op, service, envelope->sender_tenant, envelope->sender));
+
 	size_t count = stored->recipient_count;
 	struct error **errors = ARENA_ARRAY(&op->arena, struct error *, count), *err = NULL;
 	struct delivery_mail mail = mail_of(op, stored);

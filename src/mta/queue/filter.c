@@ -77,6 +77,15 @@ static bool is_of_tenant(const struct queue_filter *filter, const struct queue_i
 						      queue_item_owner(item)));
 }
 
+/* An account takes no queued mail along when its domain changes hands. */
+static bool is_within_reach(struct uuid tenant, const struct queue_item *item)
+{
+	const struct uuid login = item->envelope.login_tenant.id,
+			  owner = item->group.owner_tenant.id;
+	return uuid_is_nil(tenant) || (uuid_is_nil(login) && uuid_is_nil(owner)) ||
+	       uuid_equal(login, tenant) || uuid_equal(owner, tenant);
+}
+
 bool filter_matches(const struct queue_filter *filter, const struct queue_item *item)
 {
 	if (!uuid_is_nil(filter->id) && !uuid_equal(filter->id, item->id))
@@ -84,6 +93,8 @@ bool filter_matches(const struct queue_filter *filter, const struct queue_item *
 	if (!uuid_is_nil(filter->submitter) &&
 		!uuid_equal(filter->submitter, item->envelope.submitter) &&
 		!uuid_equal(filter->submitter, item->group.forwarder))
+		return false;
+	if (!is_within_reach(filter->acting_tenant, item))
 		return false;
 	if (filter->domains.len && !is_of_tenant(filter, item))
 		return false;

@@ -377,7 +377,7 @@ static uint64_t version_step(const struct walk *walk)
 static bool is_for_acting_tenant(const struct walk *walk, const struct queue_item *item)
 {
 	const struct uuid tenant = walk->filter->acting_tenant;
-	if (uuid_is_nil(tenant) || walk->action == QUEUE_HOLD)
+	if (uuid_is_nil(tenant) || walk->action == QUEUE_HOLD || walk->is_for_login)
 		return true;
 	return uuid_equal(item->control.held_by, tenant) &&
 	       (!walk->filter->recipient.len || uuid_equal(item->group.owner_tenant.id, tenant));
@@ -392,7 +392,9 @@ static struct uuid next_holder(
 		return (struct uuid){0};
 	const bool is_free = !now->is_restored && !now->exceptions.len &&
 			     (now->order == ORDER_NONE || now->is_for_login);
-	return walk->action == QUEUE_HOLD && is_free ? walk->filter->acting_tenant : now->held_by;
+	if (walk->action != QUEUE_HOLD || !is_free)
+		return now->held_by;
+	return walk->is_for_login ? (struct uuid){0} : walk->filter->acting_tenant;
 }
 
 static struct error *give_order(struct walk *walk, struct queue_item *item)
@@ -491,9 +493,10 @@ struct error *queue_change(struct op *op, struct queue *queue, enum queue_action
 }
 
 struct error *queue_hold_for_login(struct op *op, struct queue *queue, struct account_id account,
-	bool holds, uint64_t *ret_recipients)
+	struct uuid acting_tenant, bool holds, uint64_t *ret_recipients)
 {
-	const struct queue_filter filter = {.submitter = account.uuid};
+	const struct queue_filter filter = {
+		.submitter = account.uuid, .acting_tenant = acting_tenant};
 	struct walk walk = {.op = op,
 		.queue = queue,
 		.filter = &filter,

@@ -33,8 +33,9 @@ struct queue_filter {
 	struct slice domains;
 	struct uuid tenant;
 	bool is_only_submitted; /* by that tenant's logins; not what it only forwards */
-	/* For queue_change; nil: the operator acts. A tenant's hold is recorded as its own, and its
-	 * other actions apply only to such holds. */
+	/* For queue_change; nil: the operator acts. A tenant reaches no mail that is recorded as
+	 * another's. Its hold is recorded as its own, and its other actions apply only to such
+	 * holds. */
 	struct uuid acting_tenant;
 };
 
@@ -71,9 +72,9 @@ MUST_CHECK struct error *queue_change(struct op *op, struct queue *queue, enum q
 	const struct queue_filter *filter, struct queue_page *page, uint64_t *ret_recipients);
 
 /* Holds the mail that a user has submitted, or releases what was held so. Mail that an
- * administrator has held stays held. */
+ * administrator has held stays held. `acting_tenant` is as in the filter. */
 MUST_CHECK struct error *queue_hold_for_login(struct op *op, struct queue *queue,
-	struct account_id account, bool holds, uint64_t *ret_recipients);
+	struct account_id account, struct uuid acting_tenant, bool holds, uint64_t *ret_recipients);
 
 /* Flushes the mail of a tenant, also if a suspension holds it. It does not wait. */
 MUST_CHECK struct error *queue_reconsider(

@@ -41,6 +41,7 @@ struct queue_envelope {
 	struct slice login;     /* the address of the user who submitted it; from feature level 2 */
 	uint8_t is_user_priority;       /* that user chose `priority`; from feature level 5 */
 	struct tenant_ref login_tenant; /* from feature level 6 */
+	struct uuid sender_tenant;      /* the same; nil outside this server */
 };
 
 #define QUEUE_PRIORITY_NORMAL 9

@@ -28,7 +28,8 @@ ROW(repository_envelope_row, repository_envelope,
 	COLUMN(repository_envelope, recipients, COLUMN_BYTES),
 	COLUMN(repository_envelope, subject, COLUMN_BYTES),
 	COLUMN(repository_envelope, size, COLUMN_U64),
-	COLUMN(repository_envelope, own_length, COLUMN_U64));
+	COLUMN(repository_envelope, own_length, COLUMN_U64),
+	COLUMN(repository_envelope, sender_tenant, COLUMN_UUID));
 /* clang-format on */
 
 const struct table repository_day_table = {

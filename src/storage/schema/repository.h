@@ -39,6 +39,7 @@ struct repository_envelope {
 	struct slice helo;
 	struct slice login; /* empty: not authenticated */
 	struct slice reason;
+	struct uuid sender_tenant; /* as in tenant_ref.h; from feature level 6 */
 	/* repository_store() fills in the rest. */
 	struct slice recipients;
 	struct slice subject;

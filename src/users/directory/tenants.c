@@ -83,6 +83,16 @@ struct error *tenant_ref_of(
 	return NULL;
 }
 
+struct error *tenant_has_changed(struct op *op, struct accounts *accounts, struct uuid recorded,
+	struct slice name, bool *ret_has)
+{
+	struct tenant_ref present = {0};
+	if (!uuid_is_nil(recorded))
+		TRY(tenant_ref_of(op, accounts, name, &present));
+	*ret_has = !uuid_is_nil(present.id) && !uuid_equal(present.id, recorded);
+	return NULL;
+}
+
 struct error *tenants_of_delivery(struct op *op, struct accounts *accounts, struct slice recipient,
 	const struct delivery_target *target, struct mail_tenants *tenants)
 {

@@ -29,6 +29,10 @@ MUST_CHECK struct error *tenant_terms_of(
  * and below FEATURE_TENANT_IDS. */
 MUST_CHECK struct error *tenant_ref_of(
 	struct op *op, struct accounts *accounts, struct slice name, struct tenant_ref *ret_ref);
+/* Whether `name` now belongs to another tenant than the one that a record stored for it. Ask before
+ * acting on a stored address. False without an id, and for a name that is no longer ours. */
+MUST_CHECK struct error *tenant_has_changed(struct op *op, struct accounts *accounts,
+	struct uuid recorded, struct slice name, bool *ret_has);
 /* Whether the tenant that a record names is suspended. Without an id, `name` decides. */
 MUST_CHECK struct error *tenant_ref_is_suspended(struct op *op, struct accounts *accounts,
 	struct tenant_ref ref, struct slice name, bool *ret_is);

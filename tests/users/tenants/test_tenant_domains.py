@@ -30,6 +30,22 @@ def test_the_providers_own_domains_need_an_option(provider):
     provider.ctl("tenant", "add", used.join().name, used.domain)
 
 
+def test_a_domain_with_addresses_but_no_users_needs_the_option(provider):
+    for name in "aliases", "patterns", "twin", "original", "empty":
+        provider.add_domain(f"{name}.test")
+    provider.ctl("alias", "set", "*@aliases.test", outsider())
+    provider.ctl("pattern", "set", "patterns.test", "ticket-.*", outsider())
+    provider.ctl("domain-alias", "set", "twin.test", "original.test")
+    for name in "aliases", "patterns", "twin", "original":
+        assert "--take-over" in refusal(provider, "tenant", "add", "newco", f"{name}.test", "--elsewhere")
+    provider.ctl("tenant", "add", "newco", "empty.test")
+
+
+def test_a_release_says_what_stays_in_force(provider, shop):
+    said = provider.ctl("tenant", "release", shop.name, shop.domain).stderr
+    assert "user lockdown" in said and "retention remove" in said
+
+
 @pytest.mark.settings({"compatibility_level": 5})
 def test_an_older_compatibility_level_only_warns(server):
     assert "taken over example.org" in server.ctl("tenant", "add", "shop", "example.org").stderr

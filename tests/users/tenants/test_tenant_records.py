@@ -118,6 +118,62 @@ def test_the_quarantine_follows_neither_a_domain_nor_its_name(provider, shop, fi
     assert quarantined(firm, far) == [] and quarantined(firm, firm.boss) == []
 
 
+def kept(server, repository, query):
+    return control.get(server.data, f"/v1/repositories/{repository}/mails?{query}")["mails"]
+
+
+def give_address_to(server, old, new):
+    server.ctl("tenant", "remove", old.name, "--everything")
+    server.ctl("tenant", "add", new.name, old.domain)
+    server.add_user(old.boss)
+
+
+def test_a_former_customers_mail_is_kept_instead_of_returned_to_the_next_owner(provider, shop, firm):
+    provider.receiver.script["RCPT"] = "450 4.2.0 Later"
+    assert not send(provider, shop.boss, far := outsider())
+    until_logged(provider, far, "delayed")
+    give_address_to(provider, shop, firm)
+    provider.ctl("queue", "bounce", "--recipient", far)
+    until(lambda: count(provider, shop.boss) or kept(provider, "undeliverable", f"recipient={far}"))
+    assert count(provider, shop.boss) == 0
+
+    # Sending it again would make it the next owner's.
+    [mail] = kept(provider, "undeliverable", f"recipient={far}")
+    for verb in "release", "reprocess":
+        assert "another tenant" in provider.ctl("repository", verb, "undeliverable", mail["id"], check=False).stderr
+
+    assert not send(provider, shop.boss, own := outsider())
+    until_logged(provider, own, "delayed")
+    provider.ctl("queue", "bounce", "--recipient", own)
+    until(lambda: count(provider, shop.boss) == 1)
+
+
+def test_the_next_owners_lockdown_does_not_reach_earlier_queued_mail(provider, shop, firm):
+    provider.receiver.script["RCPT"] = "450 4.2.0 Later"
+    assert not send(provider, shop.boss, far := outsider())
+    provider.ctl("forward", "set", shop.boss, home := outsider())
+    send_as_stranger(provider, shop.boss)
+    for address in far, home:
+        until_logged(provider, address, "delayed")
+    hand_over(provider, shop, firm)
+
+    firm.do("POST", f"/v1/users/{shop.boss}/lockdown", {})
+    for verb in "bounce", "delete":
+        assert firm.do("POST", f"/v1/queue/{verb}", {"all": True})["recipients"] == 0
+    deferred = provider.ctl("queue", "list", "--state", "deferred").stdout
+    assert far in deferred and home in deferred
+
+
+def test_quarantined_mail_is_not_released_to_the_next_owner(provider, shop, firm):
+    send_as_stranger(provider, suspect := shop.alias("suspect", shop.boss), sender := outsider())
+    give_address_to(provider, shop, firm)
+    firm.do("PUT", f"/v1/aliases/{suspect}", {"targets": [shop.boss]})
+    [mail] = kept(provider, "quarantine", f"sender={sender}")
+    for verb in "release", "reprocess":
+        assert "another tenant" in provider.ctl("repository", verb, "quarantine", mail["id"], check=False).stderr
+    assert count(provider, shop.boss) == 0 and kept(provider, "quarantine", f"sender={sender}") == [mail]
+
+
 def test_a_refusal_is_its_tenants_also_before_the_tenant_is_cached(provider, shop):
     with provider.smtp() as client:
         client.ehlo("mx.example.net")
@@ -173,3 +229,14 @@ def test_a_restore_does_not_cross_tenants_unless_it_is_told_to(provider, shop, f
     assert is_refused("--to", shop.boss)
     provider.ctl("restore-account", shop.boss, "--to", shop.boss, "--other-tenant")
     assert count(provider, shop.boss) == 1
+
+
+def test_a_restore_knows_the_tenant_after_the_last_one_has_left(tmp_path):
+    with running_provider(tmp_path, backing_up(tmp_path)) as server:
+        shop, own = Customer(server, "shop").join(), Customer(server, "own")
+        send_as_stranger(server, shop.boss)
+        back_up(server)
+        server.ctl("tenant", "remove", shop.name, "--everything")
+        done = server.ctl("restore-account", shop.boss, "--to", own.boss, check=False)
+        assert "--other-tenant" in done.stdout + done.stderr and count(server, own.boss) == 0
+        server.ctl("restore-account", own.clerk, "--to", own.boss)
