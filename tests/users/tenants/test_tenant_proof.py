@@ -41,6 +41,7 @@ class World:
         self.owners = {}  # of the domains that exist, apart from the operator's
         self.held = collections.defaultdict(set)  # the markers that a user or a domain takes along in a transfer
         self.saved = {}  # those of the users in the last backup
+        self.waiting = []  # queued mail: its recipient, its marker, its sender, and the sender's tenant
         self.found, self.answered = set(), set()
         self.operations = control.get(server.data, "/openapi.json")["paths"]
         server.add_user(STAFF)
@@ -95,6 +96,8 @@ class World:
         far = [f"{name}@{FAMOUS}" for name in ("ann", f"slow{marker}")] * 5 * bool(sender)
         to = self.random.choice([*local, *far, STAFF])
         is_suspect = self.random.random() < 0.25
+        if to.startswith("slow") and not is_suspect:
+            self.waiting.append((to, marker, sender, self.owner_of(sender)))
         if FAMOUS not in to:
             self.show(marker, self.owner_of(to))
             for step in control.get(self.server.data, f"/v1/addresses/{to}")["steps"]:
@@ -110,6 +113,14 @@ class World:
                 assert (
                     client.data(message(f"{marker} {'suspect' * is_suspect}", author, body=f"{marker}\r\n"))[0] == 250
                 )
+
+    def bounce(self):
+        """Only a sender who is still with the same tenant may get the mail back."""
+        for to, marker, sender, tenant in self.waiting:
+            self.server.ctl("queue", "bounce", "--recipient", to)
+            if self.owner_of(sender) is tenant:
+                self.held[sender].add(marker)
+        self.waiting.clear()
 
     def configure(self):
         user = self.random.choice(self.users())
@@ -200,6 +211,7 @@ class World:
             self.depart: 1,
             self.back_up: 1,
             self.restore: 3,
+            self.bounce: 2,
         }
         [action] = self.random.choices(list(weights), list(weights.values()))
         action()
