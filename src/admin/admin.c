@@ -98,7 +98,7 @@ static struct error *read_token(struct op *op, struct admin *admin)
 	struct slice token;
 	TRY(secret_file_read_token(op, admin_config.token_file, &token));
 	admin->token_len = MIN_OF(token.len, sizeof(admin->token));
-	memcpy(admin->token, token.ptr, admin->token_len);
+	memcpy(admin->token, SPAN(token, 0, admin->token_len), admin->token_len);
 	text_wipe(token);
 	return NULL;
 }

@@ -37,6 +37,7 @@ sources += files(
 
 unit_tests += {
   'base': files('base_test.c'),
+  'bounds': files('bounds_test.c'),
   'fair_share': files('fair_share_test.c'),
   'health': files('health_test.c'),
   'health_share': files('health_share_test.c'),

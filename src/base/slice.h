@@ -48,6 +48,32 @@ static inline __attribute__((always_inline)) size_t checked_index(
 #define AT(bytes, index) \
 	((bytes).ptr[checked_index((size_t)(index), (bytes).len, __FILE__, __LINE__)])
 
+static inline __attribute__((always_inline)) size_t checked_span(
+	size_t from, size_t count, size_t len, const char *file, int line)
+{
+	if (__builtin_expect(from > len || count > len - from, 0))
+		bounds_exceeded(from + count, len, file, line);
+	return from;
+}
+
+/* The address of `count` bytes at offset `from` of a slice or buffer, checked like AT(). */
+#define SPAN(bytes, from, count) \
+	((bytes).ptr + checked_span((size_t)(from), (size_t)(count), (bytes).len, __FILE__, __LINE__))
+
+/* Fills the object or array at `address` from offset `from` of a slice or buffer. */
+#define LOAD(address, bytes, from) \
+	memcpy(address, SPAN(bytes, from, sizeof(*(address))), sizeof(*(address)))
+
+static inline void *checked_copy(
+	void *to, size_t room, struct slice bytes, const char *file, int line)
+{
+	checked_span(0, bytes.len, room, file, line);
+	return bytes.len ? memmove(to, bytes.ptr, bytes.len) : to;
+}
+
+/* Copies a slice to `to`, which has `room` bytes and may overlap it. Returns `to`. */
+#define COPY_BYTES(to, room, bytes) checked_copy(to, room, bytes, __FILE__, __LINE__)
+
 static inline struct slice slice_of(const void *ptr, size_t len)
 {
 	return (struct slice){.ptr = ptr, .len = len};
@@ -56,6 +82,12 @@ static inline struct slice slice_of(const void *ptr, size_t len)
 static inline struct slice slice_from_cstr(const char *text)
 {
 	return (struct slice){.ptr = text, .len = text ? strlen(text) : 0};
+}
+
+/* The address after the last byte, to compare with or to subtract from. */
+static inline const char *slice_end(struct slice s)
+{
+	return s.len ? s.ptr + s.len : s.ptr;
 }
 
 static inline bool slice_equal(struct slice a, struct slice b)

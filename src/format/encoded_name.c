@@ -2,6 +2,8 @@
 
 #include "format/encoded_name.h"
 
+#include "base/buf.h"
+
 /* Has the word the form =?...?=, without a character that could end an address within it? */
 static bool is_plain_encoded_word(struct slice word)
 {
@@ -15,7 +17,8 @@ struct slice encoded_names_mask(struct arena *arena, struct slice value)
 {
 	if (slice_find(value, SLICE("=?")) == value.len)
 		return value;
-	char *copy = memcpy(arena_alloc(arena, value.len), value.ptr, value.len);
+	struct buf copy = buf_in(arena);
+	buf_append(&copy, value);
 	bool is_name = false;
 	/* Backwards, because the "<" that follows makes the words a name. */
 	for (size_t end = value.len; end;) {
@@ -26,10 +29,10 @@ struct slice encoded_names_mask(struct arena *arena, struct slice value)
 		if (is_name && before != '<' &&
 			is_plain_encoded_word(slice_range(value, start, end)))
 			for (size_t i = start; i < end; i++)
-				if (copy[i] == '@')
-					copy[i] = '_';
+				if (AT(copy, i) == '@')
+					AT(copy, i) = '_';
 		is_name = before == '<' || (is_name && before != ',' && before != '>');
 		end = start ? start - 1 : 0;
 	}
-	return slice_of(copy, value.len);
+	return buf_as_slice(&copy);
 }

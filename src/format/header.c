@@ -1,5 +1,7 @@
 #include "format/header.h"
 
+#include "base/writer.h"
+
 /* The next line with its line break. */
 static struct slice take_line(struct slice *rest)
 {
@@ -95,12 +97,11 @@ struct slice header_unfold(struct arena *arena, struct slice value)
 	value = slice_trim(value);
 	if (slice_find_char(value, '\n') == value.len && slice_find_char(value, '\r') == value.len)
 		return value;
-	char *text = arena_alloc_raw(arena, value.len);
-	size_t len = 0;
+	struct byte_writer text = writer_in(arena, value.len);
 	for (size_t i = 0; i < value.len; i++)
 		if (AT(value, i) != '\r' && AT(value, i) != '\n')
-			text[len++] = AT(value, i);
-	return slice_of(text, len);
+			PUT(&text, AT(value, i));
+	return written(&text);
 }
 
 bool header_is_within(struct slice header, struct header_limits limits)

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/writer.h"
 #include "format/header.h"
 
 /* Limits the work that a false Content-Length causes in a file with CRLF. */
@@ -272,14 +273,13 @@ struct slice lines_with_crlf(struct arena *arena, struct slice bytes)
 	size_t bare = count_bare(bytes);
 	if (!bare)
 		return bytes;
-	char *out = arena_alloc_raw(arena, bytes.len + bare);
-	size_t len = 0;
+	struct byte_writer out = writer_in(arena, bytes.len + bare);
 	for (size_t i = 0; i < bytes.len; i++) {
 		if (AT(bytes, i) == '\n' && !(i && AT(bytes, i - 1) == '\r'))
-			out[len++] = '\r';
-		out[len++] = AT(bytes, i);
+			PUT(&out, '\r');
+		PUT(&out, AT(bytes, i));
 	}
-	return slice_of(out, len);
+	return written(&out);
 }
 
 struct maildir_name maildir_name_parse(struct slice file)

@@ -1,6 +1,7 @@
 #include "format/mime_field.h"
 
 #include "base/buf.h"
+#include "base/writer.h"
 #include "format/text/encoded_word.h"
 #include "format/header.h"
 
@@ -79,15 +80,14 @@ static struct slice take_quoted(struct arena *arena, struct slice *text)
 	*text = slice_from(*text, MIN_OF(end + 1, text->len));
 	if (plain)
 		return raw;
-	char *value = arena_alloc_raw(arena, raw.len);
-	size_t len = 0;
+	struct byte_writer value = writer_in(arena, raw.len);
 	for (size_t i = 0; i < raw.len; i++) {
 		if (AT(raw, i) == '\\' && i + 1 < raw.len)
 			i++;
 		if (AT(raw, i) != '\r' && AT(raw, i) != '\n')
-			value[len++] = AT(raw, i);
+			PUT(&value, AT(raw, i));
 	}
-	return slice_of(value, len);
+	return written(&value);
 }
 
 /* Parses an unquoted value. RFC 2045 requires a token, but we accept anything up to a `;`, a space

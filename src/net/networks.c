@@ -19,7 +19,7 @@ static bool parse_network(struct slice text, struct network *ret_network)
 		host = slice_range(host, 1, host.len - 1);
 	if (!host.len || host.len >= sizeof(address) || memchr(host.ptr, '\0', host.len))
 		return false;
-	memcpy(address, host.ptr, host.len);
+	COPY_BYTES(address, sizeof(address), host);
 	address[host.len] = '\0';
 	*ret_network = (struct network){.bytes = {[10] = 0xff, [11] = 0xff}};
 	bool is_ipv4 = inet_pton(AF_INET, address, ret_network->bytes + 12) == 1;

@@ -70,7 +70,7 @@ bool peer_address_parse(struct slice text, struct peer_address *ret_peer)
 	struct sockaddr_in6 v6 = {.sin6_family = AF_INET6};
 	if (!text.len || text.len >= sizeof(name))
 		return false;
-	memcpy(name, text.ptr, text.len);
+	COPY_BYTES(name, sizeof(name), text);
 	if (inet_pton(AF_INET, name, &v4.sin_addr) == 1)
 		peer_address_from((const struct sockaddr *)&v4, ret_peer);
 	else if (inet_pton(AF_INET6, name, &v6.sin6_addr) == 1)
@@ -118,7 +118,7 @@ static void forget_idle_peers(bool failures_too)
 			const struct peer *peer = value;
 			if (peer_is_forgettable(peer, now_ns) ||
 				(failures_too && !peer->connections))
-				memcpy(found[count++].key, key.ptr, sizeof(found[0].key));
+				memcpy(found[count++].key, SPAN(key, 0, sizeof(found[0].key)), sizeof(found[0].key));
 		}
 		for (size_t i = 0; i < count; i++)
 			free(hash_map_remove(&peers, key_of(&found[i])));

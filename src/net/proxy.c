@@ -38,7 +38,7 @@ static void read_addresses(uint8_t family, struct reader *reader, struct peer_ad
 	uint16_t port = reader_u16(reader);
 	if (reader->failed || !source.ptr)
 		return;
-	memcpy(is_v6 ? (void *)&v6.sin6_addr : (void *)&v4.sin_addr, source.ptr, size);
+	memcpy(is_v6 ? (void *)&v6.sin6_addr : (void *)&v4.sin_addr, SPAN(source, 0, size), size);
 	peer_address_from(
 		is_v6 ? (const struct sockaddr *)&v6 : (const struct sockaddr *)&v4, inout_peer);
 	inout_peer->port = port;

@@ -127,7 +127,7 @@ static struct error *send_mail(struct james_call *call)
 	submit_header_addresses(&authors, content, "From");
 	if (authors.len != sizeof(sender))
 		return james_fail(call, 400, "the body must be a message with one address in From");
-	memcpy(&sender, authors.ptr, sizeof(sender));
+	LOAD(&sender, authors, 0);
 	TRY(find_sender(call, &sender));
 	base64_encode(&encoded, content);
 	const struct james_v1 *v1 = V1("POST", "users/*/send", {sender},

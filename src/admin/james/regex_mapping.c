@@ -56,7 +56,7 @@ static struct slice translate_target(
 {
 	struct buf out = buf_in(&op->arena);
 	for (size_t i = 0; i < target.len; i++) {
-		const char *at = target.ptr + i;
+		const char *at = SPAN(target, i, 1);
 		if (target.len - i < 4 || at[0] != '$' || at[1] != '{' || at[3] != '}' ||
 			at[2] < '1' || at[2] > '9') {
 			buf_append(&out, slice_of(at, 1));

@@ -47,8 +47,7 @@ static struct error *send_message(struct admin_request *request)
 	struct submission_recipient *to =
 		ARENA_ARRAY(&op->arena, struct submission_recipient, count + 1);
 	for (size_t i = 0; i < count; i++)
-		memcpy(&to[i].given.address, found.ptr + i * sizeof(struct slice),
-			sizeof(struct slice));
+		LOAD(&to[i].given.address, found, i * sizeof(struct slice));
 	return send_as(request, &user, content, to, count);
 }
 

@@ -174,8 +174,7 @@ static struct error *list_partitions(struct op *op, struct consumers *consumers,
 	}
 	*ret_count = all.len / sizeof(struct slice);
 	*ret_partitions = ARENA_ARRAY(&op->arena, struct slice, *ret_count + 1);
-	if (all.len)
-		memcpy(*ret_partitions, all.ptr, all.len);
+	COPY_BYTES(*ret_partitions, (*ret_count + 1) * sizeof(**ret_partitions), buf_as_slice(&all));
 	qsort(*ret_partitions, *ret_count, sizeof(struct slice), compare_keys);
 	return NULL;
 }
@@ -231,7 +230,7 @@ static struct slice release_all_but_key(struct op *op, struct arena_mark mark, s
 {
 	char last[64];
 	key = slice_range(key, 0, sizeof(last));
-	memcpy(last, key.ptr, key.len);
+	COPY_BYTES(last, sizeof(last), key);
 	arena_release(&op->arena, mark);
 	return arena_dup(&op->arena, slice_of(last, key.len));
 }

@@ -1,6 +1,7 @@
 #include "format/imap/section.h"
 
 #include "base/hash_map.h"
+#include "base/writer.h"
 #include "format/header.h"
 
 static const struct mime_part *child_at(const struct mime_part *part, uint32_t number)
@@ -68,8 +69,7 @@ static bool is_named(struct arena *arena, const struct picking *picking, struct 
 struct slice section_pick_fields(
 	struct arena *arena, struct slice header, const struct section *section)
 {
-	char *picked = arena_alloc_raw(arena, header.len + 2);
-	size_t len = 0;
+	struct byte_writer picked = writer_in(arena, header.len + 2);
 	struct picking picking = {.section = section};
 	hash_map_init(&picking.names);
 	for (size_t i = 0; section->field_count > NAMES_FEW && i < section->field_count; i++)
@@ -79,14 +79,13 @@ struct slice section_pick_fields(
 	while (header_next(&rest, &field)) {
 		if (is_named(arena, &picking, field.name) != (section->text == SECTION_FIELDS))
 			continue;
-		memcpy(picked + len, field.raw.ptr, field.raw.len);
-		len += field.raw.len;
+		PUT_BYTES(&picked, field.raw);
 	}
 	hash_map_done(&picking.names);
 	/* Keep the message's own empty line, or add one if it has none. */
 	struct slice end = rest.len ? rest : SLICE("\r\n");
-	memcpy(picked + len, end.ptr, MIN_OF(end.len, 2));
-	return slice_of(picked, len + MIN_OF(end.len, 2));
+	PUT_BYTES(&picked, slice_range(end, 0, 2));
+	return written(&picked);
 }
 
 bool section_range(const struct mime_part *root, const struct section *section, size_t *ret_from,

@@ -68,7 +68,7 @@ static bool bind_tag(struct compiler *c, struct node *node, struct argument **at
 	enum tag tag = tag_named(argument->name);
 	struct slice given = slice_range(argument->name, 0, 64);
 	char name[80] = ":";
-	memcpy(name + 1, given.ptr, given.len);
+	COPY_BYTES(name + 1, sizeof(name) - 2, given);
 	if (!((rule->tags | rule->own_tags) & BIT(tag)))
 		return unknown(
 			c, compile_fail(c, argument->place, "%s has no tag %s", rule->name, name));

@@ -2,6 +2,7 @@
  * rebuilt only when an action needs it. */
 
 #include "format/header.h"
+#include "base/writer.h"
 #include "format/sieve/compose.h"
 #include "format/sieve/run.h"
 
@@ -103,16 +104,15 @@ struct slice run_content(struct run *run)
 	struct header_field skipped;
 	while (header_next(&rest, &skipped))
 		continue;
-	char *content = arena_alloc_raw(run->arena, outcome->size + 2), *end = content;
+	struct byte_writer content = writer_in(run->arena, outcome->size + 2);
 	for (size_t i = 0; i < outcome->header.count; i++) {
 		struct slice raw = outcome->header.fields[i].raw;
-		end = mempcpy(end, raw.ptr, raw.len);
+		PUT_BYTES(&content, raw);
 		if (!slice_ends_with(raw, SLICE("\n"))) /* the message ended in this field */
-			end = mempcpy(end, "\r\n", 2);
+			PUT_BYTES(&content, SLICE("\r\n"));
 	}
-	if (rest.len)
-		end = mempcpy(end, rest.ptr, rest.len);
+	PUT_BYTES(&content, rest);
 	run->kept_bytes += outcome->size;
-	outcome->content = slice_of(content, (size_t)(end - content));
+	outcome->content = written(&content);
 	return outcome->content;
 }

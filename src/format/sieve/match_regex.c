@@ -143,10 +143,11 @@ static const char *translate_repeat(struct translation *t, char c)
 		return "there is nothing to repeat before *, +, ? or {";
 	/* "a+?" is "(a+)?" in POSIX, but a lazy repeat in PCRE2. */
 	if (t->is_repeated) {
-		buf_reserve(&t->out, 3);
-		memmove(t->out.ptr + t->atom + 3, t->out.ptr + t->atom, t->out.len - t->atom);
-		memcpy(t->out.ptr + t->atom, "(?:", 3);
-		t->out.len += 3;
+		const size_t len = t->out.len - t->atom;
+		buf_append(&t->out, SLICE("(?:"));
+		COPY_BYTES(SPAN(t->out, t->atom + 3, len), len,
+			slice_of(SPAN(t->out, t->atom, len), len));
+		COPY_BYTES(SPAN(t->out, t->atom, 3), 3, SLICE("(?:"));
 		buf_append_char(&t->out, ')');
 	}
 	t->is_repeated = true;

@@ -2,6 +2,7 @@
 
 #include "format/sieve/message.h"
 
+#include "base/writer.h"
 #include "format/address.h"
 #include "format/text/charset.h"
 #include "format/text/encoded_word.h"
@@ -92,21 +93,20 @@ static struct view_address address_of(struct arena *arena, struct slice local, s
 	if (!domain.len)
 		return (struct view_address){.all = local};
 	bool quotes = needs_quotes(local);
-	char *all =
-		arena_alloc_raw(arena, (quotes ? 2 * local.len + 2 : local.len) + 1 + domain.len);
-	size_t len = 0;
+	struct byte_writer all =
+		writer_in(arena, (quotes ? 2 * local.len + 2 : local.len) + 1 + domain.len);
 	if (quotes)
-		all[len++] = '"';
+		PUT(&all, '"');
 	for (size_t i = 0; i < local.len; i++) {
 		if (AT(local, i) == '"' || AT(local, i) == '\\')
-			all[len++] = '\\';
-		all[len++] = AT(local, i);
+			PUT(&all, '\\');
+		PUT(&all, AT(local, i));
 	}
 	if (quotes)
-		all[len++] = '"';
-	all[len++] = '@';
-	memcpy(all + len, domain.ptr, domain.len);
-	return (struct view_address){slice_of(all, len + domain.len), local, domain};
+		PUT(&all, '"');
+	PUT(&all, '@');
+	PUT_BYTES(&all, domain);
+	return (struct view_address){written(&all), local, domain};
 }
 
 static void parse_addresses(struct message_view *view, struct view_field *field)
@@ -145,13 +145,12 @@ struct view_address view_envelope_address(struct arena *arena, struct slice text
 	struct slice local = slice_range(text, 0, (size_t)(at - text.ptr));
 	struct slice domain = slice_from(text, local.len + 1);
 	if (local.len >= 2 && AT(local, 0) == '"' && AT(local, local.len - 1) == '"') {
-		char *plain = arena_alloc_raw(arena, local.len);
-		size_t len = 0;
+		struct byte_writer plain = writer_in(arena, local.len);
 		for (size_t i = 1; i + 1 < local.len; i++) {
 			i += AT(local, i) == '\\';
-			plain[len++] = AT(local, i);
+			PUT(&plain, AT(local, i));
 		}
-		return address_of(arena, slice_of(plain, len), domain);
+		return address_of(arena, written(&plain), domain);
 	}
 	return (struct view_address){text, local, domain};
 }

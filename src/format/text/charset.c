@@ -6,6 +6,7 @@
 #include <unicode/ustring.h>
 
 #include "base/buf.h"
+#include "base/writer.h"
 #include "format/text/charset_label.h"
 
 #define PIECE_SIZE KIB(64)
@@ -22,7 +23,7 @@ static size_t ascii_length(struct slice text)
 {
 	size_t at = 0;
 	for (uint64_t eight; at + sizeof(eight) <= text.len; at += sizeof(eight)) {
-		memcpy(&eight, text.ptr + at, sizeof(eight));
+		LOAD(&eight, text, at);
 		if (eight & 0x8080808080808080U)
 			break;
 	}
@@ -157,7 +158,7 @@ bool utf8_is_valid(struct slice text)
 		size_t left = text.len - i;
 		UChar32 code = 0;
 		int32_t at = 0;
-		U8_NEXT(text.ptr + i, at, (int32_t)MIN_OF(left, 4), code);
+		U8_NEXT(SPAN(text, i, MIN_OF(left, 4)), at, (int32_t)MIN_OF(left, 4), code);
 		if (code < 0)
 			return false;
 		i += (size_t)at;
@@ -226,10 +227,10 @@ bool utf8_to_nfc(struct arena *arena, struct slice text, struct slice *ret_nfc)
 
 static struct slice fold_ascii(struct arena *arena, struct slice text)
 {
-	char *folded = arena_alloc_raw(arena, text.len + 1);
+	struct byte_writer folded = writer_in(arena, text.len + 1);
 	for (size_t i = 0; i < text.len; i++)
-		folded[i] = ascii_lower(AT(text, i));
-	return slice_of(folded, text.len);
+		PUT(&folded, ascii_lower(AT(text, i)));
+	return written(&folded);
 }
 
 static struct slice fold_unicode(struct arena *arena, struct slice text)
@@ -318,14 +319,13 @@ bool utf8_contains(struct arena *arena, struct slice text, struct slice folded_n
 		struct arena_mark round = arena_mark(arena);
 		size_t length = piece_length(text);
 		struct slice piece = fold_piece(arena, slice_range(text, 0, length));
-		char *joined = arena_alloc_raw(arena, tail_len + piece.len + 1);
-		memcpy(joined, tail, tail_len);
-		if (piece.len)
-			memcpy(joined + tail_len, piece.ptr, piece.len);
-		struct slice window = slice_of(joined, tail_len + piece.len);
+		struct byte_writer joined = writer_in(arena, tail_len + piece.len + 1);
+		PUT_BYTES(&joined, slice_of(tail, tail_len));
+		PUT_BYTES(&joined, piece);
+		struct slice window = written(&joined);
 		found = slice_find(window, folded_needle) < window.len;
 		tail_len = MIN_OF(overlap, window.len);
-		memcpy(tail, window.ptr + window.len - tail_len, tail_len);
+		COPY_BYTES(tail, overlap, slice_from(window, window.len - tail_len));
 		arena_release(arena, round);
 		text = slice_from(text, length);
 	}

@@ -1,6 +1,7 @@
 #include "format/text/encoded_word.h"
 
 #include "base/buf.h"
+#include "base/writer.h"
 #include "format/text/charset.h"
 #include "format/text/charset_label.h"
 #include "format/text/encoding.h"
@@ -41,8 +42,7 @@ static bool take_word(struct slice text, struct word *ret_word)
 
 static struct slice decode_q(struct arena *arena, struct slice text)
 {
-	char *bytes = arena_alloc_raw(arena, text.len + 1);
-	size_t len = 0;
+	struct byte_writer bytes = writer_in(arena, text.len + 1);
 	for (size_t i = 0; i < text.len; i++) {
 		char c = AT(text, i);
 		if (c == '=' && i + 2 < text.len && hex_digit(AT(text, i + 1)) >= 0 &&
@@ -52,9 +52,9 @@ static struct slice decode_q(struct arena *arena, struct slice text)
 		} else if (c == '_') {
 			c = ' ';
 		}
-		bytes[len++] = c;
+		PUT(&bytes, c);
 	}
-	return slice_of(bytes, len);
+	return written(&bytes);
 }
 
 static struct slice word_bytes(struct arena *arena, const struct word *word)
@@ -136,8 +136,7 @@ bool encoded_parameter_split(
 	if (!slice_split(&rest, '\'', ret_charset) || !slice_split(&rest, '\'', &language) ||
 		!rest.ptr)
 		return false;
-	char *bytes = arena_alloc_raw(arena, rest.len + 1);
-	size_t len = 0;
+	struct byte_writer bytes = writer_in(arena, rest.len + 1);
 	for (size_t i = 0; i < rest.len; i++) {
 		char c = AT(rest, i);
 		if (c == '%' && i + 2 < rest.len && hex_digit(AT(rest, i + 1)) >= 0 &&
@@ -145,9 +144,9 @@ bool encoded_parameter_split(
 			c = (char)(hex_digit(AT(rest, i + 1)) * 16 + hex_digit(AT(rest, i + 2)));
 			i += 2;
 		}
-		bytes[len++] = c;
+		PUT(&bytes, c);
 	}
-	*ret_bytes = slice_of(bytes, len);
+	*ret_bytes = written(&bytes);
 	return true;
 }
 

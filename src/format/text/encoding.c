@@ -1,5 +1,7 @@
 #include "format/text/encoding.h"
 
+#include "base/writer.h"
+
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 enum transfer_encoding transfer_encoding_of(struct slice name)
@@ -57,8 +59,7 @@ static bool is_base64_line(struct slice text, size_t at)
 
 static struct slice decode_base64(struct arena *arena, struct slice text)
 {
-	char *bytes = arena_alloc_raw(arena, text.len / 4 * 3 + 3);
-	size_t len = 0;
+	struct byte_writer bytes = writer_in(arena, text.len / 4 * 3 + 3);
 	uint32_t group = 0;
 	unsigned digits = 0;
 	bool is_padded = false;
@@ -78,11 +79,11 @@ static struct slice decode_base64(struct arena *arena, struct slice text)
 		group = group << 6 | (uint32_t)digit;
 		digits++;
 		if (digits >= 2)
-			bytes[len++] = (char)(group >> (8 - 2 * digits));
+			PUT(&bytes, (char)(group >> (8 - 2 * digits)));
 		if (digits == 4)
 			digits = 0;
 	}
-	return slice_of(bytes, len);
+	return written(&bytes);
 }
 
 /* White space before a line break is transport padding (RFC 2045 6.7 rule 3). */
@@ -118,8 +119,7 @@ static size_t decode_escape(struct slice text, size_t at, int *ret_byte)
 
 static struct slice decode_quoted_printable(struct arena *arena, struct slice text)
 {
-	char *bytes = arena_alloc_raw(arena, text.len + 1);
-	size_t len = 0;
+	struct byte_writer bytes = writer_in(arena, text.len + 1);
 	size_t i = 0;
 	while (i < text.len) {
 		char c = AT(text, i);
@@ -127,7 +127,7 @@ static struct slice decode_quoted_printable(struct arena *arena, struct slice te
 			int byte;
 			i += decode_escape(text, i, &byte);
 			if (byte != -1)
-				bytes[len++] = byte == -2 ? '=' : (char)byte;
+				PUT(&bytes, byte == -2 ? '=' : (char)byte);
 			continue;
 		}
 		size_t space = c == ' ' || c == '\t' ? trailing_space(text, i) : 0;
@@ -137,11 +137,11 @@ static struct slice decode_quoted_printable(struct arena *arena, struct slice te
 		}
 		/* Copy a whole run of spaces here, or trailing_space would rescan it for each. */
 		do {
-			bytes[len++] = AT(text, i++);
+			PUT(&bytes, AT(text, i++));
 		} while (i < text.len && (c == ' ' || c == '\t') &&
 			 (AT(text, i) == ' ' || AT(text, i) == '\t'));
 	}
-	return slice_of(bytes, len);
+	return written(&bytes);
 }
 
 struct slice transfer_decode(
@@ -181,8 +181,7 @@ void base64_encode(struct buf *out, struct slice bytes)
 
 bool percent_decode(struct arena *arena, struct slice text, struct slice *ret_text)
 {
-	char *out = arena_alloc_raw(arena, text.len + 1);
-	size_t len = 0;
+	struct byte_writer out = writer_in(arena, text.len + 1);
 	for (size_t i = 0; i < text.len; i++) {
 		char c = AT(text, i);
 		if (c == '%') {
@@ -195,8 +194,8 @@ bool percent_decode(struct arena *arena, struct slice text, struct slice *ret_te
 		}
 		if (c == 0)
 			return false;
-		out[len++] = c;
+		PUT(&out, c);
 	}
-	*ret_text = slice_of(out, len);
+	*ret_text = written(&out);
 	return true;
 }

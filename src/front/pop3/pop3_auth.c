@@ -74,7 +74,7 @@ enum step pop3_user(struct op *op, struct pop3 *pop3, struct command *command, s
 		pop3_reply(pop3, "-ERR A user name is required");
 		return STEP_DONE;
 	}
-	memcpy(pop3->user, name.ptr, name.len);
+	COPY_BYTES(pop3->user, sizeof(pop3->user), name);
 	pop3->user[name.len] = '\0';
 	pop3_reply(pop3, "+OK Send PASS");
 	return STEP_DONE;

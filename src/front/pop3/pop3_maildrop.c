@@ -194,7 +194,7 @@ static void write_uid(struct pop3 *pop3, const char *before, size_t index)
 		pop3_reply(pop3, "%s%zu %s", before, index + 1, id);
 	} else if (message->kept_uidl) {
 		pop3_reply(pop3, "%s%zu %s", before, index + 1,
-			pop3->maildrop.kept_uidls.ptr + message->kept_uidl);
+			SPAN(pop3->maildrop.kept_uidls, message->kept_uidl, 1));
 	} else {
 		struct slice uidl = own_uidl(message, text);
 		pop3_reply(pop3, "%s%zu " SLICE_FMT "%s", before, index + 1, SLICE_ARG(uidl),

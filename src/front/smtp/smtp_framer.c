@@ -105,7 +105,7 @@ static bool has_byte(uint64_t eight, char c)
 static size_t plain_run(struct slice input, size_t from)
 {
 	for (uint64_t eight; input.len - from >= sizeof(eight); from += sizeof(eight)) {
-		memcpy(&eight, input.ptr + from, sizeof(eight));
+		LOAD(&eight, input, from);
 		if (has_byte(eight, '\r') || has_byte(eight, '\n'))
 			break;
 	}

@@ -433,7 +433,7 @@ struct error *indexer_finish(
 	count_use(indexer, &index);
 	for (void *bytes; hash_map_next(&indexer->pack_use, &cursor, &id, &bytes);) {
 		uint64_t pack;
-		memcpy(&pack, id.ptr, sizeof(pack));
+		LOAD(&pack, id, 0);
 		buf_u64(&packs, pack);
 		buf_varint(&packs, *(const uint64_t *)bytes);
 	}

@@ -264,7 +264,7 @@ static void choose_pairs(struct op *op, struct importing *importing, const struc
 	work->uid_count = 0;
 	for (size_t i = 0; i < count; i++) {
 		struct pair pair;
-		memcpy(&pair, known->pairs.ptr + i * sizeof(pair), sizeof(pair));
+		LOAD(&pair, known->pairs, i * sizeof(pair));
 		if (!snapshot_find(
 			    snapshot, pair.here, &(uint32_t){0}, &(struct snapshot_message){0}))
 			continue;

@@ -54,7 +54,7 @@ void flag_list_add_label(struct arena *arena, struct buf *list, struct slice lab
 		utf7_print(&name, label);
 	name.len = MIN_OF(name.len, KEYWORD_LENGTH_MAX);
 	for (size_t i = 0; i < name.len; i++)
-		if (!keyword_is_valid(slice_of(name.ptr + i, 1)))
+		if (!keyword_is_valid(slice_of(SPAN(name, i, 1), 1)))
 			AT(name, i) = '_';
 	flag_list_add(list, buf_as_slice(&name));
 }

@@ -33,7 +33,7 @@ int maildir_keywords_add(struct maildir_keywords *keywords, struct slice name)
 	int at = maildir_keywords_find(keywords, SLICE(""));
 	if (at < 0 || !keyword_is_valid(name))
 		return -1;
-	memcpy(keywords->added[at], name.ptr, name.len);
+	COPY_BYTES(keywords->added[at], sizeof(keywords->added[at]), name);
 	keywords->names[at] = slice_of(keywords->added[at], name.len);
 	return at;
 }

@@ -14,7 +14,7 @@ static bool restore_whole(char *body, size_t length, struct slice binary)
 	for (size_t i = 0; i < length; i++)
 		if (body[i] != AT(binary, i) && (body[i] != SUBSTITUTE || AT(binary, i)))
 			return false;
-	memcpy(body, binary.ptr, length);
+	memcpy(body, SPAN(binary, 0, length), length);
 	return true;
 }
 
@@ -63,7 +63,7 @@ bool nul_bytes_restore(char *body, size_t length, struct slice binary)
 		if (original == &ambiguous)
 			is_certain = false;
 		else if (original)
-			memcpy(body + (line.ptr - body), original, line.len);
+			COPY_BYTES(body + (line.ptr - body), length - (size_t)(line.ptr - body), slice_of(original, line.len));
 	}
 	hash_map_done(&wanted);
 	hash_map_done(&originals);

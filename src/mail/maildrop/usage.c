@@ -160,7 +160,7 @@ struct error *maildrops_record_usage(
 	struct slice key;
 	while (hash_map_next(&due, &cursor, &key, NULL)) {
 		struct account_id account;
-		memcpy(account.uuid.bytes, key.ptr, sizeof(account.uuid.bytes));
+		LOAD(&account.uuid, key, 0);
 		struct arena_mark before = arena_mark(&op->arena);
 		struct error *err =
 			op_time_left_ns(op) && (!goes_on || goes_on(context))

@@ -186,7 +186,7 @@ static struct error *revoke_all(struct op *op, struct late *late)
 	while (hash_map_next(&late->grants, &cursor, &stored, NULL)) {
 		struct source_folder deleted = {.row = {.path = SLICE(""), .deleted_modseq = 1}};
 		struct arena_mark mark = arena_mark(&op->arena);
-		memcpy(&deleted.id, stored.ptr, sizeof(deleted.id));
+		LOAD(&deleted.id, stored, 0);
 		const struct source_folder *folder = find_folder(late->source, deleted.id);
 		struct error *err = op_release(op, mark,
 			revoke_in_folder(op, late,

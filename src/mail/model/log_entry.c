@@ -23,9 +23,9 @@ static void end_item(struct buf *entry, size_t start)
 	char varint[10];
 	buf_varint(entry, length);
 	size_t size = entry->len - start - 1 - length;
-	memcpy(varint, entry->ptr + entry->len - size, size);
-	memmove(entry->ptr + start + size, entry->ptr + start + 1, length);
-	memcpy(entry->ptr + start, varint, size);
+	memcpy(varint, SPAN(*entry, entry->len - size, size), size);
+	memmove(SPAN(*entry, start + size, length), SPAN(*entry, start + 1, length), length);
+	memcpy(SPAN(*entry, start, size), varint, size);
 	entry->len--;
 }
 

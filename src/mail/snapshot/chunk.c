@@ -182,7 +182,7 @@ static uint64_t pass_modseqs(struct reader *reader, uint64_t modseq, uint32_t co
 	while (count && !reader->failed) {
 		uint64_t steps = more;
 		if (count >= sizeof(steps) && reader->rest.len >= sizeof(steps))
-			memcpy(&steps, reader->rest.ptr, sizeof(steps));
+			LOAD(&steps, reader->rest, 0);
 		if (steps & more) {
 			modseq = step_from(modseq, reader_varint(reader));
 			count--;

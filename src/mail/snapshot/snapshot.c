@@ -493,7 +493,7 @@ static void keep_keyword_names(struct snapshot *snapshot, const struct keyword_n
 	snapshot->keyword_names.count = names->count;
 	char *at = snapshot->keyword_bytes + names->count * sizeof(struct slice);
 	for (size_t i = 0; i < names->count; i++) {
-		memcpy(at, names->names[i].ptr, names->names[i].len);
+		COPY_BYTES(at, names->names[i].len, names->names[i]);
 		snapshot->keyword_names.names[i] = slice_of(at, names->names[i].len);
 		at += names->names[i].len;
 	}

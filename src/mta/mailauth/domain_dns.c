@@ -223,7 +223,7 @@ static struct error *find_addresses(struct checking *c, struct slice host, struc
 			struct ip_address *address = &found->items[found->count++];
 			*address = (struct ip_address){
 				.len = MIN_OF(data.len, sizeof(address->bytes))};
-			memcpy(address->bytes, data.ptr, address->len);
+			memcpy(address->bytes, SPAN(data, 0, address->len), address->len);
 		}
 	}
 	return NULL;

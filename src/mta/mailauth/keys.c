@@ -335,7 +335,7 @@ struct error *dkim_keys_load(
 				" cannot be read; activate another key",
 				SLICE_ARG(info->selector), SLICE_ARG(domain));
 		}
-		memcpy(key->selector, info->selector.ptr, info->selector.len);
+		COPY_BYTES(key->selector, sizeof(key->selector), info->selector);
 		key->algorithm = info->key.algorithm;
 		keys.count++;
 	}

@@ -66,7 +66,7 @@ static void append_own_field(struct arena *arena, const struct signature *signat
 {
 	const struct header_field *field = signature->field;
 	struct slice value = tags_find(&signature->tags, "b")->value;
-	const char *end = field->value.ptr + field->value.len, *after = value.ptr + value.len;
+	const char *end = slice_end(field->value), *after = slice_end(value);
 	struct buf text = buf_in(arena);
 	buf_append(&text, slice_of(field->raw.ptr, (size_t)(value.ptr - field->raw.ptr)));
 	buf_append(&text, slice_of(after, (size_t)(end - after)));

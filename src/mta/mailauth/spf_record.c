@@ -14,7 +14,7 @@ static bool parse_address(struct slice text, size_t len, struct ip_address *ret_
 	char copy[INET6_ADDRSTRLEN] = {0};
 	if (!text.len || text.len >= sizeof(copy) || memchr(text.ptr, 0, text.len))
 		return false;
-	memcpy(copy, text.ptr, text.len);
+	COPY_BYTES(copy, sizeof(copy), text);
 	*ret_address = (struct ip_address){.len = len};
 	return inet_pton(len == 4 ? AF_INET : AF_INET6, copy, ret_address->bytes) == 1;
 }

@@ -130,7 +130,7 @@ static uint64_t provider_of(struct slice peer)
 	size_t start = end;
 	for (unsigned dots = 0; start && dots < 2;)
 		dots += AT(peer, --start) == '.';
-	return XXH3_64bits(peer.ptr + start, end - start);
+	return XXH3_64bits(SPAN(peer, start, end - start), end - start);
 }
 
 /* A large provider hosts few of the domains, but may get much of the mail. */

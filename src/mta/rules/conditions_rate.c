@@ -123,7 +123,7 @@ void run_refund(struct rule_run *run)
 {
 	struct rate_charge charge;
 	for (size_t at = 0; at < run->charges.len; at += sizeof(charge)) {
-		memcpy(&charge, run->charges.ptr + at, sizeof(charge));
+		LOAD(&charge, run->charges, at);
 		for (int i = 0; i < RATE_MEASURES; i++)
 			charge.amounts[i] = -charge.amounts[i];
 		limiter_charge(run->rules->limiter, &charge, false);

@@ -109,7 +109,7 @@ void rules_trace(struct uuid id, uint64_t name_hash, const struct rule_firing *f
 		buf_printf(&text, " (" SLICE_FMT ")", SLICE_ARG(firing->match));
 	struct slice detail =
 		printable_text(&op.arena, buf_as_slice(&text), sizeof(note.detail) - 1);
-	memcpy(note.detail, detail.ptr, detail.len);
+	COPY_BYTES(note.detail, sizeof(note.detail), detail);
 	steps_record(&note);
 }
 

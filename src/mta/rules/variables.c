@@ -1,6 +1,7 @@
 /* The ${variables} in replies, header values and notices. */
 
 #include "format/template.h"
+#include "base/writer.h"
 #include "mta/rules/rule.h"
 
 #define TEMPLATE_MAX 300
@@ -82,10 +83,10 @@ struct slice template_expand(struct rule_run *run, struct slice text)
 struct slice printable_text(struct arena *arena, struct slice text, size_t max)
 {
 	size_t len = MIN_OF(text.len, max);
-	char *copy = arena_alloc(arena, len + 1);
+	struct byte_writer copy = writer_in(arena, len + 1);
 	for (size_t i = 0; i < len; i++) {
 		unsigned char c = (unsigned char)AT(text, i);
-		copy[i] = c >= ' ' && c < 0x7f ? (char)c : '?';
+		PUT(&copy, c >= ' ' && c < 0x7f ? (char)c : '?');
 	}
-	return slice_of(copy, len);
+	return written(&copy);
 }

@@ -6,6 +6,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "base/writer.h"
 #include "mta/mailauth/reverse_name.h"
 #include "mta/scan/internal.h"
 
@@ -103,12 +104,12 @@ void scan_set_score(struct scan *scan, double score, double threshold, struct sl
 struct slice scan_printable(struct arena *arena, struct slice text)
 {
 	text = slice_range(slice_trim(text), 0, REPLY_TEXT_MAX);
-	char *copy = arena_alloc(arena, text.len + 1);
+	struct byte_writer copy = writer_in(arena, text.len + 1);
 	for (size_t i = 0; i < text.len; i++) {
 		uint8_t c = (uint8_t)AT(text, i);
-		copy[i] = (char)(c < ' ' ? ' ' : c > '~' ? '?' : c);
+		PUT(&copy, (char)(c < ' ' ? ' ' : c > '~' ? '?' : c));
 	}
-	return slice_of(copy, text.len);
+	return written(&copy);
 }
 
 static void handle_failure(struct scan *scan, struct error *err)

@@ -47,10 +47,10 @@ union smtp_socket_address ip_from_bytes(struct slice bytes)
 	memset(&address, 0, sizeof(address));
 	if (bytes.len == sizeof(address.v4.sin_addr)) {
 		address.v4.sin_family = AF_INET;
-		memcpy(&address.v4.sin_addr, bytes.ptr, sizeof(address.v4.sin_addr));
+		LOAD(&address.v4.sin_addr, bytes, 0);
 	} else {
 		address.v6.sin6_family = AF_INET6;
-		memcpy(&address.v6.sin6_addr, bytes.ptr, sizeof(address.v6.sin6_addr));
+		LOAD(&address.v6.sin6_addr, bytes, 0);
 	}
 	return address;
 }
@@ -61,7 +61,7 @@ bool ip_parse(struct slice text, union smtp_socket_address *ret_address)
 	uint8_t bytes[16];
 	if (!text.len || text.len >= sizeof(copy) || slice_find_char(text, '\0') < text.len)
 		return false;
-	memcpy(copy, text.ptr, text.len);
+	COPY_BYTES(copy, sizeof(copy), text);
 	bool is_v6 = strchr(copy, ':');
 	if (inet_pton(is_v6 ? AF_INET6 : AF_INET, copy, bytes) != 1)
 		return false;

@@ -43,7 +43,7 @@ void pool_give(struct peer_pool *pool, struct slice key, struct smtp_peer *peer)
 		transport_config.idle_timeout_ms &&
 		peer->idle_since_ns - peer->opened_ns < LIFETIME_NS) {
 		if (!peer->key) {
-			peer->key = memcpy(heap_alloc(key.len), key.ptr, key.len);
+			peer->key = COPY_BYTES(heap_alloc(key.len), key.len, key);
 			peer->key_length = key.len;
 		}
 		peer = push(pool, peer);

@@ -112,7 +112,8 @@ static struct error *fetch_token(struct op *op, struct relay_logins *logins,
 	*ret_token = arena_cstr(&op->arena, text);
 	struct token *token = heap_alloc(sizeof(*token) + text.len + 1);
 	token->renew_ns = clock_monotonic_ns() + lifetime_s(answer) * NS_PER_S / 4 * 3;
-	memcpy(token->text, text.ptr, text.len + 1);
+	COPY_BYTES(token->text, text.len, text);
+	token->text[text.len] = '\0';
 	AUTO_LOCK(&logins->lock);
 	free(hash_map_put(&logins->tokens, slice_from_cstr(route->name), token));
 	return NULL;

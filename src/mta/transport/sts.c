@@ -101,7 +101,7 @@ static void remember(struct sts_cache *cache, struct slice domain, struct slice 
 		cache->bytes += ENTRY_OVERHEAD;
 	}
 	uint64_t now = clock_monotonic_ns();
-	memcpy(entry->id, id.ptr, id.len);
+	COPY_BYTES(entry->id, sizeof(entry->id), id);
 	entry->id[id.len] = '\0';
 	entry->next_fetch_ns = now + RETRY_NS;
 	if (!policy)

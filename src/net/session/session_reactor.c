@@ -370,7 +370,7 @@ static void note_tls(struct session *session)
 	struct slice binding = connection_channel_binding(connection);
 	session->binding_size = binding.len;
 	if (binding.len)
-		memcpy(session->binding, binding.ptr, binding.len);
+		COPY_BYTES(session->binding, sizeof(session->binding), binding);
 }
 
 static void begin_session(struct connection *connection, const struct protocol *protocol,

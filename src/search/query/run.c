@@ -303,7 +303,7 @@ unsigned query_score(const struct query_run *run, uint32_t uid)
 	while (from < to) {
 		struct index_hit hit;
 		size_t middle = from + (to - from) / 2;
-		memcpy(&hit, run->scores.ptr + middle * sizeof(hit), sizeof(hit));
+		LOAD(&hit, run->scores, middle * sizeof(hit));
 		if (hit.uid == uid)
 			return hit.score;
 		if (hit.uid < uid)

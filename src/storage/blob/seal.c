@@ -57,7 +57,7 @@ static struct error *parse_line(
 		return op_fail(op, ERR_INVALID,
 			"line %zu of the key file must be a name and 64 hexadecimal digits",
 			number);
-	memcpy(key.id, name.ptr, name.len);
+	COPY_BYTES(key.id, sizeof(key.id), name);
 	if (find_key(keys, slice_of(key.id, sizeof(key.id))))
 		return op_fail(
 			op, ERR_INVALID, "line %zu of the key file repeats a key name", number);
@@ -156,7 +156,7 @@ static struct error *decrypt(struct op *op, struct cipher *cipher, uint32_t fram
 		return op_fail(op, ERR_CORRUPT, "encrypted content has a frame without a tag");
 	size_t length = sealed.len - TAG_BYTES;
 	uint8_t *plain = arena_alloc_raw(&op->arena, length + 1);
-	memcpy(tag, sealed.ptr + length, TAG_BYTES);
+	memcpy(tag, SPAN(sealed, length, TAG_BYTES), TAG_BYTES);
 	nonce_of(frame, nonce);
 	bool is_good =
 		EVP_DecryptInit_ex(context, EVP_aes_256_gcm(), NULL, cipher->key, nonce) == 1 &&
@@ -255,9 +255,9 @@ struct error *seal(struct op *op, const struct seal_keys *keys, bool compress, s
 	/* add_frame() fills in the frame lengths. */
 	size_t start = FIXED_BYTES + (size_t)count * 4;
 	buf_reserve(&sealed, start + content.len + (size_t)count * TAG_BYTES);
-	memset(sealed.ptr, 0, start);
-	memcpy(sealed.ptr, cipher.header.ptr, FIXED_BYTES);
 	sealed.len = start;
+	memset(SPAN(sealed, 0, start), 0, start);
+	memcpy(SPAN(sealed, 0, FIXED_BYTES), SPAN(cipher.header, 0, FIXED_BYTES), FIXED_BYTES);
 	ZSTD_CCtx *packer = compress ? ZSTD_createCCtx() : NULL;
 	for (uint32_t i = 0; i < count && !err; i++)
 		err = add_frame(op, &cipher, i,

@@ -13,7 +13,7 @@ void notification_format(
 	buf_u64(&out, message->origin);
 	buf_append(&out, ID_SLICE(message->hint.account));
 	buf_u64(&out, message->hint.modseq);
-	memcpy(ret_bytes, out.ptr, NOTIFICATION_BYTES);
+	memcpy(ret_bytes, SPAN(out, 0, NOTIFICATION_BYTES), NOTIFICATION_BYTES);
 	buf_done(&out);
 }
 

@@ -149,7 +149,6 @@ struct error *node_find_ended(struct op *op, struct engine *engine, uint64_t sin
 		TRY(find_ended_in(op, engine, period, since_us, &found));
 	*ret_count = found.len / sizeof(**ret_ended);
 	*ret_ended = ARENA_ARRAY(&op->arena, struct ended_account, *ret_count + 1);
-	if (*ret_count)
-		memcpy(*ret_ended, found.ptr, found.len);
+	COPY_BYTES(*ret_ended, (*ret_count + 1) * sizeof(**ret_ended), buf_as_slice(&found));
 	return NULL;
 }

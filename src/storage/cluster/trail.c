@@ -107,7 +107,7 @@ static struct uuid read_id(struct reader *reader)
 	struct uuid id = {0};
 	struct slice bytes = reader_bytes(reader, sizeof(id.bytes));
 	if (bytes.len == sizeof(id.bytes))
-		memcpy(id.bytes, bytes.ptr, sizeof(id.bytes));
+		memcpy(id.bytes, SPAN(bytes, 0, sizeof(id.bytes)), sizeof(id.bytes));
 	return id;
 }
 
@@ -151,7 +151,7 @@ static void add_event(struct buf *found, const struct step_event *note)
 {
 	for (size_t at = 0; at < found->len; at += sizeof(*note)) {
 		struct step_event other;
-		memcpy(&other, found->ptr + at, sizeof(other));
+		LOAD(&other, *found, at);
 		if (is_same(note, &other))
 			return;
 	}
@@ -175,7 +175,7 @@ static struct error *read_row(struct op *op, struct slice value, struct uuid ope
 		struct slice detail =
 			slice_range(reader_slice(&details), 0, sizeof(note.detail) - 1);
 		if (detail.len)
-			memcpy(note.detail, detail.ptr, detail.len);
+			COPY_BYTES(note.detail, sizeof(note.detail), detail);
 		note.node = node;
 		if (!reader.failed && uuid_equal(note.op, operation))
 			add_event(found, &note);
@@ -207,8 +207,7 @@ struct error *trail_find(struct op *op, struct engine *engine, struct uuid opera
 		TRY(read_row(op, rows.rows[i].value, operation, &found, &left_out));
 	size_t count = found.len / sizeof(struct step_event);
 	*ret_notes = ARENA_ARRAY(&op->arena, struct step_event, count + 1);
-	if (count)
-		memcpy(*ret_notes, found.ptr, found.len);
+	COPY_BYTES(*ret_notes, (count + 1) * sizeof(**ret_notes), buf_as_slice(&found));
 	qsort(*ret_notes, count, sizeof(**ret_notes), by_time);
 	*ret_count = count;
 	*ret_left_out = left_out;

@@ -288,8 +288,8 @@ static struct error *install_annotation(
 	struct head_annotation *annotation = HEAP_NEW(struct head_annotation);
 	/* One allocation holds the value and then the key. */
 	annotation->bytes = heap_realloc(NULL, value.len + id.len);
-	memcpy(annotation->bytes, value.ptr, value.len);
-	memcpy(annotation->bytes + value.len, id.ptr, id.len);
+	COPY_BYTES(annotation->bytes, value.len, value);
+	COPY_BYTES(annotation->bytes + value.len, id.len, id);
 	annotation->key = slice_of(annotation->bytes + value.len, id.len);
 	struct error *err = row_decode(op, &account_annotation_row,
 		slice_of(annotation->bytes, value.len), &annotation->row);

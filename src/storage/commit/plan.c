@@ -465,7 +465,7 @@ static struct planned_annotation annotation_of(struct slice id, size_t value_byt
 {
 	struct planned_annotation annotation = {
 		.name = slice_from(id, sizeof(struct uuid)), .value_bytes = value_bytes};
-	memcpy(&annotation.mailbox, id.ptr, sizeof(struct uuid));
+	LOAD(&annotation.mailbox, id, 0);
 	return annotation;
 }
 

@@ -246,7 +246,7 @@ static struct error *read_page(struct op *op, const struct paging *p, struct eng
 	}
 	*p->cursor = (struct bucket_cursor){.len = next.len, .is_at_end = is_last};
 	if (!is_last)
-		memcpy(p->cursor->key, next.ptr, next.len);
+		COPY_BYTES(p->cursor->key, sizeof(p->cursor->key), next);
 	find_pending(arena, &rows, ret_page);
 	*ret_rows = rows;
 	return NULL;

@@ -192,7 +192,7 @@ void change_log_add(struct op *op, struct change_log *log, rocksdb_writebatch_t 
 		buf_u64(&entry, row->version);
 		buf_append(&entry, rocksdb_key(&op->arena, row->table, row->partition, row->key));
 		rocksdb_writebatch_put(batch, entry.ptr, CHANGE_NAME_SIZE,
-			entry.ptr + CHANGE_NAME_SIZE, entry.len - CHANGE_NAME_SIZE);
+			SPAN(entry, CHANGE_NAME_SIZE, 0), entry.len - CHANGE_NAME_SIZE);
 	}
 	log->length += count;
 }

@@ -140,7 +140,7 @@ static char *merge_answer(const struct stored_value *best, struct slice bytes,
 	if (!best)
 		return NULL;
 	char *answer = heap_alloc(bytes.len);
-	memcpy(answer, bytes.ptr, bytes.len);
+	memcpy(answer, SPAN(bytes, 0, bytes.len), bytes.len);
 	return answer;
 }
 

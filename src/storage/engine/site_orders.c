@@ -21,7 +21,7 @@ static struct error *take_names(struct op *op, struct sites *sites, struct slice
 			return op_fail(op, ERR_CORRUPT, "the register of data centres is damaged");
 		if (number < sites->count)
 			continue;
-		memcpy(sites->names[number], name.ptr, name.len);
+		COPY_BYTES(sites->names[number], sizeof(sites->names[number]), name);
 		sites->count = number + 1;
 	}
 	return NULL;

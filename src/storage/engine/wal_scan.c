@@ -54,7 +54,7 @@ static uint32_t unmask(uint32_t masked)
 
 static struct record record_at(struct slice block, size_t at)
 {
-	const uint8_t *bytes = (const uint8_t *)block.ptr + at;
+	const uint8_t *bytes = (const uint8_t *)SPAN(block, at, HEADER_SIZE);
 	return (struct record){.masked_crc = bytes[0] | (uint32_t)bytes[1] << 8 |
 					     (uint32_t)bytes[2] << 16 | (uint32_t)bytes[3] << 24,
 		.length = bytes[4] | (size_t)bytes[5] << 8,

@@ -72,8 +72,7 @@ static void decode_column(struct reader *reader, const struct column *column, vo
 		return;
 	case COLUMN_UUID:
 		bytes = reader_bytes(reader, sizeof(struct uuid));
-		if (bytes.len)
-			memcpy(at, bytes.ptr, bytes.len);
+		COPY_BYTES(at, sizeof(struct uuid), bytes);
 		return;
 	case COLUMN_BYTES:
 	case COLUMN_TEXT:

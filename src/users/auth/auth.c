@@ -213,7 +213,7 @@ struct error *sasl_begin(struct op *op, const struct sasl_terms *terms, struct s
 	}
 	assert(terms->channel_binding.len <= sizeof(exchange->binding));
 	if (terms->channel_binding.len) {
-		memcpy(exchange->binding, terms->channel_binding.ptr, terms->channel_binding.len);
+		COPY_BYTES(exchange->binding, sizeof(exchange->binding), terms->channel_binding);
 		exchange->terms.channel_binding.ptr = (const char *)exchange->binding;
 	}
 	/* The library asks for the channel binding during the start, so its callback needs the

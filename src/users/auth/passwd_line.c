@@ -84,8 +84,8 @@ static bool next_extra(struct op *op, struct slice *rest, struct slice *ret_fiel
 			slice_from_cstr(arena_printf(&op->arena, "1" SLICE_FMT, SLICE_ARG(unit))),
 			1, &bytes))
 		return true;
-	ret_field->len = (size_t)(next.ptr + next.len - ret_field->ptr);
-	*rest = slice_from(*rest, (size_t)(next.ptr + next.len - rest->ptr));
+	ret_field->len = (size_t)(slice_end(next) - ret_field->ptr);
+	*rest = slice_from(*rest, (size_t)(slice_end(next) - rest->ptr));
 	return true;
 }
 

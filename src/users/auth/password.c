@@ -207,7 +207,7 @@ static void remember_foreign(struct slice hash)
 {
 	AUTO_LOCK(&last_foreign.lock);
 	last_foreign.len = MIN_OF(hash.len, sizeof(last_foreign.hash));
-	memcpy(last_foreign.hash, hash.ptr, last_foreign.len);
+	memcpy(last_foreign.hash, SPAN(hash, 0, last_foreign.len), last_foreign.len);
 }
 
 static struct slice recall_foreign(struct op *op)

@@ -180,7 +180,7 @@ static bool parse(struct op *op, struct slice secret, struct token_bytes *ret_by
 		!base64url_decode(&op->arena, slice_from(secret, strlen(PREFIX)), &bytes) ||
 		bytes.len != sizeof(*ret_bytes))
 		return false;
-	memcpy(ret_bytes, bytes.ptr, bytes.len);
+	LOAD(ret_bytes, bytes, 0);
 	return true;
 }
 

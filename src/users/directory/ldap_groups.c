@@ -267,7 +267,6 @@ struct error *ldap_groups_of(struct op *op, struct accounts *accounts, struct sl
 	hash_map_done(&search.seen);
 	*ret_count = groups.len / sizeof(struct ldap_group);
 	*ret_groups = ARENA_ARRAY(&op->arena, struct ldap_group, *ret_count + 1);
-	if (groups.len)
-		memcpy(*ret_groups, groups.ptr, groups.len);
+	COPY_BYTES(*ret_groups, (*ret_count + 1) * sizeof(**ret_groups), buf_as_slice(&groups));
 	return err;
 }

@@ -21,7 +21,7 @@ static struct error *read_domain_limits(struct op *op, struct accounts *accounts
 	const struct slice key = slice_from_cstr(
 		arena_printf(&op->arena, "limits of the domain " SLICE_FMT, SLICE_ARG(name)));
 	if (recent_find_bytes(&accounts->quotas, &op->arena, key, &bytes)) {
-		memcpy(ret_limits, bytes.ptr, sizeof(*ret_limits));
+		LOAD(ret_limits, bytes, 0);
 		return NULL;
 	}
 	TRY(record_read(op, accounts, &domain_table, name, &domain, &bytes, &found));

@@ -69,8 +69,7 @@ void recent_keep_bytes(
 	struct recent_value *kept = heap_alloc(sizeof(*kept) + value.len);
 	kept->until_ns = clock_monotonic_ns() + lifetime_ns;
 	kept->len = value.len;
-	if (value.len)
-		memcpy(kept->bytes, value.ptr, value.len);
+	COPY_BYTES(kept->bytes, value.len, value);
 	AUTO_LOCK(&recent->lock);
 	if (recent->values.count >= KEPT_MAX)
 		forget(recent);

@@ -269,7 +269,7 @@ struct error *directory_each(struct op *op, struct accounts *accounts, enum dire
 		listing.page_names = MIN_OF(listing.page_names * 2, PAGE_NAMES_MAX);
 		size_t len = page.end.len;
 		if (len)
-			memcpy(end, page.end.ptr, len);
+			memcpy(end, SPAN(page.end, 0, len), len);
 		arena_release(&op->arena, mark);
 		page.end = arena_dup(&op->arena, slice_of(end, len));
 		part->last = last;

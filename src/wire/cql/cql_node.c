@@ -10,11 +10,11 @@ static bool split_port(const char *text, char *host, size_t size, char port[stat
 {
 	struct slice rest = slice_from_cstr(text), name = rest, number = SLICE_NONE;
 	size_t colon = slice_find_char(rest, ':');
-	if (rest.len && rest.ptr[0] == '[') {
+	if (rest.len && AT(rest, 0) == '[') {
 		size_t end = slice_find_char(rest, ']');
 		name = slice_range(rest, 1, end);
 		rest = slice_from(rest, end + 1);
-		if (rest.len && rest.ptr[0] == ':')
+		if (rest.len && AT(rest, 0) == ':')
 			number = slice_from(rest, 1);
 	} else if (colon < rest.len &&
 		   slice_find_char(slice_from(rest, colon + 1), ':') == rest.len - colon - 1) {

@@ -55,7 +55,7 @@ static struct error *add_resolver(struct op *op, struct ub_ctx *context, struct 
 		host = slice_range(entry, 1, end);
 		port_text = slice_from(entry, end + 2);
 	} else if (colon < entry.len &&
-		   !memchr(entry.ptr + colon + 1, ':', entry.len - colon - 1)) {
+		   !memchr(SPAN(entry, colon + 1, 0), ':', entry.len - colon - 1)) {
 		host = slice_range(entry, 0, colon);
 		port_text = slice_from(entry, colon + 1);
 	}

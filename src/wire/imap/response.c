@@ -188,7 +188,7 @@ static bool take_literal(struct slice *rest, struct slice *ret_bytes)
 	if (end == rest->len || !ends_with_literal(slice_range(*rest, 0, end + 1), &size) ||
 		size > rest->len - end - 1)
 		return false;
-	*ret_bytes = slice_of(rest->ptr + end + 1, (size_t)size);
+	*ret_bytes = slice_of(SPAN(*rest, end + 1, size), (size_t)size);
 	*rest = slice_from(*rest, end + 1 + (size_t)size);
 	return true;
 }

@@ -143,7 +143,7 @@ static struct error *read_more(struct op *op, struct remote *remote)
 {
 	struct slice bytes, rest = unread(remote);
 	if (rest.len && remote->used)
-		memmove(remote->input.ptr, rest.ptr, rest.len);
+		COPY_BYTES(remote->input.ptr, remote->input.len, rest);
 	remote->input.len = rest.len;
 	remote->used = 0;
 	TRY(smtp_link_read_bytes(op, remote->link, &bytes));

@@ -323,7 +323,7 @@ bool s3_parse_time(struct slice text, uint64_t *ret_us)
 	struct tm time = {0};
 	if (!text.len || text.len >= sizeof(copy))
 		return false;
-	memcpy(copy, text.ptr, text.len);
+	COPY_BYTES(copy, sizeof(copy), text);
 	const char *rest = strptime(copy, "%Y-%m-%dT%H:%M:%S", &time);
 	if (!rest)
 		return false;

@@ -46,7 +46,7 @@ static void derive_key(struct arena *arena, struct s3 *s3, struct slice day)
 	hmac(s3, key, slice_from_cstr(s3->config.region), s3->day_key);
 	hmac(s3, key, SLICE("s3"), s3->day_key);
 	hmac(s3, key, SLICE("aws4_request"), s3->day_key);
-	memcpy(s3->day, day.ptr, DAY_LENGTH);
+	memcpy(s3->day, SPAN(day, 0, DAY_LENGTH), DAY_LENGTH);
 }
 
 /* The parts of one set of credentials, which another thread may replace at any time. */
@@ -90,7 +90,7 @@ static struct slice canonical(struct arena *arena, const struct s3_request *requ
 	const char *const *headers, size_t count, const char *body_hash, struct buf *ret_names)
 {
 	struct slice url = slice_from_cstr(request->url), host = host_of(url);
-	struct slice path = slice_from(url, (size_t)(host.ptr + host.len - url.ptr));
+	struct slice path = slice_from(url, (size_t)(slice_end(host) - url.ptr));
 	size_t query = slice_find_char(path, '?');
 	struct buf text = buf_in(arena);
 	buf_reserve(&text, url.len + 512);

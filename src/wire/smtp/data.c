@@ -9,7 +9,7 @@ bool smtp_has_8bit(struct slice data)
 	uint64_t seen = 0;
 	size_t at = 0;
 	for (uint64_t word; at + sizeof(word) <= data.len; at += sizeof(word)) {
-		memcpy(&word, data.ptr + at, sizeof(word));
+		LOAD(&word, data, at);
 		seen |= word;
 	}
 	for (; at < data.len; at++)
@@ -49,7 +49,7 @@ static size_t find_change(struct smtp_encoder *encoder, size_t *ret_skipped)
 		}
 		struct slice rest = slice_from(data, at);
 		const char *line_end = rest.ptr;
-		while (line_end < rest.ptr + rest.len && *line_end != '\r' && *line_end != '\n')
+		while (line_end < slice_end(rest) && *line_end != '\r' && *line_end != '\n')
 			line_end++;
 		at += (size_t)(line_end - rest.ptr);
 		encoder->is_in_line = true;

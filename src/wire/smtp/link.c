@@ -184,8 +184,7 @@ struct error *smtp_link_write(struct op *op, struct smtp_link *link, struct slic
 		TRY(smtp_link_flush(op, link));
 	for (; bytes.len > OUTPUT_SIZE; bytes = slice_from(bytes, BLOCK_SIZE))
 		TRY(send_block(op, link, slice_range(bytes, 0, BLOCK_SIZE)));
-	if (bytes.len)
-		memcpy(link->output + link->output_length, bytes.ptr, bytes.len);
+	COPY_BYTES(link->output + link->output_length, OUTPUT_SIZE - link->output_length, bytes);
 	link->output_length += bytes.len;
 	return NULL;
 }

@@ -143,7 +143,7 @@ static struct error *take_pattern(
 	/* INBOX is case-insensitive. */
 	if (slice_starts_with_nocase(text, SLICE("INBOX")) &&
 		(text.len == 5 || AT(text, 5) == '/' || AT(text, 5) == '*' || AT(text, 5) == '%'))
-		memcpy(whole.ptr, "INBOX", 5);
+		COPY_BYTES(whole.ptr, whole.len, SLICE("INBOX"));
 	request->patterns[request->pattern_count++] = text;
 	return NULL;
 }

@@ -25,7 +25,7 @@ static bool ends_in_literal(struct slice line, struct literal *ret_literal)
 	const char *open = memrchr(line.ptr, '{', line.len);
 	if (!open)
 		return false;
-	struct slice digits = slice_of(open + 1, (size_t)(line.ptr + line.len - 1 - (open + 1)));
+	struct slice digits = slice_range(line, (size_t)(open - line.ptr) + 1, line.len - 1);
 	ret_literal->is_synchronising = true;
 	if (digits.len && AT(digits, digits.len - 1) == '+') {
 		ret_literal->is_synchronising = false;

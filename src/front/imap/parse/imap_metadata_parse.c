@@ -1,5 +1,7 @@
 #include "front/imap/cmd/imap_metadata.h"
 
+#include "base/writer.h"
+
 /* RFC 5464 3.2: printable ASCII, without wildcards or empty components. */
 static bool is_entry_name(struct slice name)
 {
@@ -30,10 +32,10 @@ static struct error *take_name(struct op *op, struct imap_args *args, struct sli
 {
 	struct slice name;
 	TRY(imap_astring(op, args, &name));
-	char *lower = arena_alloc_raw(&op->arena, name.len + 1);
+	struct byte_writer lower = writer_in(&op->arena, name.len + 1);
 	for (size_t i = 0; i < name.len; i++)
-		lower[i] = ascii_lower(AT(name, i));
-	*ret_name = slice_of(lower, name.len);
+		PUT(&lower, ascii_lower(AT(name, i)));
+	*ret_name = written(&lower);
 	return is_entry_name(*ret_name) ? NULL : imap_bad(op, args, "Invalid entry name");
 }
 

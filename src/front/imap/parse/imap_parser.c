@@ -1,5 +1,6 @@
 #include "front/imap/parse/imap_parser.h"
 
+#include "base/writer.h"
 #include "format/text/charset.h"
 #include "format/text/utf7.h"
 #include "mail/store/mailbox.h"
@@ -165,15 +166,14 @@ static struct error *take_quoted(
 		*ret_text = raw;
 		return NULL;
 	}
-	char *text = arena_alloc_raw(&op->arena, raw.len);
-	size_t len = 0;
+	struct byte_writer text = writer_in(&op->arena, raw.len);
 	for (size_t i = 0; i < raw.len; i++) {
 		if (AT(raw, i) == '\\' && ++i < raw.len && AT(raw, i) != '"' &&
 			AT(raw, i) != '\\' && !(escapes_any && AT(raw, i) >= ' '))
 			return imap_bad(op, args, "Invalid escape in a quoted string");
-		text[len++] = AT(raw, i);
+		PUT(&text, AT(raw, i));
 	}
-	*ret_text = slice_of(text, len);
+	*ret_text = written(&text);
 	return NULL;
 }
 

@@ -36,10 +36,10 @@ json_t *jmap_text(struct slice text)
 	for (size_t at = 0; at < text.len;) {
 		int32_t size = 0, left = (int32_t)MIN_OF(text.len - at, U8_MAX_LENGTH);
 		UChar32 code;
-		U8_NEXT((const uint8_t *)text.ptr + at, size, left, code);
+		U8_NEXT((const uint8_t *)SPAN(text, at, left), size, left, code);
 		if (code)
-			buf_append(&clean,
-				code < 0 ? SLICE("\uFFFD") : slice_of(text.ptr + at, (size_t)size));
+			buf_append(&clean, code < 0 ? SLICE("\uFFFD")
+						    : slice_range(text, at, at + (size_t)size));
 		at += (size_t)size;
 	}
 	string = json_stringn_nocheck(clean.len ? clean.ptr : "", clean.len);

@@ -2,6 +2,8 @@
 
 #include "front/jmap/core/request_private.h"
 
+#include "base/writer.h"
+
 /* A reference can repeat a result many times, and nest it deeper with each call. */
 #define REFERENCED_DEPTH_MAX 128
 /* A path can walk a large result and yield next to nothing. No method has so many arguments. */
@@ -9,17 +11,18 @@
 
 const char *jmap_pointer_token(struct arena *arena, struct slice token)
 {
-	char *plain = arena_alloc(arena, token.len + 1), *out = plain;
+	struct byte_writer plain = writer_in(arena, token.len + 1);
 	for (size_t i = 0; i < token.len; i++) {
 		if (AT(token, i) != '~') {
-			*out++ = AT(token, i);
+			PUT(&plain, AT(token, i));
 			continue;
 		}
 		if (++i == token.len || (AT(token, i) != '0' && AT(token, i) != '1'))
 			return NULL;
-		*out++ = AT(token, i) == '0' ? '~' : '/';
+		PUT(&plain, AT(token, i) == '0' ? '~' : '/');
 	}
-	return plain;
+	PUT(&plain, '\0');
+	return plain.bytes;
 }
 
 static json_t *evaluate(struct arena *arena, json_t *value, struct slice path);

@@ -146,7 +146,7 @@ ssize_t exchange_give_content(void *context, uint64_t position, char *buffer, si
 	if (is_revoked(exchange))
 		return MHD_CONTENT_READER_END_WITH_ERROR;
 	if (length) {
-		memcpy(buffer, exchange->content.ptr, length);
+		memcpy(buffer, SPAN(exchange->content, 0, length), length);
 		exchange->content = slice_from(exchange->content, length);
 		return (ssize_t)length;
 	}

@@ -63,7 +63,7 @@ struct error *exchange_verify_ticket(struct op *op, struct exchange *exchange,
 		return NULL;
 	const struct slice content = slice_from(ticket, SHA256_SIZE);
 	TRY(sign(op, exchange, content, &mac));
-	memcpy(&claims, content.ptr, sizeof(claims));
+	LOAD(&claims, content, 0);
 	if (CRYPTO_memcmp(mac.ptr, ticket.ptr, SHA256_SIZE) != 0 ||
 		now_us >= claims.valid_until_us ||
 		(claims.login_expires_us && now_us >= claims.login_expires_us))

@@ -111,7 +111,7 @@ static struct error *make_keys(const struct email_sort *sort, struct email_filte
 		arena_release(arena, mark);
 	}
 	for (size_t i = 0; i < count; i++)
-		ret_keys[i].ptr = i ? ret_keys[i - 1].ptr + ret_keys[i - 1].len : keys->ptr;
+		ret_keys[i].ptr = i ? slice_end(ret_keys[i - 1]) : keys->ptr;
 	return NULL;
 }
 

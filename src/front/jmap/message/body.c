@@ -2,16 +2,17 @@
 
 #include "front/jmap/message/body.h"
 
+#include "base/writer.h"
 #include "format/text/charset.h"
 #include "format/text/encoded_word.h"
 #include "format/mime_field.h"
 
 struct slice lower_case(struct arena *arena, struct slice text)
 {
-	char *lower = arena_alloc_raw(arena, text.len + 1);
+	struct byte_writer lower = writer_in(arena, text.len + 1);
 	for (size_t i = 0; i < text.len; i++)
-		lower[i] = ascii_lower(AT(text, i));
-	return slice_of(lower, text.len);
+		PUT(&lower, ascii_lower(AT(text, i)));
+	return written(&lower);
 }
 
 /* `starred` is the name of the parameter's RFC 2231 form, which is preferred. */

@@ -2,6 +2,7 @@
 
 #include "front/jmap/message/body_json.h"
 
+#include "base/writer.h"
 #include "format/text/charset.h"
 #include "format/text/charset_label.h"
 #include "format/text/encoding.h"
@@ -144,12 +145,11 @@ static bool has_charset_problem(struct slice label, struct slice bytes, struct s
 /* With LF for CRLF, and at most `most` bytes. */
 static struct slice with_plain_lines(struct arena *arena, struct slice text, size_t most)
 {
-	char *plain = arena_alloc_raw(arena, MIN_OF(text.len, most) + 1);
-	size_t length = 0;
-	for (size_t i = 0; i < text.len && length < most; i++)
+	struct byte_writer plain = writer_in(arena, MIN_OF(text.len, most) + 1);
+	for (size_t i = 0; i < text.len && plain.len < most; i++)
 		if (AT(text, i) != '\r' || i + 1 == text.len || AT(text, i + 1) != '\n')
-			plain[length++] = AT(text, i);
-	return slice_of(plain, length);
+			PUT(&plain, AT(text, i));
+	return written(&plain);
 }
 
 /* Where the tag begins that the end of the HTML is in; its length if there is none. */

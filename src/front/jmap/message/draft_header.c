@@ -69,7 +69,8 @@ static bool is_domain(struct slice text)
 {
 	if (!slice_starts_with(text, SLICE("[")) || !slice_ends_with(text, SLICE("]")))
 		return is_address_atom(text);
-	return text.len > 2 && strspn(text.ptr + 1, "0123456789abcdefABCDEFIPv.:") == text.len - 2;
+	return text.len > 2 &&
+	       strspn(SPAN(text, 1, text.len - 1), "0123456789abcdefABCDEFIPv.:") == text.len - 2;
 }
 
 /* A draft may have an unfinished address. Quoting keeps it one address. */

@@ -67,7 +67,7 @@ static void add_name(struct words *words, const char *parameter, struct slice na
 		if (is_split)
 			buf_printf(&word, "%u*", number);
 		buf_append(&word, number ? SLICE("=") : SLICE("=utf-8''"));
-		for (const char *c = piece.ptr; c < piece.ptr + piece.len; c++)
+		for (const char *c = piece.ptr; c < slice_end(piece); c++)
 			buf_printf(&word,
 				ascii_is_alpha(*c) || ascii_is_digit(*c) || strchr("-._", *c)
 					? "%c"

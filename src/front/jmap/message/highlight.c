@@ -3,6 +3,7 @@
 #include "front/jmap/message/highlight.h"
 
 #include "base/buf.h"
+#include "base/writer.h"
 #include "format/text/charset.h"
 
 /* Long text is searched in windows that overlap by half. */
@@ -26,15 +27,14 @@ static size_t character_start(struct slice text, size_t at)
 
 static struct slice single_spaced(struct arena *arena, struct slice text)
 {
-	char *spaced = arena_alloc_raw(arena, text.len + 1);
-	size_t length = 0;
+	struct byte_writer spaced = writer_in(arena, text.len + 1);
 	for (size_t i = 0; i < text.len; i++) {
 		if ((uint8_t)AT(text, i) > ' ')
-			spaced[length++] = AT(text, i);
-		else if (length && spaced[length - 1] != ' ')
-			spaced[length++] = ' ';
+			PUT(&spaced, AT(text, i));
+		else if (spaced.len && AT(written(&spaced), spaced.len - 1) != ' ')
+			PUT(&spaced, ' ');
 	}
-	return slice_trim(slice_of(spaced, length));
+	return slice_trim(written(&spaced));
 }
 
 struct slice highlight_term(struct arena *arena, struct slice text)

@@ -97,7 +97,7 @@ static bool append_record(
 	buf_append(body, plain);
 	buf_u8(body, LAST_RECORD);
 	uint8_t *tag = (uint8_t *)buf_reserve(body, TAG_BYTES);
-	uint8_t *record = (uint8_t *)body->ptr + start;
+	uint8_t *record = (uint8_t *)SPAN(*body, start, plain.len + 1);
 	body->len += TAG_BYTES;
 	int len;
 	EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();

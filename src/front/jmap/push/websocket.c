@@ -35,7 +35,7 @@ static ssize_t read_input(
 		wslay_event_set_error(frames, WSLAY_ERR_WOULDBLOCK);
 		return -1;
 	}
-	memcpy(bytes, socket->input.ptr, len);
+	memcpy(bytes, SPAN(socket->input, 0, len), len);
 	socket->input = slice_from(socket->input, len);
 	return (ssize_t)len;
 }

@@ -94,7 +94,7 @@ struct error *positions_decode(
 		struct slice id = reader_slice(&reader);
 		if (!has_set || reader.failed || id.len != sizeof(one.mailbox.uuid.bytes))
 			return damaged(op);
-		memcpy(one.mailbox.uuid.bytes, id.ptr, id.len);
+		COPY_BYTES(one.mailbox.uuid.bytes, sizeof(one.mailbox.uuid.bytes), id);
 		*ARENA_PUSH(&op->arena, *ret_positions, *ret_count) = one;
 	}
 	return NULL;

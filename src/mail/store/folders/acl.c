@@ -251,7 +251,7 @@ struct error *mailbox_sharers(struct op *op, struct mail_store *store, struct ac
 	size_t count = bytes.len / sizeof(struct account_id);
 	struct account_id *owners = ARENA_ARRAY(&op->arena, struct account_id, count + 1);
 	if (count)
-		memcpy(owners, bytes.ptr, count * sizeof(*owners));
+		memcpy(owners, SPAN(bytes, 0, count * sizeof(*owners)), count * sizeof(*owners));
 	qsort(owners, count, sizeof(*owners), compare_accounts);
 	*ret_count = 0;
 	for (size_t i = 0; i < count; i++)

@@ -38,7 +38,7 @@ static struct error *copy_all(struct op *op, const struct head *head, void *cont
 			.name = arena_dup(
 				&op->arena, slice_from(annotation->key, sizeof(struct mailbox_id))),
 			.value = arena_dup(&op->arena, annotation->row.value)};
-		memcpy(&entry->mailbox, annotation->key.ptr, sizeof(entry->mailbox));
+		LOAD(&entry->mailbox, annotation->key, 0);
 	}
 	return NULL;
 }

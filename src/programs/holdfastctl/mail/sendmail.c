@@ -224,7 +224,7 @@ static size_t give_bytes(char *buffer, size_t size, size_t count, void *context)
 {
 	struct slice *rest = context;
 	size_t len = MIN_OF(size * count, rest->len);
-	memcpy(buffer, rest->ptr, len);
+	memcpy(buffer, SPAN(*rest, 0, len), len);
 	*rest = slice_from(*rest, len);
 	return len;
 }

@@ -394,8 +394,7 @@ static struct error *read_uids(
 	}
 	*ret_count = uids.len / sizeof(uint32_t);
 	*ret_uids = ARENA_ARRAY(&op->arena, uint32_t, *ret_count + 1);
-	if (uids.len)
-		memcpy(*ret_uids, uids.ptr, uids.len);
+	COPY_BYTES(*ret_uids, (*ret_count + 1) * sizeof(**ret_uids), buf_as_slice(&uids));
 	return NULL;
 }
 

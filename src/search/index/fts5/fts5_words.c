@@ -245,8 +245,7 @@ static struct error *ask(struct op *op, sqlite3 *db, const struct index_word_que
 	fts5_bind_number(ret_statement, mailbox);
 	for (size_t i = 0; i < asking.count; i++) {
 		struct slice expression;
-		memcpy(&expression, asking.expressions.ptr + i * sizeof(expression),
-			sizeof(expression));
+		LOAD(&expression, asking.expressions, i * sizeof(expression));
 		fts5_bind_text(ret_statement, expression);
 	}
 	return NULL;
@@ -270,8 +269,7 @@ static struct error *read_hits(struct op *op, struct fts5_statement *statement, 
 	}
 	ranking->count = hits.len / sizeof(struct index_hit);
 	ranking->hits = ARENA_ARRAY(&op->arena, struct index_hit, ranking->count + 1);
-	if (hits.len)
-		memcpy(ranking->hits, hits.ptr, hits.len);
+	COPY_BYTES(ranking->hits, (ranking->count + 1) * sizeof(*ranking->hits), buf_as_slice(&hits));
 	return NULL;
 }
 

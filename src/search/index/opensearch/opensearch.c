@@ -106,8 +106,7 @@ static struct error *find_all(struct op *op, const struct opensearch_view *view,
 		}
 	}
 	found->uids = ARENA_ARRAY(&op->arena, uint32_t, found->count + 1);
-	if (uids.len)
-		memcpy(found->uids, uids.ptr, uids.len);
+	COPY_BYTES(found->uids, (found->count + 1) * sizeof(*found->uids), buf_as_slice(&uids));
 	return NULL;
 }
 
@@ -192,8 +191,7 @@ static struct error *rank_all(struct op *op, const struct opensearch_view *view,
 		}
 	}
 	ranking->hits = ARENA_ARRAY(&op->arena, struct index_hit, ranking->count + 1);
-	if (hits.len)
-		memcpy(ranking->hits, hits.ptr, hits.len);
+	COPY_BYTES(ranking->hits, (ranking->count + 1) * sizeof(*ranking->hits), buf_as_slice(&hits));
 	return NULL;
 }
 
