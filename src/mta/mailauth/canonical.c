@@ -57,7 +57,8 @@ static void sink_add(struct body_sink *sink, struct slice bytes)
 {
 	while (bytes.len) {
 		size_t len = MIN_OF(bytes.len, sizeof(sink->pending) - sink->used);
-		COPY_BYTES(sink->pending + sink->used, sizeof(sink->pending) - sink->used, slice_range(bytes, 0, len));
+		COPY_BYTES(sink->pending + sink->used, sizeof(sink->pending) - sink->used,
+			slice_range(bytes, 0, len));
 		sink->used += len;
 		bytes = slice_from(bytes, len);
 		if (sink->used == sizeof(sink->pending))

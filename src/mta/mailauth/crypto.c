@@ -8,6 +8,8 @@
 #include <openssl/rsa.h>
 #include <openssl/x509.h>
 
+#include "mta/mailauth/rsa_key.h"
+
 #define ED25519_KEY_SIZE 32
 #define KEY_TEXT_MAX 16384
 
@@ -118,27 +120,12 @@ struct error *dkim_key_export(struct op *op, EVP_PKEY *key, struct dkim_key *row
 	return NULL;
 }
 
-/* Nearly all records hold a SubjectPublicKeyInfo; RFC 6376 3.6.1 names the bare RSAPublicKey. */
-static EVP_PKEY *parse_rsa(struct slice bytes)
-{
-	const unsigned char *at = (const unsigned char *)bytes.ptr;
-	EVP_PKEY *key = d2i_PUBKEY(NULL, &at, (long)bytes.len);
-	if (!key) {
-		at = (const unsigned char *)bytes.ptr;
-		key = d2i_PublicKey(EVP_PKEY_RSA, NULL, &at, (long)bytes.len);
-	}
-	if (key && is_rsa(key))
-		return key;
-	EVP_PKEY_free(key);
-	return NULL;
-}
-
 EVP_PKEY *dkim_public_key_parse(enum dkim_algorithm algorithm, struct slice bytes)
 {
 	if (!bytes.len || bytes.len > KEY_TEXT_MAX)
 		return NULL;
 	EVP_PKEY *key = algorithm == DKIM_RSA
-				? parse_rsa(bytes)
+				? rsa_key_parse(bytes)
 				: EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL,
 					  (const unsigned char *)bytes.ptr, bytes.len);
 	ERR_clear_error();

@@ -19,6 +19,7 @@ sources += files(
   'results_write.c',
   'reverse_name.c',
   'settings.c',
+  'rsa_key.c',
   'signature.c',
   'signer.c',
   'spf.c',
@@ -31,6 +32,7 @@ unit_tests += {'dkim_signer': files('signer_test.c')}
 concurrent_tests += ['dkim_signer']
 engine_tests += {'mailauth_driver': files('driver_test.c')}
 fuzz_targets += {
+  'rsa_key': files('rsa_key_fuzz.c'),
   'mailauth_message': files('message_fuzz.c'),
   'mailauth_records': files('records_fuzz.c'),
   'spf': files('spf_fuzz.c'),
