@@ -20,6 +20,7 @@ folders = [
   'net/session',
   'wire/cql',
   'wire/dns',
+  'wire/tls',
   'wire/http',
   'wire/imap',
   'wire/ldap',
@@ -167,7 +168,7 @@ foreach name, file : unit_tests
   test(
     name,
     program,
-    suite: ['unit'] + (name in concurrent_tests ? ['concurrent'] : []) + (name == 'report_child' ? ['seccomp'] : []),
+    suite: ['unit'] + (name in concurrent_tests ? ['concurrent'] : []) + (name == 'confined' ? ['seccomp'] : []),
     protocol: 'exitcode',
     timeout: 900,
   )

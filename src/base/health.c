@@ -61,10 +61,14 @@ static void add_failures(struct health_signal *signal, unsigned count, const cha
 {
 	pthread_mutex_lock(&lock);
 	health_copy_detail(signal->detail, detail);
-	if (signal->lasts_ns)
-		signal->failed_ns = clock_monotonic_ns();
-	__atomic_store_n(&signal->failures, MIN_OF(signal->failures + count, signal->threshold),
-		__ATOMIC_RELAXED);
+	unsigned earlier = signal->failures;
+	if (signal->lasts_ns) {
+		const uint64_t now = clock_monotonic_ns();
+		earlier = now - signal->failed_ns < signal->lasts_ns ? earlier : 0;
+		signal->failed_ns = now;
+	}
+	__atomic_store_n(
+		&signal->failures, MIN_OF(earlier + count, signal->threshold), __ATOMIC_RELAXED);
 	pthread_mutex_unlock(&lock);
 }
 

@@ -58,7 +58,8 @@ static inline __attribute__((always_inline)) size_t checked_span(
 
 /* The address of `count` bytes at offset `from` of a slice or buffer, checked like AT(). */
 #define SPAN(bytes, from, count) \
-	((bytes).ptr + checked_span((size_t)(from), (size_t)(count), (bytes).len, __FILE__, __LINE__))
+	((bytes).ptr +           \
+		checked_span((size_t)(from), (size_t)(count), (bytes).len, __FILE__, __LINE__))
 
 /* Fills the object or array at `address` from offset `from` of a slice or buffer. */
 #define LOAD(address, bytes, from) \

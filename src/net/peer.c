@@ -118,7 +118,8 @@ static void forget_idle_peers(bool failures_too)
 			const struct peer *peer = value;
 			if (peer_is_forgettable(peer, now_ns) ||
 				(failures_too && !peer->connections))
-				memcpy(found[count++].key, SPAN(key, 0, sizeof(found[0].key)), sizeof(found[0].key));
+				memcpy(found[count++].key, SPAN(key, 0, sizeof(found[0].key)),
+					sizeof(found[0].key));
 		}
 		for (size_t i = 0; i < count; i++)
 			free(hash_map_remove(&peers, key_of(&found[i])));

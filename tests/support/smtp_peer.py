@@ -68,6 +68,7 @@ class Session(socketserver.StreamRequestHandler):
                 self.reply(verb, line, "".join(f"250-{word}\r\n" for word in offer) + "250 HELP")
             elif verb == "BDAT" or (is_accepted := self.reply(verb, line)) and verb == "DATA":
                 peer.mails.append((recipients, self.read_data(line)))
+                peer.plain_mails += not isinstance(self.connection, ssl.SSLSocket)
                 self.reply("END")
             elif verb == "MAIL":
                 recipients = []
@@ -88,7 +89,7 @@ class Peer(socketserver.ThreadingTCPServer):
         super().__init__((host, port), Session)
         self.port = self.server_address[1]
         self.extensions, self.certificates, self.implicit, self.script = extensions, certificates, implicit, script
-        self.clients, self.commands, self.mails = [], [], []
+        self.clients, self.commands, self.mails, self.plain_mails = [], [], [], 0
         self.stalled, self.closing = threading.Event(), threading.Event()
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
 

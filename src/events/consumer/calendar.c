@@ -1,18 +1,16 @@
-/* Reads iCalendar parts with libical. */
+/* Reads iCalendar parts with libical, in a confined child. */
 
 #include "events/consumer/calendar.h"
 
 #include <libical/ical.h>
 
-#include "base/sync.h"
+#include "base/buf.h"
+#include "base/confined/parser.h"
 #include "format/text/charset.h"
 #include "format/sieve/message.h"
 
 /* libical recurses over nested components. */
 #define COMPONENTS_MAX 1000
-
-/* libical has global state. */
-static struct mutex lock = MUTEX_INIT;
 
 static bool is_calendar(struct message_view *view, const struct view_part *part)
 {
@@ -37,53 +35,104 @@ static bool is_within_limits(struct slice text)
 	return components <= COMPONENTS_MAX;
 }
 
-static const char *value_of(struct arena *arena, icalcomponent *component, icalproperty_kind kind)
+/* ---- The child ---- */
+
+static void write_text(struct buf *out, const char *text)
+{
+	buf_u8(out, text != NULL);
+	buf_slice(out, slice_from_cstr(text));
+}
+
+static void write_value(struct buf *out, icalcomponent *component, icalproperty_kind kind)
 {
 	icalproperty *property = icalcomponent_get_first_property(component, kind);
 	char *value = property ? icalproperty_get_value_as_string_r(property) : NULL;
-	const char *copy = value ? arena_cstr(arena, slice_from_cstr(value)) : NULL;
+	write_text(out, value);
 	icalmemory_free_buffer(value);
-	return copy;
 }
 
-static bool read_part(struct arena *arena, struct slice text, struct calendar_part *ret_part)
+struct error *calendar_parse(struct op *op, struct slice text, struct slice *ret_fields)
 {
-	AUTO_LOCK(&lock);
-	icalcomponent *calendar = icalparser_parse_string(arena_cstr(arena, text));
+	struct buf fields = buf_in(&op->arena);
+	icalcomponent *calendar = is_within_limits(text)
+					  ? icalparser_parse_string(arena_cstr(&op->arena, text))
+					  : NULL;
 	icalcomponent *first = calendar && icalcomponent_isa(calendar) == ICAL_VCALENDAR_COMPONENT
 				       ? icalcomponent_get_first_real_component(calendar)
 				       : NULL;
 	if (first) {
-		const char *uid = icalcomponent_get_uid(first);
-		*ret_part = (struct calendar_part){.text = text,
-			.method = value_of(arena, calendar, ICAL_METHOD_PROPERTY),
-			.uid = uid ? arena_cstr(arena, slice_from_cstr(uid)) : NULL,
-			.recurrence_id = value_of(arena, first, ICAL_RECURRENCEID_PROPERTY),
-			.dtstamp = value_of(arena, first, ICAL_DTSTAMP_PROPERTY),
-			.sequence = icalcomponent_get_sequence(first)};
+		write_value(&fields, calendar, ICAL_METHOD_PROPERTY);
+		write_text(&fields, icalcomponent_get_uid(first));
+		write_value(&fields, first, ICAL_RECURRENCEID_PROPERTY);
+		write_value(&fields, first, ICAL_DTSTAMP_PROPERTY);
+		buf_u32(&fields, (uint32_t)icalcomponent_get_sequence(first));
 	}
 	if (calendar)
 		icalcomponent_free(calendar);
-	return first != NULL;
+
+	*ret_fields = buf_as_slice(&fields);
+	return first ? NULL : op_fail(op, ERR_INVALID, "it is no calendar");
 }
 
-size_t calendar_parts_find(struct arena *arena, struct slice message,
-	struct calendar_part ret_parts[static CALENDAR_PARTS_MAX])
+CONFINED_PARSER(calendar_child, "holdfast-ical", calendar_parse);
+
+/* ---- The server ---- */
+
+static const char *read_text(struct arena *arena, struct reader *reader)
 {
-	struct message_view view = message_view_of(arena, message);
+	const bool is_present = reader_u8(reader);
+	const struct slice text = reader_slice(reader);
+	return is_present ? arena_cstr(arena, text) : NULL;
+}
+
+bool calendar_fields_decode(
+	struct arena *arena, struct slice fields, struct calendar_part *ret_part)
+{
+	struct reader reader = reader_of(fields);
+	ret_part->method = read_text(arena, &reader);
+	ret_part->uid = read_text(arena, &reader);
+	ret_part->recurrence_id = read_text(arena, &reader);
+	ret_part->dtstamp = read_text(arena, &reader);
+	ret_part->sequence = (int)reader_u32(&reader);
+	return reader_is_complete(&reader);
+}
+
+/* ERR_INVALID: the part is to be skipped. */
+static struct error *read_part(struct op *op, struct slice text, struct calendar_part *ret_part)
+{
+	struct confined_result result;
+	TRY(confined_run(op, &calendar_child, &text, 1, &result));
+	ret_part->text = text;
+	return !result.is_refusal && calendar_fields_decode(&op->arena, result.bytes, ret_part)
+		       ? NULL
+		       : op_fail(op, ERR_INVALID, "it is no calendar");
+}
+
+struct error *calendar_parts_find(struct op *op, struct slice message,
+	struct calendar_part ret_parts[static CALENDAR_PARTS_MAX], size_t *ret_count)
+{
+	struct message_view view = message_view_of(&op->arena, message);
 	struct view_part *parts;
-	size_t part_count = view_parts(&view, &parts), count = 0, tried = 0;
+	size_t part_count = view_parts(&view, &parts), tried = 0;
+	*ret_count = 0;
 	for (size_t i = 0; i < part_count && tried < CALENDAR_PARTS_MAX; i++) {
 		if (!is_calendar(&view, &parts[i]))
 			continue;
+		tried++;
+
 		struct slice text = view_part_content(&view, &parts[i]);
 		if (slice_starts_with(text, SLICE("\xef\xbb\xbf")))
 			text = slice_from(text, 3);
-		bool is_new = is_within_limits(text) && utf8_is_valid(text);
-		for (size_t k = 0; k < count; k++)
+		bool is_new = text.len <= CALENDAR_BYTES_MAX && utf8_is_valid(text);
+		for (size_t k = 0; k < *ret_count; k++)
 			is_new &= !slice_equal(slice_trim(ret_parts[k].text), slice_trim(text));
-		count += is_new && read_part(arena, text, &ret_parts[count]);
-		tried++;
+		if (!is_new)
+			continue;
+
+		struct error *err = read_part(op, text, &ret_parts[*ret_count]);
+		if (err && err->kind != ERR_INVALID)
+			return err;
+		*ret_count += !err;
 	}
-	return count;
+	return NULL;
 }

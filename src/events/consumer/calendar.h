@@ -1,6 +1,6 @@
 #pragma once
 
-/* Finds the iCalendar parts of a message. Pure. */
+/* Finds the iCalendar parts of a message. Any thread. */
 
 #include "base/op.h"
 
@@ -15,6 +15,13 @@ struct calendar_part {
 	int sequence;
 };
 
-/* Leaves out parts that are too large, are no calendar, or repeat an earlier part. */
-size_t calendar_parts_find(struct arena *arena, struct slice message,
-	struct calendar_part ret_parts[static CALENDAR_PARTS_MAX]);
+/* Leaves out parts that are too large, are no calendar, crash the parser, or repeat an earlier
+ * part. ERR_UNAVAILABLE: the parser's process cannot start. */
+MUST_CHECK struct error *calendar_parts_find(struct op *op, struct slice message,
+	struct calendar_part ret_parts[static CALENDAR_PARTS_MAX], size_t *ret_count);
+
+/* For the fuzz target: what the child does with a part, and what the server does with its output.
+ */
+MUST_CHECK struct error *calendar_parse(struct op *op, struct slice text, struct slice *ret_fields);
+bool calendar_fields_decode(
+	struct arena *arena, struct slice fields, struct calendar_part *ret_part);

@@ -1,8 +1,7 @@
-/* Reads any bytes as a message, and as the body of a calendar part. */
+/* Reads any bytes as a calendar, and as the output of the child that parses one. */
 
 #include <assert.h>
 
-#include "base/buf.h"
 #include "events/consumer/calendar.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
@@ -10,11 +9,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	AUTO_OP(op, "fuzz");
-	struct calendar_part parts[CALENDAR_PARTS_MAX];
-	struct buf message = buf_in(&op.arena);
-	assert(calendar_parts_find(&op.arena, slice_of(bytes, size), parts) <= CALENDAR_PARTS_MAX);
-	buf_append(&message, SLICE("Content-Type: text/calendar\r\n\r\n"));
-	buf_append(&message, slice_of(bytes, size));
-	assert(calendar_parts_find(&op.arena, buf_as_slice(&message), parts) <= 1);
+	struct calendar_part part;
+	struct slice fields;
+	(void)calendar_fields_decode(&op.arena, slice_of(bytes, size), &part);
+	if (!calendar_parse(&op, slice_of(bytes, size), &fields))
+		assert(calendar_fields_decode(&op.arena, fields, &part));
 	return 0;
 }

@@ -174,7 +174,8 @@ static struct error *list_partitions(struct op *op, struct consumers *consumers,
 	}
 	*ret_count = all.len / sizeof(struct slice);
 	*ret_partitions = ARENA_ARRAY(&op->arena, struct slice, *ret_count + 1);
-	COPY_BYTES(*ret_partitions, (*ret_count + 1) * sizeof(**ret_partitions), buf_as_slice(&all));
+	COPY_BYTES(
+		*ret_partitions, (*ret_count + 1) * sizeof(**ret_partitions), buf_as_slice(&all));
 	qsort(*ret_partitions, *ret_count, sizeof(struct slice), compare_keys);
 	return NULL;
 }

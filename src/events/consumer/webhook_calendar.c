@@ -50,7 +50,8 @@ struct error *webhook_add_calendars(struct op *op, struct mail_store *store,
 	/* The message may have been purged since. */
 	if (err || !content.len)
 		return err && err->kind != ERR_NOT_FOUND ? err : NULL;
-	size_t count = calendar_parts_find(&op->arena, content, parts);
+	size_t count;
+	TRY(calendar_parts_find(op, content, parts, &count));
 	struct slice sender = header_find(content, SLICE("Return-Path"), &path)
 				      ? slice_trim(path.value)
 				      : SLICE("<>");

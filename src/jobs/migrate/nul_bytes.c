@@ -63,7 +63,8 @@ bool nul_bytes_restore(char *body, size_t length, struct slice binary)
 		if (original == &ambiguous)
 			is_certain = false;
 		else if (original)
-			COPY_BYTES(body + (line.ptr - body), length - (size_t)(line.ptr - body), slice_of(original, line.len));
+			COPY_BYTES(body + (line.ptr - body), length - (size_t)(line.ptr - body),
+				slice_of(original, line.len));
 	}
 	hash_map_done(&wanted);
 	hash_map_done(&originals);

@@ -37,11 +37,6 @@ struct smime_verdict {
 /* Requires smime.ca_file. It may wait for a child process. */
 struct smime_verdict smime_verify(struct op *op, struct slice message);
 
-#define SMIME_CHILD_OPTION "--verify-smime"
-
-/* main() calls this if its argument is SMIME_CHILD_OPTION. */
-NORETURN void smime_child_main(void);
-
 /* The address in From; empty unless there is one such field with one address. */
 struct slice smime_author(struct arena *arena, struct slice message);
 

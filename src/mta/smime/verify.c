@@ -3,7 +3,7 @@
 #include <openssl/crypto.h>
 
 #include "base/clock.h"
-#include "base/confined.h"
+#include "base/confined/parser.h"
 #include "base/log.h"
 #include "base/sync.h"
 #include "base/text_file.h"
@@ -16,8 +16,6 @@
 #define MESSAGE_MAX MIB(128)
 #define DETACHED_MAX MIB(1)
 #define CA_FILE_MAX MIB(4)
-/* Line ends may double, and the author is part of the message. */
-#define INPUT_MAX (2 * MESSAGE_MAX + CA_FILE_MAX + KIB(1))
 #define CHILDREN_MAX 4
 #define TURN_WAIT_NS (10 * NS_PER_S)
 
@@ -147,10 +145,7 @@ static struct error *check_input(struct op *op, struct slice input, struct slice
 	return NULL;
 }
 
-void smime_child_main(void)
-{
-	confined_main(INPUT_MAX, check_input);
-}
+CONFINED_PARSER(smime_child, "holdfast-smime", check_input);
 
 /* ---- The parent ---- */
 
@@ -208,8 +203,7 @@ static struct error *ask_child(
 	const struct slice pieces[] = {buf_as_slice(&start), message->signature, message->content};
 	if (!take_turn(op))
 		return op_fail(op, ERR_UNAVAILABLE, "too much signed mail has arrived at once");
-	struct error *err =
-		confined_run(op, SMIME_CHILD_OPTION, pieces, ARRAY_SIZE(pieces), &result);
+	struct error *err = confined_run(op, &smime_child, pieces, ARRAY_SIZE(pieces), &result);
 	end_turn();
 	TRY(err);
 	if (result.is_refusal)

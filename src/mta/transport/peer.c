@@ -2,8 +2,6 @@
 
 #include "mta/transport/peer.h"
 
-#include <openssl/err.h>
-#include <openssl/x509v3.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -24,30 +22,8 @@ struct opening {
 	struct smtp_response response; /* the last one */
 	bool skips_tls;
 	bool tls_failed;
+	bool is_own_fault; /* the child for TLS has failed, which says nothing about the peer */
 };
-
-struct error *peer_tls_context_new(struct op *op, SSL_CTX **ret_context)
-{
-	SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-	const char *path = transport_config.ca_file;
-	struct error *err = NULL;
-	if (!context || SSL_CTX_dane_enable(context) <= 0 ||
-		!SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) ||
-		(!path && !SSL_CTX_set_default_verify_paths(context)))
-		err = op_fail(op, ERR_INTERNAL, "OpenSSL cannot create a client context");
-	else if (path && !SSL_CTX_load_verify_file(context, path))
-		err = op_fail(op, ERR_INVALID,
-			"outbound.ca_file: %s must be a readable file of PEM certificates", path);
-	ERR_clear_error();
-	if (err) {
-		SSL_CTX_free(context);
-		return err;
-	}
-	SSL_CTX_dane_set_flags(context, DANE_FLAG_NO_DANE_EE_NAMECHECKS); /* RFC 7672 3.1.1 */
-	SSL_CTX_set_options(context, SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_RENEGOTIATION);
-	*ret_context = context;
-	return NULL;
-}
 
 static bool fail(struct opening *self, const char *status, const char *what, const char *why)
 {
@@ -58,6 +34,7 @@ static bool fail(struct opening *self, const char *status, const char *what, con
 static bool fail_on(struct opening *self, const char *status, const char *what, struct error *err)
 {
 	self->peer->is_broken = true;
+	self->is_own_fault = err->kind == ERR_INTERNAL;
 	return fail(self, status, what, error_chain(&self->op->arena, err));
 }
 
@@ -114,58 +91,24 @@ static bool say_hello(struct opening *self)
 	return fail(self, "5.4.6", "Mail loop", "the MX host has this server's own name");
 }
 
-static bool expect_identity(SSL *ssl, const struct tls_policy *policy)
-{
-	union smtp_socket_address literal;
-	if (ip_parse(slice_from_cstr(policy->names[0]), &literal))
-		return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), policy->names[0]);
-	SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-	if (!SSL_set_tlsext_host_name(ssl, policy->names[0]))
-		return false;
-	if (policy->level != TLS_DANE)
-		return SSL_set1_host(ssl, policy->names[0]);
-	if (SSL_dane_enable(ssl, policy->names[0]) <= 0)
-		return false;
-	for (size_t i = 1; i < policy->name_count; i++)
-		if (!SSL_add1_host(ssl, policy->names[i]))
-			return false;
-	for (size_t i = 0; i < policy->tlsa_count; i++) {
-		const uint8_t *record = (const uint8_t *)policy->tlsa[i].data.ptr;
-		if (SSL_dane_tlsa_add(ssl, record[0], record[1], record[2], record + 3,
-			    policy->tlsa[i].data.len - 3) < 0)
-			return false;
-	}
-	return true;
-}
-
-/* NULL if the certificate is good. */
-static const char *certificate_fault(SSL *ssl, const struct tls_policy *policy)
-{
-	long result = SSL_get_verify_result(ssl);
-	if (!SSL_get0_peer_certificate(ssl))
-		return "the peer sent no certificate";
-	if (result != X509_V_OK)
-		return X509_verify_cert_error_string(result);
-	/* Had OpenSSL refused every record, it would have fallen back to the CAs. */
-	if (policy->level == TLS_DANE && SSL_get0_dane_authority(ssl, NULL, NULL) < 0)
-		return "no TLSA record matches the certificate";
-	return NULL;
-}
-
 static bool shake_hands(struct opening *self)
 {
 	const struct tls_policy *policy = self->request->policy;
-	SSL *ssl = SSL_new(self->request->tls_context);
-	if (!ssl || !expect_identity(ssl, policy)) {
-		SSL_free(ssl);
-		ERR_clear_error();
-		self->peer->is_broken = true;
-		return fail(self, "4.7.5", "TLS cannot start", "OpenSSL refuses the host's name");
-	}
-	struct error *err = smtp_link_start_tls(self->op, self->peer->link, ssl);
+	struct slice *tlsa = ARENA_ARRAY(&self->op->arena, struct slice, policy->tlsa_count);
+	for (size_t i = 0; i < policy->tlsa_count; i++)
+		tlsa[i] = policy->tlsa[i].data;
+	const struct tunnel_peer peer = {.authorities.file = transport_config.ca_file,
+		.names = policy->names,
+		.name_count = policy->name_count,
+		.uses_dane = policy->level == TLS_DANE,
+		.tlsa = tlsa,
+		.tlsa_count = policy->tlsa_count};
+
+	const char *fault;
+	struct error *err = smtp_link_start_tunnel(self->op, self->peer->link, &peer, &fault);
 	if (err)
 		return fail_on(self, "4.7.5", "The TLS handshake failed", err);
-	const char *fault = certificate_fault(ssl, policy);
+
 	self->peer->is_verified = !fault;
 	if (fault && policy->level >= TLS_VERIFIED)
 		return tls_is_missing(self, fault);
@@ -269,7 +212,8 @@ struct smtp_peer *peer_open(struct job *job, struct peer_request *request)
 {
 	struct opening opening = {.op = job->op, .job = job, .request = request};
 	struct smtp_peer *peer = open_once(&opening);
-	if (!peer && opening.tls_failed && request->policy->level == TLS_OPPORTUNISTIC) {
+	if (!peer && opening.tls_failed && !opening.is_own_fault &&
+		request->policy->level == TLS_OPPORTUNISTIC) {
 		peer_count_fallback(job, request->setback.text);
 		opening.skips_tls = true;
 		peer = open_once(&opening);

@@ -25,7 +25,6 @@ struct smtp_peer {
 struct peer_request {
 	const struct tls_policy *policy;
 	union smtp_socket_address address;
-	SSL_CTX *tls_context;
 	struct relay_logins *logins;
 	const char *host_name;
 	int cancel_fd;
@@ -35,8 +34,6 @@ struct peer_request {
 	bool is_ourselves;
 	struct setback setback; /* if there is no session */
 };
-
-MUST_CHECK struct error *peer_tls_context_new(struct op *op, SSL_CTX **ret_context);
 
 /* NULL on failure. */
 struct smtp_peer *peer_open(struct job *job, struct peer_request *request);

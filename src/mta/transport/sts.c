@@ -157,7 +157,8 @@ struct error *sts_find(struct op *op, struct sts_cache *cache, struct resolver *
 		err = sts_fetch(op, resolver, is_cancelled, domain, &text);
 		if (!err && !sts_parse_policy(text, ret_policy))
 			err = op_fail(op, ERR_UNAVAILABLE, "the policy is not valid");
-		remember(cache, domain, id, err ? NULL : ret_policy, 0);
+		if (!err || err->kind != ERR_INTERNAL)
+			remember(cache, domain, id, err ? NULL : ret_policy, 0);
 		if (!err)
 			log_store_failure(op, domain,
 				sts_store_write(op, cache->engine, domain,
@@ -169,6 +170,9 @@ struct error *sts_find(struct op *op, struct sts_cache *cache, struct resolver *
 	} else if (has_record && !ret_policy->text.len) {
 		err = op_fail(op, ERR_UNAVAILABLE, "the last fetch failed");
 	}
+	/* RFC 8461 3.3 goes on without a policy that the domain fails to serve, but not so after a
+	 * failure of our own. */
+	is_unreadable |= err && err->kind == ERR_INTERNAL;
 	ret_policy->is_unreadable = is_unreadable && !ret_policy->text.len;
 	return ret_policy->text.len || (err && err->kind == ERR_INVALID) ? NULL : err;
 }

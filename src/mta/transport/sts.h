@@ -15,7 +15,7 @@ struct sts_policy {
 	enum sts_mode mode;
 	uint64_t max_age_s;
 	struct slice text;  /* borrowed */
-	bool is_unreadable; /* the store has failed, and may have a policy that is in force */
+	bool is_unreadable; /* the store or a child has failed, and a policy may be in force */
 };
 
 struct engine;

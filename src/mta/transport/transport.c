@@ -25,7 +25,6 @@ struct transport {
 	struct resolver *resolver;
 	struct resolver *relay_resolver; /* NULL: no route has a relay */
 	struct relay_logins *logins;
-	SSL_CTX *tls_context;
 	struct sts_cache *sts;
 	struct peer_pool pool;
 	int cancel_fd;
@@ -54,11 +53,9 @@ struct error *transport_check(struct op *op, const char **ret_setting)
 	TRY(routes_load(op, &routes, ret_setting));
 	if (!transport_config.ca_file)
 		return NULL;
-	SSL_CTX *context;
 	*ret_setting = "outbound.ca_file";
-	TRY(peer_tls_context_new(op, &context));
-	SSL_CTX_free(context);
-	return NULL;
+	struct error *err = authorities_check_file(op, transport_config.ca_file);
+	return err ? op_fail(op, err->kind, "outbound.ca_file: %s", err->message) : NULL;
 }
 
 static bool has_relays(const struct routes *routes)
@@ -85,7 +82,7 @@ struct error *transport_open(struct op *op, struct resolver *resolver, struct en
 		self->cancel_fd < 0
 			? op_fail(&self->memory, ERR_UNAVAILABLE, "eventfd: %s", strerror(errno))
 			: routes_load(&self->memory, &self->routes, &setting);
-	err = err ? op_error_copy(op, err) : peer_tls_context_new(op, &self->tls_context);
+	err = err ? op_error_copy(op, err) : NULL;
 	if (!err && has_relays(&self->routes))
 		err = resolver_open_for_hosts(op, &self->relay_resolver);
 	if (err)
@@ -118,7 +115,6 @@ void transport_close(struct transport *transport)
 	sts_cache_free(transport->sts);
 	relay_logins_free(transport->logins);
 	resolver_close(transport->relay_resolver);
-	SSL_CTX_free(transport->tls_context);
 	if (transport->cancel_fd >= 0)
 		close(transport->cancel_fd);
 	op_done(&transport->memory);
@@ -222,7 +218,6 @@ static void try_address(struct walk *walk, const struct tls_policy *policy,
 	struct slice key = select_peer(walk, policy, address);
 	struct peer_request request = {.policy = policy,
 		.address = *address,
-		.tls_context = transport->tls_context,
 		.logins = transport->logins,
 		.host_name = transport->host_name,
 		.cancel_fd = transport->cancel_fd};
@@ -368,8 +363,15 @@ static void find_hosts(struct walk *walk)
 		walk->domain.sts_failure = sts_find(op, transport->sts, transport->resolver,
 			&transport->is_cancelled, job->domain, &walk->domain.sts);
 		if (walk->domain.sts.is_unreadable) {
-			struct setback fault = setback_of(
-				op, "4.3.0", "The domain's stored MTA-STS policy cannot be read");
+			const struct error *cause = walk->domain.sts_failure;
+			struct setback fault = cause && cause->kind == ERR_INTERNAL
+						       ? setback_of(op, "4.3.0",
+								 "The domain's MTA-STS policy "
+								 "cannot be fetched: %s",
+								 error_chain(&op->arena, cause))
+						       : setback_of(op, "4.3.0",
+								 "The domain's stored MTA-STS "
+								 "policy cannot be read");
 			walk->was_greeted = job->is_abandoned = true;
 			note_fault(walk, &fault);
 		}

@@ -25,8 +25,6 @@
 #include "net/renewal.h"
 #include "programs/runtime/all_settings.h"
 #include "programs/runtime/version.h"
-#include "mta/smime/smime.h"
-#include "users/activity/report_child.h"
 #include "programs/runtime/memory_plan.h"
 
 /* Debian 12's headers predate this prctl. */
@@ -314,10 +312,6 @@ static void widen_futex_hash(void)
 int main(int argc, char **argv)
 {
 	uint64_t seed;
-	if (argc == 2 && strcmp(argv[1], REPORT_CHILD_OPTION) == 0)
-		report_child_main();
-	if (argc == 2 && strcmp(argv[1], SMIME_CHILD_OPTION) == 0)
-		smime_child_main();
 	bound_arenas();
 	widen_futex_hash();
 	random_bytes(&seed, sizeof(seed));

@@ -1,6 +1,7 @@
 #include "programs/holdfastd/sending.h"
 
 #include "base/clock.h"
+#include "base/confined/child.h"
 #include "base/health.h"
 #include "base/log.h"
 #include "programs/holdfastd/blank_store.h"
@@ -87,6 +88,7 @@ struct error *sending_open(struct op *op, const struct data_directory *data,
 	struct site_texts *texts;
 	TRY(site_texts_read(op, &texts));
 	site_texts_install(texts);
+	children_check_kernel();
 	TRY(resolver_open(op, &sending->resolver));
 	sending->signer = dkim_signer_new(storage->engine);
 	sending->keeps_local_mail = storage->engine->has_remote_datacenters && !storage->maildrops;

@@ -42,7 +42,8 @@ static struct slice sums_of(struct op *op, struct slice blocks)
 {
 	struct buf sums = buf_in(&op->arena);
 	for (size_t at = 0; at < blocks.len; at += BLOB_BLOCK)
-		buf_u64(&sums, XXH3_64bits(SPAN(blocks, at, 1), MIN_OF(blocks.len - at, BLOB_BLOCK)));
+		buf_u64(&sums,
+			XXH3_64bits(SPAN(blocks, at, 1), MIN_OF(blocks.len - at, BLOB_BLOCK)));
 	return buf_as_slice(&sums);
 }
 

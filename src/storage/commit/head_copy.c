@@ -86,7 +86,8 @@ static struct error *decode_image(struct op *op, struct slice image, struct engi
 	if (reader.failed || !rows.len)
 		return op_fail(op, ERR_CORRUPT, "the copy of the account cannot be decoded");
 	ret_rows->count = rows.len / sizeof(struct engine_row);
-	ret_rows->rows = COPY_BYTES(arena_alloc(&op->arena, rows.len), rows.len, buf_as_slice(&rows));
+	ret_rows->rows =
+		COPY_BYTES(arena_alloc(&op->arena, rows.len), rows.len, buf_as_slice(&rows));
 	return NULL;
 }
 

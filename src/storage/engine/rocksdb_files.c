@@ -58,7 +58,8 @@ struct error *rocksdb_files_list(
 	TRY(err);
 	ret_files->count = list.len / sizeof(struct rocksdb_file);
 	ret_files->items = ARENA_ARRAY(&op->arena, struct rocksdb_file, ret_files->count + 1);
-	COPY_BYTES(ret_files->items, (ret_files->count + 1) * sizeof(*ret_files->items), buf_as_slice(&list));
+	COPY_BYTES(ret_files->items, (ret_files->count + 1) * sizeof(*ret_files->items),
+		buf_as_slice(&list));
 	qsort(ret_files->items, ret_files->count, sizeof(struct rocksdb_file), compare_numbers);
 	return NULL;
 }

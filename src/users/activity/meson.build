@@ -10,5 +10,4 @@ sources += files(
   'reports.c',
 )
 
-unit_tests += {'report_child': files('report_child_test.c')}
 fuzz_targets += {'sender_report': files('report_fuzz.c')}

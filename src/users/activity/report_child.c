@@ -5,7 +5,7 @@
 
 #include <stdatomic.h>
 
-#include "base/confined.h"
+#include "base/confined/parser.h"
 #include "users/activity/recorder.h"
 
 #define CHILDREN_MAX 4
@@ -19,10 +19,7 @@ static struct error *parse(struct op *op, struct slice input, struct slice *ret_
 	return NULL;
 }
 
-void report_child_main(void)
-{
-	confined_main(REPORT_BYTES_MAX, parse);
-}
+CONFINED_PARSER(report_child, "holdfast-report", parse);
 
 struct error *report_parse_in_child(struct op *op, struct slice bytes, struct report *ret_report)
 {
@@ -33,7 +30,7 @@ struct error *report_parse_in_child(struct op *op, struct slice bytes, struct re
 	/* Waiting for a turn would let a flood of reports take every delivery thread. */
 	struct error *err = ++children > CHILDREN_MAX
 				    ? op_fail(op, ERR_LIMIT, "too many reports arrived at once")
-				    : confined_run(op, REPORT_CHILD_OPTION, &bytes, 1, &result);
+				    : confined_run(op, &report_child, &bytes, 1, &result);
 	children--;
 	TRY(err);
 	if (!result.is_refusal)

@@ -1,15 +1,10 @@
 #pragma once
 
 /* Parses a stranger's report in a child process, so that a flaw in an archive, XML or JSON library
- * reaches no mail and no key. The child is this program, started again. Any thread. */
+ * reaches no mail and no key. Any thread. */
 
 #include "users/activity/report.h"
-
-#define REPORT_CHILD_OPTION "--parse-report"
 
 /* As report_parse. ERR_UNAVAILABLE: the child could not be started or confined. */
 MUST_CHECK struct error *report_parse_in_child(
 	struct op *op, struct slice bytes, struct report *ret_report);
-
-/* main() calls this if its argument is REPORT_CHILD_OPTION. */
-NORETURN void report_child_main(void);

@@ -4,6 +4,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unbound.h>
 #include <unistd.h>
@@ -45,7 +46,23 @@ static const char *const options[][2] = {
 	{"outgoing-range:", "256"},
 };
 
-static struct error *add_resolver(struct op *op, struct ub_ctx *context, struct slice entry)
+/* ---- The upstream resolvers ---- */
+
+static bool add_upstream(
+	struct arena *arena, struct dns_setup *setup, struct slice host, uint16_t port)
+{
+	const char *text = arena_cstr(arena, host);
+	union dns_address v4 = {.v4 = {.sin_family = AF_INET, .sin_port = htons(port)}};
+	union dns_address v6 = {.v6 = {.sin6_family = AF_INET6, .sin6_port = htons(port)}};
+	const bool is_v4 = inet_pton(AF_INET, text, &v4.v4.sin_addr) == 1;
+	if (!is_v4 && inet_pton(AF_INET6, text, &v6.v6.sin6_addr) != 1)
+		return false;
+	if (setup->count < DNS_UPSTREAMS_MAX)
+		setup->upstreams[setup->count++] = is_v4 ? v4 : v6;
+	return true;
+}
+
+static struct error *add_resolver(struct op *op, struct dns_setup *setup, struct slice entry)
 {
 	struct slice host = entry;
 	struct slice port_text = SLICE("53");
@@ -59,13 +76,9 @@ static struct error *add_resolver(struct op *op, struct ub_ctx *context, struct 
 		host = slice_range(entry, 0, colon);
 		port_text = slice_from(entry, colon + 1);
 	}
-	const char *address = arena_cstr(&op->arena, host);
-	struct in6_addr bytes;
 	uint32_t port;
-	if ((inet_pton(AF_INET, address, &bytes) != 1 &&
-		    inet_pton(AF_INET6, address, &bytes) != 1) ||
-		!slice_parse_u32(port_text, &port) || !port || port > UINT16_MAX ||
-		ub_ctx_set_fwd(context, arena_printf(&op->arena, "%s@%u", address, port)))
+	if (!slice_parse_u32(port_text, &port) || !port || port > UINT16_MAX ||
+		!add_upstream(&op->arena, setup, host, (uint16_t)port))
 		return op_fail(op, ERR_INVALID,
 			"dns.resolvers: \"" SLICE_FMT
 			"\" must be an IP address, ADDRESS:PORT or [ADDRESS]:PORT",
@@ -73,23 +86,51 @@ static struct error *add_resolver(struct op *op, struct ub_ctx *context, struct 
 	return NULL;
 }
 
-static struct error *add_resolvers(struct op *op, struct ub_ctx *context)
+/* Like the C library, it uses the local host if the file is missing or names no server. */
+static struct error *read_resolv_conf(struct op *op, struct dns_setup *setup)
 {
-	struct slice list = slice_from_cstr(dns_config.resolvers);
-	if (!list.len) {
-		/* Like the C library, use the local host if the file is missing. */
-		int failure = ub_ctx_resolvconf(context, NULL);
-		if (failure == UB_READFILE)
-			return add_resolver(op, context, SLICE("127.0.0.1"));
-		return failure ? op_fail(op, ERR_INVALID,
-					 "/etc/resolv.conf cannot be used (%s); set dns.resolvers",
-					 ub_strerror(failure))
-			       : NULL;
+	FILE *file = fopen(RESOLV_CONF, "re");
+	bool is_valid = true;
+	for (char line[1024]; is_valid && file && fgets(line, sizeof(line), file);) {
+		const char *at = line + strspn(line, " \t");
+		if (strncmp(at, "nameserver", strlen("nameserver")) != 0)
+			continue;
+		at += strlen("nameserver");
+		at += strspn(at, " \t");
+		is_valid = add_upstream(&op->arena, setup,
+			slice_of(at, strspn(at, "0123456789abcdefABCDEF.:")), 53);
 	}
-	struct slice entry;
+	if (file)
+		(void)fclose(file);
+
+	if (!is_valid)
+		return op_fail(op, ERR_INVALID,
+			RESOLV_CONF " cannot be used (syntax error); set dns.resolvers");
+	return setup->count ? NULL : add_resolver(op, setup, SLICE("127.0.0.1"));
+}
+
+static struct error *read_resolvers(struct op *op, struct dns_setup *setup)
+{
+	struct slice list = slice_from_cstr(dns_config.resolvers), entry;
+	if (!list.len)
+		return read_resolv_conf(op, setup);
 	while (slice_split(&list, ',', &entry))
-		TRY(add_resolver(op, context, slice_trim(entry)));
+		TRY(add_resolver(op, setup, slice_trim(entry)));
 	return NULL;
+}
+
+/* ---- The context ---- */
+
+static int forward_to(struct arena *arena, struct ub_ctx *context, const union dns_address *address)
+{
+	const bool is_v4 = address->any.sa_family == AF_INET;
+	char text[INET6_ADDRSTRLEN];
+	inet_ntop(address->any.sa_family,
+		is_v4 ? (const void *)&address->v4.sin_addr : &address->v6.sin6_addr, text,
+		sizeof(text));
+	return ub_ctx_set_fwd(
+		context, arena_printf(arena, "%s@%u", text,
+				 ntohs(is_v4 ? address->v4.sin_port : address->v6.sin6_port)));
 }
 
 bool dns_validates(void)
@@ -108,10 +149,9 @@ static struct error *add_hosts_file(struct op *op, struct ub_ctx *context)
 	return NULL;
 }
 
-static struct error *add_trust_anchor(struct op *op, struct ub_ctx *context)
+static struct error *add_trust_anchor(struct op *op, struct ub_ctx *context, const char *path)
 {
-	const char *path = dns_config.trust_anchor;
-	if (!dns_validates())
+	if (!*path)
 		return NULL;
 	struct stat status;
 	if (access(path, R_OK) || stat(path, &status))
@@ -128,44 +168,47 @@ static struct error *add_trust_anchor(struct op *op, struct ub_ctx *context)
 	return NULL;
 }
 
-static struct error *configure(
-	struct op *op, enum dns_purpose purpose, struct ub_ctx *context, const char **ret_setting)
+struct error *dns_context_configure(
+	struct op *op, const struct dns_setup *setup, struct ub_ctx *context)
 {
 	/* libunbound would write unstructured lines to standard error. */
 	int failure = ub_ctx_debugout(context, NULL);
-	if (!failure)
-		failure = ub_ctx_async(context, true);
 	for (size_t i = 0; !failure && i < ARRAY_SIZE(options); i++)
 		failure = ub_ctx_set_option(context, options[i][0], options[i][1]);
+	for (size_t i = 0; !failure && i < setup->count; i++)
+		failure = forward_to(&op->arena, context, &setup->upstreams[i]);
 	if (failure)
 		return op_fail(op, ERR_INTERNAL, "libunbound: %s", ub_strerror(failure));
-	TRY(add_resolvers(op, context));
-	*ret_setting = "dns.trust_anchor";
-	TRY(purpose == DNS_FOR_MAIL ? add_trust_anchor(op, context) : add_hosts_file(op, context));
+
+	TRY(setup->purpose == DNS_FOR_MAIL ? add_trust_anchor(op, context, setup->trust_anchor)
+					   : add_hosts_file(op, context));
 	for (size_t i = 0; !failure && i < ARRAY_SIZE(private_zones); i++)
 		failure = ub_ctx_zone_remove(context, private_zones[i]);
 	return failure ? op_fail(op, ERR_INTERNAL, "libunbound: %s", ub_strerror(failure)) : NULL;
 }
 
-struct error *dns_context_open(struct op *op, enum dns_purpose purpose, struct ub_ctx **ret_context,
+struct error *dns_setup_read(struct op *op, enum dns_purpose purpose, struct dns_setup *ret_setup,
 	const char **ret_setting)
 {
+	*ret_setup = (struct dns_setup){.purpose = purpose};
 	*ret_setting = "dns.resolvers";
+	TRY(read_resolvers(op, ret_setup));
+	if (dns_validates())
+		(void)snprintf(ret_setup->trust_anchor, sizeof(ret_setup->trust_anchor), "%s",
+			dns_config.trust_anchor);
+
+	/* This context reads only the operator's files, and makes no lookup. */
 	struct ub_ctx *context = ub_ctx_create();
 	if (!context)
 		return op_fail(op, ERR_UNAVAILABLE, "libunbound cannot start: %s", strerror(errno));
-	struct error *err = configure(op, purpose, context, ret_setting);
-	if (err)
-		ub_ctx_delete(context);
-	else
-		*ret_context = context;
+	*ret_setting = "dns.trust_anchor";
+	struct error *err = dns_context_configure(op, ret_setup, context);
+	ub_ctx_delete(context);
 	return err;
 }
 
 struct error *resolver_check(struct op *op, const char **ret_setting)
 {
-	struct ub_ctx *context;
-	TRY(dns_context_open(op, DNS_FOR_MAIL, &context, ret_setting));
-	ub_ctx_delete(context);
-	return NULL;
+	struct dns_setup setup;
+	return dns_setup_read(op, DNS_FOR_MAIL, &setup, ret_setting);
 }

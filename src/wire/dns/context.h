@@ -2,7 +2,13 @@
 
 /* The dns.* settings, and a libunbound context that is configured by them. */
 
+#include <limits.h>
+#include <netinet/in.h>
+
 #include "base/op.h"
+
+#define RESOLV_CONF "/etc/resolv.conf"
+#define DNS_UPSTREAMS_MAX 64
 
 struct dns_config {
 	const char *resolvers;
@@ -21,6 +27,25 @@ enum dns_purpose {
 
 bool dns_validates(void);
 
-/* On failure, *ret_setting names the setting at fault. */
-MUST_CHECK struct error *dns_context_open(struct op *op, enum dns_purpose purpose,
-	struct ub_ctx **ret_context, const char **ret_setting);
+union dns_address {
+	struct sockaddr any;
+	struct sockaddr_in v4;
+	struct sockaddr_in6 v6;
+};
+
+/* All that a context needs. It has no pointers, because it is copied to the child. */
+struct dns_setup {
+	enum dns_purpose purpose;
+	char trust_anchor[PATH_MAX]; /* empty: nothing is validated */
+	union dns_address upstreams[DNS_UPSTREAMS_MAX];
+	size_t count;
+};
+
+/* Reads the settings or resolv.conf, and checks that libunbound accepts the result. On failure,
+ * *ret_setting names the setting at fault. */
+MUST_CHECK struct error *dns_setup_read(struct op *op, enum dns_purpose purpose,
+	struct dns_setup *ret_setup, const char **ret_setting);
+
+/* Afterwards the context needs no file. */
+MUST_CHECK struct error *dns_context_configure(
+	struct op *op, const struct dns_setup *setup, struct ub_ctx *context);

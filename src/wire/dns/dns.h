@@ -36,7 +36,8 @@ struct resolver {
 
 /* `name` is ASCII. A name or a record that does not exist is an answer, not an error.
  * ERR_INVALID: this cannot be a DNS name. ERR_UNAVAILABLE, ERR_TIMEOUT: the lookup failed or its
- * answer is bogus; try again later. */
+ * answer is bogus; try again later. ERR_INTERNAL: likewise, but the fault is this server's, so
+ * it is no reason to do without the record. */
 MUST_CHECK static inline struct error *dns_lookup(struct op *op, struct resolver *resolver,
 	struct slice name, enum dns_type type, struct dns_answer *ret_answer)
 {

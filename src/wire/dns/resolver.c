@@ -1,5 +1,6 @@
-/* The validating resolver. libunbound resolves on a thread of its own; our dispatcher thread takes
- * its results, wakes the callers and probes the upstream resolvers after a failure. */
+/* The validating resolver. libunbound resolves in a confined child. Our dispatcher thread sends it
+ * the lookups, wakes the callers with its replies, and probes the upstream resolvers after a
+ * failure. */
 
 #include "wire/dns/resolver.h"
 
@@ -9,7 +10,6 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/stat.h>
-#include <unbound.h>
 #include <unistd.h>
 
 #include "base/buf.h"
@@ -20,8 +20,10 @@
 #include "base/metric.h"
 #include "base/random.h"
 #include "base/sync.h"
-#include "wire/dns/context.h"
+#include "wire/dns/child.h"
+#include "wire/dns/process.h"
 #include "wire/dns/record.h"
+#include "wire/dns/reply.h"
 #include "wire/dns/system.h"
 
 HEALTH_SIGNAL(resolver_fails, HEALTH_SERVICE, 1,
@@ -36,10 +38,10 @@ METRIC_COUNTER(lookups, "dns_lookups_total", "DNS lookups, including those answe
 METRIC_COUNTER(failures, "dns_lookup_failures_total",
 	"DNS lookups that failed, timed out or had a bogus answer.");
 
-#define RESOLV_CONF "/etc/resolv.conf"
-#define CLASS_IN 1
 #define TYPE_DNSKEY 48
-#define RCODE_NXDOMAIN 3
+/* Keeps a zone that crashes the child from using up the processor. */
+#define RESTART_PAUSE_NS (200 * NS_PER_MS)
+#define PING_TIMEOUT_NS (5 * NS_PER_S)
 #define PROBE_INTERVAL_NS (2 * NS_PER_S)
 #define QUIET_PROBE_INTERVAL_NS (30 * NS_PER_S)
 /* A hit in libunbound's own cache costs four thread switches, so recent answers are kept here. */
@@ -48,158 +50,117 @@ METRIC_COUNTER(failures, "dns_lookup_failures_total",
 #define CACHE_SECONDS_MAX 60
 
 struct query {
-	struct unbound_resolver *owner;
 	struct query *next, **link;
 	struct condition finished;
-	bool is_finished;
-	bool is_abandoned; /* the callback frees it */
-	int failure;
-	struct ub_result *result;
+	uint64_t id;
 	char *name;
-	int type;
+	uint16_t type;
+	bool is_sent, is_finished;
+	struct buf message; /* the reply, once it is finished */
 };
 
 struct cached {
-	struct ub_result *result;
+	struct buf message;
 	uint64_t expires_ns;
 };
 
 struct unbound_resolver {
 	struct resolver resolver;
 	enum dns_purpose purpose;
-	struct mutex context_lock; /* taken before `lock`; the dispatcher reads without it */
-	struct ub_ctx *context;
 	pthread_t dispatcher;
 	int wake_fd;
 
 	struct mutex lock;
-	struct query *queries; /* those whose callback has not run */
+	struct query *queries; /* those that somebody waits for */
+	uint64_t last_id;
 	struct hash_map cache;
 	bool is_cancelled;
 	bool needs_probe;
-	uint64_t woken_ns; /* to look at resolv.conf */
-	bool has_failed;   /* a caller's lookup, at any time */
+	uint64_t unanswered_ns; /* when a ping was sent that got no answer */
+	uint64_t woken_ns;      /* to look at resolv.conf */
+	bool has_failed;        /* a caller's lookup, at any time */
 
 	/* The dispatcher's. */
+	struct dns_process process;
+	uint64_t started_ns, restart_ns;
 	struct query *probe;
 	uint64_t probe_deadline_ns, probed_ns;
 	uint64_t file_stamp, refused_stamp; /* of resolv.conf */
 };
 
-static void query_free(struct query *query)
+static void wake_dispatcher(struct unbound_resolver *self)
 {
-	ub_resolve_free(query->result);
+	/* It fails only if the counter is full, and then the dispatcher wakes anyway. */
+	(void)eventfd_write(self->wake_fd, 1);
+}
+
+/* ---- Queries. All of these are called under the lock. ---- */
+
+static struct query *query_start(struct unbound_resolver *self, struct slice name, uint16_t type)
+{
+	struct query *query = HEAP_NEW(struct query);
+	*query = (struct query){.next = self->queries,
+		.link = &self->queries,
+		.id = ++self->last_id,
+		.name = heap_cstr(name),
+		.type = type,
+		.message = buf_heap()};
+	condition_init(&query->finished);
+	if (query->next)
+		query->next->link = &query->next;
+	self->queries = query;
+	wake_dispatcher(self);
+	return query;
+}
+
+static void query_finish(struct query *query, struct slice message)
+{
+	buf_append(&query->message, message);
+	query->is_finished = true;
+	condition_signal(&query->finished);
+}
+
+static void query_release(struct query *query)
+{
+	*query->link = query->next;
+	if (query->next)
+		query->next->link = query->link;
+	buf_done(&query->message);
 	condition_done(&query->finished);
 	free(query->name);
 	free(query);
 }
 
-/* Under the lock. */
-static void query_finish(struct query *query, int failure, struct ub_result *result)
+/* Of a message that the dispatcher has checked. */
+static struct dns_reply reply_of(const struct buf *message)
 {
-	*query->link = query->next;
-	if (query->next)
-		query->next->link = query->link;
-	query->failure = failure;
-	query->result = result;
-	query->is_finished = true;
+	struct dns_reply reply;
+	if (!dns_reply_decode(buf_as_slice(message), &reply))
+		abort();
+	return reply;
 }
 
-/* Under the lock. */
-static void query_end(struct query *query, int failure, struct ub_result *result)
-{
-	query_finish(query, failure, result);
-	if (query->is_abandoned)
-		query_free(query);
-	else
-		condition_signal(&query->finished);
-}
-
-static void on_result(void *argument, int failure, struct ub_result *result)
-{
-	struct query *query = argument;
-	AUTO_LOCK(&query->owner->lock);
-	query_end(query, failure, result);
-}
-
-static struct query *query_start(struct unbound_resolver *self, const char *name, int type)
-{
-	struct query *query = HEAP_NEW(struct query);
-	*query = (struct query){.owner = self,
-		.link = &self->queries,
-		.name = heap_cstr(slice_from_cstr(name)),
-		.type = type};
-	condition_init(&query->finished);
-	mutex_lock(&self->context_lock);
-	mutex_lock(&self->lock);
-	query->next = self->queries;
-	if (query->next)
-		query->next->link = &query->next;
-	self->queries = query;
-	mutex_unlock(&self->lock);
-	int failure = ub_resolve_async(self->context, name, type, CLASS_IN, query, on_result, NULL);
-	if (failure) {
-		AUTO_LOCK(&self->lock);
-		query_finish(query, failure, NULL);
-	}
-	mutex_unlock(&self->context_lock);
-	return query;
-}
-
-/* Under the lock. */
-static void query_release(struct query *query)
-{
-	if (query->is_finished)
-		query_free(query);
-	else
-		query->is_abandoned = true;
-}
-
-/* Under the lock. */
 static struct error *query_error(struct op *op, const struct query *query)
 {
-	const struct ub_result *result = query->result;
 	if (!query->is_finished)
 		return op_fail(op, ERR_TIMEOUT, "the resolver did not answer in time");
-	if (query->failure || !result)
-		return op_fail(op, ERR_UNAVAILABLE, "%s", ub_strerror(query->failure));
-	if (result->bogus)
-		return op_fail(op, ERR_UNAVAILABLE, "the answer is bogus (%s)",
-			result->why_bogus ? result->why_bogus : "DNSSEC validation failed");
-	if (result->rcode && result->rcode != RCODE_NXDOMAIN)
-		return op_fail(op, ERR_UNAVAILABLE, "server failure (rcode %d)", result->rcode);
-	return NULL;
+	const struct dns_reply reply = reply_of(&query->message);
+	return dns_reply_error(op, &reply);
 }
 
-static struct error *decode(struct op *op, const struct ub_result *result, struct slice name,
+/* ---- Lookups ---- */
+
+static struct error *decode(struct op *op, const struct buf *message, struct slice name,
 	enum dns_type type, struct dns_answer *ret_answer)
 {
-	size_t count = 0;
-	while (result->havedata && result->data[count])
-		count++;
-	if (result->canonname)
-		name = slice_from_cstr(result->canonname);
-	if (slice_ends_with(name, SLICE(".")))
-		name.len--;
-	*ret_answer = (struct dns_answer){
-		.records = ARENA_ARRAY(&op->arena, struct dns_record, count),
-		.count = count,
-		.name_exists = !result->nxdomain,
-		.is_secure = result->secure,
-		.canonical_name = arena_dup(&op->arena, name),
-	};
-	for (size_t i = 0; i < count; i++)
-		if (!dns_record_parse(&op->arena, type,
-			    slice_of(result->data[i], (size_t)result->len[i]),
-			    &ret_answer->records[i]))
-			return op_fail(op, ERR_UNAVAILABLE, "the answer has a malformed record");
-	return NULL;
+	const struct dns_reply reply = reply_of(message);
+	return dns_reply_answer(op, &reply, name, type, ret_answer);
 }
 
 static void cached_free(struct cached *cached)
 {
 	if (cached)
-		ub_resolve_free(cached->result);
+		buf_done(&cached->message);
 	free(cached);
 }
 
@@ -214,26 +175,20 @@ static void cache_clear(struct hash_map *cache)
 	hash_map_init(cache);
 }
 
-/* Under the lock. May take the query's result. */
+/* Under the lock. May take the query's message. */
 static void cache_keep(struct hash_map *cache, struct slice key, struct query *query)
 {
-	if (!query->result || query->result->ttl <= 0 ||
-		query->result->answer_len > CACHE_ANSWER_MAX)
+	const uint32_t ttl = reply_of(&query->message).ttl;
+	if (!ttl || query->message.len > CACHE_ANSWER_MAX)
 		return;
 	if (cache->count >= CACHE_ENTRIES_MAX)
 		cache_clear(cache);
 	struct cached *cached = HEAP_NEW(struct cached);
-	cached->result = query->result;
-	cached->expires_ns = clock_monotonic_ns() +
-			     (uint64_t)MIN_OF(query->result->ttl, CACHE_SECONDS_MAX) * NS_PER_S;
-	query->result = NULL;
+	cached->message = query->message;
+	cached->expires_ns =
+		clock_monotonic_ns() + (uint64_t)MIN_OF(ttl, CACHE_SECONDS_MAX) * NS_PER_S;
+	query->message = buf_heap();
 	cached_free(hash_map_put(cache, key, cached));
-}
-
-static void wake_dispatcher(struct unbound_resolver *self)
-{
-	/* It fails only if the counter is full, and then the dispatcher wakes anyway. */
-	(void)eventfd_write(self->wake_fd, 1);
 }
 
 static bool follows_system(const struct unbound_resolver *self)
@@ -247,13 +202,28 @@ static struct error *cancelled(struct op *op)
 }
 
 /* Under the lock. */
-static struct error *query_await(struct op *op, struct query *query, uint64_t deadline_ns)
+static struct error *query_await(
+	struct op *op, struct unbound_resolver *self, struct query *query, uint64_t deadline_ns)
 {
-	struct unbound_resolver *self = query->owner;
 	while (!query->is_finished && !self->is_cancelled &&
 		condition_wait_until(&query->finished, &self->lock, deadline_ns))
 		continue;
 	return self->is_cancelled ? cancelled(op) : query_error(op, query);
+}
+
+/* Under the lock. Tells a child that hangs from a resolver that is silent. */
+static struct error *explain_timeout(
+	struct op *op, struct unbound_resolver *self, struct error *err)
+{
+	const uint64_t now = clock_monotonic_ns();
+	struct query *ping = query_start(self, SLICE(""), DNS_PING);
+	struct error *failure = query_await(op, self, ping, now + PING_TIMEOUT_NS);
+	query_release(ping);
+	if (!failure || failure->kind != ERR_TIMEOUT)
+		return failure ? failure : err;
+
+	self->unanswered_ns = MAX_OF(self->unanswered_ns, now);
+	return op_fail(op, ERR_INTERNAL, "the process %s does not respond", dns_child.name);
 }
 
 static struct error *resolve(struct unbound_resolver *self, struct op *op, struct slice name,
@@ -268,7 +238,7 @@ static struct error *resolve(struct unbound_resolver *self, struct op *op, struc
 			return cancelled(op);
 		const struct cached *cached = hash_map_find(&self->cache, key);
 		if (cached && cached->expires_ns > now)
-			return decode(op, cached->result, name, type, ret_answer);
+			return decode(op, &cached->message, name, type, ret_answer);
 		if (follows_system(self) && now > self->woken_ns + NS_PER_S) {
 			self->woken_ns = now;
 			wake_dispatcher(self);
@@ -278,15 +248,17 @@ static struct error *resolve(struct unbound_resolver *self, struct op *op, struc
 	if (self->purpose == DNS_FOR_HOSTS && !dns_config.resolvers)
 		return system_lookup(op, name, type, ret_answer);
 	uint64_t deadline = now + MIN_OF(dns_config.timeout_ms * NS_PER_MS, op_time_left_ns(op));
-	struct query *query = query_start(self, arena_cstr(&op->arena, name), (int)type);
 
 	AUTO_LOCK(&self->lock);
-	struct error *err = query_await(op, query, deadline);
+	struct query *query = query_start(self, name, (uint16_t)type);
+	struct error *err = query_await(op, self, query, deadline);
+	if (err && err->kind == ERR_TIMEOUT)
+		err = explain_timeout(op, self, err);
 	if (err) {
 		self->needs_probe = self->has_failed = self->purpose == DNS_FOR_MAIL;
 		wake_dispatcher(self);
 	} else {
-		err = decode(op, query->result, name, type, ret_answer);
+		err = decode(op, &query->message, name, type, ret_answer);
 		cache_keep(&self->cache, key, query);
 	}
 	query_release(query);
@@ -320,6 +292,8 @@ static struct error *lookup(struct resolver *resolver, struct op *op, struct sli
 		SLICE_ARG(name));
 }
 
+/* ---- The dispatcher ---- */
+
 /* A failed lookup may be one domain's fault. A random name below the root is in no cache and
  * depends on no domain, so it fails only if the resolver or the trust anchor is broken. The probe
  * repeats until it succeeds. A silent resolver is reported only once a caller has needed it.
@@ -327,11 +301,12 @@ static struct error *lookup(struct resolver *resolver, struct op *op, struct sli
 static int advance_probe(struct unbound_resolver *self)
 {
 	uint64_t now = clock_monotonic_ns();
-	mutex_lock(&self->lock);
+	AUTO_LOCK(&self->lock);
 	if (self->probe && (self->probe->is_finished || now >= self->probe_deadline_ns)) {
 		AUTO_OP(op, "dns probe");
 		struct error *err = query_error(&op, self->probe);
-		bool is_bogus = self->probe->result && self->probe->result->bogus;
+		bool is_bogus = self->probe->is_finished &&
+				reply_of(&self->probe->message).outcome == DNS_IS_BOGUS;
 		health_record(&validation_fails, &op, is_bogus ? err : NULL);
 		health_record(&resolver_fails, &op, self->has_failed && !is_bogus ? err : NULL);
 		query_release(self->probe);
@@ -343,15 +318,12 @@ static int advance_probe(struct unbound_resolver *self)
 	uint64_t interval_ns = self->has_failed ? PROBE_INTERVAL_NS : QUIET_PROBE_INTERVAL_NS;
 	uint64_t next_ns = self->probed_ns ? self->probed_ns + interval_ns : now;
 	bool starts = is_needed && !self->probe && now >= next_ns;
-	if (starts)
-		self->needs_probe = false;
-	mutex_unlock(&self->lock);
-
 	if (starts) {
+		self->needs_probe = false;
 		char name[40];
 		(void)snprintf(
 			name, sizeof(name), "probe-%016llx.", (unsigned long long)random_u64());
-		self->probe = query_start(self, name, DNS_A);
+		self->probe = query_start(self, slice_from_cstr(name), DNS_A);
 		self->probe_deadline_ns = now + dns_config.timeout_ms * NS_PER_MS;
 	}
 	if (!self->probe && !is_needed)
@@ -368,37 +340,30 @@ static uint64_t stamp_of_resolv_conf(void)
 	       file.st_ino + (uint64_t)file.st_size;
 }
 
-/* The lookups that are under way start again in the new context. */
-static void replace_context(struct unbound_resolver *self, struct ub_ctx *context)
+/* The lookups that are under way start again in a new child. */
+static void replace_setup(struct unbound_resolver *self, const struct dns_setup *setup)
 {
-	mutex_lock(&self->context_lock);
-	ub_ctx_delete(self->context);
-	self->context = context;
-	mutex_lock(&self->lock);
+	dns_process_stop(&self->process);
+	self->process.setup = *setup;
+
+	AUTO_LOCK(&self->lock);
 	cache_clear(&self->cache);
-	for (struct query *query = self->queries, *next; query; query = next) {
-		next = query->next;
-		const int failure = ub_resolve_async(
-			context, query->name, query->type, CLASS_IN, query, on_result, NULL);
-		if (failure)
-			query_end(query, failure, NULL);
-	}
-	mutex_unlock(&self->lock);
-	mutex_unlock(&self->context_lock);
+	for (struct query *query = self->queries; query; query = query->next)
+		query->is_sent = false;
 }
 
-/* libunbound reads the file only once, and DHCP or an administrator may rewrite it at any time. */
+/* DHCP or an administrator may rewrite the file at any time. */
 static void follow_resolv_conf(struct unbound_resolver *self)
 {
 	const uint64_t stamp = stamp_of_resolv_conf();
 	if (stamp == self->file_stamp)
 		return;
 	AUTO_OP(op, "dns");
-	struct ub_ctx *context;
+	struct dns_setup setup;
 	const char *setting;
-	struct error *err = dns_context_open(&op, self->purpose, &context, &setting);
+	struct error *err = dns_setup_read(&op, self->purpose, &setup, &setting);
 	if (!err) {
-		replace_context(self, context);
+		replace_setup(self, &setup);
 		self->file_stamp = stamp;
 		log_info(&op, "resolvers-changed");
 	} else if (stamp != self->refused_stamp) {
@@ -413,48 +378,131 @@ static bool is_cancelled(struct unbound_resolver *self)
 	return self->is_cancelled;
 }
 
+/* After the child's failure, its lookups fail for now, and never as "no such record". */
+static void fail_queries(
+	struct op *op, struct unbound_resolver *self, const struct error *err, bool fails_unsent)
+{
+	const struct dns_reply reply = {
+		.outcome = DNS_CHILD_HAS_FAILED, .detail = slice_from_cstr(err->message)};
+	const struct slice message = dns_reply_encode(&op->arena, &reply);
+	self->restart_ns = clock_monotonic_ns() + RESTART_PAUSE_NS;
+
+	AUTO_LOCK(&self->lock);
+	for (struct query *query = self->queries; query; query = query->next)
+		if (!query->is_finished && (query->is_sent || fails_unsent))
+			query_finish(query, message);
+}
+
+static void stop_hanging_child(struct op *op, struct unbound_resolver *self)
+{
+	mutex_lock(&self->lock);
+	const bool hangs = self->unanswered_ns > self->started_ns;
+	mutex_unlock(&self->lock);
+	if (!hangs || !dns_process_is_running(&self->process))
+		return;
+
+	fail_queries(op, self, child_blame(op, &self->process.child, "does not respond"), false);
+	dns_process_stop(&self->process);
+}
+
+static bool has_unsent(struct unbound_resolver *self)
+{
+	AUTO_LOCK(&self->lock);
+	const struct query *query = self->queries;
+	while (query && (query->is_sent || query->is_finished))
+		query = query->next;
+	return query != NULL;
+}
+
+/* Starts the child if it is needed. Returns the milliseconds until it has more to do, or -1. */
+static int send_queries(struct op *op, struct unbound_resolver *self)
+{
+	struct dns_process *process = &self->process;
+	if (!dns_process_is_running(process) && has_unsent(self)) {
+		const uint64_t now = clock_monotonic_ns();
+		if (now < self->restart_ns)
+			return (int)((self->restart_ns - now) / NS_PER_MS) + 1;
+		struct error *err = dns_process_start(op, process);
+		if (err) {
+			fail_queries(op, self, err, true);
+			return 0;
+		}
+		self->started_ns = clock_monotonic_ns();
+	}
+
+	AUTO_LOCK(&self->lock);
+	for (struct query *query = self->queries;
+		query && dns_process_is_running(process) && !process->is_full; query = query->next)
+		if (!query->is_sent && !query->is_finished)
+			query->is_sent = dns_process_ask(
+				op, process, query->id, slice_from_cstr(query->name), query->type);
+	return -1;
+}
+
+/* Nobody waits for a reply that comes too late. */
+static void take_reply(struct unbound_resolver *self, struct slice message)
+{
+	struct reader reader = reader_of(message);
+	const uint64_t id = reader_u64(&reader);
+	AUTO_LOCK(&self->lock);
+	for (struct query *query = self->queries; query; query = query->next)
+		if (query->id == id && query->is_sent && !query->is_finished)
+			query_finish(query, message);
+}
+
+static int sooner(int one_ms, int other_ms)
+{
+	return one_ms < 0 || other_ms < 0 ? MAX_OF(one_ms, other_ms) : MIN_OF(one_ms, other_ms);
+}
+
 static void *dispatch(void *argument)
 {
 	struct unbound_resolver *self = argument;
 	while (!is_cancelled(self)) {
+		AUTO_OP(op, "dns");
 		if (follows_system(self))
 			follow_resolv_conf(self);
-		struct pollfd fds[] = {{.fd = ub_fd(self->context), .events = POLLIN},
-			{.fd = self->wake_fd, .events = POLLIN}};
-		if (poll(fds, ARRAY_SIZE(fds), advance_probe(self)) <= 0)
+		stop_hanging_child(&op, self);
+		int timeout_ms = advance_probe(self);
+		timeout_ms = sooner(timeout_ms, send_queries(&op, self));
+
+		struct pollfd fds[1 + DNS_PROCESS_FDS] = {{.fd = self->wake_fd, .events = POLLIN}};
+		dns_process_poll(&self->process, fds + 1);
+		if (poll(fds, ARRAY_SIZE(fds), timeout_ms) < 0)
 			continue;
 		eventfd_t count;
-		if (fds[1].revents)
+		if (fds[0].revents)
 			(void)eventfd_read(self->wake_fd, &count);
-		int failure = fds[0].revents ? ub_process(self->context) : 0;
-		if (failure) {
-			health_raise(&resolver_fails, ub_strerror(failure));
-			clock_sleep_ns(100 * NS_PER_MS);
-		}
+
+		struct slice message;
+		struct error *err = dns_process_serve(&op, &self->process, fds + 1, &message);
+		if (err)
+			fail_queries(&op, self, err, false);
+		else if (message.len)
+			take_reply(self, message);
 	}
 	return NULL;
 }
 
+/* ---- Opening and closing ---- */
+
 static struct error *open_for(
 	struct op *op, enum dns_purpose purpose, struct resolver **ret_resolver)
 {
-	struct ub_ctx *context;
+	struct dns_setup setup;
 	const char *setting;
 	const uint64_t stamp = stamp_of_resolv_conf();
-	TRY(dns_context_open(op, purpose, &context, &setting));
+	TRY(dns_setup_read(op, purpose, &setup, &setting));
 	int wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	if (wake_fd < 0) {
-		struct error *err = op_fail(op, ERR_UNAVAILABLE, "eventfd: %s", strerror(errno));
-		ub_ctx_delete(context);
-		return err;
-	}
+	if (wake_fd < 0)
+		return op_fail(op, ERR_UNAVAILABLE, "eventfd: %s", strerror(errno));
+
 	struct unbound_resolver *self = HEAP_NEW(struct unbound_resolver);
 	*self = (struct unbound_resolver){.resolver.lookup = lookup,
 		.purpose = purpose,
-		.context = context,
+		.process.setup = setup,
 		.file_stamp = stamp,
 		.wake_fd = wake_fd};
-	mutex_init(&self->context_lock);
 	mutex_init(&self->lock);
 	hash_map_init(&self->cache);
 	thread_start(&self->dispatcher, "dns", dispatch, self);
@@ -480,28 +528,16 @@ void resolver_probe(struct resolver *resolver)
 	wake_dispatcher(self);
 }
 
-/* The answer section has the signatures in addition to the records that were asked for. */
-static bool has_signatures(const struct ub_result *result)
-{
-	struct reader header =
-		reader_of(slice_of(result->answer_packet, (size_t)result->answer_len));
-	size_t count = 0;
-	while (result->havedata && result->data[count])
-		count++;
-	(void)reader_bytes(&header, 6); /* the id, the flags and QDCOUNT */
-	return reader_u16(&header) > count;
-}
-
 struct error *resolver_strips_dnssec(struct op *op, bool *ret_strips)
 {
 	struct resolver *resolver;
 	TRY(resolver_open_for_hosts(op, &resolver));
 	struct unbound_resolver *self = (struct unbound_resolver *)resolver;
-	struct query *query = query_start(self, ".", TYPE_DNSKEY);
 	mutex_lock(&self->lock);
-	struct error *err =
-		query_await(op, query, clock_monotonic_ns() + dns_config.timeout_ms * NS_PER_MS);
-	*ret_strips = !err && !has_signatures(query->result);
+	struct query *query = query_start(self, SLICE("."), TYPE_DNSKEY);
+	struct error *err = query_await(
+		op, self, query, clock_monotonic_ns() + dns_config.timeout_ms * NS_PER_MS);
+	*ret_strips = !err && !reply_of(&query->message).has_signatures;
 	query_release(query);
 	mutex_unlock(&self->lock);
 	resolver_close(resolver);
@@ -525,19 +561,14 @@ void resolver_close(struct resolver *resolver)
 		return;
 	resolver_cancel(resolver);
 	thread_join(self->dispatcher);
-	ub_ctx_delete(self->context);
+	dns_process_stop(&self->process);
 	if (self->probe)
 		query_release(self->probe);
-	for (struct query *query = self->queries, *next; query; query = next) {
-		next = query->next;
-		query_free(query);
-	}
 	cache_clear(&self->cache);
 	hash_map_done(&self->cache);
 	health_clear(&resolver_fails);
 	health_clear(&validation_fails);
 	close(self->wake_fd);
 	mutex_done(&self->lock);
-	mutex_done(&self->context_lock);
 	free(self);
 }

@@ -36,6 +36,11 @@ CURL *curl_handle_new(void)
 	return easy;
 }
 
+bool curl_ca_replaces_system(void)
+{
+	return ca_replaces_system;
+}
+
 /* A CA file replaces only the default file. The default directory has the same authorities. */
 void curl_handle_distrust_system(CURL *easy)
 {

@@ -21,3 +21,6 @@ void curl_handle_prepare(CURL *easy, const char *protocols, const char *ca_file)
 
 /* Trusts only the given authorities, whatever tls.ca_replaces_system says. */
 void curl_handle_distrust_system(CURL *easy);
+
+/* The value of tls.ca_replaces_system. */
+bool curl_ca_replaces_system(void);

@@ -101,7 +101,6 @@ struct transfer {
 	struct http_request *request;
 	struct buf answer;
 	bool is_cut;                  /* the response was truncated */
-	bool has_allowed, has_barred; /* may_connect accepted, or refused, an address */
 	char detail[CURL_ERROR_SIZE]; /* libcurl's error message */
 };
 
@@ -140,17 +139,6 @@ static int is_to_stop(
 {
 	const struct http_request *request = context;
 	return atomic_load(request->is_cancelled);
-}
-
-static curl_socket_t open_socket(void *context, curlsocktype purpose, struct curl_sockaddr *address)
-{
-	struct transfer *transfer = context;
-	if (!transfer->request->may_connect(&address->addr, address->addrlen)) {
-		transfer->has_barred = true;
-		return CURL_SOCKET_BAD;
-	}
-	transfer->has_allowed = true;
-	return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
 }
 
 static void set_limits(const struct op *op, const struct http_client *client,
@@ -196,10 +184,6 @@ static void set_options(
 		curl_easy_setopt(easy, CURLOPT_XFERINFODATA, transfer->request);
 		curl_easy_setopt(easy, CURLOPT_NOPROGRESS, 0L);
 	}
-	if (transfer->request->may_connect) {
-		curl_easy_setopt(easy, CURLOPT_OPENSOCKETFUNCTION, open_socket);
-		curl_easy_setopt(easy, CURLOPT_OPENSOCKETDATA, transfer);
-	}
 	set_method(transfer->request, easy);
 }
 
@@ -229,7 +213,6 @@ static void note_result(struct op *op, struct transfer *transfer, CURLcode resul
 	long status = 0;
 	curl_easy_getinfo(transfer->easy, CURLINFO_RESPONSE_CODE, &status);
 	request->is_late = result == CURLE_OPERATION_TIMEDOUT;
-	request->is_barred = transfer->has_barred && !transfer->has_allowed;
 	request->is_unreached = is_unreached(transfer->easy, result);
 	if (result != CURLE_OK && !transfer->is_cut) {
 		request->problem =

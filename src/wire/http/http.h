@@ -10,7 +10,6 @@
 #include "base/op.h"
 
 struct http_client;
-struct sockaddr;
 
 struct http_config {
 	const char *ca_file; /* NULL: the system's certificates */
@@ -36,8 +35,6 @@ struct http_request {
 	/* Use a new connection, because libcurl resends a request if a reused connection fails. */
 	bool is_once;
 	const atomic_bool *is_cancelled; /* polled about once a second; may be NULL */
-	/* Called for each resolved address before connecting to it. NULL allows all addresses. */
-	bool (*may_connect)(const struct sockaddr *address, size_t len);
 
 	/* The response. */
 	int status; /* 0: no complete response */
@@ -45,7 +42,6 @@ struct http_request {
 	uint64_t retry_after_s; /* Retry-After (RFC 9110 10.2.3); 0: absent */
 	bool is_too_large;
 	bool is_unreached;   /* the request never reached a server */
-	bool is_barred;      /* may_connect refused every address */
 	bool is_late;        /* timed out */
 	const char *problem; /* why there was no response */
 };

@@ -346,7 +346,8 @@ static void drop_used(struct imap_client *client)
 {
 	size_t left = client->input.len - client->used;
 	if (left)
-		COPY_BYTES(client->input.ptr, client->input.len, slice_of(SPAN(client->input, client->used, left), left));
+		COPY_BYTES(client->input.ptr, client->input.len,
+			slice_of(SPAN(client->input, client->used, left), left));
 	client->input.len = left;
 	client->used = 0;
 	if (!left && client->input.capacity > MIB(1)) {

@@ -17,7 +17,8 @@
 
 struct smtp_link {
 	int fd, cancel_fd;
-	SSL *ssl;
+	SSL *ssl;             /* for TLS in this process */
+	struct tunnel tunnel; /* for TLS in a child; `fd` then carries the plain bytes */
 	uint64_t timeout_ns;
 	size_t input_start, input_end, output_length;
 	char input[SMTP_RESPONSE_MAX];
@@ -35,8 +36,8 @@ static struct wait wait_of(const struct op *op, uint64_t timeout_ns)
 	return (struct wait){.deadline_ns = clock_monotonic_ns() + MIN_OF(timeout_ns, left_ns)};
 }
 
-static struct error *wait_for(
-	struct op *op, const struct smtp_link *link, short events, struct wait *wait)
+static struct error *wait_on(
+	struct op *op, const struct smtp_link *link, int fd, short events, struct wait *wait)
 {
 	for (;;) {
 		uint64_t now = clock_monotonic_ns();
@@ -44,7 +45,7 @@ static struct error *wait_for(
 			return wait->is_cancelled
 				       ? op_fail(op, ERR_CANCELLED, "the server is shutting down")
 				       : op_fail(op, ERR_TIMEOUT, "timed out");
-		struct pollfd fds[] = {{.fd = link->fd, .events = events},
+		struct pollfd fds[] = {{.fd = fd, .events = events},
 			{.fd = wait->is_cancelled ? -1 : link->cancel_fd, .events = POLLIN}};
 		uint64_t ms = (wait->deadline_ns - now) / NS_PER_MS + 1;
 		if (poll(fds, ARRAY_SIZE(fds), (int)MIN_OF(ms, INT_MAX)) < 0 && errno != EINTR)
@@ -57,6 +58,18 @@ static struct error *wait_for(
 			return NULL;
 		}
 	}
+}
+
+/* The socket to a tunnel does not tell whether the peer or the child is at fault. */
+static struct error *explain(struct op *op, struct smtp_link *link, struct error *err)
+{
+	return link->tunnel.child.kind ? tunnel_explain(op, &link->tunnel, err) : err;
+}
+
+static struct error *wait_for(
+	struct op *op, struct smtp_link *link, short events, struct wait *wait)
+{
+	return explain(op, link, wait_on(op, link, link->fd, events, wait));
 }
 
 static struct error *lost(struct op *op, int number)
@@ -73,7 +86,7 @@ static struct error *await(
 	if (!link->ssl) {
 		if (result < 0 && (number == EAGAIN || number == EINTR))
 			return wait_for(op, link, events, wait);
-		return lost(op, result < 0 ? number : 0);
+		return explain(op, link, lost(op, result < 0 ? number : 0));
 	}
 	int reason = SSL_get_error(link->ssl, (int)result);
 	if (reason == SSL_ERROR_WANT_READ || reason == SSL_ERROR_WANT_WRITE)
@@ -128,14 +141,31 @@ struct error *smtp_link_open(
 	return err;
 }
 
+/* Plain text that was injected after STARTTLS must not pass for a protected reply. */
+static struct error *end_plain_text(struct op *op, struct smtp_link *link)
+{
+	const bool has_input = smtp_link_has_input(link);
+	link->input_start = link->input_end;
+	return has_input ? op_fail(op, ERR_UNAVAILABLE, "the peer sent data before the handshake")
+			 : NULL;
+}
+
+struct error *smtp_link_start_tunnel(struct op *op, struct smtp_link *link,
+	const struct tunnel_peer *peer, const char **ret_fault)
+{
+	TRY(end_plain_text(op, link));
+	TRY(tunnel_open(op, peer, &link->fd, &link->tunnel));
+
+	struct wait wait = wait_of(op, link->timeout_ns);
+	TRY(explain(op, link, wait_on(op, link, link->tunnel.child.channel, POLLIN, &wait)));
+	return tunnel_verdict(op, &link->tunnel, ret_fault);
+}
+
 struct error *smtp_link_start_tls(struct op *op, struct smtp_link *link, SSL *ssl)
 {
-	/* Plain text that was injected after STARTTLS must not pass for a protected reply. */
-	bool has_input = smtp_link_has_input(link);
+	struct error *err = end_plain_text(op, link);
 	link->ssl = ssl;
-	link->input_start = link->input_end;
-	if (has_input)
-		return op_fail(op, ERR_UNAVAILABLE, "the peer sent data before the handshake");
+	TRY(err);
 	if (!SSL_set_fd(ssl, link->fd))
 		return op_fail(op, ERR_INTERNAL, "OpenSSL is out of memory");
 	struct wait wait = wait_of(op, link->timeout_ns);
@@ -282,5 +312,6 @@ void smtp_link_close(struct smtp_link *link, bool sends_quit)
 	ERR_clear_error();
 	if (link->fd >= 0)
 		close(link->fd);
+	child_stop(&link->tunnel.child);
 	free(link);
 }

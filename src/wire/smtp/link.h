@@ -9,6 +9,7 @@
 
 #include "base/op.h"
 #include "wire/smtp/response.h"
+#include "wire/tls/tunnel.h"
 
 union smtp_socket_address {
 	struct sockaddr any; /* AF_UNSPEC: none */
@@ -28,7 +29,13 @@ struct smtp_link_options {
 MUST_CHECK struct error *smtp_link_open(
 	struct op *op, const struct smtp_link_options *options, struct smtp_link **ret_link);
 
-/* Takes `ssl`, also on failure. The caller checks the result of the verification. */
+/* Starts TLS in a confined child. *ret_fault says what is wrong with the certificate, or is NULL.
+ * From this call on, ERR_INTERNAL means that the child has failed, and not the peer. */
+MUST_CHECK struct error *smtp_link_start_tunnel(struct op *op, struct smtp_link *link,
+	const struct tunnel_peer *peer, const char **ret_fault);
+
+/* Starts TLS in this process, for the operator's own servers. Takes `ssl`, also on failure. The
+ * caller checks the result of the verification. */
 MUST_CHECK struct error *smtp_link_start_tls(struct op *op, struct smtp_link *link, SSL *ssl);
 
 /* Small writes are buffered until the next flush or read. */
@@ -50,7 +57,8 @@ MUST_CHECK struct error *smtp_link_read_within(struct op *op, struct smtp_link *
 MUST_CHECK struct error *smtp_link_read_bytes(
 	struct op *op, struct smtp_link *link, struct slice *ret_bytes);
 
-/* Frees the link, and leaves its socket and its TLS state, which may be NULL, to the caller. */
+/* Frees a link without a tunnel, and leaves its socket and its TLS state, or NULL, to the caller.
+ */
 int smtp_link_detach(struct smtp_link *link, SSL **ret_ssl);
 
 /* True if more than blank lines has been received after the last reply. */

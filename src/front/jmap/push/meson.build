@@ -5,6 +5,7 @@ sources += files(
   'methods.c',
   'notify.c',
   'pusher.c',
+  'service.c',
   'states.c',
   'stream.c',
   'subscriptions.c',

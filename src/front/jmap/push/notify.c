@@ -12,11 +12,10 @@
 #include "front/jmap/http/settings.h"
 #include "front/jmap/push/capabilities.h"
 #include "front/jmap/push/delivery.h"
+#include "front/jmap/push/service.h"
 #include "front/jmap/push/states.h"
 #include "front/jmap/push/webpush.h"
 #include "net/net.h"
-#include "mta/transport/names.h"
-#include "wire/http/http.h"
 
 METRIC_COUNTER(sent, "jmap_push_sent_total", "Messages that push services accepted");
 METRIC_COUNTER(failed, "jmap_push_failures_total",
@@ -25,36 +24,21 @@ METRIC_COUNTER(failed, "jmap_push_failures_total",
 METRIC_COUNTER(rounds, "jmap_push_rounds_total",
 	"Checks of whether a user's push subscriptions must be notified");
 
-#define CONNECT_MS 5000
-#define TIMEOUT_MS 10000
 #define THROTTLED_PAUSE_S 30
 
 enum outcome { OUTCOME_SENT, OUTCOME_RETRY, OUTCOME_REFUSED, OUTCOME_GONE };
 
-static bool may_connect(const struct sockaddr *address, size_t len)
-{
-	union smtp_socket_address copy = {0};
-	memcpy(&copy, address, MIN_OF(len, sizeof(copy)));
-	return jmap_config.push_allows_private || ip_is_public(&copy);
-}
-
 void notifier_init(struct notifier *notifier, const struct jmap_service *service,
 	const struct auth_backend *auth)
 {
-	const struct http_config config = {.ca_file = jmap_config.push_ca_file,
-		.connect_ms = CONNECT_MS,
-		.timeout_ms = TIMEOUT_MS};
-	*notifier = (struct notifier){.service = service,
-		.auth = auth,
-		.engine = mail_store_engine(service->store),
-		.client = http_client_new(&config)};
+	*notifier = (struct notifier){
+		.service = service, .auth = auth, .engine = mail_store_engine(service->store)};
 	vapid_init(&notifier->vapid, notifier->engine);
 }
 
 void notifier_done(struct notifier *notifier)
 {
 	vapid_done(&notifier->vapid);
-	http_client_free(notifier->client);
 }
 
 struct error *notifier_subscriptions(struct op *op, struct notifier *notifier,
@@ -87,28 +71,29 @@ static struct slice origin_of(struct op *op, const struct subscription *subscrip
 		       : origin;
 }
 
-static enum outcome judge(const struct http_request *request, struct notify_round *round)
+static enum outcome judge(
+	const struct error *err, const struct https_response *response, struct notify_round *round)
 {
-	if (request->status / 100 == 2)
+	const int status = err ? 0 : response->status;
+	if (status / 100 == 2)
 		return OUTCOME_SENT;
-	if (request->is_barred || request->status == 404 || request->status == 410)
+	if ((err && err->kind == ERR_DENIED) || status == 404 || status == 410)
 		return OUTCOME_GONE;
-	if (request->status && request->status != 429 && request->status < 500)
+	if (status && status != 429 && status < 500)
 		return OUTCOME_REFUSED;
-	if (request->status == 429)
+	if (status == 429)
 		round->pause_s =
-			request->retry_after_s ? request->retry_after_s : THROTTLED_PAUSE_S;
+			response->retry_after_s ? response->retry_after_s : THROTTLED_PAUSE_S;
 	round->must_retry = true;
 	return OUTCOME_RETRY;
 }
 
 /* The path of the URL is a secret, so only the origin is logged. */
-static void log_failure(
-	struct op *op, const struct subscription *subscription, const struct http_request *request)
+static void log_failure(struct op *op, const struct subscription *subscription,
+	const struct error *err, const struct https_response *response)
 {
-	const char *problem = request->is_barred ? "the address is not public" : request->problem;
-	if (request->status)
-		problem = arena_printf(&op->arena, "status %d", request->status);
+	const char *problem =
+		err ? err->message : arena_printf(&op->arena, "status %d", response->status);
 	metric_add(&failed, 1);
 	log_info(op, "jmap-push-failed", FIELD_ID("account", op, subscription->user.uuid),
 		FIELD_SLICE("service", origin_of(op, subscription)), FIELD_TEXT("error", problem));
@@ -130,20 +115,18 @@ static struct error *post(struct op *op, struct notifier *notifier, struct notif
 	const char *const headers[] = {"Content-Type: application/json", "TTL: 86400",
 		arena_printf(&op->arena, "Authorization: %s", authorization),
 		"Content-Encoding: aes128gcm"};
-	struct http_request request = {.method = "POST",
-		.url = arena_cstr(&op->arena, to->row.url),
+	const struct https_request request = {.url = arena_cstr(&op->arena, to->row.url),
 		.headers = headers,
 		.header_count = ARRAY_SIZE(headers) - !keys.point.len,
 		.body = body,
-		.takes_beginning = true,
-		.is_cancelled = &notifier->is_stopping,
-		.may_connect = may_connect};
-	http_send(op, notifier->client, &request);
-	*ret_outcome = judge(&request, round);
+		.is_cancelled = &notifier->is_stopping};
+	struct https_response response = {0};
+	const struct error *err = push_service_post(op, request, &response);
+	*ret_outcome = judge(err, &response, round);
 	if (*ret_outcome == OUTCOME_SENT)
 		metric_add(&sent, 1);
 	else
-		log_failure(op, to, &request);
+		log_failure(op, to, err, &response);
 	return *ret_outcome == OUTCOME_GONE ? subscription_delete(op, notifier->engine, to) : NULL;
 }
 

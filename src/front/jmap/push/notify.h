@@ -13,7 +13,6 @@ struct notifier {
 	const struct jmap_service *service;
 	const struct auth_backend *auth;
 	struct engine *engine;
-	struct http_client *client;
 	struct vapid vapid;
 	atomic_bool is_stopping;
 };

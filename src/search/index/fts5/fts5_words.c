@@ -269,7 +269,8 @@ static struct error *read_hits(struct op *op, struct fts5_statement *statement, 
 	}
 	ranking->count = hits.len / sizeof(struct index_hit);
 	ranking->hits = ARENA_ARRAY(&op->arena, struct index_hit, ranking->count + 1);
-	COPY_BYTES(ranking->hits, (ranking->count + 1) * sizeof(*ranking->hits), buf_as_slice(&hits));
+	COPY_BYTES(
+		ranking->hits, (ranking->count + 1) * sizeof(*ranking->hits), buf_as_slice(&hits));
 	return NULL;
 }
 

@@ -191,7 +191,8 @@ static struct error *rank_all(struct op *op, const struct opensearch_view *view,
 		}
 	}
 	ranking->hits = ARENA_ARRAY(&op->arena, struct index_hit, ranking->count + 1);
-	COPY_BYTES(ranking->hits, (ranking->count + 1) * sizeof(*ranking->hits), buf_as_slice(&hits));
+	COPY_BYTES(
+		ranking->hits, (ranking->count + 1) * sizeof(*ranking->hits), buf_as_slice(&hits));
 	return NULL;
 }
 

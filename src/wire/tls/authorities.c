@@ -1,0 +1,143 @@
+#include "wire/tls/authorities.h"
+
+#include <glob.h>
+#include <limits.h>
+#include <openssl/err.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "base/buf.h"
+#include "base/hash_map.h"
+
+struct loaded {
+	SSL_CTX *context; /* NULL: the file cannot be read */
+	uint64_t stamp;
+};
+
+/* Those of the request that the spawner serves now. */
+static const struct loaded *current;
+
+static const char *system_path(const char *variable, const char *usual)
+{
+	const char *path = secure_getenv(variable);
+	return path ? path : usual;
+}
+
+static const char *system_file(void)
+{
+	return system_path(X509_get_default_cert_file_env(), X509_get_default_cert_file());
+}
+
+static const char *system_folders(void)
+{
+	return system_path(X509_get_default_cert_dir_env(), X509_get_default_cert_dir());
+}
+
+/* OpenSSL would read the files of these folders only during a handshake. */
+static void add_system(struct arena *arena, SSL_CTX *context)
+{
+	struct slice rest = slice_from_cstr(system_folders()), folder;
+	(void)SSL_CTX_load_verify_file(context, system_file());
+	while (slice_split(&rest, ':', &folder)) {
+		glob_t files;
+		if (glob(arena_printf(arena, SLICE_FMT "/????????.[0-9]", SLICE_ARG(folder)),
+			    GLOB_NOSORT, NULL, &files))
+			continue;
+		for (size_t i = 0; i < files.gl_pathc; i++)
+			(void)SSL_CTX_load_verify_file(context, files.gl_pathv[i]);
+		globfree(&files);
+	}
+}
+
+static SSL_CTX *load(struct arena *arena, struct authorities authorities)
+{
+	SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+	if (!context || SSL_CTX_dane_enable(context) <= 0 ||
+		!SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) ||
+		(authorities.file && !SSL_CTX_load_verify_file(context, authorities.file))) {
+		SSL_CTX_free(context);
+		ERR_clear_error();
+		return NULL;
+	}
+
+	if (!authorities.file || authorities.adds_system)
+		add_system(arena, context);
+	ERR_clear_error();
+	SSL_CTX_dane_set_flags(context, DANE_FLAG_NO_DANE_EE_NAMECHECKS); /* RFC 7672 3.1.1 */
+	SSL_CTX_set_options(context, SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_RENEGOTIATION);
+	return context;
+}
+
+static struct error *unreadable(struct op *op, const char *file)
+{
+	return file ? op_fail(op, ERR_INVALID, "%s must be a readable file of PEM certificates",
+			      file)
+		    : op_fail(op, ERR_INTERNAL, "OpenSSL cannot create a client context");
+}
+
+struct error *authorities_check_file(struct op *op, const char *file)
+{
+	SSL_CTX *context = load(&op->arena, (struct authorities){file});
+	if (!context)
+		return unreadable(op, file);
+	SSL_CTX_free(context);
+	return NULL;
+}
+
+struct slice authorities_encode(struct arena *arena, struct authorities authorities)
+{
+	struct buf setup = buf_in(arena);
+	buf_u8(&setup, authorities.adds_system);
+	buf_append(&setup, slice_range(slice_from_cstr(authorities.file), 0, PATH_MAX));
+	return buf_as_slice(&setup);
+}
+
+static struct authorities decode(struct arena *arena, struct slice setup)
+{
+	return (struct authorities){
+		setup.len > 1 ? arena_cstr(arena, slice_from(setup, 1)) : NULL, AT(setup, 0)};
+}
+
+static uint64_t stamp_of(const char *path)
+{
+	struct stat file;
+	if (!path || stat(path, &file) != 0)
+		return 0;
+	return (uint64_t)file.st_ctim.tv_sec * 1000000000 + (uint64_t)file.st_ctim.tv_nsec +
+	       file.st_ino + (uint64_t)file.st_size;
+}
+
+void authorities_warm_up(struct slice setup)
+{
+	static struct hash_map all;
+	AUTO_OP(op, "authorities");
+	if (!current)
+		hash_map_init(&all);
+	struct loaded *loaded = hash_map_find(&all, setup);
+	if (!loaded) {
+		loaded = HEAP_NEW(struct loaded);
+		hash_map_put(&all, setup, loaded);
+	}
+	current = loaded;
+
+	const struct authorities authorities = decode(&op.arena, setup);
+	const uint64_t stamp =
+		stamp_of(authorities.file) + stamp_of(system_file()) + stamp_of(system_folders());
+	/* While a file is being replaced, the earlier certificates stay. */
+	SSL_CTX *fresh =
+		loaded->context && loaded->stamp == stamp ? NULL : load(&op.arena, authorities);
+	if (fresh) {
+		SSL_CTX_free(loaded->context);
+		*loaded = (struct loaded){fresh, stamp};
+	}
+}
+
+struct error *authorities_prepare(struct op *op, struct slice setup)
+{
+	return current->context ? NULL : unreadable(op, decode(&op->arena, setup).file);
+}
+
+SSL_CTX *authorities_context(void)
+{
+	return current->context;
+}

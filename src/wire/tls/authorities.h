@@ -1,0 +1,26 @@
+#pragma once
+
+/* The certificate authorities that a confined child trusts. It cannot read files, and parsing the
+ * system's certificates takes longer than many handshakes, so the spawner keeps them. */
+
+#include <openssl/ssl.h>
+
+#include "base/op.h"
+
+struct authorities {
+	const char *file; /* NULL: the system's */
+	bool adds_system; /* trusts the system's beside the file's */
+};
+
+/* ERR_INVALID unless this is a readable file of PEM certificates. */
+MUST_CHECK struct error *authorities_check_file(struct op *op, const char *file);
+
+/* The setup of a child whose kind has the next two functions. */
+struct slice authorities_encode(struct arena *arena, struct authorities authorities);
+
+/* Loads them, unless they are loaded and their files have not changed. */
+void authorities_warm_up(struct slice setup);
+MUST_CHECK struct error *authorities_prepare(struct op *op, struct slice setup);
+
+/* In the child: a client's context for TLS 1.2 or later, with DANE enabled. */
+SSL_CTX *authorities_context(void);

@@ -1,0 +1,2 @@
+sources += files('authorities.c', 'tunnel.c', 'tunnel_child.c')
+fuzz_targets += {'tls_tunnel': files('tunnel_fuzz.c')}

@@ -1,0 +1,282 @@
+"""The confined children that talk to strangers' servers: what they hold, and what their failure costs."""
+
+import contextlib
+import http.server
+import os
+import pathlib
+import random
+import signal
+import ssl
+import subprocess
+import sys
+import threading
+import uuid
+
+import pytest
+
+from support import certificates, under_unit
+from support.name_server import NameServer, txt
+from support.patience import until
+from support.sending import QUICK_RETRIES, message, queued, submit
+from support.server import BUILD, Server
+from support.smtp_peer import STALL, Peer
+from support.transport import Client
+
+MX = "mx.example.net"
+RECORDS = [f"example.net. MX 10 {MX}.", f"{MX}. A 127.0.0.1"]
+STS = ["mta-sts.example.net. A 127.0.0.1", "_mta-sts.example.net. TXT " + txt("v=STSv1; id=1")]
+SPAWNER, DNS, TLS, HTTPS = "holdfast-spawn", "holdfast-dns", "holdfast-tls", "holdfast-https"
+WITHOUT_SECCOMP = """
+import ctypes, errno, os, sys
+library = ctypes.CDLL("libseccomp.so.2")
+library.seccomp_init.restype = ctypes.c_void_p
+context = ctypes.c_void_p(library.seccomp_init(ctypes.c_uint32(0x7FFF0000)))
+call = library.seccomp_syscall_resolve_name(b"seccomp")
+assert library.seccomp_rule_add(context, ctypes.c_uint32(0x50000 | errno.ENOSYS), call, 0) == 0
+assert library.seccomp_load(context) == 0
+os.execv(sys.argv[1], sys.argv[1:])
+"""
+
+
+def descendants(owner, name=None):
+    """The living processes below that of a server or driver."""
+    processes = {}
+    for path in pathlib.Path("/proc").glob("[0-9]*/stat"):
+        with contextlib.suppress(OSError):
+            head, _, rest = path.read_text().rpartition(") ")
+            if rest[0] != "Z":
+                processes[int(path.parent.name)] = head.partition("(")[2], int(rest.split()[1])
+    children = {pid for pid, (_, parent) in processes.items() if parent == owner.process.pid}
+    found = children | {pid for pid, (_, parent) in processes.items() if parent in children}
+    return [pid for pid in found if name in (None, processes[pid][0])]
+
+
+def send_signal(owner, name, number=signal.SIGKILL):
+    for pid in descendants(owner, name):
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, number)
+
+
+class Policy(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.server.before_reply()
+        policy = f"version: STSv1\r\nmode: enforce\r\nmx: {MX}\r\nmax_age: 86400\r\n"
+        self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Type: text/plain\r\n\r\n" + policy.encode())
+
+
+@pytest.fixture(scope="module")
+def good(tmp_path_factory):
+    folder = certificates.make(tmp_path_factory.mktemp("good"), MX)
+    (folder / "names").write_text(f"subjectAltName = DNS:{MX}, DNS:mta-sts.example.net\n")
+    command = "openssl x509 -req -in request.pem -CA ca.pem -CAkey ca.key -out certificate.pem -days 2 -extfile names"
+    subprocess.run(command.split(), cwd=folder, check=True, capture_output=True)
+    return folder
+
+
+@pytest.fixture
+def names():
+    with NameServer(RECORDS) as server:
+        yield server
+
+
+@pytest.fixture
+def peer(good):
+    with Peer(certificates=good) as made:
+        yield made
+
+
+@pytest.fixture
+def web(good, names):
+    names.add(*STS)
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Policy) as server:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(good / "certificate.pem", good / "key.pem")
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+        server.before_reply = lambda: None
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        yield server
+        server.shutdown()
+
+
+@pytest.fixture
+def client(tmp_path, names, peer, good):
+    with Client(tmp_path, names, mx_port=peer.port, ca_file=good / "ca.pem", command_timeout="3 s") as made:
+        yield made
+
+
+@pytest.fixture
+def site(tmp_path, names, peer, good, web):
+    """A server that is not started, whose mail to example.net needs DNS, HTTPS and verified TLS."""
+    outbound = {"enabled": "yes", "mx_port": peer.port, "ca_file": good / "ca.pem"}
+    outbound |= {"mta_sts_port": web.server_port, "mta_sts_allow_private": "yes"}
+    settings = names.settings() | QUICK_RETRIES | {f"outbound.{name}": value for name, value in outbound.items()}
+    with Server(tmp_path, settings) as server:
+        yield server
+
+
+def open_site(site, **more):
+    site.start(**more)
+    site.add_domain("example.org")
+    site.add_user("alice@example.org")
+
+
+def test_a_tls_child_that_dies_never_leads_to_plain_text(client, peer):
+    def kill_after_the_handshake(_):
+        if peer.commands[-2:-1] == ["STARTTLS"]:
+            send_signal(client, TLS)
+            return STALL
+        return None
+
+    peer.script["EHLO"] = kill_after_the_handshake
+    answer = client.send()
+    assert answer["outcome"] == "deferred" and TLS in answer["reply"]
+
+    peer.script = {"DATA": lambda _: send_signal(client, TLS)}
+    assert client.send(is_retry=True)["outcome"] == "deferred"
+    assert not peer.mails and len(peer.clients) == 2
+
+    peer.script = {}
+    assert client.send()["tls"] == "opportunistic"
+
+
+def test_a_tls_child_that_hangs_never_leads_to_plain_text(client, peer):
+    peer.script["EHLO"] = lambda _: send_signal(client, TLS, signal.SIGSTOP)
+    answer = client.send()
+    assert answer["outcome"] == "deferred" and "does not respond" in answer["reply"] and len(peer.clients) == 1
+    until(lambda: not descendants(client, TLS))
+
+
+def test_a_peer_that_hangs_is_told_from_a_child_that_does(client, peer):
+    peer.script["EHLO"] = lambda _: STALL if peer.commands[-2:-1] == ["STARTTLS"] else None
+    assert client.send()["tls"] == "none"
+
+
+def test_idle_children_and_the_spawner_are_replaced(client, peer):
+    for name in (TLS, DNS, SPAWNER):
+        assert client.send()["tls"] == "opportunistic"
+        send_signal(client, name)
+        until(lambda name=name: not descendants(client, name))
+    assert client.send()["tls"] == "opportunistic" and len(peer.mails) == 4
+
+
+@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP], ids=["dies", "hangs"])
+def test_a_failed_dns_child_is_never_a_missing_record(tmp_path, names, peer, number):
+    names.settings = lambda usual=names.settings(): usual | {"dns.timeout": "2 s"}  # noqa: B008
+    with Client(tmp_path, names, mx_port=peer.port) as client:
+        assert client.send()["outcome"] == "delivered"
+        send_signal(client, DNS, signal.SIGSTOP)
+        timer = threading.Timer(0.5, send_signal, (client, DNS, number))
+        timer.start()
+        answer = client.send()
+        timer.join()
+        assert answer["outcome"] == "deferred" and "DNS lookup" in answer["reply"]
+        until(lambda: client.send()["outcome"] == "delivered")
+
+
+def test_a_failed_https_child_does_not_end_a_policy(tmp_path, names, peer, good, web):
+    peer.certificates = None
+    outbound = {"mx_port": peer.port, "ca_file": good / "ca.pem", "mta_sts_port": web.server_port}
+    with Client(tmp_path, names, mta_sts_allow_private="yes", **outbound) as client:
+        web.before_reply = lambda: send_signal(client, HTTPS)
+        answer = client.send()
+        assert answer["outcome"] == "deferred" and HTTPS in answer["reply"]
+
+        web.before_reply = lambda: None
+        assert "MTA-STS requires" in client.send()["reply"] and not peer.mails
+
+
+def test_children_are_killed_under_load(site, peer):
+    open_site(site)
+    chooser, subjects = random.Random(1), {f"mail {number}" for number in range(60)}
+    for number, subject in enumerate(sorted(subjects)):
+        submit(site, "bob@example.net", message(subject))
+        if number % 2:
+            send_signal(site, chooser.choice([TLS, TLS, TLS, DNS, HTTPS, SPAWNER]))
+    until(lambda: "child processes keep failing" in site.ctl("health", check=False).stdout or send_more(site))
+
+    until(lambda: not queued(site))
+    arrived = {content.partition(b"Subject: ")[2].partition(b"\r")[0].decode() for _, content in peer.mails}
+    assert subjects <= arrived and not peer.plain_mails
+    assert site.folders("alice@example.org")["INBOX"]["messages"] == 0
+
+
+def send_more(site):
+    submit(site, "bob@example.net", message("more"))
+    send_signal(site, SPAWNER)
+
+
+def memory_of(pid):
+    """The pages that it has written. Those of a sanitizer's shadow are too many, and hold no data."""
+    with open(f"/proc/{pid}/mem", "rb", buffering=0) as memory:
+        for line in pathlib.Path(f"/proc/{pid}/maps").read_text().splitlines():
+            start, end = (int(address, 16) for address in line.split()[0].split("-"))
+            if line.split()[1].startswith("rw") and end - start < 2**28:
+                yield os.pread(memory.fileno(), end - start, start)
+
+
+def holds(pid, texts):
+    """Each is hexadecimal, and may be in memory as text or as bytes."""
+    return {text for region in memory_of(pid) for text in texts if text.encode() in region or bytes.fromhex(text) in region}
+
+
+@pytest.mark.ci  # reading another process's memory needs root
+def test_a_child_has_no_secret_and_no_mail_but_its_own(site, peer, web, monkeypatch):
+    stored, sent, variable, password = (uuid.uuid4().hex for _ in range(4))
+    monkeypatch.setenv("SOME_SECRET", variable)
+    (site.folder / "content.keys").write_text(f"first {os.urandom(32).hex()}\n")
+    site.settings["content.key_file"] = site.folder / "content.keys"
+    open_site(site)
+    site.deliver(message(stored).decode())
+    site.add_user("bob@example.org", password)
+    key = (site.folder / "content.keys").read_text().split()[1]
+    secrets, seen = {stored, variable, password, key}, {}
+
+    def look():
+        for name in (SPAWNER, DNS, TLS, HTTPS):
+            for pid in descendants(site, name):
+                files = {os.readlink(path).partition(":")[0] for path in pathlib.Path(f"/proc/{pid}/fd").iterdir()}
+                status = pathlib.Path(f"/proc/{pid}/status").read_text()
+                seen[name] = holds(pid, secrets | {sent})
+                assert name == SPAWNER or (files <= {"socket", "pipe", str(site.log)} and "Seccomp:\t2" in status)
+
+    web.before_reply = look
+    submit(site, "bob@example.net", message(sent))
+    until(lambda: peer.mails)
+    look()
+    assert seen == {SPAWNER: set(), DNS: set(), HTTPS: set(), TLS: seen[TLS] & {sent}}
+    assert {variable, key} <= holds(site.process.pid, secrets)
+
+
+def test_signals_for_the_whole_service_leave_the_children_to_the_server(site, peer):
+    open_site(site)
+    peer.script["END"] = lambda _: send_signal(site, None, signal.SIGTERM)
+    submit(site, "bob@example.net")
+    until(lambda: not queued(site))
+    assert len(peer.mails) == 1
+
+    children = descendants(site)
+    site.kill()
+    until(lambda: not any(is_alive(pid) for pid in children))
+
+
+def is_alive(pid):
+    with contextlib.suppress(OSError):
+        return ") Z " not in pathlib.Path(f"/proc/{pid}/stat").read_text()
+    return False
+
+
+def test_without_seccomp_mail_flows_and_health_says_so(site, peer):
+    open_site(site, prefix=[sys.executable, "-c", WITHOUT_SECCOMP])
+    submit(site, "bob@example.net")
+    until(lambda: peer.mails)
+    assert "are not confined" in site.ctl("health", check=False).stdout
+
+
+@pytest.mark.ci  # under_unit.py starts systemd-analyze
+def test_the_children_work_with_the_calls_that_the_unit_leaves(site, peer, monkeypatch):
+    monkeypatch.setenv("ASAN_OPTIONS", "detect_leaks=0")  # it traces the process, which the unit forbids
+    open_site(site, prefix=[sys.executable, under_unit.__file__, BUILD / "etc/holdfast.service"])
+    submit(site, "bob@example.net")
+    until(lambda: peer.mails)
+    assert not peer.plain_mails and site.metric("child_process_failures_total") == 0
+    assert "confined" not in site.ctl("health", check=False).stdout
