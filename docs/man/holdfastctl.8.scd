@@ -830,8 +830,8 @@ or with *--json*, it prints all fields of the task instead.
 *import imap* HOST USER ADDRESS [--port N] [--starttls|--clear] [--ca FILE] [--act-as USER] [--oauth] [--into PATH] [--folder PATTERN]... [--compare] [--sync] [--keep-uids [--pop3-port N|--no-pop3]] [--rate N]
 	Starts a task that copies mail, ACLs and METADATA from another IMAP server. The password, or with --oauth an access token, is read from standard input. The default is TLS on port 993. A pattern that starts with ! excludes mailboxes; --compare only reports differences; --sync also applies flag changes and moves; --keep-uids keeps UIDVALIDITY, UIDs and POP3 UIDLs.
 
-*import domain* DOMAIN HOST [--master USER|--microsoft TENANT|--google] [--client-id ID] [--token-url URL] [--users FILE] [--port N] [--starttls|--clear] [--ca FILE] [--into PATH] [--folder PATTERN]... [--compare] [--at-once N] [--rate N]
-	Imports all users of a domain from another IMAP service in one task, and waits for it. Standard input is the master user's password, Microsoft's client secret, or Google's service account key. --users names a CSV file of old names and new addresses. Repeated, it applies what has changed at the source.
+*import domain* DOMAIN HOST [--master USER|--microsoft TENANT|--google] [--client-id ID] [--token-url URL] [--users FILE] [--skip ADDRESS]... [--port N] [--starttls|--clear] [--ca FILE] [--into PATH] [--folder PATTERN]... [--compare] [--at-once N] [--rate N]
+	Imports all users of a domain from another IMAP service in one task, and waits for it. Standard input is the master user's password, Microsoft's client secret, or Google's service account key. --users names a CSV file of old names and new addresses, and --skip a user who has no mail there. Repeated, it applies what has changed at the source.
 
 *import report* DOMAIN
 	Prints each user's counts from the last *import domain*, and each message that did not come. Exits with 1 unless everything has come.

@@ -1,5 +1,7 @@
 /* The routes that import the users of a domain from another IMAP service, and report on that. */
 
+#include <stdlib.h>
+
 #include "admin/users/admin_imports.h"
 #include "base/hash_map.h"
 #include "format/text/encoding.h"
@@ -26,8 +28,9 @@ static const struct admin_field request_fields[] = {
 		1, 1000},
 	{"users", ADMIN_BASE64,
 		"A CSV file of old names and new addresses; default: all users, under their "
-		"addresses",
+		"earlier old names or their addresses",
 		ADMIN_OPTIONAL},
+	{"skip", ADMIN_TEXTS, "Users who have no mail to import", ADMIN_OPTIONAL, 1, 320},
 	ADMIN_IMPORT_MAILBOX_FIELDS,
 	{"at_once", ADMIN_NUMBER, "How many users are imported at a time; default 8",
 		ADMIN_OPTIONAL, 1, DOMAIN_IMPORT_AT_ONCE_MAX},
@@ -37,7 +40,8 @@ static const struct admin_field request_fields[] = {
 	{0},
 };
 
-static const char *const states[] = {"unfinished", "done", "failed", NULL};
+static const char *const states[] = {
+	"unfinished", "done", "failed", "partial", "skipped", "not_imported", NULL};
 static const struct admin_field user_fields[] = {
 	{"address", ADMIN_TEXT, "The user"},
 	{"old_name", ADMIN_TEXT, "The user at the source"},
@@ -50,9 +54,7 @@ static const struct admin_field user_fields[] = {
 	{0},
 };
 static const struct admin_field users_fields[] = {
-	{"users", ADMIN_LIST, "Those that were part of an import, each with the last one",
-		.fields = user_fields},
-	{0}};
+	{"users", ADMIN_LIST, "All users, each with the last import", .fields = user_fields}, {0}};
 
 static const char *const results[] = {"failed", "different", "left_out", "note", NULL};
 static const struct admin_field finding_fields[] = {
@@ -143,6 +145,13 @@ static struct error *choose_all(
 		       : op_fail(op, ERR_INVALID, "the domain has no users; create them first");
 }
 
+static bool is_user_of(const struct user_info *user, struct slice domain)
+{
+	return !user->is_leaving &&
+	       slice_equal(
+		       slice_from(user->address, slice_find_char(user->address, '@') + 1), domain);
+}
+
 /* A name that occurs twice is most likely a slip, which would give one user another's mail. */
 static struct error *choose_row(struct admin_request *request, struct slice domain,
 	const struct mapped_user *row, struct choice *choice)
@@ -152,9 +161,7 @@ static struct error *choose_row(struct admin_request *request, struct slice doma
 	struct error *err = user_get(op, request->context->accounts, row->address, &user);
 	if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_INVALID)
 		return err;
-	if (err || user.is_leaving ||
-		!slice_equal(
-			slice_from(user.address, slice_find_char(user.address, '@') + 1), domain))
+	if (err || !is_user_of(&user, domain))
 		return op_fail(op, ERR_INVALID,
 			"line %zu: " SLICE_FMT " is not a user of " SLICE_FMT, row->line,
 			SLICE_ARG(row->address), SLICE_ARG(domain));
@@ -185,6 +192,95 @@ static struct error *choose_from_file(
 	return err;
 }
 
+/* Mail from a second name would be another person's, or the same mail again. */
+static struct error *keep_old_name(struct admin_request *request,
+	const struct import_request *source, struct chosen_user *user)
+{
+	struct op *op = &request->op;
+	struct user_progress last;
+	struct slice earlier;
+	bool is_found;
+	TRY(user_progress_get(op, engine_of(request), user->account, &is_found, &last));
+	if (!json_object_get(request->body, "users") &&
+		slice_equal_nocase(last.row.host, source->host))
+		user->old_name = last.row.old_name;
+
+	TRY(import_earlier_name(
+		op, request->context->store, user->account, source, user->old_name, &earlier));
+	if (earlier.len && !slice_equal_nocase(earlier, user->old_name))
+		return op_fail(op, ERR_INVALID,
+			SLICE_FMT " has mail from " SLICE_FMT " at this host, not from " SLICE_FMT
+				  "; give that name with --users, or first run holdfastctl import "
+				  "forget " SLICE_FMT,
+			SLICE_ARG(user->address), SLICE_ARG(earlier), SLICE_ARG(user->old_name),
+			SLICE_ARG(user->address));
+	if (earlier.len)
+		user->old_name = earlier;
+	return NULL;
+}
+
+static struct error *keep_old_names(
+	struct admin_request *request, const struct import_request *source, struct choice *choice)
+{
+	struct op *op = &request->op;
+	for (size_t i = 0; i < choice->count; i++) {
+		struct arena_mark mark = arena_mark(&op->arena);
+		TRY(keep_old_name(request, source, &choice->users[i]));
+		char *name = heap_cstr(choice->users[i].old_name);
+		arena_release(&op->arena, mark);
+		choice->users[i].old_name = arena_dup(&op->arena, slice_from_cstr(name));
+		free(name);
+	}
+	return NULL;
+}
+
+/* One user's address may be the old name that another has kept. */
+static struct error *require_distinct_names(struct op *op, const struct choice *choice)
+{
+	struct hash_map seen = {0};
+	struct error *err = NULL;
+	for (size_t i = 0; i < choice->count && !err; i++) {
+		struct chosen_user *user = &choice->users[i];
+		const struct chosen_user *other =
+			hash_map_put(&seen, lower_ascii(op, user->old_name), user);
+		if (other)
+			err = op_fail(op, ERR_INVALID,
+				SLICE_FMT " and " SLICE_FMT " would both get the mail of " SLICE_FMT
+					  "; give --users or --skip",
+				SLICE_ARG(other->address), SLICE_ARG(user->address),
+				SLICE_ARG(user->old_name));
+	}
+	hash_map_done(&seen);
+	return err;
+}
+
+/* Moves the users that the request skips from `choice` to `skipped`. */
+static struct error *take_skipped(struct admin_request *request, struct slice domain,
+	struct choice *choice, struct choice *skipped)
+{
+	struct op *op = &request->op;
+	const json_t *list = json_object_get(request->body, "skip");
+	for (size_t i = 0; i < json_array_size(list); i++) {
+		const struct slice address =
+			slice_from_cstr(json_string_value(json_array_get(list, i)));
+		struct user_info user;
+		size_t kept = 0;
+		TRY(user_get(op, request->context->accounts, address, &user));
+		if (!is_user_of(&user, domain))
+			return op_fail(op, ERR_INVALID, SLICE_FMT " is not a user of " SLICE_FMT,
+				SLICE_ARG(address), SLICE_ARG(domain));
+		TRY(task_import_domain_refuse_beside(
+			op, engine_of(request), user.address, user.account));
+		*ARENA_PUSH(&op->arena, skipped->users, skipped->count) =
+			(struct chosen_user){.account = user.account};
+		for (size_t k = 0; k < choice->count; k++)
+			if (!ID_EQUAL(choice->users[k].account, user.account))
+				choice->users[kept++] = choice->users[k];
+		choice->count = kept;
+	}
+	return choice->count ? NULL : op_fail(op, ERR_INVALID, "every user is skipped");
+}
+
 static struct error *submit_task(void *request, const struct task_request *task)
 {
 	return admin_submit_task(request, task);
@@ -195,7 +291,7 @@ static struct error *submit(struct admin_request *request)
 	struct op *op = &request->op;
 	struct domain_submission submission = {.submit = submit_task, .context = request};
 	struct domain_info domain;
-	struct choice choice = {0};
+	struct choice choice = {0}, skipped = {0};
 	if (!features_allow(FEATURE_DOMAIN_IMPORT))
 		return op_fail(op, ERR_INVALID, "importing a domain needs feature level 6");
 	if (!task_runner_takes_tasks(request->context->tasks))
@@ -206,7 +302,12 @@ static struct error *submit(struct admin_request *request)
 	TRY(read_plan(request, &submission));
 	TRY((json_object_get(request->body, "users") ? choose_from_file : choose_all)(
 		request, domain.name, &choice));
+	TRY(take_skipped(request, domain.name, &choice, &skipped));
+	TRY(keep_old_names(request, &submission.plan.source, &choice));
+	TRY(require_distinct_names(op, &choice));
 
+	for (size_t i = 0; i < skipped.count; i++)
+		TRY(user_progress_skip(op, engine_of(request), skipped.users[i].account));
 	submission.domain = domain.name;
 	submission.users = choice.users;
 	submission.user_count = choice.count;
@@ -220,6 +321,17 @@ static json_t *optional_number(uint64_t number)
 	return number ? json_integer((json_int_t)number) : NULL;
 }
 
+static const char *state_of(const struct import_progress *row)
+{
+	if (row->state == USER_SKIPPED)
+		return "skipped";
+	if (uuid_equal(row->run, (struct uuid){0}))
+		return "not_imported";
+	if (row->state == USER_DONE)
+		return row->is_partial ? "partial" : "done";
+	return row->state == USER_FAILED ? "failed" : "unfinished";
+}
+
 static json_t *user_json(struct slice address, const struct user_progress *progress)
 {
 	const struct import_progress *row = &progress->row;
@@ -229,11 +341,8 @@ static json_t *user_json(struct slice address, const struct user_progress *progr
 			json_integer((json_int_t)progress->counts[task_import_domain_sums[i]]));
 	return json_pack("{s:o, s:o, s:s, s:o, s:I, s:o, s:o*}", "address",
 		admin_json_text(address), "old_name", admin_json_text(row->old_name), "state",
-		states[row->state == USER_DONE      ? 1
-			: row->state == USER_FAILED ? 2
-						    : 0],
-		"counts", counts, "findings", (json_int_t)row->finding_count, "error",
-		admin_json_text(row->trouble), "retry_us", optional_number(row->retry_us));
+		state_of(row), "counts", counts, "findings", (json_int_t)row->finding_count,
+		"error", admin_json_text(row->trouble), "retry_us", optional_number(row->retry_us));
 }
 
 static struct error *add_users(
@@ -251,7 +360,7 @@ static struct error *add_users(
 		bool is_found;
 		TRY(user_progress_get(
 			op, engine_of(request), users[i].account, &is_found, &progress));
-		if (is_found)
+		if (is_found || !users[i].is_leaving)
 			admin_page_add(
 				page, users[i].address, user_json(users[i].address, &progress));
 	}

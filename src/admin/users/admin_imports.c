@@ -293,9 +293,17 @@ static struct error *list_records(struct admin_request *request)
 
 static struct error *forget_records(struct admin_request *request)
 {
+	struct op *op = &request->op;
+	struct mail_store *store = request->context->store;
 	struct user_info user;
 	TRY(account_named(request, &user));
-	return import_forget(&request->op, request->context->store, user.account, false);
+	if (!features_allow(FEATURE_DOMAIN_IMPORT))
+		return import_forget(op, store, user.account, false);
+
+	TRY(task_import_domain_refuse_beside(
+		op, mail_store_engine(store), user.address, user.account));
+	TRY(import_forget(op, store, user.account, false));
+	return user_progress_forget(op, mail_store_engine(store), user.account);
 }
 
 /* ---- Changes to mail that was imported from files ---- */

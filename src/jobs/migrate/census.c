@@ -245,9 +245,43 @@ static int compare_uids(const void *left, const void *right)
 	return (a > b) - (a < b);
 }
 
+static struct slice failure_key(struct op *op, struct slice raw, uint32_t uid)
+{
+	struct buf key = buf_in(&op->arena);
+	buf_u32(&key, uid);
+	buf_append(&key, raw);
+	return buf_as_slice(&key);
+}
+
+void census_note_failure(struct op *op, struct importing *importing, uint32_t uid)
+{
+	hash_map_put(
+		&importing->failures, failure_key(op, importing->work.from->raw, uid), importing);
+}
+
+/* Has a folder with a better claim imported the mail, reported it, or been left out on purpose? If
+ * not, the mail left that folder before its turn, or came after it. */
+static struct error *is_accounted_for(struct op *op, const struct importing *done,
+	const struct sighting *own, const struct sighting *best, bool *ret_is)
+{
+	for (const struct sighting *one = best; one->folder != own->folder && !*ret_is; one--) {
+		const struct census_folder *folder = &done->census.folders[one->folder];
+		const struct source_mailbox *mailbox = source_find(&done->source, folder->raw);
+		struct imported_message record;
+		*ret_is = (mailbox && !mailbox->is_chosen) ||
+			  hash_map_find(&done->failures, failure_key(op, folder->raw, one->uid));
+		if (!*ret_is)
+			TRY(record_find(op, done->config.store, done->config.account,
+				record_id(&done->request, false, folder->raw), folder->uidvalidity,
+				one->uid, ret_is, &record));
+	}
+	return NULL;
+}
+
 /* Marks those of the view's UIDs whose mail is in a folder with a better claim. */
-static void mark_elsewhere(const struct census *census, const struct census_folder *view,
-	const uint32_t *uids, size_t count, bool *are_elsewhere)
+static struct error *mark_elsewhere(struct op *op, const struct census *census,
+	const struct census_folder *view, const struct importing *done, const uint32_t *uids,
+	size_t count, bool *are_elsewhere)
 {
 	const struct sighting *best = NULL;
 	for (size_t i = census->count; count && i--;) {
@@ -258,13 +292,18 @@ static void mark_elsewhere(const struct census *census, const struct census_fold
 			best->folder == one->folder)
 			continue;
 		const uint32_t *at = bsearch(&one->uid, uids, count, sizeof(*uids), compare_uids);
-		if (at)
+		struct arena_mark mark = arena_mark(&op->arena);
+		if (at && done)
+			TRY(op_release(op, mark,
+				is_accounted_for(op, done, one, best, &are_elsewhere[at - uids])));
+		else if (at)
 			are_elsewhere[at - uids] = true;
 	}
+	return NULL;
 }
 
 struct error *census_keep_own(struct op *op, struct census *census, const struct source *source,
-	uint32_t *uids, size_t *inout_count, size_t *ret_elsewhere)
+	const struct importing *done, uint32_t *uids, size_t *inout_count, size_t *ret_elsewhere)
 {
 	const struct census_folder *view = find_folder(census, source->selected->raw);
 	bool *are_elsewhere = ARENA_ARRAY(&op->arena, bool, *inout_count + 1);
@@ -275,7 +314,7 @@ struct error *census_keep_own(struct op *op, struct census *census, const struct
 			SLICE_ARG(source->selected->name));
 	}
 
-	mark_elsewhere(census, view, uids, *inout_count, are_elsewhere);
+	TRY(mark_elsewhere(op, census, view, done, uids, *inout_count, are_elsewhere));
 	*ret_elsewhere = 0;
 	for (size_t i = 0; i < *inout_count; i++) {
 		*ret_elsewhere += are_elsewhere[i];
@@ -346,7 +385,7 @@ static struct error *examine_view(struct op *op, struct source *source,
 
 	TRY(source_select(op, source, mailbox, NULL, &uidvalidity));
 	TRY(source_uids(op, source, &uids, &own));
-	TRY(census_keep_own(op, census, source, uids, &own, &elsewhere));
+	TRY(census_keep_own(op, census, source, NULL, uids, &own, &elsewhere));
 	*ret_is = !own && !source->shortfall;
 	*ret_has_changed =
 		source->exists != before->exists || source->numbers.uidnext != before->uidnext;

@@ -83,6 +83,7 @@ struct import_report {
 	/* If it is set, it receives them instead. */
 	void (*list)(void *context, const struct import_finding *finding);
 	void *context;
+	bool is_partial; /* with names_unchosen: a folder is neither chosen nor excluded */
 };
 
 struct accounts;
@@ -107,6 +108,7 @@ struct import_config {
 	import_token_getter get_token; /* replaces the request's password; may be NULL */
 	struct mutex *large_messages;  /* held while a large message is in memory; may be NULL */
 	bool waits_out_throttling;     /* it does not count towards import.give_up */
+	bool names_unchosen;           /* each folder that the patterns leave out gets a finding */
 	uint64_t failed_for_ms;        /* the time that counts towards it already */
 };
 
@@ -152,6 +154,12 @@ struct import_record {
 MUST_CHECK struct error *import_records(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice after, size_t limit,
 	struct import_record **ret_records, size_t *ret_count);
+
+/* Finds the name under which the account has had mail from the request's host, with its `into`. Of
+ * several, it is the one most like `wanted`. Empty: there is none. */
+MUST_CHECK struct error *import_earlier_name(struct op *op, struct mail_store *store,
+	struct account_id account, const struct import_request *request, struct slice wanted,
+	struct slice *ret_name);
 
 /* Deletes all of the account's import records, so a later import may create duplicates. `has_gone`:
  * the account has been removed, so there will be no later import. */

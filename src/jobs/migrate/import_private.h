@@ -291,9 +291,14 @@ void census_forget(struct census *census);
 size_t census_find(const struct census *census, uint64_t id, const struct sighting **ret_first);
 
 /* Removes from the UIDs of the selected view those whose mail is in another folder, and those that
- * have arrived since the census. *ret_elsewhere counts the former. */
+ * have arrived since the census. *ret_elsewhere counts the former. `done` may be NULL, or is an
+ * import that is past the other folders; mail that it has missed there stays. */
 MUST_CHECK struct error *census_keep_own(struct op *op, struct census *census,
-	const struct source *source, uint32_t *uids, size_t *inout_count, size_t *ret_elsewhere);
+	const struct source *source, const struct importing *done, uint32_t *uids,
+	size_t *inout_count, size_t *ret_elsewhere);
+
+/* Notes that a message of the current mailbox has been reported as failed. */
+void census_note_failure(struct op *op, struct importing *importing, uint32_t uid);
 
 /* Removes from the work's UIDs those whose mail has been imported from another view, which 0.6.0
  * copied like a folder. Adds their number to *inout_elsewhere. */
@@ -423,6 +428,7 @@ struct importing {
 	struct mailbox_work work;
 	struct sync_state sync;
 	struct census census;
+	struct hash_map failures;  /* see census_note_failure */
 	uint64_t failing_since_ns; /* 0: the source is responding */
 	uint64_t failed_before_ns; /* how long it had been failing by then */
 	uint64_t step_began_ns;    /* a step decides only once whether to give up */

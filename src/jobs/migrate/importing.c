@@ -84,6 +84,7 @@ void importing_free(struct importing *importing)
 	arena_done(&importing->work.arena);
 	hash_map_done(&importing->work.unrecorded);
 	census_forget(&importing->census);
+	hash_map_done(&importing->failures);
 	hash_map_done(&importing->sync.vanished);
 	arena_done(&importing->sync.arena);
 	arena_done(&importing->source.arena);
@@ -306,6 +307,8 @@ static struct error *deal_with(
 		/* An export's comparison has found a message of ours that the other server lacks.
 		 */
 		const bool is_excused = messages->is_gone && !importing->config.goes_out;
+		if (!messages->is_gone)
+			census_note_failure(op, importing, messages->uid);
 		import_report_dated(op, importing, report,
 			is_excused ? IMPORT_LEFT_OUT : IMPORT_FAILED, messages,
 			messages->refusal ? messages->refusal : messages->fault);
@@ -446,8 +449,17 @@ static struct error *leave_out_non_mail(struct op *op, struct importing *importi
 	struct error *err = source_select(op, &importing->source, mailbox, NULL, &uidvalidity);
 	if (err && !import_gives_up_mailbox(importing, err))
 		return err;
-	report_messages(op, importing, report, IMPORT_LEFT_OUT, err ? 0 : importing->source.exists,
-		HOLDS_NO_MAIL);
+
+	const uint32_t count = err ? 0 : importing->source.exists;
+	const char *why =
+		err ? HOLDS_NO_MAIL : arena_printf(&op->arena, HOLDS_NO_MAIL " (%u)", count);
+	if ((err || count) && slice_find_char(mailbox->own, '/') < mailbox->own.len)
+		why = arena_printf(&op->arena,
+			"it is left out (%u), because its top folder holds Exchange's calendar, "
+			"contacts or tasks; it may hold mail, which --folder '*' --folder "
+			"'" SLICE_FMT "' imports",
+			count, SLICE_ARG(mailbox->own));
+	report_messages(op, importing, report, IMPORT_LEFT_OUT, count, why);
 	return NULL;
 }
 
@@ -499,8 +511,12 @@ static struct error *list_messages(struct op *op, struct importing *importing,
 	if (!takes_own)
 		return NULL;
 
+	/* A comparison reports in the other folder what is missing there. */
+	const bool is_last = !slice_equal(mailbox->key, mailbox->raw);
+	const struct importing *done =
+		is_last && !importing->config.only_compares ? importing : NULL;
 	TRY(census_keep_own(
-		op, &importing->census, source, work->uids, &work->uid_count, &elsewhere));
+		op, &importing->census, source, done, work->uids, &work->uid_count, &elsewhere));
 	/* A sync moves such mail instead. */
 	if (!importing->config.syncs)
 		TRY(census_drop_imported(op, importing, &elsewhere));
@@ -576,6 +592,35 @@ static struct error *finish(struct op *op, struct importing *importing,
 	return NULL;
 }
 
+/* Does a pattern with '!' match the mailbox? */
+static bool is_excluded(const struct import_request *request, const struct source_mailbox *mailbox)
+{
+	for (size_t i = 0; i < request->pattern_count; i++) {
+		const struct import_request one = {
+			.patterns = &request->patterns[i], .pattern_count = 1};
+		if (slice_starts_with(request->patterns[i], SLICE("!")) &&
+			!source_is_chosen(&one, mailbox))
+			return true;
+	}
+	return false;
+}
+
+static void report_unchosen(
+	struct op *op, const struct source *source, struct import_report *report)
+{
+	for (const struct source_mailbox *one = source->mailboxes;
+		one < source->mailboxes + source->count; one++) {
+		if (one->is_chosen || !one->is_selectable || one->holds_no_mail ||
+			one->space != SPACE_OWN)
+			continue;
+		report->is_partial |= !is_excluded(source->request, one);
+		if (!one->has_all)
+			add_finding(op, report,
+				&(struct import_finding){IMPORT_LEFT_OUT, one->name,
+					.reason = SLICE("the patterns leave it out")});
+	}
+}
+
 /* An import that has copied nothing must not look like a success. */
 static void report_left_out(
 	struct op *op, const struct source *source, struct import_report *report)
@@ -624,6 +669,8 @@ static struct error *step(struct op *op, struct importing *importing, struct pos
 	}
 	struct source_mailbox *mailbox = next_mailbox(importing, position);
 	*ret_more = mailbox != NULL;
+	if (!mailbox && importing->config.names_unchosen)
+		report_unchosen(op, &importing->source, report);
 	if (!mailbox && !importing->config.goes_out)
 		report_left_out(op, &importing->source, report);
 	if (!mailbox)

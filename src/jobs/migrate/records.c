@@ -223,6 +223,27 @@ struct error *record_sources(struct op *op, struct mail_store *store, struct acc
 	return NULL;
 }
 
+struct error *import_earlier_name(struct op *op, struct mail_store *store,
+	struct account_id account, const struct import_request *request, struct slice wanted,
+	struct slice *ret_name)
+{
+	struct record_source *sources;
+	size_t count;
+	*ret_name = SLICE_NONE;
+	TRY(record_sources(op, store, account, &sources, &count));
+	for (size_t i = 0; i < count && !slice_equal(*ret_name, wanted); i++) {
+		const struct imported_source *one = &sources[i].source;
+		const struct import_request same = {
+			.host = request->host, .user = one->user, .into = request->into};
+		/* Only the id shows `into`. It is of the encoded name, so ASCII names match. */
+		if (one->user.len &&
+			uuid_equal(sources[i].id, record_id(&same, false, one->mailbox)) &&
+			(!ret_name->len || slice_equal_nocase(one->user, wanted)))
+			*ret_name = one->user;
+	}
+	return NULL;
+}
+
 struct forgetting {
 	struct mail_store *store;
 	struct account_id account;

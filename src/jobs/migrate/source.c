@@ -6,6 +6,10 @@
 #include "format/date.h"
 #include "jobs/migrate/import_private.h"
 #include "jobs/migrate/nul_bytes.h"
+#include "storage/schema/feature_level.h"
+
+/* An older node that resumed at such a view's key would skip the views. */
+#define FEATURE_VIEWS_LAST FEATURE_LEVEL_6
 
 /* Far above any real user's account. */
 #define SOURCE_MAILBOXES_MAX 10000
@@ -128,6 +132,11 @@ static struct source_mailbox describe(
 	else if (has_attribute(listed, SLICE("\\Flagged")) ||
 		 has_attribute(listed, SLICE("\\Important")))
 		mailbox.view = VIEW_MARKED;
+
+	/* Views sort last, so that they can supply what the other folders turn out to lack. */
+	if (mailbox.view && !request->keeps_uids && features_allow(FEATURE_VIEWS_LAST))
+		mailbox.key = slice_from_cstr(arena_printf(
+			arena, "\xff%d" SLICE_FMT, (int)mailbox.view, SLICE_ARG(mailbox.raw)));
 	return mailbox;
 }
 
@@ -355,15 +364,20 @@ void source_close(struct source *source)
 	source->ahead = (struct asking_ahead){0};
 }
 
-struct error *source_reconnect(struct op *op, struct source *source)
+static struct error *replace_connection(struct op *op, struct source *source)
 {
-	const struct source before = *source;
 	struct imap_client *client;
-	uint32_t uidvalidity;
 	TRY(log_in(op, source, &client));
 	imap_client_close(source->client);
 	source->client = client;
-	struct error *err = see_all_messages(op, source);
+	return see_all_messages(op, source);
+}
+
+struct error *source_reconnect(struct op *op, struct source *source)
+{
+	const struct source before = *source;
+	uint32_t uidvalidity;
+	struct error *err = replace_connection(op, source);
 	if (!err)
 		err = source_select(op, source, before.selected, NULL, &uidvalidity);
 	TRY(may_refuse(err));
@@ -413,6 +427,18 @@ static struct error *note_opened(struct op *op, void *context, const struct imap
 	return NULL;
 }
 
+/* A mailbox that has kept breaking the connection counts as refused, if the source still works. */
+static struct error *not_opened(struct op *op, struct source *source, struct error *err)
+{
+	if (!source->gives_up || err->kind != ERR_UNAVAILABLE ||
+		!(imap_client_was_ended(source->client) ||
+			imap_client_has_timed_out(source->client)))
+		return err;
+	TRY(replace_connection(op, source));
+	source->has_given_up = true;
+	return op_fail(op, ERR_NOT_FOUND, "it cannot be opened: %s", err->message);
+}
+
 struct error *source_select(struct op *op, struct source *source,
 	const struct source_mailbox *mailbox, struct kept_flags *kept, uint32_t *ret_uidvalidity)
 {
@@ -421,7 +447,10 @@ struct error *source_select(struct op *op, struct source *source,
 	buf_append(&command, about(op, kept ? "SELECT" : "EXAMINE", mailbox));
 	if (!kept && (source_offers(source, "CONDSTORE") || source_offers(source, "QRESYNC")))
 		buf_append(&command, SLICE(" (CONDSTORE)"));
-	TRY(imap_client_command(op, source->client, buf_as_slice(&command), note_opened, &opening));
+	struct error *err = imap_client_command(
+		op, source->client, buf_as_slice(&command), note_opened, &opening);
+	if (err)
+		return not_opened(op, source, err);
 	if (!opening.numbers.uidvalidity)
 		return op_fail(op, ERR_NOT_FOUND, "it has no UIDVALIDITY");
 	source->numbers = opening.numbers;

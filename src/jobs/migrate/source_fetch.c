@@ -30,25 +30,10 @@ static struct error *recover(struct op *op, struct source *source, struct error 
 {
 	if (!err || err->kind == ERR_NOT_FOUND || is_unavailable(source, err))
 		return NULL;
-	bool was_ended = err->kind == ERR_UNAVAILABLE && imap_client_was_ended(source->client);
-	return was_ended || err->kind == ERR_LIMIT ? source_reconnect(op, source) : err;
-}
-
-static struct error *read_alone(
-	struct op *op, struct source *source, message_reader read, struct source_message *message)
-{
-	struct error *err = NULL;
-	for (int tries = 0; tries < TRIES; tries++) {
-		message->has_content = false;
-		err = read(op, source, message, 1);
-		message->is_unavailable = is_unavailable(source, err);
-		TRY(recover(op, source, err));
-		if (!err || err->kind != ERR_UNAVAILABLE || message->is_unavailable)
-			break;
-	}
-	message->fault = !err ? NULL : err->kind == ERR_LIMIT ? TOO_LARGE : NOT_RETURNED;
-	message->refusal = err && err->kind != ERR_LIMIT ? err->message : NULL;
-	return NULL;
+	const bool is_lost =
+		err->kind == ERR_UNAVAILABLE && (imap_client_was_ended(source->client) ||
+							imap_client_has_timed_out(source->client));
+	return is_lost || err->kind == ERR_LIMIT ? source_reconnect(op, source) : err;
 }
 
 /* ---- Temporary failures ---- */
@@ -100,6 +85,39 @@ static struct error *find_outage(
 		if (!err)
 			break;
 	}
+	return NULL;
+}
+
+/* A timeout is held against a message only if the source serves another. */
+static struct error *require_others(
+	struct op *op, struct source *source, uint32_t uid, const struct error *timeout)
+{
+	struct source_message silent = {.uid = uid, .fault = NOT_RETURNED, .is_unavailable = true};
+	bool is_outage;
+	TRY(find_outage(op, source, (struct some_messages){&silent, 1}, &is_outage));
+	if (!is_outage)
+		return NULL;
+	return op_fail(op, ERR_UNAVAILABLE, SLICE_FMT " UID %u: %s",
+		SLICE_ARG(source->selected->name), uid, timeout->message);
+}
+
+static struct error *read_alone(
+	struct op *op, struct source *source, message_reader read, struct source_message *message)
+{
+	struct error *err = NULL;
+	for (int tries = 0; tries < TRIES; tries++) {
+		message->has_content = false;
+		err = read(op, source, message, 1);
+		message->is_unavailable = is_unavailable(source, err);
+		const bool has_timed_out = err && imap_client_has_timed_out(source->client);
+		TRY(recover(op, source, err));
+		if (has_timed_out)
+			TRY(require_others(op, source, message->uid, err));
+		if (!err || err->kind != ERR_UNAVAILABLE || message->is_unavailable)
+			break;
+	}
+	message->fault = !err ? NULL : err->kind == ERR_LIMIT ? TOO_LARGE : NOT_RETURNED;
+	message->refusal = err && err->kind != ERR_LIMIT ? err->message : NULL;
 	return NULL;
 }
 

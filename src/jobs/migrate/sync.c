@@ -82,7 +82,8 @@ static struct error *read_uids(struct op *op, struct importing *importing,
 	TRY(source_select(op, source, mailbox, NULL, &survey->uidvalidity));
 	TRY(source_uids(op, source, &uids, &count));
 	if (is_view)
-		TRY(census_keep_own(op, &importing->census, source, uids, &count, &elsewhere));
+		TRY(census_keep_own(
+			op, &importing->census, source, NULL, uids, &count, &elsewhere));
 
 	/* A message that the source does not list may still be there. */
 	if (source->shortfall)

@@ -199,7 +199,8 @@ struct error *task_import_domain_submit(
 		.source = import_request_source(&op->arena, &plan.source),
 		.input = domain_plan_encode(&op->arena, &plan)};
 	TRY(refuse_if_busy(op, engine, submission));
-	TRY(user_progress_begin(op, engine, plan.run, submission->users, submission->user_count));
+	TRY(user_progress_begin(
+		op, engine, plan.run, plan.source.host, submission->users, submission->user_count));
 
 	node.submitting++;
 	struct error *err = import_secret_write(op, node.directory, plan.run, submission->secret);

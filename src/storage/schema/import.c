@@ -30,7 +30,9 @@ ROW(import_progress_row, import_progress,
 	COLUMN(import_progress, trouble, COLUMN_BYTES),
 	COLUMN(import_progress, is_throttled, COLUMN_U8),
 	COLUMN(import_progress, troubled_since_us, COLUMN_U64),
-	COLUMN(import_progress, retry_us, COLUMN_U64));
+	COLUMN(import_progress, retry_us, COLUMN_U64),
+	COLUMN(import_progress, host, COLUMN_BYTES),
+	COLUMN(import_progress, is_partial, COLUMN_U8));
 
 ROW(import_progress_finding_row, import_progress_finding,
 	COLUMN(import_progress_finding, what, COLUMN_U8),

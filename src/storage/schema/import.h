@@ -34,7 +34,7 @@ struct imported_message {
 enum import_progress_row_kind { IMPORT_PROGRESS_STATE = 0, IMPORT_PROGRESS_FINDING = 1 };
 
 struct import_progress {
-	struct uuid run;       /* of the import */
+	struct uuid run;       /* of the import; nil: the user is part of none */
 	struct slice old_name; /* the user at the source */
 	uint8_t state;         /* enum user_import_state */
 	uint64_t total;        /* messages at the source */
@@ -45,6 +45,8 @@ struct import_progress {
 	struct slice trouble;
 	uint8_t is_throttled;
 	uint64_t troubled_since_us, retry_us;
+	struct slice host;  /* where old_name applies */
+	uint8_t is_partial; /* the patterns chose only some of the folders */
 };
 
 /* Key: its number, from 0. The columns are those of struct import_finding. */

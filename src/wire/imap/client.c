@@ -33,6 +33,7 @@ struct imap_client {
 	unsigned tag;
 	bool is_broken;
 	bool is_holdfast, is_exchange;
+	bool has_timed_out;
 	bool was_ended;   /* by the server */
 	bool was_refused; /* the last command got NO or BAD */
 	bool was_put_off; /* the last command got a temporary NO */
@@ -287,7 +288,8 @@ static struct error *await(
 	struct pollfd wait = {.fd = client->socket, .events = events};
 	uint64_t now_ns = clock_monotonic_ns();
 	TRY(must_go_on(op, client, patience));
-	if (now_ns >= patience->end_ns || now_ns >= patience->idle_end_ns)
+	client->has_timed_out = now_ns >= patience->end_ns || now_ns >= patience->idle_end_ns;
+	if (client->has_timed_out)
 		return op_fail(op, ERR_UNAVAILABLE, "%s timed out", client->config->host);
 	if (poll(&wait, 1, LOOK_EVERY_MS) < 0 && errno != EINTR)
 		return op_fail(op, ERR_UNAVAILABLE, "cannot wait for %s: %s", client->config->host,
@@ -419,7 +421,11 @@ static bool is_limited(const struct imap_client *client, const struct imap_respo
 	for (size_t i = 0; response->status != IMAP_STATUS_BAD && i < count; i++)
 		if (slice_equal_nocase(response->code, codes[i]))
 			return true;
-	return is_over_limit(response->rest);
+
+	/* Gmail appends this marker also to refusals that have a cause of their own. */
+	const bool is_marked = says(response->rest, "[THROTTLED]") &&
+			       (!response->code.len || is_for_now(response));
+	return is_marked || is_over_limit(response->rest);
 }
 
 /* "Suggested Backoff Time: 4000 milliseconds" */
@@ -514,6 +520,11 @@ bool imap_client_was_put_off(const struct imap_client *client)
 bool imap_client_was_ended(const struct imap_client *client)
 {
 	return client->was_ended;
+}
+
+bool imap_client_has_timed_out(const struct imap_client *client)
+{
+	return client->has_timed_out;
 }
 
 static struct error *send_line(struct op *op, struct exchange *exchange, const char *line)

@@ -77,6 +77,9 @@ bool imap_client_was_put_off(const struct imap_client *client);
 /* Has the server closed the connection, with or without BYE, and not because of a limit? */
 bool imap_client_was_ended(const struct imap_client *client);
 
+/* Did the server stop answering? The connection is then unusable. */
+bool imap_client_has_timed_out(const struct imap_client *client);
+
 /* Sends the commands at once, and reads to the end of all. They must not depend on each other, and
  * must be few enough to fit the socket's buffers. A refusal is no error, but false in `ret_are_ok`.
  */

@@ -136,6 +136,7 @@ def test_exchange_placeholders_fail_and_its_other_folders_are_left_out(target, u
         assert counts(shown, "added", "left_out", "failed") == (3, 4, 1) and shown["status"] == 1
         assert "INBOX UID 2: Exchange cannot convert it, and sends a notice instead" in shown["findings"]
         assert sum("holds Exchange's calendar" in line for line in shown["findings"]) == 4
+        assert sum("(1)" in line and "--folder 'Kalender/Feiertage'" in line for line in shown["findings"]) == 1
         assert counts(run(target, user, source, "--compare"), "differences", "failed") == (0, 1)
     assert subjects(target, user) == {"INBOX": named(Mail("Offer"), quoting), "Tasks": ["To do"]}
     assert "Kalender" not in target.folders(user)
@@ -172,6 +173,18 @@ def test_gmail_is_downloaded_once_and_its_labels_share_the_content(target, user)
     }
     with target.imap(user) as client:
         assert email_ids(client, "x") < email_ids(client, "INBOX")
+
+
+@pytest.mark.parametrize("options", [(), ("--sync",)])
+def test_mail_that_is_archived_during_the_import_comes(target, user, options):
+    first, archived, failing = Mail("first"), Mail("archived"), hosted.placeholder(2)
+    folders = gmail_folders([archived, failing], starred=[archived], Alpha=[first], later=[archived])
+    with Gmail({HER: folders}) as source:
+        source.before = lambda _, command: (
+            "BODY" in command and [folders[name].remove(archived) for name in ("INBOX", "later")]
+        )
+        assert counts(run(target, user, source, *options), "added", "failed") == (2, 1)
+    assert subjects(target, user) == {"Alpha": ["first"], "Archive": ["archived"]}
 
 
 def test_a_sync_follows_gmail_labels(target, user):

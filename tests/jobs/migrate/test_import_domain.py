@@ -52,6 +52,11 @@ def report(server, domain):
     return done.returncode, {user["address"]: user for user in json.loads(done.stdout)["users"]}
 
 
+def states(server, domain):
+    status, users = report(server, domain)
+    return status, [user["state"] for user in users.values()]
+
+
 def counts(shown, *names):
     return tuple(shown["counts"][name] for name in names)
 
@@ -101,7 +106,7 @@ def test_the_report_names_each_message_that_did_not_come(target, tmp_path):
     ]
 
     status, users = report(target, domain)
-    assert status == 1 and [user["state"] for user in users.values()] == ["done", "done", "failed"]
+    assert status == 1 and [user["state"] for user in users.values()] == ["done", "done", "failed", "not_imported"]
     assert [finding["uid"] for finding in users[ann]["findings"]] == list(range(2, 1102))
     assert "rejected the login" in users[gone]["findings"][0]["reason"]
     text = target.ctl("import", "report", domain, check=False).stdout
@@ -117,6 +122,7 @@ def test_the_report_names_each_message_that_did_not_come(target, tmp_path):
         ("a,user0@D\nA,user1@D", "line 2 repeats"),
         ("a,user0@D\nb,user0@D", "line 2 repeats"),
         ("a,user0@D\nuser1@D", "line 2 must have"),
+        ("mail,login\nuser0@D,user1@D", "line 1 does not say which column"),
         ("old,new\n", "names no user"),
     ],
 )
@@ -125,7 +131,90 @@ def test_a_doubtful_file_starts_nothing(target, tmp_path, rows, why):
     (tmp_path / "users.csv").write_text(rows.replace("@D", f"@{domain}").replace("@O", f"@{other}"))
     with Service({}) as source:
         status, said = run(target, domain, source, "--master", hosted.MASTER, "--users", tmp_path / "users.csv")
-    assert status and why in said and not source.logins and report(target, domain) == (1, {})
+    assert status and why in said and not source.logins
+    assert states(target, domain) == (1, ["not_imported"] * 2)
+
+
+def run_with_file(server, domain, source, folder, rows):
+    (folder / "users.csv").write_text(rows)
+    return run(server, domain, source, "--master", hosted.MASTER, "--users", folder / "users.csv")
+
+
+def test_a_user_keeps_the_old_name(target, tmp_path):
+    domain, (john,) = add_company(target, 1)
+    with Service({"smith": {"INBOX": Folder([Mail("own")])}, john: {"INBOX": Folder([Mail("other")])}}) as source:
+        assert run_with_file(target, domain, source, tmp_path, f"typo,{john}")[0] == 1
+        assert run_with_file(target, domain, source, tmp_path, f"smith,{john}")[0] == 0
+        assert run(target, domain, source, "--master", hosted.MASTER)[0] == 0
+        status, said = run_with_file(target, domain, source, tmp_path, john)
+        assert status and f"import forget {john}" in said and subjects(target, john) == {"INBOX": ["own"]}
+
+        target.ctl("import", "forget", john)
+        assert states(target, domain) == (1, ["not_imported"])
+        assert counts(run(target, domain, source, "--master", hosted.MASTER)[1], "added") == (1,)
+    assert subjects(target, john) == {"INBOX": ["other", "own"]}
+
+
+def test_another_letter_case_is_the_same_old_name(target, tmp_path):
+    domain, (ann,) = add_company(target, 1)
+    with Service(dict.fromkeys(("ann", "Ann"), {"INBOX": Folder([Mail("a")])})) as source:
+        for name in ("ann", "Ann"):
+            assert run_with_file(target, domain, source, tmp_path, f"{name},{ann}")[0] == 0
+    assert subjects(target, ann) == {"INBOX": ["a"]}
+
+
+def test_either_title_gives_the_order_of_the_columns(target, tmp_path):
+    domain, (ann, bob) = add_company(target, 2)
+    with Service(inboxes([ann, bob], 1)) as source:
+        run_with_file(target, domain, source, tmp_path, f"address,old\n{ann},{bob}")
+        assert "would both get the mail" in run(target, domain, source, "--master", hosted.MASTER)[1]
+    assert [subjects(target, user) for user in (ann, bob)] == [{"INBOX": [f"{bob} 0"]}, {}]
+
+
+def test_the_report_succeeds_only_if_no_user_or_folder_was_passed_over(target, tmp_path):
+    domain, (ann, postmaster) = add_company(target, 2)
+    options = ("--master", hosted.MASTER, "--skip", postmaster)
+    with Service({ann: {"INBOX": Folder([Mail("a")]), "Work": Folder([Mail("b")])}}) as source:
+        assert run_with_file(target, domain, source, tmp_path, ann)[0] == 0
+        assert states(target, domain) == (1, ["done", "not_imported"])
+        for pattern, status, state in (("Work", 1, "partial"), ("!INBOX", 0, "done")):
+            assert run(target, domain, source, *options, "--folder", pattern)[0] == 0
+            assert states(target, domain) == (status, [state, "skipped"])
+            assert [finding["folder"] for finding in report(target, domain)[1][ann]["findings"]] == ["INBOX"]
+
+
+def test_gmails_marker_at_the_end_of_a_refusal_is_throttling(target):
+    domain, (ann,) = add_company(target, 1)
+
+    def throttle(_, command):
+        if command.startswith('EXAMINE "Gone'):
+            raise Reply("NO [NONEXISTENT] Unknown Mailbox: Gone (Failure) [THROTTLED]")
+        if "BODY" in command and source.logins[ann] < 3:
+            raise Reply("NO Some messages could not be FETCHed (Failure) [THROTTLED]")
+
+    with Gmail({ann: gmail_folders(letters("a", 2), Gone=[])}) as source:
+        source.before = throttle
+        assert counts(run(target, domain, source, "--master", hosted.MASTER)[1], "added", "failed") == (2, 1)
+
+
+def test_a_silent_message_and_a_folder_that_ends_the_session_fail_alone(target):
+    domain, (ann,) = add_company(target, 1)
+    released = threading.Event()
+
+    def misbehave(session, command):
+        if command.startswith('EXAMINE "Bad'):
+            raise Reply("* BYE Internal error")
+        if session.name == "INBOX" and "BODY" in command and 2 in session.chosen(command.split()[2])[0]:
+            released.wait()
+
+    folders = {"Bad": Folder([Mail("bad")]), "INBOX": Folder(letters("a", 3)), "Work": Folder([Mail("w")])}
+    with Service({ann: folders}) as source, target.reloaded({"import.give_up": "300 ms", "import.timeout": "700 ms"}):
+        source.before = misbehave
+        assert run(target, domain, source, "--master", hosted.MASTER)[0] == 1
+        released.set()
+    findings = report(target, domain)[1][ann]["findings"]
+    assert [(finding["folder"], finding.get("uid")) for finding in findings] == [("Bad", None), ("INBOX", 2)]
+    assert subjects(target, ann) == {"INBOX": ["a 0", "a 2"], "Work": ["w"]}
 
 
 def test_microsofts_token_is_renewed(target):
@@ -272,7 +361,7 @@ def test_it_resumes_after_a_crash_and_mail_goes_only_to_the_chosen_accounts(targ
         shown = end_of(target, task)
     assert counts(shown, "users_done", "users_failed", "messages", "added") == (3, 1, 180, 180) and shown["runs"] == 2
     assert [target.folders(user)["INBOX"]["messages"] for user in users] == [60, 60, 60, 0]
-    assert set(source.downloads.values()) <= {1, 2} and users[3] not in report(target, domain)[1]
+    assert set(source.downloads.values()) <= {1, 2} and states(target, domain)[1][3] == "not_imported"
 
 
 def test_a_user_who_is_removed_during_the_turn_stops_only_that_import(target):

@@ -60,7 +60,7 @@ MUST_CHECK struct error *import_secret_list(
 /* ---- progress.c ---- */
 
 /* The values are stored. */
-enum user_import_state { USER_UNCOUNTED, USER_COUNTED, USER_DONE, USER_FAILED };
+enum user_import_state { USER_UNCOUNTED, USER_COUNTED, USER_DONE, USER_FAILED, USER_SKIPPED };
 
 struct user_progress {
 	struct import_progress row; /* its `counts` are decoded below */
@@ -79,7 +79,15 @@ struct chosen_user {
 
 /* Makes these users part of the run, which replaces their earlier reports. */
 MUST_CHECK struct error *user_progress_begin(struct op *op, struct engine *engine, struct uuid run,
-	const struct chosen_user *users, size_t count);
+	struct slice host, const struct chosen_user *users, size_t count);
+
+/* Replaces the user's report by the statement that the operator wants no import. */
+MUST_CHECK struct error *user_progress_skip(
+	struct op *op, struct engine *engine, struct account_id account);
+
+/* Clears the user's report and old name. */
+MUST_CHECK struct error *user_progress_forget(
+	struct op *op, struct engine *engine, struct account_id account);
 
 MUST_CHECK struct error *user_progress_get(struct op *op, struct engine *engine,
 	struct account_id account, bool *ret_found, struct user_progress *ret_progress);

@@ -41,7 +41,7 @@ static void add_row(struct op *op, struct mutations *list, struct account_id acc
 }
 
 struct error *user_progress_begin(struct op *op, struct engine *engine, struct uuid run,
-	const struct chosen_user *users, size_t count)
+	struct slice host, const struct chosen_user *users, size_t count)
 {
 	for (size_t at = 0; at < count; at += ROWS_AT_ONCE) {
 		struct arena_mark mark = arena_mark(&op->arena);
@@ -51,7 +51,8 @@ struct error *user_progress_begin(struct op *op, struct engine *engine, struct u
 			uint64_t version;
 			TRY(next_version(op, engine, users[i].account, &version));
 			add_row(op, &list, users[i].account, state_key(), &import_progress_row,
-				&(struct import_progress){run, users[i].old_name}, version);
+				&(struct import_progress){run, users[i].old_name, .host = host},
+				version);
 		}
 		TRY(op_release(
 			op, mark, engine_write(engine, op, list.items, list.count, DURABLE)));
@@ -65,7 +66,7 @@ struct error *user_progress_get(struct op *op, struct engine *engine, struct acc
 	*ret_progress = (struct user_progress){0};
 	TRY(rows_get(engine, op, &import_progress_table, ID_SLICE(account), state_key(),
 		&import_progress_row, ret_found, &ret_progress->row));
-	if (ret_progress->row.state > USER_FAILED)
+	if (ret_progress->row.state > USER_SKIPPED)
 		return op_fail(op, ERR_CORRUPT, "an import's progress has an unknown state");
 	struct reader counts = reader_of(ret_progress->row.counts);
 	for (size_t i = 0; i < IMPORT_COUNTS && counts.rest.len; i++)
@@ -101,6 +102,27 @@ struct error *user_progress_put(struct op *op, struct engine *engine, struct acc
 	mutations_init(&list, &op->arena);
 	add_row(op, &list, account, state_key(), &import_progress_row, &progress->row, version);
 	return engine_write(engine, op, list.items, list.count, DURABLE);
+}
+
+struct error *user_progress_skip(struct op *op, struct engine *engine, struct account_id account)
+{
+	struct user_progress before;
+	bool is_found;
+	TRY(user_progress_get(op, engine, account, &is_found, &before));
+	struct user_progress skipped = {.row = {.old_name = before.row.old_name,
+						.state = USER_SKIPPED,
+						.host = before.row.host}};
+	return user_progress_put(op, engine, account, &skipped, NULL, 0);
+}
+
+struct error *user_progress_forget(struct op *op, struct engine *engine, struct account_id account)
+{
+	struct user_progress before;
+	bool is_found;
+	TRY(user_progress_get(op, engine, account, &is_found, &before));
+	return is_found
+		       ? user_progress_put(op, engine, account, &(struct user_progress){0}, NULL, 0)
+		       : NULL;
 }
 
 struct error *user_progress_findings(struct op *op, struct engine *engine,

@@ -80,6 +80,7 @@ static void publish(struct work *work)
 static struct error *store(struct op *op, struct work *work, struct user_progress *progress)
 {
 	progress->row.old_name = work->user->who.old_name;
+	progress->row.host = work->import->plan.source.host;
 	progress->row.cursor = buf_as_slice(&work->cursor);
 	TRY(user_progress_put(op, mail_store_engine(work->import->config.store),
 		work->user->who.account, progress, work->findings, work->finding_count));
@@ -121,6 +122,7 @@ static struct error *begin(struct op *op, struct work *work)
 			.get_token = request.is_oauth ? get_token : NULL,
 			.large_messages = &import->large_messages,
 			.waits_out_throttling = true,
+			.names_unchosen = true,
 			.failed_for_ms = row->is_throttled ? 0 : troubled_for_us(row) / 1000},
 		&request);
 	return NULL;
@@ -163,6 +165,7 @@ static struct error *copy_some(
 		!has_more || (before.len && !slice_equal(before, buf_as_slice(&work->cursor)));
 	if (!has_more) {
 		next->row.state = USER_DONE;
+		next->row.is_partial = report.is_partial;
 		next->row.total = next->counts[IMPORT_MESSAGES];
 	}
 	return NULL;

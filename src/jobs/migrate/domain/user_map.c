@@ -40,13 +40,17 @@ static bool is_header(const struct csv_record *record)
 	return true;
 }
 
-/* Reading the columns the wrong way round could give one user another's mail. */
-static bool names_new_column(struct slice title)
+/* 1 for a title that means the new address, -1 for the old name, and 0 for any other. */
+static int side_of(struct slice title)
 {
-	return slice_starts_with_nocase(title, SLICE("new")) ||
-	       slice_starts_with_nocase(title, SLICE("target")) ||
-	       slice_starts_with_nocase(title, SLICE("destination")) ||
-	       slice_equal_nocase(title, SLICE("to"));
+	if (slice_starts_with_nocase(title, SLICE("new")) ||
+		slice_starts_with_nocase(title, SLICE("target")) ||
+		slice_starts_with_nocase(title, SLICE("destination")) ||
+		slice_equal_nocase(title, SLICE("to")))
+		return 1;
+	return -(slice_starts_with_nocase(title, SLICE("old")) ||
+		 slice_starts_with_nocase(title, SLICE("source")) ||
+		 slice_equal_nocase(title, SLICE("from")));
 }
 
 struct error *user_map_parse(
@@ -71,7 +75,13 @@ struct error *user_map_parse(
 		if (is_first)
 			columns = record.count;
 		if (is_first && columns <= 2 && is_header(&record)) {
-			is_reversed = names_new_column(first);
+			/* The wrong order could give one user another's mail. */
+			if (columns == 2 && side_of(first) == side_of(last))
+				return op_fail(op, ERR_INVALID,
+					"line %zu does not say which column has the old names; use "
+					"the titles \"old\" and \"new\"",
+					record.line);
+			is_reversed = side_of(first) > side_of(last);
 			continue;
 		}
 

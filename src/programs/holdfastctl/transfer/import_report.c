@@ -54,8 +54,10 @@ static void print_user(struct arena *arena, const json_t *user)
 	struct buf line = buf_in(arena);
 	const char *name;
 	json_t *count;
-	buf_printf(&line, "%s (from %s): %s", ctl_text_of(user, "address"),
-		ctl_text_of(user, "old_name"), ctl_text_of(user, "state"));
+	buf_printf(&line, "%s", ctl_text_of(user, "address"));
+	if (*ctl_text_of(user, "old_name"))
+		buf_printf(&line, " (from %s)", ctl_text_of(user, "old_name"));
+	buf_printf(&line, ": %s", ctl_text_of(user, "state"));
 	json_object_foreach(json_object_get(user, "counts"), name, count)
 	{
 		if (json_integer_value(count))
@@ -88,10 +90,11 @@ static struct error *take_users(struct op *op, json_t *page, void *context)
 		json_t *user = json_array_get(users, i);
 		const json_t *counts = json_object_get(user, "counts");
 		const bool has_findings = ctl_number_of(user, "findings") != 0;
+		const char *state = ctl_text_of(user, "state");
 		reporting->user_count++;
-		reporting->is_incomplete |= strcmp(ctl_text_of(user, "state"), "done") != 0 ||
-					    ctl_number_of(counts, "failed") ||
-					    ctl_number_of(counts, "differences");
+		reporting->is_incomplete |=
+			(strcmp(state, "done") != 0 && strcmp(state, "skipped") != 0) ||
+			ctl_number_of(counts, "failed") || ctl_number_of(counts, "differences");
 		if (reporting->users) {
 			json_object_set_new(user, "findings", reporting->findings = json_array());
 			json_array_append(reporting->users, user);
