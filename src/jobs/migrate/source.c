@@ -427,14 +427,36 @@ static struct error *note_opened(struct op *op, void *context, const struct imap
 	return NULL;
 }
 
-/* A mailbox that has kept breaking the connection counts as refused, if the source still works. */
-static struct error *not_opened(struct op *op, struct source *source, struct error *err)
+/* Prefers INBOX. Returns NULL if there is no other. */
+static const struct source_mailbox *other_than(
+	const struct source *source, const struct source_mailbox *mailbox)
+{
+	const struct source_mailbox *other = NULL;
+	for (const struct source_mailbox *one = source->mailboxes;
+		one < source->mailboxes + source->count; one++)
+		if (one->is_selectable && !slice_equal(one->raw, mailbox->raw) &&
+			(!other || slice_equal_nocase(one->raw, SLICE("INBOX"))))
+			other = one;
+	return other;
+}
+
+/* A mailbox that has kept breaking the connection counts as refused, if the source opens another.
+ */
+static struct error *not_opened(struct op *op, struct source *source,
+	const struct source_mailbox *mailbox, struct error *err)
 {
 	if (!source->gives_up || err->kind != ERR_UNAVAILABLE ||
 		!(imap_client_was_ended(source->client) ||
 			imap_client_has_timed_out(source->client)))
 		return err;
-	TRY(replace_connection(op, source));
+
+	const struct source_mailbox *other = other_than(source, mailbox);
+	if (other)
+		TRY(replace_connection(op, source));
+	if (!other ||
+		imap_client_command(op, source->client, about(op, "EXAMINE", other), NULL, NULL))
+		return op_fail(op, ERR_UNAVAILABLE, SLICE_FMT ": %s", SLICE_ARG(mailbox->name),
+			err->message);
 	source->has_given_up = true;
 	return op_fail(op, ERR_NOT_FOUND, "it cannot be opened: %s", err->message);
 }
@@ -450,7 +472,7 @@ struct error *source_select(struct op *op, struct source *source,
 	struct error *err = imap_client_command(
 		op, source->client, buf_as_slice(&command), note_opened, &opening);
 	if (err)
-		return not_opened(op, source, err);
+		return not_opened(op, source, mailbox, err);
 	if (!opening.numbers.uidvalidity)
 		return op_fail(op, ERR_NOT_FOUND, "it has no UIDVALIDITY");
 	source->numbers = opening.numbers;
