@@ -110,6 +110,64 @@ def test_a_store_that_the_content_has_left_is_refused_until_it_moves_back(tmp_pa
         assert len(inbox(server.restart())) == 1
 
 
+@pytest.mark.parametrize("way", ["switch", "restore"])
+def test_a_released_bucket_stays_released_in_the_next_store(tmp_path, s3, bucket, postgresql, way):
+    second = backing_up(tmp_path) | s3.settings(tmp_path, f"{uuid.uuid4().hex}/")
+    with with_users(tmp_path / "site", bucket) as old, postgresql.keyspace() as name:
+        old.deliver(message())
+        old.settings = second | as_fallback(bucket)
+        store(old.restart(), "move-content")
+        old.settings = second
+        back_up(old.restart())
+        with successor(old, postgresql.settings(name) | PATIENT_DATABASE) as new:
+            if way == "switch":
+                store(old, "switch", new.config)
+            else:
+                new.settings |= s3.settings(tmp_path, f"{uuid.uuid4().hex}/")
+                offline(new, "schema", "create")
+                offline(new, "restore")
+            old.stop()
+            assert "has moved out of bucket" in refusal(successor(new, bucket, "stale"))
+            assert len(inbox(new.start())) == 1
+
+
+def test_a_move_does_not_release_an_unmounted_content_folder(tmp_path, bucket):
+    with with_users(tmp_path / "site", {}) as server:
+        server.deliver(noise("a file", 600_000))
+        server.stop()
+        (server.data / "content").rename(tmp_path / "volume")
+        server.settings = bucket | {"content.fallback_store": "database"}
+        said = store(server.start(), "move-content", check=False).stdout
+        assert "no trace" in said and "the database" in server.ctl_json("store", "status")["content"]
+
+        server.stop()
+        store(server, "accept-loss")
+        said = store(server.start(), "move-content", check=False).stdout
+        assert "some content is lost" in said and "you can remove" in said
+
+
+def test_a_rehearsal_removes_nothing_from_a_shared_bucket_until_it_takes_over(tmp_path, s3, bucket, postgresql):
+    def objects():
+        return [key for key in s3.keys(bucket["s3.prefix"]) if "/installation/" not in key]
+
+    settings = backing_up(tmp_path) | bucket | {"content.reclaim_interval": "100 ms", "content.purge_after": "1 s"}
+    with with_users(tmp_path / "site", settings) as real, postgresql.keyspace() as name:
+        real.deliver(message())
+        real.stop()
+        with successor(real, postgresql.settings(name) | PATIENT_DATABASE) as rehearsal:
+            said = offline(rehearsal, "schema", "import", real.data).stderr
+            with rehearsal.start().imap() as client:
+                client.select("INBOX")
+                client.store("1", "+FLAGS", r"(\Deleted)")
+                client.expunge()
+            rehearsal.settle().ctl("vault", "purge", ALICE, "--all")
+            until(lambda: "removes no content" in rehearsal.log_text() or not objects(), 20)
+            assert len(objects()) == 1 and "shares the old store's bucket" in said
+
+            back_up(rehearsal, take_over=True)
+            until(lambda: not objects(), 20)
+
+
 @pytest.mark.full
 def test_cassandra_is_retired_only_when_each_node_has_signed_off(tmp_path, cassandra, keyspace):
     settings = backing_up(tmp_path) | PATIENT_DATABASE | {"health.probe_interval": "200 ms"}

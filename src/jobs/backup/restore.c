@@ -153,6 +153,9 @@ static struct error *take_row(struct op *op, struct unpacking *u, const struct b
 	TRY(backup_row_mutation(op, stored, &row));
 	if (u->account)
 		return image_writer_add(op, u->account, &row, &u->rows);
+	/* The data centre may have another name here. */
+	if (row.table == &restore_mark_table)
+		row.partition = store_released_partition(op, mail_store_engine(u->target->mails));
 	if (row.table->kind == TABLE_PLAIN) {
 		mutations_put(&u->rows, row.table, row.partition, row.key, row.value, row.version);
 		return NULL;

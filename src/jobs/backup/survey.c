@@ -61,8 +61,9 @@ struct error *backup_record_restored(struct op *op, struct engine *engine, struc
 		rows_version_above(0));
 }
 
-/* The row's `failure` is the refusal, until a take-over. */
-struct error *backup_record_imported(struct op *op, struct engine *engine)
+/* Until a take-over, the row's `failure` is the refusal of backups, and its `warning` that of
+ * removals from the bucket (storage/blob/blob_s3.c). */
+struct error *backup_record_imported(struct op *op, struct engine *engine, bool shares_bucket)
 {
 	struct backup_state origin;
 	uint64_t version;
@@ -70,6 +71,12 @@ struct error *backup_record_imported(struct op *op, struct engine *engine)
 	origin.failure = SLICE("this store is a copy by `schema import`, and its source may still "
 			       "make backups; if that no longer serves, or if the destination is "
 			       "this copy's own, run " TAKE_OVER);
+	if (shares_bucket)
+		origin.failure = SLICE("this store is a copy by `schema import` that shares its "
+				       "source's bucket, so it makes no backups and removes no "
+				       "content; only if the source will never serve again, "
+				       "run " TAKE_OVER);
+	origin.warning = shares_bucket ? origin.failure : SLICE_NONE;
 	return write_state(op, engine, BACKUP_RESTORED, &origin, rows_version_above(version));
 }
 
@@ -78,9 +85,10 @@ struct error *backup_end_import(struct op *op, struct engine *engine)
 	struct backup_state origin;
 	uint64_t version;
 	TRY(read_state(op, engine, BACKUP_RESTORED, &origin, &version));
-	if (!origin.failure.len)
+	/* A damaged row is rewritten too, because it stops removals. */
+	if (!version)
 		return NULL;
-	origin.failure = SLICE_NONE;
+	origin.failure = origin.warning = SLICE_NONE;
 	return write_state(op, engine, BACKUP_RESTORED, &origin, rows_version_above(version));
 }
 

@@ -36,6 +36,8 @@ MUST_CHECK struct error *backup_survey_save(
 MUST_CHECK struct error *backup_record_restored(
 	struct op *op, struct engine *engine, struct uuid run);
 
-/* After the first call, every survey refuses unless it takes over. The second ends that. */
-MUST_CHECK struct error *backup_record_imported(struct op *op, struct engine *engine);
+/* After the first call, every survey refuses unless it takes over, and with `shares_bucket` no
+ * content is removed from S3. The second ends both. */
+MUST_CHECK struct error *backup_record_imported(
+	struct op *op, struct engine *engine, bool shares_bucket);
 MUST_CHECK struct error *backup_end_import(struct op *op, struct engine *engine);

@@ -3,6 +3,7 @@
 #include "jobs/backup/tables.h"
 
 #include "base/clock.h"
+#include "storage/blob/store_record.h"
 #include "storage/schema/delegation.h"
 #include "storage/schema/directory.h"
 #include "storage/schema/keys.h"
@@ -142,6 +143,18 @@ static struct error *copy_table(struct op *op, struct indexer *indexer, const st
 	return err ? op_wrap(op, err, "copy the table %s", table->name) : indexer_cut(op, indexer);
 }
 
+/* The rest of the store's record describes only the store that has it. */
+static struct error *copy_released_stores(struct op *op, struct indexer *indexer)
+{
+	const struct slice partition =
+		store_released_partition(op, mail_store_engine(indexer->output->source.mails));
+	struct buf next = buf_in(&op->arena);
+	do
+		TRY(copy_page(op, indexer, &restore_mark_table, partition, &next));
+	while (next.len);
+	return indexer_cut(op, indexer);
+}
+
 struct error *tables_copy_before_accounts(struct op *op, struct indexer *indexer)
 {
 	size_t count;
@@ -156,7 +169,7 @@ struct error *tables_copy_before_accounts(struct op *op, struct indexer *indexer
 	for (size_t i = 0; i < count; i++)
 		if (table_policy_of(tables[i]).backup == BACKUP_COPIED)
 			TRY(copy_table(op, indexer, tables[i]));
-	return NULL;
+	return copy_released_stores(op, indexer);
 }
 
 struct error *tables_copy_after_accounts(struct op *op, struct indexer *indexer)

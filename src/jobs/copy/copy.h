@@ -58,5 +58,5 @@ MUST_CHECK struct error *copy_target_apply(struct op *op, const struct copy_end 
 	struct slice page, unsigned mode, struct copy_counts *inout_counts);
 
 /* Do its rows describe the nodes and the store itself, so that they are neither copied nor
- * replaced? */
+ * replaced? The released content stores are copied nevertheless. */
 bool copy_leaves_table(const struct table *table);

@@ -189,6 +189,17 @@ static struct error *has_same_content_store(struct op *op, struct run *run, bool
 		       : NULL;
 }
 
+/* A rehearsal, or the target of an earlier attempt, has another id or none. */
+static struct error *find_finished_switch(struct op *op, struct copy *copy)
+{
+	struct store_state target;
+	if (copy->goal != COPY_SWITCH || copy->state.stage != STORE_RETIRED)
+		return NULL;
+	TRY(store_state_get(op, copy->target.engine, &target));
+	copy->was_switched = uuid_equal(target.id, copy->state.id);
+	return NULL;
+}
+
 /* A copy continues only if neither side can have lost or missed a change since. */
 static struct error *begin(struct op *op, struct run *run)
 {
@@ -202,6 +213,10 @@ static struct error *begin(struct op *op, struct run *run)
 	}
 	TRY(restore_mark_get(op, copy->target.engine, &is_marked, &run->mark));
 	TRY(has_same_content_store(op, run, &is_same));
+	if (!is_marked && is_same)
+		TRY(find_finished_switch(op, copy));
+	if (copy->was_switched)
+		return NULL;
 
 	/* A store that was retired for another target must not open a second one. */
 	const struct uuid id =
@@ -374,12 +389,15 @@ static struct error *check_start(struct op *op, struct run *run)
 	return run->copy->host->check_start(op, run->copy);
 }
 
-/* The source may serve again, and then sends this queue and writes this backup itself. */
+/* The source may serve again, and then sends this queue, writes this backup, and needs a shared
+ * bucket's content. A source without a record does not say where its content is. */
 static struct error *keep_import_quiet(struct op *op, struct run *run)
 {
+	struct copy *copy = run->copy;
 	uint64_t queued;
-	TRY(queue_adopt_restored(op, run->copy->target.engine, &queued));
-	return backup_record_imported(op, run->copy->target.engine);
+	copy->may_share_bucket = run->shares_bucket || (!copy->has_record && copy->owner);
+	TRY(queue_adopt_restored(op, copy->target.engine, &queued));
+	return backup_record_imported(op, copy->target.engine, copy->may_share_bucket);
 }
 
 /* ---- Stages ---- */
@@ -464,7 +482,8 @@ static struct error *switch_over(struct op *op, struct run *run)
 	TRY(store_retire(op, copy->source.engine, &copy->freeze, &copy->state));
 	copy->host->announce(copy, "Opening the new store.");
 	for (int tries = 1;; tries++, clock_sleep_ns(NS_PER_S)) {
-		struct error *err = restore_mark_set(op, copy->target.engine, NULL);
+		struct error *err = store_set_origin(op, copy->target.engine, run->mark.run_id);
+		err = err ? err : restore_mark_set(op, copy->target.engine, NULL);
 		if (!err || !error_is_outage(err) || tries == OPEN_TRIES)
 			return err;
 	}
@@ -474,6 +493,8 @@ static struct error *run_stages(struct op *op, struct run *run)
 {
 	struct copy *copy = run->copy;
 	TRY(begin(op, run));
+	if (copy->was_switched)
+		return NULL;
 	if (copy->goal == COPY_SWITCH && !copy->is_logged && copy->state.stage != STORE_RETIRED) {
 		copy->host->announce(copy, "Stopping the nodes.");
 		copy->has_stopped = true;

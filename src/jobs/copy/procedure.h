@@ -52,8 +52,10 @@ struct copy {
 	bool has_lost_commits;       /* after a failover */
 
 	/* Results, also after an error. */
-	bool has_record;  /* the source has recorded its needs */
-	bool has_stopped; /* this run has stopped the source's nodes */
+	bool has_record;       /* the source has recorded its needs */
+	bool has_stopped;      /* this run has stopped the source's nodes */
+	bool was_switched;     /* an earlier run has finished the switch, so this one did nothing */
+	bool may_share_bucket; /* an import's content may be in the source's bucket */
 	struct store_state state;
 	struct copy_counts written, verified, changed;
 	uint64_t lost; /* content that the old store lacks or has damaged */

@@ -4,6 +4,7 @@
 
 #include "base/hash_map.h"
 #include "jobs/backup/record.h"
+#include "storage/blob/content_proof.h"
 #include "storage/blob/installation.h"
 #include "storage/blob/store_record.h"
 #include "storage/engine/change_log.h"
@@ -46,7 +47,7 @@ struct page {
 	struct blob_store *content; /* NULL: the content stays in its bucket */
 	struct buf out;
 	size_t count, partitions;
-	bool only_counts;
+	bool only_counts, is_for_proof;
 };
 
 bool copy_leaves_table(const struct table *table)
@@ -57,6 +58,8 @@ bool copy_leaves_table(const struct table *table)
 
 static bool is_copied(const struct page *page, const struct table *table)
 {
+	if (table == &restore_mark_table)
+		return true; /* in part: see add_row() */
 	return table && !copy_leaves_table(table) && (table != &blob_table || page->content);
 }
 
@@ -70,6 +73,9 @@ static bool is_full(const struct page *page)
 static struct error *add_row(struct op *op, struct page *page, const struct table *table,
 	struct slice partition, const struct engine_row *row)
 {
+	if (table == &restore_mark_table &&
+		!slice_equal(partition, store_released_partition(op, page->engine)))
+		return NULL;
 	if (row->is_damaged)
 		return op_fail(op, ERR_INVALID,
 			"a row of %s is damaged; run `holdfastctl repair` on the old server, or "
@@ -89,6 +95,9 @@ static struct error *add_content(struct op *op, struct page *page, struct slice 
 		return op_fail(op, ERR_CORRUPT, "content has an id of %zu bytes", id.len);
 	struct error *err = blob_read(
 		page->content, op, (struct blob_id){content.id}, 0, UINT64_MAX, &content.bytes);
+	if (err && err->kind == ERR_NOT_FOUND && page->is_for_proof)
+		TRY(content_confirm_missing(
+			op, page->engine, page->content, (struct blob_id){content.id}));
 	if (err && err->kind == ERR_NOT_FOUND)
 		return add_row(op, page, &blob_table, id, &(struct engine_row){.key = id});
 	if (err && err->kind != ERR_CORRUPT)
@@ -268,8 +277,9 @@ struct error *copy_source_answer(
 		return identify(op, source->engine, message);
 
 	struct page page = {source->engine, source->content, buf_in(&op->arena),
-		.only_counts = message->step == COPY_COUNT};
-	if (message->step == COPY_CONTENT) {
+		.only_counts = message->step == COPY_COUNT,
+		.is_for_proof = message->step == COPY_CONTENT};
+	if (page.is_for_proof) {
 		TRY(add_content(op, &page, message->position));
 		message->page = buf_as_slice(&page.out);
 		return NULL;

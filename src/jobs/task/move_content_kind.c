@@ -141,8 +141,11 @@ static struct error *copy_from_fallback(struct op *op, void *page, struct blob_i
 
 	/* Another run may have moved it meanwhile, and an outage of the new store is no loss. */
 	struct error *in_new = blob_read(move.to, op, id, 0, 1, &bytes);
-	return in_new && (in_new->kind == ERR_NOT_FOUND || in_new->kind == ERR_CORRUPT) ? err
-											: in_new;
+	if (!in_new || (in_new->kind != ERR_NOT_FOUND && in_new->kind != ERR_CORRUPT))
+		return in_new;
+	if (err->kind == ERR_NOT_FOUND)
+		TRY(content_confirm_missing(op, ((struct page *)page)->engine, move.from, id));
+	return err;
 }
 
 static void note_loss(void *context, const char *text)
@@ -171,6 +174,26 @@ static bool has_other_stores(const struct node_info *node, const void *context)
 	const struct engine *engine = context;
 	return slice_equal(node->datacenter, engine->datacenter) &&
 	       !slice_equal(node->settings.content, move.announced);
+}
+
+/* Different settings can lead to the same objects, such as the prefixes a/ and a// on some stores.
+ * Each object would then pass for its own copy. A probe that is left behind is an orphan. */
+static struct error *require_two_places(struct op *op)
+{
+	const struct blob_id probe = {uuid_v7()};
+	struct slice bytes;
+	if (!move.from->is_apart || !move.to->is_apart)
+		return NULL;
+
+	TRY(blob_put_copy(move.to, op, probe, SLICE("probe"), NULL));
+	struct error *in_old = blob_read(move.from, op, probe, 0, UINT64_MAX, &bytes);
+	TRY(blob_remove(move.to, op, probe));
+	if (in_old)
+		return in_old->kind == ERR_NOT_FOUND ? NULL : in_old;
+	return op_fail(op, ERR_INVALID,
+		"%s is the same place as content.store, so it must not be emptied; check the "
+		"sections s3 and fallback_s3",
+		move.from_name);
 }
 
 static struct error *require_ready(struct op *op, const struct page *page)
@@ -263,6 +286,8 @@ struct error *task_move_content_step(struct op *op, struct task_run *run, bool *
 		.removes = run->kind->parts & MOVE_CONTENT_REMOVES};
 	TRY(require_ready(op, &page));
 	*ret_more = page.pass < PASS_END;
+	if (page.removes || !*ret_more)
+		TRY(require_two_places(op));
 	if (!*ret_more)
 		return release(op, run, page.engine);
 

@@ -44,9 +44,10 @@ static struct error *odd_read(struct blob_store *store, struct op *op, struct bl
 	uint64_t offset, uint64_t length, struct slice *ret_bytes)
 {
 	struct odd_store *odd = (struct odd_store *)store;
-	if (odd->is_down || odd->has_damage)
-		return op_fail(op, odd->is_down ? ERR_UNAVAILABLE : ERR_CORRUPT, "as requested");
-	return blob_read(odd->below, op, id, offset, length, ret_bytes);
+	if (odd->is_down)
+		return op_fail(op, ERR_UNAVAILABLE, "as requested");
+	TRY(blob_read(odd->below, op, id, offset, length, ret_bytes));
+	return odd->has_damage ? op_fail(op, ERR_CORRUPT, "as requested") : NULL;
 }
 
 static struct error *odd_remove(struct blob_store *store, struct op *op, struct blob_id id)
@@ -216,6 +217,18 @@ static void large_objects_are_copied_one_at_a_time(void **state)
 		assert_true(has(w, &w->to, ids[i]) && !has(w, &w->from, ids[i]));
 }
 
+static void one_place_under_two_names_is_neither_emptied_nor_released(void **state)
+{
+	struct world *w = *state;
+	const struct blob_id id = given_content(w, 10, true);
+	struct blob_store *own = w->to.below;
+	w->to.below = w->from.below;
+	const bool is_released = when_moved(w, "empty-fallback") || when_moved(w, "move-content");
+	w->to.below = own;
+	assert_true(has(w, &w->from, id));
+	assert_false(is_released);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -228,6 +241,7 @@ int main(void)
 		TEST(a_damaged_original_is_named_and_not_removed),
 		TEST(a_copy_that_reads_back_damaged_keeps_the_old_store),
 		TEST(large_objects_are_copied_one_at_a_time),
+		TEST(one_place_under_two_names_is_neither_emptied_nor_released),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

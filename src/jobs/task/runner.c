@@ -2,6 +2,7 @@
 #include "base/background.h"
 #include "base/clock_guard.h"
 #include "jobs/task/import_domain_kind.h"
+#include "jobs/task/move_content_kind.h"
 #include "jobs/task/reconcile_kind.h"
 #include "jobs/task/upgrade_kind.h"
 
@@ -284,7 +285,9 @@ static enum task_state final_state(struct work *work)
 	int at = work->run.kind->takes_input ? -1 : task_count_index(work->run.kind, "failed");
 	if (at < 0 || !work->run.counts[at])
 		return TASK_DONE;
-	work->trouble = "the task failed on some accounts; its findings name them";
+	work->trouble = work->run.kind->counts == task_move_content_counts
+				? "some content is lost in both stores; the findings name it"
+				: "the task failed on some accounts; its findings name them";
 	return TASK_FAILED;
 }
 

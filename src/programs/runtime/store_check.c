@@ -165,9 +165,9 @@ static struct error *complete_sample(
 
 /* A need ends if all mail is readable without it. A sample is enough only for a bucket that was
  * copied by other means, since that replaces the recorded store instead of joining it.
- * *ret_is_replaced says that this is such a case. */
-static struct error *require_unneeded(struct op *op, const struct storage *storage,
-	struct slice need, bool is_new_place, bool *ret_is_replaced)
+ * A sample cannot tell which of two buckets is the newer, so it never releases the recorded one. */
+static struct error *require_unneeded(
+	struct op *op, const struct storage *storage, struct slice need, bool is_new_place)
 {
 	struct sample sample = {0};
 	const char *reason = store_check_explain(op, need)->message;
@@ -185,7 +185,6 @@ static struct error *require_unneeded(struct op *op, const struct storage *stora
 		store_need_is_place(need)
 			? !sample.missing && (sample.is_everything || is_copy)
 			: !sample.unopened && sample.is_everything && !sample.has_queue;
-	*ret_is_replaced = is_copy && !sample.is_everything;
 	return is_unneeded ? NULL : refuse(op, reason);
 }
 
@@ -264,27 +263,19 @@ static struct error *refuse_released_place(struct op *op, struct engine *engine,
 	return NULL;
 }
 
-/* What a node has to write into the record before it serves. */
-struct record_change {
-	size_t provided_count; /* how many of the provided needs are recorded */
-	struct slice replaced; /* a bucket that the settings replace by its copy; may be empty */
-};
-
-/* Refuses settings with which mail would be unreadable, here or on another node. */
+/* Refuses settings with which mail would be unreadable, here or on another node. *ret_count is how
+ * many of the provided needs the node has to record before it serves. */
 static struct error *require_fitting_settings(struct op *op, struct storage *storage,
-	struct store_needs recorded, struct store_needs provided, struct record_change *ret_change)
+	struct store_needs recorded, struct store_needs provided, size_t *ret_count)
 {
 	const bool is_new_place = !store_needs_have(recorded, provided.items[0]);
 	bool has_marker = true;
-	*ret_change = (struct record_change){recorded.count ? WRITTEN_NEEDS : provided.count};
+	*ret_count = recorded.count ? WRITTEN_NEEDS : provided.count;
 	for (size_t i = 0; i < recorded.count; i++) {
-		bool is_replaced = false;
 		if (store_needs_have(provided, recorded.items[i]))
 			continue;
-		TRY(require_unneeded(op, storage, recorded.items[i], is_new_place, &is_replaced));
-		ret_change->provided_count = provided.count;
-		if (is_replaced)
-			ret_change->replaced = recorded.items[i];
+		TRY(require_unneeded(op, storage, recorded.items[i], is_new_place));
+		*ret_count = provided.count;
 	}
 	if (storage->content.fallback)
 		TRY(require_readers(op, storage));
@@ -302,7 +293,7 @@ static struct error *check(struct op *op, struct storage *storage, bool is_start
 	const struct store_needs provided = store_check_provided(op, storage);
 	struct store_needs recorded;
 	struct store_state state;
-	struct record_change change;
+	size_t count;
 	op->deadline_ns = clock_monotonic_ns() + RECORD_TIMEOUT_NS;
 	TRY(store_state_get(op, storage->engine, &state));
 	TRY(store_require_live(op, &state));
@@ -316,14 +307,12 @@ static struct error *check(struct op *op, struct storage *storage, bool is_start
 		return record(op, storage->engine, recorded,
 			(struct store_needs){provided.items, WRITTEN_NEEDS});
 
-	TRY(require_fitting_settings(op, storage, recorded, provided, &change));
+	TRY(require_fitting_settings(op, storage, recorded, provided, &count));
 	/* In a running node, content_probe does the claiming. */
 	if (is_starting)
 		TRY(content_claim(op, &storage->content));
 	op->deadline_ns = clock_monotonic_ns() + RECORD_TIMEOUT_NS;
-	TRY(update(op, storage->engine, recorded, provided, change.provided_count));
-	if (change.replaced.len)
-		TRY(store_place_release(op, storage->engine, change.replaced));
+	TRY(update(op, storage->engine, recorded, provided, count));
 	storage->is_checked = true;
 	return NULL;
 }

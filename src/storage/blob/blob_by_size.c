@@ -113,3 +113,8 @@ struct blob_store *blob_by_size_new(
 		.store.ops = &by_size_ops, .rows = rows, .files = files, .large = large};
 	return &blobs->store;
 }
+
+struct blob_store *blob_by_size_files(struct blob_store *store)
+{
+	return store->ops == &by_size_ops ? self(store)->files : NULL;
+}

@@ -1,4 +1,4 @@
-#include "storage/blob/blob.h"
+#include "storage/blob/blob_file.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -24,6 +24,7 @@ HEALTH_SIGNAL(reads_fail, HEALTH_STORAGE, 3,
 
 static const struct slice magic = SLICE_INIT("holdblob");
 #define TEMPORARY ".new"
+#define LOSS_ACCEPTED "loss-accepted"
 #define HEADER_SIZE (8 + SHA256_SIZE)
 
 struct blob_file {
@@ -224,6 +225,31 @@ static struct error *file_read(struct blob_store *store, struct op *op, struct b
 	if (!err || err->kind == ERR_UNAVAILABLE)
 		health_record(&reads_fail, op, err);
 	return err;
+}
+
+/* Subfolders are never removed, so a file that was stored here has left its own behind. */
+struct error *blob_file_confirm_missing(struct op *op, struct blob_store *files, struct blob_id id)
+{
+	const char *folder = self(files)->folder;
+	if (access(folder_of(op, files, id), F_OK) == 0 ||
+		access(arena_printf(&op->arena, "%s/" LOSS_ACCEPTED, folder), F_OK) == 0)
+		return NULL;
+	return op_fail(op, ERR_INVALID,
+		"mail needs it, but %s has no trace of it. If that folder is on a volume, mount "
+		"it and restart the server. If the content is lost, stop the server and run "
+		"`holdfastctl store accept-loss`",
+		folder);
+}
+
+/* The mark is inside the folder, so it goes away with the volume. */
+struct error *blob_file_accept_loss(struct op *op, const char *folder)
+{
+	const char *path = arena_printf(&op->arena, "%s/" LOSS_ACCEPTED, folder);
+	const int file = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	if (file < 0)
+		return fail_io(op, ERR_UNAVAILABLE, "make", path);
+	close(file);
+	return sync_folder(op, folder);
 }
 
 static struct error *file_remove(struct blob_store *store, struct op *op, struct blob_id id)

@@ -5,6 +5,8 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "storage/blob/row_checksum.h"
+#include "storage/engine/rows.h"
+#include "storage/schema/backup.h"
 
 HEALTH_SIGNAL(writes_fail, HEALTH_STORAGE, 3,
 	"writes to the object store fail, so new mail is refused; check the store and the "
@@ -147,14 +149,30 @@ static struct error *s3_blob_read(struct blob_store *store, struct op *op, struc
 	return NULL;
 }
 
+/* The source of an import may go on serving from the same bucket. The import's rows do not say
+ * what that still needs, so it removes nothing until the operator has given the source up. */
+static struct error *require_right_to_remove(struct op *op, struct blob_store *store)
+{
+	struct backup_state origin;
+	bool found = false;
+	if (self(store)->rows)
+		TRY(rows_get(self(store)->rows, op, &backup_state_table, BACKUP_RESTORED,
+			key_kind_row(&op->arena, 0), &backup_state_row, &found, &origin));
+	return found && origin.warning.len
+		       ? op_fail(op, ERR_INVALID, SLICE_FMT, SLICE_ARG(origin.warning))
+		       : NULL;
+}
+
 static struct error *s3_blob_remove(struct blob_store *store, struct op *op, struct blob_id id)
 {
+	TRY(require_right_to_remove(op, store));
 	return s3_remove(op, self(store)->s3, key_of(op, store, id));
 }
 
 static struct error *s3_blob_remove_many(
 	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
 {
+	TRY(require_right_to_remove(op, store));
 	struct slice *keys = ARENA_ARRAY(&op->arena, struct slice, count);
 	for (size_t i = 0; i < count; i++)
 		keys[i] = key_of(op, store, ids[i]);

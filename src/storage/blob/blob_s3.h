@@ -10,7 +10,8 @@ struct blob_s3_config {
 	struct s3_config client;
 	const char *prefix;     /* of every key; NULL: none */
 	bool allows_versioning; /* a versioned bucket is no health finding */
-	struct engine *rows;    /* verifies objects without checksum metadata; NULL: none */
+	/* Verifies objects without checksum metadata, and may forbid removals. NULL: none. */
+	struct engine *rows;
 };
 
 /* The configured settings. */

@@ -1,6 +1,8 @@
 #include "storage/blob/content_proof.h"
 
 #include "base/parallel.h"
+#include "storage/blob/blob_by_size.h"
+#include "storage/blob/blob_file.h"
 #include "storage/schema/content.h"
 #include "storage/schema/message.h"
 
@@ -68,6 +70,16 @@ static struct error *is_needed(
 	for (size_t i = 0; i < rows.count; i++)
 		*ret_is |= row_needs_content(op, &rows.rows[i]);
 	return NULL;
+}
+
+struct error *content_confirm_missing(
+	struct op *op, struct engine *engine, struct blob_store *old, struct blob_id id)
+{
+	struct blob_store *files = blob_by_size_files(old);
+	bool is_wanted = false;
+	if (files)
+		TRY(is_needed(op, engine, id, &is_wanted));
+	return is_wanted ? blob_file_confirm_missing(op, files, id) : NULL;
 }
 
 /* One byte shows that the content is there, and that its key is. The copy has compared the rest. */

@@ -29,6 +29,11 @@ bool content_proof_covers(const struct table *table);
 MUST_CHECK struct error *content_proof_list(struct op *op, struct engine *engine,
 	struct slice *inout_position, struct blob_id **ret_ids, size_t *ret_count);
 
+/* For content that the old store has not found. It fails if the rows need the content, and the
+ * store's folder may be the wrong one (blob_file.h). */
+MUST_CHECK struct error *content_confirm_missing(
+	struct op *op, struct engine *engine, struct blob_store *old, struct blob_id id);
+
 /* After success, the new store serves each of these, or the old one cannot. */
 MUST_CHECK struct error *content_prove(
 	struct op *op, const struct content_proof *proof, const struct blob_id *ids, size_t count);

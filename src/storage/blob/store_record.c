@@ -112,6 +112,11 @@ struct error *store_place_was_released(
 		key_of(op, STORE_RELEASED, place), READ_NORMAL, ret_was, &row);
 }
 
+struct slice store_released_partition(struct op *op, const struct engine *engine)
+{
+	return partition_of(op, engine, STORE_RELEASED);
+}
+
 struct error *store_state_get(struct op *op, struct engine *engine, struct store_state *ret_state)
 {
 	bool found;
@@ -123,6 +128,12 @@ struct error *store_state_set(struct op *op, struct engine *engine, const struct
 {
 	return replace(
 		op, engine, STORE_STATE, SLICE_NONE, state->stage == STORE_LIVE ? NULL : state);
+}
+
+struct error *store_set_origin(struct op *op, struct engine *engine, struct uuid copy)
+{
+	return replace(
+		op, engine, STORE_STATE, SLICE_NONE, &(struct store_state){STORE_LIVE, copy});
 }
 
 struct error *store_require_live(struct op *op, const struct store_state *state)

@@ -1,7 +1,7 @@
 #pragma once
 
-/* The store's record of itself: what is needed to read its mail, and whether it may serve. It is
- * neither backed up nor copied, and requires feature level 5. Any thread. */
+/* The store's record of itself: what is needed to read its mail, and whether it may serve. Only
+ * the released stores are backed up and copied. It requires feature level 5. Any thread. */
 
 #include "storage/engine/engine.h"
 #include "storage/schema/feature_level.h"
@@ -37,10 +37,16 @@ MUST_CHECK struct error *store_place_release(
 MUST_CHECK struct error *store_place_was_released(
 	struct op *op, struct engine *engine, struct slice place, bool *ret_was);
 
+/* The partition of restore_mark_table that has this data centre's released stores. */
+struct slice store_released_partition(struct op *op, const struct engine *engine);
+
 MUST_CHECK struct error *store_state_get(
 	struct op *op, struct engine *engine, struct store_state *ret_state);
 MUST_CHECK struct error *store_state_set(
 	struct op *op, struct engine *engine, const struct store_state *state);
+
+/* Records in a live store which copy has filled it. That becomes the id of its state. */
+MUST_CHECK struct error *store_set_origin(struct op *op, struct engine *engine, struct uuid copy);
 
 /* ERR_INVALID says why a store in this state does not serve. */
 MUST_CHECK struct error *store_require_live(struct op *op, const struct store_state *state);

@@ -5,7 +5,8 @@
 #include "storage/schema/keys.h"
 
 /* Partition: the data centre and the destination, as text. Under BACKUP_RESTORED, `last_run` is the
- * run that the installation was restored from, and `failure` says that it is an import. */
+ * run that the installation was restored from, `failure` says that it is an import, and `warning`
+ * that it shares its source's bucket. */
 #define BACKUP_RESTORED SLICE("restored")
 
 struct backup_state {

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from support.backups import ALICE, back_up, backing_up, key_file, offline, with_users
+from support.backups import ALICE, back_up, backing_up, key_file, noise, offline, with_users
 from support.growing import refusal, store, successor
 from support.nodes import Nodes, nodes_over
 from support.postgresql import PATIENT_POSTGRESQL
@@ -91,10 +91,33 @@ def test_neither_store_serves_until_an_interrupted_switch_is_repeated(old, new, 
     assert "retired" in refusal(old) and "incomplete" in refusal(new)
     postgresql.sql("ALTER TABLE holdfast.records DROP CONSTRAINT keep", database)
     store(old, "switch", new.config)
-    assert "retired" in store(old, "switch", new.config, check=False).stderr
+    assert "already switched" in store(old, "switch", new.config).stderr
     store(old, "revive", "--never-served")
     assert "in use" in store(old, "switch", new.config, check=False).stderr
     assert subjects(new.start()) == ["first"]
+
+
+def test_a_rehearsal_does_not_pass_for_the_finished_switch(old, new, postgresql):
+    old.stop()
+    with postgresql.keyspace() as name, successor(new, postgresql.settings(name), "rehearsal") as rehearsal:
+        offline(rehearsal, "schema", "import", old.data)
+        store(old, "switch", new.config)
+        refused = store(old, "switch", rehearsal.config, check=False)
+        assert refused.returncode and "retired" in refused.stderr
+
+
+def test_an_unmounted_content_folder_blocks_until_the_loss_is_accepted(old, new, tmp_path):
+    old.deliver(noise("a file", 600_000))
+    old.stop()
+    (old.data / "content").rename(tmp_path / "volume")
+    assert "no trace" in store(old, "switch", new.config, check=False).stderr
+
+    old.start().deliver(noise("a file in the mount point", 600_000))
+    assert "no trace" in store(old, "switch", new.config, check=False).stderr and old.is_running()
+
+    old.stop()
+    store(old, "accept-loss")
+    assert "the copy lacks 1 content" in store(old, "switch", new.config).stderr
 
 
 @pytest.mark.full

@@ -1,6 +1,5 @@
 #include "programs/holdfastctl/storage/ctl_copy_rows.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -85,7 +84,7 @@ static struct error *open_source_content(struct op *op, struct command *command)
 		return blob_s3_open(op, &command->old.s3, &source->content);
 
 	source->content = blob_engine_new(source->engine);
-	if (source->engine->is_shared || (access(folder, F_OK) != 0 && errno == ENOENT))
+	if (source->engine->is_shared)
 		return NULL;
 	TRY(blob_file_open(op, folder, 0, &files));
 	source->content = blob_by_size_new(source->content, files, 0);
@@ -351,6 +350,16 @@ static struct error *run(struct op *op, struct command *command)
 	return privileges_give_to(op, owner, command->new_directory);
 }
 
+static void report_losses(struct command *command)
+{
+	if (command->copy.lost)
+		report(command,
+			arena_printf(&command->ctl->op.arena,
+				"warning: the copy lacks %llu content objects that mail needs, "
+				"because the old store cannot serve them; they are named above",
+				(unsigned long long)command->copy.lost));
+}
+
 struct error *ctl_import_store(struct ctl *ctl)
 {
 	struct command command = {.copy.goal = COPY_IMPORT,
@@ -366,6 +375,12 @@ struct error *ctl_import_store(struct ctl *ctl)
 		"the old store is not retired, so the copy's queue is on hold and it makes no "
 		"backups. If the copy is to replace the old store, never start that again, and run "
 		"`holdfastctl queue release --all` and `holdfastctl backup run --take-over`");
+	if (command.copy.may_share_bucket)
+		report(&command,
+			"the copy shares the old store's bucket, and removes nothing from it until "
+			"that take-over. Never take over while the old store may serve: the copy "
+			"would delete its mail");
+	report_losses(&command);
 	return NULL;
 }
 
@@ -388,10 +403,20 @@ int ctl_copy_store(struct ctl *ctl)
 		return code;
 	}
 
+	if (copy->was_switched) {
+		json_auto_t *repeated = json_pack("{s:b}", "already_switched", true);
+		report(copy, "already switched: the new store is the old one's finished copy");
+		ctl_print(ctl, repeated);
+		return EXIT_SUCCESS;
+	}
+
 	json_auto_t *result =
 		json_pack("{s:I, s:I, s:I, s:I}", "verified_rows", (json_int_t)copy->verified.rows,
 			"verified_objects", (json_int_t)copy->verified.contents, "changed_rows",
 			(json_int_t)copy->changed.rows, "lost_objects", (json_int_t)copy->lost);
 	ctl_print(ctl, result);
+	report_losses(&command);
+	if (copy->goal == COPY_CATCH_UP && !copy->lost && ctl_is_interactive(ctl))
+		puts("The copy is verified.");
 	return EXIT_SUCCESS;
 }

@@ -7,6 +7,7 @@
 #include "programs/holdfastctl/storage/ctl_offline.h"
 #include "programs/holdfastctl/storage/ctl_retire.h"
 #include "programs/runtime/store_check.h"
+#include "storage/blob/blob_file.h"
 
 static struct error *give_up_needs(struct ctl *ctl, struct storage *storage)
 {
@@ -15,6 +16,8 @@ static struct error *give_up_needs(struct ctl *ctl, struct storage *storage)
 	struct store_needs recorded;
 	TRY(store_needs_get(op, storage->engine, &recorded));
 	TRY(store_check_accept(op, storage));
+	if (storage->content.folder)
+		TRY(blob_file_accept_loss(op, storage->content.folder));
 
 	json_t *lost = json_array();
 	for (size_t i = 0; i < recorded.count; i++)
@@ -42,7 +45,7 @@ const struct ctl_command ctl_store_commands[] = {
 		"Shows which content stores and keys the mail needs, and how many changes a copy lacks.", ""},
 	{"store", "copy", "FILE", {"POST /v1/store/copy"},
 		"Copies a running embedded server into the stores that the configuration FILE names, verifies the copy, and catches up with the changes. Repeat it to resume, or to catch up again.",
-		"/etc/holdfast/cluster.conf", .run = ctl_copy_store, .done = "The copy is verified. Finish with: holdfastctl store switch $1"},
+		"/etc/holdfast/cluster.conf", .run = ctl_copy_store, .done = "Finish with: holdfastctl store switch $1"},
 	{"store", "switch", "FILE [--nodes-stopped]", {"POST /v1/store/copy", "POST /v1/store/stop"},
 		"Completes the copy: it checks that the server can start and read all mail with the new settings, stops the server, copies the last changes, retires the old store and opens the new one. From PostgreSQL to Cassandra, it stops every node and then copies everything. If it is interrupted, repeat it. --nodes-stopped confirms that the nodes which have not signed off are stopped.",
 		"/etc/holdfast/cluster.conf", .run = ctl_copy_store, .done = "The old store is retired. Start the server with the settings of $1 now."},
@@ -59,7 +62,7 @@ const struct ctl_command ctl_store_commands[] = {
 		"Does the same as move-content, and removes the verified content from the fallback.",
 		"", .defaults = CTL_JSON({"kind": "empty-fallback"}), .starts_task = true},
 	{"store", "accept-loss", "", {0},
-		"Lets the server start without a key or a content store that is lost. It deletes nothing, but the mail that needs them stays unreadable.",
+		"Lets the server start without a key or a content store that is lost, and lets a copy or a move go on without the files that the content folder lacks. It deletes nothing, but the mail that needs them stays unreadable.",
 		"", .run = accept_loss},
 	{0},
 };
