@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import socket
 import time
 import uuid
 
@@ -129,6 +130,24 @@ def test_a_released_bucket_stays_released_in_the_next_store(tmp_path, s3, bucket
             old.stop()
             assert "has moved out of bucket" in refusal(successor(new, bucket, "stale"))
             assert len(inbox(new.start())) == 1
+
+
+def test_a_stale_copy_of_the_bucket_does_not_lock_the_right_one_out(tmp_path, s3, bucket):
+    """The small mail is inline, and only makes the store larger than the sample."""
+    settings = bucket | {"content.inline_max": "8 KiB", "search.index": "none"}
+    with with_users(tmp_path / "site", settings) as server:
+        server.deliver(noise("in the bucket", 20_000))
+        with server.imap() as client:
+            client.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            for number in range(1000):
+                client.append("INBOX", None, None, b"Subject: %d\r\n\r\nx\r\n" % number)
+        server.settle()
+        for key in s3.keys(bucket["s3.prefix"]):
+            s3.put(f"copy-{key}", s3.get(key))
+
+        for prefix in f"copy-{bucket['s3.prefix']}", bucket["s3.prefix"]:
+            server.settings = settings | {"s3.prefix": prefix}
+            assert server.restart().ctl_json("store", "status")["content"] == [f"bucket {s3.BUCKET}/{prefix}"]
 
 
 def test_a_move_does_not_release_an_unmounted_content_folder(tmp_path, bucket):
