@@ -61,14 +61,8 @@ static struct error *detach_account(struct op *op, const struct lifecycle *life)
 	struct error *err = ways_end(op, life, ON_REMOVAL, 1U << WAY_TOTP, &(struct procedure){0});
 	if (err && err->kind != ERR_CORRUPT)
 		return err;
-
-	/* Another account's damage must not block this for good, but a repetition ends an outage.
-	 */
-	struct user_references removed;
-	TRY(user_remove_references(op, life->accounts, user->address, user->account, &removed));
-	if (error_is_temporary(removed.acl_failure))
-		return removed.acl_failure;
-
+	TRY(user_remove_references(
+		op, life->accounts, user->address, user->account, &(struct user_references){0}));
 	err = forward_delete(op, life->accounts, user->address);
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }

@@ -214,9 +214,8 @@ struct user_references {
 	size_t group_count;
 	struct slice *forwarders; /* users whose forward lost the user */
 	size_t forwarder_count;
-	size_t acl_count;          /* mailboxes whose ACL lost the user */
-	size_t acl_failed;         /* accounts whose ACLs could not be changed */
-	struct error *acl_failure; /* why, for the last of them */
+	size_t acl_count;  /* mailboxes whose ACL lost the user */
+	size_t acl_failed; /* accounts whose ACLs could not be changed */
 };
 
 /* Between user_leave and user_delete: takes the user out of aliases and other users' ACLs, so that

@@ -70,7 +70,9 @@ static struct error *leave_acls_of(struct op *op, struct mail_store *store, stru
 	return NULL;
 }
 
-static void leave_acls(struct op *op, struct mail_store *store, struct account_id account,
+/* Another account's damage must not block a removal for good. An outage fails it, because only then
+ * can a repetition finish the work. */
+static struct error *leave_acls(struct op *op, struct mail_store *store, struct account_id account,
 	struct user_references *removed)
 {
 	struct account_id *owners;
@@ -79,7 +81,7 @@ static void leave_acls(struct op *op, struct mail_store *store, struct account_i
 	struct error *failure = mailbox_sharers(
 		op, store, (struct acl_user){.account = account}, true, &owners, &count);
 	removed->acl_failed += failure != NULL;
-	for (size_t i = 0; i < count; i++) {
+	for (size_t i = 0; i < count && !error_is_temporary(failure); i++) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct error *err =
 			op_release(op, mark, leave_acls_of(op, store, owners[i], account, removed));
@@ -88,10 +90,12 @@ static void leave_acls(struct op *op, struct mail_store *store, struct account_i
 			failure = err;
 		}
 	}
-	removed->acl_failure = failure;
-	if (failure)
-		log_warn(op, "acl-entries-left", FIELD_ID("account", op, account.uuid),
-			FIELD_ERROR(op, failure));
+
+	if (!failure || error_is_temporary(failure))
+		return failure;
+	log_warn(op, "acl-entries-left", FIELD_ID("account", op, account.uuid),
+		FIELD_ERROR(op, failure));
+	return NULL;
 }
 
 struct error *user_remove_references(struct op *op, struct accounts *accounts, struct slice address,
@@ -103,6 +107,5 @@ struct error *user_remove_references(struct op *op, struct accounts *accounts, s
 	TRY(address_normalise(op, accounts, address, &parsed));
 	TRY(leave_groups(op, accounts, &(struct user_info){parsed.text, account}, ret_removed));
 	TRY(patterns_remove_target(op, accounts, parsed.text));
-	leave_acls(op, accounts->store, account, ret_removed);
-	return NULL;
+	return leave_acls(op, accounts->store, account, ret_removed);
 }
