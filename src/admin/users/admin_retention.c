@@ -133,8 +133,11 @@ static struct error *add_scope(struct admin_request *request, struct slice key, 
 {
 	struct scope scope;
 	json_auto_t *item = NULL;
-	TRY(find_scope(
-		request, slice_equal(key, RETENTION_SERVER) ? WHOLE_SERVER : key, false, &scope));
+	struct error *err = find_scope(
+		request, slice_equal(key, RETENTION_SERVER) ? WHOLE_SERVER : key, false, &scope);
+	/* An interrupted delete-data can leave a hold for an account that it has never made. */
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
 	TRY(scope_json(request, &scope, &item));
 	if (json_is_true(json_object_get(item, "hold")) ||
 		json_array_size(json_object_get(item, "rules")))
