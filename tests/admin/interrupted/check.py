@@ -14,7 +14,7 @@ CLAIM_SECONDS = 35
 
 
 def choose_faults(requests, with_tasks, is_thorough):
-    """A request that comes again from the same call stack is taken only the first and the last time, unless thorough."""
+    """A request that repeats from the same call stack is taken only the first and the last time, unless thorough."""
     first, last = {}, {}
     for nth, (_, caller) in enumerate(requests, 1):
         first.setdefault(caller, nth)
@@ -155,7 +155,7 @@ class Check:
             self.report(fault, "mail leaves the vault under a later legal hold")
 
     def check_lockdown(self, fault, state):
-        """Each name of Alice's account is tried in a state of its own, because the first lockdown would hide the second."""
+        """Each name of Alice's account gets a state of its own, because the first lockdown would hide the second."""
         accounts = {user: shown["account"] for user in USERS if isinstance(shown := state[f"/v1/users/{user}"], dict)}
         names = [user for user, account in accounts.items() if account == accounts.get(ALICE)]
         for number, name in enumerate(names):

@@ -51,6 +51,7 @@ def settings(server):
         "admin.failure_delay": "0 ms",
         "search.small_account": 100,
         "usage.delay": "0",
+        "tasks.poll_interval": "50 ms",
     }
 
 
@@ -78,7 +79,11 @@ def furnish_alice(server, company):
     do, ids, alice = server.do, company.ids, f"users/{ALICE}"
     for folder in ("Work/Old", "Gone"):
         do("POST", f"{alice}/folders", {"path": folder})
-    for folder, names in {"INBOX": ["in-1", "in-2"], "Work": ["work-1", "work-2"], "Gone": ["gone-1", "gone-2"]}.items():
+    for folder, names in {
+        "INBOX": ["in-1", "in-2"],
+        "Work": ["work-1", "work-2"],
+        "Gone": ["gone-1", "gone-2"],
+    }.items():
         for name in names:
             message = {"mailbox": folder, "content": encoded(mail(name)), "received_us": 10**15}
             do("POST", f"{alice}/messages", message)
@@ -136,5 +141,7 @@ def found_old_server(old):
     with old.imap(NEWCOMER) as client:
         client.create("Work")
         for folder in ("INBOX", "Work"):
-            assert client.append(folder, None, '"01-Jan-2020 00:00:00 +0000"', mail(f"old-{folder}").encode())[0] == "OK"
+            assert (
+                client.append(folder, None, '"01-Jan-2020 00:00:00 +0000"', mail(f"old-{folder}").encode())[0] == "OK"
+            )
     return old

@@ -107,7 +107,9 @@ def imap(command, *, user=ALICE, selected=None, literal=None, **more):
         def run():
             client.literal = literal and literal.encode()
             try:
-                status, [text] = client.xatom(*(["UID"] if selected and arguments else []), name, *filter(None, [arguments]))
+                status, [text] = client.xatom(
+                    *(["UID"] if selected and arguments else []), name, *filter(None, [arguments])
+                )
             except imaplib.IMAP4.abort as bye:
                 return Claim.UNKNOWN, bye
             if status == "OK":
@@ -147,7 +149,10 @@ def jmap(method, arguments, *, user=ALICE, **more):
     def begin(server, ids):
         client = Jmap(server, user)
         account = {} if method.startswith("Push") else {"accountId": client.account}
-        request = {"using": list(client.session["capabilities"]), "methodCalls": [[method, account | arguments(client), "c"]]}
+        request = {
+            "using": list(client.session["capabilities"]),
+            "methodCalls": [[method, account | arguments(client), "c"]],
+        }
 
         def run():
             reply = client.post(request)
@@ -156,7 +161,9 @@ def jmap(method, arguments, *, user=ALICE, **more):
             responses = reply.json()["methodResponses"]
             errors = [result for name, result, _ in responses if name == "error"]
             for _, result, _ in responses:
-                errors += [one for key, ones in result.items() if re.match("not[A-Z]", key) and ones for one in ones.values()]
+                errors += [
+                    one for key, ones in result.items() if re.match("not[A-Z]", key) and ones for one in ones.values()
+                ]
             types = {error["type"] for error in errors}
 
             # RFC 8620 3.6.2: only after serverPartialFail may the state have changed.

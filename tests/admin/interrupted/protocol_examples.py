@@ -6,10 +6,11 @@ from support.jmap_sending import identity_of
 
 # FETCH sets \Seen if it can: reading must work while the store takes no writes.
 READING = {
-    "IMAP": "AUTHENTICATE CANCELUPDATE CAPABILITY CHECK COMPRESS ENABLE EXAMINE FETCH GETACL GETJMAPACCESS GETMETADATA "
-    "GETQUOTA GETQUOTAROOT ID IDLE LIST LISTRIGHTS LOGIN LOGOUT LSUB MYRIGHTS NAMESPACE NOOP NOTIFY SEARCH SELECT SORT STARTTLS "
-    "STATUS THREAD UNAUTHENTICATE UNSELECT X",
-    "ManageSieve": "AUTHENTICATE CAPABILITY CHECKSCRIPT GETSCRIPT HAVESPACE LISTSCRIPTS LOGOUT NOOP STARTTLS UNAUTHENTICATE",
+    "IMAP": "AUTHENTICATE CANCELUPDATE CAPABILITY CHECK COMPRESS ENABLE EXAMINE FETCH GETACL GETJMAPACCESS "
+    "GETMETADATA GETQUOTA GETQUOTAROOT ID IDLE LIST LISTRIGHTS LOGIN LOGOUT LSUB MYRIGHTS NAMESPACE NOOP NOTIFY "
+    "SEARCH SELECT SORT STARTTLS STATUS THREAD UNAUTHENTICATE UNSELECT X",
+    "ManageSieve": "AUTHENTICATE CAPABILITY CHECKSCRIPT GETSCRIPT HAVESPACE LISTSCRIPTS LOGOUT NOOP STARTTLS "
+    "UNAUTHENTICATE",
 }
 BOBS_ARCHIVE = f'"Other Users/{BOB}/Archive"'
 
@@ -125,14 +126,24 @@ def make_active_script(client):
 PUSH = {"deviceClientId": "phone", "url": "https://push.example.net/", "types": None}
 JMAP = [
     jmap("Mailbox/set", make_folder),
-    jmap("Mailbox/set", lambda c: {"destroy": folders_named(c, "Old"), "onDestroyRemoveEmails": True}, variant="destroy"),
-    jmap("Email/set", lambda c: {"create": to_work(c, subject="new", messageId=["a@b"], sentAt="2020-01-01T00:00:00Z")}, creates=True),
+    jmap(
+        "Mailbox/set", lambda c: {"destroy": folders_named(c, "Old"), "onDestroyRemoveEmails": True}, variant="destroy"
+    ),
     jmap(
         "Email/set",
-        lambda c: {"update": {first_in(c, "Work"): {"keywords/$seen": True, f"mailboxIds/{c.mailbox('Archive')}": True}}},
+        lambda c: {"create": to_work(c, subject="new", messageId=["a@b"], sentAt="2020-01-01T00:00:00Z")},
+        creates=True,
+    ),
+    jmap(
+        "Email/set",
+        lambda c: {
+            "update": {first_in(c, "Work"): {"keywords/$seen": True, f"mailboxIds/{c.mailbox('Archive')}": True}}
+        },
         variant="update",
     ),
-    jmap("Email/import", lambda c: {"emails": to_work(c, blobId=c.upload(mail("up").encode())["blobId"])}, creates=True),
+    jmap(
+        "Email/import", lambda c: {"emails": to_work(c, blobId=c.upload(mail("up").encode())["blobId"])}, creates=True
+    ),
     jmap("Email/copy", copy_to_bob, creates=True),
     jmap(
         "Blob/copy",

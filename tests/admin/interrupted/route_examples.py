@@ -121,7 +121,10 @@ DIRECTORY = [
     route("DELETE domains/{domain}/patterns", query="?pattern=sales-.*"),
     route("POST domains/{domain}/dkim", {"selector": "three", "algorithm": "ed25519"}),
     route("DELETE domains/{domain}/dkim/{selector}", at={"selector": "two"}),
-    *(route(f"POST domains/{{domain}}/dkim/{{selector}}/{verb}", at={"selector": "two"}) for verb in ("export", "activate")),
+    *(
+        route(f"POST domains/{{domain}}/dkim/{{selector}}/{verb}", at={"selector": "two"})
+        for verb in ("export", "activate")
+    ),
     route("POST domains/{domain}/dkim/{selector}/retire", at={"selector": "one"}),
     route("PUT quota", QUOTA),
     route("POST tenants", {"name": "firm", "domains": [PLAIN_DOMAIN, NEW_DOMAIN]}),
@@ -140,10 +143,12 @@ DIRECTORY = [
     route("POST tokens", {"name": "more", "role": "read"}, creates=True),
     route("DELETE tokens/{token}"),
     route("POST users", {"address": NEWCOMER, "password": PASSWORD}),
-    route("POST user-records", {"users": [{"address": NEWCOMER, "password_hash": "{PLAIN}" + PASSWORD, "quota": QUOTA}]}),
+    route(
+        "POST user-records", {"users": [{"address": NEWCOMER, "password_hash": "{PLAIN}" + PASSWORD, "quota": QUOTA}]}
+    ),
     route("POST user-sheet", {"file": encoded(SHEET), "create_domains": True}),
     route("DELETE users/{address}"),
-    route("POST users/{address}/delete-data", prepare=protect),
+    route("POST users/{address}/delete-data", prepare=protect, creates=True),
     route("POST users/{address}/rename", {"to": NEWCOMER}),
     route(
         "POST users/{address}/rename",
@@ -176,7 +181,10 @@ DIRECTORY = [
 
 
 def with_phones(server):
-    return {"admin.self_service_listen_tls": f"127.0.0.1:{server.port('self_service_tls')}", "autoconfig.enabled": "yes"}
+    return {
+        "admin.self_service_listen_tls": f"127.0.0.1:{server.port('self_service_tls')}",
+        "autoconfig.enabled": "yes",
+    }
 
 
 ACCESS = [
@@ -199,7 +207,9 @@ ACCESS = [
 # ---- Settings of users, domains and the server ----
 
 LISTS = [
-    route(f"{method} {scope}{kind}-list/{{sender}}", at={"sender": sender if method == "DELETE" else "more@example.net"})
+    route(
+        f"{method} {scope}{kind}-list/{{sender}}", at={"sender": sender if method == "DELETE" else "more@example.net"}
+    )
     for scope in ("", "domains/{domain}/", "users/{address}/")
     for kind, sender in (("drop", "denied@example.net"), ("allow", "allowed@example.net"))
     for method in ("PUT", "DELETE")
@@ -207,7 +217,9 @@ LISTS = [
 ALICES = {"scope": ALICE}
 SETTINGS = [
     *LISTS,
-    route("PUT domains/{domain}/dlp/{dlp_pattern}", {"expression": "secret", "content": True}, at={"dlp_pattern": "more"}),
+    route(
+        "PUT domains/{domain}/dlp/{dlp_pattern}", {"expression": "secret", "content": True}, at={"dlp_pattern": "more"}
+    ),
     route("DELETE domains/{domain}/dlp/{dlp_pattern}", at={"dlp_pattern": "cards"}),
     route("POST rules/test", {"sender": "suspect@example.net", "recipients": [ALICE]}),
     route("PUT users/{address}/sieve", {"active": "file"}),
@@ -276,7 +288,9 @@ MAIL = [
     route("POST users/{address}/uidvalidity/renew"),
     route("POST uidvalidity/renew"),
     route("POST users/{account}/vault/{message}/restore", {"mailbox": "Back"}, at=deleted),
-    route("POST users/{account}/vault/{message}/restore", {"mailbox": "Back", "to": BOB}, at=deleted, variant="to another"),
+    route(
+        "POST users/{account}/vault/{message}/restore", {"mailbox": "Back", "to": BOB}, at=deleted, variant="to another"
+    ),
     route("DELETE users/{account}/vault/{message}", at=deleted),
     route("POST users/{account}/restore-vault", {}, runs="vault-restore"),
     route("POST users/{account}/purge-vault", runs="vault-purge"),
@@ -284,7 +298,9 @@ MAIL = [
     route("POST users/{address}/expire", EXPIRY, runs="expire"),
     route("POST expire", EXPIRY, runs="expire"),
     route("POST users/{address}/sieve/{script}/apply", {"folder": "INBOX"}, at={"script": "file"}, runs="sieve"),
-    route("POST users/{address}/send", {"content": encoded(mail("sent", f"{BOB}, far@example.net", ALICE))}, creates=True),
+    route(
+        "POST users/{address}/send", {"content": encoded(mail("sent", f"{BOB}, far@example.net", ALICE))}, creates=True
+    ),
     route("POST users/{address}/test-mail", {"to": "far@example.net"}, creates=True),
     *(route(f"POST queue/{verb}", EVERY_MAIL) for verb in ("flush", "hold", "release", "delete", "bounce")),
     route("POST repositories/{repository}/mails/{mail}/release", at=kept),
@@ -301,16 +317,28 @@ MAIL = [
 
 
 def remote(user, **more):
-    return lambda ids: {"host": "127.0.0.1", "port": ids["imap"], "security": "clear", "user": user, "password": PASSWORD} | more
+    return lambda ids: (
+        {"host": "127.0.0.1", "port": ids["imap"], "security": "clear", "user": user, "password": PASSWORD} | more
+    )
 
 
 TRANSFERS = [
-    route("POST users/{address}/imports", remote(BOB, into="From", mailboxes=["Archive"], **options), variant=kind, runs=kind)
+    route(
+        "POST users/{address}/imports",
+        remote(BOB, into="From", mailboxes=["Archive"], **options),
+        variant=kind,
+        runs=kind,
+    )
     for kind, options in {"import": {}, "import-sync": {"sync": True}}.items()
 ] + [
     route("POST users/{address}/imports", remote(CAROL, compare=True), variant="compare", runs="import-compare"),
     route("POST users/{address}/exports", remote(CAROL, mailboxes=["Work"]), runs="export"),
-    route("POST users/{address}/exports", remote(CAROL, mailboxes=["Junk"], compare=True), variant="compare", runs="export-compare"),
+    route(
+        "POST users/{address}/exports",
+        remote(CAROL, mailboxes=["Junk"], compare=True),
+        variant="compare",
+        runs="export-compare",
+    ),
 ]
 
 
@@ -350,8 +378,12 @@ MAINTENANCE = [
     *(task(kind) for kind in f"{OF_ALL} upgrade erase usage index-audit reindex-stale reindex-failed reindex".split()),
     task("accept-loss", ALICE),
     task("retention", prepare=asking(("PUT", f"retention/{ALICE}/rules", EXPIRY))),
-    route("POST tasks/{task}/cancel", at=made("task"), settings=lambda _: {"tasks.at_once": 0},
-          prepare=lambda server, ids: ids.update(made=server.do("POST", "tasks", {"kind": "check"})["id"])),
+    route(
+        "POST tasks/{task}/cancel",
+        at=made("task"),
+        settings=lambda _: {"tasks.at_once": 0},
+        prepare=lambda server, ids: ids.update(made=server.do("POST", "tasks", {"kind": "check"})["id"]),
+    ),
     route("POST users/{address}/solve"),
     route("POST users/{address}/index/rebuild"),
     route("POST blobs/tidy"),

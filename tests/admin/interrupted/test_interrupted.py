@@ -78,12 +78,16 @@ def test_every_operation_has_an_example(founded):
     server, _, saved = founded
     server.restore(saved)
     paths = server.ask("GET", "/openapi.json").body["paths"]
-    wanted = {f"{method.upper()} {path[4:]}" for path, methods in paths.items() for method in methods if method != "get"}
+    wanted = {
+        f"{method.upper()} {path[4:]}" for path, methods in paths.items() for method in methods if method != "get"
+    }
     wanted |= {kind["kind"] for kind in server.do("GET", "task-kinds")["kinds"]}
     wanted |= {f"IMAP {name}" for name in names_in("src/front/imap", r'\{SLICE_INIT\("([A-Z]+)"\),\s+imap_\w+,')}
     wanted |= {f"ManageSieve {name}" for name in names_in("src/front/managesieve", r'\{"([A-Z]+)", [A-Z_]+, \d')}
     methods = names_in("src/front/jmap", r'\{"(\w+/\w+)", \w+')
-    wanted |= {f"JMAP {name}" for name in methods if not re.search("/(get|query|.*hanges|parse|echo|validate|lookup)$", name)}
+    wanted |= {
+        f"JMAP {name}" for name in methods if not re.search("/(get|query|.*hanges|parse|echo|validate|lookup)$", name)
+    }
 
     covered = {example.covers for example in EXAMPLES} | {example.runs for example in EXAMPLES if example.runs}
     excused = {name for names in route_examples.WITHOUT_EXAMPLE.values() for name in names}

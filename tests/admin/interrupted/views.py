@@ -46,7 +46,9 @@ def reading_paths(api):
     for route, methods in api["paths"].items():
         if "get" not in methods or route in unread:
             continue
-        query = [one["name"] for one in methods["get"].get("parameters", []) if one["in"] == "query" and one.get("required")]
+        query = [
+            one["name"] for one in methods["get"].get("parameters", []) if one["in"] == "query" and one.get("required")
+        ]
         template = route + "".join(f"{'&' if i else '?'}{name}={{{name}}}" for i, name in enumerate(query))
         names = re.findall(r"\{(\w+)\}", template)
         assert set(names) <= VALUES.keys(), f"{route}: add its parameters to VALUES, or the route to UNREAD"
@@ -63,6 +65,7 @@ def steady(value, known):
     if isinstance(value, list):
         return sorted((steady(item, known) for item in value), key=json.dumps)
     if isinstance(value, str) and len(value) >= 36:
+        value = re.sub(r"UIDVALIDITY=\d+", "UIDVALIDITY", value)
         return UUID.sub(lambda id: id[0] if known is None or id[0] in known else "NEW", value)
     return value
 
@@ -89,7 +92,13 @@ def logins(server, company):
 def seen_by_imap(server):
     """What no route shows."""
     with socket.create_connection(("127.0.0.1", server.port("imap")), timeout=60) as connection:
-        commands = [f"LOGIN {BOB} {PASSWORD}", 'LIST "" *', 'LSUB "" *', "GETMETADATA Archive /shared/comment", "LOGOUT"]
+        commands = [
+            f"LOGIN {BOB} {PASSWORD}",
+            'LIST "" *',
+            'LSUB "" *',
+            "GETMETADATA Archive /shared/comment",
+            "LOGOUT",
+        ]
         connection.sendall("".join(f"a {command}\r\n" for command in commands).encode())
         return sorted(line for line in connection.makefile() if re.match(r"\* (LIST|LSUB|METADATA)", line))
 

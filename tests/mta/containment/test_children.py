@@ -216,7 +216,9 @@ def memory_of(pid):
 
 def holds(pid, texts):
     """Each is hexadecimal, and may be in memory as text or as bytes."""
-    return {text for region in memory_of(pid) for text in texts if text.encode() in region or bytes.fromhex(text) in region}
+    return {
+        text for region in memory_of(pid) for text in texts if text.encode() in region or bytes.fromhex(text) in region
+    }
 
 
 @pytest.mark.ci  # reading another process's memory needs root
