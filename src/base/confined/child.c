@@ -19,6 +19,8 @@
 #include "base/sync.h"
 #include "base/writer.h"
 
+/* The running version, also after an upgrade of the file. */
+#define OWN_PROGRAM "/proc/self/exe"
 #define START_TIMEOUT_MS 20000
 #define TEXT_MAX 300
 
@@ -49,11 +51,17 @@ __attribute__((constructor(201))) static void become_spawner(int argc, char **ar
 		spawner_main(kinds);
 }
 
-void children_check_kernel(void)
+struct error *children_check(struct op *op)
 {
 	if (!kernel_has_seccomp())
 		health_raise(
 			&not_confined, "the kernel or the container offers no seccomp filters");
+	if (access(OWN_PROGRAM, X_OK) == 0 || errno != EACCES)
+		return NULL;
+	return op_fail(op, ERR_INVALID,
+		"the server's user may not execute %s, which its child processes need; correct "
+		"the file's permissions",
+		program_invocation_name);
 }
 
 static struct error *count_failure(struct op *op, const char *name, const char *what)
@@ -92,7 +100,7 @@ static char **spawner_environment(struct arena *arena)
 	return environment;
 }
 
-/* Under the lock. /proc/self/exe is the running version, also after an upgrade of the file. */
+/* Under the lock. */
 static bool start_spawner(struct arena *arena)
 {
 	char name[] = SPAWNER_NAME;
@@ -105,7 +113,7 @@ static bool start_spawner(struct arena *arena)
 	posix_spawn_file_actions_init(&files);
 	int failure = posix_spawn_file_actions_adddup2(&files, ends[1], STDIN_FILENO);
 	if (!failure)
-		failure = posix_spawn(&pid, "/proc/self/exe", &files, NULL, (char *[]){name, NULL},
+		failure = posix_spawn(&pid, OWN_PROGRAM, &files, NULL, (char *[]){name, NULL},
 			spawner_environment(arena));
 	posix_spawn_file_actions_destroy(&files);
 	close(ends[1]);

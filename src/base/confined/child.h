@@ -85,8 +85,8 @@ void child_stop(struct child *child);
 /* A child's text as printable ASCII of a limited length. */
 const char *child_text(struct arena *arena, struct slice text);
 
-/* Raises a health finding if this kernel cannot confine children. */
-void children_check_kernel(void);
+/* Fails if this user could start no child. If the kernel cannot confine one, health says so. */
+MUST_CHECK struct error *children_check(struct op *op);
 
 /* ---- The child's side ---- */
 

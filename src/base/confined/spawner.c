@@ -95,7 +95,7 @@ static struct {
 } children[FIRST_CHILD + CHILDREN_MAX];
 static size_t watched_count = FIRST_CHILD;
 
-/* A request that fails has its channel closed, which the server sees. */
+/* If a request fails, its channel gets the reason in the child's place. */
 static void spawn(const struct child_kind *kind)
 {
 	static char bytes[sizeof(struct spawn_request) + CHILD_SETUP_MAX];
@@ -111,6 +111,7 @@ static void spawn(const struct child_kind *kind)
 	while (kind && strcmp(kind->name, request.kind) != 0)
 		kind = kind->next;
 	pid_t pid = -1;
+	errno = EAGAIN;
 	if (kind && given.count && watched_count < ARRAY_SIZE(watched)) {
 		if (kind->warm_up)
 			kind->warm_up(setup);
@@ -119,7 +120,10 @@ static void spawn(const struct child_kind *kind)
 	if (pid == 0)
 		run_child(kind, setup, request.extra_memory, &given);
 
-	if (pid > 0) {
+	if (pid < 0 && given.count) {
+		const struct slice reason = slice_from_cstr(strerror(errno));
+		(void)descriptors_send(given.items[0], reason, &(struct descriptors){0});
+	} else if (pid > 0) {
 		watched[watched_count] = (struct pollfd){.fd = given.items[0]};
 		children[watched_count].pid = pid;
 		children[watched_count++].kill_ns = 0;

@@ -88,7 +88,7 @@ struct error *sending_open(struct op *op, const struct data_directory *data,
 	struct site_texts *texts;
 	TRY(site_texts_read(op, &texts));
 	site_texts_install(texts);
-	children_check_kernel();
+	TRY(children_check(op));
 	TRY(resolver_open(op, &sending->resolver));
 	sending->signer = dkim_signer_new(storage->engine);
 	sending->keeps_local_mail = storage->engine->has_remote_datacenters && !storage->maildrops;

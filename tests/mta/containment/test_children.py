@@ -6,6 +6,8 @@ import os
 import pathlib
 import random
 import signal
+import socket
+import socketserver
 import ssl
 import subprocess
 import sys
@@ -161,7 +163,8 @@ def test_idle_children_and_the_spawner_are_replaced(client, peer):
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGSTOP], ids=["dies", "hangs"])
 def test_a_failed_dns_child_is_never_a_missing_record(tmp_path, names, peer, number):
-    names.settings = lambda usual=names.settings(): usual | {"dns.timeout": "2 s"}  # noqa: B008
+    changed = names.settings() | {"dns.timeout": "2 s"}
+    names.settings = lambda: changed
     with Client(tmp_path, names, mx_port=peer.port) as client:
         assert client.send()["outcome"] == "delivered"
         send_signal(client, DNS, signal.SIGSTOP)
@@ -183,6 +186,34 @@ def test_a_failed_https_child_does_not_end_a_policy(tmp_path, names, peer, good,
 
         web.before_reply = lambda: None
         assert "MTA-STS requires" in client.send()["reply"] and not peer.mails
+
+
+def test_a_dns_child_that_fails_for_one_address_family_does_not_end_a_policy(tmp_path, names, peer, good, web):
+    """The policy host is reachable only by IPv4, and the child dies while it asks for that address."""
+    names.add("mta-sts.example.net. AAAA ::1")
+    peer.certificates = None
+    outbound = {"mx_port": peer.port, "ca_file": good / "ca.pem", "mta_sts_port": web.server_port}
+    upstream, kills = names.settings()["dns.resolvers"].rpartition(":"), []
+
+    class Forwarder(socketserver.BaseRequestHandler):
+        def handle(self):
+            query, listener = self.request
+            if b"\x07mta-sts\x07example\x03net\0\0\x01" in query.lower() and not kills:
+                kills.append(query)
+                send_signal(client, DNS)
+                return
+            with socket.socket(type=socket.SOCK_DGRAM) as forward:
+                forward.sendto(query, (upstream[0], int(upstream[2])))
+                listener.sendto(forward.recv(65535), self.client_address)
+
+    with socketserver.UDPServer(("127.0.0.1", 0), Forwarder) as forwarder:
+        threading.Thread(target=forwarder.serve_forever, args=(0.01,), daemon=True).start()
+        changed = {"dns.resolvers": f"127.0.0.1:{forwarder.server_address[1]}", "dns.trust_anchor": "off"}
+        names.settings = lambda: changed
+        with Client(tmp_path, names, mta_sts_allow_private="yes", **outbound) as client:
+            answer = client.send()
+        forwarder.shutdown()
+    assert kills and answer["outcome"] == "deferred" and not peer.mails
 
 
 def test_children_are_killed_under_load(site, peer):
