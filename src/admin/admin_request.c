@@ -371,8 +371,8 @@ void admin_answer_error(struct admin_request *request, const struct error *err)
 		log_error(&request->op, "admin-failed", FIELD_ERROR(&request->op, err));
 	const char *detail = explain(request, err);
 	/* A caller that is not restricted to one domain may see the cause. */
-	if (err->kind == ERR_UNAVAILABLE && request->caller.role > ADMIN_OPEN &&
-		!request->caller.domains.len)
+	if ((err->kind == ERR_UNAVAILABLE || err->kind == ERR_UNCERTAIN) &&
+		request->caller.role > ADMIN_OPEN && !request->caller.domains.len)
 		detail = arena_printf(
 			&request->op.arena, "%s: %s", detail, error_chain(&request->op.arena, err));
 	write_problem(request, detail);

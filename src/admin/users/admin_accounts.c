@@ -238,6 +238,8 @@ static const struct admin_field whole_user_fields[] = {
 	{"home", ADMIN_TEXT, "The data centre that decides its changes; only with Cassandra",
 		ADMIN_OPTIONAL},
 	{"protected", ADMIN_BOOL, "Present if this caller may not change the user", ADMIN_OPTIONAL},
+	{"unfinished", ADMIN_TEXT, "A command that must be repeated: remove or delete-data",
+		ADMIN_OPTIONAL},
 	{"read_only", ADMIN_BOOL, "Whether its home is unreachable; only with Cassandra",
 		ADMIN_OPTIONAL},
 	{0},
@@ -363,6 +365,9 @@ static struct error *get_user(struct admin_request *request)
 	if (request->caller.domains.len && !request->is_self_service &&
 		admin_may_change_user(request, user.address))
 		json_object_set_new(request->answer, "protected", json_true());
+	if (user.is_leaving || !ID_IS_NIL(user.former_account))
+		json_object_set_new(request->answer, "unfinished",
+			json_string(user.is_leaving ? "remove" : "delete-data"));
 	json_object_set_new(request->answer, "used",
 		json_pack("{s:I, s:I}", "bytes", (json_int_t)quota.used_bytes, "count",
 			(json_int_t)quota.used_count));

@@ -36,6 +36,7 @@ struct scope {
 	struct slice name;
 	struct slice keys[RETENTION_SCOPES]; /* its own, and the wider ones */
 	size_t key_count;
+	struct account_id former; /* not nil: an unfinished delete-data has left mail there */
 };
 
 static struct engine *engine_of(const struct admin_request *request)
@@ -53,8 +54,10 @@ static struct error *account_scope(
 	retention_scopes(&op->arena, account, facts.address, ret_scope->keys);
 	ret_scope->key_count = RETENTION_SCOPES;
 	struct error *err = user_get(op, request->context->accounts, facts.address, &user);
-	ret_scope->name =
-		!err && ID_EQUAL(user.account, account) ? user.address : ret_scope->keys[0];
+	const bool is_current = !err && ID_EQUAL(user.account, account);
+	ret_scope->name = is_current ? user.address : ret_scope->keys[0];
+	if (is_current)
+		ret_scope->former = user.former_account;
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
@@ -205,6 +208,9 @@ static struct error *change_hold(struct admin_request *request)
 	const bool is_held = strcmp(request->method, "PUT") == 0;
 	struct scope scope;
 	TRY(find_scope(request, request->parts[2], is_held, &scope));
+	if (is_held && !ID_IS_NIL(scope.former))
+		TRY(legal_hold_set(&request->op, engine_of(request),
+			slice_from_cstr(uuid_text(&request->op.arena, scope.former.uuid)), true));
 	TRY(legal_hold_set(&request->op, engine_of(request), scope.keys[0], is_held));
 	return scope_json(request, &scope, &request->answer);
 }
