@@ -890,7 +890,7 @@ or with *--json*, it prints all fields of the task instead.
 	Does the same as move-content, and removes the verified content from the fallback.
 
 *store accept-loss*
-	Lets the server start without a key or a content store that is lost, and lets a copy or a move go on without the files that the content folder lacks. It deletes nothing, but the mail that needs them stays unreadable.
+	Lets the server start without a key or a content store that is lost. If none is, it lets a copy or a move go on without the files that the content folder lacks. It deletes nothing, but the mail that needs them stays unreadable.
 
 *consistency status*
 	Shows the consistency levels in use for reads, writes and deletes.

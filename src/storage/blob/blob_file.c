@@ -235,8 +235,9 @@ struct error *blob_file_confirm_missing(struct op *op, struct blob_store *files,
 		access(arena_printf(&op->arena, "%s/" LOSS_ACCEPTED, folder), F_OK) == 0)
 		return NULL;
 	return op_fail(op, ERR_INVALID,
-		"mail needs it, but %s has no trace of it. If that folder is on a volume, mount "
-		"it and restart the server. If the content is lost, stop the server and run "
+		"mail needs it, but %s has no trace of it. If that folder is on a volume, stop "
+		"the server, move any files from the mount point onto the volume, and mount it. If "
+		"the content is lost, stop the server and run "
 		"`holdfastctl store accept-loss`",
 		folder);
 }

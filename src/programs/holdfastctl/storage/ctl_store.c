@@ -16,8 +16,6 @@ static struct error *give_up_needs(struct ctl *ctl, struct storage *storage)
 	struct store_needs recorded;
 	TRY(store_needs_get(op, storage->engine, &recorded));
 	TRY(store_check_accept(op, storage));
-	if (storage->content.folder)
-		TRY(blob_file_accept_loss(op, storage->content.folder));
 
 	json_t *lost = json_array();
 	for (size_t i = 0; i < recorded.count; i++)
@@ -25,6 +23,13 @@ static struct error *give_up_needs(struct ctl *ctl, struct storage *storage)
 			json_array_append_new(
 				lost, json_stringn(recorded.items[i].ptr, recorded.items[i].len));
 	json_auto_t *result = json_pack("{s:o}", "given_up", lost);
+
+	/* Whoever gives up a key or a bucket has said nothing about the folder. */
+	if (storage->content.folder && !json_array_size(lost)) {
+		TRY(blob_file_accept_loss(op, storage->content.folder));
+		json_object_set_new(
+			result, "missing_files_given_up_in", json_string(storage->content.folder));
+	}
 	ctl_print(ctl, result);
 	return NULL;
 }
@@ -62,7 +67,7 @@ const struct ctl_command ctl_store_commands[] = {
 		"Does the same as move-content, and removes the verified content from the fallback.",
 		"", .defaults = CTL_JSON({"kind": "empty-fallback"}), .starts_task = true},
 	{"store", "accept-loss", "", {0},
-		"Lets the server start without a key or a content store that is lost, and lets a copy or a move go on without the files that the content folder lacks. It deletes nothing, but the mail that needs them stays unreadable.",
+		"Lets the server start without a key or a content store that is lost. If none is, it lets a copy or a move go on without the files that the content folder lacks. It deletes nothing, but the mail that needs them stays unreadable.",
 		"", .run = accept_loss},
 	{0},
 };
