@@ -144,8 +144,13 @@ class Check:
         return taken
 
     def check_hold(self, fault, state):
-        if self.server.ask("PUT", f"/v1/retention/{ALICE}/hold").status != 204:
+        if self.server.ask("PUT", f"/v1/retention/{ALICE}/hold").status != 200:
             return
+        if "unfinished" in state[f"/v1/users/{ALICE}"]:
+            account = self.before[f"/v1/users/{ALICE}"]["account"]
+            if not self.server.do("GET", f"retention/{account}")["on_hold"]:
+                self.report(fault, "a later legal hold misses the account that has the mail")
+
         held = self.server.do("GET", f"users/{ALICE}/vault")["messages"]
         for message in held:
             if self.server.ask("DELETE", f"/v1/users/{ALICE}/vault/{message['id']}").status != 403:

@@ -11,6 +11,9 @@ NEWCOMER = "new@example.org"  # free at first
 TEAM = "team@example.org"
 PLAIN_DOMAIN, NEW_DOMAIN = "unused.test", "new.test"
 NEW_PASSWORD = "another password"
+# Each view tries passwords that are wrong.
+ANY_NUMBER_OF_GUESSES = {f"auth.failures_per_{what}": 0 for what in ("name", "address", "user")}
+ANY_NUMBER_OF_GUESSES["auth.failure_delay"] = "0 ms"
 RULES = """\
 - name: suspicious
   stage: data
@@ -44,10 +47,7 @@ def settings(server):
         "backup.required": "no",
         "commit.resolve_budget": "10 ms",
         "dkim.key_for_new_domains": "no",  # an RSA key takes longer than a whole check
-        "auth.failures_per_name": 0,
-        "auth.failures_per_address": 0,
-        "auth.failures_per_user": 0,
-        "auth.failure_delay": "0 ms",
+        **ANY_NUMBER_OF_GUESSES,
         "admin.failure_delay": "0 ms",
         "search.small_account": 100,
         "usage.delay": "0",
@@ -137,6 +137,8 @@ def found(server):
 
 
 def found_old_server(old):
+    old.server.settings |= ANY_NUMBER_OF_GUESSES
+    old.server.restart()
     old.add_user(NEWCOMER)
     with old.imap(NEWCOMER) as client:
         client.create("Work")

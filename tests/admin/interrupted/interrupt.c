@@ -10,6 +10,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "mail/store/store.h"
 
 #define REQUESTS_MAX 30000
@@ -173,6 +174,14 @@ struct mail_store *__wrap_mail_store_new(
 		engine->ops = &ops;
 	}
 	return __real_mail_store_new(engine, ledger, blobs);
+}
+
+/* A move waits a second for the other nodes. There are none, and it is repeated for each fault. */
+void __real_clock_sleep_ns(uint64_t duration_ns);
+void __wrap_clock_sleep_ns(uint64_t duration_ns);
+void __wrap_clock_sleep_ns(uint64_t duration_ns)
+{
+	__real_clock_sleep_ns(MIN_OF(duration_ns, 10 * NS_PER_MS));
 }
 /* NOLINTEND(bugprone-reserved-identifier) */
 

@@ -149,6 +149,7 @@ DIRECTORY = [
     route("POST user-sheet", {"file": encoded(SHEET), "create_domains": True}),
     route("DELETE users/{address}"),
     route("POST users/{address}/delete-data", prepare=protect, creates=True),
+    route("POST users/{address}/delete-data", variant="without a hold"),
     route("POST users/{address}/rename", {"to": NEWCOMER}),
     route(
         "POST users/{address}/rename",

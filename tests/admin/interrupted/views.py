@@ -36,7 +36,9 @@ UNREAD = {
 }
 UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 # Times, random secrets, and numbers that count attempts.
-VARYING = re.compile(r".*_us|.*modseq|uidvalidity|uidnext|uid|operation|password_hash|record_value|age_s|next|logins")
+VARYING = re.compile(
+    r".*_us|.*modseq|uidvalidity|uidnext|uid|operation|password_hash|record_value|age_s|next|logins|counts"
+)
 
 
 def reading_paths(api):
