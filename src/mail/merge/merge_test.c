@@ -1068,18 +1068,24 @@ static void nothing_is_collected_while_a_generation_is_unmerged(void **state)
 	set_cut(w, true);
 	deliver(a, "late");
 	order(b, ORDER_FAILOVER, A, B);
-	expunge(b, 1);
+	/* The old generation's rows would protect a message that it has, so this one is new. */
+	deliver(b, "2");
+	expunge(b, status_of(b, "INBOX").uidnext - 1);
 	set_cut(w, false);
 	repair_and_rejoin(w, A);
 
-	assert_null(commit_apply_now(FOR_OP(b), b->store->commit, w->account));
-	mail_world_commit_nothing(b);
-	clock_sleep_ns(2 * NS_PER_MS);
-	assert_null(mail_store_collect_garbage(FOR_OP(b), b->store, 0, NULL, NULL, &removed));
-	assert_int_equal(removed, 0);
+	/* A collection takes more than one pass. */
+	for (int pass = 0; pass < 3; pass++) {
+		mail_world_commit_nothing(b);
+		assert_null(commit_apply_now(FOR_OP(b), b->store->commit, w->account));
+		clock_sleep_ns(2 * NS_PER_MS);
+		assert_null(
+			mail_store_collect_garbage(FOR_OP(b), b->store, 0, NULL, NULL, &removed));
+		assert_int_equal(removed, 0);
+	}
 
 	assert_int_equal(reclaim(a) + reclaim(b), 1);
-	assert_string_equal(texts(b, "INBOX"), "late");
+	assert_string_equal(texts(b, "INBOX"), "1late");
 }
 
 int main(void)
