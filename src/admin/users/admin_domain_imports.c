@@ -192,21 +192,47 @@ static struct error *choose_from_file(
 	return err;
 }
 
+/* The user's last import, if mail has come under its old name. Otherwise its `old_name` is empty.
+ */
+static struct error *find_used_name(
+	struct admin_request *request, struct account_id account, struct import_progress *ret_last)
+{
+	struct user_progress last;
+	bool is_found, has_mail = false;
+	TRY(user_progress_get(&request->op, engine_of(request), account, &is_found, &last));
+	if (is_found)
+		TRY(import_has_used_name(&request->op, request->context->store, account,
+			last.row.old_name, &has_mail));
+	*ret_last = has_mail ? last.row : (struct import_progress){0};
+	return NULL;
+}
+
 /* Mail from a second name would be another person's, or the same mail again. */
 static struct error *keep_old_name(struct admin_request *request,
 	const struct import_request *source, struct chosen_user *user)
 {
 	struct op *op = &request->op;
 	struct user_progress last;
+	struct import_progress used;
 	struct slice earlier;
 	bool is_found;
 	TRY(user_progress_get(op, engine_of(request), user->account, &is_found, &last));
-	if (!json_object_get(request->body, "users") &&
-		slice_equal_nocase(last.row.host, source->host))
+	TRY(find_used_name(request, user->account, &used));
+
+	const bool has_file = json_object_get(request->body, "users") != NULL;
+	const bool is_same_host = slice_equal_nocase(last.row.host, source->host);
+	if (!has_file && is_same_host)
 		user->old_name = last.row.old_name;
+	else if (!has_file && used.old_name.len)
+		return op_fail(op, ERR_INVALID,
+			SLICE_FMT " has mail from " SLICE_FMT "; name the host in the same way, or "
+				  "all of it comes again. For a second source, give --users",
+			SLICE_ARG(user->address), SLICE_ARG(used.host));
 
 	TRY(import_earlier_name(
 		op, request->context->store, user->account, source, user->old_name, &earlier));
+	if (!earlier.len && is_same_host)
+		earlier = used.old_name;
 	if (earlier.len && !slice_equal_nocase(earlier, user->old_name))
 		return op_fail(op, ERR_INVALID,
 			SLICE_FMT " has mail from " SLICE_FMT " at this host, not from " SLICE_FMT
@@ -234,23 +260,54 @@ static struct error *keep_old_names(
 	return NULL;
 }
 
-/* One user's address may be the old name that another has kept. */
-static struct error *require_distinct_names(struct op *op, const struct choice *choice)
+static struct error *refuse_shared_name(
+	struct op *op, struct slice first, const struct chosen_user *second)
 {
-	struct hash_map seen = {0};
-	struct error *err = NULL;
+	return op_fail(op, ERR_INVALID,
+		SLICE_FMT " and " SLICE_FMT " would both get the mail of " SLICE_FMT
+			  "; give --users, or --skip " SLICE_FMT,
+		SLICE_ARG(first), SLICE_ARG(second->address), SLICE_ARG(second->old_name),
+		SLICE_ARG(second->address));
+}
+
+/* `by_name` has this run's users. */
+static struct error *refuse_name_of(struct admin_request *request, struct slice host,
+	const struct hash_map *by_name, const struct chosen_user *owner)
+{
+	struct import_progress used;
+	TRY(find_used_name(request, owner->account, &used));
+	const struct chosen_user *user =
+		used.old_name.len && slice_equal_nocase(used.host, host)
+			? hash_map_find(by_name, lower_ascii(&request->op, used.old_name))
+			: NULL;
+	return user && !ID_EQUAL(user->account, owner->account)
+		       ? refuse_shared_name(&request->op, owner->address, user)
+		       : NULL;
+}
+
+/* One user's address may be the old name of another, who need not be part of this run. */
+static struct error *require_distinct_names(struct admin_request *request, struct slice domain,
+	struct slice host, const struct choice *choice)
+{
+	struct op *op = &request->op;
+	struct choice all = {0};
+	struct hash_map by_name = {0};
+	struct error *err = choose_all(request, domain, &all);
 	for (size_t i = 0; i < choice->count && !err; i++) {
 		struct chosen_user *user = &choice->users[i];
 		const struct chosen_user *other =
-			hash_map_put(&seen, lower_ascii(op, user->old_name), user);
+			hash_map_put(&by_name, lower_ascii(op, user->old_name), user);
 		if (other)
-			err = op_fail(op, ERR_INVALID,
-				SLICE_FMT " and " SLICE_FMT " would both get the mail of " SLICE_FMT
-					  "; give --users or --skip",
-				SLICE_ARG(other->address), SLICE_ARG(user->address),
-				SLICE_ARG(user->old_name));
+			err = slice_equal_nocase(other->address, other->old_name)
+				      ? refuse_shared_name(op, user->address, other)
+				      : refuse_shared_name(op, other->address, user);
 	}
-	hash_map_done(&seen);
+
+	for (size_t i = 0; i < all.count && !err; i++) {
+		struct arena_mark mark = arena_mark(&op->arena);
+		err = op_release(op, mark, refuse_name_of(request, host, &by_name, &all.users[i]));
+	}
+	hash_map_done(&by_name);
 	return err;
 }
 
@@ -304,7 +361,7 @@ static struct error *submit(struct admin_request *request)
 		request, domain.name, &choice));
 	TRY(take_skipped(request, domain.name, &choice, &skipped));
 	TRY(keep_old_names(request, &submission.plan.source, &choice));
-	TRY(require_distinct_names(op, &choice));
+	TRY(require_distinct_names(request, domain.name, submission.plan.source.host, &choice));
 
 	for (size_t i = 0; i < skipped.count; i++)
 		TRY(user_progress_skip(op, engine_of(request), skipped.users[i].account));

@@ -161,6 +161,10 @@ MUST_CHECK struct error *import_earlier_name(struct op *op, struct mail_store *s
 	struct account_id account, const struct import_request *request, struct slice wanted,
 	struct slice *ret_name);
 
+/* Whether the account has imported mail under this old name, from any host and into any folder. */
+MUST_CHECK struct error *import_has_used_name(struct op *op, struct mail_store *store,
+	struct account_id account, struct slice name, bool *ret_has);
+
 /* Deletes all of the account's import records, so a later import may create duplicates. `has_gone`:
  * the account has been removed, so there will be no later import. */
 MUST_CHECK struct error *import_forget(

@@ -244,6 +244,18 @@ struct error *import_earlier_name(struct op *op, struct mail_store *store,
 	return NULL;
 }
 
+struct error *import_has_used_name(struct op *op, struct mail_store *store,
+	struct account_id account, struct slice name, bool *ret_has)
+{
+	struct record_source *sources;
+	size_t count;
+	*ret_has = false;
+	TRY(record_sources(op, store, account, &sources, &count));
+	for (size_t i = 0; i < count && name.len; i++)
+		*ret_has |= slice_equal_nocase(sources[i].source.user, name);
+	return NULL;
+}
+
 struct forgetting {
 	struct mail_store *store;
 	struct account_id account;

@@ -155,6 +155,20 @@ def test_a_user_keeps_the_old_name(target, tmp_path):
     assert subjects(target, john) == {"INBOX": ["other", "own"]}
 
 
+def test_an_old_name_stays_with_its_user_whatever_else_changes(target, tmp_path):
+    domain, (js, john) = add_company(target, 2)
+    master = ("--master", hosted.MASTER)
+    with Service({john: {"INBOX": Folder([Mail("own")])}, js: {"INBOX": Folder([Mail("other")])}}) as source:
+        (tmp_path / "users").write_text(f"{john},{js}")
+        assert run(target, domain, source, *master, "--users", tmp_path / "users", "--into", "Old")[0] == 0
+
+        assert "would both get the mail" in run(target, domain, source, *master, "--skip", js)[1]
+        assert f"import forget {js}" in run_with_file(target, domain, source, tmp_path, js)[1]
+        words = ("import", "domain", domain, "localhost", "--clear", "--port", str(source.port), *master)
+        assert "name the host in the same way" in target.ctl(*words, text="secret\n", check=False).stderr
+    assert subjects(target, john) == {} and sum(subjects(target, js).values(), []) == ["own"]
+
+
 def test_another_letter_case_is_the_same_old_name(target, tmp_path):
     domain, (ann,) = add_company(target, 1)
     with Service(dict.fromkeys(("ann", "Ann"), {"INBOX": Folder([Mail("a")])})) as source:

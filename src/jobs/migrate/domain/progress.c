@@ -109,6 +109,10 @@ struct error *user_progress_skip(struct op *op, struct engine *engine, struct ac
 	struct user_progress before;
 	bool is_found;
 	TRY(user_progress_get(op, engine, account, &is_found, &before));
+	/* The report must go on naming the mail that is missing. */
+	if (before.counts[IMPORT_MESSAGES] && before.counts[IMPORT_FAILED])
+		return NULL;
+
 	struct user_progress skipped = {.row = {.old_name = before.row.old_name,
 						.state = USER_SKIPPED,
 						.host = before.row.host}};
