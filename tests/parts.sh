@@ -342,8 +342,10 @@ part_release() {
 
 # On the release build, because it starts the server thousands of times. The part `checkers` runs it under ASan.
 part_interrupted() {
+	local markers="not full"
+	! is_deep || markers="not soak"
 	step "release build" build_release tests/admin/interrupted/holdfastd-interrupted &&
-		in_shards $((cores < 8 ? cores + 1 : 8)) interrupted build "not soak" tests/admin/interrupted
+		in_shards $((cores < 8 ? cores + 1 : 8)) interrupted build "$markers" tests/admin/interrupted
 }
 
 part_deploy() {

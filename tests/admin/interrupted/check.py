@@ -1,5 +1,6 @@
 """Interrupts one example at each of its requests to the store, and checks what each interruption leaves."""
 
+import enum
 import json
 import re
 
@@ -13,21 +14,31 @@ from support.server import PASSWORD
 CLAIM_SECONDS = 35
 
 
-def choose_faults(requests, with_tasks, is_thorough):
-    """A request that repeats from the same call stack is taken only the first and the last time, unless thorough."""
+class Depth(enum.Enum):
+    WRITES = "the writes, and the read that follows each"
+    CALLERS = "also the other reads"
+    ALL = "each request in every way, however often it repeats"
+
+
+def choose_faults(requests, with_tasks, depth):
+    """A request that repeats from the same call stack is taken only the first and the last time, except for ALL."""
     first, last = {}, {}
     for nth, (_, caller) in enumerate(requests, 1):
         first.setdefault(caller, nth)
         last[caller] = nth
+
     for nth, (is_write, caller) in enumerate(requests, 1):
-        if is_thorough or nth == first[caller] or (nth == last[caller] and is_write):
-            yield Fault(Kind.REFUSED, nth)
-            # A task waits for the end of an outage.
-            if is_write:
-                yield Fault(Kind.UNCERTAIN_APPLIED, nth, stays_down=not with_tasks)
-            if is_write and is_thorough:
-                yield Fault(Kind.UNCERTAIN_APPLIED, nth)
-                yield Fault(Kind.UNCERTAIN_NOT_APPLIED, nth, stays_down=not with_tasks)
+        follows_write = nth == 1 or requests[nth - 2][0]
+        is_new = nth == first[caller] or (nth == last[caller] and is_write)
+        if depth != Depth.ALL and not (is_new and (is_write or follows_write or depth == Depth.CALLERS)):
+            continue
+        yield Fault(Kind.REFUSED, nth)
+        # A task waits for the end of an outage.
+        if is_write:
+            yield Fault(Kind.UNCERTAIN_APPLIED, nth, stays_down=not with_tasks)
+        if is_write and depth == Depth.ALL:
+            yield Fault(Kind.UNCERTAIN_APPLIED, nth)
+            yield Fault(Kind.UNCERTAIN_NOT_APPLIED, nth, stays_down=not with_tasks)
 
 
 def mail_sizes(view):
@@ -69,9 +80,9 @@ class Check:
     def report(self, fault, text, details=()):
         self.faults.append("\n    ".join([f"{fault}: {text}", *list(details)[:4]]))
 
-    def all_faults(self, is_thorough):
+    def all_faults(self, depth):
         self.server.restore(self.saved)
-        for fault in choose_faults(self.requests, bool(self.example.runs), is_thorough):
+        for fault in choose_faults(self.requests, bool(self.example.runs), depth):
             claim, reply = self.run(fault)
             if claim == Claim.REFUSED:
                 self.report(fault, f"a failure of the store is reported as the client's: {reply}")

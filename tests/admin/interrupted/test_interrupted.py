@@ -6,7 +6,7 @@ import re
 import pytest
 
 from admin.interrupted import company, protocol_examples, route_examples
-from admin.interrupted.check import Check
+from admin.interrupted.check import Check, Depth
 from admin.interrupted.faults import FaultyServer
 from admin.interrupted.views import Viewer
 from support import old_servers
@@ -40,7 +40,7 @@ def founded(tmp_path_factory, receiver):
         yield server, people, folder / "founded"
 
 
-def interrupt(founded, example, tmp_path, is_thorough):
+def interrupt(founded, example, tmp_path, depth):
     server, people, saved = founded
     people = copy.deepcopy(people)
     server.settings = company.settings(server) | (example.settings(server) if example.settings else {})
@@ -51,20 +51,26 @@ def interrupt(founded, example, tmp_path, is_thorough):
         saved = tmp_path / "prepared"
         server.save(saved)
 
-    faults = Check(server, people, example, saved).all_faults(is_thorough)
+    faults = Check(server, people, example, saved).all_faults(depth)
     assert not faults, "\n".join(faults)
 
 
 @of_each_example
 def test_each_step_is_interrupted(founded, example, tmp_path):
-    interrupt(founded, example, tmp_path, is_thorough=False)
+    interrupt(founded, example, tmp_path, Depth.WRITES)
+
+
+@pytest.mark.full
+@of_each_example
+def test_each_read_is_interrupted_too(founded, example, tmp_path):
+    interrupt(founded, example, tmp_path, Depth.CALLERS)
 
 
 @pytest.mark.soak
 @pytest.mark.timeout(3600)
 @of_each_example
 def test_each_request_is_interrupted_in_every_way(founded, example, tmp_path):
-    interrupt(founded, example, tmp_path, is_thorough=True)
+    interrupt(founded, example, tmp_path, Depth.ALL)
 
 
 def names_in(folder, pattern):
