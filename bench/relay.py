@@ -10,12 +10,14 @@ import time
 from collections.abc import Iterator
 
 from processes import await_port, cpu_seconds
+from support import certificates
 from support.name_server import counterpart, free_port
 from support.patience import until
 from support.postfix import Postfix
 from support.remote import Remote
 from support.sending import message, send_with
 from support.server import Server
+from support.smtp_peer import Peer
 
 SESSIONS = 20
 BYTES = 4096
@@ -58,10 +60,11 @@ def measure(name: str, port: int, pid: int, counts: pathlib.Path, seconds: int) 
     return rate, cost
 
 
-def holdfast(folder: pathlib.Path, relay: str) -> Server:
+def holdfast(folder: pathlib.Path, relay: str, more: dict[str, str] | None = None) -> Server:
     folder.mkdir()
     (folder / "routes").write_text("- name: dead\n  recipients: dead.example\n  relay: 127.0.0.1:9\n")
     settings = {"outbound.enabled": "yes", "outbound.networks": "127.0.0.1", "outbound.relay": relay}
+    settings |= more or {}
     return Server(folder, {**settings, "outbound.routes_file": folder / "routes", "log.level": "warning"}).start()
 
 
@@ -90,15 +93,44 @@ def compare(folder: pathlib.Path, seconds: int) -> list[tuple[float, float]]:
         return [ours, measure("Postfix", postfix.port, postfix.process.pid, counts, seconds)]
 
 
+def measure_tls(name: str, port: int, pid: int, peer: Peer, count: int) -> None:
+    def relay(count: int) -> None:
+        goal = len(peer.mails) + count
+        send(port, count, "user@example.net")
+        until(lambda: len(peer.mails) >= goal, 1800)
+
+    relay(SESSIONS)  # starts the processes and loads the CA certificates
+    cpu, connections = cpu_seconds(pid), len(peer.clients)
+    relay(count)
+    cost = (cpu_seconds(pid) - cpu) / count * 1e6
+    assert not peer.plain_mails
+    print(f"{name}: {cost:.0f} µs of CPU for each message, {len(peer.clients) - connections} connections", flush=True)
+
+
+def compare_over_tls(folder: pathlib.Path, count: int) -> None:
+    """The CPU time includes the child processes."""
+    (folder / "peer").mkdir()
+    with Peer(certificates=certificates.make(folder / "peer", "sink.example.net")) as peer:
+        for name, idle in (("Holdfast", "5 s"), ("Holdfast without idle connections", "0 s")):
+            more = {"outbound.relay_tls": "opportunistic", "outbound.idle_timeout": idle}
+            with holdfast(folder / name, f"127.0.0.1:{peer.port}", more) as server:
+                measure_tls(name, server.port("smtp"), server.process.pid, peer, count)
+        with Postfix({"example.net": peer.port}, in_flow_delay="0", smtp_tls_security_level="may") as postfix:
+            measure_tls("Postfix", postfix.port, postfix.process.pid, peer, count)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--seconds", type=int, default=60)
     parser.add_argument("--deferred", type=int, default=1_000_000)
+    parser.add_argument("--tls", type=int, default=2000, help="messages that are relayed over TLS")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         if options.seconds:
             compare(folder, options.seconds)
+        if options.tls:
+            compare_over_tls(folder, options.tls)
         if options.deferred:
             measure_deferred(folder / "deferred", options.deferred)
 
