@@ -4,6 +4,7 @@ import base64
 import zlib
 from dataclasses import dataclass, field
 
+from support import control
 from support.server import PASSWORD
 
 ALICE, BOB, CAROL, BOSS = "alice@example.org", "bob@example.org", "carol@example.org", "boss@shop.test"
@@ -140,6 +141,9 @@ def found_old_server(old):
     old.server.settings |= ANY_NUMBER_OF_GUESSES
     old.server.restart()
     old.add_user(NEWCOMER)
+    # It is not restored between trials, so it must not keep the mail that a check relays to it.
+    script = {"source": "discard;", "activate": True}
+    control.succeed(old.server.data, "PUT", f"/v1/users/{NEWCOMER}/sieve/main", script)
     with old.imap(NEWCOMER) as client:
         client.create("Work")
         for folder in ("INBOX", "Work"):

@@ -37,7 +37,7 @@ UNREAD = {
 UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 # Times, random secrets, and numbers that count attempts.
 VARYING = re.compile(
-    r".*_us|.*modseq|uidvalidity|uidnext|uid|operation|password_hash|record_value|age_s|next|logins|counts"
+    r".*_[um]s|.*modseq|uidvalidity|uidnext|uid|operation|password_hash|record_value|age_s|next|logins|counts"
 )
 
 
