@@ -243,9 +243,9 @@ static void a_failure_costs_only_its_job_and_repeats_are_reported(void **state)
 	AUTO_OP(op, "test");
 	struct confined_result result;
 	assert_int_equal(order(&op, SLICE("crash"), &result)->kind, ERR_INVALID);
-	assert_int_equal(order(&op, SLICE("flood"), &result)->kind, ERR_INVALID);
 	assert_false(health_has("child processes keep failing"));
-	assert_int_equal(order(&op, SLICE("crash"), &result)->kind, ERR_INVALID);
+	/* Each input is tried twice, so this is the third failure and the fourth. */
+	assert_int_equal(order(&op, SLICE("flood"), &result)->kind, ERR_INVALID);
 
 	assert_null(order(&op, SLICE("fine"), &result));
 	assert_true(slice_equal(result.bytes, SLICE("fine")) && !result.is_refusal);

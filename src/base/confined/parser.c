@@ -92,8 +92,8 @@ static struct error *exchange(struct op *op, const struct child *child, int sock
 	return NULL;
 }
 
-struct error *confined_run(struct op *op, const struct child_kind *kind, const struct slice *pieces,
-	size_t count, struct confined_result *ret_result)
+static struct error *run_once(struct op *op, const struct child_kind *kind,
+	const struct slice *pieces, size_t count, struct confined_result *ret_result)
 {
 	size_t size = 0;
 	for (size_t i = 0; i < count; i++)
@@ -112,4 +112,16 @@ struct error *confined_run(struct op *op, const struct child_kind *kind, const s
 			exchange(op, &child, ends[0], pieces, count, ret_result), ERR_INVALID);
 	close(ends[0]);
 	return err;
+}
+
+/* A child may have been killed for reasons of its own, so one early end does not condemn the input.
+ */
+struct error *confined_run(struct op *op, const struct child_kind *kind, const struct slice *pieces,
+	size_t count, struct confined_result *ret_result)
+{
+	const uint64_t begun_ns = clock_monotonic_ns();
+	struct error *err = run_once(op, kind, pieces, count, ret_result);
+	return err && err->kind == ERR_INVALID && clock_monotonic_ns() - begun_ns < LIFETIME_NS / 2
+		       ? run_once(op, kind, pieces, count, ret_result)
+		       : err;
 }

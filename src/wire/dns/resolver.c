@@ -42,6 +42,7 @@ METRIC_COUNTER(failures, "dns_lookup_failures_total",
 /* Keeps a zone that crashes the child from using up the processor. */
 #define RESTART_PAUSE_NS (200 * NS_PER_MS)
 #define PING_TIMEOUT_NS (5 * NS_PER_S)
+#define PING_LATE_NS NS_PER_S
 #define PROBE_INTERVAL_NS (2 * NS_PER_S)
 #define QUIET_PROBE_INTERVAL_NS (30 * NS_PER_S)
 /* A hit in libunbound's own cache costs four thread switches, so recent answers are kept here. */
@@ -219,6 +220,8 @@ static struct error *explain_timeout(
 	struct query *ping = query_start(self, SLICE(""), DNS_PING);
 	struct error *failure = query_await(op, self, ping, now + PING_TIMEOUT_NS);
 	query_release(ping);
+	if (!failure && clock_monotonic_ns() - now > PING_LATE_NS)
+		return op_fail(op, ERR_INTERNAL, "the process %s has paused", dns_child.name);
 	if (!failure || failure->kind != ERR_TIMEOUT)
 		return failure ? failure : err;
 

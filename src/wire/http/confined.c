@@ -12,6 +12,8 @@
 #define LOOK_MS 100
 /* The child reports a timeout itself, unless it hangs. */
 #define MARGIN_NS (5 * NS_PER_S)
+/* A failure that is reported later than this after the deadline may be the child's own pause. */
+#define LATE_NS NS_PER_S
 
 static struct error *await(struct op *op, const struct https_request *request, int fd, short events,
 	uint64_t deadline_ns)
@@ -47,15 +49,19 @@ static struct error *connect_to_any(
 	struct op *op, const struct https_request *request, uint64_t deadline_ns, int *ret_fd)
 {
 	struct error *err = op_fail(op, ERR_UNAVAILABLE, "the host has no address");
-	for (size_t i = 0; i < request->address_count && err->kind != ERR_CANCELLED; i++) {
+	for (size_t i = 0; i < request->address_count && err->kind != ERR_CANCELLED &&
+			   err->kind != ERR_INTERNAL;
+		i++) {
 		const union https_address *address = &request->addresses[i];
 		const uint64_t now = clock_monotonic_ns();
 		const uint64_t share_ns =
 			(deadline_ns - MIN_OF(now, deadline_ns)) / (request->address_count - i);
 		*ret_fd = socket(
 			address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-		err = *ret_fd < 0 ? op_fail(op, ERR_UNAVAILABLE, "%m")
-				  : connect_socket(op, request, *ret_fd, address, now + share_ns);
+		err = *ret_fd < 0
+			      ? op_fail(op, errno == EAFNOSUPPORT ? ERR_UNAVAILABLE : ERR_INTERNAL,
+					"%m")
+			      : connect_socket(op, request, *ret_fd, address, now + share_ns);
 		if (!err)
 			return NULL;
 		if (*ret_fd >= 0)
@@ -96,12 +102,15 @@ bool https_reply_decode(struct arena *arena, struct slice message,
 static struct error *ask_child(struct op *op, const struct https_request *request, int fd,
 	uint64_t deadline_ns, struct https_response *ret_response, const char **ret_problem)
 {
+	const uint64_t begun_ns = clock_monotonic_ns();
 	AUTO_CHILD child = {0};
 	const struct child_request start = {
 		&https_child, authorities_encode(&op->arena, request->authorities), {fd}, 1};
 	struct error *err = child_start(op, &start, &child);
 	close(fd);
 	TRY(err);
+	/* The peer gets its full time, however slow the start was. */
+	deadline_ns += clock_monotonic_ns() - begun_ns;
 
 	if (!child_send(&child, encode_job(&op->arena, request, deadline_ns)))
 		return child_blame(op, &child, "does not take its job");
@@ -114,7 +123,9 @@ static struct error *ask_child(struct op *op, const struct https_request *reques
 	TRY(child_receive(op, &child, 0, &reply));
 	if (!https_reply_decode(&op->arena, reply, ret_response, ret_problem))
 		return child_blame(op, &child, "has sent a malformed reply");
-	return NULL;
+	return !ret_response->status && clock_monotonic_ns() > deadline_ns + LATE_NS
+		       ? child_blame(op, &child, "has responded too late")
+		       : NULL;
 }
 
 struct error *https_send(
