@@ -162,9 +162,9 @@ struct error *lifecycle_remove(struct op *op, const struct lifecycle *life,
 		err = remove_belongings(op, life, ret_removed, ret_mail);
 	if (err)
 		return op_fail(op, ERR_UNCERTAIN,
-			"the user can no longer log in; repeat the request to finish the removal: "
-			"%s",
-			error_chain(&op->arena, err));
+			"the user can no longer log in; repeat the request to finish the removal "
+			"of the account %s: %s",
+			uuid_text(&op->arena, user->account.uuid), error_chain(&op->arena, err));
 	/* An import that was running may have added records since they were first removed. */
 	return import_forget(op, life->store, user->account, true);
 }

@@ -48,6 +48,10 @@ static struct error *check(struct op *op, struct renaming *r)
 	if (r->user.move_state != LIVES_HERE)
 		return op_fail(
 			op, ERR_INVALID, "the user's move from the old server is not finished");
+	/* The former account would stay in the old domain, out of reach of the new one's hold. */
+	if (!uuid_is_nil(r->user.former_account))
+		return op_fail(
+			op, ERR_INVALID, "the user's delete-data is not finished; repeat it");
 	r->account.uuid = r->user.account_id;
 	TRY(domain_must_take_names(op, r->accounts, domain_of(r->to), &domain));
 	TRY(user_read(op, r->accounts, r->to, &other));

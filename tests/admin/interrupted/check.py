@@ -161,6 +161,8 @@ class Check:
             account = self.before[f"/v1/users/{ALICE}"]["account"]
             if not self.server.do("GET", f"retention/{account}")["on_hold"]:
                 self.report(fault, "a later legal hold misses the account that has the mail")
+            if self.server.ask("POST", f"/v1/users/{ALICE}/rename", {"to": f"alice@{PLAIN_DOMAIN}"}).status < 400:
+                self.report(fault, "an unfinished user can leave the domain, and that account stays behind")
 
         held = self.server.do("GET", f"users/{ALICE}/vault")["messages"]
         for message in held:
