@@ -7,7 +7,6 @@
 #include "wire/http/confined.h"
 
 static_assert(HOST_ADDRESSES_MAX <= HTTPS_ADDRESSES_MAX, "a request takes all addresses");
-static_assert(STS_POLICY_MAX == HTTPS_BODY_MAX, "a longer policy is cut");
 
 static struct error *resolve(struct op *op, struct resolver *resolver, const struct mail_host *host,
 	struct https_request *request)
@@ -30,7 +29,7 @@ static struct error *resolve(struct op *op, struct resolver *resolver, const str
 
 static struct error *check_response(struct op *op, const struct https_response *response)
 {
-	if (response->is_cut)
+	if (response->is_cut || response->body.len > STS_POLICY_MAX)
 		return op_fail(op, ERR_UNAVAILABLE, "the policy is larger than 64 KiB");
 	if (response->status != 200)
 		return op_fail(op, ERR_UNAVAILABLE, "HTTP status %d", response->status);

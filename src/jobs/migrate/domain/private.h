@@ -83,4 +83,4 @@ struct domain_import {
 struct user_summary user_summary_of(const struct user_progress *progress);
 
 /* The thread's function. */
-void *user_turn_run(void *turn);
+void *user_turn_run(void *argument);
