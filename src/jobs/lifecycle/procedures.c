@@ -303,8 +303,11 @@ static struct error *hold_queued_mail(
 	if (!life->queue)
 		return NULL;
 	procedure_describe(op, procedure,
-		"Hold the queued mail of " SLICE_FMT " until you release or delete it.",
-		SLICE_ARG(life->user.address));
+		"Hold the queued mail of " SLICE_FMT " until you release or delete it.%s",
+		SLICE_ARG(life->user.address),
+		life->caller_domains.len
+			? " Mail from before the domain became yours is not held; ask the provider."
+			: "");
 	return procedure->is_preview ? NULL : queued_mail_hold(op, life, false);
 }
 

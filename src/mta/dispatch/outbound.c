@@ -245,6 +245,8 @@ static struct error *take_back(struct op *op, struct outbound *outbound,
 		return error_is_temporary(err) ? err : NULL;
 
 	struct delivery_mail mail = {.sender = envelope->sender,
+		.sender_tenant = envelope->sender_tenant,
+		.recorded_us = envelope->accepted_us,
 		.sender_parameters = envelope->parameters,
 		.received_by_us = item->group.header,
 		.content = content,
@@ -394,7 +396,7 @@ static void deliver_or_relay(struct op *op, struct outbound *outbound,
 	bool has_changed = false;
 	if (!err && was_unknown)
 		err = tenant_has_changed(op, outbound->options.accounts, recipient->tenant,
-			recipient->address, &has_changed);
+			item->envelope.accepted_us, recipient->address, &has_changed);
 	op->deadline_ns = 0;
 	if (err)
 		defer_after(op, item, recipient, err);
@@ -431,6 +433,8 @@ static void send_local(struct op *op, struct outbound *outbound, struct queue_at
 {
 	struct queue_item *item = attempt->item;
 	struct delivery_mail mail = {.sender = item->envelope.sender,
+		.sender_tenant = item->envelope.sender_tenant,
+		.recorded_us = item->envelope.accepted_us,
 		.sender_parameters = item->envelope.parameters,
 		.content = attempt->content,
 		.flags = item->envelope.flags,
@@ -511,11 +515,14 @@ static struct error *keep_unreturnable(struct op *op, struct outbound *outbound,
 	const struct queue_item *item, struct slice content)
 {
 	struct repository_recipient *failed = NULL;
+	struct uuid sender_tenant;
+	TRY(tenant_to_record(op, outbound->options.accounts, item->envelope.sender_tenant,
+		item->envelope.accepted_us, item->envelope.sender, &sender_tenant));
 	struct repository_mail mail = {.envelope = {.sender = item->envelope.sender,
 					       .parameters = item->envelope.parameters,
 					       .flags = item->envelope.flags,
 					       .protocol = SLICE("queue"),
-					       .sender_tenant = item->envelope.sender_tenant},
+					       .sender_tenant = sender_tenant},
 		.received_by_us = item->group.header,
 		.content = content};
 	bool is_kept = false;
@@ -549,7 +556,7 @@ static struct error *report(
 	struct slice domain;
 	bool has_changed;
 	TRY(tenant_has_changed(op, outbound->options.accounts, item->envelope.sender_tenant,
-		sender.address, &has_changed));
+		item->envelope.accepted_us, sender.address, &has_changed));
 	if (has_changed || !sender.address.len || !mail_may_be_answered(item->envelope.flags))
 		return keep_unreturnable(op, outbound, item, content);
 	TRY(intake_resolve_own(op, &outbound->delivery, &sender));

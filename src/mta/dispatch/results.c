@@ -102,7 +102,7 @@ static struct error *carry_out(struct op *op, const struct delivery_service *ser
 {
 	bool has_changed;
 	TRY(tenant_has_changed(op, service->accounts, item->envelope.sender_tenant,
-		item->envelope.sender, &has_changed));
+		item->envelope.accepted_us, item->envelope.sender, &has_changed));
 	struct notifier notifier = {.service = service,
 		.sender = has_changed ? SLICE_NONE : item->envelope.sender,
 		.content = content,

@@ -219,9 +219,8 @@ static struct error *write_mail(struct acceptance *a, struct uuid *ret_id)
 		.target_count = a->count};
 	TRY(tenant_ref_of(
 		a->op, a->service->accounts, mail->login, &request.envelope.login_tenant));
-	struct tenant_ref sender_tenant;
-	TRY(tenant_ref_of(a->op, a->service->accounts, mail->sender, &sender_tenant));
-	request.envelope.sender_tenant = sender_tenant.id;
+	TRY(tenant_to_record(a->op, a->service->accounts, mail->sender_tenant, mail->recorded_us,
+		mail->sender, &request.envelope.sender_tenant));
 	/* A mail may be split. Its later parts get ids of their own, to which the first one leads.
 	 */
 	if (!uuid_is_nil(mail->queue_id) && !uuid_equal(mail->cause, mail->queue_id))

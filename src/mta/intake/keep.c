@@ -31,8 +31,9 @@ struct error *keep_in_repository(struct op *op, struct mail_store *store, struct
 			TRY(tenant_ref_of(op, accounts, kept[i].address, &tenant));
 		kept[i].tenant = tenant.id;
 	}
-	struct tenant_ref sender_tenant;
-	TRY(tenant_ref_of(op, accounts, mail->sender, &sender_tenant));
+	struct uuid sender_tenant;
+	TRY(tenant_to_record(op, accounts, mail->sender_tenant, mail->recorded_us, mail->sender,
+		&sender_tenant));
 	const struct repository_mail stored = {.envelope = {.sender = mail->sender,
 						       .parameters = mail->sender_parameters,
 						       .flags = mail->flags,
@@ -43,7 +44,7 @@ struct error *keep_in_repository(struct op *op, struct mail_store *store, struct
 						       .helo = client->helo,
 						       .login = client->login,
 						       .reason = where.reason,
-						       .sender_tenant = sender_tenant.id},
+						       .sender_tenant = sender_tenant},
 		.recipients = kept,
 		.recipient_count = count,
 		.received_by_us = mail->received_by_us,

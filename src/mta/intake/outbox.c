@@ -18,6 +18,8 @@ static struct error *add_to_queue(struct op *op, const struct delivery_service *
 	struct delivery_recipient *recipients =
 		ARENA_ARRAY(&op->arena, struct delivery_recipient, outgoing->recipient_count);
 	struct delivery_mail mail = {.sender = outgoing->sender,
+		.sender_tenant = outgoing->sender_tenant,
+		.recorded_us = uuid_made_at_us(entry->queue_id),
 		.content = outgoing->content,
 		.protocol = "sieve",
 		.peer = "",

@@ -12,6 +12,8 @@ static struct delivery_mail mail_of(struct op *op, const struct repository_mail 
 {
 	const struct repository_envelope *envelope = &stored->envelope;
 	return (struct delivery_mail){.sender = envelope->sender,
+		.sender_tenant = envelope->sender_tenant,
+		.recorded_us = uuid_made_at_us(stored->id),
 		.sender_parameters = envelope->parameters,
 		.received_by_us = stored->received_by_us,
 		.content = stored->content,
@@ -26,10 +28,11 @@ static struct delivery_mail mail_of(struct op *op, const struct repository_mail 
 }
 
 static struct error *require_same_tenant(struct op *op, const struct delivery_service *service,
-	struct uuid recorded, struct slice address)
+	const struct repository_mail *stored, struct uuid recorded, struct slice address)
 {
 	bool has_changed;
-	TRY(tenant_has_changed(op, service->accounts, recorded, address, &has_changed));
+	TRY(tenant_has_changed(op, service->accounts, recorded, uuid_made_at_us(stored->id),
+		address, &has_changed));
 	if (!has_changed)
 		return NULL;
 	return op_fail(op, ERR_EXISTS,
@@ -41,12 +44,17 @@ static struct error *require_same_tenant(struct op *op, const struct delivery_se
 /* A final target is not expanded again, unless its address has stopped being one. An address that
  * was local stays so, even if its domain has been removed since. */
 static struct error *resolve(struct op *op, const struct delivery_service *service,
-	const struct repository_recipient *kept, struct delivery_recipient *ret_recipient)
+	const struct repository_mail *stored, const struct repository_recipient *kept,
+	struct delivery_recipient *ret_recipient)
 {
 	struct delivery_recipient *recipient = ret_recipient;
 	*recipient = (struct delivery_recipient){
 		.address = kept->address, .parameters = kept->parameters, .route = kept->route};
-	TRY(require_same_tenant(op, service, kept->tenant, kept->address));
+	TRY(require_same_tenant(op, service, stored, kept->tenant, kept->address));
+	/* Another server would send its reports to the sender's next owner. */
+	if (kept->is_relayed)
+		TRY(require_same_tenant(op, service, stored, stored->envelope.sender_tenant,
+			stored->envelope.sender));
 	struct error *err = delivery_resolve(op, service, kept->is_relayed, recipient);
 	if (err || !kept->original.len)
 		return err ? op_wrap(op, err, "resolve " SLICE_FMT, SLICE_ARG(kept->address))
@@ -85,7 +93,7 @@ static struct delivery_recipient *resolve_all(struct op *op, const struct delive
 	struct hash_map seen;
 	hash_map_init(&seen);
 	for (size_t i = 0; i < stored->recipient_count; i++) {
-		errors[i] = resolve(op, service, &stored->recipients[i], &all[i]);
+		errors[i] = resolve(op, service, stored, &stored->recipients[i], &all[i]);
 		if (errors[i])
 			all[i].target_count = 0;
 		drop_repeats(&seen, &all[i]);
@@ -104,13 +112,18 @@ static struct error *failure_of(struct op *op, const struct intake_reply *reply)
 struct error *release_mail(
 	struct op *op, const struct delivery_service *service, const struct repository_mail *stored)
 {
-	/* The sender's next owner would get the reports, and see the mail in the log. */
-	TRY(require_same_tenant(
-		op, service, stored->envelope.sender_tenant, stored->envelope.sender));
-
 	size_t count = stored->recipient_count;
 	struct error **errors = ARENA_ARRAY(&op->arena, struct error *, count), *first = NULL;
 	struct delivery_mail mail = mail_of(op, stored);
+	bool has_changed;
+	TRY(tenant_has_changed(op, service->accounts, mail.sender_tenant, mail.recorded_us,
+		mail.sender, &has_changed));
+	/* The sender's next owner must neither see the mail in its log nor sign it. */
+	if (has_changed) {
+		mail.login = SLICE_NONE;
+		mail.flags &= (uint8_t)~QUEUE_MAY_SIGN;
+	}
+
 	/* The administrator has overruled the spam filter, so its result is dropped. */
 	mail.flags = (uint8_t)((mail.flags & ~(QUEUE_IS_JUNK | QUEUE_HAS_FORGED_AUTHOR)) |
 			       QUEUE_IS_RELEASED);
@@ -149,7 +162,7 @@ struct error *reprocess_mail(struct op *op, const struct delivery_service *servi
 	struct rules *rules, const struct repository_mail *stored)
 {
 	const struct repository_envelope *envelope = &stored->envelope;
-	TRY(require_same_tenant(op, service, envelope->sender_tenant, envelope->sender));
+	TRY(require_same_tenant(op, service, stored, envelope->sender_tenant, envelope->sender));
 
 	size_t count = stored->recipient_count;
 	struct error **errors = ARENA_ARRAY(&op->arena, struct error *, count), *err = NULL;

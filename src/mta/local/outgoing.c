@@ -26,6 +26,8 @@ static struct slice encode(struct arena *arena, const struct outgoing *outgoing)
 	for (size_t i = 0; i < outgoing->recipient_count; i++)
 		buf_slice(&out, outgoing->recipients[i]);
 	buf_slice(&out, outgoing->content);
+	if (!uuid_is_nil(outgoing->sender_tenant))
+		buf_append(&out, uuid_as_slice(&outgoing->sender_tenant));
 	return buf_as_slice(&out);
 }
 
@@ -49,6 +51,9 @@ struct error *outgoing_decode(struct op *op, struct slice bytes, struct outgoing
 		recipients[outgoing.recipient_count] = reader_slice(&reader);
 	outgoing.recipients = recipients;
 	outgoing.content = reader_slice(&reader);
+	if (!reader_is_complete(&reader))
+		is_sound &= uuid_from_slice(
+			reader_bytes(&reader, sizeof(struct uuid)), &outgoing.sender_tenant);
 	if (!is_sound || !count || count > RECIPIENTS_MAX || !reader_is_complete(&reader))
 		return op_fail(op, ERR_CORRUPT, "a mail in the outbox is damaged");
 	*ret_outgoing = outgoing;

@@ -83,13 +83,61 @@ struct error *tenant_ref_of(
 	return NULL;
 }
 
+/* Whether `name` leads only to accounts of its own domain that existed at `time_us`. */
+static struct error *leads_to_older_accounts(struct op *op, struct accounts *accounts,
+	struct slice name, uint64_t time_us, bool *ret_does)
+{
+	struct delivery_target *targets = NULL;
+	size_t count = 0;
+	*ret_does = false;
+	struct error *err = account_resolve(op, accounts, name, &targets, &count);
+	if (err)
+		return error_is_temporary(err) ? err : NULL;
+
+	for (size_t i = 0; i < count; i++) {
+		struct user_info user;
+		if (targets[i].kind == TARGET_OUTSIDE && !ID_IS_NIL(targets[i].account))
+			continue; /* a user's forward */
+		if (targets[i].kind != TARGET_ACCOUNT ||
+			!slice_equal_nocase(
+				domain_of_name(targets[i].address), domain_of_name(name))) {
+			*ret_does = false;
+			return NULL;
+		}
+		err = user_get(op, accounts, targets[i].address, &user);
+		*ret_does = !err && user.created_us && user.created_us <= time_us;
+		if (!*ret_does)
+			return error_is_temporary(err) ? err : NULL;
+	}
+	return NULL;
+}
+
 struct error *tenant_has_changed(struct op *op, struct accounts *accounts, struct uuid recorded,
-	struct slice name, bool *ret_has)
+	uint64_t recorded_us, struct slice name, bool *ret_has)
 {
 	struct tenant_ref present = {0};
 	if (!uuid_is_nil(recorded))
 		TRY(tenant_ref_of(op, accounts, name, &present));
 	*ret_has = !uuid_is_nil(present.id) && !uuid_equal(present.id, recorded);
+	if (!*ret_has || !uuid_equal(recorded, OPERATOR_TENANT_ID))
+		return NULL;
+
+	bool is_same;
+	TRY(leads_to_older_accounts(op, accounts, name, recorded_us, &is_same));
+	*ret_has = !is_same;
+	return NULL;
+}
+
+struct error *tenant_to_record(struct op *op, struct accounts *accounts, struct uuid recorded,
+	uint64_t recorded_us, struct slice name, struct uuid *ret_id)
+{
+	struct tenant_ref tenant = {.id = recorded};
+	bool has_changed = false;
+	if (uuid_is_nil(recorded))
+		TRY(tenant_ref_of(op, accounts, name, &tenant));
+	else if (uuid_equal(recorded, OPERATOR_TENANT_ID))
+		TRY(tenant_has_changed(op, accounts, recorded, recorded_us, name, &has_changed));
+	*ret_id = has_changed ? FORMER_TENANT_ID : tenant.id;
 	return NULL;
 }
 

@@ -30,9 +30,17 @@ MUST_CHECK struct error *tenant_terms_of(
 MUST_CHECK struct error *tenant_ref_of(
 	struct op *op, struct accounts *accounts, struct slice name, struct tenant_ref *ret_ref);
 /* Whether `name` now belongs to another tenant than the one that a record stored for it. Ask before
- * acting on a stored address. False without an id, and for a name that is no longer ours. */
+ * acting on a stored address. False without an id, and for a name that is no longer ours.
+ * Also false for a name of the operator's that still leads to accounts from before the record. */
 MUST_CHECK struct error *tenant_has_changed(struct op *op, struct accounts *accounts,
-	struct uuid recorded, struct slice name, bool *ret_has);
+	struct uuid recorded, uint64_t recorded_us, struct slice name, bool *ret_has);
+/* Replaces the operator's id in a copy that is made after the address has changed hands, because
+ * the copy's own time would make the next owner's accounts look older than the mail. */
+#define FORMER_TENANT_ID ((struct uuid){.bytes = {[15] = 2}})
+/* The id that a new record stores for `name`: that of the record which it is made from, or the
+ * present owner's if `recorded` is nil. */
+MUST_CHECK struct error *tenant_to_record(struct op *op, struct accounts *accounts,
+	struct uuid recorded, uint64_t recorded_us, struct slice name, struct uuid *ret_id);
 /* Whether the tenant that a record names is suspended. Without an id, `name` decides. */
 MUST_CHECK struct error *tenant_ref_is_suspended(struct op *op, struct accounts *accounts,
 	struct tenant_ref ref, struct slice name, bool *ret_is);

@@ -174,6 +174,46 @@ def test_quarantined_mail_is_not_released_to_the_next_owner(provider, shop, firm
     assert count(provider, shop.boss) == 0 and kept(provider, "quarantine", f"sender={sender}") == [mail]
 
 
+def test_a_redirect_of_a_former_customers_mail_is_not_returned_to_the_next_owner(provider, shop, firm):
+    provider.receiver.script["RCPT"] = "450 4.2.0 Later"
+    firm.script(f'redirect "{(far := outsider())}";')
+    assert not send(provider, shop.boss, firm.boss, options=["HOLDFOR=2"])
+    provider.ctl("queue", "hold", "--sender", shop.boss)
+    give_address_to(provider, shop, firm)
+    provider.ctl("queue", "release", "--sender", shop.boss)
+    until_logged(provider, far, "delayed")
+    provider.ctl("queue", "bounce", "--recipient", far)
+    until(lambda: count(provider, shop.boss) or kept(provider, "undeliverable", f"recipient={far}"))
+    assert count(provider, shop.boss) == 0
+
+
+def test_the_operators_users_keep_their_mail_when_they_become_a_tenant(provider):
+    own = Customer(provider, "own")
+    provider.receiver.script["RCPT"] = "450 4.2.0 Later"
+    provider.add_user(suspect := own.at("suspect"))
+    send_as_stranger(provider, suspect, sender := outsider())
+    assert not send(provider, own.boss, far := outsider())
+    until_logged(provider, far, "delayed")
+    own.join()
+
+    provider.ctl("queue", "bounce", "--recipient", far)
+    until(lambda: count(provider, own.boss) == 1)
+    [mail] = kept(provider, "quarantine", f"sender={sender}")
+    provider.ctl("repository", "release", "quarantine", mail["id"])
+    assert count(provider, suspect) == 1
+
+
+def test_a_former_customers_mail_is_released_unseen_by_the_next_owner(provider, shop, firm):
+    other = Customer(provider, "other").join()
+    provider.add_user(suspect := other.at("suspect"))
+    assert not send(provider, shop.boss, suspect)
+    give_address_to(provider, shop, firm)
+    [mail] = kept(provider, "quarantine", f"recipient={suspect}")
+    provider.ctl("repository", "release", "quarantine", mail["id"])
+    until(lambda: len(control.get(provider.data, f"/v1/mail-log?recipient={suspect}")["events"]) > 1)
+    assert count(provider, suspect) == 1 and suspect not in str(log_of(firm))
+
+
 def test_a_refusal_is_its_tenants_also_before_the_tenant_is_cached(provider, shop):
     with provider.smtp() as client:
         client.ehlo("mx.example.net")
