@@ -83,6 +83,7 @@ class Peer(socketserver.ThreadingTCPServer):
     that returns one of these or None. `certificates` is a folder from support.certificates."""
 
     allow_reuse_address = daemon_threads = True
+    request_queue_size = 128  # with the default, a burst leaves clients waiting for a greeting
 
     def __init__(self, host="127.0.0.1", port=0, extensions=EXTENSIONS, certificates=None, implicit=False, **script):
         self.address_family = socket.AF_INET6 if ":" in host else socket.AF_INET
