@@ -63,7 +63,7 @@ int epoll_wait(int fd, struct epoll_event *events, int count, int timeout)
 	return REAL(epoll_wait)(fd, events, count, timeout);
 }
 
-/* A bad sector in the middle of a file, or a crash on what was read. */
+/* A bad sector in the middle of a file. */
 ssize_t pread(int fd, void *bytes, size_t count, off_t offset)
 {
 	char name[32], path[PATH_MAX] = "";
@@ -75,8 +75,13 @@ ssize_t pread(int fd, void *bytes, size_t count, off_t offset)
 		errno = EIO;
 		return -1;
 	}
+	return REAL(pread)(fd, bytes, count, offset);
+}
 
-	const ssize_t got = REAL(pread)(fd, bytes, count, offset);
+/* A crash on what was read. Our own code calls this form, and RocksDB the other. */
+ssize_t pread64(int fd, void *bytes, size_t count, off64_t offset)
+{
+	const ssize_t got = REAL(pread64)(fd, bytes, count, offset);
 	if (got > 0 && is_hit("read", bytes, (size_t)got))
 		abort();
 	return got;
