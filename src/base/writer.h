@@ -38,3 +38,11 @@ static inline struct slice written(const struct byte_writer *writer)
 {
 	return slice_of(writer->bytes, writer->len);
 }
+
+/* The same, followed by a NUL that is not part of the slice. The room must include it. */
+static inline struct slice written_with_nul(struct byte_writer *writer)
+{
+	const struct slice text = written(writer);
+	PUT(writer, '\0');
+	return text;
+}

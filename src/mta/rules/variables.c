@@ -88,5 +88,5 @@ struct slice printable_text(struct arena *arena, struct slice text, size_t max)
 		unsigned char c = (unsigned char)AT(text, i);
 		PUT(&copy, c >= ' ' && c < 0x7f ? (char)c : '?');
 	}
-	return written(&copy);
+	return written_with_nul(&copy);
 }

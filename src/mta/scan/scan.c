@@ -109,7 +109,7 @@ struct slice scan_printable(struct arena *arena, struct slice text)
 		uint8_t c = (uint8_t)AT(text, i);
 		PUT(&copy, (char)(c < ' ' ? ' ' : c > '~' ? '?' : c));
 	}
-	return written(&copy);
+	return written_with_nul(&copy);
 }
 
 static void handle_failure(struct scan *scan, struct error *err)
