@@ -50,7 +50,9 @@ def refusal_of_run(server, **options):
 
 
 def health(server):
-    return server.ctl("health", check=False).stdout
+    """Without the line about promises that are switched off, which names no fault."""
+    lines = server.ctl("health", check=False).stdout.splitlines(keepends=True)
+    return "".join(line for line in lines if not line.startswith("off "))
 
 
 def until_health(server, text, has=True):
