@@ -111,6 +111,18 @@ static bool is_named_already(const struct smtp *smtp, const struct smtp_path *pa
 	return false;
 }
 
+/* A target is resolved in the arena of RCPT, and is needed until the end of DATA. The fields have
+ * no names here, so that the compiler reports one that is missing. */
+#pragma GCC diagnostic push
+#pragma GCC diagnostic error "-Wmissing-field-initializers"
+static struct delivery_target copy_target(struct arena *arena, const struct delivery_target *from)
+{
+	return (struct delivery_target){from->account, arena_dup(arena, from->address), from->kind,
+		arena_dup(arena, from->reply), from->is_away, arena_dup(arena, from->via),
+		arena_dup(arena, from->exit)};
+}
+#pragma GCC diagnostic pop
+
 static void add_recipient(struct envelope *envelope, const struct smtp_path *path,
 	const struct delivery_recipient *resolved)
 {
@@ -124,12 +136,8 @@ static void add_recipient(struct envelope *envelope, const struct smtp_path *pat
 		.targets = ARENA_ARRAY(arena, struct delivery_target, count),
 		.target_count = count,
 		.is_relayed = resolved->is_relayed};
-	for (size_t i = 0; i < count; i++) {
-		recipient->targets[i] = targets[i];
-		recipient->targets[i].address = arena_dup(arena, targets[i].address);
-		recipient->targets[i].reply = arena_dup(arena, targets[i].reply);
-		recipient->targets[i].via = arena_dup(arena, targets[i].via);
-	}
+	for (size_t i = 0; i < count; i++)
+		recipient->targets[i] = copy_target(arena, &targets[i]);
 }
 
 /* *ret_waits: the client must send to this recipient in a separate transaction. */
