@@ -104,9 +104,18 @@ static struct delivery_recipient *resolve_all(struct op *op, const struct delive
 
 static struct error *failure_of(struct op *op, const struct intake_reply *reply)
 {
-	return reply->refusal.len ? op_fail(op, ERR_DENIED, "the mail is refused: " SLICE_FMT,
-					    SLICE_ARG(reply->refusal))
-				  : reply->err;
+	if (!reply->refusal.len)
+		return reply->err;
+	return op_fail(op, reply->fault ? reply->fault->kind : ERR_DENIED,
+		"the mail is refused: " SLICE_FMT, SLICE_ARG(reply->refusal));
+}
+
+/* A failure of the server keeps its kind, so that the caller knows to try again. */
+static enum error_kind kind_of_stay(const struct error *cause)
+{
+	bool is_refusal = cause->kind == ERR_INVALID || cause->kind == ERR_DENIED ||
+			  cause->kind == ERR_NOT_FOUND || cause->kind == ERR_LIMIT;
+	return is_refusal ? ERR_EXISTS : cause->kind;
 }
 
 struct error *release_mail(
@@ -152,7 +161,7 @@ struct error *release_mail(
 		return repository_delete(op, service->store, stored, 1);
 	if (rest.recipient_count < count)
 		TRY(repository_save_recipients(op, service->store, &rest));
-	return op_fail(op, ERR_EXISTS,
+	return op_fail(op, kind_of_stay(first),
 		"the mail stays in the repository for %zu of %zu recipients; " SLICE_FMT ": %s",
 		rest.recipient_count, count, SLICE_ARG(pending[0].address),
 		error_chain(&op->arena, first));
@@ -183,6 +192,6 @@ struct error *reprocess_mail(struct op *op, const struct delivery_service *servi
 		err = failure_of(op, intake(op, service, &request).replies);
 	if (!err)
 		return repository_delete(op, service->store, stored, 1);
-	return op_fail(op, ERR_EXISTS, "the mail stays in the repository: %s",
+	return op_fail(op, kind_of_stay(err), "the mail stays in the repository: %s",
 		error_chain(&op->arena, err));
 }

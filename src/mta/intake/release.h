@@ -1,7 +1,7 @@
 #pragma once
 
 /* Takes mail out of a repository. The mail must have its content and a recipient. It is removed
- * only after its delivery is durable. ERR_EXISTS: it stays, and the error says why. */
+ * only after its delivery is durable. After an error it stays; ERR_EXISTS: it was refused. */
 
 #include "mta/intake/intake.h"
 #include "mta/repository/repository.h"

@@ -60,7 +60,10 @@ class Check:
         self.goal = self.view()
         self.ends = [self.goal]
         if example.creates:
-            self.run(Fault())
+            if example.duplicate:
+                example.duplicate(server)
+            else:
+                self.run(Fault())
             self.ends.append(self.view())
         self.next_owners = None
 

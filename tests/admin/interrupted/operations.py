@@ -35,6 +35,7 @@ class Example:
     prepare: Callable | None = None  # (server, ids), before the state is saved
     settings: Callable | None = None  # (server) -> further settings
     creates: bool = False  # a repetition after an unknown outcome may leave a duplicate
+    duplicate: Callable | None = None  # (server) makes that duplicate, if a second run of the operation does not
     runs: str = ""  # the kind of task that it starts
 
     @property

@@ -250,6 +250,11 @@ def kept(ids):
     return {"repository": "quarantine", "mail": ids["kept"]}
 
 
+def keep_again(server):
+    """The rule stores the mail under a new id before the old one is deleted, so a repetition can leave two."""
+    server.deliver(mail("suspect"), sender="suspect@example.net")
+
+
 def with_webhook(server):
     (server.folder / "key").write_bytes(server.receiver.key)
     (server.folder / "hooks").write_text(f"crm {server.receiver.url}/ {server.folder}/key delivered\n")
@@ -305,7 +310,7 @@ MAIL = [
     route("POST users/{address}/test-mail", {"to": "far@example.net"}, creates=True),
     *(route(f"POST queue/{verb}", EVERY_MAIL) for verb in ("flush", "hold", "release", "delete", "bounce")),
     route("POST repositories/{repository}/mails/{mail}/release", at=kept),
-    route("POST repositories/{repository}/mails/{mail}/reprocess", at=kept, creates=True),
+    route("POST repositories/{repository}/mails/{mail}/reprocess", at=kept, creates=True, duplicate=keep_again),
     route("DELETE repositories/{repository}/mails/{mail}", at=kept),
     route("POST repositories/{repository}/expire", {"older_than_s": 0}, at=kept),
     route("DELETE dead-letters/{letter}", **DEAD_LETTER),
