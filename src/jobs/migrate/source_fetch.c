@@ -18,7 +18,7 @@
 typedef struct error *(*message_reader)(
 	struct op *op, struct source *source, struct source_message *messages, size_t count);
 
-/* Throttling concerns the account, and so is never held against a message. */
+/* Throttling applies to the whole account, so it never marks a message as unavailable. */
 static bool is_unavailable(const struct source *source, const struct error *err)
 {
 	return err && err->kind == ERR_UNAVAILABLE && imap_client_was_put_off(source->client) &&
@@ -88,7 +88,7 @@ static struct error *find_outage(
 	return NULL;
 }
 
-/* A timeout is held against a message only if the source serves another. */
+/* A timeout counts as the message's fault only if the source still returns other messages. */
 static struct error *require_others(
 	struct op *op, struct source *source, uint32_t uid, const struct error *timeout)
 {

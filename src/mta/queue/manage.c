@@ -383,7 +383,7 @@ static bool is_for_acting_tenant(const struct walk *walk, const struct queue_ite
 	       (!walk->filter->recipient.len || uuid_equal(item->group.owner_tenant.id, tenant));
 }
 
-/* A tenant's hold does not become its own where somebody else has given an order. */
+/* A tenant does not take over a hold that the operator or another tenant has placed. */
 static struct uuid next_holder(
 	const struct walk *walk, const struct queue_item *item, const struct queue_control *next)
 {

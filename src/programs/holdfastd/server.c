@@ -673,7 +673,7 @@ static void stop_serving(struct server *server)
 	lanes_stop();
 }
 
-/* If this fails, whoever retires the store has to confirm that the node is stopped. */
+/* If this fails, the operator must confirm that the node is stopped before retiring the store. */
 static void sign_off(const struct storage *storage)
 {
 	AUTO_OP(op, "announce");

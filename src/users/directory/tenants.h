@@ -59,7 +59,7 @@ MUST_CHECK struct error *tenant_is_suspended(
 MUST_CHECK struct error *tenant_confine(
 	struct op *op, struct accounts *accounts, struct slice name, struct list_part *part);
 /* Adds the addresses by which mail to `recipient` leaves the tenant to *inout_count. An address of
- * another tenant is one, like an address on another server, whoever is behind it. */
+ * another tenant counts once, like an address on another server, even if it is a group. */
 MUST_CHECK struct error *tenant_count_outside(struct op *op, struct accounts *accounts,
 	struct slice tenant, struct slice recipient, const struct delivery_target *targets,
 	size_t count, uint64_t *inout_count);

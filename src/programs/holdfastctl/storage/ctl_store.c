@@ -24,7 +24,7 @@ static struct error *give_up_needs(struct ctl *ctl, struct storage *storage)
 				lost, json_stringn(recorded.items[i].ptr, recorded.items[i].len));
 	json_auto_t *result = json_pack("{s:o}", "given_up", lost);
 
-	/* Whoever gives up a key or a bucket has said nothing about the folder. */
+	/* Accepting the loss of a key or bucket does not accept the loss of content files. */
 	if (storage->content.folder && !json_array_size(lost)) {
 		TRY(blob_file_accept_loss(op, storage->content.folder));
 		json_object_set_new(
