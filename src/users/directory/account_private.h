@@ -78,10 +78,14 @@ struct record_change {
 MUST_CHECK struct error *record_change(
 	struct op *op, struct accounts *accounts, const struct record_change *change);
 
-/* Adds a name to the listing, or removes it. Callers add it before they create the record and
- * remove it after they delete it, so a crash can only leave a surplus name. */
+/* Callers list a name before they create its record, and unlist it after they delete that, so a
+ * crash can only leave a surplus name. */
 MUST_CHECK struct error *directory_list_name(struct op *op, struct accounts *accounts,
-	enum directory_kind kind, struct slice name, struct account_id account, bool exists);
+	enum directory_kind kind, struct slice name, struct account_id account);
+/* `as_of_us` is a time from before the record's deletion, so that the name stays listed if it has
+ * had a new record since. */
+MUST_CHECK struct error *directory_unlist_name(struct op *op, struct accounts *accounts,
+	enum directory_kind kind, struct slice name, uint64_t as_of_us);
 /* If the record is live and its name is missing from the listing or listed wrongly, repairs the
  * listing. Adds to the report. */
 MUST_CHECK struct error *directory_repair_name(struct op *op, struct accounts *accounts,

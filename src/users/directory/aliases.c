@@ -1,5 +1,6 @@
 /* Stores aliases, and users' forwards, which are aliases under a prefixed name. */
 
+#include "base/clock.h"
 #include "mail/store/account/setting_note.h"
 #include "storage/schema/feature_level.h"
 #include "users/directory/targets.h"
@@ -116,7 +117,7 @@ static struct error *store_targets(struct op *op, struct accounts *accounts, str
 	/* List the name first: a surplus name is skipped, but a missing one would hide the
 	 * alias. */
 	TRY(directory_list_name(
-		op, accounts, DIRECTORY_ALIAS, change.name, (struct account_id){0}, true));
+		op, accounts, DIRECTORY_ALIAS, change.name, (struct account_id){0}));
 	TRY(record_change(op, accounts, &change));
 	recent_forget(&accounts->groups);
 	struct error *err =
@@ -225,10 +226,10 @@ static struct error *delete_name(struct op *op, struct accounts *accounts, struc
 		.row = &row,
 		.revision = &row.revision,
 		.change = remove_alias};
+	const uint64_t before_us = clock_realtime_us();
 	TRY(record_change(op, accounts, &change));
 	recent_forget(&accounts->groups);
-	return directory_list_name(
-		op, accounts, DIRECTORY_ALIAS, name, (struct account_id){0}, false);
+	return directory_unlist_name(op, accounts, DIRECTORY_ALIAS, name, before_us);
 }
 
 struct error *alias_delete(struct op *op, struct accounts *accounts, struct slice address)
@@ -273,13 +274,13 @@ struct error *alias_remove_target(struct op *op, struct accounts *accounts, stru
 		.revision = &row.revision,
 		.change = without_target,
 		.context = &target};
+	const uint64_t before_us = clock_realtime_us();
 	TRY(record_change(op, accounts, &change));
 	recent_forget(&accounts->groups);
 	*ret_was_last = row.state == RECORD_DELETED;
 	if (!*ret_was_last)
 		return NULL;
-	return directory_list_name(
-		op, accounts, DIRECTORY_ALIAS, name, (struct account_id){0}, false);
+	return directory_unlist_name(op, accounts, DIRECTORY_ALIAS, name, before_us);
 }
 
 struct error *alias_remove_member(

@@ -256,7 +256,7 @@ static void a_listing_among_many_names_comes_whole_in_parts(void **state)
 			user_create(op, w->accounts, name(w, "user", i * 100), &password, NULL));
 	for (int i = 0; i < GHOSTS; i++)
 		assert_null(directory_list_name(op, w->accounts, DIRECTORY_USER, name(w, "user", i),
-			(struct account_id){0}, true));
+			(struct account_id){0}));
 	struct list_part part = {.limit = LIMIT, .contains = SLICE("USER"), .has_more = true};
 	size_t seen = 0;
 	for (int turn = 0; part.has_more; turn++) {

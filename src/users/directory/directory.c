@@ -98,7 +98,7 @@ struct error *directory_repair_name(struct op *op, struct accounts *accounts,
 		return NULL;
 	report->missing += listing == LISTING_MISSING;
 	report->stale += listing != LISTING_MISSING;
-	TRY(directory_list_name(op, accounts, kind, name, record.account, true));
+	TRY(directory_list_name(op, accounts, kind, name, record.account));
 	report->fixed++;
 	return NULL;
 }

@@ -2,6 +2,7 @@
 
 #include "users/directory/domain_removal.h"
 
+#include "base/clock.h"
 #include "users/directory/targets.h"
 #include "users/directory/tenants.h"
 
@@ -86,13 +87,13 @@ static struct error *delete_domain(struct op *op, void *row, bool found, void *c
 struct error *domain_end_removal(struct op *op, struct accounts *accounts, struct slice domain)
 {
 	struct domain row;
+	const uint64_t before_us = clock_realtime_us();
 	TRY(domain_change(op, accounts, domain, delete_domain, NULL, &row));
 
 	/* These only list the name, and readers skip one whose record is deleted. */
 	if (row.tenant.len)
 		TRY(tenant_release_domain(op, accounts, row.tenant, domain));
-	return directory_list_name(
-		op, accounts, DIRECTORY_DOMAIN, domain, (struct account_id){0}, false);
+	return directory_unlist_name(op, accounts, DIRECTORY_DOMAIN, domain, before_us);
 }
 
 struct error *domain_was_removed(

@@ -148,8 +148,7 @@ struct error *domain_add(
 		.context = &is_elsewhere};
 	/* List the name first: a surplus name is skipped, but a missing one would hide the
 	 * domain. */
-	TRY(directory_list_name(
-		op, accounts, DIRECTORY_DOMAIN, domain, (struct account_id){0}, true));
+	TRY(directory_list_name(op, accounts, DIRECTORY_DOMAIN, domain, (struct account_id){0}));
 	return record_change(op, accounts, &change);
 }
 

@@ -136,21 +136,33 @@ struct error *record_change(
 	return op_wrap(op, err, "too many concurrent changes; try again");
 }
 
-struct error *directory_list_name(struct op *op, struct accounts *accounts,
-	enum directory_kind kind, struct slice name, struct account_id account, bool exists)
+static struct error *write_listing(struct op *op, struct accounts *accounts,
+	enum directory_kind kind, struct slice name, const struct directory *row, uint64_t version)
 {
 	struct arena *arena = &op->arena;
-	struct directory row = {.account_id = account.uuid};
 	struct slice partition = key_directory(arena, kind, name);
 	struct slice key = key_text_row(arena, name);
 	struct mutations rows;
 	mutations_init(&rows, arena);
-	if (exists)
+	if (row)
 		mutations_put(&rows, &directory_table, partition, key,
-			row_encode_in(arena, &directory_row, &row), clock_realtime_us());
+			row_encode_in(arena, &directory_row, row), version);
 	else
-		mutations_delete(&rows, &directory_table, partition, key, clock_realtime_us());
+		mutations_delete(&rows, &directory_table, partition, key, version);
 	return engine_write(accounts->engine, op, rows.items, rows.count, DURABLE);
+}
+
+struct error *directory_list_name(struct op *op, struct accounts *accounts,
+	enum directory_kind kind, struct slice name, struct account_id account)
+{
+	const struct directory row = {.account_id = account.uuid};
+	return write_listing(op, accounts, kind, name, &row, clock_realtime_us());
+}
+
+struct error *directory_unlist_name(struct op *op, struct accounts *accounts,
+	enum directory_kind kind, struct slice name, uint64_t as_of_us)
+{
+	return write_listing(op, accounts, kind, name, NULL, as_of_us);
 }
 
 static int compare_names(const void *left, const void *right)

@@ -8,6 +8,7 @@
 #include "users/directory/overrides.h"
 #include "users/directory/rename.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "users/directory/targets.h"
 #include "mail/store/folders/acl.h"
@@ -258,10 +259,9 @@ static struct error *update_acls(struct op *op, const struct renaming *r)
 static struct error *take_steps(struct op *op, struct renaming *r)
 {
 	struct accounts *accounts = r->accounts;
-	TRY(directory_list_name(
-		op, accounts, DIRECTORY_ALIAS, r->from, (struct account_id){0}, true));
+	TRY(directory_list_name(op, accounts, DIRECTORY_ALIAS, r->from, (struct account_id){0}));
 	TRY(change(op, r, &alias_table, r->from, lead_to_new));
-	TRY(directory_list_name(op, accounts, DIRECTORY_USER, r->to, r->account, true));
+	TRY(directory_list_name(op, accounts, DIRECTORY_USER, r->to, r->account));
 	TRY(change(op, r, &user_table, r->to, copy_user));
 	TRY(unless_missing(alias_delete(op, accounts, r->to)));
 	TRY(copy_forward(op, r));
@@ -271,12 +271,14 @@ static struct error *take_steps(struct op *op, struct renaming *r)
 	TRY(unless_missing(forward_delete(op, accounts, r->from)));
 	if (!r->keeps_alias)
 		TRY(unless_missing(alias_delete(op, accounts, r->from)));
-	TRY(directory_list_name(op, accounts, DIRECTORY_USER, r->from, r->account, false));
 	if (accounts->on_rename)
 		TRY(accounts->on_rename(op, accounts, r->account, r->from));
+
+	const uint64_t before_us = clock_realtime_us();
 	TRY(change(op, r, &user_table, r->from, retire_user));
 	TRY(overrides_delete(op, accounts, r->from, &r->user));
-	return change(op, r, &user_table, r->to, forget_old_address);
+	TRY(change(op, r, &user_table, r->to, forget_old_address));
+	return directory_unlist_name(op, accounts, DIRECTORY_USER, r->from, before_us);
 }
 
 /* Empties *inout_other unless it is a second user of the account. */
@@ -367,7 +369,7 @@ struct error *user_reserve_address(
 			    .accounts = accounts, .from = from, .to = to, .ignores_user = true}));
 
 	struct renaming back = {.accounts = accounts, .to = from};
-	TRY(directory_list_name(op, accounts, DIRECTORY_ALIAS, to, (struct account_id){0}, true));
+	TRY(directory_list_name(op, accounts, DIRECTORY_ALIAS, to, (struct account_id){0}));
 	return change(op, &back, &alias_table, to, lead_to_new);
 }
 

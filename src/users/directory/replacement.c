@@ -65,7 +65,7 @@ struct error *user_remove_former_account(
 	struct op *op, struct accounts *accounts, const struct user_info *user)
 {
 	struct account_id former = user->former_account;
-	TRY(directory_list_name(op, accounts, DIRECTORY_USER, user->address, user->account, true));
+	TRY(directory_list_name(op, accounts, DIRECTORY_USER, user->address, user->account));
 	TRY(user_remove_account(op, accounts, former, user->address));
 	TRY(ldap_binding_remove(op, accounts, former));
 	return change(op, accounts, user->address, forget_former, &former.uuid);

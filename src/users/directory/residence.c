@@ -64,7 +64,7 @@ bool residence_is_placeholder(const struct delivery_target *target)
 struct error *residence_note_relayed(struct op *op, struct accounts *accounts, struct slice address)
 {
 	return directory_list_name(
-		op, accounts, DIRECTORY_RELAYED, address, (struct account_id){0}, true);
+		op, accounts, DIRECTORY_RELAYED, address, (struct account_id){0});
 }
 
 struct relayed {
@@ -101,8 +101,7 @@ static struct error *forget(
 	struct op *op, struct accounts *accounts, struct slice name, void *context, bool *ret_taken)
 {
 	*ret_taken = false;
-	return directory_list_name(
-		op, accounts, DIRECTORY_RELAYED, name, (struct account_id){0}, false);
+	return directory_unlist_name(op, accounts, DIRECTORY_RELAYED, name, clock_realtime_us());
 }
 
 struct error *residence_forget_relayed(

@@ -1,6 +1,7 @@
 /* Stores tenants. A domain's own row decides whose it is. The tenant lists the domain before that
  * row names the tenant, and until it no longer does, so a crash can only leave a surplus name. */
 
+#include "base/clock.h"
 #include "storage/schema/feature_level.h"
 #include "users/directory/account_private.h"
 #include "users/directory/tenants.h"
@@ -203,8 +204,7 @@ struct error *tenant_create(struct op *op, struct accounts *accounts, struct sli
 			"a tenant's name must have 1 to %d letters from a to z, digits, dots, "
 			"hyphens or underscores, and begin with a letter or digit",
 			TENANT_NAME_MAX);
-	TRY(directory_list_name(
-		op, accounts, DIRECTORY_TENANT, tenant, (struct account_id){0}, true));
+	TRY(directory_list_name(op, accounts, DIRECTORY_TENANT, tenant, (struct account_id){0}));
 	return change(op, accounts, (struct edit){tenant, .creates = true});
 }
 
@@ -222,10 +222,10 @@ static struct error *delete_record(struct op *op, struct accounts *accounts, str
 
 struct error *tenant_delete(struct op *op, struct accounts *accounts, struct slice tenant)
 {
+	const uint64_t before_us = clock_realtime_us();
 	struct error *err = delete_record(op, accounts, tenant);
 	if (!err || err->kind == ERR_NOT_FOUND)
-		TRY(directory_list_name(
-			op, accounts, DIRECTORY_TENANT, tenant, (struct account_id){0}, false));
+		TRY(directory_unlist_name(op, accounts, DIRECTORY_TENANT, tenant, before_us));
 	return err;
 }
 

@@ -275,6 +275,15 @@ struct error *tenant_count_users(struct op *op, struct accounts *accounts, const
 	return err;
 }
 
+static struct error *count_record(
+	struct op *op, struct accounts *accounts, struct slice name, void *count, bool *ret_taken)
+{
+	struct user user;
+	TRY(user_read(op, accounts, name, &user));
+	*(uint64_t *)count += user.state != RECORD_DELETED;
+	return NULL;
+}
+
 struct error *tenant_check_room(
 	struct op *op, struct accounts *accounts, struct slice tenant, uint64_t more)
 {
@@ -285,6 +294,13 @@ struct error *tenant_check_room(
 	if (!row.max_users)
 		return NULL;
 	TRY(tenant_count_users(op, accounts, &row.domains, 1, &users));
+	if (users + more <= row.max_users)
+		return NULL;
+
+	/* An interrupted request may have left a name without a user, so the records decide. */
+	users = 0;
+	TRY(directory_each(op, accounts, DIRECTORY_USER,
+		&(struct list_part){.domains = row.domains, .limit = 1}, count_record, &users));
 	if (users + more <= row.max_users)
 		return NULL;
 	return op_fail(op, ERR_LIMIT,

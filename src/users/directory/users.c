@@ -178,7 +178,7 @@ static struct error *yield_to_winner(
 	if (winner.state == RECORD_DELETED || uuid_equal(winner.account_id, account.uuid))
 		return NULL;
 	TRY(directory_list_name(
-		op, accounts, DIRECTORY_USER, name, (struct account_id){winner.account_id}, true));
+		op, accounts, DIRECTORY_USER, name, (struct account_id){winner.account_id}));
 	return user_remove_account(op, accounts, account, name);
 }
 
@@ -225,7 +225,7 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 		.change = make_user,
 		.context = &making};
 	/* List the name first: a surplus name is skipped, but a missing one would hide the user. */
-	TRY(directory_list_name(op, accounts, DIRECTORY_USER, parsed.text, making.account, true));
+	TRY(directory_list_name(op, accounts, DIRECTORY_USER, parsed.text, making.account));
 	TRY(write_new_user(op, accounts, &change, making.account));
 	if (ret_account)
 		*ret_account = making.account;
@@ -357,10 +357,11 @@ static struct error *change_user(
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
 	TRY(ldap_binding_remove(op, accounts, editing->account));
-	TRY(directory_list_name(
-		op, accounts, DIRECTORY_USER, parsed.text, editing->account, false));
+
+	const uint64_t before_us = clock_realtime_us();
 	editing->is_last_step = true;
-	return write_edit(op, accounts, parsed.text, editing, &row);
+	TRY(write_edit(op, accounts, parsed.text, editing, &row));
+	return directory_unlist_name(op, accounts, DIRECTORY_USER, parsed.text, before_us);
 }
 
 /* Only the leaver's record keeps the entry's password out. */
