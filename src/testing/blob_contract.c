@@ -94,6 +94,8 @@ static void content_with_a_wrong_checksum_is_never_read(void **state)
 	struct slice bytes;
 	struct error *refused = blob_put(
 		w->blobs, &w->op, id, SLICE("damaged"), slice_of(digest, sizeof(digest)), NULL);
+	/* That layer's ordinary reads verify the stored bytes instead: blob/checksums_test.c. */
+	OP_MODE(&w->op, bypasses_cache, strcmp(w->blobs->ops->name, "sealed") == 0);
 	struct error *err = blob_read(w->blobs, &w->op, id, 0, UINT64_MAX, &bytes);
 	assert_non_null(err);
 	assert_int_equal(err->kind, refused ? ERR_NOT_FOUND : ERR_CORRUPT);

@@ -15,6 +15,9 @@ struct blob_part {
 	struct blob_id id;
 	uint64_t offset;
 	uint64_t length; /* UINT64_MAX: to the end */
+	/* A store may verify the content by a faster checksum than SHA-256. blob_sealed.c sets
+	 * this, so backups and copies, which read below that layer, always verify the SHA-256. */
+	bool accepts_xxh3;
 
 	/* Results, in the operation's arena. */
 	struct error *err;

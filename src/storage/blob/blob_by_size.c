@@ -22,13 +22,25 @@ static struct error *by_size_put(struct blob_store *store, struct op *op, struct
 		is_large ? self(store)->files : self(store)->rows, op, id, content, sha256, staged);
 }
 
+static void by_size_read_many(
+	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
+{
+	/* One at a time, so that a damaged row fails only its own part. */
+	for (size_t i = 0; i < count; i++) {
+		blob_read_many(self(store)->rows, op, &parts[i], 1);
+		if (parts[i].err && parts[i].err->kind == ERR_NOT_FOUND)
+			blob_read_many(self(store)->files, op, &parts[i], 1);
+	}
+}
+
 static struct error *by_size_read(struct blob_store *store, struct op *op, struct blob_id id,
 	uint64_t offset, uint64_t length, struct slice *ret_bytes)
 {
-	struct error *err = blob_read(self(store)->rows, op, id, offset, length, ret_bytes);
-	if (!err || err->kind != ERR_NOT_FOUND)
-		return err;
-	return blob_read(self(store)->files, op, id, offset, length, ret_bytes);
+	struct blob_part part = {.id = id, .offset = offset, .length = length};
+	by_size_read_many(store, op, &part, 1);
+	TRY(part.err);
+	*ret_bytes = part.bytes;
+	return NULL;
 }
 
 static struct error *find_file(
@@ -98,6 +110,7 @@ static const struct blob_ops by_size_ops = {
 	.name = "by size",
 	.put = by_size_put,
 	.read = by_size_read,
+	.read_many = by_size_read_many,
 	.remove = by_size_remove,
 	.remove_many = by_size_remove_many,
 	.list = by_size_list,

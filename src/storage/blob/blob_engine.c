@@ -4,6 +4,7 @@
 #include "storage/blob/blob.h"
 
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "base/clock.h"
 #include "storage/schema/content.h"
@@ -36,6 +37,8 @@ static void add_rows(struct op *op, struct blob_id id, struct slice content, str
 	struct slice partition = key_id(arena, id.uuid);
 	uint64_t now_us = clock_realtime_us();
 	struct blob_info info = {.size = content.len, .sha256 = sha256};
+	if (features_allow(FEATURE_LEVEL_6))
+		info.xxh3 = XXH3_64bits(content.ptr, content.len);
 	/* Content that is read in blocks is stored in blocks. */
 	if (content.len >= BLOB_BLOCKS_FROM && features_allow(FEATURE_LEVEL_3))
 		info.chunk_bytes = BLOB_BLOCK;
@@ -130,14 +133,24 @@ static struct error *add_chunks(struct op *op, struct engine *engine, struct blo
 	return NULL;
 }
 
-static struct error *check_whole(
-	struct op *op, struct blob_id id, const struct blob_info *info, struct slice bytes)
+/* If the XXH3 differs, the SHA-256 decides, because the damage may be in the XXH3 itself. */
+static bool matches_checksum(const struct blob_part *part, const struct blob_info *info)
 {
+	if (part->accepts_xxh3 && info->xxh3 &&
+		XXH3_64bits(part->bytes.ptr, part->bytes.len) == info->xxh3)
+		return true;
+
 	uint8_t digest[SHA256_SIZE];
-	sha256_of(bytes, digest);
-	if (bytes.len != info->size || !slice_equal(slice_of(digest, sizeof(digest)), info->sha256))
+	sha256_of(part->bytes, digest);
+	return slice_equal(slice_of(digest, sizeof(digest)), info->sha256);
+}
+
+static struct error *check_whole(
+	struct op *op, const struct blob_part *part, const struct blob_info *info)
+{
+	if (part->bytes.len != info->size || !matches_checksum(part, info))
 		return op_fail(op, ERR_CORRUPT, "content %s fails its checksum",
-			uuid_text(&op->arena, id.uuid));
+			uuid_text(&op->arena, part->id.uuid));
 	return NULL;
 }
 
@@ -176,7 +189,7 @@ static struct error *finish_read(
 		part->bytes = buf_as_slice(&joined);
 	}
 	if (length == info.size)
-		return check_whole(op, part->id, &info, part->bytes);
+		return check_whole(op, part, &info);
 	part->bytes.len = length;
 	return NULL;
 }

@@ -85,9 +85,10 @@ static bool is_sealed(struct op *op, const struct blob_sealed *sealed, struct sl
 						       (!missing || start.len >= FIRST_READ)));
 }
 
-/* Unseals and verifies content that was read whole. */
+/* Unseals content that was read whole. An ordinary read needs no SHA-256 of the result, because the
+ * store has verified the sealed bytes, as it does for a part. */
 static struct error *open_whole(struct op *op, const struct blob_sealed *sealed, struct blob_id id,
-	struct slice bytes, struct slice *ret_content)
+	struct slice bytes, bool checks_sha256, struct slice *ret_content)
 {
 	struct seal_header header;
 	size_t missing;
@@ -103,7 +104,7 @@ static struct error *open_whole(struct op *op, const struct blob_sealed *sealed,
 	struct seal_span span = seal_span_of(&header, 0, header.size);
 	TRY(seal_open(
 		op, &sealed->keys, id, &header, &span, slice_from(bytes, span.from), ret_content));
-	return check_whole(op, id, &header, *ret_content);
+	return checks_sha256 ? check_whole(op, id, &header, *ret_content) : NULL;
 }
 
 static struct error *read_header(struct op *op, const struct blob_sealed *sealed, struct blob_id id,
@@ -164,7 +165,7 @@ static struct error *read_part(struct op *op, const struct blob_sealed *sealed, 
 	struct seal_span span = seal_span_of(&header, from, count);
 	TRY(read_span(op, sealed, id, &span, start, &frames));
 	TRY(seal_open(op, &sealed->keys, id, &header, &span, frames, &content));
-	if (count == header.size)
+	if (count == header.size && op->bypasses_cache)
 		TRY(check_whole(op, id, &header, content));
 	uint64_t skipped = from - (uint64_t)span.first * header.frame_bytes;
 	*ret_bytes = slice_range(content, skipped, skipped + count);
@@ -176,16 +177,6 @@ static bool is_whole(uint64_t offset, uint64_t length)
 	return offset == 0 && length == UINT64_MAX;
 }
 
-static struct error *sealed_read(struct blob_store *store, struct op *op, struct blob_id id,
-	uint64_t offset, uint64_t length, struct slice *ret_bytes)
-{
-	struct slice bytes;
-	if (!is_whole(offset, length))
-		return read_part(op, self(store), id, offset, length, ret_bytes);
-	TRY(blob_read(self(store)->below, op, id, 0, UINT64_MAX, &bytes));
-	return open_whole(op, self(store), id, bytes, ret_bytes);
-}
-
 /* Reads whole blobs concurrently, and parts one by one. */
 static void sealed_read_many(
 	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
@@ -194,8 +185,11 @@ static void sealed_read_many(
 	size_t whole_count = 0;
 	for (size_t i = 0; i < count; i++)
 		if (is_whole(parts[i].offset, parts[i].length))
-			whole[whole_count++] = parts[i];
-	blob_read_many(self(store)->below, op, whole, whole_count);
+			whole[whole_count++] = (struct blob_part){.id = parts[i].id,
+				.length = UINT64_MAX,
+				.accepts_xxh3 = !op->bypasses_cache};
+	if (whole_count)
+		blob_read_many(self(store)->below, op, whole, whole_count);
 	for (size_t i = 0, next = 0; i < count; i++) {
 		if (!is_whole(parts[i].offset, parts[i].length)) {
 			parts[i].err = read_part(op, self(store), parts[i].id, parts[i].offset,
@@ -205,8 +199,18 @@ static void sealed_read_many(
 		const struct blob_part *got = &whole[next++];
 		parts[i].err = got->err ? got->err
 					: open_whole(op, self(store), parts[i].id, got->bytes,
-						  &parts[i].bytes);
+						  op->bypasses_cache, &parts[i].bytes);
 	}
+}
+
+static struct error *sealed_read(struct blob_store *store, struct op *op, struct blob_id id,
+	uint64_t offset, uint64_t length, struct slice *ret_bytes)
+{
+	struct blob_part part = {.id = id, .offset = offset, .length = length};
+	sealed_read_many(store, op, &part, 1);
+	TRY(part.err);
+	*ret_bytes = part.bytes;
+	return NULL;
 }
 
 static struct error *sealed_remove(struct blob_store *store, struct op *op, struct blob_id id)
@@ -262,7 +266,7 @@ struct error *blob_decrypt_value(struct blob_store *store, struct op *op, struct
 {
 	static const struct blob_sealed without_keys;
 	return open_whole(op, store->encrypter ? self(store->encrypter) : &without_keys, id, stored,
-		ret_value);
+		true, ret_value);
 }
 
 struct error *blob_keyed_digest(struct blob_store *store, struct op *op, struct slice text,

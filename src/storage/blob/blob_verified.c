@@ -89,8 +89,10 @@ static struct blob_part widened(const struct blob_part *part)
 	uint64_t to = from + MIN_OF(MAX_OF(part->length, 1), BEYOND);
 	from = from / BLOB_BLOCK * BLOB_BLOCK;
 	to = (to + BLOB_BLOCK - 1) / BLOB_BLOCK * BLOB_BLOCK;
-	return (struct blob_part){
-		.id = part->id, .offset = from, .length = to < BEYOND ? to - from : UINT64_MAX};
+	return (struct blob_part){.id = part->id,
+		.offset = from,
+		.length = to < BEYOND ? to - from : UINT64_MAX,
+		.accepts_xxh3 = part->accepts_xxh3};
 }
 
 /* *ret_row is empty if there is none, as for small content. */

@@ -20,6 +20,7 @@ sources += files(
 unit_tests += {
   'blob': files('blob_test.c'),
   'blob_cache': files('blob_cache_test.c'),
+  'blob_checksums': files('checksums_test.c'),
   'blob_inline': files('blob_inline_test.c'),
   'blob_installation': files('installation_test.c'),
   'blob_seal': files('seal_test.c'),

@@ -13,7 +13,8 @@
 #define RESERVE_MAX MIB(64) /* allocation limit before any frame is verified */
 #define TAG_BYTES 16
 #define NONCE_BYTES 12
-#define COMPRESSION_LEVEL 3
+/* On real mail, level 3 saves 2% more space and takes over a quarter more time. */
+#define COMPRESSION_LEVEL 1
 
 /* No message starts with these bytes. The last one is the format's version. */
 static const struct slice magic = SLICE_INIT("\x89HFSEAL\x01");
@@ -178,8 +179,10 @@ static struct slice compress_frame(struct op *op, ZSTD_CCtx *packer, struct slic
 {
 	size_t room = ZSTD_compressBound(plain.len);
 	char *packed = arena_alloc_raw(&op->arena, room);
-	size_t length =
-		ZSTD_compressCCtx(packer, packed, room, plain.ptr, plain.len, COMPRESSION_LEVEL);
+	ZSTD_CCtx_setParameter(packer, ZSTD_c_compressionLevel, COMPRESSION_LEVEL);
+	/* It lets a read verify the decompressed bytes without computing their SHA-256. */
+	ZSTD_CCtx_setParameter(packer, ZSTD_c_checksumFlag, 1);
+	size_t length = ZSTD_compress2(packer, packed, room, plain.ptr, plain.len);
 	bool is_smaller = !ZSTD_isError(length) && length < plain.len;
 	return is_smaller ? slice_of(packed, length) : plain;
 }

@@ -9,7 +9,8 @@ ROW(blob_info_row, blob_info,
 	COLUMN(blob_info, size, COLUMN_U64),
 	COLUMN(blob_info, chunks, COLUMN_U32),
 	COLUMN(blob_info, sha256, COLUMN_BYTES),
-	COLUMN(blob_info, chunk_bytes, COLUMN_U32));
+	COLUMN(blob_info, chunk_bytes, COLUMN_U32),
+	COLUMN(blob_info, xxh3, COLUMN_U64));
 
 ROW(blob_chunk_row, blob_chunk,
 	COLUMN(blob_chunk, bytes, COLUMN_BYTES));

@@ -13,6 +13,7 @@ struct blob_info {
 	uint32_t chunks;
 	struct slice sha256;
 	uint32_t chunk_bytes; /* 0: 1 MiB */
+	uint64_t xxh3;        /* 0: only the SHA-256 is known */
 };
 
 struct blob_chunk {
