@@ -233,13 +233,15 @@ static void divide(struct chunk *chunk)
 		}
 }
 
-static void note_seen(struct chunk *chunk)
+static void note_flags(struct chunk *chunk)
 {
-	static_assert(FLAG_SEEN == 1 << 0, "the first list of flags");
+	static_assert(FLAG_SEEN == 1 << 0 && FLAG_DELETED == 1 << 3, "the lists of flags");
 	for (size_t i = 0; i < chunk->part_count; i++) {
 		struct chunk_part *part = &chunk->parts[i];
-		part->is_seen = count_within(&chunk->flags[0], part->first - chunk->first_uid,
-					part->last - chunk->first_uid) == part->count;
+		const uint32_t first = part->first - chunk->first_uid;
+		const uint32_t last = part->last - chunk->first_uid;
+		part->is_seen = count_within(&chunk->flags[0], first, last) == part->count;
+		part->has_deleted = count_within(&chunk->flags[3], first, last) > 0;
 	}
 }
 
@@ -258,7 +260,7 @@ struct chunk *chunk_read(
 		chunk->flags[i] = read_runs(&chunk->arena, &reader);
 	read_keywords(op, &reader, chunk, builder);
 	divide(chunk);
-	note_seen(chunk);
+	note_flags(chunk);
 	read_modseqs(&reader, chunk);
 	arena_release(&op->arena, mark);
 	if (reader_is_complete(&reader))

@@ -15,7 +15,8 @@ struct chunk_part {
 	uint32_t first; /* UIDs */
 	uint32_t last;
 	uint32_t count;
-	bool is_seen; /* every message has \Seen */
+	bool is_seen;     /* every message has \Seen */
+	bool has_deleted; /* a message has \Deleted */
 	uint64_t modseq_before;
 	struct slice modseqs; /* encoded, from this part to the end of the chunk */
 };

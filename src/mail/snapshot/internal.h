@@ -24,6 +24,7 @@ struct block {
 	uint32_t *uids;
 	uint16_t *keyword_sets;
 	uint8_t *flags;
+	bool has_deleted; /* a message has \Deleted; valid only in a finished snapshot */
 	/* For blocks that were loaded from a map. */
 	bool is_packed;
 	bool is_seen; /* every message has \Seen */
@@ -120,5 +121,9 @@ MUST_CHECK struct error *builder_apply(struct op *op, struct snapshot_builder *b
 MUST_CHECK struct error *builder_finish(struct op *op, struct snapshot_builder *builder,
 	struct mailbox_id mailbox, const struct account_mailbox *row, uint64_t as_of,
 	struct snapshot **ret_snapshot);
+
+/* The first position at or after `from` with \Deleted; count if there is none. Blocks without that
+ * flag are skipped. */
+uint32_t snapshot_next_deleted(const struct snapshot *snapshot, uint32_t from);
 
 struct snapshot_message message_in(struct block *block, uint32_t at);

@@ -123,6 +123,10 @@ static void compare(const struct snapshot *snapshot)
 		assert_true(keyword_set_equal(
 			snapshot_keywords(snapshot, &message), &model[uid].keywords));
 		assert_int_equal(snapshot_at(snapshot, position).uid, uid);
+		assert_int_equal(snapshot_next_deleted(snapshot, position),
+			message.flags & FLAG_DELETED
+				? position
+				: snapshot_next_deleted(snapshot, position + 1));
 		position++;
 		sum += uid;
 		assert_int_equal(snapshot_uid_sum(snapshot, position), sum);
@@ -271,6 +275,29 @@ static void the_first_unseen_message_of_a_map_is_found(void **state)
 	snapshot_unref(seen);
 }
 
+static void a_deleted_message_is_found_without_opening_other_blocks(void **state)
+{
+	AUTO_OP(op, "test");
+	struct snapshot_builder builder;
+	builder_begin(&builder, NULL);
+	for (uint32_t uid = 1; uid <= UIDS; uid++)
+		set_flags(&builder, uid, uid == 2000 ? FLAG_DELETED : FLAG_SEEN);
+	struct snapshot *loaded = read_back(&op, &builder);
+	builder_drop(&builder);
+
+	assert_int_equal(snapshot_next_deleted(loaded, 0), 1999);
+	assert_int_equal(snapshot_next_deleted(loaded, 2000), UIDS);
+	for (size_t i = 0; i < loaded->block_count; i++)
+		assert_int_equal(loaded->blocks[i]->is_packed, i != 1999 / BLOCK_MESSAGES);
+
+	builder_begin(&builder, loaded);
+	set_flags(&builder, 5, FLAG_DELETED);
+	struct snapshot *changed = finish(&op, &builder);
+	assert_int_equal(snapshot_next_deleted(changed, 0), 4);
+	snapshot_unref(changed);
+	snapshot_unref(loaded);
+}
+
 static void *read_all(void *argument)
 {
 	const struct snapshot *snapshot = argument;
@@ -371,6 +398,7 @@ int main(void)
 		cmocka_unit_test(a_map_chunk_comes_back_as_it_was),
 		cmocka_unit_test(a_map_chunk_of_short_runs_fills_its_blocks),
 		cmocka_unit_test(the_first_unseen_message_of_a_map_is_found),
+		cmocka_unit_test(a_deleted_message_is_found_without_opening_other_blocks),
 		cmocka_unit_test(sessions_unpack_the_same_snapshot_at_once),
 		cmocka_unit_test(a_map_chunk_without_all_mod_sequences_is_refused),
 		cmocka_unit_test(a_map_chunk_keeps_its_form),

@@ -39,6 +39,7 @@ static struct block *block_packed(struct chunk *chunk, size_t number, const stru
 	block->count = block->capacity = part->count;
 	block->is_packed = true;
 	block->is_seen = part->is_seen;
+	block->has_deleted = part->has_deleted;
 	block->last_uid = part->last;
 	block->chunk = chunk_ref(chunk);
 	block->part = number;
@@ -335,6 +336,20 @@ static void shrink_blocks(struct snapshot_builder *builder)
 	}
 }
 
+/* A block that is shared or still packed has not changed. */
+static void note_deleted(struct snapshot_builder *builder)
+{
+	for (size_t i = 0; i < builder->block_count; i++) {
+		struct block *block = builder->blocks[i];
+		if (!builder->is_own[i] || block->is_packed)
+			continue;
+		uint8_t flags = 0;
+		for (uint32_t j = 0; j < block->count; j++)
+			flags |= block->flags[j];
+		block->has_deleted = flags & FLAG_DELETED;
+	}
+}
+
 /* Returns the last block if `uid` can be appended to it in place, and otherwise NULL. */
 static struct block *room_at_end(const struct snapshot_builder *builder, uint32_t uid)
 {
@@ -504,6 +519,7 @@ static void keep_keyword_names(struct snapshot *snapshot, const struct keyword_n
 static struct snapshot *take_blocks(struct snapshot_builder *builder)
 {
 	shrink_blocks(builder);
+	note_deleted(builder);
 	struct snapshot *snapshot = HEAP_NEW(struct snapshot);
 	snapshot->references = 1;
 	snapshot->keywords = builder->keywords;
@@ -730,6 +746,23 @@ uint32_t snapshot_first_unseen(const struct snapshot *snapshot)
 		for (uint32_t j = 0; j < block->count; j++)
 			if (!(block->flags[j] & FLAG_SEEN))
 				return snapshot->starts[i] + j;
+	}
+	return snapshot->count;
+}
+
+uint32_t snapshot_next_deleted(const struct snapshot *snapshot, uint32_t from)
+{
+	if (from >= snapshot->count)
+		return snapshot->count;
+
+	for (size_t i = block_at(snapshot, from); i < snapshot->block_count; i++) {
+		if (!snapshot->blocks[i]->has_deleted)
+			continue;
+		const struct block *block = block_open(snapshot->blocks[i]);
+		const uint32_t start = snapshot->starts[i];
+		for (uint32_t j = MAX_OF(from, start) - start; j < block->count; j++)
+			if (block->flags[j] & FLAG_DELETED)
+				return start + j;
 	}
 	return snapshot->count;
 }

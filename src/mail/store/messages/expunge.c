@@ -25,10 +25,10 @@ struct expunging {
 	bool rows_are_behind;
 };
 
-static bool is_wanted(const struct expunging *e, const struct snapshot_message *message)
+static uint32_t next_position(
+	const struct expunging *e, const struct snapshot *snapshot, uint32_t from)
 {
-	return (!e->only_deleted || message->flags & FLAG_DELETED) &&
-	       (!e->uids || uid_set_contains(e->uids, message->uid));
+	return e->only_deleted ? snapshot_next_deleted(snapshot, from) : from;
 }
 
 /* Selects the next chunk of messages to expunge. */
@@ -41,12 +41,13 @@ static void choose(struct op *op, struct expunging *e, const struct snapshot *sn
 		first = MAX_OF(first, e->uids->ranges[0].first);
 		last = e->uids->ranges[e->uids->count - 1].last;
 	}
-	for (uint32_t at = snapshot_lower_bound(snapshot, first);
-		at < snapshot_count(snapshot) && count < BATCH_LIMIT(CHUNK_OF_MESSAGES); at++) {
+	for (uint32_t at = next_position(e, snapshot, snapshot_lower_bound(snapshot, first));
+		at < snapshot_count(snapshot) && count < BATCH_LIMIT(CHUNK_OF_MESSAGES);
+		at = next_position(e, snapshot, at + 1)) {
 		struct snapshot_message message = snapshot_at(snapshot, at);
 		if (message.uid > last)
 			break;
-		if (!is_wanted(e, &message))
+		if (e->uids && !uid_set_contains(e->uids, message.uid))
 			continue;
 		uid_set_add(&e->gone, message.uid);
 		count++;
