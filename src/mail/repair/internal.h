@@ -41,14 +41,22 @@ MUST_CHECK struct error *repair_vault_by_log(struct op *op, struct mail_store *s
 void vault_expect_marks(
 	struct op *op, struct hash_map *marks, struct arena *arena, const struct row_change *vault);
 void vault_record_mark(const struct hash_map *marks, const struct log_row *row);
-/* Verifies deletion records and vault rows against the changes derived from the log, which must
- * reach up to the present. */
+/* Adds an idempotency key to a list, as eight bytes that are the same for all marks of a deletion.
+ */
+void vault_add_key(struct buf *keys, struct slice key);
+/* Do two such lists have a key in common? Sorts the first. */
+bool vault_keys_overlap(struct buf *keys, const struct buf *others);
+/* Verifies deletion records and vault rows against the changes derived from the log. */
 struct vault_bounds {
 	uint64_t whole_from; /* the log has a gap before this MODSEQ */
 	uint64_t applied;    /* later changes are not applied yet */
 	uint64_t version;    /* as in struct repair_bounds */
 	const struct hash_map *marks;
 	const struct repair_scope *scope;
+	/* NULL if the changes reach up to the present, as they must for a repair. Otherwise it
+	 * receives the keys of the unmarked deletion records, which are wrong if the rest of the
+	 * log has one. */
+	struct buf *unmarked;
 };
 MUST_CHECK struct error *repair_vault(struct op *op, struct mail_store *store,
 	struct account_id account, const struct row_changes *changes,

@@ -78,8 +78,8 @@ static void keep_changes(struct op *op, const struct reading *r, const struct ro
 		if (!is_vault)
 			is_kept = is_selected(r->only, change) && is_in_share(r->only, change);
 		share->change_count += is_kept;
-		share->is_too_large =
-			!r->only->shares && share->change_count > log_share_capacity(r->only);
+		share->is_too_large = !r->only->shares && !r->only->take_full &&
+				      share->change_count > log_share_capacity(r->only);
 		if (!is_kept || share->is_too_large)
 			continue;
 		bool is_other = is_vault || is_gone(change) || change->table == &idempotency_table;
@@ -124,16 +124,44 @@ static bool may_be_selected(struct op *op, const struct log_selection *only, str
 	return reader.err != NULL;
 }
 
+static void begin_changes(struct log_share *share)
+{
+	share->change_count = 0;
+	arena_init(&share->arena);
+	row_changes_init(&share->rows, &share->arena);
+	row_changes_init(&share->others, &share->arena);
+	hash_map_init(&share->marks);
+}
+
+static void free_changes(struct log_share *share)
+{
+	hash_map_done(&share->marks);
+	arena_done(&share->arena);
+}
+
+static struct error *hand_over_if_full(struct op *op, const struct reading *r)
+{
+	if (!r->only->take_full || r->share->change_count < log_share_capacity(r->only))
+		return NULL;
+	TRY(r->only->take_full(op, r->only->context, r->share));
+	free_changes(r->share);
+	begin_changes(r->share);
+	r->share->was_full = true;
+	return NULL;
+}
+
 static struct error *take_row(struct op *op, struct reading *r, const struct log_row *row)
 {
 	struct row_changes all;
 	row_changes_init(&all, &op->arena);
 	follow_chain(op, r, row);
 	vault_record_mark(&r->share->marks, row);
+	if (r->share->was_full)
+		vault_add_key(&r->share->later_keys, row->row.once_key);
 	if (row->modseq <= r->newest && may_be_selected(op, r->only, row->row.entry))
 		TRY(derive_projections(op, r->account, row, &all));
 	keep_changes(op, r, &all);
-	return NULL;
+	return hand_over_if_full(op, r);
 }
 
 static struct error *take_page(struct op *op, void *context, const struct log_walk *page)
@@ -161,16 +189,13 @@ struct error *log_share_read(struct op *op, struct mail_store *store, struct acc
 		.report = inout_report};
 	const struct log_taker taker = {
 		MIN_OF(mail_settings.compared_changes, PAGE), take_page, &r, .needs_home = true};
-	*ret_share = (struct log_share){0};
-	arena_init(&ret_share->arena);
-	row_changes_init(&ret_share->rows, &ret_share->arena);
-	row_changes_init(&ret_share->others, &ret_share->arena);
-	hash_map_init(&ret_share->marks);
+	*ret_share = (struct log_share){.later_keys = buf_heap()};
+	begin_changes(ret_share);
 	return commit_log_each(op, store->commit, account, only->after, &taker);
 }
 
 void log_share_done(struct log_share *share)
 {
-	hash_map_done(&share->marks);
-	arena_done(&share->arena);
+	free_changes(share);
+	buf_done(&share->later_keys);
 }

@@ -7,6 +7,8 @@
 #include "mail/store/internal.h"
 #include "mail/repair/repair.h"
 
+struct log_share;
+
 struct log_selection {
 	struct mailbox_id mailbox; /* nil: all rows that are verified against the log */
 	const struct uid_set *uids;
@@ -15,6 +17,10 @@ struct log_selection {
 	uint32_t share;
 	uint32_t shares; /* 0: keep all changes, or only count them if there are too many */
 	const struct repair_scope *scope; /* paces the read and may stop it; may be NULL */
+	/* Optional. It gets the share whenever that is full, and the share then starts again empty.
+	 * So the log is read once, but the changes to one row may come in different calls. */
+	struct error *(*take_full)(struct op *op, void *context, const struct log_share *share);
+	void *context;
 };
 
 struct log_share {
@@ -25,7 +31,10 @@ struct log_share {
 	/* Changes to deletion records, vault rows and idempotency keys. */
 	struct row_changes others;
 	struct hash_map marks; /* for repair_vault */
-	uint64_t first;        /* MODSEQ of the log's first row; 0: it has none */
+	bool was_full;
+	struct buf
+		later_keys; /* vault_add_key() of each log row since take_full was first called */
+	uint64_t first;     /* MODSEQ of the log's first row; 0: it has none */
 	bool has_beginning;
 	/* The first MODSEQ after the log's last gap, or 0 if it has none. The log determines a
 	 * row's value only if it is complete since the row was created. */

@@ -133,7 +133,7 @@ struct repairing {
 };
 
 static struct error *verify_share(struct op *op, const struct repairing *r,
-	const struct log_share *share, const struct repair_bounds *reach,
+	const struct log_share *share, const struct repair_bounds *reach, struct buf *unmarked,
 	struct repair_report *report)
 {
 	struct crossing crossing = {.op = op,
@@ -141,8 +141,8 @@ static struct error *verify_share(struct op *op, const struct repairing *r,
 		.account = r->account,
 		.scope = r->only.scope,
 		.whole_from = share->whole_from};
-	const struct vault_bounds of_vault = {
-		share->whole_from, reach->applied, reach->version, &share->marks, r->only.scope};
+	const struct vault_bounds of_vault = {share->whole_from, reach->applied, reach->version,
+		&share->marks, r->only.scope, unmarked};
 	struct repair_bounds bounds = *reach;
 	bounds.is_certain = share->whole_from ? is_certain : NULL;
 	bounds.find_later = find_later;
@@ -183,7 +183,7 @@ static struct error *verify_against_log(
 		.version = version};
 	struct error *err = read_share(op, r, reach.newest, &share);
 	if (!err)
-		err = verify_share(op, r, &share, &reach, report);
+		err = verify_share(op, r, &share, &reach, NULL, report);
 	if (share.whole_from || !share.has_beginning)
 		r->complete_from =
 			MAX_OF(share.whole_from, share.first ? share.first : state.modseq);
@@ -191,12 +191,17 @@ static struct error *verify_against_log(
 	return op_release(op, mark, err);
 }
 
+static bool has_findings(const struct repair_report *report)
+{
+	return report->missing || report->stale || report->orphaned;
+}
+
 static struct error *repair_share(struct op *op, struct repairing *r)
 {
 	struct repair_report found = {0};
 	uint64_t version;
 	TRY(verify_against_log(op, r, 0, &found));
-	if (!(found.missing + found.stale + found.orphaned)) {
+	if (!has_findings(&found)) {
 		r->report->rows.checked += found.checked;
 		return NULL;
 	}
@@ -228,13 +233,53 @@ struct error *repair_messages_by_log(struct op *op, struct mail_store *store,
 	return repair(op, &some);
 }
 
+struct screening {
+	struct repairing vault;
+	struct repair_bounds reach;
+	struct repair_report found;
+	struct buf unmarked;
+};
+
+static struct error *screen_share(struct op *op, void *context, const struct log_share *share)
+{
+	struct screening *s = context;
+	return verify_share(op, &s->vault, share, &s->reach, &s->unmarked, &s->found);
+}
+
+/* Verifies the vault in one pass over the log, however long that is. It finds all that a repair
+ * would, but sees a deletion without the later ones, so only a repair can say what to write. */
+static struct error *screen_vault(struct op *op, const struct repairing *vault, bool *ret_is_sound)
+{
+	struct arena_mark mark = arena_mark(&op->arena);
+	struct account_static state;
+	TRY(commit_read(op, vault->store->commit, vault->account, read_state, &state));
+	struct screening s = {.vault = *vault,
+		.reach = {.applied = state.applied, .newest = state.modseq},
+		.unmarked = buf_heap()};
+	s.vault.only.take_full = screen_share;
+	s.vault.only.context = &s;
+
+	struct log_share last;
+	struct error *err = read_share(op, &s.vault, state.modseq, &last);
+	if (!err)
+		err = verify_share(op, vault, &last, &s.reach, NULL, &s.found);
+	*ret_is_sound =
+		!has_findings(&s.found) && !vault_keys_overlap(&s.unmarked, &last.later_keys);
+
+	log_share_done(&last);
+	buf_done(&s.unmarked);
+	return op_release(op, mark, err);
+}
+
 struct error *repair_vault_by_log(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t from, struct account_repair_report *inout_report)
 {
 	uint64_t oldest = vault_verified_from();
 	struct repairing vault = {store, account,
 		{.is_vault = true, .after = from > oldest ? from - 1 : oldest}, inout_report, 0};
-	return repair(op, &vault);
+	bool is_sound = false;
+	TRY(screen_vault(op, &vault, &is_sound));
+	return is_sound ? NULL : repair(op, &vault);
 }
 
 struct error *repair_keep_pace(struct op *op, const struct repair_scope *scope, size_t rows)

@@ -1,5 +1,7 @@
 #include "mail/store/internal.h"
 
+#include <stdlib.h>
+
 #include "base/clock.h"
 #include "base/world.h"
 #include "storage/engine/buckets.h"
@@ -15,6 +17,7 @@
  * deletions are not verified. */
 #define RECLAIM_LATE_US (86400 * US_PER_S)
 #define PAGE 100
+#define SHORT_KEY_BYTES 8
 
 /* The last deletion of a message. */
 struct deletion {
@@ -24,7 +27,7 @@ struct deletion {
 	enum gone_state state;
 	uint64_t marked; /* the MODSEQ that logged its purge */
 	bool lacks_gone, lacks_vault, lacks_mark;
-	bool has_rows;
+	bool has_rows, is_unmarked;
 	struct deletion *next;
 };
 
@@ -105,6 +108,31 @@ void vault_record_mark(const struct hash_map *marks, const struct log_row *row)
 		logged->back = row->modseq;
 }
 
+void vault_add_key(struct buf *keys, struct slice key)
+{
+	if (key.len > SHORT_KEY_BYTES)
+		buf_append(keys, slice_range(key, 1, 1 + SHORT_KEY_BYTES));
+}
+
+static int compare_short_keys(const void *a, const void *b)
+{
+	return memcmp(a, b, SHORT_KEY_BYTES);
+}
+
+bool vault_keys_overlap(struct buf *keys, const struct buf *others)
+{
+	const size_t count = keys->len / SHORT_KEY_BYTES;
+	if (!count)
+		return false;
+
+	qsort(keys->ptr, count, SHORT_KEY_BYTES, compare_short_keys);
+	for (size_t at = 0; at < others->len; at += SHORT_KEY_BYTES)
+		if (bsearch(SPAN(*others, at, SHORT_KEY_BYTES), keys->ptr, count, SHORT_KEY_BYTES,
+			    compare_short_keys))
+			return true;
+	return false;
+}
+
 static void find_mark(struct vault_repair *r, struct deletion *deletion)
 {
 	struct slice key = vault_idempotency_key(r->op, deletion->id, deletion->gone->modseq);
@@ -156,8 +184,12 @@ static struct error *check_page(struct vault_repair *r, struct repair_report *re
 		struct deletion *deletion = r->page[i];
 		uint64_t modseq = deletion->gone->modseq;
 		deletion->has_rows = read[0].found || (deletion->vault && read[1].found);
-		deletion->lacks_mark = deletion->state != GONE_KEPT && read->found &&
-				       slice_equal(read->row.value, deletion->gone->value);
+		deletion->is_unmarked =
+			read->found && slice_equal(read->row.value, deletion->gone->value);
+		deletion->lacks_mark = deletion->state != GONE_KEPT && deletion->is_unmarked;
+		if (deletion->is_unmarked && r->bounds->unmarked)
+			vault_add_key(r->bounds->unmarked,
+				vault_idempotency_key(r->op, deletion->id, modseq));
 		deletion->lacks_gone = is_lacking(r->op, &message_deletion_row, read++, modseq) ||
 				       deletion->lacks_mark;
 		deletion->lacks_vault =
@@ -259,8 +291,9 @@ static struct error *repair_deletions(struct vault_repair *r, struct repair_repo
 	mutations_init(&out, &r->op->arena);
 	for (const struct deletion *deletion = r->first; deletion; deletion = deletion->next) {
 		enum fate fate;
-		bool may_be_back =
-			deletion->state == GONE_PURGED && deletion->has_rows && deletion->vault;
+		bool may_be_purged = deletion->state == GONE_PURGED ||
+				     (r->bounds->unmarked && !deletion->is_unmarked);
+		bool may_be_back = may_be_purged && deletion->has_rows && deletion->vault;
 		if (!deletion->lacks_gone && !deletion->lacks_vault && !may_be_back)
 			continue;
 		TRY(find_fate(r, deletion, &fate));

@@ -879,6 +879,7 @@ static void a_purge_holds_though_the_row_from_before_comes_back(void **state)
 
 static const struct engine_ops *uncounted;
 static size_t rows_scanned; /* of the vault */
+static size_t log_rows_scanned;
 static size_t rows_fetched; /* one by one, of any table */
 
 static struct error *count_scan(struct engine *engine, struct op *op, const struct table *table,
@@ -888,6 +889,7 @@ static struct error *count_scan(struct engine *engine, struct op *op, const stru
 	TRY(uncounted->scan(
 		engine, op, table, partition, from, to, limit, backwards, level, ret_rows));
 	rows_scanned += table == &vault_table ? ret_rows->count : 0;
+	log_rows_scanned += table == &account_log_table ? ret_rows->count : 0;
 	return NULL;
 }
 
@@ -995,6 +997,46 @@ static void a_page_reads_only_the_deletions_that_it_covers(void **state)
 	then_page_is(w, &(struct vault_filter){.limit = 5}, all);
 }
 
+static void a_large_vault_is_verified_in_one_pass(void **state)
+{
+	enum { DELETIONS = 400, COMMITS = 2 * DELETIONS };
+	struct mail_world *w = *state;
+	for (size_t i = 0; i < DELETIONS; i++) {
+		const struct message_id id = given(w, "INBOX", mail).message;
+		when_expunged(w, "INBOX");
+		if (i % 100 == 0)
+			assert_null(vault_purge(&w->op, w->store, w->account, id));
+	}
+
+	struct engine_ops counting = *(uncounted = w->engine->ops);
+	struct vault_message *messages;
+	size_t count;
+	counting.scan = count_scan;
+	w->engine->ops = &counting;
+	log_rows_scanned = 0;
+	struct error *err = vault_list(&w->op, w->store, w->account,
+		&(struct vault_filter){.limit = SIZE_MAX}, &messages, &count, &(bool){false});
+	w->engine->ops = uncounted;
+
+	assert_null(err);
+	assert_int_equal(count, DELETIONS - DELETIONS / 100);
+	assert_in_range(log_rows_scanned, 1, 2 * COMMITS);
+}
+
+static void a_listing_removes_a_purged_record_that_came_back(void **state)
+{
+	struct mail_world *w = *state;
+	struct message_id id = given_deleted(w);
+	assert_null(vault_purge(&w->op, w->store, w->account, id));
+	struct mutation marked = gone_row(w, id);
+	when_something_else_happens(w);
+	assert_int_equal(when_reclaimed(w, 86400 * US_PER_S), 1);
+
+	when_it_comes_back(w, &marked);
+	then_vault_holds(w, 0);
+	assert_int_equal(rows_that_solve_puts_right(w), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -1032,8 +1074,18 @@ int main(void)
 		SCENARIO(a_resurrected_location_hides_nothing),
 		SCENARIO(what_was_restored_to_another_account_is_not_listed_again),
 		SCENARIO(a_purge_holds_though_the_row_from_before_comes_back),
+		SCENARIO(a_listing_removes_a_purged_record_that_came_back),
 	};
 	int failed = cmocka_run_group_tests_name("atomic", tests, NULL, NULL);
+
+	/* Each deletion fills a share, so its marks come only after it has been verified. */
+	const size_t usual = mail_settings.compared_changes;
+	const struct CMUnitTest large[] = {SCENARIO(a_large_vault_is_verified_in_one_pass)};
+	mail_settings.compared_changes = 8;
+	failed += cmocka_run_group_tests_name("small shares", tests, NULL, NULL);
+	failed += cmocka_run_group_tests_name("many shares", large, NULL, NULL);
+	mail_settings.compared_changes = usual;
+
 	engine_is_weak = true;
 	failed += cmocka_run_group_tests_name("weak", tests, NULL, NULL);
 	const struct CMUnitTest about_content[] = {
