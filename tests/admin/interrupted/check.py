@@ -1,11 +1,12 @@
 """Interrupts one example at each of its requests to the store, and checks what each interruption leaves."""
 
+import collections
 import enum
 import json
 import re
 
 from admin.interrupted.company import ALICE, NEW_DOMAIN, NEWCOMER, PLAIN_DOMAIN, mail
-from admin.interrupted.faults import Fault, Kind
+from admin.interrupted.faults import Fault, Kind, Request
 from admin.interrupted.operations import Claim, await_tasks
 from admin.interrupted.views import USERS, Viewer, differences, logins
 from support.server import PASSWORD
@@ -22,23 +23,21 @@ class Depth(enum.Enum):
 
 def choose_faults(requests, with_tasks, depth):
     """A request that repeats from the same call stack is taken only the first and the last time, except for ALL."""
-    first, last = {}, {}
-    for nth, (_, caller) in enumerate(requests, 1):
-        first.setdefault(caller, nth)
-        last[caller] = nth
-
+    total, seen = collections.Counter(caller for _, caller in requests), collections.Counter()
     for nth, (is_write, caller) in enumerate(requests, 1):
+        seen[caller] += 1
+        request = Request(caller, seen[caller], nth)
         follows_write = nth == 1 or requests[nth - 2][0]
-        is_new = nth == first[caller] or (nth == last[caller] and is_write)
+        is_new = seen[caller] == 1 or (seen[caller] == total[caller] and is_write)
         if depth != Depth.ALL and not (is_new and (is_write or follows_write or depth == Depth.CALLERS)):
             continue
-        yield Fault(Kind.REFUSED, nth)
+        yield Fault(Kind.REFUSED, request)
         # A task waits for the end of an outage.
         if is_write:
-            yield Fault(Kind.UNCERTAIN_APPLIED, nth, stays_down=not with_tasks)
+            yield Fault(Kind.UNCERTAIN_APPLIED, request, stays_down=not with_tasks)
         if is_write and depth == Depth.ALL:
-            yield Fault(Kind.UNCERTAIN_APPLIED, nth)
-            yield Fault(Kind.UNCERTAIN_NOT_APPLIED, nth, stays_down=not with_tasks)
+            yield Fault(Kind.UNCERTAIN_APPLIED, request)
+            yield Fault(Kind.UNCERTAIN_NOT_APPLIED, request, stays_down=not with_tasks)
 
 
 def mail_sizes(view):

@@ -15,7 +15,7 @@ from support.on_demand import built
 from support.patience import deadline
 from support.server import Server
 
-FAULT, NTH, STAYS_DOWN, WATCHED, COUNT, WRITES, REQUESTS = range(7)
+FAULT, CALLER, COUNTDOWN, STAYS_DOWN, WATCHED, COUNT, WRITES, REQUESTS = range(8)
 CLIENTS, TASKS = 1, 2
 REQUESTS_MAX = 30000
 
@@ -28,13 +28,22 @@ class Kind(enum.IntEnum):
 
 
 @dataclass(frozen=True)
+class Request:
+    """A request is found again by its call stack, because a cache that hits or misses shifts all later positions."""
+
+    caller: int = 0
+    repetition: int = 0  # among that caller's requests, from 1
+    position: int = 0  # in the undisturbed run
+
+
+@dataclass(frozen=True)
 class Fault:
     kind: Kind = Kind.NONE
-    nth: int = 0
+    request: Request = Request()
     stays_down: bool = False
 
     def __str__(self):
-        return f"request {self.nth} {self.kind.name.lower()}{', then an outage' * self.stays_down}"
+        return f"request {self.request.position} {self.kind.name.lower()}{', then an outage' * self.stays_down}"
 
 
 @dataclass
@@ -139,7 +148,8 @@ class FaultyServer(Server):
 
     @contextlib.contextmanager
     def failing(self, fault, with_tasks):
-        self.shared[NTH], self.shared[STAYS_DOWN] = fault.nth, fault.stays_down
+        self.shared[CALLER], self.shared[COUNTDOWN] = fault.request.caller, fault.request.repetition
+        self.shared[STAYS_DOWN] = fault.stays_down
         self.shared[WATCHED] = CLIENTS | TASKS * with_tasks
         self.shared[COUNT] = self.shared[WRITES] = 0
         self.shared[FAULT] = fault.kind
@@ -151,6 +161,10 @@ class FaultyServer(Server):
     @property
     def has_written(self):
         return self.shared[WRITES] > 0
+
+    @property
+    def has_failed(self):
+        return self.shared[COUNTDOWN] <= 0
 
     def requests(self):
         """(is it a write, its caller) of each request during the last Fault of the kind NONE."""

@@ -29,7 +29,8 @@ enum threads { THREADS_OF_CLIENTS = 1, THREADS_OF_TASKS = 2 };
 /* All members are 64 bits wide, because faults.py reads this as an array. */
 static struct control {
 	_Atomic int64_t fault;
-	_Atomic int64_t nth;        /* the request that fails, from 1 */
+	_Atomic int64_t caller;     /* of the request that fails */
+	_Atomic int64_t countdown;  /* that caller's requests, up to the one that fails */
 	_Atomic int64_t stays_down; /* later requests are refused, so no outcome can be resolved */
 	_Atomic int64_t watched;    /* enum threads */
 	_Atomic int64_t count;
@@ -57,12 +58,13 @@ static bool is_watched_thread(void)
 	       strcmp(name, "task-keeper") != 0;
 }
 
+/* Only the offset within a page is the same in each run of the program. */
 static int64_t hash_caller(void)
 {
 	void *frames[FRAMES_MAX];
 	uint64_t hash = 0;
 	for (int i = backtrace(frames, FRAMES_MAX); i-- > 0;)
-		hash = hash * 1000003 + (uintptr_t)frames[i];
+		hash = hash * 1000003 + (uintptr_t)frames[i] % 4096;
 	return (int64_t)hash;
 }
 
@@ -72,14 +74,16 @@ static enum fault next_fault(bool is_write)
 	if (planned == FAULT_OFF || !is_watched_thread())
 		return FAULT_NONE;
 
-	const int64_t number = ++control->count;
+	const int64_t number = ++control->count, caller = hash_caller();
 	if (planned == FAULT_NONE && number <= REQUESTS_MAX) {
 		control->requests[number - 1].is_write = is_write;
-		control->requests[number - 1].caller = hash_caller();
+		control->requests[number - 1].caller = caller;
 	}
 
-	enum fault fault = number == control->nth ? planned : FAULT_NONE;
-	if ((fault != FAULT_NONE && !is_write) || (number > control->nth && control->stays_down))
+	const bool has_failed = control->countdown <= 0;
+	const bool fails = !has_failed && caller == control->caller && !--control->countdown;
+	enum fault fault = fails ? planned : FAULT_NONE;
+	if ((fails && !is_write) || (has_failed && control->stays_down))
 		fault = FAULT_REFUSED;
 	control->writes += is_write && (fault == FAULT_NONE || fault == FAULT_UNCERTAIN_APPLIED);
 	return fault;

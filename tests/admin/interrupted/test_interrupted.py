@@ -6,7 +6,7 @@ import re
 import pytest
 
 from admin.interrupted import company, protocol_examples, route_examples
-from admin.interrupted.check import Check, Depth
+from admin.interrupted.check import Check, Depth, choose_faults
 from admin.interrupted.faults import FaultyServer
 from admin.interrupted.views import Viewer
 from support import old_servers
@@ -71,6 +71,21 @@ def test_each_read_is_interrupted_too(founded, example, tmp_path):
 @of_each_example
 def test_each_request_is_interrupted_in_every_way(founded, example, tmp_path):
     interrupt(founded, example, tmp_path, Depth.ALL)
+
+
+def test_a_fault_finds_its_write_after_a_restart(founded):
+    """Otherwise the other tests would pass without any fault."""
+    server, people, saved = founded
+    server.settings = company.settings(server)
+    example = next(one for one in EXAMPLES if one.covers == "DELETE aliases/{address}")
+    check = Check(server, people, example, saved)
+    faults = [fault for fault in choose_faults(check.requests, False, Depth.WRITES) if fault.stays_down]
+
+    assert len(faults) > 1
+    for fault in faults:
+        server.restore(saved)
+        check.run(fault)
+        assert server.has_failed, fault
 
 
 def names_in(folder, pattern):
