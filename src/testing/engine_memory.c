@@ -6,6 +6,7 @@
 #include "base/sync.h"
 #include "base/world.h"
 #include "storage/engine/stored_key.h"
+#include "storage/schema/versions.h"
 
 /* Rows are kept in one array, sorted by table, partition and key, which suffices for test data. A
  * scan is atomic because it holds the engine's lock. */
@@ -251,6 +252,18 @@ static struct error *memory_write(struct engine *engine, struct op *op,
 	return NULL;
 }
 
+/* RocksDB writes these rows without comparing versions, so every test and simulation checks that
+ * the comparison would make no difference. */
+static void assert_newest(
+	struct memory_engine *memory, struct arena *arena, const struct mutation *mutation)
+{
+	if (!row_is_versioned_by_commits(mutation->table, mutation->key))
+		return;
+	const struct stored *row = find_row(
+		memory, stored_key(arena, mutation->table, mutation->partition, mutation->key));
+	assert(!row || row->version < mutation->version);
+}
+
 static struct error *memory_cas(
 	struct engine *engine, struct op *op, const struct cas *cas, struct slice *ret_current)
 {
@@ -273,6 +286,7 @@ static struct error *memory_cas(
 		const struct mutation *mutation = i < cas->mutation_count
 							  ? &cas->mutations[i]
 							  : &cas->also[i - cas->mutation_count];
+		assert_newest(memory, &op->arena, mutation);
 		if (is_unsynced)
 			note_undo(memory, &op->arena, mutation);
 		apply_mutation(memory, &op->arena, mutation);

@@ -17,6 +17,7 @@
 #include "storage/engine/rocksdb_read_errors.h"
 #include "storage/engine/rocksdb_wal.h"
 #include "storage/engine/rocksdb_changes.h"
+#include "storage/schema/versions.h"
 
 METRIC_COUNTER(conflicts, "engine_cas_conflicts_total",
 	"Compare-and-set requests whose condition was false");
@@ -467,7 +468,8 @@ static struct error *add_large(struct rocksdb_engine *rocks, struct op *op,
 }
 
 static struct error *add_mutation(struct rocksdb_engine *rocks, struct op *op,
-	rocksdb_writebatch_t *batch, const struct mutation *mutation, struct slice key)
+	rocksdb_writebatch_t *batch, const struct mutation *mutation, struct slice key,
+	bool is_with_cas)
 {
 	rocksdb_column_family_handle_t *family = rocks->families[FAMILY_ROWS];
 	if (mutation->table->large_values)
@@ -476,7 +478,13 @@ static struct error *add_mutation(struct rocksdb_engine *rocks, struct op *op,
 		rocks->compactor.deleted_rows++;
 	if (mutation->table->kind == TABLE_PLAIN) {
 		struct slice value = rocksdb_value(&op->arena, mutation);
-		rocksdb_writebatch_merge_cf(batch, family, key.ptr, key.len, value.ptr, value.len);
+		/* A merge costs a lookup now, and more at each read and compaction. */
+		if (is_with_cas && row_is_versioned_by_commits(mutation->table, mutation->key))
+			rocksdb_writebatch_put_cf(
+				batch, family, key.ptr, key.len, value.ptr, value.len);
+		else
+			rocksdb_writebatch_merge_cf(
+				batch, family, key.ptr, key.len, value.ptr, value.len);
 	} else if (mutation->is_delete) {
 		rocksdb_writebatch_delete_cf(batch, family, key.ptr, key.len);
 	} else {
@@ -502,7 +510,8 @@ static int compare_keys(const void *a, const void *b)
 
 /* In the order of the keys, because the memtable then finds each place from the one before. */
 static struct error *add_mutations(struct rocksdb_engine *rocks, struct op *op,
-	rocksdb_writebatch_t *batch, const struct mutation *mutations, size_t count)
+	rocksdb_writebatch_t *batch, const struct mutation *mutations, size_t count,
+	bool is_with_cas)
 {
 	struct keyed_mutation *sorted = ARENA_ARRAY(&op->arena, struct keyed_mutation, count + 1);
 	for (size_t i = 0; i < count; i++) {
@@ -512,7 +521,7 @@ static struct error *add_mutations(struct rocksdb_engine *rocks, struct op *op,
 	}
 	qsort(sorted, count, sizeof(*sorted), compare_keys);
 	for (size_t i = 0; i < count; i++)
-		TRY(add_mutation(rocks, op, batch, sorted[i].mutation, sorted[i].key));
+		TRY(add_mutation(rocks, op, batch, sorted[i].mutation, sorted[i].key, is_with_cas));
 	/* One entry stands for a whole CAS partition. */
 	change_log_add(op, rocks->changes, batch, mutations,
 		count && mutations->table->kind == TABLE_CAS ? 1 : count);
@@ -545,7 +554,7 @@ static struct error *rocks_write(struct engine *engine, struct op *op,
 	rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
 	change_log_enter(rocks->changes);
 	locks_take(&locks);
-	struct error *err = add_mutations(rocks, op, batch, mutations, count);
+	struct error *err = add_mutations(rocks, op, batch, mutations, count, false);
 	if (!err)
 		err = write_batch(rocks, op, batch, durability);
 	locks_release(&locks);
@@ -585,9 +594,9 @@ static struct error *rocks_cas(
 	locks_take(&locks);
 	struct error *err = check_condition(rocks, op, cas, ret_current);
 	if (!err)
-		err = add_mutations(rocks, op, batch, cas->mutations, cas->mutation_count);
+		err = add_mutations(rocks, op, batch, cas->mutations, cas->mutation_count, true);
 	if (!err)
-		err = add_mutations(rocks, op, batch, cas->also, cas->also_count);
+		err = add_mutations(rocks, op, batch, cas->also, cas->also_count, true);
 	if (!err)
 		err = write_batch(rocks, op, batch, DURABLE);
 	locks_release(&locks);
@@ -757,6 +766,14 @@ static rocksdb_options_t *family_options(
 		/* Bounds the writes of one row that a read must merge. Merging at a write costs a
 		 * read, so it is not done at each. */
 		rocksdb_options_set_max_successive_merges(options, 16);
+		/* Every flush spans all tables, so a compaction of level 0 rewrites all of level 1.
+		 * Keep that about as small as what comes into it. Dynamic level sizes would leave
+		 * an existing store with more levels than it needs. */
+		rocksdb_options_set_level0_file_num_compaction_trigger(options, 8);
+		rocksdb_options_set_max_bytes_for_level_base(
+			options, limits->write_buffer_bytes * 2);
+		rocksdb_options_set_target_file_size_base(options, limits->write_buffer_bytes / 4);
+		rocksdb_options_set_target_file_size_multiplier(options, 2);
 	}
 	return options;
 }
