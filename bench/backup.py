@@ -10,6 +10,7 @@ import tempfile
 import time
 
 from mail_text import Text
+from rounds import settle
 from support import control
 from support.backups import ALICE, backing_up, new_server, offline, with_users
 from support.engines import S3
@@ -98,6 +99,7 @@ def measure_commits(folder: pathlib.Path, commits: int) -> None:
                 before = cpu_ns(server)
                 for number in range(count):
                     assert client.store("1", "+-"[number % 2] + "FLAGS.SILENT", "(\\Flagged)")[0] == "OK"
+                settle(server)
                 cost.append((cpu_ns(server) - before) / count / 1000)
         ratios = sorted(after / before - 1 for before, after in zip(*costs, strict=True))
         without, with_journal = map(statistics.median, costs)

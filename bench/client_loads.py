@@ -24,7 +24,6 @@ class Load:
     service: str
     script: list[str]
     operations: int = 1  # in one loop
-    writes: bool = False
     reconnects: bool = False
     connections: int = CONNECTIONS
     users: int = USERS
@@ -73,16 +72,14 @@ def mixed(text: Text) -> Load:
         "EXPUNGE",
         "UID SEARCH UNSEEN",
     ]
-    load = in_folder("Mixed IMAP", commands, "mixed")
-    load.writes = True
-    return load
+    return in_folder("Mixed IMAP", commands, "mixed")
 
 
 def append(text: Text) -> Load:
     mail = text.mail("user@example.org").decode()
     escaped = mail.replace("\r\n", r"\r\n")
     setup = [step("* OK", kind="setup"), imap("LOGIN to%u@example.org holdfast", "setup")]
-    return Load("APPEND", "imap", [*setup, imap(rf"APPEND INBOX {{{len(mail)}+}}\r\n{escaped}")], writes=True)
+    return Load("APPEND", "imap", [*setup, imap(rf"APPEND INBOX {{{len(mail)}+}}\r\n{escaped}")])
 
 
 def delivery(service: str = "lmtp") -> Load:
@@ -99,7 +96,7 @@ def delivery(service: str = "lmtp") -> Load:
         step("354", "DATA"),
         step("250", f"{header}%w{MAIL_BYTES};."),
     ]
-    return Load(service.upper(), service, script, writes=True)
+    return Load(service.upper(), service, script)
 
 
 def loads(text: Text) -> list[Load]:

@@ -2,6 +2,7 @@
 
 import argparse
 import contextlib
+import functools
 import pathlib
 import re
 import statistics
@@ -9,11 +10,13 @@ import tempfile
 from collections.abc import Iterator
 from typing import TypeAlias
 
+import single_mails
 from client_loads import CONNECTIONS, FOLDER_MAILS, POP3_MAILS, USERS, Load, loads, run_load
 from dovecot import Dovecot
 from line_client import LineClient
 from mail_text import Text
-from processes import await_quiet, cpu_seconds
+from rounds import Turns, median_ratio, settle, take_turns
+from support.patience import until
 from support.server import PASSWORD, Server, free_port_base
 
 # The tests' cheap password hashes go back to the defaults. The limits on one client are lifted, as for Dovecot.
@@ -23,7 +26,6 @@ SETTINGS = {
     "password.rounds": "2",
     "session.commands_per_second": 1000000,
     "net.max_connections_per_address": 20000,
-    "search.small_account": "256 KiB",
     "domains": "example.org",
 }
 DOVECOT = """
@@ -72,7 +74,7 @@ def fill(server: AnyServer, users: int = USERS) -> None:
             for start in range(0, count, 50):
                 client.imap(b" ".join([b"APPEND", folder.encode(), *mails[start : start + 50]]))
         client.close()
-    await_quiet(server.process.pid, seconds=1200)
+    settle(server)
 
 
 @contextlib.contextmanager
@@ -102,42 +104,58 @@ def dovecot(folder: pathlib.Path, password: str, users: int = USERS) -> Iterator
         server.stop()
 
 
-def run(server: AnyServer, load: Load, seconds: float, corpus: pathlib.Path) -> tuple[float, float]:
-    """Operations per second, and the server's CPU time for one in µs. It counts until background work has ended."""
-    before = cpu_seconds(server.process.pid)
-    count, per_second = run_load(load, server.port(load.service), seconds, corpus)
-    if load.writes:
-        await_quiet(server.process.pid, seconds=1200)
-    cpu = cpu_seconds(server.process.pid) - before
-    return per_second, cpu * 1e6 / count
-
-
 def summary(values: list[float]) -> str:
     return f"{statistics.median(values):,.0f} ({min(values):,.0f} to {max(values):,.0f})"
 
 
-def measure(servers: list[AnyServer], options: argparse.Namespace, folder: pathlib.Path) -> None:
+def await_word_tables(server: Server, load: Load, corpus: pathlib.Path) -> None:
+    def are_built() -> bool:
+        run_load(load, server.port(load.service), 1, corpus)
+        return bool(server.settle().metric("index_rebuilds_total") >= min(CONNECTIONS, load.users))
+
+    if server.settings.get("search.index") != "none":
+        until(are_built, 120)
+
+
+def compare(
+    servers: list[AnyServer], options: argparse.Namespace, folder: pathlib.Path, users: int
+) -> Iterator[tuple[str, list[Turns]]]:
+    """Holdfast is the first server."""
     text, corpus = Text(), folder / "corpus"
     corpus.write_bytes(text.corpus.encode())
-    titles = [f"{server.name}, {unit}" for unit in ("per second", "CPU µs") for server in servers]
-    print("| Operation | " + " | ".join(titles) + " |\n" + "|---" * (len(titles) + 1) + "|", flush=True)
-    for load in loads(text):
+    if re.search(options.match, single_mails.NAME):
+        yield single_mails.NAME, take_turns([(one, single_mails.prepare(one)) for one in servers], options.runs)
+
+    # Searches come last, because an account that searches regularly gets a word table, which makes changes dearer.
+    for load in sorted(loads(text), key=lambda load: load.name.startswith("SEARCH BODY")):
         if not re.search(options.match, load.name):
             continue
-        for server in servers:
-            run(server, load, 2, corpus)  # warms the caches
-        seconds = options.write_seconds if load.writes else options.seconds
-        runs = [[run(server, load, seconds, corpus) for server in servers] for _ in range(options.runs)]
-        cells = [summary([one[at][part] for one in runs]) for part in (0, 1) for at in range(len(servers))]
-        print(f"| {load.name} | " + " | ".join(cells) + " |", flush=True)
+        load.users = users
+        works = [functools.partial(run_load, load, one.port(load.service), options.seconds, corpus) for one in servers]
+        for work in works:
+            work()  # warms the caches
+        if load.name.startswith("SEARCH BODY") and not options.keep:
+            await_word_tables(servers[0], load, corpus)
+        yield load.name, take_turns(list(zip(servers, works, strict=True)), options.runs)
+
+
+def measure(servers: list[AnyServer], options: argparse.Namespace, folder: pathlib.Path) -> None:
+    titles = [f"{server.name}, {unit}" for unit in ("per second", "CPU µs") for server in servers]
+    titles += ["CPU ratio"] * (len(servers) - 1) + ["Other work, cores"]
+    print("| Operation | " + " | ".join(titles) + " |\n" + "|---" * (len(titles) + 1) + "|", flush=True)
+    for name, results in compare(servers, options, folder, options.users):
+        cells = [summary(one.rates) if any(one.rates) else "Paced" for one in results]
+        cells += [summary(one.cpu_us) for one in results]
+        cells += [f"{median_ratio(results[0].cpu_us, other.cpu_us):.2f}" for other in results[1:]]
+        print(f"| {name} | {' | '.join(cells)} | {results[0].other_cores:.2f} |", flush=True)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--match", default="", help="only the rows whose name matches")
-    parser.add_argument("--runs", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=5, help="of a load that only reads")
-    parser.add_argument("--write-seconds", type=float, default=60)
+    parser.add_argument("--runs", type=int, default=9, help="rounds")
+    parser.add_argument("--seconds", type=float, default=1, help="of a server's turn")
+    parser.add_argument("--users", type=int, default=USERS)
     parser.add_argument("--only", choices=["holdfast"], help="leave Dovecot out")
     parser.add_argument("--plain", action="store_true", help="Dovecot has plain passwords")
     parser.add_argument("--no-index", action="store_true", help="Holdfast has no text index, like Dovecot")
@@ -147,13 +165,13 @@ def main() -> None:
         folder = options.keep or pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp")))
         folder.mkdir(exist_ok=True)
         folder.chmod(0o755)
-        ours = stack.enter_context(holdfast(folder / "holdfast", not options.no_index))
+        ours = stack.enter_context(holdfast(folder / "holdfast", not options.no_index, options.users))
         servers: list[AnyServer] = [ours]
         if not options.only:
             password_hash = re.search(r"\$argon2id\$[^:\"\s]+", ours.ctl("user", "export").stdout)
             assert password_hash
             password = "{PLAIN}" + PASSWORD if options.plain else "{ARGON2ID}" + password_hash[0]
-            servers.append(stack.enter_context(dovecot(folder / "dovecot", password)))
+            servers.append(stack.enter_context(dovecot(folder / "dovecot", password, options.users)))
         measure(servers, options, folder)
         print(f"\nHoldfast has {ours.memory_kib() // 1024} MiB, and had at most {ours.peak_kib() // 1024}.")
 

@@ -29,6 +29,7 @@ def deliver(set_up: set_ups.SetUp, seconds: float) -> tuple[float, float]:
     result = over_cassandra.load(server, "lmtp", CONNECTIONS, script, seconds, over_cassandra.ACCOUNTS)
     assert not result["errors"]
     await_projections(server)
+    server.settle()
     return result["per_second"], (server.cpu_seconds() - cpu) * 1e6 / (server.metric("deliveries_total") - count)
 
 

@@ -8,6 +8,7 @@ import tempfile
 import time
 
 from mail_text import Text
+from rounds import flush
 from support import hosted
 from support.name_server import NameServer
 from support.new_server import NewServer
@@ -47,8 +48,10 @@ def run(server: NewServer, source: hosted.Service, users: pathlib.Path, title: s
     began, cpu = time.monotonic(), server.cpu_seconds()
     done = server.ctl(*words, "--users", users, text=PASSWORD + "\n", as_json=True, seconds=3600)
     counts = json.loads(done.stdout)["counts"]
+    seconds = time.monotonic() - began
+    flush(server)
     print(
-        f"{title}: {time.monotonic() - began:.0f} s, {server.cpu_seconds() - cpu:.0f} s of CPU time, "
+        f"{title}: {seconds:.0f} s, {server.cpu_seconds() - cpu:.0f} s of CPU time, "
         f"{counts['added']} of {counts['messages']} messages added ({counts['bytes'] / 2**20:.0f} MiB), "
         f"peak memory {server.peak_kib() / 1024:.0f} MiB"
     )

@@ -2,15 +2,19 @@
 
 import argparse
 import concurrent.futures
+import contextlib
 import email.utils
+import functools
 import http.client
 import json
+import statistics
 import tempfile
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from line_client import LineClient
-from processes import await_quiet, cpu_seconds
+from rounds import Running, Turns, median_ratio, take_turns
 from support.cyrus import USING, Cyrus
 from support.jmap import Jmap, basic
 from support.server import PASSWORD, Server
@@ -25,7 +29,6 @@ TEXT = "Lorem ipsum dolor sit amet, consectetur adipiscing elit, sed do eiusmod.
 @dataclass
 class Target:
     name: str
-    pid: int
     port: int
     path: str
     user: str
@@ -84,7 +87,7 @@ def check_screen(target: Target, count: int) -> None:
         raise RuntimeError(f"{target.name} shows other messages: {sorted(shown)}")
 
 
-def run_client(target: Target, seconds: int) -> int:
+def run_client(target: Target, seconds: float) -> int:
     connection = http.client.HTTPConnection("127.0.0.1", target.port)
     end, done = time.monotonic() + seconds, 0
     while time.monotonic() < end:
@@ -93,29 +96,33 @@ def run_client(target: Target, seconds: int) -> int:
     return done
 
 
-def measure(target: Target, count: int, options: argparse.Namespace) -> tuple[float, float]:
-    """Screens per second, and the CPU time for one in µs."""
-    await_quiet(target.pid, seconds=1200)
-    check_screen(target, count)
-    await_quiet(target.pid)
-    begun, cpu = time.monotonic(), cpu_seconds(target.pid)
+def run_clients(target: Target, options: argparse.Namespace) -> tuple[int, float]:
+    begun = time.monotonic()
     with concurrent.futures.ProcessPoolExecutor(options.clients) as pool:
         done = sum(pool.map(run_client, [target] * options.clients, [options.seconds] * options.clients))
-    rate = done / (time.monotonic() - begun)
-    cost = (cpu_seconds(target.pid) - cpu) / done * 1e3
-    print(f"{target.name}, {count} messages: {rate:.0f} screens per second, {cost:.2f} ms of CPU each", flush=True)
-    return rate, cost * 1e3
+    return done, done / (time.monotonic() - begun)
 
 
-def measure_holdfast(count: int, options: argparse.Namespace) -> tuple[float, float]:
-    """Without a text index, like Cyrus."""
-    address, settings = "alice@example.org", {"log.level": "warning", "search.index": "none"}
+def measure(servers: list[tuple[Running, Target]], count: int, options: argparse.Namespace) -> list[Turns]:
+    for _, target in servers:
+        check_screen(target, count)
+    loads = [(server, functools.partial(run_clients, target, options)) for server, target in servers]
+    results = take_turns(loads, options.runs)
+    for (_, target), turns in zip(servers, results, strict=True):
+        rate, cost = statistics.median(turns.rates), statistics.median(turns.cpu_us) / 1e3
+        print(f"{target.name}, {count} messages: {rate:.0f} screens per second, {cost:.2f} ms of CPU each", flush=True)
+    return results
+
+
+@contextlib.contextmanager
+def holdfast(count: int) -> Iterator[tuple[Running, Target]]:
+    address, settings = "alice@example.org", {"log.level": "warning", "search.rate": 0}
     with tempfile.TemporaryDirectory() as folder, Server(folder, settings).start() as server:
         server.add_domain("example.org")
         server.add_user(address)
         fill(server.port("imap"), address, count)
         user = Jmap(server, address)
-        server.restart()
+        server.settle(300).restart()
         begun = time.monotonic()
         request = screen_request(user.account, user.mailbox("INBOX"))
         print(
@@ -123,30 +130,30 @@ def measure_holdfast(count: int, options: argparse.Namespace) -> tuple[float, fl
             f"and the catalog has {server.metric('catalog_cache_bytes') / 2**20:.0f} MiB",
             flush=True,
         )
-        return measure(
-            Target("Holdfast", server.process.pid, server.port("jmap"), "/jmap/api", address, request), count, options
-        )
+        yield server, Target("Holdfast", server.port("jmap"), "/jmap/api", address, request)
 
 
-def measure_cyrus(count: int, options: argparse.Namespace) -> tuple[float, float]:
-    with Cyrus() as cyrus:
+def compare(count: int, options: argparse.Namespace) -> list[Turns]:
+    with holdfast(count) as ours, Cyrus() as cyrus:
         fill(cyrus.port("imap"), "alice", count)
         [inbox] = cyrus.call("alice", "Mailbox/query", filter={"role": "inbox"})["ids"]
         request = screen_request("alice", inbox)
-        target = Target("Cyrus", cyrus.process.pid, cyrus.port("jmap"), "/jmap/", "alice", request)
-        return measure(target, count, options)
+        target = Target("Cyrus", cyrus.port("jmap"), "/jmap/", "alice", request)
+        return measure([ours, (cyrus, target)], count, options)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--small", type=int, default=10_000, help=f"at least {SCREEN * THREAD}")
     parser.add_argument("--large", type=int, default=1_000_000, help="for Holdfast only")
-    parser.add_argument("--seconds", type=int, default=20)
+    parser.add_argument("--seconds", type=float, default=2, help="of a server's turn")
+    parser.add_argument("--runs", type=int, default=9, help="rounds")
     parser.add_argument("--clients", type=int, default=4)
     options = parser.parse_args()
-    measure_cyrus(options.small, options)
-    measure_holdfast(options.small, options)
-    measure_holdfast(options.large, options)
+    ours, theirs = compare(options.small, options)
+    print(f"Holdfast takes {median_ratio(ours.cpu_us, theirs.cpu_us):.2f} of Cyrus's CPU time")
+    with holdfast(options.large) as large:
+        measure([large], options.large, options)
 
 
 if __name__ == "__main__":

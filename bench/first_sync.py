@@ -66,9 +66,8 @@ def main() -> None:
     parser.add_argument("--s3-ms", type=float, default=20, help="added to each request")
     parser.add_argument("--runs", type=int, default=3)
     options = parser.parse_args()
-    settings = SETTINGS | {"compatibility_level": 2}
     with (
-        set_ups.over_cassandra(settings) if options.cassandra else set_ups.embedded(settings) as set_up,
+        set_ups.over_cassandra(SETTINGS) if options.cassandra else set_ups.embedded(SETTINGS) as set_up,
         SlowProxy(S3_PORT) as proxy,
     ):
         server = set_up.servers[0]

@@ -13,6 +13,7 @@ class LineClient:
         self.file.readline()
 
     def close(self):
+        self.file.close()
         self.socket.close()
 
     def lmtp(self, line, expect=b"2"):

@@ -229,6 +229,7 @@ def measure_mail(table, column, server, connections, seconds, pipelined=False, t
     result = load(server, "lmtp", connections, script, seconds, ACCOUNTS)
     mails = result["count"] * (seconds + 1) / seconds  # the second of warming up too
     table.add(column, f"LMTP into {where}, {connections} connections, {kind}s/s (p50 / p99, ms)", rate_and_latency(result))
+    server.settle()
     spent = {name: 1e6 * (cpu_seconds(word) - before[name]) / max(mails, 1) for name, word in programs.items()}
     assert not server.metric("duplicates_absorbed_total"), "mail that came before is not stored again, and must not be counted"
     if connections == 64:

@@ -1,6 +1,7 @@
 """Writes docs/performance.md and its chart: see bench/run performance."""
 
 import argparse
+import contextlib
 import dataclasses
 import html
 import math
@@ -9,97 +10,98 @@ import pathlib
 import platform
 import statistics
 import subprocess
+import sys
 import tempfile
 
 import clients
 import first_screen
 import real_mail
 import relay
-from client_loads import CONNECTIONS, loads
+from client_loads import CONNECTIONS
 from dovecot import Dovecot
-from mail_text import Text
-from processes import await_quiet, running_ms
+from rounds import Turns, Work, median_ratio, take_turns
 from support.server import PASSWORD, Server, free_port_base
 
 ROOT = pathlib.Path(__file__).parents[1]
 SCREEN_MAILS = 3000
+OTHER_CORES_MAX = 0.15
+UNPUBLISHED = ROOT / "build-bench"
 COLOURS = {"Dovecot": "#2b6cb0", "Cyrus": "#2f855a", "Postfix": "#b7791f"}
 
 
 @dataclasses.dataclass
 class Row:
-    """Each result is a rate, and the CPU time for one operation in µs."""
-
     name: str
     peer: str
-    ours: tuple[float, float]
-    theirs: tuple[float, float]
+    ours: Turns
+    theirs: Turns
+
+    @property
+    def ratio(self) -> float:
+        return median_ratio(self.ours.cpu_us, self.theirs.cpu_us)
 
     def __str__(self) -> str:
-        figures = (f"{result[part]:,.0f}" for part in (0, 1) for result in (self.ours, self.theirs))
-        return f"| {self.name} | {self.peer} | {' | '.join(figures)} |"
-
-
-def medians(results: list[tuple[float, float]]) -> tuple[float, float]:
-    return statistics.median(rate for rate, _ in results), statistics.median(cost for _, cost in results)
+        columns = self.ours.rates, self.theirs.rates, self.ours.cpu_us, self.theirs.cpu_us
+        figures = (f"{statistics.median(values):,.0f}" if any(values) else "Paced" for values in columns)
+        return f"| {self.name} | {self.peer} | {' | '.join(figures)} | {self.ratio:.2f} |"
 
 
 def against_dovecot(folder: pathlib.Path, options: argparse.Namespace) -> list[Row]:
-    text, corpus, rows = Text(), folder / "corpus", []
-    corpus.write_bytes(text.corpus.encode())
+    every_load, rows = argparse.Namespace(**vars(options), match="", keep=None), []
     with (
         clients.holdfast(folder / "holdfast", users=CONNECTIONS) as ours,
         clients.dovecot(folder / "dovecot", "{PLAIN}" + PASSWORD, CONNECTIONS) as theirs,
     ):
-        # Searches come last, because an account that searches regularly gets a word table, which changes cost more.
-        for load in sorted(loads(text), key=lambda load: load.name.startswith("SEARCH BODY")):
-            load.users = CONNECTIONS
-            for server in (ours, theirs):
-                clients.run(server, load, 2, corpus)  # warms the caches
-            while load.name.startswith("SEARCH BODY") and ours.metric("index_rebuilds_total") < CONNECTIONS:
-                clients.run(ours, load, 2, corpus)
-            await_quiet(ours.process.pid, seconds=600)
-            runs = [
-                [clients.run(one, load, options.seconds, corpus) for one in (ours, theirs)] for _ in range(options.runs)
-            ]
-            rows.append(Row(load.name, "Dovecot", *(medians([run[at] for run in runs]) for at in (0, 1))))
-            print(rows[-1], flush=True)
+        for name, results in clients.compare([ours, theirs], every_load, folder, CONNECTIONS):
+            rows.append(Row(name, "Dovecot", *results))
+            print(rows[-1], f"other work: {results[0].other_cores:.2f} cores", flush=True)
     return rows
 
 
-def against_others(folder: pathlib.Path, seconds: int) -> list[Row]:
-    jmap = argparse.Namespace(seconds=seconds, clients=4)
-    screens = first_screen.measure_holdfast(SCREEN_MAILS, jmap), first_screen.measure_cyrus(SCREEN_MAILS, jmap)
-    return [Row("JMAP first screen", "Cyrus", *screens), Row("Relaying", "Postfix", *relay.compare(folder, seconds))]
+def against_others(folder: pathlib.Path, options: argparse.Namespace) -> list[Row]:
+    screens = first_screen.compare(SCREEN_MAILS, argparse.Namespace(**vars(options), clients=4))
+    relayed = relay.compare(folder, options.seconds, options.runs)
+    return [Row("JMAP first screen", "Cyrus", *screens), Row("Relaying", "Postfix", *relayed)]
 
 
-def on_real_mail(server: Server | Dovecot, folder: pathlib.Path, mails: list[bytes]) -> dict[str, float]:
+def deliveries(port: int, mails: list[bytes], rounds: int) -> Work:
+    """Each round gets an even sample of the mails."""
+    samples = (mails[first::rounds] for first in range(rounds))
+
+    def deliver_next() -> tuple[int, float]:
+        real_mail.deliver(port, real_mail.USER, sample := next(samples))
+        return len(sample), 0
+
+    return deliver_next
+
+
+def after_restart(server: Server | Dovecot) -> dict[str, float]:
+    if isinstance(server, Server):
+        server.ctl("compact", seconds=600)
+    server.stop()
+    disk = real_mail.disk_mib(server.data if isinstance(server, Server) else server.folder / "mail")
     server.start()
-    try:
-        if isinstance(server, Server):
+    return {"Disk after compaction, MiB": disk, **real_mail.measure_reads(server, server.port("imap"), real_mail.USER)}
+
+
+def real_mail_table(folder: pathlib.Path, mails: list[bytes], rounds: int) -> tuple[str, float]:
+    """Also returns the cores that other work took."""
+    servers = [Server(folder / index, clients.SETTINGS | {"search.index": index}) for index in ("auto", "none")]
+    servers.append(Dovecot(folder / "real", free_port_base()))
+    with contextlib.ExitStack() as stack:
+        for server in servers:
+            server.folder.mkdir()
+            server.start()
+            stack.callback(server.stop)
             server.add_user(real_mail.USER)
-        before = running_ms(server.process.pid)
-        real_mail.deliver(server.port("lmtp"), real_mail.USER, mails)
-        await_quiet(server.process.pid, seconds=600)
-        figures = {"CPU per delivery, µs": (running_ms(server.process.pid) - before) * 1000 / len(mails)}
-        if isinstance(server, Server):
-            server.ctl("compact", seconds=600)
-        server.stop()
-        figures["Disk after compaction, MiB"] = real_mail.disk_mib(folder)
-        server.start()
-        return figures | real_mail.measure_reads(server.process.pid, server.port("imap"), real_mail.USER)
-    finally:
-        server.stop()
+        results = take_turns([(one, deliveries(one.port("lmtp"), mails, rounds)) for one in servers], rounds)
+        columns = [
+            {"CPU per delivery, µs": statistics.median(turns.cpu_us)} | after_restart(server)
+            for server, turns in zip(servers, results, strict=True)
+        ]
 
-
-def real_mail_table(folder: pathlib.Path, mails: list[bytes]) -> str:
-    columns = []
-    for index in ("auto", "none"):
-        (folder / index).mkdir()
-        server = Server(folder / index, clients.SETTINGS | {"search.index": index, "compatibility_level": 2})
-        columns.append(on_real_mail(server, server.data, mails))
-    columns.append(on_real_mail(Dovecot(folder / "real", free_port_base()), folder / "real/mail", mails))
-    return "\n".join(f"| {name} | {' | '.join(f'{one[name]:,.0f}' for one in columns)} |" for name in columns[0])
+    lines = (f"| {name} | {' | '.join(f'{one[name]:,.0f}' for one in columns)} |" for name in columns[0])
+    return "\n".join(lines), results[0].other_cores
 
 
 def draw(rows: list[Row]) -> str:
@@ -117,7 +119,7 @@ def draw(rows: list[Row]) -> str:
         parts.append(f'<path d="M{place(tick):.0f} 34V{bottom}" stroke="#ddd"/>')
         parts.append(f'<text x="{place(tick):.0f}" y="{bottom + 16}" text-anchor="middle">{tick}</text>')
     for number, row in enumerate(rows):
-        ratio, top = row.theirs[1] / row.ours[1], 40 + step * number
+        ratio, top = 1 / row.ratio, 40 + step * number
         begin, end = sorted((left, place(ratio)))
         parts.append(f'<text x="10" y="{top + 13}">{html.escape(row.name)}</text>')
         parts.append(
@@ -130,8 +132,8 @@ def draw(rows: list[Row]) -> str:
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="bench/run performance")
-    parser.add_argument("--seconds", type=int, default=4, help="of each run")
-    parser.add_argument("--runs", type=int, default=3)
+    parser.add_argument("--seconds", type=float, default=1, help="of a server's turn")
+    parser.add_argument("--runs", type=int, default=5, help="rounds")
     parser.add_argument("--output", type=pathlib.Path, default=ROOT / "docs")
     parser.add_argument("--only-real-mail", action="store_true", help="prints that table, and writes nothing")
     options = parser.parse_args()
@@ -139,26 +141,32 @@ def main() -> None:
     with tempfile.TemporaryDirectory(dir="/var/tmp") as name:
         folder = pathlib.Path(name)
         folder.chmod(0o755)
-        table = real_mail_table(folder, mails)
+        table, other_cores = real_mail_table(folder, mails, options.runs)
         print(table, flush=True)
         if options.only_real_mail:
             return
-        rows = against_dovecot(folder, options) + against_others(folder, options.seconds)
+        rows = against_dovecot(folder, options) + against_others(folder, options)
+
+    other_cores = max(other_cores, *(row.ours.other_cores for row in rows))
     page = (ROOT / "bench/performance.template").read_text()
     page = page.format(
         **vars(options),
         commit=subprocess.check_output(["git", "rev-parse", "--short", "HEAD"], cwd=ROOT, text=True).strip(),
         cores=os.cpu_count(),
         machine=platform.machine(),
-        load=os.getloadavg()[1],
+        other_cores=other_cores,
         operations="\n".join(map(str, rows)),
         mails=len(mails),
         mib=sum(map(len, mails)) / 2**20,
         real_mail=table,
     )
     above = (ROOT / "docs/performance.md").read_text().partition(page.splitlines()[0])[0]
-    (options.output / "performance.md").write_text(above + page)
-    (options.output / "performance.svg").write_text(draw(rows))
+    is_disturbed = other_cores > OTHER_CORES_MAX
+    output = UNPUBLISHED if is_disturbed else options.output
+    (output / "performance.md").write_text(above + page)
+    (output / "performance.svg").write_text(draw(rows))
+    if is_disturbed:
+        sys.exit(f"Not published, because other work took up to {other_cores:.2f} cores. The page is in {output}.")
 
 
 if __name__ == "__main__":

@@ -57,11 +57,11 @@ def tree(root):
 
 def cpu_seconds(root):
     """Spent by them, and by those of them that have ended."""
-    total = 0
-    for pid in tree(root):
+    pids, ended = tree(root), 0
+    for pid in pids:
         with contextlib.suppress(OSError):
-            total += sum(int(ticks) for ticks in fields_of(pid)[11:15])
-    return total / TICKS
+            ended += sum(int(ticks) for ticks in fields_of(pid)[13:15])
+    return ended / TICKS + sum(clocks_ms(pids).values()) / 1000
 
 
 def clocks_ms(pids):

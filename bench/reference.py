@@ -7,8 +7,12 @@ JMAP: the shares are in reference_load/jmap.go, and few users make the rate with
 
 The accounts are smaller than those that James's manual asks for, and have a cheap password hash. CPU time is of whole
 processes, with their background work but without the JVMs' compiler threads. The rows of single actions have the idle
-cost subtracted. The cluster is one node over one Cassandra node, S3, OpenSearch and RabbitMQ. Its accounts start with
+cost subtracted. The cluster is one node over one Cassandra node, S3, OpenSearch and RabbitMQ. Accounts start with
 evenly spread partial batches of unindexed mail, so that indexing has its steady cost from the first second.
+
+"external" sends the IMAP load, without TLS, to a server that you have started, and prints rates and latencies. Create
+its users first, numbered from 0. The load adds mail to their accounts and expunges, so use no real ones. The server
+needs the extensions ACL, ENABLE, IDLE, LITERAL+, NAMESPACE, QUOTA and UNSELECT.
 """
 
 import argparse
@@ -29,6 +33,8 @@ from typing import Any
 
 import set_ups
 from processes import clocks_ms
+from rounds import flush
+from single_mails import INDEX_BATCH
 from support.engines import PATIENT_OPENSEARCH, OpenSearch, RabbitMQ
 from support.patience import until
 
@@ -45,8 +51,16 @@ STORES = {
     "rabbitmq": "rabbitmq/node1/pid",
 }
 COUNTS = {"S3": "s3_requests_total", "OS": "opensearch_requests_total", "commits": "commits_total"}
+# The engines' scripts choose the serial collector, whose pauses would set the p99.
+G1 = "-XX:-UseSerialGC -XX:+UseG1GC -XX:+AlwaysPreTouch"
+JVM = {
+    "HOLDFAST_CASSANDRA_HEAP": "4g",
+    "HOLDFAST_CASSANDRA_MEMTABLES": "1024MiB",
+    "HOLDFAST_CASSANDRA_JVM": f"{G1} -XX:MaxGCPauseMillis=300 -XX:G1HeapRegionSize=16m -XX:MaxTenuringThreshold=1",
+    "HOLDFAST_OPENSEARCH_HEAP": "2g",
+    "HOLDFAST_OPENSEARCH_JVM": f"{G1} -XX:TieredStopAtLevel=4 -XX:CICompilerCount=12",
+}
 IMPORT_BATCH = 500
-INDEX_BATCH = 16
 STEADY_BACKLOG_SECONDS = 5
 
 Reading = dict[str, float]
@@ -55,7 +69,10 @@ Result = dict[str, Any]
 
 def parse_options(arguments: list[str] | None = None) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("kind", choices=["embedded", "cluster"])
+    parser.add_argument("kind", choices=["embedded", "cluster", "external"])
+    parser.add_argument("--imap", metavar="HOST:PORT", help="the external server")
+    parser.add_argument("--user", default="user%d@example.org", help="the names of its users [%(default)s]")
+    parser.add_argument("--password", default=PASSWORD, help="of all its users [%(default)s]")
     for name, default, text in [
         ("users", 10000, "IMAP users"),
         ("folders", 0, "folders of each; 0: those of a new account"),
@@ -64,7 +81,7 @@ def parse_options(arguments: list[str] | None = None) -> argparse.Namespace:
         ("jmap-rate", 1000, "JMAP requests a second"),
         ("seconds", 30, "of each mix"),
         ("runs", 1, "of each mix, without a rest between them"),
-        ("warm-up", 150, "seconds in which the JVMs of a cluster compile what the mix needs"),
+        ("warm-up", 150, "seconds in which the JVMs of a cluster or an external server compile what the mix needs"),
         ("nodes", 1, "of Holdfast in a cluster; the mixes use the first"),
         ("bytes", 22000, "of a new mail"),
         ("each", 200, "times that each single action is measured; 0: not"),
@@ -73,7 +90,10 @@ def parse_options(arguments: list[str] | None = None) -> argparse.Namespace:
     text = "mean seconds between a user's IMAP commands, for each mix: James's rate, and what it was offered [14.2 10]"
     parser.add_argument("--pause", type=float, nargs="+", default=[14.2, 10], help=text)
     parser.add_argument("--set", action="append", default=[], metavar="SECTION.NAME=VALUE", help="a server setting")
-    return parser.parse_args(arguments)
+    options = parser.parse_args(arguments)
+    if (options.kind == "external") != bool(options.imap):
+        parser.error("external requires --imap, and the other kinds do not take it")
+    return options
 
 
 def build_driver() -> pathlib.Path:
@@ -88,25 +108,21 @@ def build_driver() -> pathlib.Path:
 @contextlib.contextmanager
 def servers(options: argparse.Namespace) -> Iterator[set_ups.SetUp]:
     settings: dict[str, object] = {
-        "compatibility_level": 6,
         "log.level": "warning",
-        "backup.required": "no",
-        "outbound.enabled": "yes",
         "outbound.hold": "yes",
         "net.max_connections": options.users + 5000,
         "net.max_connections_per_address": options.users + 5000,
         "tasks.scrub_interval": "0",
         "password.memory": "8 KiB",
         "password.scram": "no",
-        "search.small_account": "256 KiB",
     }
     chosen = dict(one.split("=", 1) for one in options.set)
     with contextlib.ExitStack() as stack:
         if options.kind == "embedded":
             yield stack.enter_context(set_ups.embedded(settings | chosen))
             return
-        os.environ.setdefault("HOLDFAST_OPENSEARCH_HEAP", "1g")
-        os.environ.setdefault("HOLDFAST_OPENSEARCH_JVM", "-XX:TieredStopAtLevel=4")
+        for name, value in JVM.items():
+            os.environ.setdefault(name, value)
         broker = RabbitMQ(stack.enter_context(tempfile.TemporaryDirectory()))
         for store in [OpenSearch(), *([broker] if options.nodes == 1 else [])]:
             stack.callback(store.down)
@@ -125,17 +141,11 @@ def store_pids() -> dict[str, int]:
     return {name: int(next(engines.glob(pattern)).read_text().split()[0]) for name, pattern in STORES.items()}
 
 
-class Run:
-    """The server, the clients in reference_load, and the meters of both."""
+class Clients:
+    """The clients in reference_load."""
 
-    def __init__(self, options: argparse.Namespace, set_up: set_ups.SetUp, driver: subprocess.Popen[str]) -> None:
-        self.options, self.cluster, self.driver = options, set_up.cluster, driver
-        self.server, self.servers = set_up.servers[0], set_up.servers
-        self.users = {"imap": options.users, "jmap": options.jmap_users}
-        self.pids = {"holdfast": self.server.process.pid, **(store_pids() if self.cluster else {})}
-        self.counts = ["CQL", *COUNTS] if self.cluster else ["commits"]
-        self.compilers: dict[int, dict[str, float]] = collections.defaultdict(dict)
-        self.errors = 0
+    def __init__(self, options: argparse.Namespace, driver: subprocess.Popen[str]) -> None:
+        self.options, self.driver, self.errors = options, driver, 0
 
     def order(self, line: str) -> Result:
         assert self.driver.stdin and self.driver.stdout
@@ -145,6 +155,35 @@ class Run:
         if result["errors"]:
             print(f"{line}: {result['errors']} errors, the first: {result['first_error']!r}", file=sys.stderr)
         return result
+
+    def add_partial_batches(self) -> None:
+        """Gives an equal share of the accounts each size of a partial batch. The unindexed mail has the mix's size."""
+        for extra in range(1, INDEX_BATCH):
+            first, end = (self.options.users * part // INDEX_BATCH for part in (extra, extra + 1))
+            self.order(f"fill {first} {end - first} 0 {extra} {self.options.bytes}")
+
+
+def describe(result: Result) -> str:
+    times = result["all"]
+    slowest = sorted(result["each"].items(), key=lambda item: -item[1]["p99"])[:4]
+    worst = ", ".join(f"{name} {one['p99']:.0f} ms" for name, one in slowest)
+    return (
+        f"{times['count'] / result['seconds']:,.0f} a second, {result['errors']} errors in {times['count']:,}; "
+        f"p50 {times['p50']:.1f} ms, p99 {times['p99']:.0f} ms, max {times['max']:.0f} ms. Highest p99: {worst}."
+    )
+
+
+class Run(Clients):
+    """The server, the clients in reference_load, and the meters of both."""
+
+    def __init__(self, options: argparse.Namespace, set_up: set_ups.SetUp, driver: subprocess.Popen[str]) -> None:
+        super().__init__(options, driver)
+        self.cluster = set_up.cluster
+        self.server, self.servers = set_up.servers[0], set_up.servers
+        self.users = {"imap": options.users, "jmap": options.jmap_users}
+        self.pids = {"holdfast": self.server.process.pid, **(store_pids() if self.cluster else {})}
+        self.counts = ["CQL", *COUNTS] if self.cluster else ["commits"]
+        self.compilers: dict[int, dict[str, float]] = collections.defaultdict(dict)
 
     def cpu_seconds(self, pid: int) -> float:
         """A compiler thread may end, so the last reading of each is kept."""
@@ -194,10 +233,7 @@ class Run:
             until(lambda: not self.server.metric("projection_accounts_owed"), 1800)
 
     def spread_batches(self) -> None:
-        """Gives an equal share of the accounts each size of a partial batch. The unindexed mail has the mix's size."""
-        for extra in range(1, INDEX_BATCH):
-            first, end = (self.users["imap"] * part // INDEX_BATCH for part in (extra, extra + 1))
-            self.order(f"fill {first} {end - first} 0 {extra} {self.options.bytes}")
+        self.add_partial_batches()
         self.settle()
         until(lambda: not self.server.metric("projection_accounts_owed"), 1800)
 
@@ -223,12 +259,8 @@ class Run:
         result, spent = self.measure(lambda: self.order(f"mix {protocol} {self.options.seconds} {pause}"))
         times = result["all"]
         self.print_row(f"{protocol.upper()} mix, each", spent, times["count"])
-        slowest = sorted(result["each"].items(), key=lambda item: -item[1]["p99"])[:4]
-        worst = ", ".join(f"{name} {one['p99']:.0f} ms" for name, one in slowest)
         print(
-            f"{protocol.upper()}: {times['count'] / result['seconds']:,.0f} a second, {result['errors']} errors in "
-            f"{times['count']:,}; p50 {times['p50']:.1f} ms, p99 {times['p99']:.0f} ms, max {times['max']:.0f} ms. "
-            f"Highest p99: {worst}. "
+            f"{protocol.upper()}: {describe(result)} "
             f"{sum(spent[one] for one in self.pids) / spent['time']:.2f} cores, "
             f"{self.server.memory_kib() / 1024:,.0f} MiB in Holdfast. "
             f"{self.server.metric('index_documents_total') - indexed:,.0f} mails indexed, "
@@ -241,6 +273,8 @@ class Run:
     def mixes(self, protocol: str, pause: float) -> None:
         """They start with an empty queue. If it does not grow, it holds only the commits of the last few seconds."""
         self.settle()
+        flush(self.server)
+        before = self.read()
         commits = self.server.metric("commits_total")
         rates, tails = zip(*[self.mix(protocol, pause) for _ in range(self.options.runs)], strict=True)
         per_second = (self.server.metric("commits_total") - commits) / self.options.runs / self.options.seconds
@@ -252,10 +286,14 @@ class Run:
             flush=True,
         )
 
+        self.settle()
+        flush(self.server)
+        spent = {name: value - before[name] for name, value in self.read().items()}
+        self.print_row(f"{protocol.upper()} mix, each, until settled", spent, sum(rates) * self.options.seconds)
+
     def run(self) -> None:
         self.provision()
-        if self.cluster:
-            self.spread_batches()
+        self.spread_batches()
         self.print_titles()
         pauses = {"imap": self.options.pause, "jmap": [self.users["jmap"] / self.options.jmap_rate]}
         for protocol, count in self.users.items():
@@ -288,8 +326,32 @@ def started(options: argparse.Namespace) -> Iterator[Run]:
                     print(line, file=sys.stderr)
 
 
+def load_external(options: argparse.Namespace) -> int:
+    """The accounts get the same mail as Holdfast's. Returns the number of errors."""
+    command = [str(build_driver()), "-imap", options.imap, "-user", options.user, "-pass", options.password]
+    command += ["-bytes", str(options.bytes)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as driver:
+        clients = Clients(options, driver)
+        clients.order(f"fill 0 {options.users} {options.folders} {options.mails} 2000")
+        if not clients.errors:
+            clients.add_partial_batches()
+            clients.order(f"open imap {options.users}")
+        if clients.errors:
+            return clients.errors
+
+        clients.order(f"mix imap {options.warm_up} {options.pause[0]}")
+        for pause in options.pause:
+            for _ in range(options.runs):
+                print("IMAP:", describe(clients.order(f"mix imap {options.seconds} {pause}")), flush=True)
+        clients.order("close imap")
+    return clients.errors
+
+
 def main() -> int:
-    with started(parse_options()) as run:
+    options = parse_options()
+    if options.kind == "external":
+        return 1 if load_external(options) else 0
+    with started(options) as run:
         run.run()
     return 1 if run.errors else 0
 

@@ -10,7 +10,9 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
 from line_client import LineClient
-from processes import await_quiet, running_ms
+from processes import running_ms
+from rounds import flush
+from support.large_mail import bytes_read
 from support.server import Server
 
 REST_SECONDS = 0.005  # a thread's time is added to its process's clock when it stops running
@@ -18,11 +20,11 @@ USER = "alice@example.org"
 GROWTH = 10
 TARGET = 15
 NOISE_MS = 20  # the ratio of shorter times says nothing
-QUIET_SECONDS = 1
+SINGLE_EXPUNGES = 200
 BATCH = 100
 THREAD_SIZE = 5
 GROUP_SIZE = 10
-SETTINGS = {"session.commands_per_second": 1000000, "search.index": "none"}
+SETTINGS: dict[str, object] = {"session.commands_per_second": 1000000, "search.rate": 0}
 
 Operations = Iterator[tuple[str, Callable[[], object]]]
 
@@ -30,6 +32,7 @@ Operations = Iterator[tuple[str, Callable[[], object]]]
 class Cost(NamedTuple):
     reply_ms: float  # until the last reply
     total_ms: float  # until background work has finished
+    read_mb: float  # from files
 
 
 def log_in(server: Server) -> LineClient:
@@ -100,7 +103,13 @@ def message_operations(server: Server, count: int) -> Operations:
     client = select_after_restart(server)
     yield "first SORT", imap(client, "UID SORT (SUBJECT DATE) UTF-8 ALL")
     yield "second SORT", imap(client, "UID SORT (SUBJECT DATE) UTF-8 ALL")
+    client.close()
+    client = select_after_restart(server)
+    yield "SORT after a restart", imap(client, "UID SORT (SUBJECT DATE) UTF-8 ALL")
     yield "first THREAD", imap(client, "UID THREAD REFERENCES UTF-8 ALL")
+    one = [r"STORE 1 +FLAGS.SILENT (\Deleted)", "EXPUNGE"]
+    append(client, "INBOX", SINGLE_EXPUNGES)
+    yield f"STORE and EXPUNGE of one message, {SINGLE_EXPUNGES} times", imap(client, *one * SINGLE_EXPUNGES)
     yield "COPY", imap(client, "COPY 1:* copied")
     yield "MOVE", imap(client, "MOVE 1:* moved")
     client.imap(b"SELECT moved")
@@ -109,17 +118,19 @@ def message_operations(server: Server, count: int) -> Operations:
     yield "DELETE of the folder", imap(client, "DELETE copied")
     yield "vault list --limit 5", lambda: server.ctl("vault", "list", USER, "--limit", "5")
     client.close()
+    server.restart()
+    yield "vault purge --all", lambda: server.ctl("vault", "purge", USER, "--all", seconds=7200)
 
 
 def cost_of(server: Server, action: Callable[[], object]) -> Cost:
     pid = server.process.pid
-    await_quiet(pid, QUIET_SECONDS)
-    before = running_ms(pid)
+    flush(server)
+    before, read = running_ms(pid), bytes_read(pid)
     action()
     time.sleep(REST_SECONDS)
     replied = running_ms(pid)
-    await_quiet(pid, QUIET_SECONDS)
-    return Cost(replied - before, running_ms(pid) - before)
+    flush(server)
+    return Cost(replied - before, running_ms(pid) - before, (bytes_read(pid) - read) / 1e6)
 
 
 def measure(operations: Callable[[Server, int], Operations], size: int) -> dict[str, Cost]:
@@ -136,15 +147,18 @@ def medians(runs: list[dict[str, Cost]]) -> dict[str, Cost]:
 
 def compare(unit: str, operations: Callable[[Server, int], Operations], size: int, runs: int) -> bool:
     """Prints one table. Returns whether every operation meets the target."""
-    small, large = (medians([measure(operations, count) for _ in range(runs)]) for count in (size, GROWTH * size))
-    print(f"\n| CPU ms (until the reply) | {size:,} {unit} | {GROWTH * size:,} {unit} | Ratio |\n|---|---|---|---|")
+    rounds = [[measure(operations, count) for count in (size, GROWTH * size)] for _ in range(runs)]
+    small, large = (medians([pair[at] for pair in rounds]) for at in (0, 1))
+    print(f"\n| CPU ms (until the reply) | {size:,} {unit} | {GROWTH * size:,} {unit} | Ratio | MB read |")
+    print("|---" * 5 + "|")
     all_meet = True
     for name, cost in large.items():
-        ratio = cost.total_ms / small[name].total_ms
+        ratio = statistics.median(more[name].total_ms / fewer[name].total_ms for fewer, more in rounds)
         meets = ratio <= TARGET or cost.total_ms < NOISE_MS
         all_meet &= meets
         cells = " | ".join(f"{one.total_ms:,.0f} ({one.reply_ms:,.0f})" for one in (small[name], cost))
-        print(f"| {name} | {cells} | {ratio:.1f}{'' if meets else f', above {TARGET}'} |", flush=True)
+        read = f"{small[name].read_mb:,.1f} and {cost.read_mb:,.1f}"
+        print(f"| {name} | {cells} | {ratio:.1f}{'' if meets else f', above {TARGET}'} | {read} |", flush=True)
     return all_meet
 
 
@@ -153,7 +167,9 @@ def main() -> int:
     parser.add_argument("--folders", type=int, default=500)
     parser.add_argument("--messages", type=int, default=10000)
     parser.add_argument("--runs", type=int, default=1)
+    parser.add_argument("--memory", help="memory.limit; a large cache hides repeated reads", default="512 MiB")
     options = parser.parse_args()
+    SETTINGS["memory.limit"] = options.memory
     parts = [("folders", folder_operations, options.folders), ("messages", message_operations, options.messages)]
     results = [compare(unit, operations, size, options.runs) for unit, operations, size in parts if size]
     return 0 if all(results) else 1

@@ -33,7 +33,8 @@ def embedded(settings: Mapping[str, object]) -> Iterator[SetUp]:
 @contextlib.contextmanager
 def over_cassandra(settings: Mapping[str, object], count: int = 1, started: int | None = None) -> Iterator[SetUp]:
     """One Cassandra node. Several Holdfast nodes get a bus. With `started`, only so many are started."""
-    os.environ.update(JVM)
+    for name, value in JVM.items():
+        os.environ.setdefault(name, value)
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp")))
         cluster = Cassandra()

@@ -3,10 +3,12 @@
 import argparse
 import contextlib
 import dataclasses
+import functools
 import pathlib
 import re
 import shutil
 import socket
+import statistics
 import tempfile
 import threading
 import time
@@ -16,7 +18,8 @@ import set_ups
 import size_mail
 from dovecot import Dovecot
 from mail_text import Text
-from processes import await_quiet, clocks_ms, memory_kib, tree
+from processes import clocks_ms, memory_kib, tree
+from rounds import flush, median_ratio, other_seconds, settle
 from size_mail import ARCHIVE, FILES, FOLDERS, SMALL, STAFF
 from support.engines import Cassandra
 from support.jmap import Jmap
@@ -25,9 +28,10 @@ from support.nodes import PATIENT_DATABASE
 from support.patience import until
 from support.server import Server, free_port_base
 
+REST_SECONDS = 0.002  # a thread's time is added to its process's clock when it stops running
 PIECE = 384 * 1024
+FIRST_EVER = ", first ever"  # such a sort stores its keys
 SETTINGS = {
-    "compatibility_level": 6,
     "memory.limit": "512 MiB",
     "search.rate": 0,
     # The scrub would be counted towards whatever runs beside it.
@@ -46,23 +50,23 @@ class Cost:
     requests: float
 
 
+Rounds = list[list[Cost]]
+
+
 def loopback_bytes() -> int:
     return int(pathlib.Path("/proc/net/dev").read_text().split("lo:")[1].split()[0])
 
 
 class Subject:
-    """One server, and what its rows have cost: the first time after a restart, and the second."""
+    """One server, and what its rows have cost in each round: the first time after a restart, and the second."""
 
     def __init__(self, server: Server | Dovecot, options: argparse.Namespace, cluster: Cassandra | None = None) -> None:
         self.server, self.options, self.cluster = server, options, cluster
-        self.costs: dict[str, list[Cost]] = {}
+        self.costs: dict[str, Rounds] = {}
         self.peak_mib = 0.0
 
     def client(self, user: str, folder: str | None = "INBOX") -> Imap:
         return Imap(self.server.port("imap"), user, folder)
-
-    def settle(self) -> None:
-        await_quiet(self.server.process.pid, 1, 1800 if self.options.engine == "embedded" else 10)
 
     def memory_mib(self, begins: bool = False) -> float:
         if isinstance(self.server, Dovecot):
@@ -91,22 +95,34 @@ class Subject:
         self.server.start()
         return True
 
-    def measure(self, name: str, work: Callable[[], object], runs: int = 2, divisor: int = 1) -> None:
+    def measure(
+        self, name: str, work: Callable[[], object], runs: int = 2, divisor: int = 1, writes: bool = False
+    ) -> None:
+        costs = []
         for _ in range(runs):
-            self.settle()
+            flush(self.server)
             pids, memory, requests = tree(self.server.process.pid), self.memory_mib(True), self.requests()
             moved, clocks = self.bytes_moved(), clocks_ms(pids)
             work()
+            time.sleep(REST_SECONDS)
+            # Settling takes milliseconds itself, which would drown a short read. Reads leave no work behind.
+            if writes:
+                flush(self.server)
             cpu_ms = sum(now - clocks[pid] for pid, now in clocks_ms(clocks).items())
             read, requests = (self.bytes_moved() - moved) / divisor, (self.requests() - requests) / divisor
-            cost = Cost(cpu_ms / divisor, read / 1e6, self.memory_mib() - memory, requests)
-            self.costs.setdefault(name, []).append(cost)
-            print(type(self.server).__name__, name, cost, flush=True)
+            costs.append(Cost(cpu_ms / divisor, read / 1e6, self.memory_mib() - memory, requests))
+            print(type(self.server).__name__, name, costs[-1], flush=True)
+        self.costs.setdefault(name, []).append(costs)
 
-    def commands(self, name: str, user: str, folder: str, commands: list[str], divisor: int = 1) -> None:
-        if self.begins(name):
-            with self.client(user, folder) as client:
-                self.measure(name, lambda: [len(client(command)) for command in commands], divisor=divisor)
+
+def after_restart(
+    subjects: list[Subject], name: str, user: str, folder: str, commands: list[str], divisor: int = 1
+) -> None:
+    writes = name.endswith(FIRST_EVER)
+    for subject in subjects:
+        if subject.begins(name):
+            with subject.client(user, folder) as client:
+                subject.measure(name, lambda: [len(client(command)) for command in commands], 2, divisor, writes)
 
 
 def slow_downloads(subject: Subject) -> None:
@@ -115,7 +131,7 @@ def slow_downloads(subject: Subject) -> None:
             client.send("FETCH 1 BODY.PEEK[]")
         for client in crowd:
             client.socket.recv(1, socket.MSG_PEEK)
-        subject.settle()
+        settle(subject.server)
 
     if subject.begins(name := "40 stalled downloads of a 25 MB mail"):
         with contextlib.ExitStack() as stack:
@@ -146,7 +162,7 @@ def body_searches(subject: Subject) -> None:
         if not re.search(subject.options.match, name):
             continue
         if isinstance(subject.server, Dovecot) or subject.options.engine != "embedded":
-            subject.commands(name, SMALL, "INBOX", commands, len(commands))
+            after_restart([subject], name, SMALL, "INBOX", commands, len(commands))
             continue
         # The setting would rebuild every index of the large store.
         large = subject.server
@@ -155,31 +171,36 @@ def body_searches(subject: Subject) -> None:
             add_users(subject.server)
             with subject.client(SMALL) as client:
                 client.append(size_mail.texts())
-            subject.settle()
+            settle(subject.server)
             crowd = [threading.Thread(target=search) for _ in range(16 if fuzzy == "yes" else 0)]
             for thread in crowd:
                 thread.start()
             for thread in crowd:
                 thread.join()
-            subject.commands(name, SMALL, "INBOX", commands, len(commands))
+            after_restart([subject], name, SMALL, "INBOX", commands, len(commands))
         subject.server = large
 
 
-def reads(subject: Subject, archived: int) -> None:
+def reads(subjects: list[Subject], options: argparse.Namespace, archived: int) -> None:
+    turns = subjects * options.runs
     pieces = [f"FETCH 1 BODY.PEEK[2]<{at}.{PIECE}>" for at in range(0, int(size_mail.LARGE_BYTES), PIECE)]
-    slow_downloads(subject)
-    subject.commands("Its structure and text part", FILES, "Large", ["FETCH 1 (BODYSTRUCTURE BODY.PEEK[1])"])
-    subject.commands("64 KiB of its attachment", FILES, "Large", ["FETCH 1 BODY.PEEK[2]<9000000.65536>"])
-    subject.commands("Its attachment in pieces of 384 KiB", FILES, "Large", pieces)
-    subject.commands("FETCH of 250 bodies", SMALL, "INBOX", ["FETCH 1:* BODY.PEEK[]"])
-    for kind in ("THREAD REFERENCES", "SORT (DATE)"):
-        for when in (", first ever", ""):
-            subject.commands(f"{kind} of {archived:,}{when}", ARCHIVE, "INBOX", [f"UID {kind} UTF-8 ALL"])
-    subject.commands(f"SORT (SUBJECT) of {archived:,}", ARCHIVE, "INBOX", ["UID SORT (SUBJECT) UTF-8 ALL"])
-    resynchronise(subject)
-    megabytes = size_mail.FILES_BYTES * subject.options.scale / 1e6
-    subject.commands(f"SEARCH TEXT VAT in {megabytes:.0f} MB", FILES, "INBOX", ["SEARCH TEXT VAT"])
-    body_searches(subject)
+    for subject in turns:
+        slow_downloads(subject)
+    after_restart(turns, "Its structure and text part", FILES, "Large", ["FETCH 1 (BODYSTRUCTURE BODY.PEEK[1])"])
+    after_restart(turns, "64 KiB of its attachment", FILES, "Large", ["FETCH 1 BODY.PEEK[2]<9000000.65536>"])
+    after_restart(turns, "Its attachment in pieces of 384 KiB", FILES, "Large", pieces)
+    after_restart(turns, "FETCH of 250 bodies", SMALL, "INBOX", ["FETCH 1:* BODY.PEEK[]"])
+
+    for kind in ("THREAD REFERENCES", "SORT (DATE)", "SORT (SUBJECT)"):
+        for who, when in ((subjects, FIRST_EVER), (turns, "")):
+            after_restart(who, f"{kind} of {archived:,}{when}", ARCHIVE, "INBOX", [f"UID {kind} UTF-8 ALL"])
+    for subject in turns:
+        resynchronise(subject)
+
+    megabytes = size_mail.FILES_BYTES * options.scale / 1e6
+    after_restart(turns, f"SEARCH TEXT VAT in {megabytes:.0f} MB", FILES, "INBOX", ["SEARCH TEXT VAT"])
+    for subject in turns:
+        body_searches(subject)
 
 
 def search_all_folders(subject: Subject, server: Server) -> None:
@@ -192,37 +213,50 @@ def search_all_folders(subject: Subject, server: Server) -> None:
         subject.measure(name, lambda: jmap.call("Email/query", filter={"text": "prices include"}))
 
 
-def changes(subject: Subject, count: int) -> None:
-    """They use up half of the archive."""
-    if not subject.begins("MOVE, STORE, EXPUNGE"):
+def changes(subjects: list[Subject], count: int) -> None:
+    """They use up half of the archive, so they have only one round."""
+    if not all(subject.begins("MOVE, STORE, EXPUNGE") for subject in subjects):
         return
-    with subject.client(ARCHIVE) as client:
-        client(f"CREATE {(folder := f'Old{time.time_ns()}')}")
-        subject.measure(f"MOVE of {count:,}", lambda: client(f"MOVE 1:{count} {folder}"), 1)
-        client(f"SELECT {folder}")
-        subject.measure(f"STORE of {count:,}", lambda: client("STORE 1:* +FLAGS.SILENT (\\Deleted)"), 1)
-        subject.measure(f"EXPUNGE of {count:,}", lambda: client("EXPUNGE"), 1)
+    folder = f"Old{time.time_ns()}"
+    steps = {
+        f"MOVE of {count:,}": (f"CREATE {folder}", f"MOVE 1:{count} {folder}"),
+        f"STORE of {count:,}": (f"SELECT {folder}", "STORE 1:* +FLAGS.SILENT (\\Deleted)"),
+        f"EXPUNGE of {count:,}": ("NOOP", "EXPUNGE"),
+    }
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(subject.client(ARCHIVE)) for subject in subjects]
+        for name, (preparation, command) in steps.items():
+            for subject, client in zip(subjects, clients, strict=True):
+                client(preparation)
+                subject.measure(name, functools.partial(client, command), 1, writes=True)
+
+    for subject in subjects:
+        parts = (dataclasses.astuple(subject.costs[name][0][0]) for name in steps)
+        subject.costs["Those three together"] = [[Cost(*map(sum, zip(*parts, strict=True)))]]
 
 
-def run(subject: Subject) -> None:
-    server, archived = subject.server, int(size_mail.ARCHIVED * subject.options.scale)
-    reads(subject, archived)
-    if isinstance(server, Server):
-        search_all_folders(subject, server)
-        if "backup.directory" in server.settings and re.search(
-            subject.options.match, name := "Backup after one new mail"
-        ):
-            server.ctl("backup", "run", seconds=7200)
-            subject.begins(name)
-            server.deliver(b"Subject: One more\r\n\r\n", ARCHIVE)
-            subject.measure(name, lambda: server.ctl("backup", "run", seconds=7200), 1)
-    changes(subject, archived // 2)
-    if isinstance(server, Server) and subject.begins(name := "Purging those from the vault"):
-        subject.measure(name, lambda: server.ctl("vault", "purge", ARCHIVE, "--all", seconds=7200), 1)
+def back_up(subject: Subject, server: Server) -> None:
+    if "backup.directory" in server.settings and re.search(subject.options.match, name := "Backup after one new mail"):
+        server.ctl("backup", "run", seconds=7200)
+        subject.begins(name)
+        server.deliver(b"Subject: One more\r\n\r\n", ARCHIVE)
+        subject.measure(name, lambda: server.ctl("backup", "run", seconds=7200), 1, writes=True)
+
+
+def run(subjects: list[Subject], options: argparse.Namespace) -> None:
+    """Holdfast comes first, if it takes part."""
+    ours, server, archived = subjects[0], subjects[0].server, int(size_mail.ARCHIVED * options.scale)
+    reads(subjects, options, archived)
+    if isinstance(server, Server) and not options.no_staff:
+        search_all_folders(ours, server)
+        back_up(ours, server)
+    changes(subjects, archived // 2)
+    if isinstance(server, Server) and ours.begins(name := "Purging those from the vault"):
+        ours.measure(name, lambda: server.ctl("vault", "purge", ARCHIVE, "--all", seconds=7200), 1, writes=True)
 
 
 def settings_of(options: argparse.Namespace) -> dict[str, object]:
-    return SETTINGS | {"content.compression": options.compression}
+    return SETTINGS | ({"content.compression": options.compression} if options.compression else {})
 
 
 def add_users(server: Server) -> None:
@@ -238,10 +272,11 @@ def fill_once(subject: Subject) -> None:
     if not note.exists():
         if isinstance(server, Server):
             add_users(server)
-        count, size = size_mail.fill(server.port("imap"), subject.options.scale, isinstance(server, Server))
+        has_staff = isinstance(server, Server) and not subject.options.no_staff
+        count, size = size_mail.fill(server.port("imap"), subject.options.scale, has_staff)
         if isinstance(server, Server):
             until(lambda: not server.metric("index_accounts_waiting"), 3600)
-        subject.settle()
+        settle(subject.server)
         disk = sum(path.stat().st_size for path in server.folder.rglob("*") if path.is_file())
         used = f"on disk {disk / 1e9:.2f} GB, {subject.memory_mib():.0f} MiB of memory"
         note.write_text(f"{count:,} messages, {size / 1e9:.2f} GB, {used}")
@@ -264,21 +299,29 @@ def figure(value: float) -> str:
     return f"{value:,.0f}" if value >= 10 else f"{max(value, 0):.1f}"
 
 
-def print_table(ours: dict[str, list[Cost]], theirs: dict[str, list[Cost]]) -> None:
-    def both(costs: list[Cost]) -> str:
-        return " / ".join(figure(cost.cpu_ms) for cost in costs)
+def print_table(ours: dict[str, Rounds], theirs: dict[str, Rounds]) -> None:
+    def both(rounds: Rounds) -> str:
+        return " / ".join(figure(statistics.median(one.cpu_ms for one in run)) for run in zip(*rounds, strict=True))
 
-    print("| | CPU ms, cold / warm | Dovecot | MB read | MiB more memory | Requests |\n|---|---|---|---|---|---|")
-    for name, costs in ours.items():
-        cold = (figure(costs[0].read_mb), figure(costs[0].grown_mib), f"{costs[0].requests:,.0f}")
-        print("|", " | ".join((name, both(costs), both(theirs.get(name, [])), *cold)), "|")
+    def cold(rounds: Rounds, field: str = "cpu_ms") -> list[float]:
+        return [getattr(costs[0], field) for costs in rounds]
+
+    print("| | CPU ms, cold / warm | Dovecot | Ratio, cold | MB read | MiB more memory | Requests |")
+    print("|---" * 7 + "|")
+    for name, rounds in ours.items():
+        ratio = f"{median_ratio(cold(rounds), cold(theirs[name])):.2f}" if name in theirs else ""
+        read, grown, requests = (statistics.median(cold(rounds, one)) for one in ("read_mb", "grown_mib", "requests"))
+        cells = both(rounds), both(theirs.get(name, [])), ratio, figure(read), figure(grown), f"{requests:,.0f}"
+        print(f"| {name} | {' | '.join(cells)} |")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="bench/run size")
     parser.add_argument("--scale", type=float, default=1, help="1 is about 6 GB in 260,000 messages")
     parser.add_argument("--engine", choices=("embedded", "postgresql", "cassandra"), default="embedded")
-    parser.add_argument("--compression", choices=("zstd", "none"), default="zstd")
+    parser.add_argument("--compression", choices=("zstd", "none"), help="instead of init's")
+    parser.add_argument("--runs", type=int, default=3, help="rounds of each row that can be repeated")
+    parser.add_argument("--no-staff", action="store_true", help="only the three accounts that Dovecot gets too")
     parser.add_argument("--only", choices=("holdfast", "dovecot"))
     parser.add_argument("--match", default="", help="a regular expression for the rows")
     parser.add_argument("--keep", type=pathlib.Path, help="a folder for the stores; MOVE changes them")
@@ -286,27 +329,31 @@ def main() -> None:
     folder = options.keep or pathlib.Path(tempfile.mkdtemp(dir="/var/tmp"))
     folder.mkdir(exist_ok=True)
     folder.chmod(0o755)
-    theirs: dict[str, list[Cost]] = {}
+    subjects = []
     with contextlib.ExitStack() as stack:
         if not options.keep:
             stack.callback(shutil.rmtree, folder)
+        if options.only != "dovecot":
+            subjects.append(stack.enter_context(holdfast(folder / "holdfast", options)))
         if options.engine == "embedded" and options.only != "holdfast":
             dovecot = Dovecot(folder / "dovecot", free_port_base(), "mdbox")
             dovecot.more = "default_vsz_limit = 2G\n"
             dovecot.start_for_filling()
             stack.callback(dovecot.stop)
-            fill_once(subject := Subject(dovecot, options))
-            run(subject)
-            theirs = subject.costs
+            subjects.append(Subject(dovecot, options))
+        for subject in subjects:
+            fill_once(subject)
+
+        first, begun, others = subjects[0], time.monotonic(), other_seconds()
+        try:
+            run(subjects, options)
+        except AssertionError:
+            print((first.server.folder / "log").read_text(errors="replace")[-4000:])
+            raise
         if options.only != "dovecot":
-            fill_once(subject := stack.enter_context(holdfast(folder / "holdfast", options)))
-            try:
-                run(subject)
-            except AssertionError:
-                print(subject.server.log_text()[-4000:])
-                raise
-            print_table(subject.costs, theirs)
-            print(f"Holdfast's peak resident memory: {subject.peak_mib:.0f} MiB")
+            print_table(first.costs, subjects[1].costs if subjects[1:] else {})
+            print(f"Holdfast's peak resident memory: {first.peak_mib:.0f} MiB")
+        print(f"Other work took {(other_seconds() - others) / (time.monotonic() - begun):.2f} cores.")
 
 
 if __name__ == "__main__":

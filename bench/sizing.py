@@ -16,6 +16,7 @@ from clients import SETTINGS, add_users, fill
 from mail_text import Text
 from over_cassandra import cpu_seconds
 from processes import await_quiet
+from rounds import flush
 from support.engines import Cassandra
 from support.engines import run as run_script
 from support.patience import until
@@ -48,6 +49,7 @@ class Meter:
         before = self.read()
         count = work()
         until(lambda: not self.server.metric("projection_accounts_owed"), 180)
+        flush(self.server)
         cql, s3, ours, theirs = ((after - first) / count for after, first in zip(self.read(), before, strict=True))
         print(f"| {name} | {cql:,.1f} | {s3:,.1f} | {ours:,.0f} | {theirs:,.0f} |", flush=True)
 

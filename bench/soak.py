@@ -120,7 +120,7 @@ def soak(set_up: set_ups.SetUp, minutes: float, rest: float) -> None:
             count += run_round(set_up, rounds, scripts, text)
             rounds += 1
             time.sleep(rest)
-        cpu += sum(server.cpu_seconds() for server in servers)
+        cpu += sum(server.settle().cpu_seconds() for server in servers)
         memory = " / ".join(f"{server.memory_kib() // 1024}" for server in servers)
         descriptors = " / ".join(str(len(os.listdir(f"/proc/{server.process.pid}/fd"))) for server in servers)
         minute = (time.monotonic() - begun) / 60

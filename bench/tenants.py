@@ -185,8 +185,6 @@ def main() -> None:
         routes = pathlib.Path(folder, "routes.yaml")
         routes.write_text(ROUTES)
         settings = {
-            "compatibility_level": 6,
-            "outbound.enabled": "yes",
             "outbound.mx_port": receiver.port,
             "outbound.routes_file": routes,
             "outbound.daily_recipients": 0,

@@ -77,6 +77,8 @@ class Server:
     address = LOOPBACK
     clock = None
     new_stores = None  # set by the option --engine
+    # The tests' accounts are small, and should have an index. Benchmarks put init's settings here instead.
+    base_settings = {"search.small_account": "0"}
 
     def __init__(self, folder, settings=None):
         self.folder = pathlib.Path(folder)
@@ -126,6 +128,7 @@ class Server:
         """{"section.key" or "key": value}; `settings` given by the test come last."""
         local = "127.0.0.1:{}".format
         values = {
+            **self.base_settings,
             "log.level": "info",
             "server.name": "mail.example.org",
             "tls.certificate": self.folder / "certificate.pem",
@@ -144,7 +147,6 @@ class Server:
             # A closed loopback port, so that no test can reach the system's resolver.
             "dns.resolvers": "127.0.0.1:9",
             "rocksdb.min_free": "16 MiB",
-            "search.small_account": "0",  # the tests' accounts are small, and should have an index
             # Hashes that cost what they should would be most of what the tests wait for.
             "password.memory": "64 KiB",
             "password.rounds": "1",
