@@ -8,6 +8,7 @@
 #include "base/metric.h"
 #include "base/world.h"
 #include "mail/store/content/equal_bodies.h"
+#include "mail/store/messages/subject_blocks.h"
 #include "storage/engine/buckets.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/content.h"
@@ -77,6 +78,29 @@ static struct error *keep_if_reference_is_lost(
 			TRY(engine_get_many(batch->store->engine, op, &summary, 1, READ_NORMAL));
 		if (summary.found)
 			TRY(sharers_doubt(op, batch->store->engine, c->blob, c->account));
+	}
+	return NULL;
+}
+
+/* Erases the stored sort keys, with one scan for each account. */
+static struct error *erase_subjects(
+	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
+{
+	bool is_done[BATCH_MAX] = {0};
+	for (size_t i = 0; i < count; i++) {
+		const struct account_id account = list[i]->account;
+		if (is_done[i] || ID_IS_NIL(account))
+			continue;
+
+		struct message_id messages[BATCH_MAX];
+		size_t message_count = 0;
+		for (size_t j = i; j < count; j++) {
+			if (!ID_EQUAL(list[j]->account, account))
+				continue;
+			messages[message_count++] = list[j]->message;
+			is_done[j] = true;
+		}
+		TRY(subject_blocks_erase(op, batch->store, account, messages, message_count));
 	}
 	return NULL;
 }
@@ -286,6 +310,7 @@ static struct error *forget_candidates(
 }
 
 const struct step removing_steps[STEPS_MAX] = {
+	{CANDIDATE_OPEN, .many = erase_subjects},
 	{CANDIDATE_OPEN, .many = delete_messages},
 	{CANDIDATE_OPEN, .many = remove_own_parts},
 	{CANDIDATE_OPEN, .many = find_summaries},

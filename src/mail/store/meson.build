@@ -58,6 +58,7 @@ sources += files(
   'messages/named.c',
   'messages/origin.c',
   'messages/recent.c',
+  'messages/subject_blocks.c',
   'messages/summary.c',
   'messages/threads.c',
   'messages/dead_threads.c',
@@ -81,6 +82,7 @@ unit_tests += {
   'mailbox_threads': files('messages/threads_test.c'),
   'mailbox_transaction': files('transaction_test.c'),
   'mailbox_uncertain': files('uncertain_test.c'),
+  'subject_blocks': files('messages/subject_blocks_test.c'),
 }
 concurrent_tests += ['mailbox']
 

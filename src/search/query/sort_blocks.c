@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "format/search/search_texts.h"
 #include "mail/store/messages/details.h"
+#include "mail/store/messages/subject_blocks.h"
 #include "mail/store/store.h"
 #include "mail/model/uid_cursor.h"
 #include "storage/engine/engine.h"
@@ -15,22 +16,24 @@
 #define BLOCK_FORMAT 1
 /* A block is stored again whenever it has grown by so many messages. */
 #define STORED_EVERY 32
+/* Senders choose the length of a subject. */
+#define SUBJECT_BYTES_MAX KIB(256)
 
 struct block {
 	const struct query_scope *scope;
 	unsigned wanted;
 	struct uuid id;
+	uint32_t first_uid;
 	struct arena *arena;
 	struct sort_block_keys *keys;
 	size_t count;
 	bool is_provisional; /* some summary is about to be made anew */
 };
 
-static struct uuid id_of(
-	struct arena *arena, const struct block *block, uint32_t uidvalidity, uint32_t uid)
+static struct uuid id_of(struct arena *arena, const struct block *block, uint32_t uidvalidity)
 {
 	const uint32_t numbers[] = {BLOCK_FORMAT, SUMMARY_FORMAT, search_texts_rules(), uidvalidity,
-		uid / SORT_BLOCK_UIDS, block->wanted};
+		block->first_uid / SORT_BLOCK_UIDS, block->wanted};
 	struct buf name = buf_in(arena);
 	uint8_t digest[SHA256_SIZE];
 	struct uuid id;
@@ -42,10 +45,13 @@ static struct uuid id_of(
 	return id;
 }
 
-/* Subjects and addresses must not outlast a purge. */
+/* Each combination of keys has blocks of its own, and addresses would allow hundreds. */
 static bool is_stored(const struct block *block)
 {
-	return !sort_keys_hold_text(block->wanted) && features_allow(FEATURE_LEVEL_3);
+	if (!sort_keys_hold_text(block->wanted))
+		return features_allow(FEATURE_LEVEL_3);
+	return !sort_keys_hold_text(block->wanted & ~SORT_KNOWS(SORT_SUBJECT)) &&
+	       subject_blocks_are_stored(block->scope->store);
 }
 
 static void note_failure(struct op *op, const struct error *err)
@@ -68,21 +74,58 @@ static struct error *load(struct op *op, const struct block *block, struct slice
 	if (!found)
 		return NULL;
 	TRY(row_decode(op, &sort_block_row, row.value, &stored));
+	if (sort_keys_hold_text(block->wanted))
+		TRY(subject_block_decrypt(
+			op, block->scope->store, block->id, stored.entries, &stored.entries));
 	*ret_bytes = arena_dup(block->arena, stored.entries);
 	byte_cache_put(sort_keys_cache(), block->id, stored.entries);
 	return NULL;
 }
 
+static struct slice encode(struct arena *arena, const struct sort_block_keys *keys)
+{
+	struct buf bytes = buf_in(arena);
+	for (size_t i = 0; i < SORT_BLOCK_UIDS; i++)
+		buf_slice(&bytes, keys->of[i]);
+	return buf_as_slice(&bytes);
+}
+
+/* A cached block may still have the subjects of purged messages, so this keeps only those of the
+ * messages that are in the mailbox. */
+static struct error *store_subjects(struct op *op, const struct block *block)
+{
+	const struct query_scope *scope = block->scope;
+	struct uid_set uids = {.arena = &op->arena};
+	struct message *rows;
+	size_t count;
+	for (uint32_t i = 0; i < SORT_BLOCK_UIDS; i++)
+		if (block->keys->of[i].len)
+			uid_set_add(&uids, block->first_uid + i);
+	TRY(mailbox_messages(
+		op, scope->store, scope->account, scope->mailbox, &uids, &rows, &count));
+
+	struct sort_block_keys present = {0};
+	for (size_t i = 0; i < count; i++) {
+		const size_t at = rows[i].uid % SORT_BLOCK_UIDS;
+		present.of[at] = block->keys->of[at];
+	}
+	const struct subject_block stored = {block->id, scope->account, scope->mailbox, rows, count,
+		encode(&op->arena, &present)};
+	if (!count || stored.entries.len > SUBJECT_BYTES_MAX)
+		return NULL;
+	return subject_block_put(op, scope->store, &stored);
+}
+
 static struct error *save(struct op *op, const struct block *block, size_t count_before)
 {
-	struct buf bytes = buf_in(&op->arena);
-	for (size_t i = 0; i < SORT_BLOCK_UIDS; i++)
-		buf_slice(&bytes, block->keys->of[i]);
-	const struct sort_block row = {buf_as_slice(&bytes)};
+	const struct sort_block row = {encode(&op->arena, block->keys)};
 	byte_cache_forget(sort_keys_cache(), block->id);
 	byte_cache_put(sort_keys_cache(), block->id, row.entries);
 	if (!is_stored(block) || block->count / STORED_EVERY == count_before / STORED_EVERY)
 		return NULL;
+	if (sort_keys_hold_text(block->wanted))
+		return store_subjects(op, block);
+
 	const struct mutation put = {&sort_block_table, key_id(&op->arena, block->id),
 		key_kind_row(&op->arena, 0), row_encode_in(&op->arena, &sort_block_row, &row),
 		clock_realtime_us()};
@@ -119,7 +162,8 @@ struct error *sort_block_read(struct op *op, const struct query_scope *scope, ui
 	struct uid_set missing = {.arena = &op->arena};
 	struct uid_cursor cursor = {0};
 	struct reader reader = {0};
-	block.id = id_of(&op->arena, &block, uidvalidity, uids->ranges[0].first);
+	block.first_uid = uids->ranges[0].first / SORT_BLOCK_UIDS * SORT_BLOCK_UIDS;
+	block.id = id_of(&op->arena, &block, uidvalidity);
 	note_failure(op, load(op, &block, &reader.rest));
 	for (size_t i = 0; i < SORT_BLOCK_UIDS; i++) {
 		ret_keys->of[i] = reader_slice(&reader);

@@ -1,8 +1,8 @@
 #pragma once
 
 /* The sort keys of a range of UIDs, cached as one value: in memory, and in the row store unless
- * they hold text. A message's keys never change, so a block is never wrong, but it may lack some.
- */
+ * they hold addresses. A message's keys never change, so a block is never wrong, but it may lack
+ * some. */
 
 #include "search/query/sort_keys.h"
 

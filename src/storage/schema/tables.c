@@ -120,6 +120,7 @@
 	X(equal_body,          EXPIRY,        LEFT_OUT) \
 	X(body_saving,         SERVER,        COPIED) \
 	X(backup_state,        SERVER,        LEFT_OUT) \
+	X(sort_block_ref,      EXPIRY,        LEFT_OUT) \
 	X(sort_block,          EXPIRY,        LEFT_OUT)
 
 #define AS_TABLE(name, owner, backup) &name##_table,
