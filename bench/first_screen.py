@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from line_client import LineClient
-from rounds import Running, Turns, median_ratio, take_turns
+from rounds import Running, Turns, median_ratio, settle, take_turns
 from support.cyrus import USING, Cyrus
 from support.jmap import Jmap, basic
 from support.server import PASSWORD, Server
@@ -122,7 +122,8 @@ def holdfast(count: int) -> Iterator[tuple[Running, Target]]:
         server.add_user(address)
         fill(server.port("imap"), address, count)
         user = Jmap(server, address)
-        server.settle(300).restart()
+        settle(server)
+        server.restart()
         begun = time.monotonic()
         request = screen_request(user.account, user.mailbox("INBOX"))
         print(

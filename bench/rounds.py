@@ -13,6 +13,7 @@ from typing import Protocol
 
 from processes import TICKS, cpu_seconds, fields_of, tree
 from support import control
+from support.patience import until
 from support.server import Server
 
 PATIENCE_SECONDS = 1800
@@ -59,13 +60,14 @@ def compaction_seconds(server: Running) -> float:
 def settle(server: Running) -> None:
     """Waits for all work that requests have left behind. A partial batch of the index stays, as in production."""
     if isinstance(server, Server):
-        server.settle(PATIENCE_SECONDS // 6)
+        # The indexer counts as idle while search.rate makes it pause.
+        until(lambda: not server.settle(600).metric("index_accounts_waiting"), PATIENCE_SECONDS, every=0.5)
 
     end = time.monotonic() + PATIENCE_SECONDS
     while time.monotonic() < end:
-        before = cpu_seconds(server.process.pid)
+        begun, before = time.monotonic(), cpu_seconds(server.process.pid)
         time.sleep(QUIET_SECONDS)
-        is_quiet = cpu_seconds(server.process.pid) - before < QUIET_CORES * QUIET_SECONDS
+        is_quiet = cpu_seconds(server.process.pid) - before < QUIET_CORES * (time.monotonic() - begun)
         # A compaction that waits for the disk takes no CPU time.
         if is_quiet and all(state == "S" for state, _ in rocksdb_threads(server)):
             return

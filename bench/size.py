@@ -25,7 +25,6 @@ from support.engines import Cassandra
 from support.jmap import Jmap
 from support.large_mail import Imap, bytes_read
 from support.nodes import PATIENT_DATABASE
-from support.patience import until
 from support.server import Server, free_port_base
 
 REST_SECONDS = 0.002  # a thread's time is added to its process's clock when it stops running
@@ -274,8 +273,6 @@ def fill_once(subject: Subject) -> None:
             add_users(server)
         has_staff = isinstance(server, Server) and not subject.options.no_staff
         count, size = size_mail.fill(server.port("imap"), subject.options.scale, has_staff)
-        if isinstance(server, Server):
-            until(lambda: not server.metric("index_accounts_waiting"), 3600)
         settle(subject.server)
         disk = sum(path.stat().st_size for path in server.folder.rglob("*") if path.is_file())
         used = f"on disk {disk / 1e9:.2f} GB, {subject.memory_mib():.0f} MiB of memory"
