@@ -35,6 +35,7 @@ import set_ups
 from processes import clocks_ms
 from rounds import flush
 from single_mails import INDEX_BATCH
+from support import claims
 from support.engines import PATIENT_OPENSEARCH, OpenSearch, RabbitMQ
 from support.patience import until
 
@@ -121,6 +122,7 @@ def servers(options: argparse.Namespace) -> Iterator[set_ups.SetUp]:
         if options.kind == "embedded":
             yield stack.enter_context(set_ups.embedded(settings | chosen))
             return
+        claims.take_engines()
         for name, value in JVM.items():
             os.environ.setdefault(name, value)
         broker = RabbitMQ(stack.enter_context(tempfile.TemporaryDirectory()))

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
-from processes import TICKS, cpu_seconds, fields_of, tree
+from processes import TICKS, clocks_ms, cpu_seconds, fields_of, tree
 from support import control
 from support.patience import until
 from support.server import Server
@@ -63,11 +63,12 @@ def settle(server: Running) -> None:
         # The indexer counts as idle while search.rate makes it pause.
         until(lambda: not server.settle(600).metric("index_accounts_waiting"), PATIENCE_SECONDS, every=0.5)
 
-    end = time.monotonic() + PATIENCE_SECONDS
+    pids, end = tree(server.process.pid), time.monotonic() + PATIENCE_SECONDS
     while time.monotonic() < end:
-        begun, before = time.monotonic(), cpu_seconds(server.process.pid)
+        begun, before = time.monotonic(), clocks_ms(pids)
         time.sleep(QUIET_SECONDS)
-        is_quiet = cpu_seconds(server.process.pid) - before < QUIET_CORES * (time.monotonic() - begun)
+        spent_ms = sum(now - before[pid] for pid, now in clocks_ms(before).items())
+        is_quiet = spent_ms / 1000 < QUIET_CORES * (time.monotonic() - begun)
         # A compaction that waits for the disk takes no CPU time.
         if is_quiet and all(state == "S" for state, _ in rocksdb_threads(server)):
             return

@@ -7,6 +7,7 @@ import pathlib
 import tempfile
 from collections.abc import Iterator, Mapping
 
+from support import claims
 from support.engines import S3, Cassandra, RabbitMQ
 from support.nodes import Nodes
 from support.postgresql import PostgreSQL
@@ -33,6 +34,7 @@ def embedded(settings: Mapping[str, object]) -> Iterator[SetUp]:
 @contextlib.contextmanager
 def over_cassandra(settings: Mapping[str, object], count: int = 1, started: int | None = None) -> Iterator[SetUp]:
     """One Cassandra node. Several Holdfast nodes get a bus. With `started`, only so many are started."""
+    claims.take_engines()
     for name, value in JVM.items():
         os.environ.setdefault(name, value)
     with contextlib.ExitStack() as stack:
