@@ -7,7 +7,7 @@ import email.policy
 import pytest
 
 from support.mailbox import Mailbox
-from support.searching import wait_for_index
+from support.searching import give_words
 from support.server import Server
 
 pytestmark = pytest.mark.full
@@ -79,5 +79,5 @@ def test_words_of_many_scripts_are_found(settings, tmp_path):
             client.append("INBOX", None, None, mail(text))
         client.logout()
         then_all_are_found(mailbox)
-        wait_for_index(mailbox)
+        give_words(mailbox)
         then_all_are_found(mailbox)

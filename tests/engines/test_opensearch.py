@@ -18,7 +18,7 @@ from support.mailbox import Mailbox
 from support.nodes import restart_without
 from support.on_demand import built
 from support.patience import timed, until
-from support.searching import FRUIT, answers, fill, fuzzy_answers, index, mail, wait_for_index
+from support.searching import FRUIT, answers, fill, fuzzy_answers, give_words, index, mail, varied_lines, wait_for_index
 from support.server import Server
 from support.slow_proxy import SlowProxy
 
@@ -149,7 +149,7 @@ def test_what_is_altered_there_is_found_at_once_and_mended_behind_it(mailbox):
     fill(mailbox)
     client = mailbox.server.imap(mailbox.address)
     client.select("INBOX")
-    wait_for_index(mailbox)
+    give_words(mailbox)
     gone = place(mailbox, 3)
     client.uid("STORE", "3", "+FLAGS", r"(\Deleted)")
     client.expunge()
@@ -189,7 +189,7 @@ def account(mailbox):
 def test_text_that_was_altered_unseen_is_repaired_by_the_scrub(mailbox):
     """The account's document is written once more behind it, so nothing there tells that one was altered."""
     fill(mailbox)
-    wait_for_index(mailbox)
+    give_words(mailbox)
     found, near = answers(mailbox), fuzzy_answers(mailbox)
     fields = ["message", "fingerprint"]
     filters = [{"term": {"uid": 9}}, {"term": {"account": account(mailbox)}}]
@@ -223,7 +223,7 @@ def test_what_it_refuses_is_a_letter_that_is_redelivered(mailbox):
         return server.ctl_json("dead-letter", "list", "--address", mailbox.address)["dead_letters"]
 
     def given_mail(lines):
-        server.deliver("Subject: some\r\n\r\n" + "pears\r\n" * lines + "plums\r\n", to=mailbox.address)
+        server.deliver("Subject: some\r\n\r\n" + varied_lines(lines) + "plums\r\n", to=mailbox.address)
 
     given_mail(1)
     wait_for_index(mailbox)

@@ -9,6 +9,7 @@ import pytest
 
 from engines.test_opensearch import SETTINGS, URL, request
 from support.engines import PATIENT_OPENSEARCH
+from support.searching import varied_lines
 from support.server import Server
 
 ALICE = "alice@example.org"
@@ -51,7 +52,7 @@ def batched(opensearch_engine, tmp_path):
 
 def deliver(server, count, lines=1):
     for _ in range(count):
-        server.deliver("Subject: one\r\n\r\n" + "a telescope\r\n" * lines, to=ALICE)
+        server.deliver("Subject: one\r\n\r\na telescope\r\n" + varied_lines(lines), to=ALICE)
 
 
 def indexed(server):

@@ -3,6 +3,8 @@
 import email.message
 import email.policy
 import json
+import random
+import string
 
 from support import control
 from support.patience import until
@@ -49,6 +51,13 @@ def mail(number):
     return content.as_bytes(policy=email.policy.SMTP)
 
 
+def varied_lines(count):
+    """Of 13 bytes each. Few of their trigrams repeat, so nearly all of the text is sent to OpenSearch."""
+    generator = random.Random(count)
+    characters = string.ascii_lowercase + string.digits + "!#$%&()*+,-/:;=?@[]^_{|}~"
+    return "".join("".join(generator.choices(characters, k=11)) + "\r\n" for _ in range(count))
+
+
 def answers(mailbox):
     client = mailbox.server.imap(mailbox.address)
     client.select("INBOX", readonly=True)
@@ -63,6 +72,13 @@ def fuzzy_answers(mailbox):
     found = {query: client.uid("SEARCH", query)[1][0] for query in FUZZY}
     client.logout()
     return found
+
+
+def give_words(mailbox):
+    """An account's first FUZZY search has its index rebuilt with words."""
+    wait_for_index(mailbox)
+    fuzzy_answers(mailbox)
+    wait_for_index(mailbox)
 
 
 def index(mailbox):

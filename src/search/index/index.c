@@ -11,8 +11,7 @@ struct error *index_want_words(
 	struct index *index, struct op *op, struct account_id account, bool *ret_lacks)
 {
 	*ret_lacks = false;
-	return index->ops->want_words ? index->ops->want_words(index, op, account, ret_lacks)
-				      : NULL;
+	return index->ops->want_words(index, op, account, ret_lacks);
 }
 
 struct error *index_apply(struct index *index, struct op *op, struct account_id account,

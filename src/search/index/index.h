@@ -171,8 +171,8 @@ struct index_ops {
 		const struct index_query *query, struct index_found *ret_found);
 	struct error *(*rank)(struct index *index, struct op *op, struct account_id account,
 		const struct index_word_query *query, struct index_ranking *ret_ranking);
-	struct error *(*want_words)(struct index *index, struct op *op, struct account_id account,
-		bool *ret_lacks); /* NULL: every account has them */
+	struct error *(*want_words)(
+		struct index *index, struct op *op, struct account_id account, bool *ret_lacks);
 	struct error *(*state)(struct index *index, struct op *op, struct account_id account,
 		struct index_state *ret_state);
 	struct error *(*has)(struct index *index, struct op *op, struct account_id account,
@@ -216,7 +216,7 @@ MUST_CHECK struct error *index_rank(struct index *index, struct op *op, struct a
 
 /* An index with has_words may keep them only for the accounts that were named here since their last
  * index_drop(). *ret_lacks: this account's index must be rebuilt to get them, and covers nothing
- * for index_rank() until then. */
+ * for index_rank() until then. The call may have no effect on an account without an index. */
 MUST_CHECK struct error *index_want_words(
 	struct index *index, struct op *op, struct account_id account, bool *ret_lacks);
 

@@ -6,6 +6,8 @@ sources += files(
   'probe.c',
   'query.c',
   'settings.c',
+  'trigrams.c',
+  'words.c',
   'write.c',
 )
 

@@ -205,7 +205,7 @@ static struct error *rank(struct index *index, struct op *op, struct account_id 
 	const char *alias = view->shared->write_alias;
 	TRY(opensearch_read_progress(op, alias, view, account, &before));
 	struct index_ranking ranking = {.cursor = before.state.cursor};
-	if (!ranking.cursor)
+	if (!ranking.cursor || !opensearch_has_words(before.state.id))
 		return NULL;
 	take_coverage(&before.state, query->mailbox, &ranking.coverage);
 	if (ranking.coverage.uidnext) {
@@ -361,6 +361,7 @@ static const struct index_ops opensearch_ops = {.name = "opensearch",
 	.apply = opensearch_apply,
 	.find = find,
 	.rank = rank,
+	.want_words = opensearch_want_words,
 	.state = state,
 	.has = has,
 	.list = list,

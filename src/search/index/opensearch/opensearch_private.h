@@ -186,6 +186,24 @@ struct slice opensearch_word_query(struct arena *arena, struct account_id accoun
 const char *opensearch_progress_path(
 	struct arena *arena, const struct opensearch_view *view, struct account_id account);
 
+/* ---- trigrams.c ---- */
+
+/* Returns a text that is no longer and has every trigram of this one. It may have a few more. */
+struct slice opensearch_condense(struct arena *arena, struct slice text);
+
+/* ---- words.c ---- */
+
+/* In an index with words: do the documents of this generation have them? All have, or none. */
+bool opensearch_has_words(uint64_t generation);
+
+MUST_CHECK struct error *opensearch_new_generation(struct op *op, struct opensearch *shared,
+	struct account_id account, uint64_t *ret_generation);
+MUST_CHECK struct error *opensearch_want_words(
+	struct index *index, struct op *op, struct account_id account, bool *ret_lacks);
+/* Undoes opensearch_want_words(). */
+MUST_CHECK struct error *opensearch_forget_words(
+	struct op *op, struct opensearch *shared, struct account_id account);
+
 /* ---- write.c ---- */
 
 MUST_CHECK struct error *opensearch_apply(struct index *index, struct op *op,

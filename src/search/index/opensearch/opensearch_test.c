@@ -258,6 +258,36 @@ static void any_text_becomes_json(void **state)
 	}
 }
 
+static void a_condensed_text_keeps_every_trigram(void **state)
+{
+	static const struct slice characters[] = {SLICE_INIT("\0"), SLICE_INIT("a"),
+		SLICE_INIT("!"), SLICE_INIT("á"), SLICE_INIT("ѡ"), SLICE_INIT("北"),
+		SLICE_INIT("😀")};
+	uint32_t seed = 1;
+	for (size_t count = 0; count < 600; count++) {
+		AUTO_OP(op, "test");
+		struct buf all = buf_in(&op.arena);
+		size_t *starts = ARENA_ARRAY(&op.arena, size_t, count + 1);
+		for (size_t i = 0; i < count; i++) {
+			seed = seed * 1103515245 + 12345;
+			buf_append(&all,
+				characters[(seed >> 16) % (1 + count % ARRAY_SIZE(characters))]);
+			starts[i + 1] = all.len;
+		}
+
+		const struct slice text = buf_as_slice(&all);
+		const struct slice condensed = opensearch_condense(&op.arena, text);
+		assert_true(count < 500 ? condensed.len <= text.len : condensed.len < text.len);
+		for (size_t i = 0; i + 3 <= count; i++)
+			assert_true(slice_find(condensed, slice_range(text, starts[i],
+								  starts[i + 3])) < condensed.len);
+	}
+
+	AUTO_OP(op, "test");
+	const struct slice cut_off = SLICE("aaaaaa\xe5\x8c");
+	assert_true(slice_equal(opensearch_condense(&op.arena, cut_off), cut_off));
+}
+
 /* ---- A faulty server ---- */
 
 /* Answers each connection's first request with the next of its texts. */
@@ -650,6 +680,7 @@ int main(void)
 		cmocka_unit_test(scores_are_likeness_and_what_bm25_makes_of_it),
 		cmocka_unit_test(a_bulk_of_which_a_part_was_not_done_is_none),
 		cmocka_unit_test(any_text_becomes_json),
+		cmocka_unit_test(a_condensed_text_keeps_every_trigram),
 		cmocka_unit_test(a_busy_host_is_retried),
 		cmocka_unit_test(what_is_no_answer_is_unavailable),
 		cmocka_unit_test(a_silent_host_is_waited_for_once),

@@ -139,7 +139,8 @@ struct slice opensearch_query(struct arena *arena, struct account_id account, ui
 	opensearch_put_attached(&out, places);
 	if (query && query->only)
 		buf_printf(&out, ",{\"term\":{\"uid\":%u}}", query->only);
-	if (query)
+	/* A generation without words has lost no word. */
+	if (query && (!query->is_word || opensearch_has_words(generation)))
 		put_texts(&out, query);
 	buf_append(&out, SLICE("]}}}"));
 	return buf_as_slice(&out);

@@ -2,7 +2,6 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/random.h"
 
 /* Writes to the index. Location documents are written first. Once they are searchable, a
  * compare-and-set on the account's document extends the coverage. Locations that were written but
@@ -53,11 +52,14 @@ static bool is_known(const struct index_add *add)
 /* No needle contains a NUL, so it does not matter how one in a text is indexed. */
 static void put_fields(struct writing *w, const struct search_texts *texts)
 {
+	struct arena *arena = &w->op->arena;
 	for (int i = 0; i < TEXT_FIELD_COUNT; i++) {
 		if (!texts->fields[i].len)
 			continue;
+		struct arena_mark mark = arena_mark(arena);
 		buf_printf(&w->body, ",\"%s\":", opensearch_fields[i]);
-		opensearch_put_text(&w->body, texts->fields[i]);
+		opensearch_put_text(&w->body, opensearch_condense(arena, texts->fields[i]));
+		arena_release(arena, mark);
 	}
 }
 
@@ -112,7 +114,7 @@ static void put_place(struct writing *w, const struct index_add *add)
 		buf_printf(&w->body, ",\"fingerprint\":%llu",
 			(unsigned long long)search_texts_fingerprint(add->texts));
 		put_fields(w, add->texts);
-		if (w->view->index.has_words)
+		if (w->view->index.has_words && opensearch_has_words(w->generation))
 			put_words(w, add->texts);
 		if (w->view->index.has_attached)
 			put_attached(w, add->texts);
@@ -246,11 +248,6 @@ static struct error *change_progress(struct op *op, const struct opensearch_view
 				 : opensearch_refused(op, &call, "write an account's document");
 }
 
-static uint64_t new_generation(void)
-{
-	return random_below(INT64_MAX) + 1;
-}
-
 /* Cleans up after a batch's locations were written but another writer changed the account's
  * document first. If that writer removed their generation or mailbox, it may have missed them. An
  * interrupted swap leaves both account documents with one generation, so we keep whatever either
@@ -294,7 +291,7 @@ struct error *opensearch_apply(struct index *index, struct op *op, struct accoun
 	if (state.cursor != batch->expected_cursor || is_another)
 		return op_fail(op, ERR_CONFLICT, "the index has changed since it was read");
 	if (!was.found)
-		state.id = new_generation();
+		TRY(opensearch_new_generation(op, view->shared, account, &state.id));
 	TRY(remove_forgotten(op, view, account, state.id, batch));
 	struct writing w = {.op = op,
 		.view = view,
@@ -346,6 +343,8 @@ static struct error *drop_view(
 	if (view->is_beside)
 		TRY(opensearch_read_progress(
 			op, shared->write_alias, &shared->live, account, &live));
+	else
+		TRY(opensearch_forget_words(op, shared, account));
 	/* After a swap that was cut off, this generation is in use and the old one is left. */
 	bool is_in_use = live.found && live.state.id == was.state.id;
 	TRY(remove_documents(op, shared, account,
