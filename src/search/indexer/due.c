@@ -19,11 +19,18 @@
 #define MARKERS_LAST_US (90 * 60 * US_PER_S)
 #define RESCAN_MS UINT64_C(300000)
 
+/* The markers are not kept for a node's own index in a cluster, and that does not hear of another
+ * node's purge. So it must follow each change. */
+static bool serves_all_nodes(const struct search *search)
+{
+	return search_is_shared(search) || !mail_store_engine(search->store)->is_shared;
+}
+
 /* Attachments can only be searched in the index. Another data centre may have an index of its own,
  * for which the markers would not wait. */
-static bool is_batched(const struct search *search)
+bool due_is_batched(const struct search *search)
 {
-	return search_config.batch > 1 && search_is_shared(search) &&
+	return search_config.batch > 1 && serves_all_nodes(search) &&
 	       !search->index->has_attached &&
 	       !sites_are_several(mail_store_engine(search->store)->sites);
 }
@@ -35,7 +42,7 @@ struct error *due_check_batch(
 	const uint64_t batch = search_config.batch;
 	struct commit_summary summary;
 	*ret_may_wait = false;
-	if (!commits.first || !is_batched(search))
+	if (!commits.first || !due_is_batched(search))
 		return NULL;
 	struct error *err = account_summarise_commits(
 		op, search->store, account, commits.first, commits.last, batch, &summary);
@@ -66,17 +73,36 @@ static uint64_t period_of(struct account_id account, uint64_t time_us)
 	return (time_us + PERIOD_US / 256 * account.uuid.bytes[14]) / PERIOD_US;
 }
 
+static bool is_behind(void *context, struct account_id account)
+{
+	struct search *search = context;
+	return backlog_has(&search->queue, account) ||
+	       (search->tika && backlog_has(&search->owed, account));
+}
+
 enum marker_fate due_visit(struct op *op, void *context, const struct sweep_visit *visit)
 {
 	struct search *search = context;
 	const struct account_id account = visit->account;
 	const bool is_last = visit->reason == VISIT_LAST;
+	/* A local index finds its lost notifications itself, and needs only the end of a period. */
+	if (!search_is_shared(search) && !(is_last && due_is_batched(search)))
+		return is_behind(search, account) ? MARKER_MOVES : MARKER_GOES;
+
 	const bool may_wait = is_last ? period_of(account, visit->marked_us) ==
 						period_of(account, clock_realtime_us())
 				      : visit->reason == VISIT_ROUTINE;
-	if (may_wait && is_batched(search))
+	if (may_wait && due_is_batched(search))
 		return MARKER_MOVES;
 	return queue_marked(search, account, is_last) ? MARKER_WAITS : MARKER_MOVES;
+}
+
+void due_follow_store(struct search *search)
+{
+	static const uint64_t no_interval_ms = 0;
+	mail_store_follow(search->store, is_behind, search);
+	commit_visit_follower(mail_store_commit(search->store), search, due_visit,
+		search_is_shared(search) ? &search_config.sweep_interval_ms : &no_interval_ms);
 }
 
 static int compare_accounts(const void *a, const void *b)
@@ -92,8 +118,8 @@ static struct error *list_missed(
 	struct commit *commit = mail_store_commit(search->store);
 	const uint64_t now_us = clock_realtime_us();
 	if (search_is_shared(search))
-		return commit_list_changed(op, commit, is_batched(search) ? now_us - RECENT_US : 0,
-			ret_accounts, ret_count);
+		return commit_list_changed(op, commit,
+			due_is_batched(search) ? now_us - RECENT_US : 0, ret_accounts, ret_count);
 	if (!search->follows_others)
 		return mail_store_unsettled(op, search->store, ret_accounts, ret_count);
 	if (now_us < search->scanned_us + MARKERS_LAST_US)
@@ -120,7 +146,8 @@ struct error *due_find_missed(struct op *op, struct search *search, uint64_t for
 	for (size_t i = 0; i < count; i++) {
 		if (compare_accounts(&accounts[i], &search->noted) <= 0)
 			continue;
-		if (!queue_marked(search, accounts[i], false)) {
+		/* A local index can afford partial batches here, which may include a purge. */
+		if (!queue_marked(search, accounts[i], !search_is_shared(search))) {
 			search->noted_forgotten = forgotten + 1;
 			return NULL;
 		}

@@ -142,11 +142,17 @@ static void nothing_waits_with_attachments(void **state)
 	assert_false(may_wait());
 }
 
-static void nothing_waits_for_an_index_of_one_node(void **state)
+static void a_local_index_waits_only_on_a_single_server(void **state)
 {
+	struct engine *engine = mail_store_engine(world.store);
 	ops.is_shared = false;
 	append("INBOX", 1);
+	assert_true(may_wait());
+
+	append("INBOX", 1);
+	engine->is_shared = true;
 	assert_false(may_wait());
+	engine->is_shared = false;
 }
 
 static void nothing_waits_with_two_data_centres(void **state)
@@ -177,6 +183,23 @@ static void a_search_ends_the_wait_of_an_expunge(void **state)
 		&found);
 	snapshot_unref(snapshot);
 	assert_false(may_wait());
+}
+
+static uint64_t minutes_until_due(void)
+{
+	return (search->queue.due.heap[1]->at - clock_monotonic_ns()) / (60 * NS_PER_S);
+}
+
+static void batches_gather_for_longer_than_a_purge_waits(void **state)
+{
+	search->index->batch_ns = 3600 * NS_PER_S;
+	/* To the start of four such intervals. */
+	skip_minutes(240 - (int64_t)(clock_realtime_us() / (60 * US_PER_S) % 240));
+
+	search_committed(search, world.account, 1);
+	assert_in_range(minutes_until_due(), 181, 240);
+	search_account_changed(search, world.account);
+	assert_in_range(minutes_until_due(), 1, 60);
 }
 
 static void a_full_batch_whose_turn_was_lost_is_found(void **state)
@@ -226,9 +249,10 @@ int main(void)
 		TEST(a_deleted_folder_does_not_wait),
 		TEST(an_expunge_from_a_large_folder_does_not_wait),
 		TEST(nothing_waits_with_attachments),
-		TEST(nothing_waits_for_an_index_of_one_node),
+		TEST(a_local_index_waits_only_on_a_single_server),
 		TEST(nothing_waits_with_two_data_centres),
 		TEST(a_search_ends_the_wait_of_an_expunge),
+		TEST(batches_gather_for_longer_than_a_purge_waits),
 		TEST(a_full_batch_whose_turn_was_lost_is_found),
 		TEST(a_full_queue_keeps_the_marker),
 		TEST(an_index_of_one_node_looks_at_every_account_after_a_gap),

@@ -27,6 +27,8 @@ HEALTH_SIGNAL(tika_fails, HEALTH_INDEX, 2,
 
 /* Batches messages that arrive together. */
 #define DELAY_NS (300 * NS_PER_MS)
+/* Full batches gather for this many of the index's intervals, so that more share a refresh. */
+#define BATCH_INTERVALS 4
 /* The time after which other accounts get a turn. */
 #define TURN_NS (2 * NS_PER_S)
 /* Attempts for an account that fails for reasons other than an outage. */
@@ -65,7 +67,7 @@ const struct setting search_settings[] = {
 	{"search.sweep_interval", SETTING_DURATION, &search_config.sweep_interval_ms, "5 min", 0, 3600000, NULL, true,
 		"With OpenSearch or PostgreSQL, the maximum interval of the sweep for index updates whose notification was lost without notice. 0 means 5 min.", .level_5_default = "0"},
 	{"search.batch", SETTING_NUMBER, &search_config.batch, "1", 1, 1000, NULL, true,
-		"With OpenSearch, an account is indexed when a folder has received this many messages, when it is searched, and otherwise within a day. Searches read the rest. It does not apply with Tika or several data centres.", .level_5_default = "16"},
+		"An account is indexed when a folder has received this many messages, when it is searched, and otherwise within a day. Searches read the rest. It does not apply with Tika, with several data centres, or to fts5 over PostgreSQL or Cassandra.", .level_5_default = "16"},
 	{"search.small_account", SETTING_BYTES, &search_config.small_bytes, "256 KiB", 0, MIB(16), NULL, true,
 		"An account with less mail than this gets no index file until its first FUZZY search. It does not apply with OpenSearch or Tika."},
 	{"search.text_limit", SETTING_BYTES, &search_config.text_bytes, "1 MiB", KIB(1), MIB(64), NULL, true,
@@ -88,13 +90,6 @@ const struct setting search_settings[] = {
 };
 const size_t search_setting_count = ARRAY_SIZE(search_settings);
 /* clang-format on */
-
-static bool is_behind(void *context, struct account_id account)
-{
-	struct search *search = context;
-	return backlog_has(&search->queue, account) ||
-	       (search->tika && backlog_has(&search->owed, account));
-}
 
 /* ---- Attachments ---- */
 
@@ -138,18 +133,15 @@ struct search *search_new(struct mail_store *store, struct index *index)
 	backlog_init(&search->owed, &attachment_options);
 	/* A restart has forgotten every account. */
 	backlog_forget(&search->queue);
-	mail_store_follow(store, is_behind, search);
-	if (search_is_shared(search))
-		commit_visit_follower(mail_store_commit(store), search, due_visit,
-			&search_config.sweep_interval_ms);
+	due_follow_store(search);
 	return search;
 }
 
 /* Accounts that are due at the same moment share bulk requests. The system's clock makes that
  * moment the same for all nodes. */
-static uint64_t delay_ns(const struct search *search)
+static uint64_t delay_ns(const struct search *search, unsigned intervals)
 {
-	const uint64_t interval_ns = search->index->batch_ns;
+	const uint64_t interval_ns = intervals * search->index->batch_ns;
 	if (!interval_ns)
 		return DELAY_NS;
 	return DELAY_NS + interval_ns - (clock_realtime_us() * 1000 + DELAY_NS) % interval_ns;
@@ -159,14 +151,14 @@ void search_account_changed(struct search *search, struct account_id account)
 {
 	if (!search)
 		return;
-	backlog_put(&search->queue, account, delay_ns(search), NULL);
+	backlog_put_by(&search->queue, account, delay_ns(search, 1));
 }
 
 void search_committed(struct search *search, struct account_id account, uint64_t modseq)
 {
 	if (search)
 		backlog_put_commits(&search->queue, account, (struct commit_range){modseq, modseq},
-			delay_ns(search), NULL);
+			delay_ns(search, due_is_batched(search) ? BATCH_INTERVALS : 1), NULL);
 }
 
 /* ---- A work group ---- */
@@ -176,12 +168,13 @@ bool search_is_shared(const struct search *search)
 	return search && search->index->ops->is_shared;
 }
 
+/* The bus limits the notifications that a node holds, so these wait for one interval only. */
 static void take_work(void *context, const struct bus_notification *hint, struct bus_work work)
 {
 	struct search *search = context;
 	struct held_notification *held = held_notification_new(search->bus, work);
 	backlog_put_commits(&search->queue, hint->account,
-		(struct commit_range){hint->modseq, hint->modseq}, delay_ns(search), held);
+		(struct commit_range){hint->modseq, hint->modseq}, delay_ns(search, 1), held);
 	held_notification_end(held);
 }
 
@@ -472,7 +465,8 @@ struct error *search_rebuild(struct op *op, struct search *search, struct accoun
 }
 
 /* The indexer yields to clients, so while they keep the processors busy with searches that lack the
- * table, it would hardly get on with building it. */
+ * table, it would hardly get on with building it. A shared index takes too long for a search to
+ * wait. */
 static struct error *add_words(struct op *op, struct search *search, struct account_id account)
 {
 	const struct catch_up work = {.store = search->store,
@@ -486,7 +480,7 @@ static struct error *add_words(struct op *op, struct search *search, struct acco
 	if (!lacks || is_rebuilt(search, account))
 		return NULL;
 	TRY(account_status_get(op, search->store, account, &facts));
-	if (facts.used_bytes > WAIT_FOR_WORDS_BYTES)
+	if (search_is_shared(search) || facts.used_bytes > WAIT_FOR_WORDS_BYTES)
 		return search_rebuild(op, search, account);
 	TRY(rebuild_begin(op, &work));
 	for (bool more = true; more;)

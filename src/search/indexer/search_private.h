@@ -18,7 +18,7 @@ struct search_config {
 	uint64_t rate;              /* messages indexed per second; 0: unlimited */
 	uint64_t watch_rate;        /* messages per second that the scrub verifies; 0: none */
 	uint64_t sweep_interval_ms; /* between sweeps for lost notifications */
-	uint64_t batch;             /* messages that a mailbox gathers for a shared index */
+	uint64_t batch;             /* messages that a mailbox gathers for the index */
 	uint64_t small_bytes;       /* accounts with less mail get no index of their own accord */
 	uint64_t text_bytes;        /* limit per message */
 
@@ -81,12 +81,18 @@ struct search {
 
 /* ---- due.c: when an account needs a turn ---- */
 
+/* Does search.batch apply? */
+bool due_is_batched(const struct search *search);
+
 /* Sets *ret_may_wait if the commits that the account was queued for can be left to a later batch.
  */
 MUST_CHECK struct error *due_check_batch(
 	struct op *op, struct search *search, struct account_id account, bool *ret_may_wait);
 
-/* The part of a shared index in the store's sweep. */
+/* Registers the index as a follower of the store's logs. */
+void due_follow_store(struct search *search);
+
+/* The part of the index in the store's sweep. */
 enum marker_fate due_visit(struct op *op, void *context, const struct sweep_visit *visit);
 
 /* Queues the accounts whose notifications may have been lost. If the queue fills up, a later call
@@ -99,8 +105,8 @@ void due_start_rescans(struct search *search);
 /* The indexer's threads yield to those that serve clients (nice(1)). */
 #define SEARCH_NICENESS 10
 
-/* Gives the account's index words, if it lacks them: at once if the account has little mail, and
- * otherwise in the background. */
+/* Gives the account's index words, if it lacks them: at once if it is local and the account has
+ * little mail, and otherwise in the background. */
 MUST_CHECK struct error *search_add_words(
 	struct op *op, struct search *search, struct account_id account);
 

@@ -175,6 +175,15 @@ bool backlog_put_commits(struct backlog *backlog, struct account_id account,
 	return waiting;
 }
 
+void backlog_put_by(struct backlog *backlog, struct account_id account, uint64_t delay_ns)
+{
+	AUTO_LOCK(&backlog->lock);
+	struct waiting *waiting = put(backlog, account, ANY_COMMIT, delay_ns);
+	const uint64_t due_ns = clock_monotonic_ns() + delay_ns;
+	if (waiting && waiting->entry.place && !waiting->failures && due_ns < waiting->entry.at)
+		schedule(backlog, waiting, due_ns);
+}
+
 bool backlog_hurry(struct backlog *backlog, struct account_id account, unsigned marks)
 {
 	AUTO_LOCK(&backlog->lock);

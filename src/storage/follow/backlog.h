@@ -92,6 +92,8 @@ bool backlog_put(struct backlog *backlog, struct account_id account, uint64_t de
 /* The same, if the commits are known. */
 bool backlog_put_commits(struct backlog *backlog, struct account_id account,
 	struct commit_range commits, uint64_t delay_ns, struct held_notification *hint);
+/* As backlog_put, but a waiting account is due no later than that, unless it has failed. */
+void backlog_put_by(struct backlog *backlog, struct account_id account, uint64_t delay_ns);
 /* Makes the account due at once, even after a failure, and sets these marks. False: no room. */
 bool backlog_hurry(struct backlog *backlog, struct account_id account, unsigned marks);
 
