@@ -83,13 +83,16 @@ void signature_needle_make(
 	}
 }
 
-bool signature_may_have(struct slice signature, const struct signature_needle *needle)
+bool signature_may_have(
+	struct slice piece, size_t offset, size_t size, const struct signature_needle *needle)
 {
-	if (signature.len < BYTES_MIN || signature.len & (signature.len - 1))
+	if (size < BYTES_MIN || size & (size - 1))
 		return true;
 	for (size_t i = 0; i < needle->count; i++) {
 		uint32_t hash = needle->hashes[i];
-		if (!((uint8_t)AT(signature, hash >> 3 & (signature.len - 1)) >> (hash & 7) & 1))
+		size_t at = hash >> 3 & (size - 1);
+		if (at >= offset && at - offset < piece.len &&
+			!((uint8_t)AT(piece, at - offset) >> (hash & 7) & 1))
 			return false;
 	}
 	return true;

@@ -19,5 +19,7 @@ struct signature_needle {
 void signature_needle_make(
 	enum text_field field, struct slice needle, struct signature_needle *ret_needle);
 
-/* Also true if the bytes are no signature, so that a missing one hides nothing. */
-bool signature_may_have(struct slice signature, const struct signature_needle *needle);
+/* Checks the piece at `offset` of a signature of `size` bytes; the needle must pass every piece.
+ * Also true if the bytes are no signature, so that a missing one hides nothing. */
+bool signature_may_have(
+	struct slice piece, size_t offset, size_t size, const struct signature_needle *needle);

@@ -22,7 +22,9 @@ static bool may_have(struct slice signature, enum text_field field, struct slice
 {
 	struct signature_needle needle;
 	signature_needle_make(field, text, &needle);
-	return signature_may_have(signature, &needle);
+	const size_t size = signature.len, cut = size / 3;
+	return signature_may_have(slice_range(signature, 0, cut), 0, size, &needle) &&
+	       signature_may_have(slice_from(signature, cut), cut, size, &needle);
 }
 
 static void every_part_of_a_text_is_proposed(void **state)

@@ -228,8 +228,17 @@ bool utf8_to_nfc(struct arena *arena, struct slice text, struct slice *ret_nfc)
 static struct slice fold_ascii(struct arena *arena, struct slice text)
 {
 	struct byte_writer folded = writer_in(arena, text.len + 1);
-	for (size_t i = 0; i < text.len; i++)
-		PUT(&folded, ascii_lower(AT(text, i)));
+	size_t at = 0;
+	/* The compiler vectorises a block, which needs no bounds check for each byte. */
+	for (char block[32]; at + sizeof(block) <= text.len; at += sizeof(block)) {
+		LOAD(&block, text, at);
+		for (size_t i = 0; i < sizeof(block); i++)
+			block[i] = ascii_lower(block[i]);
+		PUT_BYTES(&folded, slice_of(block, sizeof(block)));
+	}
+
+	for (; at < text.len; at++)
+		PUT(&folded, ascii_lower(AT(text, at)));
 	return written(&folded);
 }
 

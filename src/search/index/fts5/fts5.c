@@ -456,13 +456,10 @@ static struct error *find_in(struct op *op, struct fts5_file *file, const struct
 	const bool is_provable = has_words && !query->only && query->fields & 1U << TEXT_BODY &&
 				 search_words_is_one(&op->arena, query->needle) &&
 				 found->coverage.uidnext > PROOF_CANDIDATES_MIN;
-	found->sure_count = 0;
-	if (is_provable && file->has_words) {
-		AUTO_FTS5_STATEMENT(proof);
-		TRY(fts5_prepare_proof(op, file, number, query->needle, &proof));
-		TRY(read_uids(op, &proof, &found->sure, &found->sure_count));
-	}
-	TRY(fts5_scan_signatures(op, file, number, query, found));
+	struct fts5_proved proved = {0};
+	if (is_provable && file->has_words)
+		TRY(fts5_prove(op, file, query->needle, &proved));
+	TRY(fts5_scan_signatures(op, file, number, query, &proved, found));
 	return is_provable && !file->has_words && found->count >= PROOF_CANDIDATES_MIN
 		       ? count_unproved(op, file, found)
 		       : NULL;

@@ -126,9 +126,8 @@ void fts5_rewind(struct fts5_statement *statement);
 MUST_CHECK struct error *fts5_execute(struct fts5_statement *statement);
 uint64_t fts5_number(struct fts5_statement *statement, int column);
 double fts5_real(struct fts5_statement *statement, int column);
-/* The results are valid until the next step. */
+/* The result is valid until the next step. */
 struct slice fts5_text(struct fts5_statement *statement, int column);
-struct slice fts5_blob(struct fts5_statement *statement, int column);
 MUST_CHECK struct error *fts5_id(struct fts5_statement *statement, int column, struct uuid *ret_id);
 
 /* Runs a query for a single number, which is 0 if there is no row. */
@@ -155,9 +154,17 @@ MUST_CHECK struct error *fts5_prepare_signatures(
 MUST_CHECK struct error *fts5_add_signatures(struct op *op,
 	struct fts5_statement statements[FTS5_SIGNATURES], uint64_t document,
 	const struct search_texts *texts);
-/* Adds the candidates to found->uids. */
+
+/* Documents that are known to match, ascending. */
+struct fts5_proved {
+	uint64_t *documents;
+	size_t count;
+};
+
+/* Adds the candidates to found->uids, and the proved ones also to found->sure. */
 MUST_CHECK struct error *fts5_scan_signatures(struct op *op, struct fts5_file *file,
-	uint64_t mailbox, const struct index_query *query, struct index_found *found);
+	uint64_t mailbox, const struct index_query *query, const struct fts5_proved *proved,
+	struct index_found *found);
 
 /* ---- fts5_words.c ---- */
 
@@ -170,9 +177,9 @@ MUST_CHECK struct error *fts5_add_words(struct op *op, struct fts5_statement *st
 	uint64_t document, const struct search_texts *texts);
 MUST_CHECK struct error *fts5_add_attached(
 	struct op *op, sqlite3 *db, uint64_t document, struct slice folded);
-/* Selects the UIDs, ascending, whose body has a word that begins with this one as it is spelt. */
-MUST_CHECK struct error *fts5_prepare_proof(struct op *op, struct fts5_file *file, uint64_t mailbox,
-	struct slice word, struct fts5_statement *ret_statement);
+/* Adds the documents whose body has a word that begins with this one as it is spelt. */
+MUST_CHECK struct error *fts5_prove(
+	struct op *op, struct fts5_file *file, struct slice word, struct fts5_proved *proved);
 
 /* Builds an FTS5 expression that matches any of the words in any of the fields. */
 struct slice fts5_words_expression(struct arena *arena, unsigned fields, const struct slice *words,

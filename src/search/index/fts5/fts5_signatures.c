@@ -1,6 +1,7 @@
 /* Stores each document's signatures, and scans those of a mailbox. */
 
-#include "base/buf.h"
+#include <stdlib.h>
+
 #include "format/search/signature.h"
 #include "search/index/fts5/fts5_private.h"
 
@@ -47,76 +48,110 @@ struct error *fts5_add_signatures(struct op *op, struct fts5_statement statement
 	return NULL;
 }
 
-static const char *scan_statement(struct arena *arena, unsigned fields)
+/* Reading pages is most of a scan's cost, so a signature is read only until it rules the needle
+ * out. Of a value that is larger than a page, SQLite keeps about this much in the row, and the rest
+ * in overflow pages. */
+#define IN_ROW_BYTES 480
+#define OVERFLOW_BYTES (FTS5_PAGE_BYTES - FTS5_SEAL_BYTES - 4)
+
+struct scan {
+	struct op *op;
+	sqlite3 *db;
+	unsigned fields;
+	struct signature_needle needles[TEXT_FIELD_COUNT];
+	sqlite3_blob *blobs[FTS5_SIGNATURES];
+};
+
+static void scan_done(struct scan *scan)
 {
-	struct buf columns = buf_in(arena), joins = buf_in(arena);
-	for (size_t i = 0; i < FTS5_SIGNATURES; i++) {
-		bool is_read = parts[i].fields & fields;
-		buf_printf(&columns, ", %s%s", is_read ? parts[i].table : "NULL",
-			is_read ? ".bits" : "");
-		if (is_read)
-			buf_printf(&joins, " LEFT JOIN %s ON %s.id = document", parts[i].table,
-				parts[i].table);
-	}
-	return arena_printf(arena,
-		"SELECT uid" SLICE_FMT " FROM place" SLICE_FMT
-		" WHERE mailbox = ? AND uid BETWEEN ? AND ? ORDER BY uid",
-		SLICE_ARG(buf_as_slice(&columns)), SLICE_ARG(buf_as_slice(&joins)));
+	for (size_t i = 0; i < FTS5_SIGNATURES; i++)
+		sqlite3_blob_close(scan->blobs[i]);
 }
 
-static bool is_candidate(
-	struct fts5_statement *row, unsigned fields, const struct signature_needle *needles)
+/* Moves scan->blobs[part] to the document. *ret_size is 0 if that has no signature. */
+static struct error *seek_signature(
+	struct scan *scan, size_t part, uint64_t document, size_t *ret_size)
 {
-	for (size_t i = 0; i < FTS5_SIGNATURES; i++) {
-		if (!(parts[i].fields & fields))
-			continue;
-		struct slice signature = fts5_blob(row, 1 + (int)i);
-		for (int field = 0; field < TEXT_FIELD_COUNT; field++)
-			if (parts[i].fields & fields & 1U << field &&
-				signature_may_have(signature, &needles[field]))
-				return true;
-	}
-	return false;
-}
+	sqlite3_blob **blob = &scan->blobs[part];
+	const sqlite3_int64 row = (sqlite3_int64)document;
+	const int result = *blob ? sqlite3_blob_reopen(*blob, row)
+				 : sqlite3_blob_open(scan->db, "main", parts[part].table, "bits",
+					   row, 0, blob);
+	*ret_size = result == SQLITE_OK ? (size_t)sqlite3_blob_bytes(*blob) : 0;
+	if (result == SQLITE_OK)
+		return NULL;
+	if (result != SQLITE_ERROR)
+		return fts5_error(scan->op, scan->db, parts[part].table);
 
-static struct error *scan_range(struct op *op, struct fts5_statement *statement, uint64_t mailbox,
-	uint32_t first, uint32_t last, unsigned fields, const struct signature_needle *needles,
-	struct index_found *found)
-{
-	fts5_bind_number(statement, mailbox);
-	fts5_bind_number(statement, first);
-	fts5_bind_number(statement, last);
-	for (bool row = true; row;) {
-		TRY(fts5_step(statement, &row));
-		if (row && is_candidate(statement, fields, needles))
-			*ARENA_PUSH(&op->arena, found->uids, found->count) =
-				(uint32_t)fts5_number(statement, 0);
-	}
-	fts5_rewind(statement);
+	/* A missing row leaves the handle unusable. */
+	sqlite3_blob_close(*blob);
+	*blob = NULL;
 	return NULL;
 }
 
-struct error *fts5_scan_signatures(struct op *op, struct fts5_file *file, uint64_t mailbox,
-	const struct index_query *query, struct index_found *found)
+static struct error *check_part(
+	struct scan *scan, size_t part, uint64_t document, bool *ret_may_have)
 {
-	struct signature_needle needles[TEXT_FIELD_COUNT];
-	AUTO_FTS5_STATEMENT(statement);
-	found->uids = NULL;
-	found->count = 0;
-	for (enum text_field field = 0; field < TEXT_FIELD_COUNT; field++)
-		signature_needle_make(field, query->needle, &needles[field]);
-	TRY(fts5_prepare_kept(op, file, scan_statement(&op->arena, query->fields), &statement));
-	/* What the word table has proved needs no signature, and reading them is most of the cost.
-	 */
-	uint32_t from = query->only;
-	for (size_t i = 0; i < found->sure_count; i++) {
-		const uint32_t sure = found->sure[i];
-		if (from < sure)
-			TRY(scan_range(op, &statement, mailbox, from, sure - 1, query->fields,
-				needles, found));
-		*ARENA_PUSH(&op->arena, found->uids, found->count) = sure;
-		from = sure + 1;
+	unsigned fields = parts[part].fields & scan->fields;
+	size_t size = 0;
+	if (fields)
+		TRY(seek_signature(scan, part, document, &size));
+
+	char bytes[OVERFLOW_BYTES];
+	for (size_t at = 0; fields && at < size;) {
+		const size_t length = MIN_OF(size - at, at ? sizeof(bytes) : IN_ROW_BYTES);
+		if (sqlite3_blob_read(scan->blobs[part], bytes, (int)length, (int)at) != SQLITE_OK)
+			return fts5_error(scan->op, scan->db, parts[part].table);
+		for (int field = 0; field < TEXT_FIELD_COUNT; field++)
+			if (fields & 1U << field && !signature_may_have(slice_of(bytes, length), at,
+							    size, &scan->needles[field]))
+				fields &= ~(1U << field);
+		at += length;
 	}
-	return scan_range(op, &statement, mailbox, from, query->only ? query->only : UINT32_MAX,
-		query->fields, needles, found);
+	*ret_may_have = fields != 0;
+	return NULL;
+}
+
+static int compare_documents(const void *a, const void *b)
+{
+	const uint64_t first = *(const uint64_t *)a, second = *(const uint64_t *)b;
+	return (first > second) - (first < second);
+}
+
+struct error *fts5_scan_signatures(struct op *op, struct fts5_file *file, uint64_t mailbox,
+	const struct index_query *query, const struct fts5_proved *proved,
+	struct index_found *found)
+{
+	__attribute__((cleanup(scan_done))) struct scan scan = {op, file->db, query->fields};
+	for (enum text_field field = 0; field < TEXT_FIELD_COUNT; field++)
+		signature_needle_make(field, query->needle, &scan.needles[field]);
+
+	AUTO_FTS5_STATEMENT(statement);
+	TRY(fts5_prepare_kept(op, file,
+		"SELECT uid, document FROM place WHERE mailbox = ? AND uid BETWEEN ? AND ?"
+		" ORDER BY uid",
+		&statement));
+	fts5_bind_number(&statement, mailbox);
+	fts5_bind_number(&statement, query->only);
+	fts5_bind_number(&statement, query->only ? query->only : UINT32_MAX);
+
+	for (;;) {
+		bool row;
+		TRY(fts5_step(&statement, &row));
+		if (!row)
+			return NULL;
+
+		const uint32_t uid = (uint32_t)fts5_number(&statement, 0);
+		const uint64_t document = fts5_number(&statement, 1);
+		const bool is_sure =
+			proved->count && bsearch(&document, proved->documents, proved->count,
+						 sizeof(document), compare_documents);
+		bool is_candidate = is_sure;
+		for (size_t part = 0; part < FTS5_SIGNATURES && !is_candidate; part++)
+			TRY(check_part(&scan, part, document, &is_candidate));
+		if (is_sure)
+			*ARENA_PUSH(&op->arena, found->sure, found->sure_count) = uid;
+		if (is_candidate)
+			*ARENA_PUSH(&op->arena, found->uids, found->count) = uid;
+	}
 }

@@ -157,12 +157,6 @@ struct slice fts5_text(struct fts5_statement *statement, int column)
 	return text ? slice_of(text, (size_t)len) : SLICE_NONE;
 }
 
-struct slice fts5_blob(struct fts5_statement *statement, int column)
-{
-	const void *bytes = sqlite3_column_blob(statement->stmt, column);
-	return slice_of(bytes, (size_t)sqlite3_column_bytes(statement->stmt, column));
-}
-
 struct error *fts5_id(struct fts5_statement *statement, int column, struct uuid *ret_id)
 {
 	const void *bytes = sqlite3_column_blob(statement->stmt, column);

@@ -142,19 +142,25 @@ struct slice fts5_words_expression(struct arena *arena, unsigned fields, const s
 
 /* The column `altered` repeats the body's words that differ from their spelling. A document with
  * such a word that begins alike is left to be read. */
-struct error *fts5_prepare_proof(struct op *op, struct fts5_file *file, uint64_t mailbox,
-	struct slice word, struct fts5_statement *ret_statement)
+struct error *fts5_prove(
+	struct op *op, struct fts5_file *file, struct slice word, struct fts5_proved *proved)
 {
+	AUTO_FTS5_STATEMENT(statement);
 	TRY(fts5_prepare_kept(op, file,
-		"SELECT uid FROM words CROSS JOIN place INDEXED BY place_document"
-		" ON document = words.rowid WHERE mailbox = ? AND words MATCH ? ORDER BY uid",
-		ret_statement));
-	fts5_bind_number(ret_statement, mailbox);
-	fts5_bind_text(ret_statement,
+		"SELECT rowid FROM words WHERE words MATCH ? ORDER BY rowid", &statement));
+	fts5_bind_text(&statement,
 		slice_from_cstr(arena_printf(&op->arena,
 			"(body : \"" SLICE_FMT "\"*) NOT (altered : \"" SLICE_FMT "\"*)",
 			SLICE_ARG(word), SLICE_ARG(word))));
-	return NULL;
+
+	for (;;) {
+		bool row;
+		TRY(fts5_step(&statement, &row));
+		if (!row)
+			return NULL;
+		*ARENA_PUSH(&op->arena, proved->documents, proved->count) =
+			fts5_number(&statement, 0);
+	}
 }
 
 struct asking {
