@@ -253,10 +253,10 @@ static void a_crash_loses_the_tail_and_nothing_before_it(void **state)
 }
 
 /* Asserts that a search finds every message, finds no index, or reports damage. */
-static void then_all_or_damaged(struct world *w, uint32_t uids)
+static void then_all_or_damaged(struct world *w, const char *needle, uint32_t uids)
 {
 	struct index_found found;
-	struct error *err = find(w, w->account, "common", &found);
+	struct error *err = find(w, w->account, needle, &found);
 	if (err)
 		assert_int_equal(err->kind, ERR_CORRUPT);
 	else if (found.cursor)
@@ -295,7 +295,9 @@ static void an_altered_byte_never_gives_a_wrong_result(void **state)
 		assert_int_equal(pwrite(fd, &byte, 1, at), 1);
 		close(fd);
 		w->index = open_folder(&w->op, w->folder, RULES);
-		then_all_or_damaged(w, MESSAGES);
+		/* The word table answers the first, and the signatures the second. */
+		then_all_or_damaged(w, "common", MESSAGES);
+		then_all_or_damaged(w, "ommon", MESSAGES);
 		struct index_state known;
 		assert_null(index_get_state(w->index, &w->op, w->account, &known));
 		damaged += known.cursor == 0;
