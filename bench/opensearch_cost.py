@@ -82,7 +82,7 @@ def main() -> None:
     parser.add_argument("--beside", type=pathlib.Path, help="another build directory")
     parser.add_argument("--rates", type=int, nargs="+", default=[80, 16], help="mails a second")
     parser.add_argument("--seconds", type=int, default=16, help="of a turn")
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=4)
     options = parser.parse_args()
 
     corpus, generator = real_mail.load(), random.Random(1)
@@ -96,13 +96,14 @@ def main() -> None:
         OpenSearch().up()
         servers = [start(stack, build, f"build{number}") for number, build in enumerate(builds)]
         for server in servers:
-            cost_ms(server, corpus[: 2 * BATCH * len(USERS)], 1000)
+            cost_ms(server, corpus[: BATCH * len(USERS)], 1000)
 
         for rate in options.rates:
             ratios = []
-            for _ in range(options.rounds):
+            for number in range(options.rounds):
                 mails = generator.choices(corpus, k=rate * options.seconds // BATCH * BATCH)
-                costs = [cost_ms(server, mails, rate) for server in servers]
+                order = -1 if number % 2 else 1  # the JVM may still be getting faster
+                costs = [cost_ms(server, mails, rate) for server in servers[::order]][::order]
                 ratios.append(costs[0] / costs[-1])
                 print(f"{rate} mails a second:", " beside ".join(f"{cost:.2f} ms" for cost in costs), flush=True)
             if options.beside:
