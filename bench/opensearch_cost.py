@@ -2,18 +2,20 @@
 
 A server with the configuration of init gets mail of the SpamAssassin corpus at a steady rate, a full batch for one
 account after another. With --beside, two builds take turns with the same mail, each in an index of its own. CPU time
-counts until all is indexed, without the JVM's compiler threads. The first round warms the JVM and is not counted.
+counts until all is indexed and merged, without the JVM's compiler threads. A round before those warms the JVM.
 """
 
 import argparse
 import contextlib
 import itertools
+import json
 import os
 import pathlib
 import random
 import statistics
 import tempfile
 import time
+import urllib.request
 from unittest import mock
 
 import real_mail
@@ -39,6 +41,12 @@ def opensearch_ms() -> float:
             if "Compiler" in (task / "comm").read_text():
                 total -= int((task / "schedstat").read_text().split()[0]) / 1e6
     return total
+
+
+def is_merging() -> bool:
+    time.sleep(0.5)  # asking costs CPU time too
+    with urllib.request.urlopen(f"{OpenSearch.URL}/_stats/merge") as response:
+        return bool(json.load(response)["_all"]["total"]["merges"]["current"])
 
 
 def start(stack: contextlib.ExitStack, build: pathlib.Path, name: str) -> NewServer:
@@ -70,6 +78,7 @@ def cost_ms(server: NewServer, mails: list[bytes], rate: float) -> float:
         real_mail.deliver(server.port("lmtp"), USERS[at // BATCH % len(USERS)], mails[at : at + BATCH])
 
     until(lambda: not server.metric("index_accounts_waiting"), 600)
+    until(lambda: not is_merging(), 600)
     spent = opensearch_ms() - before
     indexed = int(server.metric("index_documents_total") - earlier)
     if indexed != len(mails):
@@ -81,7 +90,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--beside", type=pathlib.Path, help="another build directory")
     parser.add_argument("--rates", type=int, nargs="+", default=[80, 16], help="mails a second")
-    parser.add_argument("--seconds", type=int, default=16, help="of a turn")
+    parser.add_argument("--seconds", type=int, default=32, help="of a turn")
     parser.add_argument("--rounds", type=int, default=4)
     options = parser.parse_args()
 
