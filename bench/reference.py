@@ -62,7 +62,8 @@ JVM = {
     "HOLDFAST_OPENSEARCH_JVM": f"{G1} -XX:TieredStopAtLevel=4 -XX:CICompilerCount=12",
 }
 IMPORT_BATCH = 500
-STEADY_BACKLOG_SECONDS = 5
+# With init's settings, batches gather for up to 8 s, and writing them takes about 3 more.
+STEADY_BACKLOG_SECONDS = 11
 
 Reading = dict[str, float]
 Result = dict[str, Any]
