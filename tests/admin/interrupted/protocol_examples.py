@@ -21,13 +21,22 @@ def mark_as_deleted(server, ids):
         assert client.store("1", "+FLAGS", r"\Deleted")[0] == "OK"
 
 
+def copy_the_moved_mail(server):
+    """A move between accounts appends before it expunges, so a repetition in between appends again."""
+    with server.imap(BOB) as client:
+        client.select("Archive")
+        assert client.copy("2:3", "Archive")[0] == "OK"
+
+
 IMAP = [
     imap("APPEND Work", literal=mail("appended"), creates=True),
     imap("REPLACE 1 Archive", selected="Work", literal=mail("replacing"), creates=True),
     imap("COPY 1:2 Archive", selected="Work", creates=True),
     imap("COPY 1:2 " + BOBS_ARCHIVE, selected="Work", creates=True, variant="to another"),
     imap("MOVE 1:2 Archive", selected="Work"),
-    imap("MOVE 1:2 " + BOBS_ARCHIVE, selected="Work", creates=True, variant="to another"),
+    imap(
+        "MOVE 1:2 " + BOBS_ARCHIVE, selected="Work", creates=True, duplicate=copy_the_moved_mail, variant="to another"
+    ),
     imap(r"STORE 1:2 +FLAGS (\Flagged)", selected="Work"),
     imap("EXPUNGE", selected="Work", prepare=mark_as_deleted),
     imap("CLOSE", selected="Work", prepare=mark_as_deleted),
