@@ -48,15 +48,16 @@ struct purging {
 	struct uuid intent; /* nil: it has none */
 	struct buf ids;
 	struct mutations marked;
-	struct commit_change *logged; /* one for each message */
+	struct commit_change *logged; /* one for each message and each original */
 	size_t count;
-	size_t repeated; /* messages that were marked already */
+	size_t originals; /* of restored messages, which are purged with them */
+	size_t repeated;  /* messages that were marked already */
 };
 
 static struct purging purging_of(struct op *op, struct account_id account, size_t most)
 {
 	struct purging purging = {account, .ids = buf_in(&op->arena),
-		.logged = ARENA_ARRAY(&op->arena, struct commit_change, most + 1)};
+		.logged = ARENA_ARRAY(&op->arena, struct commit_change, 2 * most + 1)};
 	mutations_init(&purging.marked, &op->arena);
 	return purging;
 }
@@ -65,6 +66,15 @@ static struct error *plan_mark(struct op *op, struct commit_plan *plan, void *co
 {
 	plan_log(plan, SLICE(""));
 	return NULL;
+}
+
+static void add_marks(struct op *op, struct purging *purging, struct message_id id,
+	const struct message_rows *rows)
+{
+	vault_put_mark(op, id, rows, GONE_PURGED, &purging->marked);
+	put_purged(&purging->marked, id, &rows->gone);
+	purging->logged[purging->count++] = (struct commit_change){.plan = plan_mark,
+		.once_key = vault_mark_key(op, id, rows->gone.modseq, GONE_PURGED)};
 }
 
 /* False: the message is not in the vault. */
@@ -77,13 +87,31 @@ static bool add_purge(
 		rows->gone.state = GONE_KEPT;
 	if (!vault_has(rows, purging->account, false))
 		return false;
-	vault_put_mark(op, id, rows, GONE_PURGED, &purging->marked);
-	put_purged(&purging->marked, id, &rows->gone);
+	add_marks(op, purging, id, rows);
 	buf_append(&purging->ids, ID_SLICE(id));
 	purging->repeated += was_purged;
-	purging->logged[purging->count++] = (struct commit_change){.plan = plan_mark,
-		.once_key = vault_mark_key(op, id, rows->gone.modseq, GONE_PURGED)};
 	return true;
+}
+
+/* A restore makes a copy. The vault then no longer lists the original, so no purge could name it.
+ */
+static struct error *add_original(struct op *op, struct mail_store *store, struct purging *purging,
+	const struct message_rows *copy)
+{
+	if (!copy->has_summary || uuid_is_nil(copy->summary.origin_id))
+		return NULL;
+	const struct message_id id = {copy->summary.origin_id};
+	struct message_rows rows;
+	TRY(message_rows_now(op, store, purging->account, id, &rows));
+	if (!rows.has_gone || rows.gone.state == GONE_KEPT)
+		return NULL;
+
+	rows.gone.state = GONE_KEPT;
+	if (vault_has(&rows, purging->account, false)) {
+		add_marks(op, purging, id, &rows);
+		purging->originals++;
+	}
+	return NULL;
 }
 
 static struct error *plan_intent(struct op *op, struct commit_plan *plan, void *context)
@@ -117,7 +145,7 @@ static struct error *write_purges(struct op *op, struct mail_store *store, struc
 		TRY(commit_run_several(
 			op, store->commit, purging->account, purging->logged, purging->count));
 	TRY(engine_write(store->engine, op, purging->marked.items, purging->marked.count, DURABLE));
-	metric_add(&purged, (int64_t)(purging->count - purging->repeated));
+	metric_add(&purged, (int64_t)(purging->count - purging->originals - purging->repeated));
 	return commit_run(op, store->commit, purging->account, &end);
 }
 
@@ -157,6 +185,7 @@ struct error *vault_purge(
 	TRY(refuse_if_held(op, store, account));
 	if (!add_purge(op, &purging, id, &rows))
 		return vault_lacks(op, id);
+	TRY(add_original(op, store, &purging, &rows));
 	return commit_purges(op, store, &purging);
 }
 
@@ -170,7 +199,8 @@ static struct error *read_purges(struct op *op, struct mail_store *store, struct
 		struct message_rows rows;
 		TRY(message_rows_read(op, store, owed, ids[i], &rows));
 		rows.modseq = owed->modseq;
-		add_purge(op, purging, ids[i], &rows);
+		if (add_purge(op, purging, ids[i], &rows))
+			TRY(add_original(op, store, purging, &rows));
 	}
 	return NULL;
 }
@@ -196,7 +226,7 @@ struct error *vault_purge_many(struct op *op, struct mail_store *store, struct a
 	/* Reading may have taken a while, and the hold must be as recent as for one message. */
 	op_require_fresh_reads(op);
 	TRY(refuse_if_held(op, store, account));
-	*ret_purged = purging.count;
+	*ret_purged = purging.count - purging.originals;
 	return purging.count ? commit_purges(op, store, &purging) : NULL;
 }
 

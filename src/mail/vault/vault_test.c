@@ -5,10 +5,12 @@
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
 #include "mail/store/messages/named.h"
+#include "mail/vault/purge.h"
 #include "mail/vault/vault.h"
 #include "mail/repair/repair.h"
 #include "mail/gc/gc.h"
 #include "storage/schema/content.h"
+#include "storage/schema/feature_level.h"
 
 static const char mail[] = "Subject: =?utf-8?q?Gr=C3=BC=C3=9Fe?=\r\n"
 			   "From: Carol <carol@example.net>\r\n"
@@ -38,6 +40,7 @@ static int tear_down(void **state)
 	struct mail_world *w = *state;
 	mail_world_close(w);
 	free(w);
+	features_use(FEATURE_LEVEL_BASE);
 	return 0;
 }
 
@@ -1037,6 +1040,48 @@ static void a_listing_removes_a_purged_record_that_came_back(void **state)
 	assert_int_equal(rows_that_solve_puts_right(w), 0);
 }
 
+static struct message_id given_restored_and_deleted(struct mail_world *w, struct account_id target)
+{
+	features_use(FEATURE_LEVEL_LATEST);
+	struct append_result back;
+	assert_null(vault_restore(
+		&w->op, w->store, w->account, given_deleted(w), target, SLICE("Back"), &back));
+	assert_null(mailbox_expunge(
+		&w->op, w->store, target, back.mailbox, NULL, false, &(struct expunge_result){0}));
+	return back.message;
+}
+
+static void the_purge_of_a_restored_message_takes_its_original_too(void **state)
+{
+	struct mail_world *w = *state;
+	size_t purged;
+	struct message_id id = given_restored_and_deleted(w, w->account);
+	assert_null(vault_purge(&w->op, w->store, w->account, id));
+	id = given_restored_and_deleted(w, w->account);
+	assert_null(vault_purge_many(&w->op, w->store, w->account, &id, 1, &purged));
+	assert_int_equal(purged, 1);
+
+	when_something_else_happens(w);
+	assert_int_equal(rows_that_solve_puts_right(w), 0);
+	when_reclaimed(w, 86400 * US_PER_S);
+	assert_int_equal(contents(w), 0);
+}
+
+/* That account may be on legal hold. */
+static void a_purge_leaves_the_original_in_another_account(void **state)
+{
+	struct mail_world *w = *state;
+	const struct account_id other = {uuid_v7()};
+	assert_null(mail_store_make_account(&w->op, w->store, other, SLICE("bob@example.org")));
+	assert_null(vault_purge(&w->op, w->store, other, given_restored_and_deleted(w, other)));
+
+	when_something_else_happens(w);
+	w->account = other;
+	when_something_else_happens(w);
+	when_reclaimed(w, 86400 * US_PER_S);
+	assert_int_equal(contents(w), 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -1075,6 +1120,8 @@ int main(void)
 		SCENARIO(what_was_restored_to_another_account_is_not_listed_again),
 		SCENARIO(a_purge_holds_though_the_row_from_before_comes_back),
 		SCENARIO(a_listing_removes_a_purged_record_that_came_back),
+		SCENARIO(the_purge_of_a_restored_message_takes_its_original_too),
+		SCENARIO(a_purge_leaves_the_original_in_another_account),
 	};
 	int failed = cmocka_run_group_tests_name("atomic", tests, NULL, NULL);
 
