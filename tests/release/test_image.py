@@ -1,51 +1,15 @@
 """The Containerfile's own commands in a Debian root, and that root as a read-only container."""
 
 import json
-import os
 import shutil
 
 import pytest
 
 from support.debian import checked
+from support.image import build_image
 from support.nspawn import contained
-from support.packages import CACHED, ROOT, builder_from
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(3600)]
-
-
-def build_image(fresh, folder):
-    """Returns the last stage, and the instructions that describe its container."""
-    context, stages, described, here = folder / "context", [], {}, "/"
-    checked(["git", "clone", "--quiet", ROOT.as_uri(), context])
-    shutil.rmtree(context / ".git")
-    for line in (
-        (context / "deploy/Containerfile").read_text().replace("\\\n", "").splitlines()
-    ):
-        word, _, rest = line.partition(" ")
-        if word == "FROM":
-            stages.append(
-                fresh.copy(folder / "image")
-                if stages
-                else builder_from(fresh, folder / "build")
-            )
-            here = "/"
-        elif word == "WORKDIR":
-            here = rest
-        elif word == "RUN":
-            stages[-1].run(f"{CACHED}\ncd {here}\n{rest}", online="apt-get" in rest)
-        elif word == "COPY":
-            *other_stage, source, target = rest.split()
-            target = stages[-1].path(os.path.join(here, target))
-            target.parent.mkdir(parents=True, exist_ok=True)
-            checked(
-                ["sh", "-c", f"cp -a ./{source} {target}"],
-                cwd=stages[0].root if other_stage else context,
-            )
-        else:
-            assert word in ("", "#", "ARG", "ENV", "LABEL", "EXPOSE", "HEALTHCHECK", "USER", "VOLUME", "CMD")
-            described[word] = rest
-    shutil.rmtree(stages[0].root)
-    return stages[-1], described
 
 
 @pytest.mark.parametrize("fresh", ["trixie"], indirect=True)
