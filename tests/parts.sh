@@ -231,7 +231,7 @@ part_simulation() {
 part_checkers() {
 	step "ASan build" build_asan && prepare_server_tests && step engines install_engines || return
 	simulate "simulation, planted bugs" --planted
-	python_tests checkers build-asan soak tests
+	python_tests checkers build-asan soak tests --ignore=tests/pod
 }
 
 # over_engine ENGINE: the server tests of the tier ci.
@@ -359,6 +359,9 @@ part_package() {
 	step packages tools/install-packages full && mkdir -p build-debian &&
 		python_tests package build-debian "" tests/release --ignore=tests/release/test_{run,smoke}.py
 }
+
+# The image is that of the last commit, and the chart that of the working tree. The tests install what they use.
+part_pod() { python_tests pod build-pod "" tests/pod; }
 
 part_browser() {
 	local others

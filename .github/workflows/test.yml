@@ -26,7 +26,7 @@ jobs:
         tests: >-
           ${{ fromJSON(github.event_name == 'schedule' && '["soak lint", "soak simulation", "soak checkers",
           "soak postgresql", "soak cassandra", "soak arm64", "soak fuzz", "soak nemesis", "soak year", "soak threads basic",
-          "soak server", "soak transfer", "soak engines", "soak centres"]'
+          "soak server", "soak transfer", "soak engines", "soak centres", "soak pod"]'
           || github.event_name == 'workflow_dispatch' && '["full"]' || '["ci"]') }}
     steps:
       - run: |
