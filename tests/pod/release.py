@@ -47,6 +47,8 @@ def values():
 
     config, trusted = made["config"], {"ca_file": "/trust/ca.pem"}
     config["postgresql"]["connection"] = config["postgresql"]["connection"].replace(".svc/", f".svc:{PORT}/")
+    # Under emulation, many TLS and SCRAM handshakes at once would all time out.
+    config["postgresql"] |= {"connections": 4, "connect_timeout": "1 min", "request_timeout": "1 min"}
     config["backup"]["s3_endpoint"] += f":{S3_PORT}"
     config["backup"]["s3_ca_file"] = trusted["ca_file"]
     config["dns"] = {"trust_anchor": "/trust/root.ds"}
