@@ -8,7 +8,7 @@ x-logging: &logging
 
 services:
   holdfast:
-    image: holdfast:0.6.0
+    image: holdfast:0.7.0
     build:
       context: ../..
       dockerfile: deploy/Containerfile
