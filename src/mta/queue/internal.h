@@ -71,13 +71,13 @@ enum job_place { JOB_WAITING, JOB_ACTIVE, JOB_PAUSED };
 
 /* A group that is due. While it exists, its shard's `low` stays at or below `slot`. */
 struct queue_job {
-	struct ticket ticket; /* first, for casts */
+	struct waiter waiter; /* first, for casts */
 	struct lease *lease;
 	struct destination *destination;
-	struct destination *line; /* where it waits or runs: its destination, its host, a backlog or
-				     the overflow */
-	/* Its MX host, once it has asked for it. In the host's line it keeps its place among the
-	 * active jobs of its destination, but occupies no worker. */
+	/* Where it waits or runs: its destination, its host, a backlog or the overflow. */
+	struct destination *wait_queue;
+	/* Its MX host, once it has asked for it. In the host's wait queue it keeps its place among
+	 * the active jobs of its destination, but occupies no worker. */
 	struct destination *host;
 	bool is_at_host; /* it is among the host's active jobs */
 	struct uuid mail;
@@ -111,7 +111,8 @@ struct inheritance {
 /* The workers for other servers, or those for local mail. */
 struct worker_pool {
 	struct fair_share active;
-	/* By tenant: a line of the jobs that could run, if their tenant did not have its share. */
+	/* By tenant: a wait queue of the jobs that could run, if their tenant did not have its
+	 * share. */
 	struct hash_map backlogs;
 };
 

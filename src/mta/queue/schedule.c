@@ -115,33 +115,35 @@ static bool is_down(const struct destination *destination)
 }
 
 /* How many jobs it runs at once. */
-static uint64_t window_of(const struct destination *line)
+static uint64_t window_of(const struct destination *wait_queue)
 {
-	return is_down(line) ? DEFERRING_CONCURRENCY : MIN_OF(line->window, line->limit);
+	return is_down(wait_queue) ? DEFERRING_CONCURRENCY
+				   : MIN_OF(wait_queue->window, wait_queue->limit);
 }
 
-static struct ticket *next_except(const struct destination *line, uint64_t flow)
+static struct waiter *next_except(const struct destination *wait_queue, uint64_t flow)
 {
-	return turns_next(&line->waiting, flow, &line->active, window_of(line));
+	return turns_next(&wait_queue->waiting, flow, &wait_queue->active, window_of(wait_queue));
 }
 
 /* The job to run next, which is the paused flow's only if no other waits. */
-static struct queue_job *next_job(const struct destination *line)
+static struct queue_job *next_job(const struct destination *wait_queue)
 {
-	struct ticket *other = line->paused_until_ns > clock_monotonic_ns()
-				       ? next_except(line, line->paused_flow)
+	struct waiter *other = wait_queue->paused_until_ns > clock_monotonic_ns()
+				       ? next_except(wait_queue, wait_queue->paused_flow)
 				       : NULL;
-	return (struct queue_job *)(other ? other : next_except(line, 0));
+	return (struct queue_job *)(other ? other : next_except(wait_queue, 0));
 }
 
-static uint64_t allowed_ns_for(const struct destination *line, const struct queue_job *job)
+static uint64_t allowed_ns_for(const struct destination *wait_queue, const struct queue_job *job)
 {
-	return job->ticket.flow == line->paused_flow
-		       ? MAX_OF(line->allowed_ns, line->paused_until_ns)
-		       : line->allowed_ns;
+	return job->waiter.flow == wait_queue->paused_flow
+		       ? MAX_OF(wait_queue->allowed_ns, wait_queue->paused_until_ns)
+		       : wait_queue->allowed_ns;
 }
 
-/* Puts the destination where its state says. Ready ones of equal rank take turns. */
+/* Lists the destination as ready, as throttled, or not at all if it has no job that may run. Ready
+ * ones of equal rank are served round-robin. */
 static void place(struct queue *queue, struct destination *destination)
 {
 	const struct queue_job *best = next_job(destination);
@@ -154,7 +156,7 @@ static void place(struct queue *queue, struct destination *destination)
 	if (among == &queue->ready) {
 		bool keeps_turn = destination->among == among;
 		at = (destination->waiting.fresh_count ? 0 : RANK_RETRY) |
-		     (uint64_t)best->ticket.urgency << RANK_PRIORITY_SHIFT |
+		     (uint64_t)best->waiter.urgency << RANK_PRIORITY_SHIFT |
 		     (keeps_turn ? destination->turn.at & RANK_TURN_MASK : ++queue->turns);
 	}
 	if (destination->among && destination->among != among)
@@ -172,13 +174,13 @@ static uint64_t tenant_of_flow(struct slice flow)
 	return slice_starts_with(flow, prefix) ? fair_share_key(slice_from(flow, prefix.len)) : 0;
 }
 
-static struct ticket ticket_of(const struct queue_entry *entry)
+static struct waiter waiter_of(const struct queue_entry *entry)
 {
 	const struct slice flow = entry->flow.len ? entry->flow : entry->sender;
 	const uint8_t urgency = (uint8_t)(2 * QUEUE_PRIORITY_NORMAL -
 					  MIN_OF(entry->priority, 2 * QUEUE_PRIORITY_NORMAL));
 	const bool is_confined = entry->is_user_priority && queue_config.confines_user_priority;
-	return (struct ticket){.flow = XXH64(flow.ptr, flow.len, 0) | 1,
+	return (struct waiter){.flow = XXH64(flow.ptr, flow.len, 0) | 1,
 		.tenant = tenant_of_flow(entry->flow),
 		.own_urgency = urgency,
 		.urgency = is_confined ? QUEUE_PRIORITY_NORMAL : urgency};
@@ -210,7 +212,7 @@ struct queue_job *job_new(struct queue *queue, struct lease *lease, struct posit
 		 */
 		.slot = MAX_OF(slot_of(MIN_OF(at.due_us, lease->cursor.due_us)), lease->low),
 		.place = JOB_ACTIVE,
-		.ticket = ticket_of(entry)};
+		.waiter = waiter_of(entry)};
 	hash_map_put(&lease->jobs, group_key(&key, at.mail, at.group), job);
 	metric_set(&due_jobs, (int64_t)++queue->job_count);
 	return job;
@@ -227,21 +229,21 @@ void job_free(struct queue *queue, struct queue_job *job)
 	free(job);
 }
 
-static void move_to(struct queue *queue, struct queue_job *job, struct destination *line)
+static void move_to(struct queue *queue, struct queue_job *job, struct destination *wait_queue)
 {
 	job->place = JOB_WAITING;
-	job->line = line;
-	turns_add(&line->waiting, &job->ticket, job->is_fresh);
-	place(queue, line);
+	job->wait_queue = wait_queue;
+	turns_add(&wait_queue->waiting, &job->waiter, job->is_fresh);
+	place(queue, wait_queue);
 }
 
-static void wait_in(struct queue *queue, struct queue_job *job, struct destination *line)
+static void wait_in(struct queue *queue, struct queue_job *job, struct destination *wait_queue)
 {
 	job->since_ns = clock_monotonic_ns();
-	move_to(queue, job, line);
+	move_to(queue, job, wait_queue);
 }
 
-/* How many jobs may wait in one line before this one overflows. */
+/* How many jobs may wait in one wait queue before this one overflows. */
 static size_t room_for(const struct queue *queue, const struct queue_job *job)
 {
 	const size_t room =
@@ -254,7 +256,7 @@ void schedule_admit(struct queue *queue, struct queue_job *job)
 	const struct destination *destination = job->destination;
 	INVARIANT(job->place != JOB_WAITING); /* invariant 8 of README.md */
 	const size_t room = room_for(queue, job);
-	bool overflows = turns_are_full_for(&destination->waiting, job->ticket.flow, room) &&
+	bool overflows = turns_are_full_for(&destination->waiting, job->waiter.flow, room) &&
 			 !is_down(destination);
 	wait_in(queue, job, overflows ? queue->overflow : job->destination);
 }
@@ -284,7 +286,7 @@ static bool is_within_share(struct queue *queue, const struct queue_job *job)
 {
 	const uint64_t capacity =
 		job->destination->is_local ? LOCAL_CONCURRENCY : remote_workers(job->is_fresh);
-	return fair_share_allows(&pool_of(queue, job)->active, capacity, job->ticket.tenant, 1);
+	return fair_share_allows(&pool_of(queue, job)->active, capacity, job->waiter.tenant, 1);
 }
 
 static struct destination *find_backlog(struct worker_pool *pool, uint64_t tenant)
@@ -292,14 +294,14 @@ static struct destination *find_backlog(struct worker_pool *pool, uint64_t tenan
 	return tenant ? hash_map_find(&pool->backlogs, slice_of(&tenant, sizeof(tenant))) : NULL;
 }
 
-/* Takes a waiting job out of its line, with the place that it may have at its destination. */
+/* Takes a waiting job out of its wait queue, with the place that it may have at its destination. */
 static void withdraw(struct queue *queue, struct queue_job *job)
 {
-	turns_remove(&job->line->waiting, &job->ticket, false);
+	turns_remove(&job->wait_queue->waiting, &job->waiter, false);
 	if (job->host)
 		release_places(queue, job);
 	else
-		place(queue, job->line);
+		place(queue, job->wait_queue);
 }
 
 /* Moves a job out of the way of other tenants' jobs. A backlog has no window, so nothing runs from
@@ -307,11 +309,11 @@ static void withdraw(struct queue *queue, struct queue_job *job)
 static void hold_back(struct queue *queue, struct queue_job *job)
 {
 	struct worker_pool *pool = pool_of(queue, job);
-	struct destination *backlog = find_backlog(pool, job->ticket.tenant);
+	struct destination *backlog = find_backlog(pool, job->waiter.tenant);
 	if (!backlog) {
 		backlog = destination_new(0);
 		hash_map_put(&pool->backlogs,
-			slice_of(&job->ticket.tenant, sizeof(job->ticket.tenant)), backlog);
+			slice_of(&job->waiter.tenant, sizeof(job->waiter.tenant)), backlog);
 	}
 	withdraw(queue, job);
 	move_to(queue, job,
@@ -335,11 +337,11 @@ static void count_active(struct queue *queue, const struct queue_job *job, bool 
 {
 	struct worker_pool *pool = pool_of(queue, job);
 	if (is_active)
-		fair_share_take(&pool->active, job->ticket.tenant, 1);
+		fair_share_take(&pool->active, job->waiter.tenant, 1);
 	else
-		fair_share_release(&pool->active, job->ticket.tenant, 1);
+		fair_share_release(&pool->active, job->waiter.tenant, 1);
 	metric_set(&active_jobs, (int64_t)(queue->remote.active.used + queue->local.active.used));
-	resume_backlog(queue, find_backlog(pool, job->ticket.tenant));
+	resume_backlog(queue, find_backlog(pool, job->waiter.tenant));
 }
 
 /* A tenant's share also grows when others finish. */
@@ -363,7 +365,7 @@ static void sweep_backlogs(struct queue *queue, struct worker_pool *pool)
 /* ---- Running ---- */
 
 /* Local mail has workers of its own, so servers that hang cannot delay it. */
-static struct destination *next_line(struct queue *queue)
+static struct destination *next_wait_queue(struct queue *queue)
 {
 	struct destination *local = hash_map_find(&queue->destinations, SLICE(""));
 	if (local && local->among == &queue->ready)
@@ -378,12 +380,13 @@ static struct destination *next_line(struct queue *queue)
  * share. */
 static struct queue_job *next_within_shares(struct queue *queue)
 {
-	for (struct destination *line; (line = next_line(queue));) {
-		struct queue_job *job = next_job(line);
+	for (struct destination *wait_queue; (wait_queue = next_wait_queue(queue));) {
+		struct queue_job *job = next_job(wait_queue);
 		/* Its window may have shrunk since it became ready. */
 		if (!job)
-			place(queue, line);
-		else if (line == queue->overflow || is_down(line) || is_within_share(queue, job))
+			place(queue, wait_queue);
+		else if (wait_queue == queue->overflow || is_down(wait_queue) ||
+			 is_within_share(queue, job))
 			return job;
 		else
 			hold_back(queue, job);
@@ -400,17 +403,17 @@ static struct queue_job *take_ready(struct queue *queue)
 	struct queue_job *job = next_within_shares(queue);
 	if (!job)
 		return NULL;
-	struct destination *line = job->line;
+	struct destination *wait_queue = job->wait_queue;
 	INVARIANT(job->place == JOB_WAITING); /* invariant 8 of README.md */
-	turns_remove(&line->waiting, &job->ticket, true);
-	due_queue_remove(&queue->ready, &line->turn);
-	line->among = NULL;
-	fair_share_take(&line->active, job->ticket.tenant, 1);
-	job->is_at_host = line == job->host;
-	if (line->mails_per_minute && !is_down(line))
-		line->allowed_ns = now_ns + 60 * NS_PER_S / line->mails_per_minute;
+	turns_remove(&wait_queue->waiting, &job->waiter, true);
+	due_queue_remove(&queue->ready, &wait_queue->turn);
+	wait_queue->among = NULL;
+	fair_share_take(&wait_queue->active, job->waiter.tenant, 1);
+	job->is_at_host = wait_queue == job->host;
+	if (wait_queue->mails_per_minute && !is_down(wait_queue))
+		wait_queue->allowed_ns = now_ns + 60 * NS_PER_S / wait_queue->mails_per_minute;
 	job->place = JOB_ACTIVE;
-	place(queue, line);
+	place(queue, wait_queue);
 	count_active(queue, job, true);
 	if (queue->ready.count || queue->throttled.count)
 		condition_signal(&queue->has_work);
@@ -438,7 +441,7 @@ const char *schedule_excuse(struct arena *arena, const struct queue *queue,
 	if (*ret_is_down)
 		return arena_printf(
 			arena, "Delivery is suspended after: %s", job->destination->failure);
-	return job->line == queue->overflow
+	return job->wait_queue == queue->overflow
 		       ? "Waiting for the destination's connection or rate limit"
 		       : NULL;
 }
@@ -469,11 +472,11 @@ void schedule_learn(struct queue_job *job, struct slice failure, bool is_throttl
 {
 	struct destination *destination = job->destination;
 	if (job->is_at_host && (is_throttled || !failure.len))
-		adjust_pace(job->host, is_throttled, failure.len ? 0 : job->ticket.flow);
+		adjust_pace(job->host, is_throttled, failure.len ? 0 : job->waiter.flow);
 	if (!failure.len || destination->is_local) {
 		destination->failures = 0;
 		destination->down_until_ns = 0;
-		adjust_pace(destination, is_throttled, job->ticket.flow);
+		adjust_pace(destination, is_throttled, job->waiter.flow);
 		return;
 	}
 	destination->window = MAX_OF(destination->window / 2, FIRST_WINDOW);
@@ -549,10 +552,10 @@ bool schedule_enter_host(struct queue *queue, struct queue_job *job, struct slic
 	job->host = host;
 	job->is_at_host =
 		!host->waiting.count && host->active.used < window_of(host) &&
-		fair_share_allows(&host->active, window_of(host), job->ticket.tenant, 1) &&
+		fair_share_allows(&host->active, window_of(host), job->waiter.tenant, 1) &&
 		allowed_ns_for(host, job) <= clock_monotonic_ns();
 	if (job->is_at_host)
-		fair_share_take(&host->active, job->ticket.tenant, 1);
+		fair_share_take(&host->active, job->waiter.tenant, 1);
 	return job->is_at_host;
 }
 
@@ -562,18 +565,19 @@ void schedule_await_host(struct queue *queue, struct queue_job *job)
 	wait_in(queue, job, job->host);
 }
 
-/* Gives up the job's places among the active jobs of its line and its host. */
+/* Gives up the job's places among the active jobs of its wait queue and its host. */
 static void release_places(struct queue *queue, struct queue_job *job)
 {
 	struct destination *host = job->host;
-	struct destination *line = job->line == host ? job->destination : job->line;
-	fair_share_release(&line->active, job->ticket.tenant, 1);
-	turns_finish(&line->waiting, &job->ticket);
-	place(queue, line);
+	struct destination *wait_queue =
+		job->wait_queue == host ? job->destination : job->wait_queue;
+	fair_share_release(&wait_queue->active, job->waiter.tenant, 1);
+	turns_finish(&wait_queue->waiting, &job->waiter);
+	place(queue, wait_queue);
 	if (!host)
 		return;
 	if (job->is_at_host)
-		fair_share_release(&host->active, job->ticket.tenant, 1);
+		fair_share_release(&host->active, job->waiter.tenant, 1);
 	host->users--;
 	host->used_ns = clock_monotonic_ns();
 	job->host = NULL;
@@ -581,7 +585,7 @@ static void release_places(struct queue *queue, struct queue_job *job)
 	place(queue, host);
 }
 
-static void leave_line(struct queue *queue, struct queue_job *job)
+static void leave_wait_queue(struct queue *queue, struct queue_job *job)
 {
 	release_places(queue, job);
 	count_active(queue, job, false);
@@ -589,7 +593,7 @@ static void leave_line(struct queue *queue, struct queue_job *job)
 
 void schedule_finish(struct queue *queue, struct queue_job *job, uint64_t next_due_us)
 {
-	leave_line(queue, job);
+	leave_wait_queue(queue, job);
 	/* The scanner may have passed the next entry before it was written, or skipped it because
 	 * this job existed. */
 	bool is_needed =
@@ -605,7 +609,7 @@ void schedule_finish(struct queue *queue, struct queue_job *job, uint64_t next_d
 
 void schedule_pause(struct queue *queue, struct queue_job *job)
 {
-	leave_line(queue, job);
+	leave_wait_queue(queue, job);
 	job->place = JOB_PAUSED;
 }
 
@@ -614,15 +618,15 @@ void schedule_pause(struct queue *queue, struct queue_job *job)
 static bool keeps_others_waiting(const struct queue_job *job, uint64_t now_ns)
 {
 	return job->place == JOB_WAITING && job->host && job->host->paused_until_ns > now_ns &&
-	       job->host->paused_flow == job->ticket.flow &&
-	       next_except(job->destination, job->ticket.flow);
+	       job->host->paused_flow == job->waiter.flow &&
+	       next_except(job->destination, job->waiter.flow);
 }
 
 static void return_to_destination(struct queue *queue, struct queue_job *job)
 {
 	job->destination->paused_flow = job->host->paused_flow;
 	job->destination->paused_until_ns = job->host->paused_until_ns;
-	turns_remove(&job->host->waiting, &job->ticket, false);
+	turns_remove(&job->host->waiting, &job->waiter, false);
 	release_places(queue, job);
 	wait_in(queue, job, job->destination);
 }
@@ -642,7 +646,7 @@ static void sweep_lease(struct queue *queue, struct lease *lease, uint64_t now_n
 		lease->low = MIN_OF(lease->low, job->slot);
 		if (job->place == JOB_PAUSED) {
 			schedule_admit(queue, job);
-		} else if (job->place == JOB_WAITING && job->line != queue->overflow &&
+		} else if (job->place == JOB_WAITING && job->wait_queue != queue->overflow &&
 			   (lease->is_lost || now_ns > job->since_ns + WAIT_MAX_NS)) {
 			withdraw(queue, job);
 			wait_in(queue, job, queue->overflow);

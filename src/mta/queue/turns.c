@@ -10,7 +10,7 @@
 
 struct flow {
 	struct due_entry rank; /* first, for casts */
-	struct due_queue tickets;
+	struct due_queue waiters;
 	uint64_t id, turn;
 	size_t running;
 };
@@ -20,14 +20,14 @@ static struct flow *find(const struct turns *turns, uint64_t id)
 	return hash_map_find(&turns->flows, slice_of(&id, sizeof(id)));
 }
 
-static struct ticket *first_ticket(const struct flow *flow)
+static struct waiter *first_waiter(const struct flow *flow)
 {
-	return (struct ticket *)flow->tickets.heap[1];
+	return (struct waiter *)flow->waiters.heap[1];
 }
 
 static void flow_free(struct flow *flow)
 {
-	due_queue_done(&flow->tickets);
+	due_queue_done(&flow->waiters);
 	free(flow);
 }
 
@@ -35,12 +35,12 @@ static void flow_free(struct flow *flow)
  * has no jobs at all. */
 static void place(struct turns *turns, struct flow *flow)
 {
-	if (flow->tickets.count && (!turns->running_max || flow->running < turns->running_max))
+	if (flow->waiters.count && (!turns->running_max || flow->running < turns->running_max))
 		due_queue_set(&turns->order, &flow->rank,
-			(uint64_t)first_ticket(flow)->urgency << RANK_PRIORITY_SHIFT | flow->turn);
+			(uint64_t)first_waiter(flow)->urgency << RANK_PRIORITY_SHIFT | flow->turn);
 	else if (flow->rank.place)
 		due_queue_remove(&turns->order, &flow->rank);
-	if (!flow->tickets.count && !flow->running)
+	if (!flow->waiters.count && !flow->running)
 		flow_free(hash_map_remove(&turns->flows, slice_of(&flow->id, sizeof(flow->id))));
 }
 
@@ -53,30 +53,30 @@ void turns_done(struct turns *turns)
 	due_queue_done(&turns->order);
 }
 
-void turns_add(struct turns *turns, struct ticket *ticket, bool is_fresh)
+void turns_add(struct turns *turns, struct waiter *waiter, bool is_fresh)
 {
-	struct flow *flow = find(turns, ticket->flow);
+	struct flow *flow = find(turns, waiter->flow);
 	if (!flow) {
 		flow = HEAP_NEW(struct flow);
 		*flow = (struct flow){
-			.id = ticket->flow, .turn = (is_fresh ? 0 : TURN_LATER) | ++turns->clock};
+			.id = waiter->flow, .turn = (is_fresh ? 0 : TURN_LATER) | ++turns->clock};
 		hash_map_put(&turns->flows, slice_of(&flow->id, sizeof(flow->id)), flow);
 	}
 
-	due_queue_set(&flow->tickets, &ticket->rank,
-		(is_fresh ? 0 : RANK_RETRY) | (uint64_t)ticket->own_urgency << RANK_PRIORITY_SHIFT |
+	due_queue_set(&flow->waiters, &waiter->rank,
+		(is_fresh ? 0 : RANK_RETRY) | (uint64_t)waiter->own_urgency << RANK_PRIORITY_SHIFT |
 			++turns->clock);
 	turns->count++;
 	turns->fresh_count += is_fresh;
 	place(turns, flow);
 }
 
-void turns_remove(struct turns *turns, struct ticket *ticket, bool runs)
+void turns_remove(struct turns *turns, struct waiter *waiter, bool runs)
 {
-	struct flow *flow = find(turns, ticket->flow);
+	struct flow *flow = find(turns, waiter->flow);
 	turns->count--;
-	turns->fresh_count -= !(ticket->rank.at & RANK_RETRY);
-	due_queue_remove(&flow->tickets, &ticket->rank);
+	turns->fresh_count -= !(waiter->rank.at & RANK_RETRY);
+	due_queue_remove(&flow->waiters, &waiter->rank);
 	if (runs) {
 		flow->turn = TURN_LATER | ++turns->clock;
 		flow->running += turns->running_max > 0;
@@ -84,11 +84,11 @@ void turns_remove(struct turns *turns, struct ticket *ticket, bool runs)
 	place(turns, flow);
 }
 
-void turns_finish(struct turns *turns, const struct ticket *ticket)
+void turns_finish(struct turns *turns, const struct waiter *waiter)
 {
 	if (!turns->running_max)
 		return;
-	struct flow *flow = find(turns, ticket->flow);
+	struct flow *flow = find(turns, waiter->flow);
 	flow->running--;
 	place(turns, flow);
 }
@@ -108,7 +108,7 @@ static const struct flow *best_from(const struct search *search, size_t node)
 		return NULL;
 	const struct flow *flow = (const struct flow *)search->order->heap[node];
 	if (flow->id != search->except &&
-		fair_share_allows(search->active, search->capacity, first_ticket(flow)->tenant, 1))
+		fair_share_allows(search->active, search->capacity, first_waiter(flow)->tenant, 1))
 		return flow;
 
 	const struct flow *left = best_from(search, 2 * node),
@@ -116,17 +116,17 @@ static const struct flow *best_from(const struct search *search, size_t node)
 	return !left || (right && right->rank.at < left->rank.at) ? right : left;
 }
 
-struct ticket *turns_next(const struct turns *turns, uint64_t except,
+struct waiter *turns_next(const struct turns *turns, uint64_t except,
 	const struct fair_share *active, uint64_t capacity)
 {
 	const struct flow *best =
 		best_from(&(struct search){&turns->order, except, active, capacity}, 1);
-	return best ? first_ticket(best) : NULL;
+	return best ? first_waiter(best) : NULL;
 }
 
 bool turns_are_full_for(const struct turns *turns, uint64_t flow, size_t room)
 {
 	const struct flow *own = find(turns, flow);
 	return turns->count && turns->count >= room &&
-	       (own ? own->tickets.count : 0) >= room / turns->flows.count;
+	       (own ? own->waiters.count : 0) >= room / turns->flows.count;
 }

@@ -13,8 +13,8 @@
 #define RANK_PRIORITY_SHIFT 56
 #define RANK_TURN_MASK ((UINT64_C(1) << RANK_PRIORITY_SHIFT) - 1)
 
-/* Embed it in what waits. */
-struct ticket {
+/* A job's entry in a wait queue. The job embeds it. */
+struct waiter {
 	struct due_entry rank; /* first, for casts */
 	uint64_t flow;         /* a hash; never 0 */
 	uint64_t tenant;       /* of the flow, as in base/fair_share.h */
@@ -32,15 +32,15 @@ struct turns {
 };
 
 void turns_done(struct turns *turns);
-void turns_add(struct turns *turns, struct ticket *ticket, bool is_fresh);
+void turns_add(struct turns *turns, struct waiter *waiter, bool is_fresh);
 /* `runs`: its flow has had its turn, and turns_finish follows. */
-void turns_remove(struct turns *turns, struct ticket *ticket, bool runs);
-void turns_finish(struct turns *turns, const struct ticket *ticket);
+void turns_remove(struct turns *turns, struct waiter *waiter, bool runs);
+void turns_finish(struct turns *turns, const struct waiter *waiter);
 
-/* The next ticket that is not of the flow `except`, and whose tenant may take another of the
+/* The next waiter that is not of the flow `except`, and whose tenant may take another of the
  * `capacity` places that `active` counts. NULL if there is none. */
-struct ticket *turns_next(const struct turns *turns, uint64_t except,
+struct waiter *turns_next(const struct turns *turns, uint64_t except,
 	const struct fair_share *active, uint64_t capacity);
 
-/* Is the line `room` long, with this flow holding an equal part of that or more? */
+/* Is the wait queue `room` long, with this flow holding an equal part of that or more? */
 bool turns_are_full_for(const struct turns *turns, uint64_t flow, size_t room);

@@ -255,7 +255,7 @@ static bool reserve_memory(struct work *w)
 	enum memory_pool pool = queue_item_is_local(&w->item) ? MEMORY_INCOMING : MEMORY_OUTGOING;
 	for (unsigned i = 0; i < MEMORY_WAIT_S && !w->has_memory && !is_stopping(w); i++)
 		w->has_memory = memory_reserve(
-			&w->memory, pool, w->job->ticket.tenant, w->item.envelope.size, NS_PER_S);
+			&w->memory, pool, w->job->waiter.tenant, w->item.envelope.size, NS_PER_S);
 	return w->has_memory;
 }
 
