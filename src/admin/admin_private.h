@@ -140,7 +140,9 @@ extern const struct admin_routes admin_consistency_routes;
 extern const struct admin_routes admin_consumer_routes;
 extern const struct admin_routes admin_data_centre_routes;
 extern const struct admin_routes admin_disable_routes;
+extern const struct admin_routes admin_domain_routes;
 extern const struct admin_routes admin_expiry_routes;
+extern const struct admin_routes admin_folder_routes;
 extern const struct admin_routes admin_history_routes;
 extern const struct admin_routes admin_identity_routes;
 extern const struct admin_routes admin_import_routes;
@@ -283,6 +285,11 @@ struct admin_page {
 /* {"bytes": …, "count": …} */
 extern const struct admin_field admin_quota_fields[];
 json_t *admin_quota_json(struct quota_limits quota);
+struct quota_limits admin_quota_given(struct admin_request *request);
+
+/* For a failure after the item was created. It becomes ERR_UNCERTAIN, so that the client is not
+ * told that nothing was changed. */
+MUST_CHECK struct error *admin_read_back(struct op *op, struct error *err);
 
 /* Builds the filter for a list of addresses from the page and the query parameters "domain" and
  * "contains". */

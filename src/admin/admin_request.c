@@ -106,6 +106,23 @@ struct error *admin_path_user(struct admin_request *request, struct user_info *r
 	return user_get(&request->op, request->context->accounts, request->parts[2], ret_user);
 }
 
+struct error *admin_read_back(struct op *op, struct error *err)
+{
+	if (!err)
+		return NULL;
+	return op_fail(op, ERR_UNCERTAIN, "it was created, but cannot be read back: %s",
+		error_chain(&op->arena, err));
+}
+
+struct list_part admin_list_part(struct admin_request *request, const struct admin_page *page)
+{
+	return (struct list_part){.domain = admin_argument(request, "domain"),
+		.contains = admin_argument(request, "contains"),
+		.domains = request->caller.domains,
+		.after = page->after,
+		.limit = page->limit};
+}
+
 static void append_encoded(struct buf *out, struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++) {

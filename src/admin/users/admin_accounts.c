@@ -1,3 +1,5 @@
+/* The routes for users. */
+
 #include "jobs/lifecycle/queued.h"
 #include "jobs/lifecycle/referrers.h"
 #include "admin/users/admin_lifecycle.h"
@@ -10,8 +12,6 @@
 #include "users/directory/residence.h"
 #include "admin/users/admin_user_summary.h"
 #include "admin/users/admin_user_tokens.h"
-#include "users/auth/admin_token.h"
-#include "mta/mailauth/keys.h"
 #include "mail/store/follow.h"
 #include "mail/store/store.h"
 #include "mail/repair/repair.h"
@@ -20,196 +20,6 @@
 
 /* The name in paths such as "v1/users/{address}". */
 #define NAME(request) ((request)->parts[2])
-
-const struct admin_field admin_quota_fields[] = {
-	{"bytes", ADMIN_NUMBER, "Limit in bytes; 0 inherits the default"},
-	{"count", ADMIN_NUMBER, "Limit in messages; 0 inherits the default"},
-	{0},
-};
-
-json_t *admin_quota_json(struct quota_limits quota)
-{
-	return json_pack(
-		"{s:I, s:I}", "bytes", (json_int_t)quota.bytes, "count", (json_int_t)quota.count);
-}
-
-static struct quota_limits quota_given(struct admin_request *request)
-{
-	return (struct quota_limits){.bytes = admin_number_field(request, "bytes"),
-		.count = admin_number_field(request, "count")};
-}
-
-/* For a failure after the item was created. It becomes ERR_UNCERTAIN, so that the client is not
- * told that nothing was changed. */
-static struct error *read_back(struct op *op, struct error *err)
-{
-	if (!err)
-		return NULL;
-	return op_fail(op, ERR_UNCERTAIN, "it was created, but cannot be read back: %s",
-		error_chain(&op->arena, err));
-}
-
-struct list_part admin_list_part(struct admin_request *request, const struct admin_page *page)
-{
-	return (struct list_part){.domain = admin_argument(request, "domain"),
-		.contains = admin_argument(request, "contains"),
-		.domains = request->caller.domains,
-		.after = page->after,
-		.limit = page->limit};
-}
-
-/* ---- Domains ---- */
-
-static const struct admin_field domain_fields[] = {
-	{"name", ADMIN_TEXT, "The domain"},
-	{"quota", ADMIN_OBJECT, "Default quota of each account in the domain",
-		.fields = admin_quota_fields},
-	{"tenant", ADMIN_TEXT, "Its tenant, if it has one", ADMIN_OPTIONAL},
-	{"elsewhere", ADMIN_BOOL, "True if it is hosted elsewhere", ADMIN_OPTIONAL},
-	{0},
-};
-static const struct admin_field domains_fields[] = {
-	{"domains", ADMIN_LIST, "Sorted by name", .fields = domain_fields}, {0}};
-static const struct admin_field new_domain_fields[] = {
-	{"name", ADMIN_TEXT, "The domain", 0, 1, 255},
-	{"elsewhere", ADMIN_BOOL, "Marks it as hosted elsewhere", ADMIN_OPTIONAL},
-	{0},
-};
-static const struct admin_field domains_query[] = {
-	{"contains", ADMIN_TEXT, "Only domains that contain this text", ADMIN_OPTIONAL, 1, 255},
-	{0},
-};
-static const char *const hostings[] = {"here", "elsewhere", NULL};
-static const struct admin_field hosted_fields[] = {
-	{"hosted", ADMIN_TEXT, "Where the domain's mail is hosted", .choices = hostings}, {0}};
-
-static json_t *domain_json(const struct domain_info *domain)
-{
-	return json_pack("{s:o, s:o, s:o*, s:o*}", "name", admin_json_text(domain->name), "quota",
-		admin_quota_json(domain->quota), "tenant",
-		domain->tenant.len ? admin_json_text(domain->tenant) : NULL, "elsewhere",
-		domain->is_elsewhere ? json_true() : NULL);
-}
-
-struct error *admin_domains(struct admin_request *request, struct slice only,
-	struct admin_page *page, struct domain_info **ret_domains, size_t *ret_count)
-{
-	struct op *op = &request->op;
-	struct accounts *accounts = request->context->accounts;
-	struct list_part part = admin_list_part(request, page);
-	if (only.len) {
-		*ret_domains = ARENA_NEW(&op->arena, struct domain_info);
-		*ret_count = 1;
-		return domain_get(op, accounts, only, *ret_domains);
-	}
-	TRY(domain_list(op, accounts, &part, ret_domains, ret_count));
-	page->has_more = part.has_more;
-	return NULL;
-}
-
-static struct error *list_domains(struct admin_request *request)
-{
-	struct domain_info *domains;
-	size_t count;
-	struct admin_page page = admin_page_begin(request);
-	struct error *err = admin_domains(request, SLICE_NONE, &page, &domains, &count);
-	for (size_t i = 0; !err && i < count; i++)
-		if (admin_page_wants(&page, domains[i].name))
-			admin_page_add(&page, domains[i].name, domain_json(&domains[i]));
-	admin_page_end(request, &page, "domains");
-	return err;
-}
-
-static struct error *get_domain(struct admin_request *request)
-{
-	struct domain_info domain;
-	TRY(domain_get(&request->op, request->context->accounts, NAME(request), &domain));
-	request->answer = domain_json(&domain);
-	return NULL;
-}
-
-struct error *admin_revoke_tokens(
-	struct admin_request *request, struct slice domain, struct slice tenant)
-{
-	struct admin_token_info *infos;
-	size_t count;
-	struct admin_tokens *tokens = request->tokens;
-	TRY(admin_token_list(&request->op, tokens, &infos, &count));
-	for (size_t i = 0; i < count; i++) {
-		if (!(domain.len && slice_equal(infos[i].token.domain, domain)) &&
-			!(tenant.len && slice_equal(infos[i].token.tenant, tenant)))
-			continue;
-		struct error *err = admin_token_revoke(&request->op, tokens, infos[i].id);
-		if (err && err->kind != ERR_NOT_FOUND)
-			return err;
-	}
-	return NULL;
-}
-
-/* The domain exists by now, so a failure is only a warning. */
-static void add_first_key(struct admin_request *request, struct slice domain)
-{
-	struct dkim_key_info key;
-	struct error *err = dkim_keys_add(
-		&request->op, request->context->signer, domain, &(struct dkim_new_key){0}, &key);
-	if (!err)
-		return;
-	log_error(&request->op, "admin-failed", FIELD_ERROR(&request->op, err));
-	request->warning = "the domain has no DKIM key yet; run `holdfastctl dkim generate`";
-}
-
-struct error *admin_add_domain(struct admin_request *request, struct slice name, bool is_elsewhere,
-	struct domain_info *ret_domain)
-{
-	struct domain_info domain;
-	struct slice folded;
-	TRY(domain_normalise(&request->op, name, &folded));
-	const struct domain_lifecycle life = admin_domain_lifecycle(request, folded);
-	TRY(lifecycle_prepare_domain(&request->op, &life));
-	TRY(domain_add(&request->op, request->context->accounts, name, is_elsewhere));
-	TRY(read_back(
-		&request->op, domain_get(&request->op, request->context->accounts, name, &domain)));
-	if (dkim_new_domains_get_key)
-		add_first_key(request, domain.name);
-	*ret_domain = domain;
-	return NULL;
-}
-
-static struct error *post_domain(struct admin_request *request)
-{
-	struct domain_info domain;
-	TRY(admin_add_domain(request, admin_text_field(request, "name"),
-		json_is_true(json_object_get(request->body, "elsewhere")), &domain));
-	admin_made(request, "/v1/domains/", domain.name);
-	request->answer = domain_json(&domain);
-	return NULL;
-}
-
-static struct error *delete_domain(struct admin_request *request)
-{
-	struct slice name;
-	TRY(domain_normalise(&request->op, NAME(request), &name));
-	struct ended_links links = {0};
-	struct domain_lifecycle life = admin_domain_lifecycle(request, name);
-	life.links = &links;
-	TRY(lifecycle_remove_domain(&request->op, &life));
-	admin_answer_ended_links(request, &links);
-	return NULL;
-}
-
-static struct error *put_domain_quota(struct admin_request *request)
-{
-	return domain_set_quota(
-		&request->op, request->context->accounts, NAME(request), quota_given(request));
-}
-
-static struct error *put_domain_hosted(struct admin_request *request)
-{
-	return domain_set_elsewhere(&request->op, request->context->accounts, NAME(request),
-		slice_equal(admin_text_field(request, "hosted"), SLICE("elsewhere")));
-}
-
-/* ---- Users ---- */
 
 static const struct admin_field user_fields[] = {
 	{"address", ADMIN_TEXT, "The normalised address"},
@@ -306,14 +116,6 @@ static const struct admin_field solved_fields[] = {
 	{"content_lost", ADMIN_NUMBER, "Messages whose content is missing"},
 	{0},
 };
-
-static struct error *account_named(struct admin_request *request, struct account_id *ret_account)
-{
-	struct user_info user;
-	TRY(user_get(&request->op, request->context->accounts, NAME(request), &user));
-	*ret_account = user.account;
-	return NULL;
-}
 
 struct error *admin_end_sessions(struct admin_request *request, struct account_id account)
 {
@@ -461,7 +263,7 @@ static struct error *post_user(struct admin_request *request)
 	struct new_user new_user = {.address = address, .password = &password};
 	TRY(apply_cap(request, address, &new_user.quota));
 	TRY(user_add(&request->op, request->context->accounts, &new_user, &account));
-	TRY(read_back(
+	TRY(admin_read_back(
 		&request->op, user_get(&request->op, request->context->accounts, address, &user)));
 	warn_of_predecessor(request, &user);
 	admin_made(request, "/v1/users/", user.address);
@@ -559,13 +361,13 @@ static struct error *refuse_reset_while_away(struct admin_request *request)
 static struct error *put_user_password(struct admin_request *request)
 {
 	struct password_record password;
-	struct account_id account;
+	struct user_info user;
 	TRY(password_given(request, &password));
-	TRY(account_named(request, &account));
+	TRY(admin_path_user(request, &user));
 	TRY(refuse_reset_while_away(request));
 	TRY(user_set_password(&request->op, request->context->accounts, NAME(request), &password));
 	/* A client that knew only the old password must not stay logged in. */
-	return admin_end_sessions(request, account);
+	return admin_end_sessions(request, user.account);
 }
 
 static struct error *verify_password(struct admin_request *request)
@@ -583,102 +385,13 @@ static struct error *verify_password(struct admin_request *request)
 
 static struct error *put_user_quota(struct admin_request *request)
 {
-	struct quota_limits quota = quota_given(request);
+	struct quota_limits quota = admin_quota_given(request);
 	TRY(apply_cap(request, NAME(request), &quota));
 	return user_set_quota(&request->op, request->context->accounts, NAME(request), quota);
 }
 
-/* ---- Folders ---- */
-
-static const struct admin_field folder_fields[] = {
-	{"path", ADMIN_TEXT, "The path, with / as the separator"},
-	{"messages", ADMIN_NUMBER, "Number of messages"},
-	{"unseen", ADMIN_NUMBER, "Number of messages without \\Seen"},
-	{"bytes", ADMIN_NUMBER, "Total size in bytes"},
-	{"uidvalidity", ADMIN_NUMBER, "UIDVALIDITY"},
-	{"uidnext", ADMIN_NUMBER, "UIDNEXT"},
-	{"subscribed", ADMIN_BOOL, "Whether the user is subscribed"},
-	{0},
-};
-static const struct admin_field folders_fields[] = {
-	{"folders", ADMIN_LIST, "INBOX first, then sorted by path", .fields = folder_fields}, {0}};
-static const struct admin_field path_fields[] = {
-	{"path", ADMIN_TEXT, "The path of the folder", 0, 1, 1000}, {0}};
-
-static json_t *folder_json(const struct mailbox_status *status)
-{
-	return json_pack("{s:o, s:I, s:I, s:I, s:I, s:I, s:b}", "path",
-		admin_json_text(status->path), "messages", (json_int_t)status->messages, "unseen",
-		(json_int_t)status->unseen, "bytes", (json_int_t)status->bytes, "uidvalidity",
-		(json_int_t)status->uidvalidity, "uidnext", (json_int_t)status->uidnext,
-		"subscribed", status->is_subscribed);
-}
-
-static struct error *list_folders(struct admin_request *request)
-{
-	struct account_id account;
-	struct mailbox_list folders;
-	TRY(account_named(request, &account));
-	TRY(mailbox_list(&request->op, request->context->store, account, &folders));
-	json_t *list = json_array();
-	for (size_t i = 0; i < folders.count; i++)
-		json_array_append_new(list, folder_json(&folders.items[i]));
-	request->answer = json_pack("{s:o}", "folders", list);
-	return NULL;
-}
-
-static struct error *post_folder(struct admin_request *request)
-{
-	struct account_id account;
-	struct mailbox_status status;
-	struct slice path = admin_text_field(request, "path");
-	struct mail_store *store = request->context->store;
-	TRY(account_named(request, &account));
-	TRY(mailbox_create_subscribed(&request->op, store, account, path, NULL));
-	TRY(read_back(&request->op, mailbox_find(&request->op, store, account, path, &status)));
-	request->answer = folder_json(&status);
-	return NULL;
-}
-
-static struct error *delete_folder(struct admin_request *request)
-{
-	struct account_id account;
-	TRY(account_named(request, &account));
-	return mailbox_delete(&request->op, request->context->store, account,
-		admin_argument(request, "path"), NULL);
-}
-
-static const struct admin_field subscribed_fields[] = {
-	{"subscribed", ADMIN_NUMBER, "Folders that were not subscribed before"}, {0}};
-
-/* Other subscriptions stay, for they may be to other users' folders. */
-static struct error *subscribe_all(struct admin_request *request)
-{
-	struct op *op = &request->op;
-	struct mail_store *store = request->context->store;
-	struct account_id account;
-	struct mailbox_list folders;
-	json_int_t added = 0;
-	TRY(account_named(request, &account));
-	TRY(mailbox_list(op, store, account, &folders));
-	for (size_t i = 0; i < folders.count; i++) {
-		if (folders.items[i].is_subscribed)
-			continue;
-		TRY(mailbox_subscribe(op, store, account, folders.items[i].path, true));
-		added++;
-	}
-	request->answer = json_pack("{s:I}", "subscribed", added);
-	return NULL;
-}
-
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/domains", ADMIN_READ, ADMIN_SCOPE_IS_OWN, 200, list_domains, "Lists the local domains", domains_query, NULL, domains_fields, NULL, true},
-	{"POST", "v1/domains", ADMIN_ADMIN, ADMIN_SERVER, 201, post_domain, "Adds a domain", NULL, new_domain_fields, domain_fields},
-	{"GET", "v1/domains/{domain}", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_domain, "Shows a domain", NULL, NULL, domain_fields},
-	{"DELETE", "v1/domains/{domain}", ADMIN_ADMIN, ADMIN_SERVER, 204, delete_domain, "Removes a domain that has no users and no aliases", NULL, NULL, admin_ended_links_fields},
-	{"PUT", "v1/domains/{domain}/quota", ADMIN_ADMIN, ADMIN_SERVER, 204, put_domain_quota, "Sets the domain's default quota", NULL, admin_quota_fields},
-	{"PUT", "v1/domains/{domain}/hosted", ADMIN_ADMIN, ADMIN_SERVER, 204, put_domain_hosted, "Marks a domain as hosted here or elsewhere", NULL, hosted_fields},
 	{"GET", "v1/users", ADMIN_READ, ADMIN_QUERY_DOMAIN, 200, list_users, "Lists users", list_query, NULL, users_fields, NULL, true},
 	{"POST", "v1/users", ADMIN_ADMIN, ADMIN_BODY_DOMAIN, 201, post_user, "Adds a user with the standard folders", NULL, new_user_fields, user_fields},
 	{"GET", "v1/users/{address}", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_user, "Shows a user and the account's storage use", NULL, NULL, whole_user_fields},
@@ -687,10 +400,6 @@ static const struct admin_route routes[] = {
 	{"POST", "v1/users/{address}/verify", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, verify_password, "Verifies the password; 422 if the user cannot log in with it", NULL, attempt_fields},
 	{"PUT", "v1/users/{address}/quota", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, put_user_quota, "Sets the user's quota", NULL, admin_quota_fields},
 	{"POST", "v1/users/{address}/solve", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 200, repair_user, "Verifies and repairs the account's derived data", NULL, NULL, solved_fields},
-	{"GET", "v1/users/{address}/folders", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, list_folders, "Lists an account's folders", NULL, NULL, folders_fields},
-	{"POST", "v1/users/{address}/folders", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, post_folder, "Adds a folder and any missing parents", NULL, path_fields, folder_fields},
-	{"POST", "v1/users/{address}/subscribe-all", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, subscribe_all, "Subscribes a user to all of the user's folders", NULL, NULL, subscribed_fields},
-	{"DELETE", "v1/users/{address}/folders", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, delete_folder, "Removes a folder and its mail", path_fields},
 };
 /* clang-format on */
 const struct admin_routes admin_account_routes = ADMIN_ROUTES(routes);

@@ -10,6 +10,24 @@
 #define RANKED_DEFAULT 100
 #define RANKED_MAX 10000
 
+const struct admin_field admin_quota_fields[] = {
+	{"bytes", ADMIN_NUMBER, "Limit in bytes; 0 inherits the default"},
+	{"count", ADMIN_NUMBER, "Limit in messages; 0 inherits the default"},
+	{0},
+};
+
+json_t *admin_quota_json(struct quota_limits quota)
+{
+	return json_pack(
+		"{s:I, s:I}", "bytes", (json_int_t)quota.bytes, "count", (json_int_t)quota.count);
+}
+
+struct quota_limits admin_quota_given(struct admin_request *request)
+{
+	return (struct quota_limits){.bytes = admin_number_field(request, "bytes"),
+		.count = admin_number_field(request, "count")};
+}
+
 static const struct admin_field default_fields[] = {
 	{"quota", ADMIN_OBJECT, "The stored default", .fields = admin_quota_fields},
 	{"limit", ADMIN_OBJECT, "The default in force, with the settings; 0 means unlimited",
@@ -41,12 +59,6 @@ static const struct admin_field use_fields[] = {
 	{0},
 };
 
-static struct quota_limits limits_given(struct admin_request *request)
-{
-	return (struct quota_limits){
-		admin_number_field(request, "bytes"), admin_number_field(request, "count")};
-}
-
 static struct error *get_default(struct admin_request *request)
 {
 	struct accounts *accounts = request->context->accounts;
@@ -59,7 +71,8 @@ static struct error *get_default(struct admin_request *request)
 
 static struct error *put_default(struct admin_request *request)
 {
-	return quota_default_set(&request->op, request->context->accounts, limits_given(request));
+	return quota_default_set(
+		&request->op, request->context->accounts, admin_quota_given(request));
 }
 
 static struct error *get_cap(struct admin_request *request)
@@ -77,7 +90,7 @@ static struct error *put_cap(struct admin_request *request)
 	struct domain_info domain;
 	TRY(domain_get(&request->op, request->context->accounts, request->parts[2], &domain));
 	return quota_cap_set(
-		&request->op, request->context->accounts, domain.name, limits_given(request));
+		&request->op, request->context->accounts, domain.name, admin_quota_given(request));
 }
 
 struct ranked {
