@@ -118,3 +118,12 @@ def test_no_subject_is_stored_beside_a_node_that_would_not_erase_it(bare_server)
     append(server, range(1, 41))
     sort(server, range(1, 41))
     assert stored(server) == b""
+
+
+def test_a_block_of_very_long_subjects_is_sorted_but_not_stored(bare_server):
+    server, padding = start(bare_server), b"\r\n " + b"x" * 900
+    with Imap(server.port("imap"), ALICE) as client:
+        client.append([b"Subject: %s%s\r\n\r\ntext\r\n" % (subject(uid), padding * 2) for uid in range(1, 201)])
+
+    sort(server, range(1, 201))
+    assert stored(server) == b""

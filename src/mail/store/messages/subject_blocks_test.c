@@ -3,6 +3,7 @@
 #include "mail/store/messages/subject_blocks.h"
 
 #include "base/clock.h"
+#include "storage/schema/feature_level.h"
 #include "storage/schema/sort_block.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
@@ -104,6 +105,16 @@ static void a_retry_finishes_a_failed_erasure(void **state)
 	}
 }
 
+static void no_subject_is_stored_with_several_data_centres(void **state)
+{
+	features_use(FEATURE_LEVEL_LATEST);
+	assert_true(subject_blocks_are_stored(w->store));
+
+	w->engine->has_remote_datacenters = true;
+	assert_false(subject_blocks_are_stored(w->store));
+	w->engine->has_remote_datacenters = false;
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -112,6 +123,7 @@ int main(void)
 		TEST(a_collection_at_any_step_of_a_sort_leaves_no_block),
 		TEST(a_block_from_a_faster_clock_is_erased),
 		TEST(a_retry_finishes_a_failed_erasure),
+		TEST(no_subject_is_stored_with_several_data_centres),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
