@@ -9,6 +9,7 @@
 #include "mail/store/store.h"
 #include "net/certificate.h"
 #include "net/net.h"
+#include "users/directory/tenants.h"
 
 /* In the order of their enums. */
 static const char *const purposes[] = {"mx", "spf", "dkim", "dmarc", NULL};
@@ -111,9 +112,14 @@ static size_t served_chains(struct arena *arena, void *net, struct slice name,
 	return net_served_chains(arena, net, name, ret_chains);
 }
 
-void admin_domain_dns_describe(
-	struct op *op, const struct routes *routes, struct net *net, struct domain_dns *dns)
+struct error *admin_domain_dns_describe(struct op *op, struct accounts *accounts,
+	const struct routes *routes, struct net *net, struct domain_dns *dns)
 {
+	struct tenant tenant;
+	TRY(tenant_terms_of(op, accounts, dns->domain, &tenant));
+	const struct route *of_tenant =
+		sending_is_enabled && tenant.route.len ? routes_named(routes, tenant.route) : NULL;
+
 	struct mail_origin *origins = NULL;
 	size_t count = 0;
 	bool takes_all = !sending_is_enabled;
@@ -126,11 +132,15 @@ void admin_domain_dns_describe(
 	}
 	if (!takes_all)
 		add_origins(&op->arena, &routes->fallback, dns->host, &origins, &count);
+	/* The other routes still count, because they take the mail that was queued earlier. */
+	if (of_tenant)
+		add_origins(&op->arena, of_tenant, dns->host, &origins, &count);
 
 	dns->origins = origins;
 	dns->origin_count = count;
 	dns->served_chains = served_chains;
 	dns->context = net;
+	return NULL;
 }
 
 /* ---- Routes ---- */
@@ -146,7 +156,8 @@ static struct error *plan(struct admin_request *request, struct domain_dns *dns)
 		return op_wrap(op, err, "server.name must be a host name");
 	dns->mx_hosts = request->context->clients->mx_hosts;
 	TRY(routes_load(op, &routes, &setting));
-	admin_domain_dns_describe(op, &routes, request->context->net, dns);
+	TRY(admin_domain_dns_describe(
+		op, request->context->accounts, &routes, request->context->net, dns));
 	return domain_dns_plan(op, request->context->signer, dns);
 }
 

@@ -5,9 +5,10 @@
 #include "mta/mailauth/domain_dns.h"
 #include "mta/transport/routes.h"
 
+struct accounts;
 struct net;
 
 /* Adds the origins of the domain's mail and the certificates to `dns`, which has its domain and
  * host. */
-void admin_domain_dns_describe(
-	struct op *op, const struct routes *routes, struct net *net, struct domain_dns *dns);
+MUST_CHECK struct error *admin_domain_dns_describe(struct op *op, struct accounts *accounts,
+	const struct routes *routes, struct net *net, struct domain_dns *dns);

@@ -129,8 +129,10 @@ static struct error *check_domain(struct round *round, const struct domain_info 
 	dns.domain = domain->name;
 	if (round->watch->job.is_stopping)
 		return &periodic_not_due;
-	admin_domain_dns_describe(&op, &round->routes, round->watch->options.net, &dns);
-	struct error *err = domain_dns_plan(&op, round->watch->options.signer, &dns);
+	struct error *err = admin_domain_dns_describe(&op, round->watch->options.accounts,
+		&round->routes, round->watch->options.net, &dns);
+	if (!err)
+		err = domain_dns_plan(&op, round->watch->options.signer, &dns);
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : op_error_copy(round->op, err);
 	domain_dns_check(&op, round->watch->options.resolver, &dns);

@@ -190,3 +190,13 @@ def test_a_route_binds_every_domain_and_the_forwards(provider, shop):
     assert source_of(lambda far: send_as_stranger(provider, shop.alias("out", far))) == RISKY_SOURCE
     provider.ctl("tenant", "limit", shop.name, "--route", "")
     assert shop.shown()["route"] is None
+
+
+def test_the_spf_record_has_the_source_address_of_the_tenants_route(provider, shop):
+    def spf():
+        records = shop.do("GET", f"/v1/domains/{shop.domain}/dns")["records"]
+        return next(record["value"] for record in records if record["purpose"] == "spf")
+
+    assert RISKY_SOURCE not in spf()
+    provider.ctl("tenant", "limit", shop.name, "--route", "risky")
+    assert spf().count(f"ip4:{RISKY_SOURCE}") == 1
