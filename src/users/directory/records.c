@@ -368,8 +368,8 @@ const struct setting account_settings[] = {
 		.default_value = "no",
 		.level_6_default = "yes",
 		.help = "holdfastctl tenant add needs --take-over for the server's name, the "
-			"domain of server.operator, and a domain that has users. Otherwise it only "
-			"warns."},
+			"domain of server.operator, and a domain that has users or aliases. "
+			"Otherwise it only warns."},
 	{.name = "accounts.quota_admin",
 		.type = SETTING_TEXT,
 		.target = &account_config.quota_admin,
