@@ -165,7 +165,8 @@ def test_each_kind_of_child_works_under_the_runtimes_seccomp_profile(release, tm
     release.deliver(checked(sign.split(), cwd=tmp_path, input="Text\n").replace("\n", "\r\n").encode())
     assert b"X-SMIME-Status: Good signature" in received(release, "Signed")
 
-    assert not any("child-failed" in release.kubectl("logs", pod) for pod in release.pods())
+    logs = "".join(release.kubectl("logs", pod) for pod in release.pods())
+    assert [line for line in logs.splitlines() if "child-failed" in line] == []
 
 
 def test_a_renewed_certificate_is_served_without_a_restart(release, tmp_path):
