@@ -2,6 +2,7 @@
 
 bench/run starts every benchmark through this, so it covers all their servers, however they are made."""
 
+import contextlib
 import pathlib
 import re
 import runpy
@@ -14,12 +15,12 @@ from support.name_server import NameServer
 from support.new_server import NewServer
 from support.server import Server
 
-# The paths, ports and resolver of one installation. Each server of a benchmark has its own, or none.
+# The paths, ports and resolver of one installation. A benchmark's servers get others, or none.
 LOCAL = re.compile(r"user|data|store_exists|tls\.(certificate|key)|dns\..*|.*listen(_tls)?|.*(_file|directory)")
 
 
-def settings_of_init() -> dict[str, str]:
-    with tempfile.TemporaryDirectory() as folder, NameServer([]) as names:
+def settings_of_init(names: NameServer) -> dict[str, str]:
+    with tempfile.TemporaryDirectory() as folder:
         server = NewServer(pathlib.Path(folder), names)
         server.init()
         # init may write a section twice, and a loaded mapping would keep only the last.
@@ -36,6 +37,9 @@ def settings_of_init() -> dict[str, str]:
 
 if __name__ == "__main__":
     del sys.argv[0]
-    if "--help" not in sys.argv:
-        Server.base_settings = settings_of_init() | {"backup.required": "no"}
-    runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)
+    with contextlib.ExitStack() as stack:
+        if "--help" not in sys.argv:
+            # With init's settings, SMTP defers mail while the sender's DNS lookups fail.
+            names = stack.enter_context(NameServer([]))
+            Server.base_settings = settings_of_init(names) | names.settings() | {"backup.required": "no"}
+        runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)

@@ -128,6 +128,8 @@ class Server:
         """{"section.key" or "key": value}; `settings` given by the test come last."""
         local = "127.0.0.1:{}".format
         values = {
+            # A closed loopback port, so that no test can reach the system's resolver.
+            "dns.resolvers": "127.0.0.1:9",
             **self.base_settings,
             "log.level": "info",
             "server.name": "mail.example.org",
@@ -144,8 +146,6 @@ class Server:
             "pop3.listen_tls": local(self.port("pop3_tls")),
             "jmap.listen": local(self.port("jmap")),
             "jmap.listen_tls": local(self.port("jmap_tls")),
-            # A closed loopback port, so that no test can reach the system's resolver.
-            "dns.resolvers": "127.0.0.1:9",
             "rocksdb.min_free": "16 MiB",
             # Hashes that cost what they should would be most of what the tests wait for.
             "password.memory": "64 KiB",
