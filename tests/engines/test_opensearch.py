@@ -376,7 +376,7 @@ def test_accounts_share_a_refresh_and_not_a_refusal(opensearch_engine, tmp_path)
         assert refreshes() - before < 16
 
         take_only_short_texts(True, "many")
-        given_at_once([mail(3)] * 8 + ["Subject: some\r\n\r\n" + "pears\r\n" * 8000] + [mail(3)] * 7)
+        given_at_once([mail(3)] * 8 + ["Subject: some\r\n\r\n" + varied_lines(8000)] + [mail(3)] * 7)
         then_indexed(48)
         proxy.delay_s = 0
         assert len(server.ctl_json("dead-letter", "list")["dead_letters"]) == 1
