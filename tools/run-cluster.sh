@@ -38,7 +38,7 @@ END
 install_stores() {
 	local engine programs
 	for engine in "${engines[@]}"; do HOLDFAST_ENGINES=build-engines "tests/engines/$engine" install; done
-	for programs in build-engines/{cassandra/lib-*,opensearch/lib,s3-*/bin}; do
+	for programs in build-engines/{cassandra/lib-*,opensearch/lib-*,s3-*/bin}; do
 		mkdir -p "$HOLDFAST_ENGINES/$(dirname "${programs#*/}")"
 		ln -sfn "$PWD/$programs" "$HOLDFAST_ENGINES/${programs#*/}"
 	done

@@ -184,6 +184,17 @@ java17() {
 	die "no Java 17 (package openjdk-17-jre-headless): tools/install-packages test"
 }
 
+# conda_forge NAME=VERSION: sets CONDA to a folder that has this package, for versions that Debian 12 lacks
+conda_forge() {
+	CONDA=$STATE/conda/${1/=/-}
+	[ ! -e "$CONDA/installed" ] || return 0
+	command -v micromamba >/dev/null || die "micromamba is missing; see https://mamba.readthedocs.io"
+	rm -rf "$CONDA"
+	micromamba create --quiet --yes --prefix "$CONDA" --override-channels --channel conda-forge "$1" ||
+		die "$1 could not be installed"
+	touch "$CONDA/installed"
+}
+
 # python_with MODULE: sets PYTHON to the tests' own, which has it
 python_with() {
 	PYTHON=$VENV/bin/python

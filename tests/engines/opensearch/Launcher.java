@@ -1,26 +1,40 @@
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
+import org.opensearch.Version;
 import org.opensearch.common.settings.Settings;
 import org.opensearch.env.Environment;
 import org.opensearch.node.InternalSettingsPreparer;
 import org.opensearch.node.Node;
-import org.opensearch.plugins.Plugin;
+import org.opensearch.plugins.PluginInfo;
 
 /**
  * Runs a node of OpenSearch out of the jars of its Maven artifacts: what a distribution keeps as modules in folders
  * stands on the class path here. Settings are in config/opensearch.yml of the folder that is named.
  */
 public final class Launcher {
-    private static final List<Class<? extends Plugin>> MODULES = List.of(
-        org.opensearch.transport.Netty4Plugin.class,
-        org.opensearch.analysis.common.CommonAnalysisPlugin.class,
-        org.opensearch.index.mapper.MapperExtrasPlugin.class,
-        org.opensearch.index.reindex.ReindexPlugin.class);
+    private static final List<String> MODULES = List.of(
+        "org.opensearch.transport.Netty4",
+        "org.opensearch.analysis.common.CommonAnalysis",
+        "org.opensearch.index.mapper.MapperExtras",
+        "org.opensearch.index.reindex.Reindex");
+
+    /** The result has no element type, because OpenSearch 2 takes classes and OpenSearch 3 takes descriptors. */
+    private static Collection modules() throws ClassNotFoundException {
+        Collection<Object> modules = new ArrayList<>();
+        for (String name : MODULES) {
+            modules.add(Version.CURRENT.major < 3
+                ? Class.forName(name + "Plugin")
+                : new PluginInfo(name, name, "NA", Version.CURRENT, "21", name + "ModulePlugin", List.of(), false));
+        }
+        return modules;
+    }
 
     private static final class Server extends Node {
-        Server(Environment environment) {
-            super(environment, MODULES, true);
+        Server(Environment environment) throws ClassNotFoundException {
+            super(environment, modules(), true);
         }
     }
 
