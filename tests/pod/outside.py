@@ -55,7 +55,9 @@ class Web(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.server.before_policy()
         policy = b"version: STSv1\r\nmode: enforce\r\nmx: mx.example.net\r\nmax_age: 86400\r\n"
-        self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Type: text/plain\r\n\r\n" + policy)
+        # Python closes TLS without an alert, so a body without a length would count as truncated.
+        header = b"HTTP/1.0 200 OK\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n" % len(policy)
+        self.wfile.write(header + policy)
 
     def do_POST(self):
         self.server.changes += json.loads(self.rfile.read(int(self.headers["Content-Length"])))["changes"]

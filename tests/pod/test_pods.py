@@ -151,6 +151,7 @@ def test_each_kind_of_child_works_under_the_runtimes_seccomp_profile(release, tm
     outside.mx.script.clear()
     outside.web.before_policy = lambda: None
     assert "Verified" in sent_subjects(release) and not outside.mx.plain_mails
+    until(lambda: '"tls":"mta-sts"' in release.kubectl("logs", POD), every=2, shows=release.state)
     # One filter is the runtime's, and the other the child's own.
     assert [seen[f"holdfast-{kind}"]["Seccomp_filters"] for kind in ("dns", "https", "tls")] == ["2"] * 3
 
