@@ -122,7 +122,7 @@ services:
     volumes: [s3:/data]
 
   opensearch:
-    image: docker.io/opensearchproject/opensearch:2.19.1
+    image: docker.io/opensearchproject/opensearch:3.9.0
     logging: *logging
     restart: unless-stopped
     environment:
@@ -137,7 +137,7 @@ services:
     volumes: [opensearch:/usr/share/opensearch/data]
 
   rabbitmq:
-    image: docker.io/library/rabbitmq:3.13
+    image: docker.io/library/rabbitmq:4.2
     logging: *logging
     restart: unless-stopped
     # RabbitMQ names its data after the host.
