@@ -79,6 +79,7 @@ def test_the_node_that_inherits_the_mail_goes_on_from_the_count(tmp_path, postgr
         assert "set aside" in str(findings(server))
 
 
+@pytest.mark.embedded("over Cassandra, a local index does not catch up at a start", also="postgresql")
 def test_stored_mail_loses_only_the_fatal_step(bare_server, monkeypatch):
     server, accepted = bare_server, threading.Event()
     monkeypatch.setattr(fake_tika.Handler, "become", lambda *_: accepted.wait() and server.kill())
