@@ -12,6 +12,8 @@ const struct setting rules_settings[] = {
 		"YAML file with the rules that accept, refuse, change and route mail. A reload reads it again."},
 	{"rules.drop_lists", SETTING_BOOL, &rules_config.applies_drop_lists, "no", 0, 0, NULL, false,
 		"Refuse senders on a drop list at RCPT, unless a rule in rules.file tests the drop lists itself.", "yes"},
+	{"rules.local_ends_at_tenant", SETTING_BOOL, &rules_config.local_ends_at_tenant, "no", 0, 0, NULL, false,
+		"For mail from a login or a trusted network, the condition recipient_local is false in another tenant.", .level_6_default = "yes"},
 	{"lmtp.scan", SETTING_BOOL, &rules_config.scans_lmtp, "no", 0, 0, NULL, true,
 		"Also pass mail that arrives by LMTP to the spam and virus filters."},
 	{"redis.address", SETTING_TEXT, &rules_config.redis_address, "", 0, 0, NULL, false,

@@ -4,7 +4,7 @@ import pytest
 
 from support.on_demand import ROOT
 from support.patience import until
-from support.provider import count, outsider, running_provider, send, send_as_stranger
+from support.provider import Customer, count, outsider, running_provider, send, send_as_stranger
 from support.sending import inbox, message, send_with, statuses
 
 REWORD = 'require "editheader"; deleteheader "Subject"; addheader "Subject" "Please pay";'
@@ -57,6 +57,17 @@ def test_the_manuals_dlp_rule_covers_neighbours(provider, shop, firm):
             send_with(client, to, message("top secret", shop.boss), shop.boss)
     assert len(provider.ctl_json("repository", "list", "dlp")["mails"]) == 2
     assert [count(provider, user) for user in (firm.boss, firm.clerk, shop.clerk)] == [0, 0, 1]
+
+
+def test_a_neighbour_is_local_below_compatibility_level_6(bare_server, tmp_path):
+    (rules := tmp_path / "rules.yaml").write_text(
+        "- {name: no-relay, stage: rcpt, if: {authenticated: yes, recipient_local: no}, then: reject}\n"
+    )
+    bare_server.settings |= {"compatibility_level": 5, "rules.file": rules}
+    server = bare_server.start()
+    shop, firm = Customer(server, "shop").join(), Customer(server, "firm").join()
+    assert not send(server, shop.boss, firm.boss)
+    assert count(server, firm.boss) == 1
 
 
 @pytest.mark.parametrize("listed", ["the sender", "the forwarder"])
