@@ -55,7 +55,7 @@ export function may(method, url) {
 
 /** @type {(method: string, url: string, body?: unknown, header?: string) => Promise<Response>} */
 async function send(method, url, body, header = authorization) {
-	const headers = { Authorization: header, ...code ? { "Holdfast-Code": code } : {}, ...body === undefined ? {} : { "Content-Type": "application/json" } };
+	const headers = { Authorization: header, Prefer: "return=representation", ...code ? { "Holdfast-Code": code } : {}, ...body === undefined ? {} : { "Content-Type": "application/json" } };
 	/* Without "omit", the browser would answer a Basic challenge with a prompt of its own. */
 	const response = await fetch(url, { method, headers, body: JSON.stringify(body), cache: "no-store", credentials: "omit" })
 		.catch(() => Promise.reject(new Problem(0, "The server is not responding.")));

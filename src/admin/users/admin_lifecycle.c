@@ -58,14 +58,18 @@ struct domain_lifecycle admin_domain_lifecycle(struct admin_request *request, st
 const struct admin_field admin_ended_links_fields[] = {
 	{"ended_links", ADMIN_TEXTS,
 		"For the links with the tenant's other domains that were ended, the commands that "
-		"recreate them"},
+		"recreate them. It needs the header Prefer: return=representation."},
 	{0},
 };
 
+/* Programs expect 204 from these routes, so the body goes only to one that asks (RFC 7240). */
 void admin_answer_ended_links(struct admin_request *request, const struct ended_links *links)
 {
-	if (!links->count)
+	const char *prefer =
+		MHD_lookup_connection_value(request->connection, MHD_HEADER_KIND, "Prefer");
+	if (!links->count || !prefer || !strcasestr(prefer, "return=representation"))
 		return;
+
 	json_t *commands = json_array();
 	for (size_t i = 0; i < links->count; i++)
 		json_array_append_new(

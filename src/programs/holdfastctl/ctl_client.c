@@ -72,7 +72,7 @@ struct error *ctl_request(struct op *op, const char *socket_path, const char *me
 	struct buf out = buf_in(&op->arena);
 	CURL *curl = curl_easy_init();
 	struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
-	if (!curl || !headers) {
+	if (!curl || !headers || !curl_slist_append(headers, "Prefer: return=representation")) {
 		curl_slist_free_all(headers);
 		curl_easy_cleanup(curl);
 		return op_fail(op, ERR_INTERNAL, "cannot initialise libcurl");

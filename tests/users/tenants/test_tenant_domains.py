@@ -99,6 +99,14 @@ def test_a_removed_domain_loses_its_links_and_a_refused_alias_does_not_keep_it(p
     assert shop.do("GET", "/v1/aliases")["aliases"] == []
 
 
+@pytest.mark.parametrize("path", ["/v1/domains/{domain}", "/v1/tenants/{tenant}/domains/{domain}"])
+def test_a_program_that_does_not_ask_for_the_ended_links_gets_204(provider, shop, path):
+    provider.ctl("tenant", "add", shop.name, old := f"old.{shop.domain}")
+    shop.alias("*", f"orders@{old}")
+    assert control.request(provider.data, "DELETE", path.format(tenant=shop.name, domain=old)) == (204, "")
+    assert shop.do("GET", "/v1/aliases")["aliases"] == []
+
+
 def test_a_tenant_is_told_when_its_mx_has_come_to_lead_here(tmp_path):
     with running_provider(tmp_path, {"health.dns_interval": "1 s"}) as server:
         server.ctl("tenant", "add", "shop", "a.test", "shop.home.test", "z.test", "--elsewhere")
