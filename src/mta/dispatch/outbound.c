@@ -456,8 +456,8 @@ static void send_group(struct op *op, void *context, struct queue_attempt *attem
 	if (queue_item_is_local(attempt->item))
 		send_local(op, outbound, attempt);
 	else
-		send_by_rules(op, outbound->options.rules, outbound->options.store, attempt,
-			send_remote, outbound);
+		send_by_rules(op, outbound->options.rules, outbound->options.store,
+			outbound->options.accounts, attempt, send_remote, outbound);
 }
 
 /* A suspended tenant's mail still reaches its own mailboxes. */
@@ -530,10 +530,9 @@ static struct error *keep_unreturnable(struct op *op, struct outbound *outbound,
 		const struct queue_recipient *one = &item->recipients[i];
 		if (!one->owes_report || one->state != QUEUE_FAILED)
 			continue;
-		*ARENA_PUSH(&op->arena, failed, mail.recipient_count) =
-			(struct repository_recipient){.address = one->address,
-				.is_relayed = uuid_is_nil(one->account),
-				.tenant = one->tenant};
+		struct repository_recipient *kept =
+			ARENA_PUSH(&op->arena, failed, mail.recipient_count);
+		TRY(queued_recipient_to_keep(op, outbound->options.accounts, item, one, kept));
 		mail.envelope.reason = one->reply;
 	}
 	mail.recipients = failed;

@@ -59,8 +59,8 @@ static void plan_keeping(struct arena *arena, struct keepings *all, struct rule_
 	*ARENA_PUSH(arena, batch->recipients, batch->count) = recipient;
 }
 
-static struct error *keep_all(struct op *op, struct mail_store *store, struct queue_item *item,
-	const struct rule_decision *decisions, struct slice content)
+static struct error *keep_all(struct op *op, const struct delivery_service *service,
+	struct queue_item *item, const struct rule_decision *decisions, struct slice content)
 {
 	struct keepings all = {0};
 	for (size_t i = 0; i < item->recipient_count; i++) {
@@ -72,7 +72,8 @@ static struct error *keep_all(struct op *op, struct mail_store *store, struct qu
 	for (struct keeping *one = all.items; all.count && one < all.items + all.count; one++) {
 		one->batch.route = item->group.route;
 		one->batch.content = content;
-		TRY(keep_queued(op, store, item, &one->batch, one->where));
+		TRY(keep_queued(
+			op, service->store, service->accounts, item, &one->batch, one->where));
 	}
 	return NULL;
 }
@@ -109,7 +110,7 @@ static struct error *carry_out(struct op *op, const struct delivery_service *ser
 		.id = item->id,
 		.name = name_of_results(&op->arena, item),
 		.is_about_results = true};
-	TRY(keep_all(op, service->store, item, decisions, content));
+	TRY(keep_all(op, service, item, decisions, content));
 	for (size_t i = 0; i < item->recipient_count; i++) {
 		struct queue_recipient *one = &item->recipients[i];
 		notifier_send(op, &notifier, &decisions[i], item->envelope.flags, one->parameters);

@@ -5,12 +5,12 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "mta/repository/repository.h"
-#include "mta/repository/repository.h"
+#include "users/directory/tenants.h"
 
 struct sending {
 	struct op *op;
 	struct mail_store *store;
+	struct accounts *accounts;
 	struct queue_attempt *attempt;
 	struct rule_facts facts;
 	struct rule_decision *decisions; /* one for each recipient */
@@ -47,18 +47,29 @@ struct rule_facts queued_facts(const struct queue_item *item, struct slice conte
 		.is_released = envelope->flags & QUEUE_IS_RELEASED};
 }
 
-struct error *keep_queued(struct op *op, struct mail_store *store, const struct queue_item *item,
-	const struct send_batch *batch, struct rule_storing where)
+struct error *queued_recipient_to_keep(struct op *op, struct accounts *accounts,
+	const struct queue_item *item, const struct queue_recipient *recipient,
+	struct repository_recipient *ret_kept)
+{
+	*ret_kept = (struct repository_recipient){
+		.address = recipient->address, .is_relayed = uuid_is_nil(recipient->account)};
+	return uuid_is_nil(recipient->tenant)
+		       ? NULL
+		       : tenant_to_record(op, accounts, recipient->tenant,
+				 item->envelope.accepted_us, recipient->address, &ret_kept->tenant);
+}
+
+struct error *keep_queued(struct op *op, struct mail_store *store, struct accounts *accounts,
+	const struct queue_item *item, const struct send_batch *batch, struct rule_storing where)
 {
 	struct repository_recipient *recipients =
 		ARENA_ARRAY(&op->arena, struct repository_recipient, batch->count);
-	for (size_t i = 0; i < batch->count; i++)
-		recipients[i] =
-			(struct repository_recipient){.address = batch->recipients[i]->address,
-				.parameters = batch->recipients[i]->parameters,
-				.is_relayed = uuid_is_nil(batch->recipients[i]->account),
-				.route = batch->route,
-				.tenant = batch->recipients[i]->tenant};
+	for (size_t i = 0; i < batch->count; i++) {
+		TRY(queued_recipient_to_keep(
+			op, accounts, item, batch->recipients[i], &recipients[i]));
+		recipients[i].parameters = batch->recipients[i]->parameters;
+		recipients[i].route = batch->route;
+	}
 
 	struct repository_mail mail = {.envelope = {.sender = item->group.sender,
 					       .parameters = item->envelope.parameters,
@@ -72,7 +83,9 @@ struct error *keep_queued(struct op *op, struct mail_store *store, const struct 
 		.content = batch->content};
 	/* The queue records no tenant for a rewritten sender. */
 	if (slice_equal(item->group.sender, item->envelope.sender))
-		mail.envelope.sender_tenant = item->envelope.sender_tenant;
+		TRY(tenant_to_record(op, accounts, item->envelope.sender_tenant,
+			item->envelope.accepted_us, item->envelope.sender,
+			&mail.envelope.sender_tenant));
 	return repository_store(op, store, where.repository, &mail, NULL);
 }
 
@@ -83,8 +96,8 @@ static void keep(struct sending *s, const struct send_batch *batch, struct slice
 	const struct queue_item *item = s->attempt->item;
 	struct send_batch unedited = *batch;
 	unedited.content = s->attempt->content;
-	struct error *err = keep_queued(
-		op, s->store, item, &unedited, (struct rule_storing){repository, reason});
+	struct error *err = keep_queued(op, s->store, s->accounts, item, &unedited,
+		(struct rule_storing){repository, reason});
 	if (err) {
 		log_warn(op, "queue-attempt-failed", FIELD_ID("mail", op, item->id),
 			FIELD_SLICE("recipient", batch->recipients[0]->address),
@@ -151,12 +164,12 @@ static bool carry_out(
 }
 
 void send_by_rules(struct op *op, struct rules *rules, struct mail_store *store,
-	struct queue_attempt *attempt, batch_sender send, void *context)
+	struct accounts *accounts, struct queue_attempt *attempt, batch_sender send, void *context)
 {
 	struct queue_item *item = attempt->item;
 	size_t count = item->recipient_count;
 	uint64_t deadline_ns = op->deadline_ns;
-	struct sending s = {op, store, attempt, queued_facts(item, attempt->content),
+	struct sending s = {op, store, accounts, attempt, queued_facts(item, attempt->content),
 		ARENA_ARRAY(&op->arena, struct rule_decision, count),
 		ARENA_ARRAY(&op->arena, bool, count)};
 	struct rule_run *run = rules_begin(op, rules, STAGE_SEND, &s.facts);

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "mta/queue/queue.h"
+#include "mta/repository/repository.h"
 #include "mta/rules/rules.h"
 
 #define RULES_DEADLINE_NS (120 * NS_PER_S)
@@ -22,9 +23,14 @@ typedef void (*batch_sender)(struct op *op, void *context, struct queue_attempt 
 /* These two serve the result stage too. */
 struct rule_facts queued_facts(const struct queue_item *item, struct slice content);
 MUST_CHECK struct error *keep_queued(struct op *op, struct mail_store *store,
-	const struct queue_item *item, const struct send_batch *batch, struct rule_storing where);
+	struct accounts *accounts, const struct queue_item *item, const struct send_batch *batch,
+	struct rule_storing where);
+/* What a repository stores of a queued recipient, apart from its parameters and route. */
+MUST_CHECK struct error *queued_recipient_to_keep(struct op *op, struct accounts *accounts,
+	const struct queue_item *item, const struct queue_recipient *recipient,
+	struct repository_recipient *ret_kept);
 
 /* Every pending recipient either gets its result from a rule, or is passed to `send`. `rules` may
  * be NULL. */
 void send_by_rules(struct op *op, struct rules *rules, struct mail_store *store,
-	struct queue_attempt *attempt, batch_sender send, void *context);
+	struct accounts *accounts, struct queue_attempt *attempt, batch_sender send, void *context);

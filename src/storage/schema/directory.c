@@ -28,7 +28,8 @@ ROW(user_row, user,
 	COLUMN(user, has_left, COLUMN_U8),
 	COLUMN(user, is_locked, COLUMN_U8),
 	COLUMN(user, former_account, COLUMN_UUID),
-	COLUMN(user, renamed_from, COLUMN_TEXT));
+	COLUMN(user, renamed_from, COLUMN_TEXT),
+	COLUMN(user, changed_domain_us, COLUMN_U64));
 
 ROW(domain_row, domain,
 	COLUMN(domain, revision, COLUMN_U32),

@@ -126,6 +126,7 @@ struct user_info {
 	bool is_leaving; /* being removed */
 	struct quota_limits quota;
 	uint64_t created_us;
+	uint64_t in_domain_since_us; /* its creation, or a rename from another domain */
 	struct slice password;       /* the hash, as in struct login */
 	uint64_t successor_since_us; /* not 0: until then, the address was another account's */
 	bool has_confirmed_rights;

@@ -112,6 +112,9 @@ static struct error *copy_user(struct op *op, void *row, bool found, void *conte
 	user_succeed(user, &before);
 	user->may_forward = false;
 	user->renamed_from = features_allow(FEATURE_UNFINISHED_MARKS) ? r->from : SLICE_NONE;
+	if (features_allow(FEATURE_TENANT_IDS) &&
+		!slice_equal(domain_of(r->from), domain_of(r->to)))
+		user->changed_domain_us = clock_realtime_us();
 	return NULL;
 }
 

@@ -83,7 +83,7 @@ struct error *tenant_ref_of(
 	return NULL;
 }
 
-/* Whether `name` leads only to accounts of its own domain that existed at `time_us`. */
+/* Whether `name` leads only to accounts that have been in its own domain since `time_us`. */
 static struct error *leads_to_older_accounts(struct op *op, struct accounts *accounts,
 	struct slice name, uint64_t time_us, bool *ret_does)
 {
@@ -105,7 +105,7 @@ static struct error *leads_to_older_accounts(struct op *op, struct accounts *acc
 			return NULL;
 		}
 		err = user_get(op, accounts, targets[i].address, &user);
-		*ret_does = !err && user.created_us && user.created_us <= time_us;
+		*ret_does = !err && user.created_us && user.in_domain_since_us <= time_us;
 		if (!*ret_does)
 			return error_is_temporary(err) ? err : NULL;
 	}

@@ -9,6 +9,7 @@ from support.provider import Customer, count, outsider, running_provider, send, 
 from support.server import PASSWORD
 
 RULES = "- {name: suspect, stage: data, if: {recipient: 'suspect*'}, then: {store: quarantine}}\n"
+RULES += "- {name: unsent, stage: result, if: {recipient: 'unsent*'}, then: {store: unsent}}\n"
 RULES += "- {name: closed, stage: rcpt, if: {recipient: 'boss+closed*'}, then: reject}\n"
 
 
@@ -201,6 +202,41 @@ def test_the_operators_users_keep_their_mail_when_they_become_a_tenant(provider)
     [mail] = kept(provider, "quarantine", f"sender={sender}")
     provider.ctl("repository", "release", "quarantine", mail["id"])
     assert count(provider, suspect) == 1
+
+
+@pytest.mark.parametrize("way", ["a new user", "a renamed user", "an alias of a renamed user"])
+def test_the_mail_of_the_operators_former_user_is_not_released_to_a_tenant(provider, firm, way):
+    own = Customer(provider, "own")
+    provider.add_user(suspect := own.at("suspect"))
+    send_as_stranger(provider, suspect, sender := outsider())
+    provider.ctl("user", "remove", suspect)
+    provider.ctl("tenant", "add", firm.name, own.domain, "--take-over")
+    if way == "a new user":
+        provider.add_user(suspect)
+    elif way == "a renamed user":
+        provider.ctl("user", "rename", firm.boss, suspect)
+    else:
+        provider.ctl("user", "rename", firm.boss, own.at("older"))
+        own.alias("suspect", own.at("older"))
+
+    [mail] = kept(provider, "quarantine", f"sender={sender}")
+    assert "another tenant" in provider.ctl("repository", "release", "quarantine", mail["id"], check=False).stderr
+
+
+@pytest.mark.parametrize("repository", ["undeliverable", "unsent"])
+def test_a_copy_from_the_queue_is_not_taken_for_the_next_owners(provider, firm, repository):
+    """The copy is newer than the next owner's accounts, although the mail is older."""
+    own = Customer(provider, "own")
+    to = own.clerk if repository == "undeliverable" else "unsent" + outsider()
+    assert not send(provider, own.boss, to, options=["HOLDFOR=3600"])
+    remove_domain(provider, own)
+    provider.ctl("tenant", "add", firm.name, own.domain)
+    for user in own.boss, own.clerk:
+        provider.add_user(user)
+    provider.ctl("queue", "bounce", "--recipient", to)
+
+    [mail] = until(lambda: kept(provider, repository, f"recipient={to}"))
+    assert "another tenant" in provider.ctl("repository", "release", repository, mail["id"], check=False).stderr
 
 
 def test_a_former_customers_mail_is_released_unseen_by_the_next_owner(provider, shop, firm):
