@@ -274,6 +274,31 @@ def test_a_move_takes_all_mail_and_stops_at_what_it_cannot_take(target, user, ol
     assert hosted.stored(target, user) == {"INBOX": [(subject, r"\Seen") for subject in named(*mails)]}
 
 
+def test_a_move_stops_at_a_folder_below_exchanges_tasks(target, user, old, monkeypatch):
+    monkeypatch.setattr(old, "greeting", Exchange.greeting)
+    folders = {name: Folder() for name in ("INBOX", "Calendar", "Contacts", "Tasks")}
+    old.users[user] = folders | {"Tasks/Project": Folder([Mail("Plan")])}
+    target.ctl("move", "mark", user)
+    assert target.ctl("move", user, check=False).returncode == 1
+    [difference] = [line for line in target.ctl_json("move", "show", user)["differences"] if "Exchange" in line]
+    assert difference.startswith("Tasks/Project: it is left out")
+
+
+def test_after_a_move_only_the_unlisted_messages_are_looked_for_again(target, user, old):
+    old.users[user] = {"INBOX": (inbox := Folder([Mail("early")]))}
+    target.ctl("move", "mark", user)
+    target.ctl("move", user)
+    inbox.add(*(late := letters("Late", 5)))
+    downloads = old.downloads.total()
+
+    # Fetching a message twice would store it twice, once the first pass's once-key has expired.
+    for unlisted, has in ({2, 4, 6}, 3), ({2, 4, 6}, 3), ({4}, 5), (set(), 6):
+        inbox.unlisted = unlisted
+        target.ctl("move", user, check=False)
+        assert (target.folders(user)["INBOX"]["messages"], old.downloads.total() - downloads) == (has, has - 1)
+    assert sorted(subjects(target, user)["INBOX"]) == sorted(["early", *named(*late)])
+
+
 def test_a_message_that_is_not_listed_is_not_taken_for_deleted(target, user, old):
     hidden = Mail("hidden")
     inbox = Folder([Mail("a"), hidden, hosted.placeholder(3)])

@@ -70,6 +70,34 @@ static struct error *pass_over_view(struct op *op, struct source *source,
 				 SLICE_ARG(from->name));
 }
 
+/* Adds the UIDs of `range` that are not among the ascending `listed`. */
+static void add_unlisted(
+	struct uid_set *set, struct uid_range range, const uint32_t *listed, size_t count)
+{
+	uint64_t first = range.first;
+	for (size_t i = 0; i < count && listed[i] <= range.last; i++) {
+		if (listed[i] > first)
+			uid_set_add_range(set, (uint32_t)first, listed[i] - 1);
+		first = MAX_OF(first, (uint64_t)listed[i] + 1);
+	}
+	if (first <= range.last)
+		uid_set_add_range(set, (uint32_t)first, range.last);
+}
+
+/* While the old server counts more than it lists, any UID that is still wanted may be a message.
+ * Holding the position back instead would add the listed ones again after their once-keys expire.
+ */
+static void miss_unlisted(const struct position *position, uint32_t uidnext, const uint32_t *listed,
+	size_t count, struct uid_set *missed)
+{
+	for (size_t i = 0; i < position->missed.count; i++)
+		add_unlisted(missed, position->missed.ranges[i], listed, count);
+	if (uidnext > position->next_uid)
+		add_unlisted(missed,
+			(struct uid_range){MAX_OF(position->next_uid, 1u), uidnext - 1}, listed,
+			count);
+}
+
 static struct error *follow_folder(struct op *op, struct mover *mover,
 	const struct source_mailbox *from, struct position *position, struct arena *arena)
 {
@@ -92,9 +120,10 @@ static struct error *follow_folder(struct op *op, struct mover *mover,
 		if (uids[i] >= position->next_uid || uid_set_contains(&position->missed, uids[i]))
 			uids[wanted++] = uids[i];
 	TRY(fetch_messages(op, &following.fetching, uids, wanted));
-	/* The next pass must look again for what the old server has not listed. */
-	if (!mover->source.shortfall)
-		position->next_uid = MAX_OF(position->next_uid, mover->source.numbers.uidnext);
+
+	if (mover->source.shortfall)
+		miss_unlisted(position, mover->source.numbers.uidnext, uids, wanted, &missed);
+	position->next_uid = MAX_OF(position->next_uid, mover->source.numbers.uidnext);
 	position->missed = missed;
 	return NULL;
 }

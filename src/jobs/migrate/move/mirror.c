@@ -129,6 +129,13 @@ static struct error *mirror_tree(struct op *op, struct mover *mover, struct tree
 		const struct source_mailbox *from = &source->mailboxes[i];
 		if (from->is_selectable && from->is_chosen)
 			TRY(add_to_tree(op, mover, tree, from));
+		else if (from->holds_no_mail && slice_find_char(from->own, '/') < from->own.len)
+			DIFFERS(op, mover,
+				SLICE_FMT
+				": it is left out, because its top folder holds Exchange's "
+				"calendar, contacts or tasks; if it holds mail, move it elsewhere "
+				"on the old server",
+				SLICE_ARG(from->name));
 		else if (from->holds_no_mail)
 			move_note(op, mover, SLICE_FMT ": " HOLDS_NO_MAIL, SLICE_ARG(from->name));
 	}
