@@ -14,8 +14,8 @@ static const struct admin_field rename_fields[] = {{"to", ADMIN_TEXT, "The new a
 		ADMIN_OPTIONAL},
 	{0}};
 
-static struct error *replace_unused(
-	struct admin_request *request, const struct user_info *heir, struct slice address)
+static struct error *replace_unused(struct admin_request *request, const struct user_info *heir,
+	struct slice address, const struct quota_limits *quota)
 {
 	struct op *op = &request->op;
 	struct accounts *accounts = request->context->accounts;
@@ -23,14 +23,14 @@ static struct error *replace_unused(
 	struct error *err = user_get(op, accounts, address, &user);
 	if (err)
 		return err->kind == ERR_NOT_FOUND
-			       ? user_rename(op, accounts, heir->address, address)
+			       ? user_rename(op, accounts, heir->address, address, quota)
 			       : err;
 	const bool is_from_ldap = slice_equal(user.password, LDAP_PASSWORD_MARK);
 
 	/* The heir's own account is there after an unfinished rename, or because it has just
 	 * followed its LDAP entry. The latter leaves no alias. */
 	if (ID_EQUAL(user.account, heir->account)) {
-		err = user_rename(op, accounts, heir->address, address);
+		err = user_rename(op, accounts, heir->address, address, quota);
 		return err && err->kind == ERR_NOT_FOUND && is_from_ldap
 			       ? alias_set(op, accounts, heir->address, &address, 1)
 			       : err;
@@ -38,7 +38,7 @@ static struct error *replace_unused(
 
 	const struct lifecycle life = admin_lifecycle_of(request, &user);
 	TRY(lifecycle_make_way(op, &life, heir->address));
-	TRY(user_rename(op, accounts, heir->address, address));
+	TRY(user_rename(op, accounts, heir->address, address, quota));
 	/* Setting the mark binds the account to the entry that has the address now. */
 	return is_from_ldap ? user_set_password(op, accounts, address,
 				      &(struct password_record){LDAP_PASSWORD_MARK})
@@ -46,17 +46,16 @@ static struct error *replace_unused(
 }
 
 /* A rename into another domain grants the user's quota there, so that domain's cap applies. */
-static struct error *apply_new_cap(
-	struct admin_request *request, const struct user_info *user, const struct address *to)
+static struct error *find_capped_quota(struct admin_request *request, const struct user_info *user,
+	const struct address *to, struct quota_limits **ret_quota)
 {
-	struct accounts *accounts = request->context->accounts;
-	struct quota_limits quota = user->quota;
+	*ret_quota = NULL;
 	if (!request->caller.domains.len || slice_equal(domain_of_name(user->address), to->domain))
 		return NULL;
-	TRY(quota_cap_apply(&request->op, accounts, to->text, &quota));
-	if (quota.bytes == user->quota.bytes && quota.count == user->quota.count)
-		return NULL;
-	return user_set_quota(&request->op, accounts, user->address, quota);
+
+	*ret_quota = ARENA_NEW(&request->op.arena, struct quota_limits);
+	**ret_quota = user->quota;
+	return quota_cap_apply(&request->op, request->context->accounts, to->text, *ret_quota);
 }
 
 static struct error *rename_user(struct admin_request *request)
@@ -71,11 +70,13 @@ static struct error *rename_user(struct admin_request *request)
 	TRY(admin_may_change_user(request, to.text));
 	if (to.detail.len)
 		return op_fail(op, ERR_INVALID, "a user's address must not contain +detail");
-	TRY(apply_new_cap(request, &user, &to));
+
+	struct quota_limits *quota;
+	TRY(find_capped_quota(request, &user, &to, &quota));
 	if (json_is_true(json_object_get(request->body, "replace_unused")))
-		TRY(replace_unused(request, &user, to.text));
+		TRY(replace_unused(request, &user, to.text, quota));
 	else
-		TRY(user_rename(op, request->context->accounts, user.address, to.text));
+		TRY(user_rename(op, request->context->accounts, user.address, to.text, quota));
 	admin_made(request, "/v1/users/", to.text);
 	return admin_end_sessions(request, user.account);
 }

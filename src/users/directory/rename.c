@@ -22,6 +22,7 @@ struct renaming {
 	struct slice from, to;
 	struct user user; /* the old record */
 	struct account_id account;
+	const struct quota_limits *quota; /* NULL: it stays */
 	bool keeps_alias;
 	bool ignores_user; /* with the new address */
 };
@@ -110,6 +111,10 @@ static struct error *copy_user(struct op *op, void *row, bool found, void *conte
 					 "a user with the new address already exists");
 	*user = r->user;
 	user_succeed(user, &before);
+	if (r->quota) {
+		user->quota_bytes = r->quota->bytes;
+		user->quota_count = r->quota->count;
+	}
 	user->may_forward = false;
 	user->renamed_from = features_allow(FEATURE_UNFINISHED_MARKS) ? r->from : SLICE_NONE;
 	if (features_allow(FEATURE_TENANT_IDS) &&
@@ -377,10 +382,13 @@ struct error *user_reserve_address(
 }
 
 static struct error *rename_user(struct op *op, struct accounts *accounts, struct slice from,
-	struct slice to, bool keeps_alias)
+	struct slice to, const struct quota_limits *quota, bool keeps_alias)
 {
-	struct renaming r = {
-		.accounts = accounts, .from = from, .to = to, .keeps_alias = keeps_alias};
+	struct renaming r = {.accounts = accounts,
+		.from = from,
+		.to = to,
+		.quota = quota,
+		.keeps_alias = keeps_alias};
 	TRY(check_all(op, &r));
 	TRY(keep_hold(op, &r));
 	struct error *err = take_steps(op, &r);
@@ -397,14 +405,14 @@ void accounts_on_rename(struct accounts *accounts, rename_listener listener)
 	accounts->on_rename = listener;
 }
 
-struct error *user_rename(
-	struct op *op, struct accounts *accounts, struct slice from, struct slice to)
+struct error *user_rename(struct op *op, struct accounts *accounts, struct slice from,
+	struct slice to, const struct quota_limits *quota)
 {
-	return rename_user(op, accounts, from, to, true);
+	return rename_user(op, accounts, from, to, quota, true);
 }
 
 struct error *user_move(
 	struct op *op, struct accounts *accounts, struct slice from, struct slice to)
 {
-	return rename_user(op, accounts, from, to, false);
+	return rename_user(op, accounts, from, to, NULL, false);
 }

@@ -167,6 +167,8 @@ def test_a_quota_cap_binds_every_domain_and_a_rename(provider, shop):
 
     # A user without a quota gets the cap.
     provider.add_user(lee := f"lee@{second}")
+    assert shop.ask("POST", f"/v1/users/{lee}/rename", {"to": shop.boss})[0] == 409
+    assert shop.do("GET", f"/v1/users/{lee}")["quota"]["bytes"] == 0
     shop.do("POST", f"/v1/users/{lee}/rename", {"to": shop.at("lee")})
     assert shop.do("GET", f"/v1/users/{shop.at('lee')}")["quota"]["bytes"] == 2 * GIB
 
