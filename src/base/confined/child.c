@@ -56,7 +56,7 @@ struct error *children_check(struct op *op)
 	if (!kernel_has_seccomp())
 		health_raise(
 			&not_confined, "the kernel or the container offers no seccomp filters");
-	if (access(OWN_PROGRAM, X_OK) == 0 || errno != EACCES)
+	if (eaccess(OWN_PROGRAM, X_OK) == 0 || errno != EACCES)
 		return NULL;
 	return op_fail(op, ERR_INVALID,
 		"the server's user may not execute %s, which its child processes need; correct "

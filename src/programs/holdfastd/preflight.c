@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "users/auth/login_name.h"
+#include "base/confined/child.h"
 #include "base/secret_file.h"
 #include "base/text_file.h"
 #include "users/directory/ldap_settings.h"
@@ -151,6 +152,7 @@ const char *preflight_as_user(struct op *op, const struct config *config, const 
 	if (!err && path)
 		err = text_file_read(op, path, MIB(16), &text);
 	err = err ? err : check_files(op, config);
+	err = err ? err : children_check(op);
 	privileges_take_back();
 	return err ? arena_printf(&op->arena,
 			     "started as %s, as by systemd, the server would fail: %s",
