@@ -2,15 +2,21 @@
 
 #include "base/buf.h"
 #include "jobs/backup/settings.h"
+#include "net/renewal.h"
+#include "programs/runtime/storage.h"
 #include "programs/runtime/storage_monitor.h"
 
 const char *promises_switched_off(struct arena *arena)
 {
+	const bool is_cluster = strcmp(storage_engine_name(), "rocksdb") != 0;
 	const struct {
 		bool is_off;
 		const char *text;
 	} promises[] = {
 		{!health_dns_interval_ms, "DNS checks (health.dns_interval)"},
+		{!net_renewal_interval_ms(), "checks of certificate files (tls.check_interval)"},
+		{is_cluster && !backup_is_configured() && !backup_config.is_required,
+			"the check for a backup (backup.required)"},
 		{backup_is_configured() && !backup_config.verify_ms,
 			"backup verification (backup.verify_period)"},
 		{!health_notify_after_ms, "mail to the operator (health.notify_after)"},
