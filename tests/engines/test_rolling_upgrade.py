@@ -1,12 +1,16 @@
 """A release is upgraded to a version with more tables: one node at a time, and as a single server."""
 
 import contextlib
+import json
 import pathlib
 import subprocess
+import uuid
 
 import pytest
 
 import support.server
+from support import control
+from support.backups import back_up, backing_up, new_server, offline, restored, runs
 from support.jmap import Jmap
 from support.jmap_sending import changes, draft, send
 from support.nodes import PATIENT_CASSANDRA, Nodes
@@ -15,6 +19,7 @@ from support.probes import expunge, selected, view
 from support.probes import send as deliver
 from support.server import Server
 from support.sieve import put_script
+from support.tasks import end_of, show
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(2400)]
 ROOT = pathlib.Path(__file__).parents[2]
@@ -101,6 +106,48 @@ def test_a_cluster_is_upgraded_one_node_at_a_time(released, release, cassandra, 
 def test_nodes_over_postgresql_are_upgraded_one_at_a_time(released, release, postgresql, tmp_path):
     with postgresql.keyspace() as name:
         upgrade_in_turn(Nodes(tmp_path, postgresql, name), released, release, {})
+
+
+@pytest.mark.parametrize("release", [LAST])
+def test_the_way_back_is_the_run_from_before_the_upgrade(released, release, tmp_path):
+    settings = backing_up(tmp_path)
+    with new_server(tmp_path / "upgraded", settings) as server:
+        with released():
+            fill(server.start())
+            use(server, "old")
+            back_up(server)
+        use(server.restart(), "new")
+        back_up(server)
+
+    with released():
+        with new_server(tmp_path / "refused", settings) as server:
+            assert "requires a newer release" in offline(server, "restore", check=False).stderr
+        with restored(tmp_path / "back", settings, "--run", "1") as server:
+            assert view(server, ALICE, "Archive").texts == ["old"]
+            server.ctl("backup", "run", "--take-over")
+            assert 3 in runs(server)
+
+
+@pytest.mark.parametrize("release", [LAST])
+@pytest.mark.parametrize("begun_by", ["old", "new"])
+def test_only_a_new_node_finishes_a_move_of_content_that_it_has_begun(released, release, begun_by, s3, tmp_path):
+    """The release has no proof by the rows, and would take that pass for the end."""
+    first, second = (released, contextlib.nullcontext) if begun_by == "old" else (contextlib.nullcontext, released)
+    with Server(tmp_path) as server:
+        server.settings["tests.feature_level"] = FEATURE_LEVELS[release]
+        with first():
+            fill(server.start())
+            server.deliver("Subject: large\r\n\r\n" + "".join(f"{uuid.uuid4()}\r\n" for _ in range(20_000)))
+            server.settings |= s3.settings(tmp_path, f"{uuid.uuid4().hex}/") | {"content.fallback_store": "database"}
+            started = control.succeed(server.restart().data, "POST", "/v1/tasks", {"kind": "move-content", "rate": 1})
+            task = json.loads(started)["id"]
+            until(lambda: show(server, task)["counts"].get("objects"))
+            server.stop()
+
+        with second():
+            ended = end_of(server.start(), task)
+        assert ended["state"] == ("done" if begun_by == "old" else "failed"), ended
+        assert ("you can remove" if begun_by == "old" else "start the move again") in str(ended)
 
 
 def upgrade_in_turn(nodes, released, release, settings):

@@ -5,7 +5,9 @@
 
 #include "storage/engine/engine.h"
 
-#define BACKUP_FORMAT 1
+/* Format 2 has the same records. It marks rows of feature level 6, which 0.6.0 would restore
+ * without their new fields. */
+enum { BACKUP_FORMAT_FIRST = 1, BACKUP_FORMAT_LATEST = 2 };
 
 enum backup_record_kind {
 	RECORD_ROW = 1,

@@ -98,7 +98,7 @@ struct error *run_manifest_read(struct op *op, struct backup_store *store, const
 		else if (record.kind == RECORD_PROBLEM)
 			*ARENA_PUSH(arena, manifest.problems, manifest.problem_count) =
 				record.problem.text;
-	if (manifest.run.format > BACKUP_FORMAT)
+	if (manifest.run.format > BACKUP_FORMAT_LATEST)
 		return op_fail(op, ERR_INVALID, "%s has format %u, which requires a newer release",
 			object, manifest.run.format);
 	TRY(records.err);

@@ -30,7 +30,7 @@ struct error *backup_stage_account(struct op *op, struct mail_store *mails,
 {
 	const struct backup_source source = {.mails = mails, .stored = stored, .only = account};
 	const struct backup_run run = {
-		.format = BACKUP_FORMAT, .id = uuid_v7(), .number = 1, .account_parts = 1};
+		.format = BACKUP_FORMAT_FIRST, .id = uuid_v7(), .number = 1, .account_parts = 1};
 	struct backup_store *store = backup_store_new_directory(path);
 	struct error *err = NULL;
 	for (uint32_t number = 0; !err && number <= run.account_parts + 1; number++) {

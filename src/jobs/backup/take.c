@@ -68,7 +68,7 @@ static struct error *write_plan(struct op *op, struct backup_store *store, struc
 	struct installation_ids ids;
 	struct buf plan = buf_in(&op->arena);
 	TRY(installation_ids_get(op, engine, &ids));
-	struct backup_run run = {.format = BACKUP_FORMAT,
+	struct backup_run run = {.format = BACKUP_FORMAT_FIRST,
 		.id = request->id,
 		.number = number,
 		.release = SLICE(HOLDFAST_VERSION),
@@ -289,6 +289,9 @@ static struct error *write_manifest(struct op *op, struct joining *joining)
 			"another run has been written to the destination since this one began");
 	struct buf manifest = buf_in(&op->arena);
 	run->packs_to_read = SLICE_NONE;
+	/* Decided last, because the level may have been enabled during the run. */
+	if (features_allow(FEATURE_LEVEL_6))
+		run->format = BACKUP_FORMAT_LATEST;
 	run->has_copies = true;
 	run->ended_us = clock_realtime_us();
 	backup_record_put(&manifest, RECORD_RUN, run);

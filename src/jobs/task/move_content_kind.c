@@ -269,15 +269,21 @@ static struct error *take_page(
 	return page->pass == PASS_COUNT ? NULL : move_page(op, run, page);
 }
 
-/* The cursor has a digest of the stores' names, the pass, and the position within it. */
+/* The cursor has a digest of the stores' names, the pass, and the position within it.
+ * Release 0.6.0 has no proof, and would release the fallback on reaching that pass. So its digest
+ * is accepted but never written, and such a node refuses to go on with our cursor. */
 struct error *task_move_content_step(struct op *op, struct task_run *run, bool *ret_more)
 {
 	const uint64_t begun_ns = clock_monotonic_ns();
-	uint8_t digest[SHA256_SIZE];
-	sha256_of(move.announced, digest);
-	const struct slice stores = slice_of(digest, sizeof(digest));
+	uint8_t former_digest[SHA256_SIZE], digest[SHA256_SIZE];
+	const struct slice former = slice_of(former_digest, SHA256_SIZE);
+	const struct slice stores = slice_of(digest, SHA256_SIZE);
+	sha256_of(move.announced, former_digest);
+	sha256_of(former, digest);
+
 	struct reader cursor = reader_of(buf_as_slice(&run->cursor));
-	if (run->cursor.len && !slice_equal(reader_bytes(&cursor, stores.len), stores))
+	const struct slice saved = run->cursor.len ? reader_bytes(&cursor, SHA256_SIZE) : stores;
+	if (!slice_equal(saved, stores) && !slice_equal(saved, former))
 		return op_fail(
 			op, ERR_INVALID, "the content stores have changed; start the move again");
 
