@@ -15,7 +15,7 @@ static const struct admin_field rename_fields[] = {{"to", ADMIN_TEXT, "The new a
 	{0}};
 
 static struct error *replace_unused(struct admin_request *request, const struct user_info *heir,
-	struct slice address, const struct quota_limits *quota)
+	struct slice address, struct quota_limits quota)
 {
 	struct op *op = &request->op;
 	struct accounts *accounts = request->context->accounts;
@@ -47,15 +47,14 @@ static struct error *replace_unused(struct admin_request *request, const struct 
 
 /* A rename into another domain grants the user's quota there, so that domain's cap applies. */
 static struct error *find_capped_quota(struct admin_request *request, const struct user_info *user,
-	const struct address *to, struct quota_limits **ret_quota)
+	const struct address *to, struct quota_limits *ret_quota)
 {
-	*ret_quota = NULL;
+	*ret_quota = (struct quota_limits){0};
 	if (!request->caller.domains.len || slice_equal(domain_of_name(user->address), to->domain))
 		return NULL;
 
-	*ret_quota = ARENA_NEW(&request->op.arena, struct quota_limits);
-	**ret_quota = user->quota;
-	return quota_cap_apply(&request->op, request->context->accounts, to->text, *ret_quota);
+	*ret_quota = user->quota;
+	return quota_cap_apply(&request->op, request->context->accounts, to->text, ret_quota);
 }
 
 static struct error *rename_user(struct admin_request *request)
@@ -71,7 +70,7 @@ static struct error *rename_user(struct admin_request *request)
 	if (to.detail.len)
 		return op_fail(op, ERR_INVALID, "a user's address must not contain +detail");
 
-	struct quota_limits *quota;
+	struct quota_limits quota;
 	TRY(find_capped_quota(request, &user, &to, &quota));
 	if (json_is_true(json_object_get(request->body, "replace_unused")))
 		TRY(replace_unused(request, &user, to.text, quota));

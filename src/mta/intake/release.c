@@ -41,6 +41,27 @@ static struct error *require_same_tenant(struct op *op, const struct delivery_se
 		SLICE_ARG(address));
 }
 
+/* The record has no tenant for the targets of an alias. So a mailbox in another tenant gets the
+ * mail only if it had its address when the mail was stored. */
+static struct error *require_same_neighbours(struct op *op, const struct delivery_service *service,
+	const struct repository_mail *stored, const struct delivery_recipient *recipient)
+{
+	for (size_t i = 0; i < recipient->target_count; i++) {
+		const struct delivery_target *target = &recipient->targets[i];
+		bool is_same = true;
+		if (target->kind == TARGET_ACCOUNT && target->exit.len)
+			TRY(user_has_had_address(op, service->accounts, target->address,
+				uuid_made_at_us(stored->id), &is_same));
+		if (!is_same)
+			return op_fail(op, ERR_EXISTS,
+				"it leads to " SLICE_FMT
+				" in another tenant, who did not have that "
+				"address when the mail was stored",
+				SLICE_ARG(target->address));
+	}
+	return NULL;
+}
+
 /* A final target is not expanded again, unless its address has stopped being one. An address that
  * was local stays so, even if its domain has been removed since. */
 static struct error *resolve(struct op *op, const struct delivery_service *service,
@@ -56,18 +77,21 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 		TRY(require_same_tenant(op, service, stored, stored->envelope.sender_tenant,
 			stored->envelope.sender));
 	struct error *err = delivery_resolve(op, service, kept->is_relayed, recipient);
-	if (err || !kept->original.len)
-		return err ? op_wrap(op, err, "resolve " SLICE_FMT, SLICE_ARG(kept->address))
-			   : NULL;
-	for (size_t i = 0; i < recipient->target_count; i++)
-		if (slice_equal(recipient->targets[i].address, kept->address)) {
-			recipient->targets += i;
-			recipient->target_count = 1;
-		}
-	recipient->address = kept->original;
-	recipient->is_relayed = false;
-	recipient->is_partial = true;
-	return NULL;
+	if (err)
+		return op_wrap(op, err, "resolve " SLICE_FMT, SLICE_ARG(kept->address));
+
+	if (kept->original.len) {
+		for (size_t i = 0; i < recipient->target_count; i++)
+			if (slice_equal(recipient->targets[i].address, kept->address)) {
+				recipient->targets += i;
+				recipient->target_count = 1;
+			}
+		recipient->address = kept->original;
+		recipient->is_relayed = false;
+		recipient->is_partial = true;
+	}
+	return uuid_is_nil(kept->tenant) ? NULL
+					 : require_same_neighbours(op, service, stored, recipient);
 }
 
 /* Leaves out the targets that an earlier recipient has. */

@@ -29,7 +29,7 @@ ROW(user_row, user,
 	COLUMN(user, is_locked, COLUMN_U8),
 	COLUMN(user, former_account, COLUMN_UUID),
 	COLUMN(user, renamed_from, COLUMN_TEXT),
-	COLUMN(user, changed_domain_us, COLUMN_U64));
+	COLUMN(user, renamed_us, COLUMN_U64));
 
 ROW(domain_row, domain,
 	COLUMN(domain, revision, COLUMN_U32),

@@ -35,8 +35,8 @@ struct user {
 	 */
 	struct uuid former_account; /* was replaced by an empty one, and has yet to be removed */
 	struct slice renamed_from;  /* that user may still exist, with the same account */
-	/* From feature level 6 on: when a rename brought the user from another domain, or 0. */
-	uint64_t changed_domain_us;
+	/* From feature level 6 on: when a rename gave the user this address, or 0. */
+	uint64_t renamed_us;
 };
 
 extern const struct table user_table;

@@ -126,9 +126,9 @@ struct user_info {
 	bool is_leaving; /* being removed */
 	struct quota_limits quota;
 	uint64_t created_us;
-	uint64_t in_domain_since_us; /* its creation, or a rename from another domain */
-	struct slice password;       /* the hash, as in struct login */
-	uint64_t successor_since_us; /* not 0: until then, the address was another account's */
+	uint64_t has_address_since_us; /* its creation, or its last rename */
+	struct slice password;         /* the hash, as in struct login */
+	uint64_t successor_since_us;   /* not 0: until then, the address was another account's */
 	bool has_confirmed_rights;
 	bool has_left;                    /* user_mark_as_left */
 	bool is_locked;                   /* disabled by the operator */

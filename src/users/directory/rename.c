@@ -22,7 +22,7 @@ struct renaming {
 	struct slice from, to;
 	struct user user; /* the old record */
 	struct account_id account;
-	const struct quota_limits *quota; /* NULL: it stays */
+	struct quota_limits quota; /* for the limits that the user lacks */
 	bool keeps_alias;
 	bool ignores_user; /* with the new address */
 };
@@ -111,15 +111,11 @@ static struct error *copy_user(struct op *op, void *row, bool found, void *conte
 					 "a user with the new address already exists");
 	*user = r->user;
 	user_succeed(user, &before);
-	if (r->quota) {
-		user->quota_bytes = r->quota->bytes;
-		user->quota_count = r->quota->count;
-	}
+	user->quota_bytes = user->quota_bytes ? user->quota_bytes : r->quota.bytes;
+	user->quota_count = user->quota_count ? user->quota_count : r->quota.count;
 	user->may_forward = false;
 	user->renamed_from = features_allow(FEATURE_UNFINISHED_MARKS) ? r->from : SLICE_NONE;
-	if (features_allow(FEATURE_TENANT_IDS) &&
-		!slice_equal(domain_of(r->from), domain_of(r->to)))
-		user->changed_domain_us = clock_realtime_us();
+	user->renamed_us = features_allow(FEATURE_TENANT_IDS) ? clock_realtime_us() : 0;
 	return NULL;
 }
 
@@ -382,7 +378,7 @@ struct error *user_reserve_address(
 }
 
 static struct error *rename_user(struct op *op, struct accounts *accounts, struct slice from,
-	struct slice to, const struct quota_limits *quota, bool keeps_alias)
+	struct slice to, struct quota_limits quota, bool keeps_alias)
 {
 	struct renaming r = {.accounts = accounts,
 		.from = from,
@@ -406,7 +402,7 @@ void accounts_on_rename(struct accounts *accounts, rename_listener listener)
 }
 
 struct error *user_rename(struct op *op, struct accounts *accounts, struct slice from,
-	struct slice to, const struct quota_limits *quota)
+	struct slice to, struct quota_limits quota)
 {
 	return rename_user(op, accounts, from, to, quota, true);
 }
@@ -414,5 +410,5 @@ struct error *user_rename(struct op *op, struct accounts *accounts, struct slice
 struct error *user_move(
 	struct op *op, struct accounts *accounts, struct slice from, struct slice to)
 {
-	return rename_user(op, accounts, from, to, NULL, false);
+	return rename_user(op, accounts, from, to, (struct quota_limits){0}, false);
 }

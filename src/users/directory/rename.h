@@ -12,9 +12,10 @@ typedef struct error *(*rename_listener)(struct op *op, struct accounts *account
 void accounts_on_rename(struct accounts *accounts, rename_listener listener);
 
 /* Both addresses are normalised. After ERR_UNCERTAIN both may be users of the one account, and the
- * call must be repeated. `quota` is the user's at the new address; NULL keeps the present one. */
+ * call must be repeated. With the new address, the user gets those limits of `quota` that the user
+ * lacks. */
 MUST_CHECK struct error *user_rename(struct op *op, struct accounts *accounts, struct slice from,
-	struct slice to, const struct quota_limits *quota);
+	struct slice to, struct quota_limits quota);
 
 /* Before the user who has the address `to` is removed in favour of a rename. It fails as
  * user_rename would, and otherwise makes `to` an alias of `from`, which takes over when that user

@@ -83,33 +83,16 @@ struct error *tenant_ref_of(
 	return NULL;
 }
 
-/* Whether `name` leads only to accounts that have been in its own domain since `time_us`. */
-static struct error *leads_to_older_accounts(struct op *op, struct accounts *accounts,
-	struct slice name, uint64_t time_us, bool *ret_does)
+struct error *user_has_had_address(struct op *op, struct accounts *accounts, struct slice address,
+	uint64_t since_us, bool *ret_has)
 {
-	struct delivery_target *targets = NULL;
-	size_t count = 0;
-	*ret_does = false;
-	struct error *err = account_resolve(op, accounts, name, &targets, &count);
-	if (err)
-		return error_is_temporary(err) ? err : NULL;
-
-	for (size_t i = 0; i < count; i++) {
-		struct user_info user;
-		if (targets[i].kind == TARGET_OUTSIDE && !ID_IS_NIL(targets[i].account))
-			continue; /* a user's forward */
-		if (targets[i].kind != TARGET_ACCOUNT ||
-			!slice_equal_nocase(
-				domain_of_name(targets[i].address), domain_of_name(name))) {
-			*ret_does = false;
-			return NULL;
-		}
-		err = user_get(op, accounts, targets[i].address, &user);
-		*ret_does = !err && user.created_us && user.in_domain_since_us <= time_us;
-		if (!*ret_does)
-			return error_is_temporary(err) ? err : NULL;
-	}
-	return NULL;
+	struct address parsed;
+	struct user_info user;
+	struct error *err = address_normalise(op, accounts, address, &parsed);
+	if (!err)
+		err = user_get(op, accounts, parsed.text, &user);
+	*ret_has = !err && user.created_us && user.has_address_since_us <= since_us;
+	return err && err->kind != ERR_NOT_FOUND && err->kind != ERR_INVALID ? err : NULL;
 }
 
 struct error *tenant_has_changed(struct op *op, struct accounts *accounts, struct uuid recorded,
@@ -123,7 +106,7 @@ struct error *tenant_has_changed(struct op *op, struct accounts *accounts, struc
 		return NULL;
 
 	bool is_same;
-	TRY(leads_to_older_accounts(op, accounts, name, recorded_us, &is_same));
+	TRY(user_has_had_address(op, accounts, name, recorded_us, &is_same));
 	*ret_has = !is_same;
 	return NULL;
 }

@@ -29,9 +29,13 @@ MUST_CHECK struct error *tenant_terms_of(
  * and below FEATURE_TENANT_IDS. */
 MUST_CHECK struct error *tenant_ref_of(
 	struct op *op, struct accounts *accounts, struct slice name, struct tenant_ref *ret_ref);
+/* Whether `address` is a user's, and has been that user's since `since_us`. False for an alias,
+ * because nothing records where it used to lead. */
+MUST_CHECK struct error *user_has_had_address(struct op *op, struct accounts *accounts,
+	struct slice address, uint64_t since_us, bool *ret_has);
 /* Whether `name` now belongs to another tenant than the one that a record stored for it. Ask before
  * acting on a stored address. False without an id, and for a name that is no longer ours.
- * Also false for a name of the operator's that still leads to accounts from before the record. */
+ * Also false for a user of the operator's who has had that address since before the record. */
 MUST_CHECK struct error *tenant_has_changed(struct op *op, struct accounts *accounts,
 	struct uuid recorded, uint64_t recorded_us, struct slice name, bool *ret_has);
 /* Replaces the operator's id in a copy that is made after the address has changed hands, because

@@ -523,7 +523,7 @@ static void fill_info(struct slice name, const struct user *user, struct user_in
 		.is_leaving = user->state == USER_LEAVING,
 		.quota = {.bytes = user->quota_bytes, .count = user->quota_count},
 		.created_us = user->created_us,
-		.in_domain_since_us = MAX_OF(user->created_us, user->changed_domain_us),
+		.has_address_since_us = MAX_OF(user->created_us, user->renamed_us),
 		.password = user->password,
 		.successor_since_us = user->successor_since_us,
 		.has_confirmed_rights = user->has_confirmed_rights,

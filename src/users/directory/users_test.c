@@ -117,7 +117,8 @@ static void a_user_stays_listed_wherever_a_removal_or_rename_stops(void **state)
 		assert_null(user_create(op, w->accounts, old_name, &old, &account));
 
 		fault_on_call(w->mail.engine, FAULT_WRITES | FAULT_CAS, i / 2 + 1, FAULT_REFUSED);
-		struct error *err = i % 2 ? user_rename(op, w->accounts, old_name, new_name, NULL)
+		struct error *err = i % 2 ? user_rename(op, w->accounts, old_name, new_name,
+						    (struct quota_limits){0})
 					  : user_delete(op, w->accounts, old_name, account);
 		fault_on_call(w->mail.engine, FAULT_WRITES | FAULT_CAS, 1, FAULT_NONE);
 

@@ -172,6 +172,13 @@ def test_a_quota_cap_binds_every_domain_and_a_rename(provider, shop):
     shop.do("POST", f"/v1/users/{lee}/rename", {"to": shop.at("lee")})
     assert shop.do("GET", f"/v1/users/{shop.at('lee')}")["quota"]["bytes"] == 2 * GIB
 
+    # The quota of an unused user who is replaced comes before the cap.
+    for address in f"max@{second}", shop.at("max"):
+        provider.add_user(address)
+    assert grant(shop.at("max"), GIB) == 204
+    shop.do("POST", f"/v1/users/max@{second}/rename", {"to": shop.at("max"), "replace_unused": True})
+    assert shop.do("GET", f"/v1/users/{shop.at('max')}")["quota"]["bytes"] == GIB
+
 
 def test_a_route_binds_every_domain_and_the_forwards(provider, shop):
     def source_of(work):

@@ -204,7 +204,7 @@ def test_the_operators_users_keep_their_mail_when_they_become_a_tenant(provider)
     assert count(provider, suspect) == 1
 
 
-@pytest.mark.parametrize("way", ["a new user", "a renamed user", "an alias of a renamed user"])
+@pytest.mark.parametrize("way", ["a new user", "a user of another domain", "a colleague", "an alias", "a catch-all"])
 def test_the_mail_of_the_operators_former_user_is_not_released_to_a_tenant(provider, firm, way):
     own = Customer(provider, "own")
     provider.add_user(suspect := own.at("suspect"))
@@ -213,14 +213,27 @@ def test_the_mail_of_the_operators_former_user_is_not_released_to_a_tenant(provi
     provider.ctl("tenant", "add", firm.name, own.domain, "--take-over")
     if way == "a new user":
         provider.add_user(suspect)
-    elif way == "a renamed user":
-        provider.ctl("user", "rename", firm.boss, suspect)
+    elif way in ("an alias", "a catch-all"):
+        own.alias("suspect" if way == "an alias" else "*", own.boss)
     else:
-        provider.ctl("user", "rename", firm.boss, own.at("older"))
-        own.alias("suspect", own.at("older"))
+        provider.ctl("user", "rename", own.boss if way == "a colleague" else firm.boss, suspect)
 
     [mail] = kept(provider, "quarantine", f"sender={sender}")
     assert "another tenant" in provider.ctl("repository", "release", "quarantine", mail["id"], check=False).stderr
+
+
+def test_an_alias_does_not_release_mail_to_its_targets_next_owner(provider, shop, firm):
+    suspect = Customer(provider, "own").alias("suspect", shop.boss)
+    for _ in range(2):
+        send_as_stranger(provider, suspect)
+    first, second = kept(provider, "quarantine", f"recipient={suspect}")
+    provider.ctl("repository", "release", "quarantine", first["id"])
+    assert count(provider, shop.boss) == 1
+
+    give_address_to(provider, shop, firm)
+    for verb in "release", "reprocess":
+        assert "another tenant" in provider.ctl("repository", verb, "quarantine", second["id"], check=False).stderr
+    assert count(provider, shop.boss) == 0
 
 
 @pytest.mark.parametrize("repository", ["undeliverable", "unsent"])
