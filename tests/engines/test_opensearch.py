@@ -332,6 +332,32 @@ def test_an_index_that_is_slow_slows_nothing_else(opensearch_engine, tmp_path):
             then_whole(mailbox, 13)
 
 
+@pytest.mark.full
+def test_a_reindex_replaces_a_rebuild_that_is_still_writing(opensearch_engine, tmp_path):
+    def write_again(data):
+        if data.startswith(b"PUT") and b"-beside?" in data and len(overtaken) < 2:
+            overtaken.append(True)
+            request("PUT", staging, document)
+
+    overtaken = []
+    with SlowProxy(9200) as proxy:
+        own = {"opensearch.name": "overtaken", "opensearch.hosts": f"http://127.0.0.1:{proxy.port}"}
+        with Server(tmp_path, SETTINGS | PATIENT_OPENSEARCH | own) as server:
+            server.start().add_domain("example.org")
+            fill(mailbox := Mailbox(server, "overtaken@example.org"), 12)
+            wait_for_index(mailbox)
+            request("POST", "/overtaken-write/_refresh")
+            query = {"query": {"bool": {"must_not": [{"exists": {"field": "uid"}}]}}}
+            [live] = request("POST", "/overtaken-write/_search", query)["hits"]["hits"]
+            staging = f"/overtaken-write/_doc/{live['_id'].replace('-live', '-beside')}?routing={live['_routing']}"
+            request("PUT", staging, document := live["_source"] | {"generation": f"{2:016x}"})
+
+            proxy.before = write_again
+            server.ctl_json("task", "await", server.ctl_json("task", "submit", "reindex")["id"])
+            assert len(overtaken) == 2
+            then_whole(mailbox, 12)
+
+
 def test_the_indexer_does_not_wait_for_the_next_refresh(opensearch_engine, tmp_path):
     settings = {**SETTINGS, **PATIENT_OPENSEARCH, "opensearch.name": "seldom", "opensearch.refresh_interval": "10 min"}
     with Server(tmp_path, settings) as server:

@@ -12,6 +12,7 @@ class SlowProxy:
     def __init__(self, target_port):
         self.target = ("127.0.0.1", target_port)
         self.delay_s = 0
+        self.before = lambda data: None  # gets each piece of a request before it is passed on
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = self.listener.getsockname()[1]
         self.open = []
@@ -42,7 +43,8 @@ class SlowProxy:
     def _pass(self, source, sink, is_late):
         with contextlib.suppress(OSError):
             while data := source.recv(1 << 16):
-                if is_late and self.delay_s:
+                if is_late:
+                    self.before(data)
                     time.sleep(self.delay_s)
                 sink.sendall(data)
             sink.shutdown(socket.SHUT_WR)

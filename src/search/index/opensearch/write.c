@@ -10,6 +10,7 @@
 
 /* The cursor of an index that is being dropped. No account's log has it. */
 #define CURSOR_DROPPING 1
+#define DROP_TRIES 10
 
 static const struct opensearch_view *view_of(struct index *index)
 {
@@ -324,19 +325,34 @@ static bool is_dropping(const struct index_state *state)
 	return state->cursor == CURSOR_DROPPING && !state->covered_count;
 }
 
+/* A drop applies to whatever is there, so a writer that gets in between only repeats this step. */
+static struct error *mark_as_dropping(struct op *op, const struct opensearch_view *view,
+	struct account_id account, struct opensearch_progress *ret_now)
+{
+	const char *alias = view->shared->write_alias;
+	for (int tries = 1;; tries++) {
+		TRY(opensearch_read_progress(op, alias, view, account, ret_now));
+		if (!ret_now->found || is_dropping(&ret_now->state))
+			return NULL;
+
+		const struct index_state dropping = {
+			.cursor = CURSOR_DROPPING, .id = ret_now->state.id};
+		struct error *err = change_progress(
+			op, view, account, ret_now, "PUT", progress_body(op, account, &dropping));
+		if (!err)
+			return opensearch_read_progress(op, alias, view, account, ret_now);
+		if (err->kind != ERR_CONFLICT || tries == DROP_TRIES)
+			return err;
+	}
+}
+
 /* The account's document first stops covering anything, and goes last. */
 static struct error *drop_view(
 	struct op *op, const struct opensearch_view *view, struct account_id account)
 {
 	struct opensearch *shared = view->shared;
 	struct opensearch_progress was, live = {0};
-	TRY(opensearch_read_progress(op, shared->write_alias, view, account, &was));
-	if (was.found && !is_dropping(&was.state)) {
-		const struct index_state dropping = {.cursor = CURSOR_DROPPING, .id = was.state.id};
-		TRY(change_progress(
-			op, view, account, &was, "PUT", progress_body(op, account, &dropping)));
-		TRY(opensearch_read_progress(op, shared->write_alias, view, account, &was));
-	}
+	TRY(mark_as_dropping(op, view, account, &was));
 	/* Else another writer has finished the drop. */
 	if (!was.found || !is_dropping(&was.state))
 		return NULL;
