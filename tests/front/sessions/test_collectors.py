@@ -48,11 +48,13 @@ class Getmail(Collector):
     knows_what_is_away = True
 
     def fetch(self, server):
+        # getmail 6.18 misses the end of a child that exits before it has begun to wait, and then hangs.
+        deliver = f"{self.append}; until grep -q ^State:.S /proc/$PPID/status; do :; done"
         control = self.folder / "getmailrc"
         control.write_text(
             f"[retriever]\ntype = SimplePOP3SSLRetriever\nserver = localhost\nport = {server.port('pop3_tls')}\n"
             f"username = {ALICE}\npassword = {PASSWORD}\nca_certs = {server.folder}/certificate.pem\n"
-            f'[destination]\ntype = MDA_external\npath = /bin/sh\narguments = ("-c", "{self.append}")\nallow_root_commands = true\n'
+            f'[destination]\ntype = MDA_external\npath = /bin/sh\narguments = ("-c", "{deliver}")\nallow_root_commands = true\n'
             f"[options]\nread_all = false\ndelete = false\nverbose = 0\n"
         )
         self.run((0,), needs("getmail"), "--getmaildir", self.folder, "--rcfile", control)
