@@ -35,7 +35,8 @@ def test_only_what_matches_is_purged_and_in_few_commits(server):
     ok(user.imap.uid("MOVE", "2", "Trash"))
     expunge(user.imap)
     expunge(user.imap, folder="Trash")
-    before = server.metric("commits_total")
+    # The applier commits its progress while it works through the expunges.
+    before = server.settle().metric("commits_total")
     server.ctl("vault", "purge", ALICE, "--all", "--folder", "INBOX")
     assert server.metric("commits_total") - before <= 15
     assert [task["counts"]["purged"] for task in purge_tasks(server)] == [1100] == [server.metric("vault_purged_total")]
