@@ -36,7 +36,8 @@ def test_only_what_matches_is_purged_and_in_few_commits(server):
     expunge(user.imap)
     expunge(user.imap, folder="Trash")
     # The applier commits its progress while it works through the expunges.
-    before = server.settle().metric("commits_total")
+    until(lambda: server.metric("projection_accounts_owed") == 0)
+    before = server.metric("commits_total")
     server.ctl("vault", "purge", ALICE, "--all", "--folder", "INBOX")
     assert server.metric("commits_total") - before <= 15
     assert [task["counts"]["purged"] for task in purge_tasks(server)] == [1100] == [server.metric("vault_purged_total")]
