@@ -215,6 +215,10 @@ void fiber_start(int node, void (*run)(void *argument), void *argument)
 	first->uc_stack.ss_sp = fiber->stack;
 	first->uc_stack.ss_size = STACK_SIZE;
 	makecontext(first, enter, 0);
+
+	/* ASan would unpoison this whole stack at every switch, which is slow and removes the
+	 * redzones of the frames on it. */
+	first->uc_stack = (stack_t){0};
 }
 
 static void resume(int index)
