@@ -1,4 +1,4 @@
-"""The pytest option --engine, which gives every server of a run a new database instead of the embedded store."""
+"""The pytest option --engine, which gives every server of a run an empty database instead of the embedded store."""
 
 import collections
 import contextlib
@@ -64,14 +64,26 @@ def over_postgresql():
         yield new_stores
 
 
+def truncate_tables(cluster, keyspace):
+    with cluster.session(timeout=120) as session:
+        tables = session.execute("SELECT table_name FROM system_schema.tables WHERE keyspace_name = %s", [keyspace])
+        for request in [session.execute_async(f'TRUNCATE {keyspace}."{table.table_name}"') for table in tables]:
+            request.result()
+
+
 @contextlib.contextmanager
 def over_cassandra():
     from support.engines import S3, Cassandra  # noqa: PLC0415 - the driver is slow to import
 
+    # Truncating a keyspace's tables takes a tenth of the time of dropping and creating them.
+    emptied = []
+
     @contextlib.contextmanager
     def new_stores(folder):
-        with cluster.keyspace() as name:
-            yield cassandra_settings(cluster, name) | PATIENT_CASSANDRA | S3.settings(folder, f"{uuid.uuid4().hex}/")
+        name = emptied.pop() if emptied else stack.enter_context(cluster.keyspace())
+        yield cassandra_settings(cluster, name) | PATIENT_CASSANDRA | S3.settings(folder, f"{uuid.uuid4().hex}/")
+        truncate_tables(cluster, name)
+        emptied.append(name)
 
     with contextlib.ExitStack() as stack:
         cluster, gateway = Cassandra(), S3()
