@@ -13,6 +13,7 @@
 #include "base/secret_file.h"
 #include "mail/model/log_entry.h"
 #include "mail/store/folders/folder_role.h"
+#include "mail/store/messages/past_locations.h"
 #include "mail/store/store.h"
 #include "mta/scan/internal.h"
 
@@ -24,7 +25,6 @@ HEALTH_SIGNAL(learn_health, HEALTH_FILTERS, 3,
 	"rspamd.password_file");
 
 #define RESPONSE_MAX KIB(64)
-#define LOCATIONS_MAX 100
 
 struct learner {
 	struct mail_store *store;
@@ -41,7 +41,8 @@ struct lesson {
 	struct consumer_outcome *outcome;
 	struct mailbox_list mailboxes;
 	bool has_copies, has_arrivals;
-	struct uuid source; /* of a move; nil for a copy */
+	struct uuid source;          /* of a move; nil for a copy */
+	struct past_locations *past; /* for a copy */
 };
 
 static enum folder_role role_of(const struct lesson *lesson, struct uuid mailbox)
@@ -77,30 +78,16 @@ static struct error *survey(struct lesson *lesson)
  * been expunged from there since. */
 static struct error *was_in_junk(struct lesson *lesson, struct uuid message, bool *ret_was)
 {
-	struct op *op = lesson->op;
-	struct engine_rows rows;
 	*ret_was = role_of(lesson, lesson->source) == ROLE_JUNK;
-	if (!uuid_is_nil(lesson->source))
+	if (!lesson->past)
 		return NULL;
-	TRY(engine_scan(mail_store_engine(lesson->learner->store), op, &message_table,
-		key_id(&op->arena, message), key_kind_row(&op->arena, MESSAGE_LOCATION),
-		key_kind_row(&op->arena, MESSAGE_DELETION + 1), LOCATIONS_MAX, false, READ_NORMAL,
-		&rows));
-	for (const struct engine_row *row = rows.rows; row < rows.rows + rows.count; row++) {
-		struct message_deletion gone;
-		struct message_location place;
-		struct uuid mailbox;
-		if (AT(row->key, 0) == MESSAGE_DELETION) {
-			TRY(row_decode(op, &message_deletion_row, row->value, &gone));
-			*ret_was |= gone.modseq > lesson->event->modseq &&
-				    role_of(lesson, gone.mailbox_id) == ROLE_JUNK;
-		} else if (uuid_from_slice(
-				   slice_range(row->key, 1, 1 + sizeof(mailbox)), &mailbox)) {
-			TRY(row_decode(op, &message_location_row, row->value, &place));
-			*ret_was |= place.modseq < lesson->event->modseq &&
-				    role_of(lesson, mailbox) == ROLE_JUNK;
-		}
-	}
+
+	struct uuid *mailboxes;
+	size_t count;
+	TRY(past_locations_find(lesson->op, lesson->past, (struct message_id){message},
+		lesson->event->modseq, &mailboxes, &count));
+	for (size_t i = 0; i < count; i++)
+		*ret_was |= role_of(lesson, mailboxes[i]) == ROLE_JUNK;
 	return NULL;
 }
 
@@ -213,16 +200,20 @@ static struct error *take(struct op *op, void *context, const struct consumer_ev
 		return NULL;
 	struct error *err =
 		mailbox_list(op, lesson.learner->store, event->account, &lesson.mailboxes);
+	if (!err && uuid_is_nil(lesson.source))
+		err = past_locations_open(op, lesson.learner->store, event->account, &lesson.past);
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
+
 	struct log_item item;
 	struct log_reader log = log_entry_read(op, event->entry);
-	while (log_reader_next(&log, &item)) {
+	while (!err && log_reader_next(&log, &item)) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		if (item.kind == LOG_APPEND)
-			TRY(op_release(op, mark, teach(&lesson, &item)));
+			err = op_release(op, mark, teach(&lesson, &item));
 	}
-	return log.err;
+	past_locations_close(lesson.past);
+	return err ? err : log.err;
 }
 
 static void stop(void *context)

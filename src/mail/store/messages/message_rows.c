@@ -68,6 +68,7 @@ static struct error *take_row(
 			&rows->has_summary);
 	case MESSAGE_LOCATION:
 		buf_append(&rows->places, slice_from(row->key, 1));
+		*ARENA_PUSH(&op->arena, rows->locations, rows->location_count) = *row;
 		return NULL;
 	case MESSAGE_DELETION:
 		rows->has_gone = true;

@@ -1,0 +1,20 @@
+#pragma once
+
+/* Finds the mailboxes that held a message before a recent commit, whether or not the account's
+ * projections have been written. The log does not name the source of a copy. */
+
+#include "mail/store/mailbox.h"
+
+/* Holds the account's unapplied log, so that many messages share one read of it. */
+struct past_locations;
+
+/* The result is in the operation's arena, and must be closed before that is released. */
+MUST_CHECK struct error *past_locations_open(struct op *op, struct mail_store *store,
+	struct account_id account, struct past_locations **ret_past);
+/* Accepts NULL. */
+void past_locations_close(struct past_locations *past);
+
+/* Returns the mailboxes that have held the message since before `modseq`, and that of its last
+ * expunge if that came later. Moves and earlier expunges leave no record. A mailbox may repeat. */
+MUST_CHECK struct error *past_locations_find(struct op *op, const struct past_locations *past,
+	struct message_id id, uint64_t modseq, struct uuid **ret_mailboxes, size_t *ret_count);
