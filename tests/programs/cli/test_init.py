@@ -60,8 +60,10 @@ def test_the_postmaster_can_send_and_read_mail(tmp_path):
 
 @pytest.mark.parametrize("arguments", [["example.org"], ["a@example.org", "mail.example.org"], ["example.org", "a b"]])
 def test_wrong_arguments_create_nothing(tmp_path, arguments):
-    assert init(Server(tmp_path), *arguments).returncode != 0
-    assert list(tmp_path.iterdir()) == []
+    with Server(tmp_path) as server:
+        before = set(tmp_path.iterdir())  # with S3, the file of its secret
+        assert init(server, *arguments).returncode != 0
+        assert set(tmp_path.iterdir()) == before
 
 
 @pytest.mark.parametrize("strips", [False, True])

@@ -208,11 +208,8 @@ def test_the_api_renews_a_page_of_accounts_at_a_time(server):
     pages = [post("limit=1")]
     while pages[-1]["next"]:
         pages.append(post(f"limit=1&after={pages[-1]['next']}"))
-    assert [[account["address"] for account in page["accounts"]] for page in pages] == [
-        [ALICE],
-        ["bob@example.org"],
-        [],
-    ]
+    *listed, last = [[account["address"] for account in page["accounts"]] for page in pages]
+    assert (sorted(listed), last) == ([[ALICE], ["bob@example.org"]], [])  # Cassandra orders them by token
     assert post("after=nonsense")["status"] == 422
 
 
