@@ -62,7 +62,8 @@ static void read_command(struct imap_framer *framer, struct slice line)
 	if (framer->row && (framer->row->flags & IMAP_TRIES_SIGN_IN))
 		framer->may_append = true;
 	/* A literal that is the first argument is the mailbox name, not the message. */
-	framer->has_arguments = rest.len && AT(slice_trim(rest), 0) != '{';
+	rest = slice_trim(rest);
+	framer->has_arguments = rest.len && AT(rest, 0) != '{';
 }
 
 static bool has_row_flag(const struct imap_framer *framer, unsigned flag)

@@ -51,6 +51,10 @@ static const struct framer_case {
 	const char *want;
 } cases[] = {
 	{SLICE_INIT("a NOOP\r\nb NOOP\n"), "C[a NOOP\r\n] C[b NOOP\n] "},
+	/* White space alone is no argument. */
+	{SLICE_INIT("a NOOP \t\r\n"), "C[a NOOP \t\r\n] "},
+	{SLICE_INIT("a NOOP \r\r\n"), "C[a NOOP \r\r\n] "},
+	{SLICE_INIT("a UID FETCH \t \n"), "C[a UID FETCH \t \n]u "},
 	{SLICE_INIT("a WHAT\r\n"), "C[a WHAT\r\n]? "},
 	{SLICE_INIT("a UID FETCH 1 FLAGS\r\n"), "C[a UID FETCH 1 FLAGS\r\n]u "},
 	{SLICE_INIT("a UID NOOP\r\n"), "C[a UID NOOP\r\n]?u "},
