@@ -8,7 +8,7 @@ x-logging: &logging
 
 services:
   holdfast:
-    image: holdfast:0.7.0
+    image: holdfast:0.7.1
     build:
       context: ../..
       dockerfile: deploy/Containerfile
