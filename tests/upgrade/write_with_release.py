@@ -1,7 +1,7 @@
 """Writes the sample mail with the released server, and records what that server reads back.
 
     write_with_release.py RELEASE OUTPUT            a data directory and a backup, as archives in OUTPUT
-    write_with_release.py RELEASE OUTPUT SETTINGS   the Cassandra keyspace that SETTINGS (JSON) names
+    write_with_release.py RELEASE OUTPUT SETTINGS   likewise with SETTINGS (JSON), or the Cassandra keyspace that they name
 
 RELEASE is the folder that build-release has made."""
 
@@ -73,7 +73,7 @@ def main(release, output, settings="{}"):
     output.mkdir(exist_ok=True)
     release = pathlib.Path(release).resolve()
     with tempfile.TemporaryDirectory() as folder, released_server(release, folder, settings) as server:
-        expected = write_cassandra(server) if settings else write_embedded(server, output)
+        expected = write_cassandra(server) if "engine.kind" in settings else write_embedded(server, output)
     expected["written_at"] = int(time.time())
     (output / "expected.json").write_text(json.dumps(expected, indent=1) + "\n")
 
