@@ -161,6 +161,8 @@ bool setting_is_file(const struct setting *setting)
 
 const char *setting_default(const struct setting *setting, uint64_t level)
 {
+	if (level >= 7 && setting->level_7_default)
+		return setting->level_7_default;
 	if (level >= 6 && setting->level_6_default)
 		return setting->level_6_default;
 	if (level >= 5 && setting->level_5_default)

@@ -37,6 +37,7 @@ struct setting {
 	const char *level_4_default; /* likewise, from level 4 on */
 	const char *level_5_default; /* likewise, from level 5 on */
 	const char *level_6_default; /* likewise, from level 6 on */
+	const char *level_7_default; /* likewise, from level 7 on */
 };
 
 struct setting_text {

@@ -8,7 +8,7 @@
 
 #include "base/setting.h"
 
-#define COMPATIBILITY_LEVEL_LATEST 6
+#define COMPATIBILITY_LEVEL_LATEST 7
 
 struct setting_group {
 	const struct setting *rows;

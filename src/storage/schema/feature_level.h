@@ -14,7 +14,8 @@ enum feature_level {
 	FEATURE_LEVEL_4 = 4,
 	FEATURE_LEVEL_5 = 5,
 	FEATURE_LEVEL_6 = 6,
-	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_6,
+	FEATURE_LEVEL_7 = 7,
+	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_7,
 };
 
 void features_use(uint32_t level);

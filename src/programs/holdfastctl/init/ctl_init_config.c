@@ -242,7 +242,7 @@ static const char *config_text(struct op *op, const struct init_plan *plan, cons
 {
 	return arena_printf(&op->arena,
 		"# holdfast.conf(5) describes every setting.\n"
-		"compatibility_level: 6\n"
+		"compatibility_level: 7\n"
 		"user: %s\ndata: %s\n%s%s"
 		"server:\n  name: " SLICE_FMT "\n"
 		"  # Gets the mail for root, and for a domain's missing postmaster.\n"
