@@ -9,7 +9,7 @@ import uuid
 import pytest
 
 import support.server
-from support import control
+from support import control, init_settings
 from support.backups import back_up, backing_up, new_server, offline, restored, runs
 from support.jmap import Jmap
 from support.jmap_sending import changes, draft, send
@@ -36,6 +36,11 @@ def released(monkeypatch, release):
     """Within `with released():`, servers and holdfastctl are those of the release."""
     folder = ROOT / f"build-{release}"
     subprocess.run([ROOT / "tests/upgrade/build-release", folder, release], check=True)
+    # An upgrade keeps the configuration.
+    settings = init_settings.of_level_1()
+    if release == LAST:
+        settings = init_settings.written_by(folder / "build/src/holdfastctl") | init_settings.CHANGED
+    monkeypatch.setattr(Server, "base_settings", settings)
 
     @contextlib.contextmanager
     def use():

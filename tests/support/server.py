@@ -19,7 +19,7 @@ import urllib.parse
 import uuid
 import weakref
 
-from support import basic_tier, claims, control, engine_limits
+from support import basic_tier, claims, control, empty_dns, engine_limits, init_settings
 from support.clock import Clock
 from support.on_demand import BUILD, unpacked
 from support.patience import TIME_FACTOR, deadline
@@ -70,15 +70,15 @@ free_port_base = claims.Ports(range(10000, 28999), [0, *OFFSETS.values()], 20, i
 def known_to_the_release(configuration):
     """Without the settings of Server.configuration that commit 4fc7f98 refuses."""
     newer = ("dns.", "jmap.", "search.small_account")
-    return {name: value for name, value in configuration.items() if not name.startswith(newer)}
+    of_init = init_settings.for_tests().keys() - {"server.name"}
+    return {name: value for name, value in configuration.items() if not name.startswith(newer) and name not in of_init}
 
 
 class Server:
     address = LOOPBACK
     clock = None
     new_stores = None  # set by the option --engine
-    # The tests' accounts are small, and should have an index. Benchmarks put init's settings here instead.
-    base_settings = {"search.small_account": "0"}
+    base_settings = None  # replaces init_settings.for_tests()
 
     def __init__(self, folder, settings=None):
         self.folder = pathlib.Path(folder)
@@ -128,9 +128,8 @@ class Server:
         """{"section.key" or "key": value}; `settings` given by the test come last."""
         local = "127.0.0.1:{}".format
         values = {
-            # A closed loopback port, so that no test can reach the system's resolver.
-            "dns.resolvers": "127.0.0.1:9",
-            **self.base_settings,
+            **({} if "dns.resolvers" in self.settings else empty_dns.settings()),
+            **(self.base_settings or init_settings.for_tests()),
             "log.level": "info",
             "server.name": "mail.example.org",
             "tls.certificate": self.folder / "certificate.pem",
