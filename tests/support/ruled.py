@@ -60,6 +60,11 @@ class Ruled(Server):
                     break
         return f"{code} {text.decode()}"
 
+    def send_forged(self, recipients, sender):
+        """In a local sender's name without a login, which the server accepts for this mail only."""
+        with self.reloaded({"mailauth.local_sender": "accept"}):
+            return self.send(recipients, sender=sender)
+
     def send_lmtp(self, recipients, content=None):
         """One reply for each recipient."""
         with self.lmtp() as session:

@@ -20,6 +20,11 @@ def message(subject="Hello", author="alice@example.org", body="How are you?\r\n"
     return f"From: {author}\r\nSubject: {subject}\r\n{fields}\r\n{body}".encode()
 
 
+def incoming(subject="Hello", **parts):
+    """A message from another domain. SMTP refuses a local author who has not authenticated."""
+    return message(subject, "ann@example.net", **parts)
+
+
 def send_with(client, recipients, content, sender="alice@example.org", options=(), rcpt_options=()):
     """Returns the id in the reply, and raises on any refusal."""
     return transact(client, recipients, content, sender, options, rcpt_options).split()[-1].decode()
