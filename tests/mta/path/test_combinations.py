@@ -41,7 +41,7 @@ class Setup:
         self.redirects = collections.defaultdict(list)  # by Sieve
         self.files_for = {}  # the owner of the shared folder that a script names
         self.discarding, self.refusing = set(), set()
-        self.rule_discards, self.rule_redirects = set(), {}
+        self.rule_discards, self.rule_junks, self.rule_redirects = set(), set(), {}
         server.add_domain(self.domain)
         for user in [*self.users, self.sender]:
             server.add_user(user)
@@ -112,6 +112,8 @@ class Setup:
             rules.append(f"- {{name: r{i}, stage: data, if: {{recipient: {address}}}, then: [{action}]}}")
             if action == "discard":
                 self.rule_discards.add(address)
+            elif action == "junk":
+                self.rule_junks.add(address)
             elif action.startswith("redirect"):
                 self.rule_redirects[address] = other
         self.server.use("\n".join(rules))
@@ -131,6 +133,8 @@ class Setup:
         if address.startswith("anything@"):
             address = f"*@{self.domain}"
         targets = self.leads_to.get(address, [address])
+        if address in self.disabled:  # a suspended forward leaves the mail in the mailbox
+            targets = [address if target in self.outside else target for target in targets]
         return {final for target in targets for final in ([target] if target == address else self.expand(target))}
 
 
@@ -142,7 +146,7 @@ class Sent:
         self.subject = f"mail-{number}-{setup.domain}"
         self.protocol = chosen.choice(["smtp", "smtp", "lmtp", "submission", "jmap"])
         self.is_submitted = self.protocol in ("submission", "jmap")
-        self.sender = setup.sender if self.is_submitted else f"stranger@far.{setup.domain}"
+        self.sender = setup.sender if self.is_submitted else f"stranger@far-{setup.domain}"
         reachable = setup.addresses + setup.outside * self.is_submitted
         self.recipients = chosen.sample(reachable, chosen.choice([1, 1, 2, 3]))
         fields = f"To: {self.recipients[0]}\r\n" + f"Message-ID: <{self.subject}@a>\r\n" * setup.chance(0.8)
@@ -226,6 +230,11 @@ class Evidence:
         # A repository lists a recipient with one target as it was given.
         if (subject, given, "quarantine") in self.copies and len(setup.expand(given)) == 1:
             return True
+        # Junk is not forwarded, and stays with the user whose forward it is.
+        if final in setup.outside and {given, final} & setup.rule_junks:
+            owners = [user for user in setup.users if final in setup.leads_to.get(user, [])]
+            if any((subject, user, "Junk") in self.copies for user in owners):
+                return True
         if final in passed:
             return False  # mail that only goes round is nowhere
         by_rule = [(given, setup.rule_redirects[one]) for one in {given, final} if one in setup.rule_redirects]
