@@ -1,4 +1,4 @@
-"""`site` is one server at compatibility level 2 for the whole folder, with a name server and a relay."""
+"""`site` is one server for the whole folder, with a name server and a relay."""
 
 import pytest
 
@@ -14,12 +14,11 @@ RULES = "- {name: junk, stage: data, if: {header: X-Junk}, then: junk}"
 @pytest.fixture(scope="package")
 def shared_site(tmp_path_factory):
     with NameServer([f"{name}. TXT {txt(text)}" for name, text in RECORDS.items()]) as names, Remote() as remote:
-        settings = sending_to(remote, compatibility_level=2, **QUICK_RETRIES, **names.settings())
+        settings = sending_to(remote, **QUICK_RETRIES, **names.settings())
         with Ruled(tmp_path_factory.mktemp("site"), settings, RULES) as server:
             server.remote = remote
             remote.extensions.append("DSN")
-            server.begin().ctl("dkim", "generate", "example.org", "--algorithm", "ed25519")
-            yield server
+            yield server.begin()
 
 
 @pytest.fixture

@@ -103,7 +103,7 @@ def test_disabling_holds_mail_and_suspends_forwards_until_enabling(site):
 
 
 def test_at_level_1_disabling_names_the_forward_that_goes_on(tmp_path):
-    with Server(tmp_path, {"outbound.enabled": "yes", "outbound.hold": "yes"}) as server:
+    with Server(tmp_path, {"compatibility_level": 1, "outbound.enabled": "yes", "outbound.hold": "yes"}) as server:
         server.start().add_domain("example.org")
         server.add_user("alice@example.org")
         server.ctl("forward", "set", "alice@example.org", "private@far.test")

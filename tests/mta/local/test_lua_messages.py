@@ -15,7 +15,7 @@ from support.everything import ok
 from support.patience import until
 from support.remote import Remote
 from support.ruled import Ruled
-from support.sending import message, sending_to
+from support.sending import incoming, message, sending_to
 from support.undoing import Account, act
 
 SHIPPED = pathlib.Path(__file__).parents[3] / "etc/lua"
@@ -222,7 +222,7 @@ def test_the_calendar_chain(scripted):
     account = Account(scripted)
     fields = "Content-Type: text/calendar; charset=iso-8859-1; method=REQUEST\r\nX-Meeting-Sequence: 666\r\n"
     scripted.use_one("data", "", "{lua: calendar-attachment}, {lua: calendar-headers}")
-    scripted.send(account.address, message(body="", fields=fields) + INVITATION.encode("iso-8859-1"))
+    scripted.send(account.address, incoming(body="", fields=fields) + INVITATION.encode("iso-8859-1"))
     until_flagged(account, "Meeting2")
     mail = scripted.last(account.address)
     assert {name: value for name, value in mail.items() if name.upper().startswith("X-MEETING")} == {
@@ -249,7 +249,7 @@ def test_the_calendar_chain(scripted):
 def test_an_odd_calendar_is_delivered_without_fields(scripted, calendar):
     user = Account(scripted).address
     scripted.use_one("data", "", "{lua: calendar-headers}")
-    assert scripted.send(user, message(body=calendar, fields="Content-Type: text/calendar\r\n")).startswith("250")
+    assert scripted.send(user, incoming(body=calendar, fields="Content-Type: text/calendar\r\n")).startswith("250")
     assert b"X-MEETING" not in scripted.last_bytes(user)
 
 
@@ -260,10 +260,10 @@ def test_late_mail(scripted):
     def is_late(hours, zone):
         written = time.time() - hours * 3600 + int(zone) * 36
         date = email.utils.formatdate(written).replace("-0000", zone)
-        return scripted.send(user, message(fields=f"Date: {date}\r\n")).startswith("550")
+        return scripted.send(user, incoming(fields=f"Date: {date}\r\n")).startswith("550")
 
     assert [is_late(23.9, "-0800"), is_late(24.1, "+0900"), is_late(24 * 330, "+0000")] == [False, True, True]
-    assert scripted.send(user, message(fields="Date: 1 Anf 2001 10:00\r\n")).startswith("250")
+    assert scripted.send(user, incoming(fields="Date: 1 Anf 2001 10:00\r\n")).startswith("250")
     assert scripted.send(user).startswith("250")
 
 
@@ -272,6 +272,8 @@ def test_the_sender_of_late_mail_gets_a_reply(scripted):
     sender, user = Account(scripted), Account(scripted)
     for hours in (1, 25):
         date = email.utils.formatdate(time.time() - hours * 3600)
-        assert scripted.send(user.address, message(fields=f"Date: {date}\r\n"), sender.address).startswith("250")
+        content = message(author=sender.address, fields=f"Date: {date}\r\n")
+        client = scripted.submission(sender.address)
+        assert scripted.send(user.address, content, sender.address, client=client).startswith("250")
     until(lambda: len(flags_in(user, "INBOX")) == 2 and flags_in(sender, "INBOX"))
     assert len(flags_in(sender, "INBOX")) == 1

@@ -268,7 +268,7 @@ def test_scripts_are_encrypted_and_survive_a_backup(start, tmp_path):
     keys = tmp_path / "keys"
     keys.write_text("one " + "ab" * 32 + "\n")
     keys.chmod(0o600)
-    server = start({"content.key_file": keys})
+    server = start({"content.key_file": keys, "content.compression": "none"})  # zstd alone could hide the sentence
     put_script(server, "keep;")
     put_script(server, 'require "fileinto"; fileinto "Archive"; # a-secret-sentence')
     server.ctl("backup", tmp_path / "backups")

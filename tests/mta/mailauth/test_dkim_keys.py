@@ -9,6 +9,8 @@ import pytest
 from support.dkim_counterparts import openssl
 from support.server import Server
 
+without_a_first_key = pytest.mark.settings({"dkim.key_for_new_domains": "no"})
+
 
 def states(server, domain="example.org"):
     return {key["selector"]: key["state"] for key in server.ctl_json("dkim", "list", domain)["keys"]}
@@ -20,6 +22,7 @@ def refusal(server, *arguments, text=None):
     return done.stderr
 
 
+@without_a_first_key
 def test_the_first_key_is_active_and_survives_a_restart(server):
     key = server.ctl_json("dkim", "generate", "Example.ORG")
     assert (key["algorithm"], key["bits"], key["state"]) == ("rsa", 2048, "active")
@@ -30,6 +33,7 @@ def test_the_first_key_is_active_and_survives_a_restart(server):
     assert key["selector"] in server.ctl("dkim", "list", "example.org").stdout
 
 
+@without_a_first_key
 def test_rotation(server):
     server.ctl("dkim", "generate", "example.org", "--selector", "old")
     assert "dkim activate example.org new" in server.ctl("dkim", "generate", "example.org", "--selector=new").stdout
@@ -55,6 +59,7 @@ def test_an_imported_key_is_never_shown(server):
     assert all(form.decode().splitlines()[-3] not in shown for form in (pem, openssl("pkey", text=pem)))
 
 
+@without_a_first_key
 def test_bad_input_changes_nothing(server):
     server.ctl("dkim", "generate", "example.org", "--selector", "s0", "--algorithm", "ed25519")
     ed25519 = openssl("genpkey", "-algorithm", "ed25519")
@@ -78,6 +83,7 @@ def test_bad_input_changes_nothing(server):
     assert "at most 8" in refusal(server, "generate", "example.org", "--algorithm", "ed25519")
 
 
+@without_a_first_key
 def test_a_later_domain_of_the_same_name_has_no_keys(server):
     server.add_domain("sold.example")
     server.ctl("dkim", "generate", "sold.example", "--algorithm", "ed25519")

@@ -1,5 +1,6 @@
 """holdfastctl domain dns, against a real name server."""
 
+import ipaddress
 import json
 
 import pytest
@@ -9,6 +10,7 @@ from support.name_server import NameServer, txt
 from support.server import Server
 
 ADDRESSES = ["mail.example.org. A 192.0.2.25", "mail.example.org. AAAA 2001:db8::25"]
+ADDRESSES += [f"{ipaddress.ip_address(one.split()[-1]).reverse_pointer}. PTR mail.example.org." for one in ADDRESSES]
 OTHERS = ["alias.test. A 192.0.2.25", "other.test. A 192.0.2.99", 'spf.test. TXT "v=spf1 ip6:2001:db8::/32 -all"']
 DKIM = "s._domainkey.example.org"
 
@@ -21,7 +23,8 @@ def names():
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory, names, keys):
-    with Server(tmp_path_factory.mktemp("dns"), names.settings()) as server:
+    settings = names.settings() | {"dkim.key_for_new_domains": "no"}  # the tests choose the keys
+    with Server(tmp_path_factory.mktemp("dns"), settings) as server:
         server.start()
         server.add_domain("example.org")
         server.ctl("dkim", "import", "example.org", "s", "-", text=keys["rsa"].pem.decode())

@@ -42,6 +42,7 @@ def sending(tmp_path):
         relay.messages = queue.Queue()
         threading.Thread(target=relay.serve_forever, args=(0.05,), daemon=True).start()
         settings = {"outbound.enabled": "yes", "outbound.relay": f"127.0.0.1:{relay.server_address[1]}"}
+        settings["dkim.key_for_new_domains"] = "no"  # the tests choose the keys
         with Server(tmp_path, {**names.settings(), **settings}) as server:
             server.start()
             server.add_domain("example.org")

@@ -67,7 +67,7 @@ def test_a_bounce_that_cannot_be_delivered_is_kept_without_a_finding(site):
     site.use_one("data", "", "bounce")
     site.remote.replies["gone@example.net"] = "550 5.1.1 Never heard of them"
     for sender in ("gone@example.net", "nobody@example.org"):
-        assert site.send(alice, sender=sender).startswith("250 ")
+        assert site.send_forged(alice, sender).startswith("250 ")
         until(lambda sender=sender: held(site, "undeliverable", sender))
     [kept] = held(site, "undeliverable", "gone@example.net")
     assert "Never heard of them" in kept["reason"]
@@ -79,7 +79,7 @@ def test_a_bounce_that_cannot_be_delivered_is_kept_without_a_finding(site):
 
 def test_undeliverable_mail_is_limited_in_size_and_age(tmp_path):
     settings = {"outbound.enabled": "yes", "repository.undeliverable_per_day": "128 KiB", "outbound.hold": "yes"}
-    with Server(tmp_path, {**settings, "content.reclaim_interval": "1 s"}) as server:
+    with Server(tmp_path, {**settings, "content.reclaim_interval": "1 s", "tasks.max_clock_jump": "10 d"}) as server:
         server.start().add_domain("example.org")
         server.add_user("alice@example.org")
 

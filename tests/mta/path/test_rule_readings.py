@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.sending import message
+from support.sending import incoming, message
 
 TYPE = "Content-Type: application/octet-stream"
 DISPOSITION = "Content-Disposition: attachment"
@@ -35,9 +35,9 @@ DISPOSITION = "Content-Disposition: attachment"
 def test_every_reading_of_a_file_name_is_tested(site, fields):
     [alice] = site.users(1)
     site.use_one("data", "attachment_name: '*.exe'")
-    assert site.send(alice, message(fields=f"{fields}\r\n")).startswith("550 ")
+    assert site.send(alice, incoming(fields=f"{fields}\r\n")).startswith("550 ")
     harmless = fields.replace("exe", "pdf").replace("a.e;", "a.p;")
-    assert site.send(alice, message(fields=f"{harmless}\r\nX-Name: name=a.exe\r\n")).startswith("250 ")
+    assert site.send(alice, incoming(fields=f"{harmless}\r\nX-Name: name=a.exe\r\n")).startswith("250 ")
 
 
 def test_a_greylisting_rule_does_not_look_up_a_user_who_has_logged_in(site):

@@ -10,9 +10,9 @@ from support.milter import Milter, packet
 from support.patience import until
 from support.remote import Remote
 from support.ruled import Ruled
-from support.sending import inbox, message, sending_to
+from support.sending import inbox, incoming, sending_to
 
-LARGE = message(body=("x" * 98 + "\r\n") * 10_000)
+LARGE = incoming(body=("x" * 98 + "\r\n") * 10_000)
 
 
 def hang_until(event, entered, answer):
@@ -49,7 +49,7 @@ def test_servers_that_hang_delay_neither_local_copies_nor_large_incoming_mail(tm
     with Remote() as remote, Ruled(tmp_path, sending_to(remote, **limits)) as server:
         alice, bob = server.begin().users(2)
         remote.on_connect = hang_until(goes_on, entered, "220 remote")
-        large = LARGE.replace(b"alice@example.org", alice.encode())
+        large = LARGE.replace(b"ann@example.net", alice.encode())
         try:
             with server.submission(alice) as client:
                 client.sendmail(alice, ["ann@remote.example"], large)

@@ -105,7 +105,9 @@ def test_mail_is_encrypted_and_survives_a_kill_and_a_restore(tmp_path):
     keys.write_text("one " + "ab" * 32 + "\n")
     keys.chmod(0o600)
     content = held(body="a-secret-sentence\r\n" * 10000)
-    with holding_server(tmp_path, {"content.key_file": keys, "content.store": "file"}) as server:
+    # Compression alone could hide the sentence.
+    settings = {"content.key_file": keys, "content.store": "file", "content.compression": "none"}
+    with holding_server(tmp_path, settings) as server:
         user = server.begin().user()
         name = hold(server, user, content)
         server.kill()
@@ -120,7 +122,7 @@ def test_mail_is_encrypted_and_survives_a_kill_and_a_restore(tmp_path):
 
 def test_repeating_an_unfinished_release_gives_one_copy(tmp_path):
     """Without a queue, a group with a full member leaves what a crash would: a copy, and the mail still stored."""
-    with holding_server(tmp_path, {}) as server:
+    with holding_server(tmp_path, {"outbound.enabled": "no"}) as server:
         user, full = server.begin().user(), server.user()
         server.ctl("alias", "set", "group@example.org", user)
         name = hold(server, "group@example.org")

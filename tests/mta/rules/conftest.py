@@ -1,4 +1,4 @@
-"""Servers that the tests of a module share: `plain` cannot send, and `sending` relays to `remote`."""
+"""Servers that the tests of a module share: `plain`, `receiving`, which cannot send, and `sending`, with a relay."""
 
 import pytest
 
@@ -10,6 +10,12 @@ from support.sending import QUICK_RETRIES, sending_to
 @pytest.fixture(scope="module")
 def plain(tmp_path_factory):
     with Ruled(tmp_path_factory.mktemp("plain")) as server:
+        yield server.begin()
+
+
+@pytest.fixture(scope="module")
+def receiving(tmp_path_factory):
+    with Ruled(tmp_path_factory.mktemp("receiving"), {"outbound.enabled": "no"}) as server:
         yield server.begin()
 
 

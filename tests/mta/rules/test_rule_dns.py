@@ -7,7 +7,7 @@ import pytest
 from support.dkim_counterparts import Dkimpy, Key
 from support.name_server import NameServer, txt
 from support.ruled import Ruled
-from support.sending import message
+from support.sending import incoming, message
 
 RECORDS = [
     "1.0.0.127.bl.test. A 127.0.0.4",
@@ -93,7 +93,7 @@ def test_pipelined_commands_keep_their_order(mx):
 )
 def test_links(mx, kind, body, code):
     mx.use_one("data", "uribl: dbl.test")
-    assert mx.send(mx.user, message(body=f"{body}\r\n", fields=f"Content-Type: text/{kind}\r\n"))[:3] == code
+    assert mx.send(mx.user, incoming(body=f"{body}\r\n", fields=f"Content-Type: text/{kind}\r\n"))[:3] == code
 
 
 def test_names_that_must_resolve(mx):

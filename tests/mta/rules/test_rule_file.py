@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from support.ruled import Ruled
-from support.sending import message
+from support.sending import incoming
 from support.server import HOLDFASTD
 
 GUIDE = pathlib.Path(__file__).parents[3] / "docs/guides/rules.md"
@@ -60,7 +60,7 @@ def test_a_session_outlives_a_reload(plain):
         client.mail("ann@example.net")
         client.rcpt(user)
         plain.use("- {name: late, stage: data, then: junk}")
-        reply = client.data(message())[1].decode()
+        reply = client.data(incoming())[1].decode()
     assert plain.traced(reply) == ["early at mail: log", f"late at data for {user}: junk"]
 
 
@@ -86,9 +86,9 @@ def test_the_dry_run_shows_what_the_trace_shows_and_has_no_effect(plain, tmp_pat
     assert [(row["rule"], row["actions"]) for row in trial["fired"]] == [("hello", "log"), ("offers", "copy, junk")]
     assert re.search(rf"{two} +data +store +quarantine", plain.ctl(*sample, "--spam-score", "5.5").stdout)
     assert plain.counts(one, two, archive) == [0, 0, 0] and plain.metric("repository_stored_total") == 0
-    assert [rule["fired"] for rule in plain.ctl_json("rules", "list")["rules"]] == [0, 0, 0, 0]
+    assert [rule["fired"] for rule in plain.ctl_json("rules", "list")["rules"]] == [0] * 5  # with the drop lists
 
-    reply = plain.send([one, two], message("An offer"))
+    reply = plain.send([one, two], incoming("An offer"))
     assert plain.traced(reply) == ["hello at helo: log", f"offers at data for {one}: copy, junk"]
     assert plain.ctl_json(*sample)["outcomes"][0]["result"] == "defer"
 
@@ -102,5 +102,5 @@ def test_mail_that_reached_no_mailbox_has_a_trace(plain, stage, action):
 
 def test_a_discarded_mail_is_found_by_its_message_id(plain):
     plain.use_one("data", "", "discard")
-    assert plain.send(plain.users(1), message(fields="Message-ID: <lost@example.net>\r\n")).startswith("250 ")
+    assert plain.send(plain.users(1), incoming(fields="Message-ID: <lost@example.net>\r\n")).startswith("250 ")
     assert plain.traced("lost@example.net")[0].endswith("discard")

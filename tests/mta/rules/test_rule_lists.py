@@ -1,7 +1,7 @@
 """Drop lists and DLP patterns."""
 
 from support import control
-from support.sending import message
+from support.sending import incoming, message
 
 
 def test_drop_lists_of_the_server_a_domain_and_a_user(plain):
@@ -88,6 +88,6 @@ def test_dlp_patterns_of_the_senders_domain(sending):
         ("rival", False, True),
     ]
     sending.use_one("data", "dlp: recipient")
-    assert sending.send(colleague, message(card)).startswith("550 ")
+    assert sending.send(colleague, incoming(card)).startswith("550 ")
     sending.ctl("dlp", "remove", "example.org", "card")
-    assert sending.send(colleague, message(card)).startswith("250 ")
+    assert sending.send(colleague, incoming(card)).startswith("250 ")

@@ -6,7 +6,7 @@ from support import jmap_sending, sieve
 from support.jmap import Jmap
 from support.patience import until
 from support.ruled import Ruled
-from support.sending import inbox, message
+from support.sending import inbox, incoming, message
 from support.slapd import Slapd
 
 LUA = """
@@ -72,7 +72,7 @@ def test_only_a_login_gets_a_copy_and_only_one(sending):
         - {name: b, stage: data, if: {header: X-Refused}, then: reject}
     """)
     content = message(author=user, fields="Message-ID: <once@example.org>\r\n")
-    assert sending.send(other, sender=user).startswith("250 ")
+    assert sending.send_forged(other, user).startswith("250 ")
     assert submit(sending, user, other, message(author=user, fields="X-Refused: 1\r\n")).startswith("550 ")
     client = Jmap(sending, user)
     jmap_sending.send(client, jmap_sending.draft(client, other))
@@ -89,7 +89,7 @@ def test_only_a_login_gets_a_copy_and_only_one(sending):
 def test_a_stranger_cannot_name_a_repository(plain):
     [user] = plain.users(1)
     plain.use_one("data", "", "store: 'by-${sender_domain}'")
-    assert {plain.send(user, sender=sender)[:3] for sender in ("a@EXAMPLE.org", "a@example.net", "")} == {"250"}
+    assert {plain.send_forged(user, sender)[:3] for sender in ("a@EXAMPLE.org", "a@example.net", "")} == {"250"}
     names = {one["name"] for one in plain.api("GET", "/v1/repositories")["repositories"]}
     assert {name for name in names if name.startswith("by-")} == {"by-example_org", "by-other"}
 
@@ -98,7 +98,7 @@ def test_mail_that_does_not_fit_the_quota(plain):
     [user] = plain.users(1)
     plain.ctl("user", "quota", user, "4K", "0")
     plain.use_one("data", "over_quota: yes", "defer: Full")
-    assert plain.send(user, message(body="line\r\n" * 1000)).startswith("451 4.7.1 Full")
+    assert plain.send(user, incoming(body="line\r\n" * 1000)).startswith("451 4.7.1 Full")
     assert plain.send(user).startswith("250 ")
 
 
@@ -136,7 +136,7 @@ def test_ldap_groups_and_an_outage(tmp_path):
         assert [server.send(user)[:3] for user in (member, other)] == ["550", "250"]
         server.use_one("mail", "sender_group: board@example.org")
         senders = (unseen, other, "nobody@example.org", "ann@example.net", "")
-        assert [server.send(other, sender=one)[:3] for one in senders] == ["550", "250", "250", "250", "250"]
+        assert [server.send_forged(other, one)[:3] for one in senders] == ["550", "250", "250", "250", "250"]
         assert server.send(uncached).startswith("250 ")
         with slapd.stopped(), server.smtp() as client:
             client.ehlo()

@@ -11,7 +11,7 @@ import pytest
 from support.patience import until
 from support.remote import Remote
 from support.ruled import Ruled
-from support.sending import QUICK_RETRIES, inbox, message, queued, sending_to, statuses
+from support.sending import QUICK_RETRIES, inbox, incoming, message, queued, sending_to, statuses
 
 GUIDE = (pathlib.Path(__file__).parents[3] / "docs/guides/templates.md").read_text()
 HOSTILE = "=?utf-8?q?Gr=C3=BC=C3=9Fe=0D=0ABcc:_x@example.net_${id}?="
@@ -25,7 +25,7 @@ def test_a_notice_goes_out_once_with_the_original(sending):
     first, second, watcher = sending.users(3)
     notice = f"to: [sender, {watcher}], subject: 'Got ${{subject}}', text: 'Für ${{recipient}}', attach: message"
     sending.use_one("data", "", f"notify: {{{notice}}}")
-    content = message(HOSTILE, fields="Message-ID: <n1@example.net>\r\n")
+    content = incoming(HOSTILE, fields="Message-ID: <n1@example.net>\r\n")
     assert sending.send([first, second], content, sender="once@example.net").startswith("250 ")
     drained(sending)
     [sent] = [mail for mail in sending.remote.mails if "once@example.net" in mail.recipients]
@@ -43,18 +43,19 @@ def test_a_notice_goes_out_once_with_the_original(sending):
 
 
 def test_no_notice_feeds_a_loop_or_precedes_a_refusal(sending):
-    user, author = sending.users(2)
+    [user], author = sending.users(1), "loop@example.net"
     sending.use("""
         - {name: a, stage: data, then: {notify: {to: sender, subject: Thanks, text: Thanks}}}
         - {name: b, stage: data, if: {header: X-Later}, then: defer}
         - {name: c, stage: data, if: {header: X-Junk}, then: junk}
     """)
     fields = ["Auto-Submitted: auto-replied", "List-Id: <a.example.net>", "Precedence: bulk", "X-Junk: 1", "X-Later: 1"]
-    codes = [sending.send(user, message(fields=f"{field}\r\n"), sender=author)[:3] for field in fields]
+    codes = [sending.send(user, incoming(fields=f"{field}\r\n"), author)[:3] for field in fields]
     assert codes == ["250"] * 4 + ["451"] and sending.send(user, sender="").startswith("250 ")
-    assert sending.send(user, message(fields="Auto-Submitted: no\r\n"), sender=author).startswith("250 ")
+    assert sending.send(user, incoming(fields="Auto-Submitted: no\r\n"), sender=author).startswith("250 ")
     drained(sending)
-    assert [one.get_content().strip() for one in inbox(sending, author)] == ["Thanks"]
+    [sent] = [mail for mail in sending.remote.mails if author in mail.recipients]
+    assert email.message_from_bytes(sent.content, policy=email.policy.default).get_content().strip() == "Thanks"
 
 
 def test_a_notice_carries_nothing_that_was_withheld_or_stripped(sending):
@@ -85,7 +86,7 @@ def test_a_notice_from_lua_has_lines_but_no_variables(tmp_path):
         server.settings["extensions.scripts"] = tmp_path / "reply.lua"
         user, author = server.begin().users(2)
         server.use_one("data", "", "lua: reply")
-        assert server.send(user, sender=author).startswith("250 ")
+        assert server.send(user, sender=author, client=server.submission(author)).startswith("250 ")
         reply = server.last(author)
         assert (reply["From"], reply.get_content().splitlines()) == (user, ["a", "$ {client}"])
 
@@ -146,6 +147,6 @@ def test_only_a_local_mailbox_hears_of_automatic_mail(sending):
     sending.use_one("data", "", f"{notice}, store")
     before = sending.settle().log_text().count("rule-notice-withheld")
     for sender in ("cron@example.net", ""):
-        assert sending.send(user, message(fields="Auto-Submitted: auto-generated\r\n"), sender=sender).startswith("250")
+        assert sending.send(user, incoming(fields="Auto-Submitted: auto-generated\r\n"), sender).startswith("250")
     assert list(sending.settle().counts(user, operator)) == [0, 1]
     assert sending.log_text().count("rule-notice-withheld") == before + 5

@@ -7,9 +7,9 @@ from email.message import EmailMessage
 
 from support.dkim_counterparts import Dkimpy
 from support.patience import until
-from support.sending import inbox, message, queued, statuses
+from support.sending import inbox, incoming, message, queued, statuses
 
-RELAYED = message(fields="Received: from a.example by b.example id 4711; Sat, 26 Dec 2026 04:00:00 +0000\r\n")
+RELAYED = incoming(fields="Received: from a.example by b.example id 4711; Sat, 26 Dec 2026 04:00:00 +0000\r\n")
 
 
 def by_recipient(server, actions, stage="data"):
@@ -48,13 +48,13 @@ def test_one_deferral_defers_the_mail_before_anything_happens(plain):
     assert plain.metric("repository_stored_total") == stored
 
 
-def test_without_sending_the_reply_tells_of_a_partial_refusal(plain):
-    welcome, closed = plain.users(2)
-    by_recipient(plain, {closed: "reject: Closed"})
-    assert plain.send([welcome, closed]).startswith(
+def test_without_sending_the_reply_tells_of_a_partial_refusal(receiving):
+    welcome, closed = receiving.users(2)
+    by_recipient(receiving, {closed: "reject: Closed"})
+    assert receiving.send([welcome, closed]).startswith(
         f"550 5.7.1 Delivered to some recipients, but not to <{closed}>: Closed"
     )
-    assert plain.counts(welcome, closed) == [1, 0]
+    assert receiving.counts(welcome, closed) == [1, 0]
 
 
 def test_with_sending_a_partial_refusal_is_bounced(sending):
@@ -108,7 +108,7 @@ def test_large_shared_content_is_not_mixed_up_between_groups(plain):
     users = plain.users(4)
     body = "0123456789\r\n" * 60000
     by_recipient(plain, {users[0]: "footer: One", users[1]: "footer: One", users[2]: "footer: Two"})
-    assert plain.send(users, message(body=body)).startswith("250 ")
+    assert plain.send(users, incoming(body=body)).startswith("250 ")
     ends = [plain.last_bytes(user).partition(body.encode())[2] for user in users]
     assert ends == [b"\r\nOne\r\n", b"\r\nOne\r\n", b"\r\nTwo\r\n", b""]
 
@@ -125,13 +125,13 @@ def test_copy_and_redirect(sending):
     assert sending.remote.asked["home@far.example"] == sending.remote.asked["log@far.example"] == 1
 
 
-def test_a_copy_that_cannot_be_made_defers_the_mail(plain):
-    user, full = plain.users(2)
-    plain.ctl("user", "quota", full, "100", "0")
+def test_a_copy_that_cannot_be_made_defers_the_mail(receiving):
+    user, full = receiving.users(2)
+    receiving.ctl("user", "quota", full, "100", "0")
     for address in ("nobody@example.org", "a@far.example", full):
-        plain.use_one("data", "", f"copy: {address}")
-        assert plain.send(user).startswith("451 4.3.0")
-    assert plain.counts(user) == [0]
+        receiving.use_one("data", "", f"copy: {address}")
+        assert receiving.send(user).startswith("451 4.3.0")
+    assert receiving.counts(user) == [0]
 
 
 def test_a_route_survives_retries_and_a_restart(sending):
@@ -173,7 +173,7 @@ def test_the_send_stage(sending):
 
 def test_the_signature_covers_the_changes_of_both_stages(sending):
     [author] = sending.users(1)
-    key = sending.api("POST", "/v1/domains/example.org/dkim", {"algorithm": "ed25519"})
+    [key] = sending.api("GET", "/v1/domains/example.org/dkim")["keys"]
     sending.use("""
         - {name: early, stage: data, then: {prefix_subject: "[Out]"}}
         - {name: late, stage: send, then: {footer: Ltd.}}

@@ -116,7 +116,7 @@ def test_events_reach_the_submitter_or_the_operator(tmp_path, store):
         }
         assert by_event["delayed"]["recipient"] == by_event["relayed"]["recipient"] == "slow@example.net"
         server.use_one("data", "", "bounce")
-        assert server.send(local, sender=user).startswith("250 ")
+        assert server.send_forged(local, user).startswith("250 ")
         [(account, change)] = server.changes(4)[3:]
         assert (account, change["event"], change["recipient"]) == ("root@example.org", "bounced", local)
         assert server.alarms() == []

@@ -7,7 +7,7 @@ from email.message import EmailMessage
 import pytest
 
 from support.patience import until
-from support.sending import message
+from support.sending import incoming
 
 
 def with_attachment(name, kind="application/octet-stream"):
@@ -68,7 +68,7 @@ def test_rcpt_sees_through_aliases_and_details(plain):
         client.mail("ann@example.net")
         given = [closed.upper(), closed.replace("@", "+x@"), "front@example.org", other, other.replace("@", "+x@")]
         assert [client.rcpt(address)[0] for address in given] == [550, 550, 550, 250, 550]
-        assert client.data(message())[0] == 250
+        assert client.data(incoming())[0] == 250
     assert plain.counts(closed, other) == [0, 1]
 
 
@@ -111,7 +111,7 @@ def test_content_conditions(plain, holds, fails):
 def test_text_from_a_mail_cannot_add_a_reply_line_or_a_field(plain):
     [user] = plain.users(1)
     name = base64.b64encode(b"a\r\n250 OK\r\nX-Evil: 1\r\n\r\n.exe").decode()
-    content = message(fields=f'Content-Type: application/x-a; name="=?utf-8?b?{name}?="\r\n')
+    content = incoming(fields=f'Content-Type: application/x-a; name="=?utf-8?b?{name}?="\r\n')
     plain.use_one("data", "attachment_name: '*.exe'", "reject: 'No ${match}'")
     with plain.smtp() as client:
         client.ehlo()

@@ -5,7 +5,7 @@ import pytest
 from support.backups import health
 from support.on_demand import ROOT
 from support.ruled import Ruled
-from support.sending import message
+from support.sending import incoming
 
 
 def test_lua_keeps_no_copy_of_the_text_for_each_member(tmp_path):
@@ -17,7 +17,7 @@ def test_lua_keeps_no_copy_of_the_text_for_each_member(tmp_path):
         def peak_mib(actions):
             server.use_one("data", "", f"{actions}, discard")
             server.peak_kib(begins=True)
-            assert server.send("all@example.org", message(body="The year went well.\r\n" * 13000)).startswith("250")
+            assert server.send("all@example.org", incoming(body="The year went well.\r\n" * 13000)).startswith("250")
             return server.peak_kib() // 1024
 
         usual = peak_mib("log")

@@ -219,7 +219,7 @@ def test_released_mail_has_the_fields_once(server, authority):
 
 
 def test_mail_is_signed_after_the_footer_and_before_dkim(server, authority):
-    key = server.api("POST", "/v1/domains/example.org/dkim", {"algorithm": "ed25519"})
+    [key] = server.api("GET", "/v1/domains/example.org/dkim")["keys"]
     server.use_one("send", "", "smime_sign, {footer: Example Ltd.}")
     mail = EmailMessage()
     mail["From"], mail["Subject"] = f"Alice <{ALICE}>", "Offer"

@@ -209,7 +209,8 @@ def test_opendkim_signs_what_users_send(tmp_path):
                 server.send(user, content, login=user)
                 with Dkimpy() as dkimpy:
                     assert dkimpy.verifies(server.raw(user), {"s._domainkey.example.org": key.record})
-                server.send(user, content)
+                with server.reloaded({"mailauth.local_sender": "accept"}):
+                    assert server.send(user, content).startswith("250 ")
                 assert b"DKIM-Signature" not in server.raw(user) and server.alarms() == []
         finally:
             opendkim.kill()

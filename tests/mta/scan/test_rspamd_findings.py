@@ -54,7 +54,7 @@ def blocklists():
     records = ["listed.net.list.example.org. A 127.0.1.2", "public.net.list.example.org. A 127.255.255.254"]
     records += ["busy.net.list.example.org. A 127.0.0.1"]
     with NameServer(records) as names, Rspamd(dns_port=names.port, more_configuration=BLOCKLISTS) as rspamd:
-        yield names.settings() | {"rspamd.url": rspamd.url, "compatibility_level": "5"}
+        yield names.settings() | {"rspamd.url": rspamd.url}
 
 
 def findings_after_link(server, domain):

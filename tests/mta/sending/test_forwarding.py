@@ -14,7 +14,8 @@ def receive(server, recipient, content=None, sender="ann@example.net"):
 
 
 def test_a_forward_uses_srs_is_not_signed_and_its_bounce_finds_the_way_back(start, remote):
-    server = start()
+    # Only a local author's mail could be signed, so the forgery must get through.
+    server = start({"mailauth.local_sender": "accept", "outbound.withhold_junk": "no"})
     server.ctl("dkim", "generate", "example.org")
     server.ctl("forward", "set", "alice@example.org", "alice@home.example")
     receive(server, "alice@example.org", message(author="bob@example.org"))

@@ -276,7 +276,7 @@ def test_queued_content_is_encrypted_like_stored_mail(bare_server, start, remote
     keys = bare_server.folder / "keys"
     keys.write_text("one " + "ab" * 32 + "\n")
     keys.chmod(0o600)
-    server = start({"content.key_file": keys})
+    server = start({"content.key_file": keys, "content.compression": "none"})  # zstd alone could hide the sentence
     remote.replies["*"] = GREYLISTED
     submit(server, "x@example.net", message(body="a-secret-sentence\r\n"))
     until_attempted(server)

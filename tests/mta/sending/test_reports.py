@@ -5,7 +5,7 @@ import smtplib
 import pytest
 
 from support.patience import until
-from support.sending import QUICK_RETRIES, inbox, message, queued, send_with, statuses, submit
+from support.sending import QUICK_RETRIES, inbox, incoming, message, queued, send_with, statuses, submit
 
 
 def text_of(report):
@@ -108,7 +108,7 @@ def test_mail_that_no_mailbox_takes_is_refused_and_not_bounced(start, remote):
     server = start()
     server.ctl("user", "quota", "bob@example.org", "2000", "0")
     with server.smtp() as client, pytest.raises(smtplib.SMTPResponseException) as refusal:
-        send_with(client, "bob@example.org", message(body="a line\r\n" * 1000), sender="ann@example.net")
+        send_with(client, "bob@example.org", incoming(body="a line\r\n" * 1000), sender="ann@example.net")
     assert refusal.value.smtp_code == 552
     assert server.metric("queue_accepted_total") == 0
 

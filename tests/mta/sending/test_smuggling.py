@@ -22,7 +22,7 @@ def read_raw(session):
 @pytest.mark.parametrize("protocol", ["smtp", "lmtp"])
 def test_a_false_end_of_data_ends_nothing(tmp_path, monkeypatch, protocol):
     monkeypatch.setattr(Session, "read_content", read_raw)
-    settings = {"compatibility_level": 2, "smtp.mx_checks": "no"}
+    settings = {"smtp.bare_lf": "accept"}
     with Remote() as remote, Server(tmp_path, sending_to(remote, **settings)) as server:
         server.start()
         server.add_domain("example.org")

@@ -8,7 +8,7 @@ import smtplib
 import pytest
 
 from support.patience import until
-from support.sending import inbox, message, send_with, submit
+from support.sending import inbox, incoming, message, send_with, submit
 
 
 def refusal(action, *arguments, **more):
@@ -17,7 +17,8 @@ def refusal(action, *arguments, **more):
     return f"{raised.value.smtp_code} {raised.value.smtp_error.decode()}"
 
 
-def test_without_sending_nothing_changes(server):
+@pytest.mark.settings({"compatibility_level": 1, "outbound.enabled": "no"})
+def test_at_level_1_without_sending_nothing_changes(server):
     assert "Relay access denied" in refusal(submit, server, "x@example.net")
     assert refusal(submit, server, "bob@example.org", options=["HOLDFOR=5"]).startswith("555")
     submit(server, "bob@example.org", message(author="bob@example.org"))
@@ -33,7 +34,7 @@ def test_only_users_and_configured_networks_relay(start, remote):
         for client in (stranger, agent):
             assert "Relay access denied" in refusal(send_with, client, "x@example.net", message())
         for trick in ("x%example.net@example.org", '"x@example.net"@example.org', "example.net!x@example.org"):
-            assert refusal(send_with, stranger, trick, message())[0] == "5"
+            assert refusal(send_with, stranger, trick, incoming(), "ann@example.net")[0] == "5"
     with server.submission(user=None) as client:
         assert refusal(send_with, client, "x@example.net", message()).startswith("530")
     for host, may in [("127.0.0.7", False), ("127.0.0.11", True), ("127.0.0.12", False)]:
