@@ -9,7 +9,8 @@ def counted(server):
     return server.settle().ctl_json("usage", "example.org")["domains"][0]["messages"]
 
 
-@pytest.mark.settings({"usage.delay": "1 h"})
+# The metric would also count the events of quota warnings.
+@pytest.mark.settings({"usage.delay": "1 h", "quota_warning.thresholds": ""})
 def test_a_kill_loses_no_change_of_size_and_a_flag_is_none(server):
     server.settle().deliver(MAIL)
     server.kill()

@@ -8,8 +8,6 @@ from support.vault import expunge
 
 ALICE = "alice@example.org"
 SETTINGS = {
-    "compatibility_level": 6,
-    "backup.required": "no",
     "content.compression": "zstd",
     "content.reclaim_interval": "100 ms",
     "content.purge_after": "0 s",

@@ -35,7 +35,15 @@ def test_what_was_delivered_comes_back(corpus):
         assert int(found[number]["RFC822.SIZE"]) == len(trace) + len(mail)
 
 
-def test_what_came_by_smtp_s_data_comes_back(corpus):
+@pytest.fixture
+def bare_lf_refused(corpus):
+    """Also accepts the samples whose From is local or malformed."""
+    settings = {"smtp.bare_lf": "trusted", "mailauth.local_sender": "accept", "mailauth.dmarc_reject": "accept"}
+    with corpus.server.reloaded(settings):
+        yield
+
+
+def test_what_came_by_smtp_s_data_comes_back(corpus, bare_lf_refused):
     """Lines are all that DATA can carry: a lone CR or LF is refused, and the session goes on."""
     address = "carol@example.org"
     corpus.server.add_user(address)
@@ -49,7 +57,9 @@ def test_what_came_by_smtp_s_data_comes_back(corpus):
         found = client.fetch("1:*", "BINARY.PEEK[]")
     assert len(found) == len(delivered) > 400
     for number, content in enumerate(delivered, 1):
-        assert found[number]["BINARY[]"].endswith(b"\r\n" + content)
+        # A first line must not continue the field before it.
+        name = b"X-Malformed-Line:" if content.startswith((b" ", b"\t")) else b""
+        assert found[number]["BINARY[]"].endswith(b"\r\n" + name + content)
     as_they_are = [content for content in corpus.contents if re.search(rb"(?<!\r)\n", content)]
     answers = corpus.deliver_by_data(address, [content.removesuffix(b"\r\n") + b"\r\n" for content in as_they_are[:50]])
     assert {answer[:3] for answer in answers} == {"554"}
