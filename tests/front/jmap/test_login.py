@@ -78,7 +78,7 @@ def test_revoking_a_token_closes_its_connections_and_spares_other_tokens(new_use
 def test_a_change_of_the_user_ends_logins_and_connections(user, change, token_status):
     token = new_token(user)["token"]
     with Events(user) as events, Socket(user) as socket:
-        user.server.ctl("user", change, user.address, text="another\n")
+        user.server.ctl("user", change, user.address, text="a new one\n")
         assert events.is_revoked()
         assert socket.is_revoked()
     assert status_of(user.server, user.authorization) == 401

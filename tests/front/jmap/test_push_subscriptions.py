@@ -136,9 +136,9 @@ def test_a_subscription_expires(user, service):
 
 def test_a_new_password_ends_its_subscriptions(user, service, authority):
     service.subscribe(user)
-    user.server.ctl("user", "password", user.address, text="another\n")
+    user.server.ctl("user", "password", user.address, text="a new one\n")
     with PushService(authority) as later:
-        later.subscribe(Jmap(user.server, user.address, "another"))
+        later.subscribe(Jmap(user.server, user.address, "a new one"))
         deliver(user)
         assert later.message()["@type"] == "StateChange"
     assert service.posts.empty(), "the older subscription would have been served first"

@@ -12,7 +12,8 @@ def content_bytes(server):
 
 
 def test_records_and_states_survive_and_a_send_stores_little(tmp_path):
-    with Server(tmp_path, {"content.store": "file", "tests.feature_level": 1}) as server:
+    # Compression would hide a send that stores all records again.
+    with Server(tmp_path, {"content.store": "file", "content.compression": "none", "tests.feature_level": 1}) as server:
         server.start().add_domain("example.org")
         for address in (ALICE, BOB):
             server.add_user(address)
@@ -22,6 +23,8 @@ def test_records_and_states_survive_and_a_send_stores_little(tmp_path):
         settled(user, first)
         early = user.call("EmailSubmission/get")["state"]
         old = [send(user, email) for _ in range(20)]
+        for one in old:
+            settled(user, one)
         before = user.call("EmailSubmission/get")
 
         del server.settings["tests.feature_level"]

@@ -19,6 +19,7 @@ FILING = b'require "fileinto"; fileinto "Archive";'
 def jmap_server(tmp_path_factory):
     with Server(tmp_path_factory.mktemp("settings")) as running:
         running.settings = {**listening(running), "sieve.max_scripts": "3", "sieve.max_script_size": "2 KiB"}
+        running.settings["outbound.enabled"] = "no"
         running.start()
         running.add_domain("example.org")
         yield running

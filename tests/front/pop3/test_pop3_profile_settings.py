@@ -18,6 +18,7 @@ PROFILE = {
     "imap.listen_tls": "",
     "jmap.listen": "",
     "jmap.listen_tls": "",
+    "quota_warning.thresholds": "",
 }
 
 
@@ -43,6 +44,7 @@ def test_the_defaults_are_accepted(tmp_path, settings):
         ("imap.listen_tls", "127.0.0.1:1993", "IMAP needs UIDs"),
         ("search.index", "opensearch", "POP3 cannot search"),
         ("content.vault", "yes", "no record of deleted mail"),
+        ("quota_warning.thresholds", "80", "change log"),
         ("webhook.hooks", "hooks", "change log"),
         ("rspamd.learn_url", "http://127.0.0.1:11334", "no Junk folder"),
         ("engine.kind", "rocksdb", "requires engine.kind: cassandra"),

@@ -19,5 +19,11 @@ def shared_server(tmp_path_factory):
 
 
 @pytest.fixture
+def offering_scram(shared_server):
+    with shared_server.reloaded({"password.offer_scram": "yes"}):
+        yield
+
+
+@pytest.fixture
 def mailbox(shared_server, request):
     return Mailbox.for_test(shared_server, request.node.name)

@@ -30,6 +30,7 @@ def submission(server):
 
 
 @pytest.mark.parametrize("user", ["alice@example.org", "ALICE@Example.ORG"])
+@pytest.mark.usefixtures("offering_scram")
 def test_scram_signs_in_and_proves_the_server_too(shared_server, user):
     with submission(shared_server) as client:
         assert exchange(client, "SCRAM-SHA-256", Scram(user, "holdfast"), "334 ")[:3] == "235"
@@ -38,6 +39,7 @@ def test_scram_signs_in_and_proves_the_server_too(shared_server, user):
 
 
 @pytest.mark.parametrize("user, password", [("alice@example.org", "wrong"), ("nobody@example.org", "holdfast")])
+@pytest.mark.usefixtures("offering_scram")
 def test_scram_refuses_a_wrong_password_and_an_unknown_name_alike(shared_server, user, password):
     with submission(shared_server) as client:
         assert exchange(client, "SCRAM-SHA-256", Scram(user, password), "334 ").startswith("535 5.7.8")
@@ -50,6 +52,7 @@ def salt_of(server, name):
         return tuple(base64.b64decode(answer[4:]).split(b",")[1:])
 
 
+@pytest.mark.settings({"password.offer_scram": "yes"})
 def test_a_restart_does_not_tell_who_is_unknown(server):
     names = ("nobody@example.org", "nobody@elsewhere.example", "alice@example.org")
     before = [salt_of(server, name) for name in names]
@@ -58,6 +61,7 @@ def test_a_restart_does_not_tell_who_is_unknown(server):
     assert [old == new for old, new in zip(before, after)] == [True, False, True]
 
 
+@pytest.mark.usefixtures("offering_scram")
 def test_an_unknown_name_is_answered_as_a_known_one(shared_server):
     """A salt that stays, however the name is written, and as many iterations."""
     salts, iterations = set(), set()
@@ -68,6 +72,7 @@ def test_an_unknown_name_is_answered_as_a_known_one(shared_server):
     assert len(salts) == 2 and len(iterations) == 1
 
 
+@pytest.mark.usefixtures("offering_scram")
 def test_scram_without_a_chance_of_binding_must_not_claim_one(shared_server):
     """A client that could bind but was told that the server cannot has met somebody in between."""
     with submission(shared_server) as client:
@@ -78,6 +83,7 @@ def test_scram_without_a_chance_of_binding_must_not_claim_one(shared_server):
         assert exchange(client, "SCRAM-SHA-256", scram, "334 ")[:3] in ("535", "501")
 
 
+@pytest.mark.usefixtures("offering_scram")
 def test_scram_plus_is_not_for_the_open(shared_server):
     with submission(shared_server) as client:
         assert client.say("AUTH SCRAM-SHA-256-PLUS")[:3] == "504"
@@ -95,6 +101,7 @@ def gsasl(server, protocol, kind, mechanism, password):
 
 @pytest.mark.parametrize("protocol, kind", [("imap", "imap"), ("smtp", "submission")])
 @pytest.mark.parametrize("mechanism", ["SCRAM-SHA-256-PLUS", "SCRAM-SHA-256"])
+@pytest.mark.usefixtures("offering_scram")
 def test_gnu_sasl_signs_in(shared_server, protocol, kind, mechanism):
     done = gsasl(shared_server, protocol, kind, mechanism, "holdfast")
     assert done.returncode == 0, done.stdout + done.stderr
@@ -103,6 +110,7 @@ def test_gnu_sasl_signs_in(shared_server, protocol, kind, mechanism):
     assert done.returncode != 0 and "server trusted" not in done.stderr + done.stdout
 
 
+@pytest.mark.usefixtures("offering_scram")
 def test_scram_plus_with_another_lines_binding_is_refused(shared_server):
     with submission(shared_server) as client:
         client.say("STARTTLS")
@@ -152,7 +160,7 @@ def test_imap_says_goodbye_after_the_last_wrong_password(server):
         assert client.stream.read().splitlines()[-1].startswith(b"* BYE ")
 
 
-@pytest.mark.settings({"password.scram": "no"})
+@pytest.mark.settings({"password.scram": "no", "password.offer_scram": "yes"})
 def test_without_scram_keys_scram_is_refused_and_plain_is_not(server):
     server.add_user("carol@example.org")
     with submission(server) as client:
@@ -182,6 +190,7 @@ def events(server, name):
     return [line.split(f" {name} ", 1)[1] for line in server.log_text().splitlines() if f" {name} " in line]
 
 
+@pytest.mark.settings({"password.offer_scram": "yes"})
 def test_the_log_tells_who_signed_in_and_how(server):
     server.pop3().quit()
     server.imap().logout()
@@ -195,7 +204,7 @@ def test_the_log_tells_who_signed_in_and_how(server):
     ]
 
 
-@pytest.mark.settings({"auth.failure_delay": "1 ms", "auth.failure_delay_max": "10 ms"})
+@pytest.mark.settings({"auth.failure_delay": "1 ms", "auth.failure_delay_max": "10 ms", "password.offer_scram": "yes"})
 def test_the_log_tells_the_name_that_was_tried_and_never_the_password(server):
     plain = base64.b64encode(b"\0carol@example.org\0a secret").decode()
     name = base64.b64encode(b"dave@example.org").decode()

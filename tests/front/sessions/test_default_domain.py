@@ -44,7 +44,7 @@ def test_scram_and_an_authorization_identity(node):
         ("SCRAM-SHA-256", Scram("alice", PASSWORD).step),
         ("PLAIN", lambda _: f"alice@example.org\0alice\0{PASSWORD}".encode()),
     ):
-        with node.imap(user=None) as client:
+        with node.reloaded({"password.offer_scram": "yes"}), node.imap(user=None) as client:
             client.authenticate(mechanism, step)
             assert client.select()[1] == [b"1"]
 

@@ -21,10 +21,10 @@ def log_in(server):
 @pytest.mark.parametrize(
     "lines",
     [
-        "HELO raid.example.org\r\nMAIL FROM:raid@example.org\r\nRCPT TO:{}\r\n",
-        "MAIL FROM:<raid@example.org>\r\nRCPT TO:<{}>\r\n",
-        "helo Ann's (new) printer\nmail from : raid@example.org size=30\nrcpt to: {}\n",
-        'EHLO x\r\n MAIL\tFROM:"RAID 1" <raid@example.org>SIZE=30 \r\nRCPT TO:Admin < {} >\r\n',
+        "HELO raid.example.org\r\nMAIL FROM:raid@example.net\r\nRCPT TO:{}\r\n",
+        "MAIL FROM:<raid@example.net>\r\nRCPT TO:<{}>\r\n",
+        "helo Ann's (new) printer\nmail from : raid@example.net size=30\nrcpt to: {}\n",
+        'EHLO x\r\n MAIL\tFROM:"RAID 1" <raid@example.net>SIZE=30 \r\nRCPT TO:Admin < {} >\r\n',
     ],
 )
 def test_commands_that_cannot_be_misread_are_accepted(shared_server, mailbox, lines):
@@ -35,7 +35,7 @@ def test_commands_that_cannot_be_misread_are_accepted(shared_server, mailbox, li
         client.send(BODY)
         assert client.reply()[:3] == "250"
     [mail] = inbox(shared_server, mailbox.address)
-    assert mail["Return-Path"] == "<raid@example.org>" and "(new)" not in mail["Received"]
+    assert mail["Return-Path"] == "<raid@example.net>" and "(new)" not in mail["Received"]
 
 
 def test_two_addresses_in_one_command_are_not_guessed_at(shared_server, mailbox):
@@ -53,11 +53,16 @@ def test_a_users_bare_line_ends_are_repaired_and_end_nothing(shared_server, mail
     assert mailbox.only().endswith(b"Subject: Job\r\n\r\none\r\n.two\r\nthree four\r\n.\r\nQUIT\r\n.\r\nlast\r\n")
 
 
-@pytest.mark.parametrize(("setting", "user", "stranger"), [("reject", "554", "554"), ("accept", "250", "250")])
+@pytest.mark.parametrize(
+    ("setting", "user", "stranger"), [("reject", "554", "554"), ("trusted", "250", "554"), ("accept", "250", "250")]
+)
 def test_the_setting_decides_whose_bare_lf_is_accepted(server, setting, user, stranger):
     server.settings["smtp.bare_lf"] = setting
     server.reload()
-    for client, code in [(log_in(server), user), (Raw(server.port("smtp")), stranger)]:
+    for client, sender, code in [
+        (log_in(server), "alice@example.org", user),
+        (Raw(server.port("smtp")), "x@example.net", stranger),
+    ]:
         with client:
-            client.say_all("MAIL FROM:<alice@example.org>", "RCPT TO:<bob@example.org>", "DATA")
+            client.say_all(f"MAIL FROM:<{sender}>", "RCPT TO:<bob@example.org>", "DATA")
             assert client.say("Subject: Job\r\n\r\none\ntwo\r\n.")[:3] == code

@@ -24,7 +24,8 @@ def nothing_to_warn_of(shared_server):
 
 def swaks(server, kind, mailbox, *more, code=0):
     where = ["--server", "127.0.0.1", "--port", str(server.port(kind)), "--to", mailbox.address]
-    what = ["--helo", "client.example.net", "--data", MAIL.replace("\r\n", "\n")]
+    mail = MAIL.replace("x@example.net", more[more.index("--from") + 1])
+    what = ["--helo", "client.example.net", "--data", mail.replace("\r\n", "\n")]
     return run(needs("swaks"), *where, *what, *more, code=code)
 
 
@@ -53,9 +54,10 @@ def curl(server, scheme, kind, path, mailbox, *more, text=None):
 
 @pytest.mark.parametrize("scheme, kind, more", [("smtp", "submission", ["--ssl-reqd"]), ("smtps", "submission_tls", [])])
 def test_curl_submits(shared_server, mailbox, scheme, kind, more):
+    mail = MAIL.replace("x@example.net", mailbox.address)
     envelope = ["--mail-from", mailbox.address, "--mail-rcpt", mailbox.address, "-T", "-"]
-    curl(shared_server, scheme, kind, "/client.example.net", mailbox, *more, *envelope, text=MAIL)
-    assert mailbox.only().endswith(MAIL.encode())
+    curl(shared_server, scheme, kind, "/client.example.net", mailbox, *more, *envelope, text=mail)
+    assert mailbox.only().endswith(mail.encode())
 
 
 @pytest.mark.parametrize(

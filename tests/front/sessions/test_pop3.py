@@ -29,6 +29,7 @@ def sign_in(server, mailbox):
     return client
 
 
+@pytest.mark.usefixtures("offering_scram")
 def test_capabilities_change_with_the_state(shared_server, mailbox):
     client = shared_server.pop3(user=None)
     before = client.capa()

@@ -1,6 +1,8 @@
 """SMTP, submission and LMTP, as clients see them."""
 
 import base64
+import os
+import re
 import smtplib
 import ssl
 
@@ -12,6 +14,10 @@ from support.raw import Raw
 ALICE = "alice@example.org"
 BOB = "bob@example.org"
 MAIL = "From: <x@example.net>\r\nSubject: hello\r\n\r\nbody\r\n"
+
+
+def mail_from(author):
+    return MAIL.replace("x@example.net", author)
 
 
 def raw(server, kind="smtp", hello="EHLO client.example.net"):
@@ -65,6 +71,7 @@ def test_who_guesses_at_addresses_is_closed_on(shared_server):
         assert client.say(f"RCPT TO:<{ALICE}>")[:3] == "250"
 
 
+@pytest.mark.usefixtures("offering_scram")
 def test_ehlo_offers_what_there_is(shared_server):
     with shared_server.smtp() as client:
         client.ehlo()
@@ -135,9 +142,10 @@ def test_a_recipient_has_its_answer(shared_server, recipient, answer):
 
 
 @pytest.mark.parametrize("kind, hello", [("smtp", "EHLO x"), ("submission", "EHLO x"), ("lmtp", "LHLO x")])
-def test_notifications_are_left_to_who_hands_on_the_mail(shared_server, kind, hello):
+@pytest.mark.settings({"outbound.enabled": "no"})
+def test_notifications_are_left_to_who_hands_on_the_mail(server, kind, hello):
     """RFC 3461 5.2.2: he sends those that were asked for where the next server does not have DSN."""
-    with raw(shared_server, kind, None) as client:
+    with raw(server, kind, None) as client:
         client.send(hello + "\r\n")
         lines = [client.line()]
         while lines[-1][3] == "-":
@@ -193,7 +201,7 @@ def test_what_is_fetched_is_what_was_sent_below_our_trace(shared_server, mailbox
     mail = mailbox.only()
     trace, rest = mail.split(b"Subject: odd", 1)
     assert b"Subject: odd" + rest == odd
-    lines = trace.split(b"\r\n")
+    lines = re.sub(rb"Authentication-Results: mail.example.org;.*\n([ \t].*\n)*", b"", trace).split(b"\r\n")
     assert lines[0] == b"Return-Path: <x@example.net>"
     assert lines[1] == b"Delivered-To: " + mailbox.address.encode()
     assert lines[2].startswith(b"Received: from client.example.net ([127.0.0.1])")
@@ -222,11 +230,22 @@ def test_a_client_that_sends_byte_by_byte_is_served(shared_server, mailbox):
     assert mailbox.only().endswith(MAIL.encode())
 
 
-@pytest.mark.parametrize(
-    "end", ["\n.\n", "\n.\r\n", "\r.\r", "\r.\r\n", "\r\n.\n", "\r\n.\r", "\r\r\n.\r\r\n", "\n", "\r"]
-)
+FALSE_ENDS = ["\n.\n", "\n.\r\n", "\r.\r", "\r.\r\n", "\r\n.\n", "\r\n.\r", "\r\r\n.\r\r\n", "\n", "\r"]
+
+
+@pytest.mark.parametrize("end", FALSE_ENDS)
+def test_a_smuggled_mail_stays_in_the_body_where_bare_line_ends_are_accepted(shared_server, mailbox, end):
+    smuggled = f"MAIL FROM:<evil@example.net>\r\nRCPT TO:<{mailbox.address}>\r\nDATA\r\nSubject: two\r\n\r\nevil\r\n"
+    with shared_server.reloaded({"smtp.bare_lf": "accept"}), raw(shared_server) as client:
+        begin(client, mailbox.address)
+        assert client.say(f"Subject: one\r\n\r\nbody{end}{smuggled}.")[:3] == "250"
+        assert client.say("QUIT")[:3] == "221"
+    assert mailbox.only().endswith(smuggled.encode())
+
+
+@pytest.mark.parametrize("end", FALSE_ENDS)
 def test_a_smuggled_mail_is_refused_whole(shared_server, mailbox, end):
-    with raw(shared_server) as client:
+    with shared_server.reloaded({"smtp.bare_lf": "trusted"}), raw(shared_server) as client:
         begin(client, mailbox.address)
         client.send(
             f"Subject: one\r\n\r\nbody{end}MAIL FROM:<evil@example.net>\r\nRCPT TO:<{mailbox.address}>\r\n"
@@ -318,14 +337,16 @@ def test_recipients_past_the_limit_wait_for_another_mail(server):
     assert [server.folders(address)["INBOX"]["messages"] for address in (ALICE, BOB)] == [1, 1]
 
 
-def test_who_may_be_too_full_for_a_mail_has_an_answer_of_his_own(shared_server, mailbox):
+@pytest.mark.settings({"outbound.enabled": "no"})
+def test_who_may_be_too_full_for_a_mail_has_an_answer_of_his_own(server):
     """Else the others have it, and the sender hears that nobody has."""
-    full = Mailbox(shared_server, "full-" + mailbox.address)
-    shared_server.ctl("user", "quota", full.address, "100000", "0")
+    mailbox = Mailbox(server, "carol@example.org")
+    full = Mailbox(server, "full-" + mailbox.address)
+    server.ctl("user", "quota", full.address, "100000", "0")
     large = MAIL + ("x" * 998 + "\r\n") * 100
 
     def send(mail, *to):
-        with raw(shared_server) as client:
+        with raw(server) as client:
             assert client.say(f"MAIL FROM:<x@example.net> SIZE={len(mail)}")[:3] == "250"
             answers = [client.say(f"RCPT TO:<{address}>")[:9] for address in to]
             assert client.say("DATA")[:3] == "354"
@@ -375,7 +396,7 @@ def test_a_large_mail_to_many_is_stored_once_and_each_reads_his_own(server):
     """Also those behind an alias, after a restart, and when others have deleted it."""
     readers = [Mailbox(server, f"reader{number}@example.org") for number in range(6)]
     server.ctl("alias", "set", "team@example.org", *(reader.address for reader in readers[4:]))
-    mail = MAIL + "".join(f"line {number}\r\n" for number in range(100000))
+    mail = MAIL + "".join(f"{os.urandom(32).hex()}\r\n" for _ in range(40000))
     with server.smtp() as client:
         assert client.sendmail("x@example.net", [*(reader.address for reader in readers[:4]), "team@example.org"], mail) == {}
     assert len([path for path in (server.data / "content").rglob("*") if path.is_file()]) == 1
@@ -407,18 +428,20 @@ def test_a_full_mailbox_does_not_keep_the_others_from_their_mail(shared_server, 
 
 
 @pytest.mark.parametrize("kind", ["smtp", "lmtp"])
-def test_who_is_full_behind_an_alias_keeps_nobody_from_the_mail(shared_server, mailbox, kind):
-    full = Mailbox(shared_server, "full-" + mailbox.address)
-    other = Mailbox(shared_server, "other-" + mailbox.address)
+@pytest.mark.settings({"outbound.enabled": "no"})
+def test_who_is_full_behind_an_alias_keeps_nobody_from_the_mail(server, kind):
+    mailbox = Mailbox(server, "carol@example.org")
+    full = Mailbox(server, "full-" + mailbox.address)
+    other = Mailbox(server, "other-" + mailbox.address)
     team = "team-" + mailbox.address
-    shared_server.ctl("alias", "set", team, full.address, mailbox.address)
-    shared_server.ctl("user", "quota", full.address, "0", "1")
-    shared_server.deliver(MAIL, full.address)
+    server.ctl("alias", "set", team, full.address, mailbox.address)
+    server.ctl("user", "quota", full.address, "0", "1")
+    server.deliver(MAIL, full.address)
     # Only mail with a Received id is recognised when it is sent again.
     received = "Received: from a.example.net by b.example.net id 4Xy1; Fri, 2 Oct 2026 10:00:00 +0000\r\n"
 
     def send(to):
-        with raw(shared_server, kind, "LHLO x" if kind == "lmtp" else "EHLO x") as client:
+        with raw(server, kind, "LHLO x" if kind == "lmtp" else "EHLO x") as client:
             begin(client, to)
             client.send(f"{received}{MAIL}.\r\n")
             answers = [client.reply() for _ in (to if kind == "lmtp" else to[:1])]
@@ -432,8 +455,8 @@ def test_who_is_full_behind_an_alias_keeps_nobody_from_the_mail(shared_server, m
     assert send([team]) == answers[-1:]
     assert (mailbox.count(), other.count(), full.count()) == (1, 1, 1)
 
-    shared_server.ctl("user", "quota", mailbox.address, "0", "1")
-    with raw(shared_server) as client:
+    server.ctl("user", "quota", mailbox.address, "0", "1")
+    with raw(server) as client:
         client.say("MAIL FROM:<x@example.net>")
         assert client.say(f"RCPT TO:<{team}>").startswith("552 5.2.2")
 
@@ -452,8 +475,9 @@ def test_who_may_not_sign_in_gets_his_mail(shared_server, mailbox):
 # ---- submission ----
 
 
-def test_submission_needs_a_sign_in_and_ones_own_address(shared_server):
-    client = shared_server.submission(user=None)
+@pytest.mark.settings({"outbound.enabled": "no"})
+def test_submission_needs_a_sign_in_and_ones_own_address(server):
+    client = server.submission(user=None)
     client.ehlo()
     assert client.mail("alice@example.org")[0] == 530
     with pytest.raises(smtplib.SMTPAuthenticationError):
@@ -463,20 +487,20 @@ def test_submission_needs_a_sign_in_and_ones_own_address(shared_server):
     assert client.mail("alice@example.org")[0] == 250
     assert client.rcpt("x@example.com") == (550, b"5.7.1 <x@example.com> Relay access denied")
     assert client.rcpt("bob@example.org")[0] == 250
-    assert client.data(MAIL)[0] == 250
+    assert client.data(mail_from(ALICE))[0] == 250
     client.quit()
 
 
 def test_who_has_signed_in_sends_read_receipts_from_nobody(shared_server, mailbox):
     with shared_server.submission(mailbox.address) as client:
-        assert client.sendmail("", [mailbox.address], MAIL) == {}
+        assert client.sendmail("", [mailbox.address], mail_from(mailbox.address)) == {}
     assert mailbox.only().startswith(b"Return-Path: <>\r\n")
 
 
 def test_an_alias_may_be_a_sender(shared_server, mailbox):
     shared_server.ctl("alias", "set", "sales@example.org", mailbox.address)
     with shared_server.submission(mailbox.address) as client:
-        assert client.sendmail("sales@example.org", ["sales@example.org"], MAIL) == {}
+        assert client.sendmail("sales@example.org", ["sales@example.org"], mail_from("sales@example.org")) == {}
     assert b"Delivered-To: " + mailbox.address.encode() in mailbox.only()
 
 
@@ -485,7 +509,7 @@ def test_submission_on_tls_from_the_first_byte(shared_server, mailbox):
         "127.0.0.1", shared_server.port("submission_tls"), context=shared_server.tls_context()
     ) as client:
         client.login(mailbox.address, "holdfast")
-        client.sendmail(mailbox.address, [mailbox.address], MAIL)
+        client.sendmail(mailbox.address, [mailbox.address], mail_from(mailbox.address))
     assert b" with ESMTPSA" in mailbox.only()
 
 
