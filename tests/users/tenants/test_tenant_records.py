@@ -228,7 +228,7 @@ def test_an_alias_does_not_release_mail_to_its_targets_next_owner(provider, shop
         send_as_stranger(provider, suspect)
     first, second = kept(provider, "quarantine", f"recipient={suspect}")
     provider.ctl("repository", "release", "quarantine", first["id"])
-    assert count(provider, shop.boss) == 1
+    until(lambda: count(provider, shop.boss) == 1)
 
     give_address_to(provider, shop, firm)
     for verb in "release", "reprocess":
