@@ -54,6 +54,7 @@ def test_rules_in_their_order_and_who_may_send(server):
 
 
 @pytest.mark.alarms
+@pytest.mark.settings({"outbound.enabled": "no"})
 def test_loops_and_bad_targets_are_refused(server):
     server.add_domain("example.com")
     server.ctl("forward", "set", ALICE, BOB)

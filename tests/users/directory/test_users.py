@@ -21,7 +21,7 @@ SCHEMES = ["SHA512-CRYPT", "BLF-CRYPT", "SSHA256", "PBKDF2", "ARGON2I", "PLAIN"]
 
 @pytest.fixture(scope="module")
 def moved(tmp_path_factory):
-    with Server(tmp_path_factory.mktemp("moved"), {"auth.failure_delay": "0 ms"}) as made:
+    with Server(tmp_path_factory.mktemp("moved"), {"auth.failure_delay": "0 ms", "password.offer_scram": "yes"}) as made:
         made.start()
         yield made
         assert made.alarms() == []
@@ -79,7 +79,7 @@ def test_scram_is_not_offered_until_most_have_signed_in(moved):
     moved.settings["password.offer_scram"] = "no"
     moved.reload()
     assert {name for name in moved.imap(user=None).capabilities if "AUTH" in name} == {"AUTH=PLAIN", "AUTH=LOGIN"}
-    del moved.settings["password.offer_scram"]
+    moved.settings["password.offer_scram"] = "yes"
     moved.reload()
 
 
@@ -171,8 +171,8 @@ def test_a_file_of_one_domain_names_its_users_alone(moved, tmp_path):
 
 def test_one_holdfast_gives_its_users_to_another(moved, tmp_path):
     moved.add_domain("from.example")
-    moved.add_user("dave@from.example", "of dave")
-    moved.add_user("off@from.example", "of off")
+    moved.add_user("dave@from.example", "that of dave")
+    moved.add_user("off@from.example", "that of off")
     moved.ctl("user", "quota", "dave@from.example", "1000001", "3")
     moved.ctl("user", "disable", "off@from.example")
     run(moved, f"erin@from.example:{hash_of('of erin')}\n")
@@ -181,8 +181,8 @@ def test_one_holdfast_gives_its_users_to_another(moved, tmp_path):
     with Server(tmp_path) as other:
         other.start()
         assert run(other, exported, "--domains")[0]["added"] == 3
-        assert may_sign_in(other, "dave@from.example", "of dave") and may_sign_in(other, "erin@from.example", "of erin")
-        assert not may_sign_in(other, "off@from.example", "of off")
+        assert may_sign_in(other, "dave@from.example", "that of dave") and may_sign_in(other, "erin@from.example", "of erin")
+        assert not may_sign_in(other, "off@from.example", "that of off")
         assert other.ctl_json("user", "show", "dave@from.example")["quota"] == {"bytes": 1000001, "count": 3}
         assert other.ctl_json("user", "show", "off@from.example")["enabled"] is False
 

@@ -86,7 +86,7 @@ def test_filter_characters_in_a_name_are_text(mail, slapd):
 
 
 def test_scram_is_not_offered(mail):
-    with mail.imap(None) as imap:
+    with mail.reloaded({"password.offer_scram": "yes"}), mail.imap(None) as imap:
         assert "AUTH=PLAIN" in imap.capabilities
         assert not [name for name in imap.capabilities if "SCRAM" in name]
 
@@ -195,7 +195,7 @@ def test_a_disabled_user_receives_mail_but_cannot_log_in(mail, slapd):
 
 
 def test_disabling_in_ldap_ends_sessions_and_suspends_forwards(tmp_path, slapd):
-    settings = {"compatibility_level": 2, "auth.ldap_session_check": "100 ms"}
+    settings = {"auth.ldap_session_check": "100 ms"}
     with serving(tmp_path, slapd, settings | {"outbound.enabled": "yes", "outbound.hold": "yes"}) as server:
         (user, dn), (other, _) = slapd.user(), slapd.user()
         sessions = [server.imap(name) for name in (user, other, "alice@example.org")]
@@ -220,22 +220,22 @@ def test_a_removed_user_keeps_the_mail_and_loses_the_address(mail, slapd):
 
 def test_a_local_password_is_refused_until_the_user_has_left_ldap(mail, slapd):
     user, dn = slapd.user()
-    status, text = control.request(mail.data, "PUT", f"/v1/users/{user}/password", {"password": "local"})
+    status, text = control.request(mail.data, "PUT", f"/v1/users/{user}/password", {"password": "a local one"})
     assert (status, "LDAP" in text) == (422, True)
     slapd.delete(dn)
-    api(mail, "PUT", f"/v1/users/{user}/password", {"password": "local"})
-    assert login(mail, user, "local") == "OK"
+    api(mail, "PUT", f"/v1/users/{user}/password", {"password": "a local one"})
+    assert login(mail, user, "a local one") == "OK"
 
 
 def test_a_local_user_takes_precedence_until_handed_over(mail, slapd):
     user = "both@example.org"
-    mail.add_user(user, "local")
+    mail.add_user(user, "a local one")
     assert "LDAP has no user" in mail.ctl("user", "use-ldap", user, check=False).stderr
     slapd.user(mail=user)
     mail.deliver(MAIL, to=user)
-    assert [login(mail, user, "local"), login(mail, user)] == ["OK", WRONG]
+    assert [login(mail, user, "a local one"), login(mail, user)] == ["OK", WRONG]
     mail.ctl("user", "use-ldap", user)
-    assert [login(mail, user, "local"), login(mail, user)] == [WRONG, "OK"]
+    assert [login(mail, user, "a local one"), login(mail, user)] == [WRONG, "OK"]
     assert count(mail, user) == 1
 
 

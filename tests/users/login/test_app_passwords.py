@@ -81,7 +81,7 @@ def test_app_passwords_and_both_kinds_of_token_expire(tmp_path):
 def test_it_outlives_a_new_password_but_not_its_user(node):
     user = fresh_user(node)
     password = create(node, user)["password"]
-    control.succeed(node.data, "PUT", f"/v1/users/{user}/password", {"password": "another"})
+    control.succeed(node.data, "PUT", f"/v1/users/{user}/password", {"password": "a new one"})
     assert log_in(node, user, password) == "ok"
     control.succeed(node.data, "PUT", f"/v1/users/{user}/enabled", {"enabled": False})
     assert log_in(node, user, password) == "wrong"
@@ -95,6 +95,6 @@ def test_scram_does_not_take_it_and_the_client_can_fall_back(node):
     user = fresh_user(node)
     password = create(node, user)["password"]
     scram = Scram(user, password)
-    with Client(node, "imap") as client:
+    with node.reloaded({"password.offer_scram": "yes"}), Client(node, "imap") as client:
         assert client.authenticate("SCRAM-SHA-256", scram.step(), scram.step) == "wrong"
         assert client.log_in("PLAIN", user, password) == "ok"

@@ -18,7 +18,7 @@ from support.server import PASSWORD
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
-    settings = {"compatibility_level": 2, "auth.failures_per_name": 3, "auth.failures_per_address": 5}
+    settings = {"password.offer_scram": "yes", "auth.failures_per_name": 3, "auth.failures_per_address": 5}
     settings |= {"auth.failure_window": "1 d"}
     with login_server(tmp_path_factory.mktemp("guessing"), settings) as server:
         server.settings["admin.self_service_listen"] = f"127.0.0.1:{server.port('self_service')}"

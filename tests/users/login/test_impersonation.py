@@ -17,7 +17,7 @@ ADMIN = "root@example.org"
 def node(tmp_path_factory):
     settings = {"auth.administrators": "nobody@example.net, Root@Example.ORG", "auth.default_domain": "example.org"}
     with login_server(tmp_path_factory.mktemp("acting"), settings) as server:
-        server.add_user(ADMIN, "master")
+        server.add_user(ADMIN, "the master")
         yield server
         assert server.alarms() == []
 
@@ -35,7 +35,7 @@ def test_an_administrator_names_the_user_as_authorization_identity(node, protoco
     user = fresh_user(node)
     with Client(node, protocol) as client:
         assert client.authenticate("PLAIN", f"{user}\0{ADMIN}\0holdfast") == "wrong"
-        assert client.authenticate("PLAIN", f"{user}\0{ADMIN}\0master") == "ok"
+        assert client.authenticate("PLAIN", f"{user}\0{ADMIN}\0the master") == "ok"
         assert user in session_users(node)
     [line] = [line for line in logged(node, "impersonation") if user in line]
     assert all(field in line for field in (f"actor={ADMIN}", f"user={user}", "right=administrator", protocol))
@@ -44,7 +44,7 @@ def test_an_administrator_names_the_user_as_authorization_identity(node, protoco
 @pytest.mark.parametrize(("protocol", "way"), WAYS)
 def test_the_master_user_form_works_only_for_who_has_the_right(node, protocol, way):
     user, other = fresh_user(node), fresh_user(node)
-    assert log_in(node, f"{user}*{ADMIN}", "master", protocol, way) == "ok"
+    assert log_in(node, f"{user}*{ADMIN}", "the master", protocol, way) == "ok"
     assert log_in(node, f"{user}*{other}", "holdfast", protocol, way) == "wrong"
     assert f"actor={other} user={user}" in logged(node, "impersonation-refused")[-1]
 
@@ -52,9 +52,9 @@ def test_the_master_user_form_works_only_for_who_has_the_right(node, protocol, w
 def test_the_session_reads_the_users_mail_and_sends_as_the_user(node):
     user = fresh_user(node)
     node.deliver("Subject: for the user\r\n\r\n", to=user)
-    with node.imap(f'"{user.partition("@")[0]}*root"', "master") as imap:
+    with node.imap(f'"{user.partition("@")[0]}*root"', "the master") as imap:
         assert imap.select() == ("OK", [b"1"])
-    with node.submission(f"{user}*{ADMIN}", "master") as smtp:
+    with node.submission(f"{user}*{ADMIN}", "the master") as smtp:
         assert smtp.mail(ADMIN)[0] >= 500
         assert smtp.mail(user)[0] == 250
 
@@ -63,16 +63,16 @@ def test_an_address_with_a_star_is_still_its_own_user(node):
     node.add_user("a*root@example.org")
     node.add_user("a@example.org")
     assert log_in(node, "a*root@example.org") == "ok"
-    assert log_in(node, "a*root@example.org", "master") == "wrong"
-    assert log_in(node, f"a*root@example.org*{ADMIN}", "master") == "ok"
+    assert log_in(node, "a*root@example.org", "the master") == "wrong"
+    assert log_in(node, f"a*root@example.org*{ADMIN}", "the master") == "ok"
 
 
 def test_nobody_becomes_an_unknown_or_disabled_user_or_another_user_in_jmap(node):
     user = fresh_user(node)
-    assert jmap_status(node, basic(f"{user}*{ADMIN}", "master")) == 401
+    assert jmap_status(node, basic(f"{user}*{ADMIN}", "the master")) == 401
     control.succeed(node.data, "PUT", f"/v1/users/{user}/enabled", {"enabled": False})
     for name in (f"{user}*{ADMIN}", f"missing@example.org*{ADMIN}", f"*{ADMIN}", f"{ADMIN}*", "*"):
-        assert log_in(node, name, "master") == "wrong", name
+        assert log_in(node, name, "the master") == "wrong", name
 
 
 def test_scram_takes_an_authorization_identity(node):
@@ -82,7 +82,7 @@ def test_scram_takes_an_authorization_identity(node):
         scram = Scram(delegate, "holdfast", header=f"n,a={owner},")
         return client.authenticate("SCRAM-SHA-256", scram.step(), scram.step, scram.step)
 
-    with Client(node, "imap") as client:
+    with node.reloaded({"password.offer_scram": "yes"}), Client(node, "imap") as client:
         assert attempt(client) == "wrong"
         grant(node, owner, delegate)
         assert attempt(client) == "ok"

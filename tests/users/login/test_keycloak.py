@@ -152,7 +152,6 @@ def opens(node, token):
 def serving(folder, issuer, validation, more=None):
     (folder / "secret").write_text("secret\n")
     settings = {
-        "compatibility_level": 2,
         "oidc.issuer": issuer,
         "oidc.audience": "holdfast",
         "oidc.admin_audience": "holdfast-admin",

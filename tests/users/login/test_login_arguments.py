@@ -8,7 +8,12 @@ from support.raw import Raw
 
 @pytest.mark.parametrize(
     ("password", "form"),
-    [("a%b*c\\d]", "{} a%b*c\\d]"), ("a$b", '{} "a\\$b"'), ("secret", '"{}""secret"'), ("secret", " {}  secret ")],
+    [
+        ("a%b*c\\d]", "{} a%b*c\\d]"),
+        ("top$secret", '{} "top\\$secret"'),
+        ("topsecret", '"{}""topsecret"'),
+        ("topsecret", " {}  topsecret "),
+    ],
 )
 def test_a_password_that_a_script_did_not_quote_properly(shared_server, password, form):
     user = fresh_user(shared_server)

@@ -49,7 +49,7 @@ def test_the_protocols_share_it(node):
 
 @pytest.mark.parametrize(
     ("method", "path", "body"),
-    [("PUT", "/password", {"password": "another"}), ("PUT", "/enabled", {"enabled": False}), ("DELETE", "", None)],
+    [("PUT", "/password", {"password": "a new one"}), ("PUT", "/enabled", {"enabled": False}), ("DELETE", "", None)],
 )
 def test_a_change_of_the_user_applies_at_once(node, method, path, body):
     user = fresh_user(node)

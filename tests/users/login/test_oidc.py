@@ -32,6 +32,7 @@ def settings_for(provider):
         "oidc.audience": "other, holdfast",
         "oidc.scope": "mail",
         "oidc.role_claim": "access.roles",
+        "oidc.admin_audience": "console",
         "oidc.retry_interval": "10 ms",
         "oidc.timeout": "25 s",
     }
@@ -215,13 +216,13 @@ def test_the_role_claim_decides_in_the_admin_api(node, provider):
     user = fresh_user(node)
 
     def token(*roles):
-        return provider.token("operator@corp.example", {"access": {"roles": roles}})
+        return provider.token("operator@corp.example", {"access": {"roles": roles}}, audience="console")
 
     assert admin_status(node, "wrong") == 401
     assert (
         admin_status(node, provider.token(user, {"access": {"roles": ["holdfast-admin"]}}, audience="calendar")) == 401
     )
-    assert admin_status(node, provider.token(user)) == 403
+    assert admin_status(node, provider.token(user, audience="console")) == 403
     assert admin_status(node, token("holdfast-admins")) == 403
     assert admin_status(node, token("holdfast-read")) == 200
     assert admin_status(node, token("holdfast-read"), "DELETE", "/v1/sessions/999999") == 403
@@ -235,15 +236,21 @@ def test_the_role_claim_decides_in_the_admin_api(node, provider):
     ("settings", "options"),
     [
         ({"oidc.admin_audience": "console"}, {"audience": "console"}),
-        ({"oidc.admin_scope": "admin"}, {"scope": "admin"}),
+        ({"oidc.admin_audience": "", "oidc.admin_scope": "admin"}, {"scope": "admin"}),
     ],
 )
 def test_a_webmail_token_does_not_open_the_admin_api(tmp_path, provider, settings, options):
-    with login_server(tmp_path, settings_for(provider) | settings | {"compatibility_level": 2}) as node:
+    with login_server(tmp_path, settings_for(provider) | settings) as node:
         user, roles = fresh_user(node), {"access": {"roles": ["holdfast-admin"]}}
         webmail, console = provider.token(user, roles), provider.token(user, roles, **options)
         assert (attempt(node, webmail), admin_status(node, webmail)) == ("ok", 401)
         assert (attempt(node, console), admin_status(node, console)) == ("wrong", 200)
+
+
+def test_one_token_opens_mail_and_the_admin_api_at_level_1(tmp_path, provider):
+    with login_server(tmp_path, settings_for(provider) | {"compatibility_level": 1, "oidc.admin_audience": ""}) as node:
+        token = provider.token(fresh_user(node), {"access": {"roles": ["holdfast-admin"]}})
+        assert (attempt(node, token), admin_status(node, token)) == ("ok", 200)
 
 
 def test_health_names_the_reason_while_every_token_is_refused(node, provider):
@@ -282,11 +289,12 @@ def test_known_keys_outlive_an_outage_and_an_unknown_key_is_a_temporary_failure(
     known = provider.token(user)
     assert attempt(node, known) == "ok"
     provider.do("rotate")
-    new = provider.token(user, {"access": {"roles": "holdfast-read"}}, alg="ES256")
+    new = provider.token(user, alg="ES256")
+    console = provider.token(user, {"access": {"roles": "holdfast-read"}}, alg="ES256", audience="console")
     with provider.failing(mode), node.reloaded({"oidc.key_refresh": "100 ms"}):
         until(lambda: attempt(node, new) == "temporary")
         assert [attempt(node, new, protocol=protocol) for protocol in PROTOCOLS] == ["temporary"] * 4
-        assert (jmap_status(node, f"Bearer {new}"), admin_status(node, new)) == (503, 503)
+        assert (jmap_status(node, f"Bearer {new}"), admin_status(node, console)) == (503, 503)
         assert (attempt(node, known), log_in(node, user)) == ("ok", "ok")
         assert "OpenID provider" in str(node.ctl_json("health"))
     # Some logins succeeded during the outage too, so it takes a longer run of them to end the finding.
@@ -296,8 +304,10 @@ def test_known_keys_outlive_an_outage_and_an_unknown_key_is_a_temporary_failure(
 def test_unknown_keys_do_not_cause_a_request_each(tmp_path, provider):
     settings = settings_for(provider) | {"oidc.retry_interval": "1 h", "oidc.jwks_url": f"{provider.issuer}/jwks"}
     with login_server(tmp_path, settings | {"oidc.algorithms": "PS256", "oidc.role_claim": ""}) as node:
-        token = provider.token(fresh_user(node), {"access": {"roles": "holdfast-admin"}}, alg="PS256")
-        assert (attempt(node, token), admin_status(node, token)) == ("ok", 401)
+        user = fresh_user(node)
+        token = provider.token(user, alg="PS256")
+        console = provider.token(user, {"access": {"roles": "holdfast-admin"}}, alg="PS256", audience="console")
+        assert (attempt(node, token), admin_status(node, console)) == ("ok", 401)
         for number in range(10):
             assert attempt(node, encode({"alg": "PS256", "kid": str(number)}) + token[token.index(".") :]) == "wrong"
         assert node.metric("oidc_requests_total") == 1
@@ -305,14 +315,16 @@ def test_unknown_keys_do_not_cause_a_request_each(tmp_path, provider):
 
 def test_introspection_accepts_an_opaque_token_until_it_is_revoked(asking_node, provider):
     user = fresh_user(asking_node)
-    token = provider.token(user, {"access": {"roles": ["holdfast-read"]}}, format="opaque")
+    token = provider.token(user, format="opaque")
+    console = provider.token(user, {"access": {"roles": ["holdfast-read"]}}, format="opaque", audience="console")
     assert [attempt(asking_node, token, user, protocol) for protocol in PROTOCOLS] == ["ok"] * 4
-    assert (jmap_status(asking_node, f"Bearer {token}"), admin_status(asking_node, token)) == (200, 200)
+    assert (jmap_status(asking_node, f"Bearer {token}"), admin_status(asking_node, console)) == (200, 200)
     for wrong in (provider.token(user, format="opaque", audience="calendar"), provider.token(user), f"x&token={token}"):
         assert attempt(asking_node, wrong) == "wrong"
     provider.do("revoke", value=token)
+    provider.do("revoke", value=console)
     assert attempt(asking_node, token) == "wrong"
-    assert (jmap_status(asking_node, f"Bearer {token}"), admin_status(asking_node, token)) == (401, 401)
+    assert (jmap_status(asking_node, f"Bearer {token}"), admin_status(asking_node, console)) == (401, 401)
 
 
 @pytest.mark.parametrize("mode", ["down", "garbage"])
@@ -351,8 +363,8 @@ def test_the_servers_own_secrets_never_reach_the_provider(asking_node):
         ({"oidc.audience": ""}, "requires oidc.audience"),
         ({"oidc.algorithms": "RS256, HS256"}, '"HS256" is not a supported algorithm'),
         ({"oidc.validation": "introspection"}, "requires oidc.client_id"),
-        ({"oidc.role_claim": "roles", "compatibility_level": 2}, "requires an oidc.admin_audience"),
-        ({"oidc.role_claim": "roles", "compatibility_level": 2, "oidc.admin_audience": "a, holdfast"}, "that differs"),
+        ({"oidc.role_claim": "roles"}, "requires an oidc.admin_audience"),
+        ({"oidc.role_claim": "roles", "oidc.admin_audience": "a, holdfast"}, "that differs"),
         ({"auth.administrators": "root"}, '"root" is not an address'),
     ],
 )

@@ -8,7 +8,6 @@ from support.ruled import Ruled
 @pytest.fixture(scope="package")
 def office(tmp_path_factory):
     settings = {
-        "compatibility_level": 4,
         "auth.failure_delay": "0",
         "auth.failure_window": "1 d",
         "auth.failures_per_name": 3,

@@ -63,7 +63,7 @@ def test_a_repeated_domain_is_written_once(server):
 @pytest.mark.settings({"tests.feature_level": 4})
 @pytest.mark.alarms
 def test_tenants_wait_for_feature_level_5(server):
-    assert "feature level 5" in refusal(server, "tenant", "add", "shop", "example.org")
+    assert "feature level 5" in refusal(server, "tenant", "add", "shop", "example.org", "--take-over")
     assert "feature level 5" in refusal(server, "domain", "hosted", "example.org", "elsewhere")
     assert "feature level 5" in refusal(server, "domain", "add", "shop.test", "--elsewhere")
 
@@ -165,7 +165,7 @@ def test_a_domain_cannot_leave_a_suspension(provider, shop):
 
 
 def test_only_the_operator_moves_an_ldap_account_to_another_tenant(tmp_path):
-    with slapd.Slapd(tmp_path / "slapd") as ldap, slapd.serving(tmp_path, ldap, {"compatibility_level": 5}) as server:
+    with slapd.Slapd(tmp_path / "slapd") as ldap, slapd.serving(tmp_path, ldap) as server:
         old, dn = ldap.user()
         server.deliver(b"Subject: Private\r\n\r\nHello\r\n", to=old)
         server.ctl("tenant", "add", "shop", "shop.example")
@@ -259,7 +259,7 @@ def test_many_domains_get_certificates_and_tokens(tmp_path):
 
 def test_a_backup_keeps_a_tenant_suspended(tmp_path):
     with with_users(tmp_path / "old", backing_up(tmp_path)) as server:
-        server.ctl("tenant", "add", "shop", "example.org")
+        server.ctl("tenant", "add", "shop", "example.org", "--take-over")
         server.ctl("tenant", "suspend", "shop")
         back_up(server)
     with restored(tmp_path / "new", backing_up(tmp_path)) as server:
