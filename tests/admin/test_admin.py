@@ -81,18 +81,18 @@ def test_domains_come_and_go(server):
 
 
 def test_users_come_and_go(server):
-    server.add_user("carol@example.org", "first")
+    server.add_user("carol@example.org", "the first")
     assert "carol@example.org" in server.ctl("user", "list").stdout
-    server.imap("carol@example.org", "first").logout()
-    server.ctl("user", "password", "carol@example.org", text="second\n")
+    server.imap("carol@example.org", "the first").logout()
+    server.ctl("user", "password", "carol@example.org", text="the second\n")
     with pytest.raises(Exception, match="(?i)auth"):
-        server.imap("carol@example.org", "first")
-    server.imap("carol@example.org", "second").logout()
+        server.imap("carol@example.org", "the first")
+    server.imap("carol@example.org", "the second").logout()
     server.ctl("user", "disable", "carol@example.org")
     with pytest.raises(Exception):
-        server.imap("carol@example.org", "second")
+        server.imap("carol@example.org", "the second")
     server.ctl("user", "enable", "carol@example.org")
-    server.imap("carol@example.org", "second").logout()
+    server.imap("carol@example.org", "the second").logout()
     server.ctl("user", "remove", "carol@example.org")
     assert server.ctl("user", "show", "carol@example.org", check=False).returncode == 1
 
@@ -215,8 +215,8 @@ def test_a_token_of_one_domain_sees_that_domain_alone(open_server):
     def status(method, path, body=None):
         return ask(open_server, method, path, body, token=token)[0]
 
-    assert status("POST", "/v1/users", {"address": "b@OURS.example", "password": "x"}) == 201
-    assert status("POST", "/v1/users", {"address": "b@theirs.example", "password": "x"}) == 403
+    assert status("POST", "/v1/users", {"address": "b@OURS.example", "password": "a secret"}) == 201
+    assert status("POST", "/v1/users", {"address": "b@theirs.example", "password": "a secret"}) == 403
     hashed = {"password_hash": "{SHA}F3b7u27tvEObPPhSl7hkm5pyqj4="}
     assert status("POST", "/v1/users", {"address": "d@ours.example", **hashed}) == 403
     assert status("PUT", "/v1/users/b@ours.example/password", hashed) == 403
@@ -295,9 +295,9 @@ def test_http_tells_what_is_wrong(open_server):
     assert ask(open_server, "PUT", "/v1/users")[0] == 405
     status, body = ask(open_server, "POST", "/v1/users", {"address": "x@example.org", "passwort": "x"})
     assert (status, body["status"], body["title"]) == (400, 400, "Bad Request") and "passwort" in body["detail"]
-    assert ask(open_server, "POST", "/v1/users", {"address": "x@nowhere.example", "password": "x"})[0] == 404
-    assert ask(open_server, "POST", "/v1/users", {"address": "x", "password": "x"})[0] == 400
-    assert ask(open_server, "POST", "/v1/users", {"address": "x@@", "password": "x"})[0] == 422
+    assert ask(open_server, "POST", "/v1/users", {"address": "x@nowhere.example", "password": "a secret"})[0] == 404
+    assert ask(open_server, "POST", "/v1/users", {"address": "x", "password": "a secret"})[0] == 400
+    assert ask(open_server, "POST", "/v1/users", {"address": "x@@", "password": "a secret"})[0] == 422
     assert ask(open_server, "POST", "/v1/domains", {"name": "example.org"})[0] == 409
     assert ask(open_server, "GET", "/v1/users/%zz")[0] == 404
     assert ask(open_server, "GET", "/v1/users/a%00b")[0] == 404
@@ -324,9 +324,9 @@ def test_what_is_no_json_or_too_much_is_refused(open_server):
 def test_what_was_made_says_where_it_is(open_server):
     client = http.client.HTTPConnection("127.0.0.1", open_server.port("admin"), timeout=30)
     headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
-    client.request("POST", "/v1/users", json.dumps({"address": "New+Er@Example.Org", "password": "x"}), headers)
+    client.request("POST", "/v1/users", json.dumps({"address": "New+Er@Example.Org", "password": "a secret"}), headers)
     assert client.getresponse().read() and client
-    client.request("POST", "/v1/users", json.dumps({"address": "New.Er@Example.Org", "password": "x"}), headers)
+    client.request("POST", "/v1/users", json.dumps({"address": "New.Er@Example.Org", "password": "a secret"}), headers)
     answer = client.getresponse()
     made = json.loads(answer.read())
     assert (answer.status, answer.headers["Location"]) == (201, "/v1/users/new.er@example.org")
@@ -372,7 +372,7 @@ def test_sessions_are_listed_and_ended(server):
     assert server.ctl("session", "disconnect", "999", check=False).returncode == 1
 
 
-@pytest.mark.parametrize("change, text", [("disable", None), ("remove", None), ("password", "other\n")])
+@pytest.mark.parametrize("change, text", [("disable", None), ("remove", None), ("password", "a new one\n")])
 def test_who_may_not_stay_is_disconnected(server, change, text):
     clients = [server.imap("bob@example.org") for _ in range(2)]
     clients[1].send(b"a IDLE\r\n")

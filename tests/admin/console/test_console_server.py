@@ -12,6 +12,9 @@ def test_a_domain_with_its_keys_and_lists(console, site):
     console.do("add-domain", name="Fresh.Example")
     console.shows("v=spf1")
     console.press("tab-dkim")
+    for key in admin(site, "GET", f"{url}/dkim")["keys"]:
+        console.do(f"retire-{key['selector']}")
+        console.do(f"delete-{key['selector']}")
     for selector in ("one", "two"):
         console.do("generate-key", algorithm="ed25519", selector=selector)
     console.look("dkim")
@@ -49,9 +52,10 @@ def test_a_domain_with_its_keys_and_lists(console, site):
 def test_dns_status(page, bare_server):
     server = bare_server
     (server.folder / "token").write_text(TOKEN)
-    with NameServer(["mail.example.org A 127.0.0.1"]) as names:
+    with NameServer(["mail.example.org A 127.0.0.1", "1.0.0.127.in-addr.arpa. PTR mail.example.org."]) as names:
         listener = {"admin.listen": f"127.0.0.1:{server.port('admin')}", "admin.token_file": server.folder / "token"}
         server.settings = {"domains": "example.org, example.net", **listener, **names.settings()}
+        server.settings["dkim.key_for_new_domains"] = "no"
         server.start()
         admin(server, "POST", "/v1/domains/example.org/dkim", {})
         records = admin(server, "GET", "/v1/domains/example.org/dns")["records"]
@@ -64,7 +68,7 @@ def test_dns_status(page, bare_server):
         page.look("domains")
         page.open("domains/example.org")
         page.lacks("checking")
-        assert page.texts("tbody .state") == ["ok", "ok", "ok", "missing"]
+        assert page.texts("tbody .state") == ["ok", "ok", "ok", "missing", "ok"]
         page.look("dns")
 
 

@@ -37,14 +37,14 @@ def test_search_and_paging(console, site, domain):
 def test_the_life_of_a_user(console, site, domain):
     old, new = f"o'neil@{domain}", f"neil@{domain}"
     console.open("users")
-    console.submit("add-user", address="who@elsewhere.example", password="first")
+    console.submit("add-user", address="who@elsewhere.example", password="the first")
     assert "elsewhere.example" in console.text("dialog .problem")
     console.look("add-user")
     console.press("dialog-close")
-    console.do("add-user", address=old, password="first")
+    console.do("add-user", address=old, password="the first")
     console.shows(old, "h2")
-    site.imap(old, "first").logout()
-    console.do("set-password", password="second")
+    site.imap(old, "the first").logout()
+    console.do("set-password", password="the second")
     console.do("set-quota", size="1.5", messages="10")
     assert admin(site, "GET", f"/v1/users/{old}")["quota"] == {"bytes": 1572864, "count": 10}
     console.do("enable")
@@ -53,7 +53,7 @@ def test_the_life_of_a_user(console, site, domain):
     console.shows("Login enabled", "#said")
     console.do("rename", to=new)
     console.shows(new, "h2")
-    site.imap(new, "second").logout()
+    site.imap(new, "the second").logout()
     console.look("user")
     console.submit("remove-user", typed="yes")
     console.shows("exactly", "dialog .problem")
@@ -79,7 +79,7 @@ def test_a_dialog_by_keyboard_alone(console, site, domain):
     assert focused() == "add-user"
     keys(Keys.ENTER, "dropped", Keys.ESCAPE)
     until(console.browser, lambda: not console.all("dialog") and focused() == "add-user")
-    keys(Keys.ENTER, f"keys@{domain}", Keys.TAB, Keys.TAB, "secret", Keys.ENTER)
+    keys(Keys.ENTER, f"keys@{domain}", Keys.TAB, Keys.TAB, "a secret", Keys.ENTER)
     console.shows(f"keys@{domain}", "h2")
     console.open(f"users/keys@{domain}/folders")
     console.press("empty-INBOX")

@@ -59,7 +59,7 @@ def office(tmp_path_factory):
     (folder / "token").write_text(TOKEN)
     trusted_certificate(folder)
     with NameServer(["mail.example.org. A 192.0.2.25"]) as names, Remote() as remote:
-        with Ruled(folder, sending_to(remote, compatibility_level=2, **names.settings()), RULES) as server:
+        with Ruled(folder, sending_to(remote, **names.settings()), RULES) as server:
             server.settings |= {
                 "admin.listen": f"127.0.0.1:{server.port('admin')}",
                 "admin.self_service_listen_tls": f"127.0.0.1:{server.port('self_service_tls')}",

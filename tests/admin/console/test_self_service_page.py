@@ -46,7 +46,7 @@ def test_changing_the_password(own, site, user):
     )
     own.open("forward")
     own.shows("Forwarding")
-    admin(site, "PUT", f"/v1/users/{user}/password", {"password": "reset"})
+    admin(site, "PUT", f"/v1/users/{user}/password", {"password": "was reset"})
     own.open("vacation")
     own.shows("no longer accepted", "#said")
 
@@ -124,7 +124,7 @@ def test_an_ldap_user_has_no_password_form(page, bare_server, tmp_path):
         page.shows("Change it there")
         assert not page.all("input")
         status, answer = call(
-            port("self_service"), basic(address), "PUT", f"/v1/users/{address}/password", {"password": "local"}
+            port("self_service"), basic(address), "PUT", f"/v1/users/{address}/password", {"password": "a local one"}
         )
         assert status == 422 and "LDAP" in answer["detail"]
 

@@ -36,6 +36,13 @@ def counts(server, address):
     return {path: folder["messages"] for path, folder in server.folders(address).items() if folder["messages"]}
 
 
+@pytest.mark.settings({"compatibility_level": 2, "auth.failure_delay": "0"})
+def test_a_former_address_does_not_log_in_at_level_2(server):
+    server.ctl("user", "rename", "alice@example.org", "renamed@example.org")
+    with pytest.raises(imaplib.IMAP4.error):
+        server.imap("alice@example.org")
+
+
 def test_a_renamed_user_keeps_mail_rights_and_the_old_address(office, hire):
     old, colleague, new = hire(), hire(), "renamed@example.org"
     office.deliver(mail("one"), to=old)
@@ -49,8 +56,8 @@ def test_a_renamed_user_keeps_mail_rights_and_the_old_address(office, hire):
     office.ctl("user", "rename", old, new)
     with pytest.raises(imaplib.IMAP4.abort):
         session.select("INBOX")
-    with pytest.raises(imaplib.IMAP4.error):
-        office.imap(old)
+    with office.imap(old) as client:
+        assert client.select("INBOX", readonly=True) == ("OK", [b"1"])
     assert office.folders(new)["INBOX"] == before
     assert call(office, "GET", "aliases/crew@example.org")["targets"] == [colleague, new]
     assert call(office, "GET", f"users/{colleague}/acl?mailbox=Archive")["entries"][1]["identifier"] == new
@@ -118,6 +125,7 @@ def shift_clock(server, ahead):
 def test_old_mail_expires_and_stays_in_the_vault_for_its_retention(tmp_path):
     settings = {"domains": "example.org", "content.vault_retention": "30 d", "content.reclaim_interval": "100 ms"}
     settings["content.purge_after"] = "0 s"  # with a database, it counts from the purge
+    settings["tasks.max_clock_jump"] = "90 d"
     with Server(tmp_path, settings) as server:
         server.start().add_user("alice@example.org")
         with server.imap() as client:

@@ -36,7 +36,6 @@ def encoded(text):
 def settings(server):
     (server.folder / "rules.yml").write_text(RULES)
     return {
-        "compatibility_level": 6,
         "log.level": "warning",
         "outbound.enabled": "yes",
         "outbound.hold": "yes",

@@ -95,7 +95,7 @@ def test_roles_apply(site, user):
     operator.task("POST", f"/users/{user}/mailboxes?task=reIndex")
     for client in (reader, operator):
         for method, path, body in (
-            ("PUT", f"/users/{user}?force", {"password": "other"}),
+            ("PUT", f"/users/{user}?force", {"password": "a new one"}),
             ("POST", f"/users/{user}/verify", {"password": PASSWORD}),
             ("DELETE", f"/users/{user}/mailboxes", None),
             ("PUT", f"/quota/users/{user}/size", 5),

@@ -13,7 +13,7 @@ MAIL = b"Subject: Hello\r\n\r\nHello\r\n"
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
     folder = tmp_path_factory.mktemp("ldap")
-    with Slapd(folder / "slapd") as slapd, serving(folder, slapd, {"compatibility_level": 5}) as server:
+    with Slapd(folder / "slapd") as slapd, serving(folder, slapd) as server:
         server.settings["admin.listen"] = f"127.0.0.1:{server.port('admin')}"
         server.restart()
         server.slapd, server.james = slapd, WebAdmin.of(server)

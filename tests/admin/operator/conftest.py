@@ -1,4 +1,4 @@
-"""`site` is one server at compatibility level 2 for the whole folder, with both web listeners and a relay."""
+"""`site` is one server for the whole folder, with both web listeners and a relay."""
 
 import pytest
 
@@ -18,7 +18,7 @@ RULES = """
 @pytest.fixture(scope="package")
 def shared_site(tmp_path_factory):
     with NameServer() as names, Remote() as remote:
-        settings = sending_to(remote, compatibility_level=2, **QUICK_RETRIES, **names.settings())
+        settings = sending_to(remote, **QUICK_RETRIES, **names.settings())
         with Ruled(tmp_path_factory.mktemp("site"), settings, RULES) as server:
             server.settings |= {
                 "admin.listen": f"127.0.0.1:{server.port('admin')}",

@@ -142,7 +142,7 @@ def test_pages_and_times_leave_nothing_out_across_a_restart(site):
 
 @pytest.mark.full
 def test_strangers_cannot_fill_the_log(tmp_path):
-    with Server(tmp_path, {"compatibility_level": 2, "smtp.max_errors": 1000, "domains": "example.org"}) as server:
+    with Server(tmp_path, {"smtp.max_errors": 1000, "domains": "example.org"}) as server:
         server.start().add_user("alice@example.org")
         while not server.metric("activity_dropped_total"):
             with server.smtp() as client:
@@ -154,6 +154,7 @@ def test_strangers_cannot_fill_the_log(tmp_path):
         assert len(server.ctl_json("find-mail", "--sender", "guess")["events"]) >= 2500  # half of the hour's refusals
 
 
+@pytest.mark.settings({"compatibility_level": 1})
 def test_nothing_is_kept_at_level_1(server):
     server.deliver(mail())
     server.restart()

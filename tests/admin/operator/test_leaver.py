@@ -75,7 +75,7 @@ def test_an_alias_to_nobody_gets_a_warning(site):
 @pytest.mark.full
 @pytest.mark.parametrize("is_gone", [True, False])
 def test_an_ldap_user_can_leave_with_or_without_an_entry(tmp_path, is_gone):
-    with Slapd(tmp_path / "slapd") as slapd, serving(tmp_path, slapd, {"compatibility_level": 2}) as server:
+    with Slapd(tmp_path / "slapd") as slapd, serving(tmp_path, slapd) as server:
         (user, dn), (colleague, _) = slapd.user(), slapd.user()
         server.deliver(message("Contract"), user)
         if is_gone:

@@ -26,7 +26,7 @@ def ask(port, authorization, code, method="GET", path="/v1/caller", body=None):
 
 def scram_login(site, user):
     scram = Scram(user, PASSWORD)
-    with Client(site, "imap") as client:
+    with site.reloaded({"password.offer_scram": "yes"}), Client(site, "imap") as client:
         return client.authenticate("SCRAM-SHA-256", scram.step(), scram.step, scram.step)
 
 

@@ -41,5 +41,5 @@ class Draft:
         own = {name: value for name, value in self.settings().items() if ".listen" not in name}
         return Server(
             folder,
-            own | {"compatibility_level": 6, "smtp.mx_checks": "no", "outbound.hold": "no"},
+            own | {"smtp.mx_checks": "no", "outbound.hold": "no"},
         )

@@ -61,12 +61,12 @@ def test_who_may_not_use_the_socket_is_told_so(shared_server):
     assert done.returncode == 69 and "only root and the server's user may use" in done.stderr
 
 
-@pytest.mark.parametrize(("second", "code"), [("secret", 0), ("sceret", 64)])
+@pytest.mark.parametrize(("second", "code"), [("a secret", 0), ("a sceret", 64)])
 def test_a_password_that_is_typed_is_typed_twice(shared_server, second, code):
     here, there = pty.openpty()
     command = [HOLDFASTCTL, "--data", shared_server.data, "user", "add", f"typed{code}@example.org"]
     with subprocess.Popen(command, stdin=there, stderr=subprocess.PIPE) as typing:
-        for question, typed in ((b"Password: ", "secret"), (b"\nAgain: ", second)):
+        for question, typed in ((b"Password: ", "a secret"), (b"\nAgain: ", second)):
             assert typing.stderr.read(len(question)) == question
             os.write(here, f"{typed}\n".encode())
         said = typing.stderr.read()

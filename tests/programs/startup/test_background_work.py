@@ -42,7 +42,7 @@ def test_a_retry_is_not_due_until_the_clock_has_moved(bare_server):
         until(lambda: not queued(bare_server))
 
 
-@pytest.mark.settings({"search.index": "fts5"})
+@pytest.mark.settings({"search.index": "fts5", "search.batch": 1})
 def test_followers_have_caught_up_when_it_is_idle(server):
     for count in range(1, 6):
         server.deliver(b"Subject: Hello\r\n\r\nHello\r\n")

@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 
+from support import init_settings
 from support.sending import inbox, message, submit
 from support.server import HOLDFASTD
 
@@ -12,6 +13,7 @@ SETTING = "submission.always_check_header"
 
 
 def check(server, **settings):
+    server.base_settings = init_settings.of_level_1()
     server.settings = settings
     server.write_configuration()
     command = [HOLDFASTD, "--config", server.config, "--data", server.data, "--check"]
@@ -26,6 +28,7 @@ def test_check_shows_what_would_change(bare_server):
     assert too_high.returncode == 78 and "compatibility_level" in too_high.stderr
 
 
+@pytest.mark.settings({"compatibility_level": 1, "outbound.enabled": "no"})
 def test_the_level_chooses_a_default_that_can_be_overridden(server):
     forged = message(author="bob@example.org")
     submit(server, "bob@example.org", forged)

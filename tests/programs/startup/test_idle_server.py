@@ -29,7 +29,6 @@ def test_the_resolver_is_not_asked_while_outgoing_mail_is_held(bare_server):
     with socket.socket(type=socket.SOCK_DGRAM) as resolver:
         resolver.bind(("127.0.0.1", 0))
         bare_server.settings = {
-            "compatibility_level": 3,
             "domains": "example.org",
             "dns.resolvers": f"127.0.0.1:{resolver.getsockname()[1]}",
             "smtp.mx_checks": "no",

@@ -1,5 +1,6 @@
 """Starting, stopping, reloading; one process for each directory; the number of its format."""
 
+import base64
 import contextlib
 import os
 import pathlib
@@ -47,7 +48,7 @@ def test_a_clean_stop_ends_at_once_and_a_start_finds_everything(server):
 
 def test_content_is_found_wherever_it_was_put(bare_server):
     """Large mail is in files whatever is set, small mail where content.store said when it came."""
-    small, large = ("Subject: filed\r\n\r\n" + "a line of it\r\n" * lines for lines in (20, 200000))
+    small, large = ("Subject: filed\r\n\r\n" + "".join(f"{os.urandom(32).hex()}\r\n" for _ in range(lines)) for lines in (4, 42000))
     bare_server.start()
     bare_server.add_domain("example.org")
     bare_server.add_user("alice@example.org")
@@ -69,7 +70,7 @@ def test_what_a_full_mailbox_does_not_take_is_not_written(server):
     """Else a client that tries again and again fills the disk."""
     server.ctl("user", "quota", "alice@example.org", "100000", "0")
     with server.imap() as client:
-        assert client.append("INBOX", None, None, b"Subject: large\r\n\r\n" + b"x" * 400_000)[0] == "NO"
+        assert client.append("INBOX", None, None, b"Subject: large\r\n\r\n" + base64.encodebytes(os.urandom(400_000)))[0] == "NO"
     assert not any(path.is_file() for path in (server.data / "content").rglob("*"))
 
 

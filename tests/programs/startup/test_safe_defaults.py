@@ -29,7 +29,7 @@ def test_drop_lists_apply_unless_a_rule_tests_them(server, tmp_path):
 @pytest.mark.embedded("its network namespace has no way to a database")
 def test_health_reports_a_public_port_25_without_checks(bare_server):
     server = bare_server
-    server.settings = {"smtp.listen": "0.0.0.0:25", "user": "root"}
+    server.settings = {"smtp.listen": "0.0.0.0:25", "user": "root", "smtp.mx_checks": "no"}
     server.start(prefix=["unshare", "--net", "--map-root-user", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"])
     assert "port 25 is public" in server.ctl("health", check=False).stdout
     with server.reloaded({"smtp.mx_checks": "yes"}):
