@@ -32,6 +32,7 @@ def deployed(tmp_path_factory):
         "mta_sts.mx": "mail.example.org, *.Example.net",
         "health.probe_interval": "100 ms",
         "health.probe_address": "probe@example.org",
+        "server.operator": "probe@example.org",
         "health.mail_interval": "100 ms",
     }
     with server:
