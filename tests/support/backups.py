@@ -21,10 +21,10 @@ def backing_up(folder, **more):
     return settings | {name.replace("__", "."): value for name, value in more.items()}
 
 
-def noise(subject, size):
-    """A mail that does not compress."""
+def noise(subject, size, author=ALICE):
+    """A mail that compresses to no less than half its size."""
     text = random.Random(subject).randbytes(size // 2).hex()
-    return message(subject, body="".join(text[at : at + 70] + "\r\n" for at in range(0, size, 70)))
+    return message(subject, author, "".join(text[at : at + 70] + "\r\n" for at in range(0, size, 70)))
 
 
 def key_file(path, name="first"):

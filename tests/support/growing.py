@@ -156,7 +156,7 @@ def follow_the_guide(engine, addresses, files):
 
     stores = for_postgresql if engine == "postgresql" else for_cassandra
     with public_folder() as other, encrypted_site("--backup", backup := other / "backup") as first:
-        first.deliver(noise("before", 300_000))
+        first.deliver(noise("before", 600_000))
         for name, text in (files | {"stores.yaml": adapt(first, stores)}).items():
             first.share(name, text)
         type_in(first, copying)

@@ -138,6 +138,7 @@ def neighbours_over(folder, cluster, rabbitmq, **settings):
         prefix = f"test-{uuid.uuid4().hex}"
         common = {
             "search.index": "opensearch",
+            "search.batch": 1,  # the tests follow single messages into the index
             "search.sweep_interval": "3 s",
             "opensearch.hosts": "http://127.0.0.1:9200",
             "opensearch.name": prefix,
