@@ -35,7 +35,9 @@ def mail(token, size):
     """A mail as another server would pass it on: its topmost Received field has an id."""
     head = f"Received: by nemesis.example id {token}; Fri, 1 Jan 2027 00:00:00 +0000\r\n"
     head += f"From: <nemesis@example.net>\r\nSubject: {token}\r\nMessage-ID: <{token}@nemesis.example>\r\n\r\n"
-    lines = [f"{token} line {number} ".ljust(76, "x") for number in range(max(1, size // 78))]
+    noise = random.Random(token)  # a large mail must stay large when it is compressed
+    lines = [noise.randbytes(38).hex() for _ in range(max(1, size // 78))]
+    lines[0] = f"{token} line 0 ".ljust(76, "x")
     return (head + "\r\n".join(lines) + "\r\n").encode()
 
 

@@ -12,7 +12,7 @@ from support.sending import queued
 
 CENTRES = ("dc1", "dc2")  # of nodes 1 and 2
 # Background repair would remove the evidence. Level 2 refuses stale IMAP mailboxes, which the checker verifies.
-SETTINGS = {"content__watch_rate": 0, "compatibility_level": 2}
+SETTINGS = {"content__watch_rate": 0}
 
 
 class CassandraTrack(StoreTrack):

@@ -28,7 +28,7 @@ def fill(server, count):
         with server.imap(user) as client:
             for begin in range(first, min(first + PER_USER, count), PER_APPEND):
                 numbers = range(begin, min(begin + PER_APPEND, count))
-                mails = [mail(f"old-{number}", 800 if number % PER_USER else 300_000) for number in numbers]
+                mails = [mail(f"old-{number}", 800 if number % PER_USER else 600_000) for number in numbers]
                 client.send(b"a APPEND INBOX" + b"".join(b" {%d+}\r\n%s" % (len(one), one) for one in mails) + b"\r\n")
                 assert (reply := client.readline()).startswith(b"a OK"), reply
     return users

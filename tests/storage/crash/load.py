@@ -13,7 +13,8 @@ FLAGS = ("\\Seen", "\\Flagged", "\\Answered", "\\Draft")
 def mail(token, size):
     lines = [f"Received: by crash.example id {token}; Fri, 1 Jan 2027 00:00:00 +0000"]
     lines += [f"From: {token}@example.net", "To: someone@example.org", f"Subject: {token}", ""]
-    lines += [f"{token} " + "x" * 60 for _ in range(size // 80)]
+    noise = random.Random(token)  # a large mail must stay large when it is compressed
+    lines += [f"{token} " + noise.randbytes(30).hex() for _ in range(size // 80)]
     return "\r\n".join([*lines, ""]).encode()
 
 
@@ -72,7 +73,7 @@ class Deliverer(Client):
         unanswered = [token for token, mail in self.mails.items() if None in mail.places]
         token = unanswered[0] if unanswered else self.token()
         if not unanswered:
-            self.mails[token] = Mail(mail(token, self.random.choice((200, 4000, 40000, 400000))), {None, "INBOX"})
+            self.mails[token] = Mail(mail(token, self.random.choice((200, 4000, 40000, 800000))), {None, "INBOX"})
         known = self.mails[token]
         refused = self.client.sendmail(f"{token}@example.net", [self.account], known.content)
         assert not refused, refused
@@ -101,7 +102,7 @@ class Reader(Client):
     def append(self):
         token, place = self.token(), self.random.choice(self.mailboxes())
         flags = frozenset(flag for flag in FLAGS if self.random.random() < 0.3)
-        content = mail(token, self.random.choice((200, 4000, 40000, 400000)))
+        content = mail(token, self.random.choice((200, 4000, 40000, 800000)))
         self.mails[token] = Mail(content, {None, place}, flags)
         self.command("append", place, f"({' '.join(sorted(flags))})", None, content)
         self.mails[token].places = {place}
