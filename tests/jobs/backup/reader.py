@@ -94,6 +94,9 @@ class Backup:
 
     def content(self, place):
         [(identity, _, stored)] = records(self.chunk(*place), CONTENT)
+        return self.plain(identity, stored)
+
+    def plain(self, identity, stored):
         return self.unseal(io.BytesIO(stored), identity) if stored.startswith(MAGIC) else stored
 
     def mail_of(self, address):
@@ -120,4 +123,5 @@ class Backup:
         for path in self.folder.glob("packs/*"):
             stream = io.BytesIO(path.read_bytes())
             while stream.tell() < len(stream.getvalue()):
-                yield from (stored for _, _, stored in records(self.unseal(stream), CONTENT))
+                for identity, _, stored in records(self.unseal(stream), CONTENT):
+                    yield self.plain(identity, stored)

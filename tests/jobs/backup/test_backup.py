@@ -272,7 +272,7 @@ def test_an_account_that_cannot_be_read_is_told_and_the_others_are_checked(tmp_p
 def test_removed_backups_make_room(filed):
     folder = filed.folder / "removed"
     first = backup(filed, folder)["backup"]
-    filed.deliver(f"Subject: late\r\n\r\n{'z' * 5000}\r\n")
+    filed.deliver(f"Subject: late\r\n\r\n{LINES[:13_200]}\r\n")
     last = backup(filed, folder)["backup"]
     assert filed.ctl_json("backup", "remove", folder, last)["freed_bytes"] > 5000
     assert filed.ctl("backup", "remove", folder, last, check=False).returncode == 66

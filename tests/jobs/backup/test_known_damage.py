@@ -171,7 +171,7 @@ def test_rows_that_the_scrub_finds_lost_stay_a_finding(old):
 @embedded
 def test_lost_content_defers_nothing_and_its_finding_goes_with_the_user(tmp_path):
     with with_users(tmp_path / "old", backing_up(tmp_path)) as server:
-        server.deliver(noise("lost", 500_000))
+        server.deliver(noise("lost", 600_000))
         largest_file(server.data / "content").unlink()
         server.restart().ctl("check", check=False)
         assert end_of(server, start_run(server))["counts"]["failed"]
@@ -217,7 +217,7 @@ def test_collected_mail_is_found_and_restored_as_the_upgrade_guide_says(tmp_path
 @pytest.mark.parametrize("is_accepted", [False, True])
 def test_damaged_content_is_a_finding_until_it_is_purged(tmp_path, is_accepted):
     with with_users(tmp_path / "old", backing_up(tmp_path)) as server:
-        server.deliver(noise("damaged", 500_000))
+        server.deliver(noise("damaged", 600_000))
         server.settle().stop()
         flip_bit(largest_file(server.data / "content"), 50)
         server.start()

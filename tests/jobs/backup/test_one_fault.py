@@ -37,7 +37,7 @@ def ended_runs(server):
 def test_an_unreadable_file_costs_one_message_for_one_run(tmp_path):
     with with_users(tmp_path / "old", backing_up(tmp_path)) as server:
         for number in range(4):
-            server.deliver(noise(f"scan {number}", 500_000))
+            server.deliver(noise(f"scan {number}", 600_000))
         path = largest_file(server.data / "content")
         path.rename(tmp_path / "kept")
         path.mkdir()  # root can read any file, but a read of this fails

@@ -53,7 +53,7 @@ def test_damaged_mail_and_scripts_come_back_after_a_rename(office, tmp_path):
         (tmp_path / "script").write_text(text)
         office.ctl("sieve", "put", ALICE, "mine", tmp_path / "script", "--activate")
 
-    office.deliver(contract := noise("contract", 400_000))
+    office.deliver(contract := noise("contract", 600_000))
     put_script("discard;")
     office.save()
     put_script("keep;")

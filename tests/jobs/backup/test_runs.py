@@ -44,7 +44,7 @@ SCRIPT = 'require "fileinto";\r\nif header :is "subject" "file me" { fileinto "K
 def deliver_to_both(server):
     """It is large enough to be stored once."""
     with server.smtp() as client:
-        client.sendmail("far@example.net", [ALICE, BOB], noise("for both", 200_000))
+        client.sendmail("far@example.net", [ALICE, BOB], noise("for both", 200_000, "far@example.net"))
     until(lambda: all(fetch_all(server.imap(user)) for user in (ALICE, BOB)))
 
 
@@ -130,7 +130,7 @@ def test_a_run_copies_only_what_is_new_and_pruning_removes_purged_mail(tmp_path)
     settings = backing_up(tmp_path, **ONLY_LAST, backup__repack_after="0")
     with with_users(tmp_path / "server", settings) as server:
         for subject in ("one", "two", "secret"):
-            server.deliver(noise(subject, 50_000))
+            server.deliver(noise(subject, 100_000))
         first, unchanged = back_up(server), back_up(server)
         assert (unchanged["changed"], unchanged["pruned_runs"]) == (0, 1)
         server.deliver(message("small"))
@@ -181,13 +181,9 @@ def test_damage_is_named_and_an_incomplete_run_displaces_nothing(tmp_path):
         assert failed.returncode and ALICE in failed.stderr and pack.name in failed.stderr
         pack.write_bytes(whole)
 
-        server.deliver(noise("lost", 300_000))
+        server.deliver(noise("lost", 600_000))
         server.stop()
-        [path] = [
-            path
-            for path in server.data.rglob("*")
-            if path.is_file() and b"Subject: lost" in path.read_bytes()[:999] and path.stat().st_size < 320_000
-        ]
+        [path] = [path for path in (server.data / "content").rglob("*-*") if path.is_file()]
         path.unlink()
         server.start()
         for number in (2, 3):

@@ -13,7 +13,6 @@ numbers = itertools.count()
 @pytest.fixture(scope="package")
 def office(tmp_path_factory):
     settings = {
-        "compatibility_level": 4,
         "admin.users": "boss@example.org",
         "auth.administrators": "master@example.org",
         "auth.failure_delay": "0",

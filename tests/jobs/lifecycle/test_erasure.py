@@ -26,8 +26,9 @@ def places_of(server, needles):
 
 def test_a_removed_user_is_erased_and_others_are_not(bare_server):
     server = bare_server
-    server.settings = {"compatibility_level": 3, "domains": "example.org", "content.reclaim_interval": "100 ms"}
+    server.settings = {"domains": "example.org", "content.reclaim_interval": "100 ms"}
     server.settings["usage.delay"] = "0"
+    server.settings["content.compression"] = "none"  # compression would hide the planted strings
     server.start()
     for user in (ALICE, BOB, HELD):
         server.add_user(user)
@@ -57,7 +58,7 @@ def test_a_removed_user_is_erased_and_others_are_not(bare_server):
 
 def test_the_keys_of_a_thread_go_some_time_after_its_last_message(bare_server):
     server = bare_server
-    server.settings = {"compatibility_level": 3, "domains": "example.org", "usage.delay": "0"}
+    server.settings = {"domains": "example.org", "usage.delay": "0"}
     server.start().add_user(ALICE)
 
     def deliver(subject, number, parent=""):

@@ -151,7 +151,7 @@ def test_deleting_from_a_shared_folder_can_be_undone(office):
 @pytest.fixture(scope="module")
 def with_ldap(tmp_path_factory):
     folder = tmp_path_factory.mktemp("ldap")
-    with Slapd(folder / "slapd") as slapd, serving(folder, slapd, {"compatibility_level": 3}) as server:
+    with Slapd(folder / "slapd") as slapd, serving(folder, slapd, {}) as server:
         yield server, slapd
 
 

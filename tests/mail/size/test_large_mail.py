@@ -51,7 +51,8 @@ def node(request, tmp_path_factory):
     (folder / "keys").write_text(f"one {'a' * 64}\n")
     (folder / "keys").chmod(0o600)
     sealed = {"content.compression": "zstd", "content.key_file": folder / "keys"}
-    with Server(folder, SETTINGS | (sealed if request.param == "sealed" else {})).start() as server:
+    plain = {"content.compression": "none"}
+    with Server(folder, SETTINGS | (sealed if request.param == "sealed" else plain)).start() as server:
         server.add_domain("example.org")
         yield server
 

@@ -84,7 +84,7 @@ def test_no_task_is_stored_before_feature_level_4(server):
 @pytest.mark.alarms
 @pytest.mark.embedded("it removes a file of content")
 def test_a_search_purges_nothing_that_it_cannot_read(server):
-    server.deliver(noise("contract", 500_000))
+    server.deliver(noise("contract", 600_000))
     server.deliver(noise("lottery", 100))
     with server.imap() as client:
         expunge(client)

@@ -100,7 +100,7 @@ def test_a_stored_message_gives_an_error_after_three_crashes_by_any_protocol(tmp
         return server.pop3().retr(1)
 
     fault = Planted(tmp_path)
-    with with_users(tmp_path / "server", {}) as server:
+    with with_users(tmp_path / "server", {"content.compression": "none"}) as server:  # the fault matches plain text
         server.deliver(POISON.format(0) + "hemlock\r\n" * 60000)
         server.deliver(SOUND)
         server.settle().stop()

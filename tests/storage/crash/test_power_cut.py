@@ -29,7 +29,7 @@ def disk(tmp_path):
 
 @pytest.fixture
 def node(tmp_path, disk):
-    settings = {"compatibility_level": 5, "domains": "example.org", "outbound.enabled": "yes", "outbound.hold": "yes"}
+    settings = {"domains": "example.org", "outbound.enabled": "yes", "outbound.hold": "yes"}
     with Server(tmp_path, settings | backing_up(disk.root)) as server:
         server.data = disk.root / "data"
         server.start(prefix=disk.prefix)

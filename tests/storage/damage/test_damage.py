@@ -316,6 +316,7 @@ def test_searches_find_the_same_whatever_becomes_of_the_index(world):
     """At once; and the index is whole again soon after somebody has searched."""
     sought = Mailbox(world.server, "sought@example.org")
     searching.fill(sought, 40)
+    searching.answers(sought)  # the index would wait for a full batch
     searching.wait_for_index(sought)
     found, near = searching.answers(sought), searching.fuzzy_answers(sought)
     assert found['UID 3:* BODY "apples"'].startswith(b"3 6 9")
@@ -353,6 +354,7 @@ def test_text_that_was_altered_unseen_is_repaired_by_the_scrub(world, column, as
     """Neither seals nor counts tell of it, so a search misses the message until its index has been looked at."""
     hidden = Mailbox(world.server, f"{column}@example.org")
     searching.fill(hidden, 12)
+    searching.answers(hidden)  # the index would wait for a full batch
     searching.wait_for_index(hidden)
     found = ask(hidden)
     assert b"10" in found[query].split()
@@ -371,6 +373,7 @@ def test_text_that_was_altered_unseen_is_repaired_by_the_scrub(world, column, as
 def test_an_old_index_that_comes_back_finds_the_same(world):
     again = Mailbox(world.server, "again@example.org")
     searching.fill(again, 12)
+    searching.answers(again)  # the index would wait for a full batch
     searching.wait_for_index(again)
     file = index_file(world.server, again.address)
     world.server.stop()

@@ -15,7 +15,6 @@ from support.vault import expunge, listed
 ALICE = "alice@example.org"
 MAIL = "From: sender@example.net\r\nSubject: Urgent\r\n\r\ntext\r\n"
 SETTINGS = PATIENT_POSTGRESQL | {
-    "compatibility_level": 6,
     "domains": "example.org",
     "outbound.enabled": "yes",
     "outbound.hold": "yes",

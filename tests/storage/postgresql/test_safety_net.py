@@ -9,7 +9,7 @@ from support.patience import until
 from support.postgresql import PATIENT_POSTGRESQL
 from support.receiver import Receiver
 
-COMMON = PATIENT_POSTGRESQL | {"compatibility_level": 5, "domains": "example.org"}
+COMMON = PATIENT_POSTGRESQL | {"domains": "example.org"}
 MAIL = "Subject: one\r\n\r\ntext\r\n"
 ALICE = "alice@example.org"
 

@@ -23,7 +23,7 @@ SMALL = {**RECLAIMS, "rocksdb.write_buffer": "2 MiB", "rocksdb.min_free": "16 Mi
 
 
 def mail(number, size=120_000):
-    """It does not compress, so its last line can be found in the store's files."""
+    """RocksDB cannot compress it, so without content.compression its last lines are in the store's files."""
     body = base64.encodebytes(random.Random(number).randbytes(size)).replace(b"\n", b"\r\n")
     return b"Subject: %d\r\n\r\n%s" % (number, body)
 
@@ -65,7 +65,8 @@ def fill_to(disk, free):
 @pytest.mark.parametrize("settings", [{}, {"content.inline_max": "16 KiB"}], ids=["blob-files", "inline"])
 def test_purged_mail_leaves_the_disk_and_new_backups(tmp_path, settings):
     mails = {uid: mail(uid, 9000) for uid in range(1, 21)}
-    with Server(tmp_path, {**RECLAIMS, **settings}) as server:
+    # The test searches the files for the text of a mail.
+    with Server(tmp_path, {**RECLAIMS, **settings, "content.compression": "none"}) as server:
         start(server)
         for message in mails.values():
             server.deliver(message)

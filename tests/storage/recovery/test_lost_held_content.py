@@ -1,5 +1,6 @@
 """The content of Sieve scripts, submission records and quarantined mail is lost."""
 
+from jobs.backup.reader import Backup
 from support.jmap import Jmap
 from support.jmap_sending import draft, identity_of, send
 from support.probes import mail, view
@@ -8,13 +9,18 @@ from support.sieve import put_script
 
 ALICE, BOB = "alice@example.org", "bob@example.org"
 QUARANTINE = "- {name: hold, stage: data, if: {body: keepme}, then: {store: quarantine}}"
+FILE_HEADER_BYTES = 40
+
+
+def content_of(path):
+    return Backup(path.parent).plain(None, path.read_bytes()[FILE_HEADER_BYTES:])
 
 
 def lose(server, *words):
     server.stop()
     files = [path for path in (server.data / "content").rglob("*") if path.is_file()]
     for word in words:
-        lost = [path for path in files if path.exists() and word in path.read_bytes()]
+        lost = [path for path in files if path.exists() and word in content_of(path)]
         assert lost, word
         for path in lost:
             path.unlink()

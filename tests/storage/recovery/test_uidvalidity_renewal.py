@@ -162,6 +162,7 @@ def test_an_idle_session_is_closed(server):
     assert client.readline().startswith(b"* BYE The UIDVALIDITY")
 
 
+@pytest.mark.settings({"search.batch": 1})
 def test_the_search_index_follows(server):
     deliver(server, "pears", "plums")
     until(lambda: server.ctl_json("index", "status", ALICE)["indexed"] == 2)

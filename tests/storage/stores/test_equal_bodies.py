@@ -25,7 +25,7 @@ from support.tasks import run_task
 from support.vault import expunge, fetch_all
 
 ON = {"content.deduplicate": "yes", "content.compression": "zstd"}
-MAIL = noise("a large file", 700_000)
+MAIL = noise("a large file", 700_000, "sender@example.net")
 BODY = MAIL.partition(b"\r\n\r\n")[2]
 DAY = 86400
 
@@ -63,7 +63,7 @@ def test_every_way_in_shares_the_body_within_a_domain(server):
     server.add_domain("example.com")
     server.add_user("carol@example.com")
     with server.submission() as client:
-        client.sendmail(ALICE, [BOB], MAIL)
+        client.sendmail(ALICE, [BOB], MAIL.replace(b"sender@example.net", ALICE.encode()))
     with server.imap() as client:
         assert client.append("Sent", None, None, MAIL)[0] == "OK"
         assert fetch_all(client, "Sent") == {1: MAIL}
@@ -157,7 +157,7 @@ def test_a_renamed_key_starts_a_new_body_on_a_server_from_init(tmp_path):
         server.start().add_user(ALICE)
         server.add_user(BOB)
         with server.submission() as client:
-            client.sendmail(ALICE, [BOB], MAIL)
+            client.sendmail(ALICE, [BOB], MAIL.replace(b"sender@example.net", ALICE.encode()))
         with server.imap(tls=True) as client:
             assert client.append("Sent", None, None, MAIL)[0] == "OK"
         assert saved(server.settle()) == 1

@@ -73,7 +73,7 @@ def test_only_a_final_run_keeps_the_next_uid(tmp_path):
 @pytest.mark.embedded("it removes a content file")
 def test_an_incomplete_final_run_retires_nothing(tmp_path):
     with with_users(tmp_path / "old", backing_up(tmp_path)) as old:
-        old.deliver(noise("large", 300_000))
+        old.deliver(noise("large", 600_000))
         largest_file(old.data / "content").unlink()
         assert "keeps running" in offline(old, "backup", "final", check=False).stderr
         old.stop()
