@@ -213,9 +213,9 @@ def test_everything_comes_along(tmp_path, stores, bucket):
 
             change(old, ALICE)
             with old.smtp() as client:
-                client.sendmail("sender@example.net", [ALICE, BOB], noise("a shared file", 300_000))
+                client.sendmail("far@example.net", [ALICE, BOB], noise("a shared file", 600_000, "far@example.net"))
             remote.replies["*"] = "450 4.2.0 Later"
-            submit(old, "far@example.net", noise("queued", 300_000))
+            submit(old, "far@example.net", noise("queued", 600_000))
             until_attempted(old)
             old.settle()
             receiver.behave["/crm"] = [503] * 100
@@ -239,7 +239,7 @@ def test_everything_comes_along(tmp_path, stores, bucket):
 def test_a_node_that_init_has_set_up_and_that_has_run_takes_the_mail(tmp_path, stores, bucket, way):
     backup = {"backup.directory": tmp_path / "backup"}
     with with_users(tmp_path / "old", backing_up(tmp_path)) as old, NameServer() as names:
-        old.deliver(noise("kept", 300_000))
+        old.deliver(noise("kept", 600_000))
         offline(old, "backup", "final")
         words = ("restore", "--keep-uidvalidity") if way == "restore" else ("schema", "import", old.data)
         with NewServer(tmp_path, names, {"health.notify_after": "1 ms", "health.mail_interval": "100 ms"}) as new:
@@ -252,7 +252,7 @@ def test_a_node_that_init_has_set_up_and_that_has_run_takes_the_mail(tmp_path, s
             assert [user["address"] for user in new.start().ctl_json("user", "list")["users"]] == [ALICE, BOB]
             with new.imap(tls=True) as client:
                 client.select("INBOX")
-                assert client.uid("FETCH", "1", "(BODY.PEEK[])")[1][0][1].endswith(noise("kept", 300_000))
+                assert client.uid("FETCH", "1", "(BODY.PEEK[])")[1][0][1].endswith(noise("kept", 600_000))
             assert_sound(new)
             new.stop()
             assert offline(new, *words, check=False).returncode

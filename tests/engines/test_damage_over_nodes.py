@@ -13,7 +13,7 @@ def test_a_finding_reaches_every_node_and_ends_on_all(database, s3, tmp_path):
         settings = PATIENT_DATABASE | S3.settings(tmp_path, f"{keyspace}/")
         with nodes_over(tmp_path, database, keyspace, **settings) as nodes:
             one, other = nodes.servers
-            one.deliver(noise("lost", 500_000))
+            one.deliver(noise("lost", 600_000))
             s3.remove(max(s3.keys(f"{keyspace}/"), key=lambda key: len(s3.get(key))))
             other.stop()
             one.ctl("check", ALICE, check=False)

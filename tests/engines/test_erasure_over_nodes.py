@@ -9,7 +9,7 @@ ALICE, BOB = "alice@example.org", "bob@example.org"
 
 def test_a_live_account_outlasts_its_log(database, tmp_path):
     with database.keyspace() as keyspace, Nodes(tmp_path, database, keyspace) as nodes:
-        server = nodes.start(compatibility_level=3, domains="example.org", usage__delay="0", **PATIENT_DATABASE)
+        server = nodes.start(domains="example.org", usage__delay="0", **PATIENT_DATABASE)
         until(lambda: server.metric("feature_level_enabled") >= 4)
         for user in (ALICE, BOB):
             server.add_user(user)

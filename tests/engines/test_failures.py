@@ -128,8 +128,8 @@ def test_two_replicas_down_are_told_in_time(cluster, nodes):
         assert seconds < BOUND_S and kind == "NO" and b"UNAVAILABLE" in data[0], (seconds, data)
         refused.append(f"two down {number}")
     # Reads are at local_quorum here: none can be had, and that is told in time too.
-    (kind, data), seconds = timed(client.fetch, "1", "(FLAGS UID)")
-    assert kind == "NO" and b"UNAVAILABLE" in data[0] and seconds < BOUND_S
+    bye, seconds = timed(client.fetch, "1", "(FLAGS UID)")
+    assert isinstance(bye, client.abort) and "UNAVAILABLE" in str(bye) and seconds < BOUND_S
     cluster.start(2)
     cluster.start(3)
     until(lambda: delivers(server, "they are back"))

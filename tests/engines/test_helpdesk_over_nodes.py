@@ -15,7 +15,7 @@ pytestmark = pytest.mark.full
 
 
 def test_the_helpdesk_and_the_daily_limit_span_the_nodes(tmp_path, database):
-    settings = {"compatibility_level": 2, "outbound__enabled": "yes", "outbound__hold": "yes"}
+    settings = {"outbound__enabled": "yes", "outbound__hold": "yes"}
     with database.keyspace() as keyspace, nodes_over(tmp_path, database, keyspace, **settings) as nodes:
         one, other = nodes.servers
         until(lambda: all(node.metric("feature_level_enabled") >= 4 for node in nodes.servers))

@@ -31,6 +31,6 @@ def test_push_and_revocation_cross_nodes(database, tmp_path):
             other.ctl("user-token", "revoke", ALICE, token["id"])
             assert events.is_revoked()
             assert socket.is_revoked()
-        other.ctl("user", "password", ALICE, text="another\n")
+        other.ctl("user", "password", ALICE, text="another one\n")
         for revoked in (user, by_token):
             assert fetch(one, "GET", "/jmap/session", headers={"Authorization": revoked.authorization}).status == 401

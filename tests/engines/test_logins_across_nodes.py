@@ -7,7 +7,7 @@ from support.nodes import nodes_over
 
 def test_a_cached_login_ends_on_every_node(tmp_path, database):
     changes = [
-        ("PUT", "/password", {"password": "another"}),
+        ("PUT", "/password", {"password": "another one"}),
         ("PUT", "/enabled", {"enabled": False}),
         ("POST", "/rename", {"to": "renamed@example.org"}),
         ("DELETE", "", None),

@@ -25,6 +25,7 @@ from support.slow_proxy import SlowProxy
 URL = "http://127.0.0.1:9200"
 SETTINGS = {
     "search.index": "opensearch",
+    "search.batch": 1,  # these tests follow single messages into the index
     "opensearch.hosts": URL,
     "opensearch.name": "searched",
     "opensearch.refresh_interval": "50 ms",

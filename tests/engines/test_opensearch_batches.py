@@ -41,8 +41,8 @@ def batched(opensearch_engine, tmp_path):
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Limiter) as proxy:
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
         own = {"opensearch.hosts": f"http://127.0.0.1:{proxy.server_port}", "opensearch.name": uuid.uuid4().hex}
-        level = {"compatibility_level": 5, "domains": "example.org", "search.threads": 2}
-        with Server(tmp_path, SETTINGS | PATIENT_OPENSEARCH | own | level) as server:
+        more = {"domains": "example.org", "search.threads": 2, "search.batch": 16}
+        with Server(tmp_path, SETTINGS | PATIENT_OPENSEARCH | own | more) as server:
             server.use_clock()
             server.start().add_user(ALICE)
             server.skip_time(1)

@@ -68,6 +68,7 @@ def relay(opensearch_engine):
 def indexed(folder, name, hosts, timeouts=PATIENT_OPENSEARCH):
     """A mailbox with 12 indexed messages."""
     settings = {"search.index": "opensearch", "opensearch.hosts": hosts, "opensearch.name": name, **timeouts}
+    settings["search.batch"] = 1  # a single change must cause the request that fails
     with Server(folder, {**settings, "opensearch.replicas": "0", **QUICK_PROBES}) as server:
         server.start()
         server.add_domain("example.org")

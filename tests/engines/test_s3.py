@@ -1,6 +1,7 @@
 """Content in an S3 store: mail goes in and comes out, and whatever the store does, what can be served is
 served, nothing acknowledged is lost and nothing is made up."""
 
+import imaplib
 import os
 import re
 import smtplib
@@ -10,6 +11,7 @@ import time
 import pytest
 
 from support import mbsync
+from support.backups import noise
 from support.engines import S3
 from support.findings import QUICK_PROBES, findings, wait_for_finding, wait_until_healthy
 from support.mailbox import Mailbox
@@ -95,7 +97,7 @@ def test_every_blob_store_s_suite_passes_on_the_gateway(s3, tmp_path):
 
 
 def test_mail_goes_in_and_comes_out(stored, s3):
-    large = mail(2, size=7 << 20)
+    large = noise("two parts", 12 << 20).decode()
     stored.deliver(mail(1))
     stored.deliver(large)
     assert len(keys(s3, stored)) == 2
@@ -116,7 +118,7 @@ def test_the_bucket_may_be_named_in_the_host(s3, tmp_path):
         server.start()
         server.add_domain("example.org")
         server.add_user("alice@example.org")
-        mails = [mail(1), mail(2, size=6 << 20)]
+        mails = [mail(1), noise("two parts", 12 << 20).decode()]
         for one in mails:
             server.deliver(one)
         assert len(keys(s3, server)) == server.ctl_json("blobs", "audit")["live"] == 2
@@ -125,11 +127,11 @@ def test_the_bucket_may_be_named_in_the_host(s3, tmp_path):
 
 
 def test_small_mail_kept_among_the_rows_never_meets_the_store(s3, tmp_path):
-    with Server(tmp_path, settings(tmp_path, **{"content.inline_max": "8 KiB"})) as server:
+    with Server(tmp_path, settings(tmp_path, **{"content.inline_max": "8 KiB", "search.batch": 1})) as server:
         server.start()
         server.add_domain("example.org")
         mailbox = Mailbox(server, "alice@example.org")
-        server.deliver(mail(1, size=100000))
+        server.deliver(noise("large", 100000).decode())
         wait_for_index(mailbox)  # a server that stops waits for the indexer's read
         s3.pause()
         server.deliver(mail(2))
@@ -138,8 +140,15 @@ def test_small_mail_kept_among_the_rows_never_meets_the_store(s3, tmp_path):
             assert body(client, 2).endswith(mail(2))
         s3.resume()
         with inbox(server) as client:
-            assert body(client, 1).endswith(mail(1, size=100000))
+            assert body(client, 1).endswith(noise("large", 100000).decode())
         assert len(keys(s3, server)) == 1
+
+
+def then_a_fetch_ends_the_session(server, number):
+    client = server.imap()
+    client.select("INBOX")
+    with pytest.raises(imaplib.IMAP4.abort, match="UNAVAILABLE"):
+        client.fetch(str(number), "(BODY.PEEK[])")
 
 
 def test_a_store_that_hangs_delays_content_and_nothing_else(stored, s3):
@@ -152,8 +161,9 @@ def test_a_store_that_hangs_delays_content_and_nothing_else(stored, s3):
         set_deadline(stored, "1 s")
         (code, _), seconds = timed(sender.data, mail(2))
         assert code == 451 and seconds < 20
-        (kind, data), seconds = timed(client.fetch, "1", "(BODY.PEEK[])")
-        assert kind == "NO" and b"UNAVAILABLE" in data[0] and seconds < 20
+        began = time.monotonic()
+        then_a_fetch_ends_the_session(stored, 1)
+        assert time.monotonic() - began < 20
         set_deadline(stored, "60 s")
         began = time.monotonic()
         assert client.fetch("1", "(UID FLAGS ENVELOPE RFC822.SIZE)")[0] == "OK"
@@ -177,7 +187,7 @@ def test_a_store_that_is_down_at_the_start_is_waited_for(stored, s3):
     assert "content-store-unavailable" in stored.log_text()
     with inbox(stored) as client:
         assert client.fetch("1", "(FLAGS)")[0] == "OK"
-        assert client.fetch("1", "(BODY.PEEK[])")[0] == "NO"
+        then_a_fetch_ends_the_session(stored, 1)
         with pytest.raises(smtplib.SMTPDataError) as refused:
             stored.deliver(mail(2))
         assert refused.value.smtp_code == 451
@@ -242,22 +252,21 @@ def test_cached_content_is_served_while_the_store_hangs(s3, tmp_path):
         server.add_domain("example.org")
         server.add_user("alice@example.org")
         server.deliver(mail(1))
-        server.deliver(mail(2, size=1 << 20))
+        server.deliver(noise("not cached", 2 << 20))
         with inbox(server) as client:
             s3.pause()
             assert body(client, 1).endswith(mail(1))
-            kind, data = client.fetch("2", "(BODY.PEEK[])")
-            assert kind == "NO" and b"UNAVAILABLE" in data[0]
+            then_a_fetch_ends_the_session(server, 2)
 
 
 def test_mbsync_gets_the_mail_that_it_asked_for_during_an_outage(s3, tmp_path):
     """The second mail is cached, so its success would move mbsync past the first."""
-    more = {"content.cache": "16 MiB", "s3.stall_timeout": "2 s", "compatibility_level": 3}
+    more = {"content.cache": "16 MiB", "s3.stall_timeout": "2 s"}
     with Server(tmp_path, settings(tmp_path, **more)) as server:
         server.start()
         server.add_domain("example.org")
         server.add_user("alice@example.org")
-        server.deliver(mail(1, size=1 << 20))
+        server.deliver(noise("not cached", 2 << 20))
         server.deliver(mail(2))
         set_deadline(server, "3 s")
         s3.pause()
@@ -284,7 +293,7 @@ def test_content_that_is_damaged_is_not_shown(stored, s3):
     stored.deliver(mail(1))
     key = keys(s3, stored)[0]
     content = s3.get(key)
-    s3.put(key, content.replace(b"line 0", b"line 9"))
+    s3.put(key, content[:-20] + bytes([content[-20] ^ 1]) + content[-19:])
     with inbox(stored) as client:
         kind, data = client.fetch("1", "(BODY.PEEK[])")
         assert kind == "NO" and b"CORRUPTION" in data[0]
@@ -292,7 +301,8 @@ def test_content_that_is_damaged_is_not_shown(stored, s3):
 
 
 def test_a_part_is_shown_only_if_its_blocks_are_sound(cassandra, keyspace, s3, tmp_path):
-    with nodes_over(tmp_path, cassandra, keyspace, count=1, **settings(tmp_path), **PATIENT_CASSANDRA) as nodes:
+    plain = settings(tmp_path, **{"content.compression": "none"})  # offsets in the object are those in the mail
+    with nodes_over(tmp_path, cassandra, keyspace, count=1, **plain, **PATIENT_CASSANDRA) as nodes:
         [server] = nodes.servers
         server.deliver(mail(1, size=1 << 20))
         [key] = keys(s3, server)
@@ -322,9 +332,13 @@ def test_settings_that_the_store_refuses_stop_the_start(s3, tmp_path, setting, v
 @pytest.mark.parametrize("sealing", ["plain", "compressed", "encrypted"])
 def test_an_object_copied_back_without_its_metadata_is_verified_by_the_rows(s3, tmp_path, sealing):
     (tmp_path / "keys").write_text("2026 " + "0123456789abcdef" * 4 + "\n")
-    more = {"compressed": {"content.compression": "zstd"}, "encrypted": {"content.key_file": tmp_path / "keys"}}
+    more = {
+        "plain": {"content.compression": "none"},
+        "compressed": {"content.compression": "zstd"},
+        "encrypted": {"content.key_file": tmp_path / "keys"},
+    }
     no_index = {"search.index": "none"}  # the indexer could meet an object while it is away
-    with Server(tmp_path, settings(tmp_path, **more.get(sealing, {}), **no_index)) as server:
+    with Server(tmp_path, settings(tmp_path, **more[sealing], **no_index)) as server:
         server.start()
         server.add_domain("example.org")
         server.add_user("alice@example.org")

@@ -8,6 +8,8 @@ from support.probes import expunge, mail, ok, pop3_texts, selected, send, send_b
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(1200)]
 STATUS_BOUND_S = 5
+# Lets IMAP show the copy in a data centre that cannot reach the home.
+STALE_READS = {"imap__risk_stale_mailboxes": "yes"}
 
 
 def assert_read_only(server, user, texts):
@@ -37,6 +39,7 @@ def assert_no_backlog(server):
 
 @pytest.mark.representative
 def test_both_sides_accept_all_mail_and_converge(centres):
+    centres.start_both(**STALE_READS)
     users = {name: centres.add_user(name) for name in ("dc1", "dc2")}
     for name, user in users.items():
         send(centres.server_in(name), user, "before")
@@ -78,7 +81,7 @@ def test_both_sides_accept_all_mail_and_converge(centres):
 
     # Each side must now have everything in its own replicas, which only a second cut can show.
     centres.cut()
-    centres.start_both()
+    centres.start_both(**STALE_READS)
     for name, other in (("dc1", "dc2"), ("dc2", "dc1")):
         wait_for_texts(centres.server_in(name), users[other], sent)
 

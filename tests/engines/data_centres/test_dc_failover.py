@@ -135,6 +135,7 @@ def test_the_queue_of_a_lost_data_centre_is_taken_over(centres):
 
 
 def test_a_failover_to_a_returned_data_centre_needs_force(centres):
+    centres.start_both(imap__risk_skipped_messages="yes")  # the session must outlast a FETCH of unreachable content
     user = centres.add_user("dc1")
     send(centres.one, user, "first")
     centres.cut()

@@ -46,7 +46,6 @@ def findings(server):
 
 
 def test_a_cut_converges_and_shows_nothing_stale(centres):
-    centres.start_both(compatibility_level=2)
     one, two = centres.servers
     user, guest = centres.add_user("dc1"), centres.add_user("dc2")
     set_acl(one, user, guest, "lr")

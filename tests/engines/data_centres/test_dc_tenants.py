@@ -24,7 +24,7 @@ def assert_apart(server):
 
 
 def test_tenants_stay_apart_and_suspended(centres):
-    centres.start_both(compatibility_level=5, imap__acl_within_domain="no")
+    centres.start_both(imap__acl_within_domain="no")
     one, two = centres.servers
     for server, user in (one, SHOP), (two, FIRM):
         server.add_domain(user.partition("@")[2])
