@@ -41,7 +41,7 @@ def sound(tmp_path_factory):
         for number in range(100):
             if number == 95:
                 back_up(server)
-            server.deliver(noise(f"old {number}", 100))
+            server.deliver(noise(f"old {number}", 200))
         server.settle().ctl("compact")
     shutil.copytree(folder, saved := tmp_path_factory.mktemp("saved") / "copy")
     return server, saved
