@@ -8,6 +8,7 @@ import pytest
 
 from support.disks import small_disk
 from support.findings import wait_for_finding
+from support.large_mail import large_mail
 from support.patience import until
 from support.server import Server
 
@@ -44,6 +45,7 @@ SETTINGS = {"rocksdb.write_buffer": "4 MiB", "rocksdb.min_free": "24 MiB"}
 
 @pytest.mark.full
 def test_large_mails_that_come_at_once_leave_room_for_rows(tmp_path):
+    mail = large_mail(9_500_000)
     with small_disk(tmp_path / "disk", 96) as disk, Server(disk, SETTINGS) as server:
         server.log = tmp_path / "log"
         server.start()
@@ -52,7 +54,7 @@ def test_large_mails_that_come_at_once_leave_room_for_rows(tmp_path):
 
         def is_taken(number):
             try:
-                return server.deliver(f"Subject: {number}\r\n\r\n" + "a line of it\r\n" * 700_000) == {}
+                return server.deliver(b"X-Number: %d\r\n" % number + mail) == {}
             except smtplib.SMTPDataError as refusal:
                 assert refusal.smtp_code == 451
                 return False
