@@ -188,9 +188,16 @@ foreach name, file : engine_tests
   )
 endforeach
 
-# Without libFuzzer, a target only replays its seeds. `./test quick` leaves these out.
-fs = import('fs')
-replay = static_library('fuzz_replay', 'testing/fuzz_replay.c', build_by_default: false)
+# Without libFuzzer, a target replays its seeds and tries mutations of them. `./test quick` leaves these out.
+replay = static_library(
+  'fuzz_replay',
+  ['testing/fuzz_mutate.c', 'testing/fuzz_replay.c'],
+  include_directories: includes,
+  build_by_default: false,
+)
+# Each target gets 20,000 mutations. These get fewer, so that none takes more than a few seconds.
+fuzz_mutations = {
+}
 # One input may take 8 MiB plus 64 times its size. These have a limit of their own.
 fuzz_base_mib = {
   # The store is on the heap, and each COPY can double a folder, up to the users' quota.
@@ -208,7 +215,7 @@ foreach name, file : fuzz_targets
     [file, 'testing/fuzz_memory.c'],
     c_args: ['-DFUZZ_BASE_MIB=@0@'.format(fuzz_base_mib.get(name, 8)), '-DFUZZ_MULTIPLE=64'],
     include_directories: includes,
-    link_with: [testing, holdfast] + (get_option('fuzz') ? [] : [replay]),
+    link_with: (get_option('fuzz') ? [] : [replay]) + [testing, holdfast],
     dependencies: dependencies + [cmocka],
     link_args: ['-Wl,--wrap=LLVMFuzzerTestOneInput'] + (get_option('fuzz') ? ['-fsanitize=fuzzer'] : []),
     build_by_default: get_option('fuzz'),
@@ -216,7 +223,8 @@ foreach name, file : fuzz_targets
   fuzz_programs += program
   seeds = meson.project_source_root() / 'tests/corpora/fuzz' / name
   if not get_option('fuzz')
-    test('seeds_' + name, program, args: fs.is_dir(seeds) ? [seeds] : [], suite: 'seeds', timeout: 900)
+    mutations = fuzz_mutations.get(name, 20000).to_string()
+    test('seeds_' + name, program, args: [seeds, mutations], suite: 'seeds', timeout: 900)
   endif
 endforeach
 alias_target('fuzz-targets', fuzz_programs)
