@@ -236,6 +236,16 @@ void suspect_leave(struct suspect_guard *guard)
 	guard->turn = 0;
 }
 
+static const char refusal[] =
+	"The message is set aside, because the server crashed while reading it";
+
+const char *suspect_refusal(const struct error *err)
+{
+	while (err && err->cause)
+		err = err->cause;
+	return err && strcmp(err->message, refusal) == 0 ? refusal : NULL;
+}
+
 struct error *suspect_begin_reading(struct op *op, struct uuid message)
 {
 	if (reading.op == op && uuid_equal(reading.guard.id, message))
@@ -249,9 +259,7 @@ struct error *suspect_begin_reading(struct op *op, struct uuid message)
 		return op_wait(op);
 	reading.guard = (struct suspect_guard){SUSPECT_READING, message, .sender = op->actor.name};
 	if (!suspect_await(&reading.guard))
-		return op_fail(op, ERR_CORRUPT,
-			"message %s has crashed the server, and is set aside; see holdfastctl "
-			"health",
+		return op_wrap(op, op_fail(op, ERR_CORRUPT, "%s", refusal), "message %s",
 			uuid_text(&op->arena, message));
 	reading.op = op;
 	return NULL;

@@ -59,6 +59,10 @@ void suspect_leave(struct suspect_guard *guard);
  * task. Within another step it does nothing. ERR_CORRUPT: the message is set aside. */
 MUST_CHECK struct error *suspect_begin_reading(struct op *op, struct uuid message);
 
+/* The sentence for the client if that was the cause of the error; else NULL. Readers skip such a
+ * message like a damaged one, but nothing may report or repair it as damage. */
+const char *suspect_refusal(const struct error *err);
+
 /* Ends this thread's reading if it is that of `op`, or in any case with NULL. */
 void suspect_end_reading(const struct op *op);
 

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "front/imap/imap_private.h"
 #include "base/memory.h"
+#include "base/suspects.h"
 
 /* The response for each kind of error: a response code (RFC 5530), and a fixed text if the error's
  * own message is internal. */
@@ -105,6 +106,7 @@ void imap_write_error(struct op *op, struct imap_session *session, const struct 
 	else if (answer->code)
 		buf_printf(session->out, "[%s] ", answer->code);
 	const char *text = args->no_text ? args->no_text : memory_refusal(err);
+	text = text ? text : suspect_refusal(err);
 	text = text ? text : answer->text;
 	write_text(session->out, text ? text : err->message);
 	if (answer->text)

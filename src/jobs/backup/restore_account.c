@@ -3,6 +3,7 @@
 
 #include "jobs/backup/restore_account.h"
 
+#include "base/suspects.h"
 #include "jobs/backup/restore_target.h"
 #include "jobs/backup/shared_content.h"
 #include "mail/store/content/room.h"
@@ -108,8 +109,8 @@ static struct error *find_damage(
 	read.bypasses_cache = true;
 	struct error *err =
 		message_content(&read, r->server->mails, message, 0, UINT64_MAX, &bytes);
-	*ret_is_damaged = backup_error_is_damage(err);
-	return *ret_is_damaged ? NULL : op_error_copy(op, err);
+	*ret_is_damaged = backup_error_is_damage(err) && !suspect_refusal(err);
+	return backup_error_is_damage(err) ? NULL : op_error_copy(op, err);
 }
 
 typedef struct error *(*page_visitor)(struct op *op, struct restoring *r, struct mailbox_id mailbox,

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/digest.h"
+#include "base/suspects.h"
 #include "format/text/utf7.h"
 #include "jobs/migrate/import_private.h"
 #include "mail/store/messages/keywords.h"
@@ -479,7 +480,8 @@ static struct error *give_one(struct op *op, struct importing *importing,
 		op, importing->config.store, message, 0, SIZE_MAX, &export_item->content);
 	if (err && err->kind == ERR_CORRUPT) {
 		import_report_message(op, importing, report, IMPORT_FAILED, message->uid,
-			"its content is damaged or lost");
+			suspect_refusal(err) ? "it is set aside; see holdfastctl health"
+					     : "its content is damaged or lost");
 		return NULL;
 	}
 	TRY(err);

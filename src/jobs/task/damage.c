@@ -1,5 +1,6 @@
 /* Keeps the health findings about damaged mail until a task on any node has dealt with it. */
 
+#include "base/suspects.h"
 #include "jobs/task/task_private.h"
 
 #include <stdatomic.h>
@@ -12,12 +13,13 @@ struct error *task_record_damage(struct op *op, struct task_run *run, struct acc
 	unsigned parts, const struct account_repair_report *report, const struct error *err)
 {
 	unsigned checked = 0, found = report->content_lost ? DAMAGE_CONTENT : 0;
-	if (report->rows_lost || report->counts_wrong || (err && err->kind == ERR_CORRUPT))
+	if (report->rows_lost || report->counts_wrong ||
+		(err && err->kind == ERR_CORRUPT && !suspect_refusal(err)))
 		found |= DAMAGE_ROWS;
 
 	if (!err && !report->busy && parts & REPAIR_COUNTS)
 		checked |= DAMAGE_ROWS;
-	if (!err && parts & REPAIR_CONTENT)
+	if (!err && !report->set_aside && parts & REPAIR_CONTENT)
 		checked |= DAMAGE_CONTENT;
 	return known_damage_record(op, mail_store_engine(run->store), account, checked, found);
 }

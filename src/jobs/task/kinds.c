@@ -178,7 +178,7 @@ static bool has_solved(const struct account_repair_report *report)
 	const struct repair_report *rows = &report->rows;
 	return rows->missing || rows->stale || rows->orphaned || report->maps_fixed ||
 	       report->counts_wrong || report->rows_lost || report->content_lost || report->busy ||
-	       report->log_holes || report->log_damaged;
+	       report->log_holes || report->log_damaged || report->set_aside;
 }
 
 static void report_repairs(struct op *op, struct task_run *run, const struct task_account *account,
@@ -196,7 +196,8 @@ static void report_repairs(struct op *op, struct task_run *run, const struct tas
 		{"maps fixed", report->maps_fixed}, {"counts wrong", report->counts_wrong},
 		{"rows lost", report->rows_lost}, {"content lost", report->content_lost},
 		{"busy", report->busy}, {"log holes", report->log_holes},
-		{"log damaged", report->log_damaged}};
+		{"log damaged", report->log_damaged},
+		{"set aside and not checked", report->set_aside}};
 	for (size_t i = 0; i < ARRAY_SIZE(told); i++)
 		if (told[i].count)
 			buf_printf(

@@ -17,6 +17,7 @@ struct account_repair_report {
 	uint64_t log_damaged;  /* log rows that exist but cannot be read */
 	uint64_t rows_lost;    /* messages that exist but whose row cannot be rebuilt */
 	uint64_t content_lost; /* missing or damaged content; only with REPAIR_CONTENT */
+	uint64_t set_aside;    /* not read, because the server has crashed on them */
 	uint64_t deleted_read; /* messages of the vault whose content was checked */
 };
 MUST_CHECK struct error *mail_store_repair(struct op *op, struct mail_store *store,

@@ -5,6 +5,7 @@
 #include "base/metric.h"
 #include "mail/repair/internal.h"
 #include "base/parallel.h"
+#include "base/suspects.h"
 
 /* Verifies one mailbox's message rows, map and counters against each other. The counters are in the
  * head, and are authoritative. Of the rows and the map, the one that matches the counters is right;
@@ -53,6 +54,10 @@ static struct error *check_content(
 {
 	OP_MODE(op, bypasses_cache, true);
 	struct error *err = read_and_compare(op, s, message);
+	if (suspect_refusal(err)) {
+		__atomic_fetch_add(&s->report->set_aside, 1, __ATOMIC_RELAXED);
+		return NULL;
+	}
 	if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_CORRUPT)
 		return err;
 	if (!err)

@@ -120,6 +120,11 @@ def test_a_stored_message_gives_an_error_after_three_crashes_by_any_protocol(tmp
         with pytest.raises(poplib.error_proto, match="-ERR"):
             retrieve(server)
 
+        said = server.ctl("check", check=False).stdout
+        assert "set aside and not checked 1" in said and "content lost" not in said
+        assert b"is set aside" in fetch(server)[1][0]
+        assert not re.search("damaged|purge", health(server)) and "content-lost" not in server.log_text()
+
         fault.clear()
         server.ctl("suspects", "release")
         assert fetch(server)[0] == "OK" and "a stored message" not in health(server)
