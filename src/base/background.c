@@ -50,6 +50,20 @@ void background_start(pthread_t *ret_thread, const char *name, void *(*run)(void
 	thread_start(ret_thread, name, run_worker, worker);
 }
 
+bool background_try_start(
+	pthread_t *ret_thread, const char *name, void *(*run)(void *), void *argument)
+{
+	struct worker *worker = HEAP_NEW(struct worker);
+	AUTO_LOCK(&lock);
+	*worker = (struct worker){workers, name, run, argument};
+	if (!thread_try_start(ret_thread, name, run_worker, worker)) {
+		free(worker);
+		return false;
+	}
+	workers = worker;
+	return true;
+}
+
 bool background_rest(struct condition *condition, struct mutex *mutex, uint64_t deadline_ns)
 {
 	if (!self)

@@ -11,6 +11,9 @@
 /* As thread_start(). `name`, and each condition that the thread rests on, must outlive it. */
 void background_start(
 	pthread_t *ret_thread, const char *name, void *(*run)(void *), void *argument);
+/* The same, as thread_try_start(). */
+MUST_CHECK bool background_try_start(
+	pthread_t *ret_thread, const char *name, void *(*run)(void *), void *argument);
 
 /* Waits while nothing is due. Whenever it returns, the caller must look for work again. */
 bool background_rest(struct condition *condition, struct mutex *mutex, uint64_t deadline_ns);

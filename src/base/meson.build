@@ -30,6 +30,7 @@ sources += files(
   'random.c',
   'secret_file.c',
   'setting.c',
+  'shortage.c',
   'slice.c',
   'steps.c',
   'suspects.c',

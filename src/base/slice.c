@@ -3,8 +3,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+_Thread_local void (*bounds_handler)(const char *file, int line);
+
 void bounds_exceeded(size_t wanted, size_t len, const char *file, int line)
 {
+	if (bounds_handler)
+		bounds_handler(file, line);
 	fprintf(stderr, "holdfast: %s:%d: offset %zu is outside %zu bytes\n", file, line, wanted,
 		len);
 	abort();

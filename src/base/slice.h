@@ -30,6 +30,9 @@ struct slice {
 		.ptr = NULL, .len = 0 \
 	}
 
+/* If set, a failed check on this thread calls it first; see net/session/framer_guard.h. */
+extern _Thread_local void (*bounds_handler)(const char *file, int line);
+
 /* Ends the process, because `file` and `line` tried to use bytes that they do not have. */
 void bounds_exceeded(size_t wanted, size_t len, const char *file, int line) NORETURN
 	__attribute__((cold));

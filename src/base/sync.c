@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -10,6 +11,7 @@
 #include "base/arena.h"
 #include "base/clock.h"
 #include "base/crash.h"
+#include "base/shortage.h"
 #include "base/world.h"
 
 void mutex_init(struct mutex *mutex)
@@ -135,19 +137,48 @@ bool thread_try_start(pthread_t *ret_thread, const char *name, void *(*run)(void
 	pthread_sigmask(SIG_SETMASK, &all, &before);
 	int failed = pthread_create(ret_thread, NULL, run_thread, work);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	if (failed)
+	if (failed) {
 		free(work);
-	else
-		pthread_setname_np(*ret_thread, name);
-	return !failed;
+		shortage_of_tasks(name);
+		return false;
+	}
+	pthread_setname_np(*ret_thread, name);
+	return true;
+}
+
+static atomic_bool is_started_up;
+
+void thread_end_start_up(void)
+{
+	is_started_up = true;
 }
 
 void thread_start(pthread_t *ret_thread, const char *name, void *(*run)(void *), void *argument)
 {
-	if (!thread_try_start(ret_thread, name, run, argument)) {
-		fprintf(stderr, "holdfast: cannot start thread %s\n", name);
-		abort();
+	INVARIANT(!is_started_up);
+	while (!thread_try_start(ret_thread, name, run, argument)) {
+		if (!is_started_up) {
+			fprintf(stderr,
+				"holdfast: cannot start the thread %s; raise the limit on tasks\n",
+				name);
+			abort();
+		}
+		clock_sleep_ns(NS_PER_S);
 	}
+}
+
+void thread_share_work(size_t count, const char *name, void *(*run)(void *), void *argument)
+{
+	pthread_t *threads = heap_alloc((count + 1) * sizeof(*threads));
+	size_t started = 0;
+	while (started < count && thread_try_start(&threads[started], name, run, argument))
+		started++;
+	if (started < count)
+		run(argument);
+
+	while (started)
+		thread_join(threads[--started]);
+	free(threads);
 }
 
 void thread_join(pthread_t thread)

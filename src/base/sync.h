@@ -52,11 +52,19 @@ static inline void mutex_cleanup_(struct mutex **mutex)
 		(mutex_pointer);                                                               \
 	mutex_lock(SYNC_JOIN_(locked_, __LINE__))
 
-/* Starts a named thread (name up to 15 characters); aborts when the system has none left. */
-void thread_start(pthread_t *ret_thread, const char *name, void *(*run)(void *), void *argument);
-/* False instead of aborting. */
-bool thread_try_start(
+/* Starts a named thread (name up to 15 characters). False: the system has none left, and health
+ * says so. */
+MUST_CHECK bool thread_try_start(
 	pthread_t *ret_thread, const char *name, void *(*run)(void *), void *argument);
+
+/* Only for a program's start-up, which it aborts if there is no thread. A call after
+ * thread_end_start_up() is a bug: a test build always aborts, and a release waits for a thread. */
+void thread_start(pthread_t *ret_thread, const char *name, void *(*run)(void *), void *argument);
+void thread_end_start_up(void);
+
+/* Calls `run`, which takes work until none is left, on `count` threads, and waits for them. If
+ * fewer start, the caller's thread joins in. */
+void thread_share_work(size_t count, const char *name, void *(*run)(void *), void *argument);
 
 /* Raises the calling thread's nice value to `niceness`. It never lowers it, in case the process was
  * started with a low priority. */

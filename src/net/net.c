@@ -14,6 +14,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "base/shortage.h"
 #include "base/sync.h"
 #include "net/endpoint.h"
 #include "net/net_private.h"
@@ -371,6 +372,12 @@ static void on_accept(struct evconnlistener *native, evutil_socket_t fd, struct 
 	struct peer_address peer;
 	peer_address_from(address, &peer);
 	struct listener *listener = argument;
+	if (!descriptor_is_spare(fd)) {
+		log_refusal(&peer, "LimitNOFILE");
+		keep_out(listener, fd);
+		return;
+	}
+
 	if (!listener->events->is_asked_by_proxies &&
 		networks_contain(slice_from_cstr(net_config.proxies), peer.text))
 		await_header(listener, fd, &peer);
@@ -390,6 +397,7 @@ static void on_accept_error(struct evconnlistener *native, void *argument)
 {
 	struct listener *listener = argument;
 	metric_add(&accept_failures, 1);
+	shortage_of_descriptors(errno);
 	log_warn(NULL, "accept-failed", FIELD_TEXT("reason", strerror(errno)));
 	evconnlistener_disable(native);
 	listener->again.run = accept_again;

@@ -8,6 +8,7 @@
 #include <event2/bufferevent.h>
 #include <event2/event.h>
 
+#include "base/shortage.h"
 #include "net/connection.h"
 
 /* Above this much unsent data in one direction, reading from the other side pauses. */
@@ -126,7 +127,7 @@ static void on_inner_event(struct bufferevent *inner, short what, void *argument
 static bool open_inside(struct relayed *relayed, struct relay *relay)
 {
 	int ends[2];
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) < 0)
+	if (!spare_socket_pair(SOCK_STREAM | SOCK_NONBLOCK, ends))
 		return false;
 	struct event_base *base = reactor_base(connection_reactor(relayed->connection));
 	relayed->inner = bufferevent_socket_new(base, ends[0], BEV_OPT_CLOSE_ON_FREE);

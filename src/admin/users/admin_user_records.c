@@ -248,17 +248,12 @@ static struct error *post_records(struct admin_request *request)
 {
 	const json_t *users = json_object_get(request->body, "users");
 	struct batch batch = {.request = request, .users = users, .count = json_array_size(users)};
-	pthread_t threads[AT_ONCE];
-	size_t thread_count = MIN_OF(batch.count, AT_ONCE);
 	batch.errors = ARENA_ARRAY(&request->op.arena, const char *, batch.count + 1);
 	batch.keeps_password = ARENA_ARRAY(&request->op.arena, bool, batch.count + 1);
 	mutex_init(&batch.lock);
 	for (size_t i = 0; i < HASHED_AT_ONCE; i++)
 		mutex_init(&batch.hashing[i]);
-	for (size_t i = 0; i < thread_count; i++)
-		thread_start(&threads[i], "add-users", add_users, &batch);
-	for (size_t i = 0; i < thread_count; i++)
-		thread_join(threads[i]);
+	thread_share_work(MIN_OF(batch.count, AT_ONCE), "add-users", add_users, &batch);
 	for (size_t i = 0; i < HASHED_AT_ONCE; i++)
 		mutex_done(&batch.hashing[i]);
 	mutex_done(&batch.lock);

@@ -16,6 +16,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "base/shortage.h"
 #include "base/sync.h"
 #include "base/writer.h"
 
@@ -34,6 +35,8 @@ HEALTH_SIGNAL(not_confined, HEALTH_SERVICE, 1,
 METRIC_COUNTER(starts, "child_processes_total", "Confined child processes that were started.");
 METRIC_COUNTER(failures, "child_process_failures_total",
 	"Confined child processes that could not start, crashed, hung or sent a malformed reply.");
+
+size_t children_planned_max = SIZE_MAX;
 
 static struct child_kind *kinds;
 
@@ -176,6 +179,9 @@ static struct slice encode_request(struct arena *arena, const struct child_reque
 
 static struct error *cannot_start(struct op *op, const struct child_kind *kind, const char *why)
 {
+	/* The spawner reports the failure of a fork as text. */
+	if (strcmp(why, strerror(EAGAIN)) == 0 || strcmp(why, strerror(ENOMEM)) == 0)
+		shortage_of_tasks(kind->name);
 	return count_failure(op, kind->name, arena_printf(&op->arena, "cannot start: %s", why));
 }
 

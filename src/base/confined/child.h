@@ -48,6 +48,9 @@ void child_register(struct child_kind *kind);
 
 /* ---- The server's side ---- */
 
+/* How many children for outgoing mail memory.limit has room for. Set it before threads start. */
+extern size_t children_planned_max;
+
 struct child {
 	const struct child_kind *kind; /* NULL: there is none */
 	int channel;

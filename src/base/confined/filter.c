@@ -49,6 +49,8 @@ static const struct rule rules[] = {
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(poll)},
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(ppoll)},
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(close)},
+	/* libcurl 8.20 and later make no request without one. */
+	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(eventfd2)},
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(writev)},
 	{CHILD_USES_SOCKETS, ALLOW, SCMP_SYS(recvfrom)},
 	/* With an address, it could reach another host, or connect by TCP Fast Open. */

@@ -37,6 +37,7 @@ struct follower {
 	uint64_t added_us;
 	struct backlog backlog;
 	pthread_t *threads;
+	unsigned thread_count;
 	_Atomic uint64_t done, failures, dead, gaps, letters;
 };
 

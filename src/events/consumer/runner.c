@@ -235,13 +235,22 @@ static void *work(void *argument)
 	return NULL;
 }
 
+/* The sweeper calls it in each round, so a thread that cannot start is tried again. Each consumer
+ * gets one before any gets more. */
 static void start_followers(struct consumers *consumers)
 {
-	for (size_t i = 0; i < consumers->follower_count; i++) {
-		struct follower *follower = &consumers->followers[i];
-		follower->threads = heap_alloc(follower->consumer.workers * sizeof(pthread_t));
-		for (unsigned n = 0; n < follower->consumer.workers; n++)
-			background_start(&follower->threads[n], "consumer", work, follower);
+	for (bool has_started = true; has_started;) {
+		has_started = false;
+		for (size_t i = 0; i < consumers->follower_count; i++) {
+			struct follower *follower = &consumers->followers[i];
+			if (follower->thread_count == follower->consumer.workers)
+				continue;
+			if (!background_try_start(&follower->threads[follower->thread_count],
+				    "consumer", work, follower))
+				return;
+			follower->thread_count++;
+			has_started = true;
+		}
 	}
 }
 
@@ -265,8 +274,6 @@ static struct error *prepare(struct op *op, struct consumers *consumers)
 	struct error *err = consumers_prepare(op, consumers);
 	if (err)
 		consumers->rests_until_ns = clock_monotonic_ns() + AGAIN_NS;
-	else
-		start_followers(consumers);
 	consumers->has_workers = report(op, consumers, "prepare", err);
 	return err;
 }
@@ -305,6 +312,7 @@ static struct error *run_sweeper(struct op *op, void *argument, uint64_t *ret_pa
 	*ret_pause_ns = AGAIN_NS;
 	if (!consumers->has_workers)
 		TRY(prepare(op, consumers));
+	start_followers(consumers);
 	if (atomic_exchange(&consumers->must_sweep, false))
 		err = sweep(op, consumers);
 	if (now_ns >= consumers->count_due_ns) {
@@ -338,6 +346,7 @@ void consumers_add(struct consumers *consumers, const struct consumer *consumer)
 	follower->consumer = *consumer;
 	follower->consumer.name = heap_cstr(slice_from_cstr(consumer->name));
 	follower->name = slice_from_cstr(follower->consumer.name);
+	follower->threads = heap_alloc(consumer->workers * sizeof(pthread_t));
 	backlog_init(&follower->backlog, &follower_options);
 }
 
@@ -362,7 +371,7 @@ static void stop(struct consumers *consumers)
 
 static void free_follower(struct follower *follower)
 {
-	for (unsigned n = 0; follower->threads && n < follower->consumer.workers; n++)
+	for (unsigned n = 0; n < follower->thread_count; n++)
 		thread_join(follower->threads[n]);
 	free(follower->threads);
 	backlog_done(&follower->backlog);

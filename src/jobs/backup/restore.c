@@ -390,12 +390,8 @@ static struct error *read_catalog(struct op *op, struct segment_work *work, stru
 
 static struct error *read_gathered(struct segment_work *work)
 {
-	pthread_t threads[RESTORE_JOBS_MAX];
 	const size_t count = MIN_OF(work->entries.count, (size_t)work->reading->jobs);
-	for (size_t i = 0; i < count; i++)
-		thread_start(&threads[i], "restore", read_entries, work);
-	for (size_t i = 0; i < count; i++)
-		thread_join(threads[i]);
+	thread_share_work(count, "restore", read_entries, work);
 
 	work->entries = (struct entry_list){0};
 	work->next = 0;

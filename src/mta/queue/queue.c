@@ -14,7 +14,7 @@ const struct setting queue_settings[] = {
 	{"outbound.hold", SETTING_BOOL, &queue_config.holds_outbound, "no", 0, 0, NULL, true,
 		"Accept mail for other servers, but keep it in the queue. After switching this off, run holdfastctl queue flush --all."},
 	{"outbound.concurrency", SETTING_NUMBER, &queue_config.concurrency, "100", 1, 10000, NULL, false,
-		"Maximum simultaneous delivery attempts of this node. One tenant gets at most half of them."},
+		"Maximum simultaneous delivery attempts of this node. If it is not set, memory.limit can lower it. One tenant gets at most half of them."},
 	{"outbound.destination_concurrency", SETTING_NUMBER, &queue_config.destination_concurrency, "20", 1, 10000, NULL, true,
 		"Maximum simultaneous attempts of this node to one domain or relay."},
 	{"outbound.host_concurrency", SETTING_NUMBER, &queue_config.host_concurrency, "20", 1, 10000, NULL, true,

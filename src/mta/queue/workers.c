@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/log.h"
+#include "base/shortage.h"
 #include "base/sync.h"
 #include "mta/queue/internal.h"
 
@@ -28,6 +29,16 @@ HEALTH_SIGNAL(work_health, HEALTH_QUEUE, 10, "queued mail cannot be processed; c
 #define RELEASE_DEADLINE_NS (2 * NS_PER_S)
 #define IDLE_WAIT_NS (60 * NS_PER_S)
 #define WARNING_INTERVAL_NS (10 * NS_PER_S)
+/* A shortage of tasks leaves this many, so that one slow receiver does not hold up all mail. */
+#define WORKERS_MIN ((size_t)2)
+/* Afterwards, one more worker is allowed at this interval. */
+#define REGAIN_NS (30 * NS_PER_S)
+
+struct worker {
+	struct queue_workers *all;
+	pthread_t thread;
+	enum { WORKER_UNUSED, WORKER_RUNNING, WORKER_RETIRED } state;
+};
 
 struct queue_workers {
 	struct queue *queue;
@@ -38,8 +49,11 @@ struct queue_workers {
 	struct mutex lock;
 	struct condition stopping;
 	bool is_stopping;
-	pthread_t *threads;
+	struct worker *slots;
 	size_t count, idle, limit;
+	size_t halved_to; /* by a shortage of tasks, at halved_ns */
+	uint64_t halved_ns;
+	uint64_t shortage_ns; /* the last one that was seen */
 	uint64_t warned_ns;
 };
 
@@ -108,32 +122,78 @@ static void *inherit(void *argument)
 
 static void *work(void *argument);
 
-/* Keeps one worker idle while there may be more. */
-static void change_idle(struct queue_workers *workers, int change)
+/* Under the lock. An attempt needs a child process besides its thread, so workers that had taken
+ * all tasks could never send. A shortage halves them, and again if it outlasts that. */
+static size_t allowed_workers(struct queue_workers *workers)
+{
+	const uint64_t shortage_ns = shortage_of_tasks_ns();
+	if (!shortage_ns)
+		return workers->limit;
+
+	const uint64_t regained = (clock_monotonic_ns() - workers->halved_ns) / REGAIN_NS;
+	const size_t allowed = MIN_OF(workers->halved_to + regained, workers->limit);
+	const bool is_new = shortage_ns != workers->shortage_ns;
+	workers->shortage_ns = shortage_ns;
+	if (!is_new || workers->count > allowed)
+		return allowed;
+
+	workers->halved_ns = shortage_ns;
+	workers->halved_to = MAX_OF(workers->count / 2, WORKERS_MIN);
+	return workers->halved_to;
+}
+
+/* The caller is about to be busy. It leaves an idle worker behind if there may be more. */
+static void leave_idle(struct queue_workers *workers)
 {
 	AUTO_LOCK(&workers->lock);
-	workers->idle += (size_t)change;
-	if (workers->idle || workers->is_stopping || workers->count == workers->limit)
+	if (--workers->idle || workers->is_stopping || workers->count >= allowed_workers(workers))
 		return;
-	workers->idle++;
-	background_start(&workers->threads[workers->count++], "outbound", work, workers);
+
+	struct worker *spare = workers->slots;
+	while (spare->state == WORKER_RUNNING)
+		spare++;
+	if (spare->state == WORKER_RETIRED)
+		thread_join(spare->thread);
+
+	const bool is_started = background_try_start(&spare->thread, "outbound", work, spare);
+	spare->state = is_started ? WORKER_RUNNING : WORKER_UNUSED;
+	workers->count += is_started;
+	workers->idle += is_started;
+}
+
+/* False: this worker is one too many, and must end. */
+static bool stay_idle(struct worker *worker, bool was_busy)
+{
+	struct queue_workers *workers = worker->all;
+	AUTO_LOCK(&workers->lock);
+	workers->idle += was_busy;
+	if (workers->is_stopping || workers->count <= allowed_workers(workers))
+		return true;
+
+	worker->state = WORKER_RETIRED;
+	workers->count--;
+	workers->idle--;
+	return false;
 }
 
 static void *work(void *argument)
 {
-	struct queue_workers *workers = argument;
-	for (;;) {
+	struct worker *worker = argument;
+	struct queue_workers *workers = worker->all;
+	for (bool was_busy = false; stay_idle(worker, was_busy);) {
 		uint64_t until_ns = clock_monotonic_ns() + IDLE_WAIT_NS;
 		struct queue_job *job = queue_take(workers->queue, until_ns);
+		was_busy = job != NULL;
 		if (!job && clock_monotonic_ns() < until_ns)
-			return NULL;
+			break;
 		if (!job)
 			continue;
+
 		AUTO_OP(op, "queue attempt");
-		change_idle(workers, -1);
+		leave_idle(workers);
 		report_step(workers, &work_health, &op, queue_work(&op, workers->queue, job));
-		change_idle(workers, 1);
 	}
+	return NULL;
 }
 
 struct queue_workers *queue_workers_start(
@@ -143,15 +203,22 @@ struct queue_workers *queue_workers_start(
 	*workers = (struct queue_workers){.queue = queue,
 		.tick = tick,
 		.context = context,
+		.count = 1,
+		.idle = 1,
 		.limit = queue_config.concurrency + LOCAL_CONCURRENCY};
-	workers->threads = heap_alloc(workers->limit * sizeof(pthread_t));
+	workers->halved_to = workers->limit;
+	workers->slots = heap_alloc(workers->limit * sizeof(*workers->slots));
+	for (size_t i = 0; i < workers->limit; i++)
+		workers->slots[i] =
+			(struct worker){workers, .state = i ? WORKER_UNUSED : WORKER_RUNNING};
+
 	mutex_init(&workers->lock);
 	condition_init(&workers->stopping);
 	background_start(&workers->keeper, "queue-lease", keep_leases, workers);
 	background_start(&workers->scanner, "queue-scan", scan, workers);
 	if (queue->engine->sites)
 		background_start(&workers->heir, "queue-takeover", inherit, workers);
-	change_idle(workers, 0);
+	background_start(&workers->slots->thread, "outbound", work, workers->slots);
 	return workers;
 }
 
@@ -163,8 +230,9 @@ void queue_workers_stop(struct queue_workers *workers)
 	workers->is_stopping = true;
 	condition_broadcast(&workers->stopping);
 	mutex_unlock(&workers->lock);
-	for (size_t i = 0; i < workers->count; i++)
-		thread_join(workers->threads[i]);
+	for (size_t i = 0; i < workers->limit; i++)
+		if (workers->slots[i].state != WORKER_UNUSED)
+			thread_join(workers->slots[i].thread);
 	if (workers->queue->engine->sites)
 		thread_join(workers->heir);
 	thread_join(workers->scanner);
@@ -174,6 +242,6 @@ void queue_workers_stop(struct queue_workers *workers)
 	report_step(workers, &lease_health, &op, queue_release(&op, workers->queue));
 	condition_done(&workers->stopping);
 	mutex_done(&workers->lock);
-	free(workers->threads);
+	free(workers->slots);
 	free(workers);
 }

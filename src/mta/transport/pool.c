@@ -3,9 +3,11 @@
 #include "mta/transport/pool.h"
 
 #include "base/clock.h"
+#include "base/confined/child.h"
+#include "base/shortage.h"
 #include "mta/transport/settings.h"
 
-#define IDLE_MAX 256
+#define IDLE_MAX ((size_t)256)
 /* Then a session is replaced, so that a better host and a new certificate are noticed. */
 #define LIFETIME_NS (300 * NS_PER_S)
 
@@ -23,17 +25,28 @@ struct smtp_peer *pool_take(struct peer_pool *pool, struct slice key)
 	return NULL;
 }
 
-/* Returns the session that no longer fits, or NULL. */
-static struct smtp_peer *push(struct peer_pool *pool, struct smtp_peer *peer)
+/* Under the lock. */
+static size_t room_for_idle(const struct peer_pool *pool)
 {
-	AUTO_LOCK(&pool->lock);
-	peer->next = pool->idle;
-	pool->idle = peer;
-	for (size_t count = 1; count < IDLE_MAX && peer->next; count++)
-		peer = peer->next;
-	struct smtp_peer *oldest = peer->next;
-	peer->next = NULL;
-	return oldest;
+	if (shortage_of_tasks_ns() || pool->attempts >= children_planned_max)
+		return 0;
+	return MIN_OF(children_planned_max - pool->attempts, IDLE_MAX);
+}
+
+void pool_begin_attempt(struct peer_pool *pool)
+{
+	mutex_lock(&pool->lock);
+	pool->attempts++;
+	mutex_unlock(&pool->lock);
+	pool_close_idle(pool, UINT64_MAX);
+}
+
+void pool_end_attempt(struct peer_pool *pool)
+{
+	mutex_lock(&pool->lock);
+	pool->attempts--;
+	mutex_unlock(&pool->lock);
+	pool_close_idle(pool, UINT64_MAX);
 }
 
 void pool_give(struct peer_pool *pool, struct slice key, struct smtp_peer *peer)
@@ -46,10 +59,12 @@ void pool_give(struct peer_pool *pool, struct slice key, struct smtp_peer *peer)
 			peer->key = COPY_BYTES(heap_alloc(key.len), key.len, key);
 			peer->key_length = key.len;
 		}
-		peer = push(pool, peer);
-	}
-	if (peer)
+		AUTO_LOCK(&pool->lock);
+		peer->next = pool->idle;
+		pool->idle = peer;
+	} else {
 		peer_close(peer);
+	}
 }
 
 void pool_close_idle(struct peer_pool *pool, uint64_t idle_ns)
@@ -57,7 +72,8 @@ void pool_close_idle(struct peer_pool *pool, uint64_t idle_ns)
 	mutex_lock(&pool->lock);
 	uint64_t now = clock_monotonic_ns();
 	struct smtp_peer **link = &pool->idle;
-	while (*link && now - (*link)->idle_since_ns < idle_ns)
+	for (size_t room = room_for_idle(pool);
+		room && *link && now - (*link)->idle_since_ns < idle_ns; room--)
 		link = &(*link)->next;
 	struct smtp_peer *peer = *link;
 	*link = NULL;

@@ -382,12 +382,16 @@ static void run(struct transport *transport, struct job *job)
 {
 	struct walk walk = {.transport = transport, .job = job};
 	job_prepare(job);
+
+	pool_begin_attempt(&transport->pool);
 	if (goes_on(&walk))
 		find_hosts(&walk);
 	for (size_t i = 0; i < walk.domain.hosts.count && goes_on(&walk); i++) {
 		walk.host = &walk.domain.hosts.items[i];
 		try_host(&walk);
 	}
+	pool_end_attempt(&transport->pool);
+
 	job_move(job, RECIPIENT_POSTPONED, RECIPIENT_WAITING);
 	if (is_stopped(&walk))
 		return;

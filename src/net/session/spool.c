@@ -7,6 +7,7 @@
 
 #include "base/disk_room.h"
 #include "base/metric.h"
+#include "base/shortage.h"
 #include "net/session/session_private.h"
 
 METRIC_COUNTER(spool_files, "spool_files_total", "Message bodies spooled to a file");
@@ -66,6 +67,10 @@ static void spill(struct spool *spool)
 {
 	if (spool->fd < 0) {
 		spool->fd = disk_open_scratch_file(session_config.spool_directory);
+		if (!descriptor_is_spare(spool->fd) && spool->fd >= 0) {
+			close(spool->fd);
+			spool->fd = -1;
+		}
 		metric_add(&spool_files, 1);
 	}
 	struct slice rest = buf_as_slice(&spool->memory);

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "base/confined/child.h"
 #include "base/memory.h"
 #include "base/metric.h"
 #include "base/quantity.h"
@@ -28,7 +29,12 @@ const struct setting memory_settings[] = {
 const size_t memory_setting_count = ARRAY_SIZE(memory_settings);
 /* clang-format on */
 
-/* Seven tenths in all. The rest is for the program, its sessions and their commands. */
+/* A child for TLS or HTTPS takes about 0.6 MiB, so they get a seventh of the limit. Each attempt
+ * has one at a time, and idle connections get the rest. */
+#define BYTES_PER_CHILD MIB(4)
+#define BYTES_PER_ATTEMPT MIB(5)
+
+/* With the children, 85% in all. The rest is for the program, its sessions and their commands. */
 static const struct {
 	const char *setting;
 	uint64_t divisor;
@@ -43,6 +49,7 @@ static const struct {
 	{"imap.sort_cache", 32},
 	{"content.summary_cache", 64},
 	{"search.open_files", 32 * MIB(1)},
+	{"outbound.concurrency", BYTES_PER_ATTEMPT},
 };
 
 /* The ceiling must leave room for this many copies of the largest input. */
@@ -145,6 +152,7 @@ struct error *memory_plan_make(struct op *op, const struct config *config)
 			"must be auto, none, or a size of at least 128 MiB");
 	if (!config_is_set(config, "memory.per_operation"))
 		memory_ceiling_bytes = limit / 2;
+	children_planned_max = limit ? limit / BYTES_PER_CHILD : SIZE_MAX;
 	metric_set(&limit_metric, (int64_t)limit);
 	memory_plan_apply(config);
 	return NULL;

@@ -29,7 +29,8 @@ const struct setting rocksdb_settings[] = {
 		.default_value = "2000",
 		.min = 64,
 		.max = 1000000,
-		.help = "Maximum number of open database files.",
+		.help = "Maximum number of open database files. If it is not set, it is at most an "
+			"eighth of the limit on file descriptors.",
 	},
 	{
 		.name = "rocksdb.min_free",

@@ -38,6 +38,7 @@ static bool is_same(const union dns_address *one, const union dns_address *other
 		return one->v4.sin_port == other->v4.sin_port &&
 		       one->v4.sin_addr.s_addr == other->v4.sin_addr.s_addr;
 	return one->v6.sin6_port == other->v6.sin6_port &&
+	       one->v6.sin6_scope_id == other->v6.sin6_scope_id &&
 	       IN6_ARE_ADDR_EQUAL(&one->v6.sin6_addr, &other->v6.sin6_addr);
 }
 

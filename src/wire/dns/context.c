@@ -18,7 +18,7 @@ struct dns_config dns_config = {.trust_anchor = SYSTEM_ANCHOR, .timeout_ms = 100
 /* clang-format off */
 const struct setting dns_settings[] = {
 	{"dns.resolvers", SETTING_LIST, &dns_config.resolvers, "", 0, 0, NULL, false,
-		"Recursive resolvers, separated by commas: ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT. Empty uses those in /etc/resolv.conf."},
+		"Recursive resolvers, separated by commas: ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT. A link-local address ends in %INTERFACE. Empty uses those in /etc/resolv.conf."},
 	{"dns.trust_anchor", SETTING_FILE, &dns_config.trust_anchor, SYSTEM_ANCHOR, 0, 0, NULL, false,
 		"File with the DNSSEC trust anchor as DS or DNSKEY records. The value off disables validation, and with it DANE."},
 	{"dns.timeout", SETTING_DURATION, &dns_config.timeout_ms, "10 s", 100, 120000, NULL, false,
@@ -48,17 +48,35 @@ static const char *const options[][2] = {
 
 /* ---- The upstream resolvers ---- */
 
+uint32_t dns_interface_number(const char *name)
+{
+	uint32_t number;
+	return slice_parse_u32(slice_from_cstr(name), &number) ? number : if_nametoindex(name);
+}
+
+/* `host` may end in % and an interface. Its name is looked up for each socket, because an interface
+ * may appear after our start, or return with another number. */
 static bool add_upstream(
 	struct arena *arena, struct dns_setup *setup, struct slice host, uint16_t port)
 {
-	const char *text = arena_cstr(arena, host);
+	const size_t end = slice_find_char(host, '%');
+	const struct slice interface = slice_from(host, end + 1);
+	const char *text = arena_cstr(arena, slice_range(host, 0, end));
 	union dns_address v4 = {.v4 = {.sin_family = AF_INET, .sin_port = htons(port)}};
 	union dns_address v6 = {.v6 = {.sin6_family = AF_INET6, .sin6_port = htons(port)}};
 	const bool is_v4 = inet_pton(AF_INET, text, &v4.v4.sin_addr) == 1;
 	if (!is_v4 && inet_pton(AF_INET6, text, &v6.v6.sin6_addr) != 1)
 		return false;
-	if (setup->count < DNS_UPSTREAMS_MAX)
-		setup->upstreams[setup->count++] = is_v4 ? v4 : v6;
+	if (interface.len >= IF_NAMESIZE)
+		return false;
+	if (setup->count == DNS_UPSTREAMS_MAX)
+		return true;
+
+	if (!is_v4 && interface.len) {
+		COPY_BYTES(setup->interfaces[setup->count], IF_NAMESIZE - 1, interface);
+		v6.v6.sin6_scope_id = dns_interface_number(setup->interfaces[setup->count]);
+	}
+	setup->upstreams[setup->count++] = is_v4 ? v4 : v6;
 	return true;
 }
 
@@ -97,8 +115,10 @@ static struct error *read_resolv_conf(struct op *op, struct dns_setup *setup)
 			continue;
 		at += strlen("nameserver");
 		at += strspn(at, " \t");
-		is_valid = add_upstream(&op->arena, setup,
-			slice_of(at, strspn(at, "0123456789abcdefABCDEF.:")), 53);
+		size_t len = strspn(at, "0123456789abcdefABCDEF.:");
+		if (at[len] == '%')
+			len += strcspn(at + len, " \t\r\n#;");
+		is_valid = add_upstream(&op->arena, setup, slice_of(at, len), 53);
 	}
 	if (file)
 		(void)fclose(file);
@@ -128,8 +148,11 @@ static int forward_to(struct arena *arena, struct ub_ctx *context, const union d
 	inet_ntop(address->any.sa_family,
 		is_v4 ? (const void *)&address->v4.sin_addr : &address->v6.sin6_addr, text,
 		sizeof(text));
+	const char *scope = is_v4 || !address->v6.sin6_scope_id
+				    ? ""
+				    : arena_printf(arena, "%%%u", address->v6.sin6_scope_id);
 	return ub_ctx_set_fwd(
-		context, arena_printf(arena, "%s@%u", text,
+		context, arena_printf(arena, "%s%s@%u", text, scope,
 				 ntohs(is_v4 ? address->v4.sin_port : address->v6.sin6_port)));
 }
 

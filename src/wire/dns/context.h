@@ -3,6 +3,7 @@
 /* The dns.* settings, and a libunbound context that is configured by them. */
 
 #include <limits.h>
+#include <net/if.h>
 #include <netinet/in.h>
 
 #include "base/op.h"
@@ -38,6 +39,7 @@ struct dns_setup {
 	enum dns_purpose purpose;
 	char trust_anchor[PATH_MAX]; /* empty: nothing is validated */
 	union dns_address upstreams[DNS_UPSTREAMS_MAX];
+	char interfaces[DNS_UPSTREAMS_MAX][IF_NAMESIZE]; /* of link-local ones; else empty */
 	size_t count;
 };
 
@@ -49,3 +51,6 @@ MUST_CHECK struct error *dns_setup_read(struct op *op, enum dns_purpose purpose,
 /* Afterwards the context needs no file. */
 MUST_CHECK struct error *dns_context_configure(
 	struct op *op, const struct dns_setup *setup, struct ub_ctx *context);
+
+/* Takes a name or a number. 0 with errno: it is unknown. */
+uint32_t dns_interface_number(const char *name);

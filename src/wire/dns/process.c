@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/confined/descriptors.h"
+#include "base/shortage.h"
 #include "wire/dns/child.h"
 #include "wire/dns/reply.h"
 
@@ -80,8 +81,19 @@ static struct error *grant_socket(struct op *op, struct dns_process *process)
 		request.is_tcp > 1)
 		return child_blame(op, &process->child, "has sent a malformed request");
 
-	const int fd = connect_to(&process->setup.upstreams[request.upstream], request.is_tcp);
+	union dns_address address = process->setup.upstreams[request.upstream];
+	const char *interface = process->setup.interfaces[request.upstream];
+	if (*interface)
+		address.v6.sin6_scope_id = dns_interface_number(interface);
+
+	const int fd = connect_to(&address, request.is_tcp);
 	const uint8_t failure = fd < 0 ? (uint8_t)errno : 0;
+	/* libunbound would call this the name server's failure, and mail would go on without the
+	 * domain's MTA-STS policy. */
+	if (shortage_of_descriptors(failure) || failure == ENOMEM || failure == ENOBUFS)
+		return child_blame(op, &process->child,
+			arena_printf(&op->arena, "gets no socket: %s", strerror(failure)));
+
 	const bool is_sent = descriptors_send(process->socket_requests, slice_of(&failure, 1),
 		&(struct descriptors){{fd}, fd >= 0});
 	if (fd >= 0)

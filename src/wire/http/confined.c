@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/shortage.h"
 
 /* How often a wait looks for cancellation. */
 #define LOOK_MS 100
@@ -58,7 +59,7 @@ static struct error *connect_to_any(
 			(deadline_ns - MIN_OF(now, deadline_ns)) / (request->address_count - i);
 		*ret_fd = socket(
 			address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-		err = *ret_fd < 0
+		err = !descriptor_is_spare(*ret_fd)
 			      ? op_fail(op, errno == EAFNOSUPPORT ? ERR_UNAVAILABLE : ERR_INTERNAL,
 					"%m")
 			      : connect_socket(op, request, *ret_fd, address, now + share_ns);
@@ -93,9 +94,11 @@ bool https_reply_decode(struct arena *arena, struct slice message,
 	ret_response->content_type = child_text(arena, reader_slice(&reader));
 	ret_response->body = reader_slice(&reader);
 	const uint8_t is_cut = reader_u8(&reader);
+	const uint8_t is_unsent = reader_u8(&reader);
 	ret_response->is_cut = is_cut;
+	ret_response->is_unsent = is_unsent;
 	return reader_is_complete(&reader) && ret_response->status < 1000 && is_cut <= 1 &&
-	       ret_response->body.len <= HTTPS_BODY_MAX;
+	       is_unsent <= 1 && ret_response->body.len <= HTTPS_BODY_MAX;
 }
 
 /* Takes the socket. *ret_problem is set if the status is 0. An error is never the peer's fault. */
@@ -123,6 +126,9 @@ static struct error *ask_child(struct op *op, const struct https_request *reques
 	TRY(child_receive(op, &child, 0, &reply));
 	if (!https_reply_decode(&op->arena, reply, ret_response, ret_problem))
 		return child_blame(op, &child, "has sent a malformed reply");
+	if (ret_response->is_unsent)
+		return child_blame(
+			op, &child, arena_printf(&op->arena, "cannot begin: %s", *ret_problem));
 	return !ret_response->status && clock_monotonic_ns() > deadline_ns + LATE_NS
 		       ? child_blame(op, &child, "has responded too late")
 		       : NULL;

@@ -37,7 +37,8 @@ struct https_response {
 	uint64_t retry_after_s; /* 0: absent */
 	const char *content_type;
 	struct slice body;
-	bool is_cut; /* the body was longer than HTTPS_BODY_MAX */
+	bool is_cut;    /* the body was longer than HTTPS_BODY_MAX */
+	bool is_unsent; /* private: the child has failed before its first write to the peer */
 };
 
 /* ERR_UNAVAILABLE, ERR_TIMEOUT or ERR_CANCELLED: there is no response. ERR_INTERNAL: the child has

@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "wire/http/confined.h"
 #include "wire/http/curl_setup.h"
+#include "wire/tls/first_write.h"
 
 struct download {
 	struct buf body;
@@ -26,16 +27,23 @@ static curl_socket_t give_socket(void *context, curlsocktype purpose, struct cur
 	return CHILD_FIRST_FD;
 }
 
+/* The socket stays open, so that its state can tell whose failure it was. */
+static int keep_socket(void *context, curl_socket_t socket)
+{
+	return 0;
+}
+
 static int skip_connect(void *context, curl_socket_t socket, curlsocktype purpose)
 {
 	return CURL_SOCKOPT_ALREADY_CONNECTED;
 }
 
 /* As libcurl does with a CA file, this trusts an intermediate certificate that is listed. */
-static CURLcode give_authorities(CURL *easy, void *context, void *unused)
+static CURLcode prepare_tls(CURL *easy, void *context, void *unused)
 {
 	SSL_CTX_set1_cert_store(context, SSL_CTX_get_cert_store(authorities_context()));
 	X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
+	first_write_watch(context);
 	return CURLE_OK;
 }
 
@@ -52,11 +60,12 @@ static void set_connection(CURL *easy)
 	curl_handle_prepare(easy, "https", NULL);
 	curl_handle_distrust_system(easy);
 	curl_easy_setopt(easy, CURLOPT_CAINFO, (char *)NULL);
-	curl_easy_setopt(easy, CURLOPT_SSL_CTX_FUNCTION, give_authorities);
+	curl_easy_setopt(easy, CURLOPT_SSL_CTX_FUNCTION, prepare_tls);
 
 	/* Any literal address keeps libcurl from resolving the name. */
 	curl_easy_setopt(easy, CURLOPT_CONNECT_TO, append(NULL, "::127.0.0.1:"));
 	curl_easy_setopt(easy, CURLOPT_OPENSOCKETFUNCTION, give_socket);
+	curl_easy_setopt(easy, CURLOPT_CLOSESOCKETFUNCTION, keep_socket);
 	curl_easy_setopt(easy, CURLOPT_SOCKOPTFUNCTION, skip_connect);
 }
 
@@ -97,6 +106,10 @@ static struct slice encode_reply(struct arena *arena, CURL *easy, CURLcode resul
 	buf_slice(&reply, slice_range(slice_from_cstr(type), 0, KIB(1)));
 	buf_slice(&reply, buf_as_slice(&download->body));
 	buf_u8(&reply, download->is_cut);
+	/* The URL comes from a recipient's domain or from a client, so a bad one is not our fault.
+	 */
+	buf_u8(&reply,
+		!status && result != CURLE_URL_MALFORMAT && first_write_is_missing(CHILD_FIRST_FD));
 	return buf_as_slice(&reply);
 }
 

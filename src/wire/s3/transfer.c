@@ -3,12 +3,14 @@
 
 #include "wire/s3/s3_private.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <time.h>
 
 #include "base/clock.h"
 #include "base/metric.h"
 #include "base/random.h"
+#include "base/shortage.h"
 #include "base/sync.h"
 #include "wire/http/curl_setup.h"
 
@@ -52,13 +54,18 @@ struct handle_set_pool *handle_set_pool_new(const struct s3 *s3)
 	return pool;
 }
 
+/* NULL if libcurl cannot have the descriptor that a multi handle needs. */
 static struct handle_set *handle_set_new(const struct handle_set_pool *pool)
 {
+	CURLM *multi = curl_multi_init();
+	if (!multi) {
+		shortage_of_descriptors(errno);
+		return NULL;
+	}
+
 	struct handle_set *handle_set = HEAP_NEW(struct handle_set);
 	*handle_set = (struct handle_set){
-		.multi = curl_multi_init(), .easies = heap_alloc(pool->width * sizeof(CURL *))};
-	if (!handle_set->multi)
-		abort();
+		.multi = multi, .easies = heap_alloc(pool->width * sizeof(CURL *))};
 	memset(handle_set->easies, 0, pool->width * sizeof(CURL *));
 	curl_multi_setopt(handle_set->multi, CURLMOPT_MAXCONNECTS, (long)pool->width);
 	return handle_set;
@@ -515,13 +522,16 @@ static bool take_results(struct batch *batch)
 void s3_perform(struct op *op, struct s3 *s3, struct s3_request *requests, size_t count)
 {
 	const char *problem = s3_credentials_refresh(op, s3);
+	struct handle_set *handle_set = problem ? NULL : take_handle_set(s3->handle_sets);
+	if (!problem && !handle_set)
+		problem = "libcurl lacks a file descriptor or memory";
 	for (size_t i = 0; problem && i < count; i++) {
 		requests[i].status = 0;
 		requests[i].problem = problem;
 	}
 	if (problem)
 		return;
-	struct batch batch = {.handle_set = take_handle_set(s3->handle_sets),
+	struct batch batch = {.handle_set = handle_set,
 		.width = s3->handle_sets->width,
 		.tasks = ARENA_ARRAY(&op->arena, struct task, count),
 		.count = count,

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/shortage.h"
 
 #define OUTPUT_SIZE KIB(16) /* one TLS record */
 #define BLOCK_SIZE KIB(64)  /* must be sent within one timeout */
@@ -107,7 +108,8 @@ static struct error *connect_socket(
 	struct op *op, struct smtp_link *link, const struct smtp_link_options *options)
 {
 	int on = 1;
-	if (link->fd < 0 || setsockopt(link->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)))
+	if (!descriptor_is_spare(link->fd) ||
+		setsockopt(link->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)))
 		return lost(op, errno);
 	if (options->source.any.sa_family != AF_UNSPEC &&
 		bind(link->fd, &options->source.any, address_size(&options->source)))

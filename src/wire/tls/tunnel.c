@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/shortage.h"
 
 #define PING_TIMEOUT_MS 5000
 
@@ -40,7 +41,7 @@ struct error *tunnel_open(
 {
 	int ends[2];
 	*ret_tunnel = (struct tunnel){0};
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends))
+	if (!spare_socket_pair(SOCK_STREAM | SOCK_NONBLOCK, ends))
 		return op_fail(op, ERR_INTERNAL, "socketpair: %m");
 
 	const struct child_request request = {&tunnel_child,
@@ -62,7 +63,7 @@ enum tunnel_news tunnel_news_decode(
 	struct reader reader = reader_of(message);
 	const uint8_t news = reader_u8(&reader);
 	*ret_text = child_text(arena, reader.rest);
-	return news <= TUNNEL_IS_ALIVE ? (enum tunnel_news)news : TUNNEL_MALFORMED;
+	return news <= TUNNEL_CANNOT_BEGIN ? (enum tunnel_news)news : TUNNEL_MALFORMED;
 }
 
 /* The end of the tunnel is an error. */
@@ -78,6 +79,8 @@ static struct error *hear(
 	*ret_news = tunnel_news_decode(&op->arena, message, ret_text);
 	if (*ret_news == TUNNEL_MALFORMED)
 		return blame(op, tunnel, "has sent a malformed reply");
+	if (*ret_news == TUNNEL_CANNOT_BEGIN)
+		return blame(op, tunnel, arena_printf(&op->arena, "cannot begin: %s", *ret_text));
 	return *ret_news == TUNNEL_HAS_ENDED ? end(op, tunnel, ERR_UNAVAILABLE, *ret_text) : NULL;
 }
 

@@ -44,9 +44,10 @@ extern struct child_kind tunnel_child;
 /* The first byte of a child's message. The rest is text. */
 enum tunnel_news {
 	TUNNEL_MALFORMED,
-	TUNNEL_IS_OPEN,   /* the fault of the certificate, if any */
-	TUNNEL_HAS_ENDED, /* what the peer did */
-	TUNNEL_IS_ALIVE,  /* the answer to any message after the first */
+	TUNNEL_IS_OPEN,      /* the fault of the certificate, if any */
+	TUNNEL_HAS_ENDED,    /* what the peer did */
+	TUNNEL_IS_ALIVE,     /* the answer to any message after the first */
+	TUNNEL_CANNOT_BEGIN, /* what failed before the first write to the peer */
 };
 
 enum tunnel_news tunnel_news_decode(

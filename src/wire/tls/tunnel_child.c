@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "wire/tls/first_write.h"
 #include "wire/tls/tunnel.h"
 
 #define NETWORK CHILD_FIRST_FD
@@ -207,6 +208,7 @@ static void run(struct op *op, struct slice setup)
 	static struct relay relay;
 	const struct slice job = child_listen(&op->arena);
 	relay.op = op;
+	first_write_watch(authorities_context());
 	relay.ssl = SSL_new(authorities_context());
 	if (!job.len || !relay.ssl || !SSL_set_fd(relay.ssl, NETWORK))
 		return;
@@ -219,7 +221,9 @@ static void run(struct op *op, struct slice setup)
 		pass_bytes(&relay);
 	}
 	if (relay.ending)
-		tell(&relay, TUNNEL_HAS_ENDED, relay.ending);
+		tell(&relay,
+			first_write_is_missing(NETWORK) ? TUNNEL_CANNOT_BEGIN : TUNNEL_HAS_ENDED,
+			relay.ending);
 }
 
 CHILD_KIND(tunnel_child, .name = "holdfast-tls", .power = CHILD_USES_SOCKETS,

@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	AUTO_OP(op, "fuzz");
 	const char *text;
-	assert(tunnel_news_decode(&op.arena, slice_of(bytes, size), &text) <= TUNNEL_IS_ALIVE);
+	assert(tunnel_news_decode(&op.arena, slice_of(bytes, size), &text) <= TUNNEL_CANNOT_BEGIN);
 	for (; *text; text++)
 		assert(*text >= ' ' && *text <= '~');
 	return 0;

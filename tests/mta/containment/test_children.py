@@ -1,33 +1,24 @@
 """The confined children that talk to strangers' servers: what they hold, and what their failure costs."""
 
 import contextlib
-import http.server
 import os
 import pathlib
 import random
 import signal
-import socket
-import socketserver
-import ssl
-import subprocess
 import sys
 import threading
 import uuid
 
 import pytest
 
-from support import certificates, under_unit
-from support.name_server import NameServer, txt
+from support import under_unit
+from support.children import DNS, HTTPS, SPAWNER, TLS, descendants, forwarding, open_site, send_signal
 from support.patience import until
-from support.sending import QUICK_RETRIES, message, queued, submit
-from support.server import BUILD, Server
-from support.smtp_peer import STALL, Peer
+from support.sending import message, queued, submit
+from support.server import BUILD
+from support.smtp_peer import STALL
 from support.transport import Client
 
-MX = "mx.example.net"
-RECORDS = [f"example.net. MX 10 {MX}.", f"{MX}. A 127.0.0.1"]
-STS = ["mta-sts.example.net. A 127.0.0.1", "_mta-sts.example.net. TXT " + txt("v=STSv1; id=1")]
-SPAWNER, DNS, TLS, HTTPS = "holdfast-spawn", "holdfast-dns", "holdfast-tls", "holdfast-https"
 WITHOUT_SECCOMP = """
 import ctypes, errno, os, sys
 library = ctypes.CDLL("libseccomp.so.2")
@@ -38,88 +29,6 @@ assert library.seccomp_rule_add(context, ctypes.c_uint32(0x50000 | errno.ENOSYS)
 assert library.seccomp_load(context) == 0
 os.execv(sys.argv[1], sys.argv[1:])
 """
-
-
-def descendants(owner, name=None):
-    """The living processes below that of a server or driver."""
-    processes = {}
-    for path in pathlib.Path("/proc").glob("[0-9]*/stat"):
-        with contextlib.suppress(OSError):
-            head, _, rest = path.read_text().rpartition(") ")
-            if rest[0] != "Z":
-                processes[int(path.parent.name)] = head.partition("(")[2], int(rest.split()[1])
-    children = {pid for pid, (_, parent) in processes.items() if parent == owner.process.pid}
-    found = children | {pid for pid, (_, parent) in processes.items() if parent in children}
-    return [pid for pid in found if name in (None, processes[pid][0])]
-
-
-def send_signal(owner, name, number=signal.SIGKILL):
-    for pid in descendants(owner, name):
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, number)
-
-
-class Policy(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.server.before_reply()
-        policy = f"version: STSv1\r\nmode: enforce\r\nmx: {MX}\r\nmax_age: 86400\r\n"
-        self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Type: text/plain\r\n\r\n" + policy.encode())
-
-
-@pytest.fixture(scope="module")
-def good(tmp_path_factory):
-    folder = certificates.make(tmp_path_factory.mktemp("good"), MX)
-    (folder / "names").write_text(f"subjectAltName = DNS:{MX}, DNS:mta-sts.example.net\n")
-    command = "openssl x509 -req -in request.pem -CA ca.pem -CAkey ca.key -out certificate.pem -days 2 -extfile names"
-    subprocess.run(command.split(), cwd=folder, check=True, capture_output=True)
-    return folder
-
-
-@pytest.fixture
-def names():
-    with NameServer(RECORDS) as server:
-        yield server
-
-
-@pytest.fixture
-def peer(good):
-    with Peer(certificates=good) as made:
-        yield made
-
-
-@pytest.fixture
-def web(good, names):
-    names.add(*STS)
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Policy) as server:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(good / "certificate.pem", good / "key.pem")
-        server.socket = context.wrap_socket(server.socket, server_side=True)
-        server.before_reply = lambda: None
-        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
-        yield server
-        server.shutdown()
-
-
-@pytest.fixture
-def client(tmp_path, names, peer, good):
-    with Client(tmp_path, names, mx_port=peer.port, ca_file=good / "ca.pem", command_timeout="3 s") as made:
-        yield made
-
-
-@pytest.fixture
-def site(tmp_path, names, peer, good, web):
-    """A server that is not started, whose mail to example.net needs DNS, HTTPS and verified TLS."""
-    outbound = {"enabled": "yes", "mx_port": peer.port, "ca_file": good / "ca.pem"}
-    outbound |= {"mta_sts_port": web.server_port, "mta_sts_allow_private": "yes"}
-    settings = names.settings() | QUICK_RETRIES | {f"outbound.{name}": value for name, value in outbound.items()}
-    with Server(tmp_path, settings) as server:
-        yield server
-
-
-def open_site(site, **more):
-    site.start(**more)
-    site.add_domain("example.org")
-    site.add_user("alice@example.org")
 
 
 def test_a_tls_child_that_dies_never_leads_to_plain_text(client, peer):
@@ -193,26 +102,17 @@ def test_a_dns_child_that_fails_for_one_address_family_does_not_end_a_policy(tmp
     names.add("mta-sts.example.net. AAAA ::1")
     peer.certificates = None
     outbound = {"mx_port": peer.port, "ca_file": good / "ca.pem", "mta_sts_port": web.server_port}
-    upstream, kills = names.settings()["dns.resolvers"].rpartition(":"), []
+    kills = []
 
-    class Forwarder(socketserver.BaseRequestHandler):
-        def handle(self):
-            query, listener = self.request
-            if b"\x07mta-sts\x07example\x03net\0\0\x01" in query.lower() and not kills:
-                kills.append(query)
-                send_signal(client, DNS)
-                return
-            with socket.socket(type=socket.SOCK_DGRAM) as forward:
-                forward.sendto(query, (upstream[0], int(upstream[2])))
-                listener.sendto(forward.recv(65535), self.client_address)
+    def may_pass(query):
+        if kills or b"\x07mta-sts\x07example\x03net\0\0\x01" not in query.lower():
+            return True
+        kills.append(query)
+        send_signal(client, DNS)
+        return False
 
-    with socketserver.UDPServer(("127.0.0.1", 0), Forwarder) as forwarder:
-        threading.Thread(target=forwarder.serve_forever, args=(0.01,), daemon=True).start()
-        changed = {"dns.resolvers": f"127.0.0.1:{forwarder.server_address[1]}", "dns.trust_anchor": "off"}
-        names.settings = lambda: changed
-        with Client(tmp_path, names, mta_sts_allow_private="yes", **outbound) as client:
-            answer = client.send()
-        forwarder.shutdown()
+    with forwarding(names, may_pass), Client(tmp_path, names, mta_sts_allow_private="yes", **outbound) as client:
+        answer = client.send()
     assert kills and answer["outcome"] == "deferred" and not peer.mails
 
 
