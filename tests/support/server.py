@@ -31,7 +31,7 @@ LOOPBACK = "127.0.0.1"
 # Settings for every server of a run, as JSON: tests/engines runs tests over a cluster by them. Each server then has
 # a keyspace of its own.
 EVERYWHERE = json.loads(os.environ.get("HOLDFAST_TEST_SETTINGS", "{}"))
-COMPLAINTS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime error:", "Assertion `")
+COMPLAINTS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime error:", "Assertion `", "check-failed")
 
 OFFSETS = {
     "smtp": 525,

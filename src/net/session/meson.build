@@ -1,4 +1,5 @@
 sources += files(
+  'framer_guard.c',
   'lane.c',
   'line_framer.c',
   'proxy.c',

@@ -103,7 +103,9 @@ struct protocol {
 	 *
 	 * It must make progress: FRAME_TEXT, FRAME_BODY and FRAME_COMMAND consume at least one
 	 * byte. FRAME_END_BODY and FRAME_SAY may consume none, but must change the framer's state.
-	 * FRAME_MORE with `max_input` bytes unconsumed closes the session. */
+	 * FRAME_MORE with `max_input` bytes unconsumed closes the session.
+	 *
+	 * A failed bounds check jumps out of it, so it must not lock or allocate. */
 	struct frame (*feed)(void *framer, unsigned mode, struct slice input);
 	size_t max_input;           /* limit on unconsumed input; a little above the longest line */
 	bool spools_when_signed_in; /* bodies are discarded before the login */

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "net/session/framer_guard.h"
 #include "net/session/session_private.h"
 
 METRIC_COUNTER(commands_framed, "commands_total", "Commands received");
@@ -145,7 +146,15 @@ static bool frame_once(struct session *session)
 		session->say = SLICE_NONE;
 	}
 	struct slice input = connection_input(session->connection);
-	struct frame frame = session->protocol->feed(session->framer, now.mode, input);
+	struct frame frame;
+	if (!framer_guard_feed(session->protocol, session->framer, now.mode, input, &frame)) {
+		/* A closing session frames nothing more. */
+		queued_free(session->framing);
+		session->framing = NULL;
+		end_with(session, SLICE_NONE);
+		return false;
+	}
+
 	switch (frame.kind) {
 	case FRAME_MORE:
 		if (input.len >= session->protocol->max_input)

@@ -22,10 +22,13 @@
 #include "base/hash_map.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "base/sync.h"
 #include "net/renewal.h"
+#include "net/session/framer_guard.h"
 #include "programs/runtime/all_settings.h"
 #include "programs/runtime/version.h"
 #include "programs/runtime/memory_plan.h"
+#include "storage/engine/rocksdb.h"
 
 /* Debian 12's headers predate this prctl. */
 #ifndef PR_FUTEX_HASH
@@ -210,6 +213,11 @@ static void raise_file_limit(struct op *op, const struct config *config)
 	if (getrlimit(RLIMIT_NOFILE, &limit) == 0 &&
 		setrlimit(RLIMIT_NOFILE, &(struct rlimit){limit.rlim_max, limit.rlim_max}) == 0)
 		limit.rlim_cur = limit.rlim_max;
+
+	/* The store's tables get half of the descriptors that base/shortage.h keeps. */
+	if (!config_is_set(config, "rocksdb.open_files"))
+		rocksdb_limits.open_files = MIN_OF(rocksdb_limits.open_files, limit.rlim_cur / 8);
+
 	if (limit.rlim_cur < connections)
 		log_warn(op, "doubtful-setting",
 			FIELD_TEXT("what", arena_printf(&op->arena,
@@ -236,6 +244,7 @@ static int serve(struct op *op, struct config *config)
 	struct server *server;
 	block_signals(&signals);
 	crash_report_install(program_version);
+	framer_guard_enable();
 	raise_file_limit(op, config);
 	if (!app_config.dumps_core && !forbid_core_dumps())
 		return complain(
@@ -245,10 +254,11 @@ static int serve(struct op *op, struct config *config)
 		const int code = complain(op, err);
 		return code == EXIT_FAILURE && is_read_only(op, app_config.data) ? EX_IOERR : code;
 	}
+	notify_watchdog_start();
+	thread_end_start_up();
 	log_info(op, "ready", FIELD_TEXT("data", app_config.data),
 		FIELD_TEXT("listen", listeners_describe(&op->arena, config)));
 	notify_manager("READY=1");
-	notify_watchdog_start();
 	run_until_told(&signals, config, server);
 	notify_manager("STOPPING=1");
 	log_info(op, "stopping");
