@@ -17,6 +17,7 @@ pytestmark = pytest.mark.full
 
 PROFILE = {
     "consistency__preset": "pop3-multi-dc",
+    "quota_warning__thresholds": "",
     "imap__listen": "",
     "imap__listen_tls": "",
     "jmap__listen": "",
