@@ -246,21 +246,28 @@ const char *suspect_refusal(const struct error *err)
 	return err && strcmp(err->message, refusal) == 0 ? refusal : NULL;
 }
 
+static struct error *refuse(struct op *op, struct uuid message)
+{
+	return op_wrap(op, op_fail(op, ERR_CORRUPT, "%s", refusal), "message %s",
+		uuid_text(&op->arena, message));
+}
+
 struct error *suspect_begin_reading(struct op *op, struct uuid message)
 {
 	if (reading.op == op && uuid_equal(reading.guard.id, message))
 		return NULL;
 	suspect_end_reading(NULL);
 	if (own_steps)
-		return NULL;
+		return suspect_crashes(SUSPECT_READING, message) < SUSPECT_CRASHES_MAX
+			       ? NULL
+			       : refuse(op, message);
 
 	/* A suspect waits for its turn, which a thread that serves other clients must not. */
 	if (op->may_not_wait && suspect_crashes(SUSPECT_READING, message))
 		return op_wait(op);
 	reading.guard = (struct suspect_guard){SUSPECT_READING, message, .sender = op->actor.name};
 	if (!suspect_await(&reading.guard))
-		return op_wrap(op, op_fail(op, ERR_CORRUPT, "%s", refusal), "message %s",
-			uuid_text(&op->arena, message));
+		return refuse(op, message);
 	reading.op = op;
 	return NULL;
 }

@@ -56,7 +56,7 @@ void suspect_leave(struct suspect_guard *guard);
 
 /* The parsing of a stored message follows its read, in any of many callers. So this step has no
  * scope: it lasts until the thread reads another message, enters another step, or ends `op` or its
- * task. Within another step it does nothing. ERR_CORRUPT: the message is set aside. */
+ * task. Within another step it notes nothing. ERR_CORRUPT: the message is set aside. */
 MUST_CHECK struct error *suspect_begin_reading(struct op *op, struct uuid message);
 
 /* The sentence for the client if that was the cause of the error; else NULL. Readers skip such a

@@ -129,8 +129,9 @@ static struct error *read_guarded(struct op *op, struct mail_store *store,
 		op, store, message, index->has_attached ? PART_FILE : PART_ATTACHED_TEXT, &content);
 	if (err && err->kind == ERR_CORRUPT) {
 		*ret_lost = error_chain(&op->arena, err);
-		log_warn(op, "index-content-lost", FIELD_ID("message", op, message->id.uuid),
-			FIELD_ERROR(op, err));
+		if (!suspect_refusal(err))
+			log_warn(op, "index-content-lost",
+				FIELD_ID("message", op, message->id.uuid), FIELD_ERROR(op, err));
 		return NULL;
 	}
 	TRY(err);

@@ -120,12 +120,14 @@ def test_a_stored_message_gives_an_error_after_three_crashes_by_any_protocol(tmp
         with pytest.raises(poplib.error_proto, match="-ERR"):
             retrieve(server)
 
+        # The fault stands for one in a parser, and check also reads bytes that it never parses.
+        fault.clear()
         said = server.ctl("check", check=False).stdout
         assert "set aside and not checked 1" in said and "content lost" not in said
+        assert re.search(r"unreadable +1", said), "the index has parsed it"
         assert b"is set aside" in fetch(server)[1][0]
         assert not re.search("damaged|purge", health(server)) and "content-lost" not in server.log_text()
 
-        fault.clear()
         server.ctl("suspects", "release")
         assert fetch(server)[0] == "OK" and "a stored message" not in health(server)
 
