@@ -13,6 +13,7 @@ def test_a_cached_login_ends_on_every_node(tmp_path, database):
         ("DELETE", "", None),
     ]
     quick = {"auth__failure_delay": "1 ms", "auth__failure_delay_max": "1 ms"}
+    quick["accounts__former_address_logs_in"] = "no"  # so that a rename ends the login
     with database.keyspace() as keyspace, nodes_over(tmp_path, database, keyspace, **quick) as nodes:
         one, other = nodes.servers
         for hits, (method, path, body) in enumerate(changes, 1):

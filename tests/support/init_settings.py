@@ -31,7 +31,9 @@ CHANGED = {
 @functools.cache
 def written_by(holdfastctl=BUILD / "src/holdfastctl"):
     """{"section.key": value}, without LEFT_OUT."""
-    environment = {f"HOLDFAST__{name.upper().replace('.', '__')}": value for name, value in empty_dns.settings().items()}
+    environment = {
+        f"HOLDFAST__{name.upper().replace('.', '__')}": value for name, value in empty_dns.settings().items()
+    }
     with tempfile.TemporaryDirectory() as folder:
         config = pathlib.Path(folder, "holdfast.conf")
         command = [holdfastctl, "--config", config, "--data", f"{folder}/data", "init", "--user", getpass.getuser()]

@@ -1,7 +1,7 @@
 """Writes the sample mail with the released server, and records what that server reads back.
 
     write_with_release.py RELEASE OUTPUT            a data directory and a backup, as archives in OUTPUT
-    write_with_release.py RELEASE OUTPUT SETTINGS   likewise with SETTINGS (JSON), or the Cassandra keyspace that they name
+    write_with_release.py RELEASE OUTPUT SETTINGS   likewise with SETTINGS (JSON), or the keyspace that they name
 
 RELEASE is the folder that build-release has made."""
 
