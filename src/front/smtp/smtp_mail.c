@@ -146,6 +146,7 @@ static struct error *rcpt_resolve(struct op *op, struct smtp *smtp, const struct
 {
 	struct envelope *envelope = smtp->envelope;
 	struct delivery_recipient recipient = {.address = path->address,
+		.parameters = path->parameters,
 		.writer = {smtp_is_trusted(smtp) ? WRITER_USER : WRITER_STRANGER, smtp->account}};
 	bool is_alone;
 	*ret_waits = false;

@@ -9,6 +9,7 @@
 #include "mta/envelope/smtp_config.h"
 #include "mta/limits/counter.h"
 #include "format/header.h"
+#include "mta/intake/dsn_request.h"
 
 struct rule_decision admission_ask_rules(struct op *op, struct rules *rules, enum rule_stage stage,
 	const struct rule_facts *facts, const struct delivery_recipient *recipient)
@@ -18,7 +19,8 @@ struct rule_decision admission_ask_rules(struct op *op, struct rules *rules, enu
 	if (recipient)
 		subject = (struct rule_recipient){recipient->address,
 			recipient->target_count == 1 ? recipient->targets : NULL,
-			recipient->is_relayed};
+			recipient->is_relayed,
+			.notify = smtp_parameter_value(recipient->parameters, SLICE("NOTIFY"))};
 	struct rule_run *run = rules_begin(op, rules, stage, facts);
 	const struct rule_decision made = rules_decide(run, recipient ? &subject : NULL);
 	const struct rule_decision decision = {.verdict = made.verdict,

@@ -49,6 +49,8 @@ static int compare_messages(const struct addressee *a, const struct addressee *b
 	int order = edits_compare(&a->decision.edits, &b->decision.edits);
 	order = order ? order : a->decision.has_priority - b->decision.has_priority;
 	order = order ? order : a->decision.priority - b->decision.priority;
+	order = order ? order : !a->sender.ptr - !b->sender.ptr;
+	order = order ? order : slice_compare(a->sender, b->sender);
 	order = order ? order : a->allows_author - b->allows_author;
 	return order ? order : a->decision.is_junk - b->decision.is_junk;
 }
@@ -206,6 +208,10 @@ static void deliver_group(
 	/* Otherwise a script's spamtest would bring the verdict back. */
 	if (group[0]->allows_author)
 		variant.spam_level = MIN_OF(variant.spam_level, 1);
+	if (group[0]->sender.ptr && !is_rejected(group[0])) {
+		variant.sender = arena_dup(&op->arena, group[0]->sender);
+		variant.sender_tenant = (struct uuid){0};
+	}
 	variant.cause = original->cause;
 	hand_over(op, p->plan.service, &variant, group, count, must_report);
 	mail->shared = variant.shared;

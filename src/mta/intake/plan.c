@@ -4,6 +4,7 @@
 #include "mta/intake/plan.h"
 
 #include "base/log.h"
+#include "mta/intake/dsn_request.h"
 #include "mta/mailauth/spf.h"
 #include "mta/repository/repository.h"
 #include "mta/rules/rule.h"
@@ -69,6 +70,12 @@ static struct error *add_others(struct plan *plan, const struct addressee *origi
 		other.decision.verdict = VERDICT_REDIRECT;
 		other.decision.stored = other.decision.stored_copy = (struct rule_storing){0};
 		other.decision.fired = NULL;
+		/* A null sender stays, because it is what ends a loop of reports. The reports that
+		 * the client has asked for are not the new sender's. */
+		if (addresses->sender.ptr && plan->facts.sender.len) {
+			other.sender = addresses->sender;
+			other.recipient.parameters = SLICE_NONE;
+		}
 		if (is_copy) {
 			other.recipient.parameters = SLICE("NOTIFY=NEVER");
 			other.recipient.folder = other.recipient.route = SLICE_NONE;
@@ -100,8 +107,9 @@ static void decide(struct plan *plan, struct addressee addressee)
 {
 	struct delivery_recipient *recipient = &addressee.recipient;
 	struct rule_decision *decision = &addressee.decision;
-	const struct rule_recipient subject = {
-		recipient->address, recipient->targets, recipient->is_relayed};
+	const struct rule_recipient subject = {recipient->address, recipient->targets,
+		recipient->is_relayed,
+		.notify = smtp_parameter_value(recipient->parameters, SLICE("NOTIFY"))};
 	size_t index = plan->count;
 	bool is_junk = decision->is_junk;
 	if (decision->verdict == VERDICT_ACCEPT && recipient->targets->kind != TARGET_ERROR)

@@ -10,7 +10,8 @@
 struct addressee {
 	struct delivery_recipient recipient; /* with one target */
 	struct rule_decision decision;
-	bool is_replaced; /* it is discarded because other addressees get the mail instead */
+	struct slice sender; /* a rule's envelope sender; a NULL pointer: the mail's */
+	bool is_replaced;    /* it is discarded because other addressees get the mail instead */
 	struct intake_outcome outcome;
 	struct uuid message; /* in its account, if it was stored directly */
 	bool is_charged;     /* to the user who forwards it */

@@ -87,9 +87,23 @@ static struct error *apply_verdict(
 
 /* ---- Other recipients ---- */
 
+/* The value is the addresses, or a mapping that also has the envelope sender. */
 static struct error *parse_addresses(
 	struct rule_parser *p, const yaml_node_t *node, struct rule_action *action)
 {
+	enum { TO, SENDER };
+	static const char *const keys[] = {"to", "sender", NULL};
+	const yaml_node_t *values[ARRAY_SIZE(keys)] = {node};
+	if (node->type == YAML_MAPPING_NODE)
+		TRY(parse_keys(p, node, keys, values));
+	if (!values[TO])
+		return parse_fail(p, node, "expected the key \"to\"");
+	if (values[SENDER] && slice_equal(node_text(values[SENDER]), SLICE("<>")))
+		action->text = SLICE("");
+	else if (values[SENDER])
+		TRY(parse_address(p, values[SENDER], &action->text));
+
+	node = values[TO];
 	action->count = node_count(node);
 	if (!action->count || action->count > ADDRESSES_MAX)
 		return parse_fail(p, node, "expected 1 to %d addresses", ADDRESSES_MAX);
@@ -112,6 +126,7 @@ static struct error *apply_addresses(
 			last = &(*last)->next;
 		*last = ARENA_NEW(&run->op->arena, struct rule_addresses);
 		(*last)->address = addresses[i];
+		(*last)->sender = action->text;
 	}
 	return NULL;
 }

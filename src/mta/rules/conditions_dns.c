@@ -301,6 +301,26 @@ static struct error *test_dkim(
 	return NULL;
 }
 
+/* A key that cannot be looked up says neither that the domain has signed, nor that it has not. */
+static struct error *test_dkim_domain(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	bool is_unknown = false;
+	*ret_holds = false;
+	TRY(authenticate(run));
+	for (size_t i = 0; i < run->auth->dkim_count && !*ret_holds; i++) {
+		const struct dkim_result *signature = &run->auth->dkim[i];
+		bool matches;
+		TRY(run_match(run, &condition->patterns, signature->domain, &matches));
+		*ret_holds = matches && signature->result == AUTH_PASS;
+		is_unknown |= matches && signature->result == AUTH_TEMPERROR;
+		run->match = signature->domain;
+	}
+	return is_unknown && !*ret_holds
+		       ? op_fail(run->op, ERR_NOT_FOUND, "a DKIM key cannot be looked up")
+		       : NULL;
+}
+
 /* The worst result of all authors, since anyone can add a domain of their own. */
 static struct error *test_dmarc(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
@@ -327,6 +347,7 @@ const struct condition_kind dns_conditions[] = {
 	{"uribl", AT_CONTENT, CONDITION_WAITS, parse_block_lists, test_uribl},
 	{"spf", AT_SESSION_FROM(STAGE_MAIL), CONDITION_WAITS, parse_results, test_spf},
 	{"dkim", AT_STAGE(STAGE_DATA), CONDITION_WAITS, parse_results, test_dkim},
+	{"dkim_domain", AT_STAGE(STAGE_DATA), CONDITION_WAITS, parse_pattern_condition, test_dkim_domain},
 	{"dmarc", AT_STAGE(STAGE_DATA), CONDITION_WAITS, parse_results, test_dmarc},
 	{0},
 };

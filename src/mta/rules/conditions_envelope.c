@@ -1,5 +1,6 @@
 /* Conditions on the client and the envelope. */
 
+#include "format/header.h"
 #include "mail/store/mailbox.h"
 #include "net/networks.h"
 #include "mta/rules/rule.h"
@@ -310,6 +311,37 @@ static struct error *test_size_over(
 	return NULL;
 }
 
+/* The words of NOTIFY (RFC 3461 4.1), and one for its absence. */
+static const char *const dsn_requests[] = {"success", "failure", "delay", "never", "default", NULL};
+
+static struct error *parse_dsn(
+	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition)
+{
+	return parse_choices(p, node, dsn_requests, &condition->number);
+}
+
+static struct error *test_dsn(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	struct slice rest = run->recipient->notify.len ? run->recipient->notify : SLICE("default");
+	*ret_holds = false;
+	for (struct slice word; slice_split(&rest, ',', &word);)
+		for (size_t i = 0; dsn_requests[i]; i++)
+			*ret_holds |= (condition->number >> i & 1) &&
+				      slice_equal_nocase(word, slice_from_cstr(dsn_requests[i]));
+	return NULL;
+}
+
+static struct error *test_lines_over(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	struct slice body = slice_from(run->facts->content, header_length(run->facts->content));
+	for (uint64_t lines = 0; body.len && lines < condition->number; lines++)
+		body = slice_from(body, slice_find_char(body, '\n') + 1);
+	*ret_holds = body.len != 0;
+	return NULL;
+}
+
 /* clang-format off */
 const struct condition_kind envelope_conditions[] = {
 	{"client", AT_LOGIN | AT_SESSION, 0, parse_networks, test_client},
@@ -323,6 +355,8 @@ const struct condition_kind envelope_conditions[] = {
 	{"sender", AT_FROM(STAGE_MAIL), 0, parse_pattern_condition, test_sender},
 	{"sender_local", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_flag_condition, test_sender_local},
 	{"size_over", AT_FROM(STAGE_MAIL), 0, parse_bytes, test_size_over},
+	{"lines_over", AT_CONTENT, 0, parse_count, test_lines_over},
+	{"dsn_requested", AT_SESSION_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_dsn, test_dsn},
 	{"recipient", AT_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_pattern_condition, test_recipient},
 	{"recipient_local", AT_SESSION_FROM(STAGE_RCPT), CONDITION_WAITS | CONDITION_RECIPIENT, parse_flag_condition, test_recipient_local},
 	{"given_sender", AT_FROM(STAGE_MAIL), 0, parse_pattern_condition, test_given_sender},

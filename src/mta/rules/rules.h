@@ -124,6 +124,7 @@ struct rule_recipient {
 	const struct delivery_target *target; /* NULL: it has several */
 	bool is_relayed;
 	const struct rule_result *result; /* at STAGE_RESULT */
+	struct slice notify;              /* the value of NOTIFY, at STAGE_RCPT and STAGE_DATA */
 };
 
 /* ---- Decisions ---- */
@@ -148,6 +149,7 @@ struct rule_firing {
 
 struct rule_addresses {
 	struct slice address;
+	struct slice sender; /* of their envelope; with a NULL pointer, it stays */
 	struct rule_addresses *next;
 };
 

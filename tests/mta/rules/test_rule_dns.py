@@ -126,3 +126,24 @@ def test_sender_authentication(mx, key, mx_checks):
         signed = dkimpy.sign(unsigned, key, "far.test")
     replies = [mx.send(mx.user, content, "a@far.test")[:14] for content in (signed, signed + b"More\r\n", unsigned)]
     assert replies == ["250 2.0.0 deli", "550 5.7.1 DKIM", "550 5.7.1 DMAR"]
+
+
+def test_a_verified_signature_of_a_given_domain(mx, key):
+    unsigned = message(author="a@near.test")
+    with Dkimpy() as dkimpy:
+        signed, unknown = (dkimpy.sign(unsigned, key, domain) for domain in ("far.test", "broken.test"))
+        # Its valid signature is another domain's.
+        mixed = dkimpy.sign(signed, key, "near.test")
+
+    for domains, content, code in [
+        ("FAR.test", signed, "250"),
+        ("far.test", mixed, "250"),
+        ("near.test", mixed, "550"),
+        ("[ar.test, '*.far.test']", signed, "550"),
+        ("far.test", signed + b"More\r\n", "550"),
+        ("far.test", unsigned, "550"),
+        ("far.test", unknown, "550"),
+        ("broken.test", unknown, "451"),
+    ]:
+        mx.use_one("data", f"not: {{dkim_domain: {domains}}}")
+        assert mx.send(mx.user, content, "a@near.test")[:3] == code, domains
