@@ -162,6 +162,7 @@ extern const struct admin_routes admin_rename_routes;
 extern const struct admin_routes admin_report_routes;
 extern const struct admin_routes admin_retention_routes;
 extern const struct admin_routes admin_sending_limit_routes;
+extern const struct admin_routes admin_sieve_quota_routes;
 extern const struct admin_routes admin_session_routes;
 extern const struct admin_routes admin_share_routes;
 extern const struct admin_routes admin_status_routes;

@@ -1,7 +1,8 @@
 #include "admin/admin_private.h"
+#include "admin/users/admin_user_tokens.h"
 #include "net/session/session.h"
 
-/* Routes for the client sessions of this node. */
+/* Routes for the client sessions. */
 
 static const struct admin_field session_fields[] = {
 	{"session", ADMIN_NUMBER, "The session number on this node"},
@@ -73,10 +74,18 @@ static struct error *disconnect(struct admin_request *request)
 	return op_fail(&request->op, ERR_NOT_FOUND, "session not found on this node");
 }
 
+static struct error *disconnect_user(struct admin_request *request)
+{
+	struct user_info user;
+	TRY(admin_path_user(request, &user));
+	return admin_end_sessions(request, user.account);
+}
+
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/sessions", ADMIN_READ, ADMIN_SERVER, 200, list_sessions, "Lists the client sessions on this node", list_query, NULL, sessions_fields, NULL, true},
 	{"DELETE", "v1/sessions/{session}", ADMIN_OPERATE, ADMIN_SERVER, 204, disconnect, "Closes a session's connection at once"},
+	{"DELETE", "v1/users/{address}/sessions", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 204, disconnect_user, "Closes a user's sessions on all nodes"},
 };
 /* clang-format on */
 const struct admin_routes admin_session_routes = ADMIN_ROUTES(routes);

@@ -67,6 +67,7 @@ sources += files(
   'users/admin_shares.c',
   'users/admin_rename.c',
   'users/admin_sieve.c',
+  'users/admin_sieve_quota.c',
   'users/admin_tenants.c',
   'users/admin_totp.c',
   'users/admin_undo.c',

@@ -6,7 +6,7 @@ sources += files(
   'date.c',
   'encoded_name.c',
   'header.c',
-  'james_repository.c',
+  'james_names.c',
   'list_fields.c',
   'mbox.c',
   'mime.c',

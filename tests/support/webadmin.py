@@ -7,6 +7,8 @@ from support import control
 
 
 class WebAdmin:
+    content_type = "application/x-www-form-urlencoded"
+
     def __init__(self, server, token=None):
         self.server = server
         self.token = token
@@ -22,7 +24,7 @@ class WebAdmin:
         if self.token:
             headers["Authorization"] = f"Bearer {self.token}"
         if body is not None:
-            headers["Content-Type"] = "application/x-www-form-urlencoded"
+            headers["Content-Type"] = self.content_type
         connection.request(method, path, body if body is None or isinstance(body, bytes) else json.dumps(body), headers)
         return connection
 

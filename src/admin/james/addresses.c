@@ -214,16 +214,34 @@ static struct error *show_mappings(struct james_call *call)
 	return NULL;
 }
 
+static bool has_type(const struct james_call *call, const char *type)
+{
+	return slice_equal_nocase(james_parameter(call, "type"), slice_from_cstr(type));
+}
+
 static struct error *list_sources(struct james_call *call)
 {
-	if (james_parameter_is(call, "type", "forward"))
+	if (has_type(call, "forward"))
 		return answer_sources(call, FORWARDS, false, NULL);
-	if (james_parameter_is(call, "type", "group"))
+	if (has_type(call, "group"))
 		return answer_sources(call, ALIASES, true, NULL);
-	if (james_parameter_is(call, "type", "alias") ||
-		james_parameter_is(call, "type", "address"))
+	if (has_type(call, "alias") || has_type(call, "address"))
 		return answer_sources(call, ALIASES, false, NULL);
 	return james_fail(call, 400, "\"type\" must be alias, address, group or forward");
+}
+
+static struct error *remove_sources(struct james_call *call)
+{
+	TRY(list_sources(call));
+	const json_t *sources = james_keep(call, call->answer);
+	call->answer = NULL;
+
+	call->names[1] = call->names[0];
+	for (size_t i = 0; i < json_array_size(sources); i++) {
+		call->names[0] = james_string(json_array_get(sources, i));
+		TRY(has_type(call, "forward") ? change_forward(call) : remove_member(call));
+	}
+	return NULL;
 }
 
 static struct error *change_regex(struct james_call *call)
@@ -266,6 +284,7 @@ const struct james_route james_address_routes[] = {
 	{"GET", "mappings", 200, list_mappings},
 	{"GET", "mappings/user/*", 200, show_mappings},
 	{"GET", "mappings/sources/*", 200, list_sources, "type"},
+	{"DELETE", "mappings/sources/*", 204, remove_sources, "type", JAMES_EXCLUSIVE},
 	{"POST", "mappings/regex/*/targets/*", 204, change_regex},
 	{"DELETE", "mappings/regex/*/targets/*", 204, change_regex},
 	{"POST", "mappings/address/*/targets/*", 204, add_mapping},

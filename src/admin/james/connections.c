@@ -1,4 +1,4 @@
-/* James's routes for the connections of the node that gets the request. */
+/* James's routes for connections. Only those that close a named user's reach other nodes. */
 
 #include "admin/james/call.h"
 
@@ -44,10 +44,62 @@ static struct error *list_connected_users(struct james_call *call)
 	return list.err;
 }
 
+/* As in James, an unknown user is one without connections. */
+static struct error *disconnect(struct james_call *call, struct slice user)
+{
+	return james_allow(
+		call, 404, james_v1(call, V1("DELETE", "users/*/sessions", {user}), NULL));
+}
+
+static struct error *disconnect_one(struct james_call *call)
+{
+	return disconnect(call, call->names[0]);
+}
+
+/* The list is read first, because clients come back while it is worked off. */
+static struct error *disconnect_all(struct james_call *call)
+{
+	struct james_list list = SESSIONS(call);
+	struct slice *numbers = NULL;
+	size_t count = 0;
+	while (james_next(call, &list))
+		if (james_text(list.item, "address").len) {
+			const char *number = arena_printf(&call->op->arena, "%llu",
+				(unsigned long long)james_integer(list.item, "session"));
+			*ARENA_PUSH(&call->op->arena, numbers, count) = slice_from_cstr(number);
+		}
+	TRY(list.err);
+
+	for (size_t i = 0; i < count; i++)
+		TRY(james_allow(
+			call, 404, james_v1(call, V1("DELETE", "sessions/*", {numbers[i]}), NULL)));
+	return NULL;
+}
+
+static struct error *disconnect_many(struct james_call *call)
+{
+	const struct slice body = james_body_text(call);
+	if (!body.len)
+		return disconnect_all(call);
+
+	const json_t *users = james_keep(call, json_loadb(body.ptr, body.len, 0, NULL));
+	bool is_valid = json_is_array(users);
+	for (size_t i = 0; i < json_array_size(users); i++)
+		is_valid &= james_string(json_array_get(users, i)).len != 0;
+	if (!is_valid)
+		return james_fail(call, 400, "the body must be empty, or an array of user names");
+
+	for (size_t i = 0; i < json_array_size(users); i++)
+		TRY(disconnect(call, james_string(json_array_get(users, i))));
+	return NULL;
+}
+
 /* clang-format off */
 const struct james_route james_connection_routes[] = {
 	{"GET", "servers/channels", 200, list_channels, "offset limit"},
 	{"GET", "servers/channels/*", 200, list_channels, "offset limit"},
+	{"DELETE", "servers/channels", 204, disconnect_many},
+	{"DELETE", "servers/channels/*", 204, disconnect_one},
 	{"GET", "servers/connectedUsers", 200, list_connected_users},
 	{0},
 };

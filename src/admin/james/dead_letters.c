@@ -46,28 +46,54 @@ static struct error *remove_letter(struct james_call *call)
 	return james_allow(call, 404, err);
 }
 
-static struct error *repeat_for_group(struct james_call *call, const char *path, json_t **ret_sums)
+static json_t *group_body(struct james_call *call)
 {
 	json_t *group = GROUP(call).len ? admin_json_text(GROUP(call)) : NULL;
-	return james_repeat(
-		call, V1("POST", path, BODY(call, "{s:o*}", "consumer", group)), ret_sums);
+	return james_keep(call, json_pack("{s:o*}", "consumer", group));
 }
 
 static struct error *remove_group(struct james_call *call)
 {
 	json_t *sums;
-	return repeat_for_group(call, "delete-dead-letters", &sums);
+	return james_repeat(
+		call, V1("POST", "delete-dead-letters", .body = group_body(call)), &sums);
+}
+
+/* The report has the counters under our names and under James's. */
+static json_t *report_of(struct james_call *call, json_int_t redelivered, json_int_t failed)
+{
+	return james_keep(call, json_pack("{s:I, s:I, s:I, s:I, s:o*}", "redelivered", redelivered,
+					"failed", failed, "successfulRedeliveriesCount",
+					redelivered, "failedRedeliveriesCount", failed, "group",
+					GROUP(call).len ? admin_json_text(GROUP(call)) : NULL));
 }
 
 static struct error *redeliver_many(struct james_call *call)
 {
-	json_t *sums;
+	uint64_t limit = 0;
 	TRY(james_require(call, "action", "reDeliver"));
-	TRY(repeat_for_group(call, "redeliver-dead-letters", &sums));
+	TRY(james_number(call, "limit", 0, &limit));
+
+	json_t *body = group_body(call), *reply;
+	json_int_t redelivered = 0, failed = 0;
+	do {
+		if (limit)
+			json_object_set_new(body, "limit",
+				json_integer((json_int_t)limit - redelivered - failed));
+		TRY(james_v1(call, V1("POST", "redeliver-dead-letters", .body = body), &reply));
+		redelivered += (json_int_t)james_integer(reply, "redelivered");
+		failed += (json_int_t)james_integer(reply, "failed");
+		json_object_set(body, "after", json_object_get(reply, "next"));
+	} while (james_text(reply, "next").len &&
+		 (!limit || redelivered + failed < (json_int_t)limit));
+
+	json_t *report = report_of(call, redelivered, failed);
+	json_object_set_new(report, "runningOptions",
+		json_pack("{s:o}", "limit", limit ? json_integer((json_int_t)limit) : json_null()));
 	return james_record_task(call,
 		GROUP(call).len ? "event-dead-letters-redeliver-group"
 				: "event-dead-letters-redeliver-all",
-		SLICE_NONE, sums);
+		SLICE_NONE, report);
 }
 
 static struct error *redeliver_one(struct james_call *call)
@@ -76,16 +102,17 @@ static struct error *redeliver_one(struct james_call *call)
 	TRY(james_require(call, "action", "reDeliver"));
 	TRY(find_letter(call, &letter));
 	TRY(james_v1(call, V1("POST", "dead-letters/*/redeliver", {LETTER(call)}), &counts));
-	json_object_del(counts, "next");
+	counts = report_of(call, (json_int_t)james_integer(counts, "redelivered"),
+		(json_int_t)james_integer(counts, "failed"));
 	return james_record_task(call, "event-dead-letters-redeliver-one", SLICE_NONE, counts);
 }
 
 /* clang-format off */
 const struct james_route james_dead_letter_routes[] = {
-	{"POST", "events/deadLetter", 201, redeliver_many, "action"},
+	{"POST", "events/deadLetter", 201, redeliver_many, "action limit"},
 	{"GET", "events/deadLetter/groups", 200, list_groups},
 	{"GET", "events/deadLetter/groups/*", 200, list_letters},
-	{"POST", "events/deadLetter/groups/*", 201, redeliver_many, "action"},
+	{"POST", "events/deadLetter/groups/*", 201, redeliver_many, "action limit"},
 	{"DELETE", "events/deadLetter/groups/*", 204, remove_group},
 	{"GET", "events/deadLetter/groups/*/*", 200, show_letter},
 	{"POST", "events/deadLetter/groups/*/*", 201, redeliver_one, "action"},

@@ -99,9 +99,12 @@ static struct error *subscribe_all(struct james_call *call)
 static struct error *start_equivalent(struct james_call *call)
 {
 	const bool is_of_user = call->names[0].len != 0;
-	const char *names = is_of_user ? "subscribeAll" : "";
+	const char *names = is_of_user ? "subscribeAll, export" : "";
 	if (is_of_user && james_parameter_is(call, "task", "subscribeAll"))
 		return subscribe_all(call);
+	if (is_of_user && (james_parameter_is(call, "task", "export") ||
+				  james_parameter_is(call, "action", "export")))
+		return james_start_task(call, V1("POST", "users/*/archive", {call->names[0]}));
 	for (size_t i = 0; i < ARRAY_SIZE(equivalents); i++) {
 		const char *task = equivalents[i].task, *kind = equivalents[i].kind;
 		if (strcmp(equivalents[i].path, call->route->path) != 0)

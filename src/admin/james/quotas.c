@@ -228,6 +228,40 @@ static struct error *search_users(struct james_call *call)
 	return NULL;
 }
 
+/* ---- The Sieve quota ---- */
+
+static struct error *ask_sieve_quota(struct james_call *call, json_t *body, json_t **ret_reply)
+{
+	const char *path = call->names[0].len ? "users/*/sieve-quota" : "sieve-quota";
+	return james_v1(
+		call, V1(call->route->method, path, {call->names[0]}, .body = body), ret_reply);
+}
+
+static struct error *show_sieve_quota(struct james_call *call)
+{
+	json_t *reply;
+	TRY(ask_sieve_quota(call, NULL, &reply));
+	if (json_is_null(json_object_get(reply, "bytes")))
+		call->status = 204;
+	else
+		call->answer = json_incref(json_object_get(reply, "bytes"));
+	return NULL;
+}
+
+static struct error *set_sieve_quota(struct james_call *call)
+{
+	uint64_t bytes;
+	if (!slice_parse_u64(slice_trim(james_body_text(call)), &bytes) || bytes > INT64_MAX)
+		return james_fail(call, 400, "the body must be a number of bytes");
+	return ask_sieve_quota(
+		call, james_keep(call, json_pack("{s:I}", "bytes", (json_int_t)bytes)), NULL);
+}
+
+static struct error *remove_sieve_quota(struct james_call *call)
+{
+	return ask_sieve_quota(call, NULL, NULL);
+}
+
 /* clang-format off */
 const struct james_route james_quota_routes[] = {
 	{"GET", "quota", 200, show_global},
@@ -255,6 +289,12 @@ const struct james_route james_quota_routes[] = {
 	{"GET", "quota/users/*/size", 200, show_one},
 	{"PUT", "quota/users/*/size", 204, change_one, NULL, JAMES_EXCLUSIVE},
 	{"DELETE", "quota/users/*/size", 204, change_one, NULL, JAMES_EXCLUSIVE},
+	{"GET", "sieve/quota/default", 200, show_sieve_quota},
+	{"PUT", "sieve/quota/default", 204, set_sieve_quota},
+	{"DELETE", "sieve/quota/default", 204, remove_sieve_quota},
+	{"GET", "sieve/quota/users/*", 200, show_sieve_quota, NULL, JAMES_ARGUMENT},
+	{"PUT", "sieve/quota/users/*", 204, set_sieve_quota, NULL, JAMES_ARGUMENT},
+	{"DELETE", "sieve/quota/users/*", 204, remove_sieve_quota, NULL, JAMES_ARGUMENT},
 	{0},
 };
 /* clang-format on */

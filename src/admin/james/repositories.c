@@ -2,7 +2,7 @@
 
 #include "admin/james/call.h"
 #include "base/clock.h"
-#include "format/james_repository.h"
+#include "format/james_names.h"
 #include "mta/repository/repository.h"
 
 /* /v1/repositories stops counting here. */

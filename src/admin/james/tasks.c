@@ -64,7 +64,8 @@ static const char *type_of(const json_t *task)
 		{"reindex-failed", "error-recovery-indexation"}, {"gc", "BlobGCTask"},
 		{"summaries", "RecomputeAllFastViewProjectionItemsTask",
 			"RecomputeUserFastViewProjectionItemsTask"},
-		{"expire", "ExpireMailboxTask"}, {"vault-restore", "deleted-messages-restore"}};
+		{"archive", "MailboxesExportTask"}, {"expire", "ExpireMailboxTask"},
+		{"vault-restore", "deleted-messages-restore"}};
 	for (size_t i = 0; i < ARRAY_SIZE(types); i++)
 		if (james_text_is(task, "kind", types[i].kind))
 			return types[i].of_user && james_text(task, "subject").len
@@ -98,6 +99,14 @@ static json_t *information_json(const json_t *task)
 		information = json_copy(json_object_get(task, "counts"));
 		json_object_set(information, "findings", findings);
 	}
+	if (james_text_is(task, "kind", "archive"))
+		json_object_set_new(information, "stage",
+			json_string(james_text_is(task, "state", "done")     ? "COMPLETED"
+				    : james_text_is(task, "state", "queued") ? "STARTING"
+									     : "ZIPPING"));
+	json_object_set_new(information, "timestamp",
+		james_time_json(james_integer(task, "ended_us") ? james_integer(task, "ended_us")
+								: clock_realtime_us()));
 	json_object_set_new(information, "type", json_string(type_of(task)));
 	json_object_set_new(information, "username", james_text_or_null(task, "subject"));
 	json_object_set_new(information, "error", james_text_or_null(task, "error"));

@@ -56,15 +56,6 @@ json_t *james_sorted_keys(struct arena *arena, json_t *object)
 	return list;
 }
 
-struct slice james_swap_separators(struct arena *arena, struct slice mailbox)
-{
-	char *swapped = arena_cstr(arena, mailbox);
-	for (size_t i = 0; i < mailbox.len; i++)
-		if (swapped[i] == '.' || swapped[i] == '/')
-			swapped[i] = swapped[i] == '.' ? '/' : '.';
-	return slice_of(swapped, mailbox.len);
-}
-
 json_t *james_addresses(struct slice field)
 {
 	json_t *list = json_array();

@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "base/op.h"
+#include "format/james_names.h"
 #include "users/directory/quota_policy.h"
 
 /* The limit that stands for James's -1. */
@@ -21,9 +22,6 @@ uint64_t james_integer(const json_t *object, const char *name);
 json_t *james_text_or_null(const json_t *object, const char *name);
 
 json_t *james_sorted_keys(struct arena *arena, json_t *object);
-
-/* Swaps "." and "/", so it converts in both directions. */
-struct slice james_swap_separators(struct arena *arena, struct slice mailbox);
 
 /* The addresses in the text of an address field. */
 json_t *james_addresses(struct slice field);

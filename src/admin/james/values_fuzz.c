@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "admin/james/regex_mapping.h"
-#include "format/james_repository.h"
+#include "format/james_names.h"
 #include "admin/james/values.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);

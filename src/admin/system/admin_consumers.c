@@ -73,6 +73,7 @@ static const struct admin_field group_fields[] = {
 	{"domain", ADMIN_TEXT, "Only accounts in this domain", ADMIN_OPTIONAL, 1, 320},
 	{"address", ADMIN_TEXT, "Only this account", ADMIN_OPTIONAL, 1, 320},
 	{"after", ADMIN_TEXT, "The \"next\" of the previous response", ADMIN_OPTIONAL, 1, 320},
+	{"limit", ADMIN_NUMBER, "At most this many dead letters", ADMIN_OPTIONAL, 1, INT32_MAX},
 	{0},
 };
 static const struct admin_field redelivered_fields[] = {
@@ -284,7 +285,8 @@ static struct error *run_group(struct admin_request *request, struct group *grou
 			group->done += is_done;
 			group->failed += !is_done;
 			group->last = letter_name(&op->arena, &letters[i]);
-			if (clock_monotonic_ns() >= until_ns)
+			if (clock_monotonic_ns() >= until_ns ||
+				group->done + group->failed == admin_number_field(request, "limit"))
 				return NULL;
 		}
 	}

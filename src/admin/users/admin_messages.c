@@ -1,6 +1,8 @@
 #include "base/digest.h"
 #include "format/text/encoding.h"
 #include "admin/admin_private.h"
+#include "jobs/task/archive_kind.h"
+#include "jobs/task/task.h"
 #include "mail/snapshot/snapshot.h"
 #include "mail/store/content/room.h"
 #include "mail/store/store.h"
@@ -288,8 +290,21 @@ static struct error *list_messages(struct admin_request *request)
 	return err;
 }
 
+static const struct admin_field task_fields[] = {{"id", ADMIN_TEXT, "The task's id"}, {0}};
+
+static struct error *start_archive(struct admin_request *request)
+{
+	struct user_info user;
+	TRY(admin_path_user(request, &user));
+	TRY(task_archive_check(&request->op));
+	const struct task_request task = {
+		.kind = SLICE("archive"), .subject = user.address, .input = ID_SLICE(user.account)};
+	return admin_submit_task(request, &task);
+}
+
 /* clang-format off */
 static const struct admin_route routes[] = {
+	{"POST", "v1/users/{address}/archive", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, start_archive, "Starts a task that writes a user's mail to a ZIP file in export.directory", NULL, NULL, task_fields},
 	{"GET", "v1/users/{address}/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, list_messages, "Lists the messages in a mailbox", mailbox_query, NULL, list_fields, NULL, true},
 	{"GET", "v1/users/{address}/messages/{uid}/content", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_content, "Returns a message's content", mailbox_query, NULL, NULL, "message/rfc822", .is_audited = true},
 	{"POST", "v1/users/{address}/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, add_message, "Imports a message into a mailbox", NULL, new_message_fields, added_fields},

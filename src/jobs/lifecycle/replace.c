@@ -12,6 +12,7 @@
 #include "users/directory/rename.h"
 #include "users/directory/replacement.h"
 #include "users/directory/rewriting.h"
+#include "users/scripts/quota.h"
 
 static struct error *read_password(
 	struct op *op, const struct lifecycle *life, struct password_record *ret_password)
@@ -51,6 +52,9 @@ static struct error *copy_protections(
 	TRY(sending_limit_get(op, life->accounts, (struct limit_owner){from}, &limit));
 	if (limit)
 		TRY(sending_limit_set(op, life->accounts, (struct limit_owner){to}, limit));
+	TRY(sieve_quota_get(op, life->store, from, &limit));
+	if (limit != SIEVE_QUOTA_UNSET)
+		TRY(sieve_quota_set(op, life->store, to, limit));
 	return totp_copy(op, life->accounts, from, to);
 }
 

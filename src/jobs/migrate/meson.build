@@ -46,6 +46,7 @@ sources += files(
   'sync.c',
   'import_batch.c',
   'unpack.c',
+  'zip_file.c',
 )
 
 unit_tests += {
@@ -58,3 +59,4 @@ fuzz_targets += {
   'unpack': files('unpack_fuzz.c'),
   'user_map': files('domain/user_map_fuzz.c'),
 }
+fuzz_targets += {'zip_file': files('zip_file_fuzz.c')}

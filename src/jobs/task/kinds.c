@@ -11,6 +11,7 @@
 #include "mail/gc/gc.h"
 #include "storage/schema/directory.h"
 #include "jobs/task/accept_loss_kind.h"
+#include "jobs/task/archive_kind.h"
 #include "jobs/task/backup_kind.h"
 #include "jobs/task/expire_kind.h"
 #include "jobs/task/import_domain_kind.h"
@@ -510,6 +511,16 @@ const struct task_kind task_kinds[] = {
 		.counts = task_sieve_counts,
 		.step = task_sieve_step,
 		.end = task_sieve_end},
+	{.name = "archive",
+		.help = "Writes a user's mail to a ZIP file. James's route for exporting starts "
+			"it.",
+		.takes_account = true,
+		.takes_input = true,
+		.counts = task_archive_counts,
+		.step = task_archive_step,
+		.end = task_archive_end,
+		.cancelled = task_archive_cancelled,
+		.runs_here = task_archive_runs_here},
 	{.name = "expire",
 		.help = "Deletes old mail from a folder. Start it with holdfastctl folder expire.",
 		.takes_account = true,

@@ -1,5 +1,6 @@
 sources += files(
   'accept_loss_kind.c',
+  'archive_kind.c',
   'backup_kind.c',
   'backup_watch.c',
   'damage.c',

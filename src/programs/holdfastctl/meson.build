@@ -2,6 +2,7 @@ james_sources = [
   files(
     'james/convert.c',
     'james/defaults.c',
+  'james/dkim_hook.c',
   'james/draft.c',
     'james/equivalents.c',
     'james/java_regex.c',

@@ -47,6 +47,7 @@
 #include "net/session/lane.h"
 #include "net/session/session.h"
 #include "jobs/migrate/import.h"
+#include "jobs/task/archive_kind.h"
 #include "net/session/session_settings.h"
 #include "jobs/task/runner.h"
 #include "users/activity/recorder.h"
@@ -113,6 +114,7 @@ static const struct setting_group groups[] = {
 	{attribution_settings, &attribution_setting_count},
 	{task_settings, &task_setting_count},
 	{import_settings, &import_setting_count},
+	{archive_settings, &archive_setting_count},
 	{old_server_settings, &old_server_setting_count},
 	{old_route_settings, &old_route_setting_count},
 	{consumer_settings, &consumer_setting_count},

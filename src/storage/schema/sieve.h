@@ -1,6 +1,6 @@
 #pragma once
 
-/* The table in which Sieve remembers vacation replies and duplicates. */
+/* Sieve's tables: its memory of vacation replies and duplicates, and its quotas. */
 
 #include "storage/schema/keys.h"
 
@@ -13,3 +13,11 @@ struct sieve_memory {
 
 extern const struct table sieve_memory_table;
 extern const struct row_type sieve_memory_row;
+
+/* Partition: the account, or the nil id for all users. One row. From feature level 7. */
+struct sieve_quota {
+	uint64_t bytes;
+};
+
+extern const struct table sieve_quota_table;
+extern const struct row_type sieve_quota_row;

@@ -95,6 +95,7 @@
 	X(maildrop_message,    MAIL,          WITH_CONTENT) \
 	X(maildrop_deleted,    MAIL,          LEFT_OUT) \
 	X(sieve_memory,        EXPIRY,        LEFT_OUT) \
+	X(sieve_quota,         USER,          COPIED) \
 	X(quota_warning,       USER,          LEFT_OUT) \
 	X(quota_policy,        DOMAIN,        COPIED) \
 	X(rule_list,           USER_OR_DOMAIN, COPIED) \

@@ -2,6 +2,7 @@ sources += files(
   'filters.c',
   'memory.c',
   'out_of_office.c',
+  'quota.c',
   'review.c',
   'run.c',
   'script_edits.c',

@@ -7,6 +7,7 @@
 #include "users/scripts/settings.h"
 #include "mail/store/documents/documents.h"
 #include "format/sieve/sieve.h"
+#include "users/scripts/quota.h"
 
 #define ATTEMPTS_MAX 10
 
@@ -48,11 +49,11 @@ static struct error *check_room(
 				(unsigned long long)sieve_config.max_scripts));
 	for (const struct user_script *one = set->scripts; one < set->scripts + set->count; one++)
 		size += one == replaced ? 0 : one->source.len;
-	if (size > sieve_config.quota_bytes)
+	if (size > edit->quota_bytes)
 		return refuse(edit, SCRIPT_OVER_QUOTA,
 			op_fail(op, ERR_LIMIT,
 				"a user's scripts can have at most %llu octets in all",
-				(unsigned long long)sieve_config.quota_bytes));
+				(unsigned long long)edit->quota_bytes));
 	return NULL;
 }
 
@@ -256,6 +257,10 @@ struct error *scripts_edit(struct op *op, struct mail_store *store, struct accou
 {
 	edit->fault = SCRIPT_FAULT_OTHER;
 	TRY(check_edit(op, edit));
+	if (edit->kind == SCRIPT_PUT || edit->kind == SCRIPT_CREATE ||
+		edit->kind == SCRIPT_UPDATE || edit->kind == SCRIPT_FITS)
+		TRY(sieve_quota_in_force(op, store, account, &edit->quota_bytes));
+
 	for (unsigned attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
 		struct script_set set;
 		TRY(scripts_read(op, store, account, &set));

@@ -42,6 +42,7 @@ struct script_edit {
 	enum script_fault fault; /* result */
 	/* Results: the script that has the name already, and the one that was active before. */
 	struct uuid existing, was_active;
+	uint64_t quota_bytes; /* private */
 };
 
 MUST_CHECK struct error *scripts_read(struct op *op, struct mail_store *store,

@@ -56,7 +56,8 @@ const struct setting sieve_settings[] = {
 		.min = KIB(1),
 		.max = MIB(8),
 		.reloadable = true,
-		.help = "Maximum total size of a user's scripts.",
+		.help = "Maximum total size of a user's scripts, unless the admin API has set "
+			"another.",
 	},
 	{
 		.name = "sieve.max_redirects",

@@ -44,6 +44,7 @@ def settings(server):
         "accounts.quota_admin": "postmaster",
         "managesieve.listen": f"127.0.0.1:{server.port('managesieve')}",
         "rules.file": server.folder / "rules.yml",
+        "export.directory": server.folder,
         "backup.required": "no",
         "commit.resolve_budget": "10 ms",
         "dkim.key_for_new_domains": "no",  # an RSA key takes longer than a whole check
@@ -104,6 +105,8 @@ def furnish_alice(server, company):
     do("PUT", f"{alice}/drop-list/denied@example.net")
     do("PUT", f"{alice}/allow-list/allowed@example.net")
     do("PUT", f"{alice}/sending-limit", {"recipients": 50})
+    do("PUT", "sieve-quota", {"bytes": 90_000})
+    do("PUT", f"{alice}/sieve-quota", {"bytes": 80_000})
     do("PUT", f"{alice}/quota", {"bytes": 10**8, "count": 0})
     do("PUT", f"retention/{ALICE}/rules", {"mailbox": "Trash", "older_than_s": 10**7})
 

@@ -43,6 +43,7 @@ WITHOUT_EXAMPLE = {
     ],
     "changes only this process or its files": [
         "DELETE sessions/{session}",
+        "DELETE users/{address}/sessions",
         "POST checkpoints/{checkpoint}/renew",
         "POST checkpoints/{checkpoint}/saved",
         "DELETE checkpoints/{checkpoint}",
@@ -226,6 +227,10 @@ SETTINGS = [
     route("PUT users/{address}/sieve", {"active": "file"}),
     route("DELETE users/{address}/sieve"),
     route("PUT users/{address}/sieve/{script}", {"source": "stop;", "activate": True}, at={"script": "file"}),
+    route("PUT sieve-quota", {"bytes": 7000}),
+    route("DELETE sieve-quota"),
+    route("PUT users/{address}/sieve-quota", {"bytes": 7000}),
+    route("DELETE users/{address}/sieve-quota"),
     route("DELETE users/{address}/sieve/{script}", at={"script": "file"}),
     route("PUT users/{address}/vacation", {"enabled": False, "text": "Back soon"}),
     route("DELETE users/{address}/vacation"),
@@ -304,6 +309,7 @@ MAIL = [
     route("POST users/{address}/expire", EXPIRY, runs="expire"),
     route("POST expire", EXPIRY, runs="expire"),
     route("POST users/{address}/sieve/{script}/apply", {"folder": "INBOX"}, at={"script": "file"}, runs="sieve"),
+    route("POST users/{address}/archive", runs="archive"),
     route(
         "POST users/{address}/send", {"content": encoded(mail("sent", f"{BOB}, far@example.net", ALICE))}, creates=True
     ),

@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from support import control
 from support.patience import until
 from support.receiver import Receiver
 from support.ruled import Ruled
@@ -489,3 +490,96 @@ def test_dead_letters(site, james, receiver, user):
     assert (counts["redelivered"], counts["failed"]) == (2, 1)
     james.do("DELETE", base)
     assert james.get(base) == []
+
+
+def test_a_limit_on_redelivered_letters(site, james, receiver, user):
+    base = "/events/deadLetter/groups/webhook-one"
+    site.deliver(mail("one"), to=user)
+    receiver.behave["/one"] = [410] * 5
+    with site.imap(user) as client:
+        client.select("INBOX")
+        for count in range(1, 5):
+            client.store("1", "+FLAGS", f"k{count}")
+            until(lambda count=count: len(james.get(base)) == count)
+    facts = james.task("POST", f"{base}?action=reDeliver&limit=2", ends="failed")["additionalInformation"]
+    assert (facts["successfulRedeliveriesCount"], facts["failedRedeliveriesCount"], len(james.get(base))) == (1, 1, 3)
+    james.task("POST", "/events/deadLetter?action=reDeliver&limit=9")
+    assert james.get(base) == []
+
+
+def test_the_sieve_quota(site, james):
+    def fits(user, size):
+        status, text = control.request(site.data, "PUT", f"/v1/users/{user}/sieve/one", {"source": "keep;".ljust(size)})
+        assert status < 300 or "octets in all" in text
+        return status < 300
+
+    one, other = site.users(2)
+    james.do("PUT", "/sieve/quota/default", 100)
+    james.do("PUT", f"/sieve/quota/users/{one}", 200)
+    assert [fits(one, 200), fits(one, 201), fits(other, 100), fits(other, 101)] == [True, False, True, False]
+    james.task("POST", f"/users/{one}?action=deleteData")
+    assert james.get(f"/sieve/quota/users/{one}") == 200
+
+    james.do("DELETE", f"/users/{one}")
+    site.add_user(one)
+    assert james.call("GET", f"/sieve/quota/users/{one}") == (204, None) and not fits(one, 101)
+    james.do("DELETE", "/sieve/quota/default")
+    assert fits(one, 101)
+
+
+def is_connected(client):
+    try:
+        return client.noop()[0] == "OK"
+    except (client.abort, OSError):
+        return False
+
+
+def test_closing_channels(site, james):
+    users = site.users(3)
+    clients = [site.imap(user) for user in users]
+    assert [james.status("DELETE", "/servers/channels", body) for body in ([], {}, [1], b"[")] == [204, 400, 400, 400]
+    assert james.status("DELETE", "/servers/channels/") == 404
+    james.do("DELETE", f"/servers/channels/{users[0]}")
+    assert list(map(is_connected, clients)) == [False, True, True]
+    james.do("DELETE", "/servers/channels", ["nobody@example.org", users[1]])
+    assert list(map(is_connected, clients[1:])) == [False, True]
+    james.do("DELETE", "/servers/channels")
+    assert not is_connected(clients[2]) and is_connected(site.imap(users[0]))
+
+
+def test_deleting_all_sources_of_a_mapping(site, james):
+    target, other, forwarder = site.users(3)
+    for name in "ab":
+        james.do("PUT", f"/address/aliases/{target}/sources/{name}-{target}")
+    for member in (target, other):
+        james.do("PUT", f"/address/groups/group-{target}/{member}")
+        james.do("PUT", f"/address/forwards/{forwarder}/targets/{member}")
+
+    def sources(address):
+        return [len(james.get(f"/mappings/sources/{address}?type={kind}")) for kind in ("alias", "group", "forward")]
+
+    assert james.status("DELETE", f"/mappings/sources/{target}") == 400
+    for kind, left in ("Alias", [0, 1, 1]), ("group", [0, 0, 1]), ("forward", [0, 0, 0]):
+        assert james.call("DELETE", f"/mappings/sources/{target}?type={kind}") == (204, None)
+        assert (sources(target), sources(other)) == (left, [0, 1, 1])
+
+
+def test_quotas_channels_exports_and_sources_keep_to_the_callers_domain(site, james, user):
+    site.add_domain("small.test")
+    site.add_user("own@small.test")
+    limited, client = WebAdmin.of(site, name="small", domain="small.test"), site.imap(user)
+    james.do("PUT", f"/address/forwards/{user}/targets/far@far.test")
+    for request in [
+        ("PUT", "/sieve/quota/default", 1),
+        ("PUT", f"/sieve/quota/users/{user}", 1),
+        ("PUT", "/sieve/quota/users/own@small.test", 2**20 + 1),
+        ("DELETE", "/servers/channels"),
+        ("DELETE", "/servers/channels", [user]),
+        ("POST", f"/users/{user}/mailboxes?action=export"),
+    ]:
+        assert limited.status(*request) == 403, request
+
+    limited.do("PUT", "/sieve/quota/users/own@small.test", 2**20)
+    limited.do("PUT", "/address/forwards/own@small.test/targets/far@far.test")
+    limited.do("DELETE", "/mappings/sources/far@far.test?type=forward")
+    assert james.get("/mappings/sources/far@far.test?type=forward") == [user] and is_connected(client)

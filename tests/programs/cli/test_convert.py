@@ -40,6 +40,10 @@ def rules_of(draft):
     return [line.strip() for line in lines if line.startswith(("  if", "  then"))]
 
 
+def is_translated(draft):
+    return not any("defers" in line for line in draft.findings("left"))
+
+
 def test_the_hop_limit_may_store_the_mail(tmp_path):
     path = "<repositoryPath>file://var/mail/relay-limit-exceeded/</repositoryPath>"
     mailet = f'<mailet match="RelayLimit=30" class="ToRepository">{path}</mailet>'
@@ -244,3 +248,56 @@ def test_an_earlier_draft_is_kept(tmp_path):
     (draft.folder / "rules.yaml").write_text("edited")
     assert "File exists" in Draft(tmp_path / "conf", draft.folder).done.stderr
     assert (draft.folder / "rules.yaml").read_text() == "edited"
+
+
+@pytest.mark.parametrize(
+    ("matcher", "condition"),
+    [
+        ("TooManyLines=7", "lines_over: 7"),
+        ("DSNSuccessRequested", "dsn_requested: [success]"),
+        ("DSNDelayRequested=shouldMatchByDefault", "dsn_requested: [delay, default]"),
+        ("DSNFailureRequested", "dsn_requested: [failure, default]"),
+        ("DSNFailureRequested=shouldNotMatchByDefault", "dsn_requested: [failure]"),
+        ("DSNFailureRequested=shouldMatchByDefault", None),
+    ],
+)
+def test_matchers_for_lines_and_dsn_requests(tmp_path, matcher, condition):
+    draft = convert(tmp_path, mailetcontainer=container(f'<mailet match="{matcher}" class="Null"/>'))
+    assert (f"if: {{{condition}}}" in rules_of(draft)) == is_translated(draft) == bool(condition)
+    check(draft)
+
+
+@pytest.mark.parametrize(
+    ("name", "parameters", "action"),
+    [
+        ("Resend", "", 'redirect: ["b@example.net"]'),
+        ("Resend", "<reversePath>null</reversePath>", 'redirect: {to: ["b@example.net"], sender: "<>"}'),
+        (
+            "Redirect",
+            "<reversePath>c@example.org</reversePath><passThrough>true</passThrough>",
+            'copy: {to: ["b@example.net"], sender: "c@example.org"}',
+        ),
+        ("Redirect", "<inline>heads</inline>", None),
+        ("Redirect", "<sender>postmaster</sender>", None),
+    ],
+)
+def test_redirect_and_resend(tmp_path, name, parameters, action):
+    parameters += "<recipients>b@example.net</recipients>"
+    mailet = f'<mailet match="RecipientIs=a@example.org" class="{name}">{parameters}</mailet>'
+    draft = convert(tmp_path, mailetcontainer=container(mailet))
+    assert any(f"{{{action}}}" in line for line in rules_of(draft)) == is_translated(draft) == bool(action)
+    check(draft)
+
+
+def test_the_dkim_hook(tmp_path):
+    hook = """<handler class="org.apache.james.smtpserver.DKIMHook"><onlyForSenderDomain>bank.test</onlyForSenderDomain>
+        <expectedDToken>bank.test</expectedDToken></handler></handlerchain>"""
+    draft = convert(tmp_path, smtpserver=SMTP.format("").replace("</handlerchain>", hook))
+    assert draft.findings("left") == [] and 'dkim_domain: ["bank.test"]' in rules_of(draft)[0]
+    with draft.server(tmp_path / "server") as server:
+        server.start().add_domain("example.org")
+        server.add_user("a@example.org")
+        with server.smtp() as client:
+            for sender, author, code in ("bank", "other", 530), ("other", "bank", 530), ("other", "other", 250):
+                assert client.ehlo()[0] == client.mail(f"x@{sender}.test")[0] == client.rcpt("a@example.org")[0] == 250
+                assert client.data(f"From: x@{author}.test\r\n\r\ntext\r\n")[0] == code

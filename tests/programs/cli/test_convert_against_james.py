@@ -22,7 +22,7 @@ from support.server import HOLDFASTCTL, PASSWORD
 
 pytestmark = pytest.mark.full
 
-USERS = ["alice", "bob", "boss", "carol", "closed", "dave", "erin"]
+USERS = ["alice", "bob", "boss", "carol", "closed", "dave", "erin", "frank", "grace"]
 ALIASES = {"robert": "bob@example.org", "open": "closed@example.org"}
 FORWARDS = {"away": "far@example.net", "lost": "x@forbidden.example"}
 ALICE, STRANGER = "alice@example.org", "ann@example.net"
@@ -70,6 +70,10 @@ CASES = [
     Case("!alice/INBOX", "boss@example.org", ALICE, subject="Refuse"),
     Case("bob/INBOX !gateway/ann@example.net", subject="Receipt"),
     Case("bob/INBOX !boss/INBOX", subject="Alarm"),
+    Case("bob/INBOX", lines=3),
+    Case("bob/INBOX", lines=4),
+    Case("gateway/resent@example.net", to="frank"),
+    Case("grace/INBOX gateway/resent@example.net", to="grace"),
     Case("erin/INBOX", to="carol"),
     Case("dave/INBOX gateway/copy@example.net", to="dave"),
     Case("gateway/far@example.net", to="away"),
@@ -146,6 +150,9 @@ def observe(port, remotes, stored):
     """{(case, place): copy}, where a notice and a stored mail have no details."""
     mails = list(in_mailboxes(port))
     for name, remote in remotes.items():
+        assert all(
+            mail.sender == "boss@example.org" for mail in remote.mails if "resent@example.net" in mail.recipients
+        )
         mails += [(f"{name}/{to}", mail.content, set()) for mail in remote.mails for to in mail.recipients]
     found = []
     for place, content, flags in mails + [(f"[{name}]", content, None) for name, content in stored()]:

@@ -31,3 +31,6 @@ bool equivalent_next(struct slice *rest, struct equivalent *ret_row);
 const char *equivalent_hint(struct draft *d, const char *class);
 /* The mailets and matchers that have a translation, separated by spaces. */
 const char *translated_classes(struct draft *d);
+
+/* False: a parameter is not understood, and no rule was made. */
+bool convert_dkim_hook(struct draft *d, struct element *hook);

@@ -20,7 +20,8 @@ const char *leading_rules(struct pipeline *p)
 		"  then: {reject: Send with your own address}\n";
 
 	return draft_text(p->d,
-		"# A draft from James's mailetcontainer.xml. See report.txt.\n%s%s%s",
+		"# A draft from James's mailetcontainer.xml. See report.txt.\n%s%s%s%s",
+		p->d->hook_rules ? p->d->hook_rules : "",
 		p->d->refuses_smtp_passwords ? passwords : "", p->tests_senders ? senders : "",
 		draft_get(p->d, "lmtp.listen") ? lmtp : "");
 }

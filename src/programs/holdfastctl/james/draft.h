@@ -27,6 +27,8 @@ struct draft {
 	const char *folder;       /* of the draft; absolute */
 	bool uses_environment;
 	bool refuses_smtp_passwords;
+	const char *hook_rules; /* YAML; may be NULL */
+	unsigned hook_count;
 
 	struct draft_entry *settings, *files;
 	size_t setting_count, file_count;

@@ -2,7 +2,7 @@
 
 #include "programs/holdfastctl/james/pipeline.h"
 
-#include "format/james_repository.h"
+#include "format/james_names.h"
 
 /* These leave the mail on its way. The second kind may change its header. */
 #define PASSING                                                                                    \
@@ -116,6 +116,40 @@ static struct effect forward(struct call *c)
 	return (struct effect){passes ? EFFECT_COPY : EFFECT_FINAL,
 		draft_text(c->d, "{%s: [%s]}", passes ? "copy" : "redirect", list), targets,
 		.difference = "the whole mail is forwarded, where James 3.8.1 leaves its body out"};
+}
+
+/* Redirect and Resend, where they pass the mail on as it is. */
+static struct effect resend(struct call *c)
+{
+	const bool is_redirect = strcmp(c->class, "Redirect") == 0;
+	const char *targets =
+		take(c->d, c->at, "recipients", is_redirect ? take(c->d, c->at, "to", "") : "");
+	const char *list = plain_addresses(c, targets);
+	const bool passes = take_flag(c->d, c->at, "passThrough", false);
+	take_all(c->at, "static fakeDomainCheck");
+	if (!list)
+		return unknown("recipients is not a list of plain addresses");
+	if (strcasecmp(take(c->d, c->at, "inline", "unaltered"), "unaltered") != 0 ||
+		strcasecmp(take(c->d, c->at, "attachment", "none"), "none") != 0)
+		return unknown("it makes a new mail; write a rule with the action notify");
+
+	const char *sender = take(c->d, c->at, "reversePath", "unaltered");
+	const char *value = draft_text(c->d, "[%s]", list);
+	if (!is_one_of(sender, "unaltered sender")) {
+		if (strcmp(sender, "postmaster") == 0)
+			sender = c->p->postmaster;
+		sender = strcmp(sender, "null") == 0 ? "\"<>\""
+			 : strchr(sender, ',')       ? NULL
+						     : plain_addresses(c, sender);
+		if (!sender)
+			return unknown("reversePath is not one plain address");
+		value = draft_text(c->d, "{to: %s, sender: %s}", value, sender);
+	}
+	return (struct effect){passes ? EFFECT_COPY : EFFECT_FINAL,
+		draft_text(c->d, "{%s: %s}", passes ? "copy" : "redirect", value), targets,
+		.difference = is_redirect
+				      ? "the To field is not replaced, and a null sender stays null"
+				      : "a null sender stays null"};
 }
 
 static struct effect notify(struct call *c)
@@ -385,6 +419,7 @@ static const struct {
 	{"RemoteDelivery", remote_delivery},
 	{"ToRepository ToSenderDomainRepository", to_repository},
 	{"Forward", forward},
+	{"Redirect Resend", resend},
 	{"Bounce DSNBounce NotifySender NotifyPostmaster", notify},
 	{"SetMimeHeader", add_header},
 	{"RemoveMimeHeader", remove_header},

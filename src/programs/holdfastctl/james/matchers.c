@@ -244,6 +244,31 @@ static struct predicate size(struct match *m)
 	return test(draft_text(m->d, "{size_over: %u}", number << shift));
 }
 
+static struct predicate lines(struct match *m)
+{
+	uint32_t count;
+	if (!slice_parse_u32(slice_from_cstr(m->argument), &count) || !count)
+		return bad_argument(m);
+	return test(draft_text(m->d, "{lines_over: %u}", count));
+}
+
+/* The argument reverses whether a recipient without NOTIFY matches. */
+static struct predicate dsn_request(struct match *m)
+{
+	const bool is_failure = strcmp(m->class, "DSNFailureRequested") == 0;
+	const char *word = is_failure                                   ? "failure"
+			   : strcmp(m->class, "DSNDelayRequested") == 0 ? "delay"
+									: "success";
+	if (*m->argument && strcmp(m->argument, is_failure ? "shouldNotMatchByDefault"
+							   : "shouldMatchByDefault") != 0)
+		return bad_argument(m);
+
+	struct predicate c = test(draft_text(m->d, "{dsn_requested: [%s%s]}", word,
+		is_failure == !*m->argument ? ", default" : ""));
+	c.splits = true;
+	return c;
+}
+
 /* `type` NULL: the field exists. */
 static struct predicate field(
 	struct match *m, const char *name, const char *type, const char *value)
@@ -352,6 +377,8 @@ static const struct {
 	{"SentByJmap", by_jmap},
 	{"SentByMailet", by_mailet},
 	{"SizeGreaterThan", size},
+	{"TooManyLines", lines},
+	{"DSNSuccessRequested DSNFailureRequested DSNDelayRequested", dsn_request},
 	{"HasHeader", has_header},
 	{"SubjectIs SubjectStartsWith", subject},
 	{"HasMailAttribute HasMailAttributeWithValue", attribute},

@@ -72,7 +72,8 @@ static void convert_hooks(struct draft *d, struct element *chain)
 	EACH_CHILD(handler, chain, "handler")
 	{
 		const char *class = james_class(take(d, handler, "@class", ""));
-		if (is_one_of(class, BUILT_IN_HOOKS))
+		if (is_one_of(class, BUILT_IN_HOOKS) ||
+			(strcmp(class, "DKIMHook") == 0 && convert_dkim_hook(d, handler)))
 			continue;
 		mark_used(handler);
 		draft_set(d, handler, "outbound.hold", "yes");

@@ -13,7 +13,7 @@
       <mailet match="RelayLimit=30" class="Null"/>
       <mailet match="bulk" class="ToRepository"><repositoryPath>memory://var/mail/bulk/</repositoryPath></mailet>
       <mailet match="HostIs=forbidden.example" class="Null"/>
-      <mailet match="RecipientIs=copy@example.net, erin@example.org" class="ToProcessor"><processor>transport</processor></mailet>
+      <mailet match="RecipientIs=copy@example.net, resent@example.net, erin@example.org" class="ToProcessor"><processor>transport</processor></mailet>
       <mailet match="All" class="ToProcessor"><processor>checks</processor></mailet>
     </processor>
 
@@ -78,6 +78,18 @@
     </processor>
 
     <processor state="local">
+      <matcher name="long" match="org.apache.james.mailetcontainer.impl.matchers.And"><matcher match="RecipientIs=bob@example.org"/><matcher match="TooManyLines=3"/></matcher>
+      <mailet match="long" class="SetMimeHeader"><name>X-Long</name><value>yes</value></mailet>
+      <matcher name="failure" match="org.apache.james.mailetcontainer.impl.matchers.And"><matcher match="RecipientIs=bob@example.org"/><matcher match="DSNFailureRequested"/></matcher>
+      <mailet match="failure" class="SetMimeHeader"><name>X-Failure</name><value>yes</value></mailet>
+      <matcher name="success" match="org.apache.james.mailetcontainer.impl.matchers.And"><matcher match="RecipientIs=bob@example.org"/><matcher match="DSNSuccessRequested"/></matcher>
+      <mailet match="success" class="SetMimeHeader"><name>X-Success</name><value>yes</value></mailet>
+      <mailet match="RecipientIs=frank@example.org" class="Resend"><recipients>resent@example.net</recipients><reversePath>boss@example.org</reversePath></mailet>
+      <matcher name="delay" match="org.apache.james.mailetcontainer.impl.matchers.And"><matcher match="RecipientIs=bob@example.org"/><matcher match="DSNDelayRequested=shouldMatchByDefault"/></matcher>
+      <mailet match="delay" class="SetMimeHeader"><name>X-Delay</name><value>yes</value></mailet>
+      <mailet match="RecipientIs=grace@example.org" class="Redirect">
+        <recipients>resent@example.net</recipients><to>unaltered</to><reversePath>boss@example.org</reversePath><passThrough>true</passThrough>
+      </mailet>
       <mailet match="RecipientIs=carol@example.org" class="Forward"><forwardTo>erin@example.org</forwardTo></mailet>
       <mailet match="RecipientIs=dave@example.org" class="Forward"><forwardTo>copy@example.net</forwardTo><passThrough>true</passThrough></mailet>
       <mailet match="HasMailAttributeWithValue=kind, news" class="WithStorageDirective">

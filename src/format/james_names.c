@@ -1,4 +1,4 @@
-#include "format/james_repository.h"
+#include "format/james_names.h"
 
 #include "base/buf.h"
 
@@ -25,4 +25,13 @@ struct slice james_repository_name(struct arena *arena, struct slice url)
 	}
 	return slice_equal(buf_as_slice(&name), SLICE("error")) ? SLICE("errors")
 								: buf_as_slice(&name);
+}
+
+struct slice james_swap_separators(struct arena *arena, struct slice mailbox)
+{
+	char *swapped = arena_cstr(arena, mailbox);
+	for (size_t i = 0; i < mailbox.len; i++)
+		if (swapped[i] == '.' || swapped[i] == '/')
+			swapped[i] = swapped[i] == '.' ? '/' : '.';
+	return slice_of(swapped, mailbox.len);
 }
