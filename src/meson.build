@@ -197,6 +197,17 @@ replay = static_library(
 )
 # Each target gets 20,000 mutations. These get fewer, so that none takes more than a few seconds.
 fuzz_mutations = {
+  'compression': 1000,
+  'imap_session': 1000,
+  'james_convert': 2000,
+  'jmap_email': 5000,
+  'jmap_request': 5000,
+  'managesieve_session': 500,
+  'pop3_session': 500,
+  'search_words': 5000,
+  'sieve_run': 10000,
+  'smime': 5000,
+  'smtp_session': 1000,
 }
 # One input may take 8 MiB plus 64 times its size. These have a limit of their own.
 fuzz_base_mib = {
