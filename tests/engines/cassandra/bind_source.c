@@ -28,7 +28,7 @@ int connect(int fd, const struct sockaddr *to, socklen_t len)
 			inet_pton(AF_INET, from, &own.sin_addr) == 1) {
 			int on = 1;
 			setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
-			bind(fd, (struct sockaddr *)&own,
+			(void)bind(fd, (struct sockaddr *)&own,
 				sizeof own); /* on failure, the kernel chooses */
 		}
 	}
