@@ -619,6 +619,9 @@ or with *--json*, it prints all fields of the task instead.
 *health*
 	Lists problems that need attention. Exits with 1 if there are any.
 
+*config* [WORD] [--level N]
+	Lists the settings that were changed, with their sources, and changes that wait for a reload or restart. A name or word lists the matching settings with their descriptions. --level lists what that compatibility level would change. Secrets are hidden. If the server is stopped, it reads the file.
+
 *certificate*
 	Lists the names that clients and other servers use for this server, whether a certificate covers each, and whether its DNS record leads here.
 
@@ -933,8 +936,8 @@ or with *--json*, it prints all fields of the task instead.
 *completion* bash|zsh
 	Prints a completion script for the shell.
 
-*help* [COMMAND|commands|all]
-	Shows the help of one command or group, a list of all groups, or the help of all commands.
+*help* [COMMAND|WORD|commands|all]
+	Shows the help of one command or group, a list of all groups, or the help of all commands. Any other word is searched for in the commands and settings.
 
 ; End of the generated lines.
 # EXIT STATUS

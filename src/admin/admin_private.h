@@ -135,6 +135,7 @@ extern const struct admin_routes admin_alias_routes;
 extern const struct admin_routes admin_backup_routes;
 extern const struct admin_routes admin_caller_routes;
 extern const struct admin_routes admin_certificate_routes;
+extern const struct admin_routes admin_config_routes;
 extern const struct admin_routes admin_checkpoint_routes;
 extern const struct admin_routes admin_consistency_routes;
 extern const struct admin_routes admin_consumer_routes;

@@ -23,7 +23,7 @@ static const struct admin_routes *const tables[] = {&admin_status_routes, &admin
 	&admin_sieve_quota_routes, &admin_sending_limit_routes, &admin_disable_routes,
 	&admin_phone_routes, &admin_leaver_routes, &admin_share_routes, &admin_totp_routes,
 	&admin_user_summary_routes, &admin_mail_log_routes, &admin_preview_routes,
-	&admin_report_routes, &admin_certificate_routes, &admin_rename_routes,
+	&admin_report_routes, &admin_certificate_routes, &admin_config_routes, &admin_rename_routes,
 	&admin_test_mail_routes, &admin_login_lock_routes, &admin_user_sheet_routes,
 	&admin_tenant_routes, &admin_store_routes, &admin_caller_routes};
 

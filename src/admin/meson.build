@@ -30,6 +30,7 @@ sources += files(
   'mail/admin_test_mail.c',
   'mail/admin_trace.c',
   'system/admin_certificate.c',
+  'system/admin_config.c',
   'system/admin_backup.c',
   'system/admin_checkpoints.c',
   'system/admin_consistency.c',

@@ -9,6 +9,7 @@
 #include "base/config/config_file.h"
 #include "base/config/environment.h"
 #include "base/hash_map.h"
+#include "base/sync.h"
 #include "base/text_file.h"
 
 #define FILE_MAX MIB(16)
@@ -27,6 +28,8 @@ struct entry {
 };
 
 static uint64_t level;
+/* Keeps config_each_state() apart from itself and from a reload. */
+static struct mutex lock = MUTEX_INIT;
 
 static const struct setting level_row = {"compatibility_level", SETTING_NUMBER, &level, "1", 1,
 	COMPATIBILITY_LEVEL_LATEST, NULL, false,
@@ -215,7 +218,7 @@ static void keep_value(struct entry *entry)
 	entry->read_value = NULL;
 }
 
-void config_take_back(struct op *op, struct config *config)
+static void take_back(struct op *op, struct config *config)
 {
 	for (size_t i = 0; i < config->count; i++) {
 		struct entry *entry = &config->entries[i];
@@ -232,6 +235,12 @@ void config_take_back(struct op *op, struct config *config)
 		assert(!err);
 		(void)err;
 	}
+}
+
+void config_take_back(struct op *op, struct config *config)
+{
+	AUTO_LOCK(&lock);
+	take_back(op, config);
 }
 
 const char config_usual_path[] = "/etc/holdfast/holdfast.conf";
@@ -260,6 +269,7 @@ struct error *config_load(struct op *op, struct config *config, const char *path
 struct error *config_reload(struct op *op, struct config *config, const char **ret_waiting)
 {
 	const char *waiting = "";
+	AUTO_LOCK(&lock);
 	TRY(read_values(op, config, config->path));
 	for (size_t i = 0; i < config->count; i++)
 		config->entries[i].is_changed = false;
@@ -275,7 +285,7 @@ struct error *config_reload(struct op *op, struct config *config, const char **r
 		}
 		struct error *err = setting_store(op, entry->row, now);
 		if (err) {
-			config_take_back(op, config);
+			take_back(op, config);
 			return err;
 		}
 		keep_value(entry);
@@ -311,6 +321,30 @@ struct error *config_fault(
 			environment_name(&op->arena, setting_name), what);
 	return op_fail(op, ERR_INVALID, "%s:%zu: %s: %s", config->path ? config->path : "defaults",
 		entry && entry->line ? entry->line : 1, setting_name, what);
+}
+
+struct error *config_each_state(struct op *op, struct config *config,
+	void (*visit)(void *context, const struct config_state *state), void *context)
+{
+	AUTO_LOCK(&lock);
+	struct error *err = read_values(op, config, config->path);
+	for (size_t i = 0; i < config->count; i++) {
+		const struct entry *entry = &config->entries[i];
+		const char *now = entry->read_value ? entry->read_value : default_of(entry->row);
+		struct config_state state = {entry->row, config_value(config, entry->row->name),
+			.is_from_environment = entry->is_from_environment};
+		state.pending = err || strcmp(now, state.value) == 0 ? NULL : now;
+
+		/* A reload does not record a line that only repeats the default, or that has moved.
+		 */
+		const size_t line = err || state.pending ? entry->line : entry->read_line;
+		if (entry->is_from_environment)
+			state.place = environment_name(&op->arena, entry->row->name);
+		else if (line)
+			state.place = arena_printf(&op->arena, "%s:%zu", config->path, line);
+		visit(context, &state);
+	}
+	return err;
 }
 
 void config_print_level_changes(const struct config *config, FILE *out)

@@ -57,5 +57,18 @@ MUST_CHECK struct error *config_fault(
 void config_each(const struct config *config,
 	void (*visit)(void *context, const struct setting *row), void *context);
 
+struct config_state {
+	const struct setting *row;
+	const char *value;
+	const char *place; /* "FILE:LINE" or a variable; NULL: it is not set */
+	bool is_from_environment;
+	const char *pending; /* another value that the file has now, or NULL */
+};
+
+/* Visits every setting, even if it then returns that the file cannot be read now. Unlike the other
+ * functions, any thread may call it. */
+MUST_CHECK struct error *config_each_state(struct op *op, struct config *config,
+	void (*visit)(void *context, const struct config_state *state), void *context);
+
 /* Lists the settings whose value would change at the latest compatibility level. */
 void config_print_level_changes(const struct config *config, FILE *out);

@@ -47,6 +47,7 @@ const struct ctl_group ctl_groups[] = {
 	{"token", "Manage tokens for the admin API"},
 	{"status", "Show the node's version, engine and readiness", "Monitoring", .is_common = true},
 	{"health", "List problems that need attention", .is_common = true},
+	{"config", "Show and search the settings", .is_common = true},
 	{"certificate", "Show which names the certificates cover"},
 	{"alive", "Check that the server process responds"},
 	{"ready", "Check that the node can accept mail"},
@@ -108,8 +109,8 @@ static const struct ctl_command ctl_own_commands[] = {
 	{"completion", "", "bash|zsh", {0},
 		"Prints a completion script for the shell.",
 		"bash > /etc/bash_completion.d/holdfastctl", .run = completion_print},
-	{"help", "", "[COMMAND|commands|all]", {0},
-		"Shows the help of one command or group, a list of all groups, or the help of all commands.",
+	{"help", "", "[COMMAND|WORD|commands|all]", {0},
+		"Shows the help of one command or group, a list of all groups, or the help of all commands. Any other word is searched for in the commands and settings.",
 		"user add"},
 	{0},
 };
@@ -123,7 +124,8 @@ extern const struct ctl_command ctl_account_commands[], ctl_folder_commands[],
 	ctl_james_commands[], ctl_vault_commands[], ctl_backup_run_commands[],
 	ctl_backup_commands[], ctl_restore_account_commands[], ctl_data_centre_commands[],
 	ctl_schema_commands[], ctl_salvage_commands[], ctl_export_commands[], ctl_import_commands[],
-	ctl_imap_commands[], ctl_convert_commands[], ctl_tenant_commands[], ctl_store_commands[];
+	ctl_imap_commands[], ctl_convert_commands[], ctl_tenant_commands[], ctl_store_commands[],
+	ctl_config_commands[];
 
 static const struct ctl_command *const tables[] = {ctl_account_commands, ctl_folder_commands,
 	ctl_address_commands, ctl_task_commands, ctl_node_commands, ctl_init_commands,
@@ -133,7 +135,7 @@ static const struct ctl_command *const tables[] = {ctl_account_commands, ctl_fol
 	ctl_backup_run_commands, ctl_backup_commands, ctl_restore_account_commands,
 	ctl_data_centre_commands, ctl_schema_commands, ctl_salvage_commands, ctl_export_commands,
 	ctl_import_commands, ctl_imap_commands, ctl_tenant_commands, ctl_convert_commands,
-	ctl_store_commands, ctl_own_commands};
+	ctl_store_commands, ctl_config_commands, ctl_own_commands};
 
 bool ctl_next_command(struct ctl_cursor *cursor, const char *group, const char *verb)
 {

@@ -6,6 +6,7 @@
 
 #include "base/slice.h"
 #include "programs/holdfastctl/ctl_syntax.h"
+#include "programs/runtime/all_settings.h"
 
 #define WIDTH 80
 #define LONGEST_WORD 31
@@ -27,7 +28,7 @@ static void print_line(
 	fputc('\n', out);
 }
 
-static void print_wrapped(const char *indent, const char *text)
+void help_print_wrapped(const char *indent, const char *text)
 {
 	size_t width = WIDTH - strlen(indent);
 	while (*text) {
@@ -49,7 +50,7 @@ static void print_commands(const char *group, const char *verb)
 			continue;
 		const struct ctl_command *command = at.command->help ? at.command : at.command - 1;
 		print_line(stdout, separator, command, command->syntax);
-		print_wrapped("    ", command->help);
+		help_print_wrapped("    ", command->help);
 		print_line(stdout, "    Example: ", command, command->example);
 		separator = "\n";
 	}
@@ -75,8 +76,52 @@ void help_print_overview(FILE *out, bool lists_all)
 	      "  --json          Print JSON instead of tables\n"
 	      "  --version       Print the version\n"
 	      "\nRun `holdfastctl COMMAND --help` for details and examples,\n"
-	      "and `holdfastctl help commands` for a list of all commands.\n",
+	      "`holdfastctl help commands` for all commands, and `help WORD` to search.\n",
 		out);
+}
+
+struct word_search {
+	const char *word;
+	size_t commands, settings; /* found */
+};
+
+bool help_setting_matches(const char *name, const char *description, const char *word)
+{
+	return !slice_starts_with(slice_from_cstr(name), SLICE("tests.")) &&
+	       (strcasestr(name, word) || strcasestr(description, word));
+}
+
+static void print_matching_setting(void *context, const struct setting *row)
+{
+	struct word_search *search = context;
+	if (!help_setting_matches(row->name, row->help, search->word))
+		return;
+	if (!search->settings++)
+		printf("%sSettings, whose values `holdfastctl config NAME` shows:\n\n",
+			search->commands ? "\n" : "");
+	puts(row->name);
+	help_print_wrapped("    ", row->help);
+}
+
+/* False if no command or setting has the word. */
+static bool print_matches(const char *word)
+{
+	struct word_search search = {word};
+	for (struct ctl_cursor at = {0}; ctl_next_command(&at, NULL, NULL);) {
+		const struct ctl_command *command = at.command;
+		if (!command->help ||
+			!(strcasestr(command->group, word) || strcasestr(command->verb, word) ||
+				strcasestr(command->help, word)))
+			continue;
+		search.commands++;
+		print_line(stdout, "", command, command->syntax);
+		help_print_wrapped("    ", command->help);
+	}
+
+	struct config *config = server_config_new();
+	config_each(config, print_matching_setting, &search);
+	config_free(config);
+	return search.commands || search.settings;
 }
 
 bool help_is_requested(char *const *words, int count)
@@ -86,7 +131,8 @@ bool help_is_requested(char *const *words, int count)
 
 int help_print(char *const *words, int count)
 {
-	if (count > 0 && strcmp(words[0], "help") == 0) {
+	const bool may_search = count > 0 && strcmp(words[0], "help") == 0;
+	if (may_search) {
 		words++;
 		count--;
 	}
@@ -96,6 +142,8 @@ int help_print(char *const *words, int count)
 		print_commands(words[0], words[1]);
 	else if (strcmp(words[0], "all") == 0)
 		print_commands(NULL, NULL);
+	else if (may_search && !ctl_command_exists(words[0], NULL) && print_matches(words[0]))
+		return EXIT_SUCCESS;
 	else if (help_reports_unknown(words, 1))
 		return EX_USAGE;
 	else

@@ -25,3 +25,8 @@ bool help_reports_unknown(char *const *words, int count);
 void help_report_option(const char *group, const char *verb, const char *word);
 /* Prints nothing unless the word is close to a verb of the group. */
 void help_suggest_verb(const char *group, const char *word);
+
+void help_print_wrapped(const char *indent, const char *text);
+
+/* Ignores case, and leaves out the settings that only tests use. */
+bool help_setting_matches(const char *name, const char *description, const char *word);

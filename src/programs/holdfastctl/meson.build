@@ -25,6 +25,7 @@ holdfastctl_sources = james_sources + files(
   'ctl.c',
   'ctl_client.c',
   'ctl_command.c',
+  'ctl_config.c',
   'ctl_password.c',
   'ctl_progress.c',
   'ctl_qr_code.c',

@@ -11,6 +11,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "admin/system/admin_config.h"
 #include "programs/holdfastd/advice.h"
 #include "base/crash.h"
 #include "programs/runtime/app_settings.h"
@@ -245,6 +246,7 @@ static int serve(struct op *op, struct config *config)
 	block_signals(&signals);
 	crash_report_install(program_version);
 	framer_guard_enable();
+	admin_config_use(config);
 	raise_file_limit(op, config);
 	if (!app_config.dumps_core && !forbid_core_dumps())
 		return complain(

@@ -25,7 +25,8 @@ ALIASES = [TEAM, ALICE, NEWCOMER]
 UNREAD = {
     "the process": "health ready metrics openapi.json v1/tests/idle v1/health v1/status v1/sessions v1/consistency "
     "v1/nodes v1/overview v1/history v1/bus v1/caller v1/certificate v1/task-kinds v1/rules v1/data-centers v1/store "
-    "v1/users/{address}/locks v1/users/{address}/index v1/consumers v1/extensions/{extension} v1/checkpoints",
+    "v1/users/{address}/locks v1/users/{address}/index v1/consumers v1/extensions/{extension} v1/checkpoints "
+    "v1/config",
     "how the state came about": "v1/tasks v1/tasks/{task} v1/trace/{id} v1/mail-log v1/users/{account}/journal "
     "v1/users/{address}/undo v1/users/{address}/undo/{task} v1/uncertain/{operation} v1/backup v1/blobs",
     "one item of a list": "v1/users/{account}/vault/{message} v1/dead-letters/{letter} v1/queue/mails/{mail} "

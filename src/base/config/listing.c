@@ -1,0 +1,148 @@
+#include "base/config/listing.h"
+
+#include "base/buf.h"
+
+#define HIDDEN SLICE("(hidden)")
+
+/* ---- Secrets ---- */
+
+/* `url` follows a "://", up to the next one. A password may have any character but that. */
+static void add_url(struct buf *out, struct slice url)
+{
+	size_t host = url.len;
+	while (host && AT(url, host - 1) != '@')
+		host--;
+	const size_t query = slice_find_char(url, '?');
+	if (host)
+		buf_append(out, HIDDEN);
+	if (query < host)
+		return;
+
+	buf_append(out, slice_range(url, host ? host - 1 : 0, query + 1));
+	if (query < url.len)
+		buf_append(out, HIDDEN);
+}
+
+/* The length of a value as libpq reads it: quoted or up to a space, with escapes. */
+static size_t value_length(struct slice text)
+{
+	const bool is_quoted = slice_starts_with(text, SLICE("'"));
+	size_t at = is_quoted;
+	while (at < text.len && AT(text, at) != (is_quoted ? '\'' : ' '))
+		at += 1 + (AT(text, at) == '\\');
+	return at + is_quoted;
+}
+
+static struct slice hide_password_keys(struct arena *arena, struct slice rest)
+{
+	struct buf out = buf_in(arena);
+	while (rest.len) {
+		const size_t end = slice_find_char(rest, '=');
+		const struct slice key = slice_trim(slice_range(rest, 0, end));
+		buf_append(&out, slice_range(rest, 0, end + 1));
+		rest = slice_from(rest, end + 1);
+		if (rest.len && (slice_ends_with(key, SLICE("password")) ||
+					slice_ends_with(key, SLICE("secret")) ||
+					slice_ends_with(key, SLICE("_key")))) {
+			buf_append(&out, HIDDEN);
+			rest = slice_from(slice_trim(rest), value_length(slice_trim(rest)));
+		}
+	}
+	return buf_as_slice(&out);
+}
+
+struct slice config_hide_secrets(struct arena *arena, struct slice value)
+{
+	const struct slice mark = SLICE("://");
+	struct buf out = buf_in(arena);
+	value = hide_password_keys(arena, value);
+	size_t end = slice_find(value, mark);
+	buf_append(&out, slice_range(value, 0, end));
+	while (end < value.len) {
+		value = slice_from(value, end + mark.len);
+		end = slice_find(value, mark);
+		buf_append(&out, mark);
+		add_url(&out, slice_range(value, 0, end));
+		/* A query may hold another URL. */
+		if (slice_find_char(value, '?') < end)
+			break;
+	}
+	return buf_as_slice(&out);
+}
+
+/* ---- The listing ---- */
+
+struct listing {
+	struct op *op;
+	uint64_t level;
+	json_t *settings;
+};
+
+static json_t *text_json(struct slice text)
+{
+	json_t *json = json_stringn(text.len ? text.ptr : "", text.len);
+	return json ? json : json_string("(not UTF-8)");
+}
+
+static json_t *value_json(struct arena *arena, const struct setting *row, const char *value)
+{
+	if (!value)
+		return json_null();
+	/* The path of this URL is the monitoring service's token. */
+	if (*value && strcmp(row->name, "health.ping_url") == 0)
+		return text_json(HIDDEN);
+	return text_json(config_hide_secrets(arena, slice_from_cstr(value)));
+}
+
+/* The value that the program uses if it has replaced the configured one; else NULL. */
+static const char *replaced_value(struct op *op, const struct config_state *state)
+{
+	struct setting row = *state->row;
+	uint64_t configured = 0;
+	if (strcmp(row.name, "data") == 0) {
+		const char *used = *(const char **)row.target;
+		return used && strcmp(used, state->value) != 0 ? used : NULL;
+	}
+	if (state->place || (row.type != SETTING_NUMBER && row.type != SETTING_BYTES))
+		return NULL;
+
+	const uint64_t used = *(const uint64_t *)row.target;
+	row.target = &configured;
+	return setting_store(op, &row, slice_from_cstr(state->value)) || used == configured
+		       ? NULL
+		       : arena_printf(&op->arena, "%s", setting_format(&row, used).chars);
+}
+
+static void add_setting(void *context, const struct config_state *state)
+{
+	const struct listing *listing = context;
+	struct arena *arena = &listing->op->arena;
+	const struct setting *row = state->row;
+	const char *replaced = replaced_value(listing->op, state), *source = "default";
+	if (replaced)
+		source = setting_is_text(row) ? "option" : "limits";
+	else if (state->place)
+		source = state->is_from_environment ? "environment" : "file";
+	else if (strcmp(state->value, row->default_value) != 0)
+		source = "level";
+
+	const char *at_level = setting_default(row, listing->level);
+	if (!listing->level || state->place || strcmp(at_level, state->value) == 0)
+		at_level = NULL;
+	json_array_append_new(listing->settings,
+		json_pack("{s:s, s:o, s:s, s:o?, s:o, s:b, s:s?, s:s}", "name", row->name, "value",
+			value_json(arena, row, replaced ? replaced : state->value), "source",
+			source, "place",
+			state->place && !replaced ? text_json(slice_from_cstr(state->place)) : NULL,
+			"pending", value_json(arena, row, state->pending), "reloadable",
+			row->reloadable, "at_level", at_level, "description", row->help));
+}
+
+json_t *config_listing(struct op *op, struct config *config, uint64_t level)
+{
+	struct listing listing = {op, level, json_array()};
+	const struct error *err = config_each_state(op, config, add_setting, &listing);
+	return json_pack("{s:o, s:o?}", "settings", listing.settings, "file_error",
+		err ? text_json(config_hide_secrets(&op->arena, slice_from_cstr(err->message)))
+		    : NULL);
+}

@@ -1,0 +1,14 @@
+#pragma once
+
+/* The settings as an operator may see and pass on, without their secrets. */
+
+#include <jansson.h>
+
+#include "base/config/config.h"
+
+/* The response of GET /v1/config. `level` is the compatibility level to compare with, or 0. */
+json_t *config_listing(struct op *op, struct config *config, uint64_t level);
+
+/* Hides what URLs and connection strings may hold of passwords and tokens. In doubt, it hides more.
+ */
+struct slice config_hide_secrets(struct arena *arena, struct slice value);

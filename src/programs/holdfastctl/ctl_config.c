@@ -1,0 +1,150 @@
+/* holdfastctl config: the settings of the running server, or else those of the file. */
+
+#include <stdlib.h>
+
+#include "base/config/listing.h"
+#include "programs/holdfastctl/ctl_run.h"
+#include "programs/holdfastctl/help.h"
+#include "programs/runtime/all_settings.h"
+#include "programs/runtime/memory_plan.h"
+
+static struct error *read_file(struct ctl *ctl, const struct error *why, json_t **ret_listing)
+{
+	const char *path = config_find(ctl->config_path);
+	fprintf(stderr,
+		"holdfastctl: %s\nShowing %s instead. This command cannot see the service's "
+		"environment "
+		"variables, options or limits.\n",
+		why->message, path ? path : "the defaults");
+
+	struct config *config = server_config_new();
+	struct error *err = config_load(&ctl->op, config, path);
+	if (!err)
+		err = memory_plan_make(&ctl->op, config);
+	if (!err)
+		*ret_listing = config_listing(&ctl->op, config, ctl_number(ctl, "--level", 0));
+	config_free(config);
+	return err;
+}
+
+static bool has(const json_t *setting, const char *field)
+{
+	return json_is_string(json_object_get(setting, field));
+}
+
+static bool is_wanted(const struct ctl *ctl, const json_t *setting, const char *word)
+{
+	const char *source = ctl_text_of(setting, "source");
+	if (ctl_has(ctl, "--level") && !has(setting, "at_level"))
+		return false;
+	if (word)
+		return help_setting_matches(
+			ctl_text_of(setting, "name"), ctl_text_of(setting, "description"), word);
+	return ctl_has(ctl, "--level") || has(setting, "pending") ||
+	       (strcmp(source, "default") != 0 && strcmp(source, "level") != 0);
+}
+
+/* A whole name selects only its setting, not those that mention it. */
+static json_t *select_settings(const struct ctl *ctl, const json_t *all, const char *word)
+{
+	json_t *wanted = json_array();
+	for (size_t i = 0; i < json_array_size(all); i++) {
+		json_t *setting = json_array_get(all, i);
+		const bool is_named = word && strcmp(ctl_text_of(setting, "name"), word) == 0;
+		if (is_named)
+			json_array_clear(wanted);
+		if (is_wanted(ctl, setting, word))
+			json_array_append(wanted, setting);
+		if (is_named)
+			break;
+	}
+	return wanted;
+}
+
+/* Quoted, so that an empty value shows and none can make a line of its own. */
+static void print_value(const char *before, const json_t *setting, const char *field)
+{
+	fputs(before, stdout);
+	json_dumpf(json_object_get(setting, field), stdout, JSON_ENCODE_ANY);
+}
+
+static const char *source_of(const json_t *setting)
+{
+	const char *source = ctl_text_of(setting, "source");
+	if (has(setting, "place"))
+		return ctl_text_of(setting, "place");
+	if (strcmp(source, "limits") == 0)
+		return strcmp(ctl_text_of(setting, "name"), "rocksdb.open_files") == 0
+			       ? "from the limit on files"
+			       : "from memory.limit";
+	if (strcmp(source, "level") == 0)
+		return "from compatibility_level";
+	return strcmp(source, "option") == 0 ? "from the command line" : source;
+}
+
+static void print_setting(const json_t *setting, bool describes)
+{
+	fputs(ctl_text_of(setting, "name"), stdout);
+	print_value(": ", setting, "value");
+	if (has(setting, "at_level"))
+		print_value(" would become ", setting, "at_level");
+	else
+		printf("  # %s", source_of(setting));
+	if (has(setting, "pending")) {
+		print_value("; ", setting, "pending");
+		printf(" waits for a %s", json_is_true(json_object_get(setting, "reloadable"))
+						  ? "reload"
+						  : "restart");
+	}
+	putchar('\n');
+	if (describes)
+		help_print_wrapped("    ", ctl_text_of(setting, "description"));
+}
+
+static int show_config(struct ctl *ctl)
+{
+	const char *word = ctl->argument_count ? ctl->arguments[0] : NULL;
+	const uint64_t level = ctl_number(ctl, "--level", 1);
+	if (!level || level > COMPATIBILITY_LEVEL_LATEST)
+		return ctl_refuse(
+			ctl, arena_printf(&ctl->op.arena, "--level must be between 1 and %d",
+				     COMPATIBILITY_LEVEL_LATEST));
+
+	AUTO_REPLY(reply);
+	struct error *err = ctl_request(
+		&ctl->op, ctl->socket_path, "GET", ctl_path(ctl, 0, NULL), NULL, &reply);
+	if (err)
+		err = read_file(ctl, err, &reply.json);
+	else if (ctl_fault(&reply))
+		err = op_fail(&ctl->op, ERR_DENIED, "%s", ctl_fault(&reply));
+	if (err)
+		return ctl_complain(&ctl->op, err);
+
+	json_t *settings = select_settings(ctl, json_object_get(reply.json, "settings"), word);
+	if (json_object_set_new(reply.json, "settings", settings) != 0)
+		return ctl_complain(&ctl->op,
+			op_fail(&ctl->op, ERR_DENIED, "the server's response is not JSON"));
+	if (ctl->wants_json)
+		ctl_print(ctl, reply.json);
+	for (size_t i = 0; !ctl->wants_json && i < json_array_size(settings); i++)
+		print_setting(json_array_get(settings, i), word || ctl_has(ctl, "--level"));
+
+	if (has(reply.json, "file_error"))
+		fprintf(stderr,
+			"holdfastctl: the server cannot read its file now, so pending changes are "
+			"not shown: %s\n",
+			ctl_text_of(reply.json, "file_error"));
+	if (json_array_size(settings))
+		return EXIT_SUCCESS;
+	fputs(word ? "holdfastctl: no setting matches\n" : "No setting differs.\n", stderr);
+	return word ? EXIT_FAILURE : EXIT_SUCCESS;
+}
+
+/* clang-format off */
+const struct ctl_command ctl_config_commands[] = {
+	{"config", "", "[WORD] [--level N{level}]", {"GET /v1/config"},
+		"Lists the settings that were changed, with their sources, and changes that wait for a reload or restart. A name or word lists the matching settings with their descriptions. --level lists what that compatibility level would change. Secrets are hidden. If the server is stopped, it reads the file.",
+		"quota", .run = show_config},
+	{0},
+};
+/* clang-format on */

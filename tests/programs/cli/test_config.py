@@ -1,0 +1,82 @@
+"""holdfastctl config, and the search of holdfastctl help."""
+
+import json
+import re
+
+import pytest
+
+
+def lines(server, *words):
+    return server.ctl("--config", server.config, "config", *words).stdout.splitlines()
+
+
+def test_changed_settings_have_their_sources(bare_server):
+    server = bare_server
+    server.settings |= {"memory.limit": "256 MiB", "smtp.max_hops": 7, "compatibility_level": 6}
+    server.start(prefix=["env", "HOLDFAST__SMTP__MAX_HOPS=9"])
+    number = server.config.read_text().splitlines().index('  limit: "256 MiB"') + 1
+    assert set(lines(server)) >= {
+        f'memory.limit: "256 MiB"  # {server.config}:{number}',
+        'smtp.max_hops: "9"  # HOLDFAST__SMTP__MAX_HOPS',
+        'rocksdb.cache: "16 MiB"  # from memory.limit',
+        f'data: "{server.data}"  # from the command line',
+    }
+    assert not any(line.startswith(("smtp.mx_checks", "sieve.quota")) for line in lines(server))
+    first, *description = lines(server, "smtp.mx_checks")
+    assert first == 'smtp.mx_checks: "yes"  # from compatibility_level' and all(line[0] == " " for line in description)
+    assert 'sieve.quota: "1 MiB"  # default' in lines(server, "QUOTA")
+    assert server.ctl("config", "hemlock", check=False).returncode == 1
+
+    server.stop()
+    done = server.ctl("--config", server.config, "config")
+    assert 'smtp.max_hops: "7"' in done.stdout and "cannot see the service's environment" in done.stderr
+
+
+def test_it_shows_what_waits(server):
+    def waiting():
+        return [re.sub(r"  # \S+", "", line) for line in lines(server) if "waits for" in line]
+
+    server.settings |= {"net.reactors": 3, "sieve.quota": "2 MiB"}
+    server.write_configuration()
+    restart = 'net.reactors: "2" "3" waits for a restart'
+    assert waiting() == [restart, 'sieve.quota: "1 MiB" "2 MiB" waits for a reload']
+    server.reload()
+    assert waiting() == [restart]
+
+    server.config.write_text("nonsense: 1\n")
+    done = server.ctl("config")
+    assert 'unknown setting "nonsense"' in done.stderr and 'sieve.quota: "2 MiB"' in done.stdout
+
+
+@pytest.mark.settings({"compatibility_level": 4, "search.batch": 2})
+def test_a_level_changes_only_what_is_not_set(server):
+    changes = {one["name"]: one["at_level"] for one in server.ctl_json("config", "--level", "5")["settings"]}
+    assert changes["queue.confine_user_priority"] == "yes"
+    assert not changes.keys() & {"search.batch", "accounts.guard_take_over", "smtp.mx_checks"}
+    assert lines(server, "--level", "4") == [] and server.ctl("config", "--level", "99", check=False).returncode == 64
+
+
+def test_secrets_are_hidden(shared_server):
+    server = shared_server
+    for name, value, shown in [
+        ("postgresql.connection", "host=a password=hemlock user=b", "host=a password=(hidden) user=b"),
+        ("postgresql.connection", r"sslpassword = 'a\' hemlock' user=b", "sslpassword =(hidden) user=b"),
+        ("postgresql.connection", "postgresql://u:a@,/hemlock@host/db", "postgresql://(hidden)@host/db"),
+        ("postgresql.connection", "postgresql://host/db?%70assword=hemlock", "postgresql://host/db?(hidden)"),
+        ("opensearch.hosts", "http://u:hemlock@a, http://hemlock@b", "http://(hidden)@a, http://(hidden)@b"),
+        ("rspamd.url", "http://u:hemlock?@a", "http://(hidden)"),
+        ("health.ping_url", "https://ping.test/hemlock", "(hidden)"),
+    ]:
+        server.config.write_text("{}:\n  {}: {}\n".format(*name.split("."), json.dumps(value)))
+        assert server.ctl_json("config", name)["settings"][0]["pending"] == shown
+        stopped = server.ctl("--socket", server.folder / "none", "--config", server.config, "config")
+        assert shown in stopped.stdout and "hemlock" not in stopped.stdout
+
+
+@pytest.mark.parametrize(
+    ("word", "found"), [("password", ["holdfastctl user password", "password.min_length"]), ("SPAM", ["rspamd.url"])]
+)
+def test_help_searches_commands_and_settings(bare_server, word, found):
+    said = bare_server.ctl("help", word).stdout
+    assert all(text in said for text in found)
+    assert bare_server.ctl("help", "hemlock", check=False).returncode == 64
