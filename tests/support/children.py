@@ -4,7 +4,6 @@ import contextlib
 import os
 import pathlib
 import signal
-import socket
 import socketserver
 import threading
 
@@ -44,9 +43,7 @@ def forwarding(names, may_pass):
         def handle(self):
             query, listener = self.request
             if may_pass(query):
-                with socket.socket(type=socket.SOCK_DGRAM) as forward:
-                    forward.sendto(query, ("127.0.0.1", names.port))
-                    listener.sendto(forward.recv(65535), self.client_address)
+                listener.sendto(names.ask(query), self.client_address)
 
     with socketserver.UDPServer(("127.0.0.1", 0), Forwarder) as forwarder:
         threading.Thread(target=forwarder.serve_forever, args=(0.01,), daemon=True).start()

@@ -128,6 +128,12 @@ class NameServer:
         # Its child processes hold the port a little longer.
         until(lambda: can_bind(self.port), START_SECONDS, 0.01, lambda: "nsd did not stop")
 
+    def ask(self, query):
+        """The response to a query in wire format."""
+        with socket.socket(type=socket.SOCK_DGRAM) as client:
+            client.sendto(query, ("127.0.0.1", self.port))
+            return client.recv(65535)
+
     def _answers(self):
         with socket.socket(type=socket.SOCK_DGRAM) as client:
             client.settimeout(0.2)

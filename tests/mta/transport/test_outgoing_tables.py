@@ -1,0 +1,98 @@
+"""Each lookup and step of outgoing mail, with each way in which it can go nearly right."""
+
+import socketserver
+import threading
+import types
+
+import pytest
+
+from support.name_server import NameServer
+from support.smtp_peer import Peer
+from support.transport import Client
+
+MX = "mx.example.net"
+RECORDS = [f"example.net. MX 10 {MX}.", f"{MX}. A 127.0.0.1"]
+STEPS = ["GREETING", "EHLO", "MAIL", "RCPT", "DATA", "END"]
+
+
+@pytest.fixture(scope="module")
+def names():
+    with NameServer(RECORDS) as server:
+        yield server
+
+
+# ---- Lookups ----
+
+LOOKUPS = {"MX": 15, "A": 1, "TLSA": 52}
+RCODES = {"SERVFAIL": 2, "REFUSED": 5, "NXDOMAIN without a proof": 3, "an empty answer without a proof": 0}
+
+
+@pytest.mark.parametrize("fault", [*RCODES, "silence"])
+@pytest.mark.parametrize("kind", LOOKUPS)
+def test_a_failed_lookup_defers(tmp_path, names, kind, fault):
+    hits = []
+
+    class Forwarder(socketserver.BaseRequestHandler):
+        def handle(self):
+            query, listener = self.request
+            end = query.index(b"\0", 12) + 1
+            if int.from_bytes(query[end : end + 2], "big") != LOOKUPS[kind]:
+                listener.sendto(names.ask(query), self.client_address)
+                return
+            hits.append(query)
+            if fault in RCODES:
+                header = query[:2] + bytes([0x81, 0x80 | RCODES[fault], 0, 1]) + bytes(6)
+                listener.sendto(header + query[12 : end + 4], self.client_address)
+
+    with socketserver.UDPServer(("127.0.0.1", 0), Forwarder) as forwarder, Peer() as peer:
+        threading.Thread(target=forwarder.serve_forever, args=(0.01,), daemon=True).start()
+        changes = {"dns.resolvers": f"127.0.0.1:{forwarder.server_address[1]}", "dns.timeout": "3 s"}
+        faulty = types.SimpleNamespace(settings=lambda: names.settings() | changes)
+        with Client(tmp_path, faulty, mx_port=peer.port) as client:
+            answer = client.send()
+        forwarder.shutdown()
+    assert hits and answer["outcome"] == "deferred" and not peer.mails
+
+
+# ---- Steps of a transaction ----
+
+
+@pytest.mark.parametrize("pipelines", [False, True])
+@pytest.mark.parametrize("reply", ["451 4.3.0 later", "554 5.7.1 never"])
+@pytest.mark.parametrize("step", STEPS)
+def test_a_refusal_at_each_step(tmp_path, names, step, reply, pipelines):
+    script = {step: reply} | ({"HELO": reply} if step == "EHLO" else {})
+    with (
+        Peer(extensions=["PIPELINING"] * pipelines, **script) as peer,
+        Client(tmp_path, names, mx_port=peer.port) as client,
+    ):
+        answer = client.send()
+
+    # Before MAIL, a refusal says nothing about the mail.
+    is_final = reply[0] == "5" and step not in ("GREETING", "EHLO")
+    assert (answer["outcome"], answer["may_have_arrived"]) == ("failed" if is_final else "deferred", False)
+
+
+@pytest.mark.parametrize("pipelines", [False, True])
+@pytest.mark.parametrize("step", STEPS)
+def test_a_surplus_reply_is_never_taken_for_an_acceptance(tmp_path, names, step, pipelines):
+    usual = {"GREETING": "220 peer", "EHLO": "250 peer", "DATA": "354 go", "END": "451 4.3.0 later"}
+    script = {"END": usual["END"], step: usual.get(step, "250 ok") + "\r\n250 surplus"}
+    with (
+        Peer(extensions=["PIPELINING"] * pipelines, **script) as peer,
+        Client(tmp_path, names, mx_port=peer.port) as client,
+    ):
+        assert [client.send()["outcome"] for _ in range(2)] == ["deferred"] * 2
+
+
+@pytest.mark.parametrize("step", STEPS)
+def test_a_late_reply_does_not_count_for_the_next_mail(tmp_path, names, step):
+    is_over = threading.Event()
+    with (
+        Peer(**{step: lambda _: is_over.wait(60) and None}) as peer,
+        Client(tmp_path, names, mx_port=peer.port, command_timeout="1 s", data_timeout="1 s") as client,
+    ):
+        assert client.send()["outcome"] == "deferred"
+        peer.script = {"END": "451 4.3.0 later"}
+        is_over.set()
+        assert client.send()["outcome"] == "deferred" and len(peer.clients) == 2
