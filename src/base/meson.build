@@ -21,6 +21,7 @@ sources += files(
   'health.c',
   'health_share.c',
   'log.c',
+  'login_reason.c',
   'memory.c',
   'metric.c',
   'op.c',

@@ -29,6 +29,7 @@ class Tokens:
     def __init__(self):
         self.valid = {}  # the user that each token is for; None: every user
         self.issued = self.outages = 0
+        self.lifetime = 3599
         self.listener = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Endpoint)
         self.listener.tokens = self
         self.url = f"http://127.0.0.1:{self.listener.server_address[1]}/token"
@@ -54,7 +55,7 @@ class Tokens:
         token = secrets.token_urlsafe(1500)
         self.valid[token] = user
         self.issued += 1
-        return 200, {"token_type": "Bearer", "expires_in": 3599, "access_token": token}
+        return 200, {"token_type": "Bearer", "expires_in": self.lifetime, "access_token": token}
 
 
 class Microsoft(Tokens):

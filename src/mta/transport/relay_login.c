@@ -1,9 +1,7 @@
-/* Makes the lines of AUTH for a relay, and obtains tokens by the client credentials grant
- * (RFC 6749 4.4). */
+/* Makes the lines of AUTH for a relay, and caches each route's OAuth token. */
 
 #include "mta/transport/relay_login.h"
 
-#include <jansson.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -12,11 +10,7 @@
 #include "base/sync.h"
 #include "format/text/encoding.h"
 #include "mta/transport/settings.h"
-#include "wire/http/http.h"
-
-#define ANSWER_MAX KIB(64)
-#define TOKEN_LIFETIME_DEFAULT_S 600
-#define TOKEN_LIFETIME_MAX_S 86400
+#include "wire/http/oauth.h"
 
 struct token {
 	uint64_t renew_ns;
@@ -54,64 +48,21 @@ void relay_logins_free(struct relay_logins *logins)
 	free(logins);
 }
 
-static void add_form_field(struct buf *form, const char *name, const char *value)
-{
-	if (!value)
-		return;
-	buf_printf(form, "&%s=", name);
-	for (; *value; value++)
-		if (ascii_is_alpha(*value) || ascii_is_digit(*value))
-			buf_append_char(form, *value);
-		else
-			buf_printf(form, "%%%02X", (uint8_t)*value);
-}
-
-static const char *member(const json_t *object, const char *name)
-{
-	const char *text = json_string_value(json_object_get(object, name));
-	return text ? text : "";
-}
-
-/* Some providers write the number as a string. */
-static uint64_t lifetime_s(const json_t *answer)
-{
-	json_int_t number = json_integer_value(json_object_get(answer, "expires_in"));
-	uint64_t seconds = (uint64_t)number;
-	if (number <= 0 &&
-		!slice_parse_u64(slice_from_cstr(member(answer, "expires_in")), &seconds))
-		seconds = TOKEN_LIFETIME_DEFAULT_S;
-	return MIN_OF(seconds, TOKEN_LIFETIME_MAX_S);
-}
-
 static struct error *fetch_token(struct op *op, struct relay_logins *logins,
 	const struct route *route, const char *secret, const char **ret_token)
 {
-	static const char *const headers[] = {
-		"Content-Type: application/x-www-form-urlencoded", "Accept: application/json"};
-	struct buf form = buf_in(&op->arena);
-	buf_append(&form, SLICE("grant_type=client_credentials"));
-	add_form_field(&form, "client_id", route->oauth_client_id);
-	add_form_field(&form, "client_secret", secret);
-	add_form_field(&form, "scope", route->oauth_scope);
-	struct http_request request = {.method = "POST",
-		.url = route->oauth_url,
-		.headers = headers,
-		.header_count = ARRAY_SIZE(headers),
-		.body = buf_as_slice(&form),
-		.answer_max = ANSWER_MAX,
-		.is_cancelled = logins->is_cancelled};
-	http_send(op, logins->client, &request);
-	if (!request.status)
-		return op_fail(op, ERR_UNAVAILABLE, "no OAuth token: %s", request.problem);
-	json_auto_t *answer = json_loadb(request.answer.ptr, request.answer.len, 0, NULL);
-	struct slice text = slice_from_cstr(member(answer, "access_token"));
-	if (request.status != 200 || !text.len)
-		return op_fail(op, ERR_UNAVAILABLE, "no OAuth token: HTTP status %d %s %s",
-			request.status, member(answer, "error"),
-			member(answer, "error_description"));
+	const struct oauth_grant grant = {route->oauth_url, route->oauth_client_id, secret,
+		route->oauth_scope, .is_cancelled = logins->is_cancelled};
+	struct oauth_token issued;
+	struct error *err = oauth_request_token(op, logins->client, &grant, &issued);
+	/* Mail must wait for the operator to correct a refused secret. */
+	if (err)
+		return op_fail(op, ERR_UNAVAILABLE, "%s", err->message);
+
+	const struct slice text = issued.text;
 	*ret_token = arena_cstr(&op->arena, text);
 	struct token *token = heap_alloc(sizeof(*token) + text.len + 1);
-	token->renew_ns = clock_monotonic_ns() + lifetime_s(answer) * NS_PER_S / 4 * 3;
+	token->renew_ns = clock_monotonic_ns() + issued.lifetime_s * NS_PER_S / 4 * 3;
 	COPY_BYTES(token->text, text.len, text);
 	token->text[text.len] = '\0';
 	AUTO_LOCK(&logins->lock);

@@ -1,6 +1,5 @@
 sources += files(
   'client.c',
-  'reason.c',
   'response.c',
 )
 

@@ -8,19 +8,15 @@
 #include <openssl/pem.h>
 
 #include "base/clock.h"
-#include "base/text_file.h"
 #include "format/text/base64url.h"
 #include "jobs/migrate/domain/private.h"
 #include "jobs/migrate/import_private.h"
-#include "wire/http/http.h"
-#include "wire/imap/reason.h"
+#include "wire/http/oauth.h"
 
 #define MICROSOFT_SCOPE "https://outlook.office365.com/.default"
 /* Unlike the ordinary scope, it shows the labels and messages that a user has hidden from IMAP. */
 #define GOOGLE_SCOPE "https://www.googleapis.com/auth/gmail.imap_admin"
 #define ASSERTION_LIFETIME_S 3000
-#define TOKEN_LIFETIME_MAX_S 86400
-#define RESPONSE_MAX KIB(64)
 
 struct credentials {
 	const struct domain_plan *plan;
@@ -103,7 +99,7 @@ static const char *encode_json(struct arena *arena, const json_t *value)
 }
 
 static struct error *sign_assertion(struct op *op, const struct credentials *credentials,
-	struct slice old_name, struct slice *ret_assertion)
+	struct slice old_name, const char **ret_assertion)
 {
 	struct arena *arena = &op->arena;
 	const struct domain_plan *plan = credentials->plan;
@@ -130,52 +126,19 @@ static struct error *sign_assertion(struct op *op, const struct credentials *cre
 	ERR_clear_error();
 	if (!is_signed)
 		return op_fail(op, ERR_DENIED, "the service account's key cannot sign");
-	*ret_assertion = slice_from_cstr(arena_printf(
-		arena, "%s.%s", signed_part, base64url_encode(arena, slice_of(signature, size))));
+	*ret_assertion = arena_printf(
+		arena, "%s.%s", signed_part, base64url_encode(arena, slice_of(signature, size)));
 	return NULL;
 }
 
 /* ---- Tokens ---- */
 
-static void add_field(struct buf *form, const char *name, struct slice value)
-{
-	buf_printf(form, "%s%s=", form->len ? "&" : "", name);
-	for (size_t i = 0; i < value.len; i++)
-		buf_printf(form,
-			ascii_is_alpha(AT(value, i)) || ascii_is_digit(AT(value, i)) ? "%c"
-										     : "%%%02X",
-			(uint8_t)AT(value, i));
-}
-
 static struct error *request_token(struct op *op, struct credentials *credentials,
-	struct slice form, struct slice *ret_token, uint64_t *ret_lifetime_s)
+	struct oauth_grant grant, struct oauth_token *ret_token)
 {
-	static const char *const headers[] = {"Content-Type: application/x-www-form-urlencoded"};
-	struct http_request request = {"POST", arena_cstr(&op->arena, credentials->plan->token_url),
-		headers, ARRAY_SIZE(headers), form, RESPONSE_MAX,
-		.is_cancelled = credentials->is_cancelled};
-	http_send(op, credentials->http, &request);
-	text_wipe(form);
-	if (!request.status)
-		return op_fail(op, ERR_UNAVAILABLE, "cannot get a token from %s: %s", request.url,
-			request.problem);
-
-	json_auto_t *response = json_loadb(request.answer.ptr, request.answer.len, 0, NULL);
-	if (request.status != 200 || !member(response, "access_token").len) {
-		const bool is_final =
-			request.status / 100 == 4 && request.status != 408 && request.status != 429;
-		const char *said = arena_printf(&op->arena, SLICE_FMT " " SLICE_FMT,
-			SLICE_ARG(member(response, "error")),
-			SLICE_ARG(member(response, "error_description")));
-		return op_fail(op, is_final ? ERR_DENIED : ERR_UNAVAILABLE,
-			"%s gives no token (HTTP status %d): %s", request.url, request.status,
-			login_reason(&op->arena, slice_from_cstr(said),
-				slice_from_cstr(credentials->secret)));
-	}
-	*ret_token = arena_dup(&op->arena, member(response, "access_token"));
-	const json_int_t seconds = json_integer_value(json_object_get(response, "expires_in"));
-	*ret_lifetime_s = seconds > 0 ? (uint64_t)MIN_OF(seconds, TOKEN_LIFETIME_MAX_S) : 0;
-	return NULL;
+	grant.url = arena_cstr(&op->arena, credentials->plan->token_url);
+	grant.is_cancelled = credentials->is_cancelled;
+	return oauth_request_token(op, credentials->http, &grant, ret_token);
 }
 
 static void forget(char *secret)
@@ -190,8 +153,6 @@ static void forget(char *secret)
 static struct error *microsoft_token(
 	struct op *op, struct credentials *credentials, bool is_refused, struct slice *ret_token)
 {
-	struct buf form = buf_in(&op->arena);
-	uint64_t lifetime_s = 0;
 	AUTO_LOCK(&credentials->lock);
 	const uint64_t now_ns = clock_monotonic_ns();
 	if (!is_refused && now_ns < credentials->renew_ns) {
@@ -199,30 +160,31 @@ static struct error *microsoft_token(
 		return NULL;
 	}
 
-	add_field(&form, "grant_type", SLICE("client_credentials"));
-	add_field(&form, "scope", SLICE(MICROSOFT_SCOPE));
-	add_field(&form, "client_id", credentials->plan->source.user);
-	add_field(&form, "client_secret", slice_from_cstr(credentials->secret));
-	TRY(request_token(op, credentials, buf_as_slice(&form), ret_token, &lifetime_s));
+	const struct oauth_grant grant = {
+		.client_id = arena_cstr(&op->arena, credentials->plan->source.user),
+		.client_secret = credentials->secret,
+		.scope = MICROSOFT_SCOPE};
+	struct oauth_token token;
+	TRY(request_token(op, credentials, grant, &token));
+	*ret_token = token.text;
 	forget(credentials->token);
 	credentials->token = heap_cstr(*ret_token);
-	credentials->renew_ns = now_ns + lifetime_s * NS_PER_S / 2;
+	credentials->renew_ns = now_ns + token.lifetime_s * NS_PER_S / 2;
 	return NULL;
 }
 
 struct error *credentials_token(struct op *op, struct credentials *credentials,
 	struct slice old_name, bool is_refused, struct slice *ret_token)
 {
-	struct buf form = buf_in(&op->arena);
-	struct slice assertion = SLICE_NONE;
-	uint64_t lifetime_s;
+	struct oauth_grant grant = {0};
+	struct oauth_token token;
 	if (credentials->plan->login == LOGIN_MICROSOFT)
 		return microsoft_token(op, credentials, is_refused, ret_token);
 
-	TRY(sign_assertion(op, credentials, old_name, &assertion));
-	add_field(&form, "grant_type", SLICE("urn:ietf:params:oauth:grant-type:jwt-bearer"));
-	add_field(&form, "assertion", assertion);
-	return request_token(op, credentials, buf_as_slice(&form), ret_token, &lifetime_s);
+	TRY(sign_assertion(op, credentials, old_name, &grant.assertion));
+	TRY(request_token(op, credentials, grant, &token));
+	*ret_token = token.text;
+	return NULL;
 }
 
 /* ---- The credentials ---- */

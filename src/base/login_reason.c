@@ -1,4 +1,4 @@
-#include "wire/imap/reason.h"
+#include "base/login_reason.h"
 
 #include "base/buf.h"
 
