@@ -27,6 +27,7 @@
 #include "mta/transport/transport.h"
 #include "wire/dns/resolver.h"
 #include "users/directory/tenants.h"
+#include "mta/envelope/ownership.h"
 
 #define STORE_DEADLINE_NS (60 * NS_PER_S)
 #define RELEASE_PAGE 1000
@@ -245,8 +246,7 @@ static struct error *take_back(struct op *op, struct outbound *outbound,
 		return error_is_temporary(err) ? err : NULL;
 
 	struct delivery_mail mail = {.sender = envelope->sender,
-		.sender_tenant = envelope->sender_tenant,
-		.recorded_us = envelope->accepted_us,
+		.sender_owner = item->sender_owner,
 		.sender_parameters = envelope->parameters,
 		.received_by_us = item->group.header,
 		.content = content,
@@ -393,10 +393,7 @@ static void deliver_or_relay(struct op *op, struct outbound *outbound,
 	bool was_unknown =
 		uuid_equal(recipient->account, residence_placeholder(recipient->address).uuid);
 	/* Without an account, only the address says whose mail it is. */
-	bool has_changed = false;
-	if (!err && was_unknown)
-		err = tenant_has_changed(op, outbound->options.accounts, recipient->tenant,
-			item->envelope.accepted_us, recipient->address, &has_changed);
+	const bool has_changed = was_unknown && recipient->owner.has_changed;
 	op->deadline_ns = 0;
 	if (err)
 		defer_after(op, item, recipient, err);
@@ -429,12 +426,27 @@ static struct error *release_held(struct op *op, void *queue, struct slice addre
 
 /* ---- Groups ---- */
 
+static struct error *find_owners(struct op *op, void *context, struct queue_item *item)
+{
+	struct accounts *accounts = ((struct outbound *)context)->options.accounts;
+	const struct queue_envelope *envelope = &item->envelope;
+	op->deadline_ns = clock_monotonic_ns() + STORE_DEADLINE_NS;
+	struct error *err = ownership_decide(op, accounts, envelope->sender_tenant,
+		envelope->accepted_us, envelope->sender, &item->sender_owner);
+	for (size_t i = 0; i < item->recipient_count && !err; i++) {
+		struct queue_recipient *one = &item->recipients[i];
+		err = ownership_decide(op, accounts, one->tenant, envelope->accepted_us,
+			one->address, &one->owner);
+	}
+	op->deadline_ns = 0;
+	return err;
+}
+
 static void send_local(struct op *op, struct outbound *outbound, struct queue_attempt *attempt)
 {
 	struct queue_item *item = attempt->item;
 	struct delivery_mail mail = {.sender = item->envelope.sender,
-		.sender_tenant = item->envelope.sender_tenant,
-		.recorded_us = item->envelope.accepted_us,
+		.sender_owner = item->sender_owner,
 		.sender_parameters = item->envelope.parameters,
 		.content = attempt->content,
 		.flags = item->envelope.flags,
@@ -516,8 +528,8 @@ static struct error *keep_unreturnable(struct op *op, struct outbound *outbound,
 {
 	struct repository_recipient *failed = NULL;
 	struct uuid sender_tenant;
-	TRY(tenant_to_record(op, outbound->options.accounts, item->envelope.sender_tenant,
-		item->envelope.accepted_us, item->envelope.sender, &sender_tenant));
+	TRY(ownership_to_record(op, outbound->options.accounts, item->sender_owner,
+		item->envelope.sender, &sender_tenant));
 	struct repository_mail mail = {.envelope = {.sender = item->envelope.sender,
 					       .parameters = item->envelope.parameters,
 					       .flags = item->envelope.flags,
@@ -530,9 +542,8 @@ static struct error *keep_unreturnable(struct op *op, struct outbound *outbound,
 		const struct queue_recipient *one = &item->recipients[i];
 		if (!one->owes_report || one->state != QUEUE_FAILED)
 			continue;
-		struct repository_recipient *kept =
-			ARENA_PUSH(&op->arena, failed, mail.recipient_count);
-		TRY(queued_recipient_to_keep(op, outbound->options.accounts, item, one, kept));
+		*ARENA_PUSH(&op->arena, failed, mail.recipient_count) =
+			queued_recipient_to_keep(one);
 		mail.envelope.reason = one->reply;
 	}
 	mail.recipients = failed;
@@ -553,10 +564,8 @@ static struct error *report(
 	struct outbound *outbound = context;
 	struct delivery_recipient sender = {.address = item->envelope.sender};
 	struct slice domain;
-	bool has_changed;
-	TRY(tenant_has_changed(op, outbound->options.accounts, item->envelope.sender_tenant,
-		item->envelope.accepted_us, sender.address, &has_changed));
-	if (has_changed || !sender.address.len || !mail_may_be_answered(item->envelope.flags))
+	if (item->sender_owner.has_changed || !sender.address.len ||
+		!mail_may_be_answered(item->envelope.flags))
 		return keep_unreturnable(op, outbound, item, content);
 	TRY(intake_resolve_own(op, &outbound->delivery, &sender));
 	TRY(own_mail_domain(
@@ -629,7 +638,8 @@ struct error *outbound_open(
 		options->server_name, &transport));
 	struct outbound *outbound = HEAP_NEW(struct outbound);
 	const struct queue_carrier carrier = {route, send_group, wants_report, report, outbound,
-		options->is_local_only, check_cancelled, track, debts_for, settle, check_suspended};
+		options->is_local_only, check_cancelled, track, debts_for, settle, check_suspended,
+		find_owners};
 	*outbound = (struct outbound){.options = *options,
 		.delivery = {.accounts = options->accounts,
 			.store = options->store,

@@ -10,7 +10,6 @@
 #include "mta/intake/dsn_request.h"
 #include "mta/intake/own_mail.h"
 #include "users/directory/operator.h"
-#include "users/directory/tenants.h"
 
 #define EVENTS_PER_COMMIT 20
 #define REPLY_MAX 900
@@ -101,11 +100,8 @@ static struct rule_decision decide(struct rule_run *run, const struct queue_reci
 static struct error *carry_out(struct op *op, const struct delivery_service *service,
 	struct queue_item *item, const struct rule_decision *decisions, struct slice content)
 {
-	bool has_changed;
-	TRY(tenant_has_changed(op, service->accounts, item->envelope.sender_tenant,
-		item->envelope.accepted_us, item->envelope.sender, &has_changed));
 	struct notifier notifier = {.service = service,
-		.sender = has_changed ? SLICE_NONE : item->envelope.sender,
+		.sender = item->sender_owner.has_changed ? SLICE_NONE : item->envelope.sender,
 		.content = content,
 		.id = item->id,
 		.name = name_of_results(&op->arena, item),

@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "users/directory/tenants.h"
+#include "mta/envelope/ownership.h"
 
 struct sending {
 	struct op *op;
@@ -47,16 +47,11 @@ struct rule_facts queued_facts(const struct queue_item *item, struct slice conte
 		.is_released = envelope->flags & QUEUE_IS_RELEASED};
 }
 
-struct error *queued_recipient_to_keep(struct op *op, struct accounts *accounts,
-	const struct queue_item *item, const struct queue_recipient *recipient,
-	struct repository_recipient *ret_kept)
+struct repository_recipient queued_recipient_to_keep(const struct queue_recipient *recipient)
 {
-	*ret_kept = (struct repository_recipient){
-		.address = recipient->address, .is_relayed = uuid_is_nil(recipient->account)};
-	return uuid_is_nil(recipient->tenant)
-		       ? NULL
-		       : tenant_to_record(op, accounts, recipient->tenant,
-				 item->envelope.accepted_us, recipient->address, &ret_kept->tenant);
+	return (struct repository_recipient){.address = recipient->address,
+		.is_relayed = uuid_is_nil(recipient->account),
+		.tenant = recipient->owner.tenant};
 }
 
 struct error *keep_queued(struct op *op, struct mail_store *store, struct accounts *accounts,
@@ -65,8 +60,7 @@ struct error *keep_queued(struct op *op, struct mail_store *store, struct accoun
 	struct repository_recipient *recipients =
 		ARENA_ARRAY(&op->arena, struct repository_recipient, batch->count);
 	for (size_t i = 0; i < batch->count; i++) {
-		TRY(queued_recipient_to_keep(
-			op, accounts, item, batch->recipients[i], &recipients[i]));
+		recipients[i] = queued_recipient_to_keep(batch->recipients[i]);
 		recipients[i].parameters = batch->recipients[i]->parameters;
 		recipients[i].route = batch->route;
 	}
@@ -83,8 +77,7 @@ struct error *keep_queued(struct op *op, struct mail_store *store, struct accoun
 		.content = batch->content};
 	/* The queue records no tenant for a rewritten sender. */
 	if (slice_equal(item->group.sender, item->envelope.sender))
-		TRY(tenant_to_record(op, accounts, item->envelope.sender_tenant,
-			item->envelope.accepted_us, item->envelope.sender,
+		TRY(ownership_to_record(op, accounts, item->sender_owner, item->envelope.sender,
 			&mail.envelope.sender_tenant));
 	return repository_store(op, store, where.repository, &mail, NULL);
 }

@@ -26,9 +26,7 @@ MUST_CHECK struct error *keep_queued(struct op *op, struct mail_store *store,
 	struct accounts *accounts, const struct queue_item *item, const struct send_batch *batch,
 	struct rule_storing where);
 /* What a repository stores of a queued recipient, apart from its parameters and route. */
-MUST_CHECK struct error *queued_recipient_to_keep(struct op *op, struct accounts *accounts,
-	const struct queue_item *item, const struct queue_recipient *recipient,
-	struct repository_recipient *ret_kept);
+struct repository_recipient queued_recipient_to_keep(const struct queue_recipient *recipient);
 
 /* Every pending recipient either gets its result from a rule, or is passed to `send`. `rules` may
  * be NULL. */

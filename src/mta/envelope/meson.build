@@ -1,5 +1,6 @@
 sources += files(
   'memory_budget.c',
+  'ownership.c',
   'safeguards.c',
   'sender_check.c',
   'smtp_config.c',

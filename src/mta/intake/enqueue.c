@@ -10,6 +10,7 @@
 #include "mta/local/same_delivery.h"
 #include "storage/schema/feature_level.h"
 #include "users/directory/tenants.h"
+#include "mta/envelope/ownership.h"
 
 #define LOOP_REPLY "554 5.4.6 Mail forwarding loop"
 #define ENQUEUE_MIN_NS (10 * NS_PER_S)
@@ -219,8 +220,8 @@ static struct error *write_mail(struct acceptance *a, struct uuid *ret_id)
 		.target_count = a->count};
 	TRY(tenant_ref_of(
 		a->op, a->service->accounts, mail->login, &request.envelope.login_tenant));
-	TRY(tenant_to_record(a->op, a->service->accounts, mail->sender_tenant, mail->recorded_us,
-		mail->sender, &request.envelope.sender_tenant));
+	TRY(ownership_to_record(a->op, a->service->accounts, mail->sender_owner, mail->sender,
+		&request.envelope.sender_tenant));
 	/* A mail may be split. Its later parts get ids of their own, to which the first one leads.
 	 */
 	if (!uuid_is_nil(mail->queue_id) && !uuid_equal(mail->cause, mail->queue_id))

@@ -2,6 +2,7 @@
 
 #include "mta/repository/repository.h"
 #include "users/directory/tenants.h"
+#include "mta/envelope/ownership.h"
 
 /* Of a group or a forward, only the target that was held back is kept. */
 static struct repository_recipient kept_form(const struct delivery_recipient *recipient)
@@ -32,8 +33,7 @@ struct error *keep_in_repository(struct op *op, struct mail_store *store, struct
 		kept[i].tenant = tenant.id;
 	}
 	struct uuid sender_tenant;
-	TRY(tenant_to_record(op, accounts, mail->sender_tenant, mail->recorded_us, mail->sender,
-		&sender_tenant));
+	TRY(ownership_to_record(op, accounts, mail->sender_owner, mail->sender, &sender_tenant));
 	const struct repository_mail stored = {.envelope = {.sender = mail->sender,
 						       .parameters = mail->sender_parameters,
 						       .flags = mail->flags,

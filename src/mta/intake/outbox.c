@@ -8,6 +8,7 @@
 #include "mta/intake/intake.h"
 #include "mta/queue/manage.h"
 #include "users/scripts/memory.h"
+#include "mta/envelope/ownership.h"
 
 #define QUEUE_WAIT_US (3600 * US_PER_S)
 
@@ -18,8 +19,6 @@ static struct error *add_to_queue(struct op *op, const struct delivery_service *
 	struct delivery_recipient *recipients =
 		ARENA_ARRAY(&op->arena, struct delivery_recipient, outgoing->recipient_count);
 	struct delivery_mail mail = {.sender = outgoing->sender,
-		.sender_tenant = outgoing->sender_tenant,
-		.recorded_us = uuid_made_at_us(entry->queue_id),
 		.content = outgoing->content,
 		.protocol = "sieve",
 		.peer = "",
@@ -31,6 +30,8 @@ static struct error *add_to_queue(struct op *op, const struct delivery_service *
 		.queue_id = entry->queue_id,
 		.forwarder = outgoing->forwarder,
 		.script_owner = account};
+	TRY(ownership_decide(op, service->accounts, outgoing->sender_tenant,
+		uuid_made_at_us(entry->queue_id), outgoing->sender, &mail.sender_owner));
 	for (size_t i = 0; i < outgoing->recipient_count; i++) {
 		recipients[i] = (struct delivery_recipient){
 			.address = outgoing->recipients[i], .writer = {WRITER_USER, account}};

@@ -173,7 +173,7 @@ static struct scan_verdict scan(struct plan *plan)
 		return verdict;
 	mail->content = verdict.content;
 	if (!slice_equal(mail->sender, verdict.sender))
-		mail->sender_tenant = (struct uuid){0};
+		mail->sender_owner = (struct address_owner){0};
 	mail->sender = verdict.sender;
 	mail->flags |= verdict.action == SCAN_JUNK ? QUEUE_IS_JUNK : 0;
 	mail->spam_level = verdict.is_spam_tested ? (uint8_t)(1 + verdict.spam_percent) : 0;

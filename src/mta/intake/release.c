@@ -5,15 +5,33 @@
 #include "base/hash_map.h"
 #include "mta/repository/manage.h"
 #include "users/directory/tenants.h"
+#include "mta/envelope/ownership.h"
+
+struct owners {
+	struct address_owner sender, *recipients;
+};
+
+static struct error *find_owners(struct op *op, struct accounts *accounts,
+	const struct repository_mail *stored, struct owners *ret_owners)
+{
+	const uint64_t stored_us = uuid_made_at_us(stored->id);
+	ret_owners->recipients =
+		ARENA_ARRAY(&op->arena, struct address_owner, stored->recipient_count);
+	for (size_t i = 0; i < stored->recipient_count; i++)
+		TRY(ownership_decide(op, accounts, stored->recipients[i].tenant, stored_us,
+			stored->recipients[i].address, &ret_owners->recipients[i]));
+	return ownership_decide(op, accounts, stored->envelope.sender_tenant, stored_us,
+		stored->envelope.sender, &ret_owners->sender);
+}
 
 /* The idempotency key comes from the mail's id, so a repeated call gives a mailbox no second copy.
  * The operation may handle many mails, so its id cannot name this one. */
-static struct delivery_mail mail_of(struct op *op, const struct repository_mail *stored)
+static struct delivery_mail mail_of(
+	struct op *op, const struct repository_mail *stored, const struct owners *owners)
 {
 	const struct repository_envelope *envelope = &stored->envelope;
 	return (struct delivery_mail){.sender = envelope->sender,
-		.sender_tenant = envelope->sender_tenant,
-		.recorded_us = uuid_made_at_us(stored->id),
+		.sender_owner = owners->sender,
 		.sender_parameters = envelope->parameters,
 		.received_by_us = stored->received_by_us,
 		.content = stored->content,
@@ -27,13 +45,10 @@ static struct delivery_mail mail_of(struct op *op, const struct repository_mail 
 		.stored_id = stored->id};
 }
 
-static struct error *require_same_tenant(struct op *op, const struct delivery_service *service,
-	const struct repository_mail *stored, struct uuid recorded, struct slice address)
+static struct error *require_same_tenant(
+	struct op *op, struct address_owner owner, struct slice address)
 {
-	bool has_changed;
-	TRY(tenant_has_changed(op, service->accounts, recorded, uuid_made_at_us(stored->id),
-		address, &has_changed));
-	if (!has_changed)
+	if (!owner.has_changed)
 		return NULL;
 	return op_fail(op, ERR_EXISTS,
 		SLICE_FMT " has passed to another tenant since the mail was stored, so the mail "
@@ -65,17 +80,17 @@ static struct error *require_same_neighbours(struct op *op, const struct deliver
 /* A final target is not expanded again, unless its address has stopped being one. An address that
  * was local stays so, even if its domain has been removed since. */
 static struct error *resolve(struct op *op, const struct delivery_service *service,
-	const struct repository_mail *stored, const struct repository_recipient *kept,
+	const struct repository_mail *stored, const struct owners *owners, size_t index,
 	struct delivery_recipient *ret_recipient)
 {
+	const struct repository_recipient *kept = &stored->recipients[index];
 	struct delivery_recipient *recipient = ret_recipient;
 	*recipient = (struct delivery_recipient){
 		.address = kept->address, .parameters = kept->parameters, .route = kept->route};
-	TRY(require_same_tenant(op, service, stored, kept->tenant, kept->address));
+	TRY(require_same_tenant(op, owners->recipients[index], kept->address));
 	/* Another server would send its reports to the sender's next owner. */
 	if (kept->is_relayed)
-		TRY(require_same_tenant(op, service, stored, stored->envelope.sender_tenant,
-			stored->envelope.sender));
+		TRY(require_same_tenant(op, owners->sender, stored->envelope.sender));
 	struct error *err = delivery_resolve(op, service, kept->is_relayed, recipient);
 	if (err)
 		return op_wrap(op, err, "resolve " SLICE_FMT, SLICE_ARG(kept->address));
@@ -110,14 +125,14 @@ static void drop_repeats(struct hash_map *seen, struct delivery_recipient *recip
 
 /* A recipient that cannot be resolved has no targets, and its error in `errors`. */
 static struct delivery_recipient *resolve_all(struct op *op, const struct delivery_service *service,
-	const struct repository_mail *stored, struct error **errors)
+	const struct repository_mail *stored, const struct owners *owners, struct error **errors)
 {
 	struct delivery_recipient *all =
 		ARENA_ARRAY(&op->arena, struct delivery_recipient, stored->recipient_count);
 	struct hash_map seen;
 	hash_map_init(&seen);
 	for (size_t i = 0; i < stored->recipient_count; i++) {
-		errors[i] = resolve(op, service, stored, &stored->recipients[i], &all[i]);
+		errors[i] = resolve(op, service, stored, owners, i, &all[i]);
 		if (errors[i])
 			all[i].target_count = 0;
 		drop_repeats(&seen, &all[i]);
@@ -147,12 +162,11 @@ struct error *release_mail(
 {
 	size_t count = stored->recipient_count;
 	struct error **errors = ARENA_ARRAY(&op->arena, struct error *, count), *first = NULL;
-	struct delivery_mail mail = mail_of(op, stored);
-	bool has_changed;
-	TRY(tenant_has_changed(op, service->accounts, mail.sender_tenant, mail.recorded_us,
-		mail.sender, &has_changed));
+	struct owners owners = {0};
+	TRY(find_owners(op, service->accounts, stored, &owners));
+	struct delivery_mail mail = mail_of(op, stored, &owners);
 	/* The sender's next owner must neither see the mail in its log nor sign it. */
-	if (has_changed) {
+	if (owners.sender.has_changed) {
 		mail.login = SLICE_NONE;
 		mail.flags &= (uint8_t)~QUEUE_MAY_SIGN;
 	}
@@ -165,7 +179,7 @@ struct error *release_mail(
 	mail.peer = "administrator";
 	mail.cannot_be_refused = true;
 	const struct intake_request request = {.mail = &mail,
-		.recipients = resolve_all(op, service, stored, errors),
+		.recipients = resolve_all(op, service, stored, &owners, errors),
 		.recipient_count = count,
 		.has_own_replies = true};
 	const struct intake_result result = intake(op, service, &request);
@@ -195,13 +209,15 @@ struct error *reprocess_mail(struct op *op, const struct delivery_service *servi
 	struct rules *rules, const struct repository_mail *stored)
 {
 	const struct repository_envelope *envelope = &stored->envelope;
-	TRY(require_same_tenant(op, service, stored, envelope->sender_tenant, envelope->sender));
+	struct owners owners = {0};
+	TRY(find_owners(op, service->accounts, stored, &owners));
+	TRY(require_same_tenant(op, owners.sender, envelope->sender));
 
 	size_t count = stored->recipient_count;
 	struct error **errors = ARENA_ARRAY(&op->arena, struct error *, count), *err = NULL;
-	struct delivery_mail mail = mail_of(op, stored);
+	struct delivery_mail mail = mail_of(op, stored, &owners);
 	const struct intake_request request = {.mail = &mail,
-		.recipients = resolve_all(op, service, stored, errors),
+		.recipients = resolve_all(op, service, stored, &owners, errors),
 		.recipient_count = count,
 		/* What comes from the queue is already past the data stage. */
 		.rules = slice_equal(envelope->protocol, SLICE("queue")) ? NULL : rules,

@@ -61,10 +61,7 @@ struct delivery_mail {
 	uint8_t flags;                  /* enum queue_mail_flag */
 	struct account_id submitter;    /* nil unless a user who has logged in sends it */
 	struct slice login;             /* that user's address */
-	/* Of mail that was stored before: the sender's tenant then, and when. Nil: it is looked up.
-	 */
-	struct uuid sender_tenant;
-	uint64_t recorded_us;
+	struct address_owner sender_owner;
 	/* What spam and virus filters have found, for Sieve. */
 	uint8_t spam_level;  /* 0: not tested; else 1 plus the percentage */
 	uint8_t virus_level; /* 0 (not tested) to 5 */

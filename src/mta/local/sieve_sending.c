@@ -11,6 +11,7 @@
 #include "users/scripts/memory.h"
 #include "format/header.h"
 #include "users/directory/tenants.h"
+#include "mta/envelope/ownership.h"
 
 #define REASON_MAX 400
 
@@ -76,8 +77,8 @@ static struct error *plan_redirect(struct op *op, const struct filing *filing,
 			redirected_content(op, filing, action->content, is_edited)};
 	struct uuid sender_tenant = {0};
 	if (slice_equal_nocase(action->sender, mail->sender))
-		TRY(tenant_to_record(op, filing->service->accounts, mail->sender_tenant,
-			mail->recorded_us, mail->sender, &sender_tenant));
+		TRY(ownership_to_record(op, filing->service->accounts, mail->sender_owner,
+			mail->sender, &sender_tenant));
 	add(list, &(struct outgoing){.sender = action->sender,
 			  .sender_tenant = sender_tenant,
 			  .forwarder = filing->target->address,
@@ -126,14 +127,6 @@ static struct error *correct_author(
 	return NULL;
 }
 
-/* An answer quotes the mail, so it must not reach the next owner of the sender's address. */
-static struct error *sender_has_changed(struct op *op, const struct filing *filing, bool *ret_has)
-{
-	const struct delivery_mail *mail = filing->mail;
-	return tenant_has_changed(op, filing->service->accounts, mail->sender_tenant,
-		mail->recorded_us, mail->sender, ret_has);
-}
-
 /* We vouch, by DKIM and SPF, only for a message that the user could submit as it is. */
 static struct error *plan_message(struct op *op, const struct filing *filing,
 	const struct sieve_action *action, struct buf *list)
@@ -148,10 +141,8 @@ static struct error *plan_message(struct op *op, const struct filing *filing,
 		note_skipped(op, filing, "the sender is forged");
 		return NULL;
 	}
-	bool has_changed = false;
-	if (is_vacation)
-		TRY(sender_has_changed(op, filing, &has_changed));
-	if (has_changed) {
+	/* A reply quotes the mail, so it must not reach the next owner of the sender's address. */
+	if (is_vacation && filing->mail->sender_owner.has_changed) {
 		note_skipped(op, filing, "the sender's address has passed to another tenant");
 		return NULL;
 	}
@@ -198,10 +189,8 @@ static struct error *plan_reject(struct op *op, const struct filing *filing,
 {
 	struct slice reason = slice_trim(action->reason);
 	struct buf text = buf_in(&op->arena);
-	bool has_changed;
-	TRY(sender_has_changed(op, filing, &has_changed));
-	if (!has_changed && !action->is_ereject && action->content.len && filing->service->queue &&
-		mail_may_be_answered(filing->mail->flags) &&
+	if (!filing->mail->sender_owner.has_changed && !action->is_ereject && action->content.len &&
+		filing->service->queue && mail_may_be_answered(filing->mail->flags) &&
 		(!slice_is_ascii(reason) || reason.len > REASON_MAX))
 		return plan_message(op, filing, action, list);
 	if (filing->mail->cannot_be_refused)

@@ -40,6 +40,7 @@ struct queue_item {
 	struct slice stored_content; /* if it is in a row, and was asked for */
 	bool has_leftovers;          /* the mail is not in the queue, but a row of it exists */
 	bool is_damaged;             /* only `id`, `number` and the control are known */
+	struct address_owner sender_owner; /* set by the carrier's find_owners */
 };
 
 static inline bool queue_item_is_local(const struct queue_item *item)
@@ -152,6 +153,9 @@ struct queue_carrier {
 	/* Must the group wait, because its tenant is suspended? NULL: none ever must. */
 	struct error *(*check_suspended)(struct op *op, void *context,
 		const struct queue_item *item, bool *ret_is_suspended);
+	/* Sets the owners of the sender and the recipients, before each call of `send`, `report`
+	 * and `settle`. An error defers that call. May be NULL. */
+	struct error *(*find_owners)(struct op *op, void *context, struct queue_item *item);
 };
 
 /* Borrows the store. Nothing runs until the steps of mta/queue/steps.h are called. */

@@ -18,6 +18,7 @@ struct world {
 	bool defers;
 	unsigned events, failing_events;
 	unsigned reports;
+	unsigned lookups;
 };
 
 static struct queue_route route(struct op *op, void *context, struct slice sender,
@@ -124,6 +125,24 @@ static void sent_mail_leaves_no_rows_once_its_slot_has_passed(void **state)
 	start(w);
 	run_until_idle(w);
 	assert_int_equal(count_partitions(w, &queue_slot_table), 0);
+	assert_int_equal(w->sent, 1);
+}
+
+static struct error *find_owners_at_second_try(
+	struct op *op, void *context, struct queue_item *item)
+{
+	struct world *w = context;
+	assert_int_equal(w->sent, 0);
+	return w->lookups++ ? NULL : op_fail(op, ERR_UNAVAILABLE, "no directory");
+}
+
+static void mail_whose_owners_cannot_be_found_is_deferred(void **state)
+{
+	struct world *w = *state;
+	w->queue->carrier.find_owners = find_owners_at_second_try;
+	assert_null(add(w, uuid_v7()));
+	run_until_idle(w);
+	assert_int_equal(w->lookups, 2);
 	assert_int_equal(w->sent, 1);
 }
 
@@ -637,6 +656,7 @@ int main(void)
 		TEST(mail_that_was_not_acknowledged_is_not_sent),
 		TEST(a_node_that_has_lost_its_shard_discards_nothing),
 		TEST(an_event_waits_for_level_4_and_outlives_the_node),
+		TEST(mail_whose_owners_cannot_be_found_is_deferred),
 		TEST(a_lost_group_row_is_damage),
 		TEST(a_command_outlives_the_owner_that_took_it),
 		TEST(of_two_orders_at_once_the_one_that_sends_less_wins),

@@ -259,6 +259,14 @@ static bool reserve_memory(struct work *w)
 	return w->has_memory;
 }
 
+/* A report asks again, because an address can change hands during a slow attempt. */
+static struct error *find_owners(struct work *w)
+{
+	const struct queue_carrier *carrier = &w->queue->carrier;
+	return carrier->find_owners ? carrier->find_owners(w->op, carrier->context, &w->item)
+				    : NULL;
+}
+
 static void attempt(struct work *w)
 {
 	struct queue_item *item = &w->item;
@@ -276,6 +284,15 @@ static void attempt(struct work *w)
 		defer_all(w, "4.3.0", "The queued message cannot be read");
 		return;
 	}
+	err = find_owners(w);
+	if (err) {
+		log_warn(w->op, "queue-attempt-failed", FIELD_ID("mail", w->op, item->id),
+			FIELD_SLICE("recipient", item->recipients->address),
+			FIELD_ERROR(w->op, err));
+		defer_all(w, "4.3.0", "The directory cannot be read");
+		return;
+	}
+
 	struct queue_attempt attempt = {.content = w->content,
 		.may_finish = may_finish,
 		.may_connect = may_connect,
@@ -436,6 +453,8 @@ static struct error *hand_over(struct work *w, unsigned debt)
 		err = item_content(w->op, w->queue, &w->item, &w->content);
 	const struct slice content = is_safe && !err ? w->content : SLICE_NONE;
 	if (!err || !error_is_outage(err))
+		err = find_owners(w);
+	if (!err)
 		err = debt ? carrier->settle(w->op, carrier->context, &w->item, debt, content)
 			   : carrier->report(w->op, carrier->context, &w->item, content);
 	suspect_leave(&guard);

@@ -4,6 +4,7 @@
 
 #include "storage/schema/keys.h"
 #include "storage/schema/tenant_ref.h"
+#include "storage/schema/address_owner.h"
 
 /* ---- queue_mail. Partition: the mail's id. Rows are only ever read by their exact keys. ---- */
 
@@ -88,6 +89,7 @@ struct queue_recipient {
 	/* The tenants of `original` and `address`; nil outside this server. From feature level 6.
 	 */
 	struct uuid original_tenant, tenant;
+	struct address_owner owner; /* of `address`; not stored */
 };
 
 /* Recipients that share their attempts. Only the shard's owner writes it. */

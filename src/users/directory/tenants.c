@@ -95,35 +95,6 @@ struct error *user_has_had_address(struct op *op, struct accounts *accounts, str
 	return err && err->kind != ERR_NOT_FOUND && err->kind != ERR_INVALID ? err : NULL;
 }
 
-struct error *tenant_has_changed(struct op *op, struct accounts *accounts, struct uuid recorded,
-	uint64_t recorded_us, struct slice name, bool *ret_has)
-{
-	struct tenant_ref present = {0};
-	if (!uuid_is_nil(recorded))
-		TRY(tenant_ref_of(op, accounts, name, &present));
-	*ret_has = !uuid_is_nil(present.id) && !uuid_equal(present.id, recorded);
-	if (!*ret_has || !uuid_equal(recorded, OPERATOR_TENANT_ID))
-		return NULL;
-
-	bool is_same;
-	TRY(user_has_had_address(op, accounts, name, recorded_us, &is_same));
-	*ret_has = !is_same;
-	return NULL;
-}
-
-struct error *tenant_to_record(struct op *op, struct accounts *accounts, struct uuid recorded,
-	uint64_t recorded_us, struct slice name, struct uuid *ret_id)
-{
-	struct tenant_ref tenant = {.id = recorded};
-	bool has_changed = false;
-	if (uuid_is_nil(recorded))
-		TRY(tenant_ref_of(op, accounts, name, &tenant));
-	else if (uuid_equal(recorded, OPERATOR_TENANT_ID))
-		TRY(tenant_has_changed(op, accounts, recorded, recorded_us, name, &has_changed));
-	*ret_id = has_changed ? FORMER_TENANT_ID : tenant.id;
-	return NULL;
-}
-
 struct error *tenants_of_delivery(struct op *op, struct accounts *accounts, struct slice recipient,
 	const struct delivery_target *target, struct mail_tenants *tenants)
 {
@@ -164,6 +135,18 @@ struct error *tenants_differ(struct op *op, struct accounts *accounts, struct sl
 		TRY(tenant_of(op, accounts, other, &second));
 	}
 	*ret_differ = !slice_equal(first, second);
+	return NULL;
+}
+
+struct error *tenants_differ_now(struct op *op, struct accounts *accounts, struct slice name,
+	struct slice other, bool *ret_differ)
+{
+	struct domain_info first = {0}, second = {0};
+	if (!slice_equal(domain_of_name(name), domain_of_name(other))) {
+		TRY(domain_get(op, accounts, domain_of_name(name), &first));
+		TRY(domain_get(op, accounts, domain_of_name(other), &second));
+	}
+	*ret_differ = !slice_equal(first.tenant, second.tenant);
 	return NULL;
 }
 

@@ -33,18 +33,6 @@ MUST_CHECK struct error *tenant_ref_of(
  * because nothing records where it used to lead. */
 MUST_CHECK struct error *user_has_had_address(struct op *op, struct accounts *accounts,
 	struct slice address, uint64_t since_us, bool *ret_has);
-/* Whether `name` now belongs to another tenant than the one that a record stored for it. Ask before
- * acting on a stored address. False without an id, and for a name that is no longer ours.
- * Also false for a user of the operator's who has had that address since before the record. */
-MUST_CHECK struct error *tenant_has_changed(struct op *op, struct accounts *accounts,
-	struct uuid recorded, uint64_t recorded_us, struct slice name, bool *ret_has);
-/* Replaces the operator's id in a copy that is made after the address has changed hands, because
- * the copy's own time would make the next owner's accounts look older than the mail. */
-#define FORMER_TENANT_ID ((struct uuid){.bytes = {[15] = 2}})
-/* The id that a new record stores for `name`: that of the record which it is made from, or the
- * present owner's if `recorded` is nil. */
-MUST_CHECK struct error *tenant_to_record(struct op *op, struct accounts *accounts,
-	struct uuid recorded, uint64_t recorded_us, struct slice name, struct uuid *ret_id);
 /* Whether the tenant that a record names is suspended. Without an id, `name` decides. */
 MUST_CHECK struct error *tenant_ref_is_suspended(struct op *op, struct accounts *accounts,
 	struct tenant_ref ref, struct slice name, bool *ret_is);
@@ -54,6 +42,9 @@ MUST_CHECK struct error *tenants_of_delivery(struct op *op, struct accounts *acc
 	struct slice recipient, const struct delivery_target *target, struct mail_tenants *tenants);
 MUST_CHECK struct error *tenants_differ(struct op *op, struct accounts *accounts, struct slice name,
 	struct slice other, bool *ret_differ);
+/* The same without the cache, for a decision that lasts as long as a session. */
+MUST_CHECK struct error *tenants_differ_now(struct op *op, struct accounts *accounts,
+	struct slice name, struct slice other, bool *ret_differ);
 /* An account that is gone belongs with nobody. */
 MUST_CHECK struct error *tenants_of_accounts_differ(struct op *op, struct accounts *accounts,
 	struct account_id account, struct account_id other, bool *ret_differ);

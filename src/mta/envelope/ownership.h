@@ -1,0 +1,17 @@
+#pragma once
+
+/* Decides whether an address in stored mail has changed hands. Only the code that loads mail from
+ * the queue, a repository or an outbox asks; all later steps read its result. Any thread. */
+
+#include "storage/schema/address_owner.h"
+#include "users/directory/account.h"
+
+/* An address has not changed hands if no tenant is recorded, if it is no longer ours, or if it was
+ * the operator's and still has the same user. After an error, the caller must defer the mail. */
+MUST_CHECK struct error *ownership_decide(struct op *op, struct accounts *accounts,
+	struct uuid recorded, uint64_t recorded_us, struct slice address,
+	struct address_owner *ret_owner);
+
+/* The tenant that a new record stores for the address. */
+MUST_CHECK struct error *ownership_to_record(struct op *op, struct accounts *accounts,
+	struct address_owner owner, struct slice address, struct uuid *ret_id);
