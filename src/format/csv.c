@@ -86,3 +86,27 @@ struct error *csv_next(struct op *op, struct csv *csv, struct csv_record *ret_re
 	skip(csv, '\n');
 	return NULL;
 }
+
+#define TITLE_LINES_MAX 20
+
+bool csv_find_header(struct op *op, struct slice text, csv_header_reader read, void *context)
+{
+	for (size_t lines = 0; text.len && lines < TITLE_LINES_MAX; lines++) {
+		for (const char *separator = ",;\t|"; *separator; separator++) {
+			struct arena_mark mark = arena_mark(&op->arena);
+			if (read(op, (struct csv){text, *separator, lines}, context))
+				return true;
+			arena_release(&op->arena, mark);
+		}
+		text = slice_from(text, slice_find_char(text, '\n') + 1);
+	}
+	return false;
+}
+
+bool csv_records_equal(const struct csv_record *a, const struct csv_record *b)
+{
+	bool is_same = a->count == b->count;
+	for (size_t i = 0; is_same && i < a->count; i++)
+		is_same = slice_equal(a->cells[i], b->cells[i]);
+	return is_same;
+}

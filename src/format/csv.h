@@ -20,5 +20,11 @@ struct csv_record {
 
 /* Spaces around a cell count only inside quotes. ERR_INVALID names the line. */
 MUST_CHECK struct error *csv_next(struct op *op, struct csv *csv, struct csv_record *ret_record);
+/* Finds the header among the first lines, and so skips titles. The separator is the one with which
+ * `read` accepts a line; `csv` begins at that line. */
+typedef bool (*csv_header_reader)(struct op *op, struct csv csv, void *context);
+bool csv_find_header(struct op *op, struct slice text, csv_header_reader read, void *context);
+/* Files that were joined repeat their header, which this finds. */
+bool csv_records_equal(const struct csv_record *a, const struct csv_record *b);
 /* Also removes the invisible characters that come with text copied from a web page. */
 struct slice csv_trim(struct slice text);

@@ -8,7 +8,6 @@
 #include "format/csv.h"
 #include "format/text/charset.h"
 
-#define TITLE_LINES_MAX 20
 #define NAME_MAX_BYTES 500
 /* A smaller number without a unit was hardly meant as bytes. */
 #define BARE_QUOTA_MIN 1000000
@@ -105,8 +104,10 @@ static bool is_postal(const struct csv_record *header, size_t at)
 	return false;
 }
 
-static bool read_header(struct op *op, struct layout *layout)
+static bool read_header(struct op *op, struct csv csv, void *context)
 {
+	struct layout *layout = context;
+	*layout = (struct layout){.csv = csv};
 	size_t *positions = layout->positions;
 	if (csv_next(op, &layout->csv, &layout->header))
 		return false;
@@ -128,27 +129,11 @@ static bool read_header(struct op *op, struct layout *layout)
 	return positions[ADDRESS] && layout->header.count > 1;
 }
 
-/* The separator is the one with which a line reads as a header. */
-static bool find_header(struct op *op, struct slice text, struct layout *ret_layout)
-{
-	for (size_t lines = 0; text.len && lines < TITLE_LINES_MAX; lines++) {
-		for (const char *separator = ",;\t|"; *separator; separator++) {
-			struct arena_mark mark = arena_mark(&op->arena);
-			*ret_layout = (struct layout){.csv = {text, *separator, lines}};
-			if (read_header(op, ret_layout))
-				return true;
-			arena_release(&op->arena, mark);
-		}
-		text = slice_from(text, slice_find_char(text, '\n') + 1);
-	}
-	return false;
-}
-
 /* A passwd-file may describe its fields in a comment, and has a colon in its first entry. */
 bool user_sheet_is_recognised(struct op *op, struct slice text)
 {
 	struct layout layout;
-	if (!find_header(op, text, &layout))
+	if (!csv_find_header(op, text, read_header, &layout))
 		return false;
 	struct slice first = layout.header.cells[0];
 	return !slice_starts_with(first, SLICE("#")) && slice_find_char(first, ':') == first.len;
@@ -252,21 +237,12 @@ static struct error *read_row(struct op *op, const struct layout *layout,
 	return read_quota(op, cells[QUOTA], &row->quota_bytes);
 }
 
-/* Files that were joined repeat the header. */
-static bool is_header(const struct layout *layout, const struct csv_record *record)
-{
-	bool is_same = record->count == layout->header.count;
-	for (size_t i = 0; is_same && i < record->count; i++)
-		is_same = slice_equal(record->cells[i], layout->header.cells[i]);
-	return is_same;
-}
-
 static struct error *read_rows(struct op *op, struct layout *layout, struct user_sheet *sheet)
 {
 	while (layout->csv.rest.len) {
 		struct csv_record record;
 		TRY(csv_next(op, &layout->csv, &record));
-		if (!record.count || is_header(layout, &record))
+		if (!record.count || csv_records_equal(&record, &layout->header))
 			continue;
 		if (sheet->count == USER_SHEET_ROWS_MAX)
 			return op_fail(op, ERR_INVALID, "the file has more than %d rows; split it",
@@ -300,7 +276,7 @@ struct error *user_sheet_parse(struct op *op, struct slice bytes, struct user_sh
 	struct layout layout;
 	struct slice text;
 	TRY(user_sheet_decode(op, bytes, ret_sheet, &text));
-	if (!find_header(op, text, &layout))
+	if (!csv_find_header(op, text, read_header, &layout))
 		return op_fail(op, ERR_INVALID,
 			"the file needs a header row that names its columns, such as "
 			"Email,Name,Password");

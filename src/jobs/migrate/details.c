@@ -1,6 +1,6 @@
-/* Copies ACLs (RFC 4314) and METADATA (RFC 5464) from an IMAP source. */
+/* Copies ACLs (RFC 4314) and METADATA (RFC 5464) from an IMAP source; rights.c applies the former.
+ */
 
-#include "users/access/sharing.h"
 #include "users/directory/accounts.h"
 #include "jobs/migrate/import_private.h"
 
@@ -65,133 +65,20 @@ struct error *details_read(struct op *op, struct source *source,
 	return NULL;
 }
 
-static void tell(const struct applying *a, const char *kind, struct slice name, const char *what)
+static void tell(const struct applying *a, struct slice name, const char *what)
 {
 	import_note(a->op, a->report,
 		a->mode == DETAILS_COMPARE ? IMPORT_DIFFERENCES : IMPORT_FAILED,
-		SLICE_FMT ": the %s " SLICE_FMT " %s", SLICE_ARG(a->details->name), kind,
+		SLICE_FMT ": the METADATA entry " SLICE_FMT " %s", SLICE_ARG(a->details->name),
 		SLICE_ARG(slice_range(name, 0, 320)), what);
 }
 
 /* An entry that the store refuses is reported, and the others are still copied. */
-static struct error *tell_if_refused(
-	const struct applying *a, const char *kind, struct slice name, struct error *err)
+static struct error *tell_if_refused(const struct applying *a, struct slice name, struct error *err)
 {
 	if (!err || (err->kind != ERR_INVALID && err->kind != ERR_DENIED && err->kind != ERR_LIMIT))
 		return err;
-	tell(a, kind, name, arena_printf(&a->op->arena, "is not copied: %s", err->message));
-	return NULL;
-}
-
-/* ---- ACL ---- */
-
-/* A server that has the rights of RFC 4314 lists `c` and `d` only for old clients. Cyrus's `n` and
- * the digits grant nothing that exists here. */
-static unsigned rights_of(struct slice given, bool has_new_rights)
-{
-	const struct slice letters = SLICE("lrswipkxtea");
-	unsigned rights = 0;
-	for (size_t i = 0; i < given.len; i++) {
-		size_t at = slice_find_char(letters, AT(given, i));
-		if (at < letters.len)
-			rights |= 1U << at;
-		else if (!has_new_rights && AT(given, i) == 'c')
-			rights |= RIGHT_CREATE | RIGHT_DELETE;
-		else if (!has_new_rights && AT(given, i) == 'd')
-			rights |= RIGHT_DELETE_MAIL | RIGHT_EXPUNGE;
-	}
-	return rights;
-}
-
-/* Dovecot and James write a group as "$name", and Cyrus as "group:name". */
-static struct access_grantee grantee_of(struct op *op, struct slice name, struct slice owner)
-{
-	struct access_grantee grantee = {.is_negative = slice_starts_with(name, SLICE("-"))};
-	struct buf text = buf_in(&op->arena);
-	name = lower_ascii(op, slice_from(name, grantee.is_negative));
-	if (slice_equal(name, SLICE("anyone")) || slice_equal(name, SLICE("authenticated"))) {
-		grantee.name = SLICE("anyone");
-		return grantee;
-	}
-	if (slice_starts_with(name, SLICE("group:"))) {
-		buf_append_char(&text, '$');
-		name = slice_from(name, strlen("group:"));
-	}
-	buf_append(&text, name);
-	if (slice_find_char(name, '@') == name.len &&
-		!slice_starts_with(buf_as_slice(&text), SLICE("$")))
-		buf_append(&text, slice_from(owner, slice_find_char(owner, '@')));
-	grantee.name = buf_as_slice(&text);
-	return grantee;
-}
-
-/* The owner has all rights here, and the master user needs none. */
-static bool needs_no_entry(const struct import_request *request, struct slice given,
-	struct access_grantee grantee, struct slice owner)
-{
-	return slice_equal_nocase(given, SLICE("owner")) ||
-	       slice_equal_nocase(given, request->user) ||
-	       slice_equal_nocase(given, request->act_as) || slice_equal(grantee.name, owner) ||
-	       slice_equal_nocase(
-		       grantee.name, request->act_as.len ? request->act_as : request->user);
-}
-
-/* A group's entry has its domain. */
-static bool is_entry_of(const struct acl_entry *entry, struct access_grantee grantee)
-{
-	struct slice local = slice_range(entry->name, 0, slice_find_char(entry->name, '@'));
-	return entry->is_negative == grantee.is_negative &&
-	       (slice_equal_nocase(entry->name, grantee.name) ||
-		       (slice_starts_with(local, SLICE("$")) &&
-			       slice_equal_nocase(local, grantee.name)));
-}
-
-static bool has_new_rights(const struct source *source)
-{
-	return slice_find(source->capabilities, SLICE("RIGHTS=")) < source->capabilities.len;
-}
-
-static struct error *apply_acl(
-	const struct applying *a, const struct source *source, const struct mailbox_status *folder)
-{
-	struct op *op = a->op;
-	const struct principal who = {a->config->account, a->config->store, a->config->accounts};
-	const struct access_mailbox mailbox = {who.account, folder->id, RIGHTS_ALL};
-	const struct slice *pairs = a->details->acl;
-	struct slice owner;
-	struct acl here;
-	TRY(account_address(op, who.accounts, who.account, &owner));
-	TRY(acl_read(op, folder->acl, &here));
-	bool *is_wanted = ARENA_ARRAY(&op->arena, bool, here.count + 1);
-	for (size_t i = 0; i < a->details->acl_count; i += 2) {
-		struct access_grantee grantee = grantee_of(op, pairs[i], owner);
-		unsigned rights = rights_of(pairs[i + 1], has_new_rights(source)), present = 0;
-		if (!rights || (a->details->is_foreign ? slice_equal(grantee.name, owner)
-						       : needs_no_entry(source->request, pairs[i],
-								 grantee, owner)))
-			continue;
-		for (size_t k = 0; k < here.count; k++)
-			if (is_entry_of(&here.entries[k], grantee)) {
-				is_wanted[k] = true;
-				present = here.entries[k].rights;
-			}
-		if (present == rights)
-			continue;
-		if (a->mode == DETAILS_COMPARE)
-			tell(a, "ACL entry of", pairs[i], "differs");
-		else
-			TRY(tell_if_refused(a, "ACL entry of", pairs[i],
-				a->mode == DETAILS_CHECK
-					? access_check_grantee(op, who, grantee)
-					: access_change_acl(op, who, &mailbox, folder, grantee,
-						  ACL_REPLACE, rights)));
-	}
-	for (size_t k = 0; k < here.count && a->mode == DETAILS_MIRROR; k++) {
-		struct acl_change removal = {who.account, folder->id, here.entries[k], ACL_REPLACE};
-		removal.entry.rights = 0;
-		if (!is_wanted[k])
-			TRY(mailbox_change_acl(op, who.store, who.account, &removal));
-	}
+	tell(a, name, arena_printf(&a->op->arena, "is not copied: %s", err->message));
 	return NULL;
 }
 
@@ -244,12 +131,11 @@ static struct error *apply_metadata(const struct applying *a, struct mailbox_id 
 		if (is_present)
 			continue;
 		if (a->mode == DETAILS_COMPARE)
-			tell(a, "METADATA entry", entry.name, "differs");
+			tell(a, entry.name, "differs");
 		else if (!is_entry_name(entry.name))
-			tell(a, "METADATA entry", entry.name, "is not copied: its name is invalid");
+			tell(a, entry.name, "is not copied: its name is invalid");
 		else if (a->mode != DETAILS_CHECK)
-			TRY(tell_if_refused(
-				a, "METADATA entry", entry.name, change_entry(a, entry)));
+			TRY(tell_if_refused(a, entry.name, change_entry(a, entry)));
 	}
 	for (size_t k = 0; k < here.count && a->mode == DETAILS_MIRROR; k++)
 		if (!is_wanted[k])
@@ -264,7 +150,7 @@ struct error *details_apply(struct op *op, const struct import_config *config,
 {
 	const struct applying a = {op, config, details, mode, report};
 	if (details->has_acl && folder)
-		TRY(apply_acl(&a, source, folder));
+		TRY(rights_apply(op, config, source, details, folder, mode, report));
 	if (details->has_metadata)
 		TRY(apply_metadata(&a, folder ? folder->id : (struct mailbox_id){0}));
 	return NULL;

@@ -4,6 +4,8 @@
  * resumable steps and each message once. It can also compare the two sides. One thread at a time
  * may use a struct importing. */
 
+#include <stdatomic.h>
+
 #include "base/setting.h"
 #include "mail/store/store.h"
 #include "wire/imap/client.h"
@@ -87,7 +89,10 @@ struct import_report {
 };
 
 struct accounts;
+struct hash_map;
 struct mutex;
+
+enum other_logins { OTHERS_UNKNOWN, OTHERS_ADMITTED, OTHERS_REFUSED };
 
 /* Gets an access token for a login, in the operation's arena. `is_refused`: the last one was. */
 typedef struct error *(*import_token_getter)(
@@ -110,6 +115,13 @@ struct import_config {
 	bool waits_out_throttling;     /* it does not count towards import.give_up */
 	bool names_unchosen;           /* each folder that the patterns leave out gets a finding */
 	uint64_t failed_for_ms;        /* the time that counts towards it already */
+	/* The users' names at the source, in lower case, each with a struct account_id; that is nil
+	 * if several users have the name. May be NULL. */
+	const struct hash_map *old_names;
+	/* These say what has worked before, which distinguishes an outage from a refusal. */
+	bool has_logged_in;
+	atomic_bool *has_served; /* any user's message; the import also sets it. May be NULL */
+	enum other_logins (*try_other_logins)(struct op *op, void *context); /* may be NULL */
 };
 
 struct importing;
@@ -130,6 +142,9 @@ MUST_CHECK struct error *importing_step(struct op *op, struct importing *importi
 /* Instead of a step: counts the messages that the steps will go through. It fails as they do. */
 MUST_CHECK struct error *importing_count(
 	struct op *op, struct importing *importing, uint64_t *ret_messages);
+
+/* Instead of a step: only logs in, and lists the mailboxes. */
+MUST_CHECK struct error *importing_log_in(struct op *op, struct importing *importing);
 
 /* After an error: whether the source has throttled the account. */
 struct imap_throttle importing_throttle(const struct importing *importing);

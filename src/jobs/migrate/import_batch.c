@@ -67,6 +67,7 @@ static struct error *find_target(struct op *op, struct importing *importing)
 	uint32_t use = importing->request.into.len ? 0 : from->special_use;
 	TRY(record_find_source(
 		op, config->store, config->account, work->record, &is_known, &known));
+	work->is_first = !is_known;
 	TRY(mailbox_list(op, config->store, config->account, &list));
 	const struct mailbox_status *target = is_known ? with_id(&list, known.mailbox_id) : NULL;
 	/* Clients that keep their UIDs know the folder by its name. */

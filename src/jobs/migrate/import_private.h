@@ -7,6 +7,7 @@
 #include "storage/schema/import.h"
 #include "mail/store/folders/kept.h"
 #include "wire/remote/remote.h"
+#include "mail/model/acl.h"
 
 struct import_limits {
 	uint64_t message_bytes;
@@ -90,6 +91,7 @@ struct source_message {
 	const char *refusal; /* the source's own words for that; may be NULL */
 	bool is_gone;        /* the fault is that it has been expunged since it was listed */
 	bool is_unavailable; /* the source has refused it with a temporary failure */
+	bool is_refused;     /* or with any other */
 	uint64_t gmail_id;   /* 0: none */
 	const struct gmail_original *original; /* not NULL: its content is not fetched */
 	bool has_facts;                        /* the flags, date and size are set */
@@ -140,6 +142,10 @@ struct source {
 	/* The caller has waited long enough, so messages get a fault even if the source serves
 	 * none. The second is set when that happens. */
 	bool gives_up, has_given_up;
+	/* An import shares the pool's memory, and asks outage.c about refusals. */
+	bool is_import, is_probing;
+	bool has_logged_in, has_refused_list;
+	atomic_bool *has_served; /* for an import, as in struct import_config */
 	struct asking_ahead ahead;
 };
 
@@ -150,6 +156,10 @@ void source_close(struct source *source);
 /* Replaces a broken connection, and opens the selected mailbox again. The list stays valid.
  * ERR_UNAVAILABLE: also if the mailbox has gone or has been renumbered. */
 MUST_CHECK struct error *source_reconnect(struct op *op, struct source *source);
+
+/* Only the second half of that. `before` is a copy from when the mailbox was selected. */
+MUST_CHECK struct error *source_reselect(
+	struct op *op, struct source *source, const struct source *before);
 
 /* Wipes the copy of the password in the connection's configuration. */
 void source_forget_password(struct source *source);
@@ -216,6 +226,24 @@ struct outgoing {
 MUST_CHECK struct error *source_append(struct op *op, struct source *source,
 	const struct source_mailbox *mailbox, const struct outgoing *message,
 	uint32_t *ret_uidvalidity, uint32_t *ret_uid);
+
+/* ---- outage.c ---- */
+
+enum refused_thing { REFUSED_COMMAND, REFUSED_MAILBOX, REFUSED_MESSAGE };
+
+/* ERR_UNAVAILABLE if the source also refuses what worked before. Otherwise the caller must repeat
+ * its command once, because an outage may just have ended. Only for an import. */
+MUST_CHECK struct error *source_rule_out_outage(
+	struct op *op, struct source *source, enum refused_thing thing, const char *refusal);
+
+/* As imap_client_command, with both of those steps after a refusal. */
+MUST_CHECK struct error *source_command(struct op *op, struct source *source,
+	enum refused_thing thing, struct slice command, imap_visitor visit, void *context);
+
+/* Returns `err`, or ERR_UNAVAILABLE if that is a login or a listing that an outage has refused.
+ * The source must be closed. */
+MUST_CHECK struct error *import_judge_login(
+	struct op *op, struct importing *importing, struct error *err);
 
 /* ---- source_uids.c ---- */
 
@@ -351,6 +379,7 @@ MUST_CHECK struct error *record_sources(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *record_find_source(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid id, bool *ret_found,
 	struct imported_source *ret_source);
+/* Unless the row has rights, it keeps the recorded ones. */
 MUST_CHECK struct error *record_put_source(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid id, const struct imported_source *source);
 
@@ -391,6 +420,7 @@ struct mailbox_work {
 	uint32_t uidvalidity;
 	struct mailbox_id target;
 	bool is_target_new;            /* this import has created it */
+	bool is_first;                 /* no earlier step has recorded the mailbox */
 	bool keeps_uids;               /* so far */
 	struct source_numbers numbers; /* when it was opened */
 	struct arena arena;            /* holds the members below */
@@ -429,6 +459,7 @@ struct importing {
 	struct sync_state sync;
 	struct census census;
 	struct hash_map failures;  /* see census_note_failure */
+	atomic_bool has_served;    /* unless the configuration has one */
 	uint64_t failing_since_ns; /* 0: the source is responding */
 	uint64_t failed_before_ns; /* how long it had been failing by then */
 	uint64_t step_began_ns;    /* a step decides only once whether to give up */
@@ -502,6 +533,10 @@ MUST_CHECK struct error *sync_move(struct op *op, struct importing *importing,
 MUST_CHECK struct error *sync_remove_moved(struct op *op, struct importing *importing,
 	struct slice sha256, struct import_report *report);
 
+/* After the last mailbox: takes out of INBOX what has left Gmail's inbox and kept a label. */
+MUST_CHECK struct error *sync_archived(
+	struct op *op, struct importing *importing, struct import_report *report);
+
 /* ---- details.c ---- */
 
 /* What the source has beside a folder's messages. The strings come in pairs. */
@@ -511,6 +546,7 @@ struct folder_details {
 	bool is_foreign; /* the user who reads it does not own it */
 	struct slice *acl, *metadata;
 	size_t acl_count, metadata_count;
+	const struct mailbox_work *work; /* of an import; NULL for a move, which keeps all names */
 };
 
 enum details_mode {
@@ -527,6 +563,20 @@ MUST_CHECK struct error *details_read(struct op *op, struct source *source,
 
 /* `folder` NULL: the account. Reports what cannot be stored, or differs. */
 MUST_CHECK struct error *details_apply(struct op *op, const struct import_config *config,
+	const struct source *source, const struct folder_details *details,
+	const struct mailbox_status *folder, enum details_mode mode, struct import_report *report);
+
+/* ---- grantees.c, rights.c ---- */
+
+/* Finds who has a name of the source's ACL here. The entry has no rights, and the owner's account
+ * if the name needs none. `earlier` is the name's entry in the last run, or NULL. ERR_INVALID or
+ * ERR_DENIED: nobody has the name, or it is in doubt. */
+MUST_CHECK struct error *grantee_find(struct op *op, const struct import_config *config,
+	const struct import_request *request, const struct folder_details *details,
+	struct slice name, const struct acl_entry *earlier, struct acl_entry *ret_entry);
+
+/* The part of details_apply for the ACL. With DETAILS_ADD, it applies the source's changes. */
+MUST_CHECK struct error *rights_apply(struct op *op, const struct import_config *config,
 	const struct source *source, const struct folder_details *details,
 	const struct mailbox_status *folder, enum details_mode mode, struct import_report *report);
 

@@ -41,6 +41,10 @@ struct importing *importing_new(
 		abort();
 	importing->source.request = &importing->request;
 	importing->source.reads_labels = !config->goes_out;
+	importing->source.is_import = !config->goes_out;
+	importing->source.has_logged_in = config->has_logged_in;
+	importing->source.has_served =
+		config->has_served ? config->has_served : &importing->has_served;
 	importing->source.get_token = config->get_token;
 	importing->source.large_messages = config->large_messages;
 	importing->source.throttle.caller_waits = config->waits_out_throttling;
@@ -187,6 +191,7 @@ static struct error *source_failed(struct op *op, struct importing *importing, s
 {
 	source_close(&importing->source);
 	leave_mailbox(importing);
+	err = import_judge_login(op, importing, err);
 	if (err->kind != ERR_UNAVAILABLE || waits_for_throttling(importing))
 		return err;
 	if (!importing->failing_since_ns)
@@ -398,9 +403,10 @@ static struct error *copy_details(struct op *op, struct importing *importing,
 	if (is_inbox(importing))
 		TRY(details_read(op, &importing->source, NULL, report, &own));
 	*ret_of_source = false;
+	details.work = work;
 	/* A new folder must not keep the rights that it has inherited here. */
 	TRY(details_apply(op, config, &importing->source, &details, folder,
-		work->is_target_new ? DETAILS_MIRROR : mode, report));
+		work->is_target_new && work->is_first ? DETAILS_MIRROR : mode, report));
 	return details_apply(op, config, &importing->source, &own, NULL, mode, report);
 }
 
@@ -669,6 +675,8 @@ static struct error *step(struct op *op, struct importing *importing, struct pos
 	}
 	struct source_mailbox *mailbox = next_mailbox(importing, position);
 	*ret_more = mailbox != NULL;
+	if (!mailbox && importing->config.syncs && gmail_shares_content(importing))
+		TRY(sync_archived(op, importing, report));
 	if (!mailbox && importing->config.names_unchosen)
 		report_unchosen(op, &importing->source, report);
 	if (!mailbox && !importing->config.goes_out)
@@ -733,6 +741,11 @@ struct error *importing_count(struct op *op, struct importing *importing, uint64
 	if (!err)
 		err = source_count_messages(op, &importing->source, ret_messages);
 	return err ? source_failed(op, importing, err) : NULL;
+}
+
+struct error *importing_log_in(struct op *op, struct importing *importing)
+{
+	return source_open(op, &importing->source);
 }
 
 struct imap_throttle importing_throttle(const struct importing *importing)

@@ -2,6 +2,9 @@
 #include "base/digest.h"
 #include "jobs/migrate/import_private.h"
 #include "storage/engine/rows.h"
+#include "storage/schema/feature_level.h"
+
+#define FEATURE_IMPORTED_RIGHTS FEATURE_LEVEL_7
 
 struct uuid record_id(const struct import_request *request, bool goes_out, struct slice raw)
 {
@@ -44,11 +47,23 @@ struct error *record_find_source(struct op *op, struct mail_store *store, struct
 struct error *record_put_source(struct op *op, struct mail_store *store, struct account_id account,
 	struct uuid id, const struct imported_source *source)
 {
+	/* No rights have been applied to a mailbox that is new. */
+	struct imported_source row = *source, before = {.has_rights = true};
+	if (!row.has_rights) {
+		TRY(record_find_source(op, store, account, id, &(bool){false}, &before));
+		row.has_rights = before.has_rights;
+		row.rights = before.rights;
+	}
+	if (!features_allow(FEATURE_IMPORTED_RIGHTS)) {
+		row.has_rights = false;
+		row.rights = SLICE_NONE;
+	}
+
 	struct mutations list;
 	mutations_init(&list, &op->arena);
 	mutations_put(&list, &imported_table, key_imported(&op->arena, account, (struct uuid){0}),
 		key_id_row(&op->arena, IMPORTED_SOURCE, id),
-		row_encode_in(&op->arena, &imported_source_row, source), clock_realtime_us());
+		row_encode_in(&op->arena, &imported_source_row, &row), clock_realtime_us());
 	return write_all(op, store, &list);
 }
 

@@ -7,6 +7,7 @@
 #include "jobs/migrate/import_private.h"
 #include "jobs/migrate/nul_bytes.h"
 #include "storage/schema/feature_level.h"
+#include "jobs/migrate/flag_list.h"
 
 /* An older node that resumed at such a view's key would skip the views. */
 #define FEATURE_VIEWS_LAST FEATURE_LEVEL_6
@@ -345,10 +346,13 @@ struct error *source_open(struct op *op, struct source *source)
 	source->capabilities = SLICE_NONE;
 	source->own = (struct imap_namespace){0};
 	source->namespaces = (struct imap_namespaces){0};
+	source->has_refused_list = false;
 	configure(source);
 	TRY(log_in(op, source, &source->client));
 	struct error *err = list_mailboxes(op, source);
-	if (err && err->kind == ERR_NOT_FOUND)
+	source->has_logged_in |= !err;
+	source->has_refused_list = err && err->kind == ERR_NOT_FOUND;
+	if (source->has_refused_list)
 		err = op_fail(op, ERR_INVALID, "%s", err->message);
 	if (err)
 		source_close(source);
@@ -376,19 +380,25 @@ static struct error *replace_connection(struct op *op, struct source *source)
 struct error *source_reconnect(struct op *op, struct source *source)
 {
 	const struct source before = *source;
-	uint32_t uidvalidity;
 	struct error *err = replace_connection(op, source);
-	if (!err)
-		err = source_select(op, source, before.selected, NULL, &uidvalidity);
+	if (err && err->kind == ERR_NOT_FOUND)
+		return op_fail(op, ERR_UNAVAILABLE, "%s", err->message);
+	return err ? err : source_reselect(op, source, &before);
+}
+
+struct error *source_reselect(struct op *op, struct source *source, const struct source *before)
+{
+	uint32_t uidvalidity;
+	struct error *err = source_select(op, source, before->selected, NULL, &uidvalidity);
 	TRY(may_refuse(err));
-	if (err || uidvalidity != before.numbers.uidvalidity)
+	if (err || uidvalidity != before->numbers.uidvalidity)
 		return op_fail(op, ERR_UNAVAILABLE,
 			SLICE_FMT " has changed while the connection was lost",
-			SLICE_ARG(before.selected->name));
+			SLICE_ARG(before->selected->name));
 	/* The caller's list of UIDs belongs to these. */
-	source->numbers = before.numbers;
-	source->exists = before.exists;
-	source->recent = before.recent;
+	source->numbers = before->numbers;
+	source->exists = before->exists;
+	source->recent = before->recent;
 	return NULL;
 }
 
@@ -469,8 +479,8 @@ struct error *source_select(struct op *op, struct source *source,
 	buf_append(&command, about(op, kept ? "SELECT" : "EXAMINE", mailbox));
 	if (!kept && (source_offers(source, "CONDSTORE") || source_offers(source, "QRESYNC")))
 		buf_append(&command, SLICE(" (CONDSTORE)"));
-	struct error *err = imap_client_command(
-		op, source->client, buf_as_slice(&command), note_opened, &opening);
+	struct error *err = source_command(
+		op, source, REFUSED_MAILBOX, buf_as_slice(&command), note_opened, &opening);
 	if (err)
 		return not_opened(op, source, mailbox, err);
 	if (!opening.numbers.uidvalidity)
@@ -514,8 +524,8 @@ struct error *source_ask_strings(struct op *op, struct source *source, const cha
 	struct strings strings = {.source = source, .response = response};
 	if (source_knows_answer(source, command, response, ret_strings, ret_count))
 		return NULL;
-	TRY(imap_client_command(
-		op, source->client, slice_from_cstr(command), note_strings, &strings));
+	TRY(source_command(
+		op, source, REFUSED_COMMAND, slice_from_cstr(command), note_strings, &strings));
 	*ret_strings = strings.items;
 	*ret_count = strings.count;
 	return NULL;
@@ -578,6 +588,17 @@ static struct error *parse_fetch(struct op *op, struct reading *reading,
 	return NULL;
 }
 
+/* Gmail allows brackets in keywords, which IMAP does not. They are replaced as in an mbox. */
+static struct slice flag_of(struct arena *arena, const struct source *source, struct slice name)
+{
+	struct buf flag = buf_in(arena);
+	if (slice_starts_with(name, SLICE("\\")) || keyword_is_valid(name) ||
+		!source_is_gmail(source))
+		return arena_dup(arena, name);
+	flag_list_add_label(arena, &flag, name);
+	return buf_as_slice(&flag);
+}
+
 static struct error *note_facts(struct op *op, void *context, const struct imap_response *response)
 {
 	struct reading *reading = context;
@@ -591,7 +612,7 @@ static struct error *note_facts(struct op *op, void *context, const struct imap_
 	message->flag_count = fetched.flag_count;
 	message->flags = ARENA_ARRAY(&op->arena, struct slice, fetched.flag_count + 2);
 	for (size_t i = 0; i < fetched.flag_count; i++)
-		message->flags[i] = arena_dup(&op->arena, fetched.flags[i]);
+		message->flags[i] = flag_of(&op->arena, reading->source, fetched.flags[i]);
 	if (fetched.is_important)
 		message->flags[message->flag_count++] = SLICE("$Important");
 	if (fetched.is_starred)
@@ -734,6 +755,8 @@ struct error *source_read_content(struct op *op, struct source *source,
 		.count = count,
 		.left = most + source->config.literal_bytes};
 	TRY(read_messages(op, &reading, "UID BODY.PEEK[]", note_content));
+	if (source->is_import)
+		*source->has_served = true;
 	for (size_t i = 0; source->has_binary && i < count; i++)
 		if (messages[i].has_content)
 			TRY(restore_nul(op, source, &messages[i]));

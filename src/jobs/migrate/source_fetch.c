@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/sync.h"
 #include "jobs/migrate/import_private.h"
+#include "jobs/migrate/pool.h"
 
 #define TOO_LARGE "it is larger than import.max_message"
 #define NOT_RETURNED "the source does not return it"
@@ -116,6 +117,7 @@ static struct error *read_alone(
 		if (!err || err->kind != ERR_UNAVAILABLE || message->is_unavailable)
 			break;
 	}
+	message->is_refused = err && err->kind == ERR_NOT_FOUND;
 	message->fault = !err ? NULL : err->kind == ERR_LIMIT ? TOO_LARGE : NOT_RETURNED;
 	message->refusal = err && err->kind != ERR_LIMIT ? err->message : NULL;
 	return NULL;
@@ -132,11 +134,28 @@ static struct error *pause_for(struct op *op, const struct source *source, uint6
 	return NULL;
 }
 
+static struct error *confirm_refusals(
+	struct op *op, struct source *source, message_reader read, struct some_messages some)
+{
+	bool has_asked = false;
+	for (struct source_message *one = some.items;
+		source->is_import && one < some.items + some.count; one++) {
+		if (!one->is_refused)
+			continue;
+		if (!has_asked)
+			TRY(source_rule_out_outage(op, source, REFUSED_MESSAGE, one->refusal));
+		has_asked = true;
+		TRY(read_alone(op, source, read, one));
+	}
+	return NULL;
+}
+
 /* A message keeps its fault if it stays unavailable while others are served. */
 static struct error *wait_for_unavailable(
 	struct op *op, struct source *source, message_reader read, struct some_messages some)
 {
 	const char *refusal = NULL;
+	TRY(confirm_refusals(op, source, read, some));
 	for (unsigned round = 0; count_unavailable(some, &refusal); round++) {
 		bool is_outage;
 		TRY(find_outage(op, source, some, &is_outage));
@@ -261,6 +280,24 @@ static bool needs_content(const struct source_taker *taker, struct source_messag
 	return !message->fault;
 }
 
+static struct error *fetch_and_hand_over(struct op *op, struct source *source,
+	struct source_taker *taker, struct some_messages some, uint64_t bytes)
+{
+	const bool is_pooled = source->is_import && bytes > BATCH_BYTES;
+	struct arena_mark mark = arena_mark(&op->arena);
+	if (is_pooled &&
+		!import_pool_reserve(bytes, source->config.goes_on, source->config.context))
+		return op_fail(op, ERR_CANCELLED, "cancelled while waiting");
+
+	struct error *err = fetch_content(op, source, some.items, some.count);
+	if (!err)
+		err = hand_over(op, taker, some.items, some.count);
+	err = op_release(op, mark, err);
+	if (is_pooled)
+		import_pool_release(bytes);
+	return err;
+}
+
 struct error *source_fetch(struct op *op, struct source *source, const uint32_t *uids, size_t count,
 	struct source_taker *taker)
 {
@@ -282,9 +319,10 @@ struct error *source_fetch(struct op *op, struct source *source, const uint32_t 
 		if (turn)
 			mutex_lock(turn);
 		struct error *err =
-			is_needed ? fetch_content(op, source, messages + from, to - from) : NULL;
-		if (!err)
-			err = hand_over(op, taker, messages + from, to - from);
+			is_needed
+				? fetch_and_hand_over(op, source, taker,
+					  (struct some_messages){messages + from, to - from}, bytes)
+				: hand_over(op, taker, messages + from, to - from);
 		err = op_release(op, mark, err);
 		if (turn)
 			mutex_unlock(turn);

@@ -77,8 +77,8 @@ static struct error *search_all(struct op *op, struct source *source, struct fou
 		const uint32_t before = lowest;
 		const size_t from = found->count;
 		found->is_partial = false;
-		TRY(imap_client_command(
-			op, source->client, slice_from_cstr(command), note_found, found));
+		TRY(source_command(
+			op, source, REFUSED_COMMAND, slice_from_cstr(command), note_found, found));
 		for (size_t i = from; i < found->count; i++)
 			lowest = MIN_OF(lowest, found->items[i]);
 		if (lowest == before || lowest == 1 ||

@@ -267,3 +267,126 @@ struct error *sync_remove_moved(struct op *op, struct importing *importing, stru
 	return record_remove(
 		op, config->store, config->account, vanished->source, &vanished->record);
 }
+
+/* ---- Mail that was archived in Gmail ---- */
+
+struct archiving {
+	struct importing *importing;
+	struct import_report *report;
+	struct record_source inbox;
+	struct uuid label; /* the record of the mailbox that is being examined */
+	struct mailbox_list folders;
+};
+
+/* A change that changes nothing still verifies the message's bytes. */
+static struct error *has_content(struct op *op, const struct import_config *config,
+	const struct imported_message *row, bool *ret_has)
+{
+	const struct message_change none = {config->account, {row->mailbox_id}, row->uid,
+		row->sha256, row->size, .destination = {row->mailbox_id}};
+	struct changed_message found;
+	TRY(message_change_apply(op, config->store, &none, &found));
+	*ret_has = found.is_found;
+	return NULL;
+}
+
+/* A copy counts only if it is readable, and not on its way to being deleted. */
+static struct error *is_kept_here(struct op *op, const struct archiving *archiving,
+	const struct imported_message *copy, bool *ret_is)
+{
+	const struct import_config *config = &archiving->importing->config;
+	struct uid_set uids = {.arena = &op->arena};
+	struct message *here = NULL;
+	size_t count = 0;
+	uid_set_add(&uids, copy->uid);
+	for (size_t i = 0; i < archiving->folders.count; i++) {
+		const struct mailbox_status *folder = &archiving->folders.items[i];
+		if (uuid_equal(folder->id.uuid, copy->mailbox_id) &&
+			!(folder->special_use & (SPECIAL_TRASH | SPECIAL_JUNK)))
+			TRY(mailbox_messages(op, config->store, config->account, folder->id, &uids,
+				&here, &count));
+	}
+	*ret_is = false;
+	if (!count || here->flags & message_flag_named(SLICE("\\Deleted")))
+		return NULL;
+	return has_content(op, config, copy, ret_is);
+}
+
+static struct error *leave_inbox(struct op *op, const struct archiving *archiving,
+	const struct record *left, const struct imported_message *copy)
+{
+	const struct import_config *config = &archiving->importing->config;
+	struct uid_set uids = {.arena = &op->arena};
+	struct expunge_result result;
+	bool may_leave = false;
+	TRY(has_content(op, config, &left->message, &may_leave));
+	if (may_leave)
+		TRY(is_kept_here(op, archiving, copy, &may_leave));
+	if (!may_leave)
+		return NULL;
+
+	uid_set_add(&uids, left->message.uid);
+	TRY(mailbox_expunge(op, config->store, config->account,
+		(struct mailbox_id){left->message.mailbox_id}, &uids, false, &result));
+	archiving->report->counts[IMPORT_MESSAGES]++;
+	archiving->report->counts[IMPORT_MOVED]++;
+	return record_remove(op, config->store, config->account, archiving->inbox.id, left);
+}
+
+static struct error *note_labelled(struct op *op, void *context, const struct record *record)
+{
+	const struct archiving *archiving = context;
+	const struct import_config *config = &archiving->importing->config;
+	const struct record *left = NULL;
+	for (const struct vanished *one =
+			hash_map_find(&archiving->importing->sync.vanished, record->message.sha256);
+		one; one = one->next) {
+		/* Mail that has lost this label too may have been deleted, and then stays. */
+		if (uuid_equal(one->source, archiving->label))
+			return NULL;
+		if (uuid_equal(one->source, archiving->inbox.id) &&
+			one->record.source_uidvalidity == archiving->inbox.source.uidvalidity)
+			left = &one->record;
+	}
+	if (!left || uuid_equal(left->message.mailbox_id, record->message.mailbox_id))
+		return NULL;
+	if (!config->goes_on(config->context))
+		return op_fail(op, ERR_CANCELLED, "the import is stopping");
+
+	struct arena_mark mark = arena_mark(&op->arena);
+	struct error *err =
+		op_release(op, mark, leave_inbox(op, archiving, left, &record->message));
+	if (!err || (err->kind != ERR_CORRUPT && err->kind != ERR_NOT_FOUND))
+		return err;
+	import_note(op, archiving->report, IMPORT_NOTES,
+		"INBOX UID %u: it is archived, but stays in INBOX: %s", left->source_uid,
+		err->message);
+	return NULL;
+}
+
+struct error *sync_archived(
+	struct op *op, struct importing *importing, struct import_report *report)
+{
+	const struct import_config *config = &importing->config;
+	const struct source_mailbox *inbox = source_find(&importing->source, SLICE("INBOX")),
+				    *label;
+	if (!inbox || !inbox->is_chosen || !importing->sync.vanished.count)
+		return NULL;
+
+	struct archiving archiving = {
+		importing, report, {record_id(&importing->request, false, inbox->raw)}};
+	struct record_source *known;
+	size_t count;
+	TRY(record_find_source(op, config->store, config->account, archiving.inbox.id,
+		&(bool){false}, &archiving.inbox.source));
+	TRY(mailbox_list(op, config->store, config->account, &archiving.folders));
+	TRY(record_sources(op, config->store, config->account, &known, &count));
+
+	for (size_t i = 0; i < count; i++) {
+		archiving.label = known[i].id;
+		if (find_mailbox(op, importing, &known[i], &label) && label && label != inbox)
+			TRY(record_each(op, config->store, config->account, known[i].id,
+				note_labelled, &archiving));
+	}
+	return NULL;
+}

@@ -109,8 +109,8 @@ struct error *task_import_domain_step(struct op *op, struct task_run *run, bool 
 	run->counts[SECONDS_LEFT] = !err && *ret_more ? seconds_left(run->task, &totals) : 0;
 	for (size_t i = 0; i < DOMAIN_IMPORT_SUMS; i++)
 		run->counts[i] = totals.counts[task_import_domain_sums[i]];
-	/* Resuming needs no cursor. It changes when little would be lost by giving the worker up.
-	 */
+	/* Resuming needs no cursor. It shows the list that the task does not keep crashing its
+	 * node. */
 	if (!err && (totals.is_idle || has_advanced))
 		task_set_cursor(run, slice_from_cstr(arena_printf(&op->arena, "%llu",
 					     (unsigned long long)clock_realtime_us())));

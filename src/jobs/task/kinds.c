@@ -629,6 +629,7 @@ const struct task_kind task_kinds[] = {
 			"import domain).",
 		.takes_account = true,
 		.takes_input = true,
+		.has_own_thread = true,
 		.counts = task_import_domain_counts,
 		.step = task_import_domain_step,
 		.end = task_import_domain_end,

@@ -40,7 +40,7 @@ HEALTH_SIGNAL(
 /* Bounds a write to a hanging store, which could otherwise outlast the lease. */
 #define WRITE_TIMEOUT_NS (10 * NS_PER_S)
 #define UPGRADE_EVERY_NS (3600 * NS_PER_S)
-/* The scrubber polls this many times less often than the workers. */
+/* The scrubber and the starter poll this many times less often than the workers. */
 #define SCRUB_POLL_FACTOR 5
 /* The runners yield to threads that serve clients (nice(1)). */
 #define NICENESS 10
@@ -93,12 +93,13 @@ struct task_runner {
 	pthread_t scrubber;        /* a scrub can take days, so it does not occupy a worker */
 	struct blob_store *stored; /* not NULL: there is a thread for backups */
 	pthread_t backup_thread;
+	pthread_t starter;  /* of the tasks that have their own thread */
 	struct mutex lock;  /* guards the members below */
 	struct work *works; /* under way */
 	struct condition wake;
 	uint64_t look_ns;       /* when a worker next polls for tasks */
 	uint64_t scrub_look_ns; /* the same for the scrubber */
-	uint64_t backup_look_ns;
+	uint64_t backup_look_ns, starter_look_ns;
 	bool is_stopping;
 };
 
@@ -473,28 +474,106 @@ static bool wait_for_turn_to_poll(
 	return false;
 }
 
-enum thread_role { WORKER, SCRUBBER, BACKUP_THREAD };
+enum thread_role { WORKER, SCRUBBER, BACKUP_THREAD, STARTER };
 
-static void poll_for_task(struct task_runner *runner, enum thread_role role)
+/* The caller must end work->op, also if there is no task. */
+static bool take_work(struct task_runner *runner, enum thread_role role, struct work *work)
 {
-	struct work work = {.runner = runner};
 	struct task_holder holder = holder_now(runner);
 	bool found = false;
 	holder.is_scrubber = role == SCRUBBER;
 	holder.is_for_backups = role == BACKUP_THREAD;
-	op_init(&work.op, "task");
-	work.op.deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
-	struct error *err = task_take(&work.op, engine_of(runner), &holder, &work.entry, &found);
-	work.op.deadline_ns = 0;
-	health_record(&list_fails, &work.op, err);
+	holder.starts_threads = role == STARTER;
+	*work = (struct work){.runner = runner};
+	op_init(&work->op, "task");
+
+	work->op.deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
+	struct error *err = task_take(&work->op, engine_of(runner), &holder, &work->entry, &found);
+	work->op.deadline_ns = 0;
+	health_record(&list_fails, &work->op, err);
 	if (err)
-		log_debug(&work.op, "tasks-unread", FIELD_ERROR(&work.op, err));
-	if (!err && found) {
-		task_runner_wake(runner); /* another worker may find a second task */
-		do_work(&work);
-		task_runner_wake(runner); /* a task may have been waiting for this one to end */
-	}
+		log_debug(&work->op, "tasks-unread", FIELD_ERROR(&work->op, err));
+	return !err && found;
+}
+
+static void run_work(struct work *work)
+{
+	task_runner_wake(work->runner); /* another thread may find a second task */
+	do_work(work);
+	task_runner_wake(work->runner); /* a task may have been waiting for this one to end */
+}
+
+static void poll_for_task(struct task_runner *runner, enum thread_role role)
+{
+	struct work work;
+	if (take_work(runner, role, &work))
+		run_work(&work);
 	op_done(&work.op);
+}
+
+struct own_thread {
+	struct work work;
+	pthread_t thread;
+	atomic_bool has_ended;
+	struct own_thread *next;
+};
+
+static void *run_own_thread(void *argument)
+{
+	struct own_thread *own = argument;
+	run_work(&own->work);
+	own->has_ended = true;
+	return NULL;
+}
+
+static void start_own_thread(struct task_runner *runner, struct own_thread **list)
+{
+	struct own_thread *own = HEAP_NEW(struct own_thread);
+	const bool found = take_work(runner, STARTER, &own->work);
+	if (found && background_try_start(&own->thread, "task-own", run_own_thread, own)) {
+		own->next = *list;
+		*list = own;
+		return;
+	}
+
+	/* A task that gets no thread returns to the list. */
+	if (found) {
+		own->work.stop = STOP_RUNNER;
+		own->work.trouble = "no thread can be started for it";
+		do_work(&own->work);
+	}
+	op_done(&own->work.op);
+	free(own);
+}
+
+static void join_own_threads(struct own_thread **list, bool waits)
+{
+	while (*list) {
+		struct own_thread *own = *list;
+		if (!waits && !own->has_ended) {
+			list = &own->next;
+			continue;
+		}
+		thread_join(own->thread);
+		*list = own->next;
+		op_done(&own->work.op);
+		free(own);
+	}
+}
+
+/* The length of the task list bounds the threads, which inherit the starter's niceness. */
+static void *run_starter(void *argument)
+{
+	struct task_runner *runner = argument;
+	struct own_thread *threads = NULL;
+	thread_be_nice(NICENESS);
+	while (wait_for_turn_to_poll(
+		runner, &runner->starter_look_ns, config.poll_ms * SCRUB_POLL_FACTOR)) {
+		join_own_threads(&threads, false);
+		start_own_thread(runner, &threads);
+	}
+	join_own_threads(&threads, true);
+	return NULL;
 }
 
 static void *run_worker(void *argument)
@@ -637,8 +716,10 @@ struct task_runner *task_runner_start(struct mail_store *store, struct accounts 
 	runner->worker_count = (unsigned)config.workers;
 	for (unsigned i = 0; i < runner->worker_count; i++)
 		background_start(&runner->workers[i], "task", run_worker, runner);
-	if (runner->worker_count)
+	if (runner->worker_count) {
 		background_start(&runner->scrubber, "task-scrub", run_scrubber, runner);
+		background_start(&runner->starter, "task-starter", run_starter, runner);
+	}
 	/* Its rounds are short, and a failover makes many fail in a row. */
 	runner->keeper.failures = (struct health_signal){.concern = HEALTH_TASKS, .threshold = 60};
 	periodic_start(&runner->keeper, "task-keeper", 0, keep, runner);
@@ -659,6 +740,7 @@ void task_runner_wake(struct task_runner *runner)
 		return;
 	AUTO_LOCK(&runner->lock);
 	runner->look_ns = runner->scrub_look_ns = runner->backup_look_ns = 0;
+	runner->starter_look_ns = 0;
 	condition_broadcast(&runner->wake);
 }
 
@@ -672,8 +754,10 @@ void task_runner_stop(struct task_runner *runner)
 	mutex_unlock(&runner->lock);
 	for (unsigned i = 0; i < runner->worker_count; i++)
 		thread_join(runner->workers[i]);
-	if (runner->worker_count)
+	if (runner->worker_count) {
 		thread_join(runner->scrubber);
+		thread_join(runner->starter);
+	}
 	if (runner->stored)
 		thread_join(runner->backup_thread);
 	periodic_stop(&runner->keeper);

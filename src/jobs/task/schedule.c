@@ -11,6 +11,7 @@
 #include "users/directory/old_server.h"
 
 #define HOUR_MS UINT64_C(3600000)
+#define WAIT_MAX_HOURS 6
 #define SUBMIT_TIMEOUT_NS (10 * NS_PER_S)
 #define LIST_TIMEOUT_NS (2 * NS_PER_S)
 
@@ -146,6 +147,40 @@ static const char *judge(struct arena *arena, const struct periodic_kind *kind,
 		kind->setting);
 }
 
+static uint64_t hours_since(uint64_t then_us)
+{
+	const uint64_t now_us = clock_realtime_us();
+	return (now_us - MIN_OF(then_us, now_us)) / 1000 / HOUR_MS;
+}
+
+/* Names the oldest waiting task of those that have no finding of their own. The list does not say
+ * when a task gave up its worker, so such a task counts only while no other is taken. */
+static const char *find_long_wait(struct arena *arena, const struct task_entry *tasks, size_t count)
+{
+	uint64_t taken_us = 0;
+	for (size_t i = 0; i < count; i++)
+		if (tasks[i].task.state == TASK_RUNNING)
+			taken_us = MAX_OF(taken_us, uuid_made_at_us(tasks[i].task.lease));
+
+	for (size_t i = 0; i < count; i++) {
+		const struct task *task = &tasks[i].task;
+		const struct task_kind *kind = task_kind_find(task->kind);
+		const uint64_t hours =
+			hours_since(task->runs ? MAX_OF(taken_us, uuid_made_at_us(task->lease))
+					       : task->created_us);
+		if (task->state == TASK_QUEUED && hours >= WAIT_MAX_HOURS &&
+			!task_is_periodic(task) && !task_is_scrub_part(task) &&
+			!(kind && kind->is_backup))
+			return arena_printf(arena,
+				"the task %s (" SLICE_FMT
+				") has been waiting for %llu h; see holdfastctl task list, and "
+				"raise tasks.at_once or cancel a task",
+				uuid_text(arena, tasks[i].id), SLICE_ARG(task->kind),
+				(unsigned long long)hours);
+	}
+	return NULL;
+}
+
 void task_schedule_find_faults(struct op *op, const struct task_schedule *schedule,
 	struct engine *engine, struct health_report *report)
 {
@@ -160,6 +195,9 @@ void task_schedule_find_faults(struct op *op, const struct task_schedule *schedu
 		log_info(op, "scrub-period-unknown", FIELD_ERROR(op, err));
 	health_report_add(report, HEALTH_STORAGE, task_find_damage(tasks, err ? 0 : count));
 	/* While the clock is in doubt, ages mean nothing, and it has a finding of its own. */
+	if (!err && clock_is_trusted())
+		health_report_add(
+			report, HEALTH_TASKS, find_long_wait(report->arena, tasks, count));
 	for (size_t i = 0; !err && clock_is_trusted() && i < ARRAY_SIZE(kinds); i++) {
 		const uint64_t interval_ms = schedule->interval_ms[i];
 		if (interval_ms)

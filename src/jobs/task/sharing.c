@@ -76,13 +76,14 @@ static bool runs_elsewhere(const struct task_roster *roster, const struct task *
 	return false;
 }
 
-/* Backups and the scrub have threads of their own. An unknown kind is from a later release, and is
- * left to its nodes. */
+/* Backups, the scrub and a domain's import have threads of their own. An unknown kind is from a
+ * later release, and is left to its nodes. */
 static bool suits_holder(const struct task_roster *roster, const struct task *task)
 {
 	const struct task_kind *kind = task_kind_find(task->kind);
 	const bool is_for_scrubber = task_is_full_scrub(task) || task_is_scrub_part(task);
 	return kind && kind->is_backup == roster->holder->is_for_backups &&
+	       kind->has_own_thread == roster->holder->starts_threads &&
 	       is_for_scrubber == roster->holder->is_scrubber;
 }
 
@@ -139,7 +140,7 @@ const struct task_entry *task_choose(const struct task_roster *roster)
 		if ((best && have_same_tenant(task, &best->task)) || !is_ready(roster, task))
 			continue;
 		const struct load load = load_of(roster, task);
-		if (is_tenants(task) &&
+		if (is_tenants(task) && !roster->holder->starts_threads &&
 			!fair_share_rule(roster->holder->workers, load.busy_here, load.own_here, 1))
 			continue;
 		if (!best || goes_before(load, best_load)) {
@@ -162,7 +163,9 @@ static bool tenant_has_yielded(const struct task_roster *roster, const struct ta
 
 bool task_must_yield(const struct task_roster *roster, const struct task *task)
 {
-	if (!is_tenants(task) || load_of(roster, task).busy_here < roster->holder->workers)
+	const struct task_kind *kind = task_kind_find(task->kind);
+	if (!is_tenants(task) || (kind && kind->has_own_thread) ||
+		load_of(roster, task).busy_here < roster->holder->workers)
 		return false;
 
 	const bool is_slice_over = uuid_made_at_us(task->lease) + TIME_SLICE_US < roster->now_us;

@@ -26,6 +26,7 @@ struct task_kind {
 	bool takes_input;          /* it requires an input, which only this kind can decode */
 	bool has_options;          /* it may be submitted with an input or without */
 	bool is_backup;            /* only a node's backup thread runs it */
+	bool has_own_thread;       /* it can take days, so it holds no worker */
 	const char *const *counts; /* the names of its counters, NULL-terminated */
 	unsigned parts;            /* options for `step` */
 	void (*begin)(struct task_run *run); /* may be NULL, as may `end` */

@@ -25,6 +25,7 @@ struct task_holder {
 	bool is_scrubber;    /* takes only the scrub of all accounts and its parts; no other holder
 				does */
 	bool is_for_backups; /* the same for the kinds with `is_backup` */
+	bool starts_threads; /* and for those with `has_own_thread` */
 };
 
 /* Takes the lease of a task that is queued or whose lease has expired, unless a conflicting task

@@ -8,6 +8,7 @@
 #include "base/quantity.h"
 #include "base/text_file.h"
 #include "mail/store/snapshot_cache.h"
+#include "jobs/migrate/pool.h"
 
 METRIC_GAUGE(limit_metric, "memory_limit_bytes",
 	"The memory that caches and budgets are sized for (memory.limit); 0: none");
@@ -153,6 +154,7 @@ struct error *memory_plan_make(struct op *op, const struct config *config)
 	if (!config_is_set(config, "memory.per_operation"))
 		memory_ceiling_bytes = limit / 2;
 	children_planned_max = limit ? limit / BYTES_PER_CHILD : SIZE_MAX;
+	import_pool_plan(limit);
 	metric_set(&limit_metric, (int64_t)limit);
 	memory_plan_apply(config);
 	return NULL;

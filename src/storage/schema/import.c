@@ -8,7 +8,9 @@ ROW(imported_source_row, imported_source,
 	COLUMN(imported_source, user, COLUMN_TEXT),
 	COLUMN(imported_source, mailbox, COLUMN_TEXT),
 	COLUMN(imported_source, uidvalidity, COLUMN_U32),
-	COLUMN(imported_source, mailbox_id, COLUMN_UUID));
+	COLUMN(imported_source, mailbox_id, COLUMN_UUID),
+	COLUMN(imported_source, has_rights, COLUMN_U8),
+	COLUMN(imported_source, rights, COLUMN_BYTES));
 
 ROW(imported_message_row, imported_message,
 	COLUMN(imported_message, mailbox_id, COLUMN_UUID),

@@ -15,6 +15,10 @@ struct imported_source {
 	struct slice mailbox;   /* the name at the source, in UTF-8 */
 	uint32_t uidvalidity;   /* of the source */
 	struct uuid mailbox_id; /* the destination mailbox */
+	/* From feature level 7: the source's ACL as it was last applied, with the source's names.
+	 */
+	uint8_t has_rights;
+	struct slice rights;
 };
 
 /* An imported message as it arrived. Key: its UIDVALIDITY and UID at the source. */

@@ -188,12 +188,11 @@ static struct error *resolve_allowed(struct op *op, struct principal who, struct
 	return is_barred && !is_listed ? unknown(op, grantee.name) : NULL;
 }
 
-struct error *access_check_grantee(
-	struct op *op, struct principal owner, struct access_grantee grantee)
+struct error *access_check_grantee(struct op *op, struct principal owner,
+	struct access_grantee grantee, struct acl_entry *ret_entry)
 {
-	struct acl_entry entry;
 	return resolve_allowed(
-		op, owner, owner.account, &(struct mailbox_status){0}, grantee, false, &entry);
+		op, owner, owner.account, &(struct mailbox_status){0}, grantee, false, ret_entry);
 }
 
 struct error *access_change_acl(struct op *op, struct principal who,

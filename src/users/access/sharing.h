@@ -56,9 +56,9 @@ MUST_CHECK struct error *access_get_acl(struct op *op, struct principal who,
 /* The rights in the entry for exactly this name; 0: there is none. */
 MUST_CHECK struct error *access_listed_rights(struct op *op, struct principal owner,
 	const struct mailbox_status *status, struct slice name, unsigned *ret_rights);
-/* Fails as access_change_acl would if the owner gave this name rights. */
-MUST_CHECK struct error *access_check_grantee(
-	struct op *op, struct principal owner, struct access_grantee grantee);
+/* Fails as access_change_acl would if the owner gave this name rights. The entry has none. */
+MUST_CHECK struct error *access_check_grantee(struct op *op, struct principal owner,
+	struct access_grantee grantee, struct acl_entry *ret_entry);
 MUST_CHECK struct error *access_change_acl(struct op *op, struct principal who,
 	const struct access_mailbox *mailbox, const struct mailbox_status *status,
 	struct access_grantee grantee, enum acl_mode mode, unsigned rights);

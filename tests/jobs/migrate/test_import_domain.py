@@ -2,63 +2,22 @@
 
 import contextlib
 import itertools
-import json
 import threading
 
 import pytest
 
-from support import control, hosted, hosted_tokens
+from support import hosted, hosted_tokens
+from support.domain_import import MASTER, add_company, counts, inboxes, report, run, start, states
 from support.hosted import Exchange, Folder, Gmail, Mail, Reply, Service, gmail_folders, letters, named, subjects
 from support.patience import until
-from support.server import PASSWORD, Server
+from support.server import Server
 from support.tasks import end_of, show
-
-serial = itertools.count()
-MASTER = {"master": hosted.MASTER, "password": PASSWORD}
 
 
 @pytest.fixture(scope="module")
 def target(tmp_path_factory):
     with Server(tmp_path_factory.mktemp("target")) as made:
         yield made.start()
-
-
-def add_company(server, count):
-    domain = f"d{next(serial)}.example"
-    users = [f"user{number}@{domain}" for number in range(count)]
-    server.add_domain(domain)
-    server.ctl("user", "import", "-", text="".join(f"{user}:{{PLAIN}}{PASSWORD}\n" for user in users))
-    return domain, users
-
-
-def inboxes(users, count):
-    return {user: {"INBOX": Folder(letters(user, count))} for user in users}
-
-
-def run(server, domain, source, *options, secret=PASSWORD):
-    """The exit status, and the task."""
-    words = ("import", "domain", domain, "127.0.0.1", "--clear", "--port", str(source.port), *options)
-    done = server.ctl(*words, text=secret + "\n", as_json=True, check=False, seconds=120)
-    return done.returncode, json.loads(done.stdout) if "counts" in done.stdout else done.stdout + done.stderr
-
-
-def start(server, domain, source, **fields):
-    body = {"host": "127.0.0.1", "port": source.port, "security": "clear"} | fields
-    return json.loads(control.succeed(server.data, "POST", f"/v1/domains/{domain}/imports", body))["id"]
-
-
-def report(server, domain):
-    done = server.ctl("import", "report", domain, as_json=True, check=False)
-    return done.returncode, {user["address"]: user for user in json.loads(done.stdout)["users"]}
-
-
-def states(server, domain):
-    status, users = report(server, domain)
-    return status, [user["state"] for user in users.values()]
-
-
-def counts(shown, *names):
-    return tuple(shown["counts"][name] for name in names)
 
 
 def secret_files(server):
@@ -123,6 +82,10 @@ def test_the_report_names_each_message_that_did_not_come(target, tmp_path):
         ("a,user0@D\nb,user0@D", "line 2 repeats"),
         ("a,user0@D\nuser1@D", "line 2 must have"),
         ("mail,login\nuser0@D,user1@D", "line 1 does not say which column"),
+        ("old,new name,new address\na,user1@D,user0@D", "line 1 does not say which column"),
+        ("old,new password,mail\na,user1@D,user0@D", "line 1 does not say which column"),
+        ("a,user0@D\nold,new\nb,user1@D", "line 2: new"),
+        ("a,user0@D,user1@D", "line 1 must have"),
         ("old,new\n", "names no user"),
     ],
 )
@@ -138,6 +101,22 @@ def test_a_doubtful_file_starts_nothing(target, tmp_path, rows, why):
 def run_with_file(server, domain, source, folder, rows):
     (folder / "users.csv").write_text(rows)
     return run(server, domain, source, "--master", hosted.MASTER, "--users", folder / "users.csv")
+
+
+@pytest.mark.parametrize(
+    "rows",
+    [
+        "Old and new names, by admin@example.net\n\nold;new\nsmith;USER\nold;new\n",
+        '#TYPE Selected.Mailbox\r\n"Name","NewAddress","OldName","Newsletter"\r\n"Smith, J","USER","smith",""\r\n',
+        "Our users\naddress,old\nUSER,smith",
+        "sep=;\nsmith;USER",
+    ],
+)
+def test_titles_and_further_columns_are_ignored(target, tmp_path, rows):
+    domain, (john,) = add_company(target, 1)
+    with Service(inboxes(["smith"], 1)) as source:
+        status, said = run_with_file(target, domain, source, tmp_path, rows.replace("USER", john))
+    assert status == 0 and subjects(target, john) == {"INBOX": ["smith 0"]}, said
 
 
 def test_a_user_keeps_the_old_name(target, tmp_path):
@@ -211,6 +190,25 @@ def test_gmails_marker_at_the_end_of_a_refusal_is_throttling(target):
         assert counts(run(target, domain, source, "--master", hosted.MASTER)[1], "added", "failed") == (2, 1)
 
 
+def test_archived_mail_leaves_inbox_only_while_another_folder_has_it(target):
+    domain, (ann,) = add_company(target, 1)
+    mails = [Mail(name) for name in ("expunged", "marked", "archived", "deleted")] + [Mail("stays", flags="[Gmail]/x")]
+    with Gmail({ann: gmail_folders(mails, Work=mails)}) as source, target.imap(ann) as client:
+        assert run(target, domain, source, "--master", hosted.MASTER)[0] == 0
+        assert run(target, domain, source, "--master", hosted.MASTER, "--compare")[0] == 0
+        client.select("Work")
+        client.store("1:2", "+FLAGS", r"\Deleted")
+        client.uid("EXPUNGE", "1")
+        for mail in mails[:4]:
+            source.users[ann]["INBOX"].remove(mail)
+        for folder in source.users[ann].values():
+            folder.remove(mails[3])
+        for moved in 1, 0:
+            assert counts(run(target, domain, source, "--master", hosted.MASTER)[1], "moved", "failed") == (moved, 0)
+    assert subjects(target, ann) == {"INBOX": ["deleted", "expunged", "marked", "stays"], "Work": named(*mails[1:])}
+    assert ("stays", "[Gmail_/x") in hosted.stored(target, ann)["INBOX"]
+
+
 def test_a_silent_message_and_a_folder_that_ends_the_session_fail_alone(target):
     domain, (ann,) = add_company(target, 1)
     released = threading.Event()
@@ -237,7 +235,7 @@ def test_microsofts_token_is_renewed(target):
         options = ("--microsoft", "example.onmicrosoft.com", "--client-id", tokens.CLIENT, "--token-url", tokens.url)
         fetches = itertools.count(1)
         source.before = lambda _, command: "BODY" in command and next(fetches) == 2 and tokens.valid.clear()
-        source.not_connected, tokens.outages = 2, 1
+        source.not_connected, tokens.outages, tokens.lifetime = 2, 1, "3599"
         status, shown = run(target, domain, source, *options, "--at-once", "1", secret=tokens.SECRET)
         assert (status, *counts(shown, "added", "failed"), tokens.issued) == (0, 180, 0, 2)
 

@@ -6,6 +6,8 @@
 
 #include "base/sync.h"
 #include "jobs/migrate/domain/domain_import.h"
+#include "base/hash_map.h"
+#include "jobs/migrate/pool.h"
 
 /* ---- credentials.c ---- */
 
@@ -69,18 +71,26 @@ struct domain_import {
 	size_t user_count;
 	struct turn turns[DOMAIN_IMPORT_AT_ONCE_MAX];
 	struct mutex large_messages;
+	struct pool_member share;
+	struct hash_map old_names; /* as in struct import_config */
+	atomic_bool has_served;    /* the same */
 	atomic_bool is_stopping;
 
 	struct mutex lock; /* guards the members below */
 	struct condition changed;
 	uint64_t asked,
 		paced; /* messages that the turns have processed, and that the rate has allowed */
-	bool has_logged_in;  /* for any user */
+	bool awaits_turn; /* the pool has refused one */
+	/* The last users who have logged in, the latest first. */
+	const struct domain_user *admitted[3];
 	unsigned refusals;   /* of logins */
 	char *first_refusal; /* on the heap */
 };
 
 struct user_summary user_summary_of(const struct user_progress *progress);
+
+/* The caller holds the lock. */
+void domain_import_note_login(struct domain_import *import, const struct domain_user *user);
 
 /* The thread's function. */
 void *user_turn_run(void *argument);

@@ -8,6 +8,7 @@
 
 #define USERS_PER_PAGE 500
 #define STEP_NS (500 * NS_PER_MS)
+#define POOL_POLL_NS (50 * NS_PER_MS)
 /* Wrong credentials fail for every user, and the source may then block this host or the master. */
 #define REFUSALS_MAX 10
 
@@ -20,7 +21,27 @@ struct user_summary user_summary_of(const struct user_progress *progress)
 	return summary;
 }
 
+void domain_import_note_login(struct domain_import *import, const struct domain_user *user)
+{
+	const struct domain_user *next = user;
+	for (size_t i = 0; i < ARRAY_SIZE(import->admitted); i++) {
+		const struct domain_user *displaced = import->admitted[i];
+		import->admitted[i] = next;
+		if (displaced == user)
+			break;
+		next = displaced;
+	}
+}
+
 /* ---- Opening ---- */
+
+static void note_old_name(
+	struct op *op, struct domain_import *import, struct slice name, struct account_id account)
+{
+	struct account_id *kept = ARENA_NEW(&import->arena, struct account_id);
+	if (!hash_map_put(&import->old_names, lower_ascii(op, name), kept))
+		*kept = account;
+}
 
 static struct error *load_user(
 	struct op *op, struct domain_import *import, const struct user_info *user)
@@ -29,6 +50,9 @@ static struct error *load_user(
 	bool is_found;
 	TRY(user_progress_get(
 		op, mail_store_engine(import->config.store), user->account, &is_found, &progress));
+	if (progress.row.state != USER_SKIPPED &&
+		slice_equal_nocase(progress.row.host, import->plan.source.host))
+		note_old_name(op, import, progress.row.old_name, user->account);
 	if (!is_found || !uuid_equal(progress.row.run, import->plan.run) ||
 		import->user_count == import->plan.user_count)
 		return NULL;
@@ -36,8 +60,10 @@ static struct error *load_user(
 		{arena_dup(&import->arena, user->address),
 			arena_dup(&import->arena, progress.row.old_name), user->account},
 		user_summary_of(&progress)};
-	import->has_logged_in |=
-		progress.row.state == USER_COUNTED || progress.row.state == USER_DONE;
+	if (progress.row.state == USER_COUNTED || progress.row.state == USER_DONE)
+		domain_import_note_login(import, &import->users[import->user_count - 1]);
+	if (progress.counts[IMPORT_ADDED])
+		import->has_served = true;
 	return NULL;
 }
 
@@ -68,6 +94,7 @@ struct error *domain_import_open(struct op *op, const struct domain_import_confi
 	mutex_init(&import->lock);
 	mutex_init(&import->large_messages);
 	condition_init(&import->changed);
+	import_pool_join(&import->share);
 	import->config = *config;
 	import->config.domain = arena_dup(arena, config->domain);
 	import->actor = (struct actor){.kind = op->actor.kind,
@@ -100,6 +127,8 @@ void domain_import_close(struct domain_import *import)
 
 	for (size_t i = 0; i < import->user_count; i++)
 		free(import->users[i].fault);
+	import_pool_leave(&import->share);
+	hash_map_done(&import->old_names);
 	free(import->first_refusal);
 	credentials_free(import->credentials);
 	condition_done(&import->changed);
@@ -132,12 +161,28 @@ static struct domain_user *next_user(struct domain_import *import)
 
 static bool is_locked_out(const struct domain_import *import)
 {
-	return !import->has_logged_in && import->refusals >= REFUSALS_MAX;
+	return !import->admitted[0] && import->refusals >= REFUSALS_MAX;
+}
+
+static void start_turn(struct domain_import *import, struct turn *turn)
+{
+	struct domain_user *user = next_user(import);
+	import->awaits_turn = user && !import_pool_take_turn(&import->share);
+	if (!user || import->awaits_turn)
+		return;
+
+	*turn = (struct turn){import, user};
+	user->has_turn = thread_try_start(&turn->thread, "task-import", user_turn_run, turn);
+	if (!user->has_turn) {
+		turn->user = NULL;
+		import_pool_end_turn(&import->share);
+	}
 }
 
 /* Returns false if every user's import has ended. */
 static bool give_turns(struct domain_import *import)
 {
+	import->awaits_turn = false;
 	for (struct turn *turn = import->turns; turn < import->turns + import->plan.at_once;
 		turn++) {
 		if (turn->has_ended) {
@@ -145,14 +190,8 @@ static bool give_turns(struct domain_import *import)
 			turn->user->has_turn = false;
 			*turn = (struct turn){0};
 		}
-		if (turn->user || is_locked_out(import))
-			continue;
-		*turn = (struct turn){import, next_user(import)};
-		if (turn->user &&
-			thread_try_start(&turn->thread, "task-import", user_turn_run, turn))
-			turn->user->has_turn = true;
-		else
-			turn->user = NULL;
+		if (!turn->user && !import->awaits_turn && !is_locked_out(import))
+			start_turn(import, turn);
 	}
 
 	for (size_t i = 0; i < import->user_count; i++)
@@ -173,6 +212,8 @@ static struct error *attend(struct op *op, struct domain_import *import, uint64_
 	if (is_locked_out(import))
 		return op_fail(op, ERR_DENIED, "the source has refused the first %d logins: %s",
 			REFUSALS_MAX, import->first_refusal);
+	if (import->awaits_turn)
+		until_ns = clock_monotonic_ns() + POOL_POLL_NS;
 	if (*ret_more && import->asked == import->paced)
 		condition_wait_until(&import->changed, &import->lock, until_ns);
 	*ret_messages = import->asked - import->paced;

@@ -14,6 +14,11 @@
 /* Google's daily limit ends within a day, so a longer one has another cause. */
 #define THROTTLED_GIVE_UP_US (3 * 86400 * US_PER_S)
 
+/* A new turn lists the account again, which is its longest step. So a turn lasts this many times as
+ * long as that step before it yields to an import that has none. */
+#define SLICE_FACTOR 10
+#define SLICE_MIN_NS (10 * NS_PER_S)
+
 struct work {
 	struct domain_import *import;
 	struct domain_user *user;
@@ -23,6 +28,8 @@ struct work {
 	struct arena arena; /* holds the findings of one step */
 	struct import_finding *findings;
 	size_t finding_count;
+	uint64_t longest_step_ns;
+	bool has_advanced;
 };
 
 /* ---- What the import calls ---- */
@@ -52,6 +59,37 @@ static struct error *get_token(
 		op, work->import->credentials, work->user->who.old_name, is_refused, ret_token);
 }
 
+static struct error *log_in_as(
+	struct op *op, struct domain_import *import, const struct domain_user *user)
+{
+	struct work work = {import, &(struct domain_user){user->who}};
+	const struct import_request request = credentials_request(import->credentials, &user->who);
+	struct importing *importing =
+		importing_new(&(struct import_config){.goes_on = goes_on,
+				      .context = &work,
+				      .get_token = request.is_oauth ? get_token : NULL,
+				      .waits_out_throttling = true},
+			&request);
+	struct error *err = importing_log_in(op, importing);
+	importing_free(importing);
+	return err;
+}
+
+static enum other_logins try_other_logins(struct op *op, void *context)
+{
+	const struct work *work = context;
+	struct domain_import *import = work->import;
+	enum other_logins result = OTHERS_UNKNOWN;
+	for (size_t i = 0; i < ARRAY_SIZE(import->admitted) && result != OTHERS_ADMITTED; i++) {
+		mutex_lock(&import->lock);
+		const struct domain_user *other = import->admitted[i];
+		mutex_unlock(&import->lock);
+		if (other && other != work->user)
+			result = log_in_as(op, import, other) ? OTHERS_REFUSED : OTHERS_ADMITTED;
+	}
+	return result;
+}
+
 static void note_finding(void *context, const struct import_finding *finding)
 {
 	struct work *work = context;
@@ -74,7 +112,8 @@ static void publish(struct work *work)
 {
 	AUTO_LOCK(&work->import->lock);
 	work->user->summary = user_summary_of(&work->progress);
-	work->import->has_logged_in |= work->progress.row.state == USER_COUNTED;
+	if (work->has_advanced)
+		domain_import_note_login(work->import, work->user);
 }
 
 static struct error *store(struct op *op, struct work *work, struct user_progress *progress)
@@ -123,6 +162,10 @@ static struct error *begin(struct op *op, struct work *work)
 			.large_messages = &import->large_messages,
 			.waits_out_throttling = true,
 			.names_unchosen = true,
+			.old_names = &import->old_names,
+			.try_other_logins = try_other_logins,
+			.has_logged_in = row->state == USER_COUNTED,
+			.has_served = &import->has_served,
 			.failed_for_ms = row->is_throttled ? 0 : troubled_for_us(row) / 1000},
 		&request);
 	return NULL;
@@ -229,6 +272,7 @@ static struct error *step(struct op *op, struct work *work, bool *ret_more)
 
 	if (counts)
 		next.row.state = USER_COUNTED;
+	work->has_advanced |= has_advanced;
 	if (has_advanced)
 		next.row.troubled_since_us = 0;
 	next.row.trouble = SLICE_NONE;
@@ -251,11 +295,23 @@ static void note_unstored(struct work *work, const struct error *err)
 	work->user->fault = heap_cstr(slice_from_cstr(err->message));
 }
 
+static bool yields(struct work *work, uint64_t turn_began_ns, uint64_t step_began_ns)
+{
+	const uint64_t now_ns = clock_monotonic_ns();
+	work->longest_step_ns = MAX_OF(work->longest_step_ns, now_ns - step_began_ns);
+	const bool has_lasted =
+		now_ns - turn_began_ns > MAX_OF(SLICE_MIN_NS, work->longest_step_ns * SLICE_FACTOR);
+	return work->has_advanced && import_pool_yield_turn(&work->import->share, has_lasted);
+}
+
 void *user_turn_run(void *argument)
 {
 	struct turn *turn = argument;
 	struct work work = {turn->import, turn->user, .cursor = buf_heap()};
-	for (bool has_more = true; has_more && !work.import->is_stopping;) {
+	const uint64_t began_ns = clock_monotonic_ns();
+	bool has_yielded = false;
+	for (bool has_more = true; has_more && !has_yielded && !work.import->is_stopping;) {
+		const uint64_t step_began_ns = clock_monotonic_ns();
 		AUTO_OP(op, "task");
 		op.actor = work.import->actor;
 		struct error *err =
@@ -263,10 +319,13 @@ void *user_turn_run(void *argument)
 		if (err)
 			note_unstored(&work, err);
 		has_more &= !err && !user_import_has_ended(work.progress.row.state);
+		has_yielded = has_more && yields(&work, began_ns, step_began_ns);
 	}
 	importing_free(work.importing);
 	drop_findings(&work);
 	buf_done(&work.cursor);
+	if (!has_yielded)
+		import_pool_end_turn(&work.import->share);
 
 	AUTO_LOCK(&work.import->lock);
 	turn->has_ended = true;

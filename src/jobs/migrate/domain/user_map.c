@@ -12,16 +12,12 @@ static bool has_char(struct slice text, char c)
 	return slice_find_char(text, c) < text.len;
 }
 
-/* Excel may name the separator in a line of its own. Otherwise it is the first that occurs. */
-static struct csv begin(struct slice text)
+static char first_separator(struct slice text)
 {
-	const size_t line_end = slice_find_char(text, '\n');
-	if (slice_starts_with_nocase(text, SLICE("sep=")) && line_end == strlen("sep=,"))
-		return (struct csv){slice_from(text, line_end + 1), AT(text, line_end - 1), 1};
 	for (size_t i = 0; i < text.len; i++)
-		if (has_char(SLICE(",;\t"), AT(text, i)))
-			return (struct csv){text, AT(text, i)};
-	return (struct csv){text, ','};
+		if (has_char(SLICE(",;\t|"), AT(text, i)))
+			return AT(text, i);
+	return ',';
 }
 
 static bool is_name(struct slice name)
@@ -30,14 +26,6 @@ static bool is_name(struct slice name)
 		if ((uint8_t)AT(name, i) < ' ' || AT(name, i) == 0x7f)
 			return false;
 	return name.len && name.len <= NAME_MAX_BYTES;
-}
-
-static bool is_header(const struct csv_record *record)
-{
-	for (size_t i = 0; i < record->count; i++)
-		if (has_char(record->cells[i], '@'))
-			return false;
-	return true;
 }
 
 /* 1 for a title that means the new address, -1 for the old name, and 0 for any other. */
@@ -53,49 +41,136 @@ static int side_of(struct slice title)
 		 slice_equal_nocase(title, SLICE("from")));
 }
 
+/* Among further columns, "New password" and "Newsletter" must not pass for the new address. */
+static int exact_side_of(struct slice title)
+{
+	static const char *const words[] = {"new", "target", "destination", "to", "old", "source",
+		"from", "name", "address", "email", "e-mail", "mailbox", "mail", "user", "login",
+		"account", "upn", "principal", "primary", "smtp", " ", "_", "-"};
+	struct slice rest = title;
+	for (size_t i = 0; i < ARRAY_SIZE(words);)
+		if (slice_starts_with_nocase(rest, slice_from_cstr(words[i]))) {
+			rest = slice_from(rest, strlen(words[i]));
+			i = 0;
+		} else {
+			i++;
+		}
+	return rest.len ? 0 : side_of(title);
+}
+
+struct layout {
+	struct csv csv;           /* at the first user */
+	struct csv_record header; /* without cells: there is none */
+	size_t columns, old_at, new_at;
+};
+
+static bool read_exact_header(struct op *op, struct csv csv, void *context)
+{
+	struct layout *layout = context;
+	size_t olds = 0, news = 0;
+	*layout = (struct layout){csv};
+	if (csv_next(op, &layout->csv, &layout->header))
+		return false;
+
+	layout->columns = layout->header.count;
+	for (size_t i = 0; i < layout->columns; i++) {
+		const int side = exact_side_of(csv_trim(layout->header.cells[i]));
+		if (side < 0 && !olds++)
+			layout->old_at = i;
+		if (side > 0 && !news++)
+			layout->new_at = i;
+	}
+	return olds == 1 && news == 1;
+}
+
+/* The line of the first address, or else the end of the text. A title may mention an address. */
+static size_t find_first_user(struct slice text)
+{
+	size_t at = 0;
+	for (struct slice rest = text, line; slice_split(&rest, '\n', &line); at += line.len + 1) {
+		struct slice cells = line, cell;
+		while (slice_split(&cells, first_separator(line), &cell))
+			if (has_char(cell, '@') && !has_char(csv_trim(cell), ' '))
+				return at;
+	}
+	return text.len;
+}
+
+/* Without both titles, the header is the last line before the first address. */
+static struct error *read_loose_header(
+	struct op *op, struct slice text, size_t first_user, struct layout *layout)
+{
+	struct csv_record record = {0};
+	struct csv csv = {
+		text, first_separator(slice_from(text, first_user < text.len ? first_user : 0))};
+	*layout = (struct layout){csv};
+	while (csv.rest.len && text.len - csv.rest.len < first_user &&
+		(first_user < text.len || !layout->columns)) {
+		TRY(csv_next(op, &csv, &record));
+		if (record.count && !slice_starts_with_nocase(record.cells[0], SLICE("sep=")))
+			*layout = (struct layout){csv, record, record.count};
+		layout->csv = csv;
+	}
+	if (layout->columns <= 1) {
+		TRY(csv_next(op, &csv, &record));
+		/* A title above two columns may be a row that has lost its address, or say their
+		 * order. */
+		layout->columns = layout->columns ? 1 : MIN_OF(record.count, (size_t)2);
+		layout->new_at = layout->columns == 2;
+		return NULL;
+	}
+
+	/* The wrong order could give one user another's mail. */
+	const int first = side_of(csv_trim(layout->header.cells[0])),
+		  second = side_of(csv_trim(layout->header.cells[1]));
+	if (layout->columns > 2 || first == second)
+		return op_fail(op, ERR_INVALID,
+			"line %zu does not say which column has the old names; use the titles "
+			"\"old\" and \"new\", each once",
+			layout->header.line);
+	layout->old_at = first > second;
+	layout->new_at = first < second;
+	return NULL;
+}
+
+static struct slice cell_at(const struct csv_record *record, size_t at)
+{
+	return at < record->count ? csv_trim(record->cells[at]) : SLICE_NONE;
+}
+
 struct error *user_map_parse(
 	struct op *op, struct slice bytes, struct mapped_user **ret_users, size_t *ret_count)
 {
-	struct csv_record record;
 	struct user_sheet unused;
+	struct layout layout;
 	struct slice text;
-	size_t columns = 0; /* of the first row */
-	bool is_reversed = false;
 	*ret_users = NULL;
 	*ret_count = 0;
 	TRY(user_sheet_decode(op, bytes, &unused, &text));
+	const size_t first_user = find_first_user(text);
+	if (!csv_find_header(op, text, read_exact_header, &layout) ||
+		text.len - layout.csv.rest.len > first_user)
+		TRY(read_loose_header(op, text, first_user, &layout));
 
-	for (struct csv csv = begin(text); csv.rest.len;) {
-		TRY(csv_next(op, &csv, &record));
-		if (!record.count)
+	while (layout.csv.rest.len) {
+		struct csv_record record;
+		TRY(csv_next(op, &layout.csv, &record));
+		const struct mapped_user user = {cell_at(&record, layout.old_at),
+			cell_at(&record, layout.new_at), record.line};
+		if (!record.count || csv_records_equal(&record, &layout.header))
 			continue;
-		const bool is_first = !columns;
-		const struct slice first = csv_trim(record.cells[0]),
-				   last = csv_trim(record.cells[record.count - 1]);
-		if (is_first)
-			columns = record.count;
-		if (is_first && columns <= 2 && is_header(&record)) {
-			/* The wrong order could give one user another's mail. */
-			if (columns == 2 && side_of(first) == side_of(last))
-				return op_fail(op, ERR_INVALID,
-					"line %zu does not say which column has the old names; use "
-					"the titles \"old\" and \"new\"",
-					record.line);
-			is_reversed = side_of(first) > side_of(last);
-			continue;
-		}
 
-		if (record.count > 2 || record.count != columns || !is_name(first) ||
-			!is_name(last))
+		if (record.count > layout.columns || !is_name(user.old_name) ||
+			!is_name(user.address))
 			return op_fail(op, ERR_INVALID, "line %zu must have %s", record.line,
-				columns == 1
-					? "one address"
-					: "the old name and the new address, and nothing else");
+				layout.columns == 1 ? "one address, unless a header has the titles "
+						      "\"old\" and \"new\""
+						    : "the old name and the new address, and no "
+						      "cell without a title");
 		if (*ret_count == USER_SHEET_ROWS_MAX)
 			return op_fail(op, ERR_INVALID, "the file has more than %d users",
 				USER_SHEET_ROWS_MAX);
-		*ARENA_PUSH(&op->arena, *ret_users, *ret_count) = (struct mapped_user){
-			is_reversed ? last : first, is_reversed ? first : last, record.line};
+		*ARENA_PUSH(&op->arena, *ret_users, *ret_count) = user;
 	}
 	return *ret_count ? NULL : op_fail(op, ERR_INVALID, "the file names no user");
 }

@@ -9,7 +9,8 @@ struct mapped_user {
 	size_t line;
 };
 
-/* Each row is "OLD,NEW", or one address that stands for both. A header row is optional. The result
- * is in the operation's arena, and not empty. ERR_INVALID names the line. */
+/* Each row is "OLD,NEW", or one address that stands for both. With a header row, titles may precede
+ * it, and further columns are ignored. The result is in the operation's arena, and not empty.
+ * ERR_INVALID names the line. */
 MUST_CHECK struct error *user_map_parse(
 	struct op *op, struct slice bytes, struct mapped_user **ret_users, size_t *ret_count);

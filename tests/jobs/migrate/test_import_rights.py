@@ -1,0 +1,126 @@
+"""After an import from Dovecot, a folder is shared with those whom its owner has chosen, and with nobody else."""
+
+import types
+
+import pytest
+
+from support import importing, old_servers
+from support.domain_import import add_company, report, run
+from support.everything import ok
+from support.server import Server
+
+
+@pytest.fixture(scope="module")
+def dovecot():
+    with old_servers.running(old_servers.Dovecot) as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def target(tmp_path_factory):
+    with Server(tmp_path_factory.mktemp("target"), {"imap.acl_anyone": "yes"}) as made:
+        yield made.start()
+
+
+class Company:
+    """The owner keeps the name. The next two users have each other's, and the last is new."""
+
+    def __init__(self, server, old):
+        self.server, self.old = server, old
+        self.domain, self.users = add_company(server, 4)
+        self.owner, first, second, _ = self.users
+        self.file = server.folder / "names.csv"
+        self.file.write_text(f"old,new\n{self.owner},{self.owner}\n{first},{second}\n{second},{first}\n")
+        for user in self.users:
+            old.add_user(user)
+
+    def share(self, rights, owner=None):
+        with self.old.imap(owner or self.owner) as client:
+            client.create("Salaries")
+            for name, letters in rights.items():
+                ok(client.setacl("Salaries", name, letters) if letters else client.deleteacl("Salaries", name))
+
+    def revoke_here(self, name):
+        with self.server.imap(self.owner) as client:
+            ok(client.deleteacl("Salaries", name))
+
+    def run(self, *options):
+        """The reasons in the owner's report."""
+        source = types.SimpleNamespace(port=self.old.port("imap"))
+        options += "--master", old_servers.MASTER, "--users", self.file
+        status, said = run(self.server, self.domain, source, *options, secret=old_servers.MASTER_PASSWORD)
+        findings = report(self.server, self.domain)[1][self.owner]["findings"]
+        reasons = [one["reason"] for one in findings if one["result"] != "note"]
+        assert status == bool(reasons), said
+        return reasons
+
+    def rights(self, owner=None):
+        with self.server.imap(owner or self.owner) as client:
+            words = ok(client.getacl("Salaries"))[0].decode().replace('"', "").split()[3:]
+        return dict(zip(words[::2], words[1::2], strict=True))
+
+
+def test_names_are_translated_and_a_namesake_gets_nothing(target, dovecot):
+    company = Company(target, dovecot)
+    _, first, second, newcomer = company.users
+    company.share({first: "lr", newcomer: "lr"})
+    company.share({second: "lrs"}, owner=first)
+    [reason] = company.run()
+    assert newcomer in reason and "in doubt" in reason
+    assert company.rights() == {second: "lr"} and company.rights(second) == {first: "lrs"}
+
+    company.file.write_text(f"{company.owner}\n{newcomer}\n")
+    assert company.run() == [] and company.rights() == {second: "lr", newcomer: "lr"}
+
+
+def test_a_single_import_gives_nothing_to_a_user_with_another_old_name(target, dovecot):
+    company = Company(target, dovecot)
+    owner, first, second, newcomer = company.users
+    company.share({first: "lr", newcomer: "lr"})
+    importing.run(target, first, dovecot.port("imap"), "--clear", name=second)
+    shown = importing.run(target, owner, dovecot.port("imap"), "--clear", name=owner)
+    assert "in doubt" in str(shown["findings"]) and company.rights() == {newcomer: "lr"}
+
+
+def test_a_denial_that_is_in_doubt_opens_the_folder_to_no_group(target, dovecot):
+    company = Company(target, dovecot)
+    target.ctl("alias", "set", f"staff@{company.domain}", *company.users[1:])
+    company.share({"$staff": "lr", "-stranger": "r"})
+    assert len(company.run()) == 2 and company.rights() == {}
+    company.share({"-stranger": ""})
+    assert company.run() == [] and list(company.rights().values()) == ["lr"]
+
+
+def test_only_the_sources_changes_are_applied(target, dovecot):
+    company = Company(target, dovecot)
+    _, first, second, _ = company.users
+    company.share({first: "lr", second: "lrs"})
+    assert company.run() == company.run("--compare") == []
+
+    company.revoke_here(second)
+    company.share({second: "lrw"})
+    assert company.run() == [] and company.rights() == {first: "lrw"}
+    company.share({second: ""})
+    assert len(company.run("--compare")) == 2
+    assert company.run() == [] and company.rights() == {}
+
+
+@pytest.mark.embedded("a store keeps its feature level")
+def test_rights_without_a_record_are_only_reported(bare_server, dovecot):
+    bare_server.settings["tests.feature_level"] = "6"
+    company = Company(bare_server.start(), dovecot)
+    _, first, second, _ = company.users
+    company.share({first: "lr", second: "lr"})
+    assert company.run() == []
+    del bare_server.settings["tests.feature_level"]
+    bare_server.restart()
+
+    company.revoke_here(second)
+    company.share({second: ""})
+    for _ in range(2):
+        assert len(company.run()) == 2 and company.rights() == {first: "lr"}
+
+    company.share({first: "", second: "lr"})
+    assert company.run() == []
+    company.share({second: ""})
+    assert company.run() == [] and company.rights() == {}
