@@ -9,6 +9,7 @@
 #include "storage/engine/rows.h"
 #include "storage/schema/directory.h"
 #include "storage/schema/feature_level.h"
+#include "admin/admin_view.h"
 
 static const struct {
 	unsigned status;
@@ -190,11 +191,26 @@ static struct error *check_name(struct admin_request *request, struct slice name
 	return changes_something(request) ? admin_may_change_user(request, name) : NULL;
 }
 
+/* A restricted caller may name its removed user by the account's id, to read and restore mail. */
+static struct error *check_path_name(struct admin_request *request)
+{
+	const char *path = request->route->path;
+	const bool recovers_mail =
+		(strstr(path, "{account}/vault") || strstr(path, "{account}/restore-vault")) &&
+		strcmp(request->method, "DELETE") != 0;
+	struct account_id account;
+	bool is_own = false;
+	if (recovers_mail && request->caller.domains.len && !request->is_self_service &&
+		uuid_parse(request->parts[2], &account.uuid))
+		TRY(admin_view_has_removed(request, account, &is_own));
+	return is_own ? NULL : check_name(request, request->parts[2]);
+}
+
 static struct error *check_scope(struct admin_request *request)
 {
 	switch (request->route->scope) {
 	case ADMIN_PATH_DOMAIN:
-		return check_name(request, request->parts[2]);
+		return check_path_name(request);
 	case ADMIN_BODY_DOMAIN:
 		return check_name(request, admin_text_field(request, "address"));
 	case ADMIN_QUERY_DOMAIN:

@@ -3,6 +3,7 @@
 #include "admin/admin_view.h"
 
 #include "users/directory/tenants.h"
+#include "jobs/lifecycle/removed.h"
 
 struct error *admin_view_open(
 	struct admin_request *request, struct slice domain, struct admin_view *ret_view)
@@ -62,4 +63,22 @@ bool admin_view_has(struct admin_view *view, struct uuid recorded, struct slice 
 	return read_domain(view, domain_of_name(address)) &&
 	       written_us / 1000 >= view->last.created_us / 1000 &&
 	       (has_account || !view->last.is_elsewhere);
+}
+
+struct error *admin_view_has_removed(
+	struct admin_request *request, struct account_id account, bool *ret_has)
+{
+	struct removed_user row;
+	struct admin_view view = {0};
+	TRY(removed_user_find(&request->op, request->context->store, request->context->accounts,
+		account, ret_has, &row));
+	if (!*ret_has)
+		return NULL;
+
+	/* A token for one domain also requires that the domain has existed since then. */
+	TRY(admin_view_open(request, SLICE_NONE, &view));
+	*ret_has = uuid_equal(row.tenant, view.tenant) &&
+		   (request->caller.tenant.len || admin_view_has(&view, (struct uuid){0},
+							  row.domain, row.removed_us, true));
+	return NULL;
 }

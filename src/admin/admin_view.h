@@ -23,3 +23,7 @@ MUST_CHECK struct error *admin_view_open(
  * address was a user here, which matters then for a domain that is hosted elsewhere. */
 bool admin_view_has(struct admin_view *view, struct uuid recorded, struct slice address,
 	uint64_t written_us, bool has_account);
+
+/* Was this the account of a user who was the caller's at the removal? */
+MUST_CHECK struct error *admin_view_has_removed(
+	struct admin_request *request, struct account_id account, bool *ret_has);

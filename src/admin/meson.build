@@ -96,6 +96,7 @@ page_files = files(
   'console/dns.js',
   'console/dom.js',
   'console/domain.js',
+  'console/domain_import.js',
   'console/domains.js',
   'console/drop_list.js',
   'console/find_mail.js',

@@ -356,6 +356,7 @@ def test_every_request_has_a_command_and_every_command_a_request(open_server):
     described = {f"{method.upper()} {path}" for path, item in description["paths"].items() for method in item}
     commands = {" ".join(line.split()[:2]) for line in open_server.ctl("requests").stdout.splitlines()}
     described.remove("GET /v1/tests/idle")
+    described.remove("GET /v1/sign-in")  # only the console has a form to sign in
     assert described == commands | {"PUT /v1/users/{address}/enabled"}  # the older form of user enable and disable
 
 

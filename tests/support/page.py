@@ -34,7 +34,10 @@ def sign_in(browser, server, tls=False, token=TOKEN):
     browser.get(f"{scheme}://127.0.0.1:{port}/")
     browser.execute_script("sessionStorage.clear()")
     browser.refresh()
-    until(browser, lambda: browser.switch_to.active_element.get_attribute("id") == "token")
+    until(browser, lambda: browser.switch_to.active_element.get_attribute("id") in ("token", "login-address"))
+    for summary in browser.find_elements(By.ID, "use-token"):
+        summary.click()
+        browser.find_element(By.ID, "token").click()
     browser.switch_to.active_element.send_keys(token, Keys.ENTER)
     until(browser, lambda: text_of(browser, "main .heading"))
 

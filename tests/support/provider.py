@@ -10,6 +10,7 @@ from support.name_server import NameServer
 from support.new_server import NewServer
 from support.patience import until
 from support.sending import message, send_with
+from support.server import PASSWORD
 from support.smtp_peer import Peer
 
 # The MX of every domain in away.test is the receiver, and that of those in home.test is the provider.
@@ -43,13 +44,13 @@ NUMBERS = itertools.count()
 
 
 @contextlib.contextmanager
-def running_provider(folder, settings=None):
+def running_provider(folder, settings=None, ttl=600):
     (folder / "routes.yaml").write_text(ROUTES)
-    with NameServer(RECORDS, ttl=600) as names, Peer() as receiver:
+    with NameServer(RECORDS, ttl=ttl) as names, Peer() as receiver:
         own = {"outbound.mx_port": receiver.port, "outbound.routes_file": folder / "routes.yaml"}
         with NewServer(folder, names, SETTINGS | own | (settings or {})) as server:
             server.settings["jmap.listen"] = f"127.0.0.1:{server.port('jmap')}"
-            server.receiver = receiver
+            server.receiver, server.names = receiver, names
             server.init()
             yield server.start()
 
@@ -83,6 +84,13 @@ def send_as_stranger(server, to, sender=None):
     with server.smtp() as client:
         client.ehlo("mx.example.net")
         send_with(client, to, message(author=sender, fields=f"To: {to}\r\n"), sender)
+
+
+def log_in_for(server, delegate, owner):
+    """An IMAP session in the owner's account."""
+    client = server.imap(None, tls=True)
+    client.authenticate("PLAIN", lambda _: f"{owner}\0{delegate}\0{PASSWORD}".encode())
+    return client
 
 
 def count(server, user):

@@ -33,6 +33,8 @@ export async function signIn(header, totpCode = "") {
 	authorize(header);
 }
 
+export const isRestricted = () => Boolean(caller.tenant || caller.domain);
+
 let protectedUrl = "";
 
 /** @param {string} url Of a user whom the caller may not change; empty: none. */

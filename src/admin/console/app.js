@@ -26,6 +26,7 @@ import { usersView } from "./users.js";
 import { vaultView } from "./vault.js";
 
 const KEY = "holdfast-token";
+const SIGN_IN_WAIT_MS = 2000;
 
 /** @type {import("./router.js").Section[]} */
 const SECTIONS = [
@@ -67,6 +68,12 @@ async function enter(token) {
 	await show("The token has expired or was revoked.");
 }
 
+/* The form must appear even if the store does not answer. */
+const leadsWithPassword = () => Promise.race([get("/v1/sign-in").then((answer) => answer.password_first, () => false),
+	new Promise((resolve) => { setTimeout(resolve, SIGN_IN_WAIT_MS, false); })]);
+
+let isPasswordFirst = false;
+
 function signOut(why = "") {
 	stop();
 	authorize("");
@@ -75,16 +82,20 @@ function signOut(why = "") {
 	say(why, true);
 	const field = { name: "token", label: "API token", type: "password", required: true,
 		help: "The server's operator creates one with: holdfastctl token create NAME ROLE", attributes: { id: "token", pattern: "[ -~]*" } };
-	fill(byId("main"), make("div", { class: "panel sign-in" }, make("h2", {}, "Sign in to the console"),
-		form("sign-in", [field], ({ token }) => enter(token.trim()), submitButton("sign-in", "Sign in")),
-		make("details", {}, make("summary", { id: "use-password" }, "Use your password instead"),
-			passwordForm("login", true, () => show("Your password or code is no longer accepted. Sign in again.")))));
-	byId("token").focus();
+	const byToken = form("sign-in", [field], ({ token }) => enter(token.trim()), submitButton("sign-in", "Sign in"));
+	const byPassword = passwordForm("login", true, () => show("Your password or code is no longer accepted. Sign in again."));
+	fill(byId("main"), make("div", { class: "panel sign-in" }, make("h2", {}, "Sign in to the console"), isPasswordFirst
+		? [byPassword, make("details", {}, make("summary", { id: "use-token" }, "Use an API token instead"), byToken)]
+		: [byToken, make("details", {}, make("summary", { id: "use-password" }, "Use your password instead"), byPassword)]));
+	byId(isPasswordFirst ? "login-address" : "token").focus();
 }
 
 byId("sign-out").addEventListener("click", () => signOut());
-const kept = sessionStorage.getItem(KEY);
-if (kept)
-	enter(kept).catch((problem) => signOut(problem.message));
-else
-	signOut();
+leadsWithPassword().then((leads) => {
+	const kept = sessionStorage.getItem(KEY);
+	isPasswordFirst = leads;
+	if (kept)
+		enter(kept).catch((problem) => signOut(problem.message));
+	else
+		signOut();
+});

@@ -1,6 +1,6 @@
 /* The DNS records that a domain should publish, and whether it does. */
 
-import { get, path } from "./api.js";
+import { get, isRestricted, path } from "./api.js";
 import { badge, copyable, fill, make, panel, twoLines } from "./dom.js";
 import { refresh } from "./router.js";
 import { table } from "./table.js";
@@ -11,8 +11,8 @@ const TONES = { ok: "well", missing: "wrong", different: "look", lookup_failed: 
 /** @param {string} status */
 const wordsOf = (status) => status.replace("_", " ");
 
-/** @type {(checked: any) => any[]} */
-const withReverse = ({ records, reverse }) => [...records, ...reverse ? [{ ...reverse, purpose: "ptr", value: reverse.name }] : []];
+/** @type {(checked: any) => any[]} PTR records are the provider's, so a customer does not see them. */
+const withReverse = ({ records, reverse }) => [...records, ...reverse && !isRestricted() ? [{ ...reverse, purpose: "ptr", value: reverse.name }] : []];
 
 /** @param {string} domain */
 export async function dnsFaults(domain) {
@@ -49,7 +49,8 @@ const recordsTable = (records, otherwise) => table("DNS records", [
 export async function dnsPanel(url) {
 	const { records, optional, signs } = await get(`${url}/dns`);
 	const place = make("div", {}, recordsTable(records, "checking…"));
-	get(`${url}/dns/check`).then((checked) => fill(place, recordsTable(withReverse(checked), "")),
+	get(`${url}/dns/check`).then((checked) => fill(place, checked.hosted && make("p", { class: "note" }, `Not finished: ${checked.hosted.explanation}.`),
+		recordsTable(withReverse(checked), "")),
 		(problem) => fill(place, make("p", { class: "problem" }, problem.message), recordsTable(records, "not checked")));
 	return [panel("DNS records", `Publish these records at the domain's DNS provider.${signs ? "" : " The domain has no active DKIM key, so its mail is not signed."}`,
 		make("button", { type: "button", id: "check-dns", onclick: () => refresh() }, "Check again"), place),

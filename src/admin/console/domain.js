@@ -1,12 +1,13 @@
 /* One domain: its tabs, quotas and address rewriting. */
 
 import { action } from "./action.js";
-import { get, getList, getOrNull, path, query } from "./api.js";
+import { get, getList, getOrNull, may, path, query } from "./api.js";
 import { closeButton, openDialog } from "./dialog.js";
 import { dkimPanel } from "./dkim.js";
 import { dlpPanel } from "./dlp.js";
 import { dnsPanel } from "./dns.js";
 import { buttons, copyable, facts, heading, make, panel } from "./dom.js";
+import { importPanel } from "./domain_import.js";
 import { senderListPanels } from "./drop_list.js";
 import { quota } from "./format.js";
 import { quotaAction } from "./quotas.js";
@@ -70,5 +71,6 @@ export async function domainView(route) {
 		["quotas", "Quotas", () => quotasPanel(domain, url)],
 		["addresses", "Addresses", () => Promise.all([aliasPanel(`${url}/alias`), patternsPanel(`${url}/patterns`)])],
 		["rules", "Senders and DLP", () => Promise.all([senderListPanels(url, "this domain"), dlpPanel(url)])],
+		may("GET", `${url}/imports`) && ["import", "Import", () => importPanel(url, route)],
 	])];
 }

@@ -1,7 +1,7 @@
 /* Deleted mail that can still be restored. */
 
 import { action } from "./action.js";
-import { ask, caller, download, get, may, path, query } from "./api.js";
+import { ask, caller, download, get, isRestricted, may, path, query } from "./api.js";
 import { badge, heading, make, panel, twoLines } from "./dom.js";
 import { filterForm } from "./form.js";
 import { count, size, time } from "./format.js";
@@ -26,7 +26,7 @@ function actionsOf(account, { id, subject, mailbox, unreadable }) {
 			fields: [{ name: "mailbox", label: "Folder", value: mailbox || "INBOX", required: true }, ...targetFields(account)],
 			done: (restored) => `Restored the message to ${restored.mailbox}.` }),
 		!unreadable && action({ id: `download-${id}`, label: "Download", method: "GET", url, run: () => download(url, `${id}.eml`), done: String }),
-		action({ id: `purge-${id}`, label: "Purge", title: `Purge ${name}?`, method: "DELETE", url,
+		(account.includes("@") || !isRestricted()) && action({ id: `purge-${id}`, label: "Purge", title: `Purge ${name}?`, method: "DELETE", url,
 			warning: "Nobody can restore the message afterwards.", done: "Purged the message." }),
 	];
 }

@@ -42,6 +42,10 @@ static const struct admin_field records_fields[] = {
 	{"tlsa", ADMIN_OBJECT,
 		"After a check, if the server has TLSA records: whether they match its keys",
 		ADMIN_OPTIONAL, .fields = reverse_fields},
+	{"hosted", ADMIN_OBJECT,
+		"After a check, if the MX records are right but the domain is marked as hosted "
+		"elsewhere",
+		ADMIN_OPTIONAL, .fields = reverse_fields},
 	{"signs", ADMIN_BOOL, "Whether the domain has an active DKIM key"},
 	{"matches", ADMIN_BOOL, "After a check: whether the status of each of the records is ok",
 		ADMIN_OPTIONAL},
@@ -222,6 +226,7 @@ static struct error *check_records(struct admin_request *request)
 		if (!domain_normalise(op, nodes[i].name, &names[dns.node_count]))
 			dns.node_count++;
 	dns.nodes = names;
+	dns.is_for_customer = request->caller.domains.len != 0;
 	domain_dns_check(op, request->context->resolver, &dns);
 	answer(request, &dns, true);
 	if (dns.origin_count)
@@ -231,6 +236,19 @@ static struct error *check_records(struct admin_request *request)
 		domain_dns_check_tlsa(op, request->context->resolver, &dns);
 	if (tlsa.status != RECORD_MISSING)
 		add_result(request, "tlsa", tlsa);
+
+	bool is_elsewhere;
+	TRY(domain_is_elsewhere(op, request->context->accounts, dns.domain, &is_elsewhere));
+	if (is_elsewhere && dns.records[0].status == RECORD_OK)
+		add_result(request, "hosted",
+			(struct domain_record){.name = dns.domain,
+				.status = RECORD_DIFFERENT,
+				.explanation = arena_printf(&op->arena,
+					"the MX records lead here, but the domain is marked as "
+					"hosted elsewhere, so its users cannot send; the provider "
+					"ends that with `holdfastctl domain hosted " SLICE_FMT
+					" here`",
+					SLICE_ARG(dns.domain))});
 	return NULL;
 }
 

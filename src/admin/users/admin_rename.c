@@ -57,12 +57,29 @@ static struct error *find_capped_quota(struct admin_request *request, const stru
 	return quota_cap_apply(&request->op, request->context->accounts, to->text, ret_quota);
 }
 
+static struct error *end_sessions(struct admin_request *request, const struct user_info *user)
+{
+	const struct lifecycle life = admin_lifecycle_of(request, user);
+	return lifecycle_end_shared_sessions(&request->op, &life);
+}
+
+/* A rename that was interrupted at its last writes has left only an alias, and the sessions. */
+static struct error *end_sessions_of_renamed(struct admin_request *request, struct slice to)
+{
+	struct alias_info alias;
+	struct user_info user;
+	TRY(alias_get(&request->op, request->context->accounts, request->parts[2], &alias));
+	if (alias.target_count != 1 || !slice_equal(alias.targets[0], to))
+		return NULL;
+	TRY(user_get(&request->op, request->context->accounts, to, &user));
+	return end_sessions(request, &user);
+}
+
 static struct error *rename_user(struct admin_request *request)
 {
 	struct op *op = &request->op;
 	struct user_info user;
 	struct address to;
-	TRY(admin_path_user(request, &user));
 	TRY(address_normalise(
 		op, request->context->accounts, admin_text_field(request, "to"), &to));
 	TRY(admin_may_see(request, to.text));
@@ -70,14 +87,23 @@ static struct error *rename_user(struct admin_request *request)
 	if (to.detail.len)
 		return op_fail(op, ERR_INVALID, "a user's address must not contain +detail");
 
+	struct error *err = admin_path_user(request, &user);
+	struct error *unended = err && err->kind == ERR_NOT_FOUND
+					? end_sessions_of_renamed(request, to.text)
+					: NULL;
+	if (err)
+		return unended && unended->kind != ERR_NOT_FOUND ? unended : err;
+
 	struct quota_limits quota;
 	TRY(find_capped_quota(request, &user, &to, &quota));
-	if (json_is_true(json_object_get(request->body, "replace_unused")))
-		TRY(replace_unused(request, &user, to.text, quota));
-	else
-		TRY(user_rename(op, request->context->accounts, user.address, to.text, quota));
+	err = json_is_true(json_object_get(request->body, "replace_unused"))
+		      ? replace_unused(request, &user, to.text, quota)
+		      : user_rename(op, request->context->accounts, user.address, to.text, quota);
+	if (!err || err->kind == ERR_UNCERTAIN)
+		unended = end_sessions(request, &user);
+	TRY(err);
 	admin_made(request, "/v1/users/", to.text);
-	return admin_end_sessions(request, user.account);
+	return unended;
 }
 
 /* clang-format off */

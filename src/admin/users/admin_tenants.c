@@ -46,7 +46,8 @@ static const struct admin_field list_query[] = {
 static const struct admin_field new_tenant_fields[] = {
 	{"name", ADMIN_TEXT, "The tenant's name", 0, 1, 64},
 	{"domains", ADMIN_TEXTS, "Domains for it; missing ones are added", ADMIN_NOT_EMPTY, 1, 255},
-	{"elsewhere", ADMIN_BOOL, "Marks these domains as hosted elsewhere", ADMIN_OPTIONAL},
+	{"elsewhere", ADMIN_BOOL, "Marks those that are new to the tenant as hosted elsewhere",
+		ADMIN_OPTIONAL},
 	{"take_over", ADMIN_BOOL,
 		"Allows the server's name, the domain of server.operator, and domains that have "
 		"users, aliases, patterns or a domain alias",
@@ -75,6 +76,11 @@ static const struct admin_field purged_fields[] = {
 		ADMIN_NULLABLE},
 	{0},
 };
+
+static const struct admin_field sign_in_fields[] = {
+	{"password_first", ADMIN_BOOL,
+		"Whether there are tenants, whose administrators use passwords"},
+	{0}};
 
 /* ---- Showing ---- */
 
@@ -210,9 +216,20 @@ static struct error *get_tenant(struct admin_request *request)
 					 SLICE_ARG(NAME(request)));
 }
 
+static struct error *get_sign_in(struct admin_request *request)
+{
+	struct slice *names;
+	size_t count;
+	TRY(tenant_list(&request->op, request->context->accounts, &(struct list_part){.limit = 1},
+		&names, &count));
+	request->answer = json_pack("{s:b}", "password_first", count > 0);
+	return NULL;
+}
+
 /* ---- Suspension ---- */
 
-static struct error *end_sessions(struct admin_request *request, struct slice domains)
+static struct error *end_sessions(
+	struct admin_request *request, struct slice domains, bool with_delegates)
 {
 	struct list_part part = {.domains = domains, .limit = USERS_PAGE};
 	do {
@@ -220,8 +237,11 @@ static struct error *end_sessions(struct admin_request *request, struct slice do
 		size_t count;
 		part.after = part.last;
 		TRY(user_list(&request->op, request->context->accounts, &part, &users, &count));
-		for (size_t i = 0; i < count; i++)
-			TRY(admin_end_sessions(request, users[i].account));
+		for (size_t i = 0; i < count; i++) {
+			const struct lifecycle life = admin_lifecycle_of(request, &users[i]);
+			TRY(with_delegates ? lifecycle_end_shared_sessions(&request->op, &life)
+					   : admin_end_sessions(request, users[i].account));
+		}
 	} while (part.has_more);
 	return NULL;
 }
@@ -231,7 +251,7 @@ static struct error *follow_suspension(
 	struct admin_request *request, struct uuid tenant, struct slice domains, bool is_suspended)
 {
 	struct op *op = &request->op;
-	struct error *err = is_suspended ? end_sessions(request, domains) : NULL;
+	struct error *err = is_suspended ? end_sessions(request, domains, false) : NULL;
 	if (!err)
 		err = queue_reconsider(op, request->context->queue, tenant, domains);
 	if (!err)
@@ -352,6 +372,17 @@ static struct error *guard_take_over(struct admin_request *request, struct slice
 	return NULL;
 }
 
+/* A delegate's right is checked at the login, and ends at the tenant. */
+static struct error *follow_transfer(struct admin_request *request, struct slice domain)
+{
+	struct error *err = end_sessions(request, domain, true);
+	if (!err)
+		return NULL;
+	return op_fail(&request->op, ERR_UNCERTAIN,
+		"the domain has changed hands; repeat the request to close its sessions: %s",
+		error_chain(&request->op.arena, err));
+}
+
 static struct error *give_domain(
 	struct admin_request *request, struct slice tenant, struct slice domain)
 {
@@ -361,9 +392,24 @@ static struct error *give_domain(
 		admin_add_domain(request, domain, is_elsewhere, &(struct domain_info){0});
 	if (err && err->kind != ERR_EXISTS)
 		return err;
-	if (err && is_elsewhere)
+	if (!err)
+		return tenant_add_domain(&request->op, accounts, tenant, domain);
+
+	/* A domain that the tenant has already may be past its cutover. */
+	struct domain_info before;
+	TRY(domain_get(&request->op, accounts, domain, &before));
+	if (is_elsewhere && !before.tenant.len)
 		TRY(domain_set_elsewhere(&request->op, accounts, domain, true));
-	return tenant_add_domain(&request->op, accounts, tenant, domain);
+	else if (is_elsewhere && !before.is_elsewhere)
+		request->warning = arena_printf(&request->op.arena,
+			SLICE_FMT " stays hosted here; `holdfastctl domain hosted` changes that",
+			SLICE_ARG(domain));
+	TRY(tenant_add_domain(&request->op, accounts, tenant, domain));
+
+	/* Only a request that may take users over can be a transfer, or the repetition of one. */
+	const bool may_transfer = !account_config.guards_take_over ||
+				  json_is_true(json_object_get(request->body, "take_over"));
+	return may_transfer ? follow_transfer(request, domain) : NULL;
 }
 
 static struct error *post_tenant(struct admin_request *request)
@@ -406,7 +452,17 @@ static struct error *release_domain(struct admin_request *request)
 		TRY(tenant_end_links(
 			op, request->context->accounts, NAME(request), domain, &links));
 	}
-	TRY(tenant_release_domain(op, request->context->accounts, NAME(request), domain));
+
+	struct error *err =
+		tenant_release_domain(op, request->context->accounts, NAME(request), domain);
+	/* An interrupted release may have left nothing but the sessions. */
+	struct slice owner = SLICE_NONE;
+	if (err && err->kind == ERR_NOT_FOUND)
+		TRY(tenant_of(op, request->context->accounts, domain, &owner));
+	if (!err || (err->kind == ERR_NOT_FOUND && !owner.len))
+		TRY(follow_transfer(request, domain));
+	TRY(err);
+
 	admin_answer_ended_links(request, &links);
 	request->warning =
 		"the users keep their passwords, app passwords, tokens, forwards and Sieve scripts "
@@ -495,6 +551,7 @@ static struct error *set_administrator(struct admin_request *request)
 
 /* clang-format off */
 static const struct admin_route routes[] = {
+	{"GET", "v1/sign-in", ADMIN_OPEN, ADMIN_SCOPE_IS_OWN, 200, get_sign_in, "Says which way to sign in the console offers first", NULL, NULL, sign_in_fields},
 	{"GET", "v1/tenants", ADMIN_READ, ADMIN_TENANT, 200, list_tenants, "Lists the tenants with their use and their problems", list_query, NULL, tenants_fields, NULL, true},
 	{"POST", "v1/tenants", ADMIN_ADMIN, ADMIN_SERVER, 204, post_tenant, "Adds a tenant, or gives further domains to one", NULL, new_tenant_fields},
 	{"GET", "v1/tenants/{tenant}", ADMIN_READ, ADMIN_TENANT, 200, get_tenant, "Shows a tenant", NULL, NULL, tenant_fields},

@@ -20,6 +20,7 @@
 #include "users/directory/quota_policy.h"
 #include "users/directory/targets.h"
 #include "users/identity/identities.h"
+#include "users/directory/ldap_users.h"
 
 #define REQUEST_NS (3 * NS_PER_S)
 /* Of one entry of a Postfix table */
@@ -82,7 +83,8 @@ struct addition {
 	const struct sheet_row *row;
 	struct new_user user; /* without an address: none */
 	struct slice secret;
-	bool is_clear; /* the secret is a password, not a hash */
+	bool is_clear;             /* the secret is a password, not a hash */
+	struct user_info nameless; /* a user who lacks only the name; without an address: none */
 	struct link *links;
 	size_t link_count;
 	struct slice *domains;
@@ -297,9 +299,33 @@ static struct error *plan_password(struct import *import, struct addition *add)
 	return NULL;
 }
 
-/* A newcomer's row may ask for an address that a colleague has. */
-static struct error *refuse_namesake(struct import *import, struct slice address, struct slice name)
+/* An interrupted import leaves a user without the name. The password distinguishes that user from a
+ * colleague who has the row's address. */
+static struct error *plan_name(
+	struct import *import, struct addition *add, const struct user_info *user)
 {
+	const struct login login = {
+		.account = user->account, .address = user->address, .password = user->password};
+	struct slice secret = add->row->password;
+	bool is_clear = secret.len != 0;
+	if (add->row->hash.len &&
+		foreign_hash_parse(import->op, add->row->hash, &secret, &is_clear))
+		secret = SLICE_NONE;
+
+	bool is_same = !is_clear && slice_equal(secret, user->password);
+	if (is_clear && !slice_equal(user->password, LDAP_PASSWORD_MARK))
+		TRY(password_check(import->op, &login, secret, &is_same));
+	if (is_same) {
+		add->nameless = *user;
+		buf_printf(next_detail(add), "the user's name");
+	}
+	return NULL;
+}
+
+/* A newcomer's row may ask for an address that a colleague has. */
+static struct error *check_name(struct import *import, struct addition *add, struct slice address)
+{
+	const struct slice name = add->row->name;
 	struct mail_store *store = import->request->context->store;
 	struct identities all;
 	struct user_info user;
@@ -310,12 +336,14 @@ static struct error *refuse_namesake(struct import *import, struct slice address
 		(struct identity_owner){store, import->accounts, user.account}, false, &all));
 	for (size_t i = 0; i < all.count; i++) {
 		const struct identity *one = &all.items[i];
-		if (one->is_default && slice_equal(one->email, address) && one->name.len &&
-			!slice_equal_nocase(one->name, name))
-			return op_fail(import->op, ERR_INVALID,
-				"this address belongs to " SLICE_FMT, SLICE_ARG(one->name));
+		if (one->is_default && slice_equal(one->email, address) && one->name.len)
+			return slice_equal_nocase(one->name, name)
+				       ? NULL
+				       : op_fail(import->op, ERR_INVALID,
+						 "this address belongs to " SLICE_FMT,
+						 SLICE_ARG(one->name));
 	}
-	return NULL;
+	return plan_name(import, add, &user);
 }
 
 static struct error *plan_user(struct import *import, struct addition *add, struct slice address)
@@ -328,7 +356,7 @@ static struct error *plan_user(struct import *import, struct addition *add, stru
 	if (first != row && (row->password.len || row->hash.len))
 		return op_fail(op, ERR_INVALID, "line %zu has this user too", first->line);
 	if (is_there)
-		return refuse_namesake(import, address, row->name);
+		return check_name(import, add, address);
 	if (first != row)
 		return NULL;
 	if (alias.target_count || slice_starts_with(address, SLICE("*@")))
@@ -651,6 +679,8 @@ static struct error *store_user(struct import *import, const struct addition *ad
 	if (!add->row->name.len || mail_store_maildrops(owner.store))
 		return NULL;
 	struct error *err = identity_name_new_user(op, owner, user.address, add->row->name);
+	if (error_is_temporary(err))
+		return err;
 	if (err)
 		warn(import, arena_printf(&op->arena,
 				     "line %zu: the user was added without the name: %s",
@@ -672,6 +702,11 @@ static struct error *store_row(struct import *import, const struct addition *add
 		TRY(store_user(import, add));
 		TRY(warn_of_predecessor(import, add));
 	}
+	if (add->nameless.address.len)
+		TRY(identity_name_new_user(op,
+			(struct identity_owner){import->request->context->store, import->accounts,
+				add->nameless.account},
+			add->nameless.address, add->row->name));
 	if (add->forwarder.len)
 		TRY(forward_set(
 			op, import->accounts, add->forwarder, add->forward, add->forward_count));
@@ -707,8 +742,8 @@ static struct error *import_row(struct import *import, const struct sheet_row *r
 	enum result result = add.is_skipped ? SKIPPED : THERE_ALREADY;
 	if (err)
 		result = FAILED;
-	else if (add.user.address.len || add.link_count || add.forwarder.len ||
-		 add.domain_alias.alias.len)
+	else if (add.user.address.len || add.nameless.address.len || add.link_count ||
+		 add.forwarder.len || add.domain_alias.alias.len)
 		result = ADDED;
 	json_t *count = json_object_get(report, results[result]);
 	json_integer_set(count, json_integer_value(count) + 1);

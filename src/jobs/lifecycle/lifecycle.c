@@ -24,6 +24,8 @@
 #include "users/directory/rename.h"
 #include "users/directory/replacement.h"
 #include "users/directory/rewriting.h"
+#include "jobs/lifecycle/removed.h"
+#include "users/auth/delegation.h"
 
 #define WAIT_FOR_COMMANDS_NS (5 * NS_PER_S)
 
@@ -41,6 +43,24 @@ struct error *lifecycle_end_sessions(
 	return op_fail(op, ERR_UNCERTAIN,
 		"the change was made, but other nodes may not close the user's sessions: %s",
 		error_chain(&op->arena, err));
+}
+
+struct error *lifecycle_end_shared_sessions(struct op *op, const struct lifecycle *life)
+{
+	struct delegate_info *delegates;
+	size_t count;
+	TRY(lifecycle_end_sessions(op, life->store, life->user.account));
+	struct error *err =
+		delegation_list(op, life->accounts, life->user.account, &delegates, &count);
+	if (err)
+		return op_fail(op, ERR_UNCERTAIN,
+			"the change was made; repeat the request to close the delegates' sessions: "
+			"%s",
+			error_chain(&op->arena, err));
+
+	for (size_t i = 0; i < count; i++)
+		TRY(lifecycle_end_sessions(op, life->store, delegates[i].account));
+	return NULL;
 }
 
 struct error *lifecycle_set_enabled(
@@ -129,6 +149,8 @@ struct error *lifecycle_finish_replacement(struct op *op, const struct lifecycle
 		return NULL;
 
 	TRY(lifecycle_end_sessions(op, life->store, former.user.account));
+	/* A removal that failed may have left a record, which would now take effect. */
+	TRY(removed_user_forget(op, life->store, former.user.account));
 	TRY(clear_account(op, &former, &(struct queued_mail){0}));
 	return user_remove_former_account(op, life->accounts, &life->user);
 }
@@ -154,6 +176,9 @@ struct error *lifecycle_remove(struct op *op, const struct lifecycle *life,
 	struct error *err = account_status_get(op, life->store, user->account, &facts);
 	if (!err)
 		TRY(user_must_be_sole_name(op, life->accounts, user->address, user->account));
+	/* A repetition keeps the record, because the domain may have changed hands since. */
+	if (!user->is_leaving)
+		TRY(removed_user_record(op, life));
 	/* The user is shut out first, also if the account cannot be read: what a session still made
 	 * would have no owner. */
 	TRY(user_leave(op, life->accounts, user->address, user->account));

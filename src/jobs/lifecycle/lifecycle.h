@@ -24,6 +24,9 @@ struct lifecycle {
 MUST_CHECK struct error *lifecycle_end_sessions(
 	struct op *op, struct mail_store *store, struct account_id account);
 
+/* The same for a user whose address or tenant has changed, and for the user's delegates. */
+MUST_CHECK struct error *lifecycle_end_shared_sessions(struct op *op, const struct lifecycle *life);
+
 /* *ret_recipients: those of the user's queued mail that were held or released. */
 MUST_CHECK struct error *lifecycle_set_enabled(
 	struct op *op, const struct lifecycle *life, bool enabled, uint64_t *ret_recipients);

@@ -5,6 +5,7 @@ sources += files(
   'procedures.c',
   'queued.c',
   'referrers.c',
+  'removed.c',
   'replace.c',
   'tenant.c',
   'ways.c',

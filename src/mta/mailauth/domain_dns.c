@@ -306,6 +306,11 @@ static struct error *find_origin_addresses(
 
 static struct error *conclude_no_address(struct checking *c)
 {
+	if (c->dns->is_for_customer)
+		return conclude(c, RECORD_LOOKUP_FAILED,
+			"The record cannot be checked until the provider publishes an address "
+			"for " SLICE_FMT ".",
+			SLICE_ARG(c->dns->host));
 	return conclude(c, RECORD_DIFFERENT,
 		"This server's name, " SLICE_FMT
 		", has no A or AAAA record. Publish its address, or correct server.name.",

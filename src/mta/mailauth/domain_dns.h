@@ -48,6 +48,7 @@ struct domain_dns {
 	size_t (*served_chains)(struct arena *arena, void *context, struct slice name,
 		struct slice ret_chains[static SERVED_CHAINS_MAX]);
 	void *context;
+	bool is_for_customer; /* who cannot correct the records of the server's own name */
 	/* Set by domain_dns_plan(). */
 	struct domain_record records[MX_HOSTS_MAX + DKIM_KEYS_MAX + 2];
 	size_t count;

@@ -127,6 +127,7 @@ static struct error *check_domain(struct round *round, const struct domain_info 
 	AUTO_OP(op, "dns watch");
 	struct domain_dns dns = round->model;
 	dns.domain = domain->name;
+	dns.is_for_customer = domain->tenant.len != 0;
 	if (round->watch->job.is_stopping)
 		return &periodic_not_due;
 	struct error *err = admin_domain_dns_describe(&op, round->watch->options.accounts,

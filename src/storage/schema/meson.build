@@ -26,6 +26,7 @@ sources += files(
   'quota_policy.c',
   'quota_warning.c',
   'recent.c',
+  'removed_user.c',
   'repository.c',
   'restore_mark.c',
   'retention.c',

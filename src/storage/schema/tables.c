@@ -25,6 +25,7 @@
 #include "storage/schema/quota_policy.h"
 #include "storage/schema/quota_warning.h"
 #include "storage/schema/recent.h"
+#include "storage/schema/removed_user.h"
 #include "storage/schema/repository.h"
 #include "storage/schema/restore_mark.h"
 #include "storage/schema/retention.h"
@@ -73,6 +74,7 @@
 	X(shared_to,           MAIL,          IN_IMAGE) \
 	X(imported,            USER_BY_STEP,  COPIED) \
 	X(import_progress,     USER,          LEFT_OUT) \
+	X(removed_user,        USER_BY_STEP,  COPIED) \
 	X(message_name,        MAIL,          IN_IMAGE) \
 	X(bucket_mark,         SERVER,        LEFT_OUT) \
 	X(thread_key,          USER_BY_STEP,  IN_IMAGE) \

@@ -172,7 +172,7 @@ struct error *delegation_authorize(struct op *op, const struct auth_backend *bac
 			&found));
 		bool is_foreign = false;
 		if (found)
-			TRY(tenants_differ(op, backend->accounts, actor->address,
+			TRY(tenants_differ_now(op, backend->accounts, actor->address,
 				ret_identity->address, &is_foreign));
 		*ret_right = found && !is_foreign ? ACTS_AS_DELEGATE : ACTS_NOT;
 	}

@@ -223,9 +223,19 @@ static struct error *apply_defaults(struct op *op, struct collection *all, void 
 	return NULL;
 }
 
-static struct error *put_first(struct op *op, struct collection *all, void *identity)
+static struct error *put_first(struct op *op, struct collection *all, void *context)
 {
-	return put(op, all, identity);
+	const struct identity *first = context;
+	/* Any read of the identities may have stored the default already. */
+	for (size_t i = 0; i < all->count; i++) {
+		struct identity one;
+		TRY(identity_decode(op, &all->items[i], &one));
+		if (one.is_default && slice_equal(one.email, first->email)) {
+			one.name = one.name.len ? one.name : first->name;
+			return put(op, all, &one);
+		}
+	}
+	return put(op, all, first);
 }
 
 struct error *identity_name_new_user(

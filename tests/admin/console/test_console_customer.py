@@ -2,7 +2,7 @@
 
 import json
 
-from support import totp
+from support import hosted, totp
 from support.console import admin
 from support.page import sign_in
 from support.sending import message, send_with
@@ -27,7 +27,7 @@ def test_a_customer_signs_in_sees_its_suspension_and_is_offered_only_what_works(
 
     sign_in(page.browser, site)
     page.press("sign-out")
-    page.press("use-password")
+    assert page.all("#use-token") and page.browser.switch_to.active_element.get_attribute("id") == "login-address"
     page.fill("login", address=f"boss@{DOMAIN}", password=PASSWORD, code=codes[0])
     page.press("login")
     page.shows(f"clerk@{DOMAIN}")
@@ -35,6 +35,29 @@ def test_a_customer_signs_in_sees_its_suspension_and_is_offered_only_what_works(
     page.open("domains")
     page.shows("例え.テスト")
     assert "xn--" not in " ".join(page.texts("main a"))
+
+    page.open(f"domains/{ascii_name}")
+    page.lacks("checking")
+    assert "PTR" not in page.text('[aria-label="DNS records"]')
+    assert "reverse" in admin(site, "GET", f"/v1/domains/{ascii_name}/dns/check")
+
+    leaver = f"leaver@{ascii_name}"
+    site.add_user(leaver)
+    with hosted.Service({leaver: {"INBOX": hosted.Folder([hosted.Mail("Contract"), hosted.placeholder(2)])}}) as old:
+        options = ("--clear", "--port", str(old.port), "--master", hosted.MASTER)
+        site.ctl("import", "domain", ascii_name, "127.0.0.1", *options, text=PASSWORD + "\n", check=False)
+    page.open(f"domains/{ascii_name}/import")
+    page.shows("incomplete")
+    page.look("customer-import")
+    page.press(f"findings-{leaver}")
+    page.shows("Exchange cannot convert it", "dialog")
+    page.press("dialog-close")
+
+    account = admin(site, "DELETE", f"/v1/users/{leaver}")["account"]
+    site.settle()
+    page.open(f"vault?account={account}")
+    page.shows("Contract")
+    assert page.all("tbody [id^=restore-]") and not page.all("[id^=purge-]")
 
     page.open(f"users/{spammer}")
     page.shows("Only your provider")

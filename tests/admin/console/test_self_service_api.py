@@ -80,7 +80,8 @@ def test_the_admin_listener_accepts_no_user(site, user):
     statuses = {
         route: call(site.port("admin"), basic(user), *request_for(route, user))[0] for route in every_route(site)
     }
-    assert {route for route, status in statuses.items() if status != 401} == {"GET /ready", "GET /openapi.json"}
+    open_routes = {"GET /ready", "GET /openapi.json", "GET /v1/sign-in"}
+    assert {route for route, status in statuses.items() if status != 401} == open_routes
 
 
 def test_only_the_password_logs_in(site, user, new_user):

@@ -81,7 +81,7 @@ def made(name):
 LEAVER = ("POST", f"users/{ALICE}/leave", {"new_mail": "forward", "forward_to": BOB})
 UNUSED = {"domain": PLAIN_DOMAIN}
 SHOP = {"tenant": "shop"}
-SHEET = f"address,password\n{NEWCOMER},{PASSWORD}\nboss@{NEW_DOMAIN},{PASSWORD}\n"
+SHEET = f"address,password,name\n{NEWCOMER},{PASSWORD},New Comer\nboss@{NEW_DOMAIN},{PASSWORD},\n"
 
 
 def turn_on_totp(server, ids):

@@ -34,6 +34,7 @@ WITHOUT_A_NAME = {"GET /health", "GET /ready", "GET /openapi.json", "GET /v1/tas
         "queue/mails",
     )
 }
+WITHOUT_A_NAME.add("GET /v1/sign-in")
 WITHOUT_A_NAME |= {f"POST /v1/queue/{verb}" for verb in ("release", "bounce", "delete")}
 
 

@@ -1,21 +1,29 @@
 """Two tenants and the operator act at random, and mark every text that they write. After each step, each tenant reads
 all that it can. It may find another's marker only if that was sent to it, or came with a domain's accounts."""
 
+import base64
 import collections
+import contextlib
+import imaplib
 import itertools
 import json
 import random
 import re
+import time
+import types
 import urllib.parse
 
 import pytest
 
+from admin.interrupted import company, route_examples
+from admin.interrupted.faults import Response
 from support import control, tasks
 from support.backups import back_up, backing_up
 from support.console import call
 from support.jmap import basic, fetch
-from support.provider import running_provider
+from support.provider import log_in_for, running_provider
 from support.sending import message
+from support.server import PASSWORD
 from support.sieve import ManageSieve, listening
 
 MARKER = re.compile(r"zq[a-z]+[0-9]+z")
@@ -24,6 +32,7 @@ DOMAINS = [f"{name}.home.test" for name in ("red", "green", "blue")]
 # Everybody writes to this domain, and a tenant may claim it without proof.
 FAMOUS = "famous.away.test"
 STAFF = "staff@example.org"
+NO_ID = "01900000-0000-7000-8000-000000000000"
 RULES = "- {name: suspect, stage: data, if: {header: {name: Subject, contains: suspect}}, then: {store: quarantine}}\n"
 
 
@@ -31,6 +40,36 @@ class Tenant:
     def __init__(self, name):
         self.name, self.token, self.may_see = name, None, set()
         self.ids = set()  # that it has read, and can ask about
+
+
+class Translator:
+    """Stands for the server in an example of the interruption checker. A tenant sends the example's request, about
+    `user` instead of Alice and `other` instead of her colleagues, and with a marker in its texts."""
+
+    def __init__(self, world, tenant, user, other):
+        self.world, self.tenant, self.status = world, tenant, None
+        self.names = {company.ALICE: user, company.BOB: other, company.CAROL: other, company.BOSS: user}
+        self.names |= dict.fromkeys(("example.org", company.PLAIN_DOMAIN), user.partition("@")[2])
+        self.names |= {"far@example.net": f"far@{FAMOUS}", "Work": "INBOX"}
+        self.marker = world.mark(tenant, *[user] * (world.owner_of(user) is tenant))
+
+    def translate(self, text):
+        return re.sub("|".join(map(re.escape, self.names)), lambda name: self.names[name[0]], text)
+
+    def ask(self, method, path, body=None):
+        body = json.loads(self.translate(json.dumps(body)))
+        for field, value in (body or {}).items():
+            if field in ("name", "text", "path", "pattern", "expression"):
+                body[field] += self.marker
+            elif field in ("content", "file") and isinstance(value, str):
+                body[field] = company.encoded(self.translate(base64.b64decode(value).decode()))
+        path = self.translate(path).replace("more@", f"{self.marker}@")
+        self.status, answer = self.world.ask(self.tenant, method, path, body)
+        assert self.status < 500 and set(MARKER.findall(str(answer))) <= self.tenant.may_see, (path, answer)
+        return Response(self.status, answer, "")
+
+    def await_task(self, task):
+        return tasks.end_of(self.world.server, task)
 
 
 class World:
@@ -43,6 +82,10 @@ class World:
         self.saved = {}  # those of the users in the last backup
         self.waiting = []  # queued mail: its recipient, its marker, its sender, and the sender's tenant
         self.found, self.answered = set(), set()
+        self.examples, self.changed = [], set()  # those that are still to come, and the routes that have succeeded
+        self.sessions = []  # each with the tenant that has opened it
+        self.redirects = collections.defaultdict(set)  # where each user's scripts have sent mail
+        self.quarantined = {}  # by marker: the recipient, and its tenant then
         self.operations = control.get(server.data, "/openapi.json")["paths"]
         server.add_user(STAFF)
         server.receiver.script["RCPT"] = lambda line: "slow" in line and "450 4.2.0 Later"
@@ -81,11 +124,54 @@ class World:
         self.server.ctl("tenant", "add", name, domain, *options)
         tenant.token = tenant.token or self.server.ctl_json("token", "create", name, "admin", "--tenant", name)["token"]
         self.server.add_user(f"ann@{domain}")
+        welcome = {"mailbox": "INBOX", "content": company.encoded(company.mail(self.mark(tenant, f"ann@{domain}")))}
+        self.do(tenant, "POST", f"/v1/users/ann@{domain}/messages", welcome)
 
     def forget(self, domain):
         del self.owners[domain]
         for holder in domain, f"ann@{domain}":
             self.held.pop(holder, None)
+
+    def arrive(self, marker, to, is_stored=True, seen=()):
+        self.show(marker, self.owner_of(to))
+        for step in control.get(self.server.data, f"/v1/addresses/{to}")["steps"]:
+            if step["rule"] not in ("user", "forward"):
+                continue
+            self.show(marker, self.owner_of(address := step["address"]))
+            if is_stored and address not in seen:
+                self.held[address].add(marker)
+                for target in self.redirects[address]:
+                    self.arrive(marker, target, seen=(*seen, address))
+
+    def listed(self, kind, domain):
+        return [one["address"] for one in control.get(self.server.data, f"/v1/{kind}?domain={domain}")[kind]]
+
+    def reinstate(self, user):
+        """The operator undoes whatever would keep the other actions from using this user."""
+        domain = user.partition("@")[2]
+        for newcomer in set(self.listed("users", domain)) - {user}:
+            self.server.ctl("user", "rename", newcomer, user, check=False)
+            self.server.ctl("user", "remove", newcomer, check=False)
+        if user not in self.listed("users", domain):
+            self.server.add_user(user)
+        control.request(self.server.data, "DELETE", f"/v1/aliases/new@{domain}")
+        control.request(self.server.data, "DELETE", f"/v1/retention/{user}/hold")
+        try:
+            self.server.imap(user).logout()
+        except imaplib.IMAP4.error:
+            control.request(self.server.data, "DELETE", f"/v1/users/{user}/totp")
+            control.succeed(self.server.data, "PUT", f"/v1/users/{user}/password", {"password": PASSWORD})
+            control.succeed(self.server.data, "POST", f"/v1/users/{user}/enable")
+            control.succeed(self.server.data, "DELETE", f"/v1/users/{user}/locks")
+
+    def ids_of(self, user):
+        """For the examples' paths."""
+        ids = {"offer": json.loads(control.succeed(self.server.data, "POST", f"/v1/users/{user}/totp"))}
+        lists = {"deleted": "vault", "app_password": "app-passwords", "user_token": "tokens", "identity": "identities"}
+        for name, route in lists.items():
+            text = control.succeed(self.server.data, "GET", f"/v1/users/{user}/{route}")
+            ids[name] = (UUID.findall(text) or [NO_ID])[-1]
+        return ids | {"clock": types.SimpleNamespace(now=time.time), "kept": NO_ID, "token": NO_ID, "made": NO_ID}
 
     # ---- What they do ----
 
@@ -99,11 +185,11 @@ class World:
         if to.startswith("slow") and not is_suspect:
             self.waiting.append((to, marker, sender, self.owner_of(sender)))
         if FAMOUS not in to:
-            self.show(marker, self.owner_of(to))
-            for step in control.get(self.server.data, f"/v1/addresses/{to}")["steps"]:
-                if step["rule"] in ("user", "forward"):
-                    self.show(marker, self.owner_of(step["address"]))
-                    self.held[step["address"]].add(marker)
+            self.arrive(marker, to, not is_suspect)
+            if is_suspect:
+                self.quarantined[marker] = to, self.owner_of(to)
+            elif sender:
+                self.held[sender].add(marker)  # a forward or a redirect may return it at once
 
         author = sender or "stranger@far.away.test"
         with self.server.submission(sender) if sender else self.server.smtp() as client:
@@ -117,36 +203,71 @@ class World:
     def bounce(self):
         """Only a sender who is still with the same tenant may get the mail back."""
         for to, marker, sender, tenant in self.waiting:
-            self.server.ctl("queue", "bounce", "--recipient", to)
+            self.server.ctl("queue", "bounce", "--recipient", to, check=False)
             if self.owner_of(sender) is tenant:
                 self.held[sender].add(marker)
         self.waiting.clear()
 
-    def configure(self):
+    def use_a_route(self):
+        """Each route that a tenant has comes once before any comes again, and is also tried on a stranger."""
         user = self.random.choice(self.users())
-        tenant, domain, url = (self.owner_of(user), user.partition("@")[2], f"/v1/users/{user}")
-        marker = self.mark(tenant, user)
-        self.do(
-            tenant,
-            *self.random.choice(
-                [
-                    ("PUT", f"{url}/forward", {"targets": [f"{marker}@{FAMOUS}"], "keep_copy": True}),
-                    ("PUT", f"{url}/forward", {"targets": [f"slow{marker}@{FAMOUS}"], "keep_copy": True}),
-                    (
-                        "PUT",
-                        f"/v1/aliases/desk@{domain}",
-                        {"targets": [self.random.choice(self.users()), f"{marker}@{FAMOUS}"]},
-                    ),
-                    ("POST", f"{url}/folders", {"path": marker}),
-                    ("PUT", f"{url}/sieve/main", {"source": f"# {marker}\r\nkeep;", "activate": True}),
-                    ("PUT", f"{url}/vacation", {"enabled": False, "subject": marker, "text": marker}),
-                    ("POST", f"{url}/app-passwords", {"name": marker}),
-                    ("PUT", f"{url}/drop-list/{marker}.test"),
-                    ("PUT", f"/v1/domains/{domain}/allow-list/{marker}.test"),
-                    ("PUT", f"/v1/domains/{domain}/patterns", {"pattern": marker, "target": user}),
-                ]
-            ),
-        )
+        tenant, other = self.owner_of(user), self.random.choice([one for one in [*self.users(), STAFF] if one != user])
+        if not self.examples:
+            routes = {route.replace("/v1/", "") for route in self.do(tenant, "GET", "/v1/caller")["routes"]}
+            self.examples = [one for one in route_examples.EXAMPLES if one.covers in routes]
+            assert {one.covers for one in self.examples} == {one for one in routes if not one.startswith("GET")}
+            self.random.shuffle(self.examples)
+        example = self.examples.pop()
+
+        stranger = self.random.choice([one for one in [*self.users(), STAFF] if self.owner_of(one) is not tenant])
+        for subject in stranger, user:
+            translator = Translator(self, tenant, subject, other if subject == user else stranger)
+            with example.begin(translator, self.ids_of(subject)) as run:
+                run()
+            assert subject == user or "{" not in example.covers or translator.status >= 400, example.name
+        if translator.status < 300:
+            self.changed.add(example.covers)
+        if "restore" in example.covers and self.owner_of(other) is tenant:
+            self.held[other] |= self.held[user]
+        if "bounce" in example.covers:
+            self.bounce()
+        self.reinstate(user)
+
+    def use_routes(self):
+        for _ in range(10):
+            self.use_a_route()
+
+    def pass_mail_on(self):
+        user, other = self.random.choices(self.users(), k=2)
+        tenant, url = self.owner_of(user), f"/v1/users/{user}"
+        far = f"{self.random.choice(['', 'slow'])}{self.mark(tenant, user)}@{FAMOUS}"
+        way = self.random.choice(["forward", "alias", "redirect"])
+        if way == "forward":
+            self.do(tenant, "PUT", f"{url}/forward", {"targets": [far], "keep_copy": True})
+        elif way == "alias":
+            self.do(tenant, "PUT", f"/v1/aliases/{user.replace('ann@', 'desk@')}", {"targets": [other, far]})
+        else:
+            source = f'redirect "{far}"; redirect "{other}"; keep;'
+            self.do(tenant, "PUT", f"{url}/sieve/main", {"source": source, "activate": True})
+            self.redirects[user] |= {other} - {f"ann@{FAMOUS}"}
+
+    def open_sessions(self):
+        for owner in self.users():
+            tenant = self.owner_of(owner)
+            actor = self.random.choice(self.users(tenant))
+            if actor != owner:
+                self.do(tenant, "PUT", f"/v1/users/{owner}/delegates/{actor}")
+            self.sessions.append((tenant, log_in_for(self.server, actor, owner)))
+
+    def release_the_quarantine(self):
+        """The operator relies on the refusal for an address that has changed hands."""
+        for mail in control.get(self.server.data, "/v1/repositories/quarantine/mails")["mails"]:
+            url = f"/v1/repositories/quarantine/mails/{mail['id']}"
+            marker = MARKER.findall(control.succeed(self.server.data, "GET", f"{url}/content"))[-1]
+            to, tenant = self.quarantined.get(marker, (None, None))
+            if to and self.owner_of(to) is tenant:
+                self.arrive(marker, to)
+            control.request(self.server.data, "POST", f"{url}/release")
 
     def delete_and_undelete(self):
         user = self.random.choice(self.users())
@@ -174,7 +295,8 @@ class World:
     def give_up_a_domain(self):
         domain = self.random.choice(sorted(self.owners))
         self.server.ctl("user", "remove", f"ann@{domain}")
-        self.server.ctl("alias", "remove", f"desk@{domain}", check=False)
+        for alias in self.listed("aliases", domain):
+            self.server.ctl("alias", "remove", alias)
         self.server.ctl("domain", "remove", domain)
         self.forget(domain)
         self.claim_a_domain()
@@ -204,7 +326,7 @@ class World:
         return None
 
     def step(self):
-        weights = {self.send: 12, self.configure: 6, self.delete_and_undelete: 1, self.claim_a_domain: 3}
+        weights = {self.send: 12, self.pass_mail_on: 4, self.delete_and_undelete: 1, self.claim_a_domain: 3}
         weights |= {
             self.transfer_a_domain: 2,
             self.give_up_a_domain: 2,
@@ -212,6 +334,9 @@ class World:
             self.back_up: 1,
             self.restore: 3,
             self.bounce: 2,
+            self.use_routes: 6,
+            self.open_sessions: 2,
+            self.release_the_quarantine: 2,
         }
         [action] = self.random.choices(list(weights), list(weights.values()))
         action()
@@ -285,6 +410,10 @@ class World:
         yield "JMAP", f"{session} {reply.body}"
 
     def read_all(self, tenant):
+        for client in (client for opener, client in self.sessions if opener is tenant):
+            with contextlib.suppress(imaplib.IMAP4.abort, OSError):
+                if int(client.select(readonly=True)[1][0]):
+                    yield "an open session", str(client.fetch("1:*", "BODY.PEEK[]"))
         for route in self.do(tenant, "GET", "/v1/caller")["routes"]:
             method, path = route.split()
             if method == "GET" and path != "/openapi.json":
@@ -315,9 +444,11 @@ def test_no_tenant_reads_anothers_marker(tmp_path, seed, steps):
         server.settings |= listening(server) | {"pop3.listen": f"127.0.0.1:{server.port('pop3')}"}
         server.restart()
         world, history = World(server, seed), []
+        world.open_sessions()
+        world.check(history)
         for _ in range(steps):
             history.append(world.step())
             world.check(history)
         # The reading itself works.
-        assert {"/v1/mail-log", "/v1/queue/mails", "IMAP", "POP3", "JMAP"} <= world.found
-        assert len(world.answered) > 40
+        assert {"/v1/mail-log", "/v1/queue/mails", "IMAP", "POP3", "JMAP", "an open session"} <= world.found
+        assert len(world.answered) > 40 and len(world.changed) > 10

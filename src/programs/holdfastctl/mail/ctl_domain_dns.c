@@ -40,6 +40,7 @@ static void print_records(const json_t *answer, const char *domain, bool is_chec
 	const json_t *optional = json_object_get(answer, "optional");
 	print_result(json_object_get(answer, "reverse"), "ptr");
 	print_result(json_object_get(answer, "tlsa"), "tlsa");
+	print_result(json_object_get(answer, "hosted"), "mark");
 	puts(DOMAIN_DNS_OPTIONAL_HEADING);
 	for (size_t i = 0; i < json_array_size(optional); i++)
 		puts(json_string_value(json_array_get(optional, i)));
@@ -62,6 +63,7 @@ static int show_records(struct ctl *ctl)
 		print_records(reply.json, ctl->arguments[0], checks);
 	bool differs = (checks && !json_is_true(json_object_get(reply.json, "matches"))) ||
 		       is_fault(json_object_get(reply.json, "reverse")) ||
+		       is_fault(json_object_get(reply.json, "hosted")) ||
 		       is_fault(json_object_get(reply.json, "tlsa"));
 	return differs ? EXIT_FAILURE : EXIT_SUCCESS;
 }

@@ -1,0 +1,17 @@
+#pragma once
+
+/* Records a user's tenant at the removal. The mail in the vault stays that tenant's, whoever owns
+ * the domain later. Below feature level 7 there are no records. Any thread. */
+
+#include "jobs/lifecycle/lifecycle.h"
+#include "storage/schema/removed_user.h"
+
+MUST_CHECK struct error *removed_user_record(struct op *op, const struct lifecycle *life);
+
+/* An account that still has its user is not found. */
+MUST_CHECK struct error *removed_user_find(struct op *op, struct mail_store *store,
+	struct accounts *accounts, struct account_id account, bool *ret_found,
+	struct removed_user *ret_row);
+
+MUST_CHECK struct error *removed_user_forget(
+	struct op *op, struct mail_store *store, struct account_id account);

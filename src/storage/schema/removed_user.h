@@ -1,0 +1,15 @@
+#pragma once
+
+/* Whose a removed user's mail is, until that is erased. It requires feature level 7. */
+
+#include "storage/schema/keys.h"
+
+/* Partition: the account. */
+struct removed_user {
+	struct uuid tenant; /* as in tenant_ref.h */
+	struct slice domain;
+	uint64_t removed_us;
+};
+
+extern const struct table removed_user_table;
+extern const struct row_type removed_user_row;
