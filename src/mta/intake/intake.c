@@ -210,7 +210,7 @@ static void deliver_group(
 		variant.spam_level = MIN_OF(variant.spam_level, 1);
 	if (group[0]->sender.ptr && !is_rejected(group[0])) {
 		variant.sender = arena_dup(&op->arena, group[0]->sender);
-		variant.sender_tenant = (struct uuid){0};
+		variant.sender_owner = (struct address_owner){0};
 	}
 	variant.cause = original->cause;
 	hand_over(op, p->plan.service, &variant, group, count, must_report);
