@@ -214,6 +214,7 @@ class World:
         tenant, other = self.owner_of(user), self.random.choice([one for one in [*self.users(), STAFF] if one != user])
         if not self.examples:
             routes = {route.replace("/v1/", "") for route in self.do(tenant, "GET", "/v1/caller")["routes"]}
+            routes -= set(itertools.chain(*route_examples.WITHOUT_EXAMPLE.values()))
             self.examples = [one for one in route_examples.EXAMPLES if one.covers in routes]
             assert {one.covers for one in self.examples} == {one for one in routes if not one.startswith("GET")}
             self.random.shuffle(self.examples)
