@@ -97,6 +97,18 @@ void clock_accept(void)
 	trust(clock_realtime_us());
 }
 
+uint64_t clock_guarded_us(void)
+{
+	if (!path[0])
+		return clock_realtime_us();
+
+	mutex_lock(&lock);
+	const uint64_t expected_us = trusted_us + (clock_boottime_ns() - trusted_at_ns) / 1000;
+	mutex_unlock(&lock);
+	return clock_is_in_future(expected_us) && !clock_is_trusted() ? expected_us
+								      : clock_realtime_us();
+}
+
 bool clock_is_in_future(uint64_t time_us)
 {
 	return time_us > clock_realtime_us() + SKEW_US;

@@ -16,5 +16,9 @@ bool clock_is_trusted(void);
 
 void clock_accept(void);
 
+/* The later of the clock and the time that the guard expects. What is dated by it does not look old
+ * once a clock that was behind is corrected. */
+uint64_t clock_guarded_us(void);
+
 /* Is it further ahead than the clocks of two nodes may differ? */
 bool clock_is_in_future(uint64_t time_us);

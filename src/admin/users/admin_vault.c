@@ -149,7 +149,7 @@ static struct error *read_cursor(struct admin_request *request, struct vault_fil
 	struct slice id = admin_argument(request, "after"), time;
 	filter->is_paged = id.len != 0;
 	if (!id.len || slice_equal(id, SLICE("start")) ||
-		(slice_split(&id, '_', &time) && slice_parse_u64(time, &filter->after_us) &&
+		(slice_split(&id, '_', &time) && slice_parse_u64(time, &filter->after_modseq) &&
 			uuid_parse(id, &filter->after.uuid)))
 		return NULL;
 	return op_fail(&request->op, ERR_INVALID, "after must be start, or the next of a response");
@@ -176,7 +176,7 @@ static struct error *list_vault(struct admin_request *request)
 	}
 	const char *next = has_more && filter.is_paged
 				   ? arena_printf(&op->arena, "%llu_%s",
-					     (unsigned long long)messages[count - 1].deleted_us,
+					     (unsigned long long)messages[count - 1].modseq,
 					     uuid_text(&op->arena, messages[count - 1].id.uuid))
 				   : NULL;
 	request->answer =
@@ -250,9 +250,9 @@ static struct error *restore_all(struct admin_request *request)
 	TRY(find_account(request, &all.account));
 	TRY(find_target(request, &target, &all.destination));
 	all.target = target.account;
-	/* What the user deletes from now on stays deleted. */
 	if (!all.filter.until_us)
-		all.filter.until_us = clock_realtime_us();
+		TRY(vault_filter_end_now(
+			&request->op, request->context->store, all.account, &all.filter));
 	return admin_submit_task(
 		request, &(struct task_request){.kind = SLICE("vault-restore"),
 				 .subject = target.address,

@@ -37,6 +37,8 @@ struct slice task_vault_input(struct arena *arena, const struct vault_order *ord
 		buf_u8(&input, (uint8_t)filter->terms[i].field);
 		buf_slice(&input, filter->terms[i].folded);
 	}
+	if (filter->until_modseq)
+		buf_u64(&input, filter->until_modseq);
 	return buf_as_slice(&input);
 }
 
@@ -59,6 +61,7 @@ static struct error *read_input(struct op *op, struct slice bytes, struct vault_
 		terms[i].folded = reader_slice(&input);
 	}
 	filter->terms = terms;
+	filter->until_modseq = input.rest.len ? reader_u64(&input) : 0;
 	if (!has_ids || !reader_is_complete(&input))
 		return op_fail(op, ERR_CORRUPT, "the task's input cannot be decoded");
 	return NULL;

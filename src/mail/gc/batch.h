@@ -22,6 +22,7 @@ struct candidate {
 	uint8_t shard; /* with `day`, its bucket */
 	uint32_t day;
 	uint64_t version;   /* the MODSEQ or time at which it became a candidate */
+	uint64_t arose_us;  /* its age counts from here */
 	uint64_t before_us; /* the grace period has passed for deletions up to this time */
 	uint64_t applied;   /* the projections had all commits up to here before they were read */
 	enum candidate_state state;

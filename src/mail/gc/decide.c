@@ -93,7 +93,7 @@ static bool is_due(const struct candidate *c, uint64_t before_us)
 {
 	if (c->is_purged)
 		return c->has_deletion && c->gone.state == GONE_PURGED;
-	return !c->has_deletion || c->gone.modseq <= before_us;
+	return !c->has_deletion || deleted_at(&c->gone) <= before_us;
 }
 
 /* Do the projections include the commit that made this candidate? A node can stall between two rows
@@ -180,7 +180,7 @@ static struct error *lives_by_log(
 	struct location_count count = {c, .given = 1};
 	struct log_visit log = {count_in_row, &count};
 	*ret_lives = false;
-	if (clock_realtime_us() > c->version + LOG_KEPT_US)
+	if (clock_realtime_us() > c->arose_us + LOG_KEPT_US)
 		return lives_by_rows(op, store, c, ret_lives);
 	struct error *err = commit_log_visit(op, store->commit, c->account, c->version - 1, &log);
 	/* The account was removed, together with all of its mail. */

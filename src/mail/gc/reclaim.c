@@ -135,6 +135,7 @@ static struct error *decode_candidate(
 	TRY(row_decode(op, &blob_candidate_row, stored->value, &row));
 	c->blob.uuid = row.blob_id;
 	c->account.uuid = row.account_id;
+	c->arose_us = deletion_time(c->version, row.deleted_us);
 	if (!uuid_from_slice(slice_from(stored->key, 1), &c->message.uuid))
 		return op_fail(
 			op, ERR_CORRUPT, "a candidate has a key of %zu bytes", stored->key.len);
@@ -148,17 +149,18 @@ static void add_if_due(
 	struct candidate c = {.shard = id.shard,
 		.day = id.number,
 		.version = stored->version,
+		.arose_us = stored->version,
 		.state = CANDIDATE_OPEN,
 		.is_purged = id.number == CANDIDATE_DAY_PURGED};
-	if (!c.is_purged && c.version > round->before_us)
-		return;
 	struct error *err = decode_candidate(op, stored, &c);
+	if (!c.is_purged && c.arose_us > round->before_us)
+		return;
 	if (err) {
 		defer_candidate(round, &c, err);
 		return;
 	}
 	c.before_us = ID_IS_NIL(c.account) ? round->before_us : round->mail_before_us;
-	if (c.is_purged ? is_too_young(round->batch.store->engine, &c) : c.version > c.before_us)
+	if (c.is_purged ? is_too_young(round->batch.store->engine, &c) : c.arose_us > c.before_us)
 		return;
 	if (!download_is_running(c.message))
 		round->batch.items[round->batch.count++] = c;

@@ -282,8 +282,10 @@ static struct error *forget_deletions(
 		struct slice latest = key_vault(arena, c->account, c->gone.modseq);
 		mutations_delete(&rows, &message_table, key_id(arena, c->message.uuid),
 			key_kind_row(arena, MESSAGE_DELETION), version);
-		/* A purge is before its time, so the entries before it must stay. */
-		if (batch->store->engine->drops_partitions && !c->is_purged)
+		/* A purge is before its time, so the entries before it must stay. So must those
+		 * before a deletion whose MODSEQ is not its time. */
+		if (batch->store->engine->drops_partitions && !c->is_purged &&
+			c->arose_us == c->version)
 			expired[expired_count++] = list[i];
 		else
 			mutations_delete(&rows, &vault_table, earlier, key, version);
@@ -291,7 +293,8 @@ static struct error *forget_deletions(
 			mutations_delete(&rows, &vault_table, latest, key, version);
 		if (c->is_purged)
 			bucket_put_receipt(&rows, &blob_candidate_table,
-				key_candidates(arena, c->message, c->gone.modseq), key, version);
+				key_candidates(arena, c->message, deleted_at(&c->gone)), key,
+				version);
 	}
 	TRY(drop_vault_entries(op, batch->store, expired, expired_count, &rows));
 	return write_rows(op, batch, &rows);

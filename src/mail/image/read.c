@@ -395,7 +395,7 @@ static void add_deletion(struct reading *r, const struct engine_read *read, stru
 		gone.state = GONE_KEPT;
 		row.value = row_encode_in(&r->op->arena, &message_deletion_row, &gone);
 	}
-	uint64_t expires_us = gone.modseq + deleted_mail_kept_ms() * 1000;
+	uint64_t expires_us = deleted_at(&gone) + deleted_mail_kept_ms() * 1000;
 	if (!vault_keeps(&gone, r->is_on_hold) ||
 		(!r->is_on_hold && expires_us < clock_realtime_us()))
 		return;

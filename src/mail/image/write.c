@@ -125,11 +125,13 @@ static struct error *derive_from_deletion(struct op *op, const struct image_writ
 	struct arena *arena = &op->arena;
 	struct message_deletion gone;
 	TRY(row_decode(op, &message_deletion_row, row->value, &gone));
-	const struct blob_candidate candidate = {gone.blob_id, writer->account.uuid};
+	const struct blob_candidate candidate = {
+		gone.blob_id, writer->account.uuid, gone.deleted_us};
 	mutations_put(out, &vault_table, key_vault(arena, writer->account, gone.modseq),
 		key_id_row(arena, 0, id.uuid),
-		row_encode_in(arena, &vault_row, &(struct vault){gone.modseq}), gone.modseq);
-	mutations_put(out, &blob_candidate_table, key_candidates(arena, id, gone.modseq),
+		row_encode_in(arena, &vault_row, &(struct vault){gone.modseq, gone.deleted_us}),
+		gone.modseq);
+	mutations_put(out, &blob_candidate_table, key_candidates(arena, id, deleted_at(&gone)),
 		key_id_row(arena, 0, id.uuid),
 		row_encode_in(arena, &blob_candidate_row, &candidate), gone.modseq);
 	if (!uuid_equal(id.uuid, gone.blob_id))

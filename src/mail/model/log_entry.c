@@ -115,13 +115,15 @@ static struct slice used_slots(struct arena *arena, const struct keyword_names *
 
 void log_entry_deletion(struct buf *entry, struct mailbox_id mailbox, struct slice path,
 	const struct keyword_names *slots, bool in_vault, const struct expunged_message *expunged,
-	size_t count)
+	size_t count, uint64_t deleted_us)
 {
 	size_t start = begin_item(entry, LOG_DELETION, mailbox);
 	buf_u8(entry, in_vault);
 	buf_slice(entry, path);
 	buf_slice(entry, used_slots(entry->arena, slots, expunged, count));
 	write_expunged(entry, expunged, count, true);
+	if (deleted_us)
+		buf_varint(entry, deleted_us);
 	end_item(entry, start);
 }
 
@@ -277,6 +279,8 @@ static void read_deletion(struct log_reader *log, struct log_item *item)
 		!keyword_names_decode(&log->op->arena, reader_slice(&log->reader), &item->slots))
 		log->reader.failed = true;
 	read_expunge(log, item);
+	if (log->format > 1 && log->reader.rest.len)
+		item->deleted_us = reader_varint(&log->reader);
 }
 
 static void read_grants(struct log_reader *log, struct log_item *item)

@@ -104,8 +104,9 @@ struct log_item {
 	/* LOG_EXPUNGE */
 	struct expunged_message *expunged; /* ascending by UID */
 	size_t expunged_count;
-	bool is_deletion; /* expunged, not moved; the next three members apply only then */
+	bool is_deletion; /* expunged, not moved; the next four members apply only then */
 	bool in_vault;
+	uint64_t deleted_us;        /* see deletion_time() */
 	struct slice path;          /* of the mailbox */
 	struct keyword_names slots; /* the names of the keyword slots that the messages use */
 
@@ -139,7 +140,7 @@ void log_entry_expunge(struct buf *entry, struct mailbox_id mailbox,
 	const struct expunged_message *expunged, size_t count);
 void log_entry_deletion(struct buf *entry, struct mailbox_id mailbox, struct slice path,
 	const struct keyword_names *slots, bool in_vault, const struct expunged_message *expunged,
-	size_t count);
+	size_t count, uint64_t deleted_us);
 void log_entry_mailbox(struct buf *entry, struct mailbox_id mailbox);
 /* In `names`, each name is preceded by its length as a varint. */
 void log_entry_metadata(struct buf *entry, struct mailbox_id mailbox, struct slice names);

@@ -170,7 +170,7 @@ static void derive_gone(struct op *op, struct account_id account, const struct l
 	const struct expunged_message *message, uint64_t modseq, struct row_changes *out)
 {
 	struct arena *arena = &op->arena;
-	struct vault vault = {.modseq = modseq};
+	struct vault vault = {.modseq = modseq, .deleted_us = item->deleted_us};
 	struct message_deletion gone = {.modseq = modseq,
 		.account_id = account.uuid,
 		.blob_id = message->blob.uuid,
@@ -178,7 +178,8 @@ static void derive_gone(struct op *op, struct account_id account, const struct l
 		.path = item->path,
 		.internal_date_us = message->internal_date_us,
 		.flags = message->flags,
-		.in_vault = item->in_vault};
+		.in_vault = item->in_vault,
+		.deleted_us = item->deleted_us};
 	struct keyword_names keywords = keyword_names_in(arena, &item->slots, &message->keywords);
 	if (keywords.count)
 		gone.keywords = keyword_names_encode(arena, &keywords);
@@ -204,8 +205,9 @@ static void derive_expunge(struct op *op, struct account_id account, const struc
 	struct arena *arena = &op->arena;
 	for (size_t i = 0; i < item->expunged_count; i++) {
 		const struct expunged_message *gone = &item->expunged[i];
-		struct blob_candidate candidate = {
-			.blob_id = gone->blob.uuid, .account_id = account.uuid};
+		struct blob_candidate candidate = {.blob_id = gone->blob.uuid,
+			.account_id = account.uuid,
+			.deleted_us = item->deleted_us};
 		row_changes_add(out,
 			&(struct row_change){.table = &mailbox_message_table,
 				.partition = key_message_bucket(arena, item->mailbox, gone->uid),
@@ -222,7 +224,8 @@ static void derive_expunge(struct op *op, struct account_id account, const struc
 					     .kind = ROW_DELETE});
 		row_changes_add(out,
 			&(struct row_change){.table = &blob_candidate_table,
-				.partition = key_candidates(arena, gone->message, modseq),
+				.partition = key_candidates(arena, gone->message,
+					deletion_time(modseq, item->deleted_us)),
 				.key = key_id_row(arena, 0, gone->message.uuid),
 				.modseq = modseq,
 				.kind = ROW_PUT,

@@ -227,7 +227,9 @@ static struct error *find_fate(
 	struct engine_rows rows;
 	struct slice key = key_id_row(arena, 0, deletion->id.uuid);
 	struct slice purged = key_shard(arena, candidate_shard(deletion->id), CANDIDATE_DAY_PURGED);
-	struct slice day = key_candidates(arena, deletion->id, deletion->gone->modseq);
+	struct message_deletion gone;
+	TRY(row_decode(r->op, &message_deletion_row, deletion->gone->value, &gone));
+	struct slice day = key_candidates(arena, deletion->id, deleted_at(&gone));
 	struct engine *engine = r->store->engine;
 	bool is_candidate, is_purged;
 	*ret_fate = FATE_OTHER;

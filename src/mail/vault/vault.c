@@ -25,6 +25,7 @@
 #include "mail/store/messages/origin.h"
 #include "mail/vault/internal.h"
 #include "storage/engine/rows.h"
+#include "storage/schema/feature_level.h"
 
 METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were restored");
 
@@ -39,7 +40,8 @@ bool vault_keeps(const struct message_deletion *gone, bool is_on_hold)
 {
 	uint64_t retention_us = mail_settings.vault_ms * 1000;
 	return gone->in_vault && gone->state == GONE_KEPT &&
-	       (is_on_hold || !retention_us || gone->modseq + retention_us >= clock_realtime_us());
+	       (is_on_hold || !retention_us ||
+		       deleted_at(gone) + retention_us >= clock_realtime_us());
 }
 
 bool vault_has(const struct message_rows *rows, struct account_id account, bool is_on_hold)
@@ -57,7 +59,8 @@ static struct error *describe(struct op *op, struct mail_store *store, struct me
 	struct slice content;
 	*message = (struct vault_message){.id = id,
 		.blob.uuid = rows->gone.blob_id,
-		.deleted_us = rows->gone.modseq,
+		.modseq = rows->gone.modseq,
+		.deleted_us = deleted_at(&rows->gone),
 		.path = rows->gone.path,
 		.internal_date_us = rows->gone.internal_date_us,
 		.flags = rows->gone.flags};
@@ -209,7 +212,7 @@ static struct error *matches_terms(struct op *op, struct mail_store *store,
 
 struct entry {
 	struct message_id id;
-	uint64_t modseq;
+	uint64_t modseq, deleted_us;
 };
 
 struct listing {
@@ -236,19 +239,23 @@ static int newest_first(const void *a, const void *b)
 	return -uuid_compare(left->id.uuid, right->id.uuid);
 }
 
-static struct error *add_entry(struct op *op, struct listing *l, struct slice key, uint64_t modseq)
+static struct error *add_entry(struct op *op, struct listing *l, struct slice key, struct vault row)
 {
-	struct entry entry = {.modseq = modseq};
+	const uint64_t modseq = row.modseq;
+	struct entry entry = {
+		.modseq = modseq, .deleted_us = deletion_time(modseq, row.deleted_us)};
 	const struct vault_filter *filter = l->filter;
 	if (!uuid_from_slice(slice_from(key, 1), &entry.id.uuid))
 		return op_fail(
 			op, ERR_CORRUPT, "a row of the vault has a key of %zu bytes", key.len);
-	if (modseq < filter->since_us || (filter->until_us && modseq >= filter->until_us))
+	if (entry.deleted_us < filter->since_us ||
+		(filter->until_us && entry.deleted_us >= filter->until_us) ||
+		(filter->until_modseq && modseq >= filter->until_modseq))
 		return NULL;
 	if (l->examined_from && modseq >= l->examined_from)
 		return NULL;
-	if (filter->after_us &&
-		newest_first(&entry, &(struct entry){filter->after, filter->after_us}) <= 0)
+	if (filter->after_modseq &&
+		newest_first(&entry, &(struct entry){filter->after, filter->after_modseq}) <= 0)
 		return NULL;
 	buf_append(&l->entries, slice_of(&entry, sizeof(entry)));
 	return NULL;
@@ -273,17 +280,18 @@ static struct error *add_stored_entries(struct op *op, void *listing, struct eng
 		if (err && err->kind == ERR_CORRUPT)
 			continue;
 		TRY(err);
-		TRY(add_entry(op, listing, page.rows[i].key, row.modseq));
+		TRY(add_entry(op, listing, page.rows[i].key, row));
 	}
 	return NULL;
 }
 
-static struct error *find_entries(struct op *op, struct listing *l)
+/* `modseq` is the account's, which a wrong clock may have put into the future. */
+static struct error *find_entries(struct op *op, struct listing *l, uint64_t modseq)
 {
-	uint64_t now_us = clock_realtime_us();
+	uint64_t until_us = MAX_OF(clock_realtime_us(), modseq);
 	uint64_t from_us = vault_reach_us(l->account, l->is_on_hold);
 	from_us = MAX_OF(from_us, l->filter->since_us);
-	for (uint64_t at = from_us / VAULT_PERIOD_US; at <= now_us / VAULT_PERIOD_US + 1; at++)
+	for (uint64_t at = from_us / VAULT_PERIOD_US; at <= until_us / VAULT_PERIOD_US + 1; at++)
 		TRY(rows_each_page(l->store->engine, op, &vault_table,
 			key_vault(&op->arena, l->account, at * VAULT_PERIOD_US), add_stored_entries,
 			l));
@@ -295,8 +303,11 @@ static struct error *add_changed_entries(
 {
 	for (size_t i = 0; i < changes->count; i++) {
 		const struct row_change *change = &changes->items[i];
-		if (change->table == &vault_table)
-			TRY(add_entry(op, l, change->key, change->modseq));
+		struct vault row;
+		if (change->table != &vault_table)
+			continue;
+		TRY(row_decode(op, &vault_row, change->value, &row));
+		TRY(add_entry(op, l, change->key, row));
 	}
 	return NULL;
 }
@@ -322,7 +333,7 @@ static void copy_texts(struct arena *arena, struct vault_message *message)
 /* Reclaim may have begun to remove it. */
 static bool is_expired(const struct entry *entry)
 {
-	return entry->modseq + deleted_mail_kept_ms() * 1000 <= clock_realtime_us();
+	return entry->deleted_us + deleted_mail_kept_ms() * 1000 <= clock_realtime_us();
 }
 
 /* Adds the entry's message to the page if it matches. An entry for an earlier deletion is skipped,
@@ -449,7 +460,7 @@ static struct error *fill_page(struct op *op, struct listing *l)
 		TRY(list_from_log(op, l));
 	if (l->has_more)
 		return NULL;
-	TRY(find_entries(op, l));
+	TRY(find_entries(op, l, state.modseq));
 	TRY(add_changed_entries(op, l, &l->owed.changes));
 	return examine_entries(op, l);
 }
@@ -468,12 +479,24 @@ static struct error *list(struct op *op, struct listing *l)
 	return err;
 }
 
+struct error *vault_filter_end_now(struct op *op, struct mail_store *store,
+	struct account_id account, struct vault_filter *filter)
+{
+	struct account_static state;
+	TRY(commit_read_state(op, store->commit, account, &state));
+	filter->until_us = MAX_OF(clock_realtime_us(), state.modseq + 1);
+	/* Below that level, no deletion has a time of its own. */
+	if (features_allow(FEATURE_LEVEL_7))
+		filter->until_modseq = filter->until_us;
+	return NULL;
+}
+
 struct error *vault_list(struct op *op, struct mail_store *store, struct account_id account,
 	const struct vault_filter *filter, struct vault_message **ret_messages, size_t *ret_count,
 	bool *ret_has_more)
 {
 	struct listing l = {.store = store, .account = account, .filter = filter};
-	if (filter->is_paged && !filter->after_us)
+	if (filter->is_paged && !filter->after_modseq)
 		read_repair_vault(op, store, account, 0);
 	TRY(list(op, &l));
 	/* Only the period that the page covers is verified against the log, unless it is damaged.
@@ -505,10 +528,13 @@ struct error *vault_young(struct op *op, struct mail_store *store, struct accoun
 {
 	uint64_t now_us = clock_realtime_us();
 	uint64_t due_us = now_us - MIN_OF(deleted_mail_kept_ms() * 1000, now_us);
+	struct account_static state;
+	TRY(commit_read_state(op, store->commit, account, &state));
+
 	const struct vault_filter young = {.since_us = due_us + RECLAIM_EARLY_US};
 	struct listing l = {
 		.store = store, .account = account, .filter = &young, .entries = buf_heap()};
-	struct error *err = find_entries(op, &l);
+	struct error *err = find_entries(op, &l, state.modseq);
 	const struct entry *entries = (void *)l.entries.ptr;
 	*ret_count = l.entries.len / sizeof(*entries);
 	*ret_ids = ARENA_ARRAY(&op->arena, struct message_id, *ret_count + 1);
@@ -606,7 +632,7 @@ struct error *vault_request(struct op *op, struct mail_store *store, struct acco
 		.keywords = keywords.names,
 		.keyword_count = keywords.count,
 		.internal_date_us = message.internal_date_us,
-		.once_key = vault_idempotency_key(op, id, message.deleted_us),
+		.once_key = vault_idempotency_key(op, id, message.modseq),
 		.smtp_envelope = message.smtp_envelope,
 		.origin.uuid = was_restored ? rows->summary.origin_id : id.uuid};
 	return NULL;

@@ -9,6 +9,7 @@
 struct vault_message {
 	struct message_id id;
 	struct blob_id blob;
+	uint64_t modseq;     /* of the deletion; it orders the vault */
 	uint64_t deleted_us; /* microseconds since 1970 */
 	struct slice path;   /* its mailbox's name at the time of deletion */
 	uint64_t internal_date_us;
@@ -39,6 +40,7 @@ struct vault_term vault_term_parse(struct arena *arena, struct slice text);
 struct vault_filter {
 	uint64_t since_us;              /* deleted at or after this time */
 	uint64_t until_us;              /* deleted before this time; 0: no limit */
+	uint64_t until_modseq;          /* likewise, by MODSEQ */
 	struct slice path;              /* the mailbox it was deleted from; empty: any */
 	const struct vault_term *terms; /* all must match, ignoring case */
 	size_t term_count;
@@ -46,9 +48,13 @@ struct vault_filter {
 	/* For going through all of them. Then the next page has those after this deletion; 0: the
 	 * first. */
 	bool is_paged;
-	uint64_t after_us;
+	uint64_t after_modseq;
 	struct message_id after;
 };
+
+/* Makes the filter leave out what is deleted from now on, and nothing else. */
+MUST_CHECK struct error *vault_filter_end_now(struct op *op, struct mail_store *store,
+	struct account_id account, struct vault_filter *filter);
 
 /* The last deleted first. A message that cannot be compared with the terms is included, as
  * unreadable. *ret_has_more: there are others beyond the limit. ERR_NOT_FOUND: no such

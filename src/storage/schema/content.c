@@ -20,7 +20,8 @@ ROW(blob_ref_row, blob_ref,
 
 ROW(blob_candidate_row, blob_candidate,
 	COLUMN(blob_candidate, blob_id, COLUMN_UUID),
-	COLUMN(blob_candidate, account_id, COLUMN_UUID));
+	COLUMN(blob_candidate, account_id, COLUMN_UUID),
+	OPTIONAL_COLUMN(blob_candidate, deleted_us));
 /* clang-format on */
 
 const struct table blob_table = {

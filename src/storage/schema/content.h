@@ -39,6 +39,7 @@ extern const struct row_type blob_ref_row;
 struct blob_candidate {
 	struct uuid blob_id;
 	struct uuid account_id;
+	uint64_t deleted_us; /* 0: the row's version is its time */
 };
 
 extern const struct table blob_candidate_table;

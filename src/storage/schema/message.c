@@ -57,7 +57,8 @@ ROW(message_deletion_row, message_deletion,
 	COLUMN(message_deletion, in_vault, COLUMN_U8),
 	COLUMN(message_deletion, state, COLUMN_U8),
 	COLUMN(message_deletion, known_modseq, COLUMN_U64),
-	COLUMN(message_deletion, keywords, COLUMN_BYTES));
+	COLUMN(message_deletion, keywords, COLUMN_BYTES),
+	OPTIONAL_COLUMN(message_deletion, deleted_us));
 
 ROW(message_blocks_row, message_blocks,
 	COLUMN(message_blocks, size, COLUMN_U64),
@@ -71,7 +72,8 @@ ROW(message_name_row, message_name,
 	COLUMN(message_name, operation_id, COLUMN_UUID));
 
 ROW(vault_row, vault,
-	COLUMN(vault, modseq, COLUMN_U64));
+	COLUMN(vault, modseq, COLUMN_U64),
+	OPTIONAL_COLUMN(vault, deleted_us));
 
 ROW(shared_to_row, shared_to,
 	COLUMN(shared_to, modseq, COLUMN_U64));

@@ -87,7 +87,7 @@ enum gone_state { GONE_KEPT = 0, GONE_RESTORED = 1, GONE_PURGED = 2 };
  * locations. */
 
 struct message_deletion {
-	uint64_t modseq; /* of the expunge: its time */
+	uint64_t modseq; /* of the expunge */
 	struct uuid account_id;
 	struct uuid blob_id;
 	struct uuid mailbox_id;
@@ -98,7 +98,21 @@ struct message_deletion {
 	uint8_t state;         /* enum gone_state */
 	uint64_t known_modseq; /* if purged: the account's MODSEQ when no location was left */
 	struct slice keywords; /* varint-counted names; empty: none */
+	uint64_t deleted_us;   /* see deletion_time() */
 };
+
+/* A MODSEQ is a time, unless a wrong clock has put the account's MODSEQ into the future. From
+ * feature level 7, a deletion then stores its time. That decides only its age and its candidate's
+ * day. */
+static inline uint64_t deletion_time(uint64_t modseq, uint64_t deleted_us)
+{
+	return deleted_us ? deleted_us : modseq;
+}
+
+static inline uint64_t deleted_at(const struct message_deletion *gone)
+{
+	return deletion_time(gone->modseq, gone->deleted_us);
+}
 
 /* The inline content of a small message; see blob/blob_inline.h. */
 struct message_content {
@@ -130,6 +144,7 @@ extern const struct row_type message_name_row;
 
 struct vault {
 	uint64_t modseq;
+	uint64_t deleted_us; /* see deletion_time() */
 };
 
 extern const struct table vault_table;

@@ -32,8 +32,13 @@ static void encode_column(const struct column *column, const void *row, struct b
 void row_encode(const struct row_type *type, const void *row, struct buf *out)
 {
 	assert(type->column_count <= ROW_MAX_COLUMNS);
-	buf_varint(out, type->column_count);
-	for (size_t i = 0; i < type->column_count; i++)
+	size_t count = type->column_count;
+	if (count && type->columns[count - 1].is_optional)
+		count -= !*(const uint64_t *)(const void *)((const char *)row +
+							    type->columns[count - 1].offset);
+
+	buf_varint(out, count);
+	for (size_t i = 0; i < count; i++)
 		encode_column(&type->columns[i], row, out);
 }
 

@@ -21,6 +21,9 @@ struct column {
 	const char *name;
 	enum column_type type;
 	uint16_t offset;
+	/* For a last column of COLUMN_U64: 0 is not stored, so such a row keeps the bytes that
+	 * earlier releases write and compare. */
+	bool is_optional;
 };
 
 struct row_type {
@@ -34,6 +37,11 @@ struct row_type {
 	{                                                     \
 		.name = #member, .type = (column_type),       \
 		.offset = offsetof(struct struct_tag, member) \
+	}
+#define OPTIONAL_COLUMN(struct_tag, member)                                        \
+	{                                                                          \
+		.name = #member, .type = COLUMN_U64,                               \
+		.offset = offsetof(struct struct_tag, member), .is_optional = true \
 	}
 #define ROW_TYPE(struct_tag, column_array)                                                         \
 	{                                                                                          \

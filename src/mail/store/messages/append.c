@@ -4,6 +4,7 @@
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
+#include "base/clock_guard.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/parallel.h"
@@ -232,6 +233,8 @@ static struct error *plan_parts(
 {
 	struct mailbox_id mailbox;
 	const struct account_mailbox *before;
+	if (append->batch && append->batch->replaced_uid)
+		plan_date_deletions(plan);
 	TRY(target_of(op, append->parts[first].request, plan, &mailbox));
 	TRY(plan_live_mailbox(op, plan, mailbox, &before));
 	struct copy_pieces *pieces = append->batch ? append->batch->pieces : NULL;
@@ -435,7 +438,7 @@ struct error *gc_add_candidates(struct op *op, struct engine *engine, struct sli
 	mutations_init(&rows, arena);
 	do {
 		struct message_id message;
-		struct blob_candidate candidate;
+		struct blob_candidate candidate = {0};
 		bool ids = uuid_from_slice(
 				   reader_bytes(&reader, sizeof(struct uuid)), &message.uuid) &&
 			   uuid_from_slice(reader_bytes(&reader, sizeof(struct uuid)),
@@ -699,7 +702,7 @@ static struct error *commit_append(struct op *op, struct append *append)
 static struct error *begin_part(struct op *op, const struct mail_store *store,
 	const struct append_request *request, struct part *ret_part)
 {
-	uint64_t now_us = clock_realtime_us();
+	uint64_t now_us = clock_guarded_us();
 	struct part part = {.request = request,
 		.summary = request->summary,
 		.message = {.flags = request->flags & FLAGS_ALL,

@@ -1,6 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
+#include "base/clock_guard.h"
 #include "base/world.h"
 #include "mail/store/messages/keywords.h"
 #include "storage/engine/reserve.h"
@@ -128,7 +129,7 @@ static struct error *put_in_target(
 		}
 		message.uid = row->uidnext++;
 		message.modseq = plan_modseq(plan);
-		message.save_date_us = clock_realtime_us();
+		message.save_date_us = clock_guarded_us();
 		message.keywords = keyword_set_translate(&message.keywords, &names, &slots);
 		count_message(row, message.flags, message.size, +1);
 		struct mailbox_message stored;

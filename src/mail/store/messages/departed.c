@@ -11,7 +11,7 @@ struct error *message_find_departed(struct op *op, struct mail_store *store,
 	struct message_rows rows;
 	TRY(message_rows_now(op, store, account, id, &rows));
 	if (!rows.has_gone || !uuid_equal(rows.gone.account_id, account.uuid) ||
-		rows.gone.modseq < since_us || rows.gone.state == GONE_PURGED)
+		deleted_at(&rows.gone) < since_us || rows.gone.state == GONE_PURGED)
 		return op_fail(op, ERR_NOT_FOUND, "no such message");
 	*ret_message =
 		(struct message){.id = id, .blob_id.uuid = rows.gone.blob_id, .is_expunged = true};

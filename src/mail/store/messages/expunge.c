@@ -2,12 +2,14 @@
 
 #include "mail/store/internal.h"
 
+#include "base/clock_guard.h"
 #include "base/world.h"
 #include "storage/engine/reserve.h"
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/messages/keywords.h"
 #include "mail/store/steps.h"
 #include "mail/store/account/mover.h"
+#include "storage/schema/feature_level.h"
 
 struct expunging {
 	struct mail_store *store;
@@ -66,6 +68,13 @@ static struct expunged_message expunged_of(const struct message *message)
 		.keywords = message->keywords};
 }
 
+void plan_date_deletions(struct commit_plan *plan)
+{
+	const uint64_t guarded_us = clock_guarded_us();
+	if (clock_is_in_future(guarded_us))
+		plan_raise_modseq(plan, guarded_us);
+}
+
 static struct error *log_deletion(struct op *op, struct mail_store *store, struct commit_plan *plan,
 	struct buf *entry, struct mailbox_id mailbox, const struct expunged_message *expunged,
 	size_t count)
@@ -79,7 +88,11 @@ static struct error *log_deletion(struct op *op, struct mail_store *store, struc
 		TRY(legal_hold_find(op, store->engine, scopes, RETENTION_SCOPES, &in_vault));
 	}
 	TRY(mailbox_keyword_slots(op, row, &slots));
-	log_entry_deletion(entry, mailbox, row->path, &slots, in_vault, expunged, count);
+
+	const bool needs_time =
+		clock_is_in_future(plan_modseq(plan)) && features_allow(FEATURE_LEVEL_7);
+	log_entry_deletion(entry, mailbox, row->path, &slots, in_vault, expunged, count,
+		needs_time ? MIN_OF(clock_guarded_us(), plan_modseq(plan)) : 0);
 	return NULL;
 }
 
@@ -157,6 +170,7 @@ static struct error *plan_expunge(struct op *op, struct commit_plan *plan, void 
 	const struct account_mailbox *row = plan_mailbox(plan, e->mailbox);
 	struct snapshot *snapshot;
 	e->modseq = 0;
+	plan_date_deletions(plan);
 	if (!row || (row->deleted_modseq != 0) != e->of_removed_mailbox)
 		return op_fail(op, ERR_NOT_FOUND, "no such mailbox");
 	if (!e->of_removed_mailbox)
