@@ -862,8 +862,8 @@ or with *--json*, it prints all fields of the task instead.
 *schema upgrade*
 	Adds missing tables and resets table options, except a longer gc\_grace\_seconds. It applies cassandra.replication, which may change a factor by one. It needs a user who may alter the keyspace. With PostgreSQL, run it after pg\_upgrade too.
 
-*schema adopt* [--keep-uidvalidity]
-	Accepts a PostgreSQL database that was restored, or a standby that was promoted by force. Stop all nodes first. The next one to start renews UIDVALIDITY and puts the queue on hold. --keep-uidvalidity does neither; it is only for a copy that was made after every node had stopped.
+*schema adopt* [--keep-uidvalidity] [--take-over]
+	Accepts a PostgreSQL database that was restored, or a standby that was promoted by force. Stop all nodes first. The next one to start renews UIDVALIDITY and puts the queue on hold. --keep-uidvalidity does neither; it is only for a copy that was made after every node had stopped. The database counts as a copy unless --take-over confirms that the original will never serve again.
 
 *schema switchover*
 	Prepares a planned switchover of asynchronous PostgreSQL. It defers mail for two minutes, or until the standby is promoted, and fails unless a standby in postgresql.connection has caught up. With a single host there, check that yourself. A promotion within 90 seconds keeps UIDVALIDITY.
@@ -882,6 +882,9 @@ or with *--json*, it prints all fields of the task instead.
 
 *store cancel*
 	Gives up a copy, so that the server stops logging changes for it.
+
+*store take-over*
+	Makes this store the current one after a rename, a restore, a rollback or a clone. It then removes from the bucket, and continues and prunes the site's backup. Stop every other copy for good first. Held mail stays on hold.
 
 *store revive* [--never-served]
 	Lets a retired or frozen store serve again. For a retired one, --never-served confirms that the store that replaced it has never served.

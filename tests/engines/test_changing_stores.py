@@ -180,7 +180,8 @@ def test_a_rehearsal_removes_nothing_from_a_shared_bucket_until_it_takes_over(tm
                 client.store("1", "+FLAGS", r"(\Deleted)")
                 client.expunge()
             rehearsal.settle().ctl("vault", "purge", ALICE, "--all")
-            until(lambda: "removes no content" in rehearsal.log_text() or not objects(), 20)
+            rehearsal.settle()
+            assert "removes no content" in rehearsal.log_text()
             assert len(objects()) == 1 and "shares the old store's bucket" in said
 
             back_up(rehearsal, take_over=True)

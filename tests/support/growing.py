@@ -16,7 +16,7 @@ from support.backups import ALICE, assert_sound, back_up, key_file, noise
 from support.name_server import NameServer
 from support.new_server import NewServer
 from support.patience import TIME_FACTOR
-from support.server import HOLDFASTCTL
+from support.server import HOLDFASTCTL, QUICK_TOKEN
 
 GUIDE = pathlib.Path(__file__).parents[2] / "docs/guides/growing.md"
 STAGES = ["Copying.", "Verifying.", "Catching up.", "Reading with the new settings.", "Stopping the server."]
@@ -57,7 +57,7 @@ def refusal(server):
 def as_fallback(bucket):
     """The settings that make the store of these settings the fallback."""
     section = {f"fallback_{name}": value for name, value in bucket.items() if name.startswith("s3.")}
-    return section | {"content.fallback_store": "s3"}
+    return section | QUICK_TOKEN | {"content.fallback_store": "s3"}
 
 
 class Site(NewServer):

@@ -31,6 +31,7 @@ LOOPBACK = "127.0.0.1"
 # Settings for every server of a run, as JSON: tests/engines runs tests over a cluster by them. Each server then has
 # a keyspace of its own.
 EVERYWHERE = json.loads(os.environ.get("HOLDFAST_TEST_SETTINGS", "{}"))
+QUICK_TOKEN = {"tests.token_period": "200 ms"}
 COMPLAINTS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime error:", "Assertion `", "check-failed")
 
 OFFSETS = {
@@ -159,6 +160,9 @@ class Server:
         values.update(self.everywhere)
         if "s3.endpoint" in self.settings:  # the test's own object store replaces that of the run
             values = {name: value for name, value in values.items() if not name.startswith("s3.")}
+        # A test that hurries the collection must not wait for the token either.
+        if "content.reclaim_interval" in self.settings and "s3.endpoint" in values | self.settings:
+            values |= QUICK_TOKEN
         values.update(self.settings)
         return values
 

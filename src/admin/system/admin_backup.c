@@ -64,14 +64,9 @@ static const struct admin_field staging_fields[] = {
 static struct error *get_backup(struct admin_request *request)
 {
 	struct backup_survey survey = {0};
-	struct backup_store *store;
-	if (backup_is_configured()) {
-		TRY(backup_store_open(&request->op, &store));
-		struct error *err = backup_survey(&request->op, store,
-			mail_store_engine(request->context->store), false, &survey);
-		backup_store_close(store);
-		TRY(err);
-	}
+	if (backup_is_configured())
+		TRY(backup_survey_destination(
+			&request->op, mail_store_engine(request->context->store), &survey));
 	const struct run_list runs = survey.runs;
 	const struct run_name *complete = runs_last_complete(survey.own);
 	json_t *list = json_array();

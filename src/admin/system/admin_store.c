@@ -5,7 +5,14 @@
 
 #include "admin/admin_private.h"
 #include "format/text/encoding.h"
+#include "jobs/backup/settings.h"
+#include "jobs/backup/survey.h"
 #include "jobs/copy/copy.h"
+#include "jobs/task/backup_kind.h"
+#include "jobs/task/backup_watch.h"
+#include "jobs/task/runner.h"
+#include "jobs/task/task.h"
+#include "storage/blob/standing.h"
 #include "storage/blob/store_record.h"
 #include "storage/engine/change_log.h"
 #include "storage/schema/feature_level.h"
@@ -95,11 +102,42 @@ static struct error *stop_node(struct admin_request *request)
 	return NULL;
 }
 
+/* Another site's backup, or a disk that is not mounted, needs `backup run --take-over`. */
+static struct error *continue_backup(struct admin_request *request, struct engine *engine)
+{
+	struct op *op = &request->op;
+	struct backup_survey survey;
+	TRY(backup_survey_destination(op, engine, &survey));
+	backup_watch_wake();
+	if (!survey.awaits_take_over)
+		return NULL;
+
+	const struct task_request task = {.kind = SLICE("backup"),
+		.input = task_backup_input(
+			&op->arena, &(struct backup_request){.takes_over = true})};
+	struct uuid id;
+	TRY(task_submit(op, engine, &task, &id));
+	task_runner_wake(request->context->tasks);
+	return NULL;
+}
+
+static struct error *take_over(struct admin_request *request)
+{
+	struct engine *engine = mail_store_engine(request->context->store);
+	TRY(standing_take_over(&request->op, engine));
+	struct error *err = backup_is_writable() ? continue_backup(request, engine) : NULL;
+	return err ? error_reclassify(op_wrap(&request->op, err,
+					      "the store has taken over, but not yet its backup"),
+			     ERR_UNCERTAIN)
+		   : NULL;
+}
+
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/store", ADMIN_READ, ADMIN_SERVER, 200, get_store, "Shows what the stored mail needs, and the backlog of a copy", NULL, NULL, store_fields},
 	{"POST", "v1/store/copy", ADMIN_ADMIN, ADMIN_SERVER, 200, answer_copy, "For holdfastctl, on the control socket only: returns a page of a copy", NULL, copy_fields, .content_type = "application/octet-stream"},
 	{"DELETE", "v1/store/copy", ADMIN_ADMIN, ADMIN_SERVER, 204, cancel_copy, "Gives up a copy to another engine"},
+	{"POST", "v1/store/take-over", ADMIN_ADMIN, ADMIN_SERVER, 204, take_over, "Makes this store the current one, which may remove from the bucket and continue the backup"},
 	{"POST", "v1/store/stop", ADMIN_ADMIN, ADMIN_SERVER, 204, stop_node, "For holdfastctl, on the control socket only: stops the node before its store is retired"},
 };
 /* clang-format on */

@@ -176,6 +176,9 @@ static bool is_unused(const struct pruning *pruning, const char *object)
 	const size_t start = strlen("runs/"), end = start + NUMBER_DIGITS;
 	uint32_t number;
 	uint64_t id;
+	/* A note that is not void has kept the pruning from beginning. */
+	if (slice_starts_with(name, SLICE(BACKUP_NOTES)))
+		return true;
 	if (slice_starts_with(name, SLICE("packs/")))
 		return pack_name_parse(object, &id) && id >> 32 <= pruning->last &&
 		       id >> 32 > pruning->unreadable &&
@@ -222,7 +225,11 @@ struct error *backup_prune(struct op *op, struct backup_store *store,
 		.report = ret_report,
 		.last = (runs.count ? runs.items[runs.count - 1].number : 0) +
 			request.removes_unfinished};
-	*ret_report = (struct prune_report){0};
+	*ret_report = (struct prune_report){.refused = survey->stops_pruning};
+	if (survey->stops_pruning)
+		return request.removed_run ? op_fail(op, ERR_INVALID, "%s", survey->stops_pruning)
+					   : NULL;
+
 	hash_map_init(&pruning.packs);
 	hash_map_init(&pruning.prefixes);
 	struct error *err = prune(op, &pruning, request);

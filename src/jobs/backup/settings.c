@@ -4,6 +4,7 @@
 
 #include "jobs/backup/store.h"
 #include "storage/blob/blob_s3.h"
+#include "storage/blob/standing.h"
 #include "wire/s3/settings.h"
 
 struct backup_config backup_config;
@@ -21,6 +22,7 @@ const struct setting backup_settings[] = {
 	{"backup.repack_after", SETTING_DURATION, &backup_config.repack_ms, "90 d", 0, 315360000000, NULL, true, "A pack of this age is replaced if it holds anything that is no longer needed, such as purged mail."},
 	{"backup.verify_period", SETTING_DURATION, &backup_config.verify_ms, "0", 0, 315360000000, NULL, true, "Each run reads a share of the old packs, so that all are read within this time, and copies the mail of damaged ones again. 0: runs check only the sizes.", .level_3_default = "30 d"},
 	{"backup.read_only", SETTING_BOOL, &backup_config.is_read_only, "no", 0, 0, NULL, false, "Only verify and restore; never write to the destination or prune it. For a restore drill."},
+	{"backup.stop_on_copy", SETTING_BOOL, &standing_copies_stop_backups, "no", 0, 0, NULL, false, "A store that is adopted without --take-over, or an embedded one whose server.name changes, makes no backups to the site's destination until holdfastctl store take-over. With no, only pruning and removals from a bucket pause.", .level_7_default = "yes"},
 	{"backup.pack_size", SETTING_BYTES, &backup_config.pack_bytes, "32 MiB", 4096, 536870912, NULL, true, "Size of the objects in which a backup collects messages."},
 	{"backup.key_file", SETTING_FILE, &backup_config.key_file, "", 0, 0, NULL, false, "File of keys that encrypt the backup, in the format of content.key_file. A new first key makes the next run copy everything."},
 	{"backup.s3_bucket", SETTING_TEXT, &backup_config.s3.bucket, "", 0, 0, NULL, false, "Bucket that backups are written to, instead of backup.directory. It must exist, and must not be s3.bucket."},

@@ -2,11 +2,13 @@
 
 #include "jobs/backup/settings.h"
 #include "storage/blob/installation.h"
+#include "storage/blob/standing.h"
 #include "storage/engine/reserve.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/feature_level.h"
 
 #define STATE_KEY SLICE("\0")
+#define DESTINATIONS_MAX 1000
 #define TAKE_OVER "holdfastctl backup run --take-over"
 
 static struct slice destination_key(struct arena *arena, const struct engine *engine)
@@ -57,39 +59,10 @@ static struct error *write_state(struct op *op, struct engine *engine, struct sl
 
 struct error *backup_record_restored(struct op *op, struct engine *engine, struct uuid run)
 {
+	/* The restore has emptied the standing, but has kept the installation id. */
+	TRY(standing_excuse_tokens(op, engine));
 	return write_state(op, engine, BACKUP_RESTORED, &(struct backup_state){.last_run = run},
 		rows_version_above(0));
-}
-
-/* Until a take-over, the row's `failure` is the refusal of backups, and its `warning` that of
- * removals from the bucket (storage/blob/blob_s3.c). */
-struct error *backup_record_imported(struct op *op, struct engine *engine, bool shares_bucket)
-{
-	struct backup_state origin;
-	uint64_t version;
-	TRY(read_state(op, engine, BACKUP_RESTORED, &origin, &version));
-	origin.failure = SLICE("this store is a copy by `schema import`, and its source may still "
-			       "make backups; if that no longer serves, or if the destination is "
-			       "this copy's own, run " TAKE_OVER);
-	if (shares_bucket)
-		origin.failure = SLICE("this store is a copy by `schema import` that shares its "
-				       "source's bucket, so it makes no backups and removes no "
-				       "content; only if the source will never serve again, "
-				       "run " TAKE_OVER);
-	origin.warning = shares_bucket ? origin.failure : SLICE_NONE;
-	return write_state(op, engine, BACKUP_RESTORED, &origin, rows_version_above(version));
-}
-
-struct error *backup_end_import(struct op *op, struct engine *engine)
-{
-	struct backup_state origin;
-	uint64_t version;
-	TRY(read_state(op, engine, BACKUP_RESTORED, &origin, &version));
-	/* A damaged row is rewritten too, because it stops removals. */
-	if (!version)
-		return NULL;
-	origin.failure = origin.warning = SLICE_NONE;
-	return write_state(op, engine, BACKUP_RESTORED, &origin, rows_version_above(version));
 }
 
 struct error *backup_survey_save(
@@ -137,9 +110,9 @@ static const char *foreign_text(struct op *op, const struct run_name *run)
 {
 	return arena_printf(&op->arena,
 		"run %u was written by another installation or data centre, or by a copy of this "
-		"one; to get its mail back, stop this server and run holdfastctl restore; else set "
-		"another destination or, if that one no longer makes backups, "
-		"run " TAKE_OVER,
+		"one; set another destination or, if that one no longer makes backups, "
+		"run " TAKE_OVER "; if this server is to replace it, stop it and get the mail back "
+		"with holdfastctl restore",
 		run->number);
 }
 
@@ -166,6 +139,7 @@ static struct error *adopt_newest(struct op *op, struct backup_store *store, str
 	struct backup_state restored;
 	uint64_t version;
 	TRY(read_state(op, engine, BACKUP_RESTORED, &restored, &version));
+	survey->awaits_take_over = runs_find(survey->runs, restored.last_run) != NULL;
 	survey->refusal =
 		uuid_equal(restored.last_run, newest->id)
 			? arena_printf(&op->arena,
@@ -223,6 +197,136 @@ static struct error *take_over(struct op *op, struct backup_store *store, struct
 	return err && error_is_outage(err) ? err : NULL;
 }
 
+/* ---- Clones and rollbacks ---- */
+
+/* The records of all destinations count, because a backup may have been moved away and back. */
+static struct error *is_after_own_runs(
+	struct op *op, struct engine *engine, struct uuid run, bool *ret_is)
+{
+	struct buf prefix = buf_in(&op->arena);
+	struct slice *keys;
+	size_t count;
+	buf_append(&prefix, engine->datacenter);
+	buf_u8(&prefix, ' ');
+	TRY(engine_partitions(
+		engine, op, &backup_state_table, SLICE_NONE, DESTINATIONS_MAX, &keys, &count));
+
+	*ret_is = true;
+	for (size_t i = 0; i < count; i++) {
+		struct backup_state state;
+		struct uuid last;
+		uint64_t version;
+		TRY(read_state(op, engine, keys[i], &state, &version));
+		if (slice_starts_with(keys[i], buf_as_slice(&prefix)) &&
+			state.runs.len >= sizeof(last) &&
+			uuid_from_slice(
+				slice_from(state.runs, state.runs.len - sizeof(last)), &last))
+			*ret_is &= uuid_compare(run, last) > 0;
+	}
+	return NULL;
+}
+
+/* A run that cannot be read proves nothing, and stays foreign. */
+static struct error *find_later_run(struct op *op, struct backup_store *store,
+	struct engine *engine, struct backup_survey *survey)
+{
+	const struct run_name *newest = &survey->runs.items[survey->runs.count - 1];
+	struct run_manifest manifest;
+	bool is_ours, is_later;
+	struct error *err = run_manifest_read(op, store, newest->object, &manifest);
+	if (err)
+		return error_is_outage(err) ? err : NULL;
+	TRY(names_us(op, engine, &manifest.run, &is_ours));
+	TRY(is_after_own_runs(op, engine, newest->id, &is_later));
+	if (!is_ours || !is_later)
+		return NULL;
+
+	survey->later_run = newest;
+	survey->awaits_take_over = true;
+	survey->refusal = arena_printf(&op->arena,
+		"this store does not remember run %u: it was written by a copy of this one, or "
+		"this store was rolled back; stop every other copy, and run " STORE_TAKE_OVER
+		" on the store that stays" AFTER_ROLLBACK,
+		newest->number);
+	return NULL;
+}
+
+static const char *note_name(struct arena *arena, const struct run_name *run)
+{
+	return arena_printf(arena, BACKUP_NOTES "%s", uuid_text(arena, run->id));
+}
+
+static struct error *find_note(
+	struct op *op, struct backup_store *store, struct backup_survey *survey)
+{
+	struct backup_names notes;
+	TRY(backup_store_list(op, store, BACKUP_NOTES, &notes));
+	for (size_t i = survey->runs.count; i-- > 0 && !survey->dispute;) {
+		const struct run_name *run = &survey->runs.items[i];
+		if (uuid_equal(run->id, survey->state.taken_over))
+			break;
+		if (run->is_own && backup_names_find(notes, note_name(&op->arena, run)))
+			survey->dispute = arena_printf(&op->arena,
+				"a clone of this store has left a note on run %u; stop every other "
+				"copy, and run " STORE_TAKE_OVER " on the store that stays",
+				run->number);
+	}
+	survey->awaits_take_over |= survey->dispute != NULL;
+	return NULL;
+}
+
+static void record_later_run(struct arena *arena, struct standing *standing, const void *survey)
+{
+	standing->behind_version = ((const struct backup_survey *)survey)->version;
+}
+
+struct error *backup_survey_answer(struct op *op, struct backup_store *store, struct engine *engine,
+	const struct backup_survey *survey)
+{
+	struct backup_names notes;
+	if (!survey->later_run || !features_allow(FEATURE_STANDING))
+		return NULL;
+	TRY(standing_change(op, engine, record_later_run, survey, NULL));
+
+	const char *name = note_name(&op->arena, survey->later_run);
+	TRY(backup_store_list(op, store, name, &notes));
+	struct error *err = notes.count
+				    ? NULL
+				    : backup_store_put(op, store, name,
+					      SLICE("A copy of the store has seen this run.\n"));
+	return err && err->kind != ERR_EXISTS ? err : NULL;
+}
+
+static bool is_unused(const struct backup_survey *survey)
+{
+	return !survey->runs.count && !survey->state.runs.len;
+}
+
+static struct error *apply_standing(struct op *op, struct engine *engine, struct slice destination,
+	struct backup_survey *survey)
+{
+	struct standing standing;
+	TRY(standing_get(op, engine, &standing));
+	const char *pause = standing_stops_pruning(&op->arena, &standing, destination);
+	survey->stops_pruning = pause ? pause : survey->dispute;
+
+	const char *refusal = standing_stops_backups(&op->arena, &standing, destination);
+	if (refusal && !is_unused(survey)) {
+		survey->refusal = refusal;
+		survey->later_run = NULL; /* a known copy expects them */
+	}
+	return NULL;
+}
+
+struct error *backup_survey_claim(
+	struct op *op, struct engine *engine, const struct backup_survey *survey, bool takes_over)
+{
+	return takes_over || is_unused(survey)
+		       ? standing_own_destination(
+				 op, engine, destination_key(&op->arena, engine), takes_over)
+		       : NULL;
+}
+
 /* ---- The survey ---- */
 
 static struct error *compare(struct op *op, struct backup_store *store, struct engine *engine,
@@ -238,6 +342,7 @@ static struct error *compare(struct op *op, struct backup_store *store, struct e
 		if (!state->runs.len)
 			return adopt_newest(op, store, engine, survey);
 		survey->refusal = foreign_text(op, newest);
+		TRY(find_later_run(op, store, engine, survey));
 	} else if (has_finished_one && !runs_find(runs, state->last_run)) {
 		survey->refusal = "the last run has gone from the destination; mount its disk or "
 				  "correct the settings or, to go on without it, run " TAKE_OVER;
@@ -261,12 +366,10 @@ struct error *backup_survey(struct op *op, struct backup_store *store, struct en
 		TRY(read_state(op, engine, key, &survey.state, &survey.version));
 	} while (before != survey.version);
 	TRY(compare(op, store, engine, &survey));
+	if (survey.runs.count && features_allow(FEATURE_STANDING))
+		TRY(find_note(op, store, &survey));
+	TRY(apply_standing(op, engine, key, &survey));
 
-	struct backup_state origin;
-	uint64_t origin_version;
-	TRY(read_state(op, engine, BACKUP_RESTORED, &origin, &origin_version));
-	if (origin.failure.len)
-		survey.refusal = arena_cstr(&op->arena, origin.failure);
 	if (takes_over)
 		TRY(take_over(op, store, engine, &survey));
 	for (size_t i = 0; i < survey.runs.count; i++)
@@ -282,4 +385,14 @@ struct error *backup_survey_to_write(struct op *op, struct backup_store *store,
 {
 	TRY(backup_survey(op, store, engine, takes_over, ret_survey));
 	return ret_survey->refusal ? op_fail(op, ERR_INVALID, "%s", ret_survey->refusal) : NULL;
+}
+
+struct error *backup_survey_destination(
+	struct op *op, struct engine *engine, struct backup_survey *ret_survey)
+{
+	struct backup_store *store;
+	TRY(backup_store_open(op, &store));
+	struct error *err = backup_survey(op, store, engine, false, ret_survey);
+	backup_store_close(store);
+	return err;
 }

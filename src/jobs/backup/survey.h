@@ -8,12 +8,20 @@
 #include "jobs/backup/runs.h"
 #include "storage/schema/backup.h"
 
+#define BACKUP_NOTES "runs/note-"
+
 struct backup_survey {
 	struct run_list runs, own;
 	struct backup_state state;
 	/* Why nothing may be written or pruned, and what to do about it. NULL: it may. */
 	const char *refusal;
 	uint64_t version; /* of the stored state */
+
+	/* See docs/design/copies.md. Each is NULL if there is none. */
+	const struct run_name *later_run;
+	const char *dispute;       /* a clone's note */
+	const char *stops_pruning; /* that, or the store's standing */
+	bool awaits_take_over;     /* it is this site's backup, which a take-over would continue */
 };
 
 /* With `takes_over` there is no refusal. It writes nothing. */
@@ -23,6 +31,10 @@ MUST_CHECK struct error *backup_survey(struct op *op, struct backup_store *store
 /* The same, but a refusal is ERR_INVALID. */
 MUST_CHECK struct error *backup_survey_to_write(struct op *op, struct backup_store *store,
 	struct engine *engine, bool takes_over, struct backup_survey *ret_survey);
+
+/* Opens the destination for one survey. */
+MUST_CHECK struct error *backup_survey_destination(
+	struct op *op, struct engine *engine, struct backup_survey *ret_survey);
 
 /* Reads only the installation's record, so an error is never the destination's. */
 MUST_CHECK struct error *backup_survey_check_record(struct op *op, struct engine *engine);
@@ -36,8 +48,10 @@ MUST_CHECK struct error *backup_survey_save(
 MUST_CHECK struct error *backup_record_restored(
 	struct op *op, struct engine *engine, struct uuid run);
 
-/* After the first call, every survey refuses unless it takes over, and with `shares_bucket` no
- * content is removed from S3. The second ends both. */
-MUST_CHECK struct error *backup_record_imported(
-	struct op *op, struct engine *engine, bool shares_bucket);
-MUST_CHECK struct error *backup_end_import(struct op *op, struct engine *engine);
+/* Records a later run as known, and leaves a note for the store that wrote it. */
+MUST_CHECK struct error *backup_survey_answer(struct op *op, struct backup_store *store,
+	struct engine *engine, const struct backup_survey *survey);
+
+/* Before a run: a destination that is empty or taken over becomes a copy's own. */
+MUST_CHECK struct error *backup_survey_claim(
+	struct op *op, struct engine *engine, const struct backup_survey *survey, bool takes_over);

@@ -103,8 +103,7 @@ struct error *backup_run_begin(struct op *op, struct backup_store *store, struct
 	struct run_manifest manifest;
 	struct backup_survey survey;
 	TRY(backup_survey_to_write(op, store, engine, request->takes_over, &survey));
-	if (request->takes_over)
-		TRY(backup_end_import(op, engine));
+	TRY(backup_survey_claim(op, engine, &survey, request->takes_over));
 	const struct run_name *finished = runs_find(survey.runs, request->id);
 	const uint32_t number = next_number(survey.runs);
 	*ret_is_finished = finished != NULL;

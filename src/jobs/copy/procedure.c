@@ -2,13 +2,13 @@
 
 #include "base/clock.h"
 #include "jobs/backup/record.h"
-#include "jobs/backup/survey.h"
 #include "jobs/backup/unused_store.h"
 #include "mta/queue/restore.h"
 #include "storage/blob/blob_fallback.h"
 #include "storage/blob/blob_owner.h"
 #include "storage/blob/blob_sealed.h"
 #include "storage/blob/content_proof.h"
+#include "storage/blob/standing.h"
 #include "storage/schema/account.h"
 
 /* How long an outage is waited out. It is short while a stopped server waits for the result. */
@@ -397,7 +397,7 @@ static struct error *keep_import_quiet(struct op *op, struct run *run)
 	uint64_t queued;
 	copy->may_share_bucket = run->shares_bucket || (!copy->has_record && copy->owner);
 	TRY(queue_adopt_restored(op, copy->target.engine, &queued));
-	return backup_record_imported(op, copy->target.engine, copy->may_share_bucket);
+	return standing_mark_imported(op, copy->target.engine, copy->may_share_bucket);
 }
 
 /* ---- Stages ---- */
@@ -483,6 +483,8 @@ static struct error *switch_over(struct op *op, struct run *run)
 	copy->host->announce(copy, "Opening the new store.");
 	for (int tries = 1;; tries++, clock_sleep_ns(NS_PER_S)) {
 		struct error *err = store_set_origin(op, copy->target.engine, run->mark.run_id);
+		/* The target may have written tokens before the copy replaced its standing. */
+		err = err ? err : standing_excuse_tokens(op, copy->target.engine);
 		err = err ? err : restore_mark_set(op, copy->target.engine, NULL);
 		if (!err || !error_is_outage(err) || tries == OPEN_TRIES)
 			return err;

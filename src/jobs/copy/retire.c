@@ -6,6 +6,7 @@
 #include "storage/engine/postgresql/postgresql.h"
 #include "storage/schema/admin.h"
 #include "storage/schema/backup.h"
+#include "storage/schema/standing.h"
 
 #define STOP_TIMEOUT_NS (300 * NS_PER_S)
 
@@ -23,7 +24,7 @@ static struct error *fence(struct op *op, struct engine *engine)
 	const struct table *open[UINT8_MAX];
 	for (size_t i = 0; i < count; i++)
 		if (copy_leaves_table(all[i]) || all[i] == &task_table ||
-			all[i] == &backup_state_table)
+			all[i] == &backup_state_table || all[i] == &standing_table)
 			open[open_count++] = all[i];
 	return postgresql_fence(op, engine, open, open_count);
 }

@@ -17,6 +17,7 @@
 #include "storage/schema/installation.h"
 #include "storage/schema/queue.h"
 #include "storage/schema/restore_mark.h"
+#include "storage/schema/standing.h"
 #include "storage/schema/upgrade.h"
 
 #define READ_AT_ONCE ((size_t)200)
@@ -47,7 +48,7 @@ static struct error *name_data_centre(struct op *op, struct slice name, struct m
 {
 	const struct table *table = row->table;
 	if (table == &queue_slot_table || table == &queue_shard_table ||
-		table == &restore_mark_table ||
+		table == &restore_mark_table || table == &standing_table ||
 		(table == &task_table &&
 			slice_equal(row->partition, key_tasks(&op->arena, SLICE_NONE)))) {
 		row->partition = joined(op, row->partition, name);

@@ -428,6 +428,11 @@ static struct error *step_helper(struct op *op, struct task_run *task, bool *ret
 	if (!task->own) {
 		TRY(open_work(op, task));
 		struct backup_work *work = task->own;
+		/* A copy inherits the tasks of the site's run. */
+		struct backup_survey survey;
+		if (features_allow(FEATURE_LEVEL_7))
+			TRY(backup_survey_to_write(
+				op, work->store, mail_store_engine(task->store), false, &survey));
 		TRY(op_error_copy(op,
 			backup_run_read_plan(&work->op, work->store, run_number, id, &work->run)));
 	}

@@ -116,10 +116,11 @@ static struct error *look(struct op *op, struct backup_watch *watch, struct back
 	TRY(backup_survey(op, store, watch->engine, false, &survey));
 	set_finding(op, &has_stopped, slice_from_cstr(survey.refusal));
 	set_finding(op, &has_failed, survey.state.failure);
-	set_finding(op, &cannot_prune, survey.state.warning);
+	set_finding(op, &cannot_prune,
+		survey.dispute ? slice_from_cstr(survey.dispute) : survey.state.warning);
 	if (survey.refusal) {
 		health_clear(&is_behind);
-		return NULL;
+		return backup_survey_answer(op, store, watch->engine, &survey);
 	}
 	const struct run_name *last =
 		survey.own.count ? &survey.own.items[survey.own.count - 1] : NULL;

@@ -6,6 +6,7 @@
 #include "jobs/task/task_private.h"
 #include "storage/blob/blob_fallback.h"
 #include "storage/blob/blob_owner.h"
+#include "storage/blob/blob_s3.h"
 #include "storage/blob/content_proof.h"
 #include "storage/blob/store_record.h"
 #include "storage/cluster/running.h"
@@ -57,7 +58,8 @@ static struct error *undo_if_purged(struct op *op, struct engine *engine, struct
 	if (!err || err->kind != ERR_NOT_FOUND)
 		return err;
 	TRY(blob_has_rows(op, engine, id, &has_rows));
-	return has_rows ? NULL : blob_remove(move.to, op, id);
+	err = has_rows ? NULL : blob_remove(move.to, op, id);
+	return blob_s3_removal_is_put_off(err) ? NULL : err;
 }
 
 /* Its errors never say that content is missing or damaged, because they are not the fallback's. */
@@ -187,7 +189,7 @@ static struct error *require_two_places(struct op *op)
 
 	TRY(blob_put_copy(move.to, op, probe, SLICE("probe"), NULL));
 	struct error *in_old = blob_read(move.from, op, probe, 0, UINT64_MAX, &bytes);
-	TRY(blob_remove(move.to, op, probe));
+	TRY(blob_s3_remove_probe(op, move.to, probe));
 	if (in_old)
 		return in_old->kind == ERR_NOT_FOUND ? NULL : in_old;
 	return op_fail(op, ERR_INVALID,
@@ -224,6 +226,18 @@ static struct error *require_ready(struct op *op, const struct page *page)
 				 "%s is not marked as this installation's alone; check the section "
 				 "fallback_s3",
 				 move.from_name);
+}
+
+/* The wait for the token is no failure of the task. */
+static struct error *await_right_to_remove(struct op *op, struct task_run *run)
+{
+	for (;; clock_sleep_ns(NS_PER_S)) {
+		AUTO_OP(check, "move content");
+		const struct error *err = blob_s3_check_removal(&check, move.from);
+		if (!err || err->kind != ERR_CONFLICT)
+			return op_error_copy(op, err);
+		TRY(keep_pace(op, run, 0));
+	}
 }
 
 static void count_page(struct task_run *run, const struct page *page, uint64_t took_ns)
@@ -296,6 +310,8 @@ struct error *task_move_content_step(struct op *op, struct task_run *run, bool *
 		TRY(require_two_places(op));
 	if (!*ret_more)
 		return release(op, run, page.engine);
+	if (page.removes)
+		TRY(await_right_to_remove(op, run));
 
 	struct slice position = cursor.rest;
 	arena_init(&page.losses_arena);

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "mta/queue/internal.h"
+#include "storage/blob/standing.h"
 
 #define PAGE 256
 
@@ -105,7 +106,8 @@ struct error *queue_adopt_restored(struct op *op, struct engine *engine, uint64_
 		TRY(engine_partitions(
 			engine, op, &queue_mail_table, after, PAGE, &partitions, &count));
 		if (!count)
-			return NULL;
+			return *ret_mails ? standing_change_duties(op, engine, DUTY_REPORT_HELD, 0)
+					  : NULL;
 		if (!due_us)
 			TRY(make_shard(op, engine, &due_us));
 		struct arena_mark mark = arena_mark(&op->arena);

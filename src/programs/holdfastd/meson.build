@@ -15,6 +15,7 @@ holdfastd_sources = files(
   'sending.c',
   'server.c',
   'site_watch.c',
+  'standing_watch.c',
   'storage_health.c',
   'storage_work.c',
 )

@@ -5,7 +5,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "programs/holdfastd/blank_store.h"
-#include "programs/runtime/storage_postgresql.h"
+#include "programs/runtime/duties.h"
 #include "events/consumer/webhook.h"
 #include "jobs/task/move_kind.h"
 #include "users/directory/old_server.h"
@@ -47,28 +47,6 @@ struct error *sending_check(struct op *op, const char **ret_setting)
 	return rules_check(op, ret_setting);
 }
 
-static struct error *hold_queue(struct op *op, void *queue)
-{
-	uint64_t recipients;
-	TRY(queue_hold_restored(op, queue, &recipients));
-	if (recipients)
-		log_warn(op, "queue-restored", FIELD_U64("recipients", recipients),
-			FIELD_TEXT("advice",
-				"the restored mail is on hold, because it may have been "
-				"sent since the backup; see holdfastctl queue list"));
-	return NULL;
-}
-
-static struct error *hold_restored(struct op *op, const struct data_directory *data,
-	const struct storage *storage, struct queue *queue)
-{
-	TRY(storage_hold_restored_queue(op, storage, hold_queue, queue));
-	if (!data_directory_queue_is_restored(op, data->path))
-		return NULL;
-	TRY(hold_queue(op, queue));
-	return data_directory_unmark_queue(op, data->path);
-}
-
 /* In a cluster, another node may be the one that sends. */
 static struct error *find_stranded(struct op *op, struct queue *queue)
 {
@@ -82,8 +60,8 @@ static struct error *find_stranded(struct op *op, struct queue *queue)
 	return count ? op_fail(op, ERR_UNAVAILABLE, "see holdfastctl queue list") : NULL;
 }
 
-struct error *sending_open(struct op *op, const struct data_directory *data,
-	const struct storage *storage, const char *server_name, struct sending *sending)
+struct error *sending_open(struct op *op, const struct storage *storage, const char *server_name,
+	struct sending *sending)
 {
 	struct site_texts *texts;
 	TRY(site_texts_read(op, &texts));
@@ -134,7 +112,7 @@ struct error *sending_open(struct op *op, const struct data_directory *data,
 		outbox_set_finisher(storage->mails, outgoing_finish, &sending->delivery);
 	if (!sending_is_enabled && !storage->engine->is_shared)
 		health_record(&stranded_health, op, find_stranded(op, queue));
-	return hold_restored(op, data, storage, queue);
+	return duty_hold_queue(op, storage, queue);
 }
 
 /* Held mail needs no lookup, and relays are found without validation. */

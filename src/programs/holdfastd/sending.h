@@ -24,8 +24,8 @@ struct sending {
 MUST_CHECK struct error *sending_check(struct op *op, const char **ret_setting);
 
 /* Puts a restored queue on hold. What was opened before a failure is for sending_close. */
-MUST_CHECK struct error *sending_open(struct op *op, const struct data_directory *data,
-	const struct storage *storage, const char *server_name, struct sending *sending);
+MUST_CHECK struct error *sending_open(struct op *op, const struct storage *storage,
+	const char *server_name, struct sending *sending);
 
 /* Reads the administrator's Sieve scripts again. */
 MUST_CHECK struct error *sending_reload(struct op *op, struct sending *sending);

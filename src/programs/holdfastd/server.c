@@ -23,6 +23,7 @@
 #include "programs/holdfastd/sending.h"
 #include "net/certificate.h"
 #include "net/renewal.h"
+#include "programs/holdfastd/standing_watch.h"
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/data_directory.h"
 #include "admin/admin_acme.h"
@@ -87,6 +88,7 @@ struct server {
 	struct acme_server *acme;
 	char *jmap_url;
 	struct storage storage;
+	struct standing_watch standing;
 	struct sending sending;
 	struct bus *bus;
 	struct neighbours *neighbours;
@@ -379,6 +381,7 @@ static void find_causes(struct op *op, struct server *server, struct health_repo
 	health_report_add_as(report, HEALTH_STORAGE, HEALTH_IS_OUTAGE,
 		blank_store_finding(op, server->storage.engine));
 	periodic_find_stuck(report);
+	standing_watch_find_faults(op, &server->standing, report);
 	rules_find_faults(op, server->sending.rules, report);
 	task_runner_find_faults(op, server->tasks, report);
 	known_damage_find_faults(op, server->storage.mails, report);
@@ -444,7 +447,7 @@ static void open_jmap(struct server *server)
 
 /* The listeners are bound but not accepting yet, so clients that connect now wait in the
  * backlog. */
-static struct error *open_storage(struct op *op, struct server *server)
+static struct error *open_storage(struct op *op, struct server *server, const struct config *config)
 {
 	const struct rocksdb_owner owner = {
 		.engine_failed = engine_failed, .context = server, .found_damage = engine_damaged};
@@ -465,7 +468,10 @@ static struct error *open_storage(struct op *op, struct server *server)
 		storage_disown_postgresql(&server->storage);
 		return blank;
 	}
-	TRY(sending_open(op, &server->data, &server->storage, net_server_name(), &server->sending));
+	TRY(standing_watch_open(op, &server->standing, &server->storage,
+		arena_printf(&server->lifetime.arena, "%s", config_value(config, "server.name")),
+		is_told_to_stop));
+	TRY(sending_open(op, &server->storage, net_server_name(), &server->sending));
 	struct queue *queue = outbound_queue(server->sending.outbound);
 	struct mail_store *mails = server->storage.mails;
 	struct accounts *accounts = server->storage.accounts;
@@ -593,6 +599,7 @@ static struct error *begin_serving(struct op *op, struct server *server)
 	storage_start(&server->storage);
 	recorder_start(mail_store_engine(server->storage.mails));
 	sending_start(&server->sending);
+	standing_watch_start(&server->standing, outbound_queue(server->sending.outbound));
 	lanes_start(mail_store_engine(server->storage.mails)->is_shared);
 	struct error *err = jmap_server_start(
 		op, server->jmap_server, &server->jmap, logins_backend(server->logins));
@@ -631,7 +638,7 @@ struct error *server_start(struct op *op, const struct config *config,
 		err = discovery_documents(&server->lifetime, &server->clients, &server->documents);
 	err = err ? op_error_copy(op, err) : bind_and_drop(op, server);
 	if (!err)
-		err = open_storage(op, server);
+		err = open_storage(op, server, config);
 	if (!err)
 		err = begin_serving(op, server);
 	if (err) {
@@ -704,6 +711,7 @@ void server_stop(struct server *server)
 	catalogs_free(server->jmap.catalogs);
 	neighbours_count_queue(server->neighbours, NULL);
 	periodic_stop(&server->damage_watch);
+	standing_watch_stop(&server->standing);
 	backup_watch_stop(server->backup_watch);
 	task_runner_stop(server->tasks);
 	sending_close(&server->sending);

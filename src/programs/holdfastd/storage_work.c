@@ -6,6 +6,7 @@
 #include "base/clock_guard.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "storage/blob/blob_s3.h"
 #include "storage/cluster/collectors.h"
 #include "storage/consistency/levels.h"
 #include "programs/holdfastd/site_watch.h"
@@ -67,9 +68,21 @@ static struct error *collect_own_shards(struct op *op, struct storage *storage, 
 	return mail_store_collect_shards(op, storage->mails, &request, ret_removed);
 }
 
+/* A round deletes rows before their content, so none begins while the bucket would refuse. Any
+ * other error shows again in the round. */
+static bool is_removal_put_off(const struct content_source *content)
+{
+	AUTO_OP(op, "reclaim");
+	op.deadline_ns = clock_monotonic_ns() + CHECK_CLUSTER_NS;
+	return blob_s3_removal_is_put_off(
+		blob_s3_check_removal(&op, content->s3 ? content->s3 : content->fallback));
+}
+
 static struct error *reclaim(struct op *op, struct storage *storage)
 {
 	size_t removed = 0;
+	if (is_removal_put_off(&storage->content))
+		return &periodic_not_due;
 	/* A checkpoint that is being copied still needs the content that it refers to. */
 	if (!checkpoints_begin_removal(storage->checkpoints))
 		return &periodic_not_due;

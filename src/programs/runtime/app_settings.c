@@ -31,6 +31,8 @@ const struct setting app_settings[] = {
 		"For tests: the clock is ahead of the host's by this."},
 	{"tests.clock_behind", SETTING_DURATION, &app_config.clock_behind_ms, "0 ms", 0, 3600000, NULL, true,
 		"For tests: the clock is behind the host's by this."},
+	{"tests.token_period", SETTING_DURATION, &app_config.token_period_ms, "5 min", 20, 3600000, NULL, true,
+		"For tests: how often the token in the bucket advances."},
 	{"tests.feature_level", SETTING_NUMBER, &app_config.feature_level, "0", 0, 1000, NULL, false,
 		"For tests: the feature level that the node claims to support."},
 };

@@ -17,6 +17,7 @@ struct app_config {
 	bool dumps_core;
 	bool refuses_when_cut_off;
 	uint64_t clock_ahead_ms, clock_behind_ms; /* for tests */
+	uint64_t token_period_ms;                 /* only tests change it */
 	uint64_t feature_level;                   /* for tests; 0: this release's */
 };
 

@@ -5,6 +5,7 @@ sources += files(
   'content.c',
   'data_directory.c',
   'discovery.c',
+  'duties.c',
   'event_bus.c',
   'feature_gate.c',
   'ldap_watch.c',

@@ -2,6 +2,7 @@
 
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/content.h"
+#include "programs/runtime/duties.h"
 #include "programs/runtime/feature_gate.h"
 #include "programs/runtime/maildrop_worker.h"
 #include "programs/runtime/search_index.h"
@@ -42,7 +43,7 @@ HEALTH_SIGNAL(waiting_for_cassandra, HEALTH_STORAGE, 1, "the node is waiting for
 	.traits = HEALTH_IS_OUTAGE);
 HEALTH_SIGNAL(waiting_for_postgresql, HEALTH_STORAGE, 1,
 	"the node is waiting for PostgreSQL; start the primary or, after promoting a standby by "
-	"force, run `holdfastctl schema adopt`",
+	"force, run `holdfastctl schema adopt --take-over`",
 	.traits = HEALTH_IS_OUTAGE);
 
 uint64_t storage_gc_interval_ms;
@@ -313,7 +314,7 @@ struct error *storage_open(struct op *op, const struct data_directory *data,
 		TRY(backup_refuse_incomplete_restore(op, storage->engine));
 	TRY(store_check(op, storage));
 	if (storage->postgresql)
-		TRY(storage_renew_after_failover(op, storage, is_told_to_stop));
+		TRY(duty_renew(op, storage, is_told_to_stop));
 	if (levels_are_pop3_only())
 		storage->maildrops = maildrops_new(storage->mails, usage_is_wanted());
 	TRY(open_checkpoints(op, data, storage));

@@ -6,7 +6,6 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "storage/engine/postgresql/postgresql.h"
-#include "mail/store/folders/uidvalidity.h"
 
 /* In the data directory: the last term, "synchronous" or "asynchronous", the timeline, and a
  * transaction id. 0a08e81 wrote only the first two. */
@@ -89,42 +88,6 @@ struct error *storage_open_postgresql(
 	if (err)
 		storage_close_postgresql(storage);
 	return err;
-}
-
-/* Nodes that start together each walk the accounts, until one of them has finished. */
-struct error *storage_renew_after_failover(
-	struct op *op, struct storage *storage, bool (*is_told_to_stop)(void))
-{
-	struct renewal renewal = {0};
-	for (uint64_t count = 0;; count++) {
-		struct arena_mark mark = arena_mark(&op->arena);
-		bool is_needed, found;
-		TRY(postgresql_is_due(op, storage->engine, POSTGRESQL_RENEW, &is_needed));
-		if (!is_needed)
-			return NULL;
-		if (is_told_to_stop())
-			return op_fail(op, ERR_UNAVAILABLE,
-				"after a failover or restore, a node must start and renew "
-				"UIDVALIDITY first");
-		TRY(uidvalidity_renew_next(op, storage->mails, renewal.account, &found, &renewal));
-		if (!found) {
-			log_warn(op, "uidvalidity-renewed", FIELD_U64("accounts", count));
-			return postgresql_end_duty(op, storage->engine, POSTGRESQL_RENEW);
-		}
-		arena_release(&op->arena, mark);
-	}
-}
-
-struct error *storage_hold_restored_queue(struct op *op, const struct storage *storage,
-	struct error *(*hold)(struct op *op, void *context), void *context)
-{
-	bool is_due = false;
-	if (storage->postgresql)
-		TRY(postgresql_is_due(op, storage->engine, POSTGRESQL_HOLD_QUEUE, &is_due));
-	if (!is_due)
-		return NULL;
-	TRY(hold(op, context));
-	return postgresql_end_duty(op, storage->engine, POSTGRESQL_HOLD_QUEUE);
 }
 
 bool storage_probe_postgresql(struct storage *storage)

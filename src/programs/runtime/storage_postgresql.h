@@ -1,21 +1,12 @@
 #pragma once
 
-/* Opens the rows in PostgreSQL, and renews UIDVALIDITY after a failover that may have lost commits.
- */
+/* Opens the rows in PostgreSQL, and checks their health. */
 
 #include "programs/runtime/storage.h"
 
 /* One attempt. ERR_UNAVAILABLE and ERR_TIMEOUT may pass. */
 MUST_CHECK struct error *storage_open_postgresql(
 	struct op *op, const struct data_directory *data, struct storage *storage);
-
-/* Before the node serves. It does nothing unless the database asks for it. */
-MUST_CHECK struct error *storage_renew_after_failover(
-	struct op *op, struct storage *storage, bool (*is_told_to_stop)(void));
-
-/* Calls `hold` if the database was adopted, unless a node has done so since. */
-MUST_CHECK struct error *storage_hold_restored_queue(struct op *op, const struct storage *storage,
-	struct error *(*hold)(struct op *op, void *context), void *context);
 
 /* For the health probe. True if a write would be confirmed. */
 bool storage_probe_postgresql(struct storage *storage);

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "storage/blob/blob_s3.h"
 #include "storage/blob/installation.h"
+#include "storage/blob/token.h"
 #include "storage/schema/content.h"
 #include "storage/schema/message.h"
 
@@ -83,7 +84,7 @@ static struct error *read_markers(
 		else if (slice_starts_with(names[i], SLICE(COPY_OF)) &&
 			 uuid_parse(slice_from(names[i], strlen(COPY_OF)), &ret_markers->copy_of))
 			continue;
-		else if (names[i].len)
+		else if (names[i].len && !slice_starts_with(names[i], SLICE(TOKEN_MARKER)))
 			ret_markers->other = names[i];
 	}
 	return NULL;

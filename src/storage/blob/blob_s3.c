@@ -5,8 +5,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "storage/blob/row_checksum.h"
-#include "storage/engine/rows.h"
-#include "storage/schema/backup.h"
+#include "storage/blob/token.h"
 
 HEALTH_SIGNAL(writes_fail, HEALTH_STORAGE, 3,
 	"writes to the object store fail, so new mail is refused; check the store and the "
@@ -31,6 +30,7 @@ struct blob_s3 {
 	struct s3 *s3;
 	char *prefix;
 	struct engine *rows;
+	const struct token *token; /* NULL unless the process is a server */
 	bool allows_versioning;
 	bool is_versioned;
 	_Atomic bool last_write_failed, last_read_failed;
@@ -149,18 +149,18 @@ static struct error *s3_blob_read(struct blob_store *store, struct op *op, struc
 	return NULL;
 }
 
-/* The source of an import may go on serving from the same bucket. The import's rows do not say
- * what that still needs, so it removes nothing until the operator has given the source up. */
+/* Another store may serve from the same bucket, and this one's rows do not say what that needs. */
 static struct error *require_right_to_remove(struct op *op, struct blob_store *store)
 {
-	struct backup_state origin;
-	bool found = false;
-	if (self(store)->rows)
-		TRY(rows_get(self(store)->rows, op, &backup_state_table, BACKUP_RESTORED,
-			key_kind_row(&op->arena, 0), &backup_state_row, &found, &origin));
-	return found && origin.warning.len
-		       ? op_fail(op, ERR_INVALID, SLICE_FMT, SLICE_ARG(origin.warning))
-		       : NULL;
+	struct standing standing;
+	if (!self(store)->rows)
+		return NULL;
+
+	TRY(standing_get(op, self(store)->rows, &standing));
+	const char *reason = standing_stops_removals(&op->arena, &standing);
+	if (reason)
+		return op_fail(op, ERR_INVALID, "%s", reason);
+	return self(store)->token ? token_require_calm(op, self(store)->token) : NULL;
 }
 
 static struct error *s3_blob_remove(struct blob_store *store, struct op *op, struct blob_id id)
@@ -207,6 +207,7 @@ static struct error *s3_blob_list(struct blob_store *store, struct op *op, struc
 static struct error *s3_blob_clean_up(
 	struct blob_store *store, struct op *op, uint64_t before_us, size_t *ret_removed)
 {
+	TRY(require_right_to_remove(op, store));
 	return s3_abort_uploads(op, self(store)->s3, slice_from_cstr(self(store)->prefix),
 		is_blob_name, before_us, ret_removed);
 }
@@ -281,6 +282,32 @@ struct error *blob_s3_check_versioning(struct op *op, struct blob_store *store)
 	else
 		health_clear(&versioned);
 	return NULL;
+}
+
+/* ---- The right to remove ---- */
+
+void blob_s3_use_token(struct blob_store *store, struct token *token)
+{
+	static const struct marker_ops markers = {
+		blob_s3_list_markers, blob_s3_put_marker, blob_s3_remove_marker};
+	if (!store || store->ops != &s3_ops)
+		return;
+
+	assert(token->bucket_count < TOKEN_BUCKETS_MAX);
+	token->markers = &markers;
+	token->buckets[token->bucket_count++] = store;
+	self(store)->token = token;
+}
+
+struct error *blob_s3_check_removal(struct op *op, struct blob_store *store)
+{
+	return store && store->ops == &s3_ops ? require_right_to_remove(op, store) : NULL;
+}
+
+struct error *blob_s3_remove_probe(struct op *op, struct blob_store *store, struct blob_id id)
+{
+	return store->ops == &s3_ops ? s3_remove(op, self(store)->s3, key_of(op, store, id))
+				     : blob_remove(store, op, id);
 }
 
 /* ---- Markers ---- */

@@ -30,6 +30,27 @@ MUST_CHECK struct error *blob_s3_check(struct op *op, struct blob_store *store);
 /* Raises or clears the health finding about a versioned bucket. One thread at a time. */
 MUST_CHECK struct error *blob_s3_check_versioning(struct op *op, struct blob_store *store);
 
+/* ---- The right to remove. These also take a store that is no bucket. ---- */
+
+struct token;
+
+/* Adds the bucket to the token's, and makes its removals wait for the token. Before any removal.
+ * `store` may be NULL. */
+void blob_s3_use_token(struct blob_store *store, struct token *token);
+
+/* Fails as a removal would. ERR_INVALID: removals are paused until a take-over. ERR_CONFLICT: they
+ * wait for the token. `store` may be NULL. */
+MUST_CHECK struct error *blob_s3_check_removal(struct op *op, struct blob_store *store);
+
+static inline bool blob_s3_removal_is_put_off(const struct error *err)
+{
+	return err && (err->kind == ERR_INVALID || err->kind == ERR_CONFLICT);
+}
+
+/* For an object that this process has just written, and that no row names. It needs no right. */
+MUST_CHECK struct error *blob_s3_remove_probe(
+	struct op *op, struct blob_store *store, struct blob_id id);
+
 /* ---- Markers: empty objects "PREFIXinstallation/NAME"; see blob_owner.h ---- */
 
 const char *blob_s3_marker_key(struct op *op, struct blob_store *store, struct slice name);

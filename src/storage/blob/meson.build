@@ -14,7 +14,9 @@ sources += files(
   'installation.c',
   'row_checksum.c',
   'seal.c',
+  'standing.c',
   'store_record.c',
+  'token.c',
 )
 
 unit_tests += {
@@ -24,6 +26,7 @@ unit_tests += {
   'blob_inline': files('blob_inline_test.c'),
   'blob_installation': files('installation_test.c'),
   'blob_seal': files('seal_test.c'),
+  'blob_token': files('token_test.c'),
   'blob_verified': files('blob_verified_test.c'),
 }
 concurrent_tests += ['blob_cache']

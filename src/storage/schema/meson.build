@@ -36,6 +36,7 @@ sources += files(
   'sieve.c',
   'sites.c',
   'sort_block.c',
+  'standing.c',
   'tables.c',
   'totp.c',
   'unsent.c',

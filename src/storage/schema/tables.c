@@ -34,6 +34,7 @@
 #include "storage/schema/sieve.h"
 #include "storage/schema/sites.h"
 #include "storage/schema/sort_block.h"
+#include "storage/schema/standing.h"
 #include "storage/schema/table_policy.h"
 #include "storage/schema/totp.h"
 #include "storage/schema/unsent.h"
@@ -123,6 +124,7 @@
 	X(equal_body,          EXPIRY,        LEFT_OUT) \
 	X(body_saving,         SERVER,        COPIED) \
 	X(backup_state,        SERVER,        LEFT_OUT) \
+	X(standing,            SERVER,        LEFT_OUT) \
 	X(sort_block_ref,      EXPIRY,        LEFT_OUT) \
 	X(sort_block,          EXPIRY,        LEFT_OUT)
 

@@ -402,6 +402,7 @@ MAINTENANCE = [
     route("POST compact"),
     route("POST suspects/release"),
     route("POST clock/accept"),
+    route("POST store/take-over"),
     route("POST checkpoints"),
     backup("POST backup", {}, runs="backup"),
     backup("POST backup/prune", {}, prepare=asking(RUN), runs="backup"),

@@ -56,14 +56,17 @@ def test_a_copy_of_the_server_and_an_unmounted_disk_stop_the_runs(tmp_path):
         live.stop()
         shutil.copytree(live.data, copy.data)
         back_up(live.start())
-        assert "run 2 was written by another" in refusal_of_run(copy.start())
-        until_health(copy, "--take-over")
+        assert "does not remember run 2" in refusal_of_run(copy.start())
+        until_health(copy, "store take-over")
+        until(lambda: list((tmp_path / "backup/runs").glob("note-*")))
+        copy.stop()
+        back_up(live, take_over=True)
 
         (tmp_path / "backup").rename(tmp_path / "unmounted")
         assert "has gone" in refusal_of_run(live) and not (tmp_path / "backup").exists()
         until_health(live, "mount its disk")
         (tmp_path / "unmounted").rename(tmp_path / "backup")
-        assert back_up(live)["run"] == 3
+        assert back_up(live)["run"] == 4
         until_health(live, "backup", has=False)
 
         shutil.rmtree(tmp_path / "backup")

@@ -243,7 +243,7 @@ def test_a_rehearsal_sends_nothing_and_leaves_the_backup_alone(postgresql, datab
 
         with successor(real, postgresql.settings(database) | PATIENT_POSTGRESQL) as rehearsal:
             said = offline(rehearsal, "schema", "import", real.data).stderr
-            assert "queue release --all" in said and "backup run --take-over" in said
+            assert "queue release --all" in said and "store take-over" in said
             assert rehearsal.start().folders(ALICE)["INBOX"]["uidvalidity"] == uidvalidity
             rehearsal.ctl("queue", "flush", "--all")
             assert [row["state"] for row in queued(rehearsal.settle())] == ["held"] and not remote.mails

@@ -85,8 +85,11 @@ class Objects(http.server.BaseHTTPRequestHandler):
             self.server.uploads.discard(self.path.removeprefix("/mail/").partition("?")[0])
             self.answer(204)
             return
-        self.server.removals.append(1)
-        self.server.objects.pop(self.path, None)
+        if "/installation/" in self.path:
+            self.server.markers.discard(self.path.removeprefix("/mail/"))
+        else:
+            self.server.removals.append(1)
+            self.server.objects.pop(self.path, None)
         self.answer(204)
 
     def log_message(self, *arguments):
@@ -181,7 +184,9 @@ def test_no_part_of_a_damaged_object_is_shown(far, store):
             assert kind == "NO" and b"CORRUPTION" in said[0]
 
 
-@pytest.mark.parametrize("refusal", [None, (200, b"<DeleteResult><Error><Code>AccessDenied</Code></Error></DeleteResult>")])
+@pytest.mark.parametrize(
+    "refusal", [None, (200, b"<DeleteResult><Error><Code>AccessDenied</Code></Error></DeleteResult>")]
+)
 def test_reclaim_removes_many_at_once_or_else_each_by_itself(far, store, refusal):
     count = 17  # more than the candidates have shards
     store.refusal = refusal

@@ -8,6 +8,7 @@
 #include "storage/blob/blob.h"
 #include "front/jmap/blob/blob.h"
 #include "mail/store/content/held_content.h"
+#include "storage/blob/blob_s3.h"
 #include "storage/schema/upload.h"
 
 #define UPLOADS_MAX 1000 /* of one user */
@@ -65,7 +66,10 @@ static struct error *evict(
 		return op_fail(op, ERR_CORRUPT, "an upload has a key of %zu bytes", key.len);
 	TRY(write_row(op, store, user, id, &(struct upload){0}));
 	metric_add(&evicted, 1);
-	return blob_remove(mail_store_blobs(store), op, id);
+
+	/* The content has been a candidate since its upload, so it is collected after a pause. */
+	struct error *err = blob_remove(mail_store_blobs(store), op, id);
+	return blob_s3_removal_is_put_off(err) ? NULL : err;
 }
 
 /* No upload below this key can be unexpired. */

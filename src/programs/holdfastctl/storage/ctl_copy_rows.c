@@ -10,6 +10,7 @@
 #include "programs/holdfastctl/ctl_run.h"
 #include "programs/holdfastctl/storage/ctl_offline.h"
 #include "programs/holdfastctl/storage/ctl_retire.h"
+#include "programs/holdfastctl/storage/ctl_schema.h"
 #include "programs/holdfastctl/storage/ctl_server_check.h"
 #include "programs/runtime/all_settings.h"
 #include "programs/runtime/app_settings.h"
@@ -110,22 +111,11 @@ static struct error *open_embedded(struct op *op, struct command *command)
 	return open_source_content(op, command);
 }
 
-static struct error *keep_no_memory(struct op *op, void *context, struct postgresql_memory memory)
-{
-	return NULL;
-}
-
-/* The engine's next request fails, and ends the copy. */
-static void do_not_restart(void *context, const char *reason)
-{
-}
-
 static struct error *open_postgresql(struct op *op, struct command *command)
 {
 	struct copy_end *source = &command->copy.source;
 	bool has_lost;
-	TRY(postgresql_engine_open(op, &command->old.postgresql, (struct postgresql_memory){0},
-		(struct postgresql_owner){keep_no_memory, do_not_restart}, &source->engine));
+	TRY(schema_open_postgresql(op, &command->old.postgresql, &source->engine));
 	TRY(postgresql_is_due(op, source->engine, POSTGRESQL_RENEW, &has_lost));
 	if (has_lost)
 		return op_fail(op, ERR_INVALID,
@@ -374,7 +364,7 @@ struct error *ctl_import_store(struct ctl *ctl)
 	report(&command,
 		"the old store is not retired, so the copy's queue is on hold and it makes no "
 		"backups. If the copy is to replace the old store, never start that again, and run "
-		"`holdfastctl queue release --all` and `holdfastctl backup run --take-over`");
+		"`holdfastctl queue release --all` and `holdfastctl store take-over`");
 	if (command.copy.may_share_bucket)
 		report(&command,
 			"the copy shares the old store's bucket, and removes nothing from it until "

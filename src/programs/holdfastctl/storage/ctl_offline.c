@@ -12,6 +12,7 @@
 #include "mail/store/folders/uidvalidity.h"
 #include "jobs/copy/copy.h"
 #include "programs/holdfastctl/storage/ctl_schema.h"
+#include "storage/blob/standing.h"
 #include "storage/blob/store_record.h"
 #include "storage/cluster/running.h"
 #include "storage/engine/change_log.h"
@@ -155,7 +156,14 @@ struct error *offline_renew(struct op *op, struct offline *offline)
 		offline->damaged += renewal.outcome == RENEWAL_DAMAGED;
 	}
 	offline_wait_for_next_second();
-	return data_directory_end_renewal(op, offline->data.path);
+
+	/* In a cluster, another node may start first. */
+	const bool is_for_all =
+		offline->storage.engine->is_shared && features_allow(FEATURE_STANDING);
+	if (is_for_all)
+		TRY(standing_change_duties(op, offline->storage.engine, DUTY_HOLD_QUEUE, 0));
+	TRY(data_directory_end_renewal(op, offline->data.path));
+	return is_for_all ? data_directory_unmark_queue(op, offline->data.path) : NULL;
 }
 
 struct error *offline_close(struct op *op, struct offline *offline)

@@ -8,6 +8,7 @@
 #include "programs/runtime/all_settings.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "storage/blob/standing.h"
 #include "storage/consistency/levels.h"
 #include "storage/engine/cassandra/cassandra.h"
 #include "programs/holdfastctl/ctl_run.h"
@@ -64,6 +65,7 @@ struct verb {
 		const struct cassandra_options *options);
 	enum postgresql_command on_postgresql;
 	const char *done;
+	bool takes_over;
 };
 
 static struct error *connect_cassandra(
@@ -109,6 +111,45 @@ static struct error *run_on_cassandra(struct op *op, const struct verb *verb)
 	return err;
 }
 
+static struct error *keep_no_memory(struct op *op, void *context, struct postgresql_memory memory)
+{
+	return NULL;
+}
+
+/* The engine's next request fails, and ends the command. */
+static void do_not_restart(void *context, const char *reason)
+{
+}
+
+struct error *schema_open_postgresql(
+	struct op *op, const struct postgresql_options *options, struct engine **ret_engine)
+{
+	return postgresql_engine_open(op, options, (struct postgresql_memory){0},
+		(struct postgresql_owner){keep_no_memory, do_not_restart}, ret_engine);
+}
+
+static struct error *record_adoption(
+	struct op *op, const struct postgresql_options *options, bool takes_over)
+{
+	struct engine *engine = NULL;
+	struct standing standing;
+	struct error *err = schema_open_postgresql(op, options, &engine);
+	if (!err)
+		err = takes_over ? standing_take_over(op, engine)
+				 : standing_mark_adopted(op, engine);
+	if (!err)
+		err = standing_get(op, engine, &standing);
+	engine_close(engine);
+	if (err)
+		return op_wrap(
+			op, err, "the adoption is incomplete; repeat it before a node starts");
+
+	const char *finding = standing_finding(&op->arena, &standing);
+	if (finding)
+		fprintf(stderr, "holdfastctl: %s\n", finding);
+	return NULL;
+}
+
 static struct error *run_on_postgresql(struct op *op, const struct verb *verb)
 {
 	struct postgresql_options options;
@@ -123,6 +164,8 @@ static struct error *run_on_postgresql(struct op *op, const struct verb *verb)
 		return NULL;
 	}
 	TRY(postgresql_schema_run(op, &options, verb->on_postgresql));
+	if (verb->on_postgresql == POSTGRESQL_ADOPT || verb->on_postgresql == POSTGRESQL_ADOPT_COPY)
+		TRY(record_adoption(op, &options, verb->takes_over));
 	if (verb->on_postgresql != POSTGRESQL_BEGIN_IMPORT)
 		puts(verb->done ? verb->done : "the schema holdfast is up to date");
 	return NULL;
@@ -167,13 +210,17 @@ static int run_verb(struct ctl *ctl)
 {
 	static const struct verb adopt_copy = {
 		"adopt", NULL, POSTGRESQL_ADOPT_COPY, "the copy is adopted, and keeps UIDVALIDITY"};
-	const struct verb *verb = ctl->command->context;
-	if (verb->on_postgresql == POSTGRESQL_ADOPT && ctl_has(ctl, "--keep-uidvalidity"))
-		verb = &adopt_copy;
+	struct verb verb = *(const struct verb *)ctl->command->context;
+	if (verb.on_postgresql == POSTGRESQL_ADOPT) {
+		if (ctl_has(ctl, "--keep-uidvalidity"))
+			verb = adopt_copy;
+		verb.takes_over = ctl_has(ctl, "--take-over");
+	}
+
 	log_set_level(LOG_LEVEL_WARNING);
-	struct error *err = verb->on_postgresql == POSTGRESQL_BEGIN_IMPORT
+	struct error *err = verb.on_postgresql == POSTGRESQL_BEGIN_IMPORT
 				    ? ctl_import_store(ctl)
-				    : run(&ctl->op, config_find(ctl->config_path), verb);
+				    : run(&ctl->op, config_find(ctl->config_path), &verb);
 	if (!err)
 		return EXIT_SUCCESS;
 	ctl_complain(&ctl->op, err);
@@ -192,8 +239,8 @@ const struct ctl_command ctl_schema_commands[] = {
 	{"schema", "upgrade", "", {0},
 		"Adds missing tables and resets table options, except a longer gc_grace_seconds. It applies cassandra.replication, which may change a factor by one. It needs a user who may alter the keyspace. With PostgreSQL, run it after pg_upgrade too.",
 		"", .run = run_verb, .context = &(const struct verb){"upgrade", upgrade, POSTGRESQL_UPGRADE}},
-	{"schema", "adopt", "[--keep-uidvalidity]", {0},
-		"Accepts a PostgreSQL database that was restored, or a standby that was promoted by force. Stop all nodes first. The next one to start renews UIDVALIDITY and puts the queue on hold. --keep-uidvalidity does neither; it is only for a copy that was made after every node had stopped.",
+	{"schema", "adopt", "[--keep-uidvalidity] [--take-over]", {0},
+		"Accepts a PostgreSQL database that was restored, or a standby that was promoted by force. Stop all nodes first. The next one to start renews UIDVALIDITY and puts the queue on hold. --keep-uidvalidity does neither; it is only for a copy that was made after every node had stopped. The database counts as a copy unless --take-over confirms that the original will never serve again.",
 		"", .run = run_verb, .context = &(const struct verb){"adopt", NULL, POSTGRESQL_ADOPT,
 			"the database is adopted; the next node to start renews UIDVALIDITY and puts the queue on hold"}},
 	{"schema", "switchover", "", {0},

@@ -12,3 +12,10 @@ MUST_CHECK struct error *schema_create_for_copy(struct op *op);
 /* Truncates tables in Cassandra, which takes longer than a node's requests may. */
 MUST_CHECK struct error *schema_truncate(
 	struct op *op, const struct table *const *tables, size_t count);
+
+struct engine;
+struct postgresql_options;
+
+/* Opens the rows without a data directory, and so without a node's memory of the database. */
+MUST_CHECK struct error *schema_open_postgresql(
+	struct op *op, const struct postgresql_options *options, struct engine **ret_engine);

@@ -16,6 +16,10 @@ struct connection {
 	unsigned cancels;
 };
 
+#define ADOPT_OPTIONS                                                                          \
+	"Add --take-over only if the original will never serve again, and --keep-uidvalidity " \
+	"only if every node had stopped before the dump, as for a major upgrade"
+
 struct pool {
 	struct engine engine;
 	const struct postgresql_options *options;

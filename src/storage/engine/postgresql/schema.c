@@ -195,7 +195,8 @@ static struct error *run(struct op *op, const struct postgresql_options *options
 	TRY(ask(op, link, &restore));
 	if (restore.row_count)
 		return op_fail(op, ERR_INVALID,
-			"the database was restored; run `holdfastctl schema adopt`");
+			"the database was restored; run `holdfastctl schema "
+			"adopt`. " ADOPT_OPTIONS);
 	return ask(op, link, &(struct pg_request){"SELECT holdfast.check_settings($1)", &mode, 1});
 }
 

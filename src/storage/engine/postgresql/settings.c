@@ -11,6 +11,7 @@ static const char *const replications[] = {[POSTGRESQL_ASYNCHRONOUS] = "asynchro
 static struct {
 	const char *connection, *password_file;
 	int replication;
+	bool holds_after_recovery;
 	uint64_t connections, connect_timeout_ms, request_timeout_ms;
 } config;
 
@@ -22,6 +23,8 @@ const struct setting postgresql_settings[] = {
 		"File whose first line is the password. It is read for each new connection."},
 	{"postgresql.replication", SETTING_CHOICE, &config.replication, "asynchronous", 0, 0, replications, false,
 		"managed trusts a manager such as Patroni in synchronous_mode, which goes on without a standby and then promotes none. synchronous declares that only a synchronous standby is ever promoted, and defers mail without one. With asynchronous, a failover can lose mail, and renews UIDVALIDITY. It must be the same on every node."},
+	{"postgresql.hold_after_recovery", SETTING_BOOL, &config.holds_after_recovery, "no", 0, 0, NULL, false,
+		"Put the queued mail on hold if a starting node is the first to see a promotion, and a commit that it remembers is missing, as after a point-in-time recovery.", .level_7_default = "yes"},
 	{"postgresql.connections", SETTING_NUMBER, &config.connections, "16", 1, 1000, NULL, false,
 		"Maximum connections for rows. Notifications use one more, and each other host has one."},
 	{"postgresql.connect_timeout", SETTING_DURATION, &config.connect_timeout_ms, "5 s", 50, 60000, NULL, false,
@@ -39,6 +42,7 @@ struct error *postgresql_read_settings(
 	*ret_options = (struct postgresql_options){
 		.replication = (enum postgresql_replication)config.replication,
 		.connections = config.connections,
+		.holds_after_recovery = config.holds_after_recovery,
 		.connect_timeout_ms = config.connect_timeout_ms,
 		.request_timeout_ms = config.request_timeout_ms};
 	*ret_setting = "postgresql.password_file";

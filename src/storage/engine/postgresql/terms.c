@@ -97,6 +97,36 @@ static struct error *ask_state(struct op *op, struct pool *pool, struct pg_link 
 		parameters, ARRAY_SIZE(parameters)};
 	struct error *err = pg_run(op, link, &request, until_ns);
 	*ret_cells = request.row_count ? request.cells : NULL;
+	err = postgresql_explain(op, err, request.sqlstate);
+
+	/* A dump has the functions of the release that it was made with, so the advice is added
+	 * here. */
+	if (err && strstr(err->message, "once the restore is complete"))
+		return op_fail(op, err->kind, "%s. " ADOPT_OPTIONS, err->message);
+	return err;
+}
+
+/* A running node would have seen a failover first. One transaction begins the term and asks for the
+ * hold, so that neither a crash nor another node can come between them. */
+static struct error *hold_if_recovered(
+	struct op *op, struct pool *pool, struct pg_link *link, uint64_t until_ns)
+{
+	const unsigned long long term = pool->term, timeline = pool->timeline, xid = pool->xid;
+	struct pg_request request = {
+		arena_printf(&op->arena,
+			"DO $$ BEGIN"
+			"  IF pg_is_in_recovery() THEN RETURN; END IF;"
+			"  IF %llu < holdfast.next_xid() THEN RETURN; END IF;"
+			"  IF (SELECT timeline < holdfast.timeline() AND rolled_back <= %llu"
+			"      FROM holdfast.state) THEN"
+			"    PERFORM holdfast.enter(%llu, %llu, %llu, true, %s, false);"
+			"    UPDATE holdfast.state SET holds_queue = true;"
+			"  END IF;"
+			"END $$",
+			xid, term, term, timeline, xid,
+			pool->options->replication == POSTGRESQL_MANAGED ? "true" : "false"),
+		.is_script = true};
+	struct error *err = pg_run(op, link, &request, until_ns);
 	return postgresql_explain(op, err, request.sqlstate);
 }
 
@@ -104,6 +134,8 @@ struct error *term_enter(
 	struct op *op, struct pool *pool, size_t host, struct pg_link *link, uint64_t until_ns)
 {
 	const struct slice *cells;
+	if (!pool->is_open && pool->xid && pool->options->holds_after_recovery)
+		TRY(hold_if_recovered(op, pool, link, until_ns));
 	TRY(ask_state(op, pool, link, until_ns, &cells));
 	/* The first call has recorded a restore, and the second explains it. */
 	if (!cells)

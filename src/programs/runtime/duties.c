@@ -1,0 +1,88 @@
+#include "programs/runtime/duties.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "mail/store/folders/uidvalidity.h"
+#include "mta/queue/manage.h"
+#include "storage/blob/standing.h"
+#include "storage/engine/postgresql/postgresql.h"
+
+#define READ_NS (3 * NS_PER_S)
+
+static enum postgresql_duty in_database(enum standing_duty duty)
+{
+	return duty == DUTY_RENEW ? POSTGRESQL_RENEW : POSTGRESQL_HOLD_QUEUE;
+}
+
+/* A node must start during an outage of Cassandra, and with a damaged file for a last backup. The
+ * standing's watch then asks again. */
+static struct error *is_due(
+	struct op *op, const struct storage *storage, enum standing_duty duty, bool *ret_is)
+{
+	AUTO_OP(read, "standing");
+	struct standing standing = {0};
+	read.deadline_ns = storage->cluster ? clock_monotonic_ns() + READ_NS : 0;
+	const struct error *err = standing_get(&read, storage->engine, &standing);
+	if (err && duty == DUTY_RENEW)
+		return op_error_copy(op, err);
+	if (err)
+		log_warn(&read, "standing-unchecked", FIELD_ERROR(&read, err));
+
+	*ret_is = standing.duties & duty;
+	return *ret_is || !storage->postgresql
+		       ? NULL
+		       : postgresql_is_due(op, storage->engine, in_database(duty), ret_is);
+}
+
+static struct error *end_duty(
+	struct op *op, const struct storage *storage, enum standing_duty duty, unsigned next)
+{
+	TRY(standing_change_duties(op, storage->engine, next, duty));
+	return storage->postgresql ? postgresql_end_duty(op, storage->engine, in_database(duty))
+				   : NULL;
+}
+
+/* Nodes that start together each walk the accounts, until one of them has finished. */
+struct error *duty_renew(struct op *op, struct storage *storage, bool (*is_told_to_stop)(void))
+{
+	struct renewal renewal = {0};
+	uint64_t count = 0;
+	for (bool found = true; found; count += found) {
+		struct arena_mark mark = arena_mark(&op->arena);
+		bool is_needed;
+		TRY(is_due(op, storage, DUTY_RENEW, &is_needed));
+		if (!is_needed)
+			return NULL;
+		if (is_told_to_stop())
+			return op_fail(op, ERR_UNAVAILABLE,
+				"after a failover or restore, a node must start and renew "
+				"UIDVALIDITY first");
+		TRY(uidvalidity_renew_next(op, storage->mails, renewal.account, &found, &renewal));
+		arena_release(&op->arena, mark);
+	}
+
+	log_warn(op, "uidvalidity-renewed", FIELD_U64("accounts", count));
+	if (storage->postgresql)
+		TRY(standing_excuse_tokens(op, storage->engine));
+	return end_duty(op, storage, DUTY_RENEW, 0);
+}
+
+struct error *duty_hold_queue(struct op *op, const struct storage *storage, struct queue *queue)
+{
+	const bool is_marked = data_directory_queue_is_restored(op, storage->folder);
+	bool is_needed;
+	uint64_t recipients;
+	TRY(is_due(op, storage, DUTY_HOLD_QUEUE, &is_needed));
+	if (!is_needed && !is_marked)
+		return NULL;
+
+	TRY(queue_hold_restored(op, queue, &recipients));
+	if (recipients)
+		log_warn(op, "queue-restored", FIELD_U64("recipients", recipients),
+			FIELD_TEXT("advice",
+				"the restored mail is on hold, because it may have been "
+				"sent since the backup; see holdfastctl queue list"));
+
+	TRY(end_duty(op, storage, DUTY_HOLD_QUEUE, DUTY_REPORT_HELD));
+	return is_marked ? data_directory_unmark_queue(op, storage->folder) : NULL;
+}

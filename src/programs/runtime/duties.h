@@ -1,0 +1,12 @@
+#pragma once
+
+/* What a node does before it serves from a store that may have lost commits. A duty ends only when
+ * it is done, so a crash repeats it. */
+
+#include "mta/queue/queue.h"
+#include "programs/runtime/storage.h"
+
+MUST_CHECK struct error *duty_renew(
+	struct op *op, struct storage *storage, bool (*is_told_to_stop)(void));
+MUST_CHECK struct error *duty_hold_queue(
+	struct op *op, const struct storage *storage, struct queue *queue);

@@ -1,0 +1,43 @@
+#pragma once
+
+/* Whether a store is the current one: docs/design/copies.md. Only storage/blob/standing.c reads and
+ * writes the row. */
+
+#include "storage/schema/keys.h"
+
+enum standing_copy { STANDING_NO_COPY, STANDING_POSSIBLE_COPY, STANDING_KNOWN_COPY };
+enum standing_sign { SIGN_NONE, SIGN_TOKEN, SIGN_NOTE };
+enum standing_leap { LEAP_NONE, LEAP_AFTER_LOSS, LEAP_AFTER_TAKE_OVER };
+
+enum standing_duty {
+	DUTY_RENEW = 1,       /* UIDVALIDITY, before a node serves */
+	DUTY_HOLD_QUEUE = 2,  /* likewise */
+	DUTY_REPORT_HELD = 4, /* until the held mail is released */
+};
+
+struct standing {
+	uint64_t revision;
+	uint8_t duties;    /* enum standing_duty */
+	struct slice name; /* the last explicit server.name of an embedded store */
+
+	uint8_t copy;              /* enum standing_copy */
+	struct slice reason;       /* why it counts as a copy */
+	struct slice destinations; /* varint-counted: the backups that are the copy's own */
+
+	uint8_t sign;            /* enum standing_sign */
+	uint64_t behind_version; /* of the backup's state row, when a later run was found */
+
+	uint64_t count, nonce; /* the token; 0: there is none yet */
+	uint8_t leap;          /* enum standing_leap: the next token passes all that a bucket has */
+	uint64_t leapt_to;     /* the count after the last leap */
+	uint64_t notes_from;   /* notes with a lower count are void */
+	uint64_t site_since_us; /* the last change of the data centre's state that had its leap */
+
+	/* These are stored under BACKUP_RESTORED, where earlier releases read them. */
+	struct slice import_stops_backups, import_stops_removals; /* why; empty: it does not */
+};
+
+/* Partition: a number, and the data centre. No CAS can replace a damaged row, so the record then
+ * continues under the next number. */
+extern const struct table standing_table;
+extern const struct row_type standing_row;

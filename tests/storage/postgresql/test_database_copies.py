@@ -1,0 +1,87 @@
+"""Adopted dumps, point-in-time recoveries, and what a failover must not be taken for."""
+
+import pytest
+
+from storage.postgresql.test_database_set_up import schema
+from support.backups import back_up, backing_up, new_server, offline, refusal_of_run, with_users
+from support.bucket import Bucket
+from support.copies import COLLECTS, SENDS, await_periods, is_held, purge_inbox, queue_mail, validity
+from support.findings import findings, wait_for_finding
+from support.patience import TIME_FACTOR, until
+from support.postgresql import PATIENT_POSTGRESQL, PORT, PostgreSQL, connection_to, run
+from support.sending import message
+
+
+def test_an_adopted_dump_is_a_copy_until_it_takes_over(tmp_path, postgresql):
+    with Bucket(tmp_path) as bucket, postgresql.keyspace() as live, postgresql.keyspace() as test:
+        settings = bucket.settings | COLLECTS | PATIENT_POSTGRESQL | backing_up(tmp_path)
+        with (
+            with_users_in(tmp_path, settings | postgresql.settings(live)) as site,
+            new_server(tmp_path / "copy", settings | postgresql.settings(test)) as copy,
+        ):
+            site.deliver(message())
+            back_up(site)
+            where, file = ["-h", postgresql.address, "-p", str(PORT), "-U", "postgres"], postgresql.folder / live
+            run("pg_dump", "-Fc", *where, "-d", live, "-f", file)
+            run("pg_restore", *where, "-d", test, file)
+            with pytest.raises(RuntimeError, match=r"--take-over only if.*--keep-uidvalidity only if"):
+                copy.start()
+
+            assert "makes no backups" in schema(copy, "adopt").stderr
+            purge_inbox(copy.start())
+            assert "store take-over" in refusal_of_run(copy)
+            await_periods(bucket)
+            assert bucket.content() and not findings(site)
+
+            site.stop()
+            copy.stop()
+            assert not offline(copy, "schema", "adopt", "--take-over", "--keep-uidvalidity").stderr
+            back_up(copy.start())
+            until(lambda: not bucket.content())
+
+
+def with_users_in(folder, settings):
+    with new_server(folder / "schema", settings) as server:
+        offline(server, "schema", "create")
+    return with_users(folder / "site", settings)
+
+
+@pytest.mark.parametrize(
+    ("is_running", "level", "holds"),
+    [(False, 7, True), (True, 7, False), pytest.param(False, 6, False, marks=pytest.mark.full)],
+)
+def test_a_recovery_holds_the_queue_and_a_failover_does_not(tmp_path, is_running, level, holds):
+    with Bucket(tmp_path) as bucket, PostgreSQL() as old, PostgreSQL() as new, old.keyspace() as name:
+        new.stop()
+        settings = bucket.settings | COLLECTS | SENDS | old.settings(name) | PATIENT_POSTGRESQL
+        settings |= {"postgresql.connection": connection_to(name, old, new), "compatibility_level": level}
+        with with_users_in(tmp_path, settings) as site:
+            queue_mail(site)
+            new.follow(old).stop()
+            before = validity(site)
+            await_periods(bucket)
+
+            if not is_running:
+                site.stop()
+            old.kill()
+            new.start().promote()
+            site.process.wait(90 * TIME_FACTOR)
+            assert validity(site.start()) > before and is_held(site) == holds
+
+            # The tokens that the database has lost are no sign of a clone.
+            await_periods(bucket)
+            assert "take-over" not in str(findings(site))
+
+
+def test_an_offline_renewal_holds_the_queue_on_another_node(tmp_path, postgresql):
+    with postgresql.keyspace() as name:
+        settings = SENDS | postgresql.settings(name) | PATIENT_POSTGRESQL
+        with with_users_in(tmp_path, settings) as one, new_server(tmp_path / "two", settings) as two:
+            queue_mail(one)
+            one.stop()
+            offline(one, "uidvalidity", "renew", "--offline", one.data)
+            assert is_held(two.start())
+            wait_for_finding(two, "queue release --all")
+
+            two.ctl("queue", "release", "--all")
+            assert not is_held(one.start())

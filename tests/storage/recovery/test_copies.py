@@ -1,0 +1,217 @@
+"""A clone removes nothing that the site needs, and a rollback reuses no UID and sends nothing twice."""
+
+import shutil
+
+import pytest
+
+from support.backups import (
+    ALICE,
+    ONLY_LAST,
+    back_up,
+    backing_up,
+    files_of,
+    new_server,
+    offline,
+    refusal_of_run,
+    runs,
+    with_users,
+)
+from support.bucket import Bucket
+from support.copies import COLLECTS, SENDS, await_periods, is_held, purge_inbox, queue_mail, validity
+from support.findings import findings, wait_for_finding, wait_until_healthy
+from support.jmap import Jmap
+from support.patience import until
+from support.sending import message
+
+COPIES_DATA = pytest.mark.embedded("it copies the data directory")
+STAGING = {"server.name": "staging.example.org"}
+
+
+@pytest.fixture
+def bucket(tmp_path):
+    with Bucket(tmp_path) as bucket:
+        yield bucket
+
+
+def clone_of(site, settings=None):
+    """Leaves both stopped."""
+    site.stop()
+    clone = new_server(site.folder.parent / "clone", site.settings | (settings or {}))
+    shutil.copytree(site.data, clone.data)
+    return clone
+
+
+def test_a_lone_store_waits_after_its_start_and_then_removes(tmp_path, bucket):
+    with with_users(tmp_path / "site", bucket.settings | COLLECTS | {"tests.token_period": "1 h"}) as site:
+        site.deliver(message())
+        purge_inbox(site)
+        site.settle()
+        assert bucket.content() and not bucket.token_count() and not findings(site)
+
+        site.kill()
+        del site.settings["tests.token_period"]
+        site.start()
+        until(lambda: not bucket.content())
+        assert bucket.token_count() >= 3
+
+        site.kill()
+        bucket.is_down = True
+        site.start()
+        bucket.is_down = False
+        await_periods(bucket)
+        wait_until_healthy(site)
+        assert "uidvalidity-renewed" not in site.log_text()
+
+
+@pytest.mark.embedded("only an embedded store has one name")
+def test_neither_the_wait_nor_a_pause_fails_an_upload_that_displaces_another(tmp_path, bucket):
+    with with_users(
+        tmp_path / "site", bucket.settings | {"jmap.upload_quota": "1 KiB", "content.inline_max": 0}
+    ) as site:
+        for settings in {}, STAGING:
+            site.settings |= settings
+            user = Jmap(site.restart(), ALICE)
+            blobs = [user.upload(bytes([number]) * 1024)["blobId"] for number in range(2)]
+            assert [user.try_download(blob).status for blob in blobs] == [404, 200]
+        assert len(bucket.content()) == 4
+
+
+@COPIES_DATA
+def test_an_identical_clone_pauses_both_sides_until_one_takes_over(tmp_path, bucket):
+    with with_users(tmp_path / "site", bucket.settings | COLLECTS | SENDS | backing_up(tmp_path, **ONLY_LAST)) as site:
+        site.deliver(message())
+        content, before = bucket.content(), validity(site)
+        queue_mail(site)
+        back_up(site)
+        with clone_of(site) as clone:
+            site.start()
+            await_periods(bucket)
+            purge_inbox(clone.start())
+            wait_for_finding(clone, "does not remember")
+            wait_for_finding(site, "has left a note")
+            clone.ctl("store", "take-over")
+            wait_for_finding(clone, "has left a note")
+            clone.settle()
+
+        purge_inbox(site.restart())
+        back_up(site)
+        assert content <= bucket.content() and runs(site) == [1, 2]
+        assert validity(site) == before and not is_held(site)
+
+        site.ctl("store", "take-over")
+        until(lambda: not content & bucket.content())
+        back_up(site)
+        assert runs(site) == [3] and "take-over" not in str(findings(site))
+
+
+@COPIES_DATA
+def test_a_clone_that_writes_a_run_first_prunes_nothing_of_the_site(tmp_path):
+    with with_users(
+        tmp_path / "site", backing_up(tmp_path, **ONLY_LAST, backup__max_age="2 s") | {"backup.keep_last": 2}
+    ) as site:
+        back_up(site)
+        before = validity(site)
+        with clone_of(site) as clone:
+            site.start()
+            back_up(clone.start())
+            wait_for_finding(site, "does not remember run 2")
+            wait_for_finding(clone, "note on run 2")
+            back_up(clone)
+        assert validity(site.restart()) == before and runs(site) == [1, 2, 3]
+
+        site.ctl("store", "take-over")
+        until(lambda: runs(site) == [1, 2, 3, 4] and not list((tmp_path / "backup/runs").glob("note-*")))
+
+
+@COPIES_DATA
+def test_a_renamed_copy_leaves_the_bucket_and_the_backup_alone(tmp_path, bucket):
+    with with_users(tmp_path / "site", bucket.settings | COLLECTS | backing_up(tmp_path, **ONLY_LAST)) as site:
+        site.deliver(message())
+        back_up(site)
+        with clone_of(site, STAGING) as copy:
+            back_up(site.start())
+            saved, content = files_of(tmp_path), bucket.content()
+            purge_inbox(copy.start())
+            assert "makes no backups" in refusal_of_run(copy) and "store-not-current" in copy.log_text()
+
+            copy.settings["backup.directory"] = tmp_path / "own"
+            back_up(copy.restart())
+            back_up(copy, take_over=True)
+            await_periods(bucket)
+            wait_for_finding(copy, "server.name was mail.example.org")
+            assert runs(copy) == [2] and files_of(tmp_path) == saved and bucket.content() == content
+            assert not findings(site)
+
+            site.stop()
+            copy.ctl("store", "take-over")
+            until(lambda: not bucket.content())
+            wait_until_healthy(copy)
+
+
+@pytest.mark.embedded("only an embedded store has one name")
+def test_below_level_7_a_new_name_only_pauses_pruning(tmp_path):
+    with with_users(tmp_path / "site", backing_up(tmp_path, **ONLY_LAST) | {"compatibility_level": 6}) as site:
+        for name in "MAIL.example.org.", "", "mail.example.org":
+            site.settings["server.name"] = name
+            back_up(site.restart())
+        assert runs(site) == [3]
+
+        site.settings |= STAGING
+        back_up(site.restart())
+        assert runs(site) == [3, 4]
+        wait_for_finding(site, "may be a copy")
+
+
+@COPIES_DATA
+@pytest.mark.parametrize("evidence", ["run", "token"])
+def test_a_rollback_renews_and_holds_once(tmp_path, bucket, evidence):
+    settings = backing_up(tmp_path) if evidence == "run" else bucket.settings | COLLECTS
+    with with_users(tmp_path / "site", settings | SENDS) as site:
+
+        def leave_evidence():
+            return back_up(site) if evidence == "run" else await_periods(bucket)
+
+        queue_mail(site)
+        leave_evidence()
+        with clone_of(site) as reverted:
+            before = validity(site.start())
+            leave_evidence()
+            site.stop()
+
+            renewed = validity(reverted.start())
+            assert renewed > before and is_held(reverted)
+            wait_for_finding(reverted.restart(), "queue release --all")
+            reverted.ctl("queue", "release", "--all")
+            until(lambda: "on hold" not in str(findings(reverted)))
+            assert validity(reverted.restart()) == renewed and not is_held(reverted)
+
+            reverted.ctl("store", "take-over")
+            until(lambda: "take-over" not in str(findings(reverted)))
+            assert validity(reverted.restart()) == renewed
+
+
+def test_a_backup_that_was_moved_away_and_back_is_no_rollback(tmp_path):
+    with with_users(tmp_path / "site", backing_up(tmp_path)) as site:
+        before = validity(site)
+        for name in "away", "backup":
+            back_up(site)
+            site.stop()
+            site.settings["backup.directory"] = site.settings["backup.directory"].rename(tmp_path / name)
+            site.start()
+        assert validity(site) == before
+
+
+def test_an_offline_renewal_holds_the_queue_whichever_node_starts_first(tmp_path):
+    with with_users(tmp_path / "site", SENDS) as site:
+        queue_mail(site)
+        site.stop()
+        offline(site, "uidvalidity", "renew", "--offline", site.data)
+        own_data = site.data
+        if site.everywhere:
+            site.data = site.folder / "other-node"
+        assert is_held(site.start())
+
+        site.ctl("queue", "release", "--all")
+        site.stop()
+        site.data = own_data
+        assert not is_held(site.start())
