@@ -1,6 +1,7 @@
 """The people of a small company: what they do in a day, and what their accounts must hold. It sees the server only
 through SMTP, IMAP and holdfastctl."""
 
+import collections
 import contextlib
 import copy
 import dataclasses
@@ -78,6 +79,7 @@ class Company:
         self.ended = []  # (address, password) that must not log in
         self.deleted = set()
         self.outgoing = {}  # subject: when it was acknowledged
+        self.times_sent = collections.Counter()  # by subject
         self.history = []  # (since, people)
         self.count = 0
         self.node.ctl("retention", "expire", "example.org", r"\Trash", "7d")
@@ -179,6 +181,7 @@ class Company:
         while self.machine.relay.mails:
             subject = re.search(rb"^Subject: (.*)\r$", self.machine.relay.mails.pop()[1], re.M)[1].decode()
             self.outgoing.pop(subject, None)
+            self.times_sent[subject] += 1
         return self.outgoing
 
     def read_bounces(self, client):

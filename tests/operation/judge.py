@@ -14,7 +14,7 @@ import time
 
 from operation.company import Company
 from operation.machine import DAY, HOUR, MINUTE
-from operation.mishaps import MISHAPS
+from operation.mishaps import MISHAPS, OF_THE_STORE
 from support.patience import deadline
 
 # How long a promise may be broken before health must say so.
@@ -137,6 +137,8 @@ class Judge:
 
     def can_begin(self, mishap):
         """Restoring and restarting need room, and a lost machine needs a backup that was whole."""
+        if self.ongoing and mishap.name in OF_THE_STORE:
+            return False
         groups = {ongoing.mishap.group for ongoing in self.ongoing}
         needs_room = {"mail", "copies"} <= groups | {mishap.group} and mishap.name in ("lost_machine", "damaged_mail")
         return len(self.ongoing) < 2 and mishap.group not in groups and not needs_room and not self.needs_drill

@@ -35,6 +35,7 @@ SHORT_INTERVALS = {
     "queue.retry_max": "2 s",
     "health.probe_interval": "1 s",
     "content.reclaim_interval": "5 s",
+    "tests.token_period": "1 s",
 }
 
 
@@ -90,14 +91,16 @@ class Node(Server):
 
 
 class Machine(contextlib.ExitStack):
-    """`new_stores` returns the settings of an empty database; without it, the store is embedded."""
+    """`new_stores` returns the settings of an empty database; without it, the store is embedded.
+    `copy_database` takes such settings, and returns those of a copy. `content` has the settings of a bucket."""
 
-    def __init__(self, folder, build, new_stores=dict, clock_jumps=True):
+    def __init__(self, folder, build, new_stores=dict, clock_jumps=True, *, copy_database=None, content=None):
         super().__init__()
+        self.copy_database, self.content = copy_database, content or {}
         self.folder, self.build, self.new_stores, self.clock_jumps = folder, build, new_stores, clock_jumps
         self.etc = folder / "etc"
         self.renews_certificate, self.certificate_end = True, 0
-        self.drills = 0
+        self.drills = self.copies = 0
 
     def __enter__(self):
         with contextlib.ExitStack() as stack:
@@ -130,6 +133,8 @@ class Machine(contextlib.ExitStack):
             self.settings |= {} if self.clock_jumps else SHORT_INTERVALS
             self.node = Node(self.folder / "node", self.etc / "holdfast.conf", self.clock, self.build, self.settings)
             self.node.data = self.data_disk / "data"
+            if self.content and self.is_embedded():
+                self.node.settings = self.settings | self.content
             self.node.ctl("init", "--user", getpass.getuser(), "example.org", HOST)
             if not self.is_embedded():  # it starts on an empty database, not on the store that init has made
                 self.node.config.write_text(self.node.config.read_text().replace("store_exists: yes\n", ""))
@@ -149,8 +154,17 @@ class Machine(contextlib.ExitStack):
         """Leaves the node with an empty database, if it has one."""
         if stores := self.new_stores():
             shutil.rmtree(self.node.data, ignore_errors=True)
-            self.node.settings = self.settings | stores
+            self.node.settings = self.settings | self.content | stores
             self.node.ctl("schema", "create")
+
+    def copy_node(self):
+        """A node with a copy of the data and the same settings. Both are stopped afterwards."""
+        self.node.stop()
+        self.copies += 1
+        settings = self.node.settings | ({} if self.is_embedded() else self.copy_database(self.node.settings))
+        node = Node(self.folder / f"copy{self.copies}", self.node.config, self.clock, self.node.build, settings)
+        shutil.copytree(self.node.data, node.data)
+        return self.enter_context(node)
 
     def upgrade(self, build):
         """As the guide says: install and restart, and then raise the level."""

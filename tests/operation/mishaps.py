@@ -4,13 +4,17 @@ import dataclasses
 import shutil
 from collections.abc import Callable
 
-from operation.company import LARGE
-from operation.machine import DAY, DISK_MIB
+from operation.company import LARGE, inbox_of, log_in
+from operation.machine import DAY, DISK_MIB, HOUR, MINUTE
+from support import control
 from support.backups import flip_bit, key_file, largest_file
 from support.disks import resize
+from support.patience import until
 from support.smtp_peer import CUT
 
 MISHAPS = {}
+# These need mail to come in and go out while they begin.
+OF_THE_STORE = ("clone", "rollback", "mail_under_wrong_clock")
 # Over a database, the data directory holds no mail, so filling or damaging it is left out.
 SHARED_ROUNDS = [
     ("unmounted_backup_disk", "dead_filter"),
@@ -152,3 +156,85 @@ def lost_machine(machine, company):
     machine.node.ctl("queue", "release", "--all")
     yield
     machine.node.ctl("backup", "run", "--take-over")
+
+
+def take_over(machine):
+    """The operator also gives up the runs that the other store has written."""
+    machine.node.ctl("store", "take-over")
+    machine.node.ctl("backup", "run")
+    for run in control.get(machine.node.data, "/v1/backup")["runs"]:
+        if not run["own"]:
+            machine.node.ctl("backup", "prune", "--remove", str(run["run"]))
+
+
+@mishap(r"(clone|copy).*store take-over", "backup", group="copies")
+def clone(machine, company):
+    other = machine.copy_node()
+    other.settings["outbound.hold"] = "yes"
+    machine.node.start()
+    other.start()
+    assert all(company.receive(person, LARGE) for person in company.people.values())
+    company.remember()
+
+    # The clone takes the new mail for orphans, and then their grace period passes.
+    for _ in range(2):
+        for seconds in (*[6 * MINUTE] * 4, 25 * HOUR, 2 * HOUR):
+            machine.pass_time(seconds)
+        other.ctl("gc", check=False)
+    yield
+    other.stop()
+    take_over(machine)
+
+
+def inbox_validity(node, person):
+    with log_in(node, person.address, person.password) as client:
+        client.select("INBOX")
+        return client.response("UIDVALIDITY")[1]
+
+
+@mishap(r"on hold after a restore or rollback.*queue release", "backup", group="copies")
+def rollback(machine, company):
+    node, person = machine.node, company.anyone()
+    node.settings["outbound.hold"] = "yes"
+    node.restart()
+    assert company.send(person)
+    queued, validity = list(company.outgoing)[-1], inbox_validity(node, person)
+    del node.settings["outbound.hold"]
+    snapshot = machine.copy_node()
+
+    node.start().ctl("queue", "flush", "--all")
+    until(lambda: machine.pass_time(MINUTE) or not company.unsent())
+    node.ctl("backup", "run")
+    node.kill()
+    shutil.rmtree(node.data)
+    shutil.move(snapshot.data, node.data)
+    node.settings |= snapshot.settings
+    if not machine.is_embedded():
+        node.ctl("schema", "adopt", "--take-over")
+
+    assert inbox_validity(node.start(), person) != validity, "UIDs can be reused"
+    yield
+    assert company.times_sent[queued] == 1
+    node.ctl("queue", "release", "--all")
+    take_over(machine)
+
+
+@mishap(None, days=2, group="copies")
+def mail_under_wrong_clock(machine, company):
+    node, person = machine.node, company.anyone()
+    node.ctl("retention", "expire", person.address, "INBOX", "365d")
+    for days in -800, 1000, 0:
+        node.stop()
+        machine.clock.set_error(days * DAY)
+        node.start()
+        assert company.receive(person, 4000)
+
+    # The daily check misses this mail unless the vault gives it back.
+    subject = list(person.mails)[-1]
+    with log_in(node, person.address, person.password) as client:
+        uid = inbox_of(client)[subject][0]
+        client.select("INBOX")
+        client.uid("STORE", uid, "+FLAGS", r"\Deleted")
+        client.expunge()
+    node.ctl("vault", "restore", person.address, "--all")
+    yield

@@ -1,10 +1,17 @@
-"""What a clock that was ahead leaves behind."""
+"""What a wrong clock leaves behind."""
 
 import imaplib
+import re
 
 import pytest
 
+from operation.machine import DAY
+from support.backups import ALICE, assert_sound, with_users
+from support.bucket import Bucket
+from support.copies import COLLECTS
+from support.findings import run_task
 from support.patience import until
+from support.sending import message
 from support.server import Server
 
 
@@ -35,3 +42,63 @@ def test_a_session_begun_meanwhile_is_revoked(server):
     server.ctl("user", "disable", "alice@example.org")
     with pytest.raises((imaplib.IMAP4.abort, OSError)):
         client.noop()
+
+
+def delete(server, subject):
+    with server.imap() as client:
+        client.select("INBOX")
+        client.store(client.search(None, "SUBJECT", subject)[1][0], "+FLAGS", r"\Deleted")
+        client.expunge()
+    server.settle()
+
+
+def in_vault(server):
+    return re.findall("mistake|evidence|secret", server.ctl("vault", "list", ALICE).stdout)
+
+
+@pytest.mark.parametrize("level", [6, 7])
+def test_the_vault_works_after_a_clock_was_ahead(tmp_path, level):
+    with (
+        Bucket(tmp_path) as bucket,
+        with_users(tmp_path / "site", bucket.settings | COLLECTS | {"tests.feature_level": level}) as server,
+    ):
+        with server.reloaded({"tests.clock_ahead": "365 d"}):
+            server.ctl("folder", "add", ALICE, "Meanwhile")
+        for subject in "mistake", "secret", "evidence":
+            server.deliver(message(subject))
+
+        delete(server, "mistake")
+        server.ctl("vault", "restore", ALICE, "--all")
+        assert server.folders(ALICE)["INBOX"]["messages"] == 3
+        delete(server, "secret")
+        server.ctl("vault", "purge", ALICE, "--all")
+        until(lambda: len(bucket.content()) == 3)
+        delete(server, "evidence")
+        assert "evidence" in server.ctl("vault", "export", ALICE, "-", "--all").stdout
+        assert in_vault(server) == ["evidence"]
+        assert_sound(server)
+
+        server.settings["tests.clock_ahead"] = "32 d"
+        server.restart().ctl("clock", "accept")
+        assert in_vault(server) == ([] if level == 7 else ["evidence"])
+        until(lambda: len(bucket.content()) == (1 if level == 7 else 3))
+
+
+@pytest.mark.embedded("S3 refuses a wrong clock", also="postgresql")
+def test_a_clock_that_was_behind_makes_no_mail_and_no_deletion_old(server):
+    server.deliver(message("evidence"))
+    server.skip_time(100 * DAY)
+    server.ctl("clock", "accept")
+    server.stop()
+    server.clock.set_error(-800 * DAY)
+    server.start().deliver(message("new"))
+    delete(server, "evidence")
+    with server.imap() as client:
+        client.select("INBOX")
+        client.copy("1", "INBOX")
+
+    server.stop()
+    server.clock.set_error(0)
+    server.start().ctl("retention", "expire", ALICE, "INBOX", "30d")
+    assert run_task(server, "retention")["state"] == "done"
+    assert server.folders(ALICE)["INBOX"]["messages"] == 2 and in_vault(server) == ["evidence"]
