@@ -155,6 +155,7 @@ def test_init_connects_rspamd_and_names_who_has_a_port(tmp_path, names):
     assert re.search(rspamd, server.config.read_text())
 
 
+@pytest.mark.alarms
 def test_health_reports_a_certificate_for_another_name(server):
     server.settings["server.name"] = "renamed.example.org"
     server.restart()
