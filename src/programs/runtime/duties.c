@@ -49,7 +49,7 @@ struct error *duty_renew(struct op *op, struct storage *storage, bool (*is_told_
 	uint64_t count = 0;
 	for (bool found = true; found; count += found) {
 		struct arena_mark mark = arena_mark(&op->arena);
-		bool is_needed;
+		bool is_needed = false;
 		TRY(is_due(op, storage, DUTY_RENEW, &is_needed));
 		if (!is_needed)
 			return NULL;
@@ -70,7 +70,7 @@ struct error *duty_renew(struct op *op, struct storage *storage, bool (*is_told_
 struct error *duty_hold_queue(struct op *op, const struct storage *storage, struct queue *queue)
 {
 	const bool is_marked = data_directory_queue_is_restored(op, storage->folder);
-	bool is_needed;
+	bool is_needed = false;
 	uint64_t recipients;
 	TRY(is_due(op, storage, DUTY_HOLD_QUEUE, &is_needed));
 	if (!is_needed && !is_marked)

@@ -279,6 +279,25 @@ static void other_data_centres_installations_and_known_copies_leave_no_sign(void
 	}
 }
 
+static void two_tokens_with_one_count_are_a_sign(void **state)
+{
+	begin(0);
+	make_clone();
+	w.nodes[CLONE].has_ended_period = w.nodes[0].has_ended_period = false;
+	act(&w.nodes[CLONE]);
+
+	/* The site lists the bucket before the clone's token arrives. */
+	memcpy(w.names[1], w.names[0], sizeof(w.names[0]));
+	w.names[0][0] = w.names[1][0] = '\0';
+	act(&w.nodes[0]);
+	w.names[1][0] = TOKEN_MARKER[0];
+	assert_false(is_paused(w.site));
+
+	act(&w.nodes[0]);
+	assert_true(is_paused(w.site));
+	end();
+}
+
 static void each_removal_reads_the_bucket_again(void **state)
 {
 	begin(0);
@@ -319,6 +338,7 @@ int main(void)
 		cmocka_unit_test(a_running_site_loses_nothing_to_its_clone),
 		cmocka_unit_test(a_token_that_a_failover_has_lost_is_no_sign),
 		cmocka_unit_test(other_data_centres_installations_and_known_copies_leave_no_sign),
+		cmocka_unit_test(two_tokens_with_one_count_are_a_sign),
 		cmocka_unit_test(each_removal_reads_the_bucket_again),
 		cmocka_unit_test(a_damaged_record_pauses_until_a_take_over),
 	};

@@ -3,23 +3,24 @@
 import pytest
 
 from storage.postgresql.test_database_set_up import schema
-from support.backups import back_up, backing_up, new_server, offline, refusal_of_run, with_users
+from support.backups import ALICE, back_up, backing_up, new_server, offline, refusal_of_run, with_users
 from support.bucket import Bucket
-from support.copies import COLLECTS, SENDS, await_periods, is_held, purge_inbox, queue_mail, validity
+from support.copies import COLLECTS, SENDS, await_periods, is_held, queue_mail, validity
 from support.findings import findings, wait_for_finding
-from support.patience import TIME_FACTOR, until
+from support.jmap import Jmap
+from support.patience import TIME_FACTOR
 from support.postgresql import PATIENT_POSTGRESQL, PORT, PostgreSQL, connection_to, run
-from support.sending import message
 
 
 def test_an_adopted_dump_is_a_copy_until_it_takes_over(tmp_path, postgresql):
     with Bucket(tmp_path) as bucket, postgresql.keyspace() as live, postgresql.keyspace() as test:
-        settings = bucket.settings | COLLECTS | PATIENT_POSTGRESQL | backing_up(tmp_path)
+        settings = bucket.settings | COLLECTS | PATIENT_POSTGRESQL | backing_up(tmp_path, jmap__upload_quota="1 KiB")
         with (
             with_users_in(tmp_path, settings | postgresql.settings(live)) as site,
             new_server(tmp_path / "copy", settings | postgresql.settings(test)) as copy,
         ):
-            site.deliver(message())
+            Jmap(site, ALICE).upload(bytes(1024))
+            content = bucket.content()
             back_up(site)
             where, file = ["-h", postgresql.address, "-p", str(PORT), "-U", "postgres"], postgresql.folder / live
             run("pg_dump", "-Fc", *where, "-d", live, "-f", file)
@@ -28,16 +29,16 @@ def test_an_adopted_dump_is_a_copy_until_it_takes_over(tmp_path, postgresql):
                 copy.start()
 
             assert "makes no backups" in schema(copy, "adopt").stderr
-            purge_inbox(copy.start())
+            Jmap(copy.start(), ALICE).upload(bytes(1024))  # displaces the site's
             assert "store take-over" in refusal_of_run(copy)
             await_periods(bucket)
-            assert bucket.content() and not findings(site)
+            assert content and content < bucket.content() and not findings(site)
 
             site.stop()
             copy.stop()
             assert not offline(copy, "schema", "adopt", "--take-over", "--keep-uidvalidity").stderr
             back_up(copy.start())
-            until(lambda: not bucket.content())
+            assert "take-over" not in str(findings(copy))
 
 
 def with_users_in(folder, settings):
