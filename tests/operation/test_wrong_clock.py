@@ -102,3 +102,17 @@ def test_a_clock_that_was_behind_makes_no_mail_and_no_deletion_old(server):
     server.start().ctl("retention", "expire", ALICE, "INBOX", "30d")
     assert run_task(server, "retention")["state"] == "done"
     assert server.folders(ALICE)["INBOX"]["messages"] == 2 and in_vault(server) == ["evidence"]
+
+
+def test_a_legal_hold_keeps_mail_that_is_deleted_after_a_clock_was_ahead(tmp_path):
+    with Bucket(tmp_path) as bucket, with_users(tmp_path / "site", bucket.settings | COLLECTS) as server:
+        server.deliver(message("evidence"))
+        server.ctl("retention", "hold", ALICE)
+        with server.reloaded({"tests.clock_ahead": "365 d"}):
+            server.ctl("folder", "add", ALICE, "Meanwhile")
+        delete(server, "evidence")
+
+        server.settings["tests.clock_ahead"] = "100 d"
+        server.restart().ctl("clock", "accept")
+        until(lambda: server.metric("blob_candidates_kept_total"))
+        assert in_vault(server) == ["evidence"] and bucket.content()
