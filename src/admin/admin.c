@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "admin/admin_file_token.h"
 #include "base/secret_file.h"
 #include "base/text_file.h"
 #include "admin/admin_cors.h"
@@ -46,7 +47,7 @@ const struct setting admin_settings[] = {
 	{"admin.self_service_listen_tls", SETTING_LIST, &admin_config.self_service_listen_tls, "", 0, 0, NULL, false,
 		"Addresses for the users' self-service page over HTTPS, separated by commas. They serve nothing else of the admin API, so they can be public."},
 	{"admin.token_file", SETTING_FILE, &admin_config.token_file, "", 0, 0, NULL, false,
-		"File with a token that has full access over HTTP, in addition to those from holdfastctl token."},
+		"File with a token that has full access over HTTP, in addition to those from holdfastctl token. A reload reads it again, and an empty file revokes the token."},
 	{"admin.users", SETTING_LIST, &admin_users, "", 0, 0, NULL, true,
 		"Users who have full access over HTTP with their own password and a TOTP code, separated by commas."},
 	{"admin.cors_origins", SETTING_LIST, &admin_cors_origins, "", 0, 0, NULL, false,
@@ -91,12 +92,13 @@ static struct error *bind_local(struct op *op, struct admin *admin, const char *
 	return NULL;
 }
 
-static struct error *read_token(struct op *op, struct admin *admin)
+struct error *admin_read_token(struct op *op, struct admin *admin)
 {
 	if (!admin_config.token_file)
 		return NULL;
 	struct slice token;
 	TRY(secret_file_read_token(op, admin_config.token_file, &token));
+	AUTO_LOCK(&admin->lock);
 	admin->token_len = MIN_OF(token.len, sizeof(admin->token));
 	memcpy(admin->token, SPAN(token, 0, admin->token_len), admin->token_len);
 	text_wipe(token);
@@ -122,7 +124,7 @@ static void init_endpoint(struct admin_endpoint *endpoint, struct admin *admin)
 static struct error *bind_http(struct op *op, struct admin *admin, struct net *net)
 {
 	struct http_server *users = &admin->self_service.server;
-	TRY(read_token(op, admin));
+	TRY(admin_read_token(op, admin));
 	TRY(http_server_listen(op, users, net, admin_config.self_service_listen, false));
 	TRY(http_server_listen(op, users, net, admin_config.self_service_listen_tls, true));
 	TRY(http_server_listen(op, &admin->http.server, net, admin_config.listen, false));

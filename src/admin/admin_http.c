@@ -261,7 +261,11 @@ static struct error *find_caller(const struct admin *admin, struct admin_request
 		return NULL;
 	if (request->is_self_service)
 		return self_service_admit(request);
-	return admin_find_caller(request, slice_of(admin->token, admin->token_len));
+
+	mutex_lock(&admin->lock);
+	const struct slice token = arena_dup(&request->op.arena, slice_of(admin->token, admin->token_len));
+	mutex_unlock(&admin->lock);
+	return admin_find_caller(request, token);
 }
 
 /* A domain's token counts for the domain's tenant, or else is a tenant of its own. */

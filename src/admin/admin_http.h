@@ -31,7 +31,7 @@ struct admin {
 	const struct admin_context *context;
 	struct admin_context early_context; /* in its place until is_started */
 	atomic_bool is_started;
-	char token[256];
+	char token[256]; /* under lock, with its length */
 	size_t token_len;
 	char *socket_path;
 	int listener; /* the local socket, until libmicrohttpd owns it */

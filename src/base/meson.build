@@ -3,6 +3,7 @@ sources += files(
   'background.c',
   'buf.c',
   'byte_cache.c',
+  'ca_file.c',
   'clock.c',
   'clock_guard.c',
   'confined/child.c',

@@ -60,6 +60,7 @@ static struct error *open_bucket(struct backup_store *store)
 	const struct s3_config *content = &blob_s3_config.client;
 	struct s3_config config = backup_config.s3;
 	config.sends_md5 = true;
+	config.reloaded = &backup_config.s3;
 	config.connect_ms = content->connect_ms;
 	config.stall_ms = content->stall_ms;
 	config.tries = content->tries;

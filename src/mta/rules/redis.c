@@ -39,7 +39,6 @@ static const char script[] =
 struct redis_target {
 	const char *host; /* or the path of a socket */
 	int port;         /* 0: a socket */
-	const char *password;
 };
 
 struct redis {
@@ -72,19 +71,22 @@ static struct error *read_target(
 			slice_of(address + bracket, (size_t)(colon - address) - 2 * bracket));
 		ret_target->port = (int)port;
 	}
-	*ret_setting = "redis.user";
-	if (rules_config.redis_user && !rules_config.redis_password_file)
-		return op_fail(op, ERR_INVALID, "requires redis.password_file");
-	*ret_setting = "redis.password_file";
-	if (!rules_config.redis_password_file)
-		return NULL;
-	return secret_file_read(op, rules_config.redis_password_file, &ret_target->password);
+	return NULL;
 }
 
 struct error *redis_check(struct op *op, const char **ret_setting)
 {
 	struct redis_target target;
-	return rules_config.redis_address ? read_target(op, &target, ret_setting) : NULL;
+	const char *file = rules_config.redis_password_file, *password;
+	if (!rules_config.redis_address)
+		return NULL;
+	TRY(read_target(op, &target, ret_setting));
+
+	*ret_setting = "redis.user";
+	if (rules_config.redis_user && !file)
+		return op_fail(op, ERR_INVALID, "requires redis.password_file");
+	*ret_setting = "redis.password_file";
+	return file ? secret_file_read(op, file, &password) : NULL;
 }
 
 /* Frees the reply. *ret_number is -1 if it is not an integer. */
@@ -145,14 +147,28 @@ static struct error *connect_to(
 		return op_fail(op, ERR_UNAVAILABLE, "cannot connect to %s: %s",
 			rules_config.redis_address,
 			connection ? connection->errstr : "out of memory");
-	if (target->password)
+	const char *password = secret_file_last(&op->arena, rules_config.redis_password_file, NULL);
+	if (password)
 		TRY(take_reply(op, connection,
 			rules_config.redis_user
 				? redisCommand(connection, "AUTH %s %s", rules_config.redis_user,
-					  target->password)
-				: redisCommand(connection, "AUTH %s", target->password),
+					  password)
+				: redisCommand(connection, "AUTH %s", password),
 			&unused));
 	return probe(op, connection);
+}
+
+struct error *redis_probe(struct op *op)
+{
+	struct redis_target target;
+	const char *setting;
+	redisContext *connection;
+	if (health_signal_finding(&redis_health, &op->arena))
+		return NULL;
+	TRY(read_target(op, &target, &setting));
+	struct error *err = connect_to(op, &target, &connection);
+	redisFree(connection);
+	return err;
 }
 
 /* Returns a connection to the pool. After a failure, all idle ones are closed with it. */
@@ -237,7 +253,8 @@ struct error *redis_open(struct op *op, struct redis **ret_redis)
 		return NULL;
 	struct redis *redis = HEAP_NEW(struct redis);
 	op_init(&redis->memory, "redis");
-	struct error *err = read_target(&redis->memory, &redis->target, &setting);
+	struct error *err = redis_check(op, &setting);
+	err = err ? err : read_target(&redis->memory, &redis->target, &setting);
 	if (err) {
 		err = op_wrap(op, op_error_copy(op, err), "%s", setting);
 		op_done(&redis->memory);

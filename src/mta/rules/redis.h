@@ -17,3 +17,6 @@ void redis_close(struct redis *redis); /* may be NULL */
 /* As limiter_charge. False: Redis gave no answer. */
 bool redis_charge(struct redis *redis, const struct rate_charge *charge, bool is_dry_run,
 	enum rate_measure *ret_exceeded);
+
+/* Logs in on a new connection, unless health already reports Redis. */
+MUST_CHECK struct error *redis_probe(struct op *op);

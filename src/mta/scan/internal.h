@@ -87,3 +87,6 @@ struct milter_result {
 
 /* Plays the SMTP session to the current filter. */
 MUST_CHECK struct error *milter_replay(const struct scan *scan, struct milter_result *ret_result);
+
+/* Whether health reports a filter that has failed. */
+bool scan_is_failing(struct arena *arena);

@@ -3,6 +3,7 @@ sources += files(
   'learn.c',
   'milter.c',
   'milter_replay.c',
+  'probe.c',
   'rspamd.c',
   'rspamd_result.c',
   'scan.c',

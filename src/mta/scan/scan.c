@@ -290,3 +290,8 @@ void scan_message(struct op *op, struct scanners *scanners, const struct scan_re
 	report(op, &scan.verdict);
 	*ret_verdict = scan.verdict;
 }
+
+bool scan_is_failing(struct arena *arena)
+{
+	return health_signal_finding(&filter_health, arena) != NULL;
+}

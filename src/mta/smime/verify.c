@@ -2,6 +2,7 @@
 
 #include <openssl/crypto.h>
 
+#include "base/ca_file.h"
 #include "base/clock.h"
 #include "base/confined/parser.h"
 #include "base/log.h"
@@ -193,7 +194,7 @@ static struct error *ask_child(
 	struct buf start = buf_in(&op->arena);
 	struct confined_result result;
 	struct slice authorities;
-	TRY(error_reclassify(text_file_read(op, smime_config.ca_file, CA_FILE_MAX, &authorities),
+	TRY(error_reclassify(text_file_read(op, ca_file_current(smime_config.ca_file), CA_FILE_MAX, &authorities),
 		ERR_UNAVAILABLE));
 	buf_u8(&start, message->is_detached);
 	buf_u64(&start, clock_realtime_us() / US_PER_S);

@@ -159,7 +159,7 @@ static void reload(struct config *config, struct server *server)
 		}
 	}
 	memory_plan_apply(config);
-	server_reloaded(server, err != NULL);
+	waiting = server_reloaded(&op, server, err ? NULL : waiting);
 	if (err)
 		log_error(&op, "reload-failed", FIELD_ERROR(&op, err));
 	else

@@ -3,6 +3,7 @@ holdfastd_sources = files(
   'blank_store.c',
   'cut_off.c',
   'dns_watch.c',
+  'file_reload.c',
   'file_settings.c',
   'health_notice.c',
   'listed_domains.c',

@@ -16,6 +16,7 @@
 #include "programs/holdfastd/blank_store.h"
 #include "programs/holdfastd/cut_off.h"
 #include "programs/holdfastd/dns_watch.h"
+#include "programs/holdfastd/file_reload.h"
 #include "programs/holdfastd/health_notice.h"
 #include "programs/holdfastd/listed_domains.h"
 #include "programs/holdfastd/mail_probe.h"
@@ -36,6 +37,7 @@
 #include "programs/runtime/neighbours.h"
 #include "programs/runtime/privileges.h"
 #include "programs/runtime/search_index.h"
+#include "programs/runtime/service_probes.h"
 #include "programs/runtime/storage_postgresql.h"
 #include "programs/runtime/version.h"
 #include "users/activity/recorder.h"
@@ -80,6 +82,8 @@ struct server {
 	struct net *net;
 	struct logins *logins;
 	struct ldap_watch *ldap_watch;
+	struct service_probes *probes;
+	struct file_reload *files;
 	struct fronts fronts;
 	struct admin_context admin_context;
 	struct admin *admin;
@@ -221,7 +225,7 @@ struct error *server_check(struct op *op, const struct config *config, bool is_s
 		return config_fault(op, config, "user", err->message);
 	err = check_all(op, config);
 	privileges_take_back();
-	/* The token is read only at the start, before privileges are dropped. */
+	/* The start reads the token before it drops its privileges. */
 	return err ? err : check_file(op, config, "admin.token_file");
 }
 
@@ -637,14 +641,17 @@ struct error *server_start(struct op *op, const struct config *config,
 	if (!err)
 		err = discovery_documents(&server->lifetime, &server->clients, &server->documents);
 	err = err ? op_error_copy(op, err) : bind_and_drop(op, server);
-	if (!err)
+	if (!err) {
+		server->files = file_reload_new(config, server->admin);
 		err = open_storage(op, server, config);
+	}
 	if (!err)
 		err = begin_serving(op, server);
 	if (err) {
 		server_stop(server);
 		return err;
 	}
+	server->probes = service_probes_start(config, &server->storage, server->bus);
 	*ret_server = server;
 	return NULL;
 }
@@ -663,9 +670,12 @@ void server_renew_certificates(struct server *server)
 	net_renew_certificates(server->net);
 }
 
-void server_reloaded(struct server *server, bool has_failed)
+const char *server_reloaded(struct op *op, struct server *server, const char *waiting)
 {
-	server->has_old_settings = has_failed;
+	server->has_old_settings = !waiting;
+	waiting = file_reload_run(op, server->files, waiting);
+	service_probes_repeat(server->probes);
+	return waiting;
 }
 
 static void stop_serving(struct server *server)
@@ -703,6 +713,8 @@ void server_stop(struct server *server)
 	admin_stop(server->admin);
 	if (was_serving)
 		stop_serving(server);
+	service_probes_stop(server->probes);
+	file_reload_free(server->files);
 	net_free(server->net);
 	admin_free(server->admin);
 	jmap_server_free(server->jmap_server);

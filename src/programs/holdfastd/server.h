@@ -20,8 +20,9 @@ MUST_CHECK struct error *server_start(struct op *op, const struct config *config
 /* Applies reloaded settings. */
 MUST_CHECK struct error *server_reload(struct op *op, struct server *server);
 
-/* Records the result of a reload, which health reports. */
-void server_reloaded(struct server *server, bool has_failed);
+/* Ends a reload, and takes up changed files. `waiting` lists the settings that need a restart, or
+ * is NULL after a failure, which health reports. Returns it with the files that need one. */
+const char *server_reloaded(struct op *op, struct server *server, const char *waiting);
 
 /* Loads the certificates if their files have changed. */
 void server_renew_certificates(struct server *server);

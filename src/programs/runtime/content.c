@@ -87,6 +87,7 @@ static struct error *open_fallback_s3(
 	s3->tries = blob_s3_config.client.tries;
 	s3->parallel = blob_s3_config.client.parallel;
 	s3->part_bytes = blob_s3_config.client.part_bytes;
+	s3->reloaded = &blob_fallback_s3_config.client;
 	config.rows = engine;
 	return blob_s3_open(op, &config, ret_blobs);
 }
@@ -148,6 +149,7 @@ static struct error *open_s3(struct op *op, struct engine *engine, struct conten
 {
 	struct blob_store *blobs;
 	struct blob_s3_config config = blob_s3_config;
+	config.client.reloaded = &blob_s3_config.client;
 	config.rows = engine;
 	TRY(blob_s3_open(op, &config, &blobs));
 	AUTO_OP(check, "content check");

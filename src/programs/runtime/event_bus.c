@@ -82,3 +82,8 @@ const char *event_bus_fault(struct bus *bus, struct arena *arena)
 		"the event bus (%s) %s; sessions find other nodes' changes by polling",
 		status.where ? status.where : status.kind, what);
 }
+
+struct error *event_bus_probe(struct op *op, struct bus *bus)
+{
+	return is_rabbitmq() && !event_bus_fault(bus, &op->arena) ? rabbitmq_probe(op, bus) : NULL;
+}

@@ -17,3 +17,6 @@ MUST_CHECK struct error *event_bus_open(struct op *op, struct engine *engine, st
 
 /* Returns a health finding about the bus, in the arena, or NULL. */
 const char *event_bus_fault(struct bus *bus, struct arena *arena);
+
+/* Tries a new connection to RabbitMQ, if that is the bus and health does not report it yet. */
+MUST_CHECK struct error *event_bus_probe(struct op *op, struct bus *bus);

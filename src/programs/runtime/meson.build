@@ -16,6 +16,7 @@ sources += files(
   'neighbours.c',
   'privileges.c',
   'search_index.c',
+  'service_probes.c',
   'storage.c',
   'storage_cassandra.c',
   'storage_monitor.c',

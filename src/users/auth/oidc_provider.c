@@ -72,25 +72,29 @@ static const char *form_encode(struct op *op, struct slice text)
 	return copy;
 }
 
-struct error *oidc_open(struct op *op, struct oidc **ret_oidc)
+static struct oidc *oidc_new(struct op *op)
 {
-	const char *secret = NULL;
 	struct http_config http = {.ca_file = oidc_config.ca_file,
 		.connect_ms = oidc_config.timeout_ms,
 		.timeout_ms = oidc_config.timeout_ms};
-	if (oidc_config.validation == OIDC_BY_INTROSPECTION)
-		TRY(secret_file_read(op, oidc_config.client_secret_file, &secret));
 	struct oidc *oidc = HEAP_NEW(struct oidc);
 	*oidc = (struct oidc){.anonymous = http_client_new(&http)};
 	mutex_init(&oidc->lock);
 	condition_init(&oidc->fetched);
-	if (secret) {
+	if (oidc_config.validation == OIDC_BY_INTROSPECTION) {
 		/* RFC 6749 2.3.1 */
 		http.user = form_encode(op, slice_from_cstr(oidc_config.client_id));
-		http.password = form_encode(op, slice_from_cstr(secret));
 		oidc->client = http_client_new(&http);
 	}
-	*ret_oidc = oidc;
+	return oidc;
+}
+
+struct error *oidc_open(struct op *op, struct oidc **ret_oidc)
+{
+	const char *secret;
+	if (oidc_config.validation == OIDC_BY_INTROSPECTION)
+		TRY(secret_file_read(op, oidc_config.client_secret_file, &secret));
+	*ret_oidc = oidc_new(op);
 	return NULL;
 }
 
@@ -264,7 +268,9 @@ static struct error *introspect(
 	static const char *const headers[] = {
 		"Content-Type: application/x-www-form-urlencoded", "Accept: application/json"};
 	json_auto_t *answer = NULL;
+	const char *secret = secret_file_last(&op->arena, oidc_config.client_secret_file, "");
 	struct http_request request = {.method = "POST",
+		.password = form_encode(op, slice_from_cstr(secret)),
 		.headers = headers,
 		.header_count = ARRAY_SIZE(headers),
 		.body = slice_from_cstr(arena_printf(&op->arena,
@@ -328,5 +334,24 @@ struct error *oidc_userinfo(
 		return NULL;
 	struct error *err = read_userinfo(op, oidc, token, ret_claims);
 	health_record(&provider_health, op, err);
+	return err;
+}
+
+static struct error *probe(struct op *op, struct oidc *oidc)
+{
+	json_auto_t *answer = NULL;
+	if (oidc->client)
+		return introspect(op, oidc, SLICE("holdfast-probe"), &answer);
+	return get_json(op, oidc, oidc_config.jwks_url ? oidc_config.jwks_url : oidc_discovery_url(&op->arena), &answer);
+}
+
+/* The probe has clients of its own, so that its timeout pauses no login. */
+struct error *oidc_probe(struct op *op)
+{
+	if (health_signal_finding(&provider_health, &op->arena))
+		return NULL;
+	struct oidc *oidc = oidc_new(op);
+	struct error *err = probe(op, oidc);
+	oidc_close(oidc);
 	return err;
 }

@@ -28,3 +28,6 @@ MUST_CHECK struct error *oidc_introspect(
  * refuses the token there. */
 MUST_CHECK struct error *oidc_userinfo(
 	struct op *op, struct oidc *oidc, struct slice token, json_t **ret_claims);
+
+/* Asks the provider on a new connection, unless health already reports it. */
+MUST_CHECK struct error *oidc_probe(struct op *op);

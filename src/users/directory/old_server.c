@@ -4,8 +4,10 @@
 
 #include <stdatomic.h>
 
+#include "base/ca_file.h"
 #include "base/clock.h"
 #include "base/secret_file.h"
+#include "base/sync.h"
 #include "base/text_file.h"
 #include "users/directory/account.h"
 
@@ -54,23 +56,31 @@ struct error *old_server_ca(struct op *op, struct slice *ret_pem)
 	*ret_pem = SLICE_NONE;
 	if (!old_server.ca_file)
 		return NULL;
-	TRY(text_file_read(op, old_server.ca_file, CA_FILE_MAX, ret_pem));
+	TRY(text_file_read(op, ca_file_current(old_server.ca_file), CA_FILE_MAX, ret_pem));
 	return ret_pem->len ? NULL : op_fail(op, ERR_INVALID, "%s is empty", old_server.ca_file);
 }
 
 /* Loading the system's CAs takes too long to repeat for each login. */
 static struct error *get_trust(struct op *op, SSL_CTX **ret_trust)
 {
-	static _Atomic(SSL_CTX *) trust;
-	SSL_CTX *made, *none = NULL;
-	struct slice pem;
-	if (!trust) {
+	/* Earlier contexts stay, because logins borrow them. */
+	static struct trust {
+		struct trust *older;
+		const char *version;
+		SSL_CTX *context;
+	} *newest;
+	static struct mutex lock = MUTEX_INIT;
+
+	AUTO_LOCK(&lock);
+	struct trust fresh = {newest, ca_file_current(old_server.ca_file)};
+	if (!newest || newest->version != fresh.version) {
+		struct slice pem;
 		TRY(old_server_ca(op, &pem));
-		TRY(remote_trust_new(op, pem, &made));
-		if (!atomic_compare_exchange_strong(&trust, &none, made))
-			SSL_CTX_free(made);
+		TRY(remote_trust_new(op, pem, &fresh.context));
+		newest = HEAP_NEW(struct trust);
+		*newest = fresh;
 	}
-	*ret_trust = trust;
+	*ret_trust = newest->context;
 	return NULL;
 }
 

@@ -152,6 +152,7 @@ struct cql_options {
 	const char *datacenter; /* the local one; opening fails if a contact point is elsewhere */
 	const char *keyspace;   /* for statements that name no keyspace; may be NULL */
 	const char *user, *password; /* NULL: no authentication */
+	const char *password_file; /* its last secret replaces `password`: base/secret_file.h */
 	bool tls;
 	const char *tls_ca_file;                         /* NULL: the system's CAs */
 	const char *tls_certificate_file, *tls_key_file; /* NULL: none */
@@ -192,6 +193,9 @@ void cql_cluster_close(struct cql_cluster *cluster);
 /* Writes the cluster's host IDs to `identity_file`, now and whenever a host joins. */
 MUST_CHECK struct error *cql_cluster_save_identity(struct op *op, struct cql_cluster *cluster);
 
+/* Logs in to any contact point on a new connection, as a start would. One thread at a time. */
+MUST_CHECK struct error *cql_cluster_probe(struct op *op, struct cql_cluster *cluster);
+
 struct cql_host {
 	char address[64];
 	char datacenter[64];
@@ -200,6 +204,9 @@ struct cql_host {
 	bool is_up; /* a connection to it is open */
 	bool is_local;
 	bool is_foreign; /* a host of another cluster answers at this address */
+	bool is_refused; /* it answers, but the login or TLS fails */
+	char trouble[200]; /* why the last connection ended */
+	struct uuid id; /* nil: not known yet */
 };
 
 /* Returns the current members of the cluster, allocated in the arena. */

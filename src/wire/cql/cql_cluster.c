@@ -53,6 +53,7 @@ static void copy_options(struct cql_cluster *cluster, const struct cql_options *
 	copy->keyspace = copy_text(arena, options->keyspace);
 	copy->user = copy_text(arena, options->user);
 	copy->password = copy_text(arena, options->password);
+	copy->password_file = copy_text(arena, options->password_file);
 	copy->tls_ca_file = copy_text(arena, options->tls_ca_file);
 	copy->tls_certificate_file = copy_text(arena, options->tls_certificate_file);
 	copy->tls_key_file = copy_text(arena, options->tls_key_file);
@@ -118,6 +119,7 @@ static struct cql_cluster *cluster_new(const struct cql_options *options)
 		.identity = cql_identity_new(),
 		.user = cluster->options.user,
 		.password = cluster->options.password,
+		.password_file = cluster->options.password_file,
 		.compression = options->compression,
 		.max_requests = options->max_requests_per_host,
 		.connect_timeout_ms = options->connect_timeout_ms,
@@ -315,10 +317,13 @@ void cql_cluster_hosts(struct cql_cluster *cluster, struct arena *arena,
 		memcpy(host->datacenter, node->datacenter, sizeof(host->datacenter));
 		memcpy(host->rack, node->rack, sizeof(host->rack));
 		memcpy(host->release_version, node->release_version, sizeof(host->release_version));
+		host->id = node->id;
 		host->is_up = cql_node_is_up(node);
 		host->is_local = node->is_local;
 		AUTO_LOCK(&node->lock);
 		host->is_foreign = node->is_foreign;
+		host->is_refused = !host->is_up && node->is_refused;
+		memcpy(host->trouble, node->trouble, sizeof(host->trouble));
 	}
 	*ret_hosts = hosts;
 	*ret_count = count;

@@ -33,6 +33,7 @@ struct cql_node {
 
 	/* Guarded by cluster->lock. */
 	char datacenter[64], rack[64], release_version[32];
+	struct uuid id;
 	bool is_present;
 	bool is_local; /* written atomically, and may be read so without the lock */
 

@@ -21,7 +21,7 @@ struct cql_link {
 	struct reactor *reactor;
 	struct cql_tls *tls;           /* NULL: plain */
 	struct cql_identity *identity; /* the hosts that may be sent requests */
-	const char *user, *password;
+	const char *user, *password, *password_file;
 	bool compression;
 	uint32_t max_requests;
 	uint32_t connect_timeout_ms, heartbeat_ms, suspect_ms;

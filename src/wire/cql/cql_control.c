@@ -27,15 +27,15 @@ struct cql_control {
 	struct cql_connection *connection; /* holds a reference; may be NULL */
 	enum control_state state;          /* of `connection` */
 	uint64_t refresh_at_ns;
+	struct cql_control *probe; /* has the connection of cql_cluster_probe, and no thread */
 };
 
-static void set_state(
-	struct cql_connection *connection, struct cql_cluster *cluster, enum control_state state)
+static void set_state(struct cql_connection *connection, struct cql_control *control, enum control_state state)
 {
-	AUTO_LOCK(&cluster->lock);
-	if (cluster->control->connection == connection)
-		cluster->control->state = state;
-	condition_broadcast(&cluster->changed);
+	AUTO_LOCK(&control->cluster->lock);
+	if (control->connection == connection)
+		control->state = state;
+	condition_broadcast(&control->cluster->changed);
 }
 
 static void control_ready(struct cql_connection *connection, void *owner)
@@ -75,7 +75,7 @@ void cql_control_refresh_soon(struct cql_cluster *cluster)
 static void control_event(struct cql_connection *connection, void *owner, struct slice body)
 {
 	(void)connection;
-	struct cql_cluster *cluster = owner;
+	struct cql_cluster *cluster = ((struct cql_control *)owner)->cluster;
 	struct reader in = reader_of(body);
 	if (slice_equal(cql_get_string(&in), SLICE("STATUS_CHANGE")))
 		hurry_host(cluster, &in);
@@ -97,13 +97,15 @@ struct target {
 };
 
 static struct cql_connection *open_control(
-	struct cql_cluster *cluster, const struct target *target, uint8_t version)
+	struct cql_control *control, const struct target *target, uint8_t version)
 {
+	const struct cql_cluster *cluster = control->cluster;
 	return cql_connection_open(&(struct cql_connection_config){
 		.link = &cluster->link,
 		.events = &control_events,
-		.owner = cluster,
-		.role = CQL_ROLE_CONTROL,
+		.owner = control,
+		/* A probe needs no events, but the check of the host's identity. */
+		.role = control == cluster->control ? CQL_ROLE_CONTROL : CQL_ROLE_REQUESTS,
 		.version = version,
 		.server_name = cluster->options.tls_verify_host ? target->server_name : NULL,
 		.address = target->address,
@@ -159,13 +161,14 @@ static struct error *connect_as(struct op *op, struct cql_control *control,
 	drop_connection(control);
 	if (cluster->is_closing)
 		return op_fail(op, ERR_UNAVAILABLE, "cassandra: the client is closing");
-	control->connection = open_control(cluster, target, version);
+	control->connection = open_control(control, target, version);
 	control->state = CONTROL_CONNECTING;
 	enum control_state state = await_state(op, control, deadline_ns);
 	if (!control->connection)
 		return op_fail(op, ERR_UNAVAILABLE, "cassandra: the client is closing");
 	if (state == CONTROL_READY) {
-		cluster->version = version;
+		if (control == cluster->control)
+			cluster->version = version;
 		return NULL;
 	}
 	if (state == CONTROL_CONNECTING) {
@@ -196,6 +199,7 @@ static void take_member(
 	snprintf(node->rack, sizeof(node->rack), "%s", member->rack);
 	snprintf(node->release_version, sizeof(node->release_version), "%s",
 		member->release_version);
+	node->id = member->host_id;
 	node->is_present = true;
 	bool is_local = strcmp(node->datacenter, cluster->options.datacenter) == 0;
 	__atomic_store_n(&node->is_local, is_local, __ATOMIC_RELAXED);
@@ -364,6 +368,26 @@ static struct error *connect_first(
 	return worst;
 }
 
+struct error *cql_cluster_probe(struct op *op, struct cql_cluster *cluster)
+{
+	struct cql_control *probe = cluster->control->probe;
+	struct error *worst = NULL;
+	size_t count;
+	const struct target *targets = point_targets(op, &cluster->options, &count);
+	for (size_t i = 0; i < count; i++) {
+		if (!targets[i].socket_address_size)
+			continue;
+		struct error *err = connect_to(op, probe, &targets[i], clock_monotonic_ns() + cluster->options.connect_timeout_ms * NS_PER_MS);
+		AUTO_LOCK(&cluster->lock);
+		drop_connection(probe);
+		if (!err)
+			return NULL;
+		if (!worst || err->kind == ERR_INVALID)
+			worst = err;
+	}
+	return worst ? worst : op_fail(op, ERR_UNAVAILABLE, "no contact point can be resolved");
+}
+
 /* Rejects a contact point in another data centre. Such a mistake could otherwise send all requests
  * to a remote site unnoticed. */
 static struct error *check_datacenters(
@@ -507,6 +531,8 @@ struct error *cql_control_open(struct op *op, struct cql_cluster *cluster)
 	struct cql_control *control = HEAP_NEW(struct cql_control);
 	control->cluster = cluster;
 	control->state = CONTROL_CLOSED;
+	control->probe = HEAP_NEW(struct cql_control);
+	control->probe->cluster = cluster;
 	cluster->control = control;
 	size_t count;
 	const struct target *points = point_targets(op, &cluster->options, &count);
@@ -535,5 +561,7 @@ void cql_control_close(struct cql_cluster *cluster)
 
 void cql_control_free(struct cql_control *control)
 {
+	if (control)
+		free(control->probe);
 	free(control);
 }

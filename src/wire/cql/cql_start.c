@@ -2,6 +2,7 @@
  * connection's role. Requests go one at a time on stream 0. This code runs on the reactor thread,
  * which holds connection->lock. */
 
+#include "base/secret_file.h"
 #include "wire/cql/cql_connection_private.h"
 #include "wire/cql/cql_error.h"
 #include "wire/cql/cql_identity.h"
@@ -94,7 +95,8 @@ static void send_token(struct cql_connection *connection)
 		return;
 	}
 	struct buf frame = new_frame();
-	cql_put_plain_token(&frame, link->user, link->password);
+	AUTO_OP(op, "cql start");
+	cql_put_plain_token(&frame, link->user, secret_file_last(&op.arena, link->password_file, link->password));
 	ask(connection, START_AUTH, &frame, CQL_OP_AUTH_RESPONSE);
 	connection->logs_in = true;
 	cql_connection_set_timer(connection, LOGIN_MS);

@@ -5,6 +5,8 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "base/ca_file.h"
+
 static bool ca_replaces_system;
 
 /* clang-format off */
@@ -57,7 +59,14 @@ void curl_handle_prepare(CURL *easy, const char *protocols, const char *ca_file)
 	curl_easy_setopt(easy, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
 	curl_easy_setopt(easy, CURLOPT_USERAGENT, "holdfast/" HOLDFAST_VERSION);
 	if (ca_file)
-		curl_easy_setopt(easy, CURLOPT_CAINFO, ca_file);
+		curl_easy_setopt(easy, CURLOPT_CAINFO, ca_file_current(ca_file));
 	if (ca_file && ca_replaces_system)
 		curl_handle_distrust_system(easy);
+}
+
+void curl_handle_isolate(CURL *easy)
+{
+	curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, 1L);
+	curl_easy_setopt(easy, CURLOPT_FORBID_REUSE, 1L);
+	curl_easy_setopt(easy, CURLOPT_SSL_SESSIONID_CACHE, 0L);
 }

@@ -24,3 +24,6 @@ void curl_handle_distrust_system(CURL *easy);
 
 /* The value of tls.ca_replaces_system. */
 bool curl_ca_replaces_system(void);
+
+/* For a probe: the request gets a connection of its own, with a full TLS handshake. */
+void curl_handle_isolate(CURL *easy);

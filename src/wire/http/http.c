@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/secret_file.h"
 #include "base/sync.h"
 #include "wire/http/curl_setup.h"
 
@@ -18,7 +19,7 @@ struct handle {
 };
 
 struct http_client {
-	char *ca_file, *user, *password;
+	char *ca_file, *user, *password, *password_file;
 	uint64_t connect_ms, timeout_ms;
 	struct mutex lock; /* guards the idle list */
 	struct handle *idle;
@@ -36,6 +37,7 @@ struct http_client *http_client_new(const struct http_config *config)
 	client->ca_file = copy(config->ca_file);
 	client->user = copy(config->user);
 	client->password = copy(config->password);
+	client->password_file = copy(config->password_file);
 	client->connect_ms = config->connect_ms;
 	client->timeout_ms = config->timeout_ms;
 	mutex_init(&client->lock);
@@ -61,6 +63,7 @@ void http_client_free(struct http_client *client)
 	free(client->ca_file);
 	free(client->user);
 	free(client->password);
+	free(client->password_file);
 	free(client);
 }
 
@@ -164,7 +167,7 @@ static void set_method(const struct http_request *request, CURL *easy)
 }
 
 static void set_options(
-	const struct op *op, const struct http_client *client, struct transfer *transfer)
+	struct op *op, const struct http_client *client, struct transfer *transfer)
 {
 	CURL *easy = transfer->easy;
 	curl_handle_prepare(easy, "http,https", client->ca_file);
@@ -173,12 +176,17 @@ static void set_options(
 	curl_easy_setopt(easy, CURLOPT_WRITEDATA, transfer);
 	curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, transfer->detail);
 	if (client->user) {
+		const char *password = transfer->request->password;
+		if (!password)
+			password = secret_file_last(&op->arena, client->password_file, client->password);
 		curl_easy_setopt(easy, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
 		curl_easy_setopt(easy, CURLOPT_USERNAME, client->user);
-		curl_easy_setopt(easy, CURLOPT_PASSWORD, client->password ? client->password : "");
+		curl_easy_setopt(easy, CURLOPT_PASSWORD, password ? password : "");
 	}
 	set_limits(op, client, transfer->request, easy);
 	curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, (long)transfer->request->is_once);
+	if (transfer->request->is_probe)
+		curl_handle_isolate(easy);
 	if (transfer->request->is_cancelled) {
 		curl_easy_setopt(easy, CURLOPT_XFERINFOFUNCTION, is_to_stop);
 		curl_easy_setopt(easy, CURLOPT_XFERINFODATA, transfer->request);

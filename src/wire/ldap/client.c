@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/digest.h"
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
@@ -103,6 +104,38 @@ void ldap_client_free(struct ldap_client *client)
 	free(client);
 }
 
+/* The last bind of ldap.bind_dn, if it was refused. */
+static struct {
+	struct mutex lock;
+	uint8_t password[SHA256_SIZE];
+	char reason[HEALTH_DETAIL_MAX]; /* empty: it was not */
+} refusal = {.lock = MUTEX_INIT};
+
+static void record_refusal(const char *password, const char *reason)
+{
+	AUTO_LOCK(&refusal.lock);
+	sha256_of(slice_from_cstr(password), refusal.password);
+	health_copy_detail(refusal.reason, reason);
+}
+
+void ldap_forget_refusal(void)
+{
+	record_refusal("", "");
+}
+
+static struct error *recall_refusal(struct op *op, const char *password_file)
+{
+	const char *password;
+	uint8_t digest[SHA256_SIZE];
+	TRY(secret_file_read(op, password_file, &password));
+	sha256_of(slice_from_cstr(password), digest);
+
+	AUTO_LOCK(&refusal.lock);
+	if (!refusal.reason[0] || memcmp(digest, refusal.password, SHA256_SIZE) != 0)
+		return NULL;
+	return op_fail(op, ERR_UNAVAILABLE, "%s", refusal.reason);
+}
+
 static struct error *bind_for_searches(
 	struct op *op, const struct ldap_client_config *config, struct ldap_link *link)
 {
@@ -111,15 +144,15 @@ static struct error *bind_for_searches(
 	TRY(secret_file_read(op, config->password_file, &password));
 	TRY(ldap_link_bind(
 		op, link, slice_from_cstr(config->bind_dn), slice_from_cstr(password), &is_valid));
-	return is_valid
-		       ? NULL
-		       : op_fail(op, ERR_DENIED, "the server refuses ldap.bind_dn or its password");
+	struct error *err = is_valid ? NULL : op_fail(op, ERR_DENIED, "the server refuses ldap.bind_dn or its password (%s)", ldap_link_refusal(op, link));
+	record_refusal(password, err ? err->message : "");
+	return err;
 }
 
 static struct error *open_link(struct op *op, const struct ldap_client_config *config,
-	const struct server *server, enum purpose purpose, struct ldap_link **ret_link)
+	const char *url, enum purpose purpose, struct ldap_link **ret_link)
 {
-	TRY(ldap_link_open(op, server->url, &config->link, ret_link));
+	TRY(ldap_link_open(op, url, &config->link, ret_link));
 	if (purpose != FOR_SEARCHES || !config->bind_dn)
 		return NULL;
 	struct error *err = bind_for_searches(op, config, *ret_link);
@@ -158,7 +191,7 @@ static struct error *send_to(struct op *op, const struct ldap_client *client, st
 			return err;
 		close_idle(server);
 	}
-	TRY(open_link(op, client->config, server, request->purpose, &link));
+	TRY(open_link(op, client->config, server->url, request->purpose, &link));
 	return send_on(op, server, link, request);
 }
 
@@ -240,4 +273,25 @@ struct error *ldap_client_check_password(struct op *op, struct ldap_client *clie
 	TRY(run(op, client, &request));
 	*ret_is_valid = request.is_valid;
 	return NULL;
+}
+
+struct error *ldap_probe(struct op *op, const struct ldap_client_config *config)
+{
+	struct slice rest = slice_from_cstr(config->urls), url;
+	struct error *err = NULL;
+	if (health_signal_finding(&ldap_fails, &op->arena))
+		return NULL;
+
+	while (slice_split(&rest, ' ', &url)) {
+		struct ldap_link *link;
+		if (config->bind_dn)
+			TRY(recall_refusal(op, config->password_file));
+		err = open_link(op, config, arena_cstr(&op->arena, url), FOR_SEARCHES, &link);
+		if (!err) {
+			ldap_link_close(link);
+			return NULL;
+		}
+		err = op_wrap(op, err, SLICE_FMT, SLICE_ARG(url));
+	}
+	return err;
 }

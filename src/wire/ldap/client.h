@@ -23,3 +23,8 @@ MUST_CHECK struct error *ldap_client_search(struct op *op, struct ldap_client *c
 
 MUST_CHECK struct error *ldap_client_check_password(struct op *op, struct ldap_client *client,
 	struct slice dn, struct slice password, bool *ret_is_valid);
+
+/* Binds to any server on a new connection, unless health already reports LDAP. Repeated failures
+ * can lock the account, so a refused password fails without a request until ldap_forget_refusal. */
+MUST_CHECK struct error *ldap_probe(struct op *op, const struct ldap_client_config *config);
+void ldap_forget_refusal(void);

@@ -6,6 +6,8 @@
 #include <openldap.h>
 #include <stdlib.h>
 
+#include "base/ca_file.h"
+
 #define SYSTEM_CA_FILE "/etc/ssl/certs/ca-certificates.crt"
 #define ENTRIES_MAX 10000
 /* Active Directory returns at most 1,000 entries to one request. */
@@ -119,7 +121,7 @@ static struct error *set_tls_options(struct op *op, LDAP *native, const char *ca
 	const int is_server = 0;
 	if (ldap_set_option(native, LDAP_OPT_X_TLS_REQUIRE_CERT, &demand) ||
 		ldap_set_option(native, LDAP_OPT_X_TLS_PROTOCOL_MIN, &oldest) ||
-		ldap_set_option(native, LDAP_OPT_X_TLS_CACERTFILE, ca_file) ||
+		ldap_set_option(native, LDAP_OPT_X_TLS_CACERTFILE, ca_file_current(ca_file)) ||
 		ldap_set_option(native, LDAP_OPT_X_TLS_NEWCTX, &is_server))
 		return op_fail(op, ERR_UNAVAILABLE, "cannot load CA certificates from %s", ca_file);
 	return NULL;
@@ -204,6 +206,13 @@ struct error *ldap_link_bind(struct op *op, struct ldap_link *link, struct slice
 		&secret, NULL, NULL, NULL);
 	*ret_is_valid = rc == LDAP_SUCCESS;
 	return *ret_is_valid || is_refusal_of_user(rc) ? NULL : failure(op, link, rc, "bind");
+}
+
+const char *ldap_link_refusal(struct op *op, struct ldap_link *link)
+{
+	int rc = LDAP_INVALID_CREDENTIALS;
+	ldap_get_option(link->native, LDAP_OPT_RESULT_CODE, &rc);
+	return failure(op, link, rc, "bind")->message;
 }
 
 static struct slice slice_of_berval(struct berval value)

@@ -34,3 +34,6 @@ MUST_CHECK struct error *ldap_link_bind(struct op *op, struct ldap_link *link, s
 /* The result is complete, or the search fails. */
 MUST_CHECK struct error *ldap_link_search(struct op *op, struct ldap_link *link,
 	const struct ldap_query *query, struct slice *ret_result);
+
+/* The server's reason for the bind that it has just refused. */
+const char *ldap_link_refusal(struct op *op, struct ldap_link *link);

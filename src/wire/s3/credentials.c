@@ -68,6 +68,10 @@ static struct error *read_keys(
 		return op_fail(op, ERR_INVALID, "%s has no valid keys in the profile [%s]",
 			config->credentials_file, config->profile ? config->profile : "");
 	}
+
+	const struct s3_config now = config->reloaded ? *config->reloaded : *config;
+	if (now.access_key && now.secret_file)
+		config = &now;
 	if (config->secret_file)
 		TRY(secret_file_read(op, config->secret_file, &secret));
 	*ret_found = (struct s3_credentials){
@@ -134,12 +138,38 @@ static void install(struct s3 *s3, const struct s3_credentials *found)
 	replace(&s3->credentials.session_token, found->session_token);
 }
 
+static bool is_another_pair(struct s3 *s3, const struct s3_credentials *found)
+{
+	AUTO_LOCK(&s3->day_lock);
+	return s3->credentials.access_key.len && !(slice_equal(s3->credentials.access_key, found->access_key) && slice_equal(s3->credentials.secret_key, found->secret_key));
+}
+
+/* The id and the secret are in two files, so one of them changes first. Only the store can tell
+ * whether they belong together. */
+static struct error *try_pair(struct op *op, const struct s3 *s3, const struct s3_credentials *pair)
+{
+	struct s3 *trial;
+	struct s3_config config = s3->config;
+	config.access_key = arena_cstr(&op->arena, pair->access_key);
+	config.secret_key = arena_cstr(&op->arena, pair->secret_key);
+	config.secret_file = NULL;
+	config.reloaded = NULL;
+	config.tries = 1;
+	TRY(s3_new(op, &config, &trial));
+
+	struct error *err = s3_check_bucket(op, trial);
+	s3_free(trial);
+	return err ? op_wrap(op, err, "the old key pair stays in use until the new one works (a new id needs a reload)") : NULL;
+}
+
 static struct error *fetch(struct op *op, struct s3 *s3)
 {
 	struct s3_credentials found = {0};
 	uint64_t lifetime_ns = 0;
 	TRY(s3->config.token_file ? assume_role(op, &s3->config, &found, &lifetime_ns)
 				  : read_keys(op, &s3->config, &found));
+	if (s3->config.secret_file && is_another_pair(s3, &found))
+		TRY(try_pair(op, s3, &found));
 	install(s3, &found);
 	uint64_t now_ns = clock_monotonic_ns();
 	s3->source.valid_until_ns = lifetime_ns ? now_ns + lifetime_ns : UINT64_MAX;

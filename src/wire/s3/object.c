@@ -139,6 +139,7 @@ static bool parse_sha256(struct arena *arena, struct slice hex, struct slice *re
 struct error *s3_check_bucket(struct op *op, struct s3 *s3)
 {
 	struct s3_request request = {.method = S3_GET,
+		.is_probe = true,
 		.url = s3_url(&op->arena, s3->base_url, SLICE(""),
 			(const struct s3_parameter[]){
 				{"list-type", SLICE("2")}, {"max-keys", SLICE("1")}},

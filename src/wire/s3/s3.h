@@ -39,6 +39,8 @@ struct s3_config {
 	uint64_t tries;                      /* maximum attempts per request */
 	uint64_t parallel;                   /* maximum concurrent requests per call */
 	uint64_t part_bytes;                 /* larger content is uploaded in parts of this size */
+	/* Borrowed settings, in which a reload may change access_key and secret_file; or NULL. */
+	const struct s3_config *reloaded;
 };
 
 /* Copies the configuration, and sends nothing. Returns ERR_INVALID if the configuration is
@@ -46,7 +48,7 @@ struct s3_config {
 MUST_CHECK struct error *s3_new(struct op *op, const struct s3_config *config, struct s3 **ret_s3);
 void s3_free(struct s3 *s3);
 
-/* Checks that the bucket can be listed. Returns ERR_DENIED for status 403 and ERR_NOT_FOUND for
+/* Checks that the bucket can be listed, on a new connection. Returns ERR_DENIED for status 403 and ERR_NOT_FOUND for
  * 404. */
 MUST_CHECK struct error *s3_check_bucket(struct op *op, struct s3 *s3);
 

@@ -125,6 +125,7 @@ enum s3_proof {
 
 struct s3_request {
 	enum s3_method method;
+	bool is_probe; /* it gets a connection of its own */
 	enum s3_proof proof;
 	const char *url;
 	const char *range;          /* "0-99", or NULL */

@@ -14,9 +14,9 @@ extern const char *const s3_style_names[];
 		"URL of the object store: https://host or http://host:port."}, \
 	{stem "region", SETTING_TEXT, &(config).region, "us-east-1", 0, 0, NULL, false, \
 		"Region used to sign requests."}, \
-	{stem "access_key", SETTING_TEXT, &(config).access_key, "", 0, 0, NULL, false, \
+	{stem "access_key", SETTING_TEXT, &(config).access_key, "", 0, 0, NULL, true, \
 		"Access key id."}, \
-	{stem "secret_file", SETTING_SECRET_FILE, &(config).secret_file, "", 0, 0, NULL, false, \
+	{stem "secret_file", SETTING_SECRET_FILE, &(config).secret_file, "", 0, 0, NULL, true, \
 		"File whose first line is the secret access key."}, \
 	{stem "credentials_file", SETTING_FILE, &(config).credentials_file, "", 0, 0, NULL, false, \
 		"File in the format of ~/.aws/credentials, optionally with a session token, instead of " stem "access_key. It is read again every second."}, \

@@ -293,6 +293,8 @@ static void set_options(struct task *task)
 	const struct s3 *s3 = task->s3;
 	CURL *easy = task->easy;
 	curl_handle_prepare(easy, "http,https", s3->config.ca_file);
+	if (task->request->is_probe)
+		curl_handle_isolate(easy);
 	curl_easy_setopt(easy, CURLOPT_URL, task->request->url);
 	if (task->request->range)
 		curl_easy_setopt(easy, CURLOPT_RANGE, task->request->range);

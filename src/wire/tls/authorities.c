@@ -4,9 +4,9 @@
 #include <limits.h>
 #include <openssl/err.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #include "base/buf.h"
+#include "base/ca_file.h"
 #include "base/hash_map.h"
 
 struct loaded {
@@ -98,15 +98,6 @@ static struct authorities decode(struct arena *arena, struct slice setup)
 		setup.len > 1 ? arena_cstr(arena, slice_from(setup, 1)) : NULL, AT(setup, 0)};
 }
 
-static uint64_t stamp_of(const char *path)
-{
-	struct stat file;
-	if (!path || stat(path, &file) != 0)
-		return 0;
-	return (uint64_t)file.st_ctim.tv_sec * 1000000000 + (uint64_t)file.st_ctim.tv_nsec +
-	       file.st_ino + (uint64_t)file.st_size;
-}
-
 void authorities_warm_up(struct slice setup)
 {
 	static struct hash_map all;
@@ -122,7 +113,7 @@ void authorities_warm_up(struct slice setup)
 
 	const struct authorities authorities = decode(&op.arena, setup);
 	const uint64_t stamp =
-		stamp_of(authorities.file) + stamp_of(system_file()) + stamp_of(system_folders());
+		file_stamp(authorities.file) + file_stamp(system_file()) + file_stamp(system_folders());
 	/* While a file is being replaced, the earlier certificates stay. */
 	SSL_CTX *fresh =
 		loaded->context && loaded->stamp == stamp ? NULL : load(&op.arena, authorities);

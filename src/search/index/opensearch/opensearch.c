@@ -469,6 +469,7 @@ struct error *opensearch_open(
 {
 	struct http_config http = {.ca_file = options->ca_file,
 		.user = options->user,
+		.password_file = options->password_file,
 		.connect_ms = options->connect_ms,
 		.timeout_ms = options->write_ms};
 	TRY(check_name(op, options->name));

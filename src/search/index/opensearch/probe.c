@@ -30,6 +30,7 @@ static struct error *get(
 			&p->op->arena, "%s/%s/%s", origin, p->shared->write_alias, path),
 		.answer_max = ANSWER_MAX,
 		.timeout_ms = PROBE_TIMEOUT_MS,
+		.is_probe = true,
 		.is_cancelled = p->is_stopping};
 	http_send(p->op, p->shared->http, &request);
 	*ret_answer = request.status == 200 ? request.answer : SLICE("");

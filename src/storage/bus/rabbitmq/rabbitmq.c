@@ -172,6 +172,7 @@ static void copy_options(struct rabbitmq *rabbitmq, const struct rabbitmq_option
 	own->hosts = hosts;
 	own->user = copy(arena, options->user);
 	own->password = copy(arena, options->password);
+	own->password_file = copy(arena, options->password_file);
 	own->vhost = copy(arena, options->vhost);
 	own->prefix = copy(arena, options->prefix);
 	own->tls_ca = copy(arena, options->tls_ca);

@@ -20,6 +20,7 @@ struct rabbitmq_options {
 	size_t host_count;
 	const char *user;
 	const char *password;
+	const char *password_file; /* its last secret replaces `password`: base/secret_file.h */
 	const char *vhost;
 	const char *prefix; /* of the names of exchange and queues */
 	bool tls;
@@ -47,3 +48,6 @@ MUST_CHECK struct error *rabbitmq_read_settings(
 
 /* Copies the options; connects after bus_start. */
 struct bus *bus_rabbitmq_new(const struct rabbitmq_options *options);
+
+/* Logs in to any host on a new connection. The bus is from bus_rabbitmq_new. Any thread. */
+MUST_CHECK struct error *rabbitmq_probe(struct op *op, struct bus *bus);

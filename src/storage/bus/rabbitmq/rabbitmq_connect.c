@@ -4,7 +4,9 @@
 
 #include <openssl/ssl.h>
 
+#include "base/ca_file.h"
 #include "base/clock.h"
+#include "base/secret_file.h"
 
 /* Queue length limits, which bound what piles up on the broker when a node stops consuming. */
 #define WATCH_LENGTH_MAX 10000
@@ -78,7 +80,7 @@ static struct error *set_up_tls(struct op *op, const struct rabbitmq_options *op
 	SSL_CTX *context = amqp_ssl_socket_get_context(socket);
 	amqp_ssl_socket_set_verify_peer(socket, 1);
 	bool is_trusting = options->tls_ca
-				   ? amqp_ssl_socket_set_cacert(socket, options->tls_ca) == 0
+				   ? amqp_ssl_socket_set_cacert(socket, ca_file_current(options->tls_ca)) == 0
 				   : SSL_CTX_set_default_verify_paths(context) == 1;
 	if (!is_trusting)
 		return op_fail(op, ERR_UNAVAILABLE, "cannot read the CA certificates: %s",
@@ -257,9 +259,9 @@ static struct error *declare_all(struct op *op, struct rabbitmq *rabbitmq)
 
 /* Asks to be notified when a consumed queue is deleted, which the library does not do by
  * default. */
-static struct error *log_in(struct op *op, struct rabbitmq *rabbitmq)
+static struct error *log_in(struct op *op, const struct rabbitmq_options *options, amqp_connection_state_t connection)
 {
-	const struct rabbitmq_options *options = &rabbitmq->options;
+	const char *password = secret_file_last(&op->arena, options->password_file, options->password);
 	amqp_table_entry_t capability = {.key = bytes_of("consumer_cancel_notify"),
 		.value = {.kind = AMQP_FIELD_KIND_BOOLEAN, .value.boolean = 1}};
 	amqp_table_entry_t property = {.key = bytes_of("capabilities"),
@@ -267,9 +269,9 @@ static struct error *log_in(struct op *op, struct rabbitmq *rabbitmq)
 			.value.table = {.num_entries = 1, .entries = &capability}}};
 	const amqp_table_t properties = {.num_entries = 1, .entries = &property};
 	return rabbitmq_check_reply(op,
-		amqp_login_with_properties(rabbitmq->link.connection, options->vhost, CHANNELS,
+		amqp_login_with_properties(connection, options->vhost, CHANNELS,
 			AMQP_DEFAULT_FRAME_SIZE, (int)(options->heartbeat_ms / 1000), &properties,
-			AMQP_SASL_METHOD_PLAIN, options->user, options->password),
+			AMQP_SASL_METHOD_PLAIN, options->user, password),
 		"logging in");
 }
 
@@ -282,9 +284,29 @@ struct error *rabbitmq_connect(
 	if (!link->connection)
 		return op_fail(op, ERR_UNAVAILABLE, "cannot connect");
 	TRY(open_socket(op, rabbitmq, host));
-	TRY(log_in(op, rabbitmq));
+	TRY(log_in(op, &rabbitmq->options, link->connection));
 	rabbitmq->generation++;
 	return declare_all(op, rabbitmq);
+}
+
+struct error *rabbitmq_probe(struct op *op, struct bus *bus)
+{
+	const struct rabbitmq_options *options = &((struct rabbitmq *)bus)->options;
+	struct error *err = NULL;
+	for (size_t i = 0; i < options->host_count; i++) {
+		amqp_connection_state_t connection = amqp_new_connection();
+		if (!connection)
+			return op_fail(op, ERR_UNAVAILABLE, "cannot connect");
+		err = rabbitmq_open_socket(op, options, &options->hosts[i], connection);
+		err = err ? err : log_in(op, options, connection);
+		if (!err)
+			amqp_connection_close(connection, AMQP_REPLY_SUCCESS);
+		amqp_destroy_connection(connection);
+		if (!err)
+			return NULL;
+		err = op_wrap(op, err, "%s", options->hosts[i].name);
+	}
+	return err;
 }
 
 void rabbitmq_disconnect(struct rabbitmq *rabbitmq, bool is_clean)

@@ -115,6 +115,7 @@ struct error *rabbitmq_read_settings(
 {
 	struct rabbitmq_options options = {.user = config.user,
 		.password = "guest",
+		.password_file = config.password_file,
 		.vhost = config.vhost,
 		.prefix = config.prefix,
 		.tls = config.tls,

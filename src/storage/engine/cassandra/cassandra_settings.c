@@ -144,6 +144,7 @@ struct error *cassandra_read_settings(
 	if (config.user)
 		TRY(secret_file_read(op, config.password_file, &cql.password));
 	cql.user = config.user;
+	cql.password_file = config.password_file;
 	cql.port = (uint16_t)config.port;
 	cql.datacenter = datacenter;
 	cql.tls = config.tls;

@@ -56,6 +56,9 @@ MUST_CHECK struct error *postgresql_engine_open(struct op *op,
 /* False from a failed attempt to connect until the next request that succeeds. */
 bool postgresql_is_in_reach(struct engine *engine);
 
+/* Logs in to the primary on a new connection. */
+MUST_CHECK struct error *postgresql_probe(struct op *op, struct engine *engine);
+
 /* What a node must do before it serves. */
 enum postgresql_duty {
 	POSTGRESQL_RENEW,      /* commits may have been lost, so UIDVALIDITY must be renewed */

@@ -11,12 +11,7 @@
 
 #define ROUND_NS NS_PER_S
 #define REMEMBER_EVERY_NS (10 * NS_PER_S)
-#define LOG_IN_EVERY_NS (60 * NS_PER_S)
 #define REQUEST_TIMEOUT_MS 3000
-
-HEALTH_SIGNAL(password_fails, HEALTH_STORAGE, 1,
-	"PostgreSQL refuses the password, so mail stops when the open connections end; update "
-	"postgresql.password_file");
 
 /* What has been wrong, and for how long. */
 struct trouble {
@@ -33,7 +28,7 @@ struct other_host {
 struct watch {
 	struct pool *pool;
 	struct periodic job;
-	uint64_t remembered_ns, logged_in_ns;
+	uint64_t remembered_ns;
 	uint64_t position, timeline; /* of the primary */
 	struct mutex lock;           /* for the troubles */
 	struct other_host hosts[PG_HOSTS_MAX];
@@ -128,19 +123,13 @@ static struct error *remember_xid(struct op *op, struct watch *watch)
 	return err;
 }
 
-/* Open connections would hide a stale password until the next failover. A server that is full
- * refuses too, and libpq gives only a text. */
-static void try_password(struct op *op, struct watch *watch)
+struct error *postgresql_probe(struct op *op, struct engine *engine)
 {
-	const struct postgresql_options *options = watch->pool->options;
+	const struct pool *pool = pool_of(engine);
 	struct pg_link *link;
-	struct error *err = pg_connect(op, &options->hosts.items[watch->pool->primary],
-		deadline_of(op, options->connect_timeout_ms), &link);
+	TRY(pg_connect(op, &pool->options->hosts.items[pool->primary], deadline_of(op, pool->options->connect_timeout_ms), &link));
 	pg_close(link);
-	const bool is_refused = err && strstr(err->message, "authentication failed");
-	health_record(&password_fails, op, is_refused ? err : NULL);
-	/* A correction shows within seconds. */
-	watch->logged_in_ns = clock_monotonic_ns() - (is_refused ? LOG_IN_EVERY_NS / 12 * 11 : 0);
+	return NULL;
 }
 
 static struct error *watch_round(struct op *op, void *context, uint64_t *ret_pause_ns)
@@ -152,8 +141,6 @@ static struct error *watch_round(struct op *op, void *context, uint64_t *ret_pau
 	struct error *err = watch->job.is_stopping ? NULL : watch_primary(op, watch);
 	if (err)
 		log_debug(op, "database-not-watched", FIELD_ERROR(op, err));
-	if (!err && clock_monotonic_ns() - watch->logged_in_ns >= LOG_IN_EVERY_NS)
-		try_password(op, watch);
 	pool_shrink(watch->pool);
 	*ret_pause_ns = ROUND_NS;
 	if (clock_monotonic_ns() < watch->remembered_ns + REMEMBER_EVERY_NS)
@@ -165,7 +152,6 @@ struct watch *watch_start(struct pool *pool)
 {
 	struct watch *watch = HEAP_NEW(struct watch);
 	watch->pool = pool;
-	watch->logged_in_ns = clock_monotonic_ns();
 	mutex_init(&watch->lock);
 	periodic_start(&watch->job, "database-watch", 0, watch_round, watch);
 	return watch;

@@ -1,0 +1,8 @@
+#pragma once
+
+/* The token of admin.token_file. */
+
+#include "admin/admin.h"
+
+/* Replaces the token, or revokes it if the file is empty. After an error the old one stays. */
+MUST_CHECK struct error *admin_read_token(struct op *op, struct admin *admin);

@@ -1,0 +1,34 @@
+#include "mta/scan/probe.h"
+
+#include "base/secret_file.h"
+#include "mta/scan/internal.h"
+
+/* Any other status passes, because rspamd's proxy and web servers need not know these paths. */
+static struct error *ask(struct op *op, const char *origin, const char *path, const char *password)
+{
+	if (!origin)
+		return NULL;
+	const char *header = password ? rspamd_header(&op->arena, "Password", slice_from_cstr(password)) : NULL;
+	struct http_request request = {.method = "GET",
+		.url = rspamd_url(&op->arena, origin, path),
+		.headers = &header,
+		.header_count = header != NULL,
+		.answer_max = KIB(64)};
+	struct http_client *client = rspamd_client_new();
+	http_send(op, client, &request);
+	http_client_free(client);
+
+	if (request.status && request.status != 401 && request.status != 403)
+		return NULL;
+	return op_fail(op, ERR_UNAVAILABLE, "%s: %s", request.url, rspamd_problem(&op->arena, &request));
+}
+
+struct error *rspamd_probe(struct op *op)
+{
+	const char *password = NULL;
+	if (scan_config.password_file)
+		TRY(secret_file_read(op, scan_config.password_file, &password));
+	if (!scan_is_failing(&op->arena))
+		TRY(ask(op, scan_config.url, "ping", NULL));
+	return ask(op, scan_config.learn_url, "auth", password);
+}

@@ -1,0 +1,18 @@
+#pragma once
+
+/* What a reload does with the files that settings name. Secrets and certificates take effect, an
+ * invalid one is reported and keeps its old value, and any other changed file is named as waiting
+ * for a restart. The main thread only. */
+
+#include "admin/admin.h"
+#include "base/config/config.h"
+
+struct file_reload;
+
+/* Notes the files as they are now. Both arguments are borrowed. */
+struct file_reload *file_reload_new(const struct config *config, struct admin *admin);
+void file_reload_free(struct file_reload *files);
+
+/* `waiting` lists the settings that wait for a restart; returns it with those of the files. If it
+ * is NULL, the configuration was refused, and only the admin token is read. */
+const char *file_reload_run(struct op *op, struct file_reload *files, const char *waiting);
