@@ -255,7 +255,7 @@ enum MHD_Result admin_http_take(void *context, struct MHD_Connection *connection
 	return MHD_YES;
 }
 
-static struct error *find_caller(const struct admin *admin, struct admin_request *request)
+static struct error *find_caller(struct admin *admin, struct admin_request *request)
 {
 	if (request->is_local)
 		return NULL;
@@ -263,7 +263,8 @@ static struct error *find_caller(const struct admin *admin, struct admin_request
 		return self_service_admit(request);
 
 	mutex_lock(&admin->lock);
-	const struct slice token = arena_dup(&request->op.arena, slice_of(admin->token, admin->token_len));
+	const struct slice token =
+		arena_dup(&request->op.arena, slice_of(admin->token, admin->token_len));
 	mutex_unlock(&admin->lock);
 	return admin_find_caller(request, token);
 }

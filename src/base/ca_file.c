@@ -40,7 +40,9 @@ struct error *ca_file_check(struct op *op, const char *path)
 	const bool is_valid = store && X509_STORE_load_file(store, path) == 1;
 	X509_STORE_free(store);
 	ERR_clear_error();
-	return is_valid ? NULL : op_fail(op, ERR_INVALID, "%s must be a readable file of PEM certificates", path);
+	return is_valid ? NULL
+			: op_fail(op, ERR_INVALID, "%s must be a readable file of PEM certificates",
+				  path);
 }
 
 /* Returns `last` if the file is invalid, which a reload reports. The caller holds `lock`. */

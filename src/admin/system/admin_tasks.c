@@ -2,6 +2,7 @@
 #include "mail/store/store.h"
 #include "jobs/task/runner.h"
 #include "jobs/task/task.h"
+#include "storage/commit/gone_back.h"
 #include "users/directory/tenants.h"
 #include "admin/admin_view.h"
 
@@ -180,7 +181,17 @@ static struct error *find_subject(struct admin_request *request, struct slice *i
 	struct user_info user;
 	struct mailbox_status mailbox;
 	struct task_subject subject = task_subject_parse(*inout_subject);
+
+	/* The log names accounts by their ids. */
+	struct account_id id;
+	const bool is_id = uuid_parse(subject.address, &id.uuid);
+	if (is_id)
+		subject.address =
+			commit_name_account(op, mail_store_commit(request->context->store), id);
 	TRY(user_get(op, request->context->accounts, subject.address, &user));
+	if (is_id && !ID_EQUAL(user.account, id))
+		return op_fail(op, ERR_NOT_FOUND, "no user has this account");
+
 	subject.address = user.address;
 	if (subject.path.len) {
 		TRY(mailbox_find(

@@ -4,6 +4,7 @@
 
 #include "jobs/task/restore_account_kind.h"
 #include "jobs/task/erase_kind.h"
+#include "storage/commit/gone_back.h"
 #include "storage/commit/homes.h"
 #include "storage/engine/sites.h"
 #include "mail/store/follow.h"
@@ -142,10 +143,11 @@ struct error *task_locate_account(
 	if (!err && !home)
 		err = account_status_get(op, run->store, inout_account->account, &facts);
 	/* Let the step run: it finds the same damage, reports it, and the task continues. */
-	if (err && err->kind == ERR_CORRUPT) {
+	struct commit *commit = mail_store_commit(run->store);
+	if (err && (err->kind == ERR_CORRUPT ||
+			   commit_has_gone_back(commit, inout_account->account))) {
 		inout_account->is_here = true;
-		inout_account->address =
-			slice_from_cstr(uuid_text(&op->arena, inout_account->account.uuid));
+		inout_account->address = commit_name_account(op, commit, inout_account->account);
 		return NULL;
 	}
 	/* It was removed meanwhile. */

@@ -8,6 +8,7 @@
 #include "mail/repair/internal.h"
 #include "mail/store/documents/shelf.h"
 #include "mail/store/folders/uidvalidity.h"
+#include "storage/commit/gone_back.h"
 
 #define PAGE 256
 #define RECOVERED SLICE("Recovered")
@@ -111,6 +112,8 @@ static struct error *rebuild_mail(struct op *op, struct rebuild *r)
 	struct repair_scope scope = *r->pace;
 	struct account_repair_report solved = {0};
 	struct renewal renewal;
+	/* An older head agrees with its own counts, although later messages are stored. */
+	r->may_have_strays = commit_has_gone_back(r->store->commit, r->account);
 	TRY(rebuild_head(op, r));
 	op_require_fresh_reads(op);
 	TRY(uidvalidity_renew(op, r->store, r->account, &renewal));
@@ -155,7 +158,9 @@ static struct error *has_lost_only_documents(struct op *op, struct rebuild *r, b
 	if (!err && count)
 		err = mail_store_repair_parts(op, r->store, r->account, &scope, &solved);
 	*ret_has = !err && count && !solved.counts_wrong && !solved.rows_lost;
-	return err && err->kind == ERR_CORRUPT ? NULL : err;
+	const bool is_lost = err && (err->kind == ERR_CORRUPT ||
+					    commit_has_gone_back(r->store->commit, r->account));
+	return is_lost ? NULL : err;
 }
 
 static struct error *accept_loss(struct op *op, struct rebuild *r)

@@ -4,6 +4,8 @@
 
 #include "mail/repair/accept_loss.h"
 #include "mail/store/folders/uidvalidity.h"
+#include "storage/commit/cache.h"
+#include "storage/commit/gone_back.h"
 #include "testing/two_sites.h"
 
 static int set_up(void **state)
@@ -134,7 +136,6 @@ static void put_head_back(
 	}
 	const struct cas cas = {&account_table, partition, now.rows->value, rows.items, rows.count};
 	assert_null(engine_cas(w->engine, &w->op, &cas, &current));
-	mail_world_restart(w);
 }
 
 static void rows_that_are_newer_than_the_head_are_kept(void **state)
@@ -148,6 +149,7 @@ static void rows_that_are_newer_than_the_head_are_kept(void **state)
 	deliver(w, 20);
 	apply(w);
 	put_head_back(w, partition, &old);
+	mail_world_restart(w);
 	assert_null(accept_loss(w, &report));
 	assert_true(report.messages == 25 && !report.missing && !report.recovered);
 	assert_in_range(deliver(w, 20), 1000045, 1001000);
@@ -166,10 +168,77 @@ static void rows_under_skipped_uids_are_kept(void **state)
 	deliver(w, 20);
 	apply(w);
 	put_head_back(w, partition, &old);
+	mail_world_restart(w);
 	assert_null(uidvalidity_renew(&w->op, w->store, w->account, &renewal));
 	assert_null(accept_loss(w, &report));
 	assert_int_equal(mail_world_status(w, "INBOX").messages, 25);
 	assert_sound(w);
+}
+
+static void assert_refused(struct mail_world *w)
+{
+	AUTO_OP(op, "client");
+	const struct append_request request = {.account = w->account,
+		.path = SLICE("INBOX"),
+		.content = SLICE("Subject: y\r\n\r\n")};
+	op.allows_stale_read = true;
+	const struct error *err =
+		commit_read_state(&op, w->store->commit, w->account, &(struct account_static){0});
+	assert_true(err && err->kind == ERR_UNAVAILABLE);
+	err = mailbox_append(&op, w->store, &request, &(struct append_result){0});
+	assert_true(err && err->kind == ERR_UNAVAILABLE);
+	assert_string_equal(
+		commit_recheck_gone_back(&op, w->store->commit), "1 in all, such as a@example.org");
+}
+
+/* The first node has made the lost commit, and the second has read it. Returns the lost head. */
+static struct engine_rows lose_a_commit(struct mail_world *w)
+{
+	struct slice partition = key_account(&w->op.arena, w->account, 0);
+	deliver(w, 1);
+	const struct engine_rows old = read_partition(w, &account_table, partition);
+	deliver(w, 1);
+	assert_int_equal(mail_world_status(w + 1, "INBOX").messages, 2);
+	const struct engine_rows whole = read_partition(w, &account_table, partition);
+
+	put_head_back(w, partition, &old);
+	assert_refused(w);
+	assert_refused(w + 1);
+	return whole;
+}
+
+static void an_account_that_went_back_waits_for_the_replicas_repair(void **state)
+{
+	struct mail_world *w = ((struct two_sites *)*state)->nodes;
+	const struct engine_rows whole = lose_a_commit(w);
+
+	/* Other accounts of its shard do not push it out of the cache. */
+	const uint64_t usual_bytes = commit_cache_bytes;
+	struct account_id other = w->account;
+	other.uuid.bytes[0]++;
+	commit_cache_bytes = 1;
+	assert_false(commit_has_gone_back(w->store->commit, other));
+	commit_cache_bytes = usual_bytes;
+	assert_refused(w);
+
+	put_head_back(w, key_account(&w->op.arena, w->account, 0), &whole);
+	assert_null(commit_recheck_gone_back(&w->op, w->store->commit));
+	assert_int_equal(deliver(w, 1), 3);
+}
+
+static void accepting_the_loss_frees_the_account_on_every_node(void **state)
+{
+	struct mail_world *w = ((struct two_sites *)*state)->nodes;
+	struct loss_report report;
+	const uint32_t uidvalidity = mail_world_status(w, "INBOX").uidvalidity;
+	lose_a_commit(w);
+	assert_null(accept_loss(w, &report));
+	for (int i = 0; i < 2; i++) {
+		assert_true(deliver(w + i, 1) > 2);
+		assert_true(mail_world_status(w + i, "INBOX").uidvalidity > uidvalidity);
+		assert_null(commit_recheck_gone_back(&w->op, w[i].store->commit));
+	}
+	assert_int_equal(report.messages + report.recovered, 2);
 }
 
 int main(void)
@@ -179,6 +248,8 @@ int main(void)
 		TEST(a_gap_in_the_log_loses_no_message_that_is_stored),
 		TEST(rows_that_are_newer_than_the_head_are_kept),
 		TEST(rows_under_skipped_uids_are_kept),
+		TEST(an_account_that_went_back_waits_for_the_replicas_repair),
+		TEST(accepting_the_loss_frees_the_account_on_every_node),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

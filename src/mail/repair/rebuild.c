@@ -240,7 +240,9 @@ static struct error *run(struct op *op, struct work *w)
 		return op_fail(op, ERR_CORRUPT,
 			"the account's head is lost; only a backup can restore it");
 	TRY(row_decode(op, &account_static_row, w->rows.rows->value, &w->state));
-	w->modseq = MAX_OF(clock_realtime_us(), w->state.modseq + 2);
+	/* Nodes must find it above the lost commits. Ahead of the clock, each of those added 1. */
+	const uint64_t now_us = clock_realtime_us();
+	w->modseq = now_us >= w->state.modseq + 2 ? now_us : w->state.modseq + US_PER_S;
 	TRY(save_tail(op, w));
 	struct arena_mark mark = arena_mark(&op->arena);
 	TRY(op_release(op, mark, apply_log(op, w)));

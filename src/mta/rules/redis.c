@@ -150,10 +150,9 @@ static struct error *connect_to(
 	const char *password = secret_file_last(&op->arena, rules_config.redis_password_file, NULL);
 	if (password)
 		TRY(take_reply(op, connection,
-			rules_config.redis_user
-				? redisCommand(connection, "AUTH %s %s", rules_config.redis_user,
-					  password)
-				: redisCommand(connection, "AUTH %s", password),
+			rules_config.redis_user ? redisCommand(connection, "AUTH %s %s",
+							  rules_config.redis_user, password)
+						: redisCommand(connection, "AUTH %s", password),
 			&unused));
 	return probe(op, connection);
 }

@@ -8,7 +8,8 @@ static struct error *ask(struct op *op, const char *origin, const char *path, co
 {
 	if (!origin)
 		return NULL;
-	const char *header = password ? rspamd_header(&op->arena, "Password", slice_from_cstr(password)) : NULL;
+	const char *header =
+		password ? rspamd_header(&op->arena, "Password", slice_from_cstr(password)) : NULL;
 	struct http_request request = {.method = "GET",
 		.url = rspamd_url(&op->arena, origin, path),
 		.headers = &header,
@@ -20,7 +21,8 @@ static struct error *ask(struct op *op, const char *origin, const char *path, co
 
 	if (request.status && request.status != 401 && request.status != 403)
 		return NULL;
-	return op_fail(op, ERR_UNAVAILABLE, "%s: %s", request.url, rspamd_problem(&op->arena, &request));
+	return op_fail(
+		op, ERR_UNAVAILABLE, "%s: %s", request.url, rspamd_problem(&op->arena, &request));
 }
 
 struct error *rspamd_probe(struct op *op)

@@ -194,7 +194,8 @@ static struct error *ask_child(
 	struct buf start = buf_in(&op->arena);
 	struct confined_result result;
 	struct slice authorities;
-	TRY(error_reclassify(text_file_read(op, ca_file_current(smime_config.ca_file), CA_FILE_MAX, &authorities),
+	TRY(error_reclassify(text_file_read(op, ca_file_current(smime_config.ca_file), CA_FILE_MAX,
+				     &authorities),
 		ERR_UNAVAILABLE));
 	buf_u8(&start, message->is_detached);
 	buf_u64(&start, clock_realtime_us() / US_PER_S);

@@ -15,11 +15,13 @@
 #define FILE_MAX MIB(64)
 
 HEALTH_SIGNAL(file_fails, HEALTH_SERVICE, 1,
-	"a file was invalid at the last reload, so its old content is still in use; correct it and reload",
+	"a file was invalid at the last reload, so its old content is still in use; correct it and "
+	"reload",
 	.traits = HEALTH_IS_LOCAL);
 
 /* The ends of the names of the plain files that their modules read again by themselves. */
-static const char *const self_reading[] = {"rules.file", "templates.file", "tls.client_ca", "tls.client_crl", "backup.key_file", "credentials_file", "web_identity_token_file"};
+static const char *const self_reading[] = {"rules.file", "templates.file", "tls.client_ca",
+	"tls.client_crl", "backup.key_file", "credentials_file", "web_identity_token_file"};
 
 /* A password must not be used with the old name while a new name waits for a restart. */
 static const struct {
@@ -88,7 +90,8 @@ static bool needs_restart(const struct setting *row, const char *path, const cha
 	return row->type == SETTING_FILE && !has_certificates(row);
 }
 
-static struct error *load(struct op *op, const struct file_reload *files, const struct setting *row, const char *path)
+static struct error *load(
+	struct op *op, const struct file_reload *files, const struct setting *row, const char *path)
 {
 	const char *secret;
 	if (is_admin_token(row))
@@ -99,8 +102,8 @@ static struct error *load(struct op *op, const struct file_reload *files, const 
 		return pem_check_key(op, path);
 	if (!has_certificates(row))
 		return NULL;
-	const char *current = ca_file_current(path);
-	return ca_file_check(op, fingerprint_of(current) == fingerprint_of(path) ? current : path);
+	(void)ca_file_current(path);
+	return ca_file_check(op, path);
 }
 
 static void add_file(void *context, const struct setting *row)
@@ -142,7 +145,8 @@ const char *file_reload_run(struct op *op, struct file_reload *files, const char
 		struct named_file *file = &files->items[i];
 		const char *name = file->row->name, *path = config_value(files->config, name);
 		const uint64_t fingerprint = fingerprint_of(path);
-		if (!*path || fingerprint == file->fingerprint || !(waiting || is_admin_token(file->row)))
+		if (!*path || fingerprint == file->fingerprint ||
+			!(waiting || is_admin_token(file->row)))
 			continue;
 
 		const bool waits = needs_restart(file->row, path, all);
@@ -154,7 +158,8 @@ const char *file_reload_run(struct op *op, struct file_reload *files, const char
 
 		struct error *err = load(op, files, file->row, path);
 		if (err) {
-			log_warn(op, "file-not-reloaded", FIELD_TEXT("setting", name), FIELD_ERROR(op, err));
+			log_warn(op, "file-not-reloaded", FIELD_TEXT("setting", name),
+				FIELD_ERROR(op, err));
 			health_record(&file_fails, op, op_wrap(op, err, "%s", name));
 		} else {
 			file->fingerprint = fingerprint;

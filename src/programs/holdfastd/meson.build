@@ -13,6 +13,7 @@ holdfastd_sources = files(
   'pop3_profile.c',
   'preflight.c',
   'promises.c',
+  'ring_watch.c',
   'sending.c',
   'server.c',
   'site_watch.c',

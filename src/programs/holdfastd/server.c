@@ -21,6 +21,7 @@
 #include "programs/holdfastd/listed_domains.h"
 #include "programs/holdfastd/mail_probe.h"
 #include "programs/holdfastd/promises.h"
+#include "programs/holdfastd/ring_watch.h"
 #include "programs/holdfastd/sending.h"
 #include "net/certificate.h"
 #include "net/renewal.h"
@@ -84,6 +85,7 @@ struct server {
 	struct ldap_watch *ldap_watch;
 	struct service_probes *probes;
 	struct file_reload *files;
+	struct ring_watch *ring_watch;
 	struct fronts fronts;
 	struct admin_context admin_context;
 	struct admin *admin;
@@ -600,6 +602,7 @@ static struct error *begin_serving(struct op *op, struct server *server)
 	watch_damage(op, server);
 	listed_domains_create(server->storage.accounts);
 	bus_start(server->bus);
+	server->ring_watch = ring_watch_start(&server->storage, &server->data);
 	storage_start(&server->storage);
 	recorder_start(mail_store_engine(server->storage.mails));
 	sending_start(&server->sending);
@@ -731,6 +734,7 @@ void server_stop(struct server *server)
 	bus_stop(server->bus);
 	neighbours_stop(server->neighbours);
 	storage_stop_working(&server->storage);
+	ring_watch_stop(server->ring_watch);
 	if (server->neighbours)
 		sign_off(&server->storage);
 	logins_close(server->logins);

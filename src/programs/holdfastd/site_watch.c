@@ -48,7 +48,8 @@ static struct error *describe_state(struct op *op, const struct site *site)
 	if (site->state == SITE_OUT)
 		return op_fail(op, ERR_UNAVAILABLE, "%s is out, and gets no new mail", site->name);
 	return op_fail(op, ERR_UNAVAILABLE,
-		"%s has returned; run `nodetool repair --full`, then `holdfastctl dc rejoin %s`",
+		"%s has returned or is new; run `nodetool rebuild` if it is new, `nodetool repair "
+		"--full`, then `holdfastctl dc rejoin %s`",
 		site->name, site->name);
 }
 

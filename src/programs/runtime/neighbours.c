@@ -15,6 +15,7 @@
 #include "storage/cluster/roster.h"
 #include "storage/commit/sweep.h"
 #include "storage/cluster/trail.h"
+#include "storage/engine/site_orders.h"
 #include "storage/engine/sites.h"
 #include "mta/queue/manage.h"
 #include "net/session/session.h"
@@ -358,7 +359,7 @@ static uint64_t poll_interval_ms(const struct neighbours *neighbours)
 	/* Another data centre may have a bus of its own, and its rows may arrive after their
 	 * notification. A failed round may have been the one that follows lost notifications. */
 	if (!interval_ms)
-		interval_ms = sites_are_several(mail_store_engine(neighbours->store)->sites) ||
+		interval_ms = !site_is_alone(mail_store_engine(neighbours->store)) ||
 					      neighbours->has_unpolled || neighbours->has_unheard
 				      ? WARY_POLL_MS
 				      : RARE_POLL_MS;

@@ -22,13 +22,24 @@ static const struct {
 	enum health_concern concern;
 	const char *problem;
 } findings[SERVICE_COUNT] = {
-	[POSTGRESQL] = {HEALTH_STORAGE, "new connections to PostgreSQL fail, so mail stops when the open ones end; check postgresql.password_file and postgresql.connection"},
-	[CASSANDRA] = {HEALTH_STORAGE, "new connections to Cassandra fail at every contact point, so this node could not restart; check cassandra.contact_points, cassandra.password_file and cassandra.tls_ca"},
-	[RABBITMQ] = {HEALTH_NODES, "new connections to RabbitMQ fail; check the bus settings, and reload"},
-	[LDAP] = {HEALTH_LOGINS, "new connections to LDAP fail, so its users' logins and mail stop when the open ones end; check ldap.password_file and ldap.ca_file, and reload"},
-	[OIDC] = {HEALTH_LOGINS, "new connections to the OpenID provider fail; check the oidc settings, and reload"},
-	[REDIS] = {HEALTH_FILTERS, "new connections to Redis fail; check redis.password_file, and reload"},
-	[RSPAMD] = {HEALTH_FILTERS, "new connections to rspamd fail; check it and the rspamd settings"},
+	[POSTGRESQL] = {HEALTH_STORAGE,
+		"new connections to PostgreSQL fail, so mail stops when the open connections end; "
+		"check postgresql.password_file and postgresql.connection"},
+	[CASSANDRA] = {HEALTH_STORAGE,
+		"new connections to Cassandra fail at every contact point, so this node could not "
+		"restart; check cassandra.contact_points, cassandra.password_file and "
+		"cassandra.tls_ca"},
+	[RABBITMQ] = {HEALTH_NODES,
+		"new connections to RabbitMQ fail; check the bus settings, and reload"},
+	[LDAP] = {HEALTH_LOGINS,
+		"new connections to LDAP fail, so its users' logins and mail stop when the open "
+		"ones end; check ldap.password_file and ldap.ca_file, and reload"},
+	[OIDC] = {HEALTH_LOGINS,
+		"new connections to the OpenID provider fail; check the oidc settings, and reload"},
+	[REDIS] = {HEALTH_FILTERS,
+		"new connections to Redis fail; check redis.password_file, and reload"},
+	[RSPAMD] = {HEALTH_FILTERS,
+		"new connections to rspamd fail; check it and the rspamd settings"},
 };
 
 struct service_probes {
@@ -48,7 +59,8 @@ static struct error *connect_to(struct op *op, const struct probe *probe)
 	case POSTGRESQL:
 		return storage_is_in_reach(storage) ? postgresql_probe(op, storage->engine) : NULL;
 	case CASSANDRA:
-		return storage_is_in_reach(storage) ? cql_cluster_probe(op, storage->cluster) : NULL;
+		return storage_is_in_reach(storage) ? cql_cluster_probe(op, storage->cluster)
+						    : NULL;
 	case RABBITMQ:
 		return event_bus_probe(op, probe->bus);
 	case LDAP:
@@ -74,11 +86,13 @@ static struct error *probe_round(struct op *op, void *probe, uint64_t *ret_pause
 {
 	op->deadline_ns = clock_monotonic_ns() + TIMEOUT_NS;
 	struct error *err = connect_to(op, probe);
-	*ret_pause_ns = err ? MIN_OF(storage_probe_interval_ms * NS_PER_MS, AFTER_FAILURE_NS) : usual_pause_ns();
+	*ret_pause_ns = err ? MIN_OF(storage_probe_interval_ms * NS_PER_MS, AFTER_FAILURE_NS)
+			    : usual_pause_ns();
 	return err;
 }
 
-struct service_probes *service_probes_start(const struct config *config, struct storage *storage, struct bus *bus)
+struct service_probes *service_probes_start(
+	const struct config *config, struct storage *storage, struct bus *bus)
 {
 	const bool is_used[SERVICE_COUNT] = {[POSTGRESQL] = storage->postgresql != NULL,
 		[CASSANDRA] = storage->cluster != NULL,
@@ -86,15 +100,18 @@ struct service_probes *service_probes_start(const struct config *config, struct 
 		[LDAP] = *config_value(config, "ldap.urls"),
 		[OIDC] = *config_value(config, "oidc.issuer"),
 		[REDIS] = *config_value(config, "redis.address"),
-		[RSPAMD] = *config_value(config, "rspamd.url") || *config_value(config, "rspamd.learn_url")};
+		[RSPAMD] = *config_value(config, "rspamd.url") ||
+			   *config_value(config, "rspamd.learn_url")};
 
 	struct service_probes *probes = HEAP_NEW(struct service_probes);
 	for (int i = 0; i < SERVICE_COUNT; i++) {
 		struct probe *probe = &probes->items[i];
 		*probe = (struct probe){(enum service)i, storage, bus};
-		probe->job.failures = (struct health_signal){findings[i].concern, findings[i].problem, .threshold = 3};
+		probe->job.failures = (struct health_signal){
+			findings[i].concern, findings[i].problem, .threshold = 3};
 		if (is_used[i])
-			periodic_start(&probe->job, "service-probe", usual_pause_ns(), probe_round, probe);
+			periodic_start(
+				&probe->job, "service-probe", usual_pause_ns(), probe_round, probe);
 	}
 	return probes;
 }

@@ -10,7 +10,8 @@
 
 struct service_probes;
 
-struct service_probes *service_probes_start(const struct config *config, struct storage *storage, struct bus *bus);
+struct service_probes *service_probes_start(
+	const struct config *config, struct storage *storage, struct bus *bus);
 void service_probes_stop(struct service_probes *probes); /* may be NULL */
 
 /* After a reload: probes at once, also with an LDAP password that was refused. */

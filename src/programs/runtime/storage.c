@@ -105,7 +105,7 @@ const struct setting storage_settings[] = {
 	{"content.watch_rate", SETTING_NUMBER, &mail_settings.watch_rate, "5000", 0, 10000000, NULL, true,
 		"Rows per second that the periodic scrub verifies; a tenth of it on each node of a cluster. 0: the scrub skips rows, and a read that finds damage queues no repair."},
 	{"health.probe_interval", SETTING_DURATION, &storage_probe_interval_ms, "10 s", 100, 3600000, NULL, false,
-		"How often the node checks the row store, the content store, OpenSearch and Tika for holdfastctl health."},
+		"How often the node checks the row store, the content store, OpenSearch and Tika for holdfastctl health. It tries a new connection to each other service at every sixth check."},
 	{"health.probe_address", SETTING_TEXT, &mail_probe_address, "", 0, 0, NULL, false,
 		"A local user to whom the node regularly delivers a message, which it reads back and deletes. Empty disables this check."},
 	{"health.mail_interval", SETTING_DURATION, &mail_probe_interval_ms, "1 min", 100, 86400000, NULL, false,

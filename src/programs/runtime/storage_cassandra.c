@@ -64,7 +64,8 @@ struct error *storage_open_cassandra(
 		return err;
 	}
 	storage->cluster = cluster;
-	storage->cassandra = (struct cassandra_options){.keyspace = options.keyspace,
+	storage->cassandra = (struct cassandra_options){.cql.user = options.cql.user,
+		.keyspace = options.keyspace,
 		.replication = options.replication,
 		.is_pop3_only = options.is_pop3_only};
 	storage->engine = levels_engine_new(cassandra_store_new(cluster, &options), &levels);

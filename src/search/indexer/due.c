@@ -9,6 +9,7 @@
 #include "mail/store/commit_summary.h"
 #include "mail/store/follow.h"
 #include "mail/store/store.h"
+#include "storage/engine/site_orders.h"
 #include "storage/engine/sites.h"
 
 /* A partial batch is indexed by the first sweep after the end of such a period. */
@@ -31,8 +32,7 @@ static bool serves_all_nodes(const struct search *search)
 bool due_is_batched(const struct search *search)
 {
 	return search_config.batch > 1 && serves_all_nodes(search) &&
-	       !search->index->has_attached &&
-	       !sites_are_several(mail_store_engine(search->store)->sites);
+	       !search->index->has_attached && site_is_alone(mail_store_engine(search->store));
 }
 
 struct error *due_check_batch(

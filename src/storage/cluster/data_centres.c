@@ -171,7 +171,8 @@ static struct error *require_fit_heir(
 	if (force)
 		return NULL;
 	return op_fail(op, ERR_INVALID,
-		"the data centre %s has not rejoined since its own failover, so it may lack mail; "
+		"the data centre %s is new or has not rejoined since its own failover, so it may "
+		"lack mail; "
 		"add --force to accept that",
 		site.name);
 }

@@ -12,6 +12,7 @@ sources += files(
 )
 
 unit_tests += {
+  'cluster_data_centres': files('data_centres_test.c'),
   'collectors': files('collectors_test.c'),
   'features': files('features_test.c'),
   'nodes': files('nodes_test.c'),

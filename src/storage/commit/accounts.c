@@ -83,7 +83,7 @@ static void evict_old(struct commit *commit, struct account_shard *shard)
 	for (struct commit_account *account = shard->oldest, *next;
 		account && is_overfull(commit, shard); account = next) {
 		next = account->newer;
-		if (account->references)
+		if (account->references || account->has_gone_back)
 			continue;
 		unlink_account(shard, account);
 		if (spared < SPARED_MAX && commit->has_sessions &&
@@ -210,6 +210,7 @@ static void reset_marks(struct commit_account *account, struct epoch epoch)
 	account->applied_pending = account->mapped_pending = account->head_copy_pending = 0;
 	account->copied = account->replicated = account->unmapped = 0;
 	account->dirty_bucket = 0;
+	account->confirmed = 0;
 }
 
 /* Takes ownership of `fresh`. The time is when its read began, or 0 if it is not loaded. */
@@ -223,6 +224,8 @@ static void replace_head(struct commit_account *account, struct head *fresh, uin
 	head_inherit_recent(&account->head, &old);
 	if (fresh->is_loaded)
 		reset_marks(account, fresh->epoch);
+	if (fresh->is_loaded && !fresh->is_copy)
+		account->confirmed = fresh->state.modseq;
 	account->looked_ns = MAX_OF(account->looked_ns, looked_ns);
 	mutex_unlock(&account->lock);
 	head_done(&old);
@@ -234,11 +237,13 @@ struct error *account_reload(struct op *op, struct commit *commit, struct commit
 	head_init(&fresh);
 	uint64_t now_ns = clock_monotonic_ns();
 	struct error *err = account_load(op, commit, account, &fresh);
+	if (!err)
+		err = account_check_progress(op, commit, account, &fresh);
 	if (err) {
 		head_done(&fresh);
 		/* Keep the cached head after a failed read, because stale reads may still use it.
-		 * Only damage discards it. */
-		if (err->kind != ERR_CORRUPT)
+		 * Only damage and lost commits discard it. */
+		if (err->kind != ERR_CORRUPT && !account->has_gone_back)
 			return err;
 		head_init(&fresh);
 	}

@@ -16,6 +16,7 @@
 #include "base/metric.h"
 #include "base/random.h"
 #include "base/world.h"
+#include "storage/engine/site_orders.h"
 #include "storage/schema/message.h"
 
 METRIC_COUNTER(rows_applied, "projection_rows_total", "Projection rows written after a commit");
@@ -139,8 +140,8 @@ static uint64_t quiet_ns(const struct commit *commit)
 uint64_t find_allowed_lag(const struct engine *engine, const struct head *head)
 {
 	/* A move, and a takeover by another data centre, depend on `applied`. */
-	if (engine_is_atomic(engine) || !engine->is_shared || engine->has_remote_datacenters ||
-		sites_are_several(engine->sites) || head->state.trimmed > head->state.applied)
+	if (engine_is_atomic(engine) || !engine->is_shared || !site_is_alone(engine) ||
+		head->state.trimmed > head->state.applied)
 		return 0;
 	uint64_t first = 0;
 	size_t rows = 0, bytes = 0;

@@ -48,6 +48,10 @@ struct commit_account {
 	/* The applier's reduced page size after a failure, or 0 for the default. */
 	_Atomic size_t page_rows;
 	uint64_t last_commit_ns;
+	/* The highest MODSEQ that the store has confirmed in the epoch `marked`; it outlasts the
+	 * head. The leader sets these two. */
+	uint64_t confirmed;
+	atomic_bool has_gone_back; /* the last serial read was below it: gone_back.h */
 	/* Only the leader uses these five. */
 	uint64_t replicated; /* every data centre has the log up to here */
 	uint64_t next_takeover_ns;
@@ -113,6 +117,7 @@ struct commit {
 	} followers[COMMIT_FOLLOWERS_MAX];
 	struct account_shard shards[ACCOUNT_SHARDS];
 	_Atomic size_t cached_bytes;
+	_Atomic size_t gone_back_count;
 	bool (*has_sessions)(struct uuid account);
 	struct mutex pending_lock;
 	struct sweep_state sweep;
@@ -146,6 +151,12 @@ MUST_CHECK struct error *account_reload(
  * one. */
 MUST_CHECK struct error *account_reload_copy(
 	struct op *op, struct commit *commit, struct commit_account *account, bool *ret_has_copy);
+
+/* ---- gone_back.c ---- */
+
+/* For the leader, after a serial read. ERR_UNAVAILABLE: the head is older than a confirmed one. */
+MUST_CHECK struct error *account_check_progress(struct op *op, struct commit *commit,
+	struct commit_account *account, const struct head *fresh);
 
 /* ---- locate.c ---- */
 

@@ -390,6 +390,7 @@ static void install(struct group_commit *s, uint64_t sent_ns)
 	mutex_lock(&s->account->lock);
 	INVARIANT(s->account->is_led); /* README.md, invariant 3 */
 	s->account->looked_ns = MAX_OF(s->account->looked_ns, sent_ns);
+	s->account->confirmed = s->plan.state.modseq;
 	s->account->cas_took_ns = clock_monotonic_ns() - sent_ns;
 	if (!engine_is_atomic(s->commit->engine))
 		head_keep_recent(&s->account->head, &s->plan.state,

@@ -5,6 +5,7 @@ sources += files(
   'expire.c',
   'finish.c',
   'gaps.c',
+  'gone_back.c',
   'group.c',
   'head.c',
   'homes.c',

@@ -29,6 +29,9 @@ static struct error *compare_state(struct op *op, struct commit *commit,
 	struct account_static state = {0};
 	mutex_lock(&account->lock);
 	const struct epoch epoch = account->head.epoch;
+	/* Only a serial read can tell whether a lower MODSEQ is a loss. */
+	const uint64_t least =
+		level == READ_NORMAL && commit->engine->sites ? account->confirmed : 0;
 	mutex_unlock(&account->lock);
 	ROUTE_HOME(op, commit->engine, epoch);
 	TRY(engine_get(commit->engine, op, &account_table,
@@ -38,7 +41,8 @@ static struct error *compare_state(struct op *op, struct commit *commit,
 	AUTO_LOCK(&account->lock);
 	const struct head *head = &account->head;
 	*ret_has_all = head->is_loaded && head->exists == *ret_found && !head->is_copy &&
-		       epoch_equal(head->epoch, epoch) && head->state.modseq >= state.modseq;
+		       epoch_equal(head->epoch, epoch) && head->state.modseq >= state.modseq &&
+		       state.modseq >= least;
 	return NULL;
 }
 
@@ -121,7 +125,7 @@ static struct error *fall_back_to_copy(
 {
 	bool has_copy;
 	if (!failure || !error_is_outage(failure) || !commit->engine->sites || account->is_pinned ||
-		!op_time_left_ns(op))
+		account->has_gone_back || !op_time_left_ns(op))
 		return failure;
 	struct error *err = account_reload_copy(op, commit, account, &has_copy);
 	if (err && !error_is_outage(err))

@@ -21,6 +21,7 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "storage/engine/reserve.h"
+#include "storage/engine/site_orders.h"
 #include "storage/schema/dirty.h"
 #include "storage/schema/feature_level.h"
 
@@ -253,8 +254,7 @@ void commit_visit_follower(struct commit *commit, const void *context, sweep_vis
 /* Consumers run only in an account's home, and older releases expect their work from the bus. */
 bool commit_is_followed_locally(struct commit *commit)
 {
-	if (!features_allow(FEATURE_LEVEL_5) || commit->engine->has_remote_datacenters ||
-		sites_are_several(commit->engine->sites))
+	if (!features_allow(FEATURE_LEVEL_5) || !site_is_alone(commit->engine))
 		return false;
 	AUTO_LOCK(&commit->pending_lock);
 	return !commit->sweep.wanted.followers_differ;

@@ -41,22 +41,42 @@ static struct error *read_names(struct op *op, struct engine *engine, enum read_
 	*ret_stored = found ? row.value : SLICE_NONE;
 	if (found)
 		TRY(row_decode(op, &site_names_row, row.value, ret_names));
+	engine->sites->added |= ret_names->added;
 	return take_names(op, engine->sites, ret_names->names);
 }
 
-static struct error *append_name(struct op *op, struct engine *engine,
-	const struct site_names *names, struct slice stored, struct slice name)
+static bool are_registered(struct sites *sites, const struct slice *names, size_t count)
+{
+	unsigned number;
+	for (size_t i = 0; i < count; i++)
+		if (!sites_find(sites, names[i], &number))
+			return false;
+	return true;
+}
+
+/* The first names are written together, so any later one is a site that lacks the earlier rows. */
+static struct error *append_names(struct op *op, struct engine *engine, struct site_names next,
+	struct slice stored, const struct slice *names, size_t count)
 {
 	struct buf list = buf_in(&op->arena);
 	struct slice current;
-	if (sites_count(engine->sites) == SITES_MAX || name.len > SITE_NAME_MAX)
-		return op_fail(op, ERR_INVALID,
-			"a cluster can have %d data centres in its life, with names of up to %d "
-			"bytes",
-			SITES_MAX, SITE_NAME_MAX);
-	buf_append(&list, names->names);
-	buf_slice(&list, name);
-	const struct site_names next = {names->revision + 1, buf_as_slice(&list)};
+	unsigned number = sites_count(engine->sites);
+	buf_append(&list, next.names);
+	for (size_t i = 0; i < count; i++) {
+		if (are_registered(engine->sites, &names[i], 1))
+			continue;
+		if (number == SITES_MAX || names[i].len > SITE_NAME_MAX)
+			return op_fail(op, ERR_INVALID,
+				"a cluster can have %d data centres in its life, with names of up "
+				"to %d bytes",
+				SITES_MAX, SITE_NAME_MAX);
+		buf_slice(&list, names[i]);
+		next.added |= next.names.len ? 1U << number : 0;
+		number++;
+	}
+
+	next.revision++;
+	next.names = buf_as_slice(&list);
 	const struct mutation row = {.table = &site_table,
 		.partition = key_sites(&op->arena),
 		.value = row_encode_in(&op->arena, &site_names_row, &next)};
@@ -71,24 +91,23 @@ static struct error *append_name(struct op *op, struct engine *engine,
 	return err && (err->kind == ERR_CONFLICT || err->kind == ERR_UNCERTAIN) ? NULL : err;
 }
 
-/* *ret_is_new: this call may have added the name. */
-static struct error *register_name(struct op *op, struct engine *engine, struct slice name,
-	unsigned *ret_number, bool *ret_is_new)
+/* *ret_is_new: this call may have added a name. */
+static struct error *register_names(struct op *op, struct engine *engine, const struct slice *names,
+	size_t count, bool *ret_is_new)
 {
-	struct site_names names;
+	struct site_names known;
 	struct slice stored;
 	*ret_is_new = false;
-	if (sites_find(engine->sites, name, ret_number))
+	if (are_registered(engine->sites, names, count))
 		return NULL;
 	for (int attempt = 0; attempt < REGISTER_ATTEMPTS; attempt++) {
-		TRY(read_names(op, engine, READ_SERIAL, &names, &stored));
-		if (sites_find(engine->sites, name, ret_number))
+		TRY(read_names(op, engine, READ_SERIAL, &known, &stored));
+		if (are_registered(engine->sites, names, count))
 			return NULL;
-		TRY(append_name(op, engine, &names, stored, name));
+		TRY(append_names(op, engine, known, stored, names, count));
 		*ret_is_new = true;
 	}
-	return op_fail(op, ERR_UNAVAILABLE,
-		"the data centre " SLICE_FMT " cannot be registered now", SLICE_ARG(name));
+	return op_fail(op, ERR_UNAVAILABLE, "the data centres cannot be registered now");
 }
 
 struct error *sites_know_number(struct op *op, struct engine *engine, unsigned number)
@@ -221,6 +240,15 @@ static struct error *note_return(
 	return site.state == from && site.is_configured ? store_order(op, engine, &order) : NULL;
 }
 
+/* A new data centre lacks rows as a returned one does, so that is its first order. */
+static struct error *note_addition(struct op *op, struct engine *engine, unsigned number)
+{
+	const bool has_orders = next_stamp(engine->sites, ORDER_RETURNED, number) > 1;
+	return engine->sites->added >> number & 1 && !has_orders
+		       ? note_return(op, engine, number, SITE_IN)
+		       : NULL;
+}
+
 static struct error *note_removal(struct op *op, struct engine *engine, unsigned number)
 {
 	unsigned heir = 0;
@@ -319,13 +347,20 @@ struct error *sites_discover(
 {
 	bool is_new;
 	size_t count;
-	TRY(register_name(op, engine, name, ret_number, &is_new));
+	TRY(register_names(op, engine, &name, 1, &is_new));
+	(void)sites_find(engine->sites, name, ret_number);
 	if (is_new)
 		return note_removal(op, engine, *ret_number);
 	const struct site site = sites_get(engine->sites, *ret_number);
 	if (site.is_configured || site.state == SITE_REMOVED)
 		return NULL;
 	return read_orders(op, engine, engine->sites->local, &count);
+}
+
+bool site_is_alone(const struct engine *engine)
+{
+	return !engine->has_remote_datacenters &&
+	       (!sites_are_several(engine->sites) || sites_are_settled(engine->sites));
 }
 
 /* ---- The start ---- */
@@ -339,10 +374,10 @@ static struct error *register_all(struct op *op, struct engine *engine, struct s
 	unsigned number;
 	bool is_new;
 	TRY(read_names(op, engine, READ_NORMAL, &stored, &encoded));
-	for (size_t i = 0; i < count; i++) {
-		TRY(register_name(op, engine, names[i], &number, &is_new));
-		sites->items[number].is_configured = true;
-	}
+	TRY(register_names(op, engine, names, count, &is_new));
+	for (size_t i = 0; i < count; i++)
+		if (sites_find(sites, names[i], &number))
+			sites->items[number].is_configured = true;
 	if (!sites_find(sites, local, &number) || !sites->items[number].is_configured)
 		return op_fail(op, ERR_INVALID,
 			"the keyspace has no replicas in the data centre " SLICE_FMT,
@@ -365,6 +400,7 @@ struct error *sites_open(struct op *op, struct engine *engine, struct slice loca
 	TRY(read_all_orders(op, engine));
 	for (unsigned i = 0; i < sites_count(engine->sites); i++) {
 		const struct site site = sites_get(engine->sites, i);
+		TRY(note_addition(op, engine, i));
 		TRY(note_return(op, engine, i, SITE_REMOVED));
 		if (!site.is_configured && site.state != SITE_REMOVED)
 			TRY(note_removal(op, engine, i));

@@ -35,3 +35,6 @@ MUST_CHECK struct error *sites_know_number(struct op *op, struct engine *engine,
 /* Stores an order with the durability that the resulting state requires, and applies it. */
 MUST_CHECK struct error *sites_give_order(struct op *op, struct engine *engine,
 	enum site_order_kind kind, unsigned site, unsigned heir);
+
+/* Is this the only data centre, because there never was another or all others are removed? */
+bool site_is_alone(const struct engine *engine);

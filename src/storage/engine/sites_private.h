@@ -14,6 +14,7 @@ struct sites {
 	struct mutex lock; /* of all that is not atomic */
 	unsigned local;
 	atomic_uint count;
+	atomic_uint added; /* as in struct site_names */
 	char names[SITES_MAX][SITE_NAME_MAX + 1];
 	struct site items[SITES_MAX];
 	unsigned silences[SITES_MAX]; /* consecutive probes without an answer */

@@ -5,7 +5,8 @@
 /* clang-format off */
 ROW(site_names_row, site_names,
 	COLUMN(site_names, revision, COLUMN_U64),
-	COLUMN(site_names, names, COLUMN_BYTES));
+	COLUMN(site_names, names, COLUMN_BYTES),
+	COLUMN(site_names, added, COLUMN_U32));
 ROW(site_order_row, site_order,
 	COLUMN(site_order, stamp, COLUMN_U64),
 	COLUMN(site_order, site, COLUMN_U8),

@@ -8,6 +8,8 @@
 struct site_names {
 	uint64_t revision;
 	struct slice names; /* varint-counted; the position of a name is its number, for ever */
+	/* A bit for each site that was added later. Older releases follow its order instead. */
+	uint32_t added;
 };
 extern const struct table site_table;
 extern const struct row_type site_names_row;

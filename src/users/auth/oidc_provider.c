@@ -342,7 +342,9 @@ static struct error *probe(struct op *op, struct oidc *oidc)
 	json_auto_t *answer = NULL;
 	if (oidc->client)
 		return introspect(op, oidc, SLICE("holdfast-probe"), &answer);
-	return get_json(op, oidc, oidc_config.jwks_url ? oidc_config.jwks_url : oidc_discovery_url(&op->arena), &answer);
+	return get_json(op, oidc,
+		oidc_config.jwks_url ? oidc_config.jwks_url : oidc_discovery_url(&op->arena),
+		&answer);
 }
 
 /* The probe has clients of its own, so that its timeout pauses no login. */

@@ -68,7 +68,7 @@ static struct error *get_trust(struct op *op, SSL_CTX **ret_trust)
 		struct trust *older;
 		const char *version;
 		SSL_CTX *context;
-	} *newest;
+	} * newest;
 	static struct mutex lock = MUTEX_INIT;
 
 	AUTO_LOCK(&lock);

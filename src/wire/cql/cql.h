@@ -152,7 +152,7 @@ struct cql_options {
 	const char *datacenter; /* the local one; opening fails if a contact point is elsewhere */
 	const char *keyspace;   /* for statements that name no keyspace; may be NULL */
 	const char *user, *password; /* NULL: no authentication */
-	const char *password_file; /* its last secret replaces `password`: base/secret_file.h */
+	const char *password_file;   /* its last secret replaces `password`: base/secret_file.h */
 	bool tls;
 	const char *tls_ca_file;                         /* NULL: the system's CAs */
 	const char *tls_certificate_file, *tls_key_file; /* NULL: none */
@@ -203,10 +203,10 @@ struct cql_host {
 	char release_version[32];
 	bool is_up; /* a connection to it is open */
 	bool is_local;
-	bool is_foreign; /* a host of another cluster answers at this address */
-	bool is_refused; /* it answers, but the login or TLS fails */
+	bool is_foreign;   /* a host of another cluster answers at this address */
+	bool is_refused;   /* it answers, but the login or TLS fails */
 	char trouble[200]; /* why the last connection ended */
-	struct uuid id; /* nil: not known yet */
+	struct uuid id;    /* nil: not known yet */
 };
 
 /* Returns the current members of the cluster, allocated in the arena. */

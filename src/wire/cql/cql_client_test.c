@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/secret_file.h"
 #include "wire/cql/cql.h"
 #include "testing/cql_fake_server.h"
 
@@ -1023,6 +1024,41 @@ static void an_unavailable_system_auth_is_not_a_wrong_password(void **state)
 	then_error_has(s, ERR_UNAVAILABLE, "system_auth is unavailable");
 }
 
+static void given_reloaded_password(struct scene *s, const char *password)
+{
+	FILE *file = fopen(s->file, "we");
+	assert_true(file && fputs(password, file) >= 0 && fclose(file) == 0);
+	assert_null(secret_file_load(&s->op, s->file, &password));
+}
+
+static void a_probe_logs_in_with_the_reloaded_password(void **state)
+{
+	struct scene *s = *state;
+	strcpy(s->file, "/tmp/cql-password-XXXXXX");
+	close(mkstemp(s->file));
+	s->options.user = "mail";
+	s->options.password = "secret";
+	s->options.password_file = s->file;
+	given_client(s, (struct fake_options){.user = "mail", .password = "secret"});
+
+	given_reloaded_password(s, "wrong");
+	s->err = cql_cluster_probe(&s->op, s->cluster);
+	then_error_has(s, ERR_INVALID, "credentials");
+	given_reloaded_password(s, "secret");
+	assert_null(cql_cluster_probe(&s->op, s->cluster));
+}
+
+static void a_probe_fails_when_the_contact_points_have_left(void **state)
+{
+	struct scene *s = *state;
+	given_client(s, (struct fake_options){.hosts = 3});
+	assert_null(cql_cluster_probe(&s->op, s->cluster));
+	fake_server_replace_host(s->server, 0, 1);
+	assert_non_null(cql_cluster_probe(&s->op, s->cluster));
+	fake_server_set_host(s->server, 0, false);
+	assert_non_null(cql_cluster_probe(&s->op, s->cluster));
+}
+
 static void a_host_that_hangs_up_at_once_may_require_tls(void **state)
 {
 	struct scene *s = *state;
@@ -1172,6 +1208,8 @@ int main(void)
 		TEST(the_cluster_is_remembered_across_a_restart),
 		TEST(a_damaged_identity_file_stops_the_start),
 		TEST(an_unavailable_system_auth_is_not_a_wrong_password),
+		TEST(a_probe_logs_in_with_the_reloaded_password),
+		TEST(a_probe_fails_when_the_contact_points_have_left),
 		TEST(a_host_that_hangs_up_at_once_may_require_tls),
 		TEST(warnings_are_logged_but_not_each_of_them),
 		TEST(a_refused_cas_moves_on_and_the_host_is_avoided),

@@ -30,7 +30,8 @@ struct cql_control {
 	struct cql_control *probe; /* has the connection of cql_cluster_probe, and no thread */
 };
 
-static void set_state(struct cql_connection *connection, struct cql_control *control, enum control_state state)
+static void set_state(
+	struct cql_connection *connection, struct cql_control *control, enum control_state state)
 {
 	AUTO_LOCK(&control->cluster->lock);
 	if (control->connection == connection)
@@ -377,7 +378,8 @@ struct error *cql_cluster_probe(struct op *op, struct cql_cluster *cluster)
 	for (size_t i = 0; i < count; i++) {
 		if (!targets[i].socket_address_size)
 			continue;
-		struct error *err = connect_to(op, probe, &targets[i], clock_monotonic_ns() + cluster->options.connect_timeout_ms * NS_PER_MS);
+		struct error *err = connect_to(op, probe, &targets[i],
+			clock_monotonic_ns() + cluster->options.connect_timeout_ms * NS_PER_MS);
 		AUTO_LOCK(&cluster->lock);
 		drop_connection(probe);
 		if (!err)

@@ -96,7 +96,8 @@ static void send_token(struct cql_connection *connection)
 	}
 	struct buf frame = new_frame();
 	AUTO_OP(op, "cql start");
-	cql_put_plain_token(&frame, link->user, secret_file_last(&op.arena, link->password_file, link->password));
+	cql_put_plain_token(&frame, link->user,
+		secret_file_last(&op.arena, link->password_file, link->password));
 	ask(connection, START_AUTH, &frame, CQL_OP_AUTH_RESPONSE);
 	connection->logs_in = true;
 	cql_connection_set_timer(connection, LOGIN_MS);

@@ -166,8 +166,7 @@ static void set_method(const struct http_request *request, CURL *easy)
 	curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, request->method);
 }
 
-static void set_options(
-	struct op *op, const struct http_client *client, struct transfer *transfer)
+static void set_options(struct op *op, const struct http_client *client, struct transfer *transfer)
 {
 	CURL *easy = transfer->easy;
 	curl_handle_prepare(easy, "http,https", client->ca_file);
@@ -178,7 +177,8 @@ static void set_options(
 	if (client->user) {
 		const char *password = transfer->request->password;
 		if (!password)
-			password = secret_file_last(&op->arena, client->password_file, client->password);
+			password = secret_file_last(
+				&op->arena, client->password_file, client->password);
 		curl_easy_setopt(easy, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
 		curl_easy_setopt(easy, CURLOPT_USERNAME, client->user);
 		curl_easy_setopt(easy, CURLOPT_PASSWORD, password ? password : "");

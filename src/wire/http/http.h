@@ -16,7 +16,7 @@ struct http_config {
 	const char *user;    /* NULL: no authentication; else Basic */
 	const char *password;
 	const char *password_file; /* its last secret replaces `password`: base/secret_file.h */
-	uint64_t connect_ms; /* connect timeout */
+	uint64_t connect_ms;       /* connect timeout */
 	uint64_t timeout_ms; /* for the whole request, less if the operation has less time left */
 };
 
@@ -35,7 +35,7 @@ struct http_request {
 	uint64_t timeout_ms;  /* 0: the client's timeout */
 	/* Use a new connection, because libcurl resends a request if a reused connection fails. */
 	bool is_once;
-	bool is_probe; /* shares no connection or TLS session with other requests */
+	bool is_probe;        /* shares no connection or TLS session with other requests */
 	const char *password; /* NULL: the client's */
 	const atomic_bool *is_cancelled; /* polled about once a second; may be NULL */
 

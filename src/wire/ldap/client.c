@@ -144,7 +144,11 @@ static struct error *bind_for_searches(
 	TRY(secret_file_read(op, config->password_file, &password));
 	TRY(ldap_link_bind(
 		op, link, slice_from_cstr(config->bind_dn), slice_from_cstr(password), &is_valid));
-	struct error *err = is_valid ? NULL : op_fail(op, ERR_DENIED, "the server refuses ldap.bind_dn or its password (%s)", ldap_link_refusal(op, link));
+	struct error *err =
+		is_valid ? NULL
+			 : op_fail(op, ERR_DENIED,
+				   "the server refuses ldap.bind_dn or its password (%s)",
+				   ldap_link_refusal(op, link));
 	record_refusal(password, err ? err->message : "");
 	return err;
 }

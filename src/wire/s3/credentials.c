@@ -141,7 +141,9 @@ static void install(struct s3 *s3, const struct s3_credentials *found)
 static bool is_another_pair(struct s3 *s3, const struct s3_credentials *found)
 {
 	AUTO_LOCK(&s3->day_lock);
-	return s3->credentials.access_key.len && !(slice_equal(s3->credentials.access_key, found->access_key) && slice_equal(s3->credentials.secret_key, found->secret_key));
+	return s3->credentials.access_key.len &&
+	       !(slice_equal(s3->credentials.access_key, found->access_key) &&
+		       slice_equal(s3->credentials.secret_key, found->secret_key));
 }
 
 /* The id and the secret are in two files, so one of them changes first. Only the store can tell
@@ -159,7 +161,10 @@ static struct error *try_pair(struct op *op, const struct s3 *s3, const struct s
 
 	struct error *err = s3_check_bucket(op, trial);
 	s3_free(trial);
-	return err ? op_wrap(op, err, "the old key pair stays in use until the new one works (a new id needs a reload)") : NULL;
+	return err ? op_wrap(op, err,
+			     "the old key pair stays in use until the new one works (a new id "
+			     "needs a reload)")
+		   : NULL;
 }
 
 static struct error *fetch(struct op *op, struct s3 *s3)

@@ -48,8 +48,8 @@ struct s3_config {
 MUST_CHECK struct error *s3_new(struct op *op, const struct s3_config *config, struct s3 **ret_s3);
 void s3_free(struct s3 *s3);
 
-/* Checks that the bucket can be listed, on a new connection. Returns ERR_DENIED for status 403 and ERR_NOT_FOUND for
- * 404. */
+/* Checks that the bucket can be listed, on a new connection. Returns ERR_DENIED for status 403 and
+ * ERR_NOT_FOUND for 404. */
 MUST_CHECK struct error *s3_check_bucket(struct op *op, struct s3 *s3);
 
 /* Stores content under a key, with its SHA-256 as metadata. With `create_only`, an existing object

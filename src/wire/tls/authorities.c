@@ -112,8 +112,8 @@ void authorities_warm_up(struct slice setup)
 	current = loaded;
 
 	const struct authorities authorities = decode(&op.arena, setup);
-	const uint64_t stamp =
-		file_stamp(authorities.file) + file_stamp(system_file()) + file_stamp(system_folders());
+	const uint64_t stamp = file_stamp(authorities.file) + file_stamp(system_file()) +
+			       file_stamp(system_folders());
 	/* While a file is being replaced, the earlier certificates stay. */
 	SSL_CTX *fresh =
 		loaded->context && loaded->stamp == stamp ? NULL : load(&op.arena, authorities);

@@ -2,6 +2,7 @@
 
 #include "base/sync.h"
 #include "mail/store/follow.h"
+#include "storage/commit/gone_back.h"
 #include "storage/engine/reserve.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/damage.h"
@@ -222,7 +223,8 @@ static const struct finding {
 	{BACKUP_KINDS, BACKUP_KINDS, 0, "damaged rows keep new mail out of backups for",
 		"a restore will lose that mail, so copy it over IMAP first if it can be read"},
 	{DAMAGE_ROWS, DAMAGE_ROWS, 0, "rows are lost or damaged for",
-		"run holdfastctl repair ADDRESS; if that does not help, add --accept-loss, and "
+		"run holdfastctl repair ADDRESS (with Cassandra, after nodetool repair --full on "
+		"every host); if that does not help, add --accept-loss, and "
 		"then run holdfastctl restore-account ADDRESS"},
 	{DAMAGE_CONTENT, DAMAGE_CONTENT, 0, "stored mail is damaged or missing for",
 		"run holdfastctl restore-account ADDRESS; to give that mail up, delete it, run "
@@ -230,15 +232,10 @@ static const struct finding {
 		"then holdfastctl check"},
 };
 
-/* Its id if the head cannot be read. */
 static struct slice name_of(struct op *op, struct mail_store *store, struct account_id account)
 {
-	struct account_status status;
-	if (ID_IS_NIL(account))
-		return SLICE("all accounts");
-	if (account_status_get(op, store, account, &status) || !status.address.len)
-		return slice_from_cstr(uuid_text(&op->arena, account.uuid));
-	return status.address;
+	return ID_IS_NIL(account) ? SLICE("all accounts")
+				  : commit_name_account(op, mail_store_commit(store), account);
 }
 
 void known_damage_find_faults(struct op *op, struct mail_store *store, struct health_report *report)

@@ -45,7 +45,7 @@ const struct ctl_command ctl_task_commands[] = {
 		"Looks for inconsistencies without changing anything, and waits for the result.",
 		"alice@example.org", .prepare = name_task, .starts_task = true},
 	{"repair", "", "[ADDRESS|all{subject} [ROWS-PER-SECOND{rate}]] [--accept-loss]", {"POST /v1/tasks"},
-		"Repairs derived data, and waits for the result. With an address, --accept-loss also gives up what is lost: it rebuilds the account from what still exists, renews its UIDVALIDITYs, and resets lost Sieve scripts, identities and submission records.",
+		"Repairs derived data, and waits for the result. With an address, --accept-loss also gives up what is lost (with Cassandra, try nodetool repair --full first): it rebuilds the account from what still exists, renews its UIDVALIDITYs, and resets lost Sieve scripts, identities and submission records.",
 		"all 2000", .prepare = name_task, .needs_whole_options = true, .starts_task = true},
 	{"gc", "", "[all{subject} [ROWS-PER-SECOND{rate}]]", {"POST /v1/tasks"},
 		"Collects content that no message refers to, and waits for the result.",

@@ -79,9 +79,9 @@ static struct error *set_up_tls(struct op *op, const struct rabbitmq_options *op
 {
 	SSL_CTX *context = amqp_ssl_socket_get_context(socket);
 	amqp_ssl_socket_set_verify_peer(socket, 1);
-	bool is_trusting = options->tls_ca
-				   ? amqp_ssl_socket_set_cacert(socket, ca_file_current(options->tls_ca)) == 0
-				   : SSL_CTX_set_default_verify_paths(context) == 1;
+	bool is_trusting = options->tls_ca ? amqp_ssl_socket_set_cacert(
+						     socket, ca_file_current(options->tls_ca)) == 0
+					   : SSL_CTX_set_default_verify_paths(context) == 1;
 	if (!is_trusting)
 		return op_fail(op, ERR_UNAVAILABLE, "cannot read the CA certificates: %s",
 			options->tls_ca ? options->tls_ca : "the system's");
@@ -259,9 +259,11 @@ static struct error *declare_all(struct op *op, struct rabbitmq *rabbitmq)
 
 /* Asks to be notified when a consumed queue is deleted, which the library does not do by
  * default. */
-static struct error *log_in(struct op *op, const struct rabbitmq_options *options, amqp_connection_state_t connection)
+static struct error *log_in(
+	struct op *op, const struct rabbitmq_options *options, amqp_connection_state_t connection)
 {
-	const char *password = secret_file_last(&op->arena, options->password_file, options->password);
+	const char *password =
+		secret_file_last(&op->arena, options->password_file, options->password);
 	amqp_table_entry_t capability = {.key = bytes_of("consumer_cancel_notify"),
 		.value = {.kind = AMQP_FIELD_KIND_BOOLEAN, .value.boolean = 1}};
 	amqp_table_entry_t property = {.key = bytes_of("capabilities"),

@@ -13,8 +13,9 @@
 struct cassandra_options {
 	struct cql_options cql; /* cql.keyspace is not used */
 	const char *keyspace;
-	const char *replication; /* "dc1=3, dc2=3": replicas by data centre */
-	bool is_pop3_only;       /* recorded with the tables, which are refused if it differs */
+	const char *replication;   /* "dc1=3, dc2=3": replicas by data centre */
+	bool is_pop3_only;         /* recorded with the tables, which are refused if it differs */
+	const char *absences_file; /* for health: cassandra_absences.h; may be NULL */
 };
 
 /* What the configuration file says; the strings live as long as the process. */
@@ -70,7 +71,12 @@ MUST_CHECK struct error *cassandra_truncate(struct op *op, struct cql_cluster *c
 /* ---- the state of the cluster (holdfastctl health) ---- */
 
 /* Lists problems for the operator, one sentence each: unreachable hosts, a Paxos variant other than
- * v2, periodic commit log syncing, clock skew, a last repair older than gc_grace_seconds, and a
- * schema that differs. */
+ * v2, periodic commit log syncing, clock skew, a repair that is due, too few replicas of
+ * system_auth, and a schema that differs. */
 void cassandra_health(struct op *op, struct cql_cluster *cluster,
 	const struct cassandra_options *options, struct slice **ret_findings, size_t *ret_count);
+
+/* Looks at the hosts. *ret_text is the new content for `absences_file`, or NULL if it is current.
+ */
+MUST_CHECK struct error *cassandra_observe_hosts(struct op *op, struct cql_cluster *cluster,
+	const struct cassandra_options *options, const char **ret_text);

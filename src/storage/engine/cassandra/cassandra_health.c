@@ -2,9 +2,14 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/metric.h"
+#include "base/quantity.h"
+#include "base/text_file.h"
+#include "storage/engine/cassandra/cassandra_absences.h"
+#include "storage/engine/cassandra/cassandra_auth.h"
 #include "storage/engine/cassandra/cassandra_repairs.h"
 
 METRIC_GAUGE_OPTIONAL(repaired, "cassandra_repaired_microseconds",
@@ -14,7 +19,10 @@ METRIC_GAUGE_OPTIONAL(repaired, "cassandra_repaired_microseconds",
  * the wrong order. MODSEQs are not affected. */
 #define SKEW_MAX_US (2 * US_PER_S)
 /* A repair must finish within the tables' gc_grace_seconds, or deleted rows may reappear. */
-#define REPAIR_MAX_S 864000
+#define GRACE_S 864000
+/* A weekly repair may be a day late, which leaves two to act. */
+#define REPAIR_MAX_S (GRACE_S - 2 * 86400)
+#define USUAL_HINT_WINDOW_S 10800
 /* Tools that repair range by range leave thousands of rows of history. */
 #define HISTORY_PAGE_ROWS 1000
 #define HISTORY_ROWS_MAX 100000
@@ -26,6 +34,9 @@ struct health {
 	struct slice *items;
 	size_t count;
 	size_t capacity;
+	struct ring_view ring;
+	struct absences absences;
+	bool forbids_repair;
 };
 
 static void add(struct health *health, const char *text)
@@ -122,31 +133,122 @@ static struct error *check_host(struct health *health, const char *host)
 	return check_clock(health, host);
 }
 
-static void check_hosts(struct health *health)
+/* Of "dc1=3"; NULL where there are several. */
+static const char *only_datacenter(struct health *health)
 {
+	struct slice replication = slice_from_cstr(health->options->replication);
+	if (slice_find_char(replication, ',') < replication.len)
+		return NULL;
+	return arena_cstr(&health->op->arena,
+		slice_trim(slice_range(replication, 0, slice_find_char(replication, '='))));
+}
+
+/* With one copy, no host can be outdated, and nodetool repairs nothing and records nothing. */
+static bool has_one_copy(struct health *health)
+{
+	return only_datacenter(health) &&
+	       slice_ends_with(
+		       slice_trim(slice_from_cstr(health->options->replication)), SLICE("=1"));
+}
+
+static struct error *read_limits(struct health *health)
+{
+	struct cql_result result;
+	int32_t grace_s;
+	TRY(ask(health, NULL,
+		arena_printf(&health->op->arena,
+			"SELECT gc_grace_seconds FROM system_schema.tables WHERE keyspace_name = "
+			"'%s' AND table_name = 'account'",
+			health->options->keyspace),
+		&result));
+	if (result.row_count && cql_to_int(cql_at(&result, 0, 0), &grace_s) && grace_s > GRACE_S)
+		health->ring.grace_s = (uint64_t)grace_s;
+
+	struct slice enabled, window;
+	uint64_t window_ms = health->ring.hint_window_s * 1000;
+	TRY(setting_of(health, NULL, "hinted_handoff_enabled", &enabled));
+	TRY(setting_of(health, NULL, "max_hint_window", &window));
+	if (window.len)
+		TRY(quantity_parse_duration(health->op, window, 1, &window_ms));
+	health->ring.hint_window_s = slice_equal(enabled, SLICE("false")) ? 0 : window_ms / 1000;
+	return NULL;
+}
+
+/* After an error too, health->ring has the hosts. */
+static struct error *read_absences(struct health *health)
+{
+	struct op *op = health->op;
 	struct cql_host *hosts;
 	size_t count;
-	cql_cluster_hosts(health->cluster, &health->op->arena, &hosts, &count);
-	for (size_t i = 0; i < count; i++) {
-		const char *host = hosts[i].address;
-		if (!hosts[i].is_up) {
-			if (hosts[i].is_foreign)
-				add(health, arena_printf(&health->op->arena,
-						    "host %s belongs to a different Cassandra "
-						    "cluster and is not "
-						    "used: check which machine has this address",
-						    host));
-			else if (hosts[i].is_local)
-				add(health, arena_printf(&health->op->arena,
-						    "host %s of the local data centre cannot be "
-						    "reached; start it, or check the network",
-						    host));
-			continue;
-		}
-		/* The nodes of another data centre check its hosts. */
-		if (hosts[i].is_local)
-			add_failure(health, check_host(health, host));
-	}
+	cql_cluster_hosts(health->cluster, &op->arena, &hosts, &count);
+	health->ring = (struct ring_view){
+		hosts, count, clock_realtime_us() / US_PER_S, USUAL_HINT_WINDOW_S, GRACE_S};
+
+	const char *path = health->options->absences_file;
+	struct slice text;
+	if (!path || access(path, F_OK) != 0)
+		return NULL;
+	TRY(text_file_read(op, path, MIB(1), &text));
+	if (!absences_parse(&op->arena, text, &health->absences))
+		return op_fail(op, ERR_CORRUPT, "%s is damaged; remove it", path);
+
+	/* A role that may not read the settings gets the defaults, and check_settings reports it.
+	 */
+	bool is_any_down = false;
+	for (size_t i = 0; i < health->absences.count; i++)
+		is_any_down |= health->absences.items[i].since_s != 0;
+	struct error *err = is_any_down ? read_limits(health) : NULL;
+	return err && error_is_outage(err) ? err : NULL;
+}
+
+struct error *cassandra_observe_hosts(struct op *op, struct cql_cluster *cluster,
+	const struct cassandra_options *options, const char **ret_text)
+{
+	struct health health = {.op = op, .cluster = cluster, .options = options};
+	*ret_text = NULL;
+	if (has_one_copy(&health))
+		return NULL;
+	TRY(read_absences(&health));
+
+	const struct absences now = absences_observe(&op->arena, &health.absences, &health.ring);
+	const char *text = absences_format(&op->arena, &now);
+	if (strcmp(text, absences_format(&op->arena, &health.absences)) != 0)
+		*ret_text = text;
+	return NULL;
+}
+
+static void check_hosts(struct health *health)
+{
+	struct health_report report = {.arena = &health->op->arena};
+	add_failure(health, read_absences(health));
+	health->forbids_repair = absences_report(&health->absences, &health->ring, &report);
+	for (size_t i = 0; i < report.count; i++)
+		add(health, report.items[i].text.ptr);
+
+	/* The nodes of another data centre check its hosts. */
+	for (size_t i = 0; i < health->ring.count; i++)
+		if (health->ring.hosts[i].is_up && health->ring.hosts[i].is_local)
+			add_failure(health, check_host(health, health->ring.hosts[i].address));
+}
+
+static struct error *check_auth(struct health *health)
+{
+	struct cql_result result;
+	if (!health->options->cql.user)
+		return NULL;
+	TRY(ask(health, NULL,
+		"SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = "
+		"'system_auth'",
+		&result));
+	if (!result.row_count)
+		return NULL;
+
+	const char *finding =
+		auth_replication_finding(&health->op->arena, cql_to_bytes(cql_at(&result, 0, 0)),
+			health->options->replication, health->ring.hosts, health->ring.count);
+	if (finding)
+		add(health, finding);
+	return NULL;
 }
 
 struct history {
@@ -198,16 +300,6 @@ static struct error *read_history(struct health *health, struct history *history
 	return NULL;
 }
 
-/* Of "dc1=3"; NULL where there are several. */
-static const char *only_datacenter(struct health *health)
-{
-	struct slice replication = slice_from_cstr(health->options->replication);
-	if (slice_find_char(replication, ',') < replication.len)
-		return NULL;
-	return arena_cstr(&health->op->arena,
-		slice_trim(slice_range(replication, 0, slice_find_char(replication, '='))));
-}
-
 struct error *cassandra_last_repair(struct replicated *store, struct op *op, uint64_t *ret_us)
 {
 	const struct cassandra *cassandra = cassandra_of(store);
@@ -229,15 +321,23 @@ static struct error *check_repair(struct health *health)
 		&health->op->arena, history.runs, history.count, only_datacenter(health));
 	metric_set(&repaired, newest_ms * 1000);
 	int64_t age_s = ((int64_t)(clock_realtime_us() / 1000) - newest_ms) / 1000;
-	/* With one copy, nodetool repairs nothing and records nothing. */
-	const bool has_one_copy =
-		only_datacenter(health) &&
-		slice_ends_with(
-			slice_trim(slice_from_cstr(health->options->replication)), SLICE("=1"));
-	if (has_one_copy || (newest_ms && age_s <= REPAIR_MAX_S))
+	if (has_one_copy(health) || health->forbids_repair)
 		return NULL;
+
 	struct arena *arena = &health->op->arena;
 	const char *keyspace = health->options->keyspace;
+	if ((uint64_t)newest_ms / 1000 < health->absences.repair_after_s) {
+		add(health,
+			arena_printf(arena,
+				"a host was replaced, removed, or away for longer than the hint "
+				"window, so some replicas may lack mail; run `nodetool repair "
+				"--full %s` on every Cassandra host, and stop no host until then",
+				keyspace));
+		return NULL;
+	}
+	if (newest_ms && age_s <= REPAIR_MAX_S)
+		return NULL;
+
 	const char *problem = newest_ms ? arena_printf(arena,
 						  "the last complete repair of keyspace %s ended "
 						  "%lld days ago, and gc_grace_seconds is 10 days",
@@ -283,6 +383,7 @@ void cassandra_health(struct op *op, struct cql_cluster *cluster,
 {
 	struct health health = {.op = op, .cluster = cluster, .options = options};
 	check_hosts(&health);
+	add_failure(&health, check_auth(&health));
 	add_failure(&health, check_repair(&health));
 	add_failure(&health, check_schema(&health));
 	*ret_findings = health.items;

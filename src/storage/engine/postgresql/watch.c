@@ -127,7 +127,8 @@ struct error *postgresql_probe(struct op *op, struct engine *engine)
 {
 	const struct pool *pool = pool_of(engine);
 	struct pg_link *link;
-	TRY(pg_connect(op, &pool->options->hosts.items[pool->primary], deadline_of(op, pool->options->connect_timeout_ms), &link));
+	TRY(pg_connect(op, &pool->options->hosts.items[pool->primary],
+		deadline_of(op, pool->options->connect_timeout_ms), &link));
 	pg_close(link);
 	return NULL;
 }

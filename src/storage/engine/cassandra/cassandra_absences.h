@@ -1,0 +1,39 @@
+#pragma once
+
+/* What one node has seen of the local hosts' absences, and what the operator must do about them.
+ * Cassandra records neither how long a host was away nor that one was replaced. Pure. Times are
+ * seconds since 1970. */
+
+#include "base/health.h"
+#include "wire/cql/cql.h"
+
+struct absence {
+	struct uuid host;
+	uint64_t since_s; /* when it was first found down; 0: it is up */
+	bool is_outdated; /* it was away for longer than gc_grace_seconds */
+};
+
+struct absences {
+	struct absence *items; /* one for each host */
+	size_t count;
+	uint64_t repair_after_s; /* replicas may differ until a repair that ends after this time */
+};
+
+struct ring_view {
+	const struct cql_host *hosts;
+	size_t count;
+	uint64_t now_s, hint_window_s, grace_s;
+};
+
+/* `before`, continued up to the view, in the arena. */
+struct absences absences_observe(
+	struct arena *arena, const struct absences *before, const struct ring_view *view);
+
+/* Reports the hosts that are down or outdated. Returns true if an outdated one is running, whose
+ * deleted rows a repair would spread. */
+bool absences_report(const struct absences *absences, const struct ring_view *view,
+	struct health_report *report);
+
+/* A line with repair_after_s, then one for each host. */
+const char *absences_format(struct arena *arena, const struct absences *absences);
+bool absences_parse(struct arena *arena, struct slice text, struct absences *ret_absences);
