@@ -26,6 +26,7 @@ HEALTH_SIGNAL(provider_health, HEALTH_LOGINS, 1,
 struct oidc {
 	struct http_client *anonymous;
 	struct http_client *client; /* with oidc.client_id; NULL without introspection */
+	bool is_probe;              /* its requests are not counted */
 	struct mutex lock;          /* for all below; never held during a request */
 	struct condition fetched;
 	char *introspection_url, *userinfo_url; /* once discovered */
@@ -125,7 +126,7 @@ static void pause_requests(struct oidc *oidc)
 static struct error *send_request(struct op *op, struct oidc *oidc, struct http_client *client,
 	struct http_request *request, json_t **ret_json)
 {
-	metric_add(&requests, 1);
+	metric_add(&requests, !oidc->is_probe);
 	request->answer_max = ANSWER_MAX;
 	http_send(op, client, request);
 	if (request->is_late) {
@@ -353,6 +354,7 @@ struct error *oidc_probe(struct op *op)
 	if (health_signal_finding(&provider_health, &op->arena))
 		return NULL;
 	struct oidc *oidc = oidc_new(op);
+	oidc->is_probe = true;
 	struct error *err = probe(op, oidc);
 	oidc_close(oidc);
 	return err;
