@@ -12,6 +12,7 @@ import uuid
 import pytest
 
 from support.engines import PATIENT_BUS
+from support.findings import QUICK_PROBES, wait_for_finding, wait_until_healthy
 from support.nodes import is_live, nodes_over
 from support.on_demand import built
 from support.patience import until
@@ -502,3 +503,19 @@ def test_a_consumer_hears_of_all_whatever_becomes_of_hints_and_nodes(pair, rabbi
         until(lambda server=server: is_live(server))
     deliver(other, 3)
     until(is_all_told)
+
+
+def test_a_changed_password_is_reported_and_reloaded(rabbitmq, tmp_path):
+    user, file = uuid.uuid4().hex, tmp_path / "password"
+    file.write_text("first\n")
+    rabbitmq.do("ctl", "1", "add_user", user, "first")
+    rabbitmq.do("ctl", "1", "set_permissions", user, ".*", ".*", ".*")
+    settings = {"bus.hosts": rabbitmq.TLS_HOST, "bus.tls": "yes", "bus.tls_ca": rabbitmq.ca, "bus.prefix": user}
+    with Server(tmp_path, settings | QUICK_PROBES | {"bus.user": user, "bus.password_file": file}) as server:
+        server.start()
+        until(lambda: is_live(server))
+        rabbitmq.do("ctl", "1", "change_password", user, "second")
+        wait_for_finding(server, "ACCESS_REFUSED")
+        file.write_text("second\n")
+        server.reload()
+        wait_until_healthy(server)

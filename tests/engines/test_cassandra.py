@@ -183,6 +183,8 @@ def test_health_tells_of_the_last_repair(cassandra_3, keyspace, tmp_path):
         given_a_repair(session, keyspace, 1, fault="a stream failed")
         given_a_repair(session, "another", 1)
         assert "11 days ago" in repairs()[0] and repaired_us() == old
+        given_a_repair(session, keyspace, 9)
+        assert "9 days ago" in repairs()[0]
         assert given_a_repair(session, keyspace, 3) == repaired_us()
         assert not repairs()
 

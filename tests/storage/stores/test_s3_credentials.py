@@ -47,7 +47,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         expected = signature(secret, scope, text + hashlib.sha256(request.encode()).hexdigest())
         has_token = "x-amz-security-token" in names and self.headers["x-amz-security-token"] == token
         self.server.used.append(key)
-        return has_token and time.time() < expires and fields["Signature"] == expected
+        return (has_token or token is None) and time.time() < expires and fields["Signature"] == expected
 
     def assume_role(self, form):
         if (form["WebIdentityToken"], form["RoleArn"]) != (self.server.identity, ROLE):
@@ -109,7 +109,7 @@ def server_over(folder, store, settings):
 
 def accepts_mail(server):
     try:
-        return server.deliver("Subject: one\r\n\r\ntext\r\n") == {}
+        return server.deliver(f"Subject: {time.time()}\r\n\r\ntext\r\n") == {}
     except smtplib.SMTPDataError as error:
         if error.smtp_code >= 500:
             raise
@@ -131,6 +131,35 @@ def test_a_rotated_credentials_file_is_read_again(tmp_path, store):
         rotate("NEW")
         until(lambda: accepts_mail(server))
         assert "NEW" in store.used
+
+
+@pytest.mark.parametrize("order", [("secret", "id"), ("id", "secret")], ids="-".join)
+def test_a_key_pair_changes_as_a_pair(tmp_path, store, order):
+    secret, end = tmp_path / "secret", time.time() + 600
+    store.keys = {key: (f"{key}/secret", None, end) for key in ("OLD", "NEW")}
+    secret.write_text("OLD/secret\n")
+
+    def change(half):
+        if half == "secret":
+            secret.write_text("NEW/secret\n")
+        else:
+            server.settings["s3.access_key"] = "NEW"
+            assert "s3.access_key" not in server.reload()
+
+    with server_over(tmp_path, store, {"s3.access_key": "OLD", "s3.secret_file": secret}) as server:
+        server.start().add_user("alice@example.org")
+        change(order[0])
+        until(lambda: "the old key pair stays in use" in str(findings(server)))
+        assert accepts_mail(server)
+        change(order[1])
+        until(lambda: not findings(server))
+        del store.keys["OLD"]
+        assert accepts_mail(server)
+
+        # A new secret for the same id needs no reload.
+        store.keys["NEW"] = ("third", None, end)
+        secret.write_text("third\n")
+        until(lambda: accepts_mail(server))
 
 
 def test_a_web_identity_is_exchanged_and_renewed_with_the_current_token(tmp_path, store):
