@@ -231,7 +231,12 @@ part_simulation() {
 part_checkers() {
 	step "ASan build" build_asan && prepare_server_tests && step engines install_engines || return
 	simulate "simulation, planted bugs" --planted
-	python_tests checkers build-asan soak tests --ignore=tests/pod
+	python_tests checkers build-asan soak tests --ignore=tests/pod --ignore=tests/upkeep
+}
+
+part_upkeep() {
+	step "ASan build" build_asan && prepare_server_tests && step engines install_engines &&
+		python_tests upkeep build-asan soak tests/upkeep
 }
 
 # over_engine ENGINE: the server tests of the tier ci.

@@ -76,11 +76,11 @@ groups:
         annotations:
           summary: The store does not confirm commits.
       - alert: HoldfastCassandraRepairOverdue
-        expr: time() - max by (job) (holdfast_cassandra_repaired_microseconds) / 1e6 > 10 * 86400
+        expr: time() - max by (job) (holdfast_cassandra_repaired_microseconds) / 1e6 > 8 * 86400
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: The keyspace has had no full repair for ten days.
+          summary: The keyspace has had no full repair for eight days.
       - alert: HoldfastQueueOverdue
         expr: holdfast_queue_overdue > 0
         for: 15m

@@ -682,7 +682,7 @@ or with *--json*, it prints all fields of the task instead.
 	Looks for inconsistencies without changing anything, and waits for the result.
 
 *repair* [ADDRESS|all [ROWS-PER-SECOND]] [--accept-loss]
-	Repairs derived data, and waits for the result. With an address, --accept-loss also gives up what is lost: it rebuilds the account from what still exists, renews its UIDVALIDITYs, and resets lost Sieve scripts, identities and submission records.
+	Repairs derived data, and waits for the result. With an address, --accept-loss also gives up what is lost (with Cassandra, try nodetool repair --full first): it rebuilds the account from what still exists, renews its UIDVALIDITYs, and resets lost Sieve scripts, identities and submission records.
 
 *gc* [all [ROWS-PER-SECOND]]
 	Collects content that no message refers to, and waits for the result.

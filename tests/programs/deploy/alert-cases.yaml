@@ -130,15 +130,15 @@ tests:
               summary: The store does not confirm commits.
   - interval: 1m
     input_series:
-      - {series: 'holdfast_cassandra_repaired_microseconds{job="bad",instance="bad"}', values: -900000000000x60}
-      - {series: 'holdfast_cassandra_repaired_microseconds{job="good",instance="good"}', values: -800000000000x60}
+      - {series: 'holdfast_cassandra_repaired_microseconds{job="bad",instance="bad"}', values: -700000000000x60}
+      - {series: 'holdfast_cassandra_repaired_microseconds{job="good",instance="good"}', values: -600000000000x60}
     alert_rule_test:
       - alertname: HoldfastCassandraRepairOverdue
         eval_time: 1h
         exp_alerts:
           - exp_labels: {job: bad, severity: warning}
             exp_annotations:
-              summary: The keyspace has had no full repair for ten days.
+              summary: The keyspace has had no full repair for eight days.
   - interval: 1m
     input_series:
       - {series: 'holdfast_queue_overdue{instance="bad"}', values: 1x60}

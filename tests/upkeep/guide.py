@@ -1,0 +1,95 @@
+"""Types the commands of docs/guides/stores.md as they stand, while clients record a history."""
+
+import contextlib
+import itertools
+import pathlib
+import re
+import shlex
+
+from nemesis.checker import report
+from nemesis.clients import Deliverer, Reader, Writer
+from nemesis.nemesis import Track, World
+from nemesis.over_postgresql import check_with_losses
+from support.patience import until
+from support.server import Server
+
+GUIDE = pathlib.Path(__file__).parents[2] / "docs/guides/stores.md"
+SEEDS = itertools.count(1)
+NODE_SETTINGS = {"content.watch_rate": 0, "health.probe_interval": "2 s"}
+
+
+def type_on(machine, command):
+    match shlex.split(command):
+        case ["systemctl", verb, unit]:
+            assert unit == ("holdfast" if isinstance(machine, Server) else machine.unit)
+            for method in ["stop", "start"] if verb == "restart" else [verb]:
+                getattr(machine, method)()
+        case ["holdfastctl", *words]:
+            machine.write_configuration()
+            words = [machine.data if word == "/var/lib/holdfast" else word for word in words]
+            machine.ctl("--config", machine.config, *words, seconds=600)
+        case _:
+            machine.type(command)
+
+
+@contextlib.contextmanager
+def procedure(title, placeholders=None):
+    """Yields a function that types the section's next command on each of its arguments. None may be left over."""
+    section = GUIDE.read_text().split(f"### {title}\n")[1].split("\n#")[0]
+    for name, value in (placeholders or {}).items():
+        section = section.replace(name, str(value))
+    commands = re.findall(r"^ {7}(\S.*)", section, re.M)
+
+    def step(*machines):
+        command = commands.pop(0)
+        print(f"{title}: {command}", flush=True)
+        for machine in machines:
+            type_on(machine, command)
+
+    yield step
+    assert not commands
+
+
+class Operator(Track):
+    """Does the work once. Every client must make progress before and after it."""
+
+    least = 1
+
+    def await_progress(self):
+        wanted = {client: client.acknowledged + 10 for client in self.world.clients}
+        until(lambda: all(client.acknowledged >= count for client, count in wanted.items()), 180)
+
+    def work(self):
+        self.await_progress()
+        self.world.work()
+        self.await_progress()
+        self.stopping.set()
+
+    def faults(self):
+        return [self.work]
+
+
+class Maintained(World):
+    overtime_s = 3000
+
+    def __init__(self, servers, folder, work, loses_mail):
+        super().__init__(None, None, servers, folder, next(SEEDS))
+        self.work, self.loses_mail = work, loses_mail
+
+    def make_clients(self):
+        self.clients = [
+            kind(self.servers, self.recorder, kind.__name__.lower(), self.accounts[0], self.seed)
+            for kind in (Deliverer, Writer, Reader)
+        ]
+
+    def make_tracks(self):
+        return [Operator(self, self.seed)]
+
+    def check(self, operations):
+        return check_with_losses(operations) if self.loses_mail else super().check(operations)
+
+
+def under_load(servers, folder, work, loses_mail=False):
+    world = Maintained(servers, folder, work, loses_mail)
+    violations = world.run(0)
+    assert not violations, f"history {world.path}\n{report(violations)}"
