@@ -158,6 +158,12 @@ or with *--json*, it prints all fields of the task instead.
 *user quota* ADDRESS BYTES MESSAGES
 	Sets a user's quota, which overrides the domain's. BYTES may have a unit. 0 uses the domain's.
 
+*user disconnect* ADDRESS
+	Closes a user's sessions on all nodes. The user can log in again.
+
+*user archive* ADDRESS
+	Writes a user's mail to a ZIP file in export.directory, in James's format.
+
 *user locks* ADDRESS
 	Lists the client addresses from which this node refuses a user after too many wrong passwords.
 
@@ -343,6 +349,24 @@ or with *--json*, it prints all fields of the task instead.
 
 *sieve import* ADDRESS DIRECTORY
 	Imports the scripts in a Dovecot home or sieve directory, and activates the one that .dovecot.sieve names.
+
+*sieve quota* ADDRESS
+	Shows the total size that a user's scripts may have.
+
+*sieve quota* ADDRESS BYTES
+	Sets that size.
+
+*sieve quota* ADDRESS --reset
+	Returns it to the default.
+
+*sieve default-quota*
+	Shows the Sieve quota of users who have none of their own.
+
+*sieve default-quota* BYTES
+	Sets that quota for all nodes, in place of sieve.quota.
+
+*sieve default-quota* --reset
+	Returns it to sieve.quota.
 
 *sieve apply* ADDRESS SCRIPT FOLDER [--discard]
 	Starts a task that moves, copies and flags the mail in a folder as the script says. Only with --discard does it expunge discarded mail.
