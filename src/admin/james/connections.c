@@ -89,9 +89,15 @@ static struct error *disconnect_many(struct james_call *call)
 	if (!is_valid)
 		return james_fail(call, 400, "the body must be empty, or an array of user names");
 
-	for (size_t i = 0; i < json_array_size(users); i++)
-		TRY(disconnect(call, james_string(json_array_get(users, i))));
-	return NULL;
+	/* A name that is no address is reported last, so that it keeps nobody else connected. */
+	struct slice invalid = SLICE_NONE;
+	for (size_t i = 0; i < json_array_size(users); i++) {
+		const struct slice user = james_string(json_array_get(users, i));
+		struct error *err = disconnect(call, user);
+		TRY(james_allow(call, 422, err));
+		invalid = err ? user : invalid;
+	}
+	return invalid.len ? disconnect(call, invalid) : NULL;
 }
 
 /* clang-format off */

@@ -47,6 +47,10 @@ static struct error *check_room(
 		return refuse(edit, SCRIPT_TOO_MANY,
 			op_fail(op, ERR_LIMIT, "a user can have at most %llu scripts",
 				(unsigned long long)sieve_config.max_scripts));
+
+	/* A user whose quota was lowered must still be able to remove a rule. */
+	if (replaced && size <= replaced->source.len)
+		return NULL;
 	for (const struct user_script *one = set->scripts; one < set->scripts + set->count; one++)
 		size += one == replaced ? 0 : one->source.len;
 	if (size > edit->quota_bytes)

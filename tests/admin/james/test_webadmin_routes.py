@@ -517,6 +517,8 @@ def test_the_sieve_quota(site, james):
     james.do("PUT", "/sieve/quota/default", 100)
     james.do("PUT", f"/sieve/quota/users/{one}", 200)
     assert [fits(one, 200), fits(one, 201), fits(other, 100), fits(other, 101)] == [True, False, True, False]
+    james.do("PUT", f"/sieve/quota/users/{other}", 10)
+    assert [fits(other, 100), fits(other, 50), fits(other, 51)] == [True, True, False]
     james.task("POST", f"/users/{one}?action=deleteData")
     assert james.get(f"/sieve/quota/users/{one}") == 200
 
@@ -541,6 +543,8 @@ def test_closing_channels(site, james):
     assert james.status("DELETE", "/servers/channels/") == 404
     james.do("DELETE", f"/servers/channels/{users[0]}")
     assert list(map(is_connected, clients)) == [False, True, True]
+    mistyped = site.imap(users[0])
+    assert james.status("DELETE", "/servers/channels", ["nobody", users[0]]) == 400 and not is_connected(mistyped)
     james.do("DELETE", "/servers/channels", ["nobody@example.org", users[1]])
     assert list(map(is_connected, clients[1:])) == [False, True]
     james.do("DELETE", "/servers/channels")
