@@ -1,13 +1,17 @@
 #include "programs/holdfastd/standing_watch.h"
 
+#include <stdio.h>
+
 #include "base/clock.h"
 #include "base/log.h"
 #include "jobs/backup/settings.h"
 #include "jobs/backup/survey.h"
+#include "jobs/task/task.h"
 #include "mta/queue/manage.h"
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/duties.h"
 #include "storage/blob/blob_s3.h"
+#include "storage/cluster/nodes.h"
 
 HEALTH_SIGNAL(mail_is_held, HEALTH_QUEUE, 1,
 	"queued mail is on hold after a restore or rollback, because it may have been sent "
@@ -22,6 +26,7 @@ HEALTH_SIGNAL(mail_is_held, HEALTH_QUEUE, 1,
 
 struct evidence {
 	struct slice name;
+	const char *former_name;
 	enum standing_sign sign;
 	uint64_t behind_version; /* 0: the backup has no later run */
 	bool is_restored;        /* by the operator, who has decided about UIDVALIDITY */
@@ -33,11 +38,38 @@ static void log_unchecked(struct op *op, const struct error *err)
 		log_warn(op, "standing-unchecked", FIELD_ERROR(op, err));
 }
 
+/* The list of nodes forgets a name after a day, so the tasks speak for an older snapshot. */
+static struct error *find_former_name(struct op *op, struct standing_watch *watch)
+{
+	struct node_info *nodes;
+	struct task_entry *tasks = NULL;
+	size_t node_count, task_count = 0;
+	TRY(node_list(op, watch->token.engine, &nodes, &node_count));
+	if (!node_count)
+		TRY(task_list(op, watch->token.engine, &tasks, &task_count));
+
+	struct slice name = SLICE("");
+	uint64_t seen_us = 0;
+	for (size_t i = 0; i < node_count; i++) {
+		if (nodes[i].seen_us > seen_us) {
+			seen_us = nodes[i].seen_us;
+			name = nodes[i].name;
+		}
+	}
+	for (size_t i = 0; i < task_count; i++)
+		if (tasks[i].task.node.len)
+			name = tasks[i].task.node;
+
+	(void)snprintf(watch->former_name, sizeof(watch->former_name), SLICE_FMT, SLICE_ARG(name));
+	return NULL;
+}
+
 static struct evidence gather_evidence(
 	const struct standing_watch *watch, const struct storage *storage)
 {
 	AUTO_OP(op, "standing");
 	struct evidence found = {.name = watch->name,
+		.former_name = watch->former_name,
 		.is_restored = data_directory_queue_is_restored(&op, storage->folder)};
 	struct backup_survey survey = {0};
 
@@ -70,6 +102,10 @@ static void record_evidence(struct arena *arena, struct standing *standing, cons
 		standing->sign = (uint8_t)found->sign;
 	if (found->behind_version)
 		standing->behind_version = found->behind_version;
+
+	/* A site below FEATURE_STANDING has recorded no name, and would not answer a token. */
+	if (!standing->revision)
+		standing_set_name(arena, standing, slice_from_cstr(found->former_name));
 	standing_set_name(arena, standing, found->name);
 }
 
@@ -78,6 +114,9 @@ static void record_evidence(struct arena *arena, struct standing *standing, cons
 static struct error *check_embedded(
 	struct op *op, struct standing_watch *watch, const struct storage *storage)
 {
+	if (watch->name.len && watch->token.bucket_count)
+		log_unchecked(op, find_former_name(op, watch));
+
 	const struct evidence found = gather_evidence(watch, storage);
 	struct error *err = standing_change(op, storage->engine, record_evidence, &found, NULL);
 	if (err && shows_rollback(&found))
@@ -125,7 +164,8 @@ static struct error *keep_token(struct op *op, void *context, uint64_t *ret_paus
 
 	if (watch->name.len)
 		TRY(standing_change(op, watch->token.engine, record_evidence,
-			&(struct evidence){.name = watch->name}, NULL));
+			&(struct evidence){.name = watch->name, .former_name = watch->former_name},
+			NULL));
 	watch->name = SLICE_NONE;
 
 	TRY(token_round(op, &watch->token, ends_period));

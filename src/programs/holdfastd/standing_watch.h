@@ -12,8 +12,9 @@ struct standing_watch {
 	struct token token;
 	const struct storage *storage;
 	struct queue *queue;
-	struct slice name; /* the explicit server.name of an embedded store; borrowed */
-	bool has_looked;   /* the round at the start, which advances nothing, is done */
+	struct slice name;     /* the explicit server.name of an embedded store; borrowed */
+	bool has_looked;       /* the round at the start, which advances nothing, is done */
+	char former_name[256]; /* under which the store last ran; empty: unknown, or not needed */
 	uint64_t period_begun_ns;
 	struct periodic token_job, held_job;
 };

@@ -17,6 +17,7 @@ from support.backups import (
     with_users,
 )
 from support.bucket import Bucket
+from support.clock import Clock
 from support.copies import COLLECTS, SENDS, await_periods, is_held, purge_inbox, queue_mail, validity
 from support.findings import findings, wait_for_finding, wait_until_healthy
 from support.jmap import Jmap
@@ -146,6 +147,26 @@ def test_a_renamed_copy_leaves_the_bucket_and_the_backup_alone(tmp_path, bucket)
             copy.ctl("store", "take-over")
             until(lambda: not bucket.content())
             wait_until_healthy(copy)
+
+
+@COPIES_DATA
+@pytest.mark.parametrize("days_old", [0, 2])
+def test_a_renamed_copy_that_rehearses_the_upgrade_leaves_the_bucket_alone(tmp_path, bucket, days_old):
+    with with_users(tmp_path / "site", bucket.settings | COLLECTS | {"tests.feature_level": 6}) as site:
+        site.deliver(message())
+        site.ctl("check")
+        content = bucket.content()
+        del site.settings["tests.feature_level"]
+        with clone_of(site, STAGING) as copy:
+            copy.clock = Clock(tmp_path)
+            copy.clock.skip(days_old * 86400)
+            purge_inbox(copy.start())
+            assert "server.name was mail.example.org" in str(findings(copy))
+            copy.settle()
+        assert bucket.content() == content and not bucket.token_count()
+
+        wait_until_healthy(site.start())
+        assert "uidvalidity-renewed" not in site.log_text()
 
 
 @pytest.mark.embedded("only an embedded store has one name")
