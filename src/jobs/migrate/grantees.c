@@ -12,6 +12,7 @@ struct naming {
 	const struct import_request *request;
 	struct slice owner;
 	struct slice domain; /* with its "@": that of names without one, at the source */
+	bool *is_assumed;
 };
 
 /* Dovecot and James write a group as "$name", and Cyrus as "group:name". */
@@ -116,6 +117,7 @@ static struct error *confirm_user(
 						 SLICE_ARG(user->name), SLICE_ARG(old_name)));
 
 	TRY(find_listed_name(n, n->config->account, &old_name));
+	*n->is_assumed = !old_name.len;
 	return old_name.len && !was_accepted ? in_doubt(n->op, "no imported user has it") : NULL;
 }
 
@@ -156,11 +158,13 @@ static struct error *find_user(const struct naming *n, struct slice name,
 
 struct error *grantee_find(struct op *op, const struct import_config *config,
 	const struct import_request *request, const struct folder_details *details,
-	struct slice name, const struct acl_entry *earlier, struct acl_entry *ret_entry)
+	struct slice name, const struct acl_entry *earlier, struct acl_entry *ret_entry,
+	bool *ret_is_assumed)
 {
 	const struct slice login =
 		without_master(request->act_as.len ? request->act_as : request->user);
-	struct naming n = {op, config, request};
+	struct naming n = {op, config, request, .is_assumed = ret_is_assumed};
+	*ret_is_assumed = false;
 	TRY(account_address(op, config->accounts, config->account, &n.owner));
 	n.domain = domain_part(domain_part(login).len ? login : n.owner);
 	const struct access_grantee grantee = grantee_of(op, name, n.owner);

@@ -570,10 +570,12 @@ MUST_CHECK struct error *details_apply(struct op *op, const struct import_config
 
 /* Finds who has a name of the source's ACL here. The entry has no rights, and the owner's account
  * if the name needs none. `earlier` is the name's entry in the last run, or NULL. ERR_INVALID or
- * ERR_DENIED: nobody has the name, or it is in doubt. */
+ * ERR_DENIED: nobody has the name, or it is in doubt. *ret_is_assumed: no import confirms the
+ * user, who only has the same name. */
 MUST_CHECK struct error *grantee_find(struct op *op, const struct import_config *config,
 	const struct import_request *request, const struct folder_details *details,
-	struct slice name, const struct acl_entry *earlier, struct acl_entry *ret_entry);
+	struct slice name, const struct acl_entry *earlier, struct acl_entry *ret_entry,
+	bool *ret_is_assumed);
 
 /* The part of details_apply for the ACL. With DETAILS_ADD, it applies the source's changes. */
 MUST_CHECK struct error *rights_apply(struct op *op, const struct import_config *config,

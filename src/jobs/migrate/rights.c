@@ -9,6 +9,8 @@ struct grant {
 	struct acl_entry entry;
 	struct slice old_name;
 	unsigned there, recorded, here;
+	unsigned in_doubt; /* the source's rights for a name that used to mean this grantee */
+	bool is_assumed;   /* as in grantee_find */
 };
 
 struct merge {
@@ -75,22 +77,26 @@ static struct error *read_entry(struct merge *m, const struct source *source,
 {
 	const struct acl_entry *earlier = NULL;
 	struct acl_entry entry;
+	bool is_assumed;
 	for (size_t i = 0; i < recorded->count; i++)
 		if (slice_equal_nocase(recorded->entries[i].name, name))
 			earlier = &recorded->entries[i];
 
-	struct error *err =
-		grantee_find(m->op, m->config, source->request, m->details, name, earlier, &entry);
+	struct error *err = grantee_find(
+		m->op, m->config, source->request, m->details, name, earlier, &entry, &is_assumed);
 	const bool is_denial = slice_starts_with(name, SLICE("-"));
 	m->lacks_denial |= err && is_denial && m->details->work;
 	/* A name in doubt loses its rights, but the record keeps whose it was. A denial stays. */
-	if (err && earlier)
-		grant_for(m, earlier)->there |= is_denial ? earlier->rights : 0;
+	if (err && earlier) {
+		struct grant *former = grant_for(m, earlier);
+		former->there |= is_denial ? earlier->rights : 0;
+		former->in_doubt |= rights;
+	}
 	if (err || ID_EQUAL(entry.account, m->config->account))
 		return tell_if_refused(m, name, err);
 
 	struct grant *grant = grant_for(m, &entry);
-	*grant = (struct grant){entry, name, grant->there | rights};
+	*grant = (struct grant){entry, name, grant->there | rights, .is_assumed = is_assumed};
 	return NULL;
 }
 
@@ -161,6 +167,12 @@ static struct error *apply_grant(
 	if (err)
 		grant->there &= ~added;
 	TRY(tell_if_refused(m, grant->old_name, err));
+	if (!err && added && grant->is_assumed)
+		tell(m, IMPORT_NOTES, grant->old_name,
+			arena_printf(&m->op->arena,
+				"goes to " SLICE_FMT
+				", who has not been imported; check that this is the same person",
+				SLICE_ARG(grant->entry.name)));
 	return change(m, folder, grant, ACL_REMOVE, before & ~grant->there & grant->here);
 }
 
@@ -171,8 +183,11 @@ static struct error *record_rights(
 	struct acl applied = {ARENA_ARRAY(&m->op->arena, struct acl_entry, named + 1), named};
 	for (size_t i = 0; i < named; i++) {
 		const struct grant *one = &m->grants[i];
-		applied.entries[i] = (struct acl_entry){
-			one->entry.account, one->old_name, one->entry.is_negative, one->there};
+		/* Rights that were revoked here stay recorded, or they would look new after the
+		 * doubt. */
+		const unsigned revoked = one->in_doubt & one->recorded & ~one->here;
+		applied.entries[i] = (struct acl_entry){one->entry.account, one->old_name,
+			one->entry.is_negative, one->there | revoked};
 	}
 	const struct slice rights = acl_encode(&m->op->arena, &applied);
 	if (record.has_rights && slice_equal(record.rights, rights))

@@ -105,6 +105,35 @@ def test_only_the_sources_changes_are_applied(target, dovecot):
     assert company.run() == [] and company.rights() == {}
 
 
+def test_a_revoked_right_stays_revoked_after_its_name_was_in_doubt(target, dovecot):
+    company = Company(target, dovecot)
+    owner, first, second, newcomer = company.users
+    company.share({first: "lrs"})
+    assert company.run() == []
+    with target.imap(owner) as client:
+        ok(client.setacl("Salaries", second, "-r"))
+
+    target.ctl("import", "forget", second)
+    company.file.write_text(f"{owner},{owner}\n{newcomer},{second}\n")
+    for _ in range(2):
+        assert "in doubt" in company.run()[0] and company.rights() == {}
+
+    target.ctl("import", "forget", second)
+    company.file.write_text(f"{owner},{owner}\n{first},{second}\n")
+    assert company.run() == [] and company.rights() == {second: "ls"}
+
+
+def test_a_single_import_names_a_grantee_who_was_matched_by_name_alone(target, dovecot):
+    company = Company(target, dovecot)
+    owner, first, _, newcomer = company.users
+    company.share({first: "lr", newcomer: "lr"})
+    importing.run(target, first, dovecot.port("imap"), "--clear", name=first)
+    shown = importing.run(target, owner, dovecot.port("imap"), "--clear", name=owner)
+    [note] = [line for line in shown["findings"] if "same person" in line]
+    assert newcomer in note and shown["counts"]["failed"] == 0
+    assert company.rights() == {first: "lr", newcomer: "lr"}
+
+
 @pytest.mark.embedded("a store keeps its feature level")
 def test_rights_without_a_record_are_only_reported(bare_server, dovecot):
     bare_server.settings["tests.feature_level"] = "6"
