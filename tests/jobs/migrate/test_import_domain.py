@@ -86,6 +86,7 @@ def test_the_report_names_each_message_that_did_not_come(target, tmp_path):
         ("old,new password,mail\na,user1@D,user0@D", "line 1 does not say which column"),
         ("a,user0@D\nold,new\nb,user1@D", "line 2: new"),
         ("a,user0@D,user1@D", "line 1 must have"),
+        ("Email\nuser0.example\nuser1@D", "line 2 is neither"),
         ("old,new\n", "names no user"),
     ],
 )

@@ -41,8 +41,7 @@ static int side_of(struct slice title)
 		 slice_equal_nocase(title, SLICE("from")));
 }
 
-/* Among further columns, "New password" and "Newsletter" must not pass for the new address. */
-static int exact_side_of(struct slice title)
+static bool is_known_title(struct slice title)
 {
 	static const char *const words[] = {"new", "target", "destination", "to", "old", "source",
 		"from", "name", "address", "email", "e-mail", "mailbox", "mail", "user", "login",
@@ -55,7 +54,13 @@ static int exact_side_of(struct slice title)
 		} else {
 			i++;
 		}
-	return rest.len ? 0 : side_of(title);
+	return !rest.len;
+}
+
+/* Among further columns, "New password" and "Newsletter" must not pass for the new address. */
+static int exact_side_of(struct slice title)
+{
+	return is_known_title(title) ? side_of(title) : 0;
 }
 
 struct layout {
@@ -101,16 +106,27 @@ static struct error *read_loose_header(
 	struct op *op, struct slice text, size_t first_user, struct layout *layout)
 {
 	struct csv_record record = {0};
+	bool is_below_title = false;
 	struct csv csv = {
 		text, first_separator(slice_from(text, first_user < text.len ? first_user : 0))};
 	*layout = (struct layout){csv};
 	while (csv.rest.len && text.len - csv.rest.len < first_user &&
 		(first_user < text.len || !layout->columns)) {
 		TRY(csv_next(op, &csv, &record));
-		if (record.count && !slice_starts_with_nocase(record.cells[0], SLICE("sep=")))
+		if (record.count && !slice_starts_with_nocase(record.cells[0], SLICE("sep="))) {
+			is_below_title |= layout->columns &&
+					  !slice_starts_with(layout->header.cells[0], SLICE("#"));
 			*layout = (struct layout){csv, record, record.count};
+		}
 		layout->csv = csv;
 	}
+
+	/* A mistyped first address must not pass for the header, or its user would be left out. */
+	if (is_below_title && layout->columns == 1 &&
+		!is_known_title(csv_trim(layout->header.cells[0])))
+		return op_fail(op, ERR_INVALID,
+			"line %zu is neither an address nor a title such as \"address\"",
+			layout->header.line);
 	if (layout->columns <= 1) {
 		TRY(csv_next(op, &csv, &record));
 		/* A title above two columns may be a row that has lost its address, or say their
