@@ -114,6 +114,7 @@ static const struct admin_field solved_fields[] = {
 		"Counts that differed from the rows; any such count is a bug"},
 	{"rows_lost", ADMIN_NUMBER, "Messages whose row could not be recovered"},
 	{"content_lost", ADMIN_NUMBER, "Messages whose content is missing"},
+	{"set_aside", ADMIN_NUMBER, "Messages that were not checked, because they are set aside"},
 	{0},
 };
 
@@ -204,14 +205,15 @@ static struct error *repair_user(struct admin_request *request)
 	TRY(user_get(&request->op, request->context->accounts, NAME(request), &user));
 	TRY(mail_store_repair_parts(
 		&request->op, request->context->store, user.account, &scope, &report));
-	request->answer = json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}",
+	request->answer = json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}",
 		"mailboxes", (json_int_t)report.mailboxes, "checked",
 		(json_int_t)report.rows.checked, "missing", (json_int_t)report.rows.missing,
 		"stale", (json_int_t)report.rows.stale, "orphaned",
 		(json_int_t)report.rows.orphaned, "fixed", (json_int_t)report.rows.fixed,
 		"maps_fixed", (json_int_t)report.maps_fixed, "counts_wrong",
 		(json_int_t)report.counts_wrong, "rows_lost", (json_int_t)report.rows_lost,
-		"content_lost", (json_int_t)report.content_lost);
+		"content_lost", (json_int_t)report.content_lost, "set_aside",
+		(json_int_t)report.set_aside);
 	return NULL;
 }
 
