@@ -1,5 +1,7 @@
 """The link between the data centres is cut and restored, and no operator does anything."""
 
+import imaplib
+
 import pytest
 
 from support.centres import eventually, status
@@ -69,7 +71,7 @@ def test_both_sides_accept_all_mail_and_converge(centres):
         """While the other side catches up, a refusal must be a temporary one."""
         try:
             return sorted(view(server, user).texts) == sorted(sent)
-        except AssertionError as refusal:
+        except (AssertionError, imaplib.IMAP4.abort) as refusal:
             assert "[UNAVAILABLE]" in str(refusal)
             return False
 
