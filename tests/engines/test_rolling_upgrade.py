@@ -133,7 +133,8 @@ def test_the_way_back_is_the_run_from_before_the_upgrade(released, release, tmp_
             assert 3 in runs(server)
 
 
-@pytest.mark.parametrize("release", [LAST])
+@pytest.mark.soak
+@pytest.mark.parametrize("release", ["21cd38b"])
 @pytest.mark.parametrize("begun_by", ["old", "new"])
 def test_only_a_new_node_finishes_a_move_of_content_that_it_has_begun(released, release, begun_by, s3, tmp_path):
     """The release has no proof by the rows, and would take that pass for the end."""

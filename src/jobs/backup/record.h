@@ -5,9 +5,9 @@
 
 #include "storage/engine/engine.h"
 
-/* Format 2 has the same records. It marks rows of feature level 6, which 0.6.0 would restore
- * without their new fields. */
-enum { BACKUP_FORMAT_FIRST = 1, BACKUP_FORMAT_LATEST = 2 };
+/* All formats have the same records. Formats 2 and 3 mark rows of feature levels 6 and 7, which
+ * older releases would restore without their new fields. */
+enum { BACKUP_FORMAT_FIRST = 1, BACKUP_FORMAT_LEVEL_6 = 2, BACKUP_FORMAT_LATEST = 3 };
 
 enum backup_record_kind {
 	RECORD_ROW = 1,
