@@ -180,10 +180,16 @@ static struct error *choose_from_file(
 	struct op *op = &request->op;
 	struct mapped_user *rows;
 	struct slice file;
-	size_t count;
+	size_t count, doubtful_line;
 	if (!base64_decode(&op->arena, admin_text_field(request, "users"), &file))
 		return op_fail(op, ERR_INVALID, "\"users\" must be base64");
-	TRY(user_map_parse(op, file, &rows, &count));
+	TRY(user_map_parse(op, file, &rows, &count, &doubtful_line));
+	if (doubtful_line)
+		request->warning = arena_printf(&op->arena,
+			"line %zu of the file was taken for a header; if it names a user, correct "
+			"the address and repeat the import",
+			doubtful_line);
+
 	struct error *err = NULL;
 	for (size_t i = 0; i < count && !err; i++)
 		err = choose_row(request, domain, &rows[i], choice);

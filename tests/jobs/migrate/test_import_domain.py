@@ -10,7 +10,7 @@ from support import hosted, hosted_tokens
 from support.domain_import import MASTER, add_company, counts, inboxes, report, run, start, states
 from support.hosted import Exchange, Folder, Gmail, Mail, Reply, Service, gmail_folders, letters, named, subjects
 from support.patience import until
-from support.server import Server
+from support.server import PASSWORD, Server
 from support.tasks import end_of, show
 
 
@@ -102,6 +102,28 @@ def test_a_doubtful_file_starts_nothing(target, tmp_path, rows, why):
 def run_with_file(server, domain, source, folder, rows):
     (folder / "users.csv").write_text(rows)
     return run(server, domain, source, "--master", hosted.MASTER, "--users", folder / "users.csv")
+
+
+@pytest.mark.parametrize(
+    ("rows", "warns"),
+    [
+        ("ann.example.org\nUSER", True),
+        ("ann @example.org\nUSER", True),
+        ("oldham,ann.example.org\nUSER,USER", True),
+        ("Email address\nUSER", False),
+        ("old,new,phone\nUSER,USER,1", False),
+        ("USER", False),
+    ],
+)
+def test_a_header_that_may_be_a_mistyped_user_gets_a_warning(target, tmp_path, rows, warns):
+    domain, [user] = add_company(target, 1)
+    file = tmp_path / "users.csv"
+    file.write_text(rows.replace("USER", user))
+    with Service(inboxes([user], 1)) as source:
+        words = ("import", "domain", domain, "127.0.0.1", "--clear", "--port", str(source.port))
+        done = target.ctl(*words, "--master", hosted.MASTER, "--users", file, text=PASSWORD, seconds=120)
+    assert subjects(target, user) == {"INBOX": [f"{user} 0"]}
+    assert ("line 1 of the file was taken for a header" in done.stderr) == warns
 
 
 @pytest.mark.parametrize(

@@ -154,19 +154,22 @@ static struct slice cell_at(const struct csv_record *record, size_t at)
 	return at < record->count ? csv_trim(record->cells[at]) : SLICE_NONE;
 }
 
-struct error *user_map_parse(
-	struct op *op, struct slice bytes, struct mapped_user **ret_users, size_t *ret_count)
+struct error *user_map_parse(struct op *op, struct slice bytes, struct mapped_user **ret_users,
+	size_t *ret_count, size_t *ret_doubtful_line)
 {
 	struct user_sheet unused;
 	struct layout layout;
 	struct slice text;
 	*ret_users = NULL;
-	*ret_count = 0;
+	*ret_count = *ret_doubtful_line = 0;
 	TRY(user_sheet_decode(op, bytes, &unused, &text));
 	const size_t first_user = find_first_user(text);
 	if (!csv_find_header(op, text, read_exact_header, &layout) ||
 		text.len - layout.csv.rest.len > first_user)
 		TRY(read_loose_header(op, text, first_user, &layout));
+	if (!is_known_title(cell_at(&layout.header, layout.new_at)) ||
+		!is_known_title(cell_at(&layout.header, layout.old_at)))
+		*ret_doubtful_line = layout.header.line;
 
 	while (layout.csv.rest.len) {
 		struct csv_record record;
