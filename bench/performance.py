@@ -160,10 +160,11 @@ def main() -> None:
         mib=sum(map(len, mails)) / 2**20,
         real_mail=table,
     )
-    above = (ROOT / "docs/performance.md").read_text().partition(page.splitlines()[0])[0]
+    above, _, rest = (ROOT / "docs/performance.md").read_text().partition(page.splitlines()[0])
+    below = "".join(rest.partition("\n## ")[1:])
     is_disturbed = other_cores > OTHER_CORES_MAX
     output = UNPUBLISHED if is_disturbed else options.output
-    (output / "performance.md").write_text(above + page)
+    (output / "performance.md").write_text(above + page + below)
     (output / "performance.svg").write_text(draw(rows))
     if is_disturbed:
         sys.exit(f"Not published, because other work took up to {other_cores:.2f} cores. The page is in {output}.")

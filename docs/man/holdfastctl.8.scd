@@ -63,7 +63,7 @@ or with *--json*, it prints all fields of the task instead.
 ## Users and mail
 
 *init* DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--replication MODE] [--stores FILE] [--shared-name NAME] [--mx HOSTS] [--backup DIRECTORY] [--no-acme] [--force]
-	Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. --stores copies the settings of Cassandra, S3, RabbitMQ, OpenSearch and the backup from that file, tests each store, and creates the schema. Run it on each node: a further one joins the installation. --replication sets postgresql.replication, --shared-name the name that mail programs are given, and --mx the MX hosts, separated by commas. --backup names the directory of the daily backup, which all nodes must share. --force replaces an edited configuration.
+	Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. --stores copies the settings of Cassandra, S3, RabbitMQ, OpenSearch and the backup from that file, tests each store, and creates the schema. Run it on each node: a further one joins the installation. --replication sets postgresql.replication. --shared-name sets the name that mail programs are given. --mx sets the MX hosts, separated by commas. --backup names the directory of the daily backup, which all nodes must share. --force replaces an edited configuration.
 
 *domain list*
 	Lists the domains and their default quotas.
@@ -78,7 +78,7 @@ or with *--json*, it prints all fields of the task instead.
 	Says where a domain is hosted. If elsewhere, our users' mail to it follows its MX records, and nobody sends as it.
 
 *domain remove* DOMAIN
-	Stops accepting mail for a domain.
+	Removes a domain, and deletes its DKIM keys, lists, limits, expiry rules and tokens. Adding the domain again does not bring them back.
 
 *domain sending-limit* DOMAIN
 	Shows how many recipients each user of a domain may send to in a day.

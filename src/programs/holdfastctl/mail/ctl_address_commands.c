@@ -74,7 +74,8 @@ const struct ctl_command ctl_address_commands[] = {
 		"Says where a domain is hosted. If elsewhere, our users' mail to it follows its MX records, and nobody sends as it.",
 		"example.org here", .done = "The domain $1 is hosted $2."},
 	{"domain", "remove", "DOMAIN", {"DELETE /v1/domains/{domain}"},
-		"Stops accepting mail for a domain.",
+		"Removes a domain, and deletes its DKIM keys, lists, limits, expiry rules and tokens. "
+		"Adding the domain again does not bring them back.",
 		"example.org", .print = ctl_print_ended_links, .done = "Removed the domain $1."},
 	{"domain", "sending-limit", "DOMAIN", {"GET /v1/domains/{domain}/sending-limit"},
 		"Shows how many recipients each user of a domain may send to in a day.",
