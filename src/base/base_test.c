@@ -308,18 +308,22 @@ static void a_secret_is_a_file_s_first_line(void **state)
 		assert_int_equal(lseek(fd, 0, SEEK_SET), 0);
 		for (int n = 0; n < cases[i].repeats; n++)
 			assert_true(write(fd, cases[i].text, strlen(cases[i].text)) >= 0);
-		struct error *err = secret_file_read(&op, path, &secret);
+		struct error *err = secret_file_load(&op, path, &secret);
 		assert_int_equal(!err, cases[i].secret != NULL);
 		if (err)
 			assert_int_equal(err->kind, ERR_INVALID);
 		else
 			assert_string_equal(secret, cases[i].secret);
+
+		assert_null(secret_file_read(&op, path, &secret));
+		assert_string_equal(secret, err ? "x" : cases[i].secret);
 	}
 	close(fd);
 	unlink(path);
 	AUTO_OP(op, "test");
 	const char *secret;
-	assert_non_null(secret_file_read(&op, path, &secret));
+	assert_non_null(secret_file_load(&op, path, &secret));
+	assert_non_null(secret_file_read(&op, "/nonexistent/secret", &secret));
 }
 
 static void a_due_queue_lists_what_a_full_scan_would_find(void **state)
