@@ -109,7 +109,7 @@ def run_with_file(server, domain, source, folder, rows):
     [
         ("ann.example.org\nUSER", True),
         ("ann @example.org\nUSER", True),
-        ("oldham,ann.example.org\nUSER,USER", True),
+        ("old.ann,ann.example.org\nUSER,USER", True),
         ("Email address\nUSER", False),
         ("old,new,phone\nUSER,USER,1", False),
         ("USER", False),
@@ -177,6 +177,13 @@ def test_another_letter_case_is_the_same_old_name(target, tmp_path):
         for name in ("ann", "Ann"):
             assert run_with_file(target, domain, source, tmp_path, f"{name},{ann}")[0] == 0
     assert subjects(target, ann) == {"INBOX": ["a"]}
+
+
+def test_a_name_that_begins_like_a_title_does_not_reverse_the_columns(target, tmp_path):
+    domain, (ann, bob) = add_company(target, 2)
+    with Service(inboxes([ann, bob], 1)) as source:
+        status, said = run_with_file(target, domain, source, tmp_path, f"newman,paul.example.org\n{ann},{bob}")
+    assert status and "does not say which column" in said and subjects(target, ann) == subjects(target, bob) == {}
 
 
 def test_either_title_gives_the_order_of_the_columns(target, tmp_path):

@@ -28,19 +28,6 @@ static bool is_name(struct slice name)
 	return name.len && name.len <= NAME_MAX_BYTES;
 }
 
-/* 1 for a title that means the new address, -1 for the old name, and 0 for any other. */
-static int side_of(struct slice title)
-{
-	if (slice_starts_with_nocase(title, SLICE("new")) ||
-		slice_starts_with_nocase(title, SLICE("target")) ||
-		slice_starts_with_nocase(title, SLICE("destination")) ||
-		slice_equal_nocase(title, SLICE("to")))
-		return 1;
-	return -(slice_starts_with_nocase(title, SLICE("old")) ||
-		 slice_starts_with_nocase(title, SLICE("source")) ||
-		 slice_equal_nocase(title, SLICE("from")));
-}
-
 static bool is_known_title(struct slice title)
 {
 	static const char *const words[] = {"new", "target", "destination", "to", "old", "source",
@@ -55,6 +42,25 @@ static bool is_known_title(struct slice title)
 			i++;
 		}
 	return !rest.len;
+}
+
+/* A mistyped first row such as "newman,paul" must not pass for titles that reverse the columns. */
+static bool starts_with_word(struct slice title, struct slice word)
+{
+	return slice_starts_with_nocase(title, word) &&
+	       (is_known_title(title) || AT(title, word.len) < 'a' || AT(title, word.len) > 'z');
+}
+
+/* 1 for a title that means the new address, -1 for the old name, and 0 for any other. */
+static int side_of(struct slice title)
+{
+	if (starts_with_word(title, SLICE("new")) || starts_with_word(title, SLICE("target")) ||
+		starts_with_word(title, SLICE("destination")) ||
+		slice_equal_nocase(title, SLICE("to")))
+		return 1;
+	return -(starts_with_word(title, SLICE("old")) ||
+		 starts_with_word(title, SLICE("source")) ||
+		 slice_equal_nocase(title, SLICE("from")));
 }
 
 /* Among further columns, "New password" and "Newsletter" must not pass for the new address. */
