@@ -105,6 +105,13 @@ static bool lacks_worker(const struct node_info *self, const struct node_info *n
 	return is_front(self) && self->started_us + SILENT_US < now_us;
 }
 
+/* A copied database has the last heartbeats of the site's nodes, which are not its own. A start
+ * that is dated in the future says nothing. */
+static bool is_heard_since_start(const struct node_info *self, const struct node_info *other)
+{
+	return other->seen_us >= self->started_us || self->started_us > clock_realtime_us();
+}
+
 void agreement_check(
 	struct op *op, const struct node_info *self, const struct node_info *nodes, size_t count)
 {
@@ -119,12 +126,18 @@ void agreement_check(
 		has_backup |= theirs->backup.len && !slice_equal(theirs->backup, SLICE(NONE));
 		if (other->seen_us + SILENT_US < clock_realtime_us())
 			continue;
+
+		/* Different content stores are an outage, which is reported at once. */
+		const bool is_local = slice_equal(other->datacenter, self->datacenter);
+		if (is_local && !node_contents_agree(own->content, theirs->content))
+			compare(op, other, own->content, theirs->content, &content);
+		if (!is_heard_since_start(self, other))
+			continue;
+
 		compare(op, other, own->sts_id, theirs->sts_id, &policy);
-		if (!slice_equal(other->datacenter, self->datacenter))
+		if (!is_local)
 			continue;
 		compare(op, other, own->replication, theirs->replication, &mode);
-		if (!node_contents_agree(own->content, theirs->content))
-			compare(op, other, own->content, theirs->content, &content);
 		compare(op, other, own->backup, theirs->backup, &backup);
 		compare(op, other, own->shared_name, theirs->shared_name, &name);
 	}

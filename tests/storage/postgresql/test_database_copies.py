@@ -22,9 +22,7 @@ def test_an_adopted_dump_is_a_copy_until_it_takes_over(tmp_path, postgresql):
             Jmap(site, ALICE).upload(bytes(1024))
             content = bucket.content()
             back_up(site)
-            where, file = ["-h", postgresql.address, "-p", str(PORT), "-U", "postgres"], postgresql.folder / live
-            run("pg_dump", "-Fc", *where, "-d", live, "-f", file)
-            run("pg_restore", *where, "-d", test, file)
+            copy_database(postgresql, live, test)
             with pytest.raises(RuntimeError, match=r"--take-over only if.*--keep-uidvalidity only if"):
                 copy.start()
 
@@ -39,6 +37,31 @@ def test_an_adopted_dump_is_a_copy_until_it_takes_over(tmp_path, postgresql):
             assert not offline(copy, "schema", "adopt", "--take-over", "--keep-uidvalidity").stderr
             back_up(copy.start())
             assert "take-over" not in str(findings(copy))
+
+
+def test_a_staging_copy_is_not_asked_to_agree_with_the_nodes_of_the_site(tmp_path, postgresql):
+    (tmp_path / "elsewhere").mkdir()
+    staging = {"server.name": "staging.example.org", "backup.directory": tmp_path / "elsewhere"}
+    with postgresql.keyspace() as live, postgresql.keyspace() as test:
+        settings = PATIENT_POSTGRESQL | backing_up(tmp_path)
+        with (
+            with_users_in(tmp_path, settings | postgresql.settings(live)) as site,
+            new_server(tmp_path / "copy", settings | postgresql.settings(test) | staging) as copy,
+            new_server(tmp_path / "second", settings | postgresql.settings(test)) as second,
+        ):
+            back_up(site)
+            copy_database(postgresql, live, test)
+            offline(copy, "schema", "adopt")
+            back_up(copy.start())
+            assert "this node has" not in str(findings(copy))
+
+            wait_for_finding(second.start(), f"staging.example.org has {tmp_path}/elsewhere")
+
+
+def copy_database(postgresql, source, target):
+    where, file = ["-h", postgresql.address, "-p", str(PORT), "-U", "postgres"], postgresql.folder / source
+    run("pg_dump", "-Fc", *where, "-d", source, "-f", file)
+    run("pg_restore", *where, "-d", target, file)
 
 
 def with_users_in(folder, settings):
