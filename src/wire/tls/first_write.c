@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <poll.h>
 
-static bool was_tried;
+static bool was_tried, has_alerted;
 
 /* Two writes do not count: the alert with which OpenSSL announces its own failure, and one that our
  * seccomp filter refuses with EPERM. */
@@ -12,7 +12,12 @@ static long on_bio(BIO *bio, int operation, const char *bytes, size_t len, int n
 {
 	if (operation == BIO_CB_WRITE)
 		errno = 0;
-	else if (operation == (BIO_CB_WRITE | BIO_CB_RETURN) && len && *bytes != SSL3_RT_ALERT)
+	if (operation != (BIO_CB_WRITE | BIO_CB_RETURN) || !len)
+		return result;
+
+	if (*bytes == SSL3_RT_ALERT)
+		has_alerted = true;
+	else
 		was_tried |= result > 0 || errno != EPERM;
 	return result;
 }
@@ -32,5 +37,8 @@ void first_write_watch(SSL_CTX *context)
 bool first_write_is_missing(int socket)
 {
 	struct pollfd peer = {.fd = socket, .events = POLLRDHUP};
-	return !was_tried && !(poll(&peer, 1, 0) > 0 && peer.revents & (POLLRDHUP | POLLHUP));
+	const bool has_hung_up = poll(&peer, 1, 0) > 0 && peer.revents & (POLLRDHUP | POLLHUP);
+
+	/* A hang-up after our alert is not the peer's fault, because the alert asks for it. */
+	return !was_tried && (has_alerted || !has_hung_up);
 }
