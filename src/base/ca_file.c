@@ -1,9 +1,9 @@
 #include "base/ca_file.h"
 
+#include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/x509.h>
 #include <stdio.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -59,11 +59,14 @@ static struct version *read_version(const char *path, uint64_t stamp, struct ver
 		return last;
 	}
 
-	const int fd = memfd_create("ca-file", MFD_CLOEXEC);
+	/* The copy is an unnamed file, because the systemd unit forbids memfd_create. Its mode lets
+	 * the process open it again after dropping root. */
+	const int fd = open("/dev/shm", O_TMPFILE | O_EXCL | O_RDWR | O_CLOEXEC, 0600);
 	if (fd < 0)
 		return last;
 	snprintf(fresh.copy, sizeof(fresh.copy), "/proc/self/fd/%d", fd);
-	if (write(fd, text.ptr, text.len) != (ssize_t)text.len || ca_file_check(&op, fresh.copy)) {
+	if (write(fd, text.ptr, text.len) != (ssize_t)text.len || fchmod(fd, 0444) != 0 ||
+		ca_file_check(&op, fresh.copy)) {
 		close(fd);
 		return last;
 	}

@@ -6,7 +6,7 @@
 
 /* The path of a copy in memory, valid for the life of the process. Each version has another path,
  * so libcurl reuses neither the certificates nor the connections of an earlier one. Returns `path`
- * itself, which may be NULL, if there is no valid version or no /proc. */
+ * itself, which may be NULL, if there is no valid version, no /dev/shm or no /proc. */
 const char *ca_file_current(const char *path);
 
 /* ERR_INVALID: the file has no certificate, or a damaged one. */
