@@ -46,7 +46,7 @@ static struct error *read_file(struct file_walk *walk, const struct setting *row
 	if (row->type == SETTING_CERTIFICATE_FILE)
 		return pem_check(walk->op, path, NULL);
 	if (row->type == SETTING_SECRET_FILE)
-		return secret_file_read(walk->op, path, &secret);
+		return secret_file_load(walk->op, path, &secret);
 	return text_file_read(walk->op, path, FILE_MAX, &text);
 }
 
