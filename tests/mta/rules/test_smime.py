@@ -194,6 +194,10 @@ def test_our_own_fault_defers_only_mail_that_a_rule_asks_about(server, authority
     server.use_one("data", f"recipient: {ALICE}, not: {{smime: pass}}")
     (server.folder / "root.crt").write_text("")
     try:
+        assert status_of(server, authority.sign())[0] == "Good signature"  # by the last valid file
+
+        too_large = (authority.folder / "root.crt").read_text() + ("#" * 63 + "\n") * 140_000
+        (server.folder / "root.crt").write_text(too_large)
         assert server.send(ALICE, authority.sign()).startswith("451")
         assert status_of(server, authority.sign())[0] == "Not checked"
     finally:
