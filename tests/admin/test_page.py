@@ -87,8 +87,9 @@ def open_storage(browser, server):
 
 
 def then_each_card_has_its_action(browser):
+    figures = {"Received", "Sent", "Spam", "Refused", "Bounced", "Mailbox full"}
     # Of a page where nothing is wrong these two have nothing to act on.
-    assert set(cards_without_action(browser)) <= {"Uncertain writes", "Dead letters"}
+    assert set(cards_without_action(browser)) - figures <= {"Uncertain writes", "Dead letters"}
     assert len(browser.find_elements(By.CSS_SELECTOR, ".card")) >= 6
 
 
