@@ -357,18 +357,29 @@ class Server:
         context.verify_mode = ssl.CERT_NONE
         return context
 
+    def connect(self, client, name, **options):
+        """A node that was cut off from its database takes mail up to a second before it reopens these ports."""
+        end = time.monotonic() + 5 * TIME_FACTOR
+        while True:
+            try:
+                return client("127.0.0.1", self.port(name), **options)
+            except ConnectionRefusedError:
+                if time.monotonic() > end or not self.is_running() or "refusing-clients" not in self.log_text():
+                    raise
+                time.sleep(0.1)
+
     def imap(self, user="alice@example.org", password=PASSWORD, tls=False):
         if tls:
-            client = imaplib.IMAP4_SSL("127.0.0.1", self.port("imap_tls"), ssl_context=self.tls_context())
+            client = self.connect(imaplib.IMAP4_SSL, "imap_tls", ssl_context=self.tls_context())
         else:
-            client = imaplib.IMAP4("127.0.0.1", self.port("imap"))
+            client = self.connect(imaplib.IMAP4, "imap")
         self.connected.add(client)
         if user:
             client.login(user, password)
         return client
 
     def pop3(self, user="alice@example.org", password=PASSWORD):
-        client = poplib.POP3("127.0.0.1", self.port("pop3"), timeout=60 * TIME_FACTOR)
+        client = self.connect(poplib.POP3, "pop3", timeout=60 * TIME_FACTOR)
         self.connected.add(client)
         if user:
             client.user(user)
@@ -379,7 +390,7 @@ class Server:
         return smtplib.SMTP("127.0.0.1", self.port("smtp"), timeout=60 * TIME_FACTOR)
 
     def submission(self, user="alice@example.org", password=PASSWORD):
-        client = smtplib.SMTP("127.0.0.1", self.port("submission"), timeout=60 * TIME_FACTOR)
+        client = self.connect(smtplib.SMTP, "submission", timeout=60 * TIME_FACTOR)
         client.starttls(context=self.tls_context())
         self.connected.add(client)
         if user:
