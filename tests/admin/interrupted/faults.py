@@ -85,11 +85,11 @@ class FaultyServer(Server):
 
     def is_ready(self):
         with contextlib.suppress(FileNotFoundError, ConnectionError):
-            self.connect()
+            self.open_channel()
             return self.ask("GET", "/ready").status == 200
         return False
 
-    def connect(self):
+    def open_channel(self):
         if self.channel:
             self.channel.close()
         with socket.socket(socket.AF_UNIX) as connection:
@@ -112,7 +112,7 @@ class FaultyServer(Server):
             fields[name.lower()] = value.strip()
         text = self.channel.read(int(fields.get("content-length", 0))).decode(errors="replace")
         if fields.get("connection") == "close":
-            self.connect()
+            self.open_channel()
 
         warning = " ".join(value for name, value in fields.items() if "warning" in name)
         is_json = "json" in fields.get("content-type", "") and text
