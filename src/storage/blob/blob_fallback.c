@@ -42,11 +42,25 @@ static void read_missing(
 			parts[i] = *missing++;
 }
 
-/* Only "not found" leads to the fallback; otherwise an outage would look like lost mail. */
+/* A move may have left a damaged copy, which must not hide the sound original. */
+static void read_original(struct blob_store *fallback, struct op *op, struct blob_part *part)
+{
+	struct blob_part original = *part;
+	blob_read_many(fallback, op, &original, 1);
+	if (!original.err)
+		*part = original;
+}
+
+/* An outage does not lead to the fallback, where it would look like lost mail. */
 static void fallback_read_many(
 	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
 {
 	blob_read_many(self(store)->primary, op, parts, count);
+	/* A check must still report the damage, because the fallback will be removed. */
+	for (size_t i = 0; i < count && !op->bypasses_cache; i++)
+		if (parts[i].err && parts[i].err->kind == ERR_CORRUPT)
+			read_original(self(store)->fallback, op, &parts[i]);
+
 	read_missing(self(store)->fallback, op, parts, count);
 	/* The content may have moved between those two reads. */
 	read_missing(self(store)->primary, op, parts, count);
