@@ -166,13 +166,6 @@ def test_a_renewed_certificate_is_known_at_the_next_connection(cassandra, keyspa
         client.communicate()
 
 
-def test_a_certificate_of_nobody_is_refused(cassandra, keyspace, front):
-    client = start("-h", "127.0.1.1:9142", "-c", "/etc/ssl/certs/ca-certificates.crt", "-k", keyspace, "hosts")
-    _, errors = client.communicate(timeout=60)
-    assert client.returncode == 1
-    assert "TLS handshake" in errors and "certificate" in errors
-
-
 @pytest.mark.full
 def test_a_killed_host_costs_no_read_and_no_deadline(cassandra_3, keyspace):
     run("-k", keyspace, "batches")

@@ -5,7 +5,7 @@ import socket
 
 import pytest
 
-from support import certificates, control
+from support import control
 from support.patience import until
 from support.receiver import Receiver
 from support.server import Server
@@ -269,37 +269,6 @@ def test_letters_of_a_hook_that_is_gone_are_in_nobody_s_way(told, receiver, user
     assert "redelivered: 1, failed: 1" in told.ctl("dead-letter", "redeliver", "--all", check=False).stdout
     assert "deleted: 1" in told.ctl("dead-letter", "delete", "--all").stdout
     assert not letters(told)
-
-
-def test_over_tls_only_who_has_the_name_and_the_authority_is_told(bare_server):
-    folder = bare_server.folder
-    known, unknown = (certificates.make(folder / name, "hooks.example") for name in ("known", "unknown"))
-    trusted, stranger = Receiver(KEY, known), Receiver(KEY, unknown)
-    (folder / "key").write_bytes(KEY)
-    (folder / "hooks").write_text(
-        f"right {trusted.url}/right {folder}/key delivered\n"
-        f"name https://localhost:{trusted.port}/name {folder}/key delivered\n"
-        f"authority {stranger.url}/authority {folder}/key delivered\n"
-    )
-    bare_server.settings = {
-        "webhook.hooks": folder / "hooks",
-        "webhook.ca_file": known / "ca.pem",
-        **PATIENT,
-        "consumer.tries": 2,
-        "consumer.retry_first": "20 ms",
-    }
-    bare_server.start()
-    bare_server.add_domain("example.org")
-    bare_server.add_user("ann@example.org")
-    bare_server.deliver(MAIL.format("one"), to="ann@example.org")
-    until(lambda: trusted.of("/right", "ann@example.org"))
-    until(lambda: len(letters(bare_server)) == 2)
-    errors = {letter["consumer"]: letter["error"] for letter in letters(bare_server)}
-    assert set(errors) == {"webhook-name", "webhook-authority"}
-    assert "localhost" in errors["webhook-name"] and "certificate" in errors["webhook-authority"]
-    assert len(trusted.events) == 1 and not stranger.events
-    trusted.close()
-    stranger.close()
 
 
 def test_a_wrong_list_of_hooks_stops_the_start(bare_server):

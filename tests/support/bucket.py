@@ -14,6 +14,9 @@ class Request(http.server.BaseHTTPRequestHandler):
         path, _, query = self.path.partition("?")
         self.key, self.query = path.removeprefix("/mail/"), dict(urllib.parse.parse_qsl(query, keep_blank_values=True))
         self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if self.server.fails(self.command, self.key):
+            self.answer(500, b"<Error><Code>InternalError</Code></Error>")
+            return False
         return not self.server.is_down
 
     def answer(self, status, body=b"", fields=()):
@@ -28,7 +31,8 @@ class Request(http.server.BaseHTTPRequestHandler):
             "ETag": f'"{hashlib.md5(self.body).hexdigest()}"',
             "x-amz-meta-sha256": self.headers["x-amz-meta-sha256"],
         }
-        self.server.objects[self.key] = self.body, fields
+        if (kept := self.server.keeps(self.key, self.body)) is not None:
+            self.server.objects[self.key] = kept, fields
         self.answer(200, fields=fields)
 
     def do_DELETE(self):
@@ -47,9 +51,12 @@ class Request(http.server.BaseHTTPRequestHandler):
             return "<ListMultipartUploadsResult></ListMultipartUploadsResult>"
 
         prefix, after = self.query.get("prefix", ""), self.query.get("start-after", "")
-        keys = [key for key in sorted(self.server.objects) if key.startswith(prefix) and key > after]
+        objects = dict(self.server.objects)
+        keys = [key for key in sorted(objects) if key.startswith(prefix) and key > after]
         limit = int(self.query.get("max-keys", 1000))
-        items = "".join(f"<Contents><Key>{key}</Key></Contents>" for key in keys[:limit])
+        items = "".join(
+            f"<Contents><Key>{key}</Key><Size>{len(objects[key][0])}</Size></Contents>" for key in keys[:limit]
+        )
         return (
             f"<ListBucketResult><IsTruncated>{str(len(keys) > limit).lower()}</IsTruncated>{items}</ListBucketResult>"
         )
@@ -75,6 +82,7 @@ class Bucket(http.server.ThreadingHTTPServer):
     def __init__(self, folder):
         super().__init__(("127.0.0.1", 0), Request)
         self.objects, self.is_down = {}, False
+        self.heal()
         (folder / "bucket.secret").write_text("secret\n")
         self.settings = {
             "content.store": "s3",
@@ -91,6 +99,10 @@ class Bucket(http.server.ThreadingHTTPServer):
     def __exit__(self, *_):
         self.shutdown()
         self.server_close()
+
+    def heal(self):
+        self.fails = lambda method, key: False
+        self.keeps = lambda key, body: body  # what it stores of a PUT that it acknowledges
 
     def content(self):
         return {key for key in list(self.objects) if "installation/" not in key}

@@ -19,6 +19,14 @@ def make(folder, name, prefix=()):
     return folder
 
 
+def sign(folder, names, days=2, common_name=None):
+    """Another certificate for the key in `folder`, with these alternative names."""
+    (folder / "names").write_text(f"subjectAltName = {names}\n")
+    command = f"openssl x509 -req -in request.pem -CA ca.pem -CAkey ca.key -days {days} -extfile names"
+    command += f" -subj /CN={common_name}" if common_name else ""
+    return subprocess.run(command.split(), cwd=folder, check=True, capture_output=True).stdout
+
+
 def write_revocation_list(folder, *revoked):
     """Writes crl.pem of the authority in `folder`, with these certificate files on it."""
     (folder / "index").write_text("")

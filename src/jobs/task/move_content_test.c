@@ -229,6 +229,20 @@ static void one_place_under_two_names_is_neither_emptied_nor_released(void **sta
 	assert_false(is_released);
 }
 
+static void a_move_does_not_go_on_between_other_stores(void **state)
+{
+	struct world *w = *state;
+	struct task_run run = {
+		.store = w->mail.store, .kind = task_kind_find(SLICE("move-content"))};
+	bool more;
+	assert_null(run.kind->step(&w->mail.op, &run, &more));
+
+	task_move_content_set_stores(
+		&(struct content_move){&w->from.store, &w->to.store, OLD_NAME, SLICE("others")});
+	assert_non_null(run.kind->step(&w->mail.op, &run, &more));
+	buf_done(&run.cursor);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -240,6 +254,7 @@ int main(void)
 		TEST(an_outage_of_the_new_store_is_no_loss),
 		TEST(a_damaged_original_is_named_and_not_removed),
 		TEST(a_copy_that_reads_back_damaged_keeps_the_old_store),
+		TEST(a_move_does_not_go_on_between_other_stores),
 		TEST(large_objects_are_copied_one_at_a_time),
 		TEST(one_place_under_two_names_is_neither_emptied_nor_released),
 	};

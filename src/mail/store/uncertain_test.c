@@ -1123,9 +1123,10 @@ static void a_commit_that_has_left_the_head_is_found_in_the_log(void **state)
 	assert_true(is_applied);
 }
 
-static void a_log_with_a_hole_is_no_verdict(void **state)
+enum hole { HOLE_FIRST, HOLE_MIDDLE, HOLE_LAST, HOLE_ALL };
+
+static void resolve_with_hole(struct world *w, enum hole hole)
 {
-	struct world *w = *state;
 	struct commit_settings saved = commit_settings;
 	struct ledger_entry entry = {.operation.uuid = uuid_v7(), .account = w->mail.account};
 	struct log_row *rows;
@@ -1142,13 +1143,22 @@ static void a_log_with_a_hole_is_no_verdict(void **state)
 	assert_true(count > 3 && rows[2].modseq < at.trimmed);
 	struct mutations lost;
 	mutations_init(&lost, &w->mail.op.arena);
-	mutations_delete(&lost, &account_log_table,
-		key_log_segment(&w->mail.op.arena, w->mail.account, at.segment),
-		key_u64_row(&w->mail.op.arena, rows[1].modseq), rows[1].modseq + 1);
+	const uint64_t chosen = hole == HOLE_LAST ? at.trimmed : rows[hole == HOLE_MIDDLE].modseq;
+	for (size_t i = 0; i < count && rows[i].modseq <= at.trimmed; i++)
+		if (hole == HOLE_ALL || rows[i].modseq == chosen)
+			mutations_delete(&lost, &account_log_table,
+				key_log_segment(&w->mail.op.arena, w->mail.account, at.segment),
+				key_u64_row(&w->mail.op.arena, rows[i].modseq), rows[i].modseq + 1);
 	assert_null(engine_write(w->mail.engine, &w->mail.op, lost.items, lost.count, DURABLE));
 	struct error *err = commit_resolve(&w->mail.op, w->mail.store->commit, &entry, &applied);
 	assert_non_null(err);
 	assert_int_equal(err->kind, ERR_UNCERTAIN);
+}
+
+static void a_log_with_a_hole_is_no_verdict(void **state)
+{
+	for (enum hole hole = HOLE_FIRST; hole <= HOLE_ALL; hole++)
+		resolve_with_hole(*state, hole);
 }
 
 /* ---- A node that stops between two rows of one commit ---- */

@@ -6,13 +6,15 @@ import json
 import re
 
 from admin.interrupted.company import ALICE, NEW_DOMAIN, NEWCOMER, PLAIN_DOMAIN, mail
-from admin.interrupted.faults import Fault, Kind, Request
+from admin.interrupted.faults import Access, Fault, Kind, Request
 from admin.interrupted.operations import Claim, await_tasks
 from admin.interrupted.views import USERS, Viewer, differences, logins
 from support.server import PASSWORD
 
 # Longer than a request's claim on its own second step, after which the applier takes it over.
 CLAIM_SECONDS = 35
+LOSSES = [Kind.MISSING, Kind.DAMAGED]
+CONTENT_FAULTS = {Access.CONTENT_READ: [Kind.REFUSED, *LOSSES], Access.CONTENT_WRITE: [Kind.UNCERTAIN_NOT_APPLIED]}
 
 
 class Depth(enum.Enum):
@@ -24,10 +26,16 @@ class Depth(enum.Enum):
 def choose_faults(requests, with_tasks, depth):
     """A request that repeats from the same call stack is taken only the first and the last time, except for ALL."""
     total, seen = collections.Counter(caller for _, caller in requests), collections.Counter()
-    for nth, (is_write, caller) in enumerate(requests, 1):
+    is_write = True
+    for nth, (access, caller) in enumerate(requests, 1):
         seen[caller] += 1
         request = Request(caller, seen[caller], nth)
-        follows_write = nth == 1 or requests[nth - 2][0]
+        if access in CONTENT_FAULTS:
+            if seen[caller] == 1 or depth == Depth.ALL:
+                yield from (Fault(kind, request) for kind in CONTENT_FAULTS[access])
+            continue
+
+        follows_write, is_write = is_write, access == Access.ROW_WRITE
         is_new = seen[caller] == 1 or (seen[caller] == total[caller] and is_write)
         if depth != Depth.ALL and not (is_new and (is_write or follows_write or depth == Depth.CALLERS)):
             continue
@@ -86,7 +94,7 @@ class Check:
         self.server.restore(self.saved)
         for fault in choose_faults(self.requests, bool(self.example.runs), depth):
             claim, reply = self.run(fault)
-            if claim == Claim.REFUSED:
+            if claim == Claim.REFUSED and fault.kind not in LOSSES:
                 self.report(fault, f"a failure of the store is reported as the client's: {reply}")
             if claim != Claim.DONE and not self.server.has_written:
                 continue
@@ -106,7 +114,8 @@ class Check:
 
     def check_claim(self, fault, claim, reply, state):
         expected = {Claim.DONE: self.goal, Claim.UNCHANGED: self.before}.get(claim, state)
-        if state != expected:
+        sign = self.example.loss_shows if fault.kind in LOSSES else ""
+        if state != expected and not (sign and sign in str([reply, state])):
             self.report(fault, f"the reply says that it {claim.value}: {reply}"[:600], differences(state, expected))
 
     # ---- A repetition finishes it ----

@@ -25,6 +25,15 @@ class Kind(enum.IntEnum):
     REFUSED = 2
     UNCERTAIN_APPLIED = 3
     UNCERTAIN_NOT_APPLIED = 4
+    MISSING = 5
+    DAMAGED = 6
+
+
+class Access(enum.IntEnum):
+    ROW_READ = 0
+    ROW_WRITE = 1
+    CONTENT_READ = 2
+    CONTENT_WRITE = 3
 
 
 @dataclass(frozen=True)
@@ -167,7 +176,7 @@ class FaultyServer(Server):
         return self.shared[COUNTDOWN] <= 0
 
     def requests(self):
-        """(is it a write, its caller) of each request during the last Fault of the kind NONE."""
+        """(its Access, its caller) of each request during the last Fault of the kind NONE."""
         count = self.shared[COUNT]
         assert count <= REQUESTS_MAX
-        return [(bool(self.shared[REQUESTS + 2 * i]), self.shared[REQUESTS + 2 * i + 1]) for i in range(count)]
+        return [(Access(self.shared[REQUESTS + 2 * i]), self.shared[REQUESTS + 2 * i + 1]) for i in range(count)]

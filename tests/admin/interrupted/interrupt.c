@@ -1,4 +1,4 @@
-/* Linked into holdfastd-interrupted. It records the requests to the engine that serve a client or a
+/* Linked into holdfastd-interrupted. It records the requests to the stores that serve a client or a
  * task, and fails one of them. faults.py controls it through the file that HOLDFAST_FAULTS names.
  */
 
@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "mail/store/store.h"
+#include "storage/blob/blob_verified.h"
 
 #define REQUESTS_MAX 30000
 #define FRAMES_MAX 48
@@ -22,7 +23,11 @@ enum fault {
 	FAULT_REFUSED,
 	FAULT_UNCERTAIN_APPLIED,
 	FAULT_UNCERTAIN_NOT_APPLIED,
+	FAULT_MISSING,
+	FAULT_DAMAGED,
 };
+
+enum access { ROW_READ, ROW_WRITE, CONTENT_READ, CONTENT_WRITE };
 
 enum threads { THREADS_OF_CLIENTS = 1, THREADS_OF_TASKS = 2 };
 
@@ -36,12 +41,13 @@ static struct control {
 	_Atomic int64_t count;
 	_Atomic int64_t writes; /* that reached the engine */
 	struct {
-		int64_t is_write;
+		int64_t access;
 		int64_t caller; /* a hash of the call stack */
 	} requests[REQUESTS_MAX];
 } * control;
 
 static const struct engine_ops *real;
+static const struct blob_ops *real_content;
 
 /* Background work goes on undisturbed, because it is what must finish an interrupted request. */
 static bool is_watched_thread(void)
@@ -68,36 +74,41 @@ static int64_t hash_caller(void)
 	return (int64_t)hash;
 }
 
-static enum fault next_fault(bool is_write)
+static enum fault next_fault(enum access access)
 {
-	const enum fault planned = (enum fault)control->fault;
+	const enum fault planned = control ? (enum fault)control->fault : FAULT_OFF;
 	if (planned == FAULT_OFF || !is_watched_thread())
 		return FAULT_NONE;
 
 	const int64_t number = ++control->count, caller = hash_caller();
 	if (planned == FAULT_NONE && number <= REQUESTS_MAX) {
-		control->requests[number - 1].is_write = is_write;
+		control->requests[number - 1].access = access;
 		control->requests[number - 1].caller = caller;
 	}
 
 	const bool has_failed = control->countdown <= 0;
 	const bool fails = !has_failed && caller == control->caller && !--control->countdown;
 	enum fault fault = fails ? planned : FAULT_NONE;
-	if ((fails && !is_write) || (has_failed && control->stays_down))
+	if ((fails && access == ROW_READ) || (has_failed && control->stays_down))
 		fault = FAULT_REFUSED;
-	control->writes += is_write && (fault == FAULT_NONE || fault == FAULT_UNCERTAIN_APPLIED);
+	control->writes +=
+		access == ROW_WRITE && (fault == FAULT_NONE || fault == FAULT_UNCERTAIN_APPLIED);
 	return fault;
 }
 
 static struct error *fail(struct op *op, enum fault fault)
 {
+	if (fault == FAULT_MISSING)
+		return op_fail(op, ERR_NOT_FOUND, "injected absence");
+	if (fault == FAULT_DAMAGED)
+		return op_fail(op, ERR_CORRUPT, "injected damage");
 	return fault == FAULT_REFUSED ? op_fail(op, ERR_UNAVAILABLE, "injected refusal")
 				      : op_fail(op, ERR_UNCERTAIN, "injected uncertainty");
 }
 
 static struct error *admit_read(struct op *op)
 {
-	const enum fault fault = next_fault(false);
+	const enum fault fault = next_fault(ROW_READ);
 	return fault == FAULT_NONE ? NULL : fail(op, fault);
 }
 
@@ -135,7 +146,7 @@ static struct error *partitions(struct engine *engine, struct op *op, const stru
 static struct error *write_rows(struct engine *engine, struct op *op,
 	const struct mutation *mutations, size_t count, enum engine_durability durability)
 {
-	const enum fault fault = next_fault(true);
+	const enum fault fault = next_fault(ROW_WRITE);
 	if (fault == FAULT_NONE || fault == FAULT_UNCERTAIN_APPLIED)
 		TRY(real->write(engine, op, mutations, count, durability));
 	return fault == FAULT_NONE ? NULL : fail(op, fault);
@@ -144,10 +155,26 @@ static struct error *write_rows(struct engine *engine, struct op *op,
 static struct error *compare_and_set(
 	struct engine *engine, struct op *op, const struct cas *cas, struct slice *ret_current)
 {
-	const enum fault fault = next_fault(true);
+	const enum fault fault = next_fault(ROW_WRITE);
 	if (fault == FAULT_NONE || fault == FAULT_UNCERTAIN_APPLIED)
 		TRY(real->cas(engine, op, cas, ret_current));
 	return fault == FAULT_NONE ? NULL : fail(op, fault);
+}
+
+static struct error *put_content(struct blob_store *store, struct op *op, struct blob_id id,
+	struct slice content, struct slice sha256, struct mutations *staged)
+{
+	const enum fault fault = next_fault(CONTENT_WRITE);
+	return fault == FAULT_NONE ? real_content->put(store, op, id, content, sha256, staged)
+				   : fail(op, fault);
+}
+
+static struct error *read_content(struct blob_store *store, struct op *op, struct blob_id id,
+	uint64_t offset, uint64_t length, struct slice *ret_bytes)
+{
+	const enum fault fault = next_fault(CONTENT_READ);
+	return fault == FAULT_NONE ? real_content->read(store, op, id, offset, length, ret_bytes)
+				   : fail(op, fault);
 }
 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker's option --wrap chooses these names. */
@@ -178,6 +205,22 @@ struct mail_store *__wrap_mail_store_new(
 		engine->ops = &ops;
 	}
 	return __real_mail_store_new(engine, ledger, blobs);
+}
+
+__typeof__(blob_verified_new) __real_blob_verified_new, __wrap_blob_verified_new;
+
+struct blob_store *__wrap_blob_verified_new(struct blob_store *inner, struct engine *engine)
+{
+	static struct blob_ops ops;
+	if (!real_content) {
+		real_content = inner->ops;
+		ops = *real_content;
+		ops.put = put_content;
+		ops.read = read_content;
+		ops.read_many = NULL;
+		inner->ops = &ops;
+	}
+	return __real_blob_verified_new(inner, engine);
 }
 
 /* A move waits a second for the other nodes. There are none, and it is repeated for each fault. */

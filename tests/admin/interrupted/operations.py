@@ -36,6 +36,7 @@ class Example:
     settings: Callable | None = None  # (server) -> further settings
     creates: bool = False  # a repetition after an unknown outcome may leave a duplicate
     duplicate: Callable | None = None  # (server) makes that duplicate, if a second run of the operation does not
+    loss_shows: str = ""  # what its reply or the state says when it goes on without lost content
     runs: str = ""  # the kind of task that it starts
 
     @property

@@ -35,7 +35,7 @@ WITHOUT_EXAMPLE = {
         "scrub-part",
         "backup-part",
     ],
-    "requires an object store; see tests/engines/test_changing_stores.py": ["move-content", "empty-fallback"],
+    "requires an object store; see test_content_fault_table.py": ["move-content", "empty-fallback"],
     "one step of holdfastctl's copy to another engine; see tests/storage/postgresql": [
         "POST store/copy",
         "DELETE store/copy",
@@ -387,8 +387,9 @@ RUN = ("POST", "backup", {})
 backup = functools.partial(route, settings=with_backup)
 OF_ALL = "check repair gc scrub solve solve-rows solve-maps recount directory content audit tidy tidy-force summaries"
 MAINTENANCE = [
-    *(task(kind) for kind in f"{OF_ALL} upgrade erase usage index-audit reindex-stale reindex-failed reindex".split()),
-    task("accept-loss", ALICE),
+    *(task(kind) for kind in f"{OF_ALL} upgrade erase usage index-audit reindex-stale reindex-failed".split()),
+    task("reindex", loss_shows="injected"),  # in a dead letter
+    task("accept-loss", ALICE, loss_shows="was lost"),
     task("retention", prepare=asking(("PUT", f"retention/{ALICE}/rules", EXPIRY))),
     route(
         "POST tasks/{task}/cancel",

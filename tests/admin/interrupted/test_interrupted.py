@@ -10,8 +10,8 @@ from admin.interrupted.check import Check, Depth, choose_faults
 from admin.interrupted.faults import FaultyServer
 from admin.interrupted.views import Viewer
 from support import old_servers
-from support.on_demand import ROOT
 from support.receiver import Receiver
+from support.sources import names_in
 
 pytestmark = [pytest.mark.embedded("each trial starts from a copy of the data directory"), pytest.mark.divisible]
 
@@ -86,13 +86,6 @@ def test_a_fault_finds_its_write_after_a_restart(founded):
         server.restore(saved)
         check.run(fault)
         assert server.has_failed, fault
-
-
-def names_in(folder, pattern):
-    sources = [path for path in (ROOT / folder).rglob("*.c") if not re.search("_(test|fuzz)$", path.stem)]
-    names = {name for path in sources for name in re.findall(pattern, path.read_text())}
-    assert names, f"the table of {folder} has another form"
-    return names
 
 
 def test_every_operation_has_an_example(founded):

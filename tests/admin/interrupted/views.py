@@ -68,7 +68,7 @@ def steady(value, known):
     if isinstance(value, list):
         return sorted((steady(item, known) for item in value), key=json.dumps)
     if isinstance(value, str) and len(value) >= 36:
-        value = re.sub(r"UIDVALIDITY=\d+", "UIDVALIDITY", value)
+        value = re.sub(r"UIDVALIDITY=\d+(/;UID=\d+)?", "UIDVALIDITY", value)
         return UUID.sub(lambda id: id[0] if known is None or id[0] in known else "NEW", value)
     return value
 

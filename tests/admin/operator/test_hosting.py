@@ -1,7 +1,6 @@
 """A new server with customers' domains, local programs and a web server beside it."""
 
 import contextlib
-import imaplib
 import socket
 import subprocess
 
@@ -109,17 +108,3 @@ def test_every_domains_names_are_listed(node):
     for number in range(40):
         node.add_domain(f"d{number}.example")
     assert len(node.ctl_json("certificate")["names"]) == 1 + 3 * 43
-
-
-def test_only_a_web_server_may_name_its_client(node):
-    with imaplib.IMAP4("127.0.0.1", node.port("imap")) as client:
-        # After the first, the session is no longer the web server's.
-        for address in ("192.0.2.7", "192.0.2.8"):
-            assert (
-                client.xatom("ID", f'("name" NIL "x-originating-ip" "{address}")')[0]
-                == "OK"
-            )
-        with pytest.raises(imaplib.IMAP4.error):
-            client.login(CUSTOMER, "wrong")
-    until(lambda: "peer=192.0.2.7" in node.log_text())
-    assert "192.0.2.8" not in node.log_text()

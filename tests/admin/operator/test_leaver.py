@@ -26,6 +26,7 @@ def test_a_leaver_is_one_action_with_a_preview(site):
     site.ctl("forward", "copy", user, "private@far.test")
     put_script(site, 'if false { keep; } else { redirect "secret@far.test"; }', user)
     until(lambda: "Work phone" in site.ctl("user", "summary", user).stdout)
+    until(lambda: site.api("GET", f"/v1/users?details=1&contains={user}")["users"][0]["last_login_us"])
     before = site.ctl_json("user", "summary", user)
     assert (before["redirects"], before["shares"]) == (["secret@far.test"], [])
     assert "private@far.test" in before["forwards"]

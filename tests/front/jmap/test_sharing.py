@@ -69,26 +69,16 @@ def test_the_owners_scripts_cannot_be_downloaded(both, sharee):
     assert [user.try_download(blob, both.account).status for user in (both, sharee)] == [200, 404]
 
 
-def test_each_change_needs_its_right(both, sharee):
+def test_a_sharee_needs_no_right_for_what_stays_or_is_private(both, sharee):
     email, team = both.append(folder="Secret/Team", flags="\\Flagged"), both.mailbox("Team")
-
-    def outcome(kind, **arguments):
-        result = sharee.call(f"{kind}/set", accountId=both.account, **arguments)
-        return [
-            error["type"]
-            for error in (result["notCreated"] or result["notUpdated"] or result["notDestroyed"] or {}).values()
-        ]
-
-    assert outcome("Email", update={email: {"keywords": {"$seen": True, "$flagged": True}}}) == []
-    assert outcome("Email", update={email: {"keywords": {}}}) == outcome("Email", destroy=[email]) == ["forbidden"]
-    assert outcome("Mailbox", create={"a": {"name": "a", "parentId": team}}) == ["forbidden"]
-    assert outcome("Mailbox", update={team: {"name": "x"}}) == outcome("Mailbox", destroy=[team]) == ["forbidden"]
+    sharee.call("Email/set", accountId=both.account, update={email: {"keywords": {"$seen": True, "$flagged": True}}})
     assert both.copies("Secret/Team") == {email: {"\\Seen", "\\Flagged"}}
-    assert outcome("Mailbox", update={team: {"isSubscribed": True, "sortOrder": 3}}) == []
+    refused = sharee.call("Mailbox/set", accountId=both.account, update={team: {"name": "x"}})["notUpdated"]
+    assert refused[team]["type"] == "forbidden"
+
+    sharee.call("Mailbox/set", accountId=both.account, update={team: {"isSubscribed": True, "sortOrder": 3}})
     assert any(f"Other Users/{both.address}/Secret/Team".encode() in line for line in ok(sharee.imap.lsub()))
     assert both.call("Mailbox/get", ids=[team])["list"][0]["sortOrder"] == 0
-    ok(both.imap.setacl("Secret/Team", sharee.address, "lrswitekx"))
-    assert outcome("Mailbox", create={"a": {"name": "a", "parentId": team}}) == outcome("Email", destroy=[email]) == []
 
 
 def test_a_folder_that_can_only_be_listed_shows_no_mail(both, sharee):

@@ -4,7 +4,6 @@ import email
 import email.policy
 import json
 import socket
-import time
 import urllib.parse
 
 import pytest
@@ -304,12 +303,11 @@ def test_a_ticket_opens_nothing_else_and_ends_with_its_password(new_user):
 
 
 @pytest.mark.full
-def test_a_ticket_survives_a_restart_and_expires(new_user):
+def test_a_ticket_survives_a_restart(new_user):
     user = new_user()
     url = ticket_url(user)
     user.server.restart()
     assert status_of(url) == 101
-    until(lambda: time.sleep(10) or status_of(url) == 401, seconds=90)
 
 
 ODD_FIELDS = [

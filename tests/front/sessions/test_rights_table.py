@@ -35,6 +35,9 @@ ROWS = [
     ("k", 'CREATE "BOX/new"', "MESSAGES", 'STATUS "BOX/new" (MESSAGES)'),
     ("k", 'RENAME "BOX-open/child" "BOX/new"', "MESSAGES", 'STATUS "BOX/new" (MESSAGES)'),
     ("x", 'RENAME "BOX" "BOX-open/new"', "MESSAGES", 'STATUS "BOX-open/new" (MESSAGES)'),
+    # No right allows these two.
+    (RIGHTS, 'RENAME "BOX" Taken', "a OK"),
+    (RIGHTS, r'SETMETADATA "BOX" (/private/specialuse "\\Important")', "a OK"),
     ("x", 'DELETE "BOX"', "a NO", 'STATUS "BOX" (MESSAGES)'),
     ("i", f'APPEND "BOX" {LITERAL}', "3 EXISTS", 'EXAMINE "BOX"'),
     ("i", 'SELECT "BOX-open"; MOVE 1 "BOX"', "3 EXISTS", 'EXAMINE "BOX"'),

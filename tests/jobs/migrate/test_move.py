@@ -135,6 +135,13 @@ def test_only_the_old_server_decides_a_login(old, new, stranger):
         new.imap(stranger)
 
 
+def test_the_old_server_is_not_asked_for_a_login_that_is_barred_here(new, user):
+    new.imap(f"{user}*{MASTER}", MASTER_PASSWORD).logout()
+    new.ctl("user", "disable", user)
+    with pytest.raises(imaplib.IMAP4.error, match="AUTHENTICATIONFAILED"):
+        new.imap(f"{user}*{MASTER}", MASTER_PASSWORD)
+
+
 def test_two_step_login_is_not_bypassed(new, user):
     path = f"/v1/users/{user}/totp"
     offer = json.loads(control.succeed(new.data, "POST", path))

@@ -23,7 +23,7 @@ class Policy(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.server.before_reply()
         policy = f"version: STSv1\r\nmode: enforce\r\nmx: {MX}\r\nmax_age: 86400\r\n"
-        self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Type: text/plain\r\n\r\n" + policy.encode())
+        self.wfile.write(f"HTTP/1.0 {self.server.head}\r\n\r\n{policy}".encode())
 
 
 @pytest.fixture(scope="module")
@@ -55,6 +55,7 @@ def web(good, names):
         context.load_cert_chain(good / "certificate.pem", good / "key.pem")
         server.socket = context.wrap_socket(server.socket, server_side=True)
         server.before_reply = lambda: None
+        server.head = "200 OK\r\nContent-Type: text/plain"
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield server
         server.shutdown()

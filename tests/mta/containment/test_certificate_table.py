@@ -3,7 +3,6 @@
 import hashlib
 import shutil
 import ssl
-import subprocess
 
 import pytest
 
@@ -28,10 +27,7 @@ def flawed(request, good, tmp_path_factory):
     if request.param == "untrusted":
         certificates.make(folder, MX)
 
-    names, days = FLAWS[request.param]
-    (folder / "names").write_text(f"subjectAltName = {names}\n")
-    command = f"openssl x509 -req -in request.pem -CA ca.pem -CAkey ca.key -days {days} -extfile names"
-    signed = subprocess.run(command.split(), cwd=folder, check=True, capture_output=True).stdout
+    signed = certificates.sign(folder, *FLAWS[request.param])
     (folder / "certificate.pem").write_bytes(signed + (folder / "ca.pem").read_bytes())
     return request.param == "none", folder
 
@@ -60,3 +56,18 @@ def test_a_policy_comes_only_from_the_right_certificate(tmp_path, names, peer, g
     outbound = {"ca_file": good / "ca.pem", "mx_port": peer.port, "mta_sts_port": web.server_port}
     with Client(tmp_path, names, mta_sts_allow_private="yes", **outbound) as client:
         assert client.send()["tls"] == ("mta-sts" if is_right else "opportunistic")
+
+
+@pytest.mark.parametrize(
+    "head",
+    [
+        "404 Not Found\r\nContent-Type: text/plain",
+        "301 Moved\r\nContent-Type: text/plain",
+        "200 OK\r\nContent-Type: text/html",
+    ],
+)
+def test_a_policy_comes_only_from_the_right_response(tmp_path, names, peer, good, web, head):
+    web.head = head
+    outbound = {"ca_file": good / "ca.pem", "mx_port": peer.port, "mta_sts_port": web.server_port}
+    with Client(tmp_path, names, mta_sts_allow_private="yes", **outbound) as client:
+        assert client.send()["tls"] == "opportunistic"

@@ -1,11 +1,10 @@
 """Each lookup and step of outgoing mail, with each way in which it can go nearly right."""
 
-import socketserver
 import threading
-import types
 
 import pytest
 
+from support.faulty_resolver import FAILURES, FaultyResolver
 from support.name_server import NameServer
 from support.smtp_peer import Peer
 from support.transport import Client
@@ -23,35 +22,18 @@ def names():
 
 # ---- Lookups ----
 
-LOOKUPS = {"MX": 15, "A": 1, "TLSA": 52}
-RCODES = {"SERVFAIL": 2, "REFUSED": 5, "NXDOMAIN without a proof": 3, "an empty answer without a proof": 0}
 
-
-@pytest.mark.parametrize("fault", [*RCODES, "silence"])
-@pytest.mark.parametrize("kind", LOOKUPS)
+@pytest.mark.parametrize("fault", FAILURES)
+@pytest.mark.parametrize("kind", ["MX", "A", "TLSA"])
 def test_a_failed_lookup_defers(tmp_path, names, kind, fault):
-    hits = []
-
-    class Forwarder(socketserver.BaseRequestHandler):
-        def handle(self):
-            query, listener = self.request
-            end = query.index(b"\0", 12) + 1
-            if int.from_bytes(query[end : end + 2], "big") != LOOKUPS[kind]:
-                listener.sendto(names.ask(query), self.client_address)
-                return
-            hits.append(query)
-            if fault in RCODES:
-                header = query[:2] + bytes([0x81, 0x80 | RCODES[fault], 0, 1]) + bytes(6)
-                listener.sendto(header + query[12 : end + 4], self.client_address)
-
-    with socketserver.UDPServer(("127.0.0.1", 0), Forwarder) as forwarder, Peer() as peer:
-        threading.Thread(target=forwarder.serve_forever, args=(0.01,), daemon=True).start()
-        changes = {"dns.resolvers": f"127.0.0.1:{forwarder.server_address[1]}", "dns.timeout": "3 s"}
-        faulty = types.SimpleNamespace(settings=lambda: names.settings() | changes)
-        with Client(tmp_path, faulty, mx_port=peer.port) as client:
+    with Peer() as peer:
+        name = {"MX": "example.net", "A": MX, "TLSA": f"_{peer.port}._tcp.{MX}"}[kind]
+        with (
+            FaultyResolver(names, fault, [(name, kind)]) as faulty,
+            Client(tmp_path, faulty, mx_port=peer.port) as client,
+        ):
             answer = client.send()
-        forwarder.shutdown()
-    assert hits and answer["outcome"] == "deferred" and not peer.mails
+    assert faulty.hits and answer["outcome"] == "deferred" and not peer.mails
 
 
 # ---- Steps of a transaction ----

@@ -43,3 +43,21 @@ def test_the_user_must_be_able_to_read_the_authorities(folder, tmp_path):
     authorities.chmod(0o600)
     with Server(folder, {"user": "nobody", "outbound.enabled": "yes", "outbound.ca_file": authorities}) as server:
         assert_refused(server, "outbound.ca_file")
+
+
+def test_an_open_control_socket_still_admits_no_other_user(folder):
+    with Server(folder) as server:
+        server.start()
+        for path in (server.data, server.data / "control"):
+            path.chmod(0o777)
+        command = [
+            "curl",
+            "-qs",
+            "--noproxy",
+            "*",
+            "--unix-socket",
+            server.data / "control",
+            "http://localhost/v1/users",
+        ]
+        assert b'"users"' in subprocess.check_output(command)
+        assert b"access denied" in subprocess.check_output(command, user="nobody")

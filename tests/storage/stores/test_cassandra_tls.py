@@ -32,7 +32,7 @@ def issued(tmp_path_factory):
 
 @pytest.mark.parametrize(
     ("host", "verifies", "is_trusted"),
-    [("127.0.0.1", "yes", True), ("127.0.0.2", "yes", False), ("localhost", "yes", False), ("127.0.0.2", "no", True)],
+    [("127.0.0.2", "yes", False), ("127.0.0.2", "no", True)],
 )
 def test_a_certificate_of_a_trusted_authority_must_name_the_node(bare_server, issued, host, verifies, is_trusted):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

@@ -60,13 +60,6 @@ def test_ldaps_reconnects_after_a_restart_and_caches_searches_only(tmp_path, sla
         assert failed_servers(server) == []
 
 
-def test_a_certificate_of_an_unknown_authority_is_refused(tmp_path, slapd):
-    user, _ = slapd.user()
-    with serving(tmp_path, slapd, {"ldap.urls": f"{slapd.tls_url} {slapd.url}", "ldap.start_tls": "yes"}) as server:
-        assert [login(server, user), rcpt(server, user) // 100] == ["UNAVAILABLE", 4]
-        assert ["TLS failed" in line for line in failed_servers(server)] == [True, True]
-
-
 def test_a_wrong_service_password_or_base_is_no_unknown_user(tmp_path, slapd):
     user, _ = slapd.user()
     (tmp_path / "password").write_text("wrong\n")

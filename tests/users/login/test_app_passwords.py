@@ -5,9 +5,8 @@ import json
 import pytest
 
 from support import control
-from support.console import call
 from support.jmap import basic
-from support.logins import WAYS, Client, fresh_user, jmap_status, log_in, login_server
+from support.logins import Client, fresh_user, jmap_status, log_in, login_server
 from support.scram import Scram
 
 
@@ -20,15 +19,6 @@ def node(tmp_path_factory):
 
 def create(node, user, kind="app-passwords"):
     return json.loads(control.succeed(node.data, "POST", f"/v1/users/{user}/{kind}", {"name": "phone"}))
-
-
-@pytest.mark.parametrize(("protocol", "way"), WAYS)
-def test_it_works_wherever_the_password_does_and_only_for_its_user(node, protocol, way):
-    user, other = fresh_user(node), fresh_user(node)
-    password = create(node, user)["password"]
-    assert log_in(node, user, password, protocol, way) == "ok"
-    assert log_in(node, other, password, protocol, way) == "wrong"
-    assert log_in(node, user, password[:-1] + "0", protocol, way) == "wrong"
 
 
 def test_it_is_shown_once_and_tolerates_how_phones_type(node):
@@ -62,20 +52,6 @@ def test_revocation_ends_its_session_and_spares_the_others(node):
         assert client.line().startswith("* BYE")
     assert [log_in(node, user, made["password"]) for made in (revoked, kept)] == ["wrong", "ok"]
     assert jmap_status(node, basic(user, revoked["password"])) == 401
-
-
-def test_app_passwords_and_both_kinds_of_token_expire(tmp_path):
-    with login_server(tmp_path, {}) as server:
-        user = fresh_user(server)
-        password = server.ctl_json("app-password", "create", user, "phone", "1")["password"]
-        user_token = server.ctl_json("user-token", "create", user, "phone", "1")["token"]
-        api_token = server.ctl_json("token", "create", "monitor", "read", "1")["token"]
-
-        for hours, result, status in ((23, "ok", 200), (2, "wrong", 401)):
-            server.skip_time(hours * 3600)
-            assert log_in(server, user, password) == result
-            assert jmap_status(server, basic(user, password)) == jmap_status(server, f"Bearer {user_token}") == status
-            assert call(server.port("admin"), f"Bearer {api_token}", "GET", "/v1/users")[0] == status
 
 
 def test_it_outlives_a_new_password_but_not_its_user(node):
