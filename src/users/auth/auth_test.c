@@ -7,6 +7,7 @@
 #include "users/auth/auth.h"
 #include "users/auth/local_backend.h"
 #include "users/auth/password.h"
+#include "users/auth/password_login.h"
 #include "format/text/encoding.h"
 
 static struct password_record stored;
@@ -440,11 +441,18 @@ static void a_hash_of_another_holdfast_knows_the_prepared_password(void **state)
 
 #define PREPARED(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
+static void only_a_client_that_has_gone_abandons_its_login(void **state)
+{
+	assert_false(login_is_abandoned(CLIENT_PRESENT, UINT64_MAX));
+	assert_true(login_is_abandoned(CLIENT_CLOSED, UINT64_MAX));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		PREPARED(a_password_matches_itself_only),
 		PREPARED(plain_and_login_take_name_and_password),
+		PREPARED(only_a_client_that_has_gone_abandons_its_login),
 		PREPARED(a_backend_needs_only_verify),
 		PREPARED(login_takes_the_name_as_an_initial_response),
 		PREPARED(wrong_malformed_and_cancelled_are_distinguished),

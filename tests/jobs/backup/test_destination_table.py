@@ -8,7 +8,7 @@ import re
 import pytest
 
 from support import control
-from support.backups import ALICE, BOB, back_up, noise, offline, start_run, verify, with_users
+from support.backups import ALICE, BOB, back_up, noise, offline, refusal_of_run, start_run, verify, with_users
 from support.bucket import Bucket, Request
 from support.tasks import end_of
 
@@ -116,3 +116,18 @@ def test_pruning_removes_nothing_if_the_runs_vanish_from_the_listing(site, monke
     monkeypatch.setattr(Request, "listing", listing)
     task = json.loads(control.succeed(server.data, "POST", "/v1/backup/prune", {"remove": 1}))["id"]
     assert end_of(server, task)["state"] == "failed" and packs <= bucket.objects.keys()
+
+
+def test_a_run_does_not_take_the_number_of_one_that_has_overtaken_it(site):
+    server, bucket = site
+    back_up(server, take_over=True)
+    other = {key: value for key, value in bucket.objects.items() if "manifests" in key}
+    bucket.objects.clear()
+
+    def overtake(key, body):
+        if is_of("the last tables' segment", key):
+            bucket.objects.update(other)
+        return body
+
+    bucket.keeps = overtake
+    assert "another run has been written" in refusal_of_run(server, take_over=True)

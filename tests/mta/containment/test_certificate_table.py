@@ -7,6 +7,9 @@ import ssl
 import pytest
 
 from support import certificates
+from support.name_server import txt
+from support.patience import until
+from support.sending import submit
 from support.transport import Client
 
 MX = "mx.example.net"
@@ -71,3 +74,24 @@ def test_a_policy_comes_only_from_the_right_response(tmp_path, names, peer, good
     outbound = {"ca_file": good / "ca.pem", "mx_port": peer.port, "mta_sts_port": web.server_port}
     with Client(tmp_path, names, mta_sts_allow_private="yes", **outbound) as client:
         assert client.send()["tls"] == "opportunistic"
+
+
+def test_an_invalid_policy_does_not_replace_the_stored_one(site, names, peer, web):
+    def attempt():
+        before = site.log_text().count("queue-result")
+        submit(site, "bob@example.net")
+        until(lambda: site.log_text().count("queue-result") > before)
+
+    site.start().add_domain("example.org")
+    site.add_user("alice@example.org")
+    attempt()
+
+    web.head += "\r\n\r\nversion: STSv2"
+    names.replace("_mta-sts.example.net", "TXT", txt("v=STSv1; id=2"))
+    attempt()
+
+    site.stop()
+    peer.certificates = None
+    site.start()
+    attempt()
+    assert len(peer.mails) == 2 and "the policy is not valid" in site.log_text()

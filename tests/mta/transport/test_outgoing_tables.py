@@ -6,7 +6,7 @@ import pytest
 
 from support.faulty_resolver import FAILURES, FaultyResolver
 from support.name_server import NameServer
-from support.smtp_peer import Peer
+from support.smtp_peer import CUT, Peer
 from support.transport import Client
 
 MX = "mx.example.net"
@@ -78,3 +78,18 @@ def test_a_late_reply_does_not_count_for_the_next_mail(tmp_path, names, step):
         peer.script = {"END": "451 4.3.0 later"}
         is_over.set()
         assert client.send()["outcome"] == "deferred" and len(peer.clients) == 2
+
+
+@pytest.mark.parametrize("step", ["MAIL", "RCPT"])
+def test_a_reused_connection_that_ends_before_the_data_is_replaced(tmp_path, names, step):
+    with Peer() as peer, Client(tmp_path, names, mx_port=peer.port, idle_timeout="5 min") as client:
+        assert client.send()["outcome"] == "delivered"
+        peer.script[step] = lambda _: CUT if len(peer.clients) == 1 else None
+        assert client.send()["outcome"] == "delivered" and len(peer.mails) == 2
+
+
+@pytest.mark.parametrize(("local", "sent"), [('"a b"', '"a b"'), ('a b"', r'"a b\""'), ('"a b', r'"\"a b"')])
+def test_a_local_part_that_is_nearly_quoted_is_quoted(tmp_path, names, local, sent):
+    with Peer() as peer, Client(tmp_path, names, mx_port=peer.port) as client:
+        client.send(f"{local}@example.net")
+    assert f"RCPT TO:<{sent}@example.net>" in "".join(peer.commands)

@@ -71,8 +71,21 @@ static void descendants_follow_every_change(void **state)
 	mail_world_close(&w);
 }
 
+static void a_change_does_not_make_an_unknown_account(void **state)
+{
+	struct mail_world w = {0};
+	const struct account_id unknown = {uuid_v7()};
+	mail_world_open(&w, memory_engine_new(true), NULL, 0);
+	const struct error *err = mailbox_create(&w.op, w.store, unknown, SLICE("Work"), 0, NULL);
+	assert_true(err && err->kind == ERR_NOT_FOUND);
+	mail_world_close(&w);
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(descendants_follow_every_change)};
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(descendants_follow_every_change),
+		cmocka_unit_test(a_change_does_not_make_an_unknown_account),
+	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
