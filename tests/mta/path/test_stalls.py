@@ -40,7 +40,8 @@ def test_sends_that_wait_for_a_milter_leave_the_threads_for_reading(tmp_path):
                 assert len(inbox(server, bob)) == 1 and not any(one.done() for one in sends)
             finally:
                 goes_on.set()
-        assert all(one.result() for one in sends) and server.counts(bob) == [3]
+        assert all(one.result() for one in sends)
+        until(lambda: server.counts(bob) == [3])
 
 
 def test_servers_that_hang_delay_neither_local_copies_nor_large_incoming_mail(tmp_path):
