@@ -4,6 +4,8 @@ import re
 import socketserver
 import threading
 
+from support.patience import TIME_FACTOR
+
 TYPES = {1: "A", 5: "CNAME", 12: "PTR", 15: "MX", 16: "TXT", 28: "AAAA", 52: "TLSA"}
 RCODES = {"SERVFAIL": 2, "REFUSED": 5, "NXDOMAIN without a proof": 3, "an empty answer without a proof": 0}
 FAILURES = [*RCODES, "silence", "a bogus signature"]
@@ -24,7 +26,7 @@ class FaultyResolver(socketserver.UDPServer):
         self.server_close()
 
     def settings(self):
-        timeout = {"dns.timeout": "3 s"} if self.fault == "silence" else {}
+        timeout = {"dns.timeout": f"{round(1 + 2 * TIME_FACTOR)} s"} if self.fault == "silence" else {}
         return self.names.settings() | {"dns.resolvers": f"127.0.0.1:{self.server_address[1]}"} | timeout
 
     def finish_request(self, request, client):

@@ -18,6 +18,7 @@ ROWS = [
     ("503 5.5.1 STARTTLS is not allowed now", HELLO, ALICE, "STARTTLS"),
     ("501 5.5.4 STARTTLS takes no argument", HELLO, "STARTTLS now"),
     ("501 5.5.4 A domain is required", "HELO"),
+    ("500 5.5.2 Bare CR", HELLO, "NOOP a\rb"),
     ("501 5.1.7", HELLO, ALICE, MAIL[:-1]),
     ("501 5.1.3", HELLO, ALICE, MAIL, RCPT[:-1]),
     ("553 5.6.7", HELLO, ALICE, MAIL, "RCPT TO:<böb@example.org>"),

@@ -89,6 +89,9 @@ def test_a_change_in_a_shared_folder_is_in_both_journals(account):
     assert events(account)[-1] == events(guest)[-1] == wanted
     assert account.undo(by=guest.address) == {"restored": 1}
 
+    ok(account.desk.setacl("Team", guest.address, "lswte"))
+    assert wanted not in events(guest)
+
 
 def test_changes_in_one_group_commit_keep_their_own_actors(account):
     def create(name):

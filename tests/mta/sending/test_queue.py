@@ -236,6 +236,8 @@ def test_outbound_hold_keeps_only_outside_mail(start, remote):
     assert inbox(server, "bob@example.org", 1)
     [row] = until_attempted(server, attempts=0)
     assert (row["state"], row["next_attempt_us"], remote.mails) == ("held", None, [])
+    # The queue may have looked at the mail within its first millisecond.
+    server.ctl("queue", "flush", "--all")
     until(lambda: "outbound.hold is holding" in str(server.ctl_json("health")))
     server.settings["outbound.hold"] = "no"
     server.reload()

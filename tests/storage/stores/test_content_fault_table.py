@@ -35,6 +35,8 @@ SETTINGS = {"content.cache": 0, "s3.tries": 1, "search.small_account": 100}
 @contextlib.contextmanager
 def faulty(site, fault):
     """A task waits for the end of an outage, so that lasts for two requests."""
+    if site.is_running():
+        site.settle()
     objects, key = site.bucket.objects, site.keys[0]
     body, fields = sound = objects[key]
     flipped = body[:999] + bytes([body[999] ^ 1]) + body[1000:]
@@ -57,6 +59,11 @@ def faulty(site, fault):
         site.bucket.heal()
 
 
+def new_messages(site):
+    """Markers and probes are smaller."""
+    return [key for key, (body, _) in list(site.bucket.objects.items()) if len(body) > 999 and key not in site.keys]
+
+
 @contextlib.contextmanager
 def running(folder, more):
     settings = SETTINGS | backing_up(folder) | {"export.directory": folder} | more
@@ -65,7 +72,7 @@ def running(folder, more):
         for user, content in ((ALICE, MAIL), (BOB, OTHER)):
             with server.imap(user) as client:
                 assert client.append("INBOX", None, None, content)[0] == "OK"
-            server.keys += bucket.content() - set(server.keys)
+            server.keys += new_messages(server)
         yield server.settle()
 
 
@@ -221,7 +228,7 @@ def test_the_queue_keeps_what_it_cannot_read(tmp_path, fault):
         with running(tmp_path, outbound | QUICK_RETRIES) as site:
             with site.submission() as client:
                 client.sendmail(ALICE, "far@example.net", MAIL + noise("too large for a row", 300_000))
-            [site.keys[0]] = site.settle().bucket.content() - set(site.keys)
+            [site.keys[0]] = new_messages(site.settle())
             site.stop()
             site.settings["outbound.hold"] = "no"
 
@@ -282,4 +289,4 @@ def test_a_bucket_without_our_marker_is_not_emptied(tmp_path):
         site.bucket.keeps = lambda key, body: None
         site.bucket.objects = {key: site.bucket.objects[key] for key in site.keys}
         assert "not marked as this installation's" in site.ctl("store", "empty-fallback", check=False).stdout
-        assert site.bucket.content() == set(site.keys)
+        assert site.bucket.content() >= set(site.keys)
