@@ -20,13 +20,17 @@ class Session(socketserver.StreamRequestHandler):
     def handle(self):
         milter = self.server.milter
         received = milter.received  # a session that ends late must not write into the next test's list
+        pending = []  # a health probe sends only the options, at any time, and is not recorded
         try:
             while head := self.rfile.read(4):
                 data = self.rfile.read(struct.unpack("!I", head)[0])
                 code = chr(data[0])
                 if code == "Q":
                     return
-                received.append((code, data[1:]))
+                pending.append((code, data[1:]))
+                if code != "O":
+                    received += pending
+                    pending = []
                 for answer in milter.answers_to(code, data[1:]):
                     if answer is None:
                         return

@@ -65,6 +65,7 @@ class PostgreSQL:
     """One server. Holdfast's role is no superuser, and logs in with SCRAM. `with` creates and starts it."""
 
     datacentres = 1
+    programs = pathlib.Path("/usr/lib/postgresql/15/bin")
 
     def __init__(self):
         self.address = new_address()
@@ -85,7 +86,8 @@ class PostgreSQL:
         shutil.rmtree(self.folder)
 
     def create(self):
-        run("initdb", "--no-sync", "--username=postgres", "--auth=trust", "--locale=C", "--encoding=UTF8", self.data)
+        options = ["--no-sync", "--username=postgres", "--auth=trust", "--locale=C", "--encoding=UTF8"]
+        run(self.programs / "initdb", *options, self.data)
         (self.data / "pg_hba.conf").write_text(RULES)
         with (self.data / "postgresql.conf").open("a") as file:
             file.write(CONFIGURATION)
@@ -101,7 +103,7 @@ class PostgreSQL:
         return self
 
     def start(self):
-        command = [IN_POSTGRESQL, "postgres", "-D", self.data, "-h", self.address, "-p", str(PORT)]
+        command = [IN_POSTGRESQL, self.programs / "postgres", "-D", self.data, "-h", self.address, "-p", str(PORT)]
         with (self.folder / "log").open("ab") as log:
             self.process = subprocess.Popen(command, cwd="/", stdout=log, stderr=log)
 
@@ -111,6 +113,12 @@ class PostgreSQL:
 
         until(is_up)
         return self
+
+    def present(self, authority):
+        for source, name in (("certificate.pem", "server.crt"), ("key.pem", "server.key")):
+            shutil.copy(authority / source, self.data / name)
+            give_to_database(self.data / name).chmod(0o600)
+        self.set("ssl", "on")
 
     def processes(self):
         pid = self.process.pid

@@ -88,5 +88,8 @@ struct milter_result {
 /* Plays the SMTP session to the current filter. */
 MUST_CHECK struct error *milter_replay(const struct scan *scan, struct milter_result *ret_result);
 
+/* Negotiates the options and quits, so the milter sees no client and no message. */
+MUST_CHECK struct error *milter_greet(struct op *op, const struct filter *milter);
+
 /* Whether health reports a filter that has failed. */
 bool scan_is_failing(struct arena *arena);

@@ -329,3 +329,12 @@ struct error *milter_replay(const struct scan *scan, struct milter_result *ret_r
 	milter_link_close(&r.link);
 	return err;
 }
+
+struct error *milter_greet(struct op *op, const struct filter *milter)
+{
+	struct replay r = {.op = op, .result = &(struct milter_result){0}};
+	TRY(milter_link_open(op, &milter->address, milter->timeout_ms * NS_PER_MS, &r.link));
+	struct error *err = negotiate(&r);
+	milter_link_close(&r.link);
+	return err;
+}

@@ -34,3 +34,19 @@ struct error *rspamd_probe(struct op *op)
 		TRY(ask(op, scan_config.url, "ping", NULL));
 	return ask(op, scan_config.learn_url, "auth", password);
 }
+
+struct error *milters_probe(struct op *op)
+{
+	struct filter milters[MILTERS_MAX];
+	size_t count;
+	if (scan_is_failing(&op->arena))
+		return NULL;
+
+	TRY(milters_parse(op, &op->arena, milters, &count));
+	for (size_t i = 0; i < count; i++) {
+		struct error *err = milter_greet(op, &milters[i]);
+		if (err)
+			return op_wrap(op, err, SLICE_FMT, SLICE_ARG(milters[i].name));
+	}
+	return NULL;
+}

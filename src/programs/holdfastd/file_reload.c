@@ -11,6 +11,7 @@
 #include "base/secret_file.h"
 #include "base/text_file.h"
 #include "net/pem_file.h"
+#include "wire/postgresql/hosts.h"
 
 #define FILE_MAX MIB(64)
 
@@ -71,9 +72,21 @@ static bool is_admin_token(const struct setting *row)
 	return strcmp(row->name, "admin.token_file") == 0;
 }
 
+static bool is_connection_string(const struct setting *row)
+{
+	return strcmp(row->name, "postgresql.connection") == 0;
+}
+
+static const char *path_of(struct op *op, const struct config *config, const struct setting *row)
+{
+	const char *value = config_value(config, row->name);
+	return is_connection_string(row) ? pg_ca_file(&op->arena, value) : value;
+}
+
 static bool has_certificates(const struct setting *row)
 {
-	return row->type == SETTING_CERTIFICATE_FILE || strcmp(row->name, "move.ca_file") == 0;
+	return row->type == SETTING_CERTIFICATE_FILE || strcmp(row->name, "move.ca_file") == 0 ||
+	       is_connection_string(row);
 }
 
 static bool needs_restart(const struct setting *row, const char *path, const char *waiting)
@@ -109,9 +122,10 @@ static struct error *load(
 static void add_file(void *context, const struct setting *row)
 {
 	struct file_reload *files = context;
-	if (!setting_is_file(row))
+	if (!setting_is_file(row) && !is_connection_string(row))
 		return;
-	const char *path = config_value(files->config, row->name);
+	AUTO_OP(op, "reload");
+	const char *path = path_of(&op, files->config, row);
 	files->items = heap_realloc(files->items, (files->count + 1) * sizeof(*files->items));
 	files->items[files->count++] = (struct named_file){row, fingerprint_of(path)};
 
@@ -143,7 +157,7 @@ const char *file_reload_run(struct op *op, struct file_reload *files, const char
 
 	for (size_t i = 0; i < files->count; i++) {
 		struct named_file *file = &files->items[i];
-		const char *name = file->row->name, *path = config_value(files->config, name);
+		const char *name = file->row->name, *path = path_of(op, files->config, file->row);
 		const uint64_t fingerprint = fingerprint_of(path);
 		if (!*path || fingerprint == file->fingerprint ||
 			!(waiting || is_admin_token(file->row)))

@@ -16,7 +16,7 @@
 #define AFTER_FAILURE_NS (5 * NS_PER_S)
 #define TIMEOUT_NS (20 * NS_PER_S)
 
-enum service { POSTGRESQL, CASSANDRA, RABBITMQ, LDAP, OIDC, REDIS, RSPAMD, SERVICE_COUNT };
+enum service { POSTGRESQL, CASSANDRA, RABBITMQ, LDAP, OIDC, REDIS, RSPAMD, MILTERS, SERVICE_COUNT };
 
 static const struct {
 	enum health_concern concern;
@@ -40,6 +40,8 @@ static const struct {
 		"new connections to Redis fail; check redis.password_file, and reload"},
 	[RSPAMD] = {HEALTH_FILTERS,
 		"new connections to rspamd fail; check it and the rspamd settings"},
+	[MILTERS] = {HEALTH_FILTERS,
+		"new connections to a milter fail; check it and milter.servers"},
 };
 
 struct service_probes {
@@ -71,6 +73,8 @@ static struct error *connect_to(struct op *op, const struct probe *probe)
 		return redis_probe(op);
 	case RSPAMD:
 		return rspamd_probe(op);
+	case MILTERS:
+		return milters_probe(op);
 	case SERVICE_COUNT:
 		break;
 	}
@@ -101,7 +105,8 @@ struct service_probes *service_probes_start(
 		[OIDC] = *config_value(config, "oidc.issuer"),
 		[REDIS] = *config_value(config, "redis.address"),
 		[RSPAMD] = *config_value(config, "rspamd.url") ||
-			   *config_value(config, "rspamd.learn_url")};
+			   *config_value(config, "rspamd.learn_url"),
+		[MILTERS] = *config_value(config, "milter.servers")};
 
 	struct service_probes *probes = HEAP_NEW(struct service_probes);
 	for (int i = 0; i < SERVICE_COUNT; i++) {

@@ -95,3 +95,14 @@ struct error *pg_hosts_parse(
 	PQconninfoFree(options);
 	return err;
 }
+
+const char *pg_ca_file(struct arena *arena, const char *text)
+{
+	const char *path = "";
+	PQconninfoOption *options = PQconninfoParse(text, NULL);
+	for (const PQconninfoOption *o = options; o && o->keyword; o++)
+		if (o->val && !strcmp(o->keyword, "sslrootcert") && strcmp(o->val, "system") != 0)
+			path = arena_cstr(arena, slice_from_cstr(o->val));
+	PQconninfoFree(options);
+	return path;
+}

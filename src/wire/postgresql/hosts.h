@@ -24,3 +24,6 @@ struct pg_hosts {
  */
 MUST_CHECK struct error *pg_hosts_parse(
 	struct op *op, const char *text, const char *password_file, struct pg_hosts *ret_hosts);
+
+/* The file that sslrootcert names in a connection string, or "". */
+const char *pg_ca_file(struct arena *arena, const char *text);

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/ca_file.h"
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/log.h"
@@ -111,7 +112,7 @@ static struct error *finish_connecting(struct op *op, struct pg_link *link, uint
 	return NULL;
 }
 
-/* The password is read for each connection, so that it can be rotated while the node runs. */
+/* The password and the CAs are read for each connection, so that they can be rotated. */
 static struct error *values_of(struct op *op, const struct pg_host *host, const char ***ret_values)
 {
 	size_t count = 0;
@@ -119,6 +120,10 @@ static struct error *values_of(struct op *op, const struct pg_host *host, const 
 		count++;
 	*ret_values = ARENA_ARRAY(&op->arena, const char *, count + 1);
 	memcpy(*ret_values, host->values, (count + 1) * sizeof(*host->values));
+	for (size_t i = 0; i < count; i++)
+		if (strcmp(host->keywords[i], "sslrootcert") == 0)
+			(*ret_values)[i] = ca_file_current(host->values[i]);
+
 	struct error *err = host->password_file ? secret_file_read(op, host->password_file,
 							  &(*ret_values)[count - 1])
 						: NULL;

@@ -12,9 +12,10 @@ import pytest
 
 from support import certificates
 from support.findings import findings, wait_for_finding, wait_until_healthy
+from support.milter import Milter
 from support.nodes import nodes_over
 from support.patience import until
-from support.postgresql import PostgreSQL
+from support.postgresql import PostgreSQL, connection_to
 from support.ruled import Redis
 from support.slapd import READER, Slapd, login, serving
 
@@ -44,6 +45,74 @@ def test_postgresql(tmp_path):
         database.password_file.write_text("")
         database.sql("ALTER ROLE holdfast NOLOGIN")
         wait_for_finding(server, "not permitted to log in")
+
+
+def test_postgresql_keeps_its_last_valid_ca(tmp_path, authorities):
+    old, new = authorities
+    trusted = shutil.copy(old / "ca.pem", tmp_path / "ca.pem")
+    with PostgreSQL() as database, database.keyspace() as name:
+        database.present(old)
+        connection = f"{connection_to(name, database)}?sslmode=verify-ca&sslrootcert={trusted}"
+        with nodes_over(tmp_path, database, name, 1, postgresql__connection=connection, **QUICK) as nodes:
+            [server] = nodes.servers
+            trusted.write_text(trusted.read_text()[:500])
+            assert "file-not-reloaded" in server.reload()
+            wait_for_finding(server, "ca.pem must be a readable file")
+
+            # PostgreSQL gives this reason only after the handshake.
+            database.sql("ALTER ROLE holdfast NOLOGIN")
+            wait_for_finding(server, "not permitted to log in")
+            database.sql("ALTER ROLE holdfast LOGIN")
+
+            database.present(new)
+            wait_for_finding(server, "certificate verify failed")
+            shutil.copy(new / "ca.pem", trusted)
+            server.reload()
+            wait_until_healthy(server)
+
+
+def test_each_milter_is_probed_without_a_message(bare_server):
+    with Milter() as first, Milter() as second:
+        bare_server.settings = QUICK | {"milter.servers": f"{first.address}, {second.address}"}
+        second.version = 1
+        wait_for_finding(bare_server.start(), f"milter {second.address}: unsupported protocol version 1")
+        bare_server.ctl("ready")
+
+        second.version = 6
+        wait_until_healthy(bare_server)
+        assert not first.commands() and not second.commands()
+
+
+def test_rabbitmq_gets_the_last_valid_client_certificate(bare_server, tmp_path, authorities):
+    old, new = authorities
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(old / "certificate.pem", old / "key.pem")
+    tls.load_verify_locations(cadata=(old / "ca.pem").read_text() + (new / "ca.pem").read_text())
+    tls.verify_mode = ssl.CERT_REQUIRED
+    certificate, key = (shutil.copy(old / name, tmp_path / f"bus-{name}") for name in ("certificate.pem", "key.pem"))
+
+    def presents(authority):
+        """Earlier connections may have read the files before their change."""
+        for _ in range(4):
+            with listener.accept()[0] as link:
+                presented = link.getpeercert(binary_form=True)
+        return ssl.DER_cert_to_PEM_cert(presented) == (authority / "certificate.pem").read_text()
+
+    with tls.wrap_socket(socket.create_server(("127.0.0.1", 0)), server_side=True) as listener:
+        listener.settimeout(30)
+        bare_server.settings = QUICK | {"bus.hosts": f"127.0.0.1:{listener.getsockname()[1]}", "bus.timeout": "60 s"}
+        bare_server.settings |= {"bus.tls": "yes", "bus.tls_ca": old / "ca.pem"}
+        bare_server.settings |= {"bus.tls_certificate": certificate, "bus.tls_key": key}
+        bare_server.start()
+        assert presents(old)
+
+        for text in "", (new / "certificate.pem").read_text():
+            certificate.write_text(text)
+            assert presents(old)
+        wait_for_finding(bare_server, "old client certificate")
+
+        shutil.copy(new / "key.pem", key)
+        assert presents(new) and "old client certificate" not in str(findings(bare_server))
 
 
 def test_redis(bare_server, tmp_path):

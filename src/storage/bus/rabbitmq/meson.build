@@ -2,6 +2,7 @@ sources += files(
   'exchange.c',
   'rabbitmq.c',
   'rabbitmq_connect.c',
+  'rabbitmq_identity.c',
   'rabbitmq_receive.c',
   'rabbitmq_send.c',
   'rabbitmq_settings.c',

@@ -85,12 +85,8 @@ static struct error *set_up_tls(struct op *op, const struct rabbitmq_options *op
 	if (!is_trusting)
 		return op_fail(op, ERR_UNAVAILABLE, "cannot read the CA certificates: %s",
 			options->tls_ca ? options->tls_ca : "the system's");
-	/* With a passphrase given, an encrypted key fails instead of making OpenSSL prompt. */
-	static char no_passphrase[] = "";
-	SSL_CTX_set_default_passwd_cb_userdata(context, no_passphrase);
-	if (options->tls_certificate &&
-		amqp_ssl_socket_set_key(socket, options->tls_certificate, options->tls_key) != 0)
-		return op_fail(op, ERR_UNAVAILABLE, "bus.tls_certificate cannot be used");
+	if (options->tls_certificate)
+		TRY(rabbitmq_use_identity(op, options, socket));
 	amqp_ssl_socket_set_ssl_versions(socket, AMQP_TLSv1_2, AMQP_TLSvLATEST);
 	if (!expect_host(socket, host))
 		return op_fail(op, ERR_UNAVAILABLE, "\"%s\" is not a valid certificate name", host);

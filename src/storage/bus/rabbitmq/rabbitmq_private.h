@@ -155,3 +155,7 @@ MUST_CHECK struct error *rabbitmq_receive(struct op *op, struct rabbitmq *rabbit
 void *rabbitmq_run(void *argument);
 
 void rabbitmq_wake(struct rabbitmq *rabbitmq);
+
+/* Gives a TLS socket the client certificate: that of the files, or else the last valid one. */
+MUST_CHECK struct error *rabbitmq_use_identity(
+	struct op *op, const struct rabbitmq_options *options, amqp_socket_t *socket);
