@@ -2,20 +2,33 @@
 
 import contextlib
 import itertools
+import json
 import pathlib
 import re
 import shlex
+import time
+import traceback
 
+from nemesis import history
 from nemesis.checker import report
 from nemesis.clients import Deliverer, Reader, Writer
 from nemesis.nemesis import Track, World
 from nemesis.over_postgresql import check_with_losses
+from support.nodes import nodes_over
 from support.patience import until
+from support.postgresql import PATIENT_POSTGRESQL
 from support.server import Server
 
 GUIDE = pathlib.Path(__file__).parents[2] / "docs/guides/stores.md"
 SEEDS = itertools.count(1)
 NODE_SETTINGS = {"content.watch_rate": 0, "health.probe_interval": "2 s"}
+
+
+@contextlib.contextmanager
+def two_nodes(folder, postgresql, settings):
+    settings = NODE_SETTINGS | PATIENT_POSTGRESQL | settings
+    with postgresql.keyspace() as name, nodes_over(folder, postgresql, name, **settings) as nodes:
+        yield nodes.servers
 
 
 def type_on(machine, command):
@@ -42,12 +55,24 @@ def procedure(title, placeholders=None):
 
     def step(*machines):
         command = commands.pop(0)
-        print(f"{title}: {command}", flush=True)
+        print(f"{time.strftime('%T')} {title}: {command}", flush=True)
         for machine in machines:
             type_on(machine, command)
 
     yield step
     assert not commands
+
+
+@contextlib.contextmanager
+def changing_the_ca(servers, trusted, authority):
+    """The caller gives the service its new certificate."""
+    new = (authority / "ca.pem").read_text()
+    with procedure("Changing a CA") as step:
+        trusted.write_text(trusted.read_text() + new)
+        step(*servers)
+        yield
+        trusted.write_text(new)
+        step(*servers)
 
 
 class Operator(Track):
@@ -61,7 +86,11 @@ class Operator(Track):
 
     def work(self):
         self.await_progress()
-        self.world.work()
+        try:
+            self.world.work()
+        except Exception:
+            traceback.print_exc()  # the track keeps only the message
+            raise
         self.await_progress()
         self.stopping.set()
 
@@ -89,7 +118,12 @@ class Maintained(World):
         return check_with_losses(operations) if self.loses_mail else super().check(operations)
 
 
-def under_load(servers, folder, work, loses_mail=False):
+def under_load(name, servers, folder, work, loses_mail=False):
+    """Leaves result.json in the folder, for the consistency report."""
     world = Maintained(servers, folder, work, loses_mail)
     violations = world.run(0)
+
+    operations = history.load(world.path)
+    counts = [len(operations), sum(operation.is_ok for operation in operations), len(violations)]
+    (folder / "result.json").write_text(json.dumps({"name": name, "loses_mail": loses_mail, "counts": counts}))
     assert not violations, f"history {world.path}\n{report(violations)}"

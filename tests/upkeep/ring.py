@@ -1,16 +1,22 @@
-"""A Cassandra ring with authentication, whose hosts can join, leave and be replaced."""
+"""A Cassandra ring with authentication and TLS, whose hosts can join, leave and be replaced."""
 
 import contextlib
 import json
 import os
 import pathlib
 import re
+import shutil
 import socket
 import struct
 import subprocess
+import uuid
 
-from support import engines
-from support.name_server import free_port
+from engines.test_init_stores import write
+from support import certificates, engines
+from support.backups import backing_up
+from support.findings import findings
+from support.name_server import NameServer, free_port
+from support.new_server import NewServer
 from support.nodes import PATIENT_CASSANDRA
 from support.patience import until
 from support.postgresql import new_address
@@ -38,11 +44,12 @@ YAML = {
     "repair_session_space": "1MiB",
     "phi_convict_threshold": 12,
     "request_timeout": "30s",
-    **{f"{kind}_timeout": "12s" for kind in ("read_request", "range_request", "write_request", "cas_contention")},
+    **{f"{kind}_timeout": "12s" for kind in ("read_request", "range_request", "write_request")},
+    "cas_contention_timeout": "2s",  # each repair of a keyspace waits for this long
 }
 PROPERTIES = {
     "skip_wait_for_gossip_to_settle": 0,
-    "ring_delay_ms": 15000,
+    "ring_delay_ms": 8000,
     "broadcast_interval_ms": 5000,
     "superuser_setup_delay_ms": 3000,
     "auth_bcrypt_gensalt_log2_rounds": 4,
@@ -55,6 +62,20 @@ def java():
     program = next(pathlib.Path("/usr/lib/jvm").glob("*17*/bin/java"))
     quick = ["-XX:TieredStopAtLevel=1", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"]
     return [program, *quick, "-XX:+UseSerialGC", "-XX:+PerfDisableSharedMem", "-Djava.net.preferIPv4Stack=true"]
+
+
+def key_store(authority):
+    if not (authority / "keys.p12").exists():
+        command = "openssl pkcs12 -export -in certificate.pem -inkey key.pem -out keys.p12 -passout pass:secret"
+        subprocess.run(command.split(), cwd=authority, check=True)
+    return authority / "keys.p12"
+
+
+def inbox(server, user):
+    """Its UIDVALIDITY and its UIDs."""
+    with server.imap(user) as client:
+        assert client.select("INBOX", readonly=True)[0] == "OK"
+        return int(client.response("UIDVALIDITY")[1][0]), list(map(int, client.uid("SEARCH", "ALL")[1][0].split()))
 
 
 class CqlError(Exception):
@@ -91,6 +112,8 @@ class Host:
             "parameters": [{"seeds": ",".join(host.address for host in seeds)}],
         }
         own = {"listen_address": self.address, "rpc_address": self.address, "seed_provider": [provider]}
+        keys = {"keystore": str(key_store(self.ring.authority)), "keystore_password": "secret", "store_type": "PKCS12"}
+        own["client_encryption_options"] = {"enabled": True, "optional": True, **keys}
         (self.folder / "cassandra.yaml").write_text(json.dumps(YAML | own | self.yaml, indent=1))
 
         own = {"storagedir": self.folder / "disk", "logdir": self.folder, "jmx.local.port": self.jmx}
@@ -128,6 +151,19 @@ class Host:
             self.process.kill()
             self.process.wait()
 
+    def restore(self, tag):
+        """Puts the snapshot's files in each table's place. The host is stopped."""
+        for name in ("commitlog", "hints", "saved_caches"):
+            shutil.rmtree(self.folder / "disk" / name)
+        for snapshot in self.folder.glob(f"disk/data/*/*/snapshots/{tag}"):
+            for path in snapshot.parents[1].glob("*-big-*"):
+                path.unlink()
+            for path in snapshot.glob("*-big-*"):
+                shutil.copy(path, snapshot.parents[1])
+
+    def id(self):
+        return uuid.UUID(bytes=self.query("SELECT host_id FROM system.local")[-16:])
+
     def type(self, command):
         if command.startswith("-D"):
             return self.options.append(command)
@@ -160,7 +196,8 @@ class Host:
                 return replies.read(size)
 
             ask(1, b"\0\1\0\x0bCQL_VERSION\0\x053.0.0")
-            ask(15, struct.pack(">i", 20) + b"\0cassandra\0cassandra")
+            login = f"\0{self.ring.superuser}\0cassandra".encode()
+            ask(15, struct.pack(">i", len(login)) + login)
             return ask(7, struct.pack(">i", len(text)) + text.encode() + b"\0\1\0")
 
     def has_superuser(self):
@@ -169,19 +206,35 @@ class Host:
         return None
 
 
-class Ring:
-    """`size` hosts with the role of the cluster guide, and two nodes. `stack` ends them."""
+class Together:
+    """Hosts that start at the same time."""
 
-    def __init__(self, stack, folder, size):
-        engines.run("cassandra/cluster", "install")
-        self.stack, self.folder, self.size, self.hosts = stack, folder, size, []
-        self.jars = max((STATE / "cassandra").glob("lib-5*[0-9]"))
-        for place in range(size):
-            Host(self, auto_bootstrap=False, initial_token=str(2**64 // size * place - 2**62))
+    unit = "cassandra"
+
+    def __init__(self, hosts):
+        self.hosts = hosts
+
+    def start(self):
         for host in self.hosts:
             host.launch(self.hosts)
         for host in self.hosts:
             host.wait()
+
+
+class Ring:
+    """`size` hosts with the role of the cluster guide. `stack` ends them, and the nodes."""
+
+    superuser = "cassandra"
+
+    def __init__(self, stack, folder, size):
+        engines.run("cassandra/cluster", "install")
+        self.stack, self.folder, self.size, self.hosts, self.servers = stack, folder, size, [], []
+        self.jars = max((STATE / "cassandra").glob("lib-5*[0-9]"))
+        self.authority = certificates.make(folder / "authority", "db.example")
+        self.trusted = shutil.copy(self.authority / "ca.pem", folder / "ca.pem")
+        for place in range(size):
+            Host(self, auto_bootstrap=False, initial_token=str(2**64 // size * place - 2**62))
+        Together(self.hosts).start()
 
         self.password_file = folder / "password"
         self.password_file.write_text("first\n")
@@ -189,28 +242,50 @@ class Ring:
         for statement in re.findall(r"^ +((?:CREATE ROLE|GRANT) .*)", GUIDE.with_name("cluster.md").read_text(), re.M):
             self.hosts[0].cql(statement.replace("…", "first"))
 
-        self.servers = [self.node("first"), self.node("second")]
-        first = self.servers[0]
-        first.write_configuration()
-        first.ctl("--config", first.config, "schema", "create", seconds=600)
-        for server in self.servers:
-            server.start()
-
     @property
     def running(self):
         return [host for host in self.hosts if host.is_running()]
 
-    def node(self, name):
-        settings = {
-            "domains": "example.org",
+    def stores(self):
+        return {
+            **PATIENT_CASSANDRA,
+            **backing_up(self.folder),
             "engine.kind": "cassandra",
+            "content.store": "cassandra",
             "consistency.data_centre": "dc1",
             "cassandra.contact_points": ", ".join(host.address for host in self.running),
             "cassandra.replication": f"dc1={self.size}",
             "cassandra.user": "holdfast",
             "cassandra.password_file": self.password_file,
+            "cassandra.tls": "yes",
+            "cassandra.tls_ca": self.trusted,
+            "cassandra.tls_verify_host": "no",
         }
+
+    def set_up(self):
+        """Runs `init`, starts two nodes, and returns what `init` has printed."""
+        with NameServer() as names:
+            stores = write(self.folder / "stores.yaml", self.stores())
+            printed = NewServer(self.folder, names).init("--no-acme", "--stores", stores)
+        self.servers += [self.node(name).start() for name in ("first", "second")]
+        return printed
+
+    def node(self, name):
         (self.folder / name).mkdir()
-        server = Server(self.folder / name, NODE_SETTINGS | PATIENT_CASSANDRA | settings)
-        self.stack.callback(lambda: server.is_running() and server.kill())
+        server = Server(self.folder / name, NODE_SETTINGS | self.stores())
+        self.stack.callback(server.check_log)
+        self.stack.callback(lambda: server.is_running() and server.stop())
         return server
+
+    def update_contact_points(self):
+        for server in self.servers:
+            server.settings["cassandra.contact_points"] = self.stores()["cassandra.contact_points"]
+
+    def wait_for_finding(self, words, is_there=True):
+        def reports():
+            return [str(findings(server)) for server in self.servers]
+
+        until(lambda: all((words in report) == is_there for report in reports()), every=2, shows=reports)
+
+    def wait_until_gone(self, words):
+        self.wait_for_finding(words, is_there=False)

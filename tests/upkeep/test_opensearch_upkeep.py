@@ -10,10 +10,9 @@ import threading
 import pytest
 
 from support import engines
-from support.nodes import nodes_over
 from support.patience import until
-from support.postgresql import PATIENT_POSTGRESQL, new_address
-from upkeep.guide import NODE_SETTINGS, procedure, under_load
+from support.postgresql import new_address
+from upkeep.guide import procedure, two_nodes, under_load
 from upkeep.ring import STATE, java
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(1800)]
@@ -130,8 +129,7 @@ def test_a_rolling_restart_and_the_loss_of_a_host(hosts, postgresql, tmp_path):
         deliver_and_search(servers)
         wait_until_index_answers(servers)
 
-    settings = NODE_SETTINGS | PATIENT_POSTGRESQL | {"search.index": "opensearch", "search.batch": 1}
+    settings = {"search.index": "opensearch", "search.batch": 1}
     settings |= {"opensearch.hosts": " ".join(host.url for host in hosts), "opensearch.replicas": 1}
-    with postgresql.keyspace() as name, nodes_over(tmp_path, postgresql, name, **settings) as nodes:
-        servers = nodes.servers
-        under_load(servers, tmp_path, work)
+    with two_nodes(tmp_path, postgresql, settings) as servers:
+        under_load("OpenSearch: a rolling restart and the loss of a host, with exact searches", servers, tmp_path, work)

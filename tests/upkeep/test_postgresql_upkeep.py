@@ -1,60 +1,72 @@
 """The guide's procedures for PostgreSQL."""
 
+import pathlib
 import shutil
+import subprocess
 
 import pytest
 
-from support import certificates
+from support import certificates, engines
+from support.backups import back_up, backing_up, refusal_of_run
 from support.findings import wait_for_finding, wait_until_healthy
-from support.nodes import nodes_over
 from support.patience import until
-from support.postgresql import PATIENT_POSTGRESQL, PORT, PostgreSQL, give_to_database, run
-from upkeep.guide import NODE_SETTINGS, procedure, under_load
+from support.postgresql import PORT, PostgreSQL, give_to_database, run
+from upkeep.guide import changing_the_ca, procedure, two_nodes, under_load
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(1200)]
-PROGRAMS = "/usr/lib/postgresql/15/bin"
+NEWER = 17
 
 
 class Database(PostgreSQL):
     unit = "postgresql"
 
     def type(self, command):
-        run(*command.split(), cwd=self.folder)
+        program, *words = command.split()
+        run(self.programs / program, *words, cwd=self.folder)
 
-    def present(self, authority):
-        for source, name in (("certificate.pem", "server.crt"), ("key.pem", "server.key")):
-            shutil.copy(authority / source, self.data / name)
-            give_to_database(self.data / name).chmod(0o600)
-        self.set("ssl", "on")
+
+def programs_of(version):
+    script = f'. "$0" && conda_forge postgresql={version} >&2 && printf %s "$CONDA/bin"'
+    return pathlib.Path(subprocess.check_output(["bash", "-c", script, engines.SCRIPTS / "processes.sh"], text=True))
 
 
 @pytest.fixture
-def database():
-    with Database() as running:
-        yield running
+def database(request):
+    made = Database()
+    if hasattr(request, "param"):
+        made.programs = programs_of(request.param)
+    with made:
+        yield made
 
 
 @pytest.fixture
 def servers(database, tmp_path):
-    settings = NODE_SETTINGS | PATIENT_POSTGRESQL
-    with database.keyspace() as name, nodes_over(tmp_path, database, name, **settings) as nodes:
-        yield nodes.servers
+    with two_nodes(tmp_path, database, backing_up(tmp_path)) as running:
+        back_up(running[0])
+        yield running
 
 
+# Debian's 15.20 gives every column the option pg_attver, which 17.10 does not know, so both are conda-forge's.
+@pytest.mark.parametrize("database", [15], indirect=True)
 def test_a_major_upgrade(database, servers, tmp_path):
+    newer = programs_of(NEWER)
+
     def work():
         new = database.folder / "new"
-        names = {"OLD-BIN": PROGRAMS, "NEW-BIN": PROGRAMS, "OLD-DATA": database.data, "NEW-DATA": new}
+        names = {"OLD-BIN": database.programs, "NEW-BIN": newer, "OLD-DATA": database.data, "NEW-DATA": new}
         with procedure("A major upgrade", names) as step:
             step(*servers)
             step(database)
-            database.data = new
+            database.data, database.programs = new, newer
             step(database.create())
             step(database)
             step(servers[0])
             step(*servers)
 
-    under_load(servers, tmp_path, work)
+    under_load(f"PostgreSQL: an upgrade from version 15 to {NEWER}", servers, tmp_path, work)
+    assert database.sql("SHOW server_version").startswith(f"{NEWER}.")
+    back_up(servers[0])
+    wait_until_healthy(servers[0])
 
 
 def test_a_point_in_time_recovery(database, servers, tmp_path):
@@ -65,6 +77,7 @@ def test_a_point_in_time_recovery(database, servers, tmp_path):
         servers[0].deliver("Subject: kept\r\n\r\n")
         target = database.sql("SELECT now()")
         servers[0].deliver("Subject: lost\r\n\r\n")
+        back_up(servers[0])
         with procedure("A point-in-time recovery") as step:
             step(*servers)
             step(database)
@@ -79,8 +92,11 @@ def test_a_point_in_time_recovery(database, servers, tmp_path):
             step(servers[0])
             step(*servers)
             step(servers[0])
+            assert "take-over" in refusal_of_run(servers[0])
+            step(servers[0])
+        back_up(servers[0])
 
-    under_load(servers, tmp_path, work, loses_mail=True)
+    under_load("PostgreSQL: a point-in-time recovery", servers, tmp_path, work, loses_mail=True)
     with servers[1].imap() as client:
         assert client.select("INBOX") == ("OK", [b"1"])
 
@@ -99,14 +115,10 @@ def test_changing_the_password_and_the_ca(database, servers, tmp_path):
             wait_for_finding(servers[0], "authentication failed")
             database.password_file.write_text("second\n")
             step(*servers)
-        with procedure("Changing a CA") as step:
-            trusted.write_text(trusted.read_text() + (new / "ca.pem").read_text())
-            step(*servers)
+        with changing_the_ca(servers, trusted, new):
             database.present(new)
-            shutil.copy(new / "ca.pem", trusted)
-            step(*servers)
         database.stop()
         database.start()
 
-    under_load(servers, tmp_path, work)
+    under_load("PostgreSQL: a new password and CA", servers, tmp_path, work)
     wait_until_healthy(servers[0])

@@ -1,0 +1,161 @@
+"""The guide's procedures for Cassandra that need only one host in each data centre."""
+
+import contextlib
+import smtplib
+
+import pytest
+
+from engines.test_rolling_upgrade import released  # noqa: F401
+from support.backups import ALICE, back_up, refusal_of_run
+from support.centres import home_of, status, wait_for_status
+from support.patience import until
+from upkeep.guide import procedure, under_load
+from upkeep.ring import Host, Ring, inbox
+
+pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600)]
+MAIL = "Subject: news\r\n\r\n"
+BOTH = {"cassandra.replication": "dc1=1, dc2=1", "consistency.preset": "multi-dc"}
+
+
+@pytest.fixture
+def ring(tmp_path):
+    with contextlib.ExitStack() as stack:
+        yield Ring(stack, tmp_path, 1)
+
+
+def batches(server):
+    """A single site saves an account's progress with its next change, and needs no commit for that."""
+
+    def commits_at_rest():
+        until(lambda: not server.settle().metric("projection_accounts_owed"), every=1)
+        return server.metric("commit_changes_total")
+
+    before = commits_at_rest()
+    server.deliver(MAIL)
+    return commits_at_rest() == before + 1
+
+
+def assert_not_admitted(server):
+    wait_for_status(server, "dc2", state="returned")
+    assert server.ctl("dc", "drain", "dc1", "--to", "dc2", check=False).returncode
+    assert not status(server)["dc1"]["draining"]
+
+
+def add_data_centre(ring, step, old, new):
+    """Returns its nodes."""
+    new.start()
+    step(old)
+    step(new)
+    for server in ring.servers:
+        server.settings |= BOTH
+    step(ring.servers[0])
+    step(*ring.servers)
+    assert_not_admitted(ring.servers[0])
+
+    nodes = [ring.node(name) for name in ("third", "fourth")]
+    for node in nodes:
+        node.settings |= BOTH | {"consistency.data_centre": "dc2", "cassandra.contact_points": new.address}
+    # A node that starts too early must not take the empty replica for the truth.
+    assert inbox(nodes[0].start(), ALICE) == inbox(ring.servers[0], ALICE)
+    nodes[0].stop()
+
+    step(new)
+    step(new)
+    step(ring.servers[0])
+    step(*nodes)
+    return nodes
+
+
+def retire_data_centre(ring, step, old, new, nodes):
+    step(ring.servers[0])
+    wait_for_status(nodes[0], "dc1", draining=True)
+    wait_for_status(nodes[0], "dc2", reconciled=True)
+    assert home_of(nodes[0], ALICE) == "dc2"
+
+    retired, ring.servers[:] = list(ring.servers), nodes
+    until(lambda: not any(server.ctl_json("uncertain", "list")["uncertain"] for server in retired), every=1)
+    step(*retired)
+    step(new)
+    step(new)
+    for node in nodes:
+        node.settings |= {"cassandra.replication": "dc2=1", "consistency.preset": "single-dc"}
+    step(*nodes)
+    assert "--take-over" in refusal_of_run(nodes[0])
+    step(nodes[0])
+
+    new.type("CREATE ROLE operator WITH SUPERUSER = true AND LOGIN = true AND PASSWORD = 'cassandra'")
+    ring.superuser = "operator"
+    step(old)
+    step(old)
+    step(new)
+
+
+def test_moving_to_a_new_data_centre(ring, tmp_path):
+    ring.set_up()
+    ring.servers[0].add_user(ALICE)
+    ring.servers[0].deliver(MAIL)
+    back_up(ring.servers[0])
+    before = inbox(ring.servers[0], ALICE)
+
+    def work():
+        old, new = ring.hosts[0], Host(ring, "dc2", auto_bootstrap=False)
+        with procedure("Moving to a new data centre", {"': 3": "': 1"}) as step:
+            nodes = add_data_centre(ring, step, old, new)
+            retire_data_centre(ring, step, old, new, nodes)
+
+    under_load("Cassandra: moving to a new data centre", ring.servers, tmp_path, work)
+    assert inbox(ring.servers[0].restart(), ALICE) == before
+    until(lambda: batches(ring.servers[0]))
+
+
+@pytest.mark.parametrize("release", ["4ecd238"])
+def test_an_older_node_does_not_admit_a_new_data_centre_either(ring, released):  # noqa: F811
+    older, newer = ring.node("older"), ring.node("newer")
+    with released():
+        older.write_configuration()
+        older.ctl("--config", older.config, "schema", "create", seconds=600)
+        older.start().add_domain("example.org")
+    older.add_user(ALICE)
+
+    host = Host(ring, "dc2", auto_bootstrap=False)
+    host.start()
+    for server in older, newer:
+        server.settings |= BOTH
+    newer.write_configuration()
+    newer.ctl("--config", newer.config, "schema", "upgrade", seconds=600)
+    newer.start()
+    with released():
+        assert_not_admitted(older.restart())
+
+    host.type("nodetool repair --full holdfast")
+    older.ctl("dc", "rejoin", "dc2")
+    wait_for_status(newer.restart(), "dc2", state="in")
+    assert not batches(newer)
+
+
+def test_accepting_the_loss_of_an_account_that_has_gone_back(ring):
+    ring.set_up()
+    [host], (first, second) = ring.hosts, ring.servers
+    first.add_user(ALICE)
+    first.deliver(MAIL)
+    host.type("nodetool snapshot -t early")
+    for server in ring.servers:
+        server.deliver(MAIL)
+    before, _ = inbox(first, ALICE)
+
+    host.stop()
+    host.restore("early")
+    host.start()
+    ring.wait_until_gone(f"{host.address}:")
+    for server in ring.servers:
+        with pytest.raises(smtplib.SMTPDataError, match="451"):
+            server.deliver(MAIL)
+    ring.wait_for_finding(f"such as {ALICE}")
+
+    with procedure("Accounts that have gone back", {"ADDRESS": ALICE}) as step:
+        step(host)
+        step(first)
+    ring.wait_until_gone("lack changes")
+    second.deliver(MAIL)
+    validity, uids = inbox(first, ALICE)
+    assert validity > before and len(uids) == 2
