@@ -24,6 +24,7 @@ from support.server import BUILD
 ROOT = pathlib.Path(__file__).parents[1]
 PAGE = (ROOT / "bench/consistency_report.template").read_text()
 TWO_SERVERS = (ROOT / "bench/consistency_two_servers.template").read_text()
+UPKEEP = (ROOT / "bench/consistency_upkeep.template").read_text()
 
 
 def describe_setup(cluster: Cassandra, load: float) -> str:
@@ -50,7 +51,7 @@ def result_row(summary: Summary) -> str:
     return f"| {' | '.join(cells)} |"
 
 
-def page(summaries: list[Summary], postgresql: list[str], hosts: str, setup: str, options: argparse.Namespace) -> str:
+def page(summaries: list[Summary], postgresql: list[str], options: argparse.Namespace, **texts: str) -> str:
     columns = [(service, centre) for service in SERVICES for centre in CENTRES]
     outages = [
         f"| {summary.name} | " + " | ".join(f"{summary.longest_outage(*column):.1f} s" for column in columns) + " |"
@@ -59,8 +60,7 @@ def page(summaries: list[Summary], postgresql: list[str], hosts: str, setup: str
     return PAGE.format(
         seconds=options.seconds,
         seed=options.seed,
-        setup=setup,
-        two_servers=hosts,
+        **texts,
         postgresql="\n".join(postgresql),
         results="\n".join(map(result_row, summaries)),
         services=" | ".join(f"{service} in {centre}" for service, centre in columns),
@@ -122,6 +122,23 @@ def run_two_servers(folder: pathlib.Path, options: argparse.Namespace) -> tuple[
     return section, bool(violations) or any(seconds >= two_servers.BOUND_S for _, _, seconds in pauses)
 
 
+def upkeep_section(results: set[pathlib.Path]) -> str:
+    rows = []
+    for result in (json.loads(path.read_text()) for path in results):
+        checked = "I8 to I10, and no reuse of a UID" if result["loses_mail"] else "I1 to I10"
+        counts = " | ".join(f"{count:,}" for count in result["counts"])
+        rows.append(f"| {result['name']} | {checked} | {counts} |")
+    return UPKEEP.format(setup=describe_build(), rows="\n".join(sorted(rows)))
+
+
+def run_upkeep(folder: pathlib.Path) -> tuple[str, bool]:
+    """The page's section, and whether a test has failed."""
+    command = [sys.executable, "-m", "pytest", f"--basetemp={folder}", "tests/upkeep"]
+    has_failed = subprocess.run(command, cwd=ROOT, check=False).returncode != 0
+    section = upkeep_section({path.resolve() for path in folder.glob("*/result.json")})
+    return section + ("\n**A test has failed, so its row may be missing.**\n" if has_failed else ""), has_failed
+
+
 def replace_section(path: pathlib.Path, section: str) -> None:
     heading = re.escape(section.partition("\n")[0])
     text, count = re.subn(rf"(?ms)^{heading}\n.*?(?=\n^## )", lambda _: section, path.read_text())
@@ -134,16 +151,26 @@ def main() -> int:
     parser.add_argument("--seconds", type=int, default=60, help="the least duration of each scenario")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--down-seconds", type=int, default=600, help="how long one of the two servers stays off")
-    parser.add_argument("--only-two-servers", action="store_true", help="rewrite only that section of the page")
+    only = parser.add_mutually_exclusive_group()
+    for section in "two-servers", "upkeep":
+        only.add_argument(f"--only-{section}", action="store_true", help="rewrite only that section of the page")
     parser.add_argument("--output", type=pathlib.Path, default=ROOT / "docs", help="the folder for the report")
     options = parser.parse_args()
     options.output.mkdir(parents=True, exist_ok=True)
     folder = pathlib.Path(tempfile.mkdtemp(prefix="consistency-report-"))
     print(f"Histories and logs stay in {folder}", flush=True)
-    hosts, has_failed = run_two_servers(folder / "two-servers", options)
-    if options.only_two_servers:
-        replace_section(options.output / "consistency-report.md", hosts)
+
+    sections = {}
+    if not options.only_upkeep:
+        sections["two_servers"] = run_two_servers(folder / "two-servers", options)
+    if not options.only_two_servers:
+        sections["upkeep"] = run_upkeep(folder / "upkeep")
+    texts = {name: text for name, (text, _) in sections.items()}
+    has_failed = any(failed for _, failed in sections.values())
+    if len(texts) == 1:
+        replace_section(options.output / "consistency-report.md", *texts.values())
         return int(has_failed)
+
     postgresql = dict(run_postgresql(folder / mode, mode, options) for mode in ("synchronous", "asynchronous"))
     cluster = Cassandra()
     try:
@@ -153,7 +180,8 @@ def main() -> int:
         setup = describe_setup(cluster, os.getloadavg()[1])
     finally:
         cluster.down()
-    (options.output / "consistency-report.md").write_text(page(summaries, list(postgresql), hosts, setup, options))
+    text = page(summaries, list(postgresql), options, setup=setup, **texts)
+    (options.output / "consistency-report.md").write_text(text)
     (options.output / "consistency-report.svg").write_text(draw(summaries))
     return int(has_failed or any(summary.violations for summary in summaries) or any(postgresql.values()))
 

@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import shutil
+import smtplib
 import socket
 import struct
 import subprocess
@@ -18,13 +19,14 @@ from support.findings import findings
 from support.name_server import NameServer, free_port
 from support.new_server import NewServer
 from support.nodes import PATIENT_CASSANDRA
-from support.patience import until
+from support.patience import code_of, until
 from support.postgresql import new_address
 from support.server import Server
 from upkeep.guide import GUIDE, NODE_SETTINGS
 
 SCRIPT = engines.SCRIPTS / "cassandra/cluster"
 STATE = pathlib.Path(os.environ.get("HOLDFAST_ENGINES", GUIDE.parents[2] / "build-engines")).absolute()
+MAIL = "Subject: news\r\n\r\n"
 LOGBACK = """<configuration><appender name="A" class="ch.qos.logback.core.ConsoleAppender">
 <encoder><pattern>%level %date %msg%n</pattern></encoder></appender>
 <root level="INFO"><appender-ref ref="A"/></root></configuration>"""
@@ -76,6 +78,15 @@ def inbox(server, user):
     with server.imap(user) as client:
         assert client.select("INBOX", readonly=True)[0] == "OK"
         return int(client.response("UIDVALIDITY")[1][0]), list(map(int, client.uid("SEARCH", "ALL")[1][0].split()))
+
+
+def is_deferred(server, user):
+    try:
+        server.deliver(MAIL, user)
+    except (smtplib.SMTPRecipientsRefused, smtplib.SMTPDataError) as error:
+        assert code_of(error) == 451
+        return True
+    return False
 
 
 class CqlError(Exception):

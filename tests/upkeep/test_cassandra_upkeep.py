@@ -5,7 +5,6 @@ import imaplib
 import json
 import re
 import shutil
-import smtplib
 import time
 
 import pytest
@@ -15,10 +14,9 @@ from support.backups import back_up, refusal_of_run
 from support.findings import wait_for_finding
 from support.patience import until
 from upkeep.guide import changing_the_ca, procedure, under_load
-from upkeep.ring import Host, Ring, Together, inbox
+from upkeep.ring import MAIL, Host, Ring, Together, inbox, is_deferred
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600)]
-MAIL = "Subject: news\r\n\r\n"
 ASKS_FOR_REPAIR = "stop no host until then"
 
 
@@ -178,15 +176,6 @@ def test_replacing_a_dead_host(ring, tmp_path):
         replace(ring, dead)
 
     under_load("Cassandra: replacing a dead host", ring.servers, tmp_path, work)
-
-
-def is_deferred(server, user):
-    try:
-        server.deliver(MAIL, user)
-    except smtplib.SMTPDataError as error:
-        assert error.smtp_code // 100 == 4
-        return True
-    return False
 
 
 def test_no_uid_is_reused_when_the_operator_skips_the_repairs(ring, tmp_path):

@@ -1,7 +1,6 @@
 """The guide's procedures for Cassandra that need only one host in each data centre."""
 
 import contextlib
-import smtplib
 
 import pytest
 
@@ -10,17 +9,19 @@ from support.backups import ALICE, back_up, refusal_of_run
 from support.centres import home_of, status, wait_for_status
 from support.patience import until
 from upkeep.guide import procedure, under_load
-from upkeep.ring import Host, Ring, inbox
+from upkeep.ring import MAIL, Host, Ring, inbox, is_deferred
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600)]
-MAIL = "Subject: news\r\n\r\n"
+REPLICATE_ROLES = "ALTER KEYSPACE system_auth WITH replication = {'class': 'NetworkTopologyStrategy', %s}"
 BOTH = {"cassandra.replication": "dc1=1, dc2=1", "consistency.preset": "multi-dc"}
 
 
 @pytest.fixture
 def ring(tmp_path):
     with contextlib.ExitStack() as stack:
-        yield Ring(stack, tmp_path, 1)
+        made = Ring(stack, tmp_path, 1)
+        made.hosts[0].type(REPLICATE_ROLES % "'dc1': 1")
+        yield made
 
 
 def batches(server):
@@ -119,6 +120,8 @@ def test_an_older_node_does_not_admit_a_new_data_centre_either(ring, released): 
 
     host = Host(ring, "dc2", auto_bootstrap=False)
     host.start()
+    ring.hosts[0].type(REPLICATE_ROLES % "'dc1': 1, 'dc2': 1")
+    host.type("nodetool rebuild --keyspace system_auth -- dc1")
     for server in older, newer:
         server.settings |= BOTH
     newer.write_configuration()
@@ -148,8 +151,7 @@ def test_accepting_the_loss_of_an_account_that_has_gone_back(ring):
     host.start()
     ring.wait_until_gone(f"{host.address}:")
     for server in ring.servers:
-        with pytest.raises(smtplib.SMTPDataError, match="451"):
-            server.deliver(MAIL)
+        assert is_deferred(server, ALICE)
     ring.wait_for_finding(f"such as {ALICE}")
 
     with procedure("Accounts that have gone back", {"ADDRESS": ALICE}) as step:
