@@ -152,6 +152,7 @@ class Host:
     def start(self):
         self.launch(self.ring.running or [self])
         self.wait()
+        self.options.clear()  # they are for the first start only
 
     def stop(self):
         self.process.terminate()

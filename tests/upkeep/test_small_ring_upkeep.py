@@ -144,7 +144,7 @@ def test_accepting_the_loss_of_an_account_that_has_gone_back(ring):
     host.type("nodetool snapshot -t early")
     for server in ring.servers:
         server.deliver(MAIL)
-    before, _ = inbox(first, ALICE)
+    before, shown = inbox(first, ALICE)
 
     host.stop()
     host.restore("early")
@@ -160,4 +160,5 @@ def test_accepting_the_loss_of_an_account_that_has_gone_back(ring):
     ring.wait_until_gone("lack changes")
     second.deliver(MAIL)
     validity, uids = inbox(first, ALICE)
-    assert validity > before and len(uids) == 2
+    # The lost messages may stay listed.
+    assert validity > before and uids[0] == shown[0] and set(uids[:-1]) <= set(shown) and uids[-1] > shown[-1]
