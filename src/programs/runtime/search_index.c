@@ -1,5 +1,6 @@
 #include "programs/runtime/search_index.h"
 
+#include "base/log.h"
 #include "storage/blob/blob_sealed.h"
 #include "search/index/fts5/fts5.h"
 #include "search/index/opensearch/opensearch.h"
@@ -63,6 +64,17 @@ struct error *search_index_check(struct op *op, const char **ret_setting)
 	return NULL;
 }
 
+/* The indexer forgets its rebuilds when the node stops, so their files would stay for ever. */
+static struct error *open_fts5(
+	struct op *op, const struct fts5_options *options, struct index **ret_index)
+{
+	const struct error *err = file_remove_tree(
+		op, arena_printf(&op->arena, "%s/" FTS5_STAGING_FOLDER, options->folder));
+	if (err)
+		log_warn(op, "index-cleanup-failed", FIELD_ERROR(op, err));
+	return fts5_open(op, options, ret_index);
+}
+
 struct error *search_index_open(struct op *op, const struct data_directory *data,
 	struct mail_store *store, bool is_embedded, struct search **ret_search)
 {
@@ -82,7 +94,7 @@ struct error *search_index_open(struct op *op, const struct data_directory *data
 	if (kind == INDEX_OPENSEARCH)
 		TRY(open_opensearch(op, &index));
 	else
-		TRY(fts5_open(op, &fts5, &index));
+		TRY(open_fts5(op, &fts5, &index));
 	*ret_search = search_new(store, index);
 	return search_read_attachments(op, *ret_search);
 }

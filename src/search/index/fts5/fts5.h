@@ -5,6 +5,9 @@
 
 #include "search/index/index.h"
 
+/* The subfolder in which an index is rebuilt. */
+#define FTS5_STAGING_FOLDER "beside"
+
 struct fts5_options {
 	const char *folder; /* created if missing; copied */
 	size_t open_files;  /* limit on open files; only idle ones are closed */
