@@ -97,6 +97,11 @@ struct maildrops *mail_store_maildrops(struct mail_store *store)
 	return store->maildrops;
 }
 
+bool mail_store_keeps_inline(const struct mail_store *store, uint64_t size)
+{
+	return blob_is_inline(blob_new_id(store->blobs, size));
+}
+
 struct commit *mail_store_commit(struct mail_store *store)
 {
 	return store->commit;

@@ -14,6 +14,8 @@ struct mail_settings {
 	uint64_t purge_after_ms; /* minimum age of purged content before it is removed */
 	/* Minimum size for sharing content between recipients; 0: never. */
 	uint64_t share_min_bytes;
+	/* This many recipients also share smaller content, unless it is inline; 0: never. */
+	uint64_t share_recipients;
 	bool keeps_vault;             /* expunged mail can be listed and restored */
 	uint64_t watch_rate;          /* rows per second that the scrub verifies; 0: none */
 	uint64_t summary_cache_bytes; /* applies to stores that are opened later */
@@ -41,6 +43,9 @@ void mail_store_set_quota(struct mail_store *store, quota_lookup lookup, void *c
 
 /* mail/maildrop/maildrop.h. NULL unless accounts are maildrops, which have no head. */
 struct maildrops *mail_store_maildrops(struct mail_store *store);
+
+/* Does new content of this size go into the row store, by content.inline_max? */
+bool mail_store_keeps_inline(const struct mail_store *store, uint64_t size);
 
 struct commit *mail_store_commit(struct mail_store *store);
 struct engine *mail_store_engine(struct mail_store *store);

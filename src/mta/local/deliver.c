@@ -25,6 +25,7 @@ METRIC_COUNTER(failed, "deliveries_failed_total",
 void delivery_prepare(struct delivery_mail *mail, size_t copies)
 {
 	uint64_t share_min = mail_settings.share_min_bytes;
+	uint64_t many = mail_settings.share_recipients;
 	bool was_stored = !uuid_is_nil(mail->stored_id);
 	/* Mail that the server makes is recognised by its name. */
 	mail->has_received_id =
@@ -33,6 +34,7 @@ void delivery_prepare(struct delivery_mail *mail, size_t copies)
 		sha256_of(
 			was_stored ? uuid_as_slice(&mail->stored_id) : mail->content, mail->digest);
 	mail->is_shared = copies > 1 && share_min && mail->content.len >= share_min;
+	mail->is_for_many = copies > 1 && many && copies >= many;
 }
 
 /* For a domain that is not local. Strangers may write only to the machine's postmaster. */
@@ -180,11 +182,14 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 		.recipient = recipient->address,
 		.recipient_parameters = recipient->parameters};
 	struct slice content = with_trace(op, mail, target);
-	if (mail->is_shared)
+	const bool is_shared =
+		mail->is_shared || (mail->is_for_many && mail->content.len &&
+					   !mail_store_keeps_inline(service->store, content.len));
+	if (is_shared)
 		shared_content_renew(&mail->shared);
 	struct append_request request = {.account = target->account,
 		.content = content,
-		.shared = mail->is_shared ? &mail->shared : NULL,
+		.shared = is_shared ? &mail->shared : NULL,
 		.own_length = content.len - mail->content.len,
 		.smtp_envelope = smtp_envelope_encode(&op->arena, &envelope),
 		.once_key = once_key};

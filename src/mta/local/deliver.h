@@ -84,6 +84,7 @@ struct delivery_mail {
 	bool has_received_id;
 	uint8_t digest[32]; /* SHA-256 of the content */
 	bool is_shared;     /* the content is stored once for all recipients */
+	bool is_for_many;   /* likewise, unless a copy would be stored inline */
 	struct shared_content shared;
 };
 

@@ -29,6 +29,7 @@
 #include "programs/runtime/all_settings.h"
 #include "programs/runtime/version.h"
 #include "programs/runtime/memory_plan.h"
+#include "programs/runtime/storage.h"
 #include "storage/engine/rocksdb.h"
 
 /* Debian 12's headers predate this prctl. */
@@ -108,6 +109,7 @@ static struct error *load_settings(
 	if (line->data)
 		app_config.data = line->data;
 	TRY(memory_plan_make(op, config));
+	storage_apply_sharing(config);
 	TRY(preflight_settings(op, config));
 	TRY(server_check(op, config, line->task == TASK_SERVE));
 	return line->task == TASK_CHECK ? preflight_host(op, config) : NULL;
@@ -159,6 +161,7 @@ static void reload(struct config *config, struct server *server)
 		}
 	}
 	memory_plan_apply(config);
+	storage_apply_sharing(config);
 	waiting = server_reloaded(&op, server, err ? NULL : waiting);
 	if (err)
 		log_error(&op, "reload-failed", FIELD_ERROR(&op, err));

@@ -12,6 +12,7 @@
 #include "programs/runtime/storage_postgresql.h"
 #include "programs/runtime/storage_private.h"
 #include "base/clock.h"
+#include "base/config/config.h"
 #include "base/health.h"
 #include "base/log.h"
 #include "storage/blob/blob_inline.h"
@@ -66,6 +67,7 @@ static const char *const content_stores[] = {[CONTENT_ENGINE] = "rocksdb",
 static struct {
 	int engine_kind;   /* enum engine_kind */
 	int content_store; /* enum content_store */
+	uint64_t share_recipients;
 } config;
 
 /* clang-format off */
@@ -90,6 +92,8 @@ const struct setting storage_settings[] = {
 		"Store new messages up to this size in the row store instead of content.store. 0 disables this."},
 	{"content.share_min", SETTING_BYTES, &mail_settings.share_min_bytes, "64 KiB", 0, 1099511627776, NULL, true,
 		"Store a message of at least this size once for all recipients of a delivery. 0 disables this."},
+	{"content.share_recipients", SETTING_NUMBER, &config.share_recipients, "0", 0, 1000000, NULL, true,
+		"From this many recipients on, a delivery also stores a message below content.share_min once, if it goes to S3. 0 disables this, and so does setting content.share_min.", .level_7_default = "10"},
 	{"content.deduplicate", SETTING_BOOL, &deduplicates_bodies, "no", 0, 0, NULL, true,
 		"Store equal bodies of at least content.share_min once, if they reach one domain within seven days. No such body is erased before it is nine days old, even after a purge."},
 	{"content.grace", SETTING_DURATION, &mail_settings.grace_ms, "1 d", 7200000, 31536000000, NULL, true,
@@ -339,6 +343,13 @@ struct error *storage_open_copy(struct op *op, const struct data_directory *data
 	config.content_store = store;
 	TRY(open_rows(op, data, (struct rocksdb_owner){0}, storage));
 	return open_mail(op, data, storage);
+}
+
+void storage_apply_sharing(const struct config *file)
+{
+	const bool applies =
+		config.content_store == CONTENT_S3 && !config_is_set(file, "content.share_min");
+	mail_settings.share_recipients = applies ? config.share_recipients : 0;
 }
 
 const char *storage_engine_name(void)

@@ -18,6 +18,8 @@
 
 #define STORAGE_HELPERS 4
 
+struct config;
+
 struct storage_helper {
 	struct mail_helper *helper;
 	uint64_t pause_ns;
@@ -77,6 +79,9 @@ MUST_CHECK struct error *storage_open_unchecked(struct op *op, const struct data
  * of content.store. No background work, index or consumer is started. */
 MUST_CHECK struct error *storage_open_copy(struct op *op, const struct data_directory *data,
 	const char *content_store, struct storage *storage);
+
+/* Derives mail_settings.share_recipients. Call it after each load of the settings. */
+void storage_apply_sharing(const struct config *file);
 
 /* As engine.kind names it. */
 const char *storage_engine_name(void);
