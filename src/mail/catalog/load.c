@@ -1,14 +1,21 @@
 /* Reads a catalog's folders from the account's head, and its messages from their rows. */
 
+#include <stdatomic.h>
 #include <xxhash.h>
 
 #include "base/metric.h"
+#include "base/parallel.h"
 #include "mail/catalog/catalog_private.h"
 #include "mail/model/acl.h"
 #include "mail/store/internal.h"
+#include "mail/store/snapshot_cache.h"
 #include "mail/model/uid_gaps.h"
 
 #define PAGE_UIDS 4096
+#define BATCH_FOLDERS 256
+/* Further loads read their folders in turn, which bounds the threads and the memory when all
+ * clients return after a restart. */
+#define PARALLEL_LOADS_MAX 2
 
 METRIC_COUNTER(loads, "catalog_loads_total", "Times that JMAP read all message rows of an account");
 
@@ -78,10 +85,17 @@ struct error *catalog_read_state(struct op *op, struct mail_store *store, struct
 	return NULL;
 }
 
+struct loading {
+	struct catalog *catalog;
+	const struct folder_row *folders;
+	struct mutex lock; /* for adding to the catalog */
+};
+
 /* mailbox_messages() notices missing rows, but does not read a deleted folder. */
-static struct error *load_page(struct op *op, struct catalog *catalog,
+static struct error *load_page(struct op *op, struct loading *loading,
 	struct catalog_folder *folder, uint32_t first, uint32_t last)
 {
+	struct catalog *catalog = loading->catalog;
 	struct uid_set uids = {.arena = &op->arena};
 	struct message *rows;
 	size_t count;
@@ -96,8 +110,52 @@ static struct error *load_page(struct op *op, struct catalog *catalog,
 	/* A folder that is gone altogether has no messages left. */
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
+
+	AUTO_LOCK(&loading->lock);
 	for (size_t i = 0; i < count; i++)
 		contents_add(&catalog->contents, folder, &rows[i]);
+	return NULL;
+}
+
+static struct error *load_folder(struct op *op, void *context, size_t index)
+{
+	struct loading *loading = context;
+	const struct folder_row *row = &loading->folders[index];
+	struct catalog_folder *folder = contents_folder(&loading->catalog->contents, row->id);
+	for (uint64_t first = 1; first < row->uidnext;
+		first = uid_after_gaps(row->uid_gaps, first + PAGE_UIDS)) {
+		struct arena_mark mark = arena_mark(&op->arena);
+		TRY(load_page(op, loading, folder, (uint32_t)first,
+			(uint32_t)(MIN_OF(first + PAGE_UIDS, row->uidnext) - 1)));
+		arena_release(&op->arena, mark);
+	}
+	return NULL;
+}
+
+static struct error *load_folders(struct op *op, struct loading *loading, size_t count)
+{
+	static atomic_uint parallel_loads;
+	struct mail_store *store = loading->catalog->store;
+	struct mailbox_id used[BATCH_FOLDERS];
+	size_t used_count = 0;
+	for (size_t i = 0; i < count; i++)
+		if (loading->folders[i].uidnext > 1)
+			used[used_count++] = loading->folders[i].id;
+
+	if (store->engine->is_shared && used_count > 1) {
+		struct error *err =
+			snapshots_read_ahead(op, store, loading->catalog->owner, used, used_count);
+		const bool is_parallel = parallel_loads++ < PARALLEL_LOADS_MAX && !err;
+		if (is_parallel)
+			err = parallel_each(op, count, load_folder, loading);
+		parallel_loads--;
+
+		/* Reading in turn copes with damage, a removed folder and missing replicas. */
+		if (err ? error_is_outage(err) && !engine_may_read_relaxed(op, err) : is_parallel)
+			return err;
+	}
+	for (size_t i = 0; i < count; i++)
+		TRY(load_folder(op, loading, i));
 	return NULL;
 }
 
@@ -107,17 +165,19 @@ struct error *catalog_load(struct op *op, struct catalog *catalog, const struct 
 	contents_done(&catalog->contents);
 	contents_init(&catalog->contents);
 	TRY(contents_set_folders(op, &catalog->contents, head));
-	for (size_t i = 0; i < head->folder_count; i++) {
-		const struct folder_row *row = &head->folders[i];
-		struct catalog_folder *folder = contents_folder(&catalog->contents, row->id);
-		for (uint64_t first = 1; first < row->uidnext;
-			first = uid_after_gaps(row->uid_gaps, first + PAGE_UIDS)) {
-			struct arena_mark mark = arena_mark(&op->arena);
-			TRY(load_page(op, catalog, folder, (uint32_t)first,
-				(uint32_t)(MIN_OF(first + PAGE_UIDS, row->uidnext) - 1)));
-			arena_release(&op->arena, mark);
-		}
+
+	struct loading loading = {.catalog = catalog};
+	struct error *err = NULL;
+	mutex_init(&loading.lock);
+	for (size_t at = 0; at < head->folder_count && !err; at += BATCH_FOLDERS) {
+		struct arena_mark mark = arena_mark(&op->arena);
+		loading.folders = head->folders + at;
+		err = op_release(op, mark,
+			load_folders(op, &loading, MIN_OF(head->folder_count - at, BATCH_FOLDERS)));
 	}
+	mutex_done(&loading.lock);
+	TRY(err);
+
 	contents_settle(&catalog->contents);
 	catalog->account_modseq = head->account_modseq;
 	catalog->state = head->state;

@@ -139,6 +139,12 @@ struct error *map_load(struct op *op, struct engine *engine, struct mailbox_id m
 	struct engine_rows rows;
 	TRY(engine_scan_to_show(engine, op, &mailbox_map_table, key_id(&op->arena, mailbox.uuid),
 		SLICE_NONE, SLICE_NONE, SIZE_MAX, &rows));
+	return map_decode(op, rows, builder, ret_as_of, ret_chunk_count);
+}
+
+struct error *map_decode(struct op *op, struct engine_rows rows, struct snapshot_builder *builder,
+	uint64_t **ret_as_of, size_t *ret_chunk_count)
+{
 	*ret_as_of = NULL;
 	*ret_chunk_count = 0;
 	for (size_t i = 0; i < rows.count; i++) {

@@ -7,6 +7,8 @@
 /* Builds mailbox snapshots from mailbox_map and the log after it, caches them, and updates cached
  * ones from the log. */
 
+#define BATCHED_UIDS_MAX 4096
+
 struct cached_snapshot {
 	struct snapshot *snapshot; /* one reference */
 	struct cached_snapshot *newer;
@@ -137,6 +139,7 @@ struct mailbox_numbers {
 	uint64_t modseq; /* of the account */
 	uint64_t mapped;
 	uint64_t trimmed;
+	struct engine_read *map; /* the only chunk, read after these numbers; NULL: not read */
 };
 
 static struct error *copy_numbers(struct op *op, const struct head *head, void *context)
@@ -219,7 +222,12 @@ static struct error *build_from_map(struct op *op, struct mail_store *store,
 	struct log_row *rows;
 	size_t count;
 	bool complete;
-	TRY(map_load(op, store->engine, numbers->mailbox, builder, &as_of, &scope.chunk_count));
+	if (numbers->map)
+		TRY(map_decode(op, (struct engine_rows){&numbers->map->row, numbers->map->found},
+			builder, &as_of, &scope.chunk_count));
+	else
+		TRY(map_load(
+			op, store->engine, numbers->mailbox, builder, &as_of, &scope.chunk_count));
 	scope.as_of = as_of;
 	uint64_t has = MAX_OF(numbers->mapped, map_has(numbers, &scope));
 	/* The log says nothing about a mailbox before its creation or after its last change. */
@@ -295,6 +303,13 @@ static bool is_current(const struct snapshot *snapshot, const struct mailbox_num
 	       snapshot->is_deleted == (numbers->row.deleted_modseq != 0);
 }
 
+/* A new snapshot is consistent if the mailbox row and the messages describe the same moment. */
+static bool is_consistent(const struct snapshot *built, const struct mailbox_numbers *numbers)
+{
+	return numbers->row.highest_modseq <= built->as_of && numbers->modseq >= built->as_of &&
+	       built->count == numbers->row.messages;
+}
+
 /* `ret_builds`: the caller must call end_build. NULL: the caller must not wait for another's build,
  * as a plan must not, since that build may need to lead the account. */
 static struct error *snapshot_now(struct op *op, struct mail_store *store,
@@ -322,12 +337,7 @@ static struct error *snapshot_now(struct op *op, struct mail_store *store,
 		err = build(op, store, account, plan, &numbers, base, &built);
 		if (err)
 			break;
-		/* The snapshot is consistent if the mailbox row and the messages describe the same
-		 * moment. */
-		bool same_moment = numbers.row.highest_modseq <= built->as_of &&
-				   numbers.modseq >= built->as_of &&
-				   built->count == numbers.row.messages;
-		if (same_moment || numbers.row.deleted_modseq) {
+		if (is_consistent(built, &numbers) || numbers.row.deleted_modseq) {
 			snapshot_unref(base);
 			*ret_snapshot = built;
 			return NULL;
@@ -373,6 +383,44 @@ struct error *mailbox_snapshot(struct op *op, struct mail_store *store, struct a
 		return err;
 	TRY(snapshot_now(op, store, account, NULL, mailbox, NULL, ret_snapshot));
 	keep(store, *ret_snapshot);
+	return NULL;
+}
+
+/* A small mailbox has one short chunk. A build that needs the stored log would read it in turn. */
+static bool gains_from_batch(struct mail_store *store, const struct mailbox_numbers *numbers)
+{
+	struct snapshot *cached = find_cached(store, numbers->mailbox);
+	const bool is_cached = cached != NULL;
+	snapshot_unref(cached);
+	return !is_cached && numbers->row.uidnext <= BATCHED_UIDS_MAX &&
+	       MIN_OF(numbers->row.highest_modseq, numbers->trimmed) <= numbers->mapped;
+}
+
+struct error *snapshots_read_ahead(struct op *op, struct mail_store *store,
+	struct account_id account, const struct mailbox_id *mailboxes, size_t count)
+{
+	struct mailbox_numbers *numbers = ARENA_ARRAY(&op->arena, struct mailbox_numbers, count);
+	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, count);
+	size_t wanted = 0;
+	for (size_t i = 0; i < count; i++) {
+		numbers[wanted] = (struct mailbox_numbers){mailboxes[i], .map = &reads[wanted]};
+		TRY(numbers_now(op, store, account, NULL, &numbers[wanted]));
+		if (gains_from_batch(store, &numbers[wanted]))
+			reads[wanted++] = (struct engine_read){&mailbox_map_table,
+				key_id(&op->arena, mailboxes[i].uuid), key_u32_row(&op->arena, 0)};
+	}
+	if (wanted)
+		TRY(engine_get_many(store->engine, op, reads, wanted, READ_NORMAL));
+
+	for (size_t i = 0; i < wanted; i++) {
+		struct arena_mark mark = arena_mark(&op->arena);
+		struct snapshot *built;
+		TRY(build(op, store, account, NULL, &numbers[i], NULL, &built));
+		if (is_consistent(built, &numbers[i]))
+			keep(store, built);
+		snapshot_unref(built);
+		arena_release(&op->arena, mark);
+	}
 	return NULL;
 }
 
