@@ -6,8 +6,9 @@
 #include "base/log.h"
 #include "format/text/charset.h"
 #include "search/query/match.h"
+#include "mail/store/messages/details.h"
+#include "mail/store/store.h"
 
-#define PAGE_SIZE 200
 #define SCORE_HIGHEST 100
 
 /* The index is asked for this many texts, and for more while that has taken less than this time.
@@ -193,8 +194,8 @@ static void find_candidates(struct op *op, const struct snapshot *shown, const s
 
 /* The results for a page of candidates. */
 struct matched {
-	uint32_t uids[PAGE_SIZE];
-	unsigned scores[PAGE_SIZE]; /* 0: it does not match */
+	uint32_t uids[QUERY_PAGE_SIZE];
+	unsigned scores[QUERY_PAGE_SIZE]; /* 0: it does not match */
 	size_t count;
 	uint32_t last; /* the last UID examined */
 };
@@ -203,15 +204,17 @@ static struct error *match_one(struct op *op, const struct query_pace *pace,
 	const struct snapshot *now, struct query_run *run, const struct message *row,
 	unsigned *ret_score, bool *ret_was_read)
 {
-	struct search_message message = {.snapshot = now, .row = row};
+	struct search_message message = {.snapshot = now, .at.uid = row->uid, .row = row};
 	uint32_t position;
 	bool is_found = false;
 	*ret_score = 0;
-	if (!snapshot_find(now, row->uid, &position, &message.at))
+	if (now && !snapshot_find(now, row->uid, &position, &message.at))
 		return NULL;
 	struct arena_mark mark = arena_mark(&op->arena);
 	struct error *err =
 		query_match(op, &run->query.scope, run->query.filter, &message, &is_found);
+	if (err && err->kind == ERR_NOT_FOUND && row->is_expunged)
+		return op_release(op, mark, NULL);
 	/* A damaged message does not fail the search. It is counted, so that the client can be
 	 * warned. */
 	if (err && err->kind == ERR_CORRUPT) {
@@ -233,23 +236,19 @@ static struct error *match_one(struct op *op, const struct query_pace *pace,
 }
 
 /* A step may end within the page, because large messages take long. */
-static struct error *match_page(struct op *op, const struct query_pace *pace,
-	const struct snapshot *now, struct query_run *run, const struct uid_set *page,
-	struct matched *matched)
+static struct error *match_rows(struct op *op, const struct query_pace *pace,
+	const struct snapshot *now, struct query_run *const *runs, const struct message *rows,
+	size_t count, struct matched *matched)
 {
-	struct message *rows;
-	size_t count;
-	TRY(mailbox_known_messages(op, run->query.scope.store, run->query.scope.account,
-		run->query.scope.mailbox, page, &rows, &count));
 	bool was_read = false;
 	for (size_t i = 0, ahead_to = 0; i < count; i++) {
 		/* If one needed its content, the next ones probably do. */
 		if (was_read && i >= ahead_to) {
 			TRY(messages_read_ahead(
-				op, run->query.scope.store, &rows[i], count - i, &ahead_to));
+				op, runs[i]->query.scope.store, &rows[i], count - i, &ahead_to));
 			ahead_to += i;
 		}
-		TRY(match_one(op, pace, now, run, &rows[i], &matched->scores[i], &was_read));
+		TRY(match_one(op, pace, now, runs[i], &rows[i], &matched->scores[i], &was_read));
 		matched->uids[i] = rows[i].uid;
 		matched->count = i + 1;
 		if (i + 1 < count && pace->ends_step(pace)) {
@@ -260,13 +259,43 @@ static struct error *match_page(struct op *op, const struct query_pace *pace,
 	return NULL;
 }
 
+static struct error *match_page(struct op *op, const struct query_pace *pace,
+	const struct snapshot *now, struct query_run *run, const struct uid_set *page,
+	struct matched *matched)
+{
+	struct query_run *runs[QUERY_PAGE_SIZE];
+	struct message *rows;
+	size_t count;
+	TRY(mailbox_known_messages(op, run->query.scope.store, run->query.scope.account,
+		run->query.scope.mailbox, page, &rows, &count));
+	for (size_t i = 0; i < QUERY_PAGE_SIZE; i++)
+		runs[i] = run;
+	return match_rows(op, pace, now, runs, rows, count, matched);
+}
+
+struct error *query_verify(struct op *op, const struct query_pace *pace,
+	struct query_run *const *runs, const struct message *rows, size_t count, bool *ret_matches)
+{
+	struct mail_store *store = runs[0]->query.scope.store;
+	struct matched matched = {0};
+	/* The usual header fields are matched in the summaries. */
+	if (mail_store_engine(store)->is_shared)
+		TRY(summaries_read_ahead(op, store, rows, count));
+
+	TRY(match_rows(op, pace, NULL, runs, rows, count, &matched));
+	for (size_t i = 0; i < count; i++)
+		ret_matches[i] = matched.scores[i] > 0;
+	return NULL;
+}
+
 static void take_page(
 	struct op *op, const struct query_run *run, struct uid_set *ret_page, uint32_t *ret_last)
 {
 	struct uid_cursor cursor = run->cursor;
 	uid_set_init(ret_page, &op->arena);
 	for (size_t count = 0;
-		count < PAGE_SIZE && uid_cursor_next(&run->candidates, &cursor, ret_last); count++)
+		count < QUERY_PAGE_SIZE && uid_cursor_next(&run->candidates, &cursor, ret_last);
+		count++)
 		uid_set_add(ret_page, *ret_last);
 }
 

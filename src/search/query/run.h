@@ -6,6 +6,8 @@
 #include "search/query/filter.h"
 #include "search/query/scope.h"
 
+#define QUERY_PAGE_SIZE 200
+
 struct query {
 	struct query_scope scope;
 	struct search_node *filter; /* SEARCH_AND; the run stores the index's answers in it */
@@ -37,6 +39,12 @@ void query_begin(struct op *op, const struct query *query, const struct snapshot
 /* Continues until the pace ends the step. *ret_more: call again. */
 MUST_CHECK struct error *query_step(struct op *op, struct query_run *run,
 	const struct snapshot *now, const struct query_pace *pace, bool *ret_more);
+
+/* Instead of steps, decides 1 to QUERY_PAGE_SIZE candidates of the caller's choice: rows[i] for
+ * runs[i]. The filters must have only text keys, and the pace must not end the step. Missing
+ * content counts as damage, unless the row says that it is expunged. */
+MUST_CHECK struct error *query_verify(struct op *op, const struct query_pace *pace,
+	struct query_run *const *runs, const struct message *rows, size_t count, bool *ret_matches);
 
 /* Relevance from 1 to 100 (RFC 6203 4). An exact match scores 100. */
 unsigned query_score(const struct query_run *run, uint32_t uid);

@@ -1,12 +1,9 @@
-/* Evaluates a filter for the messages of a catalog. A text condition is run by query/, once for
- * each folder in which it is needed. */
+/* Evaluates a filter for the messages of a catalog. */
 
 #include "front/jmap/mail/email_filter.h"
 
 #include "base/clock.h"
 #include "front/jmap/mail/terms.h"
-#include "search/query/match.h"
-#include "search/query/run.h"
 
 #define TERMS_MAX 500
 #define TEXT_MAX 4096
@@ -63,9 +60,7 @@ struct condition_value {
 	size_t folder_count;
 	int64_t number;
 	struct jmap_keyword keyword;
-	struct slice fields;
-	struct slice *terms;
-	size_t term_count;
+	struct email_text text;
 };
 
 /* ---- Reading ---- */
@@ -98,26 +93,27 @@ static bool read_terms(struct email_filter *f, const json_t *text, struct condit
 {
 	if (!json_is_string(text) || json_string_length(text) > TEXT_MAX)
 		return false;
-	out->term_count = jmap_search_terms(&f->call->op->arena, jmap_slice(text), &out->terms);
-	f->term_count += out->term_count;
+	out->text.term_count =
+		jmap_search_terms(&f->call->op->arena, jmap_slice(text), &out->text.terms);
+	f->term_count += out->text.term_count;
 	return true;
 }
 
 static bool read_header(struct email_filter *f, const json_t *value, struct condition_value *out)
 {
 	const size_t size = json_array_size(value);
-	out->fields = jmap_slice(json_array_get(value, 0));
-	for (size_t i = 0; i < out->fields.len; i++)
-		if (AT(out->fields, i) <= ' ' || AT(out->fields, i) == ':' ||
-			AT(out->fields, i) > '~')
+	out->text.fields = jmap_slice(json_array_get(value, 0));
+	for (size_t i = 0; i < out->text.fields.len; i++)
+		if (AT(out->text.fields, i) <= ' ' || AT(out->text.fields, i) == ':' ||
+			AT(out->text.fields, i) > '~')
 			return false;
-	if (!out->fields.len || size > 2 ||
+	if (!out->text.fields.len || size > 2 ||
 		(size == 2 && !read_terms(f, json_array_get(value, 1), out)))
 		return false;
 	/* The empty text asks only that the field is there. */
-	if (!out->term_count) {
-		out->terms = ARENA_NEW(&f->call->op->arena, struct slice);
-		out->term_count = 1;
+	if (!out->text.term_count) {
+		out->text.terms = ARENA_NEW(&f->call->op->arena, struct slice);
+		out->text.term_count = 1;
 		f->term_count++;
 	}
 	return true;
@@ -164,7 +160,8 @@ static struct error *read_condition(struct jmap_call *call, void *context, struc
 	if (at == ARRAY_SIZE(conditions))
 		return jmap_fail(call, "unsupportedFilter", "Cannot filter by %s", leaf->property);
 	value->kind = conditions[at].kind;
-	value->fields = slice_from_cstr(conditions[at].fields);
+	value->text.fields = slice_from_cstr(conditions[at].fields);
+	value->text.is_header = value->kind == HEADER;
 	leaf->compiled = value;
 	f->condition_count++;
 	if (!read_value(f, leaf->value, value))
@@ -210,8 +207,9 @@ static void find_folder(struct email_filter *f, const struct jmap_filter *node)
 struct error *email_filter_read(
 	struct jmap_call *call, const struct catalog *catalog, struct email_filter *ret_filter)
 {
-	*ret_filter = (struct email_filter){.call = call, .catalog = catalog};
-	hash_map_init(&ret_filter->searches);
+	*ret_filter =
+		(struct email_filter){.call = call, .catalog = catalog, .search = {call, catalog}};
+	hash_map_init(&ret_filter->search.folders);
 	hash_map_init(&ret_filter->thread_results);
 	TRY(jmap_filter_read(call, read_condition, ret_filter, &ret_filter->root));
 	order_by_cost(ret_filter->root);
@@ -221,149 +219,24 @@ struct error *email_filter_read(
 
 void email_filter_done(struct email_filter *filter)
 {
-	hash_map_done(&filter->searches);
+	hash_map_done(&filter->search.folders);
 	hash_map_done(&filter->thread_results);
 }
 
-/* ---- Text ---- */
-
-static struct search_node *new_node(struct arena *arena, enum search_kind kind)
-{
-	struct search_node *node = ARENA_NEW(arena, struct search_node);
-	search_node_init(node, kind);
-	return node;
-}
-
-static struct search_node *search_of(struct arena *arena, const struct condition_value *value)
-{
-	struct search_node *all = new_node(arena, SEARCH_AND);
-	for (size_t i = 0; i < value->term_count; i++) {
-		struct search_node *any = new_node(arena, SEARCH_OR);
-		for (struct slice rest = value->fields, field; slice_split(&rest, ' ', &field);) {
-			const bool is_body = value->kind == TEXT && AT(field, 0) == '.';
-			struct search_node *node =
-				new_node(arena, is_body ? SEARCH_BODY : SEARCH_HEADER);
-			node->field = is_body ? SLICE_NONE : field;
-			search_node_set_text(arena, node, value->terms[i], false);
-			search_node_add(any, node);
-		}
-		search_node_add(all, any);
-	}
-	return all;
-}
-
-static bool never_ends_step(const struct query_pace *pace)
-{
-	return false;
-}
-
-static struct error *check_deadline(struct op *op, const struct query_pace *pace)
-{
-	return op_time_left_ns(op) ? NULL : op_fail(op, ERR_TIMEOUT, "the query took too long");
-}
-
-struct query_scope email_query_scope(
-	const struct jmap_call *call, const struct catalog_folder *folder)
-{
-	return (struct query_scope){
-		call->service->store, call->service->search, call->account, folder->id};
-}
-
-struct folder_search {
-	struct uid_set found;
-	/* Copies of the catalog that left the folder before the search ended. It may have missed
-	 * them. */
-	struct uid_set departed;
-};
-
-static struct error *run_search(const struct jmap_call *call, const struct condition_value *value,
-	const struct catalog_folder *folder, struct uid_set *found)
-{
-	static const struct query_pace pace = {never_ends_step, check_deadline};
-	struct op *op = call->op;
-	const struct query query = {email_query_scope(call, folder), search_of(&op->arena, value)};
-	struct query_run run;
-	struct snapshot *snapshot;
-	struct error *err = NULL;
-	TRY(mailbox_snapshot(op, call->service->store, call->account, folder->id, &snapshot));
-	query_begin(op, &query, snapshot, snapshot, &run);
-	for (bool has_more = true; has_more && !err;)
-		err = query_step(op, &run, snapshot, &pace, &has_more);
-	snapshot_unref(snapshot);
-	if (!err)
-		uid_set_add_all(found, run.result);
-	return err;
-}
-
-static struct error *search_folder(const struct email_filter *f,
-	const struct condition_value *value, const struct catalog_folder *folder,
-	struct folder_search *search)
-{
-	const struct jmap_call *call = f->call;
-	struct snapshot *after = NULL;
-	struct snapshot_message unused;
-	struct arena scratch = {0};
-	struct uid_set found = {.arena = &scratch};
-	struct arena_mark mark = arena_mark(&call->op->arena);
-	struct error *err = op_release(call->op, mark, run_search(call, value, folder, &found));
-	uid_set_add_all(&search->found, &found);
-	arena_done(&scratch);
-	op_require_fresh_reads(call->op);
-	if (!err)
-		err = mailbox_snapshot(
-			call->op, call->service->store, call->account, folder->id, &after);
-	if (err && err->kind != ERR_NOT_FOUND)
-		return err;
-	bool is_newer = err || snapshot_is_deleted(after) ||
-			snapshot_highest_modseq(after) > catalog_account_modseq(f->catalog);
-	for (size_t i = 0; is_newer && i < folder->copy_count; i++)
-		if (err || !snapshot_find(after, folder->copies[i]->uid, NULL, &unused))
-			uid_set_add(&search->departed, folder->copies[i]->uid);
-	if (!err)
-		snapshot_unref(after);
-	return NULL;
-}
-
-/* Content outlives its last copy, so it can be read wherever the message has gone. */
-static struct error *match_content(const struct jmap_call *call,
-	const struct condition_value *value, const struct catalog_copy *copy, bool *ret_matches)
-{
-	const struct query_scope scope = email_query_scope(call, copy->folder);
-	struct message row = catalog_row(copy->message);
-	struct search_message message = {.at.uid = copy->uid, .row = &row};
-	row.is_expunged = true;
-	TRY(check_deadline(call->op, NULL));
-	struct error *err = query_match(
-		call->op, &scope, search_of(&call->op->arena, value), &message, ret_matches);
-	*ret_matches &= !err;
-	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
-}
+/* ---- Matching ---- */
 
 static bool has_text(struct email_filter *f, const struct condition_value *value,
 	const struct catalog_message *message)
 {
-	struct op *op = f->call->op;
 	const struct catalog_copy *chosen = catalog_visible(message->copies);
 	FOR_VISIBLE_COPIES (copy, message)
 		chosen = copy->folder == f->folder ? copy : chosen;
-	const void *key[] = {value, chosen->folder};
-	struct folder_search *search = hash_map_find(&f->searches, slice_of(key, sizeof(key)));
-	if (!search) {
-		search = ARENA_NEW(&op->arena, struct folder_search);
-		uid_set_init(&search->found, &op->arena);
-		uid_set_init(&search->departed, &op->arena);
-		hash_map_put(&f->searches, slice_of(key, sizeof(key)), search);
-		f->err = search_folder(f, value, chosen->folder, search);
-	}
-	bool has = uid_set_contains(&search->found, chosen->uid);
-	if (!has && !f->err && uid_set_contains(&search->departed, chosen->uid)) {
-		struct arena_mark mark = arena_mark(&op->arena);
-		f->err = op_release(op, mark, match_content(f->call, value, chosen, &has));
-	}
-	return has;
-}
 
-/* ---- Matching ---- */
+	enum certainty has = CERTAINLY_NOT;
+	f->err = email_search_ask(&f->search, &value->text, chosen, &has);
+	f->is_undecided = has == PERHAPS;
+	return has == CERTAINLY;
+}
 
 static struct error *read_has_attachment(
 	const struct jmap_call *call, const struct catalog_message *message, bool *ret_has)
@@ -372,7 +245,8 @@ static struct error *read_has_attachment(
 	struct message_summary summary = {0};
 	struct slice content;
 	bool is_found;
-	TRY(check_deadline(call->op, NULL));
+	if (!op_time_left_ns(call->op))
+		return op_fail(call->op, ERR_TIMEOUT, "the query took too long");
 	TRY(message_details_find(call->op, call->service->store, &row, &is_found, &summary));
 	if (!is_found) {
 		TRY(message_content(call->op, call->service->store, &row, 0, SIZE_MAX, &content));
@@ -435,6 +309,8 @@ static bool matches(const struct jmap_filter *leaf, const void *object)
 	const struct candidate *candidate = object;
 	const struct catalog_message *message = candidate->message;
 	struct email_filter *f = candidate->filter;
+	if (f->err || f->is_undecided)
+		return false;
 	switch (value->kind) {
 	case IN_MAILBOX:
 	case IN_OTHER_MAILBOX:
@@ -456,15 +332,19 @@ static bool matches(const struct jmap_filter *leaf, const void *object)
 		return email_thread_has_keyword(f, message->thread, &value->keyword, true) ==
 		       (value->kind == SOME_IN_THREAD);
 	case HAS_ATTACHMENT:
-		return !f->err && has_attachment(f, message) == value->number;
+		return has_attachment(f, message) == value->number;
 	case HEADER:
 	case TEXT:
-		return !value->term_count || (!f->err && has_text(f, value, message));
+		return !value->text.term_count || has_text(f, value, message);
 	}
 	return false;
 }
 
-bool email_filter_matches(struct email_filter *filter, const struct catalog_message *message)
+enum certainty email_filter_matches(
+	struct email_filter *filter, const struct catalog_message *message)
 {
-	return jmap_filter_matches(filter->root, matches, &(struct candidate){filter, message});
+	filter->is_undecided = false;
+	const bool is_match =
+		jmap_filter_matches(filter->root, matches, &(struct candidate){filter, message});
+	return filter->is_undecided ? PERHAPS : is_match ? CERTAINLY : CERTAINLY_NOT;
 }

@@ -4,8 +4,8 @@
 
 #include "base/hash_map.h"
 #include "front/jmap/core/query.h"
+#include "front/jmap/mail/email_search.h"
 #include "front/jmap/mail/keywords.h"
-#include "search/query/scope.h"
 
 struct email_filter {
 	struct jmap_call *call;
@@ -16,9 +16,10 @@ struct email_filter {
 	const struct catalog_folder *folder;
 	size_t condition_count, term_count;
 	bool looks_at_threads;
-	struct hash_map searches;       /* by condition and folder */
+	struct email_search search;
 	struct hash_map thread_results; /* of long threads, by keyword and thread */
 	struct error *err;              /* of the last match */
+	bool is_undecided;              /* likewise */
 };
 
 /* The caller must call email_filter_done() even if it fails. */
@@ -26,13 +27,11 @@ MUST_CHECK struct error *email_filter_read(
 	struct jmap_call *call, const struct catalog *catalog, struct email_filter *ret_filter);
 void email_filter_done(struct email_filter *filter);
 
-/* The message must be visible. It may read the store, and sets filter->err if that fails. */
-bool email_filter_matches(struct email_filter *filter, const struct catalog_message *message);
+/* The message must be visible. It may read the store, and sets filter->err if that fails.
+ * PERHAPS: ask again after email_search_read_page(). */
+enum certainty email_filter_matches(
+	struct email_filter *filter, const struct catalog_message *message);
 
 /* Has every Email of the thread the keyword, or with `is_some`, any? */
 bool email_thread_has_keyword(struct email_filter *filter, const struct catalog_thread *thread,
 	const struct jmap_keyword *keyword, bool is_some);
-
-/* For the code in query/, which works on one folder at a time. */
-struct query_scope email_query_scope(
-	const struct jmap_call *call, const struct catalog_folder *folder);

@@ -60,27 +60,85 @@ static const struct catalog_message *const *candidates(struct email_query *q, si
 	return few;
 }
 
-static struct error *collect(
+/* Messages that match or may match, in the order of the results. */
+struct page {
+	const struct catalog_message *messages[QUERY_PAGE_SIZE];
+	enum certainty matches[QUERY_PAGE_SIZE];
+	size_t count;
+	size_t rejected; /* on all pages so far */
+	bool collapses;
+	uint64_t mark; /* of the threads that have a result */
+};
+
+static bool is_collapsed(const struct page *page, const struct catalog_message *message)
+{
+	return page->collapses && message->thread->mark == page->mark;
+}
+
+/* Each round decides one more text condition for every undecided message. */
+static struct error *finish_page(struct email_query *q, struct page *page)
+{
+	while (q->filter.search.page_count) {
+		TRY(email_search_read_page(&q->filter.search));
+		for (size_t i = 0; i < page->count; i++) {
+			if (page->matches[i] == PERHAPS)
+				page->matches[i] =
+					email_filter_matches(&q->filter, page->messages[i]);
+			TRY(q->filter.err);
+		}
+	}
+
+	for (size_t i = 0; i < page->count; i++) {
+		const struct catalog_message *message = page->messages[i];
+		if (page->matches[i] != CERTAINLY || is_collapsed(page, message)) {
+			page->rejected++;
+			continue;
+		}
+		if (page->collapses)
+			message->thread->mark = page->mark;
+		buf_append(&q->found, slice_of(&message, sizeof(void *)));
+	}
+	page->count = 0;
+	return NULL;
+}
+
+static struct error *collect_once(
 	struct email_query *q, bool is_ascending, bool collapses, size_t wanted)
 {
 	size_t count;
 	const struct catalog_message *const *messages = candidates(q, &count), *previous = NULL;
-	const uint64_t mark = catalog_new_mark(q->catalog);
+	struct page page = {.collapses = collapses, .mark = catalog_new_mark(q->catalog)};
 	for (size_t i = 0; i < count && found_count(q) < wanted; i++) {
 		const struct catalog_message *message = messages[is_ascending ? i : count - 1 - i];
 		if (message == previous || !catalog_visible(message->copies) ||
-			(collapses && message->thread->mark == mark))
+			is_collapsed(&page, message))
 			continue;
 		previous = message;
-		const bool is_match = email_filter_matches(&q->filter, message);
+		const enum certainty matches = email_filter_matches(&q->filter, message);
 		TRY(q->filter.err);
 		if (i % DEADLINE_CHECK_INTERVAL == 0 && !op_time_left_ns(q->call->op))
 			return op_fail(q->call->op, ERR_TIMEOUT, "the query took too long");
-		if (!is_match)
+		if (matches == CERTAINLY_NOT)
 			continue;
-		if (collapses)
-			message->thread->mark = mark;
-		buf_append(&q->found, slice_of(&message, sizeof(void *)));
+
+		/* Pages grow with the false candidates, so the last results take few rounds. */
+		const size_t size = MAX_OF(wanted - found_count(q), page.rejected);
+		page.messages[page.count] = message;
+		page.matches[page.count++] = matches;
+		if (!q->filter.search.page_count || page.count >= MIN_OF(size, QUERY_PAGE_SIZE))
+			TRY(finish_page(q, &page));
+	}
+	return finish_page(q, &page);
+}
+
+/* A folder is checked for moves only once for each condition, so the repetitions end. */
+static struct error *collect(
+	struct email_query *q, bool is_ascending, bool collapses, size_t wanted)
+{
+	for (bool has_moved = true; has_moved;) {
+		q->found.len = 0;
+		TRY(collect_once(q, is_ascending, collapses, wanted));
+		TRY(email_search_check_moves(&q->filter.search, &has_moved));
 	}
 	return NULL;
 }

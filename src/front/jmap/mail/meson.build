@@ -3,6 +3,7 @@ sources += files(
   'email_filter.c',
   'email_plan.c',
   'email_query.c',
+  'email_search.c',
   'email_set.c',
   'email_sort.c',
   'emails.c',
