@@ -381,5 +381,5 @@ void lane_submit(enum lane lane, struct lane_task *task)
 bool lane_has_waiting_tasks(enum lane lane)
 {
 	AUTO_LOCK(&queues[lane].lock);
-	return queues[lane].first;
+	return queues[lane].first || queues[lane].backlogs.count;
 }

@@ -36,4 +36,5 @@ void lanes_stop(void);
 /* Runs task->run on a thread of the lane. The task belongs to the lane until then. */
 void lane_submit(enum lane lane, struct lane_task *task);
 
+/* Does a task wait for a thread, or for its tenant's share of them? */
 bool lane_has_waiting_tasks(enum lane lane);

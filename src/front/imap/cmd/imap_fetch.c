@@ -11,6 +11,9 @@
 /* At most this many messages without a row are checked by check_rowless. */
 #define ROWLESS_MAX 16
 
+/* A step keeps its thread for this long after its first message, to be worth its set-up. */
+#define TURN_NS (50 * NS_PER_MS)
+
 struct fetch {
 	struct fetch_request request;
 	struct uid_set uids;           /* the messages to return */
@@ -26,6 +29,7 @@ struct fetch {
 	/* The error of the first damaged message, and the number of such messages. */
 	struct error *damage;
 	size_t damaged_count;
+	uint64_t turn_ends_ns; /* 0 until this step has written a message */
 };
 
 static void add_changed(const struct snapshot *now, const struct fetch_request *request,
@@ -325,6 +329,16 @@ static struct error *read_ahead(struct op *op, struct imap_session *session, str
 	return NULL;
 }
 
+/* A step ends between messages if the client is slow, or if other commands wait for a thread. */
+static bool must_pause(struct imap_session *session, struct fetch *fetch)
+{
+	const uint64_t now_ns = clock_monotonic_ns();
+	if (!fetch->turn_ends_ns)
+		fetch->turn_ends_ns = now_ns + TURN_NS;
+	return session->backlog || session_output_is_full(session->session) ||
+	       (now_ns > fetch->turn_ends_ns && lane_has_waiting_tasks(LANE_BULK));
+}
+
 /* Writes the responses for one page. *ret_more: more pages follow. */
 static struct error *write_page(struct op *op, struct imap_session *session,
 	const struct snapshot *now, struct fetch *fetch, bool *ret_more)
@@ -351,7 +365,7 @@ static struct error *write_page(struct op *op, struct imap_session *session,
 		TRY(write_one(op, session, now, fetch, row, uid));
 		uid_cursor_next(&fetch->uids, &fetch->cursor, &uid);
 		fetch->next = uid + 1;
-		if (session->backlog || session_output_is_full(session->session))
+		if (must_pause(session, fetch))
 			return NULL;
 	}
 	return NULL;
@@ -379,6 +393,7 @@ static struct error *write_pages(
 	bool more = true;
 	uint32_t from = fetch->next;
 	uint64_t until_ns = clock_monotonic_ns() + IMAP_STEP_NS;
+	fetch->turn_ends_ns = 0;
 	if (fetch->request.wants_flags || !uid_set_is_empty(&fetch->seen))
 		imap_announce_keywords(session, now);
 	while (!err && more && !args->wants_more) {
@@ -387,8 +402,7 @@ static struct error *write_pages(
 		if (!err)
 			fetch->damage = op_release(op, mark, fetch->damage);
 		args->wants_more =
-			more && (session->backlog || session_output_is_full(session->session) ||
-					clock_monotonic_ns() > until_ns);
+			more && (must_pause(session, fetch) || clock_monotonic_ns() > until_ns);
 	}
 	reported_in_step(op, fetch, from, &told);
 	imap_sync_to(op, session, now, args->is_uid, &told);
