@@ -9,6 +9,7 @@
 #include "mail/repair/internal.h"
 #include "mail/gc/gc.h"
 #include "mail/snapshot/map.h"
+#include "mail/store/snapshot_cache.h"
 
 #define MESSAGES 30
 
@@ -639,6 +640,30 @@ static void the_scrub_of_maps_reads_rows_only_for_a_map_that_is_wrong(void **sta
 	}
 }
 
+static void a_wrong_map_that_is_read_ahead_hides_no_message(void **state)
+{
+	struct world *w = *state;
+	struct op *op = &w->mail.op;
+	struct snapshot_builder empty;
+	struct mutations rows;
+	builder_begin(&empty, NULL);
+	const struct mailbox_map map = {.chunk = map_encode_chunk(op, &empty, 0),
+		.as_of = mail_world_status(&w->mail, "INBOX").highest_modseq};
+	builder_drop(&empty);
+	mutations_init(&rows, &op->arena);
+	mutations_put(&rows, &mailbox_map_table, key_id(&op->arena, w->inbox.uuid),
+		key_u32_row(&op->arena, 0), row_encode_in(&op->arena, &mailbox_map_row, &map),
+		map.as_of);
+	assert_null(engine_write(w->mail.engine, op, rows.items, rows.count, DURABLE));
+	mail_world_restart(&w->mail);
+
+	struct snapshot *snapshot;
+	assert_null(snapshots_read_ahead(op, w->mail.store, w->mail.account, &w->inbox, 1));
+	assert_null(mailbox_snapshot(op, w->mail.store, w->mail.account, w->inbox, &snapshot));
+	assert_int_equal(snapshot_count(snapshot), MESSAGES);
+	snapshot_unref(snapshot);
+}
+
 /* A commit would advance the account's MODSEQ. */
 static void looking_at_a_sound_account_commits_nothing(void **state)
 {
@@ -1035,6 +1060,7 @@ int main(void)
 		SCENARIO(an_expunged_message_that_came_back_goes_again),
 		SCENARIO(a_read_repairs_what_it_finds_missing),
 		SCENARIO(a_damaged_map_is_rebuilt),
+		SCENARIO(a_wrong_map_that_is_read_ahead_hides_no_message),
 		SCENARIO(lost_content_is_reported),
 		SCENARIO(a_damaged_row_is_read_right_at_once),
 		SCENARIO(a_change_repairs_the_rows_that_it_reads),
