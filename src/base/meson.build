@@ -1,4 +1,5 @@
 sources += files(
+  'ahead.c',
   'arena.c',
   'background.c',
   'buf.c',

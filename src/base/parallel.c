@@ -6,7 +6,7 @@
 #include "base/world.h"
 
 #define THREADS ((size_t)16)
-#define THREADS_MAX ((size_t)48)
+#define THREADS_WIDE ((size_t)48)
 
 struct shared_work {
 	parallel_work work;
@@ -38,11 +38,11 @@ static void *work_until_done(void *argument)
 	return NULL;
 }
 
-static struct error *run(
+struct error *parallel_each_on(
 	struct op *op, size_t threads, size_t count, parallel_work work, void *context)
 {
 	struct shared_work all = {.work = work, .context = context, .count = count};
-	struct worker workers[THREADS_MAX];
+	struct worker workers[PARALLEL_THREADS_MAX];
 	struct error *err = NULL;
 	/* The simulation has one thread. */
 	size_t width = world_hooks || op->may_not_wait ? 1 : MIN_OF(count, threads);
@@ -73,10 +73,10 @@ static struct error *run(
 
 struct error *parallel_each(struct op *op, size_t count, parallel_work work, void *context)
 {
-	return run(op, THREADS, count, work, context);
+	return parallel_each_on(op, THREADS, count, work, context);
 }
 
 struct error *parallel_each_wide(struct op *op, size_t count, parallel_work work, void *context)
 {
-	return run(op, THREADS_MAX, count, work, context);
+	return parallel_each_on(op, THREADS_WIDE, count, work, context);
 }

@@ -15,3 +15,9 @@ MUST_CHECK struct error *parallel_each(
 /* The same on up to 48 threads, for a restore, which has the stores to itself. */
 MUST_CHECK struct error *parallel_each_wide(
 	struct op *op, size_t count, parallel_work work, void *context);
+
+#define PARALLEL_THREADS_MAX ((size_t)64)
+
+/* The same on a number of threads up to that. */
+MUST_CHECK struct error *parallel_each_on(
+	struct op *op, size_t threads, size_t count, parallel_work work, void *context);

@@ -1,10 +1,14 @@
 #include "base/digest.h"
 #include "format/text/encoding.h"
 #include "admin/admin_private.h"
+#include "base/ahead.h"
+#include "base/sync.h"
 #include "jobs/task/archive_kind.h"
 #include "jobs/task/task.h"
 #include "mail/snapshot/snapshot.h"
+#include "mail/store/content/read_ahead.h"
 #include "mail/store/content/room.h"
+#include "mail/store/content/upload_ahead.h"
 #include "mail/store/store.h"
 #include "mail/store/messages/keywords.h"
 
@@ -40,6 +44,12 @@ static const struct admin_field added_fields[] = {
 	{"repeated", ADMIN_BOOL, "Whether an earlier request had already stored it"},
 	{0},
 };
+static const struct admin_field upload_fields[] = {
+	{"contents", ADMIN_TEXTS, "Up to 50 messages of up to 1 MiB, in base64", 0, 1,
+		AHEAD_MESSAGE_MAX / 3 * 4 + 4},
+	{0}};
+static const struct admin_field uploaded_fields[] = {
+	{"wanted", ADMIN_BOOL, "Whether such requests speed up an import on this server"}, {0}};
 static const struct admin_field mailbox_query[] = {
 	{"mailbox", ADMIN_TEXT, "The mailbox name", 0, 1, 1000}, {0}};
 static const struct admin_field message_fields[] = {
@@ -146,6 +156,29 @@ static struct error *add_message(struct admin_request *request)
 	return NULL;
 }
 
+static struct error *upload_contents(struct admin_request *request)
+{
+	struct op *op = &request->op;
+	struct mail_store *store = request->context->store;
+	const json_t *list = json_object_get(request->body, "contents");
+	struct slice contents[AHEAD_BATCH];
+	struct account_id account;
+	TRY(account_named(request, &account));
+	if (json_array_size(list) > AHEAD_BATCH)
+		return op_fail(op, ERR_INVALID, "more than %zu messages", AHEAD_BATCH);
+
+	for (size_t i = 0; i < json_array_size(list); i++) {
+		const json_t *item = json_array_get(list, i);
+		if (!base64_decode(&op->arena,
+			    slice_of(json_string_value(item), json_string_length(item)),
+			    &contents[i]))
+			return op_fail(op, ERR_INVALID, "\"contents\" must be base64");
+	}
+	upload_ahead(op, store, account, contents, json_array_size(list), false);
+	request->answer = json_pack("{s:b}", "wanted", upload_ahead_pays(store));
+	return NULL;
+}
+
 static json_t *flags_json(
 	struct op *op, const struct message *message, const struct snapshot *snapshot)
 {
@@ -203,6 +236,25 @@ static struct error *find_named(struct admin_request *request, struct account_id
 	return find_message(request, *ret_account, ret_mailbox, uid, ret_message);
 }
 
+/* An export or a verification reads a mailbox with one request for each message. Requests have no
+ * session, so the run is found by the mailbox; two that share a slot are merely slower. */
+static void follow_run(struct admin_request *request, struct account_id account,
+	const struct snapshot *snapshot, uint32_t uid)
+{
+	static struct mutex lock = MUTEX_INIT;
+	static struct reading_run runs[UINT8_MAX + 1];
+	const struct mailbox_id mailbox = snapshot_mailbox(snapshot);
+	struct reading_run *slot = &runs[mailbox.uuid.bytes[15]];
+	mutex_lock(&lock);
+	struct reading_run run = *slot;
+	mutex_unlock(&lock);
+
+	reading_run_follow(
+		&request->op, request->context->store, &run, account, snapshot, uid, AHEAD_WHOLE);
+	AUTO_LOCK(&lock);
+	*slot = run;
+}
+
 static struct error *get_message(struct admin_request *request)
 {
 	struct account_id account;
@@ -212,6 +264,7 @@ static struct error *get_message(struct admin_request *request)
 	TRY(find_named(request, &account, &mailbox, &message));
 	TRY(mailbox_snapshot(
 		&request->op, request->context->store, account, mailbox.id, &snapshot));
+	follow_run(request, account, snapshot, message->uid);
 	struct error *err = answer_message(request, message, snapshot);
 	snapshot_unref(snapshot);
 	return err;
@@ -223,8 +276,14 @@ static struct error *get_content(struct admin_request *request)
 	struct account_id account;
 	struct mailbox_status mailbox;
 	struct message *message;
+	struct snapshot *snapshot;
 	struct slice content;
 	TRY(find_named(request, &account, &mailbox, &message));
+	TRY(mailbox_snapshot(
+		&request->op, request->context->store, account, mailbox.id, &snapshot));
+	follow_run(request, account, snapshot, message->uid);
+	snapshot_unref(snapshot);
+
 	TRY(message_content(
 		&request->op, request->context->store, message, 0, UINT64_MAX, &content));
 	buf_append(&request->text, content);
@@ -308,6 +367,7 @@ static const struct admin_route routes[] = {
 	{"GET", "v1/users/{address}/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, list_messages, "Lists the messages in a mailbox", mailbox_query, NULL, list_fields, NULL, true},
 	{"GET", "v1/users/{address}/messages/{uid}/content", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_content, "Returns a message's content", mailbox_query, NULL, NULL, "message/rfc822", .is_audited = true},
 	{"POST", "v1/users/{address}/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, add_message, "Imports a message into a mailbox", NULL, new_message_fields, added_fields},
+	{"POST", "v1/users/{address}/imports/uploads", ADMIN_ADMIN, ADMIN_SERVER, 200, upload_contents, "Uploads messages to the bucket side by side, before they are imported through this node within five minutes", NULL, upload_fields, uploaded_fields},
 	{"GET", "v1/users/{address}/messages/{uid}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_message, "Shows a message's SHA-256, flags and date", mailbox_query, NULL, message_fields},
 };
 /* clang-format on */

@@ -8,6 +8,7 @@
 #include "front/imap/parse/imap_parser.h"
 #include "front/imap/imap_registry.h"
 #include "front/imap/imap_view.h"
+#include "mail/store/content/read_ahead.h"
 #include "search/query/scope.h"
 
 /* The newest state of the last selected mailbox that the client may have been shown. */
@@ -32,6 +33,7 @@ struct imap_session {
 	struct imap_view *view;
 	struct access_mailbox selected; /* the rights are refreshed with each command */
 	struct imap_seen seen;
+	struct reading_run fetched;
 
 	/* Extensions that the client has enabled, for the rest of the session (RFC 5161). */
 	bool has_condstore, has_qresync, has_rev2, has_utf8, has_uidonly, has_metadata;

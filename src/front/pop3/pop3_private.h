@@ -8,6 +8,7 @@
 #include "front/pop3/pop3_framer.h"
 #include "front/pop3/pop3_stuffing.h"
 #include "mail/maildrop/maildrop.h"
+#include "mail/store/content/read_ahead.h"
 
 struct pop3_message {
 	uint32_t uid;
@@ -40,6 +41,7 @@ struct pop3 {
 	bool is_open;   /* logged in, and the maildrop has been read */
 	struct account_id account;
 	struct pop3_maildrop maildrop;
+	struct reading_run retrieved;
 };
 
 /* Writes one reply line. Control characters become spaces. */

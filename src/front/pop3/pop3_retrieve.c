@@ -1,5 +1,6 @@
 /* RETR and TOP send a message in pieces, as fast as the client reads. */
 
+#include "base/ahead.h"
 #include "front/pop3/pop3_private.h"
 #include "mail/store/content/download.h"
 
@@ -10,27 +11,65 @@ struct retrieval {
 	bool is_announced;
 };
 
-/* Reads the message's row. *ret_retrieval is NULL if it has been expunged since the login. */
+/* Without a mailbox, the message number stands in for the UID. */
+static uint32_t uid_of(const struct pop3 *pop3, const struct pop3_message *message)
+{
+	return pop3->maildrop.drops ? (uint32_t)(message - pop3->maildrop.messages) + 1
+				    : message->uid;
+}
+
+/* Reads the rows of *inout_count messages from `first` on, without those that have been expunged.
+ */
+static struct error *read_rows(struct op *op, struct pop3 *pop3, const struct pop3_message *first,
+	size_t *inout_count, struct message **ret_rows)
+{
+	/* If another session has deleted one, its content is there for the grace period. */
+	if (pop3->maildrop.drops) {
+		*ret_rows = ARENA_ARRAY(&op->arena, struct message, *inout_count);
+		for (size_t i = 0; i < *inout_count; i++) {
+			(*ret_rows)[i] = maildrop_message_of(
+				(struct maildrop_item){first[i].id, first[i].size});
+			(*ret_rows)[i].uid = uid_of(pop3, &first[i]);
+		}
+		return NULL;
+	}
+
+	struct uid_set uids = {.arena = &op->arena};
+	for (size_t i = 0; i < *inout_count; i++)
+		uid_set_add(&uids, first[i].uid);
+	return mailbox_messages(op, pop3->service->store, pop3->account, pop3->maildrop.mailbox.id,
+		&uids, ret_rows, inout_count);
+}
+
+static void follow_run(struct op *op, struct pop3 *pop3, const struct pop3_message *wanted)
+{
+	struct mail_store *store = pop3->service->store;
+	const uint32_t position = (uint32_t)(wanted - pop3->maildrop.messages);
+	size_t count =
+		reading_run_note(op, store, &pop3->retrieved, position, uid_of(pop3, wanted));
+	if (!count)
+		return;
+
+	struct message *rows;
+	count = MIN_OF(count, pop3->maildrop.count - position);
+	const struct error *err = read_rows(op, pop3, wanted, &count, &rows);
+	if (err)
+		ahead_report_failure(op, err);
+	else
+		reading_run_fetch(op, store, &pop3->retrieved, rows, count, AHEAD_WHOLE);
+}
+
+/* *ret_retrieval is NULL if the message has been expunged since the login. */
 static struct error *begin(struct op *op, struct pop3 *pop3, const struct pop3_message *wanted,
 	struct retrieval **ret_retrieval)
 {
-	/* If another session has deleted it, its content is there for the grace period. */
-	if (pop3->maildrop.drops) {
-		*ret_retrieval = ARENA_NEW(&op->arena, struct retrieval);
-		(*ret_retrieval)->message =
-			maildrop_message_of((struct maildrop_item){wanted->id, wanted->size});
-		return NULL;
-	}
-	struct uid_set uids;
-	uid_set_init(&uids, &op->arena);
-	uid_set_add(&uids, wanted->uid);
 	struct message *found;
-	size_t count;
-	TRY(mailbox_messages(op, pop3->service->store, pop3->account, pop3->maildrop.mailbox.id,
-		&uids, &found, &count));
+	size_t count = 1;
+	TRY(read_rows(op, pop3, wanted, &count, &found));
 	*ret_retrieval = NULL;
 	if (!count)
 		return NULL;
+	follow_run(op, pop3, wanted);
 	*ret_retrieval = ARENA_NEW(&op->arena, struct retrieval);
 	(*ret_retrieval)->message = *found;
 	return NULL;

@@ -3,8 +3,10 @@
 
 #include "jobs/backup/restore_account.h"
 
+#include "base/ahead.h"
 #include "base/suspects.h"
 #include "jobs/backup/restore_target.h"
+#include "jobs/backup/settings.h"
 #include "jobs/backup/shared_content.h"
 #include "mail/store/content/room.h"
 #include "mail/store/messages/keywords.h"
@@ -12,6 +14,8 @@
 #include "storage/blob/blob_sealed.h"
 #include "mail/model/keywords.h"
 #include "mail/store/account/mover.h"
+#include "mail/store/content/read_ahead.h"
+#include "mail/store/content/upload_ahead.h"
 #include "mail/store/folders/namespaces.h"
 #include "mail/store/messages/origin.h"
 #include "mail/store/transaction.h"
@@ -29,6 +33,18 @@ struct live_copy {
 	struct live_copy *next;
 };
 
+/* The next messages to restore, which are read from the backup and uploaded side by side. */
+struct prepared {
+	struct prepared_message {
+		const struct saved_message *saved;
+		struct op op; /* holds the request */
+		struct append_request request;
+		bool is_read;
+	} items[AHEAD_BATCH];
+	size_t count;
+	uint64_t reserved;
+};
+
 struct restoring {
 	struct backup_store *store;
 	const struct backup_source *server;
@@ -40,6 +56,7 @@ struct restoring {
 	struct hash_map selected; /* the ids of the saved messages in the selected folders */
 	struct hash_map live;     /* message id, and origin -> struct live_copy */
 	struct hash_map sound;    /* the ids and origins of the undamaged live messages */
+	struct prepared prepared;
 };
 
 /* ---- The live account ---- */
@@ -133,16 +150,26 @@ static struct error *visit_page(struct op *op, struct restoring *r, struct mailb
 static struct error *note_page(struct op *op, struct restoring *r, struct mailbox_id mailbox,
 	const struct message *messages, size_t count)
 {
+	struct message_id *names = ARENA_ARRAY(&op->arena, struct message_id, count + 1);
+	bool *is_read = ARENA_ARRAY(&op->arena, bool, count + 1);
+	READ_AHEAD(ahead, r->server->mails, AHEAD_FOR_JOB);
+	for (size_t i = 0; i < count; i++) {
+		names[i] = messages[i].id;
+		if (!hash_map_find(&r->saved.contents, ID_SLICE(names[i])))
+			TRY(message_origins(op, r->server->mails, &messages[i].id, 1, &names[i]));
+		is_read[i] = hash_map_find(&r->selected, ID_SLICE(names[i])) ||
+			     !ID_EQUAL(names[i], messages[i].id);
+		if (is_read[i])
+			read_ahead_add(&ahead, &messages[i], 1);
+	}
+
 	for (size_t i = 0; i < count; i++) {
 		struct live_copy *copy = ARENA_NEW(&r->arena, struct live_copy);
-		struct message_id name = messages[i].id;
-		if (!hash_map_find(&r->saved.contents, ID_SLICE(name)))
-			TRY(message_origins(op, r->server->mails, &messages[i].id, 1, &name));
-		if (hash_map_find(&r->selected, ID_SLICE(name)) || !ID_EQUAL(name, messages[i].id))
+		if (is_read[i])
 			TRY(find_damage(op, r, &messages[i], &copy->is_damaged));
 		copy->mailbox = mailbox;
 		copy->uid = messages[i].uid;
-		copy->next = hash_map_put(&r->live, ID_SLICE(name), copy);
+		copy->next = hash_map_put(&r->live, ID_SLICE(names[i]), copy);
 	}
 	return NULL;
 }
@@ -264,13 +291,84 @@ static struct error *read_message(struct op *op, struct restoring *r,
 	return NULL;
 }
 
+static void prepared_clear(struct prepared *prepared)
+{
+	while (prepared->count)
+		op_done(&prepared->items[--prepared->count].op);
+	ahead_release(prepared->reserved);
+	prepared->reserved = 0;
+}
+
+static struct error *read_early(struct op *op, void *context, size_t index)
+{
+	struct restoring *r = context;
+	struct prepared_message *item = &r->prepared.items[index];
+	const struct error *err =
+		read_message(&item->op, r, &r->saved, item->saved, &item->request);
+	item->is_read = !err;
+	return backup_error_is_damage(err) ? NULL : op_error_copy(op, err);
+}
+
+static bool lacks_sound_copy(const struct restoring *r, struct message_id name)
+{
+	return !hash_map_find(&r->live, ID_SLICE(name)) || find_damaged(r, name);
+}
+
+static void prepare_from(struct op *op, struct restoring *r, const struct saved_message *saved)
+{
+	struct prepared *prepared = &r->prepared;
+	const struct saved_message *end = r->saved.messages + r->saved.message_count;
+	prepared_clear(prepared);
+	for (size_t seen = 0; saved != end && seen < PAGE && prepared->count < AHEAD_BATCH;
+		saved++, seen++) {
+		if (!saved->folder || !saved->folder->is_selected ||
+			saved->message.size > AHEAD_MESSAGE_MAX ||
+			!lacks_sound_copy(r, saved->message.id))
+			continue;
+		if (!ahead_reserve(&prepared->reserved, AHEAD_COST(saved->message.size)))
+			break;
+		struct prepared_message *item = &prepared->items[prepared->count++];
+		*item = (struct prepared_message){.saved = saved};
+		op_init(&item->op, "restore-account");
+	}
+
+	const struct error *err = ahead_each(op, AHEAD_BATCH, prepared->count, read_early, r);
+	if (err)
+		ahead_report_failure(op, err);
+
+	struct slice contents[AHEAD_BATCH];
+	size_t count = 0;
+	for (size_t i = 0; i < prepared->count; i++)
+		if (prepared->items[i].is_read &&
+			lacks_sound_copy(r, prepared->items[i].request.origin))
+			contents[count++] = prepared->items[i].request.content;
+	upload_ahead(op, r->server->mails, r->target, contents, count, true);
+}
+
+/* As read_message(), for messages in their order. The request is valid until the next call. */
+static struct error *read_next(struct op *op, struct restoring *r,
+	const struct saved_message *saved, struct append_request *ret_request)
+{
+	const struct prepared *prepared = &r->prepared;
+	const bool is_remote = !backup_config.directory || upload_ahead_pays(r->server->mails);
+	if (is_remote && (!prepared->count || prepared->items[prepared->count - 1].saved < saved))
+		prepare_from(op, r, saved);
+
+	for (size_t i = 0; i < prepared->count; i++)
+		if (prepared->items[i].saved == saved && prepared->items[i].is_read) {
+			*ret_request = prepared->items[i].request;
+			return NULL;
+		}
+	return read_message(op, r, &r->saved, saved, ret_request);
+}
+
 static struct error *restore_message(
 	struct op *op, struct restoring *r, const struct saved_message *saved)
 {
 	struct append_request request;
 	struct append_result result;
 	bool is_restored = false;
-	TRY(read_message(op, r, &r->saved, saved, &request));
+	TRY(read_next(op, r, saved, &request));
 	TRY(mail_store_require_room(op, r->server->mails, request.content.len));
 	for (struct live_copy *copy; (copy = find_damaged(r, saved->message.id)) ||
 				     (copy = find_damaged(r, request.origin));) {
@@ -530,6 +628,7 @@ struct error *backup_restore_account(struct op *op, struct backup_store *store,
 	hash_map_init(&r.live);
 	hash_map_init(&r.sound);
 	struct error *err = restore(op, &r, accounts);
+	prepared_clear(&r.prepared);
 	saved_account_done(&r.saved);
 	hash_map_done(&r.selected);
 	hash_map_done(&r.live);

@@ -5,6 +5,7 @@
 #include "base/suspects.h"
 #include "format/text/utf7.h"
 #include "jobs/migrate/import_private.h"
+#include "mail/store/content/read_ahead.h"
 #include "mail/store/messages/keywords.h"
 #include "mail/store/folders/uidvalidity.h"
 
@@ -507,6 +508,8 @@ static struct error *export_all(struct op *op, struct importing *importing,
 	struct record *records = ARENA_ARRAY(&op->arena, struct record, count + 1);
 	struct error *err = NULL;
 	size_t kept = 0;
+	READ_AHEAD(ahead, config->store, AHEAD_FOR_JOB);
+	read_ahead_add(&ahead, messages, count);
 	for (*ret_done = 0; *ret_done < count && !err; *ret_done += !err) {
 		const struct message *message = &messages[*ret_done];
 		const struct keyword_names *names = snapshot_keyword_names(snapshot);

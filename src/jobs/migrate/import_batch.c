@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "jobs/migrate/flag_list.h"
 #include "jobs/migrate/import_private.h"
+#include "mail/store/content/upload_ahead.h"
 
 /* ---- The target mailbox ---- */
 
@@ -311,6 +312,28 @@ static struct error *put(struct op *op, struct importing *importing,
 	return NULL;
 }
 
+/* Returns the SHA-256 of each message, and uploads those that are not merely moved or renumbered.
+ */
+static const struct slice *prepare_contents(struct op *op, struct importing *importing,
+	const struct source_message *messages, size_t count)
+{
+	struct slice *digests = ARENA_ARRAY(&op->arena, struct slice, count + 1);
+	struct slice *contents = ARENA_ARRAY(&op->arena, struct slice, count + 1);
+	size_t new_count = 0;
+	for (size_t i = 0; i < count; i++) {
+		uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
+		sha256_of(messages[i].content, digest);
+		digests[i] = slice_of(digest, SHA256_SIZE);
+		if (!hash_map_find(&importing->work.former, digests[i]) &&
+			!hash_map_find(&importing->sync.vanished, digests[i]))
+			contents[new_count++] = messages[i].content;
+	}
+
+	upload_ahead(
+		op, importing->config.store, importing->config.account, contents, new_count, false);
+	return digests;
+}
+
 /* The records are written together, after the messages. If we fail in between, the idempotency keys
  * keep the next run from appending them again. */
 struct error *import_batch(struct op *op, struct importing *importing,
@@ -318,14 +341,13 @@ struct error *import_batch(struct op *op, struct importing *importing,
 {
 	const struct import_config *config = &importing->config;
 	struct record *records = ARENA_ARRAY(&op->arena, struct record, count + 1);
+	const struct slice *digests = prepare_contents(op, importing, messages, count);
 	size_t put_count = 0;
 	struct error *err = NULL;
 	for (size_t i = 0; i < count && !err; i++) {
 		bool is_done = false;
 		bool replaces = config->syncs && importing->work.keeps_uids;
-		uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
-		const struct slice sha256 = slice_of(digest, SHA256_SIZE);
-		sha256_of(messages[i].content, digest);
+		const struct slice sha256 = digests[i];
 		if (config->syncs && !replaces)
 			err = sync_move(op, importing, &messages[i], sha256, report, &is_done);
 		if (err || is_done)

@@ -17,6 +17,7 @@
 #include "format/james_names.h"
 #include "jobs/migrate/zip_file.h"
 #include "jobs/task/task_private.h"
+#include "mail/store/content/read_ahead.h"
 #include "mail/store/messages/keywords.h"
 #include "storage/checkpoint/file.h"
 #include "storage/schema/feature_level.h"
@@ -294,6 +295,8 @@ static struct error *add_page(struct op *op, struct archive *archive,
 	size_t count;
 	TRY(mailbox_messages(
 		op, run->store, archive->account, folder->id, &uids, &messages, &count));
+	READ_AHEAD(ahead, run->store, AHEAD_FOR_JOB);
+	read_ahead_add(&ahead, messages, count);
 	for (size_t i = 0; i < count; i++) {
 		if (run->pace && !run->pace(run->pace_context, 1))
 			return op_fail(op, ERR_CANCELLED, "the task is stopping");

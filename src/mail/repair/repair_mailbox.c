@@ -6,6 +6,7 @@
 #include "mail/repair/internal.h"
 #include "base/parallel.h"
 #include "base/suspects.h"
+#include "mail/store/content/read_ahead.h"
 
 /* Verifies one mailbox's message rows, map and counters against each other. The counters are in the
  * head, and are authoritative. Of the rows and the map, the one that matches the counters is right;
@@ -93,6 +94,8 @@ static struct error *take_rows(
 	struct mailbox_repair *s = context;
 	struct content_page page = {s};
 	TRY(repair_keep_pace(op, s->scope, count));
+	READ_AHEAD(ahead, s->store, AHEAD_FOR_JOB);
+	read_ahead_add(&ahead, messages, s->scope->pace ? count : 0);
 	for (size_t i = 0; i < count; i++) {
 		builder_put(&s->rows, messages[i].uid, messages[i].flags, &messages[i].keywords,
 			messages[i].modseq);

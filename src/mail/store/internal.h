@@ -85,6 +85,8 @@ struct mail_store {
 	struct slice *pending_candidates; /* on the heap */
 	size_t pending_candidate_count;
 	size_t pending_candidate_capacity;
+	struct early_upload *uploads; /* on the heap: content/upload_ahead.h */
+	size_t upload_count;
 	struct vain_repair vain_repairs[VAIN_REPAIRS];
 	uint64_t next_sweep_ns;
 	const struct repair_hook *repair; /* NULL: damage is reported, not repaired */

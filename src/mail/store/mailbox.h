@@ -227,11 +227,6 @@ MUST_CHECK struct error *message_smtp_envelope_get(struct op *op, struct mail_st
 MUST_CHECK struct error *message_content(struct op *op, struct mail_store *store,
 	const struct message *message, uint64_t offset, uint64_t length, struct slice *ret_bytes);
 
-/* Prefetches content that the caller is about to read. A remote store fetches it in parallel.
- * *ret_count is the number of messages covered, from the start of the array. */
-MUST_CHECK struct error *messages_read_ahead(struct op *op, struct mail_store *store,
-	const struct message *messages, size_t count, size_t *ret_count);
-
 /* The changes in a mailbox after `modseq`, for QRESYNC and CHANGEDSINCE. `changed` holds the
  * existing messages with a higher MODSEQ. If `is_exact` is false, the log does not reach back far
  * enough, and `vanished` holds every absent UID below UIDNEXT (as RFC 7162 3.2.5.1 allows). The
@@ -307,7 +302,8 @@ MUST_CHECK struct error *mailbox_append(struct op *op, struct mail_store *store,
 #define APPEND_BATCH_MAX 100
 
 struct append_batch {
-	/* The first request names the target mailbox. No request may have an idempotency key. */
+	/* The first request names the target mailbox. Only a lone one may have an idempotency key.
+	 */
 	const struct append_request *requests;
 	size_t count;
 	struct mailbox_id replaced_mailbox;

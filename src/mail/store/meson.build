@@ -25,7 +25,9 @@ sources += files(
   'content/equal_bodies.c',
   'content/held_content.c',
   'content/parts.c',
+  'content/read_ahead.c',
   'content/resend.c',
+  'content/upload_ahead.c',
   'documents/collection.c',
   'documents/collection_rows.c',
   'documents/documents.c',
@@ -67,6 +69,7 @@ sources += files(
 
 unit_tests += {
   'head_cache': files('head_cache_test.c'),
+  'ahead': files('content/ahead_test.c'),
   'collection': files('documents/collection_test.c'),
   'equal_bodies': files('content/equal_bodies_test.c'),
   'journal': files('documents/journal_test.c'),

@@ -76,6 +76,7 @@ void mail_store_free(struct mail_store *store)
 		free((void *)(uintptr_t)store->pending_candidates[--store->pending_candidate_count]
 				.ptr);
 	free(store->pending_candidates);
+	free(store->uploads);
 	mutex_done(&store->lock);
 	mutex_done(&store->outbox_lock);
 	free(store);

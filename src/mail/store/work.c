@@ -10,6 +10,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "mail/store/content/upload_ahead.h"
 #include "storage/commit/sweep.h"
 #include "mail/store/messages/recent.h"
 
@@ -96,8 +97,10 @@ static void requeue_candidates(struct mail_store *store, struct slice detail)
 
 static void work_on_candidates(struct op *op, struct mail_store *store)
 {
-	struct slice detail;
+	struct slice detail = upload_ahead_expire(&op->arena, store, false);
 	struct error *err = NULL;
+	if (detail.len)
+		schedule_gc_candidates(store, detail);
 	while (!err && !store->is_stopping && pop_pending_candidates(store, &detail)) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		err = gc_add_candidates(op, store->engine, detail);
@@ -117,6 +120,10 @@ void mail_store_stop_work(struct mail_store *store)
 	AUTO_OP(op, "store recent markers");
 	op.deadline_ns = clock_monotonic_ns() + RECENT_EVERY_NS;
 	report_step(&op, "recent", recent_markers_flush(&op, store));
+
+	const struct slice unused = upload_ahead_expire(&op.arena, store, true);
+	if (unused.len)
+		report_step(&op, "undo", gc_add_candidates(&op, store->engine, unused));
 }
 
 /* Helpers share the signal, so only one that has raised it clears it. */

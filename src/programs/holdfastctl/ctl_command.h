@@ -6,7 +6,7 @@
 #include "programs/holdfastctl/ctl_client.h"
 #include "programs/holdfastctl/ctl_table.h"
 
-#define CTL_ROUTES_MAX 4
+#define CTL_ROUTES_MAX 5
 #define CTL_JSON(...) #__VA_ARGS__
 #define CTL_MINUTE_MS UINT64_C(60000)
 #define CTL_DAY_MS (CTL_MINUTE_MS * 60 * 24)

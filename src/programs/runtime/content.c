@@ -269,8 +269,10 @@ struct error *content_open(struct op *op, enum content_store store,
 		return err;
 	}
 	/* Local stores have the caches of RocksDB and the kernel. */
-	bool is_far = (store == CONTENT_S3 || engine->is_shared) && content_cache_bytes;
-	*ret_blobs = is_far ? blob_cache_new(blobs, content_cache_bytes) : blobs;
+	bool is_far = store == CONTENT_S3 || engine->is_shared;
+	*ret_blobs =
+		is_far && content_cache_bytes ? blob_cache_new(blobs, content_cache_bytes) : blobs;
+	(*ret_blobs)->ahead_width = is_far ? blob_s3_config.client.parallel : 0;
 	(*ret_blobs)->owner = source->owner;
 	(*ret_blobs)->encrypter = blobs->encrypter;
 	return NULL;

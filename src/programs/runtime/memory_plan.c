@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "base/ahead.h"
 #include "base/confined/child.h"
 #include "base/memory.h"
 #include "base/metric.h"
@@ -35,7 +36,8 @@ const size_t memory_setting_count = ARRAY_SIZE(memory_settings);
 #define BYTES_PER_CHILD MIB(4)
 #define BYTES_PER_ATTEMPT MIB(5)
 
-/* With the children, 85% in all. The rest is for the program, its sessions and their commands. */
+/* With the children and base/ahead.h, 88% in all. The rest is for the program, its sessions and
+ * their commands. */
 static const struct {
 	const char *setting;
 	uint64_t divisor;
@@ -155,6 +157,7 @@ struct error *memory_plan_make(struct op *op, const struct config *config)
 		memory_ceiling_bytes = limit / 2;
 	children_planned_max = limit ? limit / BYTES_PER_CHILD : SIZE_MAX;
 	import_pool_plan(limit);
+	ahead_plan(limit);
 	metric_set(&limit_metric, (int64_t)limit);
 	memory_plan_apply(config);
 	return NULL;

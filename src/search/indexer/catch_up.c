@@ -10,6 +10,7 @@
 #include "mail/store/follow.h"
 #include "base/suspects.h"
 #include "mail/store/content/parts.h"
+#include "mail/store/content/read_ahead.h"
 
 METRIC_COUNTER(documents, "index_documents_total", "Messages whose text was indexed");
 METRIC_COUNTER(places, "index_places_total", "Message locations added to an index");
@@ -143,6 +144,11 @@ static struct error *read_guarded(struct op *op, struct mail_store *store,
 	return NULL;
 }
 
+unsigned texts_ahead_mode(const struct index *index)
+{
+	return AHEAD_FOR_JOB | (index->has_attached ? AHEAD_WHOLE : AHEAD_STARTS);
+}
+
 struct error *read_texts(struct op *op, struct mail_store *store, const struct index *index,
 	const struct message *message, struct search_texts *ret_texts, const char **ret_lost)
 {
@@ -242,6 +248,12 @@ static struct error *add_page(struct op *op, const struct catch_up *work,
 	page->mailbox = covered.mailbox;
 	list_uids(snapshot, *uidnext, page);
 	TRY(read_rows(op, work, page, &rows));
+	READ_AHEAD(ahead, work->store, texts_ahead_mode(work->index));
+	for (size_t i = 0, bytes = 0; i < rows.count && bytes < PAGE_BYTES; i++)
+		if (!rows.has[i]) {
+			read_ahead_add(&ahead, &rows.items[i], 1);
+			bytes += rows.items[i].size;
+		}
 	while (page->count < page->listed && page->bytes < PAGE_BYTES && !page->is_closed)
 		TRY(add_message(op, work, &rows, page->uids[page->count], page));
 	if (page->count == PAGE_MESSAGES || page->count < page->listed)

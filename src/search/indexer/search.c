@@ -1,5 +1,6 @@
 /* The indexer: its settings, its queue of accounts, and the threads that work through it. */
 
+#include "base/ahead.h"
 #include "search/indexer/search_private.h"
 
 #include <stdlib.h>
@@ -9,6 +10,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "mail/store/content/upload_ahead.h"
 #include "mail/store/follow.h"
 #include "mail/store/store.h"
 
@@ -61,7 +63,7 @@ const struct setting search_settings[] = {
 	{"search.rate", SETTING_NUMBER, &search_config.rate, "1000", 0, 1000000, NULL, true,
 		"Maximum messages indexed per second. 0 means unlimited."},
 	{"search.threads", SETTING_NUMBER, &search_config.threads, "32", 1, SEARCH_THREADS_MAX, NULL, false,
-		"With OpenSearch, the number of accounts that a node indexes concurrently."},
+		"With OpenSearch, the number of accounts that a node indexes concurrently. With a local index and S3, at most 8, and one for each 512 MiB of memory.limit."},
 	{"search.watch_rate", SETTING_NUMBER, &search_config.watch_rate, "100", 0, 1000000, NULL, true,
 		"Messages per second that the periodic scrub verifies against the search index; 0: the scrub skips the index."},
 	{"search.sweep_interval", SETTING_DURATION, &search_config.sweep_interval_ms, "5 min", 0, 3600000, NULL, true,
@@ -366,8 +368,10 @@ void search_start(struct search *search)
 	if (!search)
 		return;
 	search->is_started = true;
-	/* With a remote index, a turn mostly waits, so several threads help. */
-	search->thread_count = search_is_shared(search) ? search_config.threads : 1;
+	/* With a remote index or a bucket, a turn mostly waits, so several threads help. */
+	const size_t local_max = upload_ahead_pays(search->store) ? ahead_holders_max() : 1;
+	search->thread_count = search_is_shared(search) ? search_config.threads
+							: MIN_OF(search_config.threads, local_max);
 	for (size_t i = 0; i < search->thread_count; i++)
 		background_start(&search->threads[i], "index", run, search);
 	if (search->follows_others)

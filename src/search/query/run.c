@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "format/text/charset.h"
+#include "mail/store/content/read_ahead.h"
 #include "search/query/match.h"
 #include "mail/store/messages/details.h"
 #include "mail/store/store.h"
@@ -202,7 +203,7 @@ struct matched {
 
 static struct error *match_one(struct op *op, const struct query_pace *pace,
 	const struct snapshot *now, struct query_run *run, const struct message *row,
-	unsigned *ret_score, bool *ret_was_read)
+	unsigned *ret_score)
 {
 	struct search_message message = {.snapshot = now, .at.uid = row->uid, .row = row};
 	uint32_t position;
@@ -227,7 +228,6 @@ static struct error *match_one(struct op *op, const struct query_pace *pace,
 	}
 	TRY(err);
 	arena_release(&op->arena, mark);
-	*ret_was_read = message.has_bytes || message.has_header;
 	run->unread += message.has_unread;
 	if (is_found)
 		*ret_score = message.score_count ? message.score_sum / message.score_count
@@ -240,15 +240,11 @@ static struct error *match_rows(struct op *op, const struct query_pace *pace,
 	const struct snapshot *now, struct query_run *const *runs, const struct message *rows,
 	size_t count, struct matched *matched)
 {
-	bool was_read = false;
-	for (size_t i = 0, ahead_to = 0; i < count; i++) {
-		/* If one needed its content, the next ones probably do. */
-		if (was_read && i >= ahead_to) {
-			TRY(messages_read_ahead(
-				op, runs[i]->query.scope.store, &rows[i], count - i, &ahead_to));
-			ahead_to += i;
-		}
-		TRY(match_one(op, pace, now, runs[i], &rows[i], &matched->scores[i], &was_read));
+	/* If one needs its content, the next ones probably do. */
+	READ_AHEAD(ahead, runs[0]->query.scope.store, AHEAD_STARTS);
+	read_ahead_add(&ahead, rows, count);
+	for (size_t i = 0; i < count; i++) {
+		TRY(match_one(op, pace, now, runs[i], &rows[i], &matched->scores[i]));
 		matched->uids[i] = rows[i].uid;
 		matched->count = i + 1;
 		if (i + 1 < count && pace->ends_step(pace)) {

@@ -33,9 +33,6 @@ struct blob_ops {
 	/* Optional. Without it, the parts are read one by one. */
 	void (*read_many)(
 		struct blob_store *store, struct op *op, struct blob_part *parts, size_t count);
-	/* NULL where `ahead_max` is 0. */
-	struct error *(*read_ahead)(
-		struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count);
 	struct error *(*remove)(struct blob_store *store, struct op *op, struct blob_id id);
 	/* Optional. Without it, the blobs are removed one by one. */
 	struct error *(*remove_many)(
@@ -55,8 +52,9 @@ struct blob_store {
 	/* New content up to this size is stored inline, in its message's partition. 0 disables
 	 * that. */
 	uint64_t inline_max;
-	/* Content up to this size may be read ahead. 0 disables that. */
-	uint64_t ahead_max;
+	/* Set on the outermost store if it is remote: the requests that a command may make at once.
+	 */
+	size_t ahead_width;
 	/* Set on the outermost store if other installations can reach the same objects; borrowed.
 	 */
 	struct blob_owner *owner;
@@ -126,18 +124,6 @@ static inline void blob_read_many(
 	for (size_t i = 0; i < count; i++)
 		parts[i].err = blob_read(
 			store, op, parts[i].id, parts[i].offset, parts[i].length, &parts[i].bytes);
-}
-
-/* One call reads this many, and BLOB_AHEAD_LARGEST times `ahead_max` bytes, at most. */
-#define BLOB_AHEAD_MAX 128
-#define BLOB_AHEAD_LARGEST 16
-
-/* Prefetches blobs that are about to be read one by one. A missing or damaged blob is not an error
- * here; the later read reports it. */
-MUST_CHECK static inline struct error *blob_read_ahead(
-	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
-{
-	return store->ops->read_ahead ? store->ops->read_ahead(store, op, ids, count) : NULL;
 }
 
 /* Removing a missing blob succeeds. */

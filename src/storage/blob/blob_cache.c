@@ -13,6 +13,7 @@ struct blob_cache {
 	struct blob_store store;
 	struct blob_store *below;
 	struct byte_cache *kept;
+	uint64_t max_bytes;
 };
 
 static struct blob_cache *self(struct blob_store *store)
@@ -26,10 +27,37 @@ static struct slice part_of(struct slice content, uint64_t offset, uint64_t leng
 	return slice_range(content, from, from + MIN_OF(length, content.len - from));
 }
 
+/* A start is cached under the id with a UUID version that no content has. */
+static struct uuid start_key(struct blob_id id)
+{
+	id.uuid.bytes[6] ^= 0x40;
+	return id.uuid;
+}
+
+static void forget(struct blob_store *store, struct blob_id id)
+{
+	byte_cache_forget(self(store)->kept, id.uuid);
+	byte_cache_forget(self(store)->kept, start_key(id));
+}
+
+static void keep(struct blob_store *store, const struct blob_part *part)
+{
+	if (part->offset)
+		return;
+	if (part->bytes.len < part->length && part->bytes.len <= BLOB_CACHE_ENTRY_MAX)
+		byte_cache_put(self(store)->kept, part->id.uuid, part->bytes);
+	else if (part->bytes.len >= BLOB_CACHE_START)
+		byte_cache_put(self(store)->kept, start_key(part->id),
+			part_of(part->bytes, 0, BLOB_CACHE_START));
+}
+
 static bool find(struct blob_store *store, struct op *op, struct blob_part *part)
 {
 	bool is_found = byte_cache_find(self(store)->kept, &op->arena, part->id.uuid, part->offset,
 		part->length, &part->bytes);
+	if (!is_found && blob_cache_start_covers(part->offset, part->length))
+		is_found = byte_cache_find(self(store)->kept, &op->arena, start_key(part->id),
+			part->offset, part->length, &part->bytes);
 	metric_add(is_found ? &cache_hits : &cache_misses, 1);
 	if (is_found)
 		part->err = NULL;
@@ -77,13 +105,11 @@ static struct blob_part widened(const struct blob_part *part)
 
 static void take(struct blob_store *store, const struct blob_part *wide, struct blob_part *part)
 {
-	bool is_whole =
-		wide->offset == 0 && (wide->length == UINT64_MAX || wide->bytes.len < PROBE);
 	part->err = wide->err;
 	if (wide->err)
 		return;
-	if (is_whole)
-		byte_cache_put(self(store)->kept, part->id.uuid, wide->bytes);
+	if (is_near_the_start(part) || wide->bytes.len < PROBE)
+		keep(store, wide);
 	part->bytes = is_near_the_start(part) ? part_of(wide->bytes, part->offset, part->length)
 					      : wide->bytes;
 }
@@ -119,34 +145,9 @@ static struct error *cache_read(struct blob_store *store, struct op *op, struct 
 	return NULL;
 }
 
-static struct error *cache_read_ahead(
-	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
-{
-	struct arena_mark mark = arena_mark(&op->arena);
-	struct blob_part *missing = ARENA_ARRAY(&op->arena, struct blob_part, count);
-	size_t missing_count = 0;
-	struct slice nothing;
-	struct error *err = NULL;
-	for (size_t i = 0; i < count; i++)
-		if (!byte_cache_find(self(store)->kept, &op->arena, ids[i].uuid, 0, 0, &nothing))
-			missing[missing_count++] =
-				(struct blob_part){.id = ids[i], .length = UINT64_MAX};
-	metric_add(&cache_misses, (int64_t)missing_count);
-	if (missing_count)
-		blob_read_many(self(store)->below, op, missing, missing_count);
-	for (size_t i = 0; i < missing_count; i++) {
-		const struct blob_part *part = &missing[i];
-		if (!part->err)
-			byte_cache_put(self(store)->kept, part->id.uuid, part->bytes);
-		else if (part->err->kind != ERR_NOT_FOUND && part->err->kind != ERR_CORRUPT)
-			err = part->err;
-	}
-	return op_release(op, mark, err);
-}
-
 static struct error *cache_remove(struct blob_store *store, struct op *op, struct blob_id id)
 {
-	byte_cache_forget(self(store)->kept, id.uuid);
+	forget(store, id);
 	return blob_remove(self(store)->below, op, id);
 }
 
@@ -154,7 +155,7 @@ static struct error *cache_remove_many(
 	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
 {
 	for (size_t i = 0; i < count; i++)
-		byte_cache_forget(self(store)->kept, ids[i].uuid);
+		forget(store, ids[i]);
 	return blob_remove_many(self(store)->below, op, ids, count);
 }
 
@@ -183,7 +184,6 @@ static const struct blob_ops cache_ops = {
 	.put = cache_put,
 	.read = cache_read,
 	.read_many = cache_read_many,
-	.read_ahead = cache_read_ahead,
 	.remove = cache_remove,
 	.remove_many = cache_remove_many,
 	.list = cache_list,
@@ -198,9 +198,33 @@ struct blob_store *blob_cache_new(struct blob_store *below, uint64_t max_bytes)
 					     .is_apart = below->is_apart,
 					     .inline_max = below->inline_max},
 		.below = below,
+		.max_bytes = max_bytes,
 		.kept = byte_cache_new(max_bytes, BLOB_CACHE_ENTRY_MAX, &cache_bytes)};
-	/* Read ahead at most an eighth of the cache at once, so that it is not evicted before it is
-	 * used. */
-	cache->store.ahead_max = MIN_OF(BLOB_CACHE_ENTRY_MAX, max_bytes / 8 / BLOB_AHEAD_LARGEST);
 	return &cache->store;
+}
+
+uint64_t blob_cache_size(struct blob_store *store)
+{
+	return store->ops == &cache_ops ? self(store)->max_bytes : 0;
+}
+
+struct blob_store *blob_cache_below(struct blob_store *store)
+{
+	return blob_cache_size(store) ? self(store)->below : store;
+}
+
+bool blob_cache_has(struct blob_store *store, struct op *op, struct blob_id id)
+{
+	struct slice none;
+	return blob_cache_size(store) &&
+	       (byte_cache_find(self(store)->kept, &op->arena, id.uuid, 0, 0, &none) ||
+		       byte_cache_find(self(store)->kept, &op->arena, start_key(id), 0, 0, &none));
+}
+
+void blob_cache_keep(struct blob_store *store, const struct blob_part *part)
+{
+	if (!blob_cache_size(store))
+		return;
+	metric_add(&cache_misses, 1);
+	keep(store, part);
 }

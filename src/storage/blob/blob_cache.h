@@ -6,8 +6,25 @@
 
 #include "storage/blob/blob.h"
 
-/* Larger content is not cached. */
+/* Of larger content, only the start is cached. */
 #define BLOB_CACHE_ENTRY_MAX KIB(256)
+#define BLOB_CACHE_START KIB(64)
+
+static inline bool blob_cache_start_covers(uint64_t offset, uint64_t length)
+{
+	return offset <= BLOB_CACHE_START && length <= BLOB_CACHE_START - offset;
+}
 
 /* Caches up to `max_bytes`, evicting the least recently used. Takes ownership of `below`. */
 struct blob_store *blob_cache_new(struct blob_store *below, uint64_t max_bytes);
+
+/* ---- For reading ahead. A store that is no cache counts as one of size 0. ---- */
+
+uint64_t blob_cache_size(struct blob_store *store);
+struct blob_store *blob_cache_below(struct blob_store *store);
+
+/* Has it the content, or its start? */
+bool blob_cache_has(struct blob_store *store, struct op *op, struct blob_id id);
+
+/* Caches what it can of a successful read from the store below. */
+void blob_cache_keep(struct blob_store *store, const struct blob_part *part);

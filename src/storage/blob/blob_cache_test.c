@@ -176,6 +176,19 @@ static void the_limit_of_an_entry_is_exact(void **state)
 	then_read_is(w, id, content, BLOB_CACHE_ENTRY_MAX, 1, 1);
 }
 
+static void the_start_of_large_content_is_kept_until_its_removal(void **state)
+{
+	struct world *w = *state;
+	struct slice content = content_of(w, MIB(1));
+	struct blob_id id = put_into(w, w->blobs, content);
+	then_read_is(w, id, content, 0, 200, 1);
+	then_read_is(w, id, content, 1, BLOB_CACHE_START - 1, 0);
+	then_read_is(w, id, content, 1, BLOB_CACHE_START, 1);
+
+	assert_null(blob_remove(w->blobs, &w->op, id));
+	assert_non_null(blob_read(w->blobs, &w->op, id, 0, 200, &content));
+}
+
 static void a_part_far_from_the_start_is_not_widened(void **state)
 {
 	struct world *w = *state;
@@ -279,6 +292,7 @@ int main(void)
 		CASE(what_was_read_is_kept_whole),
 		CASE(the_limit_of_an_entry_is_exact),
 		CASE(a_part_far_from_the_start_is_not_widened),
+		CASE(the_start_of_large_content_is_kept_until_its_removal),
 		CASE(the_least_used_makes_room),
 		CASE(what_was_removed_is_forgotten),
 		CASE(threads_read_what_was_put),

@@ -21,7 +21,6 @@ struct fetch {
 	struct uid_cursor cursor;      /* the position after the last finished message */
 	uint32_t next;                 /* UIDs below are done */
 	uint32_t read_ahead_to;        /* the last UID whose content was read ahead */
-	bool reads_each;               /* the content of every message is needed */
 	bool misses_some;              /* a sequence number names an expunged message */
 	bool has_unknown_encoding;     /* BINARY met an unknown transfer encoding */
 	uint32_t rowless[ROWLESS_MAX]; /* UIDs for which no row was found */
@@ -318,15 +317,38 @@ static bool reads_summaries(const struct fetch_request *request)
 	return false;
 }
 
-/* `rows` starts at the next message to write. */
-static struct error *read_ahead(struct op *op, struct imap_session *session, struct fetch *fetch,
-	const struct message *rows, size_t count)
+/* The start of a large message usually has its header and its first part. It is wasted if the whole
+ * message follows. */
+static unsigned ahead_mode(const struct fetch_request *request)
 {
-	if (rows->uid <= fetch->read_ahead_to || !fetch->reads_each)
-		return NULL;
-	TRY(messages_read_ahead(op, session->store, rows, count, &count));
-	fetch->read_ahead_to = rows[count - 1].uid;
-	return NULL;
+	unsigned mode = AHEAD_WHOLE;
+	for (size_t i = 0; i < request->item_count; i++) {
+		const struct fetch_item *item = &request->items[i];
+		const struct section *section = &item->section;
+		if (item->kind < FETCH_SECTION || item->kind >= FETCH_PREVIEW)
+			continue;
+		if (section->part_count)
+			mode |= section->parts[0] == 1 ? AHEAD_STARTS : 0;
+		else if (section->text == SECTION_HEADER || section_picks_fields(section) ||
+			 (item->has_partial && (uint64_t)item->offset + item->length <= KIB(32)))
+			mode |= AHEAD_STARTS;
+		else
+			return AHEAD_WHOLE;
+	}
+	return mode;
+}
+
+/* What an earlier step has read ahead is left out, even if the cache has evicted it. */
+static void plan_reads(struct op *op, struct imap_session *session, const struct snapshot *now,
+	const struct fetch *fetch, const struct message *rows, size_t count,
+	struct read_ahead *ahead)
+{
+	if (count == 1 && uid_set_size(&fetch->uids) == 1)
+		reading_run_follow(op, session->store, &session->fetched, session->selected.owner,
+			now, rows->uid, ahead->mode);
+	for (size_t i = 0; i < count; i++)
+		if (rows[i].uid > fetch->read_ahead_to)
+			read_ahead_add(ahead, &rows[i], 1);
 }
 
 /* A step ends between messages if the client is slow, or if other commands wait for a thread. */
@@ -348,21 +370,22 @@ static struct error *write_page(struct op *op, struct imap_session *session,
 	size_t row_count = 0;
 	take_page(op, fetch, &page);
 	*ret_more = false;
-	fetch->reads_each = reads_each(&fetch->request);
 	if (uid_set_is_empty(&page))
 		return NULL;
 	if (fetch->request.need > FETCH_NEEDS_SNAPSHOT)
 		TRY(read_rows(op, session, now, &page, &rows, &row_count));
 	if (reads_summaries(&fetch->request))
 		TRY(summaries_read_ahead(op, session->store, rows, row_count));
+	READ_AHEAD(ahead, session->store, ahead_mode(&fetch->request));
+	if (reads_each(&fetch->request))
+		plan_reads(op, session, now, fetch, rows, row_count, &ahead);
 	struct uid_cursor cursor = {0};
 	uint32_t uid;
 	*ret_more = true;
 	while (uid_cursor_next(&page, &cursor, &uid)) {
 		const struct message *row = find_row(rows, row_count, uid);
-		if (row)
-			TRY(read_ahead(op, session, fetch, row, row_count - (size_t)(row - rows)));
 		TRY(write_one(op, session, now, fetch, row, uid));
+		fetch->read_ahead_to = MAX_OF(fetch->read_ahead_to, ahead.last_uid);
 		uid_cursor_next(&fetch->uids, &fetch->cursor, &uid);
 		fetch->next = uid + 1;
 		if (must_pause(session, fetch))

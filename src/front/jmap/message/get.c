@@ -31,6 +31,8 @@ struct error *jmap_email_get(struct jmap_call *call)
 		TRY(jmap_emails_list(call, &ids));
 	TRY(stored_emails_find(call, ids, &selection, &emails));
 	json_auto_t *list = json_array();
+	READ_AHEAD(ahead, call->service->store, AHEAD_STARTS);
+	stored_emails_read_ahead(&emails, &selection, &ahead);
 	for (size_t i = 0; i < emails.count; i++) {
 		struct arena_mark mark = arena_mark(&call->op->arena);
 		TRY(op_release(call->op, mark, add_email(call, &selection, &emails, i, list)));

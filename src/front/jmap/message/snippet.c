@@ -128,6 +128,8 @@ struct error *jmap_snippet_get(struct jmap_call *call)
 		.fetches_all = true};
 	TRY(stored_emails_find(call, ids, &selection, &emails));
 	json_auto_t *list = json_array();
+	READ_AHEAD(ahead, call->service->store, AHEAD_STARTS);
+	stored_emails_read_ahead(&emails, &selection, &ahead);
 	for (size_t i = 0; i < emails.count; i++) {
 		struct arena_mark mark = arena_mark(&call->op->arena);
 		struct email_source source;

@@ -55,6 +55,22 @@ static enum part_use least_use(const struct selection *selection)
 	return selection->fetches_text || selection->fetches_html ? PART_TEXT : PART_NEVER_LEFT_OUT;
 }
 
+static bool needs_content(const struct selection *selection, const struct message_details *details)
+{
+	return selection->needs_body || selection->needs_header ||
+	       (selection->needs_details && !details->is_found) ||
+	       (selection->needs_list_fields &&
+		       !(details->is_found && details->summary.list_fields.len));
+}
+
+void stored_emails_read_ahead(const struct stored_emails *emails, const struct selection *selection,
+	struct read_ahead *ahead)
+{
+	for (size_t i = 0; i < emails->count; i++)
+		if (needs_content(selection, &emails->details[i]))
+			read_ahead_add(ahead, &emails->items[i]->row, 1);
+}
+
 struct error *stored_email_load(struct jmap_call *call, const struct selection *selection,
 	const struct stored_emails *emails, size_t index, struct email_source *ret_source)
 {
@@ -65,8 +81,7 @@ struct error *stored_email_load(struct jmap_call *call, const struct selection *
 		.details = details->summary};
 	bool lacks_details = selection->needs_details && !details->is_found;
 	bool needs_all = selection->needs_body || lacks_details;
-	if (!needs_all && !selection->needs_header &&
-		(!selection->needs_list_fields || ret_source->header.len))
+	if (!needs_content(selection, details))
 		return NULL;
 	metric_add(&content_reads, 1);
 	struct slice *bytes = &ret_source->content.bytes;

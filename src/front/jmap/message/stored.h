@@ -3,6 +3,7 @@
 /* Finds the Emails that a call names, and reads as little of them as it needs. */
 
 #include "front/jmap/message/email_json.h"
+#include "mail/store/content/read_ahead.h"
 #include "mail/store/messages/details.h"
 
 struct stored_emails {
@@ -15,6 +16,10 @@ struct stored_emails {
 
 MUST_CHECK struct error *stored_emails_find(struct jmap_call *call, const json_t *ids,
 	const struct selection *selection, struct stored_emails *ret_emails);
+
+/* Adds those to the cursor whose content stored_email_load() will read. */
+void stored_emails_read_ahead(const struct stored_emails *emails, const struct selection *selection,
+	struct read_ahead *ahead);
 
 /* Leaves blob_id to the caller, who may release what this allocates. */
 MUST_CHECK struct error *stored_email_load(struct jmap_call *call,

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/suspects.h"
 #include "mail/store/content/damage.h"
+#include "mail/store/content/read_ahead.h"
 
 METRIC_COUNTER(contents_missing, "contents_missing_total",
 	"Reads of messages whose content is missing from the store");
@@ -27,14 +28,14 @@ static struct error *read_shared(struct op *op, struct mail_store *store, struct
 	struct slice rest;
 	TRY(blob_read(store->blobs, op, (struct blob_id){message.uuid}, 0, UINT64_MAX, &own));
 	if (offset >= own.len)
-		return blob_read(store->blobs, op, blob, offset - own.len, length, ret_bytes);
+		return read_ahead_read(op, store, blob, offset - own.len, length, ret_bytes);
 	own = slice_from(own, offset);
 	if (length <= own.len) {
 		*ret_bytes = slice_range(own, 0, length);
 		return NULL;
 	}
-	TRY(blob_read(store->blobs, op, blob, 0, length == UINT64_MAX ? length : length - own.len,
-		&rest));
+	TRY(read_ahead_read(
+		op, store, blob, 0, length == UINT64_MAX ? length : length - own.len, &rest));
 	struct buf all = buf_in(&op->arena);
 	buf_reserve(&all, own.len + rest.len);
 	buf_append(&all, own);
@@ -47,7 +48,7 @@ static struct error *read_parts(struct op *op, struct mail_store *store, struct 
 	struct blob_id blob, uint64_t offset, uint64_t length, struct slice *ret_bytes)
 {
 	return ID_EQUAL(message, blob)
-		       ? blob_read(store->blobs, op, blob, offset, length, ret_bytes)
+		       ? read_ahead_read(op, store, blob, offset, length, ret_bytes)
 		       : read_shared(op, store, message, blob, offset, length, ret_bytes);
 }
 
@@ -105,20 +106,4 @@ struct error *message_content(struct op *op, struct mail_store *store,
 	content_damage_found_us = clock_realtime_us();
 	err = op_wrap(op, err, "read message %s", uuid_text(&op->arena, message->id.uuid));
 	return error_reclassify(err, ERR_CORRUPT);
-}
-
-struct error *messages_read_ahead(struct op *op, struct mail_store *store,
-	const struct message *messages, size_t count, size_t *ret_count)
-{
-	struct blob_id ids[BLOB_AHEAD_MAX];
-	const uint64_t largest = store->blobs->ahead_max;
-	uint64_t room = largest * BLOB_AHEAD_LARGEST;
-	size_t wanted = 0, at = 0;
-	for (; at < MIN_OF(count, BLOB_AHEAD_MAX) && room >= largest; at++)
-		if (messages[at].size <= largest) {
-			ids[wanted++] = messages[at].blob_id;
-			room -= messages[at].size;
-		}
-	*ret_count = at;
-	return wanted > 1 ? blob_read_ahead(store->blobs, op, ids, wanted) : NULL;
 }

@@ -15,6 +15,7 @@
 #include "mail/store/content/equal_bodies.h"
 #include "storage/blob/blob_by_size.h"
 #include "mail/model/log_journal.h"
+#include "mail/store/content/upload_ahead.h"
 #include "mail/store/messages/append_guard.h"
 #include "mail/store/messages/by_date.h"
 #include "mail/store/messages/keywords.h"
@@ -770,6 +771,22 @@ static struct error *share_bodies(struct op *op, struct append *append)
 	return err && err->kind == ERR_UNCERTAIN ? error_reclassify(err, ERR_UNAVAILABLE) : err;
 }
 
+/* Takes over content that was uploaded ahead, which changes the ids of its messages. */
+static void take_uploads(struct append *append)
+{
+	for (size_t i = 0; i < append->part_count; i++) {
+		struct part *part = &append->parts[i];
+		uint64_t begun_ns;
+		if (part->request->shared ||
+			!upload_ahead_take(append->store, append->request->account,
+				part->request->content, &part->message.blob_id, &begun_ns))
+			continue;
+		part->message.id.uuid = part->message.blob_id.uuid;
+		part->is_uploaded = part->is_put = true;
+		append->begun_ns = MIN_OF(append->begun_ns, begun_ns);
+	}
+}
+
 static void count_appended(struct op *op, const struct append *append)
 {
 	uint64_t saved_bytes = 0;
@@ -824,8 +841,10 @@ static struct error *append_messages(struct op *op, struct append *append)
 	TRY(refuse_early(op, append));
 
 	struct error *err = share_bodies(op, append);
-	if (!err)
+	if (!err) {
+		take_uploads(append);
 		err = begin_threads(op, append);
+	}
 	if (err) {
 		abandon_content(op, append);
 		return err;
@@ -884,6 +903,9 @@ struct error *mailbox_append_batch(struct op *op, struct mail_store *store,
 	if (batch->count == 0 || batch->count > APPEND_BATCH_MAX)
 		return op_fail(op, ERR_LIMIT, "at most %d messages are appended at once",
 			APPEND_BATCH_MAX);
+	for (size_t i = 0; batch->count > 1 && i < batch->count; i++)
+		if (batch->requests[i].once_key.len)
+			return op_fail(op, ERR_INTERNAL, "a commit has only one idempotency key");
 	batch->replaced_is_gone = false;
 	struct error *err = append_messages(op, &append);
 	trace_append(op, &append, err);

@@ -1,3 +1,4 @@
+#include "mail/store/content/read_ahead.h"
 #include "mail/store/folders/acl.h"
 #include "mail/store/internal.h"
 #include "mail/store/messages/keywords.h"
@@ -71,16 +72,15 @@ static struct error *fill(struct piece *piece, struct across *a)
 	a->result->is_refused = a->copy->needs_all && count < end - a->done;
 	if (a->result->is_refused)
 		return op_fail(op, ERR_NOT_FOUND, "some of the messages no longer exist");
-	for (size_t i = 0, covered = 0; i < count; i++) {
+	READ_AHEAD(ahead, a->store, AHEAD_WHOLE);
+	read_ahead_add(&ahead, messages, count);
+	for (size_t i = 0; i < count; i++) {
 		if (piece->bytes >= PIECE_BYTES) {
 			end = a->done;
 			while (a->uids[end] < messages[i].uid)
 				end++;
 			break;
 		}
-		if (!covered)
-			TRY(messages_read_ahead(op, a->store, messages + i, count - i, &covered));
-		covered -= covered > 0;
 		TRY(take_message(piece, a, &messages[i]));
 	}
 	a->done = end;

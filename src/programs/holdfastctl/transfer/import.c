@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/ahead.h"
 #include "base/buf.h"
 #include "base/digest.h"
 #include "format/text/charset.h"
@@ -15,6 +16,7 @@
 
 #define TEXT_SHOWN 2000
 #define UIDLS_AT_ONCE 500
+#define WAITING_BYTES MIB(4)
 
 struct import {
 	const struct import_target *target;
@@ -28,6 +30,12 @@ struct import {
 	struct ctl_progress progress;
 	uint32_t kept_uidvalidity; /* of the current folder; 0: it does not keep its UIDs */
 	json_t *uidls;             /* of INBOX, still to be sent */
+
+	/* For a server with a bucket, messages wait so that it can upload them side by side. */
+	bool uploads_ahead;
+	struct arena arena; /* holds those that wait */
+	struct file_message waiting[AHEAD_BATCH];
+	size_t waiting_count, waiting_bytes;
 };
 
 static void print_text(const char *text)
@@ -92,6 +100,7 @@ struct response {
 	const char *fault; /* why the server rejected the request, or NULL */
 	uint32_t uidvalidity, uid;
 	bool is_repeated;
+	bool wants_uploads;
 };
 
 /* Releases the body. A failure that says nothing about the message is an error. */
@@ -115,7 +124,8 @@ static struct error *post(struct op *op, const struct import *import, const char
 		.uidvalidity =
 			(uint32_t)json_integer_value(json_object_get(reply.json, "uidvalidity")),
 		.uid = (uint32_t)json_integer_value(json_object_get(reply.json, "uid")),
-		.is_repeated = json_is_true(json_object_get(reply.json, "repeated"))};
+		.is_repeated = json_is_true(json_object_get(reply.json, "repeated")),
+		.wants_uploads = json_is_true(json_object_get(reply.json, "wanted"))};
 	json_decref(reply.json);
 	if (reply.status == 503 || reply.status == 500 || reply.status == 401 ||
 		reply.status == 403)
@@ -442,11 +452,92 @@ static struct error *import_message(
 	return note_uidl(op, context, message);
 }
 
+/* ---- Uploading ahead ---- */
+
+static bool is_new(struct op *op, const struct import *import, const struct file_message *message)
+{
+	const struct manifest_key key = import_key(&op->arena, message);
+	return message->content.len && !import_entry(op, &import->manifest, key) &&
+	       !was_imported_without_labels(op, import, message, key) &&
+	       !hash_map_find(&import->vanished,
+		       slice_from_cstr(hex_digest(&op->arena, message->content, mbox_identity)));
+}
+
+/* A server that refuses the request, such as an older one, uploads each message in its turn. */
+static struct error *upload_waiting(struct op *op, struct import *import)
+{
+	json_t *contents = json_array();
+	for (size_t i = 0; i < import->waiting_count; i++) {
+		struct buf text = buf_in(&op->arena);
+		if (!is_new(op, import, &import->waiting[i]))
+			continue;
+		base64_encode(&text, import->waiting[i].content);
+		json_array_append_new(contents, json_stringn(text.ptr, text.len));
+	}
+	if (json_array_size(contents) < 2) {
+		json_decref(contents);
+		return NULL;
+	}
+
+	struct response response;
+	TRY(post(op, import, "imports/uploads", json_pack("{s:o}", "contents", contents),
+		&response));
+	import->uploads_ahead = response.wants_uploads;
+	return NULL;
+}
+
+static struct error *import_waiting(struct op *op, struct import *import)
+{
+	const struct arena_mark mark = arena_mark(&op->arena);
+	struct error *err = op_release(op, mark, upload_waiting(op, import));
+	for (size_t i = 0; !err && i < import->waiting_count; i++)
+		err = op_release(op, mark, import_message(op, import, &import->waiting[i]));
+
+	arena_done(&import->arena);
+	arena_init(&import->arena);
+	import->waiting_count = import->waiting_bytes = 0;
+	return err;
+}
+
+static struct error *take_message(struct op *op, void *context, const struct file_message *message)
+{
+	struct import *import = context;
+	if (!import->uploads_ahead || message->content.len > AHEAD_MESSAGE_MAX) {
+		TRY(import_waiting(op, import));
+		return import_message(op, import, message);
+	}
+
+	struct arena *arena = &import->arena;
+	struct file_message *copy = &import->waiting[import->waiting_count++];
+	*copy = *message;
+	copy->where = arena_printf(arena, "%s", message->where);
+	copy->folder = arena_printf(arena, "%s", message->folder);
+	copy->file_folder = arena_printf(arena, "%s", message->file_folder);
+	copy->name = arena_dup(arena, message->name);
+	copy->content = arena_dup(arena, message->content);
+	copy->flags = arena_dup(arena, message->flags);
+	copy->uidl = arena_dup(arena, message->uidl);
+
+	import->waiting_bytes += message->content.len;
+	return import->waiting_count < AHEAD_BATCH && import->waiting_bytes < WAITING_BYTES
+		       ? NULL
+		       : import_waiting(op, import);
+}
+
+static struct error *take_uids(struct op *op, void *context, const char *folder,
+	uint32_t uidvalidity, uint32_t uidnext, bool is_complete)
+{
+	TRY(import_waiting(op, context));
+	return keep_uids(op, context, folder, uidvalidity, uidnext, is_complete);
+}
+
+/* ---- A whole source ---- */
+
 static struct error *import_all(
 	struct op *op, struct import *import, const struct file_source *source)
 {
-	const struct file_visitor visitor = {import_message, import_empty_folder, report_failure,
-		report_notice, import, keep_uids};
+	const struct file_visitor visitor = {take_message, import_empty_folder, report_failure,
+		report_notice, import, take_uids};
 	struct file_source absolute = *source;
 	char *path = realpath(source->path, NULL);
 	absolute.path = path ? path : source->path;
@@ -457,6 +548,8 @@ static struct error *import_all(
 	bool was_incomplete = import->origin->is_incomplete;
 	TRY(import_manifest_set_incomplete(op, &import->manifest, import->origin, true));
 	struct error *err = file_source_read(op, source, &visitor);
+	struct error *unsent = import_waiting(op, import);
+	err = err ? err : unsent;
 	/* A mistyped path is not a source that verification should look for. */
 	bool is_no_source = err && (err->kind == ERR_INVALID || err->kind == ERR_NOT_FOUND);
 	if (err ? is_no_source && !was_incomplete : !import->counts->failed)
@@ -467,7 +560,8 @@ static struct error *import_all(
 struct error *import_files(struct op *op, const struct import_target *target,
 	const struct file_source *source, bool syncs, struct import_counts *ret_counts)
 {
-	struct import import = {.target = target, .syncs = syncs, .counts = ret_counts};
+	struct import import = {
+		.target = target, .syncs = syncs, .counts = ret_counts, .uploads_ahead = true};
 	*ret_counts = (struct import_counts){0};
 	hash_map_init(&import.folders);
 	hash_map_init(&import.vanished);

@@ -1,0 +1,26 @@
+#pragma once
+
+/* Uploads the content of several messages side by side, before an import or a restore appends them
+ * one by one. An append of the same bytes to the same account then takes the upload over, and an
+ * unused one is filed for garbage collection. See docs/design/distance.md. Any thread. */
+
+#include "mail/store/mailbox.h"
+
+/* Is the content store far enough away for that to pay? */
+bool upload_ahead_pays(const struct mail_store *store);
+
+/* Uploads what it can of the first AHEAD_BATCH. The appends upload the rest, and report any
+ * failure. */
+void upload_ahead(struct op *op, struct mail_store *store, struct account_id account,
+	const struct slice *contents, size_t count, bool is_restore);
+
+/* ---- For mail/store ---- */
+
+/* The caller must commit the blob or file it for collection. *ret_begun_ns is when its upload
+ * began, by clock_boottime_ns(). */
+bool upload_ahead_take(struct mail_store *store, struct account_id account, struct slice content,
+	struct blob_id *ret_blob, uint64_t *ret_begun_ns);
+
+/* Gives up the uploads that are too old, or all. Returns them as a
+ * `detail` for gc_add_candidates(). */
+struct slice upload_ahead_expire(struct arena *arena, struct mail_store *store, bool takes_all);

@@ -1,0 +1,100 @@
+"""Work on many mails does not wait for the bucket once for each, and makes no more requests for that."""
+
+import pytest
+
+from support import control
+from support.backups import backing_up
+from support.bucket import Bucket, Request
+from support.far_stores import LETTERS, PAGE, Loads, Relay, letter, literals
+from support.server import Server
+
+# Probes and markers.
+BACKGROUND_REQUESTS = 15
+
+
+class RefusingRequest(Request):
+    def answer(self, status, body=b"", fields=()):
+        """A refused PUT is stored nevertheless, as when only its answer is lost."""
+        if self.key in self.server.content() and next(self.server.refusals, False):
+            status, body, fields = 500, b"", ()
+        super().answer(status, body, fields)
+
+
+@pytest.fixture(scope="module")
+def loads(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("distant")
+    with Bucket(folder) as bucket:
+        bucket.RequestHandlerClass, bucket.refusals = RefusingRequest, iter(())
+        relay = Relay(*bucket.server_address)
+        settings = bucket.settings | backing_up(folder, s3__endpoint=f"http://127.0.0.1:{relay.port}", s3__tries=1)
+        with Server(folder, settings | {"tasks.scrub_interval": 0, "s3.parallel": 50}) as server:
+            made = Loads(server.start(), {relay: 0.1}, PAGE, PAGE)
+            made.bucket = bucket
+            yield made
+
+
+ONCE = "first_lines search bodies snippets fetch single_fetches pop3 indexing export file_import restore_account"
+TWICE = "check imap_import vault_restore"
+
+
+@pytest.mark.parametrize("name", f"{ONCE} {TWICE}".split())
+def test_requests_run_side_by_side(loads, name):
+    getattr(loads, name)()
+    assert loads.cost.chain < PAGE * 0.8
+    assert PAGE <= loads.cost.requests <= PAGE * (1 + (name in TWICE.split())) + BACKGROUND_REQUESTS
+
+
+def test_mail_that_is_opened_here_and_there_causes_no_further_reads(loads):
+    with loads.cold(), loads.selected(LETTERS) as client:
+        for number in (30, 10, 11, 12, 12, 12, 40, 20):
+            assert literals(client.fetch(str(number), "(BODY.PEEK[])")) == [loads.letters[number - 1]]
+    assert loads.server.metric("content_cache_bytes") < 7 * len(letter(0))
+
+
+def test_a_check_neither_fills_nor_trusts_the_cache(loads):
+    before = loads.bucket.content()
+    user = loads.fill("checked@example.org", loads.letters[:5])
+    loads.command("check", user)
+    assert loads.server.metric("content_cache_bytes") == 0
+
+    assert loads.contents(user) == loads.letters[:5]
+    key = sorted(loads.bucket.content() - before)[2]
+    lost = loads.bucket.objects.pop(key)
+    loads.server.ctl("check", user)
+    loads.bucket.objects[key] = lost
+    assert loads.server.log_text().count(" content-lost ") == 1
+
+
+def test_mail_that_was_not_read_ahead_is_read_in_its_turn(loads):
+    with loads.cold():
+        loads.bucket.refusals = iter([True, False, True])
+        assert loads.contents(LETTERS) == loads.letters
+    assert "early-request-failed" in loads.server.log_text()
+
+
+def import_mbox(loads, user, mails):
+    path = loads.server.folder / user / "INBOX"
+    path.parent.mkdir()
+    path.write_bytes(b"".join(b"From a@example.net Mon Jan  1 00:00:00 2024\r\n%s\r\n" % mail for mail in mails))
+    loads.server.ctl("import", "mbox", path.parent, loads.fill(user, []), "--manifest", f"{path.parent}.json")
+    with loads.cold():
+        assert loads.contents(user) == mails
+
+
+def test_a_failed_upload_is_repeated_and_equal_mails_have_one_each(loads):
+    before = loads.bucket.content()
+    loads.bucket.refusals = iter([True])
+    import_mbox(loads, "refused@example.org", [letter(1), letter(2), letter(1), letter(3)])
+    assert len(loads.bucket.content() - before) == 5
+
+
+def test_an_import_works_if_its_batches_are_too_large_for_the_server(loads):
+    loads.server.settings["admin.max_message"] = "1 MiB"
+    loads.server.restart()
+    import_mbox(loads, "limited@example.org", loads.papers[:12])
+
+
+@pytest.mark.parametrize(("contents", "status"), [(["?"], 422), ([""], 400), (["bWFpbA=="] * 51, 422)])
+def test_bad_uploads_are_refused(loads, contents, status):
+    path = f"/v1/users/{LETTERS}/imports/uploads"
+    assert control.request(loads.server.data, "POST", path, {"contents": contents})[0] == status

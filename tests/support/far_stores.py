@@ -1,0 +1,228 @@
+"""Stores at a distance, and the work that reads or writes many mails. Tests and `bench/run distance` share both."""
+
+import asyncio
+import base64
+import contextlib
+import random
+import re
+import socket
+import threading
+import time
+import types
+
+from support import importing
+from support.backups import back_up
+from support.jmap import Jmap
+from support.searching import wait_for_index
+from support.vault import expunge
+
+LETTERS, PAPERS = "letters@example.org", "papers@example.org"
+PAGE = 50
+
+
+class Relay:
+    """Delays what a client sends, without limiting the throughput.
+
+    A request is what a client sends between two answers. `chain` is the longest series of requests in which each began
+    after the one before it was answered."""
+
+    def __init__(self, host, port, address=("127.0.0.1", 0)):
+        self.target, self.delay_s = (host, port), 0
+        self.requests = self.chain = 0
+        self.loop = asyncio.new_event_loop()
+        self.listener = self.loop.run_until_complete(
+            asyncio.start_server(self.serve, *address, limit=1 << 20, backlog=1024)
+        )
+        self.port = self.listener.sockets[0].getsockname()[1]
+        self.connections = set()
+        threading.Thread(target=self.loop.run_forever, daemon=True).start()
+
+    async def serve(self, reader, writer):
+        far_reader, far_writer = await asyncio.open_connection(*self.target, limit=1 << 20)
+        depth = due = 0
+
+        def later(*call):
+            nonlocal due
+            due = max(self.loop.time() + self.delay_s, due + 1e-6)
+            self.loop.call_at(due, *call)
+
+        async def pass_requests():
+            nonlocal depth
+            with contextlib.suppress(OSError):
+                while data := await reader.read(1 << 20):
+                    self.requests += not depth
+                    depth = depth or self.chain + 1
+                    later(far_writer.write, data)
+            later(far_writer.close)
+
+        async def pass_answers():
+            nonlocal depth
+            with contextlib.suppress(OSError):
+                while data := await far_reader.read(1 << 20):
+                    self.chain, depth = max(self.chain, depth), 0
+                    writer.write(data)
+            writer.close()
+
+        # The loop holds only weak references to its tasks.
+        self.connections.add(both := asyncio.gather(pass_requests(), pass_answers()))
+        await both
+        self.connections.remove(both)
+
+
+def letter(number):
+    """About 12 KB, which is too much to be stored inline."""
+    text = random.Random(number).randbytes(6000).hex("\n", 30).replace("\n", "\r\n")
+    return f"Subject: letter {number}\r\n\r\nThe invoice {number} is due.\r\n{text}\r\n".encode()
+
+
+def paper(number):
+    """A short text with an attachment of 400 KB."""
+    return (
+        b"Subject: paper %d\nMIME-Version: 1.0\nContent-Type: multipart/mixed; boundary=b\n\n"
+        b"--b\n\nThe invoice is attached: %d\n"
+        b"--b\nContent-Type: application/pdf\nContent-Transfer-Encoding: base64\n\n%s--b--\n"
+        % (number, number, base64.encodebytes(random.Random(number).randbytes(300_000)))
+    ).replace(b"\n", b"\r\n")
+
+
+def literals(answer):
+    assert answer[0] == "OK", answer
+    return [part[1] for part in answer[1] if isinstance(part, tuple)]
+
+
+class Loads:
+    """Each public method does one piece of work after a restart, verifies its result, and leaves its cost in `cost`.
+
+    `distances` maps each relay to its delay; the first is the bucket's."""
+
+    def __init__(self, server, distances, letter_count, paper_count):
+        self.server, self.distances = server, distances
+        self.letters = [letter(number) for number in range(letter_count)]
+        self.papers = [paper(number) for number in range(paper_count)]
+        server.add_domain("example.org")
+        self.fill(LETTERS, self.letters)
+        self.fill(PAPERS, self.papers)
+
+    def fill(self, user, mails):
+        self.server.add_user(user)
+        with self.server.imap(user) as client:
+            client.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            for mail in mails:
+                assert client.append("INBOX", None, None, mail)[0] == "OK"
+        self.server.ctl("reindex", user)
+        return user
+
+    @contextlib.contextmanager
+    def cold(self):
+        self.server.settle().restart()
+        self.server.settle()
+        bucket = next(iter(self.distances))
+        for relay, delay_s in self.distances.items():
+            relay.delay_s = delay_s
+        began, requests, chain = time.monotonic(), bucket.requests, bucket.chain
+        try:
+            yield
+        finally:
+            self.cost = types.SimpleNamespace(
+                seconds=time.monotonic() - began, requests=bucket.requests - requests, chain=bucket.chain - chain
+            )
+            for relay in self.distances:
+                relay.delay_s = 0
+
+    @contextlib.contextmanager
+    def selected(self, user, folder="INBOX"):
+        with self.server.imap(user) as client:
+            assert client.select(folder)[0] == "OK"
+            yield client
+
+    def contents(self, user, folder="INBOX"):
+        with self.selected(user, folder) as client:
+            return literals(client.fetch("1:*", "(BODY.PEEK[])"))
+
+    def command(self, *words):
+        with self.cold():
+            return self.server.ctl(*words, seconds=600)
+
+    # ---- Clients ----
+
+    def first_lines(self):
+        with self.cold(), self.selected(PAPERS) as client:
+            found = literals(client.fetch(f"1:{PAGE}", "(BODY.PEEK[HEADER] BODY.PEEK[1]<0.2048>)"))
+        assert found[1::2] == [b"The invoice is attached: %d" % number for number in range(PAGE)]
+        assert all(map(bytes.startswith, self.papers, found[::2]))
+
+    def search(self):
+        with self.cold(), self.selected(PAPERS) as client:
+            assert len(client.search(None, "BODY", '"invoice is attached"')[1][0].split()) == len(self.papers)
+
+    def jmap_page(self, method, name, **arguments):
+        client = Jmap(self.server, LETTERS)
+        arguments[name] = client.call("Email/query", limit=PAGE)["ids"]
+        with self.cold():
+            found = client.call(method, **arguments)["list"]
+        assert len({re.search(r"(\d+) is due", str(item))[1] for item in found}) == PAGE
+
+    def bodies(self):
+        self.jmap_page("Email/get", "ids", properties=["bodyValues"], fetchTextBodyValues=True)
+
+    def snippets(self):
+        self.jmap_page("SearchSnippet/get", "emailIds", filter={"text": "invoice"})
+
+    def fetch(self):
+        with self.cold():
+            assert self.contents(LETTERS) == self.letters
+
+    def single_fetches(self):
+        with self.cold(), self.selected(LETTERS) as client:
+            for number, mail in enumerate(self.letters, 1):
+                assert literals(client.fetch(str(number), "(BODY.PEEK[])")) == [mail]
+
+    def pop3(self):
+        with self.cold(), contextlib.closing(self.server.pop3(LETTERS)) as client:
+            for number, mail in enumerate(self.letters, 1):
+                assert client.retr(number)[1] == mail.splitlines()
+
+    # ---- Jobs ----
+
+    def indexing(self):
+        self.command("reindex", LETTERS)
+        wait_for_index(types.SimpleNamespace(server=self.server, address=LETTERS))
+
+    def check(self):
+        self.command("check", LETTERS)
+
+    def export(self):
+        folder = self.server.folder / "exported"
+        self.command("export", "maildir", LETTERS, folder)
+        written = [path.read_bytes().replace(b"\n", b"\r\n") for path in folder.glob("cur/*")]
+        assert sorted(written) == sorted(self.letters)
+
+    def file_import(self):
+        folder, user = self.server.folder / "imported", self.fill("file@example.org", [])
+        (folder / "cur").mkdir(parents=True)
+        for number, mail in enumerate(self.letters):
+            (folder / f"cur/{1700000000 + number}.mail:2,S").write_bytes(mail)
+        self.command("import", "maildir", folder, user, "--manifest", folder.with_suffix(".json"))
+        assert self.contents(user) == self.letters
+
+    def imap_import(self):
+        """The server is its own source, so the cost includes reading."""
+        user = self.fill("imap@example.org", [])
+        with self.cold():
+            task = importing.run(self.server, user, self.server.port("imap"), "--clear", name=LETTERS)
+        assert importing.counts(task, "failed") == (0,) and self.contents(user) == self.letters
+
+    def restore_account(self):
+        user = self.fill("backup@example.org", self.letters)
+        back_up(self.server)
+        with self.server.imap(user) as client:
+            expunge(client)
+        self.command("restore-account", user)
+        assert self.contents(user) == self.letters
+
+    def vault_restore(self):
+        user = self.fill("vault@example.org", self.letters)
+        with self.server.imap(user) as client:
+            expunge(client)
+        self.command("vault", "restore", user, "--all")
+        assert sorted(self.contents(user)) == sorted(self.letters)
