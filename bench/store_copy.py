@@ -1,48 +1,28 @@
 """Measures `store copy` into PostgreSQL and a distant S3, and then `store switch` from there to Cassandra."""
 
 import argparse
-import asyncio
 import contextlib
 import os
 import pathlib
 import random
 import resource
 import tempfile
-import threading
 import time
 
 from support import claims
 from support.backups import with_users
 from support.engines import S3, Cassandra
+from support.far_stores import Relay
 from support.growing import start_store, successor
 from support.nodes import PATIENT_DATABASE, cassandra_settings
 from support.postgresql import PostgreSQL
 from support.server import Server
 
 QUIET = {"search.index": "none", "content.watch_rate": 0, "log.level": "warning"}
-ONE_WAY_S = 0.01
+ROUND_TRIP_S = 0.02
 # The sizes of 100 messages, which average 100 kB.
 SIZES = [10_000] * 80 + [100_000] * 17 + [2_500_000] * 3
 PER_USER = 2000
-
-
-def start_relay(port: int) -> int:
-    """Delays both directions without limiting the throughput, as distance does. Returns its own port."""
-
-    async def pass_on(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
-        with contextlib.suppress(OSError):
-            while data := await source.read(1 << 20):
-                loop.call_later(ONE_WAY_S, sink.write, data)
-        loop.call_later(ONE_WAY_S, sink.close)
-
-    async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        far_reader, far_writer = await asyncio.open_connection("127.0.0.1", port, limit=1 << 20)
-        await asyncio.gather(pass_on(reader, far_writer), pass_on(far_reader, writer))
-
-    loop = asyncio.new_event_loop()
-    server = loop.run_until_complete(asyncio.start_server(relay, "127.0.0.1", 0, limit=1 << 20))
-    threading.Thread(target=loop.run_forever, daemon=True).start()
-    return int(server.sockets[0].getsockname()[1])
 
 
 def fill(server: Server, count: int) -> int:
@@ -82,7 +62,8 @@ def main() -> None:
         s3, cassandra, database = S3(), Cassandra(), stack.enter_context(PostgreSQL())
         stack.callback(s3.down)
         s3.up()
-        endpoint = f"http://127.0.0.1:{start_relay(int(S3.ENDPOINT.rpartition(':')[2]))}"
+        relay = Relay("127.0.0.1", int(S3.ENDPOINT.rpartition(":")[2]))
+        relay.delay_s, endpoint = ROUND_TRIP_S, f"http://127.0.0.1:{relay.port}"
         stores = database.settings(stack.enter_context(database.keyspace())) | PATIENT_DATABASE
         stores |= S3.settings(folder, "bench/") | {"s3.endpoint": endpoint}
 
