@@ -58,13 +58,14 @@ def measure(engine: str, bucket_ms: float, database_ms: float) -> list[str]:
         gateway, bucket = S3(), Relay("127.0.0.1", int(S3.ENDPOINT.rpartition(":")[2]))
         stack.callback(gateway.down)
         gateway.up()
+        gateway.request("PUT", "-backup")
         content = S3.settings(folder, "mail/") | {"s3.endpoint": f"http://127.0.0.1:{bucket.port}"}
         backup = {f"backup.s3_{name[3:]}": value for name, value in content.items() if name.startswith("s3.")}
-        backup |= {"backup.s3_prefix": "backup/", "backup.interval": 0}
+        backup |= {"backup.s3_bucket": f"{S3.BUCKET}-backup", "backup.interval": 0}
 
         database, rows = ENGINES[engine](stack)
         create_schema(rows | PATIENT_DATABASE | content)
-        settings = rows | PATIENT_DATABASE | content | backup | {"tasks.scrub_interval": 0}
+        settings = rows | PATIENT_DATABASE | content | backup | {"tasks.scrub_interval": 0, "search.index": "fts5"}
         server = stack.enter_context(Server(folder, settings)).start()
         loads = Loads(server, {bucket: bucket_ms / 1000, database: database_ms / 1000}, 500, 100)
 
