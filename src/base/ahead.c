@@ -7,11 +7,14 @@
 #define THREADS_MAX ((size_t)128)
 #define BYTES_MAX MIB(128)
 #define HOLDER_BYTES_MAX MIB(16)
+/* After a failure, holders get an eighth for this long, in case the link is too slow for more. */
+#define CAUTION_NS (300 * NS_PER_S)
 #define TIMEOUT_NS (10 * NS_PER_S)
 
 static struct mutex lock = MUTEX_INIT;
 static uint64_t bytes_max = BYTES_MAX, bytes_held;
 static size_t threads_held;
+static uint64_t cautious_until_ns;
 
 void ahead_plan(uint64_t memory_limit)
 {
@@ -23,10 +26,17 @@ size_t ahead_holders_max(void)
 	return MAX_OF(bytes_max / HOLDER_BYTES_MAX, 1);
 }
 
+uint64_t ahead_request_bytes(void)
+{
+	return MIN_OF(bytes_max / 16, MIB(4));
+}
+
 bool ahead_reserve(uint64_t *inout_held, uint64_t bytes)
 {
 	AUTO_LOCK(&lock);
-	if (*inout_held + bytes > HOLDER_BYTES_MAX || bytes_held + bytes > bytes_max)
+	const uint64_t share =
+		HOLDER_BYTES_MAX / (clock_monotonic_ns() < cautious_until_ns ? 8 : 1);
+	if (*inout_held + bytes > share || bytes_held + bytes > bytes_max)
 		return false;
 	bytes_held += bytes;
 	*inout_held += bytes;
@@ -72,4 +82,6 @@ uint64_t ahead_shorten_deadline(struct op *op)
 void ahead_report_failure(struct op *op, const struct error *err)
 {
 	log_info(op, "early-request-failed", FIELD_ERROR(op, err));
+	AUTO_LOCK(&lock);
+	cautious_until_ns = clock_monotonic_ns() + CAUTION_NS;
 }

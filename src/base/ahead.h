@@ -18,6 +18,9 @@ void ahead_plan(uint64_t memory_limit);
 /* How many holders can have all the memory that one may take; at least 1. */
 size_t ahead_holders_max(void);
 
+/* How much mail a client should send at once. Its request is parsed before anything is reserved. */
+uint64_t ahead_request_bytes(void);
+
 /* Adds to what a holder has reserved. False: the holder or the node has reached its limit. */
 MUST_CHECK bool ahead_reserve(uint64_t *inout_held, uint64_t bytes);
 void ahead_release(uint64_t held);

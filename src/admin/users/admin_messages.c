@@ -49,7 +49,9 @@ static const struct admin_field upload_fields[] = {
 		AHEAD_MESSAGE_MAX / 3 * 4 + 4},
 	{0}};
 static const struct admin_field uploaded_fields[] = {
-	{"wanted", ADMIN_BOOL, "Whether such requests speed up an import on this server"}, {0}};
+	{"wanted_bytes", ADMIN_NUMBER,
+		"How much mail to send next time; 0: this server gains nothing"},
+	{0}};
 static const struct admin_field mailbox_query[] = {
 	{"mailbox", ADMIN_TEXT, "The mailbox name", 0, 1, 1000}, {0}};
 static const struct admin_field message_fields[] = {
@@ -175,7 +177,8 @@ static struct error *upload_contents(struct admin_request *request)
 			return op_fail(op, ERR_INVALID, "\"contents\" must be base64");
 	}
 	upload_ahead(op, store, account, contents, json_array_size(list), false);
-	request->answer = json_pack("{s:b}", "wanted", upload_ahead_pays(store));
+	request->answer = json_pack("{s:I}", "wanted_bytes",
+		(json_int_t)(upload_ahead_pays(store) ? ahead_request_bytes() : 0));
 	return NULL;
 }
 

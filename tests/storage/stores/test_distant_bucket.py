@@ -1,5 +1,8 @@
 """Work on many mails does not wait for the bucket once for each, and makes no more requests for that."""
 
+import base64
+import json
+
 import pytest
 
 from support import control
@@ -92,6 +95,18 @@ def test_an_import_works_if_its_batches_are_too_large_for_the_server(loads):
     loads.server.settings["admin.max_message"] = "1 MiB"
     loads.server.restart()
     import_mbox(loads, "limited@example.org", loads.papers[:12])
+
+
+@pytest.mark.parametrize(("limit", "uploads"), [(1, 0), (2, 2)])
+def test_a_batch_follows_the_quota_and_the_memory_limit(loads, limit, uploads):
+    loads.server.settings["memory.limit"] = "1 GiB"
+    loads.server.restart()
+    user, before = loads.fill(f"quota{limit}@example.org", []), loads.bucket.content()
+    loads.server.ctl("user", "quota", user, "1G", str(limit))
+    body = {"contents": [base64.b64encode(mail).decode() for mail in loads.letters[:2]]}
+    answer = control.succeed(loads.server.data, "POST", f"/v1/users/{user}/imports/uploads", body)
+    assert json.loads(answer) == {"wanted_bytes": 2 << 20}
+    assert len(loads.bucket.content() - before) == uploads
 
 
 @pytest.mark.parametrize(("contents", "status"), [(["?"], 422), ([""], 400), (["bWFpbA=="] * 51, 422)])

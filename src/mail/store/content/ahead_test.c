@@ -137,6 +137,7 @@ static void an_upload_serves_one_append_of_its_bytes_to_its_account(void **state
 {
 	struct mail_world *w = *state;
 	upload_ahead(&w->op, w->store, w->account, mails, 2, false);
+	upload_ahead(&w->op, w->store, w->account, mails, 2, false);
 	const struct message taken = append(w, mails[1]);
 	assert_true(reads(w, &taken, mails[1]));
 	assert_int_equal(count_blobs(w), 2);
@@ -166,6 +167,30 @@ static void unused_uploads_are_collected(void **state)
 	assert_null(mail_store_collect_garbage(&w->op, w->store, 0, NULL, NULL, &removed));
 	assert_int_equal(count_blobs(w), 1);
 	assert_true(reads(w, &taken, mails[0]));
+}
+
+static void an_unused_upload_does_not_wait_for_the_vault(void **state)
+{
+	struct mail_world *w = *state;
+	size_t removed;
+	upload_ahead(&w->op, w->store, w->account, mails, 3, false);
+	mail_store_stop_work(w->store);
+	mail_world_restart(w);
+
+	mail_settings.vault_ms = 86400000;
+	assert_null(mail_store_collect_garbage(&w->op, w->store, 0, NULL, NULL, &removed));
+	mail_settings.vault_ms = 0;
+	assert_int_equal(count_blobs(w), 0);
+}
+
+static void a_failure_makes_the_windows_smaller(void **state)
+{
+	struct mail_world *w = *state;
+	uint64_t held = 0;
+	assert_true(ahead_reserve(&held, MIB(2) + 1));
+	ahead_report_failure(&w->op, op_fail(&w->op, ERR_TIMEOUT, "the link is slow"));
+	assert_false(ahead_reserve(&held, 1));
+	ahead_release(held);
 }
 
 static void the_age_of_content_counts_from_its_upload(void **state)
@@ -209,6 +234,8 @@ int main(void)
 		SCENARIO(unused_uploads_are_collected),
 		SCENARIO(the_age_of_content_counts_from_its_upload),
 		SCENARIO(a_batch_of_several_has_no_idempotency_key),
+		SCENARIO(an_unused_upload_does_not_wait_for_the_vault),
+		SCENARIO(a_failure_makes_the_windows_smaller),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

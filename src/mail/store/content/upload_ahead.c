@@ -23,6 +23,7 @@ struct batch {
 	struct mail_store *store;
 	struct account_id account;
 	struct slice contents[AHEAD_BATCH];
+	struct early_upload uploads[AHEAD_BATCH];
 	size_t count;
 	uint64_t bytes;
 };
@@ -37,6 +38,27 @@ static bool is_young(const struct early_upload *upload)
 	return clock_boottime_ns() - upload->begun_ns < KEPT_NS;
 }
 
+/* With the lock held. Without a digest, the size alone is compared. */
+static struct early_upload *find_upload(
+	struct mail_store *store, struct account_id account, uint64_t size, const uint8_t *sha256)
+{
+	for (size_t i = 0; i < store->upload_count; i++) {
+		struct early_upload *upload = &store->uploads[i];
+		if (upload->size == size && ID_EQUAL(upload->account, account) &&
+			upload->is_durable && is_young(upload) &&
+			(!sha256 || memcmp(upload->sha256, sha256, SHA256_SIZE) == 0))
+			return upload;
+	}
+	return NULL;
+}
+
+static bool has_upload(
+	struct mail_store *store, struct account_id account, uint64_t size, const uint8_t *sha256)
+{
+	AUTO_LOCK(&store->lock);
+	return find_upload(store, account, size, sha256) != NULL;
+}
+
 /* ---- Uploading ---- */
 
 static struct error *upload_one(struct op *op, void *context, size_t index)
@@ -44,10 +66,7 @@ static struct error *upload_one(struct op *op, void *context, size_t index)
 	const struct batch *batch = context;
 	struct mail_store *store = batch->store;
 	const struct slice content = batch->contents[index];
-	struct early_upload upload = {
-		.account = batch->account, .size = content.len, .begun_ns = clock_boottime_ns()};
-	upload.blob = blob_new_id(store->blobs, content.len);
-	sha256_of(content, upload.sha256);
+	struct early_upload upload = batch->uploads[index];
 
 	struct error *err = blob_put(
 		store->blobs, op, upload.blob, content, slice_of(upload.sha256, SHA256_SIZE), NULL);
@@ -76,13 +95,29 @@ static bool must_pause(struct mail_store *store, struct account_id account)
 	return count >= ACCOUNT_UPLOADS_MAX || store->upload_count >= UPLOADS_MAX;
 }
 
+/* The ids are made here, in the messages' order, because the vault and JMAP break ties by id. */
+static void add_content(struct batch *batch, struct slice content)
+{
+	struct early_upload upload = {
+		.account = batch->account, .size = content.len, .begun_ns = clock_boottime_ns()};
+	upload.blob = blob_new_id(batch->store->blobs, content.len);
+	sha256_of(content, upload.sha256);
+	if (has_upload(batch->store, batch->account, content.len, upload.sha256))
+		return;
+
+	batch->uploads[batch->count] = upload;
+	batch->contents[batch->count++] = content;
+	batch->bytes += content.len;
+}
+
 static struct error *upload_batch(struct op *op, struct batch *batch)
 {
-	bool has_room;
-	TRY(mailbox_has_room(op, batch->store, batch->account, batch->bytes, &has_room));
-	return has_room ? ahead_each(op, batch->store->blobs->ahead_width, batch->count, upload_one,
-				  batch)
-			: NULL;
+	struct quota quota;
+	TRY(mailbox_quota(op, batch->store, batch->account, &quota));
+	if ((quota.limit_bytes && quota.used_bytes + batch->bytes > quota.limit_bytes) ||
+		(quota.limit_count && quota.used_count + batch->count > quota.limit_count))
+		return NULL;
+	return ahead_each(op, batch->store->blobs->ahead_width, batch->count, upload_one, batch);
 }
 
 void upload_ahead(struct op *op, struct mail_store *store, struct account_id account,
@@ -99,10 +134,8 @@ void upload_ahead(struct op *op, struct mail_store *store, struct account_id acc
 	struct batch batch = {store, account};
 	for (size_t i = 0; i < MIN_OF(count, AHEAD_BATCH); i++)
 		if (contents[i].len > store->blobs->inline_max && contents[i].len <= largest &&
-			ahead_reserve(&reserved, AHEAD_COST(contents[i].len))) {
-			batch.contents[batch.count++] = contents[i];
-			batch.bytes += contents[i].len;
-		}
+			ahead_reserve(&reserved, AHEAD_COST(contents[i].len)))
+			add_content(&batch, contents[i]);
 
 	const uint64_t deadline_ns = ahead_shorten_deadline(op);
 	const struct error *err = batch.count > 1 ? upload_batch(op, &batch) : NULL;
@@ -114,31 +147,11 @@ void upload_ahead(struct op *op, struct mail_store *store, struct account_id acc
 
 /* ---- Using ---- */
 
-/* With the lock held. Without a digest, the size alone is compared. */
-static struct early_upload *find_upload(
-	struct mail_store *store, struct account_id account, uint64_t size, const uint8_t *sha256)
-{
-	for (size_t i = 0; i < store->upload_count; i++) {
-		struct early_upload *upload = &store->uploads[i];
-		if (upload->size == size && ID_EQUAL(upload->account, account) &&
-			upload->is_durable && is_young(upload) &&
-			(!sha256 || memcmp(upload->sha256, sha256, SHA256_SIZE) == 0))
-			return upload;
-	}
-	return NULL;
-}
-
-static bool has_one_of_size(struct mail_store *store, struct account_id account, uint64_t size)
-{
-	AUTO_LOCK(&store->lock);
-	return find_upload(store, account, size, NULL) != NULL;
-}
-
 bool upload_ahead_take(struct mail_store *store, struct account_id account, struct slice content,
 	struct blob_id *ret_blob, uint64_t *ret_begun_ns)
 {
 	uint8_t sha256[SHA256_SIZE];
-	if (!upload_ahead_pays(store) || !has_one_of_size(store, account, content.len))
+	if (!upload_ahead_pays(store) || !has_upload(store, account, content.len, NULL))
 		return false;
 	sha256_of(content, sha256);
 
@@ -154,6 +167,7 @@ bool upload_ahead_take(struct mail_store *store, struct account_id account, stru
 
 struct slice upload_ahead_expire(struct arena *arena, struct mail_store *store, bool takes_all)
 {
+	const struct account_id nobody = {0};
 	struct buf detail = buf_in(arena);
 	AUTO_LOCK(&store->lock);
 	for (size_t i = store->upload_count; i-- > 0;) {
@@ -161,10 +175,11 @@ struct slice upload_ahead_expire(struct arena *arena, struct mail_store *store, 
 		if (is_young(upload) && !takes_all)
 			continue;
 
-		/* The message would have had the id of its blob. */
+		/* The message would have had the id of its blob. It names no account, because an
+		 * account's content would stay for the vault's retention, even after a purge. */
 		buf_append(&detail, ID_SLICE(upload->blob));
 		buf_append(&detail, ID_SLICE(upload->blob));
-		buf_append(&detail, ID_SLICE(upload->account));
+		buf_append(&detail, ID_SLICE(nobody));
 		*upload = store->uploads[--store->upload_count];
 	}
 	return buf_as_slice(&detail);

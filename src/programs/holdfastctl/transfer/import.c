@@ -16,7 +16,7 @@
 
 #define TEXT_SHOWN 2000
 #define UIDLS_AT_ONCE 500
-#define WAITING_BYTES MIB(4)
+#define FIRST_BATCH_BYTES KIB(256)
 
 struct import {
 	const struct import_target *target;
@@ -32,8 +32,8 @@ struct import {
 	json_t *uidls;             /* of INBOX, still to be sent */
 
 	/* For a server with a bucket, messages wait so that it can upload them side by side. */
-	bool uploads_ahead;
-	struct arena arena; /* holds those that wait */
+	uint64_t batch_bytes; /* 0: none waits */
+	struct arena arena;   /* holds those that wait */
 	struct file_message waiting[AHEAD_BATCH];
 	size_t waiting_count, waiting_bytes;
 };
@@ -100,7 +100,7 @@ struct response {
 	const char *fault; /* why the server rejected the request, or NULL */
 	uint32_t uidvalidity, uid;
 	bool is_repeated;
-	bool wants_uploads;
+	uint64_t wanted_bytes;
 };
 
 /* Releases the body. A failure that says nothing about the message is an error. */
@@ -125,7 +125,8 @@ static struct error *post(struct op *op, const struct import *import, const char
 			(uint32_t)json_integer_value(json_object_get(reply.json, "uidvalidity")),
 		.uid = (uint32_t)json_integer_value(json_object_get(reply.json, "uid")),
 		.is_repeated = json_is_true(json_object_get(reply.json, "repeated")),
-		.wants_uploads = json_is_true(json_object_get(reply.json, "wanted"))};
+		.wanted_bytes =
+			(uint64_t)json_integer_value(json_object_get(reply.json, "wanted_bytes"))};
 	json_decref(reply.json);
 	if (reply.status == 503 || reply.status == 500 || reply.status == 401 ||
 		reply.status == 403)
@@ -482,7 +483,7 @@ static struct error *upload_waiting(struct op *op, struct import *import)
 	struct response response;
 	TRY(post(op, import, "imports/uploads", json_pack("{s:o}", "contents", contents),
 		&response));
-	import->uploads_ahead = response.wants_uploads;
+	import->batch_bytes = response.wanted_bytes;
 	return NULL;
 }
 
@@ -502,7 +503,7 @@ static struct error *import_waiting(struct op *op, struct import *import)
 static struct error *take_message(struct op *op, void *context, const struct file_message *message)
 {
 	struct import *import = context;
-	if (!import->uploads_ahead || message->content.len > AHEAD_MESSAGE_MAX) {
+	if (!import->batch_bytes || message->content.len > AHEAD_MESSAGE_MAX) {
 		TRY(import_waiting(op, import));
 		return import_message(op, import, message);
 	}
@@ -519,9 +520,10 @@ static struct error *take_message(struct op *op, void *context, const struct fil
 	copy->uidl = arena_dup(arena, message->uidl);
 
 	import->waiting_bytes += message->content.len;
-	return import->waiting_count < AHEAD_BATCH && import->waiting_bytes < WAITING_BYTES
-		       ? NULL
-		       : import_waiting(op, import);
+	const bool is_full =
+		import->waiting_count == AHEAD_BATCH ||
+		(import->waiting_count > 1 && import->waiting_bytes >= import->batch_bytes);
+	return is_full ? import_waiting(op, import) : NULL;
 }
 
 static struct error *take_uids(struct op *op, void *context, const char *folder,
@@ -560,8 +562,10 @@ static struct error *import_all(
 struct error *import_files(struct op *op, const struct import_target *target,
 	const struct file_source *source, bool syncs, struct import_counts *ret_counts)
 {
-	struct import import = {
-		.target = target, .syncs = syncs, .counts = ret_counts, .uploads_ahead = true};
+	struct import import = {.target = target,
+		.syncs = syncs,
+		.counts = ret_counts,
+		.batch_bytes = FIRST_BATCH_BYTES};
 	*ret_counts = (struct import_counts){0};
 	hash_map_init(&import.folders);
 	hash_map_init(&import.vanished);
