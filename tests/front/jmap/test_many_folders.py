@@ -36,7 +36,9 @@ def test_requests_for_the_first_screen_and_a_search(server):
         return 0 if engine_limits.engine == "rocksdb" else server.metric(f"{engine_limits.engine}_requests_total")
 
     user = restart_with_folders(server)
-    for action, limit in (list_folders, FOLDERS * 1.7), (search, FOLDERS * 0.7):
+    # Cassandra reads a batch with one request for each partition, all at once.
+    batched = FOLDERS if engine_limits.engine == "cassandra" else 0
+    for action, limit in (list_folders, FOLDERS * 1.7 + batched), (search, FOLDERS * 0.7):
         before = requests()
         action(user)
         assert requests() - before < limit
