@@ -237,6 +237,7 @@ WITHOUT_ROW = {
     "is a layer below the rows": "wire/http/curl_setup wire/http/http wire/http/confined_child wire/imap/client "
     "wire/remote/remote wire/s3/transfer wire/tls/authorities",
     "makes no TLS connection": "net/pem_file programs/holdfastctl/ctl_client programs/holdfastctl/mail/sendmail",
+    "only reads the client's own certificate": "storage/bus/rabbitmq/rabbitmq_identity",
     "is in test_certificate_table.py": "mta/transport/sts_fetch wire/smtp/link",
     "reads UIDLs with the client of old_server, after an IMAP login": "jobs/migrate/importing",
 }
