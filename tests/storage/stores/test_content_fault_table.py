@@ -234,7 +234,7 @@ def test_the_queue_keeps_what_it_cannot_read(tmp_path, fault):
 
             with faulty(site, fault):
                 site.start().ctl("queue", "release", "--all")
-                site.settle()
+                until(lambda: relay.mails or "queue-content-unreadable" in site.log_text(), shows=site.log_text)
                 assert fault == "fails" or not relay.mails
             until(lambda: site.ctl("queue", "flush", "--all") and relay.mails, shows=site.log_text)
     assert LINE.decode() in str(relay.mails)
