@@ -178,8 +178,11 @@ def test_no_part_of_a_damaged_object_is_shown(far, store):
     with far.imap() as client:
         client.select("INBOX")
         assert literals(client.fetch("1", "(BODY.PEEK[]<1000.100>)")[1])[0] in text
-        for damaged in b"?" + content[1:], b"":
-            store.objects[path] = damaged, digest
+    for damaged in b"?" + content[1:], b"":
+        store.objects[path] = damaged, digest
+        far.restart()  # the cache has the sound start
+        with far.imap() as client:
+            client.select("INBOX")
             kind, said = client.fetch("1", "(BODY.PEEK[]<1000.100>)")
             assert kind == "NO" and b"CORRUPTION" in said[0]
 
