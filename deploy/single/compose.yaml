@@ -8,7 +8,7 @@ x-logging: &logging
 
 services:
   holdfast:
-    image: holdfast:0.7.1
+    image: holdfast:0.8.0
     build:
       context: ../..
       dockerfile: deploy/Containerfile
