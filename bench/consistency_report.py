@@ -12,6 +12,7 @@ import sys
 import tempfile
 
 from fault_timeline import CENTRES, SERVICES, Summary, draw, summarise
+from launch import measured_version
 from nemesis import history, over_postgresql, two_servers
 from nemesis.checker import report
 from nemesis.data_centres import SCENARIOS, SETTINGS, TwoCentres
@@ -37,10 +38,9 @@ def describe_setup(cluster: Cassandra, load: float) -> str:
 
 
 def describe_build() -> str:
-    commit = subprocess.check_output(["git", "rev-parse", "--short", "HEAD"], cwd=ROOT, text=True).strip()
     options = {o["name"]: o["value"] for o in json.loads((BUILD / "meson-info/intro-buildoptions.json").read_text())}
     build = "a release build" if options["buildtype"] == "release" else "a build with sanitizers or debugging"
-    return f"Measured at commit {commit} with {build}"
+    return f"Measured with {measured_version()} in {build}"
 
 
 def result_row(summary: Summary) -> str:

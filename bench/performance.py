@@ -9,7 +9,6 @@ import os
 import pathlib
 import platform
 import statistics
-import subprocess
 import sys
 import tempfile
 
@@ -19,6 +18,7 @@ import real_mail
 import relay
 from client_loads import CONNECTIONS
 from dovecot import Dovecot
+from launch import measured_version
 from rounds import Turns, Work, median_ratio, take_turns
 from support.server import PASSWORD, Server, free_port_base
 
@@ -151,7 +151,7 @@ def main() -> None:
     page = (ROOT / "bench/performance.template").read_text()
     page = page.format(
         **vars(options),
-        commit=subprocess.check_output(["git", "rev-parse", "--short", "HEAD"], cwd=ROOT, text=True).strip(),
+        version=measured_version(),
         cores=os.cpu_count(),
         machine=platform.machine(),
         other_cores=other_cores,

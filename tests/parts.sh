@@ -292,10 +292,11 @@ part_manual() {
 		python_tests manual "$server_build" "$markers" "${files[@]}"
 }
 
-# On the release build, because ASan keeps freed memory for a while, which looks like growth.
+# On the release build, because ASan keeps freed memory for a while, which looks like growth. The operation report
+# is made from what it prints.
 part_year() {
 	prepare_server_tests && step "release build" build_release &&
-		python_tests year build "" tests/operation/test_year.py -k 400_days
+		python_tests year build "" tests/operation/test_year.py -k 400_days --capture=tee-sys
 }
 
 # These include their tests with a browser, so that no cluster starts twice.

@@ -13,7 +13,7 @@ MAKE = ROOT / "tools/make-release"
 
 def test_the_files_have_checksums_and_name_their_version(tmp_path):
     folder = tmp_path / "release"
-    checked([MAKE, folder])
+    checked([MAKE, "--draft", folder])  # a release's reports come after this test
     assert checked(["sha256sum", "--check", "SHA256SUMS"], cwd=folder).count(": OK") == 6
 
     [archive] = folder.glob("*.tar.gz")
