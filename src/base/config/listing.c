@@ -1,5 +1,7 @@
 #include "base/config/listing.h"
 
+#include <unistd.h>
+
 #include "base/buf.h"
 
 #define HIDDEN SLICE("(hidden)")
@@ -70,6 +72,37 @@ struct slice config_hide_secrets(struct arena *arena, struct slice value)
 	return buf_as_slice(&out);
 }
 
+static bool is_secret(const char *name, const char *value)
+{
+	/* A monitor's token is in its URL, and some relays take their token as the user name. */
+	if (strcmp(name, "health.ping_url") == 0 || strcmp(name, "outbound.relay_user") == 0)
+		return true;
+
+	/* The operator may have written the secret in place of its file's name. */
+	const struct slice key = slice_from_cstr(name);
+	return (slice_ends_with(key, SLICE("password_file")) ||
+		       slice_ends_with(key, SLICE("secret_file")) ||
+		       slice_ends_with(key, SLICE("token_file")) ||
+		       slice_ends_with(key, SLICE("key_file"))) &&
+	       *value != '/' && access(value, F_OK) != 0;
+}
+
+/* Hides the login in USER:PASSWORD@HOST without a scheme. */
+static struct slice hide_bare_login(struct arena *arena, struct slice value)
+{
+	const size_t end = slice_find(value, SLICE("://"));
+	const struct slice bare = slice_range(value, 0, end);
+	const struct slice rest = slice_from(bare, slice_find_char(bare, ':'));
+	if (slice_find_char(rest, '@') == rest.len || slice_starts_with(rest, SLICE(": ")) ||
+		slice_starts_with(bare, SLICE("mailto:")))
+		return value;
+
+	struct buf out = buf_in(arena);
+	add_url(&out, bare);
+	buf_append(&out, slice_from(value, end));
+	return buf_as_slice(&out);
+}
+
 /* ---- The listing ---- */
 
 struct listing {
@@ -88,10 +121,10 @@ static json_t *value_json(struct arena *arena, const struct setting *row, const 
 {
 	if (!value)
 		return json_null();
-	/* The path of this URL is the monitoring service's token. */
-	if (*value && strcmp(row->name, "health.ping_url") == 0)
+	if (*value && is_secret(row->name, value))
 		return text_json(HIDDEN);
-	return text_json(config_hide_secrets(arena, slice_from_cstr(value)));
+	return text_json(
+		hide_bare_login(arena, config_hide_secrets(arena, slice_from_cstr(value))));
 }
 
 /* The value that the program uses if it has replaced the configured one; else NULL. */

@@ -66,6 +66,12 @@ def test_secrets_are_hidden(shared_server):
         ("opensearch.hosts", "http://u:hemlock@a, http://hemlock@b", "http://(hidden)@a, http://(hidden)@b"),
         ("rspamd.url", "http://u:hemlock?@a", "http://(hidden)"),
         ("health.ping_url", "https://ping.test/hemlock", "(hidden)"),
+        ("outbound.relay", "u@example.org:hemlock@relay.test:587", "(hidden)@relay.test:587"),
+        ("outbound.relay_user", "hemlock", "(hidden)"),
+        ("outbound.relay_password_file", "hemlock", "(hidden)"),
+        ("outbound.relay_password_file", "/missing/password", "/missing/password"),
+        ("imap.admin_contact", "mailto:help@example.org", "mailto:help@example.org"),
+        ("quota_warning.text", "Ask: help@example.org", "Ask: help@example.org"),
     ]:
         server.config.write_text("{}:\n  {}: {}\n".format(*name.split("."), json.dumps(value)))
         assert server.ctl_json("config", name)["settings"][0]["pending"] == shown
