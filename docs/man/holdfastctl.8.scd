@@ -63,7 +63,7 @@ or with *--json*, it prints all fields of the task instead.
 ## Users and mail
 
 *init* DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--replication MODE] [--stores FILE] [--shared-name NAME] [--mx HOSTS] [--backup DIRECTORY] [--no-acme] [--force]
-	Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. --stores copies the settings of Cassandra, S3, RabbitMQ, OpenSearch and the backup from that file, tests each store, and creates the schema. Run it on each node: a further one joins the installation. --replication sets postgresql.replication. --shared-name sets the name that mail programs are given. --mx sets the MX hosts, separated by commas. --backup names the directory of the daily backup, which all nodes must share. --force replaces an edited configuration.
+	Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --user names the system user that the server runs as. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. --stores copies the settings of Cassandra, S3, RabbitMQ, OpenSearch and the backup from that file, tests each store, and creates the schema. With either option, run init on each node: a further one joins the installation. --replication sets postgresql.replication. --shared-name sets the name that mail programs are given. --mx sets the MX hosts, separated by commas. --backup names the directory of the daily backup, which all nodes must share. --force replaces an edited configuration.
 
 *domain list*
 	Lists the domains and their default quotas.
@@ -144,7 +144,7 @@ or with *--json*, it prints all fields of the task instead.
 	Removes all that *user remove* would, but the user stays with an empty account, and keeps the password and quota.
 
 *user password* ADDRESS
-	Changes a password and ends the user's sessions. The password is prompted for, or read from standard input.
+	Changes a password, or resets a forgotten one, and ends the user's sessions. The password is prompted for, or read from standard input.
 
 *user verify* ADDRESS
 	Verifies a password, and fails if the user cannot log in with it. The password is prompted for, or read from standard input.
@@ -186,7 +186,7 @@ or with *--json*, it prints all fields of the task instead.
 	Lists the quarantined mail for a user.
 
 *user leave* ADDRESS [--forward ADDRESS|--refuse] [--share-with ADDRESS] [--access read|write|full] [--dry-run]
-	Ends a user's access, and lists the steps. New mail stays in the mailbox unless it is forwarded or refused. --share-with gives a colleague all folders.
+	Ends a user's access, and lists the steps. New mail stays in the mailbox unless it is forwarded or refused; only mail that stays gets an out-of-office reply. --share-with gives a colleague all folders.
 
 *user lockdown* ADDRESS [--keep-shares] [--dry-run]
 	After a stolen password: disables the user, ends every way in, holds the queued mail, and stops forwards and scripts. It lists the steps. --keep-shares leaves the ACLs of the user's folders.
@@ -393,7 +393,7 @@ or with *--json*, it prints all fields of the task instead.
 	Lists the denied senders of a domain or a user, or else the global ones.
 
 *drop-list add* SENDER [DOMAIN|USER]
-	Denies an address or a domain as a sender, for a domain or a user, or else for every recipient. It takes effect through a rule with the condition drop\_list.
+	Blocks an address or a domain as the envelope sender, for a domain or a user, or else for every recipient. If rules.drop\_lists is off, it takes effect only through a rule with the condition drop\_list.
 
 *drop-list remove* SENDER [DOMAIN|USER]
 	Removes a sender from a drop list.
@@ -643,8 +643,8 @@ or with *--json*, it prints all fields of the task instead.
 *health*
 	Lists problems that need attention. Exits with 1 if there are any.
 
-*config* [WORD] [--level N]
-	Lists the settings that were changed, with their sources, and changes that wait for a reload or restart. A name or word lists the matching settings with their descriptions. --level lists what that compatibility level would change. Secrets are hidden. If the server is stopped, it reads the file.
+*config* [WORD...] [--level N]
+	Lists the settings that were changed, with their sources, and changes that wait for a reload or restart. With a name or words, it lists the matching settings with their descriptions. --level lists what that compatibility level would change. Secrets are hidden. If the server is stopped, it reads the file.
 
 *certificate*
 	Lists the names that clients and other servers use for this server, whether a certificate covers each, and whether its DNS record leads here.

@@ -14,7 +14,7 @@ static const char *const protocol_names[] = {"smtp", "lmtp", NULL};
 /* clang-format off */
 const struct setting transport_settings[] = {
 	{"outbound.relay", SETTING_LIST, &transport_config.relay, "", 0, 0, NULL, false,
-		"Relays for outbound mail as HOST:PORT, separated by commas and tried in order. Empty delivers to each domain's MX hosts."},
+		"Relays (smarthosts) for outbound mail as HOST:PORT, separated by commas and tried in order. Empty delivers to each domain's MX hosts."},
 	{"outbound.relay_tls", SETTING_CHOICE, &transport_config.relay_tls, "auto", 0, 0, route_tls_names, false,
 		"TLS towards the relays. starttls and implicit verify the certificate. auto is starttls with a relay user, and otherwise opportunistic."},
 	{"outbound.relay_user", SETTING_TEXT, &transport_config.relay_user, "", 0, 0, NULL, false,

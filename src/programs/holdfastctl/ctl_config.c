@@ -38,8 +38,9 @@ static bool is_wanted(const struct ctl *ctl, const json_t *setting, const char *
 	if (ctl_has(ctl, "--level") && !has(setting, "at_level"))
 		return false;
 	if (word)
-		return help_setting_matches(
-			ctl_text_of(setting, "name"), ctl_text_of(setting, "description"), word);
+		return help_matches(ctl_text_of(setting, "name"),
+			ctl_text_of(setting, "description"), ctl->arguments,
+			(size_t)ctl->argument_count);
 	return ctl_has(ctl, "--level") || has(setting, "pending") ||
 	       (strcmp(source, "default") != 0 && strcmp(source, "level") != 0);
 }
@@ -50,7 +51,8 @@ static json_t *select_settings(const struct ctl *ctl, const json_t *all, const c
 	json_t *wanted = json_array();
 	for (size_t i = 0; i < json_array_size(all); i++) {
 		json_t *setting = json_array_get(all, i);
-		const bool is_named = word && strcmp(ctl_text_of(setting, "name"), word) == 0;
+		const bool is_named = word && ctl->argument_count == 1 &&
+				      strcmp(ctl_text_of(setting, "name"), word) == 0;
 		if (is_named)
 			json_array_clear(wanted);
 		if (is_wanted(ctl, setting, word))
@@ -142,8 +144,8 @@ static int show_config(struct ctl *ctl)
 
 /* clang-format off */
 const struct ctl_command ctl_config_commands[] = {
-	{"config", "", "[WORD] [--level N{level}]", {"GET /v1/config"},
-		"Lists the settings that were changed, with their sources, and changes that wait for a reload or restart. A name or word lists the matching settings with their descriptions. --level lists what that compatibility level would change. Secrets are hidden. If the server is stopped, it reads the file.",
+	{"config", "", "[WORD...] [--level N{level}]", {"GET /v1/config"},
+		"Lists the settings that were changed, with their sources, and changes that wait for a reload or restart. With a name or words, it lists the matching settings with their descriptions. --level lists what that compatibility level would change. Secrets are hidden. If the server is stopped, it reads the file.",
 		"quota", .run = show_config},
 	{0},
 };

@@ -74,7 +74,7 @@ static const char *value_text(struct arena *arena, json_t *value, int kind)
 		return "";
 	json_int_t number = json_integer_value(value);
 	if (kind == CTL_DATE)
-		return date_text(arena, number);
+		return number ? date_text(arena, number) : "-";
 	if ((kind == CTL_LIMIT || kind == CTL_SIZE_LIMIT) && number == 0)
 		return "-";
 	if (kind == CTL_SIZE || kind == CTL_SIZE_LIMIT)

@@ -41,6 +41,23 @@ void help_print_wrapped(const char *indent, const char *text)
 	}
 }
 
+/* Gives each option a line if the help explains more than four, as the reference does. */
+static void print_description(const struct ctl_command *command)
+{
+	AUTO_OP(op, "help");
+	const struct slice mark = SLICE(". --");
+	struct slice rest = slice_from_cstr(command->help);
+	size_t options = 0;
+	for (size_t i = 0; i < rest.len; i++)
+		options += slice_starts_with(slice_from(rest, i), mark);
+
+	while (rest.len) {
+		const size_t end = options > 4 ? slice_find(rest, mark) + 1 : rest.len;
+		help_print_wrapped("    ", arena_cstr(&op.arena, slice_range(rest, 0, end)));
+		rest = slice_from(rest, end + 1);
+	}
+}
+
 /* NULL matches any word. */
 static void print_commands(const char *group, const char *verb)
 {
@@ -50,7 +67,7 @@ static void print_commands(const char *group, const char *verb)
 			continue;
 		const struct ctl_command *command = at.command->help ? at.command : at.command - 1;
 		print_line(stdout, separator, command, command->syntax);
-		help_print_wrapped("    ", command->help);
+		print_description(command);
 		print_line(stdout, "    Example: ", command, command->example);
 		separator = "\n";
 	}
@@ -80,21 +97,38 @@ void help_print_overview(FILE *out, bool lists_all)
 		out);
 }
 
+/* The group "quota" lacks "user quota", for example. */
+static void print_group(const char *group)
+{
+	const char *heading = "\nSee also:\n";
+	print_commands(group, NULL);
+	for (struct ctl_cursor at = {0}; ctl_next_command(&at, NULL, NULL);) {
+		if (!at.command->help || strcmp(at.command->verb, group) != 0)
+			continue;
+		fputs(heading, stdout);
+		heading = "";
+		print_line(stdout, "    ", at.command, at.command->syntax);
+	}
+}
+
 struct word_search {
-	const char *word;
+	char *const *words;
+	size_t count;
 	size_t commands, settings; /* found */
 };
 
-bool help_setting_matches(const char *name, const char *description, const char *word)
+bool help_matches(const char *name, const char *description, char *const *words, size_t count)
 {
-	return !slice_starts_with(slice_from_cstr(name), SLICE("tests.")) &&
-	       (strcasestr(name, word) || strcasestr(description, word));
+	for (size_t i = 0; i < count; i++)
+		if (!strcasestr(name, words[i]) && !strcasestr(description, words[i]))
+			return false;
+	return !slice_starts_with(slice_from_cstr(name), SLICE("tests."));
 }
 
 static void print_matching_setting(void *context, const struct setting *row)
 {
 	struct word_search *search = context;
-	if (!help_setting_matches(row->name, row->help, search->word))
+	if (!help_matches(row->name, row->help, search->words, search->count))
 		return;
 	if (!search->settings++)
 		printf("%sSettings, whose values `holdfastctl config NAME` shows:\n\n",
@@ -103,19 +137,19 @@ static void print_matching_setting(void *context, const struct setting *row)
 	help_print_wrapped("    ", row->help);
 }
 
-/* False if no command or setting has the word. */
-static bool print_matches(const char *word)
+/* False if no command or setting has all the words. */
+static bool print_matches(char *const *words, size_t count)
 {
-	struct word_search search = {word};
+	AUTO_OP(op, "help");
+	struct word_search search = {words, count};
 	for (struct ctl_cursor at = {0}; ctl_next_command(&at, NULL, NULL);) {
 		const struct ctl_command *command = at.command;
-		if (!command->help ||
-			!(strcasestr(command->group, word) || strcasestr(command->verb, word) ||
-				strcasestr(command->help, word)))
+		const char *name = arena_printf(&op.arena, "%s %s", command->group, command->verb);
+		if (!command->help || !help_matches(name, command->help, words, count))
 			continue;
 		search.commands++;
 		print_line(stdout, "", command, command->syntax);
-		help_print_wrapped("    ", command->help);
+		print_description(command);
 	}
 
 	struct config *config = server_config_new();
@@ -142,12 +176,13 @@ int help_print(char *const *words, int count)
 		print_commands(words[0], words[1]);
 	else if (strcmp(words[0], "all") == 0)
 		print_commands(NULL, NULL);
-	else if (may_search && !ctl_command_exists(words[0], NULL) && print_matches(words[0]))
+	else if (may_search && !ctl_command_exists(words[0], NULL) &&
+		 print_matches(words, (size_t)count))
 		return EXIT_SUCCESS;
 	else if (help_reports_unknown(words, 1))
 		return EX_USAGE;
 	else
-		print_commands(words[0], NULL);
+		print_group(words[0]);
 	return EXIT_SUCCESS;
 }
 

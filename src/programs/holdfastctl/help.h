@@ -28,5 +28,5 @@ void help_suggest_verb(const char *group, const char *word);
 
 void help_print_wrapped(const char *indent, const char *text);
 
-/* Ignores case, and leaves out the settings that only tests use. */
-bool help_setting_matches(const char *name, const char *description, const char *word);
+/* Does a command or setting have all the words, in any case? Settings for tests never match. */
+bool help_matches(const char *name, const char *description, char *const *words, size_t count);

@@ -127,3 +127,33 @@ def test_control_characters_are_escaped_in_tables_and_logs(tmp_path):
         [line, *_] = [line for line in server.log_text().splitlines() if "a\\u009b\\u202e" in line]
         assert user in json.loads(line).values()
         assert not re.search("[\u0080-\u009f\u202e]", server.log_text())
+
+
+@pytest.mark.parametrize(
+    ("words", "found"),
+    [
+        ("reset password", "holdfastctl user password"),
+        ("block sender", "holdfastctl drop-list add"),
+        ("out of office", "holdfastctl user leave"),
+        ("smarthost", "outbound.relay"),
+        ("quota", "holdfastctl user quota"),
+    ],
+)
+def test_everyday_words_find_their_command(words, found):
+    assert found in run("help", *words.split()).stdout
+
+
+@pytest.mark.parametrize("command", ["help", "config"])
+def test_a_search_needs_all_its_words(shared_server, command):
+    said = shared_server.ctl(command, "size", "message").stdout
+    assert "smtp.max_message" in said and "smtp.max_hops" not in said and "rocksdb.cache" not in said
+
+
+def test_each_option_of_init_has_a_line():
+    usage, *lines = run("init", "--help").stdout.splitlines()
+    assert set(re.findall(r"--[a-z-]+", usage)) - {line.split()[0] for line in lines} <= {"--no-acme"}
+
+
+def test_a_date_that_is_not_set_is_a_dash(shared_server):
+    shared_server.ctl("vacation", "set", "alice@example.org", "--text", "Away.")
+    assert re.search(r"^to +-$", shared_server.ctl("vacation", "show", "alice@example.org").stdout, re.M)
