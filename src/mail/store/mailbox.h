@@ -190,7 +190,7 @@ MUST_CHECK struct error *mailbox_messages(struct op *op, struct mail_store *stor
  * may be stale. If all rows are cached, the engine is not read, and expunged messages may be
  * included. Otherwise the call clears op->accepts_cached_head and reads the rows. */
 MUST_CHECK struct error *mailbox_known_messages(struct op *op, struct mail_store *store,
-	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
+	struct account_id account, const struct snapshot *folder, const struct uid_set *uids,
 	struct message **ret_messages, size_t *ret_count);
 
 /* Reads from the log the messages that left the mailbox after `modseq`, for a session that still

@@ -262,8 +262,8 @@ static struct error *match_page(struct op *op, const struct query_pace *pace,
 	struct query_run *runs[QUERY_PAGE_SIZE];
 	struct message *rows;
 	size_t count;
-	TRY(mailbox_known_messages(op, run->query.scope.store, run->query.scope.account,
-		run->query.scope.mailbox, page, &rows, &count));
+	TRY(mailbox_known_messages(
+		op, run->query.scope.store, run->query.scope.account, now, page, &rows, &count));
 	for (size_t i = 0; i < QUERY_PAGE_SIZE; i++)
 		runs[i] = run;
 	return match_rows(op, pace, now, runs, rows, count, matched);

@@ -41,8 +41,8 @@ struct byte_cache *sort_keys_cache(void)
 	return cache;
 }
 
-/* Derives a cache key. Collisions are harmless, because each entry also stores its mailbox and
- * UID. */
+/* Derives a cache key. Collisions and reused UIDs are harmless, because each entry also stores its
+ * message id and UID. */
 static struct uuid id_of(struct mailbox_id mailbox, uint32_t uid)
 {
 	struct uuid id = mailbox.uuid;
@@ -100,16 +100,17 @@ bool sort_keys_decode(struct arena *arena, struct slice bytes, struct sort_keys 
 	return reader_is_complete(&reader);
 }
 
-bool sort_keys_find(struct arena *arena, struct mailbox_id mailbox, uint32_t uid, unsigned wanted,
-	struct sort_keys *ret_keys)
+bool sort_keys_find(struct arena *arena, struct mailbox_id mailbox, const struct message *row,
+	unsigned wanted, struct sort_keys *ret_keys)
 {
 	struct slice bytes;
 	*ret_keys = (struct sort_keys){0};
-	if (!byte_cache_find(sort_keys_cache(), arena, id_of(mailbox, uid), 0, UINT64_MAX, &bytes))
+	if (!byte_cache_find(
+		    sort_keys_cache(), arena, id_of(mailbox, row->uid), 0, UINT64_MAX, &bytes))
 		return false;
 	struct reader reader = reader_of(bytes);
-	struct slice named = reader_bytes(&reader, sizeof(mailbox.uuid.bytes));
-	if (!slice_equal(named, ID_SLICE(mailbox)) || reader_u32(&reader) != uid ||
+	struct slice named = reader_bytes(&reader, sizeof(row->id));
+	if (!slice_equal(named, ID_SLICE(row->id)) || reader_u32(&reader) != row->uid ||
 		!sort_keys_decode(arena, reader.rest, ret_keys)) {
 		*ret_keys = (struct sort_keys){0};
 		return false;
@@ -258,7 +259,7 @@ static struct error *read_keys(struct op *op, const struct query_scope *scope,
 	const struct message *row, unsigned wanted, struct buf *out)
 {
 	bool is_current;
-	buf_append(out, ID_SLICE(scope->mailbox));
+	buf_append(out, ID_SLICE(row->id));
 	buf_u32(out, row->uid);
 	TRY(sort_keys_make(op, scope, row, wanted, out, &is_current));
 	if (!is_current)

@@ -35,8 +35,8 @@ MUST_CHECK struct error *sort_keys_make(struct op *op, const struct query_scope 
 
 /* Copies a message's cached keys into the arena. Returns false if a wanted key is missing;
  * *ret_keys then has the others. */
-bool sort_keys_find(struct arena *arena, struct mailbox_id mailbox, uint32_t uid, unsigned wanted,
-	struct sort_keys *ret_keys);
+bool sort_keys_find(struct arena *arena, struct mailbox_id mailbox, const struct message *row,
+	unsigned wanted, struct sort_keys *ret_keys);
 
 /* Reads the wanted keys of a message, and caches them. Only the keys remain in the operation's
  * arena. */

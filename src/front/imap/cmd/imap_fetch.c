@@ -275,8 +275,8 @@ static struct error *read_rows(struct op *op, struct imap_session *session,
 	struct message *expunged;
 	size_t count;
 	uid_set_split(&op->arena, page, now, &there, &gone);
-	TRY(mailbox_known_messages(op, session->store, session->selected.owner,
-		session->selected.id, &there, ret_rows, ret_count));
+	TRY(mailbox_known_messages(
+		op, session->store, session->selected.owner, now, &there, ret_rows, ret_count));
 	if (*ret_count == uid_set_size(page))
 		return NULL;
 	/* The rows are newer than the snapshot, so more messages may have been expunged since. */

@@ -54,7 +54,7 @@ static struct error *read_stored_keys(const struct jmap_call *call,
 	const struct query_scope scope = email_query_scope(call, copy->folder);
 	struct message row = catalog_row(message);
 	row.uid = copy->uid;
-	if (sort_keys_find(&call->op->arena, scope.mailbox, row.uid, wanted, ret_keys))
+	if (sort_keys_find(&call->op->arena, scope.mailbox, &row, wanted, ret_keys))
 		return NULL;
 	if (!op_time_left_ns(call->op))
 		return op_fail(call->op, ERR_TIMEOUT, "the query took too long");

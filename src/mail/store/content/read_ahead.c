@@ -239,8 +239,8 @@ void reading_run_follow(struct op *op, struct mail_store *store, struct reading_
 	struct message *messages;
 	for (uint32_t at = first; at < snapshot_count(snapshot) && at - first < count; at++)
 		uid_set_add(&uids, snapshot_at(snapshot, at).uid);
-	const struct error *err = mailbox_known_messages(
-		op, store, account, snapshot_mailbox(snapshot), &uids, &messages, &count);
+	const struct error *err =
+		mailbox_known_messages(op, store, account, snapshot, &uids, &messages, &count);
 	if (err)
 		ahead_report_failure(op, err);
 	else

@@ -420,22 +420,25 @@ struct error *mailbox_messages(struct op *op, struct mail_store *store, struct a
 }
 
 /* The cache key of a location. The second half of a mailbox id is random, so collisions are rare;
- * recall() checks for them. */
-static struct uuid location_cache_key(struct mailbox_id mailbox, uint32_t uid)
+ * recall() checks for them. After an accepted loss, a UID may name another message under the new
+ * UIDVALIDITY. */
+static struct uuid location_cache_key(const struct snapshot *folder, uint32_t uid)
 {
-	struct uuid id = mailbox.uuid;
-	for (size_t i = 0; i < sizeof(uid); i++)
-		id.bytes[15 - i] ^= (uint8_t)(uid >> 8 * i);
+	const uint64_t number = (uint64_t)snapshot_uidvalidity(folder) << 32 | uid;
+	struct uuid id = snapshot_mailbox(folder).uuid;
+	for (size_t i = 0; i < sizeof(number); i++)
+		id.bytes[15 - i] ^= (uint8_t)(number >> 8 * i);
 	return id;
 }
 
-static void remember(struct op *op, struct mail_store *store, struct mailbox_id mailbox,
+static void remember(struct op *op, struct mail_store *store, const struct snapshot *folder,
 	const struct message *message)
 {
 	/* The upgrade task will still change this row. */
 	if (uuid_is_nil(message->thread_id))
 		return;
 	struct arena_mark mark = arena_mark(&op->arena);
+	const struct mailbox_id mailbox = snapshot_mailbox(folder);
 	struct mailbox_message row;
 	struct buf bytes = buf_in(&op->arena);
 	message_to_row(&op->arena, message, &row);
@@ -443,46 +446,47 @@ static void remember(struct op *op, struct mail_store *store, struct mailbox_id 
 	buf_u32(&bytes, message->uid);
 	buf_append(&bytes, row_encode_in(&op->arena, &mailbox_message_row, &row));
 	byte_cache_put(
-		store->places, location_cache_key(mailbox, message->uid), buf_as_slice(&bytes));
+		store->places, location_cache_key(folder, message->uid), buf_as_slice(&bytes));
 	arena_release(&op->arena, mark);
 }
 
-static bool recall(struct op *op, struct mail_store *store, struct mailbox_id mailbox, uint32_t uid,
-	struct message *ret_message)
+static bool recall(struct op *op, struct mail_store *store, const struct snapshot *folder,
+	uint32_t uid, struct message *ret_message)
 {
 	struct slice bytes;
 	struct mailbox_id of = {0};
-	if (!byte_cache_find(store->places, &op->arena, location_cache_key(mailbox, uid), 0,
+	if (!byte_cache_find(store->places, &op->arena, location_cache_key(folder, uid), 0,
 		    UINT64_MAX, &bytes))
 		return false;
 	struct reader reader = reader_of(slice_from(bytes, sizeof(of)));
 	return uuid_from_slice(slice_range(bytes, 0, sizeof(of)), &of.uuid) &&
-	       ID_EQUAL(of, mailbox) && reader_u32(&reader) == uid &&
+	       ID_EQUAL(of, snapshot_mailbox(folder)) && reader_u32(&reader) == uid &&
 	       !message_row_decode(
 		       op, uid, slice_from(bytes, sizeof(of) + sizeof(uid)), ret_message);
 }
 
-static bool recall_all(struct op *op, struct mail_store *store, struct mailbox_id mailbox,
+static bool recall_all(struct op *op, struct mail_store *store, const struct snapshot *folder,
 	const struct uid_set *uids, struct message *messages)
 {
 	for (size_t i = 0; i < uids->count; i++)
 		for (uint64_t uid = uids->ranges[i].first; uid <= uids->ranges[i].last; uid++)
-			if (!recall(op, store, mailbox, (uint32_t)uid, messages++))
+			if (!recall(op, store, folder, (uint32_t)uid, messages++))
 				return false;
 	return true;
 }
 
 struct error *mailbox_known_messages(struct op *op, struct mail_store *store,
-	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
+	struct account_id account, const struct snapshot *folder, const struct uid_set *uids,
 	struct message **ret_messages, size_t *ret_count)
 {
 	*ret_count = uid_set_size(uids);
 	*ret_messages = ARENA_ARRAY(&op->arena, struct message, *ret_count + 1);
-	if (recall_all(op, store, mailbox, uids, *ret_messages))
+	if (recall_all(op, store, folder, uids, *ret_messages))
 		return NULL;
 	op->accepts_cached_head = false;
-	TRY(mailbox_messages(op, store, account, mailbox, uids, ret_messages, ret_count));
+	TRY(mailbox_messages(
+		op, store, account, snapshot_mailbox(folder), uids, ret_messages, ret_count));
 	for (size_t i = 0; i < *ret_count; i++)
-		remember(op, store, mailbox, &(*ret_messages)[i]);
+		remember(op, store, folder, &(*ret_messages)[i]);
 	return NULL;
 }
