@@ -224,6 +224,10 @@ static void an_account_that_went_back_waits_for_the_replicas_repair(void **state
 	put_head_back(w, key_account(&w->op.arena, w->account, 0), &whole);
 	assert_null(commit_recheck_gone_back(&w->op, w->store->commit));
 	assert_int_equal(deliver(w, 1), 3);
+
+	/* The second node looks again only when the lost commit has left the tail. */
+	deliver(w, 20);
+	assert_int_equal(deliver(w + 1, 1), 24);
 }
 
 static void accepting_the_loss_frees_the_account_on_every_node(void **state)
@@ -241,6 +245,58 @@ static void accepting_the_loss_frees_the_account_on_every_node(void **state)
 	assert_int_equal(report.messages + report.recovered, 2);
 }
 
+static struct message_id cached_id(struct mail_world *w, uint32_t uid)
+{
+	AUTO_OP(op, "fetch");
+	struct uid_set uids = {.arena = &op.arena};
+	struct snapshot *inbox;
+	struct message *rows;
+	size_t count;
+	uid_set_add(&uids, uid);
+	assert_null(mailbox_snapshot(
+		&op, w->store, w->account, mail_world_status(w, "INBOX").id, &inbox));
+	assert_null(mailbox_known_messages(&op, w->store, w->account, inbox, &uids, &rows, &count));
+	snapshot_unref(inbox);
+	assert_int_equal(count, 1);
+	return rows->id;
+}
+
+/* The second node knows the lost commit. The first forgets it, and hands out its UID again. */
+static void fork_and_accept(struct mail_world *w, bool is_noticed_before, int deliveries)
+{
+	struct slice partition = key_account(&w[1].op.arena, w->account, 0);
+	struct loss_report report;
+	deliver(w, 1);
+	const struct engine_rows old = read_partition(w + 1, &account_table, partition);
+	deliver(w, 1);
+	const struct message_id displaced = cached_id(w + 1, 2);
+	put_head_back(w, partition, &old);
+	if (is_noticed_before)
+		assert_refused(w + 1);
+
+	mail_world_restart(w);
+	assert_int_equal(deliver(w, deliveries), 1 + deliveries);
+	assert_refused(w + 1);
+	deliver(w, 20);
+	assert_refused(w + 1);
+
+	assert_null(accept_loss(w, &report));
+	assert_int_equal(report.recovered, 1);
+	deliver(w, 20);
+	assert_null(commit_recheck_gone_back(&w->op, w[1].store->commit));
+	assert_false(ID_EQUAL(cached_id(w + 1, 2), displaced));
+}
+
+static void commits_in_place_of_a_lost_one_are_no_recovery(void **state)
+{
+	fork_and_accept(((struct two_sites *)*state)->nodes, true, 20);
+}
+
+static void a_commit_in_place_of_a_lost_one_shows_the_loss(void **state)
+{
+	fork_and_accept(((struct two_sites *)*state)->nodes, false, 1);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -250,6 +306,8 @@ int main(void)
 		TEST(rows_under_skipped_uids_are_kept),
 		TEST(an_account_that_went_back_waits_for_the_replicas_repair),
 		TEST(accepting_the_loss_frees_the_account_on_every_node),
+		TEST(commits_in_place_of_a_lost_one_are_no_recovery),
+		TEST(a_commit_in_place_of_a_lost_one_shows_the_loss),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -49,9 +49,10 @@ struct commit_account {
 	_Atomic size_t page_rows;
 	uint64_t last_commit_ns;
 	/* The highest MODSEQ that the store has confirmed in the epoch `marked`; it outlasts the
-	 * head. The leader sets these two. */
+	 * head. The leader sets these three. */
 	uint64_t confirmed;
-	atomic_bool has_gone_back; /* the last serial read was below it: gone_back.h */
+	atomic_bool has_gone_back; /* the last serial read lacked a commit: gone_back.h */
+	bool has_forked;           /* and others have been made in its place */
 	/* Only the leader uses these five. */
 	uint64_t replicated; /* every data centre has the log up to here */
 	uint64_t next_takeover_ns;

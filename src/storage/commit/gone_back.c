@@ -6,13 +6,69 @@
 #define NAMED_MAX 3
 #define RECHECKED_MAX 256
 
+/* How a head relates to the confirmed commit. */
+enum descent { DESCENT_UNKNOWN, DESCENT_FOLLOWS, DESCENT_FORKS, DESCENT_REBUILT };
+
+/* Follows the chain back from `row`, as far as the rows above `floor` reach. */
+static const struct log_row *follow_back(
+	const struct log_row *row, const struct log_row *rows, size_t count, uint64_t floor)
+{
+	for (size_t i = count; i-- > 0 && rows[i].modseq > floor;)
+		if (rows[i].modseq == row->row.previous)
+			row = &rows[i];
+	return row;
+}
+
+/* MODSEQs follow the clock, so another node's commit on an older head is above the confirmed one
+ * too. Only the log tells them apart. Its trimmed part is read only for a refused account. */
+static struct error *find_descent(struct op *op, struct commit *commit,
+	const struct commit_account *account, const struct head *fresh, enum descent *ret_descent)
+{
+	const uint64_t confirmed = account->confirmed;
+	*ret_descent = fresh->state.modseq < confirmed ? DESCENT_UNKNOWN : DESCENT_FOLLOWS;
+	if (fresh->state.modseq <= confirmed || !fresh->tail_count ||
+		(fresh->state.trimmed > confirmed && !account->has_gone_back))
+		return NULL;
+
+	const struct log_row *first = follow_back(
+		&fresh->tail[fresh->tail_count - 1], fresh->tail, fresh->tail_count, confirmed);
+	if (first->row.previous > confirmed) {
+		const struct log_source place = log_source_of(commit, account->owner, fresh);
+		struct log_walk trimmed;
+		OP_MODE(op, allows_stale_read, false);
+		TRY(log_read_trimmed(op, commit, &place, &fresh->state, confirmed, &trimmed));
+		first = follow_back(first, trimmed.rows, trimmed.count, confirmed);
+	}
+
+	/* A rebuilt log begins with an empty row, directly after one that never existed. */
+	if (first->row.previous > confirmed)
+		*ret_descent = first->row.previous == first->modseq - 1 && !first->row.entry.len
+				       ? DESCENT_REBUILT
+				       : DESCENT_UNKNOWN;
+	else if (first->row.previous < confirmed)
+		*ret_descent = DESCENT_FORKS;
+	return NULL;
+}
+
 struct error *account_check_progress(struct op *op, struct commit *commit,
 	struct commit_account *account, const struct head *fresh)
 {
 	/* Only Cassandra has sites. PostgreSQL's terms deal with the commits that it loses. */
-	const bool has_gone_back = commit->engine->sites && !account->is_pinned &&
-				   epoch_equal(account->marked, fresh->epoch) &&
-				   fresh->state.modseq < account->confirmed;
+	const uint64_t confirmed = account->confirmed;
+	enum descent descent = DESCENT_REBUILT;
+	if (commit->engine->sites && !account->is_pinned &&
+		epoch_equal(account->marked, fresh->epoch))
+		TRY(find_descent(op, commit, account, fresh, &descent));
+
+	/* No repair of the replicas joins two histories. Moving on keeps the next walk short. */
+	if (descent == DESCENT_FORKS || descent == DESCENT_REBUILT)
+		account->has_forked = descent == DESCENT_FORKS;
+	if (account->has_forked && descent != DESCENT_UNKNOWN) {
+		AUTO_LOCK(&account->lock);
+		account->confirmed = fresh->state.modseq;
+	}
+
+	const bool has_gone_back = account->has_forked || descent == DESCENT_UNKNOWN;
 	const bool had_gone_back = atomic_exchange(&account->has_gone_back, has_gone_back);
 	if (had_gone_back && !has_gone_back)
 		commit->gone_back_count--;
@@ -22,11 +78,11 @@ struct error *account_check_progress(struct op *op, struct commit *commit,
 	if (!had_gone_back) {
 		commit->gone_back_count++;
 		log_error(op, "account-went-back", FIELD_ID("account", op, account->id.uuid),
-			FIELD_U64("confirmed", account->confirmed),
+			FIELD_U64("confirmed", confirmed),
 			FIELD_U64("stored", fresh->state.modseq));
 	}
 	return op_fail(op, ERR_UNAVAILABLE,
-		"Cassandra has an older state of the account than it has confirmed; see "
+		"Cassandra lacks changes of the account that it has confirmed; see "
 		"holdfastctl health");
 }
 

@@ -2,8 +2,9 @@
 
 /* Accounts that have gone back: a quorum of Cassandra's replicas lacks a commit that this node has
  * seen, as after a host was replaced from one that had missed writes. A commit on the older head
- * would reuse UIDs, so the node fails temporarily until the stored MODSEQ has caught up.
- * Cassandra's repair does that, and so does account_accept_loss on any node. Any thread. */
+ * would reuse UIDs, so the node fails temporarily until Cassandra's repair has brought the commit
+ * back. If another node has committed on the older head, only account_accept_loss ends that, on any
+ * node. Any thread. */
 
 #include "storage/commit/commit.h"
 
