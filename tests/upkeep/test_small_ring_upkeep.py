@@ -153,6 +153,9 @@ def test_accepting_the_loss_of_an_account_that_has_gone_back(ring):
     for server in ring.servers:
         assert is_deferred(server, ALICE)
     ring.wait_for_finding(f"such as {ALICE}")
+    for command in "check", "repair":
+        done = first.ctl(command, check=False)
+        assert done.returncode == 1 and "lacks changes" in done.stdout
 
     with procedure("Accounts that have gone back", {"ADDRESS": ALICE}) as step:
         step(host)

@@ -208,12 +208,20 @@ static void report_repairs(struct op *op, struct task_run *run, const struct tas
 	task_add_finding(run, buf_as_slice(&line));
 }
 
+/* An account that has gone back waits for the operator, and must not hold up the others. */
+static bool calls_for_retry(
+	struct task_run *run, struct account_id account, const struct error *err)
+{
+	return error_is_outage(err) &&
+	       !commit_has_gone_back(mail_store_commit(run->store), account);
+}
+
 struct error *task_account_failed(struct op *op, struct task_run *run,
 	const struct task_account *account, struct error *err, uint64_t *failed)
 {
 	if (!err || err->kind == ERR_NOT_FOUND)
 		return NULL;
-	if (error_is_outage(err))
+	if (calls_for_retry(run, account->account, err))
 		return err;
 	++*failed;
 	task_add_finding(run, slice_from_cstr(arena_printf(&op->arena, SLICE_FMT ": %s",
@@ -225,7 +233,7 @@ struct error *task_report_repairs(struct op *op, struct task_run *run,
 	const struct task_account *account, const struct account_repair_report *report,
 	struct error *err)
 {
-	if (err && error_is_outage(err))
+	if (err && calls_for_retry(run, account->account, err))
 		return err;
 	run->counts[REPAIRED_ACCOUNTS]++;
 	count_repairs(run, report);
