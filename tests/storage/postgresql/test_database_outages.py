@@ -51,6 +51,19 @@ def test_statements_that_time_out_are_cancelled_and_cached_mail_stays_readable(t
         until(lambda: not findings(server))
 
 
+def test_health_reports_a_standby_that_refuses_only_new_connections(tmp_path):
+    with installation(tmp_path, False, count=1) as (pair, nodes):
+        [server] = nodes.servers
+        server.skip_time(1)
+        until(lambda: pair.standby.sql(f"SELECT count(*) {OURS} AND query LIKE '%replay_lsn%'") == "1")
+        rules = pair.standby.data / "pg_hba.conf"
+        rules.write_text("host all holdfast all reject\n" + rules.read_text())
+        pair.standby.sql("SELECT pg_reload_conf()")
+
+        server.skip_time(61)
+        until(lambda: "pg_hba.conf rejects" in str(findings(server)), shows=lambda: findings(server))
+
+
 @FULL
 def test_health_reports_a_standby_that_lags_or_is_missing(tmp_path):
     with installation(tmp_path, False, count=1) as (pair, nodes):

@@ -11,6 +11,8 @@
 
 #define ROUND_NS NS_PER_S
 #define REMEMBER_EVERY_NS (10 * NS_PER_S)
+/* An open connection would hide that a standby refuses new ones. */
+#define RECONNECT_EVERY_NS (60 * NS_PER_S)
 #define REQUEST_TIMEOUT_MS 3000
 
 /* What has been wrong, and for how long. */
@@ -21,6 +23,7 @@ struct trouble {
 
 struct other_host {
 	struct pg_link *link;
+	uint64_t connected_ns;
 	uint64_t awaited; /* a WAL position of the primary that the host is to reach next */
 	struct trouble trouble;
 };
@@ -59,8 +62,10 @@ static struct error *ask_host(
 	const uint64_t until_ns =
 		deadline_of(op, MIN_OF(options->connect_timeout_ms, (uint64_t)REQUEST_TIMEOUT_MS));
 	*ret_text = NULL;
-	if (!other->link)
+	if (!other->link) {
 		TRY(pg_connect(op, host, until_ns, &other->link));
+		other->connected_ns = clock_monotonic_ns();
+	}
 	TRY(pg_run(op, other->link, &request, until_ns));
 	if (!request.row_count || !pg_read_boolean(request.cells[0]))
 		return term_enter(op, watch->pool, index, other->link, until_ns);
@@ -77,7 +82,8 @@ static void watch_host(struct op *op, struct watch *watch, size_t index)
 	const char *text = NULL;
 	const bool is_primary = index == watch->pool->primary;
 	const struct error *err = is_primary ? NULL : ask_host(op, watch, index, &text);
-	if (is_primary || (err && err->kind == ERR_UNCERTAIN)) {
+	if (is_primary || (err && err->kind == ERR_UNCERTAIN) ||
+		clock_monotonic_ns() > other->connected_ns + RECONNECT_EVERY_NS) {
 		pg_close(other->link);
 		other->link = NULL;
 	}
