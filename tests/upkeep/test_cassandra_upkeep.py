@@ -191,7 +191,6 @@ def test_no_uid_is_reused_when_the_operator_skips_the_repairs(ring, tmp_path):
     ring.wait_for_finding("it has missed writes, so stop no other host")
     until(lambda: not server.metric("projection_accounts_owed"), every=1)
 
-    away.yaml["max_hint_window"] = "1s"
     away.start()
     ring.wait_for_finding(ASKS_FOR_REPAIR)
     lose(ring, dead)
@@ -205,8 +204,6 @@ def test_no_uid_is_reused_when_the_operator_skips_the_repairs(ring, tmp_path):
     assert deferred
     wait_for_finding(server, "lack changes that they had confirmed")
     whole.start()
-    away.type(f"nodetool setmaxhintwindow {3 * 3600 * 1000}")
-    del away.yaml["max_hint_window"]
     with procedure("Accounts that have gone back") as step:
         repair_as_health_asks(ring, step)
         step()  # no account remains

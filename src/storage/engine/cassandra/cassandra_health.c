@@ -151,6 +151,16 @@ static bool has_one_copy(struct health *health)
 		       slice_trim(slice_from_cstr(health->options->replication)), SLICE("=1"));
 }
 
+static struct error *read_hint_window(struct health *health, const char *host, uint64_t *ret_ms)
+{
+	struct slice enabled, window;
+	TRY(setting_of(health, host, "hinted_handoff_enabled", &enabled));
+	TRY(setting_of(health, host, "max_hint_window", &window));
+	*ret_ms = slice_equal(enabled, SLICE("false")) ? 0 : (uint64_t)USUAL_HINT_WINDOW_S * 1000;
+	return *ret_ms && window.len ? quantity_parse_duration(health->op, window, 1, ret_ms)
+				     : NULL;
+}
+
 static struct error *read_limits(struct health *health)
 {
 	struct cql_result result;
@@ -164,13 +174,17 @@ static struct error *read_limits(struct health *health)
 	if (result.row_count && cql_to_int(cql_at(&result, 0, 0), &grace_s) && grace_s > GRACE_S)
 		health->ring.grace_s = (uint64_t)grace_s;
 
-	struct slice enabled, window;
-	uint64_t window_ms = health->ring.hint_window_s * 1000;
-	TRY(setting_of(health, NULL, "hinted_handoff_enabled", &enabled));
-	TRY(setting_of(health, NULL, "max_hint_window", &window));
-	if (window.len)
-		TRY(quantity_parse_duration(health->op, window, 1, &window_ms));
-	health->ring.hint_window_s = slice_equal(enabled, SLICE("false")) ? 0 : window_ms / 1000;
+	/* Every host keeps the hints of its own writes, so the shortest window counts. */
+	uint64_t least_ms = UINT64_MAX;
+	for (size_t i = 0; i < health->ring.count; i++) {
+		const struct cql_host *host = &health->ring.hosts[i];
+		uint64_t window_ms;
+		if (!host->is_up || !host->is_local)
+			continue;
+		TRY(read_hint_window(health, host->address, &window_ms));
+		least_ms = MIN_OF(least_ms, window_ms);
+		health->ring.hint_window_s = least_ms / 1000;
+	}
 	return NULL;
 }
 
@@ -331,7 +345,8 @@ static struct error *check_repair(struct health *health)
 			arena_printf(arena,
 				"a host was replaced, removed, or away for longer than the hint "
 				"window, so some replicas may lack mail; run `nodetool repair "
-				"--full %s` on every Cassandra host, and stop no host until then",
+				"--full %s` on every Cassandra host, and stop no host until then. "
+				"But first replace any host that was away for more than 10 days",
 				keyspace));
 		return NULL;
 	}
