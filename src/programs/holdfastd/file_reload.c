@@ -17,7 +17,7 @@
 
 HEALTH_SIGNAL(file_fails, HEALTH_SERVICE, 1,
 	"a file was invalid at the last reload, so its old content is still in use; correct it and "
-	"reload",
+	"reload (to revoke a token, empty its file)",
 	.traits = HEALTH_IS_LOCAL);
 
 /* The ends of the names of the plain files that their modules read again by themselves. */

@@ -46,10 +46,14 @@ static void catch_up(struct engine *engine)
 static struct error *describe_state(struct op *op, const struct site *site)
 {
 	if (site->state == SITE_OUT)
-		return op_fail(op, ERR_UNAVAILABLE, "%s is out, and gets no new mail", site->name);
+		return op_fail(op, ERR_UNAVAILABLE,
+			"%s is out, and gets no new mail; after 10 days, it may return only with "
+			"empty disks",
+			site->name);
 	return op_fail(op, ERR_UNAVAILABLE,
 		"%s has returned or is new; run `nodetool rebuild` if it is new, `nodetool repair "
-		"--full`, then `holdfastctl dc rejoin %s`",
+		"--full`, then `holdfastctl dc rejoin %s`. If it was away for more than 10 days, "
+		"remove it instead",
 		site->name, site->name);
 }
 

@@ -24,16 +24,18 @@ static const struct {
 } findings[SERVICE_COUNT] = {
 	[POSTGRESQL] = {HEALTH_STORAGE,
 		"new connections to PostgreSQL fail, so mail stops when the open connections end; "
-		"check postgresql.password_file and postgresql.connection"},
+		"check postgresql.password_file and postgresql.connection; a new user needs a "
+		"restart"},
 	[CASSANDRA] = {HEALTH_STORAGE,
 		"new connections to Cassandra fail at every contact point, so this node could not "
 		"restart; check cassandra.contact_points, cassandra.password_file and "
-		"cassandra.tls_ca"},
+		"cassandra.tls_ca; new contact points need a restart"},
 	[RABBITMQ] = {HEALTH_NODES,
 		"new connections to RabbitMQ fail; check the bus settings, and reload"},
 	[LDAP] = {HEALTH_LOGINS,
 		"new connections to LDAP fail, so its users' logins and mail stop when the open "
-		"ones end; check ldap.password_file and ldap.ca_file, and reload"},
+		"ones end; check ldap.password_file and ldap.ca_file, and reload; a new "
+		"ldap.bind_dn needs a restart"},
 	[OIDC] = {HEALTH_LOGINS,
 		"new connections to the OpenID provider fail; check the oidc settings, and reload"},
 	[REDIS] = {HEALTH_FILTERS,
