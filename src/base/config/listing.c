@@ -28,11 +28,16 @@ static void add_url(struct buf *out, struct slice url)
 /* The length of a value as libpq reads it: quoted or up to a space, with escapes. */
 static size_t value_length(struct slice text)
 {
-	const bool is_quoted = slice_starts_with(text, SLICE("'"));
+	const bool is_quoted =
+		slice_starts_with(text, SLICE("'")) || slice_starts_with(text, SLICE("\""));
 	size_t at = is_quoted;
-	while (at < text.len && AT(text, at) != (is_quoted ? '\'' : ' '))
+	while (at < text.len && AT(text, at) != (is_quoted ? AT(text, 0) : ' '))
 		at += 1 + (AT(text, at) == '\\');
-	return at + is_quoted;
+
+	/* To libpq, a double quote is an ordinary character. */
+	while (at < text.len && AT(text, at) != ' ')
+		at += 1 + (AT(text, at) == '\\');
+	return at;
 }
 
 static struct slice hide_password_keys(struct arena *arena, struct slice rest)
@@ -41,9 +46,11 @@ static struct slice hide_password_keys(struct arena *arena, struct slice rest)
 	while (rest.len) {
 		const size_t end = slice_find_char(rest, '=');
 		const struct slice key = slice_trim(slice_range(rest, 0, end));
+		const struct slice ending =
+			slice_from(key, key.len - MIN_OF(key.len, strlen("password")));
 		buf_append(&out, slice_range(rest, 0, end + 1));
 		rest = slice_from(rest, end + 1);
-		if (rest.len && (slice_ends_with(key, SLICE("password")) ||
+		if (rest.len && (slice_equal_nocase(ending, SLICE("password")) ||
 					slice_ends_with(key, SLICE("secret")) ||
 					slice_ends_with(key, SLICE("_key")))) {
 			buf_append(&out, HIDDEN);
@@ -79,6 +86,8 @@ static bool is_secret(const char *name, const char *value)
 		return true;
 
 	/* The operator may have written the secret in place of its file's name. */
+	if (strstr(value, "PRIVATE KEY"))
+		return true;
 	const struct slice key = slice_from_cstr(name);
 	return (slice_ends_with(key, SLICE("password_file")) ||
 		       slice_ends_with(key, SLICE("secret_file")) ||

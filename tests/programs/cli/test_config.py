@@ -67,6 +67,8 @@ def test_secrets_are_hidden(shared_server):
         ("rspamd.url", "http://u:hemlock?@a", "http://(hidden)"),
         ("health.ping_url", "https://ping.test/hemlock", "(hidden)"),
         ("outbound.relay", "u@example.org:hemlock@relay.test:587", "(hidden)@relay.test:587"),
+        ("postgresql.connection", 'Password="a hemlock"hemlock user=b', "Password=(hidden) user=b"),
+        ("tls.key", "-----BEGIN PRIVATE KEY----- hemlock", "(hidden)"),
         ("outbound.relay_user", "hemlock", "(hidden)"),
         ("outbound.relay_password_file", "hemlock", "(hidden)"),
         ("outbound.relay_password_file", "/missing/password", "/missing/password"),
