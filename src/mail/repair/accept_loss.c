@@ -13,10 +13,6 @@
 #define PAGE 256
 #define RECOVERED SLICE("Recovered")
 
-#define ADD_FINDING(op, report, ...)                                              \
-	(*ARENA_PUSH(&(op)->arena, (report)->findings, (report)->finding_count) = \
-			arena_printf(&(op)->arena, __VA_ARGS__))
-
 /* ---- Messages without a folder ---- */
 
 static struct error *make_folder(struct op *op, const struct rebuild *r)
@@ -112,8 +108,10 @@ static struct error *rebuild_mail(struct op *op, struct rebuild *r)
 	struct repair_scope scope = *r->pace;
 	struct account_repair_report solved = {0};
 	struct renewal renewal;
-	/* An older head agrees with its own counts, although later messages are stored. */
-	r->may_have_strays = commit_has_gone_back(r->store->commit, r->account);
+	/* Cassandra's head may have gone back. It then agrees with its own counts, although later
+	 * messages are stored, and this node may never have seen those. */
+	const bool may_go_back = r->store->engine->sites != NULL;
+	r->may_have_strays = may_go_back;
 	TRY(rebuild_head(op, r));
 	op_require_fresh_reads(op);
 	TRY(uidvalidity_renew(op, r->store, r->account, &renewal));
@@ -127,7 +125,13 @@ static struct error *rebuild_mail(struct op *op, struct rebuild *r)
 		      REPAIR_CONTENT;
 	TRY(mail_store_repair_parts(op, r->store, r->account, &scope, &solved));
 	r->report->without_content = solved.content_lost;
-	return r->may_have_strays ? recover_strays(op, r, begun_us) : NULL;
+	if (r->may_have_strays)
+		TRY(recover_strays(op, r, begun_us));
+
+	if (!may_go_back || !(r->has_forked || r->report->recovered))
+		return NULL;
+	ADD_FINDING(op, r->report, "UIDs may have been reused, so POP3 clients get new UIDLs");
+	return uidvalidity_renew_uidls(op, r->store, r->account);
 }
 
 static struct error *reset_documents(struct op *op, struct rebuild *r)

@@ -23,6 +23,10 @@ MUST_CHECK struct error *account_accept_loss(struct op *op, struct mail_store *s
 
 /* ---- rebuild.c ---- */
 
+#define ADD_FINDING(op, report, ...)                                              \
+	(*ARENA_PUSH(&(op)->arena, (report)->findings, (report)->finding_count) = \
+			arena_printf(&(op)->arena, __VA_ARGS__))
+
 struct rebuild {
 	struct mail_store *store;
 	struct account_id account;
@@ -30,6 +34,7 @@ struct rebuild {
 	struct loss_report *report;
 	struct hash_map messages; /* result: message_id -> non-NULL, of those in its folders */
 	bool may_have_strays;     /* result: the folders had other messages than they counted */
+	bool has_forked;          /* result: the log has two commits on one head */
 };
 
 /* Applies all that is left of the log, counts the folders by their rows, and starts the log again.

@@ -230,6 +230,14 @@ static void an_account_that_went_back_waits_for_the_replicas_repair(void **state
 	assert_int_equal(deliver(w + 1, 1), 24);
 }
 
+static uint32_t uidl_validity_of(struct mail_world *w, uint32_t uid)
+{
+	struct uidvalidity_history history;
+	assert_null(uidvalidity_history_get(
+		&w->op, w->store, w->account, mail_world_status(w, "INBOX").id, &history));
+	return uidvalidity_at_arrival(history, uid);
+}
+
 static void accepting_the_loss_frees_the_account_on_every_node(void **state)
 {
 	struct mail_world *w = ((struct two_sites *)*state)->nodes;
@@ -243,6 +251,7 @@ static void accepting_the_loss_frees_the_account_on_every_node(void **state)
 		assert_null(commit_recheck_gone_back(&w->op, w[i].store->commit));
 	}
 	assert_int_equal(report.messages + report.recovered, 2);
+	assert_int_equal(uidl_validity_of(w, 1), uidvalidity);
 }
 
 static struct message_id cached_id(struct mail_world *w, uint32_t uid)
@@ -270,6 +279,7 @@ static void fork_and_accept(struct mail_world *w, bool is_noticed_before, int de
 	const struct engine_rows old = read_partition(w + 1, &account_table, partition);
 	deliver(w, 1);
 	const struct message_id displaced = cached_id(w + 1, 2);
+	const uint32_t known_uidl = uidl_validity_of(w, 2);
 	put_head_back(w, partition, &old);
 	if (is_noticed_before)
 		assert_refused(w + 1);
@@ -285,6 +295,7 @@ static void fork_and_accept(struct mail_world *w, bool is_noticed_before, int de
 	deliver(w, 20);
 	assert_null(commit_recheck_gone_back(&w->op, w[1].store->commit));
 	assert_false(ID_EQUAL(cached_id(w + 1, 2), displaced));
+	assert_int_not_equal(uidl_validity_of(w, 2), known_uidl);
 }
 
 static void commits_in_place_of_a_lost_one_are_no_recovery(void **state)
@@ -295,6 +306,44 @@ static void commits_in_place_of_a_lost_one_are_no_recovery(void **state)
 static void a_commit_in_place_of_a_lost_one_shows_the_loss(void **state)
 {
 	fork_and_accept(((struct two_sites *)*state)->nodes, false, 1);
+}
+
+static void file_in_new_folder(struct mail_world *w)
+{
+	const struct append_request request = {.account = w->account,
+		.path = SLICE("Work"),
+		.content = SLICE("Subject: x\r\n\r\n")};
+	assert_null(mailbox_create_subscribed(&w->op, w->store, w->account, request.path, NULL));
+	assert_null(mailbox_append(&w->op, w->store, &request, &(struct append_result){0}));
+	apply(w);
+}
+
+static void a_folder_that_both_histories_created_is_kept_twice(void **state)
+{
+	struct mail_world *w = ((struct two_sites *)*state)->nodes;
+	struct slice partition = key_account(&w[1].op.arena, w->account, 0);
+	struct loss_report report;
+	const struct engine_rows old = read_partition(w + 1, &account_table, partition);
+	file_in_new_folder(w);
+	const struct mailbox_id first = mail_world_status(w, "Work").id;
+	const struct engine_rows lost = read_partition(w + 1, &account_table, partition);
+	put_head_back(w, partition, &old);
+	mail_world_restart(w);
+	file_in_new_folder(w);
+
+	/* The replicas' repair brings the first folder's row back. */
+	const struct engine_rows now = read_partition(w, &account_table, partition);
+	struct engine_rows joined = {0};
+	for (size_t i = 0; i < now.count; i++)
+		*ARENA_PUSH(&w->op.arena, joined.rows, joined.count) = now.rows[i];
+	for (size_t i = 0; i < lost.count; i++)
+		if (slice_ends_with(lost.rows[i].key, ID_SLICE(first)))
+			*ARENA_PUSH(&w->op.arena, joined.rows, joined.count) = lost.rows[i];
+	put_head_back(w, partition, &joined);
+
+	assert_null(accept_loss(w, &report));
+	assert_int_equal(mail_world_status(w, "Work").messages, 1);
+	assert_int_equal(mail_world_status(w, "Work (2)").messages, 1);
 }
 
 int main(void)
@@ -308,6 +357,7 @@ int main(void)
 		TEST(accepting_the_loss_frees_the_account_on_every_node),
 		TEST(commits_in_place_of_a_lost_one_are_no_recovery),
 		TEST(a_commit_in_place_of_a_lost_one_shows_the_loss),
+		TEST(a_folder_that_both_histories_created_is_kept_twice),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

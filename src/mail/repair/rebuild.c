@@ -23,6 +23,7 @@ struct work {
 	struct engine_rows rows; /* of the head, from all replicas together */
 	struct account_static state;
 	struct uid_set periods; /* of the date listing, in an arena of its own */
+	struct hash_map paths;  /* of the live folders so far */
 	struct mutations changes;
 	uint64_t modseq; /* the new one */
 };
@@ -81,10 +82,8 @@ static struct error *apply_log(struct op *op, struct work *w)
 			apply_page(op, w, log.rows + at, MIN_OF(log.count - at, LOG_PAGE))));
 	w->r->may_have_strays |= log.count && log.rows[log.count - 1].modseq > w->state.modseq;
 
-	/* Two commits on one head may have given a UID to two messages, and only one has the row.
-	 */
 	for (size_t i = 1; i < log.count; i++)
-		w->r->may_have_strays |= log.rows[i].row.previous < log.rows[i - 1].modseq;
+		w->r->has_forked |= log.rows[i].row.previous < log.rows[i - 1].modseq;
 	return NULL;
 }
 
@@ -123,13 +122,30 @@ static void report_folder(
 	struct op *op, struct rebuild *r, const struct account_mailbox *folder, uint32_t counted)
 {
 	r->report->messages += folder->messages;
+	if (folder->acl.len)
+		ADD_FINDING(op, r->report,
+			SLICE_FMT " is shared; check its ACL, because a revocation may be lost",
+			SLICE_ARG(folder->path));
 	if (folder->messages == counted)
 		return;
 	r->may_have_strays = true;
 	r->report->missing += counted - MIN_OF(counted, folder->messages);
-	*ARENA_PUSH(&op->arena, r->report->findings, r->report->finding_count) =
-		arena_printf(&op->arena, SLICE_FMT " had %u messages, and now has %u",
-			SLICE_ARG(folder->path), counted, folder->messages);
+	ADD_FINDING(op, r->report, SLICE_FMT " had %u messages, and now has %u",
+		SLICE_ARG(folder->path), counted, folder->messages);
+}
+
+/* Two histories of the account may each have created a folder of this name. */
+static void make_path_unique(struct op *op, struct work *w, struct account_mailbox *folder)
+{
+	const struct slice path = folder->path;
+	for (unsigned number = 2; hash_map_find(&w->paths, folder->path); number++)
+		folder->path = slice_from_cstr(
+			arena_printf(&op->arena, SLICE_FMT " (%u)", SLICE_ARG(path), number));
+	hash_map_put(&w->paths, folder->path, w);
+	if (folder->path.len != path.len)
+		ADD_FINDING(op, w->r->report,
+			"two folders had one name; the newer is now " SLICE_FMT,
+			SLICE_ARG(folder->path));
 }
 
 static uint64_t next_bucket(const struct account_mailbox *folder, uint64_t first_uid)
@@ -160,6 +176,7 @@ static struct error *count_folder(struct op *op, struct work *w, const struct en
 	if (!folder.deleted_modseq) {
 		w->state.used_bytes += folder.bytes;
 		w->state.used_count += folder.messages;
+		make_path_unique(op, w, &folder);
 		report_folder(op, w->r, &folder, counted);
 	}
 	mutations_put(&w->changes, &account_table, w->partition, row->key,
@@ -262,7 +279,9 @@ struct error *rebuild_head(struct op *op, struct rebuild *rebuild)
 	arena_init(&periods);
 	uid_set_init(&w.periods, &periods);
 	mutations_init(&w.changes, &op->arena);
+	hash_map_init(&w.paths);
 	struct error *err = run(op, &w);
+	hash_map_done(&w.paths);
 	arena_done(&periods);
 	return err;
 }

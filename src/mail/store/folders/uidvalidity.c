@@ -157,6 +157,34 @@ struct error *uidvalidity_skip_uids(
 	return commit_run(op, store->commit, account, &(struct commit_change){.plan = plan_skip});
 }
 
+static struct error *plan_new_uidls(struct op *op, struct commit_plan *plan, void *context)
+{
+	struct mailbox_id inbox;
+	if (!plan_find_path(plan, SLICE("INBOX"), &inbox))
+		return NULL;
+
+	struct account_mailbox *row = plan_change_mailbox(plan, inbox);
+	struct reader reader = reader_of(row->former_uidvalidities);
+	struct buf emptied = buf_in(&op->arena);
+	for (uint32_t uidnext, former; next_former(&reader, &uidnext, &former);) {
+		buf_u32(&emptied, 1);
+		buf_u32(&emptied, former);
+	}
+	row->former_uidvalidities = buf_as_slice(&emptied);
+
+	struct buf entry = log_entry_begin(&op->arena);
+	log_entry_mailbox(&entry, inbox);
+	plan_log(plan, buf_as_slice(&entry));
+	return NULL;
+}
+
+struct error *uidvalidity_renew_uidls(
+	struct op *op, struct mail_store *store, struct account_id account)
+{
+	return commit_run(
+		op, store->commit, account, &(struct commit_change){.plan = plan_new_uidls});
+}
+
 /* The order is fixed, so that a later restore gives each mailbox a higher value. INBOX comes last:
  * its value, which goes into new UIDLs, is then above all those of an earlier restore. */
 static struct error *plan_renewal(struct op *op, struct commit_plan *plan, void *context)

@@ -55,6 +55,11 @@ struct renewal {
 MUST_CHECK struct error *uidvalidity_renew(struct op *op, struct mail_store *store,
 	struct account_id account, struct renewal *ret_renewal);
 
+/* After a renewal, if a UID of INBOX may have named two messages. Its former values then name no
+ * message, so POP3 clients and exports copy its mail again. */
+MUST_CHECK struct error *uidvalidity_renew_uidls(
+	struct op *op, struct mail_store *store, struct account_id account);
+
 /* Renews the account that follows `after` (nil: the first). *ret_found false: there is none. */
 MUST_CHECK struct error *uidvalidity_renew_next(struct op *op, struct mail_store *store,
 	struct account_id after, bool *ret_found, struct renewal *ret_renewal);
