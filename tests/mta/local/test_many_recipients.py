@@ -12,7 +12,8 @@ BODY = "A line of text.\r\n" * 400
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
-    with server_with_bucket(tmp_path_factory.mktemp("many"), {"content.inline_max": "4 KiB"}) as server:
+    settings = {"compatibility_level": 7, "content.inline_max": "4 KiB"}
+    with server_with_bucket(tmp_path_factory.mktemp("many"), settings) as server:
         for user in USERS:
             server.add_user(user)
         yield server
