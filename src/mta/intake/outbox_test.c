@@ -131,6 +131,27 @@ static void deferred_mail_is_queued_again_if_it_is_discarded(void **state)
 	assert_int_equal(w->arrivals[1], 1);
 }
 
+/* Another node may soon take the entry over, and would send the mail too. */
+static void nothing_is_queued_in_the_second_half_of_a_claim(void **state)
+{
+	struct world *w = *state;
+	struct op *op = &w->mail.op;
+	const struct outgoing outgoing = {.recipients = addresses,
+		.recipient_count = 1,
+		.content = SLICE("Subject: y\r\n\r\n")};
+	struct outbox_entry entry;
+	assert_null(outgoing_store(op, &w->service, &outgoing, &entry));
+	clock_set_skew_us(OUTBOX_CLAIM_US / 2 + US_PER_S);
+	const struct error *err =
+		outgoing_queue(op, &w->service, w->mail.account, &entry, &outgoing);
+	clock_set_skew_us(0);
+
+	assert_non_null(err);
+	assert_string_equal(err->message, "the claim on the outbox entry is about to end");
+	attempt_all(w);
+	assert_int_equal(w->arrivals[0], 1);
+}
+
 static struct error *refuse_to_queue(struct op *op, const struct delivery_service *service,
 	struct account_id account, const struct outbox_entry *entry,
 	const struct outgoing *outgoing)
@@ -178,6 +199,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(mail_that_everybody_got_is_not_queued_again),
 		TEST(deferred_mail_is_queued_again_if_it_is_discarded),
+		TEST(nothing_is_queued_in_the_second_half_of_a_claim),
 		TEST(a_redirect_that_cannot_be_queued_stays_in_the_outbox),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
