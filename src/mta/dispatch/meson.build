@@ -7,5 +7,6 @@ sources += files(
 )
 
 unit_tests += {
+  'deferred': files('deferred_test.c'),
   'home_away': files('home_away_test.c'),
 }

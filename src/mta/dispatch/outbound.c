@@ -579,7 +579,7 @@ static struct error *report(
 		.cause = item->id};
 	const struct intake_request request = {
 		.mail = &mail, .recipients = &sender, .recipient_count = 1, .must_report = true};
-	return intake(op, &outbound->delivery, &request).replies->err;
+	return intake_own(op, &outbound->delivery, &request);
 }
 
 /* ---- Results for rules and subscribers ---- */

@@ -436,6 +436,15 @@ size_t intake_first_mention(const struct intake_request *request, size_t index)
 	return first;
 }
 
+struct error *intake_own(
+	struct op *op, const struct delivery_service *service, const struct intake_request *request)
+{
+	const struct intake_reply *reply = intake(op, service, request).replies;
+	if (slice_starts_with(reply->refusal, SLICE("4")))
+		return op_fail(op, ERR_UNAVAILABLE, SLICE_FMT, SLICE_ARG(reply->refusal));
+	return reply->err;
+}
+
 struct error *intake_resolve_own(
 	struct op *op, const struct delivery_service *service, struct delivery_recipient *recipient)
 {

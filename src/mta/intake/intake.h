@@ -68,6 +68,11 @@ static inline bool intake_is_accepted(const struct intake_reply *reply)
 	return !reply->err && !reply->refusal.len;
 }
 
+/* For mail that the server itself sends, with `must_report`. A deferral is an error too, because
+ * nothing has been stored. */
+MUST_CHECK struct error *intake_own(struct op *op, const struct delivery_service *service,
+	const struct intake_request *request);
+
 /* The index of the first recipient that equals this one. Only that has outcomes. */
 size_t intake_first_mention(const struct intake_request *request, size_t index);
 

@@ -44,10 +44,7 @@ static struct error *add_to_queue(struct op *op, const struct delivery_service *
 		.recipients = recipients,
 		.recipient_count = outgoing->recipient_count,
 		.must_report = true};
-	const struct intake_reply *reply = intake(op, service, &request).replies;
-	if (slice_starts_with(reply->refusal, SLICE("4")))
-		return op_fail(op, ERR_UNAVAILABLE, SLICE_FMT, SLICE_ARG(reply->refusal));
-	return reply->err;
+	return intake_own(op, service, &request);
 }
 
 static struct error *remember(struct op *op, const struct delivery_service *service,

@@ -202,7 +202,7 @@ static struct error *send_notice(struct op *op, const struct notifier *notifier,
 		.cause = notifier->id};
 	const struct intake_request request = {
 		.mail = &mail, .recipients = &recipient, .recipient_count = 1, .must_report = true};
-	return intake(op, notifier->service, &request).replies->err;
+	return intake_own(op, notifier->service, &request);
 }
 
 /* The sender gets one notice from a rule, so that many recipients do not multiply a mail. */
