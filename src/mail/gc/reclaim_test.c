@@ -344,6 +344,82 @@ static void a_move_that_the_log_has_lost_keeps_the_content(void **state)
 	mail_world_close(mail);
 }
 
+/* ---- A log that cannot prove that a message is gone ---- */
+
+static struct account_static head_of(struct mail_world *w)
+{
+	struct account_static head;
+	assert_null(commit_read_state(&w->op, w->store->commit, w->account, &head));
+	return head;
+}
+
+/* Trims the latest commit from the head, and then damages or deletes its row. */
+static void spoil_latest_commit(struct mail_world *w, bool is_deleted)
+{
+	struct arena *arena = &w->op.arena;
+	const uint64_t modseq = head_of(w).modseq;
+	while (head_of(w).trimmed <= modseq)
+		mail_world_commit_nothing(w);
+
+	struct mutation row = {.table = &account_log_table,
+		.partition = key_log_segment(arena, w->account, 0),
+		.key = key_u64_row(arena, modseq),
+		.value = is_deleted ? SLICE_NONE : SLICE("damaged"),
+		.version = rows_version_above(modseq),
+		.is_delete = is_deleted};
+	assert_null(engine_write(w->engine, &w->op, &row, 1, DURABLE));
+}
+
+static void then_collection_keeps(struct mail_world *w, struct message message, const char *reason)
+{
+	struct slice content;
+	size_t removed;
+	const struct error *err = mail_store_collect_shards(
+		&w->op, w->store, &(struct gc_request){.shards = UINT64_MAX}, &removed);
+	assert_null(message_content(&w->op, w->store, &message, 0, UINT64_MAX, &content));
+	assert_non_null(err);
+	assert_non_null(strstr(error_chain(&w->op.arena, err), reason));
+}
+
+static void a_copy_that_the_log_has_lost_keeps_the_content(void **state)
+{
+	for (int is_deleted = 0; is_deleted < 2; is_deleted++) {
+		struct world w;
+		struct mail_world *mail = &w.mail;
+		struct copy_result copied;
+		struct message *moved;
+		size_t count;
+		open_world(&w);
+		deliver(&w, CAROL, CAROL);
+		move_all(mail, "INBOX", "Sent");
+		const struct mailbox_id sent = mail_world_status(mail, "Sent").id;
+		const struct uid_set all = all_uids(mail);
+		assert_null(mailbox_messages(
+			&mail->op, mail->store, mail->account, sent, &all, &moved, &count));
+		mail_world_lose_location(mail, moved->id);
+		assert_null(mailbox_copy(&mail->op, mail->store, mail->account, sent, &all,
+			inbox_of(&w, CAROL), &copied));
+		spoil_latest_commit(mail, is_deleted);
+
+		mail_world_lose_location(mail, moved->id);
+		then_collection_keeps(mail, *moved, is_deleted ? "has a gap" : "is damaged");
+		mail_world_close(mail);
+	}
+}
+
+static void a_half_applied_move_that_the_log_has_lost_keeps_the_content(void **state)
+{
+	for (int is_deleted = 0; is_deleted < 2; is_deleted++) {
+		struct world w;
+		const struct message filed = open_with_filed_message(&w);
+		move_all(&w.mail, "Drafts", "Sent");
+		spoil_latest_commit(&w.mail, is_deleted);
+		mail_world_lose_location(&w.mail, filed.id);
+		then_collection_keeps(&w.mail, filed, "is incomplete");
+		mail_world_close(&w.mail);
+	}
+}
+
 /* ---- Purges ---- */
 
 static void a_purge_is_unfinished_until_its_commits_stand(void **state)
@@ -383,6 +459,8 @@ int main(void)
 		cmocka_unit_test(unapplied_changes_of_other_messages_delay_nothing),
 		cmocka_unit_test(the_grace_period_runs_from_the_latest_deletion),
 		cmocka_unit_test(a_move_that_the_log_has_lost_keeps_the_content),
+		cmocka_unit_test(a_copy_that_the_log_has_lost_keeps_the_content),
+		cmocka_unit_test(a_half_applied_move_that_the_log_has_lost_keeps_the_content),
 		cmocka_unit_test(a_purge_is_unfinished_until_its_commits_stand),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
