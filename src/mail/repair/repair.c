@@ -313,7 +313,7 @@ static struct error *verify_deleted(
 	TRY(repair_keep_pace(op, r->only.scope, 1));
 	r->report->deleted_read++;
 	struct error *err =
-		read_content(op, r->store, message->id, message->blob, 0, UINT64_MAX, &bytes);
+		read_whole_content(op, r->store, message->id, message->blob, message->size, &bytes);
 	if (!vault_content_is_lost(message, err))
 		return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 

@@ -161,6 +161,11 @@ struct sharers {
 MUST_CHECK struct error *sharers_list(struct op *op, struct engine *engine, struct blob_id blob,
 	size_t most, struct sharers *ret_sharers);
 
+/* ERR_CORRUPT unless it has `size` bytes, because another message's object passes its own checksum.
+ * A size of 0 is unknown. */
+MUST_CHECK struct error *read_whole_content(struct op *op, struct mail_store *store,
+	struct message_id message, struct blob_id blob, uint64_t size, struct slice *ret_bytes);
+
 /* As message_content(), for a message that may no longer be in any mailbox. */
 MUST_CHECK struct error *read_content(struct op *op, struct mail_store *store,
 	struct message_id message, struct blob_id blob, uint64_t offset, uint64_t length,

@@ -134,7 +134,7 @@ struct error *vault_content(struct op *op, struct mail_store *store,
 {
 	TRY(suspect_begin_reading(op, message->id.uuid));
 	struct error *err =
-		read_content(op, store, message->id, message->blob, 0, UINT64_MAX, ret_bytes);
+		read_whole_content(op, store, message->id, message->blob, message->size, ret_bytes);
 	if (vault_content_is_lost(message, err))
 		content_damage_found_us = clock_realtime_us();
 	return err;

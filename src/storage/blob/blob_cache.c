@@ -203,6 +203,12 @@ struct blob_store *blob_cache_new(struct blob_store *below, uint64_t max_bytes)
 	return &cache->store;
 }
 
+void blob_cache_forget(struct blob_store *store, struct blob_id id)
+{
+	if (blob_cache_size(store))
+		forget(store, id);
+}
+
 uint64_t blob_cache_size(struct blob_store *store)
 {
 	return store->ops == &cache_ops ? self(store)->max_bytes : 0;

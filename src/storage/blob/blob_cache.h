@@ -18,6 +18,9 @@ static inline bool blob_cache_start_covers(uint64_t offset, uint64_t length)
 /* Caches up to `max_bytes`, evicting the least recently used. Takes ownership of `below`. */
 struct blob_store *blob_cache_new(struct blob_store *below, uint64_t max_bytes);
 
+/* Drops content that has turned out to be wrong. Does nothing if the store is no cache. */
+void blob_cache_forget(struct blob_store *store, struct blob_id id);
+
 /* ---- For reading ahead. A store that is no cache counts as one of size 0. ---- */
 
 uint64_t blob_cache_size(struct blob_store *store);

@@ -22,6 +22,7 @@ from support.server import PASSWORD, QUICK_TOKEN
 from support.smtp_peer import Peer
 from support.sources import callers_of
 from support.tasks import end_of, run_task
+from support.vault import expunge, listed
 
 pytestmark = pytest.mark.embedded("it has a content store of its own")
 
@@ -51,6 +52,7 @@ def faulty(site, fault):
             "cut short": (body[:999], fields),
             "another's bytes and no checksum": (objects[site.keys[1]][0], {}),
             "another's object": objects[site.keys[1]],
+            "a longer object": objects[site.keys[2]],
         }[fault]
     try:
         yield
@@ -69,7 +71,7 @@ def running(folder, more):
     settings = SETTINGS | backing_up(folder) | {"export.directory": folder} | more
     with Bucket(folder) as bucket, with_users(folder / "server", bucket.settings | settings) as server:
         server.bucket, server.keys = bucket, []
-        for user, content in ((ALICE, MAIL), (BOB, OTHER)):
+        for user, content in ((ALICE, MAIL), (BOB, OTHER), (BOB, noise("longer", 3000))):
             with server.imap(user) as client:
                 assert client.append("INBOX", None, None, content)[0] == "OK"
             server.keys += new_messages(server)
@@ -193,7 +195,8 @@ def test_every_reader_has_a_row():
 @pytest.mark.parametrize("way", WAYS)
 def test_it_gives_the_message_or_an_error(site, way):
     get = WAYS[way][1]
-    for fault in FAULTS:
+    # A backup copies objects as they are stored.
+    for fault in FAULTS + ["a longer object"] * (way != "backup"):
         with faulty(site, fault):
             got = get(site)
         assert got is None or (fault == "fails" and LINE in got), fault
@@ -214,6 +217,21 @@ def test_a_search_warns_of_a_damaged_message_and_fails_in_an_outage(site):
 def test_a_check_finds_damage_and_takes_no_outage_for_it(site, fault):
     with faulty(site, fault):
         assert bool(run_task(site, "content", ALICE)["findings"]) == (fault != "fails")
+
+
+def test_an_object_of_another_size_is_neither_cached_nor_restored(tmp_path):
+    with running(tmp_path, {"content.cache": "1 MiB"}) as site:
+        with faulty(site.restart(), "a longer object"):
+            assert fetch(site) is None
+        assert LINE in fetch(site)
+
+        with site.imap() as client:
+            expunge(client)
+        until(lambda: listed(site))
+        with faulty(site.restart(), "a longer object"):
+            assert "recorded size" in str(site.ctl("vault", "restore", ALICE, "--all", check=False))
+            assert listed(site) and not site.folders(ALICE)["INBOX"]["messages"]
+            assert run_task(site, "content", ALICE)["findings"]
 
 
 def test_an_encrypted_object_is_bound_to_its_name(tmp_path):

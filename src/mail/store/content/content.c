@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/metric.h"
+#include "storage/blob/blob_cache.h"
 #include "storage/engine/sites.h"
 #include "format/header.h"
 #include "format/part_map.h"
@@ -85,6 +86,18 @@ struct error *read_content(struct op *op, struct mail_store *store, struct messa
 			: err;
 }
 
+struct error *read_whole_content(struct op *op, struct mail_store *store, struct message_id message,
+	struct blob_id blob, uint64_t size, struct slice *ret_bytes)
+{
+	TRY(read_content(op, store, message, blob, 0, UINT64_MAX, ret_bytes));
+	if (!size || ret_bytes->len == size)
+		return NULL;
+
+	blob_cache_forget(store->blobs, blob);
+	return op_fail(op, ERR_CORRUPT, "the content of message %s does not have its recorded size",
+		uuid_text(&op->arena, message.uuid));
+}
+
 struct error *message_content(struct op *op, struct mail_store *store,
 	const struct message *message, uint64_t offset, uint64_t length, struct slice *ret_bytes)
 {
@@ -92,8 +105,10 @@ struct error *message_content(struct op *op, struct mail_store *store,
 
 	/* Small content has no block checksums to look for. */
 	const bool is_whole = message->size < PART_MAP_FROM || (!offset && length >= message->size);
-	struct error *err = read_content(op, store, message->id, message->blob_id,
-		is_whole ? 0 : offset, is_whole ? UINT64_MAX : length, ret_bytes);
+	struct error *err = is_whole ? read_whole_content(op, store, message->id, message->blob_id,
+					       message->size, ret_bytes)
+				     : read_content(op, store, message->id, message->blob_id,
+					       offset, length, ret_bytes);
 	if (!err && is_whole)
 		*ret_bytes = slice_range(slice_from(*ret_bytes, offset), 0, length);
 	if (err && err->kind == ERR_CORRUPT && !message->is_expunged)
