@@ -131,3 +131,18 @@ def test_a_run_does_not_take_the_number_of_one_that_has_overtaken_it(site):
 
     bucket.keeps = overtake
     assert "another run has been written" in refusal_of_run(server, take_over=True)
+
+
+def test_after_a_failed_take_over_neither_server_loses_its_last_run(site, tmp_path):
+    server, bucket = site
+    back_up(server, take_over=True)
+    settings = {name: value for name, value in server.settings.items() if name.startswith("backup.")}
+    with with_users(tmp_path / "other", settings) as other:
+        back_up(other, take_over=True)
+    bucket.keeps = lambda key, body: None if is_of("the first tables' segment", key) else body
+    refusal_of_run(server, take_over=True)
+
+    saved = set(bucket.objects)
+    for number, reason in (1, "run 1 is the last one"), (2, "run 2 is the last one"), (3, "has no run 3"):
+        task = json.loads(control.succeed(server.data, "POST", "/v1/backup/prune", {"remove": number}))["id"]
+        assert reason in end_of(server, task)["error"] and set(bucket.objects) == saved

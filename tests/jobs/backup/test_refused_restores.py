@@ -1,0 +1,60 @@
+"""A restore that would leave unreadable mail, or a mixture of two runs, does not begin."""
+
+import signal
+import subprocess
+
+import pytest
+
+from support.backups import back_up, backing_up, key_file, new_server, noise, offline, with_users
+from support.bucket import Bucket
+from support.growing import refusal
+from support.sending import inbox
+from support.server import HOLDFASTCTL
+
+
+def refusal_of_restore(server, *arguments):
+    done = offline(server, "restore", *arguments, check=False)
+    assert done.returncode
+    return done.stderr
+
+
+@pytest.mark.parametrize("flaw", [{"content.compression": "none"}, {"content.key_file": ""}], ids=min)
+def test_it_requires_the_settings_of_the_content(tmp_path, flaw):
+    settings = backing_up(tmp_path, content__compression="zstd")
+    if "content.key_file" in flaw:
+        settings["content.key_file"] = key_file(tmp_path / "key")
+    with with_users(tmp_path / "old", settings) as old:
+        old.deliver(noise("first", 9000))
+        back_up(old)
+
+    with new_server(tmp_path / "new", settings | flaw) as new:
+        assert "content is compressed or encrypted" in refusal_of_restore(new)
+        new.settings |= settings
+        offline(new, "restore")
+        assert [mail["Subject"] for mail in inbox(new.start())] == ["first"]
+
+
+@pytest.mark.embedded("it has a content store of its own")
+def test_only_the_same_run_finishes_an_interrupted_restore(tmp_path):
+    with with_users(tmp_path / "old", backing_up(tmp_path)) as old:
+        for subject in "first", "second":
+            old.deliver(noise(subject, 600_000))
+            back_up(old)
+
+    with Bucket(tmp_path) as bucket, new_server(tmp_path / "new", backing_up(tmp_path) | bucket.settings) as new:
+
+        def kill_at_a_message(key, body):
+            if len(body) > 99_999:
+                restore.kill()
+            return body
+
+        bucket.keeps = kill_at_a_message
+        new.write_configuration()
+        restore = subprocess.Popen([HOLDFASTCTL, "--data", new.data, "--config", new.config, "restore", "--run", "1"])
+        assert restore.wait() == -signal.SIGKILL
+        bucket.heal()
+
+        assert "incomplete restore of run 1" in refusal_of_restore(new, "--run", "2")
+        assert "a restore into this store is incomplete" in refusal(new)
+        offline(new, "restore", "--run", "1")
+        assert [mail["Subject"] for mail in inbox(new.start())] == ["first"]
