@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from support import certificates, control, sieve
+from support import certificates, control, importing, sieve
 from support.jmap import Jmap
 from support.logins import jmap_status, log_in
 from support.patience import until
@@ -157,6 +157,19 @@ def monitor_and_imports(site):
     run("import", "domain", "example.com", old.host, "--port", old.port, "--ca", site.ca, *oauth)
 
 
+@row("jobs/migrate/importing")
+def uidls(site):
+    """The import reads them after the mail. It gets that from this server, whose own certificate is right."""
+    pop3, own = site.endpoint("UIDLs", "pop3"), site.authorities / "own"
+    right = "none, by name" if pop3.host == "localhost" else "none, by address"
+    site.set("tls.", certificate=own / f"{right}.pem", key=own / "key.pem", self_sign="no")
+    site.begin()
+    site.add_user("bob@example.org")
+    options = "--starttls", "--ca", site.ca, "--folder", "INBOX", "--keep-uids", "--pop3-port", str(pop3.port)
+    task = importing.run(site, "bob@example.org", site.port("imap"), *options, name=ALICE, host=pop3.host)
+    assert task["counts"]["failed"] and "UIDLs are not kept" in str(task)
+
+
 @row("users/directory/old_server")
 def old_server(site):
     schemes = {"imap": "imaps", "pop3": "pop3", "managesieve": "sieve"}
@@ -239,7 +252,6 @@ WITHOUT_ROW = {
     "makes no TLS connection": "net/pem_file programs/holdfastctl/ctl_client programs/holdfastctl/mail/sendmail",
     "only reads the client's own certificate": "storage/bus/rabbitmq/rabbitmq_identity",
     "is in test_certificate_table.py": "mta/transport/sts_fetch wire/smtp/link",
-    "reads UIDLs with the client of old_server, after an IMAP login": "jobs/migrate/importing",
 }
 
 
