@@ -1,10 +1,12 @@
 """What can go wrong between `store copy` and `store switch`."""
 
+import itertools
 import shutil
 
 import pytest
 
-from support.backups import ALICE, back_up, backing_up, key_file, noise, offline, with_users
+from support.backups import ALICE, back_up, backing_up, flip_bit, key_file, largest_file, noise, offline, with_users
+from support.bucket import Bucket
 from support.growing import refusal, store, successor
 from support.nodes import Nodes, nodes_over
 from support.postgresql import PATIENT_POSTGRESQL
@@ -144,3 +146,54 @@ def test_a_recreated_database_is_no_failover(old, new, postgresql, tmp_path):
         second.settings |= {"postgresql.connection": new.settings["postgresql.connection"]}
         assert second.start().folders(ALICE)["INBOX"]["uidvalidity"] == uidvalidity
         assert "failed-over" not in second.log_text()
+
+
+# ---- Content stores that fail, lack an object or have other bytes ----
+
+# What the new bucket keeps of an object. The proof reads only an object's start, so these spare that.
+SPOILERS = {
+    "loses": lambda body: None,
+    "cuts": lambda body: body[:-1],
+    "changes": lambda body: body[:-1] + bytes([body[-1] ^ 1]),
+}
+LARGE = 600_000
+
+
+@pytest.fixture
+def bucket(new, tmp_path):
+    with Bucket(tmp_path) as made:
+        new.settings |= made.settings | {"s3.tries": 1}
+        new.write_configuration()
+        yield made
+        if new.is_running():
+            new.stop()
+
+
+def test_a_switch_repeats_what_the_new_bucket_has_failed_to_keep(old, new, bucket):
+    for name in SPOILERS:
+        old.deliver(noise(name, LARGE))
+    waiting, reads = list(SPOILERS.values()), itertools.count()
+    bucket.keeps = lambda _, body: waiting.pop()(body) if len(body) > LARGE / 4 and waiting else body
+    bucket.fails = lambda method, key: method == "GET" and key in bucket.content() and not waiting and not next(reads)
+
+    assert "the copy lacks" not in store(old, "switch", new.config).stderr
+    assert not waiting and next(reads) and subjects(new.start()) == ["first", *SPOILERS]
+
+
+@pytest.mark.parametrize("fault", ["loses", "changes"])
+def test_no_switch_happens_while_the_new_bucket_spoils_an_object(old, new, bucket, fault):
+    old.deliver(noise("large", LARGE))
+    bucket.keeps = lambda _, body: SPOILERS[fault](body) if len(body) > LARGE / 4 else body
+    refused = store(old, "switch", new.config, check=False)
+    assert refused.returncode and {"loses": "NoSuchKey", "changes": "fails its checksum"}[fault] in refused.stderr
+    assert subjects(old) == ["first", "large"]
+
+
+def test_a_switch_names_what_the_old_store_lacks_or_has_damaged(old, new):
+    for name in "lost", "damaged":
+        old.deliver(noise(name, LARGE))
+    old.stop()
+    largest_file(old.data / "content").unlink()
+    flip_bit(largest_file(old.data / "content"))
+    said = store(old, "switch", new.config).stderr
+    assert "the copy lacks 2" in said and "is missing in the old" in said and "is damaged in the old" in said
