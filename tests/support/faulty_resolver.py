@@ -16,8 +16,8 @@ SIGNATURE = re.compile(rb"(\x00\x2e\x00\x01\x00{5}\x53.{82})(.)", re.DOTALL)
 class FaultyResolver(socketserver.UDPServer):
     """`lookups` and `hits` have pairs of a name and a type."""
 
-    def __init__(self, names, fault, lookups):
-        super().__init__(("127.0.0.1", 0), None)
+    def __init__(self, names, fault, lookups, at=("127.0.0.1", 0)):
+        super().__init__(at, None)
         self.names, self.fault, self.lookups, self.hits = names, fault, set(lookups), set()
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
 

@@ -16,6 +16,9 @@ sources += files(
   'transaction.c',
   'transport.c',
 )
-unit_tests += {'transport': files('transport_test.c')}
+unit_tests += {
+  'tls_policy': files('policy_test.c'),
+  'transport': files('transport_test.c'),
+}
 fuzz_targets += {'transport': files('transport_fuzz.c')}
 engine_tests += {'transport_driver': files('driver_test.c')}

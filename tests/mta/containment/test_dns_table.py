@@ -1,6 +1,7 @@
 """Each use of DNS but the routing of outgoing mail. A lookup that fails is never taken for an answer."""
 
 import concurrent.futures
+import ipaddress
 import smtplib
 import socket
 
@@ -17,7 +18,8 @@ from support.transport import Client
 ABSENCES = ["NXDOMAIN", "an empty answer"]
 REJECT = '_dmarc.{domain}. TXT "v=DMARC1; p=reject"'
 KEY = "s._domainkey.{domain}. TXT {key}"
-POINTER, HOST = "{reversed}.in-addr.arpa. PTR {domain}.", "{domain}. A {client}"
+KEY_ALIAS = "s._domainkey.{domain}. CNAME key.{parent}."
+POINTER, HOST = "{pointer}. PTR {domain}.", "{domain}. A {client}"
 OTHER_HOST, OTHER_MX = "other.{parent}. A {client}", "mx.{parent}. MX 1 other.{parent}."
 
 
@@ -30,12 +32,14 @@ def spf(terms, name="{domain}"):
 INCOMING = {
     "SPF": ("", 250, spf("+all"), REJECT),
     "SPF a": ("", 250, OTHER_HOST, spf("a:other.{parent} -all"), REJECT),
+    "SPF a, IPv6": ("", 250, "other.{parent}. AAAA {client}", spf("a:other.{parent} -all"), REJECT),
     "SPF exists": ("", 250, OTHER_HOST, spf("exists:other.{parent} -all"), REJECT),
     "SPF mx": ("", 250, OTHER_MX, OTHER_HOST, spf("mx:mx.{parent} -all"), REJECT),
     "SPF mx host": ("", 250, OTHER_HOST, OTHER_MX, spf("mx:mx.{parent} -all"), REJECT),
     "SPF include": ("", 250, spf("+all", "other.{parent}"), spf("include:other.{parent} -all"), REJECT),
     "SPF redirect": ("", 250, spf("+all", "other.{parent}"), spf("redirect=other.{parent}"), REJECT),
     "DKIM": ("", 250, KEY, REJECT),
+    "DKIM behind a CNAME": ("", 250, "key.{parent}. TXT {key}", KEY_ALIAS, REJECT),
     "DMARC": ("", 550, REJECT),
     "DMARC of the parent": ("", 550, REJECT.replace("domain", "parent")),
     "DMARC np": ("", 250, HOST, '_dmarc.{parent}. TXT "v=DMARC1; p=none; np=reject"'),
@@ -44,6 +48,7 @@ INCOMING = {
     "link list": ("uribl: list.test", 550, "{parent}.list.test. A 127.0.0.2"),
     "pointer": ("reverse_dns: no", 250, POINTER, HOST),
     "pointer's host": ("reverse_dns: no", 250, HOST, POINTER),
+    "pointer's host, IPv6": ("reverse_dns: no", 250, "{domain}. AAAA {client}", POINTER),
     "HELO pointer": ("helo_is_reverse: no", 250, POINTER, HOST),
     "HELO A": ("helo_resolves: no", 250, HOST),
     "HELO AAAA": ("helo_resolves: no", 250, "{domain}. AAAA ::1"),
@@ -67,8 +72,8 @@ CALLERS = {
     "PUBLISHED": "mta/mailauth/domain_dns",
     "the MTA-STS policy": "mta/transport/sts",
     "test_outgoing_tables.py": "mta/transport/hosts mta/transport/policy",
-    "no row, because no test may reach the system's resolver": "front/jmap/push/service net/endpoint wire/cql/cql_node "
-    "wire/dns/system wire/milter/link wire/remote/remote",
+    "test_system_resolver.py": "front/jmap/push/service wire/dns/system wire/milter/link wire/remote/remote",
+    "no row, because it finds only a listener or a Cassandra host": "net/endpoint wire/cql/cql_node",
 }
 
 
@@ -95,6 +100,9 @@ class Sender:
         condition, self.usual, *records = INCOMING[name]
         parent = f"sender{number}.test"
         self.name, self.domain, self.client = name, f"mail.{parent}", f"93.0.2.{number}"
+        if "IPv6" in name:
+            self.client = f"2a00::{number}"
+        self.pointer = ipaddress.ip_address(self.client).reverse_pointer
         values = vars(self) | {"parent": parent, "reversed": f"{number}.2.0.93", "key": txt(key.record)}
         self.records = [record.format(**values) for record in records]
         self.rule = (
@@ -103,7 +111,7 @@ class Sender:
         )
 
         self.mail = message(author=f"a@{self.domain}", body=f"http://{parent}/\r\n")
-        if KEY in records:
+        if KEY in records or KEY_ALIAS in records:
             self.mail = dkimpy.sign(self.mail, key, self.domain)
 
     def expected(self, fault):
@@ -118,7 +126,8 @@ class Sender:
         """A PROXY header names the client, because the reverse zone of loopback is never validated."""
         client = smtplib.SMTP(local_hostname=self.domain)
         client.sock = socket.create_connection(("127.0.0.1", server.port("smtp")))
-        client.send(f"PROXY TCP4 {self.client} 127.0.0.1 4711 25\r\n")
+        ends = f"TCP6 {self.client} ::1" if ":" in self.client else f"TCP4 {self.client} 127.0.0.1"
+        client.send(f"PROXY {ends} 4711 25\r\n")
         assert client.getreply()[0] == 220
         return int(server.send(user, self.mail, f"a@{self.domain}", self.domain, client)[:3])
 

@@ -1,5 +1,6 @@
 """Each lookup and step of outgoing mail, with each way in which it can go nearly right."""
 
+import itertools
 import threading
 
 import pytest
@@ -11,28 +12,46 @@ from support.transport import Client
 
 MX = "mx.example.net"
 RECORDS = [f"example.net. MX 10 {MX}.", f"{MX}. A 127.0.0.1"]
+# A domain with only an IPv6 address, and a signed alias of an unsigned host.
+RECORDS += ["six.test. AAAA ::1"]
+RECORDS += ["alias.test. MX 10 mx.alias.test.", "mx.alias.test. CNAME mx.plain.test.", "mx.plain.test. A 127.0.0.1"]
+# The recipient's domain, and the lookup that fails. policy_test.c has the CNAME.
+LOOKUPS = {
+    "MX": ("example.net", "example.net", "MX"),
+    "A": ("example.net", MX, "A"),
+    "TLSA": ("example.net", f"_PORT._tcp.{MX}", "TLSA"),
+    "AAAA without MX": ("six.test", "six.test", "AAAA"),
+    "TLSA of an alias": ("alias.test", "_PORT._tcp.mx.alias.test", "TLSA"),
+}
 STEPS = ["GREETING", "EHLO", "MAIL", "RCPT", "DATA", "END"]
 
 
 @pytest.fixture(scope="module")
 def names():
-    with NameServer(RECORDS) as server:
+    with NameServer(RECORDS, unsigned=["plain.test"]) as server:
         yield server
 
 
 # ---- Lookups ----
 
 
-@pytest.mark.parametrize("fault", FAILURES)
-@pytest.mark.parametrize("kind", ["MX", "A", "TLSA"])
-def test_a_failed_lookup_defers(tmp_path, names, kind, fault):
+def lookup_cases():
+    """Silence takes seconds, and reaches the caller as the other failures do."""
+    for row, fault in itertools.product(LOOKUPS, FAILURES):
+        is_slow_variation = fault == "silence" and row not in ("MX", "A", "TLSA")
+        yield pytest.param(row, fault, marks=[pytest.mark.full] * is_slow_variation)
+
+
+@pytest.mark.parametrize(("row", "fault"), list(lookup_cases()))
+def test_a_failed_lookup_defers(tmp_path, names, row, fault):
+    domain, name, kind = LOOKUPS[row]
     with Peer() as peer:
-        name = {"MX": "example.net", "A": MX, "TLSA": f"_{peer.port}._tcp.{MX}"}[kind]
+        name = name.replace("PORT", str(peer.port))
         with (
             FaultyResolver(names, fault, [(name, kind)]) as faulty,
             Client(tmp_path, faulty, mx_port=peer.port) as client,
         ):
-            answer = client.send()
+            answer = client.send(f"bob@{domain}")
     assert faulty.hits and answer["outcome"] == "deferred" and not peer.mails
 
 
