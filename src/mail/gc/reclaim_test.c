@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "mail/gc/gc.h"
 #include "mail/store/account/legal_hold.h"
+#include "mail/store/messages/departed.h"
 #include "mail/vault/vault.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/feature_level.h"
@@ -447,6 +448,26 @@ static void a_purge_is_unfinished_until_its_commits_stand(void **state)
 	mail_world_close(mail);
 }
 
+static void deleted_mail_is_not_served_after_its_time_or_its_purge(void **state)
+{
+	struct world w;
+	struct mail_world *mail = &w.mail;
+	struct message found;
+	mail_settings.keeps_vault = true;
+	const struct message_id id = open_with_filed_message(&w).id;
+	move_all(mail, "Drafts", "INBOX");
+	expunge(&w, ALICE);
+	apply_log(mail);
+	assert_null(message_find_departed(&mail->op, mail->store, mail->account, id, 0, &found));
+	assert_non_null(message_find_departed(
+		&mail->op, mail->store, mail->account, id, clock_realtime_us() + US_PER_S, &found));
+
+	assert_null(vault_purge(&mail->op, mail->store, mail->account, id));
+	assert_non_null(
+		message_find_departed(&mail->op, mail->store, mail->account, id, 0, &found));
+	mail_world_close(mail);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -462,6 +483,7 @@ int main(void)
 		cmocka_unit_test(a_copy_that_the_log_has_lost_keeps_the_content),
 		cmocka_unit_test(a_half_applied_move_that_the_log_has_lost_keeps_the_content),
 		cmocka_unit_test(a_purge_is_unfinished_until_its_commits_stand),
+		cmocka_unit_test(deleted_mail_is_not_served_after_its_time_or_its_purge),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

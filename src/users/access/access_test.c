@@ -3,6 +3,8 @@
 
 #include "testing/test.h"
 
+#include "mail/store/account/mover.h"
+#include "storage/schema/feature_level.h"
 #include "users/access/folders.h"
 #include "users/access/messages.h"
 #include "users/access/metadata.h"
@@ -331,6 +333,53 @@ static void quotas_are_set_by_their_administrators(void **state)
 	assert_int_equal(quota.limit_count, 7);
 }
 
+static void an_own_bare_name_renames_nothing_in_another_account(void **state)
+{
+	struct mailbox_id id;
+	bool use_is_denied;
+	assert_null(access_create(op, alice, name_in(alice, "a/b"), 0, &id, &use_is_denied));
+	assert_kind(access_rename_children(op, bob, name_in(bob, "a"), name_in(alice, "c")),
+		ERR_INVALID);
+	assert_true(ID_EQUAL(find(alice, alice, "a/b").id, id));
+}
+
+static void a_shared_entry_takes_no_private_one_into_the_owners_account(void **state)
+{
+	const struct metadata_entry entries[] = {
+		{.name = SLICE("/shared/comment"), .value = SLICE("a")},
+		{.name = SLICE("/private/comment"), .value = SLICE("b")},
+	};
+	struct metadata_change change = {.entries = entries, .count = ARRAY_SIZE(entries)};
+	const struct access_mailbox inbox = with("INBOX", RIGHTS_ALL);
+	struct metadata_list stored;
+	assert_kind(access_change_metadata(op, bob, &inbox, &change), ERR_INVALID);
+	assert_null(mailbox_metadata(op, mail.store, alice.account, &stored));
+	assert_int_equal(stored.count, 0);
+}
+
+/* A move makes the account equal to the old server's, which would delete newer mail. */
+static void a_move_writes_only_while_it_has_the_lock(void **state)
+{
+	AUTO_OP(earlier, "move");
+	AUTO_OP(later, "move");
+	const struct append_request request = {.account = bob.account,
+		.path = SLICE("INBOX"),
+		.content = SLICE("Subject: x\r\n\r\n")};
+	struct append_result result;
+	features_use(FEATURE_LEVEL_LATEST);
+	earlier.is_mover = later.is_mover = true;
+	assert_null(account_lock(op, mail.store, bob.account));
+	assert_null(account_claim(&earlier, mail.store, bob.account));
+	assert_null(account_claim(&later, mail.store, bob.account));
+	assert_kind(mailbox_append(&earlier, mail.store, &request, &result), ERR_CANCELLED);
+	assert_null(mailbox_append(&later, mail.store, &request, &result));
+
+	assert_null(account_unlock(op, mail.store, bob.account));
+	assert_kind(account_claim(&later, mail.store, bob.account), ERR_INVALID);
+	assert_kind(mailbox_append(&later, mail.store, &request, &result), ERR_CANCELLED);
+	assert_int_equal(count_of(bob, "INBOX"), 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -348,6 +397,9 @@ int main(void)
 		TEST(administer_reads_and_changes_the_acl),
 		TEST(private_metadata_stays_private),
 		TEST(quotas_are_set_by_their_administrators),
+		TEST(an_own_bare_name_renames_nothing_in_another_account),
+		TEST(a_shared_entry_takes_no_private_one_into_the_owners_account),
+		TEST(a_move_writes_only_while_it_has_the_lock),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
