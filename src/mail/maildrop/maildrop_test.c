@@ -388,6 +388,22 @@ static void lost_requests_lose_no_acknowledged_mail(void **state)
 		assert_true(!is_acknowledged[i] || strchr(all, (int)('A' + i)));
 }
 
+static void content_that_may_have_been_collected_meanwhile_is_not_acknowledged(void **state)
+{
+	struct world *world = *state;
+	struct append_result result;
+	const uint64_t usual_ms = commit_settings.content_age_ms;
+	commit_settings.content_age_ms = 0;
+	const struct error *err = try_deliver(world, &world->one, "a", 'k', &result);
+	commit_settings.content_age_ms = usual_ms;
+	assert_non_null(err);
+	assert_int_equal(err->kind, ERR_TIMEOUT);
+	assert_string_equal(contents(world, &world->one), "");
+
+	deliver(world, &world->one, "a", 'k');
+	assert_string_equal(contents(world, &world->one), "a");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -405,6 +421,7 @@ int main(void)
 		TEST(a_week_is_forgotten_only_when_it_is_over_and_empty_everywhere),
 		TEST(removing_an_account_removes_its_mail_in_every_data_centre),
 		TEST(lost_requests_lose_no_acknowledged_mail),
+		TEST(content_that_may_have_been_collected_meanwhile_is_not_acknowledged),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -190,6 +190,27 @@ static void a_redirect_that_cannot_be_queued_stays_in_the_outbox(void **state)
 	bool is_empty;
 	assert_null(outbox_is_empty(op, w->mail.store, w->mail.account, &is_empty));
 	assert_false(is_empty);
+
+	/* With several data centres, the outbox is not enough for an acknowledgement. */
+	mail.content = SLICE("Subject: y\r\n\r\n");
+	w->mail.engine->has_remote_datacenters = true;
+	const struct error *err =
+		deliver_to_account(op, &w->service, &mail, &recipient, SLICE_NONE, &result);
+	w->mail.engine->has_remote_datacenters = false;
+	assert_non_null(err);
+	assert_non_null(strstr(error_chain(&op->arena, err), "is not queued yet"));
+}
+
+static void only_one_of_two_nodes_claims_an_entry(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *mail = &w->mail;
+	struct outbox_entry first = w->entry, second = w->entry;
+	assert_null(outbox_claim(&mail->op, mail->store, mail->account, &first));
+	const struct error *err = outbox_claim(&mail->op, mail->store, mail->account, &second);
+	assert_non_null(err);
+	assert_int_equal(err->kind, ERR_NOT_FOUND);
+	assert_null(outbox_claim(&mail->op, mail->store, mail->account, &first));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -201,6 +222,7 @@ int main(void)
 		TEST(deferred_mail_is_queued_again_if_it_is_discarded),
 		TEST(nothing_is_queued_in_the_second_half_of_a_claim),
 		TEST(a_redirect_that_cannot_be_queued_stays_in_the_outbox),
+		TEST(only_one_of_two_nodes_claims_an_entry),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -53,12 +53,25 @@ static void exactly_one_record_counts(void **state)
 	assert_false(sts_parse_records(&answer, &id));
 }
 
+/* Either would replace a known policy by one that requires nothing. */
+static void a_policy_with_an_unknown_mode_or_age_is_invalid(void **state)
+{
+	struct sts_policy policy;
+	assert_true(sts_parse_policy(
+		SLICE("version: STSv1\nmode: enforce\nmx: a\nmax_age: 1"), &policy));
+	assert_false(sts_parse_policy(
+		SLICE("version: STSv1\nmode: enforced\nmx: a\nmax_age: 1"), &policy));
+	assert_false(sts_parse_policy(
+		SLICE("version: STSv1\nmode: enforce\nmx: a\nmax_age: 1d"), &policy));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(special_addresses_are_not_public),
 		cmocka_unit_test(a_wildcard_covers_one_label),
 		cmocka_unit_test(exactly_one_record_counts),
+		cmocka_unit_test(a_policy_with_an_unknown_mode_or_age_is_invalid),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

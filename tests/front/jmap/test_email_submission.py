@@ -178,6 +178,8 @@ def test_rules_and_rate_limits_are_those_of_smtp_submission(ruled, remote, user)
         assert try_send(user, id)["type"] == "forbiddenToSend", stage
     ruled.use_one("rcpt", "recipient: b@example.net")
     assert try_send(user, id)["invalidRecipients"] == ["b@example.net"]
+    ruled.use_one("rcpt", "recipient: b@example.net", "defer")
+    assert try_send(user, id)["type"] == "rateLimit"
     assert user.call("EmailSubmission/get")["list"] == [] and not remote.mails
 
     ruled.use_one("data", "recipient: b@example.net", "reject: Not there")

@@ -15,6 +15,7 @@ RECORDS = [f"example.net. MX 10 {MX}.", f"{MX}. A 127.0.0.1"]
 # A domain with only an IPv6 address, and a signed alias of an unsigned host.
 RECORDS += ["six.test. AAAA ::1"]
 RECORDS += ["alias.test. MX 10 mx.alias.test.", "mx.alias.test. CNAME mx.plain.test.", "mx.plain.test. A 127.0.0.1"]
+RECORDS += ["invalid.test. MX 10 a*b.example.net."]
 # The recipient's domain, and the lookup that fails. policy_test.c has the CNAME.
 LOOKUPS = {
     "MX": ("example.net", "example.net", "MX"),
@@ -53,6 +54,12 @@ def test_a_failed_lookup_defers(tmp_path, names, row, fault):
         ):
             answer = client.send(f"bob@{domain}")
     assert faulty.hits and answer["outcome"] == "deferred" and not peer.mails
+
+
+def test_an_invalid_mx_host_is_not_taken_for_a_loop(tmp_path, names):
+    with Client(tmp_path, names) as client:
+        answer = client.send("bob@invalid.test")
+    assert answer["outcome"] == "deferred" and "names a valid host" in str(answer)
 
 
 # ---- Steps of a transaction ----
