@@ -1,11 +1,11 @@
-"""A restore that would leave unreadable mail, or a mixture of two runs, does not begin."""
+"""A restore that would leave unreadable mail, or other mail than was asked for, is refused."""
 
 import signal
 import subprocess
 
 import pytest
 
-from support.backups import back_up, backing_up, key_file, new_server, noise, offline, with_users
+from support.backups import ALICE, back_up, backing_up, key_file, new_server, noise, offline, with_users
 from support.bucket import Bucket
 from support.growing import refusal
 from support.sending import inbox
@@ -58,3 +58,20 @@ def test_only_the_same_run_finishes_an_interrupted_restore(tmp_path):
         assert "a restore into this store is incomplete" in refusal(new)
         offline(new, "restore", "--run", "1")
         assert [mail["Subject"] for mail in inbox(new.start())] == ["first"]
+
+
+def test_no_other_run_or_user_stands_in_for_the_chosen_one(tmp_path):
+    with with_users(tmp_path / "old", backing_up(tmp_path)) as old:
+        for subject in "first", "second":
+            old.deliver(noise(subject, 9000))
+            back_up(old)
+        before = old.folders(ALICE).keys()
+        done = old.ctl("restore-account", ALICE, "--to", "typo@example.org", "--into", "Back", check=False)
+        assert done.returncode and "no user typo@" in done.stdout + done.stderr and old.folders(ALICE).keys() == before
+
+    first, second = sorted((tmp_path / "backup/manifests").iterdir())
+    for path in (tmp_path / "backup").rglob(f"*{second.name}"):
+        path.write_bytes(first.read_bytes())
+    with new_server(tmp_path / "new", backing_up(tmp_path)) as new:
+        assert "has no run 3" in refusal_of_restore(new, "--run", "3")
+        assert "not the manifest of that run" in refusal_of_restore(new, "--run", "2")
