@@ -74,7 +74,21 @@ def test_the_counts_of_children_and_killed_runs_add_up(tmp_path, capfd):
     ]
     assert untested_after(2, 4, 5, 6) == ["true: n == 51"]
 
+    # A new refusal is listed before any test has run the changed function.
+    source.write_text(PROGRAM.replace("n != 6", "n != 6 && n != 7"))
+    subprocess.run(["clang-14", *tool.compiler_options(counts), source, "-o", program], check=True)
+    assert untested_after() == ["true: n == 51", "false: n != 6", "false: n != 7"]
+
 
 def test_the_changed_lines_are_the_added_ones():
     diff = "--- a/a.c\n+++ b/a.c\n@@ -1 +1 @@\n@@ -5,2 +4,0 @@\n--- /dev/null\n+++ b/b.c\n@@ -0,0 +7,2 @@ f(+9)\n"
     assert tool.changed_lines(diff) == {("a.c", 1), ("b.c", 7), ("b.c", 8)}
+
+
+@pytest.mark.ci
+def test_a_file_that_is_not_yet_tracked_has_changed(tmp_path):
+    (tmp_path / "src").mkdir()
+    (tmp_path / "src/new.c").write_text("int a;\nint b;\n")
+    subprocess.run(["git", "init", "--quiet", tmp_path], check=True)
+    empty = subprocess.check_output(["git", "write-tree"], cwd=tmp_path, text=True).strip()
+    assert tool.lines_since(empty, tmp_path) == {("src/new.c", 1), ("src/new.c", 2)}
