@@ -112,7 +112,7 @@ WITHOUT_ROW = {
 
 
 def methods():
-    return names_in("src/front/jmap", r'\{"(\w+/\w+)", \w+')
+    return names_in("src/front/jmap", r'\{"(\w+/\w+)",\s+\w+')
 
 
 def fill(value, ids):

@@ -86,7 +86,7 @@ def log_in(server, user):
 
 def test_every_command_has_a_row():
     sources = "".join(path.read_text() for path in (ROOT / "src/front/imap").rglob("*.c"))
-    commands = set(re.findall(r'\{SLICE_INIT\("([A-Z]+)"\),\s+imap_\w+,', sources))
+    commands = set(re.findall(r'\{SLICE_INIT\("([^"]+)"\),\s+imap_\w+,', sources))
     tried = {command.removeprefix("UID ").split()[0] for row in ROWS for command in row[1].split("; ")}
     assert commands == tried | set(" ".join(WITHOUT_ROW.values()).split())
 

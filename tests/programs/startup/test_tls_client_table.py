@@ -257,7 +257,7 @@ WITHOUT_ROW = {
 
 def test_every_client_has_a_row():
     libraries = (
-        "TLS_client_method|curl_easy_init|amqp_ssl_socket_new|ldap_initialize|PQconnect\\w*|redisInitiateSSL\\w*"
+        "TLS_(?:client_)?method|curl_easy_init|amqp_ssl_socket_new|ldap_initialize|PQconnect\\w*|redisInitiateSSL\\w*"
     )
     layers = "curl_handle_new|http_client_new|https_send|imap_client_open|remote_trust_new|s3_new|tunnel_open"
     tried = {file for files in ROWS.values() for file in files}
