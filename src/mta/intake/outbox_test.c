@@ -7,7 +7,9 @@
 #include "base/clock.h"
 #include "mail/store/transaction.h"
 #include "mta/intake/outbox.h"
+#include "mta/local/sieve_sending.h"
 #include "mta/queue/internal.h"
+#include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
 #include "users/directory/accounts.h"
@@ -63,7 +65,7 @@ static int set_up(void **state)
 		.lease_ms = 10000,
 		.concurrency = 4,
 		.destination_concurrency = 4};
-	mail_world_open(&w->mail, memory_engine_new(true), NULL, 0);
+	mail_world_open(&w->mail, fault_engine_new(memory_engine_new(true), 1), NULL, 0);
 	mail_world_make_account(&w->mail, SLICE("alice@example.org"));
 	w->service = (struct delivery_service){.accounts = accounts_new(w->mail.store),
 		.store = w->mail.store,
@@ -201,6 +203,28 @@ static void a_redirect_that_cannot_be_queued_stays_in_the_outbox(void **state)
 	assert_non_null(strstr(error_chain(&op->arena, err), "is not queued yet"));
 }
 
+/* ERR_INVALID would count as an error of the script, and the redirect would never be retried. */
+static void a_redirect_whose_recipient_cannot_be_looked_up_is_deferred(void **state)
+{
+	struct world *w = *state;
+	const struct delivery_target alice = {
+		w->mail.account, SLICE("alice@example.org"), TARGET_ACCOUNT};
+	const struct filing filing = {.service = &w->service, .target = &alice};
+	struct sieve_action redirect = {.kind = SIEVE_REDIRECT,
+		.recipients = &SLICE("c@three.example"),
+		.recipient_count = 1};
+	const struct sieve_result actions = {.actions = &redirect, .count = 1};
+	struct buf mails = buf_in(&w->mail.op.arena);
+
+	fault_set_down(w->mail.engine, true);
+	const struct error *err = sieve_sending_plan(&w->mail.op, &filing, &actions, &mails);
+	fault_set_down(w->mail.engine, false);
+
+	assert_non_null(err);
+	assert_int_equal(err->kind, ERR_UNAVAILABLE);
+	assert_int_equal(mails.len, 0);
+}
+
 static void only_one_of_two_nodes_claims_an_entry(void **state)
 {
 	struct world *w = *state;
@@ -222,6 +246,7 @@ int main(void)
 		TEST(deferred_mail_is_queued_again_if_it_is_discarded),
 		TEST(nothing_is_queued_in_the_second_half_of_a_claim),
 		TEST(a_redirect_that_cannot_be_queued_stays_in_the_outbox),
+		TEST(a_redirect_whose_recipient_cannot_be_looked_up_is_deferred),
 		TEST(only_one_of_two_nodes_claims_an_entry),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

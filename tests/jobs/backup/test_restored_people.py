@@ -92,6 +92,21 @@ def test_a_restore_gives_nobody_access(office):
     assert office.bring_back(BOB, "--to", BOB) == 1
 
 
+def test_a_legal_hold_comes_back_on_a_server_that_never_had_it(tmp_path):
+    with with_users(tmp_path / "old", backing_up(tmp_path)) as old:
+        old.deliver(message("evidence"))
+        old.ctl("retention", "hold", ALICE)
+        back_up(old)
+
+    with new_server(tmp_path / "new", backing_up(tmp_path)) as new:
+        new.start().add_domain("example.org")
+        new.ctl("restore-account", ALICE, "--run", "1")
+        new.ctl("user", "enable", ALICE)
+        expunge(new.imap())
+        assert "legal hold" in new.ctl("vault", "purge", ALICE, "--all", check=False).stderr
+        assert "evidence" in new.ctl("vault", "list", ALICE).stdout
+
+
 def test_logins_stay_as_they_were_and_mbsync_gets_new_mail(tmp_path):
     settings = backing_up(tmp_path)
     with with_users(tmp_path / "old", settings) as old:

@@ -56,6 +56,17 @@ def run(target, user, source, *options):
     return shown
 
 
+@pytest.mark.parametrize(("field", "value", "what"), [("subject", "Latter", "content"), ("seconds", 1001, "date")])
+def test_a_comparison_finds_one_other_byte_or_second(target, user, field, value, what):
+    mail = Mail("Letter", seconds=1000)
+    with Service({HER: {"INBOX": Folder([mail])}}) as source:
+        assert run(target, user, source)["status"] == 0
+        setattr(mail, field, value)
+        shown = run(target, user, source, "--compare")
+    assert (shown["status"], shown["findings"]) == (1, [f"INBOX UID 1: the {what} differs"])
+    assert subjects(target, user) == {"INBOX": named(Mail("Letter"))}
+
+
 def test_yahoo_shows_all_its_mail(target, user):
     mails = letters("Letter", 130)
     with Yahoo({HER: {"INBOX": Folder(mails)}}) as source:

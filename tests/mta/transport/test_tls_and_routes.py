@@ -137,6 +137,17 @@ def test_a_bogus_tlsa_answer_defers_the_mail(tmp_path, peer):
         assert result(client, content=b"TLS-Required: No\r\n\r\n") == "opportunistic"
 
 
+def test_an_unsigned_tlsa_record_vouches_for_no_certificate(tmp_path, peer, good, untrusted):
+    peer.certificates, peer.extensions = untrusted, ["REQUIRETLS"]
+    records = [*RECORDS, f"_{peer.port}._tcp.{MX}. TLSA 3 0 1 {digest(untrusted)}"]
+    with (
+        NameServer(records, unsigned=[f"_tcp.{MX}"]) as names,
+        Client(tmp_path, names, mx_port=peer.port, ca_file=good / "ca.pem") as client,
+    ):
+        assert result(client, requires_tls=True) == "5.7.10" and not peer.mails
+        assert result(client) == "opportunistic"
+
+
 def test_dane_with_postfix(connect, names, peer, untrusted):
     tls = {"smtpd_tls_cert_file": untrusted / "certificate.pem", "smtpd_tls_key_file": untrusted / "key.pem"}
     with Postfix({"example.net": peer.port}, smtpd_tls_security_level="may", **tls) as postfix:
@@ -158,6 +169,20 @@ def test_mta_sts(connect, names, peer, web, untrusted):
         web.policy = text
         names.replace("_mta-sts.example.net", "TXT", txt(f"v=STSv1; id={number}"))
         assert result(client) == expected
+
+
+@pytest.mark.parametrize(("mode", "requires_tls", "status"), [("enforce", False, "4.7.5"), ("testing", True, "5.7.10")])
+def test_the_policy_must_list_the_host_of_an_unsigned_mx_record(tmp_path, peer, web, good, mode, requires_tls, status):
+    """A forged MX record can name a host that has a valid TLSA record of its own."""
+    host, peer.extensions = "mx.signed.test", ["REQUIRETLS"]
+    records = [*STS, f"example.net. MX 10 {host}.", f"{host}. A 127.0.0.1"]
+    records += [f"_{peer.port}._tcp.{host}. TLSA 3 0 1 {digest(good)}"]
+    settings = {"ca_file": good / "ca.pem", "mta_sts_port": web.server_port, "mta_sts_allow_private": "yes"}
+    with NameServer(records, unsigned=["example.net"]) as names:
+        for listed, expected in ((MX, (status, 0)), (host, ("dane", 1))):
+            web.policy = policy(mode, listed)
+            with Client(tmp_path, names, mx_port=peer.port, **settings) as client:
+                assert (result(client, requires_tls=requires_tls), len(peer.mails)) == expected
 
 
 def test_an_mta_sts_policy_outlasts_a_restart(bare_server, names, peer, web, good):
