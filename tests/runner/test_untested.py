@@ -54,10 +54,10 @@ int main(int count, char **words)
 
 @pytest.mark.ci
 def test_the_counts_of_children_and_killed_runs_add_up(tmp_path, capfd):
-    def untested_after(*numbers):
+    def untested_after(*numbers, takes_all=False):
         for number in numbers:
             assert subprocess.call([program, str(number)], env={}) == -signal.SIGKILL
-        tool.report(tool.read_branches(counts, [program]), None)
+        tool.report(tool.read_branches(counts, [program]), None, takes_all)
         return [line.partition(": never ")[2] for line in capfd.readouterr().out.splitlines()[:-1]]
 
     install("packages", "coverage")
@@ -73,6 +73,7 @@ def test_the_counts_of_children_and_killed_runs_add_up(tmp_path, capfd):
         "false: n != 6",
     ]
     assert untested_after(2, 4, 5, 6) == ["true: n == 51"]
+    assert untested_after(takes_all=True)[:4] == ["true: n > 50", "false: n == 51", "true: n == 51", "true: n == 60"]
 
     # A new refusal is listed before any test has run the changed function.
     source.write_text(PROGRAM.replace("n != 6", "n != 6 && n != 7"))
