@@ -26,8 +26,8 @@ PROFILE = {
     "content__reclaim_interval": "3 s",
 }
 VIA = {"127.0.0.1": "127.0.1.1", "127.0.0.2": "127.0.1.2"}
-# The task list and the feature gate run on timers, whether or not there is mail.
-TIMERS = (".task ", ".upgrade ", ".node ")
+# The task list, the feature gate and the queue's leases run on timers, whether or not there is mail.
+TIMERS = (".task ", ".upgrade ", ".node ", ".queue_shard ")
 
 
 class ProfileNodes(Nodes):

@@ -20,6 +20,7 @@ VIA_APART = {"127.0.0.1": "127.0.1.2"}
 # Work of the background, whenever it comes: projections and their `applied`, notes, probes, the list of nodes.
 BACKGROUND = (".node ", ".dirty ", ".bucket_mark ", ".probe ", ".directory ", ".task ", ".upgrade ", ".blob_candidate WHERE")
 BACKGROUND += (".repository_day WHERE", ".known_damage", ".restore_mark WHERE")  # the periodic health check
+BACKGROUND += (".queue_shard ", ".queue_slot WHERE")  # the idle queue's leases and scans
 # Consumers read the account's head, which cannot be told from a command's read.
 NO_CONSUMERS = {"usage__delay": "1 h", "consumer__sweep_interval": "1 h"}
 
@@ -206,7 +207,8 @@ def test_a_delivery_reads_who_it_is_for_and_whether_it_came_before(counted):
     # The key of the mail before is given up, since its sender has gone on.
     deliveries = [request for request in counter.writes if not any(".once " in text for text in request.statements)]
     assert len(deliveries) <= 2, counter.texts()
-    assert tables_read(counter) in (["domain", "once", "user"], ["domain", "once", "once", "user"])
+    rest = ["rule_list"] * 3 + ["user"]  # the drop lists of the server, the domain and the user
+    assert tables_read(counter) in (["domain", "once", *rest], ["domain", "once", "once", *rest])
 
 
 def test_jmap_push_reads_only_the_subscriptions(counted):
