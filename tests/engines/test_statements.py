@@ -21,6 +21,7 @@ VIA_APART = {"127.0.0.1": "127.0.1.2"}
 BACKGROUND = (".node ", ".dirty ", ".bucket_mark ", ".probe ", ".directory ", ".task ", ".upgrade ", ".blob_candidate WHERE")
 BACKGROUND += (".repository_day WHERE", ".known_damage", ".restore_mark WHERE")  # the periodic health check
 BACKGROUND += (".queue_shard ", ".queue_slot WHERE")  # the idle queue's leases and scans
+BACKGROUND += (".standing ", ".backup_state WHERE")  # the watch for copies of the store
 # Consumers read the account's head, which cannot be told from a command's read.
 NO_CONSUMERS = {"usage__delay": "1 h", "consumer__sweep_interval": "1 h"}
 
@@ -255,6 +256,11 @@ def appending(client):
     assert answers and answers[0][0] == "OK", answers
 
 
+def objects(s3, prefix):
+    """Without the store's token, which is replaced on a timer."""
+    return [key for key in s3.keys(prefix) if "/token_" not in key]
+
+
 def copies(counter):
     """Requests that write what a commit meant into the rows of mailboxes."""
     return [request for request in counter.writes if any(".mailbox_message " in text for text in request.statements)]
@@ -262,11 +268,13 @@ def copies(counter):
 
 def wait_until_applied(counter):
     """What came before has been copied, and the consumers have dealt with what a restart made them find."""
-    while True:
+
+    def is_quiet():
         with counter.counting():
             time.sleep(2)
-        if not counter.commits and not copies(counter) and not any(".cursor " in text for text in counter.texts()):
-            return
+        return not counter.commits and not copies(counter) and not any(".cursor " in text for text in counter.texts())
+
+    until(is_quiet, 30, shows=lambda: set(counter.texts()))
 
 
 def test_the_put_and_the_row_are_on_their_way_at_once(apart, s3):
@@ -290,11 +298,11 @@ def test_the_put_and_the_row_are_on_their_way_at_once(apart, s3):
                 s3.resume()
         assert len(counter.commits) == 1, counter.texts()
         wait_until_applied(counter)
-        before = len(s3.keys(prefix))
+        before = len(objects(s3, prefix))
         held = proxy.add(Fault(DELAY_REQUEST, match=is_row, seconds=4, times=1))
         with counter.counting(), appending(client):
             until(lambda: held.fired, 4)
-            until(lambda: len(s3.keys(prefix)) == before + 1, 3.5)
+            until(lambda: len(objects(s3, prefix)) == before + 1, 3.5)
             assert not counter.commits, counter.texts()
 
 
@@ -303,11 +311,11 @@ def test_an_append_over_s3_is_one_put_one_write_and_one_commit(apart, s3):
     with server.imap() as client:
         client.append("INBOX", None, None, b"Subject: x\r\n\r\nx\r\n")
         wait_until_applied(counter)
-        before = len(s3.keys(prefix))
+        before = len(objects(s3, prefix))
         with counter.counting():
             assert client.append("INBOX", None, None, b"Message-ID: <y@example.net>\r\n\r\ny\r\n")[0] == "OK"
     writes = [request for request in counter.writes if not re.search(r"\.(usage|cursor) ", request.statements[0])]
-    assert (len(s3.keys(prefix)) - before, len(writes), len(counter.commits)) == (1, 1, 1), counter.texts()
+    assert (len(objects(s3, prefix)) - before, len(writes), len(counter.commits)) == (1, 1, 1), counter.texts()
 
 
 def test_who_asks_at_the_same_time_asks_together(apart):
@@ -386,7 +394,7 @@ def test_deleted_mail_is_restored_and_purged_over_cassandra_and_s3(apart, s3):
     server, _, _, prefix = apart
     server.add_user("vault@example.org")
     account = "vault@example.org"
-    kept = len(s3.keys(prefix))
+    kept = len(objects(s3, prefix))
     for number in range(3):
         server.deliver(f"Subject: mail {number}\r\n\r\nbody of {number}\r\n", to=account)
     with server.imap(account) as client:
@@ -398,8 +406,8 @@ def test_deleted_mail_is_restored_and_purged_over_cassandra_and_s3(apart, s3):
     assert {message["id"] for message in listed(server, account=account)} == {zero["id"], two["id"]}
     server.ctl("vault", "purge", account, zero["id"])
     # The restored one is stored anew; what was purged goes as soon as its rows are known to be written.
-    assert len(s3.keys(prefix)) <= kept + 4
-    until(lambda: len(s3.keys(prefix)) == kept + 3, 45)
+    assert len(objects(s3, prefix)) <= kept + 4
+    until(lambda: len(objects(s3, prefix)) == kept + 3, 45)
     with server.imap(account) as client:
         assert list(fetch_all(client, "Restored-Messages").values()) == [before[1]]
     server.ctl("vault", "restore", account, two["id"], "--mailbox", "INBOX")
@@ -413,13 +421,13 @@ def test_a_mail_to_many_is_one_object_that_no_early_purge_removes(apart, s3):
     readers = [f"many{number}@example.org" for number in range(4)]
     for reader in readers:
         server.add_user(reader)
-    before = set(s3.keys(prefix))
+    before = set(objects(s3, prefix))
     mail = "Subject: to many\r\n\r\n" + "all the same\r\n" * 10000
     with server.smtp() as client:
         assert client.sendmail("sender@example.net", readers, mail) == {}
-    assert len(set(s3.keys(prefix)) - before) == 1
+    assert len(set(objects(s3, prefix)) - before) == 1
     for reader in readers:
-        assert len(set(s3.keys(prefix)) - before) == 1
+        assert len(set(objects(s3, prefix)) - before) == 1
         with server.imap(reader) as client:
             client.select("INBOX")
             read = client.fetch("1", "(BODY.PEEK[])")[1][0][1].decode()
@@ -428,7 +436,7 @@ def test_a_mail_to_many_is_one_object_that_no_early_purge_removes(apart, s3):
             client.expunge()
         until(lambda: server.ctl_json("vault", "list", reader)["messages"], 10)
         server.ctl("vault", "purge", reader, "--all")
-    assert len(set(s3.keys(prefix)) - before) == 1  # for two hours, whatever content.purge_after is
+    assert len(set(objects(s3, prefix)) - before) == 1  # for two hours, whatever content.purge_after is
 
 
 @pytest.mark.parametrize("change", ["STORE", "MOVE", "EXPUNGE"])

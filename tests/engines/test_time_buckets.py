@@ -89,7 +89,7 @@ def test_reclaim_leaves_no_row_tombstones_in_its_lists(cassandra, tmp_path):
     messages = 40
     with cassandra.keyspace() as keyspace, cassandra.session(timeout=60) as session:
         with Nodes(tmp_path, cassandra, keyspace) as nodes:
-            server = nodes.start(content__reclaim_interval="1 s", **QUIET)
+            server = nodes.start(content__reclaim_interval="1 s", content__vault_retention="0", **QUIET)
             server.add_domain("example.org")
             server.add_user(ALICE)
             for number in range(messages):
@@ -105,7 +105,7 @@ def test_reclaim_leaves_no_row_tombstones_in_its_lists(cassandra, tmp_path):
             }
 
             server.settings["tests.clock_ahead"] = "3 d"
-            server.restart()
+            server.restart().ctl("clock", "accept")
             until(lambda: server.metric("blobs_removed_total") == messages, seconds=180)
             # The next retirement of dirty markers releases the candidates' buckets.
             server.settings["tests.clock_ahead"] = "4 d"
