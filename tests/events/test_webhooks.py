@@ -245,6 +245,7 @@ def test_after_kill_9_every_event_comes_and_the_cursor_is_right(told, receiver):
         assert len(set(seen)) == 12
         # A repeat is of one event that was under way; nothing goes back further.
         assert all(later >= earlier for earlier, later in zip(seen, seen[1:]))
+    told.settle()  # the sweep after the last kill may still repeat an event
     wait_for_consumers(told)
     receiver.fails_first = set()
     count = len(receiver.events)
