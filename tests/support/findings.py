@@ -18,7 +18,7 @@ def wait_for_finding(server, words):
 
 
 def wait_until_healthy(server):
-    until(lambda: not findings(server), 60)
+    until(lambda: not findings(server), 60, shows=lambda: findings(server))
 
 
 def old_blob_id():

@@ -26,7 +26,8 @@ NODE_SETTINGS = {"content.watch_rate": 0, "health.probe_interval": "2 s"}
 
 @contextlib.contextmanager
 def two_nodes(folder, postgresql, settings):
-    settings = NODE_SETTINGS | PATIENT_POSTGRESQL | settings
+    # Without an operator, health has a finding after a while.
+    settings = NODE_SETTINGS | PATIENT_POSTGRESQL | {"server.operator": "bob@example.org"} | settings
     with postgresql.keyspace() as name, nodes_over(folder, postgresql, name, **settings) as nodes:
         yield nodes.servers
 
