@@ -7,9 +7,11 @@ import os
 import pathlib
 import platform
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
 
 from fault_timeline import CENTRES, SERVICES, Summary, draw, summarise
 from launch import measured_version
@@ -51,7 +53,7 @@ def result_row(summary: Summary) -> str:
     return f"| {' | '.join(cells)} |"
 
 
-def page(summaries: list[Summary], postgresql: list[str], options: argparse.Namespace, **texts: str) -> str:
+def page(summaries: list[Summary], postgresql: list[str], options: argparse.Namespace, setup: str) -> str:
     columns = [(service, centre) for service in SERVICES for centre in CENTRES]
     outages = [
         f"| {summary.name} | " + " | ".join(f"{summary.longest_outage(*column):.1f} s" for column in columns) + " |"
@@ -60,7 +62,7 @@ def page(summaries: list[Summary], postgresql: list[str], options: argparse.Name
     return PAGE.format(
         seconds=options.seconds,
         seed=options.seed,
-        **texts,
+        setup=setup,
         postgresql="\n".join(postgresql),
         results="\n".join(map(result_row, summaries)),
         services=" | ".join(f"{service} in {centre}" for service, centre in columns),
@@ -102,7 +104,6 @@ def run_postgresql(folder: pathlib.Path, mode: str, options: argparse.Namespace)
 
 def run_two_servers(folder: pathlib.Path, options: argparse.Namespace) -> tuple[str, bool]:
     """The page's section, and whether a promise was broken."""
-    folder.mkdir()
     build = describe_build()
     with two_servers.built_from_guide(folder) as (site, nodes):
         world = two_servers.TwoServers(site, nodes, folder, options.seed, options.down_seconds)
@@ -131,7 +132,7 @@ def upkeep_section(results: set[pathlib.Path]) -> str:
     return UPKEEP.format(setup=describe_build(), rows="\n".join(sorted(rows)))
 
 
-def run_upkeep(folder: pathlib.Path) -> tuple[str, bool]:
+def run_upkeep(folder: pathlib.Path, _options: argparse.Namespace) -> tuple[str, bool]:
     """The page's section, and whether a test has failed."""
     command = [sys.executable, "-m", "pytest", f"--basetemp={folder}", "tests/upkeep"]
     has_failed = subprocess.run(command, cwd=ROOT, check=False).returncode != 0
@@ -139,39 +140,10 @@ def run_upkeep(folder: pathlib.Path) -> tuple[str, bool]:
     return section + ("\n**A test has failed, so its row may be missing.**\n" if has_failed else ""), has_failed
 
 
-def replace_section(path: pathlib.Path, section: str) -> None:
-    heading = re.escape(section.partition("\n")[0])
-    text, count = re.subn(rf"(?ms)^{heading}\n.*?(?=\n^## )", lambda _: section, path.read_text())
-    assert count == 1, f"{path} lacks the section"
-    path.write_text(text)
-
-
-def main() -> int:
-    parser = argparse.ArgumentParser(prog="tools/consistency-report", description=__doc__)
-    parser.add_argument("--seconds", type=int, default=60, help="the least duration of each scenario")
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--down-seconds", type=int, default=600, help="how long one of the two servers stays off")
-    only = parser.add_mutually_exclusive_group()
-    for section in "two-servers", "upkeep":
-        only.add_argument(f"--only-{section}", action="store_true", help="rewrite only that section of the page")
-    parser.add_argument("--output", type=pathlib.Path, default=ROOT / "docs", help="the folder for the report")
-    options = parser.parse_args()
-    options.output.mkdir(parents=True, exist_ok=True)
-    folder = pathlib.Path(tempfile.mkdtemp(prefix="consistency-report-"))
-    print(f"Histories and logs stay in {folder}", flush=True)
-
-    sections = {}
-    if not options.only_upkeep:
-        sections["two_servers"] = run_two_servers(folder / "two-servers", options)
-    if not options.only_two_servers:
-        sections["upkeep"] = run_upkeep(folder / "upkeep")
-    texts = {name: text for name, (text, _) in sections.items()}
-    has_failed = any(failed for _, failed in sections.values())
-    if len(texts) == 1:
-        replace_section(options.output / "consistency-report.md", *texts.values())
-        return int(has_failed)
-
+def run_nemesis(folder: pathlib.Path, options: argparse.Namespace) -> tuple[str, bool]:
+    """The start of the page, and whether a promise was broken. It also writes the plot."""
     postgresql = dict(run_postgresql(folder / mode, mode, options) for mode in ("synchronous", "asynchronous"))
+
     cluster = Cassandra()
     try:
         cluster.up(3, 2, hints=False)
@@ -180,10 +152,51 @@ def main() -> int:
         setup = describe_setup(cluster, os.getloadavg()[1])
     finally:
         cluster.down()
-    text = page(summaries, list(postgresql), options, setup=setup, **texts)
-    (options.output / "consistency-report.md").write_text(text)
+
     (options.output / "consistency-report.svg").write_text(draw(summaries))
-    return int(has_failed or any(summary.violations for summary in summaries) or any(postgresql.values()))
+    has_failed = any(summary.violations for summary in summaries) or any(postgresql.values())
+    return page(summaries, list(postgresql), options, setup), has_failed
+
+
+def replace_sections(path: pathlib.Path, new: str) -> None:
+    text = path.read_text()
+    for section in re.split(r"\n(?=## )", new):
+        heading = re.escape(section.partition("\n")[0])
+        found = re.search(rf"(?ms)^{heading}\n.*?(?=\n^## )", text)
+        assert found, f"{path} lacks the section {heading}"
+        text = text[: found.start()] + section + text[found.end() :]
+    path.write_text(text)
+
+
+PARTS: dict[str, Callable[[pathlib.Path, argparse.Namespace], tuple[str, bool]]]
+PARTS = {"nemesis": run_nemesis, "two-servers": run_two_servers, "upkeep": run_upkeep}
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="tools/consistency-report", description=__doc__)
+    parser.add_argument("--seconds", type=int, default=60, help="the least duration of each scenario")
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--down-seconds", type=int, default=600, help="how long one of the two servers stays off")
+    only = parser.add_mutually_exclusive_group()
+    for name in PARTS:
+        only.add_argument(f"--only-{name}", dest="only", action="store_const", const=name, help="write only that part")
+    parser.add_argument("--output", type=pathlib.Path, default=ROOT / "docs", help="the folder for the report")
+    options = parser.parse_args()
+
+    path = options.output / "consistency-report.md"
+    options.output.mkdir(parents=True, exist_ok=True)
+    if not path.exists():
+        shutil.copy(ROOT / "docs" / path.name, path)
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="consistency-report-"))
+    print(f"Histories and logs stay in {folder}", flush=True)
+
+    failures = 0
+    for name in [options.only] if options.only else PARTS:
+        (folder / name).mkdir()
+        text, has_failed = PARTS[name](folder / name, options)
+        replace_sections(path, text)
+        failures += has_failed
+    return int(failures > 0)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,8 @@ case $0 in bench/run) echo figures >>docs/performance.md ;; esac
 [ ! -e build-hook ] || . ./build-hook
 """
 ALL = ["test ci", "test full", *(f"test soak {part}" for part in "fuzz simulation nemesis upkeep year".split())]
-ALL += ["test-fresh-debian", "test-fresh-debian --13", "run performance", "consistency-report"]
+ALL += ["test-fresh-debian", "test-fresh-debian --13", "run performance"]
+ALL += [f"consistency-report --only-{part}" for part in ("nemesis", "two-servers", "upkeep")]
 COMMIT = "git add -A && git -c user.name=Test -c user.email=test@example.org commit -q --allow-empty -m Change"
 
 
