@@ -23,7 +23,10 @@ struct transaction {
 	struct op *op;
 	struct job *job;
 	struct smtp_peer *peer;
-	bool is_binary, is_chunked, is_utf8;
+	/* Only binary mail is sent with BDAT. The reply 354 to DATA shows that the peer's replies
+	 * are in step, while after a surplus 250, a refused BDAT would pass for a delivery. */
+	bool is_binary;
+	bool is_utf8;
 	uint64_t size;
 
 	bool is_open;     /* MAIL was accepted, and the transaction has not ended */
@@ -72,9 +75,8 @@ static bool plan(struct transaction *self)
 {
 	struct op *op = self->op;
 	struct job *job = self->job;
-	self->is_chunked = offers(self, SMTP_OFFERS_CHUNKING);
-	self->is_binary =
-		job->attempt->is_binary && self->is_chunked && offers(self, SMTP_OFFERS_BINARYMIME);
+	self->is_binary = job->attempt->is_binary &&
+			  offers(self, SMTP_OFFERS_CHUNKING | SMTP_OFFERS_BINARYMIME);
 	self->is_utf8 = job->needs_utf8;
 	self->size = job->header_traits.text_size +
 		     (self->is_binary ? job->attempt->content.len : job->content_traits.text_size);
@@ -223,7 +225,7 @@ static size_t list_commands(const struct transaction *self, struct command **ret
 		if (job->recipients[i].state == RECIPIENT_WAITING)
 			commands[count++] = (struct command){COMMAND_RCPT,
 				rcpt_line(self, &job->recipients[i]), &job->recipients[i]};
-	if (!self->is_chunked && !job->attempt->is_probe)
+	if (!self->is_binary && !job->attempt->is_probe)
 		commands[count++] = (struct command){COMMAND_DATA, SLICE("DATA\r\n")};
 	*ret_commands = commands;
 	return count;
@@ -279,9 +281,9 @@ static struct error *write_holding(struct transaction *self, struct slice bytes,
 static struct error *write_text(struct transaction *self, struct slice text,
 	const struct smtp_data_traits *traits, struct slice *held)
 {
-	if (self->is_chunked && !traits->has_bare_ends)
+	if (self->is_binary && !traits->has_bare_ends)
 		return write_holding(self, text, held);
-	struct smtp_encoder encoder = smtp_encoder_of(text, !self->is_chunked);
+	struct smtp_encoder encoder = smtp_encoder_of(text, !self->is_binary);
 	struct slice piece;
 	while (smtp_encoder_next(&encoder, &piece))
 		TRY(write_holding(self, piece, held));
@@ -296,7 +298,7 @@ static struct error *write_data(struct transaction *self)
 	const struct transport_attempt *attempt = job->attempt;
 	struct smtp_link *link = self->peer->link;
 	struct slice held = SLICE("");
-	if (self->is_chunked)
+	if (self->is_binary)
 		TRY(write_holding(self,
 			slice_from_cstr(arena_printf(
 				&op->arena, "BDAT %llu LAST\r\n", (unsigned long long)self->size)),
@@ -307,7 +309,7 @@ static struct error *write_data(struct transaction *self)
 	if (attempt->may_finish && !attempt->may_finish(attempt->context))
 		return op_fail(op, ERR_CONFLICT, "the attempt was abandoned");
 	TRY(smtp_link_write(op, link, held));
-	if (!self->is_chunked)
+	if (!self->is_binary)
 		TRY(smtp_link_write(op, link, SLICE(".\r\n")));
 	return smtp_link_flush(op, link);
 }
@@ -345,7 +347,8 @@ static void send_data(struct transaction *self)
 	self->is_open = self->awaits_data = false;
 	err = smtp_link_read_within(
 		op, link, transport_config.data_timeout_ms * NS_PER_MS, CANCEL_GRACE_NS, &response);
-	if (!err && response.code / 100 == 2) {
+	/* 221 only announces that the peer closes the connection. */
+	if (!err && response.code / 100 == 2 && response.code != 221) {
 		struct setback success = setback_of_reply(op, &response);
 		settle_accepted(self, &success, false);
 		return;
@@ -357,7 +360,7 @@ static void send_data(struct transaction *self)
 	if (err || response.code < 400)
 		settle_accepted(self, &self->setback, true);
 	/* RFC 3030 2: after a failed BDAT, the client must send RSET. */
-	self->is_open = self->is_chunked;
+	self->is_open = self->is_binary;
 }
 
 static void reset(struct transaction *self)

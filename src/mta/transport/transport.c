@@ -39,8 +39,9 @@ struct walk {
 	const struct mail_host *host;
 	size_t addresses, sessions;
 	bool was_greeted;
-	bool was_admitted; /* by may_connect */
-	bool has_lost_tls; /* the last session used TLS, and its connection failed */
+	bool has_reached_fault; /* a host that was reached had a temporary fault */
+	bool was_admitted;      /* by may_connect */
+	bool has_lost_tls;      /* the last session used TLS, and its connection failed */
 	/* Recipients fail only if every host that was tried has a permanent fault. */
 	bool has_temporary_fault, has_permanent_fault;
 	struct setback permanent_fault;
@@ -228,7 +229,13 @@ static void try_address(struct walk *walk, const struct tls_policy *policy,
 			return;
 	walk->was_greeted |= request.was_greeted;
 	walk->job->is_abandoned |= request.is_ourselves;
-	note_fault(walk, &request.setback);
+
+	/* A wrong certificate or a refused login explains more than a failure to reach the next
+	 * address. */
+	const bool was_reached = strcmp(request.setback.status, "4.4.1") != 0;
+	if (was_reached || !walk->has_reached_fault)
+		note_fault(walk, &request.setback);
+	walk->has_reached_fault |= was_reached && request.setback.status[0] == '4';
 }
 
 /* Some servers break TLS only during the data. One lost connection may be an accident, so only a

@@ -5,6 +5,7 @@ import threading
 
 import pytest
 
+from support import certificates
 from support.faulty_resolver import FAILURES, FaultyResolver
 from support.name_server import NameServer
 from support.smtp_peer import CUT, Peer
@@ -25,6 +26,12 @@ LOOKUPS = {
     "TLSA of an alias": ("alias.test", "_PORT._tcp.mx.alias.test", "TLSA"),
 }
 STEPS = ["GREETING", "EHLO", "MAIL", "RCPT", "DATA", "END"]
+# The peer's extensions, and the step. For binary mail, END is the reply to BDAT.
+TRANSACTIONS = [
+    (offer, step)
+    for offer, step in itertools.product(["", "PIPELINING", "PIPELINING CHUNKING BINARYMIME"], STEPS)
+    if "CHUNKING" not in offer or step in ("MAIL", "RCPT", "END")
+]
 
 
 @pytest.fixture(scope="module")
@@ -65,29 +72,27 @@ def test_an_invalid_mx_host_is_not_taken_for_a_loop(tmp_path, names):
 # ---- Steps of a transaction ----
 
 
-@pytest.mark.parametrize("pipelines", [False, True])
 @pytest.mark.parametrize("reply", ["451 4.3.0 later", "554 5.7.1 never"])
-@pytest.mark.parametrize("step", STEPS)
-def test_a_refusal_at_each_step(tmp_path, names, step, reply, pipelines):
+@pytest.mark.parametrize(("offer", "step"), TRANSACTIONS)
+def test_a_refusal_at_each_step(tmp_path, names, step, reply, offer):
     script = {step: reply} | ({"HELO": reply} if step == "EHLO" else {})
     with (
-        Peer(extensions=["PIPELINING"] * pipelines, **script) as peer,
+        Peer(extensions=offer.split(), **script) as peer,
         Client(tmp_path, names, mx_port=peer.port) as client,
     ):
-        answer = client.send()
+        answer = client.send(is_binary="BINARYMIME" in offer)
 
     # Before MAIL, a refusal says nothing about the mail.
     is_final = reply[0] == "5" and step not in ("GREETING", "EHLO")
     assert (answer["outcome"], answer["may_have_arrived"]) == ("failed" if is_final else "deferred", False)
 
 
-@pytest.mark.parametrize("pipelines", [False, True])
-@pytest.mark.parametrize("step", STEPS)
-def test_a_surplus_reply_is_never_taken_for_an_acceptance(tmp_path, names, step, pipelines):
+@pytest.mark.parametrize(("offer", "step"), TRANSACTIONS)
+def test_a_surplus_reply_is_never_taken_for_an_acceptance(tmp_path, names, step, offer):
     usual = {"GREETING": "220 peer", "EHLO": "250 peer", "DATA": "354 go", "END": "451 4.3.0 later"}
     script = {"END": usual["END"], step: usual.get(step, "250 ok") + "\r\n250 surplus"}
     with (
-        Peer(extensions=["PIPELINING"] * pipelines, **script) as peer,
+        Peer(extensions=offer.split(), **script) as peer,
         Client(tmp_path, names, mx_port=peer.port) as client,
     ):
         assert [client.send()["outcome"] for _ in range(2)] == ["deferred"] * 2
@@ -104,6 +109,34 @@ def test_a_late_reply_does_not_count_for_the_next_mail(tmp_path, names, step):
         peer.script = {"END": "451 4.3.0 later"}
         is_over.set()
         assert client.send()["outcome"] == "deferred" and len(peer.clients) == 2
+
+
+@pytest.mark.parametrize("offer", ["", "CHUNKING BINARYMIME"])
+@pytest.mark.parametrize("reply", ["221 2.0.0 closing", "354 go on"])
+def test_a_reply_to_the_data_that_accepts_nothing_leaves_it_uncertain(tmp_path, names, offer, reply):
+    with Peer(extensions=offer.split(), END=reply) as peer, Client(tmp_path, names, mx_port=peer.port) as client:
+        answer = client.send(is_binary=bool(offer))
+    assert (answer["outcome"], answer["may_have_arrived"]) == ("deferred", True)
+
+
+@pytest.mark.parametrize("step", ["STARTTLS", "AUTH"])
+def test_a_relay_gets_no_mail_after_a_wrong_reply_to_tls_or_the_login(tmp_path, names, step):
+    """The second relay is down, and must not hide the first one's reason."""
+    authority = certificates.make(tmp_path / "authority", MX)
+    (tmp_path / "password").write_text("secret\n")
+    login = {"relay_user": "me", "relay_password_file": tmp_path / "password", "ca_file": authority / "ca.pem"}
+    with (
+        Peer(extensions=["AUTH PLAIN"], certificates=authority) as peer,
+        Client(tmp_path, names, relay=f"127.0.0.1:{peer.port}, 127.0.0.2:{peer.port}", **login) as client,
+    ):
+        for reply in CUT, "250 nearly", "454 4.7.0 later", "554 5.7.1 never":
+            peer.script[step] = reply
+            answer = client.send()
+            assert answer["outcome"] == "deferred" and not peer.mails
+            assert (f"No reply to {step}" if reply == CUT else reply) in str(answer)
+
+        peer.script.clear()
+        assert client.send()["outcome"] == "delivered"
 
 
 @pytest.mark.parametrize("step", ["MAIL", "RCPT"])

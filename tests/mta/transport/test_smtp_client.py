@@ -126,13 +126,20 @@ def test_too_many_recipients(client, peer):
     assert [mail[0] for mail in peer.mails] == [to[:300], to[300:600], to[600:]]
 
 
-@pytest.mark.parametrize("extensions", [EXTENSIONS, CHUNKING], ids=["data", "bdat"])
+@pytest.mark.parametrize("extensions", [EXTENSIONS, CHUNKING], ids=["plain", "chunking"])
 def test_data(client, peer, extensions):
     peer.extensions = extensions
     assert client.send(abandons=True)["outcome"] == "deferred"
     client.send(content=b"a\n.\nb\r.\rc\r\n.", added_header="X: y\r\n")
     client.send(content=MAIL * 100000)
     assert [mail[1] for mail in peer.mails] == [b"X: y\r\na\r\n.\r\nb . c\r\n.\r\n", MAIL * 100000]
+
+
+def test_binary_data(client, peer):
+    peer.extensions = CHUNKING
+    assert client.send(is_binary=True, abandons=True)["outcome"] == "deferred"
+    client.send(content=b"\0\n.\r" * 100000, added_header="X: y\n", is_binary=True)
+    assert [mail[1] for mail in peer.mails] == [b"X: y\r\n" + b"\0\n.\r" * 100000]
 
 
 def test_parameters_are_passed_on(client, peer):
