@@ -27,10 +27,8 @@ class Request(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def do_PUT(self):
-        fields = {
-            "ETag": f'"{hashlib.md5(self.body).hexdigest()}"',
-            "x-amz-meta-sha256": self.headers["x-amz-meta-sha256"],
-        }
+        fields = {name: value for name, value in self.headers.items() if name.startswith("x-amz-meta-")}
+        fields["ETag"] = f'"{hashlib.md5(self.body).hexdigest()}"'
         if (kept := self.server.keeps(self.key, self.body)) is not None:
             self.server.objects[self.key] = kept, fields
         self.answer(200, fields=fields)

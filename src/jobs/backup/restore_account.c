@@ -277,6 +277,10 @@ static struct error *read_message(struct op *op, struct restoring *r,
 	if (!ID_EQUAL(message->id, message->blob_id))
 		TRY(read_content(op, r, account, message->blob_id.uuid, &content,
 			&(struct message_summary_columns){0}));
+	/* The run may have copied another message's object, which passes its own checksum. */
+	if (message->size && content.len != message->size)
+		return op_fail(op, ERR_CORRUPT, "its content does not have its recorded size");
+
 	const struct keyword_names keywords =
 		keyword_names_in(&op->arena, &saved->folder->slots, &message->keywords);
 	*ret_request = (struct append_request){.account = r->target,

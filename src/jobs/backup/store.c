@@ -269,7 +269,8 @@ struct error *backup_store_put(
 	if (!err || err->kind != ERR_NOT_FOUND)
 		return err ? err : op_fail(op, ERR_EXISTS, "%s already exists", name);
 	sha256_of(bytes, digest);
-	return s3_put(op, store->s3, key_of(op, name), bytes, slice_of(digest, sizeof(digest)));
+	return s3_put(op, store->s3, key_of(op, name), bytes,
+		(struct s3_metadata){slice_of(digest, sizeof(digest))});
 }
 
 struct error *backup_store_copy(struct op *op, struct backup_store *store, const char *name)

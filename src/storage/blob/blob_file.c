@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/log.h"
+#include "storage/schema/feature_level.h"
 
 HEALTH_SIGNAL(reads_fail, HEALTH_STORAGE, 3,
 	"content files cannot be read; check the disk and the permissions of the data directory",
@@ -22,7 +23,10 @@ HEALTH_SIGNAL(reads_fail, HEALTH_STORAGE, 3,
  * first bytes are a timestamp, and would not spread the files. A file is written under a temporary
  * name, synced and renamed, and then its folder is synced, so it is either complete or absent. */
 
+/* The header is a magic and the SHA-256. After `named_magic`, the blob's id follows them, because a
+ * file that has got another one's name would still pass its checksum. */
 static const struct slice magic = SLICE_INIT("holdblob");
+static const struct slice named_magic = SLICE_INIT("holdblid");
 #define TEMPORARY ".new"
 #define LOSS_ACCEPTED "loss-accepted"
 #define HEADER_SIZE (8 + SHA256_SIZE)
@@ -125,6 +129,17 @@ static struct error *refuse_when_full(struct op *op, const struct blob_file *fil
 		       : op_fail(op, ERR_UNAVAILABLE, "the disk is full");
 }
 
+static struct slice header_of(struct op *op, struct blob_id id, struct slice sha256)
+{
+	const bool is_named = features_allow(FEATURE_LEVEL_7);
+	struct buf header = buf_in(&op->arena);
+	buf_append(&header, is_named ? named_magic : magic);
+	buf_append(&header, sha256);
+	if (is_named)
+		buf_append(&header, ID_SLICE(id));
+	return buf_as_slice(&header);
+}
+
 static struct error *write_file(struct op *op, struct blob_store *store, struct blob_id id,
 	struct slice content, struct slice sha256)
 {
@@ -135,8 +150,8 @@ static struct error *write_file(struct op *op, struct blob_store *store, struct 
 	int file = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	if (file < 0)
 		return fail_io(op, ERR_UNAVAILABLE, "make", temporary);
-	bool written = write_all(file, magic) && write_all(file, sha256) &&
-		       write_all(file, content) && fdatasync(file) == 0;
+	bool written = write_all(file, header_of(op, id, sha256)) && write_all(file, content) &&
+		       fdatasync(file) == 0;
 	struct error *err = written ? NULL : fail_io(op, ERR_UNAVAILABLE, "write", temporary);
 	close(file);
 	if (!err && rename(temporary, path) != 0)
@@ -181,25 +196,47 @@ static struct error *read_part(struct op *op, int file, const char *path, uint64
 	return NULL;
 }
 
-static struct error *read_open(struct op *op, int file, const char *path, uint64_t offset,
-	uint64_t length, struct slice *ret_bytes)
+static struct error *read_header(struct op *op, int file, const char *path, struct blob_id id,
+	uint64_t file_size, struct slice *ret_header)
+{
+	struct slice start;
+	TRY(read_part(op, file, path, 0, MIN_OF(file_size, HEADER_SIZE + sizeof(id)), &start));
+	if (start.len >= HEADER_SIZE && slice_starts_with(start, magic)) {
+		*ret_header = slice_range(start, 0, HEADER_SIZE);
+		return NULL;
+	}
+
+	struct blob_id named;
+	if (!slice_starts_with(start, named_magic) ||
+		!uuid_from_slice(slice_from(start, HEADER_SIZE), &named.uuid))
+		return op_fail(op, ERR_CORRUPT, "%s is not a content file", path);
+	if (!ID_EQUAL(named, id))
+		return op_fail(op, ERR_CORRUPT, "%s was stored as content %s", path,
+			uuid_text(&op->arena, named.uuid));
+	*ret_header = start;
+	return NULL;
+}
+
+static struct error *read_open(struct op *op, int file, const char *path, struct blob_id id,
+	uint64_t offset, uint64_t length, struct slice *ret_bytes)
 {
 	struct stat status;
 	struct slice header;
 	if (fstat(file, &status) != 0)
 		return fail_io(op, ERR_UNAVAILABLE, "look at", path);
-	TRY(read_part(op, file, path, 0, MIN_OF(status.st_size, HEADER_SIZE), &header));
-	if (header.len != HEADER_SIZE || !slice_starts_with(header, magic))
-		return op_fail(op, ERR_CORRUPT, "%s is not a content file", path);
-	uint64_t size = (uint64_t)status.st_size - HEADER_SIZE;
+	TRY(read_header(op, file, path, id, (uint64_t)status.st_size, &header));
+
+	uint64_t size = (uint64_t)status.st_size - header.len;
 	uint64_t from = MIN_OF(offset, size);
 	uint64_t count = MIN_OF(length, size - from);
-	TRY(read_part(op, file, path, HEADER_SIZE + from, count, ret_bytes));
+	TRY(read_part(op, file, path, header.len + from, count, ret_bytes));
 	if (count != size)
 		return NULL;
+
 	uint8_t digest[SHA256_SIZE];
 	sha256_of(*ret_bytes, digest);
-	if (!slice_equal(slice_of(digest, sizeof(digest)), slice_from(header, magic.len)))
+	if (!slice_equal(
+		    slice_of(digest, sizeof(digest)), slice_range(header, magic.len, HEADER_SIZE)))
 		return op_fail(op, ERR_CORRUPT, "%s fails its checksum", path);
 	return NULL;
 }
@@ -213,7 +250,7 @@ static struct error *read_file(struct blob_store *store, struct op *op, struct b
 		return errno == ENOENT ? op_fail(op, ERR_NOT_FOUND, "content %s not found",
 						 uuid_text(&op->arena, id.uuid))
 				       : fail_io(op, ERR_UNAVAILABLE, "open", path);
-	struct error *err = read_open(op, file, path, offset, length, ret_bytes);
+	struct error *err = read_open(op, file, path, id, offset, length, ret_bytes);
 	close(file);
 	return err;
 }

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "storage/blob/row_checksum.h"
 #include "storage/blob/token.h"
+#include "storage/schema/feature_level.h"
 
 HEALTH_SIGNAL(writes_fail, HEALTH_STORAGE, 3,
 	"writes to the object store fail, so new mail is refused; check the store and the "
@@ -23,7 +24,8 @@ HEALTH_SIGNAL(versioned, HEALTH_STORAGE, 1,
 
 /* A blob is the object "PREFIXxx/ID", where xx is the id's last byte. That spreads the load,
  * because S3 partitions by key prefix and an id starts with a timestamp. The SHA-256 is in the user
- * metadata "sha256". */
+ * metadata "sha256". The id is in the metadata too, because an object that was copied over another
+ * one would still pass its checksum. */
 
 struct blob_s3 {
 	struct blob_store store;
@@ -81,7 +83,9 @@ static struct error *s3_blob_put(struct blob_store *store, struct op *op, struct
 	struct slice content, struct slice sha256, struct mutations *staged)
 {
 	(void)staged;
-	struct error *err = s3_put(op, self(store)->s3, key_of(op, store, id), content, sha256);
+	const struct s3_metadata metadata = {
+		sha256, features_allow(FEATURE_LEVEL_7) ? uuid_text(&op->arena, id.uuid) : NULL};
+	struct error *err = s3_put(op, self(store)->s3, key_of(op, store, id), content, metadata);
 	record_write(op, store, err);
 	if (!err)
 		return NULL;
@@ -102,6 +106,12 @@ static struct error *check_whole(
 		return op_fail(op, ERR_CORRUPT, "content %s fails its checksum",
 			uuid_text(&op->arena, id.uuid));
 	return NULL;
+}
+
+static bool is_misplaced(const struct s3_get *get, struct blob_id id)
+{
+	struct blob_id named;
+	return uuid_parse(get->id, &named.uuid) && !ID_EQUAL(named, id);
 }
 
 /* A short read from offset 0 counts as whole, whatever size the store reported, because the caller
@@ -134,6 +144,10 @@ static void s3_blob_read_many(
 		if (gets[i].err)
 			parts[i].err = op_wrap(op, gets[i].err, "read content %s",
 				uuid_text(&op->arena, parts[i].id.uuid));
+		else if (is_misplaced(&gets[i], parts[i].id))
+			parts[i].err = op_fail(op, ERR_CORRUPT,
+				"content %s was stored as " SLICE_FMT,
+				uuid_text(&op->arena, parts[i].id.uuid), SLICE_ARG(gets[i].id));
 		else if (is_whole(&gets[i]))
 			parts[i].err = check_whole(op, store, parts[i].id, &gets[i]);
 	}
@@ -356,7 +370,7 @@ struct error *blob_s3_put_marker(struct op *op, struct blob_store *store, const 
 	uint8_t digest[SHA256_SIZE];
 	sha256_of(SLICE(""), digest);
 	return s3_put(op, self(store)->s3, marker_key(op, store, name), SLICE(""),
-		slice_of(digest, sizeof(digest)));
+		(struct s3_metadata){slice_of(digest, sizeof(digest))});
 }
 
 struct error *blob_s3_remove_marker(struct op *op, struct blob_store *store, const char *name)

@@ -12,16 +12,15 @@ struct parts {
 	size_t count;
 };
 
-struct error *s3_begin_upload(struct op *op, struct s3 *s3, struct slice key, struct slice sha256,
-	struct slice *ret_upload_id)
+struct error *s3_begin_upload(struct op *op, struct s3 *s3, struct slice key,
+	struct s3_metadata metadata, struct slice *ret_upload_id)
 {
-	const char *header =
-		arena_printf(&op->arena, "x-amz-meta-sha256: %s", s3_hex(&op->arena, sha256));
+	const char *headers[S3_METADATA_HEADERS];
 	struct s3_request request = {.method = S3_POST,
 		.url = s3_url(&op->arena, s3->base_url, key,
 			(const struct s3_parameter[]){{"uploads", SLICE("")}}, 1),
-		.headers = &header,
-		.header_count = 1,
+		.headers = headers,
+		.header_count = s3_metadata_headers(&op->arena, metadata, headers),
 		.answer_max = S3_LIST_BODY_MAX};
 	s3_perform(op, s3, &request, 1);
 	/* Starting an upload creates no object, so a lost response does not make the put
@@ -112,11 +111,11 @@ static struct error *abort_upload(
 	return s3_is_good(&request) || request.status == 404 ? NULL : s3_fail(op, &request, true);
 }
 
-struct error *s3_put_parts(
-	struct op *op, struct s3 *s3, struct slice key, struct slice content, struct slice sha256)
+struct error *s3_put_parts(struct op *op, struct s3 *s3, struct slice key, struct slice content,
+	struct s3_metadata metadata)
 {
-	struct parts parts = {.key = key, .sha256 = sha256};
-	TRY(s3_begin_upload(op, s3, key, sha256, &parts.upload_id));
+	struct parts parts = {.key = key, .sha256 = metadata.sha256};
+	TRY(s3_begin_upload(op, s3, key, metadata, &parts.upload_id));
 	struct error *err = send_parts(op, s3, &parts, content);
 	if (!err)
 		err = complete(op, s3, &parts);

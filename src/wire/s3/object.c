@@ -213,15 +213,25 @@ const char *s3_md5_header(struct op *op, struct slice body)
 	return arena_printf(&op->arena, "content-md5: %s", text);
 }
 
-struct error *s3_put(
-	struct op *op, struct s3 *s3, struct slice key, struct slice content, struct slice sha256)
+size_t s3_metadata_headers(struct arena *arena, struct s3_metadata metadata,
+	const char *ret_headers[static S3_METADATA_HEADERS])
+{
+	size_t count = 0;
+	ret_headers[count++] =
+		arena_printf(arena, "x-amz-meta-sha256: %s", s3_hex(arena, metadata.sha256));
+	if (metadata.id)
+		ret_headers[count++] = arena_printf(arena, "x-amz-meta-id: %s", metadata.id);
+	return count;
+}
+
+struct error *s3_put(struct op *op, struct s3 *s3, struct slice key, struct slice content,
+	struct s3_metadata metadata)
 {
 	if (content.len > s3->config.part_bytes)
-		return s3_put_parts(op, s3, key, content, sha256);
+		return s3_put_parts(op, s3, key, content, metadata);
 	const char *md5 = s3->config.sends_md5 ? s3_md5_header(op, content) : NULL;
-	const char *headers[3] = {
-		arena_printf(&op->arena, "x-amz-meta-sha256: %s", s3_hex(&op->arena, sha256))};
-	size_t header_count = 1;
+	const char *headers[S3_METADATA_HEADERS + 2];
+	size_t header_count = s3_metadata_headers(&op->arena, metadata, headers);
 	if (s3->config.create_only)
 		headers[header_count++] = "if-none-match: *";
 	if (md5)
@@ -232,13 +242,13 @@ struct error *s3_put(
 		.headers = headers,
 		.header_count = header_count,
 		.body = content,
-		.sha256 = sha256,
+		.sha256 = metadata.sha256,
 		.answer_max = S3_LIST_BODY_MAX};
 	s3_perform(op, s3, &request, 1);
 	if (s3_is_good(&request))
 		return NULL;
 	if (request.status == 412)
-		return s3_check_existing(op, s3, key, sha256);
+		return s3_check_existing(op, s3, key, metadata.sha256);
 	if (request.status == 501 && s3->config.create_only)
 		return op_wrap(op, s3_fail(op, &request, true),
 			"if the store has no conditional PUT, turn off s3.create_only or, for the "
@@ -273,7 +283,7 @@ static void prepare_get(
 static void finish_get(struct op *op, struct s3_request *request, struct s3_get *get)
 {
 	get->err = NULL;
-	get->bytes = get->sha256 = SLICE("");
+	get->bytes = get->sha256 = get->id = SLICE("");
 	get->size = 0;
 	if (request->status == 416) {
 		/* The offset is at or past the end of the object. */
@@ -287,6 +297,7 @@ static void finish_get(struct op *op, struct s3_request *request, struct s3_get 
 		return;
 	}
 	parse_sha256(&op->arena, request->meta_sha256, &get->sha256);
+	get->id = request->meta_id;
 	get->bytes = request->answer;
 	get->size = request->answer.len;
 	if (request->status == 206) {

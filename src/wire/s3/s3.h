@@ -52,10 +52,16 @@ void s3_free(struct s3 *s3);
  * ERR_NOT_FOUND for 404. */
 MUST_CHECK struct error *s3_check_bucket(struct op *op, struct s3 *s3);
 
-/* Stores content under a key, with its SHA-256 as metadata. With `create_only`, an existing object
- * counts as success if it has the same SHA-256, and gives ERR_EXISTS if it has another. */
-MUST_CHECK struct error *s3_put(
-	struct op *op, struct s3 *s3, struct slice key, struct slice content, struct slice sha256);
+/* What is stored with an object. */
+struct s3_metadata {
+	struct slice sha256;
+	const char *id; /* optional; it must be valid in a header */
+};
+
+/* Stores content under a key. With `create_only`, an existing object counts as success if it has
+ * the same SHA-256, and gives ERR_EXISTS if it has another. */
+MUST_CHECK struct error *s3_put(struct op *op, struct s3 *s3, struct slice key,
+	struct slice content, struct s3_metadata metadata);
 
 /* A read of `length` bytes from `offset`, clamped to the object's size. */
 struct s3_get {
@@ -69,6 +75,7 @@ struct s3_get {
 	struct slice bytes;
 	uint64_t size;       /* of the whole object; UINT64_MAX: not reported */
 	struct slice sha256; /* from the object's metadata; empty if absent */
+	struct slice id;     /* likewise */
 };
 
 /* Reads several objects concurrently. Each read has its own error. */

@@ -140,6 +140,7 @@ struct s3_request {
 	struct slice answer;
 	struct slice code;        /* the XML error code, or empty */
 	struct slice meta_sha256; /* hex */
+	struct slice meta_id;
 	struct slice etag;
 	struct slice location;
 	bool is_unproven;     /* 2xx without the proof */
@@ -188,10 +189,16 @@ const char *s3_md5_header(struct op *op, struct slice body);
 MUST_CHECK struct error *s3_check_existing(
 	struct op *op, struct s3 *s3, struct slice key, struct slice sha256);
 
+#define S3_METADATA_HEADERS 2
+
+/* Returns the number of headers. */
+size_t s3_metadata_headers(struct arena *arena, struct s3_metadata metadata,
+	const char *ret_headers[static S3_METADATA_HEADERS]);
+
 /* ---- multipart.c ---- */
 
 MUST_CHECK struct error *s3_begin_upload(struct op *op, struct s3 *s3, struct slice key,
-	struct slice sha256, struct slice *ret_upload_id);
+	struct s3_metadata metadata, struct slice *ret_upload_id);
 
-MUST_CHECK struct error *s3_put_parts(
-	struct op *op, struct s3 *s3, struct slice key, struct slice content, struct slice sha256);
+MUST_CHECK struct error *s3_put_parts(struct op *op, struct s3 *s3, struct slice key,
+	struct slice content, struct s3_metadata metadata);

@@ -161,7 +161,7 @@ static void forget_answer(struct task *task)
 	struct s3_request *request = task->request;
 	request->status = 0;
 	request->answer = request->code = request->meta_sha256 = request->etag = SLICE("");
-	request->location = SLICE("");
+	request->location = request->meta_id = SLICE("");
 	request->is_unproven = false;
 	request->range_total = UINT64_MAX;
 	request->problem = "no response";
@@ -178,6 +178,8 @@ static size_t take_header(char *bytes, size_t size, size_t count, void *context)
 		forget_answer(task); /* a new status line, as after "100 Continue" */
 	else if (has_name(line, SLICE("x-amz-meta-sha256:"), &value))
 		request->meta_sha256 = arena_dup(&task->op->arena, value);
+	else if (has_name(line, SLICE("x-amz-meta-id:"), &value))
+		request->meta_id = arena_dup(&task->op->arena, value);
 	else if (has_name(line, SLICE("etag:"), &value))
 		request->etag = arena_dup(&task->op->arena, value);
 	else if (has_name(line, SLICE("location:"), &value))

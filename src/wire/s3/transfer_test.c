@@ -160,7 +160,8 @@ static struct error *put_content(struct world *w, struct slice content)
 {
 	uint8_t digest[SHA256_SIZE];
 	sha256_of(content, digest);
-	return s3_put(&w->op, w->s3, SLICE("key"), content, slice_of(digest, sizeof(digest)));
+	return s3_put(&w->op, w->s3, SLICE("key"), content,
+		(struct s3_metadata){slice_of(digest, sizeof(digest))});
 }
 
 static struct error *put(struct world *w)

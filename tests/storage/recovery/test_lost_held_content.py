@@ -9,11 +9,12 @@ from support.sieve import put_script
 
 ALICE, BOB = "alice@example.org", "bob@example.org"
 QUARANTINE = "- {name: hold, stage: data, if: {body: keepme}, then: {store: quarantine}}"
-FILE_HEADER_BYTES = 40
+FILE_HEADER_BYTES = {b"holdblob": 40, b"holdblid": 56}
 
 
 def content_of(path):
-    return Backup(path.parent).plain(None, path.read_bytes()[FILE_HEADER_BYTES:])
+    stored = path.read_bytes()
+    return Backup(path.parent).plain(None, stored[FILE_HEADER_BYTES[stored[:8]] :])
 
 
 def lose(server, *words):

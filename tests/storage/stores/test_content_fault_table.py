@@ -29,8 +29,13 @@ pytestmark = pytest.mark.embedded("it has a content store of its own")
 MAIL, OTHER = noise("first", 3000), noise("other", 3000)
 LINE = MAIL.splitlines()[-2]
 NUMBERS = itertools.count()
-FAULTS = ["fails", "lacks it", "a flipped bit", "cut short", "another's bytes and no checksum"]
+FAULTS = ["fails", "lacks it", "a flipped bit", "cut short", "another's bytes and no checksum", "another's object"]
 SETTINGS = {"content.cache": 0, "s3.tries": 1, "search.small_account": 100}
+
+
+def without_id(body, fields):
+    """As it is stored below feature level 7."""
+    return body, {name: value for name, value in fields.items() if name != "x-amz-meta-id"}
 
 
 @contextlib.contextmanager
@@ -52,7 +57,8 @@ def faulty(site, fault):
             "cut short": (body[:999], fields),
             "another's bytes and no checksum": (objects[site.keys[1]][0], {}),
             "another's object": objects[site.keys[1]],
-            "a longer object": objects[site.keys[2]],
+            "another's object without its id": without_id(*objects[site.keys[1]]),
+            "a longer object": without_id(*objects[site.keys[2]]),
         }[fault]
     try:
         yield
@@ -152,7 +158,8 @@ def backup(site):
     if not succeeds(site, "backup", {"full": True}):
         return None
     site.add_user(user := f"user{next(NUMBERS)}@example.org")
-    site.ctl("restore-account", ALICE, "--folder", "INBOX", "--to", user, "--into", "Back")
+    if site.ctl("restore-account", ALICE, "--folder", "INBOX", "--to", user, "--into", "Back", check=False).returncode:
+        return None
     return fetch(site, user=user, folder="Back/INBOX") or b""
 
 
@@ -173,11 +180,13 @@ WAYS = {
     "backup": ("jobs/backup/indexer", backup),
 }
 WITHOUT_ROW = {
+    "is part of the way backup": "jobs/backup/restore_account",
     "has a test below": "jobs/task/move_content_kind mail/repair/repair_mailbox mta/queue/items search/query/match",
     "belongs to an operation of the interruption checker": "front/jmap/mail/email_set front/jmap/submission/mdn "
-    "front/jmap/submission/email_submission jobs/backup/restore_account jobs/migrate/compare "
+    "front/jmap/submission/email_submission jobs/migrate/compare "
     "jobs/migrate/move/mirror_folder jobs/task/sieve_kind mail/gc/audit mail/repair/repair_vault mail/repair/summaries "
-    "jobs/migrate/message_change mta/repository/read",
+    "jobs/migrate/message_change",
+    "see test_misplaced_files.py": "mta/repository/read",
     "requires a second engine; see test_store_copy.py": "jobs/copy/procedure jobs/copy/source",
     "gives no message to a user": "admin/mail/admin_trace events/consumer/webhook_calendar "
     "front/jmap/mail/email_filter jobs/backup/unused_store jobs/migrate/pop3_uidls mta/scan/learn "
@@ -195,8 +204,7 @@ def test_every_reader_has_a_row():
 @pytest.mark.parametrize("way", WAYS)
 def test_it_gives_the_message_or_an_error(site, way):
     get = WAYS[way][1]
-    # A backup copies objects as they are stored.
-    for fault in FAULTS + ["a longer object"] * (way != "backup"):
+    for fault in [*FAULTS, "a longer object"]:
         with faulty(site, fault):
             got = get(site)
         assert got is None or (fault == "fails" and LINE in got), fault
@@ -213,7 +221,7 @@ def test_a_search_warns_of_a_damaged_message_and_fails_in_an_outage(site):
         assert client.search(None, "BODY", LINE.decode()) == ("OK", [b"1"])
 
 
-@pytest.mark.parametrize("fault", [*FAULTS, "another's object"])
+@pytest.mark.parametrize("fault", [*FAULTS, "another's object without its id"])
 def test_a_check_finds_damage_and_takes_no_outage_for_it(site, fault):
     with faulty(site, fault):
         assert bool(run_task(site, "content", ALICE)["findings"]) == (fault != "fails")
@@ -235,8 +243,17 @@ def test_an_object_of_another_size_is_neither_cached_nor_restored(tmp_path):
 
 
 def test_an_encrypted_object_is_bound_to_its_name(tmp_path):
-    with running(tmp_path, {"content.key_file": key_file(tmp_path / "key")}) as site, faulty(site, "another's object"):
-        assert fetch(site) is None
+    with running(tmp_path, {"content.key_file": key_file(tmp_path / "key")}) as site:
+        with faulty(site, "another's object without its id"):
+            assert fetch(site) is None
+
+
+@pytest.mark.parametrize("level", [6, 7])
+def test_objects_get_their_id_from_feature_level_7(tmp_path, level):
+    with running(tmp_path, {"tests.feature_level": level}) as site:
+        key = site.keys[0]
+        assert site.bucket.objects[key][1].get("x-amz-meta-id") == (key[-36:] if level == 7 else None)
+        assert LINE in fetch(site)
 
 
 @pytest.mark.parametrize("fault", FAULTS)

@@ -1,0 +1,71 @@
+"""Content files that have been replaced by another message's, which passes its own checksum."""
+
+import contextlib
+import poplib
+import shutil
+
+import pytest
+
+from support.backups import ALICE, BOB, backing_up, noise
+from support.jmap import Jmap
+from support.ruled import Ruled
+from support.tasks import run_task
+
+pytestmark = pytest.mark.embedded("it changes the store's files")
+
+QUARANTINE = "- {name: hold, stage: data, if: {header: {name: Subject, contains: held}}, then: {store: quarantine}}"
+
+
+def large(subject):
+    """It is sent in pieces. The subjects have one length, so the sizes are equal."""
+    return noise(subject, 600_000)
+
+
+def files(server):
+    return set(server.settle().data.glob("content/*/*/*"))
+
+
+def test_nobody_gets_the_other_message(tmp_path):
+    with Ruled(tmp_path, backing_up(tmp_path), QUARANTINE) as server:
+        server.begin()
+        for address in ALICE, BOB:
+            server.add_user(address)
+        server.deliver(large("bobs"), to=BOB)
+        [secret] = files(server)
+
+        server.deliver(large("mine"))
+        server.deliver(large("held"))
+        upload = Jmap(server, ALICE).upload(large("file"))["blobId"]
+        others = files(server) - {secret}
+        assert len(others) == 3
+        server.stop()
+        for path in others:
+            shutil.copyfile(secret, path)
+        server.start()
+
+        for item in "BODY.PEEK[]", "BODY.PEEK[]<0.300>", "BODY.PEEK[TEXT]<300000.300>":
+            with server.imap() as client:
+                client.select()
+                assert client.fetch("1", f"({item})")[0] == "NO"
+        with contextlib.closing(server.pop3()) as client, pytest.raises(poplib.error_proto, match="-ERR"):
+            client.retr(1)
+        assert Jmap(server, ALICE).try_download(upload).status == 500
+
+        assert server.ctl("repository", "release", "quarantine", "--all", check=False).returncode
+        assert server.folders(ALICE)["INBOX"]["messages"] == 1
+        assert server.ctl("backup", "run", check=False).returncode
+        assert run_task(server, "content", ALICE)["findings"]
+
+
+@pytest.mark.parametrize(("level", "magic"), [(6, b"holdblob"), (7, b"holdblid")])
+def test_files_get_their_id_from_feature_level_7(bare_server, level, magic):
+    bare_server.settings["tests.feature_level"] = level
+    bare_server.start().add_domain("example.org")
+    bare_server.add_user(ALICE)
+    bare_server.deliver(mail := large("mine"))
+    assert [path.read_bytes()[:8] for path in files(bare_server)] == [magic]
+
+    del bare_server.settings["tests.feature_level"]
+    with bare_server.restart().imap() as client:
+        client.select()
+        assert client.fetch("1", "(BODY.PEEK[])")[1][0][1].endswith(mail)
