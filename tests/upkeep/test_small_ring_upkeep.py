@@ -136,6 +136,20 @@ def test_an_older_node_does_not_admit_a_new_data_centre_either(ring, released): 
     assert not batches(newer)
 
 
+def test_an_outage_by_a_refused_password_says_so(ring):
+    ring.set_up()
+    [host] = ring.hosts
+    host.type("ALTER ROLE holdfast WITH PASSWORD = 'second'")
+    host.stop()
+    host.start()
+    ring.wait_for_finding(f"mail and logins fail; {host.address} refuses this node")
+
+    ring.password_file.write_text("second\n")
+    for server in ring.servers:
+        server.reload()
+    ring.wait_until_gone("mail and logins fail")
+
+
 def test_accepting_the_loss_of_an_account_that_has_gone_back(ring):
     ring.set_up()
     [host], (first, second) = ring.hosts, ring.servers

@@ -6,6 +6,7 @@
 #include "programs/runtime/feature_gate.h"
 #include "programs/runtime/storage_postgresql.h"
 #include "storage/checkpoint/last_backup.h"
+#include "storage/engine/cassandra/cassandra_absences.h"
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/log.h"
@@ -127,20 +128,16 @@ static const char *find_cassandra_outage(struct arena *arena, const struct stora
 {
 	struct cql_host *hosts;
 	size_t count, local = 0, down = 0;
-	struct buf names = buf_in(arena);
 	cql_cluster_hosts(storage->cluster, arena, &hosts, &count);
 	for (size_t i = 0; i < count; i++) {
 		local += hosts[i].is_local;
-		if (hosts[i].is_local && !hosts[i].is_up)
-			buf_printf(&names, "%s%s", down++ ? ", " : "", hosts[i].address);
+		down += hosts[i].is_local && !hosts[i].is_up;
 	}
 	const char *unreadable = health_signal_finding(&rows_fail, arena);
 	if (down && (unreadable || !storage_is_in_reach(storage) ||
 			    (2 * down >= local && has_outage_signal(arena))))
-		return arena_printf(arena,
-			"Cassandra is unavailable, so mail and logins fail; start these hosts, or "
-			"check the network: " SLICE_FMT,
-			SLICE_ARG(buf_as_slice(&names)));
+		return arena_printf(arena, "Cassandra is unavailable, so mail and logins fail; %s",
+			absences_advise_on_outage(arena, hosts, count));
 	return unreadable && !storage->engine->has_remote_datacenters
 		       ? arena_printf(arena,
 				 "Cassandra is unavailable, so mail and logins fail; %s",

@@ -41,6 +41,14 @@ def test_postgresql(tmp_path):
         database.sql("ALTER ROLE holdfast PASSWORD 'second'")
         rotate(server, database.password_file, "authentication failed")
 
+        # The outage has the reason too.
+        database.sql("ALTER ROLE holdfast PASSWORD 'third'")
+        database.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'holdfast'")
+        until(lambda: server.ctl("ready", check=False).returncode)
+        wait_for_finding(server, "authentication failed")
+        database.sql("ALTER ROLE holdfast PASSWORD 'second'")
+        wait_until_healthy(server)
+
         # PostgreSQL gives this reason only after it has accepted the password.
         database.password_file.write_text("")
         database.sql("ALTER ROLE holdfast NOLOGIN")

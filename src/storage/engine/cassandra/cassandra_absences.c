@@ -7,6 +7,14 @@
 #define HOSTS_MAX 4096
 #define DAY_S 86400
 
+static const char *describe_refusal(struct arena *arena, const struct cql_host *host)
+{
+	return arena_printf(arena,
+		"refuses this node; check cassandra.password_file and the certificates, and "
+		"reload: %s",
+		host->trouble);
+}
+
 static const struct absence *find(const struct absences *absences, struct uuid host)
 {
 	for (size_t i = 0; i < absences->count; i++)
@@ -93,10 +101,7 @@ static const char *describe(struct arena *arena, const struct cql_host *host,
 	if (host->is_up || !host->is_local)
 		return NULL;
 	if (host->is_refused)
-		return arena_printf(arena,
-			"refuses this node; check cassandra.password_file and the certificates, "
-			"and reload: %s",
-			host->trouble);
+		return describe_refusal(arena, host);
 	return arena_printf(arena, "of the local data centre cannot be reached; %s",
 		advise_on_absent(arena, absence, view));
 }
@@ -114,6 +119,26 @@ bool absences_report(
 		forbids_repair |= absence && absence->is_outdated && host->is_up;
 	}
 	return forbids_repair;
+}
+
+const char *absences_advise_on_outage(
+	struct arena *arena, const struct cql_host *hosts, size_t count)
+{
+	struct buf absent = buf_in(arena);
+	const char *refusal = NULL;
+	for (size_t i = 0; i < count; i++) {
+		const struct cql_host *host = &hosts[i];
+		if (host->is_local && host->is_refused)
+			refusal = arena_printf(
+				arena, "%s %s", host->address, describe_refusal(arena, host));
+		else if (host->is_local && !host->is_up)
+			buf_printf(&absent, "%s%s", absent.len ? ", " : "", host->address);
+	}
+
+	if (!absent.len)
+		return refusal;
+	return arena_printf(arena, "start these hosts, or check the network: " SLICE_FMT "%s%s",
+		SLICE_ARG(buf_as_slice(&absent)), refusal ? "; " : "", refusal ? refusal : "");
 }
 
 const char *absences_format(struct arena *arena, const struct absences *absences)

@@ -34,6 +34,10 @@ struct absences absences_observe(
 bool absences_report(const struct absences *absences, const struct ring_view *view,
 	struct health_report *report);
 
+/* What to do about the local hosts that are down. NULL: none is. */
+const char *absences_advise_on_outage(
+	struct arena *arena, const struct cql_host *hosts, size_t count);
+
 /* A line with repair_after_s, then one for each host. */
 const char *absences_format(struct arena *arena, const struct absences *absences);
 bool absences_parse(struct arena *arena, struct slice text, struct absences *ret_absences);

@@ -109,6 +109,18 @@ static void a_host_that_refuses_the_password_is_not_absent(void **state)
 	then_finding_has("reload: bad credentials");
 }
 
+static void an_outage_asks_to_start_only_the_hosts_that_do_not_answer(void **state)
+{
+	hosts[0] = (struct cql_host){
+		"one", .is_local = true, .is_refused = true, .trouble = "bad credentials"};
+	const char *advice = absences_advise_on_outage(&op.arena, hosts, ARRAY_SIZE(hosts));
+	assert_true(strstr(advice, "reload: bad credentials") && !strstr(advice, "start"));
+
+	hosts[1] = (struct cql_host){"two", .is_local = true};
+	advice = absences_advise_on_outage(&op.arena, hosts, ARRAY_SIZE(hosts));
+	assert_non_null(strstr(advice, "check the network: two; one refuses this node"));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -117,6 +129,7 @@ int main(void)
 		TEST(an_outdated_host_is_reported_until_it_is_replaced),
 		TEST(a_node_that_was_stopped_or_cut_off_calls_no_host_outdated),
 		TEST(a_host_that_refuses_the_password_is_not_absent),
+		TEST(an_outage_asks_to_start_only_the_hosts_that_do_not_answer),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
