@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/world.h"
 #include "storage/blob/blob_owner.h"
+#include "storage/commit/gone_back.h"
 #include "storage/commit/unreadable.h"
 #include "mail/store/follow.h"
 #include "mail/store/content/equal_bodies.h"
@@ -110,6 +111,12 @@ static struct error *check_mailbox_gone(struct op *op, const struct head *head, 
 	return NULL;
 }
 
+/* Such an account waits for the operator, and must not hold up the walk. */
+static bool needs_repair(struct audit *a, struct account_id account, const struct error *err)
+{
+	return err && (err->kind == ERR_CORRUPT || commit_has_gone_back(a->store->commit, account));
+}
+
 static struct error *mailbox_has_gone(struct op *op, struct audit *a, struct account_id account,
 	struct mailbox_id mailbox, bool *ret_gone)
 {
@@ -129,7 +136,7 @@ static struct error *mailbox_has_gone(struct op *op, struct audit *a, struct acc
 	}
 	struct error *err = commit_read(op, a->store->commit, account, check_mailbox_gone, &search);
 	/* If the account is missing or damaged, the mailbox is not known to be gone. */
-	if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_CORRUPT)
+	if (err && err->kind != ERR_NOT_FOUND && !needs_repair(a, account, err))
 		return err;
 	*ret_gone = !err && search.has_gone;
 	return NULL;
@@ -203,12 +210,12 @@ static struct error *has_location(
 
 /* ---- Owners ---- */
 
-/* Handles ERR_CORRUPT from an account: the account counts as the owner, and the walk continues with
+/* Handles an account that needs a repair: it counts as the owner, and the walk continues with
  * the others. */
 static struct error *skip_damaged_account(struct op *op, struct audit *a, struct account_id account,
 	struct error *err, bool *inout_has_owner)
 {
-	if (!err || err->kind != ERR_CORRUPT)
+	if (!needs_repair(a, account, err))
 		return err;
 	if (unreadable_add(&a->unread, account))
 		log_error(op, "audit-account-unread", FIELD_ID("account", op, account.uuid),

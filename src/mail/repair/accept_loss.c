@@ -128,7 +128,8 @@ static struct error *rebuild_mail(struct op *op, struct rebuild *r)
 	if (r->may_have_strays)
 		TRY(recover_strays(op, r, begun_us));
 
-	if (!may_go_back || !(r->has_forked || r->report->recovered))
+	/* Commits that are lost leave no trace of the UIDs that they gave out. */
+	if (!may_go_back)
 		return NULL;
 	ADD_FINDING(op, r->report, "UIDs may have been reused, so POP3 clients get new UIDLs");
 	return uidvalidity_renew_uidls(op, r->store, r->account);

@@ -34,7 +34,6 @@ struct rebuild {
 	struct loss_report *report;
 	struct hash_map messages; /* result: message_id -> non-NULL, of those in its folders */
 	bool may_have_strays;     /* result: the folders had other messages than they counted */
-	bool has_forked;          /* result: the log has two commits on one head */
 };
 
 /* Applies all that is left of the log, counts the folders by their rows, and starts the log again.

@@ -2,6 +2,7 @@
 
 #include "testing/test.h"
 
+#include "mail/gc/gc.h"
 #include "mail/repair/accept_loss.h"
 #include "mail/store/folders/uidvalidity.h"
 #include "storage/commit/cache.h"
@@ -251,7 +252,7 @@ static void accepting_the_loss_frees_the_account_on_every_node(void **state)
 		assert_null(commit_recheck_gone_back(&w->op, w[i].store->commit));
 	}
 	assert_int_equal(report.messages + report.recovered, 2);
-	assert_int_equal(uidl_validity_of(w, 1), uidvalidity);
+	assert_int_not_equal(uidl_validity_of(w, 1), uidvalidity);
 }
 
 static struct message_id cached_id(struct mail_world *w, uint32_t uid)
@@ -308,6 +309,29 @@ static void a_commit_in_place_of_a_lost_one_shows_the_loss(void **state)
 	fork_and_accept(((struct two_sites *)*state)->nodes, false, 1);
 }
 
+static void a_loss_that_has_left_no_trace_renews_uidls_too(void **state)
+{
+	struct mail_world *w = ((struct two_sites *)*state)->nodes;
+	struct loss_report report;
+	deliver(w, 2);
+	const uint32_t known_uidl = uidl_validity_of(w, 2);
+	assert_null(accept_loss(w, &report));
+	assert_int_equal(report.recovered, 0);
+	assert_int_not_equal(uidl_validity_of(w, 2), known_uidl);
+}
+
+static void orphan_collection_goes_past_the_account_and_keeps_its_content(void **state)
+{
+	struct mail_world *w = ((struct two_sites *)*state)->nodes;
+	struct audit_report report;
+	lose_a_commit(w);
+
+	AUTO_OP(op, "audit");
+	assert_null(mail_store_collect_orphans(&op, w->store, 1, &report));
+	assert_true(report.blobs && !report.refused);
+	assert_int_equal(report.left, 0);
+}
+
 static void file_in_new_folder(struct mail_world *w)
 {
 	const struct append_request request = {.account = w->account,
@@ -357,6 +381,8 @@ int main(void)
 		TEST(accepting_the_loss_frees_the_account_on_every_node),
 		TEST(commits_in_place_of_a_lost_one_are_no_recovery),
 		TEST(a_commit_in_place_of_a_lost_one_shows_the_loss),
+		TEST(a_loss_that_has_left_no_trace_renews_uidls_too),
+		TEST(orphan_collection_goes_past_the_account_and_keeps_its_content),
 		TEST(a_folder_that_both_histories_created_is_kept_twice),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

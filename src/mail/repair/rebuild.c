@@ -81,9 +81,6 @@ static struct error *apply_log(struct op *op, struct work *w)
 		TRY(op_release(op, mark,
 			apply_page(op, w, log.rows + at, MIN_OF(log.count - at, LOG_PAGE))));
 	w->r->may_have_strays |= log.count && log.rows[log.count - 1].modseq > w->state.modseq;
-
-	for (size_t i = 1; i < log.count; i++)
-		w->r->has_forked |= log.rows[i].row.previous < log.rows[i - 1].modseq;
 	return NULL;
 }
 

@@ -11,8 +11,8 @@
 
 HEALTH_SIGNAL(accounts_went_back, HEALTH_STORAGE, 1,
 	"accounts fail temporarily because Cassandra's replicas lack changes that they had "
-	"confirmed; restart no node, start all hosts, and run `nodetool repair --full` on each. "
-	"Only if that does not help, run `holdfastctl repair ADDRESS --accept-loss`",
+	"confirmed; start or restart no node, start all hosts, and run `nodetool repair --full` on "
+	"each. Only if that does not help, run `holdfastctl repair ADDRESS --accept-loss`",
 	.traits = HEALTH_IS_OUTAGE);
 
 struct ring_watch {
