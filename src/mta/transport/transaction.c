@@ -347,8 +347,10 @@ static void send_data(struct transaction *self)
 	self->is_open = self->awaits_data = false;
 	err = smtp_link_read_within(
 		op, link, transport_config.data_timeout_ms * NS_PER_MS, CANCEL_GRACE_NS, &response);
-	/* 221 only announces that the peer closes the connection. */
-	if (!err && response.code / 100 == 2 && response.code != 221) {
+	/* 21x is information and 22x concerns the connection (RFC 5321 4.2.1), so neither accepts a
+	 * mail. */
+	if (!err && response.code / 100 == 2 && response.code / 10 != 21 &&
+		response.code / 10 != 22) {
 		struct setback success = setback_of_reply(op, &response);
 		settle_accepted(self, &success, false);
 		return;

@@ -112,7 +112,7 @@ def test_a_late_reply_does_not_count_for_the_next_mail(tmp_path, names, step):
 
 
 @pytest.mark.parametrize("offer", ["", "CHUNKING BINARYMIME"])
-@pytest.mark.parametrize("reply", ["221 2.0.0 closing", "354 go on"])
+@pytest.mark.parametrize("reply", ["214 help", "220 ready", "221 2.0.0 closing", "354 go on"])
 def test_a_reply_to_the_data_that_accepts_nothing_leaves_it_uncertain(tmp_path, names, offer, reply):
     with Peer(extensions=offer.split(), END=reply) as peer, Client(tmp_path, names, mx_port=peer.port) as client:
         answer = client.send(is_binary=bool(offer))
