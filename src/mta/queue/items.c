@@ -1,6 +1,7 @@
 /* Reads and writes the rows of one queued mail. */
 
 #include "storage/blob/blob_sealed.h"
+#include "mail/store/content/held_content.h"
 #include "mta/queue/internal.h"
 #include "storage/schema/feature_level.h"
 
@@ -119,16 +120,10 @@ struct error *item_content(struct op *op, struct queue *queue, const struct queu
 {
 	struct blob_store *blobs = mail_store_blobs(queue->store);
 	struct queue_content content;
-	if (!uuid_is_nil(item->envelope.content_id)) {
-		TRY(blob_read(blobs, op, (struct blob_id){item->envelope.content_id}, 0, UINT64_MAX,
-			ret_content));
-		/* Another message's object passes its own checksum, and the queue's rows have none.
-		 */
-		return ret_content->len == item->envelope.size
-			       ? NULL
-			       : op_fail(op, ERR_CORRUPT,
-					 "the content does not have its recorded size");
-	}
+	if (!uuid_is_nil(item->envelope.content_id))
+		return held_content_read(op, queue->store,
+			(struct blob_id){item->envelope.content_id}, item->envelope.size,
+			ret_content);
 	TRY(row_decode(op, &queue_content_row, item->stored_content, &content));
 	return blob_decrypt_value(
 		blobs, op, (struct blob_id){item->id}, content.bytes, ret_content);

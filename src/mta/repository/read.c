@@ -4,6 +4,7 @@
 
 #include "storage/blob/blob.h"
 #include "format/text/charset.h"
+#include "mail/store/content/held_content.h"
 #include "mta/repository/internal.h"
 
 #define BUCKETS_AT_ONCE 1000
@@ -240,8 +241,8 @@ struct error *repository_read_content(
 	struct op *op, struct mail_store *store, struct repository_mail *mail)
 {
 	struct slice bytes;
-	struct error *err = blob_read(
-		mail_store_blobs(store), op, (struct blob_id){mail->id}, 0, UINT64_MAX, &bytes);
+	struct error *err = held_content_read(
+		op, store, (struct blob_id){mail->id}, mail->envelope.size, &bytes);
 	if (err) {
 		err = op_wrap(
 			op, err, "read the content of mail %s", uuid_text(&op->arena, mail->id));

@@ -196,7 +196,7 @@ WITHOUT_ROW = {
 
 
 def test_every_reader_has_a_row():
-    callers = callers_of(r"blob_read\w*|message_content\w*")
+    callers = callers_of(r"blob_read\w*|held_content_read|message_content\w*")
     readers = {name for name in callers if not name.startswith(("storage/", "mail/store/"))}
     assert readers - {file for file, _ in WAYS.values()} - set(" ".join(WITHOUT_ROW.values()).split()) == set()
 

@@ -17,7 +17,7 @@ QUARANTINE = "- {name: hold, stage: data, if: {header: {name: Subject, contains:
 
 
 def large(subject):
-    """It is sent in pieces. The subjects have one length, so the sizes are equal."""
+    """It is sent in pieces. Subjects of one length give equal sizes."""
     return noise(subject, 600_000)
 
 
@@ -25,12 +25,14 @@ def files(server):
     return set(server.settle().data.glob("content/*/*/*"))
 
 
-def test_nobody_gets_the_other_message(tmp_path):
-    with Ruled(tmp_path, backing_up(tmp_path), QUARANTINE) as server:
+@contextlib.contextmanager
+def misplaced(folder, subject, level):
+    """Bob's mail has replaced a message, a quarantined mail and an upload of Alice's. Yields the upload's id too."""
+    with Ruled(folder, backing_up(folder) | {"tests.feature_level": level}, QUARANTINE) as server:
         server.begin()
         for address in ALICE, BOB:
             server.add_user(address)
-        server.deliver(large("bobs"), to=BOB)
+        server.deliver(large(subject), to=BOB)
         [secret] = files(server)
 
         server.deliver(large("mine"))
@@ -41,18 +43,30 @@ def test_nobody_gets_the_other_message(tmp_path):
         server.stop()
         for path in others:
             shutil.copyfile(secret, path)
-        server.start()
+        yield server.start(), upload
 
+
+def assert_held_content_is_refused(server, upload):
+    assert Jmap(server, ALICE).try_download(upload).status == 500
+    assert server.ctl("repository", "release", "quarantine", "--all", check=False).returncode
+    assert server.folders(ALICE)["INBOX"]["messages"] == 1
+
+
+def test_older_held_content_is_refused_by_its_size(tmp_path):
+    with misplaced(tmp_path, "a longer subject", 6) as (server, upload):
+        assert_held_content_is_refused(server, upload)
+
+
+def test_nobody_gets_the_other_message(tmp_path):
+    with misplaced(tmp_path, "bobs", 7) as (server, upload):
         for item in "BODY.PEEK[]", "BODY.PEEK[]<0.300>", "BODY.PEEK[TEXT]<300000.300>":
             with server.imap() as client:
                 client.select()
                 assert client.fetch("1", f"({item})")[0] == "NO"
         with contextlib.closing(server.pop3()) as client, pytest.raises(poplib.error_proto, match="-ERR"):
             client.retr(1)
-        assert Jmap(server, ALICE).try_download(upload).status == 500
 
-        assert server.ctl("repository", "release", "quarantine", "--all", check=False).returncode
-        assert server.folders(ALICE)["INBOX"]["messages"] == 1
+        assert_held_content_is_refused(server, upload)
         assert server.ctl("backup", "run", check=False).returncode
         assert run_task(server, "content", ALICE)["findings"]
 

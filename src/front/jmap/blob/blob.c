@@ -3,6 +3,7 @@
 #include "front/jmap/blob/blob.h"
 
 #include "base/clock.h"
+#include "mail/store/content/held_content.h"
 #include "storage/blob/blob.h"
 #include "front/jmap/blob/uploads.h"
 #include "front/jmap/james/delegation.h"
@@ -29,8 +30,8 @@ static struct error *find_upload(
 {
 	if (!read_uuid(&call->op->arena, blob->parsed.name, &blob->upload.uuid))
 		return no_blob(call->op);
-	return upload_check(
-		call->op, call->service->store, call->user->who.account, account, blob->upload);
+	return upload_check(call->op, call->service->store, call->user->who.account, account,
+		blob->upload, &blob->upload_size);
 }
 
 static struct error *find_message(
@@ -119,7 +120,7 @@ struct error *jmap_blob_load(
 	} else if (blob->message) {
 		TRY(message_content(op, store, blob->message, 0, SIZE_MAX, &source));
 	} else if (!ID_IS_NIL(blob->upload)) {
-		TRY(blob_read(mail_store_blobs(store), op, blob->upload, 0, UINT64_MAX, &source));
+		TRY(held_content_read(op, store, blob->upload, blob->upload_size, &source));
 	}
 	return jmap_blob_extract(&op->arena, &rest, source, ret_bytes) ? NULL : no_blob(op);
 }

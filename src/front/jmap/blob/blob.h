@@ -35,6 +35,8 @@ struct jmap_blob {
 	const struct message *message;
 	struct blob_id upload;
 	struct slice bytes;
+
+	uint64_t upload_size;
 };
 
 /* jmap_blob_get() in two steps. The second only reads content, so the caller may release what it

@@ -121,7 +121,7 @@ struct error *upload_add(struct op *op, struct mail_store *store, struct account
 }
 
 struct error *upload_check(struct op *op, struct mail_store *store, struct account_id user,
-	struct account_id account, struct blob_id id)
+	struct account_id account, struct blob_id id, uint64_t *ret_size)
 {
 	struct upload upload = {0};
 	struct engine_row row;
@@ -132,5 +132,6 @@ struct error *upload_check(struct op *op, struct mail_store *store, struct accou
 		TRY(row_decode(op, &upload_row, row.value, &upload));
 	if (upload.until_us <= clock_realtime_us() || !uuid_equal(upload.account_id, account.uuid))
 		return op_fail(op, ERR_NOT_FOUND, "No such blob");
+	*ret_size = upload.size;
 	return NULL;
 }

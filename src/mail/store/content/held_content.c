@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/metric.h"
+#include "storage/blob/blob_cache.h"
 #include "storage/engine/reserve.h"
 #include "mail/store/internal.h"
 #include "storage/schema/content.h"
@@ -108,4 +109,15 @@ struct error *content_is_held_anywhere(
 {
 	return read_hold(op, engine, id,
 		engine->has_remote_datacenters ? READ_EVERYWHERE : READ_NORMAL, ret_is_held);
+}
+
+struct error *held_content_read(struct op *op, struct mail_store *store, struct blob_id id,
+	uint64_t size, struct slice *ret_bytes)
+{
+	TRY(blob_read(store->blobs, op, id, 0, UINT64_MAX, ret_bytes));
+	if (ret_bytes->len == size)
+		return NULL;
+
+	blob_cache_forget(store->blobs, id);
+	return op_fail(op, ERR_CORRUPT, "the content does not have its recorded size");
 }

@@ -38,3 +38,8 @@ MUST_CHECK struct error *content_is_held(
 /* The same, but it asks every data centre: a hold written during a cut may be in only one. */
 MUST_CHECK struct error *content_is_held_anywhere(
 	struct op *op, struct engine *engine, struct blob_id id, bool *ret_is_held);
+
+/* ERR_CORRUPT unless it has `size` bytes. Another's content that does not name its id passes its
+ * own checksum, and the holder's rows have none. */
+MUST_CHECK struct error *held_content_read(struct op *op, struct mail_store *store,
+	struct blob_id id, uint64_t size, struct slice *ret_bytes);
