@@ -11,6 +11,7 @@ import pytest
 from operation.site import ALICE, QUICK, health, logs_in, receives, running, submits
 from operation.test_notices import Monitor, notices
 from storage.postgresql.test_second_node import initialised
+from support import certificates
 from support.disks import small_disk
 from support.findings import findings, wait_for_finding, wait_until_healthy
 from support.name_server import NameServer
@@ -19,7 +20,7 @@ from support.patience import until
 from support.postgresql import connection_to
 from support.sending import submit
 from support.server import Server
-from support.smtp_peer import Peer
+from support.smtp_peer import CUT, Peer
 
 LIVE, DEAD = ([f"live{n}.example.net" for n in range(7)], [f"dead{n}.example.net" for n in range(6)])
 RECORDS = [*(f"{name}. A 127.0.0.1" for name in LIVE), *(f"{name}. A 127.0.0.2" for name in DEAD)]
@@ -97,13 +98,22 @@ def test_deferrals_that_outlast_greylisting_are_an_outage_but_one_mail_to_dead_d
         wait_for_finding(server, "Cannot find your hostname")
 
 
-@pytest.mark.parametrize("reply", ["454 4.7.1 Relay access denied", "530 5.7.0 Authentication required"])
+@pytest.mark.parametrize("reply", ["454 4.7.1 Relay access denied", "530 5.7.0 Authentication required", CUT])
 def test_a_relay_that_turns_three_mails_away_is_an_outage(tmp_path, names, reply):
     with Peer() as relay, running(tmp_path, names, {"outbound.relay": f"127.0.0.1:{relay.port}"}) as server:
         relay.script["RCPT"] = reply
         for number in range(3):
             send_and_await_result(server, f"buyer{number}@{LIVE[0]}")
         wait_for_finding(server, "cannot leave this server or its relay")
+
+
+@pytest.mark.parametrize("offers_tls", [False, True])
+def test_a_relay_without_verified_tls_is_reported_after_one_mail(tmp_path, names, offers_tls):
+    with Peer(certificates=offers_tls and certificates.make(tmp_path / "untrusted", "relay.example")) as relay:
+        settings = {"outbound.relay": f"127.0.0.1:{relay.port}", "outbound.relay_tls": "starttls"}
+        with sending(tmp_path, names, settings) as (server, _):
+            send_and_await_result(server, f"buyer@{LIVE[0]}")
+            wait_for_finding(server, "The route requires verified TLS")
 
 
 def test_a_hosted_domain_that_moves_away_is_only_a_warning(tmp_path):

@@ -9,7 +9,8 @@
 
 HEALTH_SHARE(stuck, .concern = HEALTH_QUEUE, .subjects = 3, .percent = 10,
 	.problem = "outgoing mail cannot leave this server or its relay",
-	.advice = "see holdfastctl queue list, and check any relay (outbound.relay)");
+	.advice = "see holdfastctl queue list, and check any relay (outbound.relay, "
+		  "outbound.ca_file)");
 HEALTH_SHARE(refused, .concern = HEALTH_QUEUE, .subjects = 5, .percent = 50,
 	.problem = "many domains refuse our mail or cannot be reached",
 	.advice = "check that the address is on no block list, that port 25 is open outwards, and "
@@ -100,6 +101,13 @@ static bool is_turned_away_by_relay(struct op *op, const struct queue_recipient 
 	       (has_status(one, "4.3.") && has_peer_reply(one, "4"));
 }
 
+/* The host has greeted us, but TLS or the connection has failed. */
+static bool has_broken_session(const struct queue_recipient *one)
+{
+	return one->state == QUEUE_PENDING && !has_peer_reply(one, "4") &&
+	       (has_status(one, "4.7.5") || has_status(one, "4.4.2"));
+}
+
 static struct slice domain_of(struct slice address)
 {
 	const char *at = address.len ? memrchr(address.ptr, '@', address.len) : NULL;
@@ -173,8 +181,8 @@ void blame_count(struct op *op, struct queue *queue, const struct queue_item *it
 	for (size_t i = 0; i < count; i++)
 		if (changed[i].state == QUEUE_DELIVERED)
 			one = &changed[i];
-	const bool may_be_relay =
-		is_down || (item->group.sender.len && is_turned_away_by_relay(op, one));
+	const bool may_be_relay = is_down || has_broken_session(one) ||
+				  (item->group.sender.len && is_turned_away_by_relay(op, one));
 	const struct slice relay = may_be_relay ? relay_of(op, queue, item, one) : SLICE_NONE;
 	if (one->state == QUEUE_DELIVERED) {
 		health_share_record(&stuck, op, NULL);
@@ -182,7 +190,10 @@ void blame_count(struct op *op, struct queue *queue, const struct queue_item *it
 		count_for_provider(op, one);
 	} else if (relay.len) {
 		/* A relay that answers may dislike just one mail, however often that is tried. */
-		health_share_record_for(&stuck, op, is_down ? SLICE_NONE : uuid_as_slice(&item->id),
+		const bool affects_all =
+			is_down || (has_broken_session(one) && has_status(one, "4.7.5"));
+		health_share_record_for(&stuck, op,
+			affects_all ? SLICE_NONE : uuid_as_slice(&item->id),
 			op_fail(op, ERR_UNAVAILABLE, "route " SLICE_FMT ": " SLICE_FMT,
 				SLICE_ARG(relay), SLICE_ARG(one->reply)));
 	} else if (has_failed_here(one)) {
