@@ -276,7 +276,7 @@ or with *--json*, it prints all fields of the task instead.
 	Shows an alias and the number of accounts that it reaches.
 
 *alias set* ADDRESS TARGET...
-	Creates an alias or replaces its targets.
+	Creates an alias or replaces its targets. The address \*@DOMAIN makes a catch-all (catchall).
 
 *alias policy* ADDRESS
 	Shows who may write to a group, and whether its members may send as it.
@@ -396,7 +396,7 @@ or with *--json*, it prints all fields of the task instead.
 	Blocks an address or a domain as the envelope sender, for a domain or a user, or else for every recipient. If rules.drop\_lists is off, it takes effect only through a rule with the condition drop\_list.
 
 *drop-list remove* SENDER [DOMAIN|USER]
-	Removes a sender from a drop list.
+	Unblocks a sender by removing it from a drop list.
 
 *allow-list list* [DOMAIN|USER]
 	Lists the allowed senders of a domain or a user, or else the global ones.

@@ -63,6 +63,20 @@ static json_t *select_settings(const struct ctl *ctl, const json_t *all, const c
 	return wanted;
 }
 
+/* --level compares with the running server, which surprises an operator who has edited the file. */
+static void mention_pending_level(const json_t *all)
+{
+	for (size_t i = 0; i < json_array_size(all); i++) {
+		const json_t *setting = json_array_get(all, i);
+		if (strcmp(ctl_text_of(setting, "name"), "compatibility_level") == 0 &&
+			has(setting, "pending"))
+			fprintf(stderr,
+				"holdfastctl: this compares with the running level %s; the file's "
+				"level %s waits for a restart\n",
+				ctl_text_of(setting, "value"), ctl_text_of(setting, "pending"));
+	}
+}
+
 /* Quoted, so that an empty value shows and none can make a line of its own. */
 static void print_value(const char *before, const json_t *setting, const char *field)
 {
@@ -122,6 +136,8 @@ static int show_config(struct ctl *ctl)
 	if (err)
 		return ctl_complain(&ctl->op, err);
 
+	if (ctl_has(ctl, "--level"))
+		mention_pending_level(json_object_get(reply.json, "settings"));
 	json_t *settings = select_settings(ctl, json_object_get(reply.json, "settings"), word);
 	if (json_object_set_new(reply.json, "settings", settings) != 0)
 		return ctl_complain(&ctl->op,

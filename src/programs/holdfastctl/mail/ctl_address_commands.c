@@ -96,7 +96,7 @@ const struct ctl_command ctl_address_commands[] = {
 		"Shows an alias and the number of accounts that it reaches.",
 		"sales@example.org"},
 	{"alias", "set", "ADDRESS TARGET{targets}...", {"PUT /v1/aliases/{address}", "GET /v1/aliases/{address}"},
-		"Creates an alias or replaces its targets.",
+		"Creates an alias or replaces its targets. The address *@DOMAIN makes a catch-all (catchall).",
 		"sales@example.org alice@example.org bob@example.org", .run = set_alias, .done = "Set the targets of $1."},
 	{"alias", "policy", "ADDRESS", {"GET /v1/aliases/{address}/policy"},
 		"Shows who may write to a group, and whether its members may send as it.",

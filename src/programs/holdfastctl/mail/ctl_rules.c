@@ -109,7 +109,7 @@ const struct ctl_command ctl_rule_commands[] = {
 		"spam.example.net alice@example.org", .run = call_sender_list, .done = "Added $1 to the drop list."},
 	{"drop-list", "remove", "SENDER [DOMAIN|USER]",
 		{"DELETE /v1/drop-list/{sender}", "DELETE /v1/domains/{domain}/drop-list/{sender}", "DELETE /v1/users/{address}/drop-list/{sender}"},
-		"Removes a sender from a drop list.",
+		"Unblocks a sender by removing it from a drop list.",
 		"spam.example.net alice@example.org", .run = call_sender_list, .done = "Removed $1 from the drop list."},
 	{"allow-list", "list", "[DOMAIN|USER]",
 		{"GET /v1/allow-list", "GET /v1/domains/{domain}/allow-list", "GET /v1/users/{address}/allow-list"},
