@@ -240,9 +240,9 @@ struct error *repository_get(struct op *op, struct mail_store *store, struct sli
 struct error *repository_read_content(
 	struct op *op, struct mail_store *store, struct repository_mail *mail)
 {
+	const uint64_t size = mail->is_damaged ? UINT64_MAX : mail->envelope.size;
 	struct slice bytes;
-	struct error *err = held_content_read(
-		op, store, (struct blob_id){mail->id}, mail->envelope.size, &bytes);
+	struct error *err = held_content_read(op, store, (struct blob_id){mail->id}, size, &bytes);
 	if (err) {
 		err = op_wrap(
 			op, err, "read the content of mail %s", uuid_text(&op->arena, mail->id));

@@ -115,7 +115,7 @@ struct error *held_content_read(struct op *op, struct mail_store *store, struct 
 	uint64_t size, struct slice *ret_bytes)
 {
 	TRY(blob_read(store->blobs, op, id, 0, UINT64_MAX, ret_bytes));
-	if (ret_bytes->len == size)
+	if (size == UINT64_MAX || ret_bytes->len == size)
 		return NULL;
 
 	blob_cache_forget(store->blobs, id);

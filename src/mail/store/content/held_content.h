@@ -40,6 +40,6 @@ MUST_CHECK struct error *content_is_held_anywhere(
 	struct op *op, struct engine *engine, struct blob_id id, bool *ret_is_held);
 
 /* ERR_CORRUPT unless it has `size` bytes. Another's content that does not name its id passes its
- * own checksum, and the holder's rows have none. */
+ * own checksum, and the holder's rows have none. UINT64_MAX: the size is unknown. */
 MUST_CHECK struct error *held_content_read(struct op *op, struct mail_store *store,
 	struct blob_id id, uint64_t size, struct slice *ret_bytes);
