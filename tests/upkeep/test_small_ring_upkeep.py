@@ -142,7 +142,7 @@ def test_an_outage_by_a_refused_password_says_so(ring):
     host.type("ALTER ROLE holdfast WITH PASSWORD = 'second'")
     host.stop()
     host.start()
-    ring.wait_for_finding(f"mail and logins fail; {host.address} refuses this node")
+    ring.wait_for_finding(f"mail and logins fail; {host.address}:9042 refuses this node")
 
     ring.password_file.write_text("second\n")
     for server in ring.servers:
