@@ -48,13 +48,13 @@ def test_it_shows_what_waits(server):
     assert 'unknown setting "nonsense"' in done.stderr and 'sieve.quota: "2 MiB"' in done.stdout
 
 
-@pytest.mark.settings({"compatibility_level": 4, "search.batch": 2})
 def test_a_level_that_waits_for_a_restart_is_named(bare_server):
     bare_server.start().settings["compatibility_level"] = 2
     bare_server.write_configuration()
     assert "the file's level 2 waits for a restart" in bare_server.ctl("config", "--level", "7").stderr
 
 
+@pytest.mark.settings({"compatibility_level": 4, "search.batch": 2})
 def test_a_level_changes_only_what_is_not_set(server):
     changes = {one["name"]: one["at_level"] for one in server.ctl_json("config", "--level", "5")["settings"]}
     assert changes["queue.confine_user_priority"] == "yes"
