@@ -73,10 +73,28 @@ struct error *secret_file_read(struct op *op, const char *path, const char **ret
 	return *ret_secret ? NULL : err;
 }
 
+/* A file of one line is the token, even if it starts with "#". */
+static struct slice without_comments(struct slice text)
+{
+	if (slice_find_char(text, '\n') == text.len)
+		return text;
+
+	struct slice rest = text, line, token = SLICE("");
+	while (slice_split(&rest, '\n', &line)) {
+		line = slice_trim(line);
+		if (!line.len || slice_starts_with(line, SLICE("#")))
+			continue;
+		if (token.len)
+			return text;
+		token = line;
+	}
+	return token;
+}
+
 struct error *secret_file_read_token(struct op *op, const char *path, struct slice *ret_token)
 {
 	TRY(text_file_read(op, path, FILE_MAX, ret_token));
-	*ret_token = slice_trim(*ret_token);
+	*ret_token = without_comments(slice_trim(*ret_token));
 	if (ret_token->len && ret_token->len < TOKEN_MIN)
 		return op_fail(op, ERR_INVALID, "the token in %s is shorter than %d characters",
 			path, TOKEN_MIN);

@@ -98,6 +98,17 @@ def test_the_admin_token_is_replaced_kept_and_revoked(bare_server):
         bare_server.reload()
         assert works(new) and not works(old) and not works("short")
 
+    for content, valid in (
+        (f"# {new}\r\n{old}\r\n\r\n  # for the monitor\r\n", [old]),
+        (f"# {old}\n# {new}\n", []),
+        (f"{old}\n{new}\n", []),
+        (f"#{old}\n", [f"#{old}"]),
+        (f"# {old}\n{new}", [new]),
+    ):
+        file.write_text(content)
+        bare_server.reload()
+        assert list(filter(works, [old, new, f"# {old}", f"# {new}", f"#{old}"])) == valid, content
+
     # A mistake in the configuration does not hold up a revocation.
     file.write_text("\n")
     bare_server.settings["admin.misspelt"] = "yes"
