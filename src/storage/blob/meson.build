@@ -32,6 +32,7 @@ unit_tests += {
 concurrent_tests += ['blob_cache']
 
 fuzz_targets += {
+  'blob_file': files('blob_file_fuzz.c'),
   'seal': files('seal_fuzz.c'),
 }
 
