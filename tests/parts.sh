@@ -260,7 +260,7 @@ prepare_server_tests() {
 
 # The server tests are several parts, so that they can run side by side.
 transfer_folders() {
-	printf '%s\n' tests/{format,mta,operation,storage/postgresql}
+	printf '%s\n' tests/{format,jobs,mta,operation,storage/postgresql}
 }
 
 # One process for every two cores, because a test's servers and clients use more than one.
