@@ -26,6 +26,8 @@ CHANGED = {
     # The tests' accounts are small, and would have no index.
     "search.small_account": "0",
 }
+# A key of 2048 bits for the first domain would be a third of an ordinary test's time. Older releases lack this setting.
+QUICK_KEYS = {"tests.dkim_bits": "1024"}
 
 
 @functools.cache
@@ -57,4 +59,4 @@ def of_level_1():
 
 
 def for_tests():
-    return of_level_1() if os.environ.get("HOLDFAST_TEST_LEVEL_1") else written_by() | CHANGED
+    return of_level_1() if os.environ.get("HOLDFAST_TEST_LEVEL_1") else written_by() | CHANGED | QUICK_KEYS

@@ -101,8 +101,9 @@ struct error *admin_revoke_tokens(
 static void add_first_key(struct admin_request *request, struct slice domain)
 {
 	struct dkim_key_info key;
-	struct error *err = dkim_keys_add(
-		&request->op, request->context->signer, domain, &(struct dkim_new_key){0}, &key);
+	struct dkim_new_key wanted = {.bits = (unsigned)dkim_new_domain_bits};
+	struct error *err =
+		dkim_keys_add(&request->op, request->context->signer, domain, &wanted, &key);
 	if (!err)
 		return;
 	log_error(&request->op, "admin-failed", FIELD_ERROR(&request->op, err));

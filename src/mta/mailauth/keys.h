@@ -11,8 +11,9 @@
 #define DKIM_KEYS_MAX 8
 #define DKIM_SELECTOR_MAX 63
 
-/* dkim.key_for_new_domains */
+/* dkim.key_for_new_domains and tests.dkim_bits */
 extern bool dkim_new_domains_get_key;
+extern uint64_t dkim_new_domain_bits;
 
 struct dkim_key_info {
 	struct slice selector;

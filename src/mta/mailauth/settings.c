@@ -1,10 +1,12 @@
 /* The settings of inbound sender authentication. */
 
+#include "mta/mailauth/crypto.h"
 #include "mta/mailauth/inbound.h"
 #include "mta/mailauth/keys.h"
 
 struct mailauth_config mailauth_config;
 bool dkim_new_domains_get_key;
+uint64_t dkim_new_domain_bits;
 
 /* In the order of enum inbound_action. */
 static const char *const actions[] = {"accept", "junk", "reject", NULL};
@@ -31,6 +33,8 @@ const struct setting mailauth_settings[] = {
 		"Maximum number of DKIM signatures verified per message. Signatures of the From domain come first."},
 	{"dkim.key_for_new_domains", SETTING_BOOL, &dkim_new_domains_get_key, "no", 0, 0, NULL, true,
 		"Generate a DKIM key for a domain that is added with holdfastctl, the console or the API.", "yes"},
+	{"tests.dkim_bits", SETTING_NUMBER, &dkim_new_domain_bits, "2048", DKIM_RSA_BITS_MIN, DKIM_RSA_BITS_MAX, NULL, true,
+		"For tests: the size of a new domain's key."},
 };
 const size_t mailauth_setting_count = ARRAY_SIZE(mailauth_settings);
 /* clang-format on */

@@ -6,6 +6,7 @@ import json
 
 import pytest
 
+from support import init_settings
 from support.dkim_counterparts import openssl
 from support.server import Server
 
@@ -20,6 +21,13 @@ def refusal(server, *arguments, text=None):
     done = server.ctl("dkim", *arguments, check=False, text=text)
     assert done.returncode != 0, done.stdout
     return done.stderr
+
+
+def test_a_new_domains_key_has_2048_bits(bare_server):
+    bare_server.base_settings = init_settings.written_by()
+    bare_server.start().add_domain("example.org")
+    [key] = bare_server.ctl_json("dkim", "list", "example.org")["keys"]
+    assert (key["algorithm"], key["bits"], key["state"]) == ("rsa", 2048, "active")
 
 
 @without_a_first_key
