@@ -10,7 +10,7 @@ import pytest
 from runner.test_check_release import commit
 
 ROOT = pathlib.Path(__file__).parents[2]
-REPORTS = ["consistency-report.md", "operation-report.md", "performance.md", "guides/sizing.md"]
+REPORTS = ["consistency-report.md", "operation-report.md", "performance.md", "guides/sizing.md", "guides/growing.md"]
 CURRENT = "Measured with 1.2.0+0123abcd, and measured\nwith 1.2.1. Holdfast 0.6.0 ran beside James 3.8.1."
 
 
@@ -37,11 +37,13 @@ def test_reports_of_an_earlier_patch_are_accepted(tmp_path):
 
 @pytest.mark.parametrize(
     ("name", "text"),
-    list(
-        zip(
-            REPORTS, ["Measured with 1.1.3", "Measured with 1.20.0", CURRENT + " measured\nwith 0.2.3", ""], strict=True
-        )
-    ),
+    [
+        ("consistency-report.md", "Measured with 1.1.3"),
+        ("operation-report.md", "Measured with 1.20.0"),
+        ("performance.md", CURRENT + " measured\nwith 0.2.3"),
+        ("guides/sizing.md", ""),
+        ("guides/growing.md", "measured with 0.6.0"),
+    ],
 )
 def test_a_report_with_another_version_or_none_is_refused(tmp_path, name, text):
     said = refusal(tmp_path, {name: text})
