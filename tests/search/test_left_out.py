@@ -5,7 +5,7 @@ import pytest
 from support import tasks
 from support.mailbox import Mailbox
 from support.patience import until
-from support.searching import mail, wait_for_index
+from support.searching import index_all, mail
 
 ALICE = "alice@example.org"
 
@@ -30,7 +30,7 @@ def hidden(bare_server):
     before = {file for file in (server.data / "content").rglob("*") if file.is_file()}
     server.deliver(mail(2), to=ALICE)
     (file,) = {file for file in (server.data / "content").rglob("*") if file.is_file()} - before
-    wait_for_index(mailbox)
+    index_all(mailbox)
     server.stop()
     away = server.folder / "away"
     file.rename(away)

@@ -5,7 +5,7 @@ import random
 import pytest
 
 from support.mailbox import Mailbox
-from support.searching import give_words
+from support.searching import give_words, index_all
 
 
 @pytest.mark.settings({"search.text_limit": "100 KiB"})
@@ -16,6 +16,7 @@ def test_signatures_of_every_size_and_a_missing_one(server):
     mailbox = Mailbox(server, "reader@example.org")
     for words in texts:
         server.deliver("Subject: words\r\n\r\n" + "\r\n".join(words) + "\r\n", to=mailbox.address)
+    index_all(mailbox)
     give_words(mailbox)
 
     with server.imap(mailbox.address) as client:

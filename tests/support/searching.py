@@ -86,6 +86,8 @@ def index(mailbox):
 
 
 def wait_for_index(mailbox):
+    """Only for mail that is due for indexing. After a partial batch, use index_all."""
+
     def is_whole():
         status, text = control.request(mailbox.server.data, "GET", f"/v1/users/{mailbox.address}/index")
         # An index elsewhere may have to come up first.
@@ -93,6 +95,14 @@ def wait_for_index(mailbox):
         return now["indexed"] == now["messages"] and not now["waiting"]
 
     until(is_whole)
+
+
+def index_all(mailbox):
+    """The indexer leaves a partial batch until a search finds it behind."""
+    with mailbox.server.imap(mailbox.address) as client:
+        client.select("INBOX", readonly=True)
+        assert client.search(None, "BODY unheard")[0] == "OK"
+    wait_for_index(mailbox)
 
 
 def fill(mailbox, count=12):

@@ -9,7 +9,7 @@ import pytest
 from format.messages.imap_client import ImapClient
 from front.conformance.multilingual import COMMON, SUPERSETS, corpus
 from support.mailbox import Mailbox
-from support.searching import wait_for_index
+from support.searching import index_all
 from support.server import PASSWORD, Server
 
 CASES = pathlib.Path(__file__).parent / "cases"
@@ -74,7 +74,7 @@ def filled(server, contents):
     with ImapClient(server.port("imap"), mailbox.address, PASSWORD) as client:
         fill(client, contents)
         if server.settings["search.index"] != "none":
-            wait_for_index(mailbox)
+            index_all(mailbox)
         yield client
 
 

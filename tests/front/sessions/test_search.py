@@ -6,7 +6,7 @@ import pytest
 
 from support.damage import index_file
 from support.mailbox import Mailbox
-from support.searching import QUERIES, answers, fill, fuzzy_answers, index, mail, wait_for_index
+from support.searching import QUERIES, answers, fill, fuzzy_answers, index, index_all, mail, wait_for_index
 from support.server import Server
 
 
@@ -51,7 +51,7 @@ def test_the_index_is_asked(mailbox):
         return mailbox.server.metric('search_texts_total{path="index"}')
 
     fill(mailbox)
-    wait_for_index(mailbox)
+    index_all(mailbox)
     before = asked()
     answers(mailbox)
     # Each text but the short ones, and the field that is only asked for by its name.

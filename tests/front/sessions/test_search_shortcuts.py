@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from support.searching import answers, fuzzy_answers, index, mail, wait_for_index
+from support.searching import answers, fuzzy_answers, index, index_all, mail, wait_for_index
 from support.server import Server
 
 WORDS = [
@@ -79,7 +79,7 @@ def test_an_index_gives_the_results_of_a_scan(mailbox):
 
 def test_a_match_that_the_index_proves_is_not_read(mailbox):
     append(mailbox, [mail(number) for number in range(1, 121)])
-    wait_for_index(mailbox)
+    index_all(mailbox)
     get_a_word_table(mailbox)
     client = mailbox.server.imap(mailbox.address)
     client.select("INBOX", readonly=True)
@@ -108,5 +108,5 @@ def test_an_account_that_grows_gets_an_index_of_all_its_mail(mailbox):
     append(mailbox, [mail(1)])
     assert index(mailbox)["small"]
     append(mailbox, [mail(number) for number in range(2, 121)])
-    wait_for_index(mailbox)
+    index_all(mailbox)
     assert (index(mailbox)["small"], index(mailbox)["documents"]) == (False, 120)
