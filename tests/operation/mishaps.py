@@ -2,6 +2,7 @@
 
 import dataclasses
 import shutil
+import smtplib
 from collections.abc import Callable
 
 from operation.company import LARGE, inbox_of, log_in
@@ -101,9 +102,14 @@ def damaged_mail(machine, company):
 
 @mishap(r"clock has jumped.*correct the clock", "backup", "mail goes out", group="copies")
 def wrong_clock(machine, company):
+    began = machine.clock.now()
     machine.clock.set_error(company.random.choice([-200, 10, 200]) * DAY)
     yield
     machine.clock.set_error(0)
+
+    # After three days the server trusts the wrong clock, so the correction is a jump too.
+    if machine.clock.now() - began > 3 * DAY:
+        machine.node.ctl("clock", "accept")
 
 
 @mishap(r"filter is failing.*check the filter", "mail comes in", "mail goes out", days=3)
@@ -120,11 +126,24 @@ def dead_relay(machine, company):
     del machine.relay.script["GREETING"]
 
 
+def defers_for_dns(node):
+    try:
+        with node.smtp() as client:
+            client.ehlo("mx.example.net")
+            client.sendmail("customer@example.net", "postmaster@example.org", "From: customer@example.net\r\n\r\nTest")
+    except (smtplib.SMTPResponseException, smtplib.SMTPRecipientsRefused) as refusal:
+        return "DNS lookup" in str(refusal)
+    return False
+
+
 @mishap(r"DNS lookups fail.*dns\.resolvers", "mail comes in", days=3)
 def dead_resolver(machine, company):
     machine.names.stop()
     yield
     machine.names.start()
+
+    # Lookups take a few real seconds to recover, and the next day begins sooner.
+    until(lambda: not defers_for_dns(machine.node), 15)
 
 
 @mishap(r"certificate expire.*renew it", "certificates are renewed", days=90)

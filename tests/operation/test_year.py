@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from operation.judge import Judge
-from operation.machine import Machine
+from operation.machine import DAY, Machine
 from operation.mishaps import MISHAPS
 from support.server import BUILD
 
@@ -53,6 +53,21 @@ def test_a_week_in_an_untidy_world(tmp_path):
         assert machine.node.metric("queue_overdue") and machine.node.metric('queue_results_total{result="failed"}') > 6
         judge.suffer("dead_relay")
         assert not judge.violations and judge.counts["reported"] == 1
+
+
+@pytest.mark.full
+def test_a_clock_that_is_corrected_after_the_server_has_trusted_it(tmp_path):
+    with Machine(tmp_path, BUILD) as machine:
+        judge = Judge(machine, SEED)
+        judge.live(2)
+        steps = MISHAPS["wrong_clock"].run(machine, judge.company)
+        next(steps)
+        for _ in range(4):
+            machine.pass_time(DAY)
+        assert not judge.has_finding(["clock has jumped"])
+        next(steps, None)
+        judge.live(2)
+        assert not judge.violations
 
 
 @pytest.mark.full
