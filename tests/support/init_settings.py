@@ -26,7 +26,7 @@ CHANGED = {
     # The tests' accounts are small, and would have no index.
     "search.small_account": "0",
 }
-# A key of 2048 bits for the first domain would be a third of an ordinary test's time. Older releases lack this setting.
+# Keys of 2048 bits would take an eighth of the server tests' CPU time. Older releases lack this setting.
 QUICK_KEYS = {"tests.dkim_bits": "1024"}
 
 
