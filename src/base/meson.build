@@ -59,5 +59,6 @@ unit_tests += {
 concurrent_tests += ['periodic']
 
 fuzz_targets += {
+  'secret_file': files('secret_file_fuzz.c'),
   'text_file': files('text_file_fuzz.c'),
 }

@@ -73,10 +73,16 @@ struct error *secret_file_read(struct op *op, const char *path, const char **ret
 	return *ret_secret ? NULL : err;
 }
 
-/* A file of one line is the token, even if it starts with "#". */
+static bool is_one_word(struct slice text)
+{
+	return slice_find_char(text, ' ') == text.len && slice_find_char(text, '\t') == text.len &&
+	       slice_find_char(text, '\n') == text.len;
+}
+
+/* A file of one long word is the token, because a generated password can start with "#". */
 static struct slice without_comments(struct slice text)
 {
-	if (slice_find_char(text, '\n') == text.len)
+	if (text.len >= TOKEN_MIN && is_one_word(text))
 		return text;
 
 	struct slice rest = text, line, token = SLICE("");

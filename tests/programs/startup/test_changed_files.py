@@ -102,7 +102,9 @@ def test_the_admin_token_is_replaced_kept_and_revoked(bare_server):
         (f"# {new}\r\n{old}\r\n\r\n  # for the monitor\r\n", [old]),
         (f"# {old}\n# {new}\n", []),
         (f"{old}\n{new}\n", []),
+        (f"# {old}\n", []),
         (f"#{old}\n", [f"#{old}"]),
+        ("#monitor\n", []),
         (f"# {old}\n{new}", [new]),
     ):
         file.write_text(content)
