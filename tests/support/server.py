@@ -255,7 +255,7 @@ class Server:
         before = len(self.log_text())
         self.process.send_signal(signal.SIGHUP)
         end = deadline(60)
-        while not re.search(r"\b(reloaded|reload-failed)\b.*\n", said := self.log_text()[before:]):
+        while not re.search(r"(?<!-)\b(reloaded|reload-failed)\b.*\n", said := self.log_text()[before:]):
             assert time.monotonic() < end, f"holdfastd has not reloaded:\n{said}"
             time.sleep(0.02)
         return said
