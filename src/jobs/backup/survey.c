@@ -200,8 +200,8 @@ static struct error *take_over(struct op *op, struct backup_store *store, struct
 /* ---- Clones and rollbacks ---- */
 
 /* The records of all destinations count, because a backup may have been moved away and back. */
-static struct error *is_after_own_runs(
-	struct op *op, struct engine *engine, struct uuid run, bool *ret_is)
+static struct error *compare_with_records(struct op *op, struct engine *engine, struct uuid run,
+	bool *ret_is_recorded, bool *ret_began_last)
 {
 	struct buf prefix = buf_in(&op->arena);
 	struct slice *keys;
@@ -211,17 +211,19 @@ static struct error *is_after_own_runs(
 	TRY(engine_partitions(
 		engine, op, &backup_state_table, SLICE_NONE, DESTINATIONS_MAX, &keys, &count));
 
-	*ret_is = true;
+	*ret_is_recorded = false;
+	*ret_began_last = true;
 	for (size_t i = 0; i < count; i++) {
 		struct backup_state state;
 		struct uuid last;
 		uint64_t version;
 		TRY(read_state(op, engine, keys[i], &state, &version));
+		*ret_is_recorded |= run_ids_contain(state.runs, run);
 		if (slice_starts_with(keys[i], buf_as_slice(&prefix)) &&
 			state.runs.len >= sizeof(last) &&
 			uuid_from_slice(
 				slice_from(state.runs, state.runs.len - sizeof(last)), &last))
-			*ret_is &= uuid_compare(run, last) > 0;
+			*ret_began_last &= uuid_compare(run, last) > 0;
 	}
 	return NULL;
 }
@@ -232,16 +234,21 @@ static struct error *find_later_run(struct op *op, struct backup_store *store,
 {
 	const struct run_name *newest = &survey->runs.items[survey->runs.count - 1];
 	struct run_manifest manifest;
-	bool is_ours, is_later;
+	bool is_ours, is_recorded, began_last;
 	struct error *err = run_manifest_read(op, store, newest->object, &manifest);
 	if (err)
 		return error_is_outage(err) ? err : NULL;
 	TRY(names_us(op, engine, &manifest.run, &is_ours));
-	TRY(is_after_own_runs(op, engine, newest->id, &is_later));
-	if (!is_ours || !is_later)
+	TRY(compare_with_records(op, engine, newest->id, &is_recorded, &began_last));
+
+	/* A clone has our schedule, so its run may have begun just before one that we could then
+	 * not finish. */
+	const bool overlaps = !is_recorded && uuid_compare(newest->id, survey->state.last_run) > 0;
+	if (!is_ours || !(began_last || overlaps))
 		return NULL;
 
 	survey->later_run = newest;
+	survey->later_run_began_last = began_last;
 	survey->awaits_take_over = true;
 	survey->refusal = arena_printf(&op->arena,
 		"this store does not remember run %u: it was written by a copy of this one, or "

@@ -22,6 +22,7 @@ struct backup_survey {
 	const char *dispute;       /* a clone's note */
 	const char *stops_pruning; /* that, or the store's standing */
 	bool awaits_take_over;     /* it is this site's backup, which a take-over would continue */
+	bool later_run_began_last; /* only then can it be the sign of a rollback */
 };
 
 /* With `takes_over` there is no refusal. It writes nothing. */

@@ -80,7 +80,7 @@ static struct evidence gather_evidence(
 	op.deadline_ns = clock_monotonic_ns() + LOOK_NS;
 	if (backup_is_writable())
 		log_unchecked(&op, backup_survey_destination(&op, storage->engine, &survey));
-	found.behind_version = survey.later_run ? survey.version : 0;
+	found.behind_version = survey.later_run && survey.later_run_began_last ? survey.version : 0;
 	return found;
 }
 

@@ -14,6 +14,7 @@ from support.backups import (
     offline,
     refusal_of_run,
     runs,
+    start_run,
     with_users,
 )
 from support.bucket import Bucket
@@ -23,6 +24,7 @@ from support.findings import findings, wait_for_finding, wait_until_healthy
 from support.jmap import Jmap
 from support.patience import until
 from support.sending import message
+from support.tasks import end_of
 
 COPIES_DATA = pytest.mark.embedded("it copies the data directory")
 STAGING = {"server.name": "staging.example.org"}
@@ -125,6 +127,35 @@ def test_a_clone_that_writes_a_run_first_prunes_nothing_of_the_site(tmp_path):
 
 
 @COPIES_DATA
+def test_a_clone_whose_run_overlaps_that_of_the_site_is_noticed(tmp_path):
+    def begin_second_run(server):
+        task = start_run(server, full=True)
+        until(lambda: list((tmp_path / "backup/runs").glob(f"*{task}*.plan")), every=0.01)
+        return task
+
+    with with_users(tmp_path / "site", backing_up(tmp_path, backup__max_age="2 s", tasks__lease="1 s")) as site:
+        for _ in range(30):
+            site.deliver(message())
+        back_up(site)
+        before = validity(site)
+        site.settings["tasks.rate"] = 5
+        with clone_of(site) as clone:
+            tasks = {}
+            for server in clone, site:
+                tasks[server] = begin_second_run(server.start())
+                server.kill()
+                del server.settings["tasks.rate"]
+            assert end_of(clone.start(), tasks[clone])["state"] == "done"
+            assert end_of(site.start(), tasks[site])["state"] == "failed"
+            wait_for_finding(site, "does not remember run 2")
+            wait_for_finding(clone, "note on run 2")
+        assert validity(site) == before
+
+        site.ctl("store", "take-over")
+        until(lambda: runs(site) == [1, 2, 3])
+
+
+@COPIES_DATA
 def test_a_renamed_copy_leaves_the_bucket_and_the_backup_alone(tmp_path, bucket):
     with with_users(tmp_path / "site", bucket.settings | COLLECTS | backing_up(tmp_path, **ONLY_LAST)) as site:
         site.deliver(message())
@@ -219,7 +250,7 @@ def test_a_backup_that_was_moved_away_and_back_is_no_rollback(tmp_path):
             site.stop()
             site.settings["backup.directory"] = site.settings["backup.directory"].rename(tmp_path / name)
             site.start()
-        assert validity(site) == before
+        assert validity(site) == before and "does not remember" not in refusal_of_run(site)
 
 
 def test_an_offline_renewal_holds_the_queue_whichever_node_starts_first(tmp_path):
