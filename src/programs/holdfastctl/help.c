@@ -11,6 +11,8 @@
 #define WIDTH 80
 #define LONGEST_WORD 31
 
+static const char *suggest(const char *group, const char *word);
+
 /* ---- Help ---- */
 
 static void print_line(
@@ -137,6 +139,13 @@ static void print_matching_setting(void *context, const struct setting *row)
 	help_print_wrapped("    ", row->help);
 }
 
+static void print_matching_settings(struct word_search *search)
+{
+	struct config *config = server_config_new();
+	config_each(config, print_matching_setting, search);
+	config_free(config);
+}
+
 /* False if no command or setting has all the words. */
 static bool print_matches(char *const *words, size_t count)
 {
@@ -152,10 +161,29 @@ static bool print_matches(char *const *words, size_t count)
 		print_description(command);
 	}
 
-	struct config *config = server_config_new();
-	config_each(config, print_matching_setting, &search);
-	config_free(config);
+	print_matching_settings(&search);
 	return search.commands || search.settings;
+}
+
+/* `help WORD...`. The name of a group gives all its commands, unless further words match. */
+static int search_help(char *const *words, size_t count)
+{
+	const bool is_group = ctl_command_exists(words[0], NULL);
+	if ((!is_group || count > 1) && print_matches(words, count))
+		return EXIT_SUCCESS;
+	if (is_group) {
+		print_group(words[0]);
+		print_matching_settings(&(struct word_search){words, 1, .commands = 1});
+		return EXIT_SUCCESS;
+	}
+
+	const char *close = suggest(NULL, words[0]);
+	fputs("holdfastctl: no command or setting matches; ", stderr);
+	if (close)
+		fprintf(stderr, "did you mean \"%s\"?\n", close);
+	else
+		fputs("see `holdfastctl --help`\n", stderr);
+	return EX_USAGE;
 }
 
 bool help_is_requested(char *const *words, int count)
@@ -176,9 +204,8 @@ int help_print(char *const *words, int count)
 		print_commands(words[0], words[1]);
 	else if (strcmp(words[0], "all") == 0)
 		print_commands(NULL, NULL);
-	else if (may_search && !ctl_command_exists(words[0], NULL) &&
-		 print_matches(words, (size_t)count))
-		return EXIT_SUCCESS;
+	else if (may_search)
+		return search_help(words, (size_t)count);
 	else if (help_reports_unknown(words, 1))
 		return EX_USAGE;
 	else

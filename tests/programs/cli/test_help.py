@@ -137,10 +137,18 @@ def test_control_characters_are_escaped_in_tables_and_logs(tmp_path):
         ("out of office", "holdfastctl user leave"),
         ("smarthost", "outbound.relay"),
         ("quota", "holdfastctl user quota"),
+        ("backup", "\nbackup.keep_daily\n"),
+        ("backup encrypt", "\nbackup.key_file\n"),
     ],
 )
 def test_everyday_words_find_their_command(words, found):
     assert found in run("help", *words.split()).stdout
+
+
+def test_a_second_word_narrows_a_group_and_no_match_is_no_unknown_command():
+    assert "holdfastctl backup prune" not in run("help", "backup", "encrypt").stdout
+    assert "no command or setting matches" in run("help", "spam", "hemlock").stderr
+    assert 'did you mean "backup"' in run("help", "bakcup").stderr
 
 
 @pytest.mark.parametrize("command", ["help", "config"])
