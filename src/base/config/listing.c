@@ -40,19 +40,29 @@ static size_t value_length(struct slice text)
 	return at;
 }
 
+/* libpq knows only "password", but operators also try other drivers' words. */
+static bool names_secret(struct slice key)
+{
+	static const char *const endings[] = {
+		"password", "passwd", "pass", "pwd", "secret", "_key"};
+	for (size_t i = 0; i < ARRAY_SIZE(endings); i++) {
+		const struct slice ending = slice_from_cstr(endings[i]);
+		if (slice_equal_nocase(
+			    slice_from(key, key.len - MIN_OF(key.len, ending.len)), ending))
+			return true;
+	}
+	return false;
+}
+
 static struct slice hide_password_keys(struct arena *arena, struct slice rest)
 {
 	struct buf out = buf_in(arena);
 	while (rest.len) {
 		const size_t end = slice_find_char(rest, '=');
 		const struct slice key = slice_trim(slice_range(rest, 0, end));
-		const struct slice ending =
-			slice_from(key, key.len - MIN_OF(key.len, strlen("password")));
 		buf_append(&out, slice_range(rest, 0, end + 1));
 		rest = slice_from(rest, end + 1);
-		if (rest.len && (slice_equal_nocase(ending, SLICE("password")) ||
-					slice_ends_with(key, SLICE("secret")) ||
-					slice_ends_with(key, SLICE("_key")))) {
+		if (rest.len && names_secret(key)) {
 			buf_append(&out, HIDDEN);
 			rest = slice_from(slice_trim(rest), value_length(slice_trim(rest)));
 		}
@@ -79,19 +89,29 @@ struct slice config_hide_secrets(struct arena *arena, struct slice value)
 	return buf_as_slice(&out);
 }
 
-static bool is_secret(const char *name, const char *value)
+static bool is_secret(const struct setting *row, const char *value)
 {
+	const char *name = row->name;
+
 	/* A monitor's token is in its URL, and some relays take their token as the user name. */
 	if (strcmp(name, "health.ping_url") == 0 || strcmp(name, "outbound.relay_user") == 0)
 		return true;
 
+	/* Other programs take a login beside these addresses: PASSWORD@HOST, or HOST USER:PASSWORD.
+	 */
+	if ((strcmp(name, "redis.address") == 0 && strchr(value, '@')) ||
+		(strcmp(name, "outbound.relay") == 0 && strpbrk(value, " \t") &&
+			!strchr(value, ',')))
+		return true;
+
 	/* The operator may have written the secret in place of its file's name. */
-	if (strstr(value, "PRIVATE KEY"))
+	if (strstr(value, "PRIVATE KEY") || (setting_is_file(row) && strstr(value, "://")))
 		return true;
 	const struct slice key = slice_from_cstr(name);
 	return (slice_ends_with(key, SLICE("password_file")) ||
 		       slice_ends_with(key, SLICE("secret_file")) ||
 		       slice_ends_with(key, SLICE("token_file")) ||
+		       slice_ends_with(key, SLICE("credentials_file")) ||
 		       slice_ends_with(key, SLICE("key_file"))) &&
 	       *value != '/' && access(value, F_OK) != 0;
 }
@@ -130,7 +150,7 @@ static json_t *value_json(struct arena *arena, const struct setting *row, const 
 {
 	if (!value)
 		return json_null();
-	if (*value && is_secret(row->name, value))
+	if (*value && is_secret(row, value))
 		return text_json(HIDDEN);
 	return text_json(
 		hide_bare_login(arena, config_hide_secrets(arena, slice_from_cstr(value))));
@@ -169,7 +189,8 @@ static void add_setting(void *context, const struct config_state *state)
 		source = "level";
 
 	const char *at_level = setting_default(row, listing->level);
-	if (!listing->level || state->place || strcmp(at_level, state->value) == 0)
+	if (!listing->level || state->place || state->pending ||
+		strcmp(at_level, state->value) == 0)
 		at_level = NULL;
 	json_array_append_new(listing->settings,
 		json_pack("{s:s, s:o, s:s, s:o?, s:o, s:b, s:s?, s:s}", "name", row->name, "value",

@@ -154,7 +154,10 @@ static int show_config(struct ctl *ctl)
 			ctl_text_of(reply.json, "file_error"));
 	if (json_array_size(settings))
 		return EXIT_SUCCESS;
-	fputs(word ? "holdfastctl: no setting matches\n" : "No setting differs.\n", stderr);
+	if (word && ctl_has(ctl, "--level"))
+		fputs("holdfastctl: no matching setting would change\n", stderr);
+	else
+		fputs(word ? "holdfastctl: no setting matches\n" : "No setting differs.\n", stderr);
 	return word ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 

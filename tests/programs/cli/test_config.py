@@ -61,6 +61,12 @@ def test_a_level_changes_only_what_is_not_set(server):
     assert not changes.keys() & {"search.batch", "accounts.guard_take_over", "smtp.mx_checks"}
     assert lines(server, "--level", "4") == [] and server.ctl("config", "--level", "99", check=False).returncode == 64
 
+    # A value that is kept in the file counts before the reload.
+    server.settings["queue.confine_user_priority"] = "yes"
+    server.write_configuration()
+    done = server.ctl("config", "confine_user", "--level", "5", check=False)
+    assert not done.stdout and "no matching setting would change" in done.stderr
+
 
 def test_secrets_are_hidden(shared_server):
     server = shared_server
@@ -74,6 +80,12 @@ def test_secrets_are_hidden(shared_server):
         ("health.ping_url", "https://ping.test/hemlock", "(hidden)"),
         ("outbound.relay", "u@example.org:hemlock@relay.test:587", "(hidden)@relay.test:587"),
         ("postgresql.connection", 'Password="a hemlock"hemlock user=b', "Password=(hidden) user=b"),
+        ("postgresql.connection", "passwd=hemlock user=b;Pwd=hemlock", "passwd=(hidden) user=b;Pwd=(hidden)"),
+        ("redis.address", "hemlock@localhost:6379", "(hidden)"),
+        ("outbound.relay", "[relay.test]:587 u:hemlock", "(hidden)"),
+        ("outbound.relay", "a.test:587, b.test:587", "a.test:587, b.test:587"),
+        ("webhook.hooks", "https://chat.test/services/hemlock", "(hidden)"),
+        ("s3.credentials_file", "AKIA:hemlock", "(hidden)"),
         ("tls.key", "-----BEGIN PRIVATE KEY----- hemlock", "(hidden)"),
         ("outbound.relay_user", "hemlock", "(hidden)"),
         ("outbound.relay_password_file", "hemlock", "(hidden)"),
