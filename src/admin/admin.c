@@ -31,6 +31,7 @@ static struct {
 	const char *listen, *listen_tls;
 	const char *self_service_listen, *self_service_listen_tls;
 	const char *token_file;
+	bool token_allows_hash;
 	uint64_t threads;
 	uint64_t failure_delay_ms;
 	uint64_t max_message_bytes;
@@ -48,6 +49,8 @@ const struct setting admin_settings[] = {
 		"Addresses for the users' self-service page over HTTPS, separated by commas. They serve nothing else of the admin API, so they can be public."},
 	{"admin.token_file", SETTING_FILE, &admin_config.token_file, "", 0, 0, NULL, false,
 		"File with a token that has full access over HTTP, in addition to those from holdfastctl token. A reload reads it again, and an empty file revokes the token."},
+	{"admin.token_allows_hash", SETTING_BOOL, &admin_config.token_allows_hash, "yes", 0, 0, NULL, false,
+		"Accept a token that starts with #, if admin.token_file holds only that word. Otherwise it is a comment.", .level_7_default = "no"},
 	{"admin.users", SETTING_LIST, &admin_users, "", 0, 0, NULL, true,
 		"Users who have full access over HTTP with their own password and a TOTP code, separated by commas."},
 	{"admin.cors_origins", SETTING_LIST, &admin_cors_origins, "", 0, 0, NULL, false,
@@ -97,7 +100,8 @@ struct error *admin_read_token(struct op *op, struct admin *admin)
 	if (!admin_config.token_file)
 		return NULL;
 	struct slice token;
-	TRY(secret_file_read_token(op, admin_config.token_file, &token));
+	TRY(secret_file_read_token(
+		op, admin_config.token_file, admin_config.token_allows_hash, &token));
 	AUTO_LOCK(&admin->lock);
 	admin->token_len = MIN_OF(token.len, sizeof(admin->token));
 	memcpy(admin->token, SPAN(token, 0, admin->token_len), admin->token_len);

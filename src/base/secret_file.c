@@ -79,10 +79,9 @@ static bool is_one_word(struct slice text)
 	       slice_find_char(text, '\n') == text.len;
 }
 
-/* A file of one long word is the token, because a generated password can start with "#". */
-static struct slice without_comments(struct slice text)
+static struct slice without_comments(struct slice text, bool allows_hash)
 {
-	if (text.len >= TOKEN_MIN && is_one_word(text))
+	if (allows_hash && text.len >= TOKEN_MIN && is_one_word(text))
 		return text;
 
 	struct slice rest = text, line, token = SLICE("");
@@ -97,10 +96,11 @@ static struct slice without_comments(struct slice text)
 	return token;
 }
 
-struct error *secret_file_read_token(struct op *op, const char *path, struct slice *ret_token)
+struct error *secret_file_read_token(
+	struct op *op, const char *path, bool allows_hash, struct slice *ret_token)
 {
 	TRY(text_file_read(op, path, FILE_MAX, ret_token));
-	*ret_token = without_comments(slice_trim(*ret_token));
+	*ret_token = without_comments(slice_trim(*ret_token), allows_hash);
 	if (ret_token->len && ret_token->len < TOKEN_MIN)
 		return op_fail(op, ERR_INVALID, "the token in %s is shorter than %d characters",
 			path, TOKEN_MIN);

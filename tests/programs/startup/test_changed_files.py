@@ -81,7 +81,8 @@ def test_every_file_is_taken_up_or_named(bare_server):
     assert "old content" not in str(findings(bare_server))
 
 
-def test_the_admin_token_is_replaced_kept_and_revoked(bare_server):
+@pytest.mark.parametrize("level", [6, 7])
+def test_the_admin_token_is_replaced_kept_and_revoked(bare_server, level):
     file, port, old, new = bare_server.folder / "token", free_port(), "o" * 20, "n" * 20
 
     def works(token):
@@ -91,6 +92,7 @@ def test_the_admin_token_is_replaced_kept_and_revoked(bare_server):
 
     file.write_text(old)
     bare_server.settings = {"admin.token_file": file, "admin.listen": f"127.0.0.1:{port}", "admin.failure_delay": 0}
+    bare_server.settings["compatibility_level"] = level
     bare_server.start()
     assert works(old)
     for content in (new, "short"):
@@ -103,7 +105,7 @@ def test_the_admin_token_is_replaced_kept_and_revoked(bare_server):
         (f"# {old}\n# {new}\n", []),
         (f"{old}\n{new}\n", []),
         (f"# {old}\n", []),
-        (f"#{old}\n", [f"#{old}"]),
+        (f"#{old}\n", [f"#{old}"] if level < 7 else []),
         ("#monitor\n", []),
         (f"# {old}\n{new}", [new]),
     ):
