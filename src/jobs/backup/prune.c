@@ -124,15 +124,20 @@ static struct error *apply_rule(struct op *op, struct pruning *pruning)
 static struct error *remove_chosen(struct op *op, struct pruning *pruning, uint32_t number)
 {
 	const struct run_list runs = pruning->survey->runs, own = pruning->survey->own;
-	for (size_t i = 0; i < runs.count; i++) {
-		if (runs.items[i].number != number)
-			continue;
-		if (i + 1 == runs.count || (own.count && own.items[own.count - 1].number == number))
-			return op_fail(op, ERR_INVALID,
-				"run %u is the last one; make a new run first", number);
-		return remove_manifest(op, pruning, &runs.items[i]);
-	}
-	return op_fail(op, ERR_NOT_FOUND, "the backup has no run %u", number);
+
+	/* A clone's run that finished together with ours has the same number, and goes first. */
+	const struct run_name *chosen = NULL;
+	for (size_t i = 0; i < runs.count; i++)
+		if (runs.items[i].number == number && (!chosen || chosen->is_own))
+			chosen = &runs.items[i];
+	if (!chosen)
+		return op_fail(op, ERR_NOT_FOUND, "the backup has no run %u", number);
+
+	if (runs.items[runs.count - 1].number == number ||
+		(own.count && own.items[own.count - 1].number == number))
+		return op_fail(
+			op, ERR_INVALID, "run %u is the last one; make a new run first", number);
+	return remove_manifest(op, pruning, chosen);
 }
 
 /* It lists them again, because a removal may have been refused. */

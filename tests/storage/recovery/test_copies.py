@@ -15,6 +15,7 @@ from support.backups import (
     refusal_of_run,
     runs,
     start_run,
+    verify,
     with_users,
 )
 from support.bucket import Bucket
@@ -153,6 +154,32 @@ def test_a_clone_whose_run_overlaps_that_of_the_site_is_noticed(tmp_path):
 
         site.ctl("store", "take-over")
         until(lambda: runs(site) == [1, 2, 3])
+
+
+@COPIES_DATA
+@pytest.mark.parametrize("site_begins", [True, False])
+def test_of_two_runs_with_one_number_that_of_the_clone_is_removed(tmp_path, site_begins):
+    backup = tmp_path / "backup"
+    with with_users(tmp_path / "site", backing_up(tmp_path, backup__keep_last=5)) as site:
+        back_up(site)
+        with clone_of(site) as clone:
+            site.start().deliver(message())
+            site.stop()
+
+            # Neither sees the other's run, as when both finish at the same moment.
+            shutil.copytree(backup, tmp_path / "before")
+            for server in (site, clone) if site_begins else (clone, site):
+                shutil.rmtree(backup)
+                shutil.copytree(tmp_path / "before", backup)
+                back_up(server.start())
+                server.stop()
+                shutil.copytree(backup, tmp_path / "both", dirs_exist_ok=True)
+            shutil.copytree(tmp_path / "both", backup, dirs_exist_ok=True)
+
+        back_up(site.start(), take_over=True)
+        assert runs(site) == [1, 2, 2, 3]
+        site.ctl("backup", "prune", "--remove", "2")
+        assert runs(site) == [1, 2, 3] and verify(site, "--run", "2")["messages"] == 1
 
 
 @COPIES_DATA
