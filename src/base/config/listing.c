@@ -89,6 +89,17 @@ struct slice config_hide_secrets(struct arena *arena, struct slice value)
 	return buf_as_slice(&out);
 }
 
+static bool has_item_of_several_words(const char *list)
+{
+	struct slice rest = slice_from_cstr(list), item;
+	while (slice_split(&rest, ',', &item)) {
+		item = slice_trim(item);
+		if (slice_find_char(item, ' ') < item.len || slice_find_char(item, '\t') < item.len)
+			return true;
+	}
+	return false;
+}
+
 static bool is_secret(const struct setting *row, const char *value)
 {
 	const char *name = row->name;
@@ -100,8 +111,7 @@ static bool is_secret(const struct setting *row, const char *value)
 	/* Other programs take a login beside these addresses: PASSWORD@HOST, or HOST USER:PASSWORD.
 	 */
 	if ((strcmp(name, "redis.address") == 0 && strchr(value, '@')) ||
-		(strcmp(name, "outbound.relay") == 0 && strpbrk(value, " \t") &&
-			!strchr(value, ',')))
+		(strcmp(name, "outbound.relay") == 0 && has_item_of_several_words(value)))
 		return true;
 
 	/* The operator may have written the secret in place of its file's name. */

@@ -82,7 +82,7 @@ def test_secrets_are_hidden(shared_server):
         ("postgresql.connection", 'Password="a hemlock"hemlock user=b', "Password=(hidden) user=b"),
         ("postgresql.connection", "passwd=hemlock user=b;Pwd=hemlock", "passwd=(hidden) user=b;Pwd=(hidden)"),
         ("redis.address", "hemlock@localhost:6379", "(hidden)"),
-        ("outbound.relay", "[relay.test]:587 u:hemlock", "(hidden)"),
+        ("outbound.relay", "a.test:587, [b.test]:587 u:hemlock", "(hidden)"),
         ("outbound.relay", "a.test:587, b.test:587", "a.test:587, b.test:587"),
         ("webhook.hooks", "https://chat.test/services/hemlock", "(hidden)"),
         ("s3.credentials_file", "AKIA:hemlock", "(hidden)"),
