@@ -66,7 +66,8 @@ class World:
                 ok(subscribe("INBOX"))
 
     def wait_until_mapped(self, user):
-        """Maps follow the log once an account is quiet; until then they cannot be read without it."""
+        """Maps follow the log once an account is quiet; until then they cannot be read without it.
+        Returns the rows of the log that they no longer need. Any further commit can trim others."""
         log = log_of(self, user)
         # Some are copied before they go, and are read where they still stand.
         tail = {row.key[1:] for row in self.rows.dump("account") if row.partition[:16] == log[0].partition[:16]}
@@ -76,6 +77,7 @@ class World:
         # That they do is written with the next change on the node that wrote them.
         for server in (self.one, self.other):
             server.deliver(mail(0), to=user)
+        return [row for row in log if row.version <= newest]
 
     def mistreat(self, tables, seed):
         for table, kind in tables:
@@ -311,8 +313,7 @@ def ids_of_mailboxes(server, user, messages):
 def test_what_only_damaged_rows_of_the_log_told_is_told_as_lost_and_not_made_up(world):
     """The log is damaged, and a row of each mailbox whose message began in it is gone: the others are served."""
     chance = random.Random(6)
-    world.wait_until_mapped(ALICE)
-    log = log_of(world, ALICE)
+    log = world.wait_until_mapped(ALICE)
     world.rows.put("account_log", [flipped(row, chance) for row in log[:100] + log[103:]])
     # Of each large mailbox the first: of small ones the account itself may have the whole log.
     large = ids_of_mailboxes(world.one, ALICE, 100)
@@ -320,7 +321,6 @@ def test_what_only_damaged_rows_of_the_log_told_is_told_as_lost_and_not_made_up(
     assert first
     world.rows.remove("mailbox_message", first)
     counts = world.run("solve", ALICE)
-    # The youngest of them still stand among the account's own rows.
     assert 100 < counts["log_damaged"] <= len(log)
     assert counts["rows_lost"] == counts["counts_wrong"] == len(first) and counts["fixed"] == 0
     for server in (world.one, world.other):
