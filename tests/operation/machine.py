@@ -207,14 +207,22 @@ class Machine(contextlib.ExitStack):
 
         until(has_ended, every=0.5, shows=self.findings)
 
+    def jump(self, seconds):
+        """A database's replies take real time, so its background jobs get some to finish first. In a mishap they may
+        not finish, which is the 503."""
+        if self.clock_jumps and not self.is_embedded():
+            status, text = control.request(self.node.data, "GET", f"/v1/tests/idle?seconds={round(5 * TIME_FACTOR)}")
+            assert status in (204, 503), text
+        self.clock.skip(seconds)
+
     def pass_time(self, seconds):
         """Skips that time, and lets the server do what has become due. A jump ends the deadline of all work
         that is under way, so it waits for the tasks. One that never ends is health's business."""
-        self.clock.skip(seconds)
+        self.jump(seconds)
         if not self.clock_jumps:
             return
         time.sleep(0.06)
-        self.clock.skip(11)  # the workers' polling intervals
+        self.jump(11)  # the workers' polling intervals
         time.sleep(0.04)
         has_room = shutil.disk_usage(self.data_disk).free > 1 << 30
         end = time.monotonic() + (10 * TIME_FACTOR if has_room else 0.5)
