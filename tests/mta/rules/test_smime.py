@@ -192,6 +192,7 @@ def test_any_certificate_can_be_trusted_and_lua_sees_the_result(server, authorit
 
 def test_our_own_fault_defers_only_mail_that_a_rule_asks_about(server, authority):
     server.use_one("data", f"recipient: {ALICE}, not: {{smime: pass}}")
+    assert status_of(server, authority.sign())[0] == "Good signature"  # another test's file may be the last one read
     (server.folder / "root.crt").write_text("")
     try:
         assert status_of(server, authority.sign())[0] == "Good signature"  # by the last valid file
