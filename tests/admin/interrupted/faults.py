@@ -106,6 +106,11 @@ class FaultyServer(Server):
             connection.connect(f"{self.data}/control")
             self.channel = connection.makefile("rwb")
 
+    def skip_time(self, seconds):
+        """The server closes a connection after a minute of silence, and skipped time counts."""
+        super().skip_time(seconds)
+        self.open_channel()
+
     def ask(self, method, path, body=None):
         content = b"" if body is None else json.dumps(body).encode()
         head = f"{method} {path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(content)}\r\n"
