@@ -102,9 +102,16 @@ def test_cold_accounts_are_read_without_a_local_quorum(centres):
     eventually(lambda: centres.one.imap(other).logout())
     for user in users:
         for server in centres.servers:
+            # In dc2, an account of dc1 is now only a copy, which IMAP refuses and POP3 serves.
+            is_copy = (server, user) == (centres.two, users[0])
             with server.imap(user) as client:
-                assert any(line.endswith((b"INBOX", b'"INBOX"')) for line in ok(client.list()))
-            assert view(server, user).texts == pop3_texts(server, user) == ["one", "two"]
+                kind, data = client.list()
+            if is_copy:
+                assert kind == "NO" and b"[UNAVAILABLE]" in data[0], data
+            else:
+                assert kind == "OK" and any(line.endswith((b"INBOX", b'"INBOX"')) for line in data), data
+                assert view(server, user).texts == ["one", "two"]
+            assert pop3_texts(server, user) == ["one", "two"]
     centres.heal()
     for user in users:
         send(centres.one, user, "three")

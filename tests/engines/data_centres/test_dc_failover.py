@@ -1,5 +1,6 @@
 """A data centre is failed over while it is cut off and still running. Later it returns, merges and rejoins."""
 
+import imaplib
 import signal
 
 import pytest
@@ -108,7 +109,18 @@ def test_a_home_that_is_lost_just_after_a_cut_leaves_readable_accounts(centres):
 
 
 def assert_has(server, user, texts):
-    assert texts <= set(view(server, user).texts)
+    """Other mail may be listed before its content has arrived. Its FETCH ends the session, so each has its own."""
+    with selected(server, user) as client:
+        uids = ok(client.uid("SEARCH", "ALL"))[0].decode().split()
+
+    found = set()
+    for uid in uids:
+        try:
+            with selected(server, user) as client:
+                found.add(ok(client.uid("FETCH", uid, "(BODY.PEEK[TEXT])"))[0][1].decode().strip())
+        except imaplib.IMAP4.abort as refusal:
+            assert "[UNAVAILABLE]" in str(refusal)
+    assert texts <= found
 
 
 def test_the_queue_of_a_lost_data_centre_is_taken_over(centres):
