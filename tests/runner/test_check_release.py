@@ -64,6 +64,14 @@ def test_a_failed_repeat_and_a_new_version_forget_a_pass(root):
     assert check(root)[:2] == (0, ALL)
 
 
+@pytest.mark.parametrize("hook", ["exit 1", "kill -INT $PPID"])
+def test_named_steps_stay_due_if_the_run_ends_before_them(root, hook):
+    assert check(root)[:2] == (0, ALL)
+    status, ran, said = check(root, "nemesis", "year", hook=hook)
+    assert (status, ran) == (1, ["test soak nemesis"]) and "year has not passed due" in said
+    assert check(root)[:2] == (0, ["test soak nemesis", "test soak year"])
+
+
 @pytest.mark.parametrize("hook", ["touch new.c", COMMIT])
 def test_a_step_does_not_count_if_the_tree_changed_under_it(root, hook):
     assert check(root, "full", hook=hook)[0] == 1
