@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "admin/admin_file_token.h"
+#include "base/log.h"
 #include "base/secret_file.h"
 #include "base/text_file.h"
 #include "admin/admin_cors.h"
@@ -95,6 +96,21 @@ static struct error *bind_local(struct op *op, struct admin *admin, const char *
 	return NULL;
 }
 
+/* An odd file is no error, because an error would keep the old token in force. */
+static void warn_of_odd_token(struct op *op, struct slice token)
+{
+	const char *problem = NULL;
+	if (slice_find_char(token, '\n') < token.len)
+		problem = "the file has several lines that are not comments, so no token is valid";
+	else if (slice_find_char(token, ' ') < token.len || slice_starts_with(token, SLICE(";")))
+		problem = "the whole line is a valid token; only a line that starts with # is a "
+			  "comment";
+
+	if (problem)
+		log_warn(op, "admin-token-doubtful", FIELD_TEXT("path", admin_config.token_file),
+			FIELD_TEXT("problem", problem));
+}
+
 struct error *admin_read_token(struct op *op, struct admin *admin)
 {
 	if (!admin_config.token_file)
@@ -102,6 +118,8 @@ struct error *admin_read_token(struct op *op, struct admin *admin)
 	struct slice token;
 	TRY(secret_file_read_token(
 		op, admin_config.token_file, admin_config.token_allows_hash, &token));
+	warn_of_odd_token(op, token);
+
 	AUTO_LOCK(&admin->lock);
 	admin->token_len = MIN_OF(token.len, sizeof(admin->token));
 	memcpy(admin->token, SPAN(token, 0, admin->token_len), admin->token_len);

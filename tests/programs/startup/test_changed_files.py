@@ -113,6 +113,13 @@ def test_the_admin_token_is_replaced_kept_and_revoked(bare_server, level):
         bare_server.reload()
         assert list(filter(works, [old, new, f"# {old}", f"# {new}", f"#{old}"])) == valid, content
 
+    assert bare_server.log_text().count("admin-token-doubtful") == 1 and "several lines" in bare_server.log_text()
+    for count, content in enumerate((f";{old}", f"{new} # since January", "revoked on 4 January"), 1):
+        file.write_text(content)
+        bare_server.reload()
+        assert bare_server.log_text().count("the whole line is a valid token") == count and works(content)
+    assert old not in bare_server.log_text() and new not in bare_server.log_text()
+
     # A mistake in the configuration does not hold up a revocation.
     file.write_text("\n")
     bare_server.settings["admin.misspelt"] = "yes"
