@@ -199,9 +199,16 @@ static struct error *take_over(struct op *op, struct backup_store *store, struct
 
 /* ---- Clones and rollbacks ---- */
 
+/* The record of the destination where the store last began a run. */
+struct last_record {
+	struct uuid begun; /* nil: the store has recorded no run in this data centre */
+	struct backup_state state;
+	uint64_t version;
+};
+
 /* The records of all destinations count, because a backup may have been moved away and back. */
-static struct error *compare_with_records(struct op *op, struct engine *engine, struct uuid run,
-	bool *ret_is_recorded, bool *ret_began_last)
+static struct error *search_records(struct op *op, struct engine *engine, struct uuid run,
+	bool *ret_has_run, struct last_record *ret_last)
 {
 	struct buf prefix = buf_in(&op->arena);
 	struct slice *keys;
@@ -211,20 +218,36 @@ static struct error *compare_with_records(struct op *op, struct engine *engine, 
 	TRY(engine_partitions(
 		engine, op, &backup_state_table, SLICE_NONE, DESTINATIONS_MAX, &keys, &count));
 
-	*ret_is_recorded = false;
-	*ret_began_last = true;
+	*ret_has_run = false;
+	*ret_last = (struct last_record){0};
 	for (size_t i = 0; i < count; i++) {
-		struct backup_state state;
-		struct uuid last;
-		uint64_t version;
-		TRY(read_state(op, engine, keys[i], &state, &version));
-		*ret_is_recorded |= run_ids_contain(state.runs, run);
+		struct last_record record;
+		TRY(read_state(op, engine, keys[i], &record.state, &record.version));
+		const struct slice runs = record.state.runs;
+		*ret_has_run |= run_ids_contain(runs, run);
 		if (slice_starts_with(keys[i], buf_as_slice(&prefix)) &&
-			state.runs.len >= sizeof(last) &&
+			runs.len >= sizeof(record.begun) &&
 			uuid_from_slice(
-				slice_from(state.runs, state.runs.len - sizeof(last)), &last))
-			*ret_began_last &= uuid_compare(run, last) > 0;
+				slice_from(runs, runs.len - sizeof(record.begun)), &record.begun) &&
+			uuid_compare(record.begun, ret_last->begun) > 0)
+			*ret_last = record;
 	}
+	return NULL;
+}
+
+/* A backup that was moved here keeps its record. Adoption would take a clone's run for our own. */
+static struct error *follow_move(struct op *op, struct engine *engine, struct backup_survey *survey)
+{
+	struct last_record last;
+	bool unused;
+	TRY(search_records(op, engine, (struct uuid){0}, &unused, &last));
+	if (!runs_find(survey->runs, last.state.last_run))
+		return NULL;
+
+	survey->state = (struct backup_state){.runs = last.state.runs,
+		.last_run = last.state.last_run,
+		.taken_over = last.state.taken_over};
+	survey->version = last.version;
 	return NULL;
 }
 
@@ -234,12 +257,14 @@ static struct error *find_later_run(struct op *op, struct backup_store *store,
 {
 	const struct run_name *newest = &survey->runs.items[survey->runs.count - 1];
 	struct run_manifest manifest;
-	bool is_ours, is_recorded, began_last;
+	struct last_record last;
+	bool is_ours, is_recorded;
 	struct error *err = run_manifest_read(op, store, newest->object, &manifest);
 	if (err)
 		return error_is_outage(err) ? err : NULL;
 	TRY(names_us(op, engine, &manifest.run, &is_ours));
-	TRY(compare_with_records(op, engine, newest->id, &is_recorded, &began_last));
+	TRY(search_records(op, engine, newest->id, &is_recorded, &last));
+	const bool began_last = uuid_compare(newest->id, last.begun) > 0;
 
 	/* A clone has our schedule, so its run may have begun just before one that we could then
 	 * not finish. */
@@ -372,6 +397,9 @@ struct error *backup_survey(struct op *op, struct backup_store *store, struct en
 		TRY(runs_list(op, store, &survey.runs));
 		TRY(read_state(op, engine, key, &survey.state, &survey.version));
 	} while (before != survey.version);
+
+	if (!survey.version && survey.runs.count)
+		TRY(follow_move(op, engine, &survey));
 	TRY(compare(op, store, engine, &survey));
 	if (survey.runs.count && features_allow(FEATURE_STANDING))
 		TRY(find_note(op, store, &survey));

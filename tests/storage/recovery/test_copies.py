@@ -128,6 +128,22 @@ def test_a_clone_that_writes_a_run_first_prunes_nothing_of_the_site(tmp_path):
 
 
 @COPIES_DATA
+def test_a_clone_is_noticed_before_the_first_run_in_a_moved_backup(tmp_path):
+    with with_users(tmp_path / "site", backing_up(tmp_path, **ONLY_LAST)) as site:
+        back_up(site)
+        site.stop()
+        site.settings["backup.directory"] = (tmp_path / "backup").rename(tmp_path / "moved")
+        with clone_of(site, {"backup.keep_last": 2}) as clone:
+            site.start()
+            back_up(clone.start())
+        assert "does not remember run 2" in refusal_of_run(site)
+
+        # The site prunes its own run from before the move, and leaves the clone's.
+        back_up(site, take_over=True)
+        assert runs(site) == [2, 3]
+
+
+@COPIES_DATA
 def test_a_clone_whose_run_overlaps_that_of_the_site_is_noticed(tmp_path):
     def begin_second_run(server):
         task = start_run(server, full=True)
@@ -267,6 +283,20 @@ def test_a_rollback_renews_and_holds_once(tmp_path, bucket, evidence):
             reverted.ctl("store", "take-over")
             until(lambda: "take-over" not in str(findings(reverted)))
             assert validity(reverted.restart()) == renewed
+
+
+@COPIES_DATA
+def test_a_rollback_to_before_the_first_run_in_a_moved_backup_renews(tmp_path):
+    with with_users(tmp_path / "site", backing_up(tmp_path)) as site:
+        back_up(site)
+        before = validity(site)
+        site.stop()
+        site.settings["backup.directory"] = (tmp_path / "backup").rename(tmp_path / "moved")
+        with clone_of(site) as snapshot:
+            back_up(site.start())
+            assert validity(site) == before
+            site.stop()
+            assert validity(snapshot.start()) != before
 
 
 def test_a_backup_that_was_moved_away_and_back_is_no_rollback(tmp_path):
