@@ -35,7 +35,7 @@ def test_tenants_stay_apart_and_suspended(centres):
         ok(client.select(f'"Other Users/{SHOP}/INBOX"', readonly=True))
 
     for name in "shop", "firm":
-        one.ctl("tenant", "add", name, f"{name}.example")
+        one.ctl("tenant", "add", name, f"{name}.example", "--take-over")
     one.ctl("tenant", "limit", "firm", "--users", "1")
     one.ctl("tenant", "suspend", "shop")
     eventually(lambda: assert_apart(two))
