@@ -102,7 +102,9 @@ static void warn_of_odd_token(struct op *op, struct slice token)
 	const char *problem = NULL;
 	if (slice_find_char(token, '\n') < token.len)
 		problem = "the file has several lines that are not comments, so no token is valid";
-	else if (slice_find_char(token, ' ') < token.len || slice_starts_with(token, SLICE(";")))
+	else if (slice_find_char(token, ' ') < token.len ||
+		 slice_find_char(token, '\t') < token.len || slice_starts_with(token, SLICE(";")) ||
+		 slice_starts_with(token, SLICE("//")))
 		problem = "the whole line is a valid token; only a line that starts with # is a "
 			  "comment";
 

@@ -114,7 +114,7 @@ def test_the_admin_token_is_replaced_kept_and_revoked(bare_server, level):
         assert list(filter(works, [old, new, f"# {old}", f"# {new}", f"#{old}"])) == valid, content
 
     assert bare_server.log_text().count("admin-token-doubtful") == 1 and "several lines" in bare_server.log_text()
-    for count, content in enumerate((f";{old}", f"{new} # since January", "revoked on 4 January"), 1):
+    for count, content in enumerate((f";{old}", f"//{old}", f"{new}\t#January", "revoked on 4 January"), 1):
         file.write_text(content)
         bare_server.reload()
         assert bare_server.log_text().count("the whole line is a valid token") == count and works(content)
