@@ -83,6 +83,70 @@ struct error *backup_survey_save(
 		op, engine, destination_key(&op->arena, engine), &survey->state, survey->version);
 }
 
+/* ---- Other destinations ---- */
+
+/* What the records of all destinations say, because a backup may have been moved. */
+struct records {
+	bool have_newest;           /* one names the newest run at this destination */
+	struct uuid last_begun;     /* in this data centre; nil: no run is recorded */
+	struct backup_state latest; /* the record that names last_begun */
+	uint64_t latest_version;
+};
+
+static struct error *read_records(
+	struct op *op, struct engine *engine, struct uuid newest, struct records *ret_records)
+{
+	struct buf prefix = buf_in(&op->arena);
+	struct slice *keys;
+	size_t count;
+	buf_append(&prefix, engine->datacenter);
+	buf_u8(&prefix, ' ');
+	TRY(engine_partitions(
+		engine, op, &backup_state_table, SLICE_NONE, DESTINATIONS_MAX, &keys, &count));
+
+	*ret_records = (struct records){0};
+	for (size_t i = 0; i < count; i++) {
+		struct backup_state state;
+		struct uuid last;
+		uint64_t version;
+		TRY(read_state(op, engine, keys[i], &state, &version));
+		ret_records->have_newest |= run_ids_contain(state.runs, newest);
+		if (slice_starts_with(keys[i], buf_as_slice(&prefix)) &&
+			state.runs.len >= sizeof(last) &&
+			uuid_from_slice(
+				slice_from(state.runs, state.runs.len - sizeof(last)), &last) &&
+			uuid_compare(last, ret_records->last_begun) > 0)
+			*ret_records =
+				(struct records){ret_records->have_newest, last, state, version};
+	}
+	return NULL;
+}
+
+static void mark_own_runs(struct backup_survey *survey)
+{
+	const struct run_list runs = survey->runs;
+	for (size_t i = 0; i < runs.count; i++)
+		runs.items[i].is_own = run_ids_contain(survey->state.runs, runs.items[i].id);
+}
+
+/* A damaged record is not replaced, because the runs that only it named would look like a clone's.
+ */
+static bool may_take_latest(const struct backup_survey *survey, const struct records *records)
+{
+	const bool is_damaged = survey->version && !survey->state.runs.len;
+	return !is_damaged && !uuid_is_nil(records->last_begun) &&
+	       !run_ids_contain(survey->state.runs, records->last_begun);
+}
+
+static void take_latest(struct backup_survey *survey, const struct records *records)
+{
+	survey->state = (struct backup_state){.runs = records->latest.runs,
+		.last_run = records->latest.last_run,
+		.taken_over = records->latest.taken_over};
+	survey->version = MAX_OF(survey->version, records->latest_version);
+	mark_own_runs(survey);
+}
+
 /* ---- Adoption ---- */
 
 static struct error *names_us(
@@ -117,7 +181,7 @@ static const char *foreign_text(struct op *op, const struct run_name *run)
 }
 
 static struct error *adopt_newest(struct op *op, struct backup_store *store, struct engine *engine,
-	struct backup_survey *survey)
+	const struct records *records, struct backup_survey *survey)
 {
 	const struct run_name *newest = &survey->runs.items[survey->runs.count - 1];
 	struct run_manifest manifest;
@@ -133,7 +197,13 @@ static struct error *adopt_newest(struct op *op, struct backup_store *store, str
 	}
 	TRY(names_us(op, engine, &manifest.run, &is_ours));
 	if (is_ours) {
-		adopt_up_to(survey->runs, &manifest.run);
+		/* The store records each run first, so one that began after the last is a clone's.
+		 */
+		if (may_take_latest(survey, records) &&
+			uuid_compare(newest->id, records->last_begun) > 0)
+			take_latest(survey, records);
+		else
+			adopt_up_to(survey->runs, &manifest.run);
 		return NULL;
 	}
 	struct backup_state restored;
@@ -199,76 +269,23 @@ static struct error *take_over(struct op *op, struct backup_store *store, struct
 
 /* ---- Clones and rollbacks ---- */
 
-/* The record of the destination where the store last began a run. */
-struct last_record {
-	struct uuid begun; /* nil: the store has recorded no run in this data centre */
-	struct backup_state state;
-	uint64_t version;
-};
-
-/* The records of all destinations count, because a backup may have been moved away and back. */
-static struct error *search_records(struct op *op, struct engine *engine, struct uuid run,
-	bool *ret_has_run, struct last_record *ret_last)
-{
-	struct buf prefix = buf_in(&op->arena);
-	struct slice *keys;
-	size_t count;
-	buf_append(&prefix, engine->datacenter);
-	buf_u8(&prefix, ' ');
-	TRY(engine_partitions(
-		engine, op, &backup_state_table, SLICE_NONE, DESTINATIONS_MAX, &keys, &count));
-
-	*ret_has_run = false;
-	*ret_last = (struct last_record){0};
-	for (size_t i = 0; i < count; i++) {
-		struct last_record record;
-		TRY(read_state(op, engine, keys[i], &record.state, &record.version));
-		const struct slice runs = record.state.runs;
-		*ret_has_run |= run_ids_contain(runs, run);
-		if (slice_starts_with(keys[i], buf_as_slice(&prefix)) &&
-			runs.len >= sizeof(record.begun) &&
-			uuid_from_slice(
-				slice_from(runs, runs.len - sizeof(record.begun)), &record.begun) &&
-			uuid_compare(record.begun, ret_last->begun) > 0)
-			*ret_last = record;
-	}
-	return NULL;
-}
-
-/* A backup that was moved here keeps its record. Adoption would take a clone's run for our own. */
-static struct error *follow_move(struct op *op, struct engine *engine, struct backup_survey *survey)
-{
-	struct last_record last;
-	bool unused;
-	TRY(search_records(op, engine, (struct uuid){0}, &unused, &last));
-	if (!runs_find(survey->runs, last.state.last_run))
-		return NULL;
-
-	survey->state = (struct backup_state){.runs = last.state.runs,
-		.last_run = last.state.last_run,
-		.taken_over = last.state.taken_over};
-	survey->version = last.version;
-	return NULL;
-}
-
 /* A run that cannot be read proves nothing, and stays foreign. */
 static struct error *find_later_run(struct op *op, struct backup_store *store,
-	struct engine *engine, struct backup_survey *survey)
+	struct engine *engine, const struct records *records, struct backup_survey *survey)
 {
 	const struct run_name *newest = &survey->runs.items[survey->runs.count - 1];
 	struct run_manifest manifest;
-	struct last_record last;
-	bool is_ours, is_recorded;
+	bool is_ours;
 	struct error *err = run_manifest_read(op, store, newest->object, &manifest);
 	if (err)
 		return error_is_outage(err) ? err : NULL;
 	TRY(names_us(op, engine, &manifest.run, &is_ours));
-	TRY(search_records(op, engine, newest->id, &is_recorded, &last));
-	const bool began_last = uuid_compare(newest->id, last.begun) > 0;
+	const bool began_last = uuid_compare(newest->id, records->last_begun) > 0;
 
 	/* A clone has our schedule, so its run may have begun just before one that we could then
 	 * not finish. */
-	const bool overlaps = !is_recorded && uuid_compare(newest->id, survey->state.last_run) > 0;
+	const bool overlaps =
+		!records->have_newest && uuid_compare(newest->id, survey->state.last_run) > 0;
 	if (!is_ours || !(began_last || overlaps))
 		return NULL;
 
@@ -361,6 +378,29 @@ struct error *backup_survey_claim(
 
 /* ---- The survey ---- */
 
+static bool is_unknown(const struct backup_survey *survey, const struct run_name *run)
+{
+	return !run->is_own && !uuid_equal(run->id, survey->state.taken_over);
+}
+
+static struct error *explain_newest(struct op *op, struct backup_store *store,
+	struct engine *engine, const struct run_name *newest, struct backup_survey *survey)
+{
+	struct records records;
+	TRY(read_records(op, engine, newest->id, &records));
+
+	/* A backup that was moved here keeps its record. */
+	if (may_take_latest(survey, &records) && runs_find(survey->runs, records.latest.last_run))
+		take_latest(survey, &records);
+	else if (!survey->state.runs.len)
+		TRY(adopt_newest(op, store, engine, &records, survey));
+	if (survey->refusal || !is_unknown(survey, newest))
+		return NULL;
+
+	survey->refusal = foreign_text(op, newest);
+	return find_later_run(op, store, engine, &records, survey);
+}
+
 static struct error *compare(struct op *op, struct backup_store *store, struct engine *engine,
 	struct backup_survey *survey)
 {
@@ -368,19 +408,15 @@ static struct error *compare(struct op *op, struct backup_store *store, struct e
 	const struct run_list runs = survey->runs;
 	const struct run_name *newest = runs.count ? &runs.items[runs.count - 1] : NULL;
 	const bool has_finished_one = !uuid_is_nil(state->last_run);
-	for (size_t i = 0; i < runs.count; i++)
-		runs.items[i].is_own = run_ids_contain(state->runs, runs.items[i].id);
-	if (newest && !newest->is_own && !uuid_equal(newest->id, state->taken_over)) {
-		if (!state->runs.len)
-			return adopt_newest(op, store, engine, survey);
-		survey->refusal = foreign_text(op, newest);
-		TRY(find_later_run(op, store, engine, survey));
-	} else if (has_finished_one && !runs_find(runs, state->last_run)) {
+	mark_own_runs(survey);
+	if (newest && is_unknown(survey, newest))
+		return explain_newest(op, store, engine, newest, survey);
+
+	if (has_finished_one && !runs_find(runs, state->last_run))
 		survey->refusal = "the last run has gone from the destination; mount its disk or "
 				  "correct the settings or, to go on without it, run " TAKE_OVER;
-	} else if (!newest && !state->runs.len) {
+	else if (!newest && !state->runs.len)
 		return require_empty(op, store, engine, survey);
-	}
 	return NULL;
 }
 
@@ -397,9 +433,6 @@ struct error *backup_survey(struct op *op, struct backup_store *store, struct en
 		TRY(runs_list(op, store, &survey.runs));
 		TRY(read_state(op, engine, key, &survey.state, &survey.version));
 	} while (before != survey.version);
-
-	if (!survey.version && survey.runs.count)
-		TRY(follow_move(op, engine, &survey));
 	TRY(compare(op, store, engine, &survey));
 	if (survey.runs.count && features_allow(FEATURE_STANDING))
 		TRY(find_note(op, store, &survey));

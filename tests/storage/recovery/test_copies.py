@@ -21,6 +21,7 @@ from support.backups import (
 from support.bucket import Bucket
 from support.clock import Clock
 from support.copies import COLLECTS, SENDS, await_periods, is_held, purge_inbox, queue_mail, validity
+from support.damage import RocksRows
 from support.findings import findings, wait_for_finding, wait_until_healthy
 from support.jmap import Jmap
 from support.patience import until
@@ -43,6 +44,12 @@ def clone_of(site, settings=None):
     clone = new_server(site.folder.parent / "clone", site.settings | (settings or {}))
     shutil.copytree(site.data, clone.data)
     return clone
+
+
+def move_backup(site, name):
+    """Leaves the site stopped."""
+    site.stop()
+    site.settings["backup.directory"] = site.settings["backup.directory"].rename(site.folder.parent / name)
 
 
 def test_a_lone_store_waits_after_its_start_and_then_removes(tmp_path, bucket):
@@ -128,12 +135,12 @@ def test_a_clone_that_writes_a_run_first_prunes_nothing_of_the_site(tmp_path):
 
 
 @COPIES_DATA
-def test_a_clone_is_noticed_before_the_first_run_in_a_moved_backup(tmp_path):
+@pytest.mark.parametrize("clone_keeps", [1, 2])
+def test_a_clone_is_noticed_before_the_first_run_in_a_moved_backup(tmp_path, clone_keeps):
     with with_users(tmp_path / "site", backing_up(tmp_path, **ONLY_LAST)) as site:
         back_up(site)
-        site.stop()
-        site.settings["backup.directory"] = (tmp_path / "backup").rename(tmp_path / "moved")
-        with clone_of(site, {"backup.keep_last": 2}) as clone:
+        move_backup(site, "moved")
+        with clone_of(site, {"backup.keep_last": clone_keeps}) as clone:
             site.start()
             back_up(clone.start())
         assert "does not remember run 2" in refusal_of_run(site)
@@ -290,8 +297,7 @@ def test_a_rollback_to_before_the_first_run_in_a_moved_backup_renews(tmp_path):
     with with_users(tmp_path / "site", backing_up(tmp_path)) as site:
         back_up(site)
         before = validity(site)
-        site.stop()
-        site.settings["backup.directory"] = (tmp_path / "backup").rename(tmp_path / "moved")
+        move_backup(site, "moved")
         with clone_of(site) as snapshot:
             back_up(site.start())
             assert validity(site) == before
@@ -299,15 +305,42 @@ def test_a_rollback_to_before_the_first_run_in_a_moved_backup_renews(tmp_path):
             assert validity(snapshot.start()) != before
 
 
-def test_a_backup_that_was_moved_away_and_back_is_no_rollback(tmp_path):
-    with with_users(tmp_path / "site", backing_up(tmp_path)) as site:
+def test_a_backup_that_was_moved_away_and_back_goes_on(tmp_path):
+    with with_users(tmp_path / "site", backing_up(tmp_path, **ONLY_LAST)) as site:
         before = validity(site)
         for name in "away", "backup":
             back_up(site)
-            site.stop()
-            site.settings["backup.directory"] = site.settings["backup.directory"].rename(tmp_path / name)
+            move_backup(site, name)
             site.start()
-        assert validity(site) == before and "does not remember" not in refusal_of_run(site)
+        back_up(site)
+        assert validity(site) == before and runs(site) == [3]
+
+
+def test_an_older_copy_of_the_backup_is_no_rollback(tmp_path):
+    with with_users(tmp_path / "site", backing_up(tmp_path, **ONLY_LAST)) as site:
+        before = validity(site)
+        back_up(site)
+        site.stop()
+        older = shutil.copytree(tmp_path / "backup", tmp_path / "older")
+        back_up(site.start())
+        back_up(site)  # the record now forgets the pruned first run
+        site.settings["backup.directory"] = older
+        back_up(site.restart())
+        assert validity(site) == before and runs(site) == [2]
+
+
+def test_a_damaged_record_of_a_moved_backup_is_no_rollback(tmp_path):
+    with with_users(tmp_path / "site", backing_up(tmp_path, backup__keep_last=5)) as site:
+        rows, before = RocksRows(site), validity(site)
+        back_up(site)
+        move_backup(site, "elsewhere")
+        back_up(site.start())
+        site.stop()
+
+        [record] = (row for row in rows.dump("backup_state") if row.partition.endswith(b"/elsewhere"))
+        rows.put("backup_state", [record._replace(value=record.value[:5], version=record.version + 1)])
+        back_up(site.start())
+        assert validity(site) == before and runs(site) == [1, 2, 3]
 
 
 def test_an_offline_renewal_holds_the_queue_whichever_node_starts_first(tmp_path):
