@@ -3,6 +3,8 @@
 import pathlib
 import subprocess
 
+from support.clock import Clock
+
 
 def make(folder, name, prefix=()):
     """In `folder`: ca.pem, and certificate.pem with key.pem by it, for 127.0.0.1 and for `name`."""
@@ -20,11 +22,18 @@ def make(folder, name, prefix=()):
 
 
 def sign(folder, names, days=2, common_name=None):
-    """Another certificate for the key in `folder`, with these alternative names."""
+    """Another certificate for the key in `folder`, with these alternative names. It ends in `days`, or has ended."""
     (folder / "names").write_text(f"subjectAltName = {names}\n")
-    command = f"openssl x509 -req -in request.pem -CA ca.pem -CAkey ca.key -days {days} -extfile names"
+    command = f"openssl x509 -req -in request.pem -CA ca.pem -CAkey ca.key -days {max(days, 1)} -extfile names"
     command += f" -subj /CN={common_name}" if common_name else ""
-    return subprocess.run(command.split(), cwd=folder, check=True, capture_output=True).stdout
+
+    # An expired certificate is signed in the past, because OpenSSL 3.5 refuses an end before the start.
+    prefix = []
+    if days < 0:
+        clock = Clock(folder)
+        clock.set_error((days - 1) * 86400)
+        prefix = clock.prefix
+    return subprocess.run(prefix + command.split(), cwd=folder, check=True, capture_output=True).stdout
 
 
 def write_revocation_list(folder, *revoked):
