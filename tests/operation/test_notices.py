@@ -49,23 +49,30 @@ def send_in(server):
         return client.sendmail("sender@example.net", [BOB], "Subject: in\r\n\r\ntext\r\n")
 
 
-def test_a_lasting_finding_gives_one_mail_and_one_when_it_clears_and_silences_the_ping(tmp_path):
+@pytest.mark.parametrize("despite_warnings", ["yes", "no"])
+def test_a_lasting_warning_gives_one_mail_and_one_when_it_clears_and_may_silence_the_ping(tmp_path, despite_warnings):
     with Milter() as milter, Monitor() as monitor:
         url = f"http://127.0.0.1:{monitor.server_port}/ping/secret"
-        with Server(tmp_path, QUICK | {"milter.servers": milter.address, "health.ping_url": url}) as server:
+        ping = {"health.ping_url": url, "health.ping_despite_warnings": despite_warnings}
+        with Server(tmp_path, QUICK | ping | {"milter.servers": milter.address}) as server:
             server.start().add_domain("example.org")
             server.add_user(ALICE)
             server.add_user(BOB)
             until(lambda: len(monitor.paths) > 1)
             milter.answers["O"] = [None]
             assert code_of(timed(send_in, server)[0]) == 451
+            # One more ping may be under way. The notice then takes ten of its intervals.
+            pings = len(monitor.paths) + 1
             [notice] = until(lambda: notices(server))
-            pings = len(monitor.paths)
             assert re.fullmatch(r"mail.example.org: needs attention: .*filter is failing[^;]*", notice["Subject"])
             assert notice["Auto-Submitted"] == "auto-generated"
             assert "filter is failing" in notice.get_payload()
             timed(send_in, server)
-            assert len(notices(server)) == 1 and len(monitor.paths) == pings
+            if despite_warnings == "yes":
+                until(lambda: len(monitor.paths) > pings + 15)
+            else:
+                assert len(monitor.paths) <= pings
+            assert len(notices(server)) == 1
 
             # A new process still knows what the operator was told.
             milter.reset()
