@@ -208,9 +208,9 @@ class Machine(contextlib.ExitStack):
         until(has_ended, every=0.5, shows=self.findings)
 
     def jump(self, seconds):
-        """A database's replies take real time, so its background jobs get some to finish first. In a mishap they may
-        not finish, which is the 503."""
-        if self.clock_jumps and not self.is_embedded():
+        """The replies of a database or bucket take real time, so background jobs get some to finish first. In a
+        mishap they may not finish, which is the 503."""
+        if self.clock_jumps and (self.content or not self.is_embedded()):
             status, text = control.request(self.node.data, "GET", f"/v1/tests/idle?seconds={round(5 * TIME_FACTOR)}")
             assert status in (204, 503), text
         self.clock.skip(seconds)
