@@ -34,6 +34,7 @@ folders = [
   'storage/engine/cassandra',
   'storage/engine/postgresql',
   'storage/blob',
+  'storage/copies',
   'storage/bus',
   'storage/bus/postgresql',
   'storage/bus/rabbitmq',

@@ -20,7 +20,7 @@
 #include "storage/schema/restore_mark.h"
 #include "base/parallel.h"
 #include "storage/blob/blob_fallback.h"
-#include "storage/blob/store_record.h"
+#include "storage/copies/store_record.h"
 
 #define ENTRIES_AT_ONCE 10000
 #define MARK_TIMEOUT_NS (3 * NS_PER_S)

@@ -4,7 +4,7 @@
 
 #include "jobs/backup/store.h"
 #include "storage/blob/blob_s3.h"
-#include "storage/blob/standing.h"
+#include "storage/copies/standing.h"
 #include "wire/s3/settings.h"
 
 struct backup_config backup_config;

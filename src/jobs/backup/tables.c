@@ -3,7 +3,7 @@
 #include "jobs/backup/tables.h"
 
 #include "base/clock.h"
-#include "storage/blob/store_record.h"
+#include "storage/copies/store_record.h"
 #include "storage/schema/delegation.h"
 #include "storage/schema/directory.h"
 #include "storage/schema/keys.h"

@@ -7,7 +7,7 @@
 #include "jobs/backup/scrub.h"
 #include "jobs/backup/survey.h"
 #include "storage/blob/blob_sealed.h"
-#include "storage/blob/installation.h"
+#include "storage/copies/installation.h"
 #include "storage/schema/feature_level.h"
 
 #define ACCOUNT_PARTS_MAX 64

@@ -5,10 +5,10 @@
 #include "jobs/backup/unused_store.h"
 #include "mta/queue/restore.h"
 #include "storage/blob/blob_fallback.h"
-#include "storage/blob/blob_owner.h"
+#include "storage/copies/blob_owner.h"
 #include "storage/blob/blob_sealed.h"
-#include "storage/blob/content_proof.h"
-#include "storage/blob/standing.h"
+#include "storage/copies/content_proof.h"
+#include "storage/copies/standing.h"
 #include "storage/schema/account.h"
 
 /* How long an outage is waited out. It is short while a stopped server waits for the result. */

@@ -2,7 +2,7 @@
 
 /* Takes a store out of service, so that no node acknowledges mail that its successor lacks. */
 
-#include "storage/blob/store_record.h"
+#include "storage/copies/store_record.h"
 #include "storage/cluster/nodes.h"
 
 /* PostgreSQL refuses the writes itself. An older release could not undo that. */

@@ -4,9 +4,9 @@
 
 #include "base/hash_map.h"
 #include "jobs/backup/record.h"
-#include "storage/blob/content_proof.h"
-#include "storage/blob/installation.h"
-#include "storage/blob/store_record.h"
+#include "storage/copies/content_proof.h"
+#include "storage/copies/installation.h"
+#include "storage/copies/store_record.h"
 #include "storage/engine/change_log.h"
 #include "storage/schema/cluster.h"
 #include "storage/schema/content.h"

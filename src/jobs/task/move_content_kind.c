@@ -5,10 +5,10 @@
 #include "base/parallel.h"
 #include "jobs/task/task_private.h"
 #include "storage/blob/blob_fallback.h"
-#include "storage/blob/blob_owner.h"
+#include "storage/copies/blob_owner.h"
 #include "storage/blob/blob_s3.h"
-#include "storage/blob/content_proof.h"
-#include "storage/blob/store_record.h"
+#include "storage/copies/content_proof.h"
+#include "storage/copies/store_record.h"
 #include "storage/cluster/running.h"
 #include "storage/schema/feature_level.h"
 

@@ -6,7 +6,7 @@
 #include "jobs/task/task_private.h"
 #include "mail/store/content/held_content.h"
 #include "storage/blob/blob_fallback.h"
-#include "storage/blob/store_record.h"
+#include "storage/copies/store_record.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
 

@@ -1,7 +1,7 @@
 #include "mail/gc/orphan_guard.h"
 
 #include "base/health.h"
-#include "storage/blob/installation.h"
+#include "storage/copies/installation.h"
 
 HEALTH_SIGNAL(too_many_orphans, HEALTH_STORAGE, 1,
 	"too much content looks orphaned, so none is collected; if the rows are complete and the "

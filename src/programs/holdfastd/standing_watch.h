@@ -5,7 +5,7 @@
 
 #include "mta/queue/queue.h"
 #include "programs/runtime/storage.h"
-#include "storage/blob/token.h"
+#include "storage/copies/token.h"
 
 /* A zeroed one can be stopped. It must outlive the storage, whose buckets borrow the token. */
 struct standing_watch {

@@ -11,14 +11,14 @@
 #include "storage/blob/blob_by_size.h"
 #include "storage/blob/blob_cache.h"
 #include "storage/blob/blob_inline.h"
-#include "storage/blob/blob_owner.h"
+#include "storage/copies/blob_owner.h"
 #include "storage/blob/blob_s3.h"
 #include "storage/blob/blob_sealed.h"
 #include "storage/blob/blob_verified.h"
 #include "storage/engine/rocksdb.h"
 #include "storage/blob/seal.h"
 #include "storage/blob/blob_fallback.h"
-#include "storage/blob/store_record.h"
+#include "storage/copies/store_record.h"
 #include "storage/schema/feature_level.h"
 
 HEALTH_SIGNAL(s3_fails, HEALTH_STORAGE, 2,

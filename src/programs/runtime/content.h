@@ -28,7 +28,7 @@ enum content_fallback { FALLBACK_NONE, FALLBACK_DATABASE, FALLBACK_S3 };
 extern const char *const content_fallbacks[];
 extern int content_fallback;
 
-/* The stores' names, as in storage/blob/store_record.h. NULL: there is no fallback. */
+/* The stores' names, as in storage/copies/store_record.h. NULL: there is no fallback. */
 const char *content_name(struct arena *arena, enum content_store store);
 const char *content_fallback_name(struct arena *arena);
 

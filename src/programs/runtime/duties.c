@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "mail/store/folders/uidvalidity.h"
 #include "mta/queue/manage.h"
-#include "storage/blob/standing.h"
+#include "storage/copies/standing.h"
 #include "storage/engine/postgresql/postgresql.h"
 
 #define READ_NS (3 * NS_PER_S)

@@ -5,7 +5,7 @@
 #include "base/parallel.h"
 #include "jobs/backup/restore.h"
 #include "mail/store/follow.h"
-#include "storage/blob/blob_owner.h"
+#include "storage/copies/blob_owner.h"
 #include "storage/blob/blob_sealed.h"
 #include "storage/cluster/running.h"
 #include "storage/commit/commit.h"

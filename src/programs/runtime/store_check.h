@@ -1,9 +1,9 @@
 #pragma once
 
-/* Compares the settings with the store's record (storage/blob/store_record.h). */
+/* Compares the settings with the store's record (storage/copies/store_record.h). */
 
 #include "programs/runtime/storage.h"
-#include "storage/blob/store_record.h"
+#include "storage/copies/store_record.h"
 
 /* What the settings can read. The first two are the content store and the key that they write with.
  */

@@ -5,7 +5,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "storage/blob/row_checksum.h"
-#include "storage/blob/token.h"
+#include "storage/copies/token.h"
 #include "storage/schema/feature_level.h"
 
 HEALTH_SIGNAL(writes_fail, HEALTH_STORAGE, 3,

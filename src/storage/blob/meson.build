@@ -5,18 +5,12 @@ sources += files(
   'blob_fallback.c',
   'blob_file.c',
   'blob_inline.c',
-  'blob_owner.c',
   'blob_s3.c',
   'blob_s3_settings.c',
   'blob_sealed.c',
   'blob_verified.c',
-  'content_proof.c',
-  'installation.c',
   'row_checksum.c',
   'seal.c',
-  'standing.c',
-  'store_record.c',
-  'token.c',
 )
 
 unit_tests += {
@@ -24,9 +18,7 @@ unit_tests += {
   'blob_cache': files('blob_cache_test.c'),
   'blob_checksums': files('checksums_test.c'),
   'blob_inline': files('blob_inline_test.c'),
-  'blob_installation': files('installation_test.c'),
   'blob_seal': files('seal_test.c'),
-  'blob_token': files('token_test.c'),
   'blob_verified': files('blob_verified_test.c'),
 }
 concurrent_tests += ['blob_cache']

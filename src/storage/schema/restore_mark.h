@@ -1,6 +1,6 @@
 #pragma once
 
-/* What a store knows about itself: storage/blob/store_record.h. */
+/* What a store knows about itself: storage/copies/store_record.h. */
 
 #include "storage/schema/keys.h"
 

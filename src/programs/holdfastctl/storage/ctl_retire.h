@@ -4,7 +4,7 @@
 
 #include "jobs/backup/runs.h"
 #include "programs/holdfastctl/ctl_command.h"
-#include "storage/blob/store_record.h"
+#include "storage/copies/store_record.h"
 
 /* Loads the settings, and returns the data directory that they or the command line name. */
 MUST_CHECK struct error *ctl_load_settings(

@@ -1,4 +1,4 @@
-#include "storage/blob/installation.h"
+#include "storage/copies/installation.h"
 
 #include "base/clock.h"
 #include "base/random.h"

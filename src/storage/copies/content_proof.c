@@ -1,4 +1,4 @@
-#include "storage/blob/content_proof.h"
+#include "storage/copies/content_proof.h"
 
 #include "base/parallel.h"
 #include "storage/blob/blob_by_size.h"

@@ -1,9 +1,9 @@
-#include "storage/blob/token.h"
+#include "storage/copies/token.h"
 
 #include <xxhash.h>
 
 #include "base/random.h"
-#include "storage/blob/installation.h"
+#include "storage/copies/installation.h"
 #include "storage/engine/sites.h"
 
 /* A leap also passes the tokens that a failover has lost while they were on their way to a bucket.

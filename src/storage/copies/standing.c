@@ -1,4 +1,4 @@
-#include "storage/blob/standing.h"
+#include "storage/copies/standing.h"
 
 #include "base/clock.h"
 #include "base/random.h"

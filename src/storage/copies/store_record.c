@@ -1,4 +1,4 @@
-#include "storage/blob/store_record.h"
+#include "storage/copies/store_record.h"
 
 #include "base/clock.h"
 #include "storage/engine/reserve.h"

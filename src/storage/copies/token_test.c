@@ -1,11 +1,11 @@
 /* Stores that share a bucket, in seeded runs. Before and after each request to the bucket, a node
  * may crash, or others may act. Requests to the rows lie between those. */
 
-#include "storage/blob/token.h"
+#include "storage/copies/token.h"
 
 #include <stdio.h>
 
-#include "storage/blob/installation.h"
+#include "storage/copies/installation.h"
 #include "storage/schema/admin.h"
 #include "testing/engine_memory.h"
 #include "testing/test.h"

@@ -1,4 +1,4 @@
-#include "storage/blob/blob_owner.h"
+#include "storage/copies/blob_owner.h"
 
 #include <stdlib.h>
 
@@ -6,8 +6,8 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "storage/blob/blob_s3.h"
-#include "storage/blob/installation.h"
-#include "storage/blob/token.h"
+#include "storage/copies/installation.h"
+#include "storage/copies/token.h"
 #include "storage/schema/content.h"
 #include "storage/schema/message.h"
 

@@ -1,0 +1,13 @@
+sources += files(
+  'blob_owner.c',
+  'content_proof.c',
+  'installation.c',
+  'standing.c',
+  'store_record.c',
+  'token.c',
+)
+
+unit_tests += {
+  'blob_token': files('token_test.c'),
+  'blob_installation': files('installation_test.c'),
+}
