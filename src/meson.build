@@ -31,6 +31,7 @@ folders = [
   'wire/remote',
   'storage/schema',
   'storage/engine',
+  'storage/engine/rocksdb',
   'storage/engine/cassandra',
   'storage/engine/postgresql',
   'storage/blob',

@@ -2,7 +2,7 @@
 
 #include "testing/scratch.h"
 #include "testing/test.h"
-#include "storage/engine/rocksdb.h"
+#include "storage/engine/rocksdb/rocksdb.h"
 
 struct engine *rocksdb_scratch_new(void)
 {

@@ -30,7 +30,7 @@
 #include "programs/runtime/version.h"
 #include "programs/runtime/memory_plan.h"
 #include "programs/runtime/storage.h"
-#include "storage/engine/rocksdb.h"
+#include "storage/engine/rocksdb/rocksdb.h"
 
 /* Debian 12's headers predate this prctl. */
 #ifndef PR_FUTEX_HASH

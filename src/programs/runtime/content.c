@@ -15,7 +15,7 @@
 #include "storage/blob/blob_s3.h"
 #include "storage/blob/blob_sealed.h"
 #include "storage/blob/blob_verified.h"
-#include "storage/engine/rocksdb.h"
+#include "storage/engine/rocksdb/rocksdb.h"
 #include "storage/blob/seal.h"
 #include "storage/blob/blob_fallback.h"
 #include "storage/copies/store_record.h"

@@ -6,7 +6,7 @@
 #include "mta/envelope/smtp_config.h"
 #include "programs/runtime/all_settings.h"
 #include "storage/commit/cache.h"
-#include "storage/engine/rocksdb.h"
+#include "storage/engine/rocksdb/rocksdb.h"
 #include "testing/scratch.h"
 #include "testing/test.h"
 

@@ -12,7 +12,7 @@
 #include "storage/consistency/ledger.h"
 #include "events/consumer/consumer.h"
 #include "storage/engine/cassandra/cassandra.h"
-#include "storage/engine/rocksdb.h"
+#include "storage/engine/rocksdb/rocksdb.h"
 #include "mail/store/store.h"
 #include "search/indexer/search.h"
 

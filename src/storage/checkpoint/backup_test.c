@@ -8,7 +8,7 @@
 #include "testing/scratch.h"
 #include "testing/test.h"
 #include "testing/engine_memory.h"
-#include "storage/engine/rocksdb.h"
+#include "storage/engine/rocksdb/rocksdb.h"
 #include "storage/schema/message.h"
 
 struct world {

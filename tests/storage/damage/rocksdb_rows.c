@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "storage/engine/rocksdb.h"
+#include "storage/engine/rocksdb/rocksdb.h"
 #include "storage/schema/keys.h"
 
 #define PARTITIONS_MAX 1000000

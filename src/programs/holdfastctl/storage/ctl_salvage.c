@@ -9,7 +9,7 @@
 #include "programs/holdfastctl/storage/ctl_offline.h"
 #include "programs/holdfastctl/ctl_run.h"
 #include "storage/checkpoint/file.h"
-#include "storage/engine/rocksdb_wal.h"
+#include "storage/engine/rocksdb/rocksdb_wal.h"
 
 static bool is_embedded(void)
 {

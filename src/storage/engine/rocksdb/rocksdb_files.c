@@ -1,6 +1,6 @@
 /* Lists the numbered files of a RocksDB directory, and measures the free space on its disk. */
 
-#include "storage/engine/rocksdb_files.h"
+#include "storage/engine/rocksdb/rocksdb_files.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,4 +1,4 @@
-#include "storage/engine/rocksdb.h"
+#include "storage/engine/rocksdb/rocksdb.h"
 #include "storage/engine/change_log.h"
 
 struct rocksdb_limits rocksdb_limits;

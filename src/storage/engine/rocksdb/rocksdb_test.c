@@ -1,4 +1,4 @@
-#include "storage/engine/rocksdb.h"
+#include "storage/engine/rocksdb/rocksdb.h"
 
 #include <dirent.h>
 #include <signal.h>
@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "testing/test.h"
 #include "testing/engine_contract.h"
-#include "storage/engine/rocksdb_private.h"
+#include "storage/engine/rocksdb/rocksdb_private.h"
 #include "storage/schema/account.h"
 #include "storage/schema/content.h"
 #include "storage/schema/message.h"

@@ -1,10 +1,10 @@
 /* Compacts the embedded store in steps that fit into the free space of its disk. */
 
-#include "storage/engine/rocksdb_compact.h"
+#include "storage/engine/rocksdb/rocksdb_compact.h"
 
 #include <stdlib.h>
 
-#include "storage/engine/rocksdb_files.h"
+#include "storage/engine/rocksdb/rocksdb_files.h"
 
 /* Up to this size, rewriting everything is cheap enough to do for a single deleted row. */
 #define SMALL_BYTES MIB(64)

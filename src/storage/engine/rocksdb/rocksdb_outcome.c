@@ -1,4 +1,4 @@
-#include "storage/engine/rocksdb_private.h"
+#include "storage/engine/rocksdb/rocksdb_private.h"
 
 /* The C API (7.8.3) reports errors only as strings. The prefix names the status code. */
 static const struct {

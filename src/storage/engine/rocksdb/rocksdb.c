@@ -1,4 +1,4 @@
-#include "storage/engine/rocksdb.h"
+#include "storage/engine/rocksdb/rocksdb.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,10 +13,10 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/sync.h"
-#include "storage/engine/rocksdb_compact.h"
-#include "storage/engine/rocksdb_read_errors.h"
-#include "storage/engine/rocksdb_wal.h"
-#include "storage/engine/rocksdb_changes.h"
+#include "storage/engine/rocksdb/rocksdb_compact.h"
+#include "storage/engine/rocksdb/rocksdb_read_errors.h"
+#include "storage/engine/rocksdb/rocksdb_wal.h"
+#include "storage/engine/rocksdb/rocksdb_changes.h"
 #include "storage/schema/versions.h"
 
 METRIC_COUNTER(conflicts, "engine_cas_conflicts_total",

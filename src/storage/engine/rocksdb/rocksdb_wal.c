@@ -1,10 +1,10 @@
 /* Reads the write-ahead log files of a store and passes their blocks to the parser. */
 
-#include "storage/engine/rocksdb_wal.h"
+#include "storage/engine/rocksdb/rocksdb_wal.h"
 
 #include <stdio.h>
 
-#include "storage/engine/wal_scan.h"
+#include "storage/engine/rocksdb/wal_scan.h"
 
 static struct error *scan_file(struct op *op, const char *path, char *block, struct wal_scan *scan)
 {

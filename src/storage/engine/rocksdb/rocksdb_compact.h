@@ -5,7 +5,7 @@
 
 #include <stdatomic.h>
 
-#include "storage/engine/rocksdb_private.h"
+#include "storage/engine/rocksdb/rocksdb_private.h"
 
 struct rocksdb_compactor {
 	rocksdb_t *db;

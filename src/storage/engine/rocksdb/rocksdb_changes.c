@@ -1,10 +1,10 @@
-#include "storage/engine/rocksdb_changes.h"
+#include "storage/engine/rocksdb/rocksdb_changes.h"
 
 #include <pthread.h>
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "storage/engine/rocksdb_private.h"
+#include "storage/engine/rocksdb/rocksdb_private.h"
 #include "storage/schema/content.h"
 
 /* The log uses the keys of table id 160. That byte alone holds the id and the round, and every

@@ -1,6 +1,6 @@
 /* Fuzzes the WAL parser: the point where salvage would cut the log lies within the log. */
 
-#include "storage/engine/wal_scan.h"
+#include "storage/engine/rocksdb/wal_scan.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

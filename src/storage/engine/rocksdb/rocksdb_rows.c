@@ -1,7 +1,7 @@
 /* The RocksDB encoding of keys and values, with the merge operator that keeps a row's highest
  * version and the compaction filter that drops expired rows. */
 
-#include "storage/engine/rocksdb_private.h"
+#include "storage/engine/rocksdb/rocksdb_private.h"
 
 #include <assert.h>
 #include <stdlib.h>

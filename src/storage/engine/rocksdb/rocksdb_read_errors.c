@@ -1,4 +1,4 @@
-#include "storage/engine/rocksdb_read_errors.h"
+#include "storage/engine/rocksdb/rocksdb_read_errors.h"
 
 #include <errno.h>
 #include <string.h>

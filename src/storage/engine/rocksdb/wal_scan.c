@@ -1,7 +1,7 @@
 /* Parses the records of RocksDB's write-ahead log. A record is a masked CRC-32C of type and payload
  * (4 bytes), the payload's length (2), its type (1) and the payload. No record crosses a block. */
 
-#include "storage/engine/wal_scan.h"
+#include "storage/engine/rocksdb/wal_scan.h"
 
 #include <pthread.h>
 

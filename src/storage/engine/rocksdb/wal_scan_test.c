@@ -1,13 +1,13 @@
 /* Tests the WAL parser on a log that the installed RocksDB has written. */
 
-#include "storage/engine/wal_scan.h"
+#include "storage/engine/rocksdb/wal_scan.h"
 
 #include <rocksdb/c.h>
 #include <stdio.h>
 
 #include "testing/scratch.h"
 #include "testing/test.h"
-#include "storage/engine/rocksdb_files.h"
+#include "storage/engine/rocksdb/rocksdb_files.h"
 
 #define WRITES 12
 #define SECTOR 512

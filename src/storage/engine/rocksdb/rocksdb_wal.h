@@ -2,7 +2,7 @@
 
 /* Checks the write-ahead log (WAL) files of a store that is not open. */
 
-#include "storage/engine/rocksdb_files.h"
+#include "storage/engine/rocksdb/rocksdb_files.h"
 
 struct rocksdb_wal_report {
 	bool is_corrupt; /* a torn tail is not corruption */
