@@ -1,7 +1,7 @@
 #include "base/digest.h"
 #include "admin/users/admin_imports.h"
 #include "jobs/migrate/flag_list.h"
-#include "jobs/migrate/import.h"
+#include "jobs/migrate/imap/import.h"
 #include "jobs/migrate/message_change.h"
 #include "mail/store/store.h"
 #include "jobs/task/import_domain_kind.h"

@@ -3,7 +3,7 @@
 /* Shared by the routes that import one user and those that import a domain. */
 
 #include "admin/admin_private.h"
-#include "jobs/migrate/import.h"
+#include "jobs/migrate/imap/import.h"
 
 extern const char *const admin_import_securities[];
 

@@ -6,7 +6,7 @@
 #include "jobs/lifecycle/queued.h"
 #include "jobs/lifecycle/ways.h"
 #include "jobs/lifecycle/ways_private.h"
-#include "jobs/migrate/import.h"
+#include "jobs/migrate/imap/import.h"
 #include "mail/store/account/expiry_rules.h"
 #include "mail/store/follow.h"
 #include "mail/store/store.h"

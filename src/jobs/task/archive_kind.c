@@ -15,7 +15,7 @@
 #include "base/disk_room.h"
 #include "base/hash_map.h"
 #include "format/james_names.h"
-#include "jobs/migrate/zip_file.h"
+#include "jobs/migrate/files/zip_file.h"
 #include "jobs/task/task_private.h"
 #include "mail/store/content/read_ahead.h"
 #include "mail/store/messages/keywords.h"

@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "jobs/migrate/import.h"
+#include "jobs/migrate/imap/import.h"
 #include "mail/store/content/room.h"
 
 /* The kinds of task that import, export and compare mail; jobs/migrate does the work. */

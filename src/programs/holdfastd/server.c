@@ -65,7 +65,7 @@
 #include "mta/rules/findings.h"
 #include "net/session/lane.h"
 #include "net/session/session.h"
-#include "jobs/migrate/import.h"
+#include "jobs/migrate/imap/import.h"
 #include "net/session/session_settings.h"
 #include "net/session/spool.h"
 #include "jobs/task/backup_watch.h"

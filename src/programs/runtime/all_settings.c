@@ -46,7 +46,7 @@
 #include "net/net.h"
 #include "net/session/lane.h"
 #include "net/session/session.h"
-#include "jobs/migrate/import.h"
+#include "jobs/migrate/imap/import.h"
 #include "jobs/task/archive_kind.h"
 #include "net/session/session_settings.h"
 #include "jobs/task/runner.h"

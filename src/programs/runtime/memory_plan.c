@@ -9,7 +9,7 @@
 #include "base/quantity.h"
 #include "base/text_file.h"
 #include "mail/store/snapshot_cache.h"
-#include "jobs/migrate/pool.h"
+#include "jobs/migrate/imap/pool.h"
 
 METRIC_GAUGE(limit_metric, "memory_limit_bytes",
 	"The memory that caches and budgets are sized for (memory.limit); 0: none");

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "format/text/base64url.h"
 #include "jobs/migrate/domain/private.h"
-#include "jobs/migrate/import_private.h"
+#include "jobs/migrate/imap/import_private.h"
 #include "wire/http/oauth.h"
 
 #define MICROSOFT_SCOPE "https://outlook.office365.com/.default"

@@ -4,7 +4,7 @@
  * stored with the account, so the work resumes after a restart, and the report outlasts the task.
  */
 
-#include "jobs/migrate/import.h"
+#include "jobs/migrate/imap/import.h"
 #include "storage/schema/feature_level.h"
 #include "storage/schema/import.h"
 

@@ -7,7 +7,7 @@
 #include "base/sync.h"
 #include "jobs/migrate/domain/domain_import.h"
 #include "base/hash_map.h"
-#include "jobs/migrate/pool.h"
+#include "jobs/migrate/imap/pool.h"
 
 /* ---- credentials.c ---- */
 

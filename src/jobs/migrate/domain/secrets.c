@@ -6,7 +6,7 @@
 
 #include "base/text_file.h"
 #include "jobs/migrate/domain/domain_import.h"
-#include "jobs/migrate/files.h"
+#include "jobs/migrate/files/files.h"
 
 #define PREFIX "IMPORT_SECRET-"
 

@@ -4,7 +4,7 @@
  * repeated after any failure. Calls block for as long as the mail takes to copy. */
 
 #include "users/directory/residence.h"
-#include "jobs/migrate/import.h"
+#include "jobs/migrate/imap/import.h"
 
 /* Stored in tasks. */
 enum move_action {

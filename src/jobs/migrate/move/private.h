@@ -2,7 +2,7 @@
 
 /* Inside migrate/move only. */
 
-#include "jobs/migrate/import_private.h"
+#include "jobs/migrate/imap/import_private.h"
 #include "jobs/migrate/move/move.h"
 
 /* A folder of the old server, and the first UID that has not been fetched from it. */

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "jobs/migrate/dovecot_uidlist.h"
+#include "jobs/migrate/files/dovecot_uidlist.h"
 #include "programs/holdfastctl/ctl_run.h"
 #include "programs/holdfastctl/transfer/import.h"
 

@@ -11,7 +11,7 @@
 #include "format/text/encoding.h"
 #include "programs/holdfastctl/ctl_client.h"
 #include "jobs/migrate/flag_list.h"
-#include "jobs/migrate/mbox_flags.h"
+#include "jobs/migrate/files/mbox_flags.h"
 #include "wire/remote/parse.h"
 
 #define TEXT_SHOWN 2000

@@ -17,7 +17,7 @@
 
 #include "base/hash_map.h"
 #include "base/op.h"
-#include "jobs/migrate/file_source.h"
+#include "jobs/migrate/files/file_source.h"
 
 struct manifest_origin {
 	struct file_source source;

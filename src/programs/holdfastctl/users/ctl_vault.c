@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "jobs/migrate/mbox_file.h"
+#include "jobs/migrate/files/mbox_file.h"
 #include "programs/holdfastctl/ctl_run.h"
 
 #define PAGE_MESSAGES 5000

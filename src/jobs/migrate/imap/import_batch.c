@@ -1,0 +1,379 @@
+#include "base/digest.h"
+#include "base/clock.h"
+#include "jobs/migrate/flag_list.h"
+#include "jobs/migrate/imap/import_private.h"
+#include "mail/store/content/upload_ahead.h"
+
+/* ---- The target mailbox ---- */
+
+static const struct mailbox_status *with_id(const struct mailbox_list *list, struct uuid id)
+{
+	for (size_t i = 0; i < list->count; i++)
+		if (uuid_equal(list->items[i].id.uuid, id))
+			return &list->items[i];
+	return NULL;
+}
+
+/* Matches by special use, because their "Sent Items" is our "Sent". */
+static const struct mailbox_status *with_use(const struct mailbox_list *list, uint32_t use)
+{
+	for (size_t i = 0; use && i < list->count; i++)
+		if (list->items[i].special_use & use)
+			return &list->items[i];
+	return NULL;
+}
+
+static struct error *find_or_make(
+	struct op *op, struct importing *importing, uint32_t special_use, struct mailbox_id *ret_id)
+{
+	const struct import_config *config = &importing->config;
+	struct slice path = importing->work.from->path;
+	struct mailbox_status status;
+	/* After a failed step, the folder would no longer count as new, and keep inherited rights.
+	 */
+	struct error *err = (source_offers(&importing->source, "ACL") ? mailbox_create_unshared
+								      : mailbox_create)(
+		op, config->store, config->account, path, special_use, ret_id);
+	importing->work.is_target_new = !err;
+	if (!err || err->kind != ERR_EXISTS)
+		return err;
+	TRY(mailbox_find(op, config->store, config->account, path, &status));
+	*ret_id = status.id;
+	return NULL;
+}
+
+static struct error *put_source(struct op *op, const struct importing *importing)
+{
+	const struct import_request *request = &importing->request;
+	const struct mailbox_work *work = &importing->work;
+	const struct imported_source now = {.host = request->host,
+		.user = request->act_as.len ? request->act_as : request->user,
+		.mailbox = work->from->name,
+		.uidvalidity = work->uidvalidity,
+		.mailbox_id = work->target.uuid};
+	return record_put_source(
+		op, importing->config.store, importing->config.account, work->record, &now);
+}
+
+/* The record names the target by id, so it stays the target after a rename here. */
+static struct error *find_target(struct op *op, struct importing *importing)
+{
+	struct mailbox_work *work = &importing->work;
+	const struct import_config *config = &importing->config;
+	const struct source_mailbox *from = work->from;
+	struct imported_source known;
+	struct mailbox_list list;
+	bool is_known;
+	/* With `into`, no folder is merged into the account's special-use folders. */
+	uint32_t use = importing->request.into.len ? 0 : from->special_use;
+	TRY(record_find_source(
+		op, config->store, config->account, work->record, &is_known, &known));
+	work->is_first = !is_known;
+	TRY(mailbox_list(op, config->store, config->account, &list));
+	const struct mailbox_status *target = is_known ? with_id(&list, known.mailbox_id) : NULL;
+	/* Clients that keep their UIDs know the folder by its name. */
+	if (!target && !importing->request.keeps_uids)
+		target = with_use(&list, use);
+	if (target)
+		work->target = target->id;
+	else
+		TRY(find_or_make(op, importing, use, &work->target));
+	/* Once a folder has the source's UIDVALIDITY, no import may give it other UIDs. */
+	work->keeps_uids =
+		importing->request.keeps_uids ||
+		(target && target->keeps_uids && target->uidvalidity == work->uidvalidity);
+	if (from->is_subscribed && !is_known)
+		TRY(mailbox_subscribe(op, config->store, config->account,
+			target ? target->path : from->path, true));
+	if (target && is_known && known.uidvalidity == work->uidvalidity)
+		return NULL;
+	return put_source(op, importing);
+}
+
+static void tell_not_kept(
+	struct op *op, struct importing *importing, struct import_report *report, const char *why)
+{
+	importing->work.keeps_uids = false;
+	import_report_message(op, importing, report, IMPORT_FAILED, 0,
+		arena_printf(&op->arena,
+			"its UIDs are not kept, because %s; it has a new UIDVALIDITY", why));
+}
+
+static struct error *keep_uids(struct op *op, struct importing *importing,
+	struct uid_keeping keeping, struct import_report *report)
+{
+	struct mailbox_work *work = &importing->work;
+	if (!work->keeps_uids)
+		return NULL;
+	keeping.mailbox = work->target;
+	keeping.source = work->numbers;
+	TRY(folder_keep_uids(op, importing->config.store, importing->config.account, &keeping));
+	if (!keeping.is_kept)
+		tell_not_kept(op, importing, report,
+			modseq_can_be_kept(work->numbers.highest_modseq)
+				? "the folder has, or has had, other mail"
+				: "its HIGHESTMODSEQ is too high");
+	if (ID_EQUAL(work->target, keeping.mailbox))
+		return NULL;
+	work->target = keeping.mailbox;
+	return put_source(op, importing);
+}
+
+/* ---- Finding what was imported before ---- */
+
+/* A message imported under an earlier UIDVALIDITY of the source. */
+struct former {
+	struct imported_message message;
+	struct former *next; /* with the same SHA-256 */
+};
+
+struct known {
+	struct mailbox_work *work;
+	struct uid_set uids;    /* imported under the current UIDVALIDITY */
+	struct hash_map places; /* their locations here */
+	struct uid_set targets; /* of those, the UIDs in the target mailbox */
+	bool has_former;
+};
+
+static struct slice place_of(const struct imported_message *message, char bytes[static 20])
+{
+	memcpy(bytes, message->mailbox_id.bytes, sizeof(message->mailbox_id.bytes));
+	memcpy(bytes + sizeof(message->mailbox_id.bytes), &message->uid, sizeof(message->uid));
+	return slice_of(bytes, 20);
+}
+
+static struct error *note_known(struct op *op, void *context, const struct record *record)
+{
+	struct known *known = context;
+	char place[20];
+	if (record->source_uidvalidity != known->work->uidvalidity) {
+		known->has_former = true;
+		return NULL;
+	}
+	uid_set_add(&known->uids, record->source_uid);
+	hash_map_put(&known->places, place_of(&record->message, place), known);
+	if (uuid_equal(record->message.mailbox_id, known->work->target.uuid))
+		uid_set_add(&known->targets, record->message.uid);
+	return NULL;
+}
+
+static struct error *note_former(struct op *op, void *context, const struct record *record)
+{
+	struct known *known = context;
+	struct arena *arena = &known->work->arena;
+	char place[20];
+	/* A local message that already matches a current UID must not match a second one. */
+	if (record->source_uidvalidity == known->work->uidvalidity ||
+		hash_map_find(&known->places, place_of(&record->message, place)))
+		return NULL;
+	struct former *former = ARENA_NEW(arena, struct former);
+	former->message = record->message;
+	former->message.sha256 = arena_dup(arena, record->message.sha256);
+	former->message.flags = arena_dup(arena, record->message.flags);
+	former->next = hash_map_find(&known->work->former, former->message.sha256);
+	hash_map_put(&known->work->former, former->message.sha256, former);
+	return NULL;
+}
+
+static struct error *leave_out_known(struct op *op, struct importing *importing,
+	struct known *known, uint32_t after, struct import_report *report)
+{
+	struct mailbox_work *work = &importing->work;
+	const struct import_config *config = &importing->config;
+	size_t kept = 0;
+	TRY(record_each(op, config->store, config->account, work->record, note_known, known));
+	/* A sync reads the flags of known messages, and recognises renumbered ones itself. */
+	if (config->syncs) {
+		work->known = known->uids;
+		known->has_former = false;
+		return NULL;
+	}
+	if (known->has_former)
+		TRY(record_each(
+			op, config->store, config->account, work->record, note_former, known));
+	for (size_t i = 0; i < work->uid_count; i++) {
+		uint32_t uid = work->uids[i];
+		if (!uid_set_contains(&known->uids, uid)) {
+			work->uids[kept++] = uid;
+		} else if (uid > after) {
+			report->counts[IMPORT_THERE]++;
+			report->counts[IMPORT_MESSAGES]++;
+		}
+	}
+	work->uid_count = kept;
+	return NULL;
+}
+
+struct error *import_batch_begin(
+	struct op *op, struct importing *importing, uint32_t after, struct import_report *report)
+{
+	struct known known = {.work = &importing->work};
+	TRY(find_target(op, importing));
+	uid_set_init(&known.uids, &importing->work.arena);
+	uid_set_init(&known.targets, &importing->work.arena);
+	hash_map_init(&known.places);
+	struct error *err = leave_out_known(op, importing, &known, after, report);
+	importing->work.has_former = known.has_former;
+	hash_map_done(&known.places);
+	TRY(err);
+	if (gmail_shares_content(importing))
+		TRY(gmail_find_unrecorded(op, importing, &known.targets));
+	return keep_uids(op, importing,
+		(struct uid_keeping){
+			.may_begin = uid_set_is_empty(&known.uids) && !known.has_former},
+		report);
+}
+
+/* ---- Appending ---- */
+
+struct slice import_flag_names(struct arena *arena, const struct source_message *message)
+{
+	struct buf names = buf_in(arena);
+	for (size_t i = 0; i < message->flag_count; i++)
+		if (message_flag_named(message->flags[i]) || keyword_is_valid(message->flags[i]))
+			flag_list_add(&names, message->flags[i]);
+	return buf_as_slice(&names);
+}
+
+/* *ret_names lists the flags that are stored. A name that is neither a system flag nor a valid
+ * keyword is reported. */
+static void take_flags(struct op *op, struct importing *importing,
+	const struct source_message *message, struct append_request *append,
+	struct slice *ret_names, struct import_report *report)
+{
+	struct slice *keywords = ARENA_ARRAY(&op->arena, struct slice, message->flag_count + 1);
+	for (size_t i = 0; i < message->flag_count; i++) {
+		struct slice name = message->flags[i];
+		uint16_t flag = message_flag_named(name);
+		/* \Recent belongs to a session, and is not stored. */
+		if (slice_equal_nocase(name, SLICE("\\Recent")))
+			continue;
+		if (!flag && !keyword_is_valid(name)) {
+			import_report_dated(op, importing, report, IMPORT_FAILED, message,
+				arena_printf(&op->arena, "without the flag " SLICE_FMT,
+					SLICE_ARG(slice_range(name, 0, 100))));
+			continue;
+		}
+		append->flags |= flag;
+		if (!flag)
+			keywords[append->keyword_count++] = name;
+	}
+	append->keywords = keywords;
+	*ret_names = import_flag_names(&op->arena, message);
+}
+
+bool import_take_former(
+	struct mailbox_work *work, struct slice sha256, struct imported_message *ret_message)
+{
+	struct former *former = hash_map_find(&work->former, sha256);
+	if (!former)
+		return false;
+	if (former->next)
+		hash_map_put(&work->former, sha256, former->next);
+	else
+		hash_map_remove(&work->former, sha256);
+	*ret_message = former->message;
+	return true;
+}
+
+static struct error *put(struct op *op, struct importing *importing,
+	const struct source_message *message, struct slice sha256, struct record *record,
+	struct import_report *report)
+{
+	const struct import_config *config = &importing->config;
+	struct mailbox_work *work = &importing->work;
+	struct append_request append = {.account = config->account,
+		.mailbox = work->target,
+		.content = message->content,
+		.internal_date_us = message->date_us,
+		.uid = work->keeps_uids ? message->uid : 0};
+	struct append_result result;
+	struct imported_message *row = &record->message;
+	record->source_uidvalidity = work->uidvalidity;
+	record->source_uid = message->uid;
+	if (import_take_former(work, sha256, row)) {
+		report->counts[IMPORT_THERE]++;
+		return NULL;
+	}
+	take_flags(op, importing, message, &append, &row->flags, report);
+	row->sha256 = sha256;
+	append.once_key = record_idempotency_key(&op->arena, config->account, work->record, record);
+	TRY(mailbox_append(op, config->store, &append, &result));
+	if (work->keeps_uids && !result.was_done_before && result.uidvalidity != work->uidvalidity)
+		tell_not_kept(op, importing, report,
+			arena_printf(&op->arena, "it was past UID %u", message->uid));
+	row->mailbox_id = result.mailbox.uuid;
+	row->uidvalidity = result.uidvalidity;
+	row->uid = result.uid;
+	row->size = message->content.len;
+	row->received_us = message->date_us;
+	report->counts[result.was_done_before ? IMPORT_THERE : IMPORT_ADDED]++;
+	report->counts[IMPORT_BYTES] += result.was_done_before ? 0 : row->size;
+	return NULL;
+}
+
+/* Returns the SHA-256 of each message, and uploads those that are not merely moved or renumbered.
+ */
+static const struct slice *prepare_contents(struct op *op, struct importing *importing,
+	const struct source_message *messages, size_t count)
+{
+	struct slice *digests = ARENA_ARRAY(&op->arena, struct slice, count + 1);
+	struct slice *contents = ARENA_ARRAY(&op->arena, struct slice, count + 1);
+	size_t new_count = 0;
+	for (size_t i = 0; i < count; i++) {
+		uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
+		sha256_of(messages[i].content, digest);
+		digests[i] = slice_of(digest, SHA256_SIZE);
+		if (!hash_map_find(&importing->work.former, digests[i]) &&
+			!hash_map_find(&importing->sync.vanished, digests[i]))
+			contents[new_count++] = messages[i].content;
+	}
+
+	upload_ahead(
+		op, importing->config.store, importing->config.account, contents, new_count, false);
+	return digests;
+}
+
+/* The records are written together, after the messages. If we fail in between, the idempotency keys
+ * keep the next run from appending them again. */
+struct error *import_batch(struct op *op, struct importing *importing,
+	const struct source_message *messages, size_t count, struct import_report *report)
+{
+	const struct import_config *config = &importing->config;
+	struct record *records = ARENA_ARRAY(&op->arena, struct record, count + 1);
+	const struct slice *digests = prepare_contents(op, importing, messages, count);
+	size_t put_count = 0;
+	struct error *err = NULL;
+	for (size_t i = 0; i < count && !err; i++) {
+		bool is_done = false;
+		bool replaces = config->syncs && importing->work.keeps_uids;
+		const struct slice sha256 = digests[i];
+		if (config->syncs && !replaces)
+			err = sync_move(op, importing, &messages[i], sha256, report, &is_done);
+		if (err || is_done)
+			continue;
+		if (messages[i].may_lack_nul)
+			import_report_dated(op, importing, report, IMPORT_NOTES, &messages[i],
+				"the source may have sent NUL bytes as 0x80");
+		err = put(op, importing, &messages[i], sha256, &records[put_count], report);
+		put_count += !err;
+		if (!err && replaces)
+			err = sync_remove_moved(
+				op, importing, records[put_count - 1].message.sha256, report);
+	}
+	struct error *unwritten = record_put(
+		op, config->store, config->account, importing->work.record, records, put_count);
+	return err ? err : unwritten;
+}
+
+struct error *import_batch_end(
+	struct op *op, struct importing *importing, struct import_report *report)
+{
+	const struct import_config *config = &importing->config;
+	const struct mailbox_work *work = &importing->work;
+	TRY(keep_uids(op, importing, (struct uid_keeping){.is_complete = true}, report));
+	if (!work->has_former)
+		return NULL;
+	return record_drop_others(
+		op, config->store, config->account, work->record, work->uidvalidity);
+}

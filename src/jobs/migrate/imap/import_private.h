@@ -1,0 +1,647 @@
+#pragma once
+
+/* Private to jobs/migrate. "The source" is the other IMAP server, also for an export. */
+
+#include "base/hash_map.h"
+#include "jobs/migrate/imap/import.h"
+#include "storage/schema/import.h"
+#include "mail/store/folders/kept.h"
+#include "wire/remote/remote.h"
+#include "mail/model/acl.h"
+
+struct import_limits {
+	uint64_t message_bytes;
+	uint64_t connect_ms;
+	uint64_t idle_ms;
+	uint64_t give_up_ms;
+};
+extern struct import_limits import_limits;
+
+/* ---- names.c ---- */
+
+/* In the order of RFC 2342. */
+enum source_space { SPACE_OWN, SPACE_OTHER_USERS, SPACE_SHARED };
+
+/* A folder that shows mail of others. Each kind takes only the mail that those above it lack. */
+enum source_view { VIEW_NONE, VIEW_ALL, VIEW_MARKED /* \Flagged or \Important */ };
+
+struct source_mailbox {
+	struct slice key;  /* its name in the cursor, and the sort key */
+	struct slice raw;  /* the name as the source sends it */
+	struct slice name; /* in UTF-8; for an export, our name */
+	struct slice own;  /* with our separator, without the request's `into` */
+	struct slice path; /* the destination: here, or for an export there, in UTF-8 */
+	uint32_t special_use;
+	bool is_selectable;
+	bool is_subscribed;
+	bool is_chosen;        /* by the request's patterns */
+	enum source_view view; /* by its attributes, unless a pattern names it */
+	bool has_all;          /* it has the attribute \All */
+	bool holds_no_mail;    /* Exchange's calendar, contacts or tasks; it is not chosen */
+	enum source_space space;
+	struct slice below; /* `own` without the prefix of another namespace */
+	const char *fault;  /* why it cannot be copied; NULL: it can */
+	/* For an export only. */
+	struct mailbox_id here;
+	bool is_there;  /* the other server already has the mailbox */
+	bool is_paired; /* an earlier import or export linked the two */
+};
+
+/* Derives name, path and fault from `raw`. The prefix of a personal namespace is removed. */
+void source_name(struct arena *arena, const struct import_request *request,
+	const struct imap_namespaces *namespaces, char delimiter, struct source_mailbox *mailbox);
+
+/* Gives each chosen mailbox a path that the store takes and no other has, or a fault. */
+void source_settle_paths(
+	struct op *op, struct arena *arena, struct source_mailbox *mailboxes, size_t count);
+
+/* Returns the name that one of our mailboxes gets on the other server. `own` is the user's
+ * namespace there. */
+struct slice target_name(struct arena *arena, const struct import_request *request,
+	const struct imap_namespace *own, struct slice path);
+
+/* Do the request's patterns select the mailbox? */
+bool source_is_chosen(const struct import_request *request, const struct source_mailbox *mailbox);
+
+/* Does a pattern choose it that does not begin with a wildcard? */
+bool source_is_named(const struct import_request *request, const struct source_mailbox *mailbox);
+
+/* Is the mailbox in the namespace of other users, or in a shared one? */
+bool source_is_foreign(const struct imap_namespaces *namespaces, struct slice raw);
+
+/* ---- exchange.c ---- */
+
+/* Sets holds_no_mail for the mailboxes of an Exchange server that no pattern names. */
+void exchange_mark_folders(
+	const struct import_request *request, struct source_mailbox *mailboxes, size_t count);
+
+/* Is it the notice that Exchange sends instead of an item that it cannot convert? */
+bool exchange_is_placeholder(struct arena *arena, struct slice content);
+
+#define HOLDS_NO_MAIL "it is left out, because it holds Exchange's calendar, contacts or tasks"
+
+/* ---- source.c ---- */
+
+struct gmail_original;
+struct importing;
+
+struct source_message {
+	uint32_t uid;
+	const char *fault;   /* why it cannot be copied, in words that never change; NULL: it can */
+	const char *refusal; /* the source's own words for that; may be NULL */
+	bool is_gone;        /* the fault is that it has been expunged since it was listed */
+	bool is_unavailable; /* the source has refused it with a temporary failure */
+	bool is_refused;     /* or with any other */
+	uint64_t gmail_id;   /* 0: none */
+	const struct gmail_original *original; /* not NULL: its content is not fetched */
+	bool has_facts;                        /* the flags, date and size are set */
+	struct slice *flags;
+	size_t flag_count;
+	struct slice date; /* in IMAP's format */
+	uint64_t date_us;  /* set by source_fetch */
+	uint64_t size;
+	bool has_content;
+	struct slice content; /* ptr NULL: the source returned none */
+	bool may_lack_nul;    /* a 0x80 in the content may stand for NUL */
+};
+
+/* Commands that are sent ahead of their use, and the answers. */
+struct asking_ahead {
+	const struct source_mailbox *about; /* not NULL: source_ask_strings only collects */
+	struct question *questions;
+	size_t count;
+	struct hash_map answered; /* by command */
+};
+
+#define SOURCE_SAMPLES 4
+
+struct source {
+	const struct import_request *request;
+	struct imap_client_config config;
+	struct imap_client *client;       /* NULL: not connected */
+	struct arena arena;               /* holds the list and the configuration */
+	struct source_mailbox *mailboxes; /* sorted by key */
+	size_t count;
+	struct imap_namespace own; /* the user's prefix and delimiter */
+	struct imap_namespaces namespaces;
+	size_t at_once;  /* see imap_client_append */
+	bool has_binary; /* RFC 3516 */
+	struct slice capabilities;
+	size_t foreign_count;          /* shared mailboxes that are not chosen */
+	struct source_numbers numbers; /* of the selected mailbox */
+	uint32_t exists, recent;       /* its messages when it was opened */
+	const struct source_mailbox *selected;
+	bool is_writable;
+	/* From the last source_uids(): how many messages it counts but does not list, and the UIDs
+	 * of a few that it does; 0: none. */
+	uint32_t shortfall, samples[SOURCE_SAMPLES];
+	struct imap_throttle throttle;
+	import_token_getter get_token; /* with config.context; may be NULL */
+	struct mutex *large_messages;  /* may be NULL */
+	bool reads_labels;             /* Gmail's Important and Starred become flags */
+	/* The caller has waited long enough, so messages get a fault even if the source serves
+	 * none. The second is set when that happens. */
+	bool gives_up, has_given_up;
+	/* An import shares the pool's memory, and asks outage.c about refusals. */
+	bool is_import, is_probing;
+	bool has_logged_in, has_refused_list;
+	atomic_bool *has_served; /* for an import, as in struct import_config */
+	struct asking_ahead ahead;
+};
+
+/* Connects and lists the mailboxes, unless it is connected already. */
+MUST_CHECK struct error *source_open(struct op *op, struct source *source);
+void source_close(struct source *source);
+
+/* Replaces a broken connection, and opens the selected mailbox again. The list stays valid.
+ * ERR_UNAVAILABLE: also if the mailbox has gone or has been renumbered. */
+MUST_CHECK struct error *source_reconnect(struct op *op, struct source *source);
+
+/* Only the second half of that. `before` is a copy from when the mailbox was selected. */
+MUST_CHECK struct error *source_reselect(
+	struct op *op, struct source *source, const struct source *before);
+
+/* Wipes the copy of the password in the connection's configuration. */
+void source_forget_password(struct source *source);
+
+/* Returns NULL if there is no such mailbox. */
+struct source_mailbox *source_find(const struct source *source, struct slice raw);
+
+int source_compare_keys(const void *left, const void *right);
+
+bool source_offers(const struct source *source, const char *capability);
+
+static inline bool source_is_gmail(const struct source *source)
+{
+	return source_offers(source, "X-GM-EXT-1");
+}
+
+MUST_CHECK struct error *source_sent_malformed(
+	struct op *op, const struct source *source, const char *what);
+
+/* A remote mailbox's PERMANENTFLAGS. "\\*" allows any keyword. An empty list: the server sent
+ * none. */
+struct kept_flags {
+	struct arena *arena; /* holds the names */
+	struct slice *names;
+	size_t count;
+};
+
+/* Opens the mailbox, read-only if `kept` is NULL. ERR_NOT_FOUND: the source refuses. */
+MUST_CHECK struct error *source_select(struct op *op, struct source *source,
+	const struct source_mailbox *mailbox, struct kept_flags *kept, uint32_t *ret_uidvalidity);
+
+/* Fetches the flags, dates and sizes of the messages, whose UIDs the caller has set in ascending
+ * order. An expunged message is left without has_facts. */
+MUST_CHECK struct error *source_read_facts(
+	struct op *op, struct source *source, struct source_message *messages, size_t count);
+
+/* Calls `take` with the flags of each of these messages that still exists, in any order. */
+typedef void (*flags_taker)(void *context, const struct imap_fetched *fetched);
+MUST_CHECK struct error *source_read_flags(struct op *op, struct source *source,
+	const uint32_t *uids, size_t count, flags_taker take, void *context);
+
+/* The strings of each response with this name, as imap_strings_parse gives them, without the first
+ * of each. In the operation's arena. ERR_NOT_FOUND: the source refuses the command. */
+MUST_CHECK struct error *source_ask_strings(struct op *op, struct source *source,
+	const char *command, const char *response, struct slice **ret_strings, size_t *ret_count);
+
+/* Fetches the messages' content. It accepts at most `most` bytes in total, plus one more
+ * literal. */
+MUST_CHECK struct error *source_read_content(struct op *op, struct source *source,
+	struct source_message *messages, size_t count, size_t most);
+
+/* Like source_select, but for writing, and it creates the mailbox if necessary. */
+MUST_CHECK struct error *source_make(struct op *op, struct source *source,
+	struct source_mailbox *mailbox, struct kept_flags *kept, uint32_t *ret_uidvalidity);
+
+struct outgoing {
+	struct slice flags; /* separated by spaces */
+	uint64_t date_us;
+	struct slice content;
+};
+
+/* Appends a message, and returns its APPENDUID, or zeros if the server sends none. ERR_NOT_FOUND:
+ * the server refused it. After any other error, it may have been stored. */
+MUST_CHECK struct error *source_append(struct op *op, struct source *source,
+	const struct source_mailbox *mailbox, const struct outgoing *message,
+	uint32_t *ret_uidvalidity, uint32_t *ret_uid);
+
+/* ---- outage.c ---- */
+
+enum refused_thing { REFUSED_COMMAND, REFUSED_MAILBOX, REFUSED_MESSAGE };
+
+/* ERR_UNAVAILABLE if the source also refuses what worked before. Otherwise the caller must repeat
+ * its command once, because an outage may just have ended. Only for an import. */
+MUST_CHECK struct error *source_rule_out_outage(
+	struct op *op, struct source *source, enum refused_thing thing, const char *refusal);
+
+/* As imap_client_command, with both of those steps after a refusal. */
+MUST_CHECK struct error *source_command(struct op *op, struct source *source,
+	enum refused_thing thing, struct slice command, imap_visitor visit, void *context);
+
+/* Returns `err`, or ERR_UNAVAILABLE if that is a login or a listing that an outage has refused.
+ * The source must be closed. */
+MUST_CHECK struct error *import_judge_login(
+	struct op *op, struct importing *importing, struct error *err);
+
+/* ---- source_uids.c ---- */
+
+/* Returns the selected mailbox's UIDs in ascending order, in the operation's arena. The caller must
+ * report source->shortfall, and must not take a missing UID for expunged while there is one. */
+MUST_CHECK struct error *source_uids(
+	struct op *op, struct source *source, uint32_t **ret_uids, size_t *ret_count);
+
+/* Returns "the source counts 3 more messages than it lists". */
+const char *source_shortfall_text(struct arena *arena, uint32_t shortfall);
+
+/* Has the message been expunged from the selected mailbox? False if the source does not say. */
+MUST_CHECK struct error *source_has_lost(
+	struct op *op, struct source *source, uint32_t uid, bool *ret_has);
+
+/* ---- source_fetch.c ---- */
+
+/* As source_read_facts. A message that the source refuses, or drops the connection at, gets a
+ * fault, and the others are still read. */
+MUST_CHECK struct error *source_fetch_facts(
+	struct op *op, struct source *source, struct source_message *messages, size_t count);
+
+struct source_taker {
+	const struct uid_set *known; /* their content is not fetched; may be NULL */
+	/* Gets each message once, in order: either one that has a fault or an original or is known,
+	 * or several with their content and date. They live as long as the call. */
+	struct error *(*take)(
+		struct op *op, void *context, const struct source_message *messages, size_t count);
+	void *context;
+	bool has_failed; /* result: the error is that of `take` or `find_original` */
+	/* May set message->original, from the message's facts. May be NULL. */
+	struct error *(*find_original)(
+		struct op *op, void *context, struct source_message *message);
+};
+
+/* Reads these messages of the selected mailbox, BATCH_BYTES at a time. */
+MUST_CHECK struct error *source_fetch(struct op *op, struct source *source, const uint32_t *uids,
+	size_t count, struct source_taker *taker);
+
+/* ---- census.c ---- */
+
+/* One message in one folder. Equal ids are the same mail; 0 is unknown. */
+struct sighting {
+	uint64_t id;
+	uint32_t uid;
+	uint32_t folder; /* an index into census.folders */
+};
+
+struct census_folder {
+	struct slice raw;
+	enum source_view view;
+	bool is_bin; /* Trash or Junk, which an \All folder may leave out */
+	uint32_t uidvalidity, uidnext, exists;
+};
+
+/* Where each of the user's messages is. It outlasts the connection. Zeroed at first. */
+struct census {
+	uint64_t taken_ns; /* 0: it has not been taken */
+	struct arena arena;
+	struct census_folder *folders;
+	size_t folder_count;
+	struct sighting *sightings; /* on the heap, sorted by id */
+	size_t count, capacity;
+};
+
+/* Reads all of the user's folders, so it changes the selected mailbox. */
+MUST_CHECK struct error *census_take(struct op *op, struct source *source, struct census *census);
+
+/* Frees it, and leaves it as it was at first. */
+void census_forget(struct census *census);
+
+/* Returns the number of sightings with this id. */
+size_t census_find(const struct census *census, uint64_t id, const struct sighting **ret_first);
+
+/* Removes from the UIDs of the selected view those whose mail is in another folder, and those that
+ * have arrived since the census. *ret_elsewhere counts the former. `done` may be NULL, or is an
+ * import that is past the other folders; mail that it has missed there stays. */
+MUST_CHECK struct error *census_keep_own(struct op *op, struct census *census,
+	const struct source *source, const struct importing *done, uint32_t *uids,
+	size_t *inout_count, size_t *ret_elsewhere);
+
+/* Notes that a message of the current mailbox has been reported as failed. */
+void census_note_failure(struct op *op, struct importing *importing, uint32_t uid);
+
+/* Removes from the work's UIDs those whose mail has been imported from another view, which 0.6.0
+ * copied like a folder. Adds their number to *inout_elsewhere. */
+MUST_CHECK struct error *census_drop_imported(
+	struct op *op, struct importing *importing, size_t *inout_elsewhere);
+
+/* Is it a virtual folder, all of whose mail is in the user's other folders? It changes the selected
+ * mailbox. */
+MUST_CHECK struct error *source_is_view(
+	struct op *op, struct source *source, const struct source_mailbox *mailbox, bool *ret_is);
+
+/* ---- source_ahead.c ---- */
+
+/* For source_ask_strings. True: the command is collected, or has been answered. */
+bool source_knows_answer(struct source *source, const char *command, const char *response,
+	struct slice **ret_strings, size_t *ret_count);
+
+/* Asks for the status and the details of all chosen mailboxes, in a few round trips. */
+MUST_CHECK struct error *source_ask_ahead(struct op *op, struct source *source);
+
+/* Adds up the messages of the mailboxes that an import accounts for. One whose STATUS is refused
+ * counts as empty, so this serves only to show progress. */
+MUST_CHECK struct error *source_count_messages(
+	struct op *op, struct source *source, uint64_t *ret_count);
+
+struct source_status {
+	struct source_numbers numbers;
+	uint32_t exists;
+};
+
+/* Has that shown all four numbers of the mailbox, and with these values? */
+bool source_is_unchanged(struct op *op, struct source *source, const struct source_mailbox *mailbox,
+	struct source_status before);
+
+/* ---- records.c ---- */
+
+/* Returns the id of a remote mailbox's records, a hash of the host, the user, the mailbox and
+ * `into`. Imports and exports share the records, unless `into` is set. */
+struct uuid record_id(const struct import_request *request, bool goes_out, struct slice raw);
+
+struct record_source {
+	struct uuid id;
+	struct imported_source source;
+};
+
+/* Lists the account's remote mailboxes, sorted by id. A damaged entry has only its id. */
+MUST_CHECK struct error *record_sources(struct op *op, struct mail_store *store,
+	struct account_id account, struct record_source **ret_sources, size_t *ret_count);
+
+MUST_CHECK struct error *record_find_source(struct op *op, struct mail_store *store,
+	struct account_id account, struct uuid id, bool *ret_found,
+	struct imported_source *ret_source);
+/* Unless the row has rights, it keeps the recorded ones. */
+MUST_CHECK struct error *record_put_source(struct op *op, struct mail_store *store,
+	struct account_id account, struct uuid id, const struct imported_source *source);
+
+struct record {
+	uint32_t source_uidvalidity, source_uid;
+	struct imported_message message;
+};
+
+/* Returns the idempotency key for one message of one remote mailbox. With it, the account
+ * recognises a repeated append for as long as it keeps such keys. */
+struct slice record_idempotency_key(struct arena *arena, struct account_id account, struct uuid id,
+	const struct record *record);
+
+MUST_CHECK struct error *record_find(struct op *op, struct mail_store *store,
+	struct account_id account, struct uuid id, uint32_t uidvalidity, uint32_t uid,
+	bool *ret_found, struct imported_message *ret_message);
+MUST_CHECK struct error *record_put(struct op *op, struct mail_store *store,
+	struct account_id account, struct uuid id, const struct record *records, size_t count);
+
+MUST_CHECK struct error *record_remove(struct op *op, struct mail_store *store,
+	struct account_id account, struct uuid id, const struct record *record);
+
+/* record_each calls this for each message of a remote mailbox, in ascending order. */
+typedef struct error *(*record_visitor)(struct op *op, void *context, const struct record *record);
+MUST_CHECK struct error *record_each(struct op *op, struct mail_store *store,
+	struct account_id account, struct uuid id, record_visitor visit, void *context);
+
+/* Removes the records of any other UIDVALIDITY. */
+MUST_CHECK struct error *record_drop_others(struct op *op, struct mail_store *store,
+	struct account_id account, struct uuid id, uint32_t uidvalidity);
+
+/* ---- import_batch.c, compare.c ---- */
+
+/* The mailbox that is being copied. */
+struct mailbox_work {
+	const struct source_mailbox *from; /* NULL: none */
+	struct uuid record;
+	uint32_t uidvalidity;
+	struct mailbox_id target;
+	bool is_target_new;            /* this import has created it */
+	bool is_first;                 /* no earlier step has recorded the mailbox */
+	bool keeps_uids;               /* so far */
+	struct source_numbers numbers; /* when it was opened */
+	struct arena arena;            /* holds the members below */
+	uint32_t *uids;                /* the source's UIDs to process, ascending */
+	size_t uid_count;
+	size_t next;
+	/* Messages imported under an earlier UIDVALIDITY: SHA-256 -> list of struct former. */
+	struct hash_map former;
+	/* From Gmail: our UIDs of recent copies in the target that have no record, by message id.
+	 */
+	struct hash_map unrecorded;
+	bool has_former;      /* records of an earlier UIDVALIDITY exist */
+	struct uid_set known; /* when syncing: those of `uids` that were imported earlier */
+	/* For an export. `uids` are then ours, except in a comparison, where they are the other
+	 * server's. */
+	const uint32_t *ours;      /* in a comparison: our UID for each of `uids` */
+	struct hash_map unclaimed; /* remote messages without a record: lists of struct unclaimed */
+	struct kept_flags kept;
+	struct keyword_set left_behind; /* keywords already reported as unsupported */
+};
+
+struct sync_state {
+	bool is_prepared;
+	struct arena arena;
+	struct hash_map vanished; /* by SHA-256: lists of struct vanished */
+};
+
+struct importing {
+	struct import_config config;
+	struct import_request request; /* its strings are in `arena` */
+	struct source source;
+	struct arena arena;              /* holds the request */
+	struct source_mailbox *outgoing; /* our mailboxes, sorted by key; NULL: not listed yet */
+	size_t outgoing_count;
+	struct mailbox_work work;
+	struct sync_state sync;
+	struct census census;
+	struct hash_map failures;  /* see census_note_failure */
+	atomic_bool has_served;    /* unless the configuration has one */
+	uint64_t failing_since_ns; /* 0: the source is responding */
+	uint64_t failed_before_ns; /* how long it had been failing by then */
+	uint64_t step_began_ns;    /* a step decides only once whether to give up */
+};
+
+/* Opens the target mailbox, and finds the messages that it lacks. Counts those above the UID
+ * `after` that it already has. */
+MUST_CHECK struct error *import_batch_begin(
+	struct op *op, struct importing *importing, uint32_t after, struct import_report *report);
+
+/* Imports a batch of messages whose content has been fetched. */
+MUST_CHECK struct error *import_batch(struct op *op, struct importing *importing,
+	const struct source_message *messages, size_t count, struct import_report *report);
+MUST_CHECK struct error *import_batch_end(
+	struct op *op, struct importing *importing, struct import_report *report);
+
+MUST_CHECK struct error *compare_batch(struct op *op, struct importing *importing,
+	const struct source_message *messages, size_t count, struct import_report *report);
+
+/* Takes the record of a message with this content that was imported under an earlier UIDVALIDITY.
+ */
+bool import_take_former(
+	struct mailbox_work *work, struct slice sha256, struct imported_message *ret_message);
+
+/* Returns the message's flags and keywords that can be stored, as a flag list. */
+struct slice import_flag_names(struct arena *arena, const struct source_message *message);
+
+/* ---- gmail.c ---- */
+
+/* A message here that was imported under another of its Gmail labels. */
+struct gmail_original {
+	struct imported_message record;
+	struct message_id id;
+};
+
+/* Are a message's further labels copied here, instead of downloaded? */
+bool gmail_shares_content(const struct importing *importing);
+
+/* Fills work.unrecorded. `recorded` has the target's UIDs for which a record stands. */
+MUST_CHECK struct error *gmail_find_unrecorded(
+	struct op *op, struct importing *importing, const struct uid_set *recorded);
+
+MUST_CHECK struct error *gmail_find_original(
+	struct op *op, struct importing *importing, struct source_message *message);
+
+/* Imports a message that has an original. */
+MUST_CHECK struct error *gmail_copy(struct op *op, struct importing *importing,
+	const struct source_message *message, struct import_report *report);
+
+/* ---- sync.c ---- */
+
+/* Finds the imported messages that have vanished from their mailboxes at the source. It changes the
+ * selected mailbox. *ret_of_source: the source caused the error. */
+MUST_CHECK struct error *sync_prepare(
+	struct op *op, struct importing *importing, bool *ret_of_source);
+
+/* Discards the result of sync_prepare(). */
+void sync_reset(struct importing *importing);
+
+/* Applies the flag changes of a message that was imported earlier. */
+MUST_CHECK struct error *sync_flags(struct op *op, struct importing *importing,
+	const struct source_message *message, struct import_report *report);
+
+/* If a new message has the content of a vanished one, moves that one and sets *ret_is_done. */
+MUST_CHECK struct error *sync_move(struct op *op, struct importing *importing,
+	const struct source_message *message, struct slice sha256, struct import_report *report,
+	bool *ret_is_done);
+
+/* The same for a message that has been imported again to keep its UID: expunges the vanished one.
+ */
+MUST_CHECK struct error *sync_remove_moved(struct op *op, struct importing *importing,
+	struct slice sha256, struct import_report *report);
+
+/* After the last mailbox: takes out of INBOX what has left Gmail's inbox and kept a label. */
+MUST_CHECK struct error *sync_archived(
+	struct op *op, struct importing *importing, struct import_report *report);
+
+/* ---- details.c ---- */
+
+/* What the source has beside a folder's messages. The strings come in pairs. */
+struct folder_details {
+	struct slice name; /* for the report */
+	bool has_acl, has_metadata;
+	bool is_foreign; /* the user who reads it does not own it */
+	struct slice *acl, *metadata;
+	size_t acl_count, metadata_count;
+	const struct mailbox_work *work; /* of an import; NULL for a move, which keeps all names */
+};
+
+enum details_mode {
+	DETAILS_ADD,     /* what is only here stays */
+	DETAILS_MIRROR,  /* what is only here goes */
+	DETAILS_COMPARE, /* nothing changes */
+	DETAILS_CHECK,   /* nothing changes, and only what could not be stored is reported */
+};
+
+/* `mailbox` NULL: the account's private entries. What the source refuses is reported. */
+MUST_CHECK struct error *details_read(struct op *op, struct source *source,
+	const struct source_mailbox *mailbox, struct import_report *report,
+	struct folder_details *ret_details);
+
+/* `folder` NULL: the account. Reports what cannot be stored, or differs. */
+MUST_CHECK struct error *details_apply(struct op *op, const struct import_config *config,
+	const struct source *source, const struct folder_details *details,
+	const struct mailbox_status *folder, enum details_mode mode, struct import_report *report);
+
+/* ---- grantees.c, rights.c ---- */
+
+/* Finds who has a name of the source's ACL here. The entry has no rights, and the owner's account
+ * if the name needs none. `earlier` is the name's entry in the last run, or NULL. ERR_INVALID or
+ * ERR_DENIED: nobody has the name, or it is in doubt. *ret_is_assumed: no import confirms the
+ * user, who only has the same name. */
+MUST_CHECK struct error *grantee_find(struct op *op, const struct import_config *config,
+	const struct import_request *request, const struct folder_details *details,
+	struct slice name, const struct acl_entry *earlier, struct acl_entry *ret_entry,
+	bool *ret_is_assumed);
+
+/* The part of details_apply for the ACL. With DETAILS_ADD, it applies the source's changes. */
+MUST_CHECK struct error *rights_apply(struct op *op, const struct import_config *config,
+	const struct source *source, const struct folder_details *details,
+	const struct mailbox_status *folder, enum details_mode mode, struct import_report *report);
+
+/* ---- pop3_uidls.c ---- */
+
+struct source_uidls {
+	struct source_uidl *items; /* in the operation's arena */
+	size_t count;
+};
+
+/* Lists the UIDLs, and reads the start of each message whose UIDL the account lacks. */
+MUST_CHECK struct error *uidls_fetch(struct op *op, const struct import_config *config,
+	struct remote *pop3, struct source_uidls *ret_uidls);
+
+/* Gives them to the messages in INBOX that have their content, and reports those that none has.
+ * `mirrors`: the account forgets all others. */
+MUST_CHECK struct error *uidls_match(struct op *op, const struct import_config *config,
+	const struct source_uidls *uidls, bool mirrors, struct import_report *report);
+
+/* ---- export_batch.c ---- */
+
+/* Lists the account's mailboxes, and decides on the remote mailbox for each. */
+MUST_CHECK struct error *export_list(struct op *op, struct importing *importing);
+
+/* Finds the messages that the other server lacks, or those to compare, and counts the rest above
+ * our UID `after`. On entry, work.uids are the other server's. *ret_of_source: the other server
+ * caused the error. */
+MUST_CHECK struct error *export_begin(struct op *op, struct importing *importing, uint32_t after,
+	struct import_report *report, bool *ret_of_source);
+
+/* Exports the next batch. */
+MUST_CHECK struct error *export_batch(struct op *op, struct importing *importing,
+	struct import_report *report, bool *ret_of_source);
+
+/* ---- importing.c ---- */
+
+/* The maximum messages per step, and the maximum bytes of them in memory at a time. */
+#define BATCH_MESSAGES 50
+#define BATCH_BYTES MIB(4)
+
+/* True if this error from opening a mailbox means that the mailbox is skipped. */
+bool import_gives_up_mailbox(const struct importing *importing, const struct error *err);
+
+/* Does the import take only that mail of the mailbox which is in no other? A folder that keeps its
+ * UIDs must have all its messages. */
+static inline bool import_takes_own_mail(
+	const struct importing *importing, const struct source_mailbox *mailbox)
+{
+	return mailbox->view && !importing->request.keeps_uids;
+}
+
+/* Counts and reports a message that cannot be copied, or that differs. */
+void import_report_message(struct op *op, const struct importing *importing,
+	struct import_report *report, enum import_count what, uint32_t uid, const char *why);
+
+/* The same, with the message's date. */
+void import_report_dated(struct op *op, const struct importing *importing,
+	struct import_report *report, enum import_count what, const struct source_message *message,
+	const char *why);
+
+/* The same for anything else. */
+void import_note(struct op *op, struct import_report *report, enum import_count what,
+	const char *format, ...) PRINTF_LIKE(4, 5);
+
+/* Parses the message's date into microseconds since 1970. False: it is malformed. */
+bool source_date(const struct source_message *message, uint64_t *ret_us);
