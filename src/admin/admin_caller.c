@@ -13,7 +13,7 @@
 #include "admin/admin_login.h"
 #include "admin/admin_self_service.h"
 #include "users/auth/admin_token.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 METRIC_COUNTER(refused, "admin_tokens_refused_total", "HTTP requests with an invalid token");
 

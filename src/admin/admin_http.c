@@ -14,7 +14,7 @@
 #include "admin/admin_self_service.h"
 #include "admin/james/james.h"
 #include "admin/users/admin_phone.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 #define UPLOAD_MAX MIB(1)
 /* The local socket also takes imported messages, in base64. */

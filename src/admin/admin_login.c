@@ -7,7 +7,7 @@
 #include "users/auth/totp.h"
 #include "format/text/encoding.h"
 #include "net/session/handover.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 #define LOGIN_CACHE_MS 60000
 #define CREDENTIALS_MAX 2048

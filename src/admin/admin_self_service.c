@@ -2,7 +2,7 @@
 
 #include "admin/admin_self_service.h"
 
-#include "users/directory/ldap_users.h"
+#include "users/directory/ldap/ldap_users.h"
 #include "admin/admin_login.h"
 
 #define FIELDS_MAX 6

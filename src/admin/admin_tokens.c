@@ -2,7 +2,7 @@
 #include "admin/admin_private.h"
 #include "users/auth/admin_token.h"
 #include "users/auth/login_name.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 /* Routes for the tokens that give access to the admin API over HTTP. */
 

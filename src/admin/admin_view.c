@@ -2,7 +2,7 @@
 
 #include "admin/admin_view.h"
 
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 #include "jobs/lifecycle/removed.h"
 
 struct error *admin_view_open(

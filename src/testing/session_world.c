@@ -25,7 +25,7 @@
 #include "storage/schema/feature_level.h"
 #include "users/auth/password.h"
 #include "users/directory/accounts.h"
-#include "users/directory/rewriting.h"
+#include "users/directory/addresses/rewriting.h"
 #include "users/scripts/filters.h"
 
 #define HOST "mail.example.org"

@@ -7,7 +7,7 @@
 
 #include "base/op.h"
 #include "format/james_names.h"
-#include "users/directory/quota_policy.h"
+#include "users/directory/quota/quota_policy.h"
 
 /* The limit that stands for James's -1. */
 #define JAMES_UNLIMITED QUOTA_UNLIMITED

@@ -9,7 +9,7 @@
 #include "mail/store/store.h"
 #include "net/certificate.h"
 #include "net/net.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 /* In the order of their enums. */
 static const char *const purposes[] = {"mx", "spf", "dkim", "dmarc", NULL};

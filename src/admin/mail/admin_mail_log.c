@@ -4,7 +4,7 @@
 
 #include "users/activity/mail_log.h"
 #include "users/activity/recorder.h"
-#include "users/directory/rewriting.h"
+#include "users/directory/addresses/rewriting.h"
 #include "format/text/charset.h"
 #include "admin/mail/admin_mail_history.h"
 #include "mail/store/store.h"

@@ -7,7 +7,7 @@
 #include "admin/admin_private.h"
 #include "mta/intake/admission.h"
 #include "mta/repository/manage.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 #define TEXT_READ_MAX KIB(64)
 #define NAME_MAX_BYTES 200

@@ -4,7 +4,7 @@
 
 #include "mta/queue/manage.h"
 #include "admin/admin_view.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 #define CHANGE_PAGE 5000
 #define AGE_MAX_S UINT64_C(315360000)

@@ -3,7 +3,7 @@
 #include "jobs/task/runner.h"
 #include "jobs/task/task.h"
 #include "storage/commit/gone_back.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 #include "admin/admin_view.h"
 
 /* Routes for tasks: background work that outlives the request that submitted it. */

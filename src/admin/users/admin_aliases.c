@@ -1,8 +1,8 @@
 #include "admin/admin_private.h"
 
-#include "users/directory/forward_policy.h"
-#include "users/directory/rewriting.h"
-#include "users/directory/tenants.h"
+#include "users/directory/addresses/forward_policy.h"
+#include "users/directory/addresses/rewriting.h"
+#include "users/directory/tenants/tenants.h"
 
 /* Addresses that lead to others: aliases, forwards, domain aliases and patterns. */
 

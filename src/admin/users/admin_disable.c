@@ -1,8 +1,8 @@
 /* Routes that disable and enable a user, together with the user's mail to other domains. */
 
 #include "admin/users/admin_lifecycle.h"
-#include "users/directory/forward_policy.h"
-#include "users/directory/rewriting.h"
+#include "users/directory/addresses/forward_policy.h"
+#include "users/directory/addresses/rewriting.h"
 #include "admin/users/admin_user_tokens.h"
 #include "mta/queue/manage.h"
 

@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "mta/mailauth/keys.h"
 #include "users/auth/admin_token.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 /* The name in paths such as "v1/domains/{domain}". */
 #define NAME(request) ((request)->parts[2])

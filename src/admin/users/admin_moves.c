@@ -1,6 +1,6 @@
 /* Routes for moving users from the old server. */
 
-#include "users/directory/old_server.h"
+#include "users/directory/moving/old_server.h"
 #include "admin/admin_private.h"
 #include "jobs/migrate/move/move.h"
 #include "jobs/task/task.h"

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "events/consumer/usage.h"
-#include "users/directory/quota_policy.h"
+#include "users/directory/quota/quota_policy.h"
 #include "admin/admin_private.h"
 
 #define PAGE 1000

@@ -1,11 +1,11 @@
 /* The route that renames a user. */
 
-#include "users/directory/ldap_users.h"
+#include "users/directory/ldap/ldap_users.h"
 #include "users/directory/rename.h"
 #include "admin/admin_login.h"
 #include "admin/users/admin_lifecycle.h"
 #include "admin/users/admin_user_tokens.h"
-#include "users/directory/quota_policy.h"
+#include "users/directory/quota/quota_policy.h"
 
 static const struct admin_field rename_fields[] = {{"to", ADMIN_TEXT, "The new address", 0, 3, 320},
 	{"replace_unused", ADMIN_BOOL,

@@ -15,12 +15,12 @@
 #include "mta/transport/settings.h"
 #include "users/auth/foreign_hash.h"
 #include "users/auth/password.h"
-#include "users/directory/forward_policy.h"
-#include "users/directory/old_server.h"
-#include "users/directory/quota_policy.h"
-#include "users/directory/targets.h"
+#include "users/directory/addresses/forward_policy.h"
+#include "users/directory/moving/old_server.h"
+#include "users/directory/quota/quota_policy.h"
+#include "users/directory/addresses/targets.h"
 #include "users/identity/identities.h"
-#include "users/directory/ldap_users.h"
+#include "users/directory/ldap/ldap_users.h"
 
 #define REQUEST_NS (3 * NS_PER_S)
 /* Of one entry of a Postfix table */

@@ -1,12 +1,12 @@
 /* What is checked in a message, and added to it, before it is delivered or queued. */
 
-#include "users/directory/hosted.h"
+#include "users/directory/tenants/hosted.h"
 #include "mta/envelope/safeguards.h"
 #include "mta/intake/admission.h"
 #include "mta/intake/submission_checks.h"
 #include "front/smtp/smtp_private.h"
 #include "mta/mailauth/inbound.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 static struct slice joined(struct arena *arena, struct slice first, struct slice second)
 {

@@ -5,7 +5,7 @@
 #include "mta/intake/admission.h"
 #include "mta/intake/submission_checks.h"
 #include "front/smtp/smtp_private.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 /* ---- MAIL ---- */
 

@@ -3,7 +3,7 @@
 #include "users/activity/mail_log.h"
 #include "front/smtp/smtp_private.h"
 #include "base/clock.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 /* The refusal may be due to the store, and must not wait for it a second time. */
 #define LOOKUP_NS (200 * NS_PER_MS)

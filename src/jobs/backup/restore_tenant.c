@@ -3,7 +3,7 @@
 #include "jobs/backup/restore_tenant.h"
 
 #include "jobs/backup/saved_account.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 /* Nothing is cached here, because the domain may just have changed hands on another node. */
 static struct error *find_present(

@@ -18,8 +18,8 @@
 #include "users/activity/recorder.h"
 #include "users/auth/admin_token.h"
 #include "users/directory/domain_removal.h"
-#include "users/directory/quota_policy.h"
-#include "users/directory/residence.h"
+#include "users/directory/quota/quota_policy.h"
+#include "users/directory/moving/residence.h"
 
 static struct error *revoke_tokens(struct op *op, const struct domain_lifecycle *life)
 {

@@ -4,7 +4,7 @@
 
 #include "storage/schema/table.h"
 #include "users/directory/account.h"
-#include "users/directory/tenant_links.h"
+#include "users/directory/tenants/tenant_links.h"
 
 /* Everything is borrowed. */
 struct domain_lifecycle {

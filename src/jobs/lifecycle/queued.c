@@ -3,7 +3,7 @@
 #include "jobs/lifecycle/queued.h"
 
 #include "mta/queue/manage.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 #define LISTED_PAGE 500
 #define CHANGED_PAGE 10000

@@ -6,10 +6,10 @@
 #include "jobs/lifecycle/ways_private.h"
 #include "mail/store/store.h"
 #include "users/directory/accounts.h"
-#include "users/directory/leavers.h"
-#include "users/directory/memberships.h"
-#include "users/directory/rewriting.h"
-#include "users/directory/tenants.h"
+#include "users/directory/addresses/leavers.h"
+#include "users/directory/addresses/memberships.h"
+#include "users/directory/addresses/rewriting.h"
+#include "users/directory/tenants/tenants.h"
 
 #define PAGE 100
 #define SEARCH_NS (5 * NS_PER_S)

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "mail/store/store.h"
 #include "storage/engine/rows.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 #define FEATURE_REMOVED_USERS FEATURE_LEVEL_7
 

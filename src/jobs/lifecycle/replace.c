@@ -8,10 +8,10 @@
 #include "mta/limits/limits.h"
 #include "storage/engine/reserve.h"
 #include "users/auth/totp.h"
-#include "users/directory/ldap_users.h"
+#include "users/directory/ldap/ldap_users.h"
 #include "users/directory/rename.h"
 #include "users/directory/replacement.h"
-#include "users/directory/rewriting.h"
+#include "users/directory/addresses/rewriting.h"
 #include "users/scripts/quota.h"
 
 static struct error *read_password(

@@ -9,8 +9,8 @@
 #include "mta/queue/manage.h"
 #include "storage/engine/reserve.h"
 #include "users/auth/admin_token.h"
-#include "users/directory/rewriting.h"
-#include "users/directory/tenants.h"
+#include "users/directory/addresses/rewriting.h"
+#include "users/directory/tenants/tenants.h"
 
 #define PAGE 200
 #define BATCH_NS (2 * NS_PER_S)

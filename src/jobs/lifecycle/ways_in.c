@@ -10,7 +10,7 @@
 #include "users/auth/server_rights.h"
 #include "users/auth/token.h"
 #include "users/auth/totp.h"
-#include "users/directory/ldap_users.h"
+#include "users/directory/ldap/ldap_users.h"
 
 struct error *way_find_password(
 	struct op *op, const struct lifecycle *life, enum way_kind kind, struct ways *ways)

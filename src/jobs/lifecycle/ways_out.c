@@ -6,8 +6,8 @@
 #include "mail/store/store.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/push.h"
-#include "users/directory/memberships.h"
-#include "users/directory/rewriting.h"
+#include "users/directory/addresses/memberships.h"
+#include "users/directory/addresses/rewriting.h"
 #include "users/identity/identities.h"
 #include "users/scripts/script_edits.h"
 

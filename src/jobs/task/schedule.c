@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "mail/store/account/expiry_rules.h"
 #include "storage/schema/feature_level.h"
-#include "users/directory/old_server.h"
+#include "users/directory/moving/old_server.h"
 
 #define HOUR_MS UINT64_C(3600000)
 #define WAIT_MAX_HOURS 6

@@ -17,7 +17,7 @@
 #include "testing/mail_world.h"
 #include "testing/resolver_memory.h"
 #include "users/directory/accounts.h"
-#include "users/directory/rewriting.h"
+#include "users/directory/addresses/rewriting.h"
 
 #define ALICE SLICE("alice@example.org")
 #define FORWARD SLICE("alice@example.net")

@@ -10,8 +10,8 @@
 #include "mta/intake/outbox.h"
 #include "mta/intake/own_mail.h"
 #include "users/activity/mail_log.h"
-#include "users/directory/old_server.h"
-#include "users/directory/residence.h"
+#include "users/directory/moving/old_server.h"
+#include "users/directory/moving/residence.h"
 #include "storage/engine/sites.h"
 #include "mail/store/follow.h"
 #include "mta/dispatch/dsn.h"
@@ -26,7 +26,7 @@
 #include "mta/tracking/records.h"
 #include "mta/transport/transport.h"
 #include "wire/dns/resolver.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 #include "mta/envelope/ownership.h"
 
 #define STORE_DEADLINE_NS (60 * NS_PER_S)

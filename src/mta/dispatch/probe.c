@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/hash_map.h"
 #include "base/sync.h"
-#include "users/directory/residence.h"
+#include "users/directory/moving/residence.h"
 
 #define PROBE_NS (10 * NS_PER_S)
 

@@ -2,7 +2,7 @@
 
 #include "mta/envelope/ownership.h"
 
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 /* This id replaces the operator's in a copy that is made after the address has changed hands,
  * because the copy's own time would make the next owner's accounts look older than the mail. */

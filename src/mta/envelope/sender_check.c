@@ -3,12 +3,12 @@
 #include "mta/envelope/sender_check.h"
 
 #include "users/access/whole_account.h"
-#include "users/directory/hosted.h"
+#include "users/directory/tenants/hosted.h"
 #include "format/address.h"
 #include "format/encoded_name.h"
 #include "format/header.h"
-#include "users/directory/tenants.h"
-#include "users/directory/own_address.h"
+#include "users/directory/tenants/tenants.h"
+#include "users/directory/addresses/own_address.h"
 
 #define AUTHORS_MAX 16
 

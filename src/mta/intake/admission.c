@@ -3,7 +3,7 @@
 #include "mta/intake/admission.h"
 
 #include "base/clock.h"
-#include "users/directory/srs.h"
+#include "users/directory/addresses/srs.h"
 #include "users/directory/unknown.h"
 #include "mta/envelope/safeguards.h"
 #include "mta/envelope/smtp_config.h"

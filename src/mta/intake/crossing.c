@@ -6,7 +6,7 @@
 #include "mta/mailauth/authors.h"
 #include "mta/mailauth/inbound.h"
 #include "mta/rules/rule.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 #define DROPPED_REPLY SLICE("550 5.7.1 The recipient does not accept mail from this sender")
 

@@ -4,12 +4,12 @@
 
 #include "base/clock.h"
 #include "base/digest.h"
-#include "users/directory/srs.h"
+#include "users/directory/addresses/srs.h"
 #include "format/header.h"
 #include "mta/intake/dsn_request.h"
 #include "mta/local/same_delivery.h"
 #include "storage/schema/feature_level.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 #include "mta/envelope/ownership.h"
 
 #define LOOP_REPLY "554 5.4.6 Mail forwarding loop"

@@ -1,7 +1,7 @@
 #include "mta/intake/keep.h"
 
 #include "mta/repository/repository.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 #include "mta/envelope/ownership.h"
 
 /* Of a group or a forward, only the target that was held back is kept. */

@@ -10,7 +10,7 @@
 #include "mta/envelope/safeguards.h"
 #include "mta/intake/dsn_request.h"
 #include "mta/intake/intake.h"
-#include "users/directory/hosted.h"
+#include "users/directory/tenants/hosted.h"
 
 static struct slice domain_of(struct slice address)
 {

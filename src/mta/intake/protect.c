@@ -8,8 +8,8 @@
 #include "mta/intake/plan.h"
 #include "mta/limits/counter.h"
 #include "mta/repository/repository.h"
-#include "users/directory/residence.h"
-#include "users/directory/tenants.h"
+#include "users/directory/moving/residence.h"
+#include "users/directory/tenants/tenants.h"
 
 METRIC_COUNTER(withheld, "forwards_withheld_total",
 	"Forwards to other domains that were withheld because the mail is junk or forged");

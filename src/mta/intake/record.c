@@ -3,7 +3,7 @@
 #include "users/activity/mail_log.h"
 #include "users/activity/reports.h"
 #include "mta/intake/plan.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 static bool is_junk(const struct plan *plan, const struct addressee *one)
 {

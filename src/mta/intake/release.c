@@ -4,7 +4,7 @@
 
 #include "base/hash_map.h"
 #include "mta/repository/manage.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 #include "mta/envelope/ownership.h"
 
 struct owners {

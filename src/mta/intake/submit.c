@@ -18,7 +18,7 @@
 #include "format/sieve/compose.h"
 #include "mta/intake/deferrals.h"
 #include "mta/tracking/records.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 /* Rules and filters treat it as mail from this listener. */
 #define LISTENER "submission"

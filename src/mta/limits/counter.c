@@ -14,7 +14,7 @@
 #include "users/directory/accounts.h"
 #include "mta/limits/limits.h"
 #include "storage/schema/sending.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 METRIC_COUNTER(refusals, "sending_limit_refusals_total",
 	"Recipients and messages deferred because a login had reached its daily limit");

@@ -13,9 +13,9 @@
 #include "mail/store/store.h"
 #include "users/activity/mail_log.h"
 #include "users/directory/operator.h"
-#include "users/directory/residence.h"
-#include "users/directory/tenants.h"
-#include "users/directory/srs.h"
+#include "users/directory/moving/residence.h"
+#include "users/directory/tenants/tenants.h"
+#include "users/directory/addresses/srs.h"
 
 METRIC_COUNTER(delivered, "deliveries_total", "Messages delivered to a mailbox");
 METRIC_COUNTER(delivered_before, "deliveries_repeated_total", "Duplicate deliveries suppressed");

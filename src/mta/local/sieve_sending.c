@@ -3,14 +3,14 @@
 #include "mta/local/sieve_sending.h"
 
 #include "base/steps.h"
-#include "users/directory/forward_policy.h"
-#include "users/directory/leavers.h"
-#include "users/directory/srs.h"
+#include "users/directory/addresses/forward_policy.h"
+#include "users/directory/addresses/leavers.h"
+#include "users/directory/addresses/srs.h"
 #include "mta/envelope/safeguards.h"
 #include "mta/envelope/sender_check.h"
 #include "users/scripts/memory.h"
 #include "format/header.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 #include "mta/envelope/ownership.h"
 
 #define REASON_MAX 400

@@ -6,9 +6,9 @@
 #include "mta/rules/rule.h"
 #include "mta/rules/settings.h"
 #include "mta/transport/names.h"
-#include "users/directory/own_address.h"
-#include "users/directory/leavers.h"
-#include "users/directory/tenants.h"
+#include "users/directory/addresses/own_address.h"
+#include "users/directory/addresses/leavers.h"
+#include "users/directory/tenants/tenants.h"
 
 static const char *const listeners[] = {"smtp", "submission", "lmtp", NULL};
 

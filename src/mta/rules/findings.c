@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "mta/rules/rule.h"
-#include "users/directory/groups.h"
+#include "users/directory/addresses/groups.h"
 
 #define DEADLINE_NS (2 * NS_PER_S)
 /* On a server with more domains, a name without a domain is not checked. */

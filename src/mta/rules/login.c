@@ -2,7 +2,7 @@
 
 #include "mta/rules/rule.h"
 #include "users/auth/login_policy.h"
-#include "users/directory/groups.h"
+#include "users/directory/addresses/groups.h"
 
 #define GROUPS_MAX 100
 

@@ -13,7 +13,7 @@
 #include "programs/runtime/storage_monitor.h"
 #include "storage/cluster/nodes.h"
 #include "users/directory/account.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 /* In the data directory: the records that have been right, one on each line. */
 #define SEEN_FILE "DNS_SEEN"

@@ -14,7 +14,7 @@
 #include "base/confined/child.h"
 #include "base/secret_file.h"
 #include "base/text_file.h"
-#include "users/directory/ldap_settings.h"
+#include "users/directory/ldap/ldap_settings.h"
 #include "programs/holdfastd/pop3_profile.h"
 #include "net/pem_file.h"
 #include "programs/runtime/app_settings.h"

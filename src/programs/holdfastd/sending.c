@@ -8,7 +8,7 @@
 #include "programs/runtime/duties.h"
 #include "events/consumer/webhook.h"
 #include "jobs/task/move_kind.h"
-#include "users/directory/old_server.h"
+#include "users/directory/moving/old_server.h"
 #include "mta/dispatch/probe.h"
 #include "mta/intake/outbox.h"
 #include "users/scripts/filters.h"

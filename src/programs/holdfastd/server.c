@@ -73,7 +73,7 @@
 #include "programs/holdfastd/storage_work.h"
 #include "base/suspects.h"
 #include "base/log.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 #include "jobs/task/import_domain_kind.h"
 #include "jobs/task/move_content_kind.h"
 

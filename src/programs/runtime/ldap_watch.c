@@ -9,9 +9,9 @@
 #include "base/hash_map.h"
 #include "base/log.h"
 #include "base/periodic.h"
-#include "users/directory/ldap_users.h"
+#include "users/directory/ldap/ldap_users.h"
 #include "net/session/session.h"
-#include "users/directory/residence.h"
+#include "users/directory/moving/residence.h"
 
 #define CHECK_TIMEOUT_NS (10 * NS_PER_S)
 

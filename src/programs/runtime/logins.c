@@ -10,7 +10,7 @@
 #include "users/auth/login_cache.h"
 #include "users/auth/oidc_provider.h"
 #include "users/auth/settings.h"
-#include "users/directory/ldap_users.h"
+#include "users/directory/ldap/ldap_users.h"
 
 /* The cache does not notice a password that was changed in LDAP. */
 #define LDAP_CACHE_MAX_MS 3600000

@@ -9,7 +9,7 @@
 #include "programs/runtime/storage_monitor.h"
 #include "storage/engine/postgresql/postgresql.h"
 #include "users/auth/oidc_provider.h"
-#include "users/directory/ldap_settings.h"
+#include "users/directory/ldap/ldap_settings.h"
 
 /* A login costs the service a password hash, so it is rarer than health.probe_interval. */
 #define INTERVALS_PER_PROBE 6

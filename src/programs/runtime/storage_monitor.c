@@ -11,7 +11,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
-#include "users/directory/quota_policy.h"
+#include "users/directory/quota/quota_policy.h"
 #include "mail/gc/orphan_guard.h"
 #include "programs/runtime/store_check.h"
 

@@ -5,7 +5,7 @@
 #include <assert.h>
 
 #include "users/access/sharing.h"
-#include "users/directory/groups.h"
+#include "users/directory/addresses/groups.h"
 #include "storage/engine/engine.h"
 #include "mail/store/follow.h"
 #include "mail/store/store.h"

@@ -2,7 +2,7 @@
 
 #include "users/access/quota.h"
 
-#include "users/directory/quota_policy.h"
+#include "users/directory/quota/quota_policy.h"
 
 /* Finds the user of a quota root: "" is the principal's own, and any other is an address. *ret_may:
  * the principal may set it. ERR_NOT_FOUND also hides a root that the principal may not see. */

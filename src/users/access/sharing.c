@@ -2,8 +2,8 @@
 
 #include "users/access/sharing.h"
 
-#include "users/directory/groups.h"
-#include "users/directory/tenants.h"
+#include "users/directory/addresses/groups.h"
+#include "users/directory/tenants/tenants.h"
 
 /* Sharing needs no consent, so the work that others can cause for one user is limited. */
 #define SHARERS_MAX 1000

@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "users/access/folders.h"
 #include "users/access/whole_account.h"
-#include "users/directory/groups.h"
+#include "users/directory/addresses/groups.h"
 
 #define UNSUBSCRIBED SLICE("/private/vendor/holdfast/unsubscribed")
 

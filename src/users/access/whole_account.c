@@ -7,9 +7,9 @@
 #include "storage/schema/delegation.h"
 #include "storage/schema/feature_level.h"
 #include "users/directory/accounts.h"
-#include "users/directory/groups.h"
-#include "users/directory/own_address.h"
-#include "users/directory/tenants.h"
+#include "users/directory/addresses/groups.h"
+#include "users/directory/addresses/own_address.h"
+#include "users/directory/tenants/tenants.h"
 
 #define RIGHTS_TO_SEE (RIGHT_LOOKUP | RIGHT_READ)
 

@@ -13,7 +13,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "net/session/session.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 #include "net/session/proxy.h"
 
 #define LOGGED_NAME_MAX 320

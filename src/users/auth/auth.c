@@ -16,7 +16,7 @@
 #include "base/random.h"
 #include "base/sync.h"
 #include "users/auth/settings.h"
-#include "users/directory/old_server.h"
+#include "users/directory/moving/old_server.h"
 #include "format/text/encoding.h"
 #include "net/session/session.h"
 #include "users/auth/login_share.h"

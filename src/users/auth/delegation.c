@@ -14,7 +14,7 @@
 #include "users/directory/accounts.h"
 #include "storage/engine/engine.h"
 #include "storage/schema/delegation.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 #define DELEGATES_MAX 1000
 

@@ -4,7 +4,7 @@
 
 #include "users/auth/password.h"
 #include "base/digest.h"
-#include "users/directory/ldap_users.h"
+#include "users/directory/ldap/ldap_users.h"
 
 static struct auth_identity identity_of(const struct ldap_login *login)
 {

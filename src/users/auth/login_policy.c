@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "net/session/session.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 #define MAIL_PROTOCOLS "imap", "pop3", "smtp", "managesieve", "jmap"
 

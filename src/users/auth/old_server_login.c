@@ -18,9 +18,9 @@
 #include "base/log.h"
 #include "base/random.h"
 #include "users/directory/accounts.h"
-#include "users/directory/ldap_users.h"
-#include "users/directory/old_server.h"
-#include "users/directory/residence.h"
+#include "users/directory/ldap/ldap_users.h"
+#include "users/directory/moving/old_server.h"
+#include "users/directory/moving/residence.h"
 #include "mail/store/account/mover.h"
 #include "net/session/proxy.h"
 

@@ -3,7 +3,7 @@
 #include "users/directory/accounts.h"
 #include "users/directory/recent.h"
 #include "users/directory/rename.h"
-#include "users/directory/residence.h"
+#include "users/directory/moving/residence.h"
 #include "base/hash_map.h"
 #include "base/sync.h"
 #include "storage/schema/directory.h"

@@ -3,8 +3,8 @@
 #include "users/directory/domain_removal.h"
 
 #include "base/clock.h"
-#include "users/directory/targets.h"
-#include "users/directory/tenants.h"
+#include "users/directory/addresses/targets.h"
+#include "users/directory/tenants/tenants.h"
 
 /* A listed name may be left from an interrupted request, so only its record counts. */
 static struct error *refuse_user(

@@ -1,9 +1,9 @@
-#include "users/directory/targets.h"
+#include "users/directory/addresses/targets.h"
 
 #include "base/clock.h"
 #include "base/random.h"
 #include "storage/schema/feature_level.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 struct error *domain_must_exist(
 	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_domain)

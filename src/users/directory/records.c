@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/random.h"
 #include "users/directory/overrides.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 /* Domains, users and aliases are single rows, each changed by a CAS on its revision. */
 

@@ -3,17 +3,17 @@
 
 #include "mail/store/account/legal_hold.h"
 #include "storage/schema/feature_level.h"
-#include "users/directory/ldap_search.h"
-#include "users/directory/leavers.h"
+#include "users/directory/ldap/ldap_search.h"
+#include "users/directory/addresses/leavers.h"
 #include "users/directory/overrides.h"
 #include "users/directory/rename.h"
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "users/directory/targets.h"
+#include "users/directory/addresses/targets.h"
 #include "mail/store/folders/acl.h"
 #include "mail/store/account/address.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 #define PAGE 200
 

@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "users/directory/account_private.h"
-#include "users/directory/ldap_search.h"
+#include "users/directory/ldap/ldap_search.h"
 
 struct replacing {
 	struct account_id former, successor;

@@ -1,17 +1,17 @@
 #include "users/directory/account_private.h"
 #include "mail/store/account/setting_note.h"
 #include "storage/schema/feature_level.h"
-#include "users/directory/ldap_search.h"
-#include "users/directory/ldap_users.h"
+#include "users/directory/ldap/ldap_search.h"
+#include "users/directory/ldap/ldap_users.h"
 #include "users/directory/overrides.h"
-#include "users/directory/rewriting.h"
+#include "users/directory/addresses/rewriting.h"
 
 #include "base/clock.h"
 #include "storage/engine/reserve.h"
 #include "mail/maildrop/maildrop.h"
 #include "mail/store/account/mover.h"
-#include "users/directory/targets.h"
-#include "users/directory/tenants.h"
+#include "users/directory/addresses/targets.h"
+#include "users/directory/tenants/tenants.h"
 
 struct error *user_read(
 	struct op *op, struct accounts *accounts, struct slice name, struct user *ret_user)

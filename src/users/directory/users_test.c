@@ -6,7 +6,7 @@
 #include "users/directory/account_private.h"
 #include "users/directory/accounts.h"
 #include "users/directory/rename.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"

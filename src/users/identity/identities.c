@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 #include "storage/schema/feature_level.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 /* The directory has no index from a user to the aliases, so finding them takes a read for each. */
 #define ALIASES_READ_MAX 1000

@@ -1,7 +1,7 @@
 /* Chooses the scripts for one message, and answers the interpreter's questions. */
 
 #include "base/clock.h"
-#include "users/directory/own_address.h"
+#include "users/directory/addresses/own_address.h"
 #include "mail/store/folders/folder_role.h"
 #include "users/scripts/internal.h"
 #include "users/scripts/memory.h"

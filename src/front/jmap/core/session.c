@@ -6,7 +6,7 @@
 #include "users/auth/delegation_index.h"
 #include "users/directory/account.h"
 #include "front/jmap/core/request_private.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 struct session_account {
 	struct account_id id;

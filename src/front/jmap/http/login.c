@@ -7,7 +7,7 @@
 #include "users/auth/login_share.h"
 #include "users/auth/token.h"
 #include "front/jmap/http/exchange.h"
-#include "users/directory/tenants.h"
+#include "users/directory/tenants/tenants.h"
 
 static void challenge(struct exchange *exchange, const char *detail)
 {

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "users/directory/groups.h"
+#include "users/directory/addresses/groups.h"
 #include "front/jmap/push/subscriptions.h"
 #include "mail/store/store.h"
 

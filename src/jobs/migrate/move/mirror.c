@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "users/directory/old_server.h"
+#include "users/directory/moving/old_server.h"
 #include "mail/store/folders/namespaces.h"
 #include "jobs/migrate/move/private.h"
 

@@ -1,7 +1,7 @@
 /* Copies the Sieve scripts by ManageSieve (RFC 5804), and checks that the active one works here. */
 
 #include "jobs/migrate/move/private.h"
-#include "users/directory/old_server.h"
+#include "users/directory/moving/old_server.h"
 #include "users/scripts/review.h"
 #include "users/scripts/script_edits.h"
 

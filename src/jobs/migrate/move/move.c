@@ -11,7 +11,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "users/directory/old_server.h"
+#include "users/directory/moving/old_server.h"
 #include "mail/store/account/mover.h"
 #include "mail/store/folders/uidvalidity.h"
 #include "jobs/migrate/move/private.h"

@@ -3,7 +3,7 @@
 /* Moves users from the old server (directory/old_server.h), one at a time. Every action can be
  * repeated after any failure. Calls block for as long as the mail takes to copy. */
 
-#include "users/directory/residence.h"
+#include "users/directory/moving/residence.h"
 #include "jobs/migrate/imap/import.h"
 
 /* Stored in tasks. */

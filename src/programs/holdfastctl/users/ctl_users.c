@@ -6,7 +6,7 @@
 
 #include "users/auth/foreign_hash.h"
 #include "users/auth/passwd_line.h"
-#include "users/directory/ldap_users.h"
+#include "users/directory/ldap/ldap_users.h"
 #include "programs/holdfastctl/ctl_progress.h"
 #include "programs/holdfastctl/ctl_run.h"
 #include "base/hash_map.h"

@@ -1,0 +1,54 @@
+/* Implements directory/forward_policy.h. */
+
+#include "users/directory/addresses/forward_policy.h"
+
+#include "users/directory/addresses/targets.h"
+
+struct forward_policy forward_policy;
+
+/* clang-format off */
+const struct setting forward_policy_settings[] = {
+	{"accounts.max_outside_forwards", SETTING_NUMBER, &forward_policy.outside_targets_max, "0", 0, 1000, NULL, true,
+		"Maximum addresses in other domains that one user's forward can be set to. 0: no limit.", "10"},
+	{"accounts.disable_stops_mail", SETTING_BOOL, &forward_policy.disabling_stops_mail, "no", 0, 0, NULL, true,
+		"Disabling a user holds the mail that they have queued, and suspends their forwards and Sieve redirects to other domains.", "yes"},
+};
+const size_t forward_policy_setting_count = ARRAY_SIZE(forward_policy_settings);
+/* clang-format on */
+
+struct error *forward_count_outside(struct op *op, struct accounts *accounts,
+	const struct slice *targets, size_t count, size_t *ret_outside)
+{
+	*ret_outside = 0;
+	for (size_t i = 0; i < count; i++) {
+		struct slice stored;
+		TRY(target_encode(op, accounts, targets[i], &stored));
+		*ret_outside += slice_starts_with(stored, OUTSIDE_PREFIX);
+	}
+	return NULL;
+}
+
+struct error *forward_check_targets(
+	struct op *op, struct accounts *accounts, const struct slice *targets, size_t count)
+{
+	uint64_t limit = forward_policy.outside_targets_max;
+	size_t outside = 0;
+	if (limit && count > limit)
+		TRY(forward_count_outside(op, accounts, targets, count, &outside));
+	if (outside > limit)
+		return op_fail(op, ERR_INVALID,
+			"a forward may have at most %llu addresses in other domains "
+			"(accounts.max_outside_forwards), and this one has %zu",
+			(unsigned long long)limit, outside);
+	return NULL;
+}
+
+struct error *forwarding_is_suspended(struct op *op, struct accounts *accounts,
+	struct account_id account, struct slice address, bool *ret_is)
+{
+	bool may_send = true;
+	if (forward_policy.disabling_stops_mail)
+		TRY(resolve_has_member(op, accounts, address, account, &may_send));
+	*ret_is = !may_send;
+	return NULL;
+}

@@ -1,0 +1,111 @@
+/* Takes a user who is being removed out of aliases, forwards, patterns and other users' ACLs. */
+
+#include "users/directory/addresses/memberships.h"
+#include "users/directory/addresses/targets.h"
+
+#include "base/log.h"
+#include "storage/engine/reserve.h"
+#include "mail/store/folders/acl.h"
+
+static void add_group(
+	struct op *op, struct user_references *removed, struct slice group, bool was_last)
+{
+	size_t count = removed->group_count++;
+	if ((count & (count - 1)) == 0) {
+		size_t room = MAX_OF(2 * count, 1);
+		removed->groups = arena_grow(&op->arena, removed->groups,
+			count * sizeof(struct slice), room * sizeof(struct slice));
+		removed->was_last = arena_grow(
+			&op->arena, removed->was_last, count * sizeof(bool), room * sizeof(bool));
+	}
+	removed->groups[count] = arena_dup(&op->arena, group);
+	removed->was_last[count] = was_last;
+}
+
+/* An alias goes only after those that name it, so that a repetition still finds them. */
+static struct error *leave_groups(struct op *op, struct accounts *accounts,
+	const struct user_info *user, struct user_references *removed)
+{
+	struct memberships all;
+	TRY(memberships_find(op, accounts, user, &all));
+	for (size_t i = 0; i < all.count; i++) {
+		const struct membership *one = &all.items[i];
+		struct error *err =
+			one->is_sole && !one->is_forward
+				? alias_delete(op, accounts, one->address)
+				: membership_end(op, accounts, one->stored_name, one->target);
+		if (err && err->kind != ERR_NOT_FOUND)
+			return err;
+		if (!err && !one->is_forward)
+			add_group(op, removed, one->address, one->is_sole);
+		else if (!err)
+			*ARENA_PUSH(&op->arena, removed->forwarders, removed->forwarder_count) =
+				one->address;
+	}
+	return NULL;
+}
+
+static struct error *leave_acls_of(struct op *op, struct mail_store *store, struct account_id owner,
+	struct account_id account, struct user_references *removed)
+{
+	struct mailbox_list list;
+	TRY(mailbox_list(op, store, owner, &list));
+	for (size_t i = 0; i < list.count; i++) {
+		struct acl acl;
+		bool is_named = false;
+		if (!acl_decode(&op->arena, list.items[i].acl, &acl))
+			return op_fail(op, ERR_CORRUPT, "the ACL of a mailbox cannot be read");
+		for (size_t k = 0; k < acl.count; k++) {
+			struct acl_change change = {.by = owner,
+				.mailbox = list.items[i].id,
+				.entry = acl.entries[k],
+				.mode = ACL_REMOVE};
+			if (!ID_EQUAL(change.entry.account, account))
+				continue;
+			TRY(mailbox_change_acl(op, store, owner, &change));
+			is_named = true;
+		}
+		removed->acl_count += is_named;
+	}
+	return NULL;
+}
+
+/* Another account's damage must not block a removal for good. An outage fails it, because only then
+ * can a repetition finish the work. */
+static struct error *leave_acls(struct op *op, struct mail_store *store, struct account_id account,
+	struct user_references *removed)
+{
+	struct account_id *owners;
+	size_t count = 0;
+	/* With "anyone": a negative entry has no index row, and takes away what "anyone" grants. */
+	struct error *failure = mailbox_sharers(
+		op, store, (struct acl_user){.account = account}, true, &owners, &count);
+	removed->acl_failed += failure != NULL;
+	for (size_t i = 0; i < count && !error_is_temporary(failure); i++) {
+		struct arena_mark mark = arena_mark(&op->arena);
+		struct error *err =
+			op_release(op, mark, leave_acls_of(op, store, owners[i], account, removed));
+		if (err && err->kind != ERR_NOT_FOUND) {
+			removed->acl_failed++;
+			failure = err;
+		}
+	}
+
+	if (!failure || error_is_temporary(failure))
+		return failure;
+	log_warn(op, "acl-entries-left", FIELD_ID("account", op, account.uuid),
+		FIELD_ERROR(op, failure));
+	return NULL;
+}
+
+struct error *user_remove_references(struct op *op, struct accounts *accounts, struct slice address,
+	struct account_id account, struct user_references *ret_removed)
+{
+	USE_DISK_RESERVE(op);
+	struct address parsed;
+	*ret_removed = (struct user_references){0};
+	TRY(address_normalise(op, accounts, address, &parsed));
+	TRY(leave_groups(op, accounts, &(struct user_info){parsed.text, account}, ret_removed));
+	TRY(patterns_remove_target(op, accounts, parsed.text));
+	return leave_acls(op, accounts->store, account, ret_removed);
+}

@@ -1,0 +1,55 @@
+#pragma once
+
+/* Targets as they are stored in aliases, forwards and patterns. A stored target is a normalised
+ * local address, or has one of the prefixes below, which no address can have. A target is marked as
+ * outside when it is set, so removing a domain never sends its mail to the Internet. */
+
+#include "users/directory/account_private.h"
+#include "users/directory/addresses/rewriting.h"
+
+#define OUTSIDE_PREFIX SLICE("outside:")
+#define ERROR_PREFIX SLICE("error:")
+/* A user's forward is stored as the alias of this name and the user's address. */
+#define FORWARD_PREFIX SLICE("forward:")
+
+struct slice join_texts(struct op *op, struct slice first, struct slice second);
+
+MUST_CHECK struct error *target_encode(
+	struct op *op, struct accounts *accounts, struct slice text, struct slice *ret_stored);
+struct slice target_text(struct slice stored);
+
+/* aliases.c: these return stored targets, and include forwards. */
+MUST_CHECK struct error *alias_read(struct op *op, struct accounts *accounts, struct slice name,
+	struct alias_info *ret_alias, bool *ret_found);
+MUST_CHECK struct error *alias_find(struct op *op, struct accounts *accounts, struct slice name,
+	struct slice **ret_targets, size_t *ret_count, bool *ret_found);
+MUST_CHECK struct error *alias_list_stored(struct op *op, struct accounts *accounts,
+	struct list_part *part, struct alias_info **ret_aliases, size_t *ret_count);
+
+/* patterns.c */
+MUST_CHECK struct error *patterns_decode(
+	struct op *op, struct slice bytes, struct domain_rewriting *rewriting);
+/* The stored target of the first pattern that matches; empty if none does. */
+MUST_CHECK struct error *patterns_apply(
+	struct op *op, struct slice bytes, struct slice local, struct slice *ret_target);
+/* ERR_INVALID while another domain is an alias of this one. */
+MUST_CHECK struct error *domain_must_have_no_alias(
+	struct op *op, struct accounts *accounts, struct slice domain);
+/* Removes the patterns of its tenant's domains that lead to this address. */
+MUST_CHECK struct error *patterns_remove_target(
+	struct op *op, struct accounts *accounts, struct slice address);
+
+/* resolve.c: ERR_INVALID if mail to `name` would come back to it. */
+struct loop_check {
+	struct slice name;
+	const struct slice *targets; /* proposed for it; NULL: what it leads to now */
+	size_t count;
+	struct slice domain_name; /* whose row is proposed; may be empty */
+	const struct domain *domain;
+};
+MUST_CHECK struct error *resolve_check_loop(
+	struct op *op, struct accounts *accounts, const struct loop_check *check);
+
+/* resolve.c: does the group lead to this enabled user, not counting forwards? */
+MUST_CHECK struct error *resolve_has_member(struct op *op, struct accounts *accounts,
+	struct slice group, struct account_id account, bool *ret_has);
