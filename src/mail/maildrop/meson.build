@@ -3,6 +3,7 @@ sources += files(
   'deliver.c',
   'listing.c',
   'maildrop.c',
+  'maildrop_worker.c',
   'usage.c',
 )
 

@@ -1,14 +1,17 @@
 holdfastd_sources = files(
   'advice.c',
+  'agreement.c',
   'blank_store.c',
   'cut_off.c',
   'dns_watch.c',
   'file_reload.c',
   'file_settings.c',
   'health_notice.c',
+  'ldap_watch.c',
   'listed_domains.c',
   'mail_probe.c',
   'main.c',
+  'neighbours.c',
   'notify.c',
   'pop3_profile.c',
   'preflight.c',
@@ -16,8 +19,13 @@ holdfastd_sources = files(
   'ring_watch.c',
   'sending.c',
   'server.c',
+  'service_probes.c',
   'site_watch.c',
   'standing_watch.c',
   'storage_health.c',
   'storage_work.c',
 )
+
+unit_tests += {
+  'agreement': files('agreement_test.c', 'agreement.c', 'neighbours.c'),
+}

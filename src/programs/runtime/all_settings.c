@@ -17,7 +17,6 @@
 #include "programs/runtime/event_bus.h"
 #include "programs/runtime/listeners.h"
 #include "programs/runtime/memory_plan.h"
-#include "programs/runtime/neighbours.h"
 #include "programs/runtime/privileges.h"
 #include "programs/runtime/search_index.h"
 #include "programs/runtime/storage.h"
@@ -104,7 +103,7 @@ static const struct setting_group groups[] = {
 	{acme_settings, &acme_setting_count},
 	{admin_settings, &admin_setting_count},
 	{storage_settings, &storage_setting_count},
-	{neighbours_settings, &neighbours_setting_count},
+	{node_settings, &node_setting_count},
 	{event_bus_settings, &event_bus_setting_count},
 	{rabbitmq_settings, &rabbitmq_setting_count},
 	{search_index_settings, &search_index_setting_count},

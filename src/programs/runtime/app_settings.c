@@ -8,7 +8,7 @@ struct app_config app_config;
 static const char *const log_levels[] = {"debug", "info", "warning", "error", NULL};
 enum log_format { LOG_FORMAT_TEXT, LOG_FORMAT_JSON };
 static const char *const log_formats[] = {"text", "json", NULL};
-const char *const node_roles[] = {
+static const char *const node_roles[] = {
 	[ROLE_BOTH] = "both", [ROLE_FRONT] = "front", [ROLE_WORKER] = "worker", NULL};
 
 /* clang-format off */
@@ -37,6 +37,20 @@ const struct setting app_settings[] = {
 		"For tests: the feature level that the node claims to support."},
 };
 const size_t app_setting_count = ARRAY_SIZE(app_settings);
+/* clang-format on */
+
+/* clang-format off */
+const struct setting node_settings[] = {
+	{"node.refuse_when_cut_off", SETTING_BOOL, &app_config.refuses_when_cut_off, "no", 0, 0, NULL, false,
+		"In a cluster: refuse connections for IMAP, POP3, JMAP, ManageSieve and submission while the node cannot read its database, so that mail programs try another address.", .level_4_default = "yes"},
+	{"node.role", SETTING_CHOICE, &app_config.role, "both", 0, 0, node_roles, false,
+		"In a cluster: front serves the protocols and sends its own queue, worker does the shared background work and opens only the admin listeners, and both does all of it."},
+	{"node.poll_interval", SETTING_DURATION, &app_config.poll_ms, "1 s", 50, 60000, NULL, true,
+		"Polling interval for accounts with IDLE sessions while the event bus is unavailable."},
+	{"bus.poll_interval", SETTING_DURATION, &app_config.bus_poll_ms, "15 s", 0, 3600000, NULL, true,
+		"Polling interval while the event bus works. It catches lost notifications. 0 means 5 min, or 15 s with several data centres and while another node lacks the bus.", .level_4_default = "0"},
+};
+const size_t node_setting_count = ARRAY_SIZE(node_settings);
 /* clang-format on */
 
 void app_apply_settings(void)

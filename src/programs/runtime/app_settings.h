@@ -16,15 +16,17 @@ struct app_config {
 	bool store_exists;
 	bool dumps_core;
 	bool refuses_when_cut_off;
+	uint64_t poll_ms, bus_poll_ms;
 	uint64_t clock_ahead_ms, clock_behind_ms; /* for tests */
 	uint64_t token_period_ms;                 /* only tests change it */
 	uint64_t feature_level;                   /* for tests; 0: this release's */
 };
 
-extern const char *const node_roles[];
 extern struct app_config app_config;
 extern const struct setting app_settings[];
 extern const size_t app_setting_count;
+extern const struct setting node_settings[];
+extern const size_t node_setting_count;
 
 /* Applies the settings of the log and the clock. */
 void app_apply_settings(void);

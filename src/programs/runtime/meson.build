@@ -1,5 +1,4 @@
 sources += files(
-  'agreement.c',
   'all_settings.c',
   'app_settings.c',
   'content.c',
@@ -8,15 +7,11 @@ sources += files(
   'duties.c',
   'event_bus.c',
   'feature_gate.c',
-  'ldap_watch.c',
   'listeners.c',
   'logins.c',
-  'maildrop_worker.c',
   'memory_plan.c',
-  'neighbours.c',
   'privileges.c',
   'search_index.c',
-  'service_probes.c',
   'storage.c',
   'storage_cassandra.c',
   'storage_monitor.c',
@@ -25,7 +20,6 @@ sources += files(
 )
 
 unit_tests += {
-  'agreement': files('agreement_test.c'),
   'app': files('app_test.c'),
   'memory_plan': files('memory_plan_test.c'),
 }

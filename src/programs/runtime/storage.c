@@ -4,7 +4,7 @@
 #include "programs/runtime/content.h"
 #include "programs/runtime/duties.h"
 #include "programs/runtime/feature_gate.h"
-#include "programs/runtime/maildrop_worker.h"
+#include "mail/maildrop/maildrop_worker.h"
 #include "programs/runtime/search_index.h"
 #include "programs/runtime/storage_monitor.h"
 #include "users/identity/identities.h"

@@ -4,8 +4,8 @@
 
 #include "base/clock.h"
 #include "base/health.h"
-#include "programs/runtime/agreement.h"
-#include "programs/runtime/neighbours.h"
+#include "programs/holdfastd/agreement.h"
+#include "programs/holdfastd/neighbours.h"
 #include "storage/bus/local.h"
 #include "storage/commit/commit_private.h"
 #include "testing/engine_fault.h"

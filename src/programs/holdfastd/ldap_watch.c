@@ -1,6 +1,6 @@
 /* Implements runtime/ldap_watch.h with one thread. */
 
-#include "programs/runtime/ldap_watch.h"
+#include "programs/holdfastd/ldap_watch.h"
 
 #include <stdlib.h>
 

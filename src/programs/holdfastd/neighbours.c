@@ -1,9 +1,9 @@
-#include "programs/runtime/neighbours.h"
+#include "programs/holdfastd/neighbours.h"
 
 #include <stdlib.h>
 
 #include "base/periodic.h"
-#include "programs/runtime/agreement.h"
+#include "programs/holdfastd/agreement.h"
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/storage.h"
 #include "base/clock.h"
@@ -49,25 +49,6 @@ HEALTH_SIGNAL(ended_health, HEALTH_NODES, 10,
 /* A revocation may become visible this long after its timestamp, so each read goes back that
  * far. */
 #define REVOCATION_LATE_US (10 * US_PER_S)
-
-static struct {
-	uint64_t poll_ms;
-	uint64_t bus_poll_ms;
-} config;
-
-/* clang-format off */
-const struct setting neighbours_settings[] = {
-	{"node.refuse_when_cut_off", SETTING_BOOL, &app_config.refuses_when_cut_off, "no", 0, 0, NULL, false,
-		"In a cluster: refuse connections for IMAP, POP3, JMAP, ManageSieve and submission while the node cannot read its database, so that mail programs try another address.", .level_4_default = "yes"},
-	{"node.role", SETTING_CHOICE, &app_config.role, "both", 0, 0, node_roles, false,
-		"In a cluster: front serves the protocols and sends its own queue, worker does the shared background work and opens only the admin listeners, and both does all of it."},
-	{"node.poll_interval", SETTING_DURATION, &config.poll_ms, "1 s", 50, 60000, NULL, true,
-		"Polling interval for accounts with IDLE sessions while the event bus is unavailable."},
-	{"bus.poll_interval", SETTING_DURATION, &config.bus_poll_ms, "15 s", 0, 3600000, NULL, true,
-		"Polling interval while the event bus works. It catches lost notifications. 0 means 5 min, or 15 s with several data centres and while another node lacks the bus.", .level_4_default = "0"},
-};
-const size_t neighbours_setting_count = ARRAY_SIZE(neighbours_settings);
-/* clang-format on */
 
 struct neighbours {
 	struct mail_store *store;
@@ -178,7 +159,7 @@ static void poll_all(struct neighbours *neighbours)
 	for (size_t at = 0; at < count && !neighbours->job.is_stopping; at += POLLED_TOGETHER) {
 		poll_group(neighbours, &accounts[at], MIN_OF(count - at, (size_t)POLLED_TOGETHER));
 		/* A long round must not delay a revocation. */
-		if (clock_monotonic_ns() - neighbours->ended_ns >= config.poll_ms * NS_PER_MS)
+		if (clock_monotonic_ns() - neighbours->ended_ns >= app_config.poll_ms * NS_PER_MS)
 			end_sessions(neighbours);
 	}
 	forget_unwatched(neighbours, &op.arena);
@@ -353,9 +334,9 @@ static void subscribe_on_bus(void *context, struct slice key, bool is_watched)
 
 static uint64_t poll_interval_ms(const struct neighbours *neighbours)
 {
-	uint64_t interval_ms = config.bus_poll_ms;
+	uint64_t interval_ms = app_config.bus_poll_ms;
 	if (!neighbours->bus->reaches_others || !bus_is_live(neighbours->bus))
-		return config.poll_ms;
+		return app_config.poll_ms;
 	/* Another data centre may have a bus of its own, and its rows may arrive after their
 	 * notification. A failed round may have been the one that follows lost notifications. */
 	if (!interval_ms)
@@ -363,7 +344,7 @@ static uint64_t poll_interval_ms(const struct neighbours *neighbours)
 					      neighbours->has_unpolled || neighbours->has_unheard
 				      ? WARY_POLL_MS
 				      : RARE_POLL_MS;
-	return MAX_OF(interval_ms, config.poll_ms);
+	return MAX_OF(interval_ms, app_config.poll_ms);
 }
 
 static void poll_if_due(struct neighbours *neighbours)
@@ -383,7 +364,7 @@ static struct error *exchange_changes(struct op *op, void *neighbours, uint64_t 
 	struct error *err = publish_events(op, neighbours);
 	end_sessions(neighbours);
 	poll_if_due(neighbours);
-	*ret_pause_ns = config.poll_ms * NS_PER_MS;
+	*ret_pause_ns = app_config.poll_ms * NS_PER_MS;
 	/* An outage of the store shows in the heartbeat. */
 	return error_is_temporary(err) ? &periodic_not_due : err;
 }

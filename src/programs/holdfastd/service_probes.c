@@ -1,4 +1,4 @@
-#include "programs/runtime/service_probes.h"
+#include "programs/holdfastd/service_probes.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,6 @@
  * notifications, and polls the accounts that its sessions subscribe to, in case a notification was
  * lost. */
 
-#include "base/setting.h"
 #include "base/sync.h"
 #include "storage/bus/bus.h"
 #include "storage/cluster/nodes.h"
@@ -13,9 +12,6 @@
 struct auth_backend;
 struct neighbours;
 struct queue;
-
-extern const struct setting neighbours_settings[];
-extern const size_t neighbours_setting_count;
 
 /* Starts the thread for heartbeats and polling. `node` is copied; the others are borrowed. To be
  * called before bus_start: it is the bus's watcher. It borrows the texts of node->settings. */

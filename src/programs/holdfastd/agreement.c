@@ -1,6 +1,6 @@
-/* Implements programs/runtime/agreement.h. */
+/* Implements programs/holdfastd/agreement.h. */
 
-#include "programs/runtime/agreement.h"
+#include "programs/holdfastd/agreement.h"
 
 #include "base/clock.h"
 #include "base/health.h"
