@@ -14,6 +14,7 @@ embed = find_program('../tools/embed-text')
 folders = [
   'base',
   'base/config',
+  'node',
   'format',
   'format/sieve',
   'net',

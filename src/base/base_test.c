@@ -2,7 +2,7 @@
 #include <unistd.h>
 
 #include "base/metric.h"
-#include "base/steps.h"
+#include "node/steps.h"
 #include "testing/test.h"
 
 #include "base/buf.h"

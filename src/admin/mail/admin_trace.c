@@ -4,7 +4,7 @@
  * source has is reported as "not known". */
 
 #include "base/clock.h"
-#include "base/steps.h"
+#include "node/steps.h"
 #include "storage/commit/commit.h"
 #include "storage/cluster/trail.h"
 #include "format/text/charset.h"

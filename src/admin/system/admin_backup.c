@@ -2,8 +2,8 @@
 
 #include "jobs/backup/settings.h"
 #include "admin/admin_private.h"
-#include "base/clock_guard.h"
-#include "base/disk_room.h"
+#include "node/clock_guard.h"
+#include "node/disk_room.h"
 #include "jobs/backup/prune.h"
 #include "jobs/backup/staging.h"
 #include "jobs/task/restore_account_kind.h"
@@ -11,7 +11,7 @@
 #include "mail/store/store.h"
 #include "jobs/task/backup_kind.h"
 #include "jobs/task/task.h"
-#include "storage/checkpoint/file.h"
+#include "base/file.h"
 #include "storage/schema/feature_level.h"
 
 static const struct admin_field run_fields[] = {

@@ -1,6 +1,6 @@
 #include "storage/checkpoint/checkpoint.h"
 #include "admin/admin_private.h"
-#include "base/disk_room.h"
+#include "node/disk_room.h"
 
 /* Routes for checkpoints: consistent snapshots of the data directory, which a backup copies. */
 

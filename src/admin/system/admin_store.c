@@ -16,8 +16,8 @@
 #include "storage/copies/store_record.h"
 #include "storage/engine/change_log.h"
 #include "storage/schema/feature_level.h"
-#include "base/disk_room.h"
-#include "storage/checkpoint/file.h"
+#include "node/disk_room.h"
+#include "base/file.h"
 #include "mail/store/store.h"
 
 static const struct admin_field store_fields[] = {

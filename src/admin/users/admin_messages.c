@@ -1,7 +1,7 @@
 #include "base/digest.h"
 #include "format/text/encoding.h"
 #include "admin/admin_private.h"
-#include "base/ahead.h"
+#include "node/ahead.h"
 #include "base/sync.h"
 #include "jobs/task/archive_kind.h"
 #include "jobs/task/task.h"

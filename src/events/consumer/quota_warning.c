@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "format/text/charset.h"
 #include "format/date.h"
-#include "format/sieve/compose.h"
+#include "format/compose.h"
 #include "mail/store/store.h"
 #include "mail/texts/texts.h"
 #include "storage/engine/rows.h"

@@ -3,7 +3,7 @@
 
 #include "format/header.h"
 #include "base/writer.h"
-#include "format/sieve/compose.h"
+#include "format/compose.h"
 #include "format/sieve/run.h"
 
 #define ADDED_FIELDS_MAX 100

@@ -4,7 +4,6 @@ sources += files(
   'bind.c',
   'body.c',
   'compile.c',
-  'compose.c',
   'dates.c',
   'editheader.c',
   'environment.c',

@@ -2,7 +2,7 @@
 
 #include "base/escape.h"
 #include "format/text/encoded_word.h"
-#include "format/sieve/compose.h"
+#include "format/compose.h"
 #include "format/sieve/mailto.h"
 #include "format/sieve/run.h"
 

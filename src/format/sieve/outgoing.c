@@ -6,7 +6,7 @@
 #include "format/header.h"
 #include "format/mime_field.h"
 #include "format/text/encoded_word.h"
-#include "format/sieve/compose.h"
+#include "format/compose.h"
 #include "format/sieve/run.h"
 
 #define REFERENCES_MAX 20

@@ -3,7 +3,7 @@
 
 #include "base/digest.h"
 #include "format/header.h"
-#include "format/sieve/compose.h"
+#include "format/compose.h"
 #include "format/sieve/run.h"
 
 #define RETURNED_HEADER_MAX KIB(64)

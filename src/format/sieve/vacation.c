@@ -3,7 +3,7 @@
 
 #include "format/date.h"
 #include "format/mime_field.h"
-#include "format/sieve/compose.h"
+#include "format/compose.h"
 #include "format/sieve/run.h"
 
 #define DAYS_DEFAULT 7

@@ -11,27 +11,6 @@
 #define NAME_BYTES_MAX 1024
 #define FIELD_NAME_MAX 200
 
-static bool is_continuation(char c)
-{
-	return (c & 0xc0) == 0x80;
-}
-
-struct slice first_characters(struct slice text, uint64_t count)
-{
-	size_t len = 0;
-	for (; len < text.len; len++)
-		if (!is_continuation(AT(text, len)) && count-- == 0)
-			break;
-	return slice_range(text, 0, len);
-}
-
-struct slice first_bytes(struct slice text, size_t len)
-{
-	for (int i = 0; i < 3 && len && len < text.len && is_continuation(AT(text, len)); i++)
-		len--;
-	return slice_range(text, 0, len);
-}
-
 const char *shown(struct arena *arena, struct slice text)
 {
 	struct buf out = buf_in(arena);

@@ -3,15 +3,12 @@
 /* The syntax of the values that a script passes to commands and tests. The compiler checks constant
  * strings with it, and the interpreter checks the others. Pure, any thread. */
 
+#include "format/compose.h"
 #include "format/sieve/program.h"
+#include "format/text/charset.h"
 
 /* NULL, or one line that says why the text is not a value of this kind. */
 const char *value_problem(struct arena *arena, enum value_kind kind, struct slice text);
-
-struct mailbox {
-	struct slice name; /* without quoting; may be empty */
-	struct slice address;
-};
 
 /* Exactly one "local@domain" or "Name <local@domain>". */
 bool mailbox_parse(struct arena *arena, struct slice text, struct mailbox *ret_mailbox);
@@ -42,10 +39,6 @@ enum date_part date_part_named(struct slice name);
 
 /* Is the word in this list, which is separated by spaces? Case is ignored. */
 bool is_listed(struct slice list, struct slice word);
-
-/* Both cut UTF-8 between characters. */
-struct slice first_characters(struct slice text, uint64_t count);
-struct slice first_bytes(struct slice text, size_t len);
 
 /* For messages: in double quotes, shortened, and with control characters escaped. */
 const char *shown(struct arena *arena, struct slice text);

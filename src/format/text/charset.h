@@ -30,3 +30,7 @@ struct slice utf8_fold(struct arena *arena, struct slice text);
 /* Does the text, once folded, contain the needle? It folds piece by piece in constant memory, and
  * releases what it allocates. */
 bool utf8_contains(struct arena *arena, struct slice text, struct slice folded_needle);
+
+/* Both cut UTF-8 between characters. */
+struct slice first_characters(struct slice text, uint64_t count);
+struct slice first_bytes(struct slice text, size_t len);

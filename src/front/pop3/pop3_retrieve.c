@@ -1,6 +1,6 @@
 /* RETR and TOP send a message in pieces, as fast as the client reads. */
 
-#include "base/ahead.h"
+#include "node/ahead.h"
 #include "front/pop3/pop3_private.h"
 #include "mail/store/content/download.h"
 

@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/disk_room.h"
+#include "node/disk_room.h"
 #include "jobs/backup/mount_call.h"
-#include "storage/checkpoint/file.h"
+#include "base/file.h"
 #include "base/random.h"
 
 /* A read or a listing has hung if one step of it takes so long. Writes wait for fsync. */

@@ -4,7 +4,7 @@
 
 #include <time.h>
 
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 #include "jobs/backup/settings.h"
 #include "base/clock.h"
 

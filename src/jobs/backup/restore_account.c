@@ -3,7 +3,7 @@
 
 #include "jobs/backup/restore_account.h"
 
-#include "base/ahead.h"
+#include "node/ahead.h"
 #include "base/suspects.h"
 #include "jobs/backup/restore_target.h"
 #include "jobs/backup/settings.h"

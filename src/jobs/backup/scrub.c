@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 #include "jobs/backup/settings.h"
 
 /* The name says it all, because the server may be unable to read a file that root has written. */

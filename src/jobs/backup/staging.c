@@ -1,11 +1,11 @@
 #include "jobs/backup/staging.h"
 
-#include "base/disk_room.h"
+#include "node/disk_room.h"
 #include "jobs/backup/directory.h"
 #include "jobs/backup/part.h"
 #include "jobs/backup/take.h"
 #include "storage/checkpoint/checkpoint.h"
-#include "storage/checkpoint/file.h"
+#include "base/file.h"
 
 static const char *parent(struct arena *arena)
 {

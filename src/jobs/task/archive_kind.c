@@ -12,14 +12,14 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/disk_room.h"
+#include "node/disk_room.h"
 #include "base/hash_map.h"
 #include "format/james_names.h"
 #include "jobs/migrate/files/zip_file.h"
 #include "jobs/task/task_private.h"
 #include "mail/store/content/read_ahead.h"
 #include "mail/store/messages/keywords.h"
-#include "storage/checkpoint/file.h"
+#include "base/file.h"
 #include "storage/schema/feature_level.h"
 
 #define PAGE_MESSAGES 100

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 #include "base/metric.h"
 #include "jobs/backup/directory.h"
 #include "jobs/backup/scrub.h"

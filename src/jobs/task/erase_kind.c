@@ -1,7 +1,7 @@
 /* Goes through the accounts, and then through the records of users. The cursor's first byte says
  * which. */
 
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 #include "jobs/task/erase_kind.h"
 
 #include "jobs/lifecycle/erase.h"

@@ -3,7 +3,7 @@
 
 #include "jobs/task/expire_kind.h"
 
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 #include "mail/store/account/mover.h"
 #include "base/clock.h"
 #include "mail/store/account/legal_hold.h"

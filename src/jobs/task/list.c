@@ -1,7 +1,7 @@
 #include "jobs/task/task_private.h"
 
 #include "base/clock.h"
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 #include "base/random.h"
 #include "storage/engine/reserve.h"
 #include "storage/engine/sites.h"

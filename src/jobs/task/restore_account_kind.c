@@ -10,7 +10,7 @@
 #include "jobs/backup/staging.h"
 #include "jobs/task/task_private.h"
 #include "mail/store/account/known_damage.h"
-#include "storage/checkpoint/file.h"
+#include "base/file.h"
 
 /* So long do other nodes leave a staged account to the node that has it. */
 #define STAGED_WAIT_US (600 * US_PER_S)

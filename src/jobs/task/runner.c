@@ -1,6 +1,6 @@
 #include "jobs/task/task_private.h"
 #include "base/background.h"
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 #include "jobs/task/import_domain_kind.h"
 #include "jobs/task/move_content_kind.h"
 #include "jobs/task/reconcile_kind.h"

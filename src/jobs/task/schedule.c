@@ -4,7 +4,7 @@
 #include "jobs/task/task_private.h"
 
 #include "base/clock.h"
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 #include "base/log.h"
 #include "mail/store/account/expiry_rules.h"
 #include "storage/schema/feature_level.h"

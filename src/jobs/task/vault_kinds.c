@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "base/ahead.h"
+#include "node/ahead.h"
 #include "jobs/task/task_private.h"
 #include "mail/store/content/read_ahead.h"
 #include "mail/store/content/upload_ahead.h"

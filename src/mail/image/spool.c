@@ -2,7 +2,7 @@
 
 #include <unistd.h>
 
-#include "base/disk_room.h"
+#include "node/disk_room.h"
 
 #define MEMORY_BYTES MIB(1)
 

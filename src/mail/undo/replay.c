@@ -1,7 +1,7 @@
 /* Builds the history from the log. */
 
 #include "mail/model/keywords.h"
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 #include "mail/model/uid_cursor.h"
 #include "mail/store/internal.h"
 #include "mail/store/messages/origin.h"

@@ -7,7 +7,7 @@
 #include "format/date.h"
 #include "format/text/encoding.h"
 #include "format/header.h"
-#include "format/sieve/compose.h"
+#include "format/compose.h"
 #include "format/text/encoded_word.h"
 #include "mail/texts/texts.h"
 #include "mta/intake/own_mail.h"

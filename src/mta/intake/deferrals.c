@@ -2,7 +2,7 @@
 
 #include "mta/intake/deferrals.h"
 
-#include "base/health_share.h"
+#include "node/health_share.h"
 #include "mta/intake/mail_guard.h"
 
 HEALTH_SHARE(deferred, .concern = HEALTH_SERVICE, .subjects = 3, .percent = 10,

@@ -15,7 +15,7 @@
 #include "format/header.h"
 #include "mta/mailauth/inbound.h"
 #include "mta/intake/intake.h"
-#include "format/sieve/compose.h"
+#include "format/compose.h"
 #include "mta/intake/deferrals.h"
 #include "mta/tracking/records.h"
 #include "users/directory/tenants/tenants.h"

@@ -4,7 +4,7 @@
 #include "base/digest.h"
 #include "base/log.h"
 #include "base/metric.h"
-#include "base/steps.h"
+#include "node/steps.h"
 #include "mta/local/filing.h"
 #include "mta/local/same_delivery.h"
 #include "mta/envelope/smtp_envelope.h"

@@ -7,7 +7,7 @@
 #include "users/access/sharing.h"
 #include "base/log.h"
 #include "base/metric.h"
-#include "base/steps.h"
+#include "node/steps.h"
 #include "mta/local/sieve_sending.h"
 #include "users/scripts/filters.h"
 #include "users/scripts/memory.h"

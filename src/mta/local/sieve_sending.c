@@ -2,7 +2,7 @@
 
 #include "mta/local/sieve_sending.h"
 
-#include "base/steps.h"
+#include "node/steps.h"
 #include "users/directory/addresses/forward_policy.h"
 #include "users/directory/addresses/leavers.h"
 #include "users/directory/addresses/srs.h"

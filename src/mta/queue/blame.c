@@ -4,7 +4,7 @@
 
 #include <xxhash.h>
 
-#include "base/health_share.h"
+#include "node/health_share.h"
 #include "mta/queue/internal.h"
 
 HEALTH_SHARE(stuck, .concern = HEALTH_QUEUE, .subjects = 3, .percent = 10,

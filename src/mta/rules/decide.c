@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "base/metric.h"
-#include "base/steps.h"
+#include "node/steps.h"
 #include "format/summary.h"
 #include "mta/rules/rule.h"
 #include "users/auth/login_policy.h"

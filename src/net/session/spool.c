@@ -5,7 +5,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "base/disk_room.h"
+#include "node/disk_room.h"
 #include "base/metric.h"
 #include "base/shortage.h"
 #include "net/session/session_private.h"

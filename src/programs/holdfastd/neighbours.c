@@ -7,7 +7,7 @@
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/storage.h"
 #include "base/clock.h"
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 #include "base/hash_map.h"
 #include "base/health.h"
 #include "base/log.h"

@@ -7,8 +7,8 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "base/clock_guard.h"
-#include "base/disk_room.h"
+#include "node/clock_guard.h"
+#include "node/disk_room.h"
 #include "jobs/backup/mount_call.h"
 #include "jobs/backup/settings.h"
 #include "mail/store/account/known_damage.h"
@@ -45,7 +45,7 @@
 #include "users/auth/password.h"
 #include "users/auth/settings.h"
 #include "base/clock.h"
-#include "base/health_share.h"
+#include "node/health_share.h"
 #include "storage/blob/blob_s3.h"
 #include "storage/bus/rabbitmq/rabbitmq.h"
 #include "storage/commit/sweep.h"

@@ -5,7 +5,7 @@
 #include <sys/statvfs.h>
 
 #include "base/clock.h"
-#include "base/disk_room.h"
+#include "node/disk_room.h"
 #include "base/health.h"
 #include "storage/consistency/levels.h"
 #include "programs/holdfastd/storage_work.h"

@@ -3,7 +3,7 @@
 #include "programs/holdfastd/storage_work.h"
 
 #include "base/clock.h"
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "storage/blob/blob_s3.h"

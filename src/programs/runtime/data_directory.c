@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "storage/checkpoint/file.h"
+#include "base/file.h"
 
 const char *data_directory_file(
 	struct arena *arena, const struct data_directory *directory, const char *name)

@@ -2,7 +2,7 @@
 
 #include <unistd.h>
 
-#include "base/ahead.h"
+#include "node/ahead.h"
 #include "base/confined/child.h"
 #include "base/memory.h"
 #include "base/metric.h"
@@ -36,7 +36,7 @@ const size_t memory_setting_count = ARRAY_SIZE(memory_settings);
 #define BYTES_PER_CHILD MIB(4)
 #define BYTES_PER_ATTEMPT MIB(5)
 
-/* With the children and base/ahead.h, 88% in all. The rest is for the program, its sessions and
+/* With the children and node/ahead.h, 88% in all. The rest is for the program, its sessions and
  * their commands. */
 static const struct {
 	const char *setting;

@@ -4,7 +4,7 @@
 #include "storage/blob/blob_sealed.h"
 #include "search/index/fts5/fts5.h"
 #include "search/index/opensearch/opensearch.h"
-#include "storage/checkpoint/file.h"
+#include "base/file.h"
 
 enum index_kind { INDEX_AUTO, INDEX_FTS5, INDEX_OPENSEARCH, INDEX_NONE };
 

@@ -4,7 +4,7 @@
 #include "search/indexer/search_private.h"
 
 #include "base/clock.h"
-#include "base/disk_room.h"
+#include "node/disk_room.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "mail/store/follow.h"

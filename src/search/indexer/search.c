@@ -1,6 +1,6 @@
 /* The indexer: its settings, its queue of accounts, and the threads that work through it. */
 
-#include "base/ahead.h"
+#include "node/ahead.h"
 #include "search/indexer/search_private.h"
 
 #include <stdlib.h>

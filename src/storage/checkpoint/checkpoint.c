@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "storage/checkpoint/file.h"
+#include "base/file.h"
 #include "storage/checkpoint/last_backup.h"
 #include "base/clock.h"
 #include "base/log.h"

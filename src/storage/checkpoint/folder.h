@@ -3,7 +3,7 @@
 /* A folder of backups. `backups` has the manifest of each, and `objects` has their files by
  * SHA-256, so that a file that several share is stored once. Only one process writes at a time. */
 
-#include "storage/checkpoint/file.h"
+#include "base/file.h"
 #include "storage/checkpoint/manifest.h"
 
 struct backup_folder {

@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/clock_guard.h"
-#include "storage/checkpoint/file.h"
+#include "node/clock_guard.h"
+#include "base/file.h"
 #include "base/clock.h"
 
 static const char *path_in(struct op *op, const char *data)

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "storage/checkpoint/file.h"
+#include "base/file.h"
 #include "base/buf.h"
 
 #define FORMAT 1

@@ -1,6 +1,5 @@
 sources += files(
   'checkpoint.c',
-  'file.c',
   'folder.c',
   'last_backup.c',
   'manifest.c',

@@ -1,11 +1,11 @@
 #pragma once
 
-/* Shares trace events (base/steps.h) between the nodes of one store, so that any node can say what
+/* Shares trace events (node/steps.h) between the nodes of one store, so that any node can say what
  * happened to a message. A node periodically writes its new events in one batch. No operation waits
  * for that or depends on it. Events are kept for a day. Thread-safe, but only one thread may
  * publish at a time. */
 
-#include "base/steps.h"
+#include "node/steps.h"
 #include "storage/engine/engine.h"
 
 /* Publishes the events recorded since the cursor, and advances it on success. If they do not all

@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/random.h"
-#include "base/steps.h"
+#include "node/steps.h"
 #include "base/world.h"
 #include "storage/commit/several.h"
 #include "storage/schema/dirty.h"

@@ -2,7 +2,7 @@
 
 #include "users/auth/login_share.h"
 
-#include "base/health_share.h"
+#include "node/health_share.h"
 
 HEALTH_SHARE(failed, .concern = HEALTH_LOGINS, .subjects = 3, .percent = 10,
 	.problem = "users cannot log in through a fault of our own", .advice = "remove that cause");

@@ -7,7 +7,8 @@
 #include "format/text/encoding.h"
 #include "format/header.h"
 #include "format/mime.h"
-#include "format/sieve/compose.h"
+#include "format/compose.h"
+#include "format/sieve/values.h"
 
 #define NAME_BYTES_MAX 76
 #define STANDARD_FIELDS                                                                          \

@@ -6,7 +6,7 @@
 
 #include "base/buf.h"
 #include "base/text_file.h"
-#include "base/login_reason.h"
+#include "format/login_reason.h"
 
 #define ANSWER_MAX KIB(64)
 #define TOKEN_LIFETIME_DEFAULT_S 600

@@ -8,7 +8,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "wire/http/curl_setup.h"
-#include "base/login_reason.h"
+#include "format/login_reason.h"
 
 /* The total time limit for one command, even if data keeps arriving. */
 #define COMMAND_MAX_NS (30 * 60 * NS_PER_S)

@@ -1,5 +1,5 @@
 #include "base/op.h"
-#include "base/login_reason.h"
+#include "format/login_reason.h"
 #include "wire/imap/response.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,7 +1,7 @@
 #include "testing/test.h"
 
 #include "base/op.h"
-#include "base/login_reason.h"
+#include "format/login_reason.h"
 #include "wire/imap/response.h"
 
 static const struct imap_limits_of_source limits = {

@@ -3,7 +3,7 @@
 #include "wire/remote/remote_private.h"
 
 #include "format/text/encoding.h"
-#include "base/login_reason.h"
+#include "format/login_reason.h"
 
 /* Of one reply. */
 #define LINES_MAX 1000

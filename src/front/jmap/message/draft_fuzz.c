@@ -6,7 +6,8 @@
 #include "format/header.h"
 #include "front/jmap/message/draft.h"
 #include "front/jmap/message/header_property.h"
-#include "format/sieve/compose.h"
+#include "format/compose.h"
+#include "format/sieve/values.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 

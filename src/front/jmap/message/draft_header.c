@@ -5,7 +5,7 @@
 #include "front/jmap/message/body.h"
 #include "front/jmap/message/draft_private.h"
 #include "front/jmap/message/header_json.h"
-#include "format/sieve/compose.h"
+#include "format/compose.h"
 
 #define WORD_BYTES_MAX 900
 

@@ -4,7 +4,7 @@
 #include "format/mbox.h"
 #include "front/jmap/message/draft_private.h"
 #include "front/jmap/message/methods.h"
-#include "format/sieve/compose.h"
+#include "format/compose.h"
 
 #define DEPTH_MAX 20
 #define CID_BYTES_MAX 900

@@ -4,7 +4,8 @@
 #include "front/jmap/message/body.h"
 #include "front/jmap/message/draft_private.h"
 #include "front/jmap/message/header_json.h"
-#include "format/sieve/compose.h"
+#include "format/compose.h"
+#include "format/text/charset.h"
 
 #define NAME_BYTES_MAX 800 /* fits MIME_PARAMETERS_MAX pieces */
 #define PIECE_BYTES 18     /* gives at most 54 encoded characters */

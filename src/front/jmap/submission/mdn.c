@@ -6,7 +6,8 @@
 #include "front/jmap/blob/blob.h"
 #include "front/jmap/core/get.h"
 #include "front/jmap/submission/internal.h"
-#include "format/sieve/compose.h"
+#include "format/compose.h"
+#include "format/sieve/values.h"
 #include "mta/tracking/records.h"
 
 #define WRITABLE                                                                      \

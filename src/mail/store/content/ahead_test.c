@@ -3,7 +3,7 @@
 
 #include "testing/mail_world.h"
 
-#include "base/ahead.h"
+#include "node/ahead.h"
 #include "base/clock.h"
 #include "mail/gc/gc.h"
 #include "mail/store/content/read_ahead.h"

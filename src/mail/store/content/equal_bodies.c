@@ -1,6 +1,6 @@
 #include "mail/store/content/equal_bodies.h"
 
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/parallel.h"

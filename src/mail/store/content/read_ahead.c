@@ -1,6 +1,6 @@
 #include "mail/store/content/read_ahead.h"
 
-#include "base/ahead.h"
+#include "node/ahead.h"
 #include "mail/store/internal.h"
 #include "storage/blob/blob_cache.h"
 

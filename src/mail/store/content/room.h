@@ -2,7 +2,7 @@
 
 /* For imports and restores, which must leave disk space for delivery. */
 
-#include "base/disk_room.h"
+#include "node/disk_room.h"
 #include "storage/engine/engine.h"
 #include "mail/store/store.h"
 

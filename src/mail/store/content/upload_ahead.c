@@ -1,6 +1,6 @@
 #include "mail/store/content/upload_ahead.h"
 
-#include "base/ahead.h"
+#include "node/ahead.h"
 #include "base/clock.h"
 #include "mail/store/content/equal_bodies.h"
 #include "mail/store/internal.h"

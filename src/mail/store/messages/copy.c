@@ -1,7 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 #include "base/world.h"
 #include "mail/store/messages/keywords.h"
 #include "storage/engine/reserve.h"

@@ -2,7 +2,7 @@
 
 #include "mail/store/internal.h"
 
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 #include "base/world.h"
 #include "storage/engine/reserve.h"
 #include "mail/store/account/legal_hold.h"

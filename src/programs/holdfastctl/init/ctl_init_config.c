@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "storage/checkpoint/file.h"
+#include "base/file.h"
 #include "base/buf.h"
 #include "base/random.h"
 #include "base/text_file.h"

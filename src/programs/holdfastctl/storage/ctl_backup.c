@@ -6,7 +6,7 @@
 #include <time.h>
 
 #include "programs/holdfastctl/ctl_progress.h"
-#include "base/disk_room.h"
+#include "node/disk_room.h"
 #include "programs/holdfastctl/help.h"
 #include "programs/holdfastctl/storage/ctl_restore.h"
 #include "programs/holdfastctl/ctl_run.h"

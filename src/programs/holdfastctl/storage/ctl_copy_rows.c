@@ -19,7 +19,7 @@
 #include "storage/blob/blob_by_size.h"
 #include "storage/blob/blob_s3.h"
 #include "storage/blob/blob_sealed.h"
-#include "storage/checkpoint/file.h"
+#include "base/file.h"
 #include "storage/consistency/levels.h"
 #include "storage/engine/postgresql/postgresql.h"
 #include "storage/engine/sites.h"

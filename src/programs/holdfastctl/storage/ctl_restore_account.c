@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/disk_room.h"
+#include "node/disk_room.h"
 #include "base/escape.h"
 #include "jobs/backup/staging.h"
 #include "mail/store/follow.h"

@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/config/config.h"
-#include "base/disk_room.h"
+#include "node/disk_room.h"
 #include "programs/holdfastctl/ctl_syntax.h"
 #include "jobs/backup/part.h"
 #include "jobs/backup/settings.h"

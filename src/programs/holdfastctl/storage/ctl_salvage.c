@@ -8,7 +8,7 @@
 
 #include "programs/holdfastctl/storage/ctl_offline.h"
 #include "programs/holdfastctl/ctl_run.h"
-#include "storage/checkpoint/file.h"
+#include "base/file.h"
 #include "storage/engine/rocksdb/rocksdb_wal.h"
 
 static bool is_embedded(void)

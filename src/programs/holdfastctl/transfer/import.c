@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "base/ahead.h"
+#include "node/ahead.h"
 #include "base/buf.h"
 #include "base/digest.h"
 #include "format/text/charset.h"

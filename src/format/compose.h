@@ -1,11 +1,15 @@
 #pragma once
 
-/* Writes the header fields and bodies of the messages that scripts send. Whatever text it is given,
- * a field stays one field, in ASCII (apart from internationalised addresses) and in short lines.
- * The buffer must be in an arena. Pure, any thread. */
+/* Writes the header fields and bodies of the messages that the server sends. Whatever text it is
+ * given, a field stays one field, in ASCII (apart from internationalised addresses) and in short
+ * lines. The buffer must be in an arena. Pure, any thread. */
 
 #include "base/buf.h"
-#include "format/sieve/values.h"
+
+struct mailbox {
+	struct slice name; /* without quoting; may be empty */
+	struct slice address;
+};
 
 /* An unstructured field. Control characters become spaces, and RFC 2047 encodes the rest. */
 void compose_field(struct buf *out, struct slice name, struct slice text);

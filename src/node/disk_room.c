@@ -1,4 +1,4 @@
-#include "base/disk_room.h"
+#include "node/disk_room.h"
 
 #include <errno.h>
 #include <fcntl.h>

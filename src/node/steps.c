@@ -1,4 +1,4 @@
-#include "base/steps.h"
+#include "node/steps.h"
 
 #include "base/clock.h"
 #include "base/sync.h"

@@ -1,6 +1,6 @@
 /* Writes header fields and text parts safely: see compose.h. */
 
-#include "format/sieve/compose.h"
+#include "format/compose.h"
 
 #include "format/text/charset.h"
 #include "format/text/encoded_word.h"
@@ -270,7 +270,8 @@ const char *compose_entity(struct buf *out, struct slice entity)
 	}
 	if (!has_type)
 		buf_append(out, SLICE("Content-Type: text/plain; charset=utf-8\r\n"));
-	if (!is_encoded && !is_listed(SLICE("multipart message"), part.type)) {
+	if (!is_encoded && !slice_equal_nocase(part.type, SLICE("multipart")) &&
+		!slice_equal_nocase(part.type, SLICE("message"))) {
 		compose_body(out, body);
 		return NULL;
 	}

@@ -1,6 +1,6 @@
 #pragma once
 
-/* File and folder operations for backups. Every error names the path. Thread-safe. */
+/* File and folder operations. Every error names the path. Thread-safe. */
 
 #include "base/digest.h"
 #include "base/op.h"

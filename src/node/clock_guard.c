@@ -1,7 +1,7 @@
 /* The trusted time advances with the boot clock. It survives a restart as the modification time of
  * an empty file, which a full disk can still change. */
 
-#include "base/clock_guard.h"
+#include "node/clock_guard.h"
 
 #include <fcntl.h>
 #include <limits.h>

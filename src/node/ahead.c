@@ -1,4 +1,4 @@
-#include "base/ahead.h"
+#include "node/ahead.h"
 
 #include "base/clock.h"
 #include "base/log.h"

@@ -1,4 +1,4 @@
-#include "base/login_reason.h"
+#include "format/login_reason.h"
 
 #include "base/buf.h"
 

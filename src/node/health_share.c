@@ -1,6 +1,6 @@
-/* Implements base/health_share.h. */
+/* Implements node/health_share.h. */
 
-#include "base/health_share.h"
+#include "node/health_share.h"
 
 #include <pthread.h>
 #include <xxhash.h>

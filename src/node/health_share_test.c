@@ -1,4 +1,4 @@
-#include "base/health_share.h"
+#include "node/health_share.h"
 
 #include "testing/test.h"
 
