@@ -17,7 +17,7 @@
 #include "base/clock.h"
 #include "base/random.h"
 #include "base/sync.h"
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_s3.h"
 #include "latencies.h"
 #include "wire/cql/cql.h"
 

@@ -37,6 +37,7 @@ folders = [
   'storage/engine/postgresql',
   'storage/blob',
   'storage/copies',
+  'storage/bucket',
   'storage/bus',
   'storage/bus/postgresql',
   'storage/bus/rabbitmq',

@@ -3,7 +3,7 @@
 #include "jobs/backup/settings.h"
 
 #include "jobs/backup/store.h"
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_s3.h"
 #include "storage/copies/standing.h"
 #include "wire/s3/settings.h"
 

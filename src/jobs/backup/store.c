@@ -12,7 +12,7 @@
 #include "jobs/backup/settings.h"
 #include "base/digest.h"
 #include "base/text_file.h"
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_s3.h"
 #include "storage/blob/seal.h"
 
 #define KEY_FILE_MAX KIB(64)

@@ -5,7 +5,7 @@
 #include "jobs/backup/unused_store.h"
 #include "mta/queue/restore.h"
 #include "storage/blob/blob_fallback.h"
-#include "storage/copies/blob_owner.h"
+#include "storage/bucket/blob_owner.h"
 #include "storage/blob/blob_sealed.h"
 #include "storage/copies/content_proof.h"
 #include "storage/copies/standing.h"

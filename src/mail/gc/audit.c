@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/world.h"
-#include "storage/copies/blob_owner.h"
+#include "storage/bucket/blob_owner.h"
 #include "storage/commit/gone_back.h"
 #include "storage/commit/unreadable.h"
 #include "mail/store/follow.h"

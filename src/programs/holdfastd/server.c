@@ -46,7 +46,7 @@
 #include "users/auth/settings.h"
 #include "base/clock.h"
 #include "node/health_share.h"
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_s3.h"
 #include "storage/bus/rabbitmq/rabbitmq.h"
 #include "storage/commit/sweep.h"
 #include "storage/consistency/levels.h"

@@ -10,7 +10,7 @@
 #include "mta/queue/manage.h"
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/duties.h"
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_s3.h"
 #include "storage/cluster/nodes.h"
 
 HEALTH_SIGNAL(mail_is_held, HEALTH_QUEUE, 1,

@@ -6,7 +6,7 @@
 #include "node/clock_guard.h"
 #include "base/log.h"
 #include "base/metric.h"
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_s3.h"
 #include "storage/cluster/collectors.h"
 #include "storage/consistency/levels.h"
 #include "programs/holdfastd/site_watch.h"

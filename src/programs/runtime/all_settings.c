@@ -23,7 +23,7 @@
 #include "users/auth/login_name.h"
 #include "users/auth/password.h"
 #include "users/auth/settings.h"
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_s3.h"
 #include "storage/bus/rabbitmq/rabbitmq.h"
 #include "storage/cluster/data_centres.h"
 #include "storage/consistency/levels.h"

@@ -16,7 +16,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "storage/blob/blob_inline.h"
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_s3.h"
 #include "storage/blob/blob_sealed.h"
 #include "net/session/registry.h"
 #include "storage/commit/cache.h"

@@ -5,7 +5,7 @@
 #include "base/parallel.h"
 #include "jobs/backup/restore.h"
 #include "mail/store/follow.h"
-#include "storage/copies/blob_owner.h"
+#include "storage/bucket/blob_owner.h"
 #include "storage/blob/blob_sealed.h"
 #include "storage/cluster/running.h"
 #include "storage/commit/commit.h"
@@ -13,7 +13,7 @@
 #include "storage/schema/feature_level.h"
 #include "storage/schema/message.h"
 #include "storage/schema/queue.h"
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_s3.h"
 
 #define RECORD_TIMEOUT_NS (3 * NS_PER_S)
 #define SAMPLE_TIMEOUT_NS (60 * NS_PER_S)

@@ -5,8 +5,6 @@ sources += files(
   'blob_fallback.c',
   'blob_file.c',
   'blob_inline.c',
-  'blob_s3.c',
-  'blob_s3_settings.c',
   'blob_sealed.c',
   'blob_verified.c',
   'row_checksum.c',
@@ -26,8 +24,4 @@ concurrent_tests += ['blob_cache']
 fuzz_targets += {
   'blob_file': files('blob_file_fuzz.c'),
   'seal': files('seal_fuzz.c'),
-}
-
-engine_tests += {
-  'blob_s3': files('blob_s3_gateway_test.c'),
 }

@@ -1,5 +1,4 @@
 sources += files(
-  'blob_owner.c',
   'content_proof.c',
   'installation.c',
   'standing.c',

@@ -8,7 +8,7 @@
 #include "storage/blob/blob.h"
 #include "front/jmap/blob/blob.h"
 #include "mail/store/content/held_content.h"
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_s3.h"
 #include "storage/schema/upload.h"
 
 #define UPLOADS_MAX 1000 /* of one user */

@@ -13,8 +13,8 @@
 #include "programs/runtime/event_bus.h"
 #include "programs/runtime/privileges.h"
 #include "programs/runtime/storage_monitor.h"
-#include "storage/copies/blob_owner.h"
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_owner.h"
+#include "storage/bucket/blob_s3.h"
 #include "storage/cluster/nodes.h"
 #include "storage/cluster/running.h"
 

@@ -17,7 +17,7 @@
 #include "programs/runtime/privileges.h"
 #include "programs/runtime/store_check.h"
 #include "storage/blob/blob_by_size.h"
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_s3.h"
 #include "storage/blob/blob_sealed.h"
 #include "base/file.h"
 #include "storage/consistency/levels.h"

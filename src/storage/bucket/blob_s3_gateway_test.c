@@ -4,7 +4,7 @@
 #include "testing/test.h"
 
 #include "base/clock.h"
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_s3.h"
 #include "testing/blob_contract.h"
 #include "wire/s3/s3_private.h"
 

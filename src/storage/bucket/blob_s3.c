@@ -1,4 +1,4 @@
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_s3.h"
 
 #include <stdlib.h>
 

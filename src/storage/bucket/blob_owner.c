@@ -1,11 +1,11 @@
-#include "storage/copies/blob_owner.h"
+#include "storage/bucket/blob_owner.h"
 
 #include <stdlib.h>
 
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/log.h"
-#include "storage/blob/blob_s3.h"
+#include "storage/bucket/blob_s3.h"
 #include "storage/copies/installation.h"
 #include "storage/copies/token.h"
 #include "storage/schema/content.h"
