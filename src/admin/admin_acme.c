@@ -1,5 +1,3 @@
-/* Implements admin/admin_acme.h. */
-
 #include "admin/admin_acme.h"
 
 #include <stdatomic.h>

@@ -1,5 +1,3 @@
-/* Implements admin/admin_view.h. */
-
 #include "admin/admin_view.h"
 
 #include "users/directory/tenants/tenants.h"

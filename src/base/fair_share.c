@@ -1,5 +1,3 @@
-/* Implements base/fair_share.h. */
-
 #include "base/fair_share.h"
 
 #include <assert.h>

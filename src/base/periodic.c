@@ -1,5 +1,3 @@
-/* Implements base/periodic.h. */
-
 #include "base/periodic.h"
 
 #include "base/background.h"

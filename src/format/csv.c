@@ -1,5 +1,3 @@
-/* Implements format/csv.h. */
-
 #include "format/csv.h"
 
 #include "base/buf.h"

@@ -1,5 +1,3 @@
-/* Implements format/encoded_name.h. */
-
 #include "format/encoded_name.h"
 
 #include "base/buf.h"

@@ -1,5 +1,3 @@
-/* Implements format/postfix_table.h. */
-
 #include "format/postfix_table.h"
 
 #include "base/buf.h"

@@ -1,5 +1,3 @@
-/* Implements format/user_sheet.h. */
-
 #include "format/user_sheet.h"
 
 #include "base/buf.h"

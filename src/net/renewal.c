@@ -1,5 +1,3 @@
-/* Implements net/renewal.h. */
-
 #include "net/renewal.h"
 
 #include "base/health.h"

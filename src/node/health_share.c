@@ -1,5 +1,3 @@
-/* Implements node/health_share.h. */
-
 #include "node/health_share.h"
 
 #include <pthread.h>

@@ -1,5 +1,3 @@
-/* Implements testing/resolver_memory.h. */
-
 #include "testing/resolver_memory.h"
 
 #include "base/clock.h"

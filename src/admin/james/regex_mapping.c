@@ -1,5 +1,3 @@
-/* Implements admin/james/regex_mapping.h. */
-
 #include "admin/james/regex_mapping.h"
 
 #include "base/buf.h"

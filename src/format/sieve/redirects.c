@@ -1,5 +1,3 @@
-/* Implements format/sieve/redirects.h. */
-
 #include "format/sieve/redirects.h"
 
 #include "format/sieve/program.h"

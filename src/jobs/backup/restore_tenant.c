@@ -1,5 +1,3 @@
-/* Implements jobs/backup/restore_tenant.h. */
-
 #include "jobs/backup/restore_tenant.h"
 
 #include "jobs/backup/saved_account.h"

@@ -1,5 +1,3 @@
-/* Implements jobs/lifecycle/erase.h. */
-
 #include "jobs/lifecycle/erase.h"
 
 #include "mail/store/account/legal_hold.h"

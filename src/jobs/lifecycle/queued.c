@@ -1,5 +1,3 @@
-/* Implements jobs/lifecycle/queued.h. */
-
 #include "jobs/lifecycle/queued.h"
 
 #include "mta/queue/manage.h"

@@ -1,5 +1,3 @@
-/* Implements jobs/lifecycle/referrers.h. */
-
 #include "jobs/lifecycle/referrers.h"
 
 #include "base/clock.h"

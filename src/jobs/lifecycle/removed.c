@@ -1,5 +1,3 @@
-/* Implements jobs/lifecycle/removed.h. */
-
 #include "jobs/lifecycle/removed.h"
 
 #include "base/clock.h"

@@ -1,5 +1,3 @@
-/* Implements migrate/flag_list.h. */
-
 #include "jobs/migrate/flag_list.h"
 
 #include "format/text/utf7.h"

@@ -1,5 +1,3 @@
-/* Implements migrate/message_change.h. */
-
 #include "jobs/migrate/message_change.h"
 
 #include "base/digest.h"

@@ -1,5 +1,3 @@
-/* Implements jobs/task/import_domain_kind.h. */
-
 #include "jobs/task/import_domain_kind.h"
 
 #include <stdatomic.h>

@@ -1,5 +1,3 @@
-/* Implements mta/dispatch/probe.h. */
-
 #include "mta/dispatch/probe.h"
 
 #include <stdlib.h>

@@ -1,5 +1,3 @@
-/* Implements mta/envelope/ownership.h. */
-
 #include "mta/envelope/ownership.h"
 
 #include "users/directory/tenants/tenants.h"

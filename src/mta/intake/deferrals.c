@@ -1,5 +1,3 @@
-/* Implements mta/intake/deferrals.h. */
-
 #include "mta/intake/deferrals.h"
 
 #include "node/health_share.h"

@@ -1,5 +1,3 @@
-/* Implements mta/intake/long_lines.h. */
-
 #include "format/text/quoted_printable.h"
 #include "mta/intake/long_lines.h"
 

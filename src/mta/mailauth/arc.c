@@ -1,5 +1,3 @@
-/* Implements mta/mailauth/arc.h. */
-
 #include "mta/mailauth/arc.h"
 
 #include "mta/mailauth/lexer.h"

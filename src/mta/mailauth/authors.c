@@ -1,5 +1,3 @@
-/* Implements mta/mailauth/authors.h. */
-
 #include "mta/mailauth/authors.h"
 
 #include "users/directory/account.h"

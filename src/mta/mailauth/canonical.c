@@ -1,5 +1,3 @@
-/* Implements mta/mailauth/canonical.h. */
-
 #include "mta/mailauth/canonical.h"
 
 #include <stdlib.h>

@@ -1,5 +1,3 @@
-/* Implements mta/mailauth/dkim_verify.h. */
-
 #include "mta/mailauth/dkim_verify.h"
 
 #include "users/directory/account.h"

@@ -1,5 +1,3 @@
-/* Implements mta/mailauth/dmarc.h. */
-
 #include "mta/mailauth/dmarc.h"
 
 #include "mta/mailauth/authors.h"

@@ -1,5 +1,3 @@
-/* Implements mta/mailauth/dmarc_record.h. */
-
 #include "mta/mailauth/dmarc_record.h"
 
 #include "mta/mailauth/tags.h"

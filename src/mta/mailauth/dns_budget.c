@@ -1,5 +1,3 @@
-/* Implements mta/mailauth/dns_budget.h. */
-
 #include "mta/mailauth/dns_budget.h"
 
 #include "base/clock.h"

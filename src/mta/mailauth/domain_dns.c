@@ -1,5 +1,3 @@
-/* Implements mta/mailauth/domain_dns.h. */
-
 #include "mta/mailauth/domain_dns.h"
 
 #include <ifaddrs.h>

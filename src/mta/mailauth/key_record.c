@@ -1,5 +1,3 @@
-/* Implements mta/mailauth/key_record.h. */
-
 #include "mta/mailauth/key_record.h"
 
 #include "mta/mailauth/tags.h"

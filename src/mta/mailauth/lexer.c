@@ -1,5 +1,3 @@
-/* Implements mta/mailauth/lexer.h. */
-
 #include "mta/mailauth/lexer.h"
 
 #include "base/buf.h"

@@ -1,5 +1,3 @@
-/* Implements mta/mailauth/results_write.h. */
-
 #include "mta/mailauth/results_write.h"
 
 #include "base/buf.h"

@@ -1,5 +1,3 @@
-/* Implements mta/mailauth/spf_macro.h. */
-
 #include "mta/mailauth/spf_macro.h"
 
 #include <stdlib.h>

@@ -1,5 +1,3 @@
-/* Implements mta/mailauth/tags.h. */
-
 #include "mta/mailauth/tags.h"
 
 #include "format/text/encoding.h"

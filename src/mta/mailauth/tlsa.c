@@ -1,5 +1,3 @@
-/* Implements mta/mailauth/tlsa.h. */
-
 #include "mta/mailauth/tlsa.h"
 
 #include <openssl/sha.h>

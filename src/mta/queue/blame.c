@@ -1,5 +1,3 @@
-/* Implements mta/queue/blame.h. */
-
 #include "mta/queue/blame.h"
 
 #include <xxhash.h>

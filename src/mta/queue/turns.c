@@ -1,5 +1,3 @@
-/* Implements mta/queue/turns.h. */
-
 #include "mta/queue/turns.h"
 
 #include <stdlib.h>

@@ -1,5 +1,3 @@
-/* Implements mta/rules/smime_fields.h. */
-
 #include "mta/rules/smime_fields.h"
 
 #include "format/header.h"

@@ -1,5 +1,3 @@
-/* Implements programs/holdfastd/agreement.h. */
-
 #include "programs/holdfastd/agreement.h"
 
 #include "base/clock.h"

@@ -1,5 +1,3 @@
-/* Implements programs/holdfastd/dns_watch.h. */
-
 #include "programs/holdfastd/dns_watch.h"
 
 #include <stdlib.h>

@@ -1,5 +1,3 @@
-/* Implements programs/holdfastd/file_settings.h. */
-
 #include "programs/holdfastd/file_settings.h"
 
 #include "base/secret_file.h"

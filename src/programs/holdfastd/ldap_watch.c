@@ -1,5 +1,3 @@
-/* Implements runtime/ldap_watch.h with one thread. */
-
 #include "programs/holdfastd/ldap_watch.h"
 
 #include <stdlib.h>

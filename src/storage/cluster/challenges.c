@@ -1,5 +1,3 @@
-/* Implements storage/cluster/challenges.h. */
-
 #include "storage/cluster/challenges.h"
 
 #include "base/buf.h"

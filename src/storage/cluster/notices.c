@@ -1,5 +1,3 @@
-/* Implements storage/cluster/notices.h. */
-
 #include "storage/cluster/notices.h"
 
 #include "base/clock.h"

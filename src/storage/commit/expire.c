@@ -1,5 +1,3 @@
-/* Implements storage/commit/expire.h. */
-
 #include "storage/commit/expire.h"
 
 #include "base/clock.h"

@@ -1,5 +1,3 @@
-/* Implements storage/engine/rows.h. */
-
 #include "storage/engine/rows.h"
 
 #include "base/clock.h"

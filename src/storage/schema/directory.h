@@ -22,7 +22,7 @@ struct user {
 	/* The rows of user_override up to these versions are part of this row already. */
 	uint64_t password_override_us;
 	uint64_t disabling_override_us;
-	uint8_t move_state;     /* directory/residence.h */
+	uint8_t move_state;     /* directory/moving/residence.h */
 	uint64_t held_until_us; /* when the hold of a move lapses */
 	/* From feature level 3 on. */
 	uint64_t successor_since_us;  /* when it took the address over from another account, or 0 */
@@ -107,7 +107,7 @@ enum directory_kind {
 	DIRECTORY_DOMAIN = 1,
 	DIRECTORY_USER = 2,
 	DIRECTORY_ALIAS = 3,
-	DIRECTORY_MEMBER = 4,  /* not a list of names: the index of directory/groups.c */
+	DIRECTORY_MEMBER = 4,  /* not a list of names: the index of directory/addresses/groups.c */
 	DIRECTORY_RELAYED = 5, /* no projection: addresses that only the old server knows */
 	DIRECTORY_TENANT = 6,
 };

@@ -1,5 +1,3 @@
-/* Implements activity/last_login.h. */
-
 #include "users/activity/last_login.h"
 
 #include <stdatomic.h>

@@ -1,5 +1,3 @@
-/* Implements activity/mail_log.h. */
-
 #include "users/activity/mail_log.h"
 
 #include <xxhash.h>

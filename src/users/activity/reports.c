@@ -1,5 +1,3 @@
-/* Implements activity/reports.h. */
-
 #include "users/activity/reports.h"
 
 #include <stdlib.h>

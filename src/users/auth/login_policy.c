@@ -1,5 +1,3 @@
-/* Implements users/auth/login_policy.h. */
-
 #include "users/auth/login_policy.h"
 
 #include "base/log.h"

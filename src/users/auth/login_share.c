@@ -1,5 +1,3 @@
-/* Implements users/auth/login_share.h. */
-
 #include "users/auth/login_share.h"
 
 #include "node/health_share.h"

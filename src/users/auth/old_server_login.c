@@ -1,5 +1,3 @@
-/* Implements auth/old_server_login.h. */
-
 #include "users/auth/old_server_login.h"
 
 #include <stdatomic.h>

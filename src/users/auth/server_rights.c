@@ -1,5 +1,3 @@
-/* Implements users/auth/server_rights.h. */
-
 #include "users/auth/server_rights.h"
 
 #include "base/log.h"

@@ -1,5 +1,3 @@
-/* Implements users/directory/operator.h. */
-
 #include "users/directory/operator.h"
 
 #include "base/health.h"

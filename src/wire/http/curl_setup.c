@@ -1,5 +1,3 @@
-/* Implements wire/http/curl_setup.h. */
-
 #include "wire/http/curl_setup.h"
 
 #include <pthread.h>

@@ -1,5 +1,3 @@
-/* Implements wire/http/oauth.h. */
-
 #include "wire/http/oauth.h"
 
 #include <jansson.h>

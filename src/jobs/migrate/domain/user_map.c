@@ -1,5 +1,3 @@
-/* Implements migrate/domain/user_map.h. */
-
 #include "jobs/migrate/domain/user_map.h"
 
 #include "format/csv.h"

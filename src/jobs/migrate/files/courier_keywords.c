@@ -1,5 +1,3 @@
-/* Implements migrate/courier_keywords.h. */
-
 #include "jobs/migrate/files/courier_keywords.h"
 
 #include "format/text/charset.h"

@@ -18,7 +18,7 @@ struct file_source {
 	const char *path;
 	const char *into; /* the parent of all folders, or NULL */
 	enum mbox_format format;
-	const char *uidl_format; /* not NULL: UIDs are kept; see migrate/dovecot_uidlist.h */
+	const char *uidl_format; /* not NULL: UIDs are kept; see dovecot_uidlist.h */
 };
 
 /* Valid during the visitor's call. */

@@ -1,5 +1,3 @@
-/* Implements migrate/files.h. */
-
 #include "jobs/migrate/files/files.h"
 
 #include <dirent.h>

@@ -1,5 +1,3 @@
-/* Implements migrate/folder_names.h. */
-
 #include "jobs/migrate/files/folder_names.h"
 
 #include <limits.h>

@@ -1,5 +1,3 @@
-/* Implements migrate/gmail_labels.h. */
-
 #include "jobs/migrate/files/gmail_labels.h"
 
 #include "format/text/encoded_word.h"

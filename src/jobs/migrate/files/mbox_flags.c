@@ -1,5 +1,3 @@
-/* Implements migrate/mbox_flags.h. */
-
 #include "jobs/migrate/files/mbox_flags.h"
 
 #include "format/text/encoded_word.h"

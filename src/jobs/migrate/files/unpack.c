@@ -1,5 +1,3 @@
-/* Implements migrate/unpack.h. */
-
 #include "jobs/migrate/files/unpack.h"
 
 #include <bzlib.h>

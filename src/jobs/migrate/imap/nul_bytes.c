@@ -1,5 +1,3 @@
-/* Implements migrate/nul_bytes.h. */
-
 #include "jobs/migrate/imap/nul_bytes.h"
 
 #include "base/buf.h"

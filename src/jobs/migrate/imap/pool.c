@@ -1,5 +1,3 @@
-/* Implements jobs/migrate/imap/pool.h. */
-
 #include "jobs/migrate/imap/pool.h"
 
 #include "base/clock.h"

@@ -1,7 +1,7 @@
 #pragma once
 
-/* Moves users from the old server (directory/old_server.h), one at a time. Every action can be
- * repeated after any failure. Calls block for as long as the mail takes to copy. */
+/* Moves users from the old server (directory/moving/old_server.h), one at a time. Every action can
+ * be repeated after any failure. Calls block for as long as the mail takes to copy. */
 
 #include "users/directory/moving/residence.h"
 #include "jobs/migrate/imap/import.h"

@@ -1,5 +1,3 @@
-/* Implements mail/store/account/setting_note.h. */
-
 #include "mail/store/account/setting_note.h"
 
 #include <stdarg.h>

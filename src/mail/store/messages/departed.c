@@ -1,5 +1,3 @@
-/* Implements mail/store/messages/departed.h. */
-
 #include "mail/store/messages/departed.h"
 
 #include "mail/store/messages/message_rows.h"

@@ -1,5 +1,3 @@
-/* Implements mail/store/messages/past_locations.h. */
-
 #include "mail/store/messages/past_locations.h"
 
 #include "mail/store/messages/message_rows.h"

@@ -1,5 +1,3 @@
-/* Implements mail/store/messages/subject_blocks.h. */
-
 #include "mail/store/messages/subject_blocks.h"
 
 #include "base/clock.h"

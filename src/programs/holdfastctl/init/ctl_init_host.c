@@ -1,5 +1,3 @@
-/* Implements holdfastctl/init/ctl_init_host.h. */
-
 #include "programs/holdfastctl/init/ctl_init_host.h"
 
 #include <errno.h>

@@ -1,5 +1,3 @@
-/* Implements programs/holdfastctl/james/draft.h. */
-
 #include "programs/holdfastctl/james/draft.h"
 
 #include <arpa/inet.h>

@@ -1,5 +1,3 @@
-/* Implements programs/holdfastctl/james/xml_tree.h. */
-
 #include "programs/holdfastctl/james/xml_tree.h"
 
 #include <expat.h>

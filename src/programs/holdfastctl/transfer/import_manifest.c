@@ -1,5 +1,3 @@
-/* Implements holdfastctl/transfer/import_manifest.h. */
-
 #include "programs/holdfastctl/transfer/import_manifest.h"
 
 #include <errno.h>

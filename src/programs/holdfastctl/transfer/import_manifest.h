@@ -5,8 +5,8 @@
  * A message's line has address, source, folder, sha256, size, flags, received_us, uidvalidity and
  * uid. An import from files adds:
  *   origin         the Maildir or mbox: kind, path, into and format
- *   identity       the SHA-256 without state fields (migrate/mbox_flags.h), if it is not sha256
- *   source_sha256  the SHA-256 at the source, if a flag change there has altered the bytes
+ *   identity       the SHA-256 without state fields (migrate/files/mbox_flags.h), if it is not
+ * sha256 source_sha256  the SHA-256 at the source, if a flag change there has altered the bytes
  *   replaces       folder, source and sha256 of an earlier line for the same message
  *
  * While an import is running, and after one that did not import everything, the file

@@ -1,5 +1,3 @@
-/* Implements holdfastctl/transfer/import_report.h. */
-
 #include "programs/holdfastctl/transfer/import_report.h"
 
 #include <stdio.h>

@@ -1,5 +1,3 @@
-/* Implements programs/holdfastctl/users/ctl_lifecycle_print.h. */
-
 #include "programs/holdfastctl/users/ctl_lifecycle_print.h"
 #include "programs/holdfastctl/ctl_run.h"
 

@@ -1,5 +1,3 @@
-/* Implements directory/forward_policy.h. */
-
 #include "users/directory/addresses/forward_policy.h"
 
 #include "users/directory/addresses/targets.h"

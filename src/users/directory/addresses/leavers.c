@@ -1,5 +1,3 @@
-/* Implements users/directory/addresses/leavers.h. */
-
 #include "users/directory/addresses/leavers.h"
 
 #include "storage/schema/feature_level.h"

@@ -1,5 +1,3 @@
-/* Implements users/directory/addresses/memberships.h. */
-
 #include "users/directory/addresses/memberships.h"
 
 #include "users/directory/account_private.h"

@@ -1,5 +1,3 @@
-/* Implements directory/old_server.h. */
-
 #include "users/directory/moving/old_server.h"
 
 #include <stdatomic.h>

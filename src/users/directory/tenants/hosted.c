@@ -1,5 +1,3 @@
-/* Implements directory/hosted.h. */
-
 #include "users/directory/tenants/hosted.h"
 
 #include "users/directory/account_private.h"

@@ -1,5 +1,3 @@
-/* Implements users/directory/tenants/tenant_links.h. */
-
 #include "users/directory/tenants/tenant_links.h"
 
 #include "base/log.h"
