@@ -6,12 +6,12 @@ import time
 
 import pytest
 from cassandra import ConsistencyLevel
+from distant_sites import GROUP, ONE_WAY_S, SITES, distant_sites
 
 from nemesis import history
 from nemesis.checker import report
 from nemesis.clients import Deliverer
 from nemesis.nemesis import Track, World
-from support.distance import GROUP, ONE_WAY_S, SITES, distant_sites
 from support.nodes import PATIENT_CASSANDRA, Nodes, restart_without
 from support.patience import until
 

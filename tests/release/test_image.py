@@ -4,10 +4,10 @@ import json
 import shutil
 
 import pytest
+from nspawn import contained
 
 from support.debian import checked
 from support.image import build_image
-from support.nspawn import contained
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(3600)]
 

@@ -4,12 +4,12 @@ import re
 import shutil
 
 import pytest
+from nspawn import booted
 from selenium.webdriver import Keys
 
 from support.browser import chromium
 from support.debian import inside
 from support.name_server import NameServer
-from support.nspawn import booted
 from support.packages import ROOT, packages_of
 from support.patience import until
 from support.pebble import Pebble

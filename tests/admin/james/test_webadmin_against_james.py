@@ -3,9 +3,9 @@
 import imaplib
 
 import pytest
+from james_archive import entries_of
 
 from support import old_servers
-from support.james_archive import entries_of
 from support.james_server import James
 from support.server import PASSWORD
 from support.webadmin import WebAdmin

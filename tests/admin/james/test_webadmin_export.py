@@ -4,9 +4,9 @@ import os
 import zipfile
 
 import pytest
+from james_archive import entries_of
 
 from support.backups import flip_bit, largest_file
-from support.james_archive import entries_of
 from support.patience import until
 from support.webadmin import WebAdmin
 

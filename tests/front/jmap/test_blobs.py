@@ -2,8 +2,9 @@
 
 import base64
 
+from jmap_messages import get, multipart, store, try_import
+
 from support.jmap import Jmap
-from support.jmap_messages import get, multipart, store, try_import
 from support.server import Server
 
 MAIL = b"Subject: inner\r\n\r\nHello\r\n"

@@ -3,8 +3,7 @@
 import random
 
 import pytest
-
-from support.jmap_messages import get, read_with_python
+from jmap_messages import get, read_with_python
 
 TEXT = {"textBody": [{"partId": "t"}], "bodyValues": {"t": {"value": "Hello"}}}
 ANN = {"name": 'Ann "A", Lee', "email": "ann@example.org"}

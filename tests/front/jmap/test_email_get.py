@@ -3,8 +3,7 @@
 import base64
 
 import pytest
-
-from support.jmap_messages import get, multipart, store
+from jmap_messages import get, multipart, store
 
 HEADER = (
     b'From: "  Ann  Lee" <ann@example.net>\r\n'

@@ -2,7 +2,7 @@
 
 import re
 
-from support.jmap_messages import store
+from jmap_messages import store
 
 HTML = (
     "Subject: =?utf-8?q?<b>_Stra=C3=9Fe_&_Tor?=\r\nContent-Type: text/html; charset=utf-8\r\n\r\n"

@@ -5,9 +5,9 @@ import itertools
 import threading
 
 import pytest
+from imported_company import MASTER, add_company, counts, inboxes, report, run, start, states
 
 from support import hosted, hosted_tokens
-from support.domain_import import MASTER, add_company, counts, inboxes, report, run, start, states
 from support.hosted import Exchange, Folder, Gmail, Mail, Reply, Service, gmail_folders, letters, named, subjects
 from support.patience import until
 from support.server import PASSWORD, Server

@@ -3,9 +3,9 @@
 import itertools
 
 import pytest
+from imported_company import MASTER, add_company, counts, report, start
 
 from support import hosted, importing
-from support.domain_import import MASTER, add_company, counts, report, start
 from support.hosted import Folder, Reply, Service, letters
 from support.server import Server
 from support.tasks import end_of

@@ -3,9 +3,9 @@
 import types
 
 import pytest
+from imported_company import add_company, report, run
 
 from support import importing, old_servers
-from support.domain_import import add_company, report, run
 from support.everything import ok
 from support.server import Server
 

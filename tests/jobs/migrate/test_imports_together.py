@@ -4,8 +4,8 @@ import contextlib
 import threading
 
 import pytest
+from imported_company import MASTER, add_company, counts, inboxes, start
 
-from support.domain_import import MASTER, add_company, counts, inboxes, start
 from support.findings import QUICK_PROBES, findings, wait_for_finding
 from support.hosted import Folder, Mail, Service
 from support.patience import until

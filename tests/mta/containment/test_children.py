@@ -10,9 +10,9 @@ import threading
 import uuid
 
 import pytest
+from children import DNS, HTTPS, SPAWNER, TLS, descendants, forwarding, open_site, send_signal
 
 from support import under_unit
-from support.children import DNS, HTTPS, SPAWNER, TLS, descendants, forwarding, open_site, send_signal
 from support.patience import until
 from support.sending import message, queued, submit
 from support.server import BUILD

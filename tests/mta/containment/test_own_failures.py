@@ -9,8 +9,8 @@ import subprocess
 import threading
 
 import pytest
+from children import HTTPS, TLS, open_site
 
-from support.children import HTTPS, TLS, open_site
 from support.patience import until
 from support.sending import submit
 from support.server import HOLDFASTD

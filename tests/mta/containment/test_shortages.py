@@ -8,9 +8,9 @@ import subprocess
 import time
 
 import pytest
+from children import TLS, descendants, forwarding, open_site
 
 from support import control
-from support.children import TLS, descendants, forwarding, open_site
 from support.patience import until
 from support.sending import queued, submit
 from support.transport import Client

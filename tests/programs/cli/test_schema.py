@@ -4,8 +4,8 @@ import copy
 import subprocess
 
 import pytest
+from catalogue import Catalogue
 
-from support.catalogue import Catalogue
 from support.server import HOLDFASTCTL
 
 

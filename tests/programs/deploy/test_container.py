@@ -10,8 +10,8 @@ import ssl
 import subprocess
 
 import pytest
+from container import ADDRESS, PROJECT, ROOT, SERVICE, Container
 
-from support.container import ADDRESS, PROJECT, ROOT, SERVICE, Container
 from support.debian import checked, inside, loopback_only
 from support.name_server import NameServer
 from support.patience import until

@@ -9,9 +9,9 @@ import urllib.request
 
 import pytest
 import yaml
+from container import ADDRESS, Container
 
 from programs.deploy.test_chart_and_compose import CHART, ROOT, TOOLS, of_kind, projected_files
-from support.container import ADDRESS, Container
 from support.debian import inside, loopback_only
 from support.name_server import NameServer
 from support.patience import until

@@ -12,10 +12,11 @@ from support.name_server import NameServer
 from support.new_server import NewServer
 from support.patience import until
 from support.postgresql import Proxy, connection_to
-from support.power import Disk
 from support.sending import queued
 from support.server import HOLDFASTCTL, Server
 from support.smtp_peer import Peer
+
+from .power import Disk
 
 pytestmark = pytest.mark.embedded("a database syncs its own files")
 SIZES = {"in the rows": 500, "in a file": 2_000_000}

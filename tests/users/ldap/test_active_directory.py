@@ -4,8 +4,8 @@ import pathlib
 import subprocess
 
 import pytest
+from samba import DOMAIN, STAFF, Samba, ranging_proxy
 
-from support.samba import DOMAIN, STAFF, Samba, ranging_proxy
 from support.slapd import count, ldif, login, rcpt, serving
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(900)]

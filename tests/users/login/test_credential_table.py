@@ -12,12 +12,12 @@ from http.client import HTTPConnection
 
 import pytest
 import websocket
+from oidc import running_provider
 
 from support import control, totp
 from support.console import call
 from support.jmap import basic, fetch
 from support.logins import PROTOCOLS, Client, log_in, login_server
-from support.oidc import running_provider
 from support.scram import Scram
 from support.sources import names_in
 

@@ -9,10 +9,10 @@ import subprocess
 import time
 
 import pytest
+from oidc import CLIENT_ID, CLIENT_SECRET, running_provider
 
 from support import control
 from support.logins import PROTOCOLS, Client, fresh_user, jmap_status, log_in, logged, login_server, session_users
-from support.oidc import CLIENT_ID, CLIENT_SECRET, running_provider
 from support.patience import until
 from support.server import HOLDFASTD, Server
 from support.slapd import Slapd

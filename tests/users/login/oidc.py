@@ -6,7 +6,7 @@ import json
 import pathlib
 import subprocess
 
-ROOT = pathlib.Path(__file__).parents[2]
+ROOT = pathlib.Path(__file__).parents[3]
 CLIENT_ID, CLIENT_SECRET = "mail client", "s3cret:+/%"
 
 

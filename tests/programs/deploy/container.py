@@ -18,7 +18,7 @@ from support.debian import checked
 from support.patience import until
 from support.server import HOLDFASTCTL, HOLDFASTD
 
-ROOT = pathlib.Path(__file__).parents[2]
+ROOT = pathlib.Path(__file__).parents[3]
 IMAGE = (ROOT / "deploy/Containerfile").read_text()
 PROJECT = yaml.safe_load((ROOT / "deploy/single/compose.yaml").read_text())
 SERVICE = PROJECT["services"]["holdfast"]
