@@ -3,7 +3,6 @@ sources += files(
   'deliver.c',
   'listing.c',
   'maildrop.c',
-  'maildrop_worker.c',
   'usage.c',
 )
 

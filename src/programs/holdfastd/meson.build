@@ -10,6 +10,7 @@ holdfastd_sources = files(
   'ldap_watch.c',
   'listed_domains.c',
   'mail_probe.c',
+  'maildrop_worker.c',
   'main.c',
   'neighbours.c',
   'notify.c',

@@ -12,6 +12,7 @@
 #include "programs/holdfastd/site_watch.h"
 #include "mail/gc/gc.h"
 #include "mta/repository/manage.h"
+#include "programs/holdfastd/maildrop_worker.h"
 #include "programs/runtime/app_settings.h"
 
 METRIC_COUNTER(
@@ -211,6 +212,8 @@ void storage_start(struct storage *storage)
 	storage->is_working = true;
 	search_start(storage->search);
 	consumers_start(storage->consumers);
+	if (storage->maildrops)
+		storage->maildrop_worker = maildrop_worker_start(storage->maildrops);
 	if (storage->cluster)
 		start_cluster_work(storage);
 	periodic_start(&storage->worker, "background", WORK_INTERVAL_NS, work, storage);
@@ -235,6 +238,7 @@ void storage_stop_working(struct storage *storage)
 	mail_store_stop_work(storage->mails);
 	periodic_stop(&storage->worker);
 	periodic_stop(&storage->reclaimer);
+	maildrop_worker_stop(storage->maildrop_worker);
 	if (!storage->cluster)
 		return;
 	periodic_stop(&storage->prober);

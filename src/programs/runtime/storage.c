@@ -4,7 +4,6 @@
 #include "programs/runtime/content.h"
 #include "programs/runtime/duties.h"
 #include "programs/runtime/feature_gate.h"
-#include "mail/maildrop/maildrop_worker.h"
 #include "programs/runtime/search_index.h"
 #include "programs/runtime/storage_monitor.h"
 #include "users/identity/identities.h"
@@ -326,8 +325,6 @@ struct error *storage_open(struct op *op, const struct data_directory *data,
 	TRY(search_index_open(op, data, storage->mails, !storage->cluster, &storage->search));
 	consumers_keep_for_search(storage->consumers, storage->search);
 	storage->monitor = storage_monitor_start(storage);
-	if (storage->maildrops)
-		storage->maildrop_worker = maildrop_worker_start(storage->maildrops);
 	return NULL;
 }
 
@@ -391,7 +388,6 @@ bool storage_is_in_reach(const struct storage *storage)
 
 void storage_close(struct storage *storage)
 {
-	maildrop_worker_stop(storage->maildrop_worker);
 	search_stop(storage->search);
 	storage_monitor_stop(storage->monitor);
 	consumers_free(storage->consumers);

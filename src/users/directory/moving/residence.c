@@ -1,4 +1,4 @@
-/* Implements directory/residence.h. A hold is named by its expiry time. */
+/* A hold is named by its expiry time. */
 
 #include "users/directory/moving/residence.h"
 

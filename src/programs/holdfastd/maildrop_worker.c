@@ -1,7 +1,7 @@
 /* Replicates maildrop deletes and records usage, each at its own interval. */
 
 #include "base/periodic.h"
-#include "mail/maildrop/maildrop_worker.h"
+#include "programs/holdfastd/maildrop_worker.h"
 
 #include <stdlib.h>
 
