@@ -51,7 +51,7 @@ const struct setting admin_settings[] = {
 	{"admin.token_file", SETTING_FILE, &admin_config.token_file, "", 0, 0, NULL, false,
 		"File with a token that has full access over HTTP, in addition to those from holdfastctl token. A reload reads it again, and an empty file revokes the token."},
 	{"admin.token_allows_hash", SETTING_BOOL, &admin_config.token_allows_hash, "yes", 0, 0, NULL, false,
-		"Accept a token that starts with #, if admin.token_file holds only that word. Otherwise it is a comment.", .level_7_default = "no"},
+		"Accept a token that starts with #, if admin.token_file holds only that word. Otherwise it is a comment.", .level_default[7] = "no"},
 	{"admin.users", SETTING_LIST, &admin_users, "", 0, 0, NULL, true,
 		"Users who have full access over HTTP with their own password and a TOTP code, separated by commas."},
 	{"admin.cors_origins", SETTING_LIST, &admin_cors_origins, "", 0, 0, NULL, false,

@@ -161,18 +161,9 @@ bool setting_is_file(const struct setting *setting)
 
 const char *setting_default(const struct setting *setting, uint64_t level)
 {
-	if (level >= 7 && setting->level_7_default)
-		return setting->level_7_default;
-	if (level >= 6 && setting->level_6_default)
-		return setting->level_6_default;
-	if (level >= 5 && setting->level_5_default)
-		return setting->level_5_default;
-	if (level >= 4 && setting->level_4_default)
-		return setting->level_4_default;
-	if (level >= 3 && setting->level_3_default)
-		return setting->level_3_default;
-	if (level >= 2 && setting->level_2_default)
-		return setting->level_2_default;
+	for (level = MIN_OF(level, COMPATIBILITY_LEVEL_LATEST); level > 1; level--)
+		if (setting->level_default[level])
+			return setting->level_default[level];
 	return setting->default_value;
 }
 

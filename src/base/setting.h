@@ -6,6 +6,8 @@
 
 #include "base/op.h"
 
+#define COMPATIBILITY_LEVEL_LATEST 8
+
 enum setting_type {
 	SETTING_BOOL,     /* bool: yes, no, true, false, on, off */
 	SETTING_NUMBER,   /* uint64_t */
@@ -31,13 +33,8 @@ struct setting {
 	const char *const *choices; /* NULL-ended */
 	bool reloadable;            /* takes effect at SIGHUP */
 	const char *help;           /* one sentence */
-	/* Replaces the default from compatibility level 2 on. NULL: the default is the same. */
-	const char *level_2_default;
-	const char *level_3_default; /* likewise, from level 3 on */
-	const char *level_4_default; /* likewise, from level 4 on */
-	const char *level_5_default; /* likewise, from level 5 on */
-	const char *level_6_default; /* likewise, from level 6 on */
-	const char *level_7_default; /* likewise, from level 7 on */
+	/* An entry replaces the default from that compatibility level on. NULL changes nothing. */
+	const char *level_default[COMPATIBILITY_LEVEL_LATEST + 1];
 };
 
 struct setting_text {

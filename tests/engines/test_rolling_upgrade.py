@@ -23,8 +23,8 @@ from support.tasks import end_of, show
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(2400)]
 ROOT = pathlib.Path(__file__).parents[2]
-FEATURE_LEVELS = {"17e84db": 1, "0a08e81": 2, "0c58ce2": 3, "112732c": 4, "21cd38b": 5, "4ecd238": 6}
-LATEST_LEVEL = 7
+FEATURE_LEVELS = {"17e84db": 1, "0a08e81": 2, "0c58ce2": 3, "112732c": 4, "21cd38b": 5, "4ecd238": 6, "7e707dd": 7}
+LATEST_LEVEL = 8
 # Each release must be compiled, so ./test full takes only the last. tests/upgrade has the stored data of all.
 *EARLIER, LAST = FEATURE_LEVELS
 RELEASES = [*(pytest.param(release, marks=pytest.mark.soak) for release in EARLIER), LAST]

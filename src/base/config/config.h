@@ -8,8 +8,6 @@
 
 #include "base/setting.h"
 
-#define COMPATIBILITY_LEVEL_LATEST 7
-
 struct setting_group {
 	const struct setting *rows;
 	const size_t *count;

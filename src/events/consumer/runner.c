@@ -39,7 +39,7 @@ const struct setting consumer_settings[] = {
 	{"consumer.retry_most", SETTING_DURATION, &consumer_config.retry_most_ms, "60 s", 1, 86400000, NULL, true,
 		"Maximum retry delay. This also limits a receiver's Retry-After."},
 	{"consumer.sweep_interval", SETTING_DURATION, &consumer_config.sweep_interval_ms, "5 min", 0, 86400000, NULL, true,
-		"Maximum interval of the sweep for events whose change notification was lost without notice. From 5 min on, it finds a change within seven minutes. 0 means 5 min.", .level_5_default = "0"},
+		"Maximum interval of the sweep for events whose change notification was lost without notice. From 5 min on, it finds a change within seven minutes. 0 means 5 min.", .level_default[5] = "0"},
 };
 const size_t consumer_setting_count = ARRAY_SIZE(consumer_settings);
 /* clang-format on */

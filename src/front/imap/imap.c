@@ -50,7 +50,7 @@ const struct setting imap_settings[] = {
 			"then never ask for that message again. With no, the server ends the "
 			"session "
 			"with BYE, and they resume where they were.",
-		.level_3_default = "no",
+		.level_default[3] = "no",
 	},
 	{
 		.name = "imap.risk_stale_mailboxes",
@@ -63,7 +63,7 @@ const struct setting imap_settings[] = {
 			"clients "
 			"such as mbsync then delete their copies of the newer mail. With no, IMAP "
 			"answers [UNAVAILABLE].",
-		.level_2_default = "no",
+		.level_default[2] = "no",
 	},
 	{
 		.name = "imap.max_message",

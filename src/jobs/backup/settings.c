@@ -12,7 +12,7 @@ struct backup_config backup_config;
 /* clang-format off */
 const struct setting backup_settings[] = {
 	{"backup.directory", SETTING_TEXT, &backup_config.directory, "", 0, 0, NULL, false, "Directory that scheduled backups are written to. In a cluster, every node must see the same one."},
-	{"backup.required", SETTING_BOOL, &backup_config.is_required, "no", 0, 0, NULL, true, "In a cluster, health reports it if no node has a backup destination. Turn it off if you back up the database by other means.", .level_3_default = "yes"},
+	{"backup.required", SETTING_BOOL, &backup_config.is_required, "no", 0, 0, NULL, true, "In a cluster, health reports it if no node has a backup destination. Turn it off if you back up the database by other means.", .level_default[3] = "yes"},
 	{"backup.interval", SETTING_DURATION, &backup_config.interval_ms, "1 d", 0, 31536000000, NULL, true, "Time between backups. 0: only holdfastctl backup run starts one."},
 	{"backup.max_age", SETTING_DURATION, &backup_config.max_age_ms, "0", 0, 31536000000, NULL, true, "Health reports a complete backup that is older than this. 0 means twice backup.interval, or two days without a schedule."},
 	{"backup.keep_last", SETTING_NUMBER, &backup_config.keep_last, "3", 1, 10000, NULL, true, "Number of the latest runs that pruning keeps."},
@@ -20,9 +20,9 @@ const struct setting backup_settings[] = {
 	{"backup.keep_weekly", SETTING_NUMBER, &backup_config.keep_weekly, "4", 0, 10000, NULL, true, "Number of weeks for which pruning keeps the week's last run."},
 	{"backup.keep_monthly", SETTING_NUMBER, &backup_config.keep_monthly, "0", 0, 10000, NULL, true, "Number of months for which pruning keeps the month's last run."},
 	{"backup.repack_after", SETTING_DURATION, &backup_config.repack_ms, "90 d", 0, 315360000000, NULL, true, "A pack of this age is replaced if it holds anything that is no longer needed, such as purged mail."},
-	{"backup.verify_period", SETTING_DURATION, &backup_config.verify_ms, "0", 0, 315360000000, NULL, true, "Each run reads a share of the old packs, so that all are read within this time, and copies the mail of damaged ones again. 0: runs check only the sizes.", .level_3_default = "30 d"},
+	{"backup.verify_period", SETTING_DURATION, &backup_config.verify_ms, "0", 0, 315360000000, NULL, true, "Each run reads a share of the old packs, so that all are read within this time, and copies the mail of damaged ones again. 0: runs check only the sizes.", .level_default[3] = "30 d"},
 	{"backup.read_only", SETTING_BOOL, &backup_config.is_read_only, "no", 0, 0, NULL, false, "Only verify and restore; never write to the destination or prune it. For a restore drill."},
-	{"backup.stop_on_copy", SETTING_BOOL, &standing_copies_stop_backups, "no", 0, 0, NULL, false, "A store that is adopted without --take-over, or an embedded one whose server.name changes, makes no backups to the site's destination until holdfastctl store take-over. With no, only pruning and removals from a bucket pause.", .level_7_default = "yes"},
+	{"backup.stop_on_copy", SETTING_BOOL, &standing_copies_stop_backups, "no", 0, 0, NULL, false, "A store that is adopted without --take-over, or an embedded one whose server.name changes, makes no backups to the site's destination until holdfastctl store take-over. With no, only pruning and removals from a bucket pause.", .level_default[7] = "yes"},
 	{"backup.pack_size", SETTING_BYTES, &backup_config.pack_bytes, "32 MiB", 4096, 536870912, NULL, true, "Size of the objects in which a backup collects messages."},
 	{"backup.key_file", SETTING_FILE, &backup_config.key_file, "", 0, 0, NULL, false, "File of keys that encrypt the backup, in the format of content.key_file. A new first key makes the next run copy everything."},
 	{"backup.s3_bucket", SETTING_TEXT, &backup_config.s3.bucket, "", 0, 0, NULL, false, "Bucket that backups are written to, instead of backup.directory. It must exist, and must not be s3.bucket."},

@@ -72,7 +72,7 @@ const struct setting task_settings[] = {
 	{"tasks.retention_interval", SETTING_DURATION, &task_intervals.retention_ms, "1 d", 0, 31536000000, NULL, true,
 		"How often the rules of holdfastctl retention are applied; 0: never."},
 	{"tasks.max_clock_jump", SETTING_DURATION, &clock_max_jump_ms, "90 d", 0, 315360000000, NULL, true,
-		"After a larger jump of the clock, or a longer downtime, the node pauses pruning, expiry and the erasure of deleted mail for three days. 0: never. Jumps of up to an hour are always accepted.", .level_3_default = "3 d"},
+		"After a larger jump of the clock, or a longer downtime, the node pauses pruning, expiry and the erasure of deleted mail for three days. 0: never. Jumps of up to an hour are always accepted.", .level_default[3] = "3 d"},
 	{"tasks.scrub_interval", SETTING_DURATION, &task_intervals.scrub_ms, "7 d", 0, 31536000000, NULL, true,
 		"How often the scrub task verifies and repairs all accounts; 0: never."},
 };

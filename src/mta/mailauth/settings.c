@@ -14,7 +14,7 @@ static const char *const actions[] = {"accept", "junk", "reject", NULL};
 /* clang-format off */
 const struct setting mailauth_settings[] = {
 	{"smtp.mx_checks", SETTING_BOOL, &mailauth_config.mx_checks, "no", 0, 0, NULL, true,
-		"Verify SPF, DKIM, DMARC and ARC for mail from unauthenticated SMTP clients, add Authentication-Results, and apply the mailauth settings.", "yes"},
+		"Verify SPF, DKIM, DMARC and ARC for mail from unauthenticated SMTP clients, add Authentication-Results, and apply the mailauth settings.", .level_default[2] = "yes"},
 	{"mailauth.dmarc_reject", SETTING_CHOICE, &mailauth_config.dmarc_reject, "reject", 0, 0, actions, true,
 		"Action for mail that fails DMARC when its domain's policy is reject."},
 	{"mailauth.dmarc_quarantine", SETTING_CHOICE, &mailauth_config.dmarc_quarantine, "junk", 0, 0, actions, true,
@@ -32,7 +32,7 @@ const struct setting mailauth_settings[] = {
 	{"mailauth.max_signatures", SETTING_NUMBER, &mailauth_config.max_signatures, "10", 1, 50, NULL, true,
 		"Maximum number of DKIM signatures verified per message. Signatures of the From domain come first."},
 	{"dkim.key_for_new_domains", SETTING_BOOL, &dkim_new_domains_get_key, "no", 0, 0, NULL, true,
-		"Generate a DKIM key for a domain that is added with holdfastctl, the console or the API.", "yes"},
+		"Generate a DKIM key for a domain that is added with holdfastctl, the console or the API.", .level_default[2] = "yes"},
 	{"tests.dkim_bits", SETTING_NUMBER, &dkim_new_domain_bits, "2048", DKIM_RSA_BITS_MIN, DKIM_RSA_BITS_MAX, NULL, true,
 		"For tests: the size of a new domain's key."},
 };

@@ -32,9 +32,9 @@ const struct setting queue_settings[] = {
 	{"queue.overdue_after", SETTING_DURATION, &queue_config.overdue_ms, "1 d", 0, 100 * DAY_MS, NULL, true,
 		"Age at which health reports a message that is still held or being retried. 0 disables this."},
 	{"queue.report_remote_delays", SETTING_BOOL, &blame_reports_remote_delays, "yes", 0, 0, NULL, true,
-		"Let health also report overdue mail that waits only for the recipient's own server. Its sender is told in either case.", .level_4_default = "no"},
+		"Let health also report overdue mail that waits only for the recipient's own server. Its sender is told in either case.", .level_default[4] = "no"},
 	{"queue.confine_user_priority", SETTING_BOOL, &queue_config.confines_user_priority, "no", 0, 0, NULL, true,
-		"The MT-PRIORITY that a user asks for orders only the mail of that user, or of the user's tenant. A rule's priority orders all mail.", .level_5_default = "yes"},
+		"The MT-PRIORITY that a user asks for orders only the mail of that user, or of the user's tenant. A rule's priority orders all mail.", .level_default[5] = "yes"},
 	{"queue.lease", SETTING_DURATION, &queue_config.lease_ms, "10 s", 2000, 600000, NULL, false,
 		"In a cluster, how long a node may be silent before another takes over its queue. It must be the same on every node."},
 };

@@ -23,7 +23,7 @@ const struct setting scan_settings[] = {
 	{"rspamd.virus_symbols", SETTING_LIST, &scan_config.virus_symbols, "", 0, 0, NULL, false,
 		"Symbols of rspamd's antivirus module, such as CLAM_VIRUS. They give the result of Sieve's virustest."},
 	{"rspamd.report_blocked_resolver", SETTING_BOOL, &scan_config.reports_blocked_resolver, "no", 0, 0, NULL, false,
-		"Report in health that a blocklist refuses the queries of rspamd's DNS resolver.", .level_5_default = "yes"},
+		"Report in health that a blocklist refuses the queries of rspamd's DNS resolver.", .level_default[5] = "yes"},
 	{"rspamd.learn_url", SETTING_TEXT, &scan_config.learn_url, "", 0, 0, NULL, false,
 		"URL of rspamd's controller, such as http://127.0.0.1:11334. If set, rspamd learns from mail that users move into or out of Junk."},
 	{"rspamd.password_file", SETTING_SECRET_FILE, &scan_config.password_file, "", 0, 0, NULL, false,

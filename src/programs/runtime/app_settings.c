@@ -22,7 +22,7 @@ const struct setting app_settings[] = {
 	{"domains", SETTING_LIST, &app_config.domains, "", 0, 0, NULL, true,
 		"Domains to create if they do not exist, separated by commas. None is ever removed by this setting."},
 	{"core_dumps", SETTING_BOOL, &app_config.dumps_core, "yes", 0, 0, NULL, false,
-		"Let the system write a core dump after a crash. A dump contains keys, passwords and mail.", .level_3_default = "no"},
+		"Let the system write a core dump after a crash. A dump contains keys, passwords and mail.", .level_default[3] = "no"},
 	{"log.level", SETTING_CHOICE, &app_config.log_level, "info", 0, 0, log_levels, true,
 		"Minimum level of logged events."},
 	{"log.format", SETTING_CHOICE, &app_config.log_format, "text", 0, 0, log_formats, true,
@@ -42,13 +42,13 @@ const size_t app_setting_count = ARRAY_SIZE(app_settings);
 /* clang-format off */
 const struct setting node_settings[] = {
 	{"node.refuse_when_cut_off", SETTING_BOOL, &app_config.refuses_when_cut_off, "no", 0, 0, NULL, false,
-		"In a cluster: refuse connections for IMAP, POP3, JMAP, ManageSieve and submission while the node cannot read its database, so that mail programs try another address.", .level_4_default = "yes"},
+		"In a cluster: refuse connections for IMAP, POP3, JMAP, ManageSieve and submission while the node cannot read its database, so that mail programs try another address.", .level_default[4] = "yes"},
 	{"node.role", SETTING_CHOICE, &app_config.role, "both", 0, 0, node_roles, false,
 		"In a cluster: front serves the protocols and sends its own queue, worker does the shared background work and opens only the admin listeners, and both does all of it."},
 	{"node.poll_interval", SETTING_DURATION, &app_config.poll_ms, "1 s", 50, 60000, NULL, true,
 		"Polling interval for accounts with IDLE sessions while the event bus is unavailable."},
 	{"bus.poll_interval", SETTING_DURATION, &app_config.bus_poll_ms, "15 s", 0, 3600000, NULL, true,
-		"Polling interval while the event bus works. It catches lost notifications. 0 means 5 min, or 15 s with several data centres and while another node lacks the bus.", .level_4_default = "0"},
+		"Polling interval while the event bus works. It catches lost notifications. 0 means 5 min, or 15 s with several data centres and while another node lacks the bus.", .level_default[4] = "0"},
 };
 const size_t node_setting_count = ARRAY_SIZE(node_settings);
 /* clang-format on */

@@ -22,7 +22,7 @@ static uint64_t limit;
 /* clang-format off */
 const struct setting memory_settings[] = {
 	{"memory.limit", SETTING_TEXT, &limit_text, "none", 0, 0, NULL, false,
-		"The memory that the server may plan with: a size, auto (that of the machine or its cgroup) or none. Caches and budgets that are not set are reduced to a share of it.", .level_3_default = "auto"},
+		"The memory that the server may plan with: a size, auto (that of the machine or its cgroup) or none. Caches and budgets that are not set are reduced to a share of it.", .level_default[3] = "auto"},
 	{"memory.per_operation", SETTING_BYTES, &memory_ceiling_bytes, "0", 0, 1099511627776, NULL, false,
 		"A command or background step that holds more than this gets a temporary failure at its next read. 0 means unlimited. If it is not set, memory.limit determines it."},
 	{"memory.mailbox_cache", SETTING_BYTES, &snapshot_cache_bytes, "512 MiB", MIB(1), 1099511627776, NULL, false,

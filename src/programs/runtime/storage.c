@@ -2,6 +2,7 @@
 
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/content.h"
+#include "mail/maildrop/maildrop.h"
 #include "programs/runtime/duties.h"
 #include "programs/runtime/feature_gate.h"
 #include "programs/runtime/search_index.h"
@@ -92,13 +93,13 @@ const struct setting storage_settings[] = {
 	{"content.share_min", SETTING_BYTES, &mail_settings.share_min_bytes, "64 KiB", 0, 1099511627776, NULL, true,
 		"Store a message of at least this size once for all recipients of a delivery. 0 disables this."},
 	{"content.share_recipients", SETTING_NUMBER, &config.share_recipients, "0", 0, 1000000, NULL, true,
-		"From this many recipients on, a delivery also stores a message below content.share_min once, if it goes to S3. 0 disables this, and so does setting content.share_min.", .level_7_default = "10"},
+		"From this many recipients on, a delivery also stores a message below content.share_min once, if it goes to S3. 0 disables this, and so does setting content.share_min.", .level_default[7] = "10"},
 	{"content.deduplicate", SETTING_BOOL, &deduplicates_bodies, "no", 0, 0, NULL, true,
 		"Store equal bodies of at least content.share_min once, if they reach one domain within seven days. No such body is erased before it is nine days old, even after a purge."},
 	{"content.grace", SETTING_DURATION, &mail_settings.grace_ms, "1 d", 7200000, 31536000000, NULL, true,
 		"Minimum time for which unreferenced content is kept."},
 	{"content.vault_retention", SETTING_DURATION, &mail_settings.vault_ms, "0", 0, 315360000000, NULL, true,
-		"How long deleted mail can be restored from the vault. 0 uses content.grace.", "30 d"},
+		"How long deleted mail can be restored from the vault. 0 uses content.grace.", .level_default[2] = "30 d"},
 	{"content.purge_after", SETTING_DURATION, &mail_settings.purge_after_ms, "2 h", 0, 86400000, NULL, true,
 		"Minimum age of purged content before it is removed. With PostgreSQL or Cassandra it counts from the purge, so that downloads on other nodes can end. Content shared by several recipients is kept for at least two hours, because its delivery may still be running."},
 	{"content.vault", SETTING_BOOL, &mail_settings.keeps_vault, "yes", 0, 0, NULL, true,
@@ -114,13 +115,13 @@ const struct setting storage_settings[] = {
 	{"health.mail_interval", SETTING_DURATION, &mail_probe_interval_ms, "1 min", 100, 86400000, NULL, false,
 		"Interval of the checks for health.probe_address, health.notify_after and health.ping_url."},
 	{"health.notify_after", SETTING_DURATION, &health_notify_after_ms, "0 s", 0, 604800000, NULL, false,
-		"The operator (server.operator) gets one mail when a health finding has lasted this long, and one when it has been gone this long. 0: no mail.", .level_3_default = "30 min"},
+		"The operator (server.operator) gets one mail when a health finding has lasted this long, and one when it has been gone this long. 0: no mail.", .level_default[3] = "30 min"},
 	{"health.dns_interval", SETTING_DURATION, &health_dns_interval_ms, "0 s", 0, 604800000, NULL, false,
-		"How often the node checks the DNS records of its domains. One that was right and no longer is becomes a health finding. 0: never.", .level_4_default = "1 d"},
+		"How often the node checks the DNS records of its domains. One that was right and no longer is becomes a health finding. 0: never.", .level_default[4] = "1 d"},
 	{"health.ping_url", SETTING_TEXT, &health_ping_url, "", 0, 0, NULL, false,
 		"An http or https URL that the node requests regularly while it is healthy, so that an outside monitor notices silence."},
 	{"health.ping_despite_warnings", SETTING_BOOL, &health_pings_despite_warnings, "no", 0, 0, NULL, false,
-		"Stop the requests to health.ping_url only for an outage, in which mail or logins fail. With no, every finding stops them.", .level_4_default = "yes"},
+		"Stop the requests to health.ping_url only for an outage, in which mail or logins fail. With no, every finding stops them.", .level_default[4] = "yes"},
 	{"commit.group_changes", SETTING_NUMBER, &commit_settings.group_changes, "128", 1, 1000, NULL, true,
 		"Maximum changes to one account per commit."},
 	{"commit.waiting_changes", SETTING_NUMBER, &commit_settings.waiting_changes, "1024", 1, 100000, NULL, true,
@@ -130,7 +131,7 @@ const struct setting storage_settings[] = {
 	{"commit.projection_delay", SETTING_DURATION, &commit_settings.projection_delay_ms, "50 ms", 0, 60000, NULL, true,
 		"With Cassandra, delay before writing projections, so that several commits are batched. Unless it is 0, it grows to a second for accounts with hundreds of flag changes per second."},
 	{"commit.cached_accounts", SETTING_NUMBER, &commit_settings.cached_accounts, "5000", 16, 10000000, NULL, true,
-		"Number of accounts whose state is cached in memory.", .level_4_default = "100000"},
+		"Number of accounts whose state is cached in memory.", .level_default[4] = "100000"},
 	{"commit.cache_size", SETTING_BYTES, &commit_cache_bytes, "1 GiB", MIB(1), 1099511627776, NULL, true,
 		"Size of the cache for the state of accounts. Accounts with sessions stay longest."},
 };

@@ -20,7 +20,7 @@ const struct setting blob_s3_settings[] = {
 	{"s3.tries", SETTING_NUMBER, &blob_s3_config.client.tries, "5", 1, 100, NULL, false,
 		"Maximum attempts per request, within the command's deadline."},
 	{"s3.parallel", SETTING_NUMBER, &blob_s3_config.client.parallel, "8", 1, 256, NULL, false,
-		"Maximum concurrent requests per command.", "50"},
+		"Maximum concurrent requests per command.", .level_default[2] = "50"},
 	{"s3.part_size", SETTING_BYTES, &blob_s3_config.client.part_bytes, "16 MiB", 5242880, 1073741824, NULL, false,
 		"Part size for multipart uploads. Parts are sent in parallel."},
 	{"fallback_s3.bucket", SETTING_TEXT, &blob_fallback_s3_config.client.bucket, "", 0, 0, NULL, false,

@@ -15,7 +15,8 @@ enum feature_level {
 	FEATURE_LEVEL_5 = 5,
 	FEATURE_LEVEL_6 = 6,
 	FEATURE_LEVEL_7 = 7,
-	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_7,
+	FEATURE_LEVEL_8 = 8,
+	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_8,
 };
 
 void features_use(uint32_t level);

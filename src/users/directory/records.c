@@ -329,14 +329,14 @@ const struct setting account_settings[] = {
 		.type = SETTING_BOOL,
 		.target = &account_config.former_address_logs_in,
 		.default_value = "no",
-		.level_3_default = "yes",
+		.level_default[3] = "yes",
 		.help = "A renamed user can still log in with the former address, while it leads "
 			"only to that user. This does not apply to LDAP and OpenID Connect."},
 	{.name = "accounts.delegate_sends_as_owner",
 		.type = SETTING_BOOL,
 		.target = &account_config.delegate_sends_as_owner,
 		.default_value = "no",
-		.level_3_default = "yes",
+		.level_default[3] = "yes",
 		.help = "A delegate may send with the owner's addresses from the delegate's own "
 			"login."},
 	{.name = "accounts.quota_size",
@@ -366,7 +366,7 @@ const struct setting account_settings[] = {
 		.type = SETTING_BOOL,
 		.target = &account_config.guards_take_over,
 		.default_value = "no",
-		.level_6_default = "yes",
+		.level_default[6] = "yes",
 		.help = "holdfastctl tenant add needs --take-over for the server's name, the "
 			"domain of server.operator, and a domain that has users or aliases. "
 			"Otherwise it only warns."},

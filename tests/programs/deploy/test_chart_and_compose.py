@@ -277,7 +277,7 @@ def test_compose_has_no_default_passwords():
     assert done.returncode != 0 and "set it in deploy/.env" in done.stderr
 
 
-@pytest.mark.parametrize(("options", "level"), [([], ["7"]), (["--is-upgrade"], [])])
+@pytest.mark.parametrize(("options", "level"), [([], ["8"]), (["--is-upgrade"], [])])
 def test_only_a_new_installation_gets_the_newest_level(options, level):
     values = yaml.safe_load(CHART[2].read_text())
     del values["config"]["compatibility_level"]

@@ -23,8 +23,8 @@ def check(server, **settings):
 def test_check_shows_what_would_change(bare_server):
     assert f'{SETTING}: "no" to "yes"' in check(bare_server).stdout
     assert SETTING not in check(bare_server, **{SETTING: "no"}).stdout
-    assert "would change" not in check(bare_server, compatibility_level=7).stdout
-    too_high = check(bare_server, compatibility_level=8)
+    assert "would change" not in check(bare_server, compatibility_level=8).stdout
+    too_high = check(bare_server, compatibility_level=9)
     assert too_high.returncode == 78 and "compatibility_level" in too_high.stderr
 
 

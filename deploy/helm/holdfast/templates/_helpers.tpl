@@ -50,7 +50,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- $defaults := dict "tls" (dict "check_interval" "1 min") "autoconfig" (dict "standard_ports" true) }}
 {{- /* A new installation gets the newest level. An upgrade keeps the one that it finds. */}}
 {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "holdfast.name" .) | dig "data" "holdfast.conf" "" | fromYaml }}
-{{- with ternary 7 (get $installed "compatibility_level") .Release.IsInstall }}
+{{- with ternary 8 (get $installed "compatibility_level") .Release.IsInstall }}
 {{- $_ := set $defaults "compatibility_level" . }}
 {{- end }}
 {{- range .Values.listeners }}

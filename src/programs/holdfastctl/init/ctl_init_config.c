@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/setting.h"
 #include "base/file.h"
 #include "base/buf.h"
 #include "base/random.h"
@@ -242,7 +243,7 @@ static const char *config_text(struct op *op, const struct init_plan *plan, cons
 {
 	return arena_printf(&op->arena,
 		"# holdfast.conf(5) describes every setting.\n"
-		"compatibility_level: 7\n"
+		"compatibility_level: %d\n"
 		"user: %s\ndata: %s\n%s%s"
 		"server:\n  name: " SLICE_FMT "\n"
 		"  # Gets the mail for root, and for a domain's missing postmaster.\n"
@@ -262,10 +263,10 @@ static const char *config_text(struct op *op, const struct init_plan *plan, cons
 		"mta_sts:\n  mode: testing\n%s"
 		"admin:\n%s  self_service_listen_tls: \"*:8443\"\n"
 		"  token_file: %s",
-		quoted(op, plan->user), quoted(op, plan->data), database,
-		backup_settings_of(op, plan), SLICE_ARG(plan->host), SLICE_ARG(plan->domain),
-		quoted(op, certificate), quoted(op, key), plan->has_sendmail ? "" : "# ",
-		rspamd_settings(plan), shared_settings(op, plan),
+		COMPATIBILITY_LEVEL_LATEST, quoted(op, plan->user), quoted(op, plan->data),
+		database, backup_settings_of(op, plan), SLICE_ARG(plan->host),
+		SLICE_ARG(plan->domain), quoted(op, certificate), quoted(op, key),
+		plan->has_sendmail ? "" : "# ", rspamd_settings(plan), shared_settings(op, plan),
 		plan->is_in_container ? CONTAINER_CONSOLE : "  listen: 127.0.0.1:8080\n",
 		quoted(op, plan->token_path));
 }

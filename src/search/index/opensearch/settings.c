@@ -21,7 +21,7 @@ const struct setting opensearch_settings[] = {
 	{"opensearch.write_timeout", SETTING_DURATION, &opensearch_config.write_ms, "30 s", 100, 600000, NULL, false,
 		"Timeout of one write, including the wait until it is searchable."},
 	{"opensearch.refresh_interval", SETTING_DURATION, &opensearch_config.refresh_ms, "1 s", 10, 600000, NULL, false,
-		"Changed accounts are indexed together at this interval, or every 5 s if it is longer, so that they share a refresh. Full batches (search.batch) may wait four times as long. Searches find new mail at once either way. It is also the refresh interval of newly created indexes.", .level_4_default = "2 s"},
+		"Changed accounts are indexed together at this interval, or every 5 s if it is longer, so that they share a refresh. Full batches (search.batch) may wait four times as long. Searches find new mail at once either way. It is also the refresh interval of newly created indexes.", .level_default[4] = "2 s"},
 	{"opensearch.shards", SETTING_NUMBER, &opensearch_config.shards, "1", 1, 1024, NULL, false,
 		"Number of shards in newly created indexes. Each account is stored in one shard."},
 	{"opensearch.replicas", SETTING_NUMBER, &opensearch_config.replicas, "1", 0, 10, NULL, false,

@@ -24,7 +24,7 @@ const struct setting postgresql_settings[] = {
 	{"postgresql.replication", SETTING_CHOICE, &config.replication, "asynchronous", 0, 0, replications, false,
 		"managed trusts a manager such as Patroni in synchronous_mode, which goes on without a standby and then promotes none. synchronous declares that only a synchronous standby is ever promoted, and defers mail without one. With asynchronous, a failover can lose mail, and renews UIDVALIDITY. It must be the same on every node."},
 	{"postgresql.hold_after_recovery", SETTING_BOOL, &config.holds_after_recovery, "no", 0, 0, NULL, false,
-		"Put the queued mail on hold if a starting node is the first to see a promotion, and a commit that it remembers is missing, as after a point-in-time recovery.", .level_7_default = "yes"},
+		"Put the queued mail on hold if a starting node is the first to see a promotion, and a commit that it remembers is missing, as after a point-in-time recovery.", .level_default[7] = "yes"},
 	{"postgresql.connections", SETTING_NUMBER, &config.connections, "16", 1, 1000, NULL, false,
 		"Maximum connections for rows. Notifications use one more, and each other host has one."},
 	{"postgresql.connect_timeout", SETTING_DURATION, &config.connect_timeout_ms, "5 s", 50, 60000, NULL, false,
