@@ -16,8 +16,8 @@ static const char *addresses;
 
 /* clang-format off */
 const struct setting acme_settings[] = {
-	{"acme.listen", SETTING_LIST, &addresses, "", 0, 0, NULL, false,
-		"In a cluster: addresses, such as *:80, that answer the certificate challenges of every node over plain HTTP, and nothing else."},
+	{"acme.listen", SETTING_LIST, &addresses, .default_value = "",
+		.help = "In a cluster: addresses, such as *:80, that answer the certificate challenges of every node over plain HTTP, and nothing else."},
 };
 const size_t acme_setting_count = ARRAY_SIZE(acme_settings);
 /* clang-format on */

@@ -6,10 +6,10 @@ struct mime_limits mime_limits = {.depth = MIME_DEPTH_MAX, .parts = MIME_PARTS_M
 
 /* clang-format off */
 const struct setting mime_settings[] = {
-	{"mime.max_depth", SETTING_NUMBER, &mime_limits.depth, "100", 2, MIME_DEPTH_MAX, NULL, false,
-		"Maximum MIME nesting depth. Deeper content is treated as one opaque part."},
-	{"mime.max_parts", SETTING_NUMBER, &mime_limits.parts, "10000", 1, MIME_PARTS_MAX, NULL, false,
-		"Maximum MIME parts listed per message. Further parts are stored but not listed."},
+	{"mime.max_depth", SETTING_NUMBER, &mime_limits.depth, .default_value = "100", .min = 2, .max = MIME_DEPTH_MAX,
+		.help = "Maximum MIME nesting depth. Deeper content is treated as one opaque part."},
+	{"mime.max_parts", SETTING_NUMBER, &mime_limits.parts, .default_value = "10000", .min = 1, .max = MIME_PARTS_MAX,
+		.help = "Maximum MIME parts listed per message. Further parts are stored but not listed."},
 };
 const size_t mime_setting_count = ARRAY_SIZE(mime_settings);
 /* clang-format on */

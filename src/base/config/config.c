@@ -31,9 +31,9 @@ static uint64_t level;
 /* Keeps config_each_state() apart from itself and from a reload. */
 static struct mutex lock = MUTEX_INIT;
 
-static const struct setting level_row = {"compatibility_level", SETTING_NUMBER, &level, "1", 1,
-	COMPATIBILITY_LEVEL_LATEST, NULL, false,
-	"Chooses the defaults of other settings. Level 1 has those of the first releases."};
+static const struct setting level_row = {"compatibility_level", SETTING_NUMBER, &level,
+	.default_value = "1", .min = 1, .max = COMPATIBILITY_LEVEL_LATEST,
+	.help = "Chooses the defaults of other settings. Level 1 has those of the first releases."};
 
 struct config {
 	struct entry *entries;

@@ -24,12 +24,12 @@ static struct {
 
 /* clang-format off */
 const struct setting quota_warning_settings[] = {
-	{"quota_warning.thresholds", SETTING_LIST, (void *)&config.thresholds, "", 0, 0, NULL, false,
-		"Percentages of a user's quota at which a warning is put into INBOX, such as 80, 95. Empty sends none."},
-	{"quota_warning.text", SETTING_TEXT, (void *)&config.text, "Delete mail that you no longer need, and empty the Trash folder. A full mailbox receives no mail.", 0, 0, NULL, false,
-		"The advice that follows the figures in a warning."},
-	{"quota_warning.delay", SETTING_DURATION, &config.delay_ms, "10 s", 0, 3600000, NULL, false,
-		"Delay before the use is checked after a change, so that changes are batched."},
+	{"quota_warning.thresholds", SETTING_LIST, (void *)&config.thresholds, .default_value = "",
+		.help = "Percentages of a user's quota at which a warning is put into INBOX, such as 80, 95. Empty sends none."},
+	{"quota_warning.text", SETTING_TEXT, (void *)&config.text, .default_value = "Delete mail that you no longer need, and empty the Trash folder. A full mailbox receives no mail.",
+		.help = "The advice that follows the figures in a warning."},
+	{"quota_warning.delay", SETTING_DURATION, &config.delay_ms, .default_value = "10 s", .max = 3600000,
+		.help = "Delay before the use is checked after a change, so that changes are batched."},
 };
 const size_t quota_warning_setting_count = ARRAY_SIZE(quota_warning_settings);
 /* clang-format on */

@@ -32,14 +32,14 @@ struct consumer_config consumer_config = {
 
 /* clang-format off */
 const struct setting consumer_settings[] = {
-	{"consumer.tries", SETTING_NUMBER, &consumer_config.tries, "8", 1, 100, NULL, true,
-		"Attempts per event before it becomes a dead letter."},
-	{"consumer.retry_first", SETTING_DURATION, &consumer_config.retry_first_ms, "100 ms", 1, 3600000, NULL, true,
-		"Delay before the first retry of an event, reduced by up to half at random. It doubles after each further failure."},
-	{"consumer.retry_most", SETTING_DURATION, &consumer_config.retry_most_ms, "60 s", 1, 86400000, NULL, true,
-		"Maximum retry delay. This also limits a receiver's Retry-After."},
-	{"consumer.sweep_interval", SETTING_DURATION, &consumer_config.sweep_interval_ms, "5 min", 0, 86400000, NULL, true,
-		"Maximum interval of the sweep for events whose change notification was lost without notice. From 5 min on, it finds a change within seven minutes. 0 means 5 min.", .level_default[5] = "0"},
+	{"consumer.tries", SETTING_NUMBER, &consumer_config.tries, .default_value = "8", .min = 1, .max = 100, .reloadable = true,
+		.help = "Attempts per event before it becomes a dead letter."},
+	{"consumer.retry_first", SETTING_DURATION, &consumer_config.retry_first_ms, .default_value = "100 ms", .min = 1, .max = 3600000, .reloadable = true,
+		.help = "Delay before the first retry of an event, reduced by up to half at random. It doubles after each further failure."},
+	{"consumer.retry_most", SETTING_DURATION, &consumer_config.retry_most_ms, .default_value = "60 s", .min = 1, .max = 86400000, .reloadable = true,
+		.help = "Maximum retry delay. This also limits a receiver's Retry-After."},
+	{"consumer.sweep_interval", SETTING_DURATION, &consumer_config.sweep_interval_ms, .default_value = "5 min", .max = 86400000, .reloadable = true,
+		.help = "Maximum interval of the sweep for events whose change notification was lost without notice. From 5 min on, it finds a change within seven minutes. 0 means 5 min.", .level_default[5] = "0"},
 };
 const size_t consumer_setting_count = ARRAY_SIZE(consumer_settings);
 /* clang-format on */

@@ -11,10 +11,10 @@ static struct {
 
 /* clang-format off */
 const struct setting usage_settings[] = {
-	{"usage.count", SETTING_BOOL, &config.is_on, "yes", 0, 0, NULL, false,
-		"Record each account's storage use for holdfastctl usage."},
-	{"usage.delay", SETTING_DURATION, &config.delay_ms, "1 min", 0, 3600000, NULL, false,
-		"Delay before recording usage after a change, so that changes are batched."},
+	{"usage.count", SETTING_BOOL, &config.is_on, .default_value = "yes",
+		.help = "Record each account's storage use for holdfastctl usage."},
+	{"usage.delay", SETTING_DURATION, &config.delay_ms, .default_value = "1 min", .max = 3600000,
+		.help = "Delay before recording usage after a change, so that changes are batched."},
 };
 const size_t usage_setting_count = ARRAY_SIZE(usage_settings);
 /* clang-format on */

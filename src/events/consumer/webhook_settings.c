@@ -8,16 +8,16 @@ struct webhook_config webhook_config = {.connect_ms = 3000, .timeout_ms = 10000,
 
 /* clang-format off */
 const struct setting webhook_settings[] = {
-	{"webhook.hooks", SETTING_FILE, &webhook_config.hooks, "", 0, 0, NULL, false,
-		"File that lists webhooks, one per line: name, URL, key file and events. The URL may name an AMQP exchange."},
-	{"webhook.ca_file", SETTING_CERTIFICATE_FILE, &webhook_config.ca_file, "", 0, 0, NULL, false,
-		"CA certificates for verifying receivers. Empty uses the system's."},
-	{"webhook.connect_timeout", SETTING_DURATION, &webhook_config.connect_ms, "3 s", 10, 600000, NULL, false,
-		"Connection timeout."},
-	{"webhook.timeout", SETTING_DURATION, &webhook_config.timeout_ms, "10 s", 10, 600000, NULL, false,
-		"Total timeout of one request."},
-	{"webhook.workers", SETTING_NUMBER, &webhook_config.workers, "4", 1, 64, NULL, false,
-		"Maximum concurrent requests per receiver. Each is for a different account."},
+	{"webhook.hooks", SETTING_FILE, &webhook_config.hooks, .default_value = "",
+		.help = "File that lists webhooks, one per line: name, URL, key file and events. The URL may name an AMQP exchange."},
+	{"webhook.ca_file", SETTING_CERTIFICATE_FILE, &webhook_config.ca_file, .default_value = "",
+		.help = "CA certificates for verifying receivers. Empty uses the system's."},
+	{"webhook.connect_timeout", SETTING_DURATION, &webhook_config.connect_ms, .default_value = "3 s", .min = 10, .max = 600000,
+		.help = "Connection timeout."},
+	{"webhook.timeout", SETTING_DURATION, &webhook_config.timeout_ms, .default_value = "10 s", .min = 10, .max = 600000,
+		.help = "Total timeout of one request."},
+	{"webhook.workers", SETTING_NUMBER, &webhook_config.workers, .default_value = "4", .min = 1, .max = 64,
+		.help = "Maximum concurrent requests per receiver. Each is for a different account."},
 };
 const size_t webhook_setting_count = ARRAY_SIZE(webhook_settings);
 /* clang-format on */

@@ -20,14 +20,14 @@ struct extension_config extension_config;
 
 /* clang-format off */
 const struct setting extension_settings[] = {
-	{"extensions.scripts", SETTING_TEXT, (void *)&extension_config.scripts, "", 0, 0, NULL, false,
-		"A Lua script, or a directory of *.lua files."},
-	{"extensions.max_memory", SETTING_BYTES, &extension_config.memory_bytes, "16 MiB", KIB(256), MIB(1024), NULL, false,
-		"Maximum memory of one call of a Lua function."},
-	{"extensions.max_instructions", SETTING_NUMBER, &extension_config.instructions, "10000000", 10000, UINT64_C(100000000000), NULL, false,
-		"Maximum Lua instructions in one call."},
-	{"extensions.http_timeout", SETTING_DURATION, &extension_config.http_timeout_ms, "5 s", 10, 600000, NULL, false,
-		"Total timeout of one holdfast.http() request."},
+	{"extensions.scripts", SETTING_TEXT, (void *)&extension_config.scripts, .default_value = "",
+		.help = "A Lua script, or a directory of *.lua files."},
+	{"extensions.max_memory", SETTING_BYTES, &extension_config.memory_bytes, .default_value = "16 MiB", .min = KIB(256), .max = MIB(1024),
+		.help = "Maximum memory of one call of a Lua function."},
+	{"extensions.max_instructions", SETTING_NUMBER, &extension_config.instructions, .default_value = "10000000", .min = 10000, .max = UINT64_C(100000000000),
+		.help = "Maximum Lua instructions in one call."},
+	{"extensions.http_timeout", SETTING_DURATION, &extension_config.http_timeout_ms, .default_value = "5 s", .min = 10, .max = 600000,
+		.help = "Total timeout of one holdfast.http() request."},
 };
 const size_t extension_setting_count = ARRAY_SIZE(extension_settings);
 /* clang-format on */

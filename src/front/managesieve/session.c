@@ -9,12 +9,12 @@ struct managesieve_config managesieve_config;
 
 /* clang-format off */
 const struct setting managesieve_settings[] = {
-	{"managesieve.listen", SETTING_LIST, (void *)&managesieve_config.listen, "", 0, 0, NULL, false,
-		"Addresses for ManageSieve with STARTTLS, separated by commas, such as 0.0.0.0:4190."},
-	{"managesieve.listen_tls", SETTING_LIST, (void *)&managesieve_config.listen_tls, "", 0, 0, NULL, false,
-		"Addresses for ManageSieve with implicit TLS."},
-	{"managesieve.idle_timeout", SETTING_DURATION, &managesieve_config.idle_timeout_ms, "30 min", 100, 86400000, NULL, true,
-		"Idle timeout after login."},
+	{"managesieve.listen", SETTING_LIST, (void *)&managesieve_config.listen, .default_value = "",
+		.help = "Addresses for ManageSieve with STARTTLS, separated by commas, such as 0.0.0.0:4190."},
+	{"managesieve.listen_tls", SETTING_LIST, (void *)&managesieve_config.listen_tls, .default_value = "",
+		.help = "Addresses for ManageSieve with implicit TLS."},
+	{"managesieve.idle_timeout", SETTING_DURATION, &managesieve_config.idle_timeout_ms, .default_value = "30 min", .min = 100, .max = 86400000, .reloadable = true,
+		.help = "Idle timeout after login."},
 };
 const size_t managesieve_setting_count = ARRAY_SIZE(managesieve_settings);
 /* clang-format on */

@@ -24,8 +24,8 @@ static struct site_texts *installed;
 
 /* clang-format off */
 const struct setting site_text_settings[] = {
-	{"templates.file", SETTING_FILE, (void *)&path, "", 0, 0, NULL, true,
-		"YAML file with your own wording for bounces, delay warnings and quota warnings, by domain. A reload reads it again."},
+	{"templates.file", SETTING_FILE, (void *)&path, .default_value = "", .reloadable = true,
+		.help = "YAML file with your own wording for bounces, delay warnings and quota warnings, by domain. A reload reads it again."},
 };
 const size_t site_text_setting_count = ARRAY_SIZE(site_text_settings);
 /* clang-format on */

@@ -18,10 +18,10 @@ static _Atomic uint64_t full_until_ns;
 
 /* clang-format off */
 const struct setting undeliverable_settings[] = {
-	{"repository.undeliverable_retention", SETTING_DURATION, &undeliverable_retention_ms, "7 d", 1, UINT64_C(365) * 86400000, NULL, true,
-		"How long the repository undeliverable keeps failed mail that cannot be returned, rounded up to the end of a day (UTC)."},
-	{"repository.undeliverable_per_day", SETTING_BYTES, &bytes_per_day, "64 MiB", 0, MIB(512), NULL, true,
-		"How much the repository undeliverable takes in a day; further mail is dropped. A mail counts as at least 64 KiB."},
+	{"repository.undeliverable_retention", SETTING_DURATION, &undeliverable_retention_ms, .default_value = "7 d", .min = 1, .max = UINT64_C(365) * 86400000, .reloadable = true,
+		.help = "How long the repository undeliverable keeps failed mail that cannot be returned, rounded up to the end of a day (UTC)."},
+	{"repository.undeliverable_per_day", SETTING_BYTES, &bytes_per_day, .default_value = "64 MiB", .max = MIB(512), .reloadable = true,
+		.help = "How much the repository undeliverable takes in a day; further mail is dropped. A mail counts as at least 64 KiB."},
 };
 const size_t undeliverable_setting_count = ARRAY_SIZE(undeliverable_settings);
 /* clang-format on */

@@ -6,10 +6,10 @@ struct smime_config smime_config;
 
 /* clang-format off */
 const struct setting smime_settings[] = {
-	{"smime.ca_file", SETTING_CERTIFICATE_FILE, (void *)&smime_config.ca_file, "", 0, 0, NULL, false,
-		"Certificates that are trusted for S/MIME. If it is set, signed mail is verified and gets the field X-SMIME-Status."},
-	{"smime.key_directory", SETTING_TEXT, (void *)&smime_config.key_directory, "", 0, 0, NULL, false,
-		"Directory of the files NAME.pem, each with a key and its certificates, for the rule action smime_sign."},
+	{"smime.ca_file", SETTING_CERTIFICATE_FILE, (void *)&smime_config.ca_file, .default_value = "",
+		.help = "Certificates that are trusted for S/MIME. If it is set, signed mail is verified and gets the field X-SMIME-Status."},
+	{"smime.key_directory", SETTING_TEXT, (void *)&smime_config.key_directory, .default_value = "",
+		.help = "Directory of the files NAME.pem, each with a key and its certificates, for the rule action smime_sign."},
 };
 const size_t smime_setting_count = ARRAY_SIZE(smime_settings);
 /* clang-format on */

@@ -10,9 +10,11 @@ static uint64_t most;
 static bool loud;
 static const char *name;
 static const struct setting rows[] = {
-	{"name", SETTING_TEXT, &name, "nobody", 0, 0, NULL, false, "A name."},
-	{"mail.most", SETTING_NUMBER, &most, "7", 1, 100, NULL, true, "So many_things at most."},
-	{"mail.loud", SETTING_BOOL, &loud, "no", 0, 0, NULL, true, "Loud or not."},
+	{"name", SETTING_TEXT, &name, .default_value = "nobody", .help = "A name."},
+	{"mail.most", SETTING_NUMBER, &most, .default_value = "7", .min = 1, .max = 100,
+		.reloadable = true, .help = "So many_things at most."},
+	{"mail.loud", SETTING_BOOL, &loud, .default_value = "no", .reloadable = true,
+		.help = "Loud or not."},
 };
 static const size_t row_count = ARRAY_SIZE(rows);
 static const struct setting_group groups[] = {{rows, &row_count}};

@@ -21,18 +21,18 @@ static const char *const sts_modes[] = {"disabled", "none", "testing", "enforce"
 
 /* clang-format off */
 const struct setting discovery_settings[] = {
-	{"autoconfig.enabled", SETTING_BOOL, &discovery.has_autoconfig, "yes", 0, 0, NULL, false,
-		"Serve the settings for mail programs on the JMAP listeners: autoconfig for Thunderbird and others, Autodiscover for Outlook, and an Apple profile."},
-	{"autoconfig.host", SETTING_TEXT, &discovery.host, "", 0, 0, NULL, false,
-		"The host name that autoconfig gives to clients. In a cluster, it is the name that all nodes share. Empty uses server.name."},
-	{"autoconfig.standard_ports", SETTING_BOOL, &discovery.has_standard_ports, "no", 0, 0, NULL, false,
-		"Give clients each protocol's standard port instead of the listener's, for a load balancer that maps ports."},
-	{"mta_sts.mode", SETTING_CHOICE, &discovery.sts_mode, "disabled", 0, 0, sts_modes, false,
-		"The mode of the MTA-STS policy that the JMAP listeners serve for our domains. disabled serves no policy."},
-	{"mta_sts.mx", SETTING_LIST, &discovery.mx, "", 0, 0, NULL, false,
-		"The MX hosts of the policy, separated by commas; *.example.org is allowed. If server.name is among them, they are also the MX records to publish. Empty uses server.name."},
-	{"mta_sts.max_age", SETTING_DURATION, &discovery.max_age_ms, "7 d", 1000, 31557600000, NULL, false,
-		"How long other servers cache the policy."},
+	{"autoconfig.enabled", SETTING_BOOL, &discovery.has_autoconfig, .default_value = "yes",
+		.help = "Serve the settings for mail programs on the JMAP listeners: autoconfig for Thunderbird and others, Autodiscover for Outlook, and an Apple profile."},
+	{"autoconfig.host", SETTING_TEXT, &discovery.host, .default_value = "",
+		.help = "The host name that autoconfig gives to clients. In a cluster, it is the name that all nodes share. Empty uses server.name."},
+	{"autoconfig.standard_ports", SETTING_BOOL, &discovery.has_standard_ports, .default_value = "no",
+		.help = "Give clients each protocol's standard port instead of the listener's, for a load balancer that maps ports."},
+	{"mta_sts.mode", SETTING_CHOICE, &discovery.sts_mode, .default_value = "disabled", .choices = sts_modes,
+		.help = "The mode of the MTA-STS policy that the JMAP listeners serve for our domains. disabled serves no policy."},
+	{"mta_sts.mx", SETTING_LIST, &discovery.mx, .default_value = "",
+		.help = "The MX hosts of the policy, separated by commas; *.example.org is allowed. If server.name is among them, they are also the MX records to publish. Empty uses server.name."},
+	{"mta_sts.max_age", SETTING_DURATION, &discovery.max_age_ms, .default_value = "7 d", .min = 1000, .max = 31557600000,
+		.help = "How long other servers cache the policy."},
 };
 const size_t discovery_setting_count = ARRAY_SIZE(discovery_settings);
 

@@ -16,14 +16,14 @@ static const char *socket_mode, *socket_group;
 
 /* clang-format off */
 const struct setting listener_settings[] = {
-	{"imap.listen", SETTING_LIST, &addresses.imap, "", 0, 0, NULL, false,
-		"Addresses for IMAP with STARTTLS, separated by commas, such as 0.0.0.0:143."},
-	{"imap.listen_tls", SETTING_LIST, &addresses.imap_tls, "", 0, 0, NULL, false,
-		"Addresses for IMAP with implicit TLS, such as 0.0.0.0:993."},
-	{"lmtp.socket_mode", SETTING_TEXT, &socket_mode, "0660", 0, 0, NULL, false,
-		"Permissions of the Unix sockets in lmtp.listen, in octal. A client needs write permission."},
-	{"lmtp.socket_group", SETTING_TEXT, &socket_group, "", 0, 0, NULL, false,
-		"Group of the Unix sockets in lmtp.listen, such as postfix. Empty uses the group of the server's user."},
+	{"imap.listen", SETTING_LIST, &addresses.imap, .default_value = "",
+		.help = "Addresses for IMAP with STARTTLS, separated by commas, such as 0.0.0.0:143."},
+	{"imap.listen_tls", SETTING_LIST, &addresses.imap_tls, .default_value = "",
+		.help = "Addresses for IMAP with implicit TLS, such as 0.0.0.0:993."},
+	{"lmtp.socket_mode", SETTING_TEXT, &socket_mode, .default_value = "0660",
+		.help = "Permissions of the Unix sockets in lmtp.listen, in octal. A client needs write permission."},
+	{"lmtp.socket_group", SETTING_TEXT, &socket_group, .default_value = "",
+		.help = "Group of the Unix sockets in lmtp.listen, such as postfix. Empty uses the group of the server's user."},
 };
 const size_t listener_setting_count = ARRAY_SIZE(listener_settings);
 /* clang-format on */

@@ -21,12 +21,12 @@ static uint64_t limit;
 
 /* clang-format off */
 const struct setting memory_settings[] = {
-	{"memory.limit", SETTING_TEXT, &limit_text, "none", 0, 0, NULL, false,
-		"The memory that the server may plan with: a size, auto (that of the machine or its cgroup) or none. Caches and budgets that are not set are reduced to a share of it.", .level_default[3] = "auto"},
-	{"memory.per_operation", SETTING_BYTES, &memory_ceiling_bytes, "0", 0, 1099511627776, NULL, false,
-		"A command or background step that holds more than this gets a temporary failure at its next read. 0 means unlimited. If it is not set, memory.limit determines it."},
-	{"memory.mailbox_cache", SETTING_BYTES, &snapshot_cache_bytes, "512 MiB", MIB(1), 1099511627776, NULL, false,
-		"Size of the cache for the UIDs and flags of mailboxes."},
+	{"memory.limit", SETTING_TEXT, &limit_text, .default_value = "none",
+		.help = "The memory that the server may plan with: a size, auto (that of the machine or its cgroup) or none. Caches and budgets that are not set are reduced to a share of it.", .level_default[3] = "auto"},
+	{"memory.per_operation", SETTING_BYTES, &memory_ceiling_bytes, .default_value = "0", .max = 1099511627776,
+		.help = "A command or background step that holds more than this gets a temporary failure at its next read. 0 means unlimited. If it is not set, memory.limit determines it."},
+	{"memory.mailbox_cache", SETTING_BYTES, &snapshot_cache_bytes, .default_value = "512 MiB", .min = MIB(1), .max = 1099511627776,
+		.help = "Size of the cache for the UIDs and flags of mailboxes."},
 };
 const size_t memory_setting_count = ARRAY_SIZE(memory_settings);
 /* clang-format on */

@@ -22,12 +22,12 @@ static struct {
 
 /* clang-format off */
 const struct setting search_index_settings[] = {
-	{"search.index", SETTING_CHOICE, &config.kind, "auto", 0, 0, index_kinds, false,
-		"Full-text index: SQLite files in the data directory, OpenSearch, or none. auto selects fts5, except with Cassandra, and unless content is encrypted, because the index is not."},
-	{"search.open_files", SETTING_NUMBER, &config.open_files, "64", 1, 10000, NULL, false,
-		"Number of account indexes kept open. Each uses up to 1 MiB of memory."},
-	{"search.fuzzy", SETTING_BOOL, &config.has_words, "yes", 0, 0, NULL, false,
-		"Also index words, as required for SEARCH FUZZY and relevancy order. This makes the index larger. Changing it rebuilds the indexes."},
+	{"search.index", SETTING_CHOICE, &config.kind, .default_value = "auto", .choices = index_kinds,
+		.help = "Full-text index: SQLite files in the data directory, OpenSearch, or none. auto selects fts5, except with Cassandra, and unless content is encrypted, because the index is not."},
+	{"search.open_files", SETTING_NUMBER, &config.open_files, .default_value = "64", .min = 1, .max = 10000,
+		.help = "Number of account indexes kept open. Each uses up to 1 MiB of memory."},
+	{"search.fuzzy", SETTING_BOOL, &config.has_words, .default_value = "yes",
+		.help = "Also index words, as required for SEARCH FUZZY and relevancy order. This makes the index larger. Changing it rebuilds the indexes."},
 };
 const size_t search_index_setting_count = ARRAY_SIZE(search_index_settings);
 /* clang-format on */

@@ -211,8 +211,8 @@ static bool rejoin_requires_repair;
 
 /* clang-format off */
 const struct setting data_centre_settings[] = {
-	{"consistency.rejoin_requires_repair", SETTING_BOOL, &rejoin_requires_repair, "no", 0, 0, NULL, true,
-		"Refuse `holdfastctl dc rejoin` without --force unless Cassandra has recorded a repair of the whole keyspace since the data centre returned. With no, the command only warns.", .level_default[2] = "yes"},
+	{"consistency.rejoin_requires_repair", SETTING_BOOL, &rejoin_requires_repair, .default_value = "no", .reloadable = true,
+		.help = "Refuse `holdfastctl dc rejoin` without --force unless Cassandra has recorded a repair of the whole keyspace since the data centre returned. With no, the command only warns.", .level_default[2] = "yes"},
 };
 const size_t data_centre_setting_count = ARRAY_SIZE(data_centre_settings);
 /* clang-format on */

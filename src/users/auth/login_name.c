@@ -8,8 +8,8 @@ static const char *default_domain;
 
 /* clang-format off */
 const struct setting login_name_settings[] = {
-	{"auth.default_domain", SETTING_TEXT, &default_domain, "", 0, 0, NULL, false,
-		"Domain of login names that have none, so that alice logs in as alice@DOMAIN. Empty requires the full address."},
+	{"auth.default_domain", SETTING_TEXT, &default_domain, .default_value = "",
+		.help = "Domain of login names that have none, so that alice logs in as alice@DOMAIN. Empty requires the full address."},
 };
 const size_t login_name_setting_count = ARRAY_SIZE(login_name_settings);
 /* clang-format on */

@@ -29,18 +29,18 @@ static struct password_config {
 
 /* clang-format off */
 const struct setting password_settings[] = {
-	{"password.min_length", SETTING_NUMBER, &config.min_length, "1", 1, 256, NULL, true,
-		"Minimum number of characters in a new password. Existing passwords and imported hashes are exempt.", .level_default[2] = "8"},
-	{"password.memory", SETTING_BYTES, &config.memory_bytes, "19 MiB", 8192, 4294967296, NULL, true,
-		"Memory used to hash a new password (argon2id)."},
-	{"password.rounds", SETTING_NUMBER, &config.rounds, "2", 1, 1000, NULL, true,
-		"Number of argon2id passes."},
-	{"password.scram", SETTING_BOOL, &config.scram, "yes", 0, 0, NULL, true,
-		"Store SCRAM-SHA-256 keys with the hash of each new password."},
-	{"password.scram_iterations", SETTING_NUMBER, &config.scram_iterations, "10000", 4096, 10000000, NULL, true,
-		"Iteration count for new SCRAM keys. Clients repeat this work at every login."},
-	{"password.offer_scram", SETTING_BOOL, &config.offers_scram, "yes", 0, 0, NULL, true,
-		"Offer SCRAM-SHA-256. A user with an imported password hash must first log in once without it, so leave it off until most have. It is not offered while move.imap is set.", .level_default[3] = "no"},
+	{"password.min_length", SETTING_NUMBER, &config.min_length, .default_value = "1", .min = 1, .max = 256, .reloadable = true,
+		.help = "Minimum number of characters in a new password. Existing passwords and imported hashes are exempt.", .level_default[2] = "8"},
+	{"password.memory", SETTING_BYTES, &config.memory_bytes, .default_value = "19 MiB", .min = 8192, .max = 4294967296, .reloadable = true,
+		.help = "Memory used to hash a new password (argon2id)."},
+	{"password.rounds", SETTING_NUMBER, &config.rounds, .default_value = "2", .min = 1, .max = 1000, .reloadable = true,
+		.help = "Number of argon2id passes."},
+	{"password.scram", SETTING_BOOL, &config.scram, .default_value = "yes", .reloadable = true,
+		.help = "Store SCRAM-SHA-256 keys with the hash of each new password."},
+	{"password.scram_iterations", SETTING_NUMBER, &config.scram_iterations, .default_value = "10000", .min = 4096, .max = 10000000, .reloadable = true,
+		.help = "Iteration count for new SCRAM keys. Clients repeat this work at every login."},
+	{"password.offer_scram", SETTING_BOOL, &config.offers_scram, .default_value = "yes", .reloadable = true,
+		.help = "Offer SCRAM-SHA-256. A user with an imported password hash must first log in once without it, so leave it off until most have. It is not offered while move.imap is set.", .level_default[3] = "no"},
 };
 const size_t password_setting_count = ARRAY_SIZE(password_settings);
 /* clang-format on */

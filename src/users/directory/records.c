@@ -311,9 +311,10 @@ struct account_config account_config = {.deliver_detail = true, .delimiters = "+
 bool sending_is_enabled;
 
 const struct setting account_settings[] = {
-	{"outbound.enabled", SETTING_BOOL, &sending_is_enabled, "no", 0, 0, NULL, false,
-		"Send mail to other domains. Submission then also checks the From header and adds "
-		"a missing Date and Message-ID."},
+	{"outbound.enabled", SETTING_BOOL, &sending_is_enabled, .default_value = "no",
+		.help = "Send mail to other domains. Submission then also checks the From header "
+			"and adds "
+			"a missing Date and Message-ID."},
 	{.name = "accounts.deliver_detail",
 		.type = SETTING_BOOL,
 		.target = &account_config.deliver_detail,

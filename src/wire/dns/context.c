@@ -17,12 +17,12 @@ struct dns_config dns_config = {.trust_anchor = SYSTEM_ANCHOR, .timeout_ms = 100
 
 /* clang-format off */
 const struct setting dns_settings[] = {
-	{"dns.resolvers", SETTING_LIST, &dns_config.resolvers, "", 0, 0, NULL, false,
-		"Recursive resolvers, separated by commas: ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT. A link-local address ends in %INTERFACE. Empty uses those in /etc/resolv.conf."},
-	{"dns.trust_anchor", SETTING_FILE, &dns_config.trust_anchor, SYSTEM_ANCHOR, 0, 0, NULL, false,
-		"File with the DNSSEC trust anchor as DS or DNSKEY records. The value off disables validation, and with it DANE."},
-	{"dns.timeout", SETTING_DURATION, &dns_config.timeout_ms, "10 s", 100, 120000, NULL, false,
-		"Timeout of one DNS lookup."},
+	{"dns.resolvers", SETTING_LIST, &dns_config.resolvers, .default_value = "",
+		.help = "Recursive resolvers, separated by commas: ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT. A link-local address ends in %INTERFACE. Empty uses those in /etc/resolv.conf."},
+	{"dns.trust_anchor", SETTING_FILE, &dns_config.trust_anchor, .default_value = SYSTEM_ANCHOR,
+		.help = "File with the DNSSEC trust anchor as DS or DNSKEY records. The value off disables validation, and with it DANE."},
+	{"dns.timeout", SETTING_DURATION, &dns_config.timeout_ms, .default_value = "10 s", .min = 100, .max = 120000,
+		.help = "Timeout of one DNS lookup."},
 };
 const size_t dns_setting_count = ARRAY_SIZE(dns_settings);
 /* clang-format on */

@@ -9,8 +9,8 @@ static bool ca_replaces_system;
 
 /* clang-format off */
 const struct setting curl_settings[] = {
-	{"tls.ca_replaces_system", SETTING_BOOL, &ca_replaces_system, "no", 0, 0, NULL, false,
-		"An HTTP or S3 client with a CA file trusts only that file, as all other clients do. Otherwise it trusts the system's authorities too.", .level_default[3] = "yes"},
+	{"tls.ca_replaces_system", SETTING_BOOL, &ca_replaces_system, .default_value = "no",
+		.help = "An HTTP or S3 client with a CA file trusts only that file, as all other clients do. Otherwise it trusts the system's authorities too.", .level_default[3] = "yes"},
 };
 const size_t curl_setting_count = ARRAY_SIZE(curl_settings);
 /* clang-format on */

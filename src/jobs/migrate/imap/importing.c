@@ -11,14 +11,14 @@ struct import_limits import_limits = {
 
 /* clang-format off */
 const struct setting import_settings[] = {
-	{"import.max_message", SETTING_BYTES, &import_limits.message_bytes, "50 MiB", 1024, 1073741824, NULL, true,
-		"Maximum message size for IMAP import and export. Larger messages are skipped and reported."},
-	{"import.connect_timeout", SETTING_DURATION, &import_limits.connect_ms, "30 s", 100, 600000, NULL, true,
-		"Timeout for connecting and logging in to the remote server."},
-	{"import.timeout", SETTING_DURATION, &import_limits.idle_ms, "60 s", 100, 3600000, NULL, true,
-		"Read timeout for the remote server."},
-	{"import.give_up", SETTING_DURATION, &import_limits.give_up_ms, "10 min", 0, 604800000, NULL, true,
-		"An import or export fails, and discards the password, after the remote server has been unreachable for this long."},
+	{"import.max_message", SETTING_BYTES, &import_limits.message_bytes, .default_value = "50 MiB", .min = 1024, .max = 1073741824, .reloadable = true,
+		.help = "Maximum message size for IMAP import and export. Larger messages are skipped and reported."},
+	{"import.connect_timeout", SETTING_DURATION, &import_limits.connect_ms, .default_value = "30 s", .min = 100, .max = 600000, .reloadable = true,
+		.help = "Timeout for connecting and logging in to the remote server."},
+	{"import.timeout", SETTING_DURATION, &import_limits.idle_ms, .default_value = "60 s", .min = 100, .max = 3600000, .reloadable = true,
+		.help = "Read timeout for the remote server."},
+	{"import.give_up", SETTING_DURATION, &import_limits.give_up_ms, .default_value = "10 min", .max = 604800000, .reloadable = true,
+		.help = "An import or export fails, and discards the password, after the remote server has been unreachable for this long."},
 };
 const size_t import_setting_count = ARRAY_SIZE(import_settings);
 /* clang-format on */

@@ -10,7 +10,7 @@ static bool records_addresses = true;
 
 /* clang-format off */
 const struct setting attribution_settings[] = {
-	{"journal.addresses", SETTING_BOOL, &records_addresses, "yes", 0, 0, NULL, true, "Record the client's IP address with each change of an account, for holdfastctl journal."},
+	{"journal.addresses", SETTING_BOOL, &records_addresses, .default_value = "yes", .reloadable = true, .help = "Record the client's IP address with each change of an account, for holdfastctl journal."},
 };
 const size_t attribution_setting_count = ARRAY_SIZE(attribution_settings);
 /* clang-format on */

@@ -17,20 +17,20 @@ static struct {
 
 /* clang-format off */
 const struct setting postgresql_settings[] = {
-	{"postgresql.connection", SETTING_TEXT, &config.connection, "", 0, 0, NULL, false,
-		"A libpq connection string that names the primary and its standbys, such as postgresql://holdfast@db1,db2/holdfast?sslmode=verify-full."},
-	{"postgresql.password_file", SETTING_SECRET_FILE, &config.password_file, "", 0, 0, NULL, false,
-		"File whose first line is the password. It is read for each new connection."},
-	{"postgresql.replication", SETTING_CHOICE, &config.replication, "asynchronous", 0, 0, replications, false,
-		"managed trusts a manager such as Patroni in synchronous_mode, which goes on without a standby and then promotes none. synchronous declares that only a synchronous standby is ever promoted, and defers mail without one. With asynchronous, a failover can lose mail, and renews UIDVALIDITY. It must be the same on every node."},
-	{"postgresql.hold_after_recovery", SETTING_BOOL, &config.holds_after_recovery, "no", 0, 0, NULL, false,
-		"Put the queued mail on hold if a starting node is the first to see a promotion, and a commit that it remembers is missing, as after a point-in-time recovery.", .level_default[7] = "yes"},
-	{"postgresql.connections", SETTING_NUMBER, &config.connections, "16", 1, 1000, NULL, false,
-		"Maximum connections for rows. Notifications use one more, and each other host has one."},
-	{"postgresql.connect_timeout", SETTING_DURATION, &config.connect_timeout_ms, "5 s", 50, 60000, NULL, false,
-		"Connection timeout for each host."},
-	{"postgresql.request_timeout", SETTING_DURATION, &config.request_timeout_ms, "10 s", 50, 600000, NULL, false,
-		"Timeout of each statement. After it, the node cancels the statement and tries the next host."},
+	{"postgresql.connection", SETTING_TEXT, &config.connection, .default_value = "",
+		.help = "A libpq connection string that names the primary and its standbys, such as postgresql://holdfast@db1,db2/holdfast?sslmode=verify-full."},
+	{"postgresql.password_file", SETTING_SECRET_FILE, &config.password_file, .default_value = "",
+		.help = "File whose first line is the password. It is read for each new connection."},
+	{"postgresql.replication", SETTING_CHOICE, &config.replication, .default_value = "asynchronous", .choices = replications,
+		.help = "managed trusts a manager such as Patroni in synchronous_mode, which goes on without a standby and then promotes none. synchronous declares that only a synchronous standby is ever promoted, and defers mail without one. With asynchronous, a failover can lose mail, and renews UIDVALIDITY. It must be the same on every node."},
+	{"postgresql.hold_after_recovery", SETTING_BOOL, &config.holds_after_recovery, .default_value = "no",
+		.help = "Put the queued mail on hold if a starting node is the first to see a promotion, and a commit that it remembers is missing, as after a point-in-time recovery.", .level_default[7] = "yes"},
+	{"postgresql.connections", SETTING_NUMBER, &config.connections, .default_value = "16", .min = 1, .max = 1000,
+		.help = "Maximum connections for rows. Notifications use one more, and each other host has one."},
+	{"postgresql.connect_timeout", SETTING_DURATION, &config.connect_timeout_ms, .default_value = "5 s", .min = 50, .max = 60000,
+		.help = "Connection timeout for each host."},
+	{"postgresql.request_timeout", SETTING_DURATION, &config.request_timeout_ms, .default_value = "10 s", .min = 50, .max = 600000,
+		.help = "Timeout of each statement. After it, the node cancels the statement and tries the next host."},
 };
 const size_t postgresql_setting_count = ARRAY_SIZE(postgresql_settings);
 /* clang-format on */

@@ -6,10 +6,10 @@ struct forward_policy forward_policy;
 
 /* clang-format off */
 const struct setting forward_policy_settings[] = {
-	{"accounts.max_outside_forwards", SETTING_NUMBER, &forward_policy.outside_targets_max, "0", 0, 1000, NULL, true,
-		"Maximum addresses in other domains that one user's forward can be set to. 0: no limit.", .level_default[2] = "10"},
-	{"accounts.disable_stops_mail", SETTING_BOOL, &forward_policy.disabling_stops_mail, "no", 0, 0, NULL, true,
-		"Disabling a user holds the mail that they have queued, and suspends their forwards and Sieve redirects to other domains.", .level_default[2] = "yes"},
+	{"accounts.max_outside_forwards", SETTING_NUMBER, &forward_policy.outside_targets_max, .default_value = "0", .max = 1000, .reloadable = true,
+		.help = "Maximum addresses in other domains that one user's forward can be set to. 0: no limit.", .level_default[2] = "10"},
+	{"accounts.disable_stops_mail", SETTING_BOOL, &forward_policy.disabling_stops_mail, .default_value = "no", .reloadable = true,
+		.help = "Disabling a user holds the mail that they have queued, and suspends their forwards and Sieve redirects to other domains.", .level_default[2] = "yes"},
 };
 const size_t forward_policy_setting_count = ARRAY_SIZE(forward_policy_settings);
 /* clang-format on */
