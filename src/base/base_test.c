@@ -17,7 +17,6 @@
 
 static void a_reader_reads_what_a_buf_wrote(void **state)
 {
-	(void)state;
 	struct buf buf = buf_heap();
 	buf_u8(&buf, 7);
 	buf_u16(&buf, 0xabcd);
@@ -45,7 +44,6 @@ static void a_reader_reads_what_a_buf_wrote(void **state)
 
 static void a_reader_past_the_end_fails_and_stays_failed(void **state)
 {
-	(void)state;
 	struct reader reader = reader_of(SLICE("\x05"
 					       "ab"));
 	assert_null(reader_slice(&reader).ptr);
@@ -60,7 +58,6 @@ static void a_reader_past_the_end_fails_and_stays_failed(void **state)
 
 static void an_arena_released_to_a_mark_gives_the_same_memory_again(void **state)
 {
-	(void)state;
 	struct arena arena;
 	arena_init(&arena);
 	arena_alloc(&arena, 100);
@@ -75,7 +72,6 @@ static void an_arena_released_to_a_mark_gives_the_same_memory_again(void **state
 
 static void a_growing_buf_keeps_its_bytes(void **state)
 {
-	(void)state;
 	struct arena arena;
 	arena_init(&arena);
 	struct buf a = buf_in(&arena);
@@ -95,7 +91,6 @@ static void a_growing_buf_keeps_its_bytes(void **state)
 
 static void a_buf_prints_whatever_room_is_left(void **state)
 {
-	(void)state;
 	static const uint64_t numbers[] = {0, 7, 10, UINT32_MAX, UINT64_MAX};
 	for (int length = 0; length < 200; length++) {
 		struct buf buf = buf_heap();
@@ -118,7 +113,6 @@ static void a_buf_prints_whatever_room_is_left(void **state)
 
 static void uuids_follow_a_clock_that_is_corrected(void **state)
 {
-	(void)state;
 	clock_set_skew_us(INT64_C(86400) * 1000000);
 	const struct uuid ahead = uuid_v7();
 	clock_set_skew_us(INT64_C(86000) * 1000000);
@@ -130,7 +124,6 @@ static void uuids_follow_a_clock_that_is_corrected(void **state)
 
 static void uuids_ascend_and_survive_their_text(void **state)
 {
-	(void)state;
 	struct uuid last = uuid_v7();
 	for (int i = 0; i < 10000; i++) {
 		struct uuid next = uuid_v7();
@@ -153,7 +146,6 @@ static void uuids_ascend_and_survive_their_text(void **state)
 
 static void a_hash_map_finds_replaces_and_forgets(void **state)
 {
-	(void)state;
 	struct hash_map map;
 	hash_map_init(&map);
 	int values[1000];
@@ -174,7 +166,6 @@ static void a_hash_map_finds_replaces_and_forgets(void **state)
 
 static void numbers_are_digits_and_nothing_else(void **state)
 {
-	(void)state;
 	uint64_t value;
 	assert_true(slice_parse_u64(SLICE("18446744073709551615"), &value));
 	assert_true(value == UINT64_MAX);
@@ -186,7 +177,6 @@ static void numbers_are_digits_and_nothing_else(void **state)
 
 static void a_setting_says_what_it_expected(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	uint64_t bytes = 0;
 	const struct setting size = {.name = "imap.max_literal",
@@ -206,7 +196,6 @@ static void a_setting_says_what_it_expected(void **state)
 
 static void a_wrapped_error_keeps_its_kind(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct error *inner = op_fail(&op, ERR_UNCERTAIN, "no answer from %s", "the engine");
 	struct error *outer = op_wrap(&op, inner, "append");
@@ -224,7 +213,6 @@ static void note_deadline(struct op *op, void *context)
 
 static void overlapped_work_runs_once_with_the_operations_deadline(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	uint64_t seen_ns = 0;
 	struct overlapped_work overlapped = {.run = note_deadline, .context = &seen_ns};
@@ -244,7 +232,6 @@ static void overlapped_work_runs_once_with_the_operations_deadline(void **state)
 
 static void a_skewed_clock_is_off_by_that_and_deadlines_are_not(void **state)
 {
-	(void)state;
 	const int64_t skew_us = 600 * (int64_t)US_PER_S;
 	uint64_t monotonic_ns = clock_monotonic_ns(), now_us = clock_realtime_us();
 	clock_set_skew_us(skew_us);
@@ -291,7 +278,6 @@ static void a_quantile_is_the_bound_of_its_bucket(void **state)
 
 static void a_secret_is_a_file_s_first_line(void **state)
 {
-	(void)state;
 	static const struct {
 		const char *text;
 		int repeats;
@@ -328,7 +314,6 @@ static void a_secret_is_a_file_s_first_line(void **state)
 
 static void a_due_queue_lists_what_a_full_scan_would_find(void **state)
 {
-	(void)state;
 	struct due_entry entries[200] = {0}, **due;
 	struct due_queue queue = {0};
 	for (int step = 0; step < 5000; step++) {

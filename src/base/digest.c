@@ -21,7 +21,6 @@ struct sha256 *sha256_new(void)
 	assert(context);
 	int started = EVP_DigestInit_ex2(context, algorithm, NULL);
 	assert(started);
-	(void)started;
 	return (struct sha256 *)context;
 }
 

@@ -49,9 +49,6 @@ struct error *file_is_empty_folder(struct op *op, const char *path, bool *ret_is
 
 static int remove_one(const char *path, const struct stat *status, int type, struct FTW *place)
 {
-	(void)status;
-	(void)type;
-	(void)place;
 	return remove(path);
 }
 

@@ -30,7 +30,6 @@ void mutex_lock(struct mutex *mutex)
 	if (!world_hooks) {
 		int failed = pthread_mutex_lock(&mutex->native);
 		assert(!failed);
-		(void)failed;
 		return;
 	}
 	while (mutex->held)

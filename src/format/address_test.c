@@ -43,7 +43,6 @@ static void print_text(struct buf *out, struct slice text)
 
 static void addresses_are_read_as_people_write_them(void **state)
 {
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct arena arena;
 		arena_init(&arena);
@@ -70,7 +69,6 @@ static void addresses_are_read_as_people_write_them(void **state)
 /* None of the brackets is closed. Scanning to the field's end for each would take hours. */
 static void a_megabyte_of_brackets_is_read_at_once(void **state)
 {
-	(void)state;
 	struct arena arena;
 	arena_init(&arena);
 	struct buf text = buf_in(&arena);

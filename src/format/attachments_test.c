@@ -28,7 +28,6 @@ static bool see(void *context, struct arena *arena, struct slice content)
 {
 	struct seen *seen = context;
 	size_t length = strlen(seen->text);
-	(void)arena;
 	snprintf(seen->text + length, sizeof(seen->text) - length, "[" SLICE_FMT "]",
 		SLICE_ARG(content));
 	seen->count++;
@@ -48,28 +47,24 @@ static struct seen visit(struct slice message, const struct attachment_rules *by
 
 static void what_is_no_text_and_not_left_out_is_attached(void **state)
 {
-	(void)state;
 	assert_string_equal(
 		visit(slice_from_cstr(mail), &rules, 100).text, "[%PDF][within another]");
 }
 
 static void whoever_has_enough_is_shown_no_more(void **state)
 {
-	(void)state;
 	assert_string_equal(visit(slice_from_cstr(mail), &rules, 1).text, "[%PDF]");
 }
 
 static void what_is_too_large_is_left_out(void **state)
 {
 	const struct attachment_rules small = {rules.left_out, 10};
-	(void)state;
 	assert_string_equal(visit(slice_from_cstr(mail), &small, 100).text, "[%PDF]");
 }
 
 static void of_very_many_some_are_attached(void **state)
 {
 	struct buf many = buf_heap();
-	(void)state;
 	buf_append(&many, SLICE("Content-Type: multipart/mixed; boundary=b\r\n\r\n"));
 	for (int i = 0; i < 3 * ATTACHMENTS_MAX; i++)
 		buf_append(&many, SLICE("--b\r\nContent-Type: application/pdf\r\n\r\nx\r\n"));
@@ -92,7 +87,6 @@ static void types_are_listed_whole_or_by_a_star(void **state)
 		{"", "text", "plain", false},
 		{NULL, "text", "plain", false},
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++)
 		assert_int_equal(media_type_is_listed(cases[i].list, slice_from_cstr(cases[i].type),
 					 slice_from_cstr(cases[i].subtype)),

@@ -23,7 +23,6 @@ static const struct date_case {
 
 static void rfc5322_dates_are_read_leniently(void **state)
 {
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(rfc5322_cases); i++) {
 		const struct date_case *c = &rfc5322_cases[i];
 		struct date date = {-1, 0};
@@ -35,7 +34,6 @@ static void rfc5322_dates_are_read_leniently(void **state)
 
 static void imap_dates_go_there_and_back(void **state)
 {
-	(void)state;
 	static const char *const texts[] = {"17-Jul-1996 02:44:25 -0700",
 		"01-Jan-1970 00:00:00 +0000", "31-Dec-9999 23:59:59 +1400",
 		"29-Feb-2000 00:00:00 -0030"};
@@ -55,7 +53,6 @@ static void imap_dates_go_there_and_back(void **state)
 
 static void days_are_those_of_the_writers_calendar(void **state)
 {
-	(void)state;
 	struct date date;
 	int64_t day;
 	assert_true(date_parse_rfc5322(SLICE("1 Jan 1970 01:00:00 +0200"), &date));
@@ -68,7 +65,6 @@ static void days_are_those_of_the_writers_calendar(void **state)
 
 static void an_rfc5322_date_is_printed_with_its_weekday(void **state)
 {
-	(void)state;
 	struct buf out = buf_heap();
 	date_print_rfc5322(&out, (struct date){760686745, -480});
 	assert_true(slice_equal(buf_as_slice(&out), SLICE("Mon, 7 Feb 1994 21:52:25 -0800")));

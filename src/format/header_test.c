@@ -11,7 +11,6 @@ static const struct slice odd_header = SLICE_INIT("From x Mon Jan 1\r\n"
 
 static void every_byte_of_a_header_belongs_to_some_field(void **state)
 {
-	(void)state;
 	struct slice rest = odd_header;
 	struct header_field field;
 	size_t bytes = 0;
@@ -26,7 +25,6 @@ static void every_byte_of_a_header_belongs_to_some_field(void **state)
 
 static void fields_are_found_in_any_case_and_unfolded(void **state)
 {
-	(void)state;
 	struct arena arena;
 	arena_init(&arena);
 	struct header_field field;
@@ -42,7 +40,6 @@ static void fields_are_found_in_any_case_and_unfolded(void **state)
 
 static void a_message_without_an_empty_line_is_all_header(void **state)
 {
-	(void)state;
 	assert_int_equal(header_length(SLICE("A: b\r\nC: d")), 10);
 	assert_int_equal(header_length(SLICE("")), 0);
 	assert_int_equal(header_length(SLICE("\nbody")), 1);
@@ -50,7 +47,6 @@ static void a_message_without_an_empty_line_is_all_header(void **state)
 
 static void limits_count_fields_and_bytes(void **state)
 {
-	(void)state;
 	struct slice header = SLICE("A: 1\r\nB: 2\r\n\r\n");
 	assert_true(header_is_within(header, (struct header_limits){2, 14}));
 	assert_false(header_is_within(header, (struct header_limits){1, 14}));

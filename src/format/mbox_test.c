@@ -73,7 +73,6 @@ static void separators_are_told_from_text(void **state)
 		{DATED "\nA: 1\n\nTry this:\n\n" PATCH "\nFrom: b\n\n" DATED "\nA: 2\n", 2},
 		{PATCH "\nFrom: a\n\nx\n\n" PATCH "\nFrom: b\n", 2},
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct mbox_message message;
 		struct slice rest = slice_from_cstr(cases[i].text);
@@ -119,7 +118,6 @@ static void dates_of_from_lines_are_read(void **state)
 		{"From \n", 0},
 		{"From a : : : : : : : : : : : : : : : : : :\n", 0},
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct mbox_message message;
 		struct slice rest = slice_from_cstr(cases[i].line);

@@ -287,7 +287,6 @@ static void read_disposition(struct arena *arena, struct slice value, struct mim
 
 static void read_encoding(struct arena *arena, struct slice value, struct mime_part *part)
 {
-	(void)arena;
 	struct slice encoding = mime_token(&value);
 	if (encoding.len)
 		part->encoding = encoding;

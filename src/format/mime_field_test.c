@@ -21,7 +21,6 @@ static const struct parameters_case {
 
 static void pieces_are_joined_by_their_numbers(void **state)
 {
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct arena arena;
 		arena_init(&arena);
@@ -38,7 +37,6 @@ static void pieces_are_joined_by_their_numbers(void **state)
 
 static void a_boundary_may_be_encoded(void **state)
 {
-	(void)state;
 	struct arena arena;
 	arena_init(&arena);
 	struct mime_part *root = mime_scan(

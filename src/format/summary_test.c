@@ -131,7 +131,6 @@ static void check(
 
 static void messages_are_summarised_as_fetch_prints_them(void **state)
 {
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		AUTO_OP(op, "test");
 		struct message_summary summary;
@@ -143,7 +142,6 @@ static void messages_are_summarised_as_fetch_prints_them(void **state)
 
 static void the_row_gets_date_hash_and_attachment(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct message_summary plain, mixed, none;
 	assert_null(mime_summarise(&op, cases[0].message, &plain));
@@ -159,7 +157,6 @@ static void the_row_gets_date_hash_and_attachment(void **state)
 
 static void depth_is_bounded(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct buf message = buf_in(&op.arena);
 	for (int i = 0; i < 20000; i++)
@@ -171,7 +168,6 @@ static void depth_is_bounded(void **state)
 
 static void the_number_of_parts_is_bounded(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct buf message = buf_in(&op.arena);
 	buf_append(&message, SLICE("Content-Type: multipart/mixed; boundary=b\r\n\r\n"));
@@ -184,7 +180,6 @@ static void the_number_of_parts_is_bounded(void **state)
 
 static void words_are_bounded(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct buf word = buf_in(&op.arena);
 	for (size_t i = 0; i < MIB(3); i++)

@@ -153,7 +153,6 @@ static void on_event(struct bufferevent *bev, short what, void *argument);
 static void output_changed(
 	struct evbuffer *buffer, const struct evbuffer_cb_info *info, void *argument)
 {
-	(void)buffer;
 	struct connection *connection = argument;
 	if (info->n_deleted || !info->orig_size)
 		connection->progress_ns = clock_monotonic_ns();
@@ -270,7 +269,6 @@ static bool read_on(struct connection *connection)
 
 static void on_read(struct bufferevent *bev, void *argument)
 {
-	(void)bev;
 	struct connection *connection = argument;
 	if (connection->phase >= PHASE_FINISHING)
 		drain_input(connection);
@@ -284,7 +282,6 @@ static void on_read(struct bufferevent *bev, void *argument)
 
 static void on_write(struct bufferevent *bev, void *argument)
 {
-	(void)bev;
 	struct connection *connection = argument;
 	switch (connection->phase) {
 	case PHASE_OPEN:
@@ -317,7 +314,6 @@ static bool is_cut_off(const struct connection *connection)
 
 static void on_event(struct bufferevent *bev, short what, void *argument)
 {
-	(void)bev;
 	struct connection *connection = argument;
 	if (what & BEV_EVENT_CONNECTED) {
 		handshake_done(connection);
@@ -409,8 +405,6 @@ static bool ran_out_of_time(const struct connection *connection, uint64_t now_ns
 
 static void on_tick(evutil_socket_t fd, short what, void *argument)
 {
-	(void)fd;
-	(void)what;
 	struct connection_list *list = argument;
 	uint64_t now_ns = clock_monotonic_ns();
 	struct connection *next;
@@ -587,8 +581,6 @@ void connection_read(struct connection *connection, bool on)
 
 static void free_bytes(const void *rest, size_t len, void *bytes)
 {
-	(void)rest;
-	(void)len;
 	free(bytes);
 }
 

@@ -367,8 +367,6 @@ static void await_header(struct listener *listener, int fd, const struct peer_ad
 static void on_accept(struct evconnlistener *native, evutil_socket_t fd, struct sockaddr *address,
 	int address_len, void *argument)
 {
-	(void)native;
-	(void)address_len;
 	struct peer_address peer;
 	peer_address_from(address, &peer);
 	struct listener *listener = argument;
@@ -569,7 +567,6 @@ static void run_there(struct net *net, size_t reactor, void (*what)(struct net *
 /* On Linux, shutdown() makes a socket stop listening without giving up its address. */
 static void apply_refusal(struct net *net, size_t reactor)
 {
-	(void)reactor;
 	net->listen_errno = 0;
 	for (struct listener *listener = net->listeners; listener; listener = listener->next) {
 		if (!listener->is_for_logins || listener->is_refusing == net->refuses_logins)
@@ -599,7 +596,6 @@ struct error *net_refuse_logins(struct op *op, struct net *net, bool refuses)
 
 static void close_listeners(struct net *net, size_t reactor)
 {
-	(void)reactor;
 	for (struct awaited *awaited = net->awaited, *next; awaited; awaited = next) {
 		next = awaited->next;
 		event_free(awaited->event);
@@ -623,8 +619,6 @@ static void close_listeners(struct net *net, size_t reactor)
  * reactor flushes them. */
 static void flush_queue(struct net *net, size_t reactor)
 {
-	(void)net;
-	(void)reactor;
 }
 
 void net_stop_accepting(struct net *net)

@@ -14,7 +14,6 @@ static struct peer_address peer(const char *text)
 
 static void addresses_are_known_by_their_network(void **state)
 {
-	(void)state;
 	struct peer_address mapped = peer("::ffff:192.0.2.1"), plain = peer("192.0.2.1");
 	assert_memory_equal(mapped.key, plain.key, sizeof(plain.key));
 	assert_string_equal(mapped.text, "192.0.2.1");
@@ -30,7 +29,6 @@ static void addresses_are_known_by_their_network(void **state)
 
 static void connections_are_counted_for_each_address(void **state)
 {
-	(void)state;
 	struct peer_address one = peer("192.0.2.1"), other = peer("192.0.2.2");
 	assert_true(peer_connect(&one, 2));
 	assert_true(peer_connect(&one, 2));
@@ -45,7 +43,6 @@ static void connections_are_counted_for_each_address(void **state)
 
 static void failures_are_remembered_beyond_the_connection(void **state)
 {
-	(void)state;
 	struct peer_address one = peer("192.0.2.3");
 	assert_true(peer_connect(&one, 9));
 	assert_int_equal(peer_failed(&one), 1);
@@ -55,7 +52,6 @@ static void failures_are_remembered_beyond_the_connection(void **state)
 
 static void a_flood_of_addresses_takes_no_endless_memory(void **state)
 {
-	(void)state;
 	struct peer_address address = peer("10.0.0.0");
 	for (uint32_t i = 0; i < 200000; i++) {
 		uint32_t bytes = htonl(0x0a000000 + i);

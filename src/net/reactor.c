@@ -32,7 +32,6 @@ static struct reactor *running;
 
 static void run_posted(evutil_socket_t fd, short what, void *argument)
 {
-	(void)what;
 	struct reactor *reactor = argument;
 	uint64_t count;
 	if (read(fd, &count, sizeof(count)) < 0)
@@ -163,8 +162,6 @@ void reactor_post(struct reactor *reactor, struct reactor_task *task)
 
 static void run_later(evutil_socket_t fd, short what, void *argument)
 {
-	(void)fd;
-	(void)what;
 	struct reactor_task *task = argument;
 	task->run(task);
 }

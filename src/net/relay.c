@@ -94,7 +94,6 @@ static void on_inner_read(struct bufferevent *inner, void *argument)
 static void on_inner_write(struct bufferevent *inner, void *argument)
 {
 	struct relayed *relayed = argument;
-	(void)inner;
 	if (!relayed->client_ended)
 		connection_read(relayed->connection, true);
 	end_inside(relayed);
@@ -194,13 +193,10 @@ static void on_ended(struct connection *connection)
 /* The library has its own timeouts. */
 static void on_tick(struct connection *connection, uint64_t now_ns)
 {
-	(void)connection;
-	(void)now_ns;
 }
 
 static void on_secured(struct connection *connection)
 {
-	(void)connection;
 }
 
 static void on_closed(struct connection *connection)

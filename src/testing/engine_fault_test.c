@@ -134,7 +134,6 @@ static unsigned refusals(uint64_t seed)
 
 static void a_seed_repeats_its_faults(void **state)
 {
-	(void)state;
 	assert_int_equal(refusals(7), refusals(7));
 	assert_int_not_equal(refusals(7), refusals(8));
 }

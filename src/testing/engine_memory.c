@@ -198,7 +198,6 @@ static struct error *memory_get(struct engine *engine, struct op *op, const stru
 	struct slice partition, struct slice key, enum read_level level, bool *ret_found,
 	struct engine_row *ret_row)
 {
-	(void)level;
 	struct memory_engine *memory = self(engine);
 	AUTO_LOCK(&memory->lock);
 	struct stored *row = find_row(memory, stored_key(&op->arena, table, partition, key));
@@ -214,7 +213,6 @@ static struct error *memory_scan(struct engine *engine, struct op *op, const str
 	struct slice partition, struct slice from, struct slice to, size_t limit, bool backwards,
 	enum read_level level, struct engine_rows *ret_rows)
 {
-	(void)level;
 	struct memory_engine *memory = self(engine);
 	AUTO_LOCK(&memory->lock);
 	size_t prefix = stored_key_prefix_length(partition);

@@ -708,7 +708,6 @@ static void model_close(struct replicated *store)
 
 static struct error *model_last_repair(struct replicated *store, struct op *op, uint64_t *ret_us)
 {
-	(void)op;
 	AUTO_LOCK(&self(store)->model->lock);
 	*ret_us = self(store)->model->repaired_us;
 	return NULL;

@@ -45,8 +45,6 @@ struct mailbox_status mail_world_status(struct mail_world *w, const char *path)
 
 static struct error *plan_nothing(struct op *op, struct commit_plan *plan, void *context)
 {
-	(void)op;
-	(void)context;
 	plan_log(plan, SLICE(""));
 	return NULL;
 }

@@ -27,9 +27,6 @@ const char *scratch_path(struct arena *arena)
 
 static int remove_one(const char *path, const struct stat *status, int type, struct FTW *where)
 {
-	(void)status;
-	(void)type;
-	(void)where;
 	return remove(path);
 }
 

@@ -207,7 +207,6 @@ struct location {
 
 static struct error *copy_state(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	struct account_static *state = context;
 	*state = head->state;
 	state->address = SLICE_NONE;

@@ -108,7 +108,6 @@ static void take_samples(struct admin_history *history, bool is_first)
 
 static struct error *keep_history(struct op *op, void *history, uint64_t *ret_pause_ns)
 {
-	(void)op;
 	take_samples(history, false);
 	*ret_pause_ns = PERIOD_S * NS_PER_S;
 	return NULL;

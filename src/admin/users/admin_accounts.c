@@ -188,7 +188,6 @@ static struct error *get_user(struct admin_request *request)
 /* Cancels the repair when the server stops. */
 static bool may_go_on(void *context, size_t rows)
 {
-	(void)rows;
 	return !http_work_is_ending(context);
 }
 

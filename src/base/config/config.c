@@ -233,7 +233,6 @@ static void take_back(struct op *op, struct config *config)
 		struct error *err =
 			setting_store(op, entry->row, effective(entry->row, entry->value));
 		assert(!err);
-		(void)err;
 	}
 }
 

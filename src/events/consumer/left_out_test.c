@@ -237,8 +237,6 @@ static void settle(struct world *w)
 
 static bool stop_at_once(void *context, size_t messages)
 {
-	(void)context;
-	(void)messages;
 	return false;
 }
 

@@ -142,7 +142,6 @@ struct source {
 
 static int keep_bytes(lua_State *lua, const void *bytes, size_t count, void *chunk)
 {
-	(void)lua;
 	buf_append(chunk, slice_of(bytes, count));
 	return 0;
 }

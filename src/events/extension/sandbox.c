@@ -25,7 +25,6 @@ static void *allocate(void *context, void *block, size_t old_size, size_t size)
 /* Past the limit every instruction fails, so pcall cannot keep a script alive. */
 static void count_instructions(lua_State *lua, lua_Debug *where)
 {
-	(void)where;
 	struct sandbox *sandbox = sandbox_of(lua);
 	sandbox->instructions += HOOK_EVERY;
 	if (sandbox->instructions <= extension_config.instructions)

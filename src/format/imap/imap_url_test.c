@@ -43,7 +43,6 @@ static const struct {
 
 static void a_url_names_a_message_or_nothing(void **state)
 {
-	(void)state;
 	struct arena arena;
 	arena_init(&arena);
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {

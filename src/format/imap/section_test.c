@@ -54,7 +54,6 @@ static const struct section_case {
 
 static void sections_are_found(void **state)
 {
-	(void)state;
 	struct arena arena;
 	arena_init(&arena);
 	const struct mime_part *root = mime_scan(&arena, nested);
@@ -70,7 +69,6 @@ static void sections_are_found(void **state)
 
 static void part_one_of_a_plain_message_is_its_body(void **state)
 {
-	(void)state;
 	struct arena arena;
 	arena_init(&arena);
 	struct slice message = SLICE("A: b\n\nbody");
@@ -91,7 +89,6 @@ static void part_one_of_a_plain_message_is_its_body(void **state)
 /* Few and many names take different code paths. */
 static void many_fields_are_picked_as_few_are(void **state)
 {
-	(void)state;
 	struct arena arena;
 	arena_init(&arena);
 	struct slice names[40];

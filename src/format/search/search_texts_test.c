@@ -31,7 +31,6 @@ static const struct mime_limits limits = {MIME_DEPTH_MAX, MIME_PARTS_MAX};
 
 static int begin(void **state)
 {
-	(void)state;
 	mime_limits = limits;
 	arena_init(&arena);
 	return 0;
@@ -39,7 +38,6 @@ static int begin(void **state)
 
 static int end(void **state)
 {
-	(void)state;
 	arena_done(&arena);
 	return 0;
 }
@@ -66,7 +64,6 @@ static void then_field_holds(enum text_field field, const char *needle, bool exp
 
 static void each_text_is_where_it_belongs(void **state)
 {
-	(void)state;
 	then_field_holds(TEXT_FROM, "J\xc3\xbcrgen <JUERGEN@", true);
 	then_field_holds(TEXT_TO, "from:", false);
 	then_field_holds(TEXT_TO, "carol", true);
@@ -92,7 +89,6 @@ static void each_text_is_where_it_belongs(void **state)
 /* Tries every substring of the mail, and of its texts, as a needle. */
 static void what_is_found_in_a_mail_is_in_its_texts(void **state)
 {
-	(void)state;
 	struct slice mail = SLICE(MAIL);
 	struct slice header = slice_range(mail, 0, header_length(mail));
 	struct search_texts texts = texts_of(mail, SIZE_MAX);
@@ -119,7 +115,6 @@ static void what_is_found_in_a_mail_is_in_its_texts(void **state)
 
 static void what_is_beyond_the_limit_is_said_to_be_missing(void **state)
 {
-	(void)state;
 	struct search_texts whole = texts_of(SLICE(MAIL), SIZE_MAX);
 	size_t length = 0;
 	assert_true(whole.is_whole);
@@ -132,7 +127,6 @@ static void what_is_beyond_the_limit_is_said_to_be_missing(void **state)
 
 static void other_limits_are_other_rules(void **state)
 {
-	(void)state;
 	uint32_t rules = search_texts_rules();
 	assert_int_equal(search_texts_rules(), rules);
 	mime_limits.depth--;

@@ -8,14 +8,12 @@ static struct arena arena;
 
 static int begin(void **state)
 {
-	(void)state;
 	arena_init(&arena);
 	return 0;
 }
 
 static int end(void **state)
 {
-	(void)state;
 	arena_done(&arena);
 	return 0;
 }

@@ -88,8 +88,6 @@ static void substitute(const void *context, UConverterToUnicodeArgs *args, const
 {
 	static const UChar replacement = 0xfffd;
 	const struct charset *charset = context;
-	(void)bytes;
-	(void)length;
 	if (reason > UCNV_IRREGULAR)
 		return;
 	*status = U_ZERO_ERROR;

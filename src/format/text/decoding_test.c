@@ -31,7 +31,6 @@ static void labels_mean_their_supersets(void **state)
 		{"us-ascii", "\xc3\xa4\xc3", "ä\ufffd"},
 		{"no-such", "\x1b$B2q\x1b(B", "会"},
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++)
 		check(charset_decode(
 			      &arena, slice_from_cstr(cases[i][0]), slice_from_cstr(cases[i][1])),
@@ -50,14 +49,12 @@ static void encoded_words_join(void **state)
 		{"=?utf-7?Q?+AOQ?= =?utf-7?Q?b?=", "äb"},
 		{"=?no-such?B?YWJj?=", "abc"},
 	};
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++)
 		check(encoded_words_decode(&arena, slice_from_cstr(cases[i][0])), cases[i][1]);
 }
 
 static void flowed_lines_join(void **state)
 {
-	(void)state;
 	check(flowed_join(&arena, SLICE("a \r\n From b\r\nc "), false), "a From b\r\nc ");
 	check(flowed_join(&arena, SLICE("ab \ncd  \ne\n"), true), "abcd e\n");
 	check(flowed_join(&arena, SLICE("> a \n> b \n>> c\n"), false), "> a b \n>> c\n");
@@ -66,7 +63,6 @@ static void flowed_lines_join(void **state)
 
 static void references_are_read_as_by_browsers(void **state)
 {
-	(void)state;
 	check(html_to_text(&arena, SLICE("&CounterClockwiseContourIntegral;&fjlig;&AElig;&zwnj;")),
 		"∳fjÆ\u200c\n");
 	check(html_to_text(
@@ -80,7 +76,6 @@ static void references_are_read_as_by_browsers(void **state)
 
 static void casemap_has_the_example_of_rfc_5051(void **state)
 {
-	(void)state;
 	check(casemap_key(&arena, SLICE("\u01c4aß")), "Dz\u030cAß");
 }
 

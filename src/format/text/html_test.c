@@ -4,7 +4,6 @@
 
 static void html_is_read_as_it_is_shown(void **state)
 {
-	(void)state;
 	static const struct {
 		const char *html, *text;
 	} cases[] = {

@@ -44,7 +44,6 @@ static const struct {
 
 static void a_preview_is_the_first_words(void **state)
 {
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct arena arena;
 		arena_init(&arena);

@@ -18,14 +18,12 @@ static struct arena arena;
 
 static int begin(void **state)
 {
-	(void)state;
 	arena_init(&arena);
 	return 0;
 }
 
 static int end(void **state)
 {
-	(void)state;
 	arena_done(&arena);
 	return 0;
 }
@@ -39,7 +37,6 @@ static void expect(struct slice got, struct slice want)
 
 static void base64_goes_there_and_back(void **state)
 {
-	(void)state;
 	static const struct pair pairs[] = {
 		{SLICE_INIT(""), SLICE_INIT("")},
 		{SLICE_INIT("f"), SLICE_INIT("Zg==")},
@@ -63,7 +60,6 @@ static void base64_goes_there_and_back(void **state)
 
 static void bodies_are_decoded_leniently(void **state)
 {
-	(void)state;
 	expect(transfer_decode(&arena, ENCODING_BASE64, SLICE("Zm9v\r\nYm!Fy\r\nZg")),
 		SLICE("foobarf"));
 	expect(transfer_decode(&arena, ENCODING_BASE64, SLICE("Zm8=\r\nZm8=\r\nZg==Zg==")),
@@ -84,7 +80,6 @@ static void bodies_are_decoded_leniently(void **state)
 
 static void encoded_words_become_text(void **state)
 {
-	(void)state;
 	static const struct pair pairs[] = {
 		{SLICE_INIT("plain"), SLICE_INIT("plain")},
 		{SLICE_INIT("=?ISO-8859-1?Q?a_=E4?= b"), SLICE_INIT("a \xc3\xa4 b")},
@@ -108,7 +103,6 @@ static void encoded_words_become_text(void **state)
 
 static void mailbox_names_go_through_utf7(void **state)
 {
-	(void)state;
 	static const struct pair pairs[] = {
 		{SLICE_INIT("Entw&APw-rfe"), SLICE_INIT("Entw\xc3\xbcrfe")},
 		{SLICE_INIT("a&-b"), SLICE_INIT("a&b")},
@@ -141,7 +135,6 @@ static void mailbox_names_go_through_utf7(void **state)
 
 static void searching_folds_case_and_forms(void **state)
 {
-	(void)state;
 	static const struct {
 		struct slice text, needle;
 		bool found;
@@ -198,7 +191,6 @@ static void folding_in_runs_gives_what_icu_makes_of_the_whole(void **state)
 
 static void a_needle_is_found_across_pieces_of_a_long_text(void **state)
 {
-	(void)state;
 	size_t size = KIB(200);
 	char *text = arena_alloc_raw(&arena, size);
 	for (size_t at = KIB(64) - 12; at < KIB(64) + 4; at++) {
@@ -211,7 +203,6 @@ static void a_needle_is_found_across_pieces_of_a_long_text(void **state)
 
 static void names_are_brought_to_nfc(void **state)
 {
-	(void)state;
 	struct slice nfc;
 	assert_true(utf8_to_nfc(&arena, SLICE("u\xcc\x88"), &nfc));
 	expect(nfc, SLICE("\xc3\xbc"));
@@ -221,7 +212,6 @@ static void names_are_brought_to_nfc(void **state)
 
 static void charsets_are_converted_if_they_are_known(void **state)
 {
-	(void)state;
 	struct slice utf8;
 	assert_true(
 		charset_to_utf8(&arena, SLICE("ISO-2022-JP"), SLICE("\x1b$BF|K\\\x1b(B"), &utf8));

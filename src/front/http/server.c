@@ -152,7 +152,6 @@ bool http_has_json(struct MHD_Connection *connection)
 static enum MHD_Result keep_last_forwarded(
 	void *context, enum MHD_ValueKind kind, const char *name, const char *value)
 {
-	(void)kind;
 	if (slice_equal_nocase(slice_from_cstr(name), SLICE("X-Forwarded-For")))
 		*(struct slice *)context = slice_from_cstr(value);
 	return MHD_YES;

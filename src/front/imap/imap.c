@@ -248,7 +248,6 @@ const size_t imap_setting_count = ARRAY_SIZE(imap_settings);
 
 void imap_account_changed(void *context, struct account_id account)
 {
-	(void)context;
 	watch_wake(ID_SLICE(account));
 }
 
@@ -268,7 +267,6 @@ bool imap_refuses_copies(void)
 
 static enum step greet(struct op *op, struct session *session)
 {
-	(void)op;
 	struct imap_session *imap = begin_step(session);
 	struct imap_context *context = session_context(session);
 	imap->store = context->store;
@@ -376,7 +374,6 @@ struct renewal {
 
 static void renew_deadline(struct op_progress *watcher, uint64_t done)
 {
-	(void)done;
 	struct renewal *renewal = (struct renewal *)watcher;
 	renewal->has_progressed = true;
 	if (!session_is_gone(renewal->session))
@@ -510,7 +507,6 @@ static enum step woken(struct op *op, struct session *session)
 
 static void closed(struct op *op, struct session *session)
 {
-	(void)op;
 	struct imap_session *imap = session_state(session);
 	imap_backlog_drop(imap);
 	imap_live_end(imap);

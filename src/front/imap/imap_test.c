@@ -35,8 +35,6 @@ struct world {
 static void committed(void *context, struct account_id account, uint64_t modseq)
 {
 	struct world *w = context;
-	(void)account;
-	(void)modseq;
 	if (!w->falls_silent)
 		return;
 	w->falls_silent = false;

@@ -41,7 +41,6 @@ static void expect_uids(const char *text, bool by_uid, const char *want)
 
 static void sequence_numbers_name_the_messages_in_order(void **state)
 {
-	(void)state;
 	expect_uids("1", false, "2");
 	expect_uids("2:3", false, "3,7");
 	expect_uids("*", false, "9");
@@ -53,7 +52,6 @@ static void sequence_numbers_name_the_messages_in_order(void **state)
 
 static void uids_name_only_what_is_there(void **state)
 {
-	(void)state;
 	expect_uids("1:3", true, "2:3");
 	expect_uids("4:6", true, "");
 	expect_uids("8:*", true, "9");
@@ -64,7 +62,6 @@ static void uids_name_only_what_is_there(void **state)
 
 static void numbers_move_only_when_the_view_does(void **state)
 {
-	(void)state;
 	static const uint32_t later[] = {3, 9, 12};
 	struct imap_view *view = imap_view_new(snapshot_with(four, 4, 12));
 	struct snapshot *now = snapshot_with(later, 3, 13);
@@ -80,7 +77,6 @@ static void numbers_move_only_when_the_view_does(void **state)
 
 static void a_saved_result_names_what_is_still_shown(void **state)
 {
-	(void)state;
 	static const uint32_t later[] = {3, 9};
 	AUTO_OP(op, "test");
 	struct imap_view *view = imap_view_new(snapshot_with(four, 4, 12));
@@ -99,7 +95,6 @@ static void a_saved_result_names_what_is_still_shown(void **state)
 
 static void sets_are_walked_split_and_intersected(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct snapshot *snapshot = snapshot_with(four, 4, 12);
 	struct uid_set set, other, both, there, gone;
@@ -145,7 +140,6 @@ static void expect_limited(uint64_t most, const char *want, uint32_t limited_to)
 
 static void a_limit_keeps_the_highest_uids(void **state)
 {
-	(void)state;
 	expect_limited(0, "2:4,9,4294967295", 0);
 	expect_limited(6, "2:4,9,4294967295", 0);
 	expect_limited(5, "2:4,9,4294967295", 0);
@@ -156,7 +150,6 @@ static void a_limit_keeps_the_highest_uids(void **state)
 
 static void what_is_all_or_nothing_is_refused(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct uid_set uids;
 	struct imap_args args = {0};

@@ -70,7 +70,6 @@ enum step managesieve_checkscript(
 enum step managesieve_listscripts(
 	struct op *op, struct managesieve *client, const struct syntax_command *command)
 {
-	(void)command;
 	struct buf *out = session_output(client->session);
 	struct script_set set;
 	op->allows_stale_read = true;

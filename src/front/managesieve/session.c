@@ -70,7 +70,6 @@ static enum step say_capabilities(struct managesieve *client, const char *text)
 
 static enum step greet(struct op *op, struct session *session)
 {
-	(void)op;
 	struct managesieve *client = session_state(session);
 	client->session = session;
 	client->service = session_context(session);
@@ -80,16 +79,12 @@ static enum step greet(struct op *op, struct session *session)
 static enum step capability(
 	struct op *op, struct managesieve *client, const struct syntax_command *command)
 {
-	(void)op;
-	(void)command;
 	return say_capabilities(client, "Done");
 }
 
 static enum step starttls(
 	struct op *op, struct managesieve *client, const struct syntax_command *command)
 {
-	(void)op;
-	(void)command;
 	if (!session_can_start_tls(client->session))
 		return managesieve_reply(client, "NO", "STARTTLS is not available");
 	managesieve_reply(client, "OK", "Begin TLS negotiation");
@@ -99,8 +94,6 @@ static enum step starttls(
 static enum step logout(
 	struct op *op, struct managesieve *client, const struct syntax_command *command)
 {
-	(void)op;
-	(void)command;
 	managesieve_reply(client, "OK", "Logged out");
 	return STEP_CLOSE;
 }
@@ -108,7 +101,6 @@ static enum step logout(
 static enum step noop(
 	struct op *op, struct managesieve *client, const struct syntax_command *command)
 {
-	(void)op;
 	struct buf *out = session_output(client->session);
 	if (command->count == 1)
 		return managesieve_reply(client, "OK", "Done");
@@ -120,8 +112,6 @@ static enum step noop(
 static enum step unauthenticate(
 	struct op *op, struct managesieve *client, const struct syntax_command *command)
 {
-	(void)op;
-	(void)command;
 	session_sign_out(client->session);
 	return managesieve_reply(client, "OK", "Logged out");
 }
@@ -196,13 +186,11 @@ static enum step execute(struct op *op, struct session *session, struct command 
 /* RFC 5804 2.2 */
 static enum step greet_again(struct op *op, struct session *session)
 {
-	(void)op;
 	return say_capabilities(session_state(session), "TLS is active");
 }
 
 static void closed(struct op *op, struct session *session)
 {
-	(void)op;
 	const struct managesieve *client = session_state(session);
 	sasl_free(client->exchange);
 }

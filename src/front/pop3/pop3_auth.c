@@ -61,8 +61,6 @@ static enum step hash_password(struct command *command)
 
 enum step pop3_user(struct op *op, struct pop3 *pop3, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
 	struct sasl_terms terms = sasl_terms_of(pop3->service->auth, pop3->session);
 	struct slice name = slice_trim(args);
 	if (!terms.is_private) {

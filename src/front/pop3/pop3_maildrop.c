@@ -161,9 +161,6 @@ struct pop3_message *pop3_message_get(struct pop3 *pop3, struct slice number)
 
 enum step pop3_stat(struct op *op, struct pop3 *pop3, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
-	(void)args;
 	uint64_t count = 0, bytes = 0;
 	for (size_t i = 0; i < pop3->maildrop.count; i++) {
 		const struct pop3_message *message = &pop3->maildrop.messages[i];
@@ -246,8 +243,6 @@ enum step pop3_uidl(struct op *op, struct pop3 *pop3, struct command *command, s
 
 enum step pop3_dele(struct op *op, struct pop3 *pop3, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
 	struct pop3_message *message = pop3_message_get(pop3, slice_trim(args));
 	if (!message)
 		return STEP_DONE;
@@ -258,9 +253,6 @@ enum step pop3_dele(struct op *op, struct pop3 *pop3, struct command *command, s
 
 enum step pop3_rset(struct op *op, struct pop3 *pop3, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
-	(void)args;
 	for (size_t i = 0; i < pop3->maildrop.count; i++)
 		pop3->maildrop.messages[i].is_deleted = false;
 	pop3_reply(pop3, "+OK Deletion marks cleared");
@@ -298,8 +290,6 @@ static struct error *delete_marked(struct op *op, struct pop3 *pop3)
 
 enum step pop3_quit(struct op *op, struct pop3 *pop3, struct command *command, struct slice args)
 {
-	(void)command;
-	(void)args;
 	struct error *err = pop3->is_open ? delete_marked(op, pop3) : NULL;
 	if (err)
 		pop3_answer_error(op, pop3, err);

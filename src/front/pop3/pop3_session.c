@@ -66,8 +66,6 @@ void pop3_answer_error(struct op *op, struct pop3 *pop3, const struct error *err
 static enum step pop3_capa(
 	struct op *op, struct pop3 *pop3, struct command *command, struct slice args)
 {
-	(void)command;
-	(void)args;
 	static const char *const always[] = {"TOP", "UIDL", "RESP-CODES", "AUTH-RESP-CODE",
 		"PIPELINING", "EXPIRE NEVER", "IMPLEMENTATION Holdfast"};
 	pop3_reply(pop3, "+OK");
@@ -93,9 +91,6 @@ static enum step pop3_capa(
 static enum step pop3_stls(
 	struct op *op, struct pop3 *pop3, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
-	(void)args;
 	if (!session_can_start_tls(pop3->session)) {
 		pop3_reply(pop3, "-ERR STLS is not available");
 		return STEP_DONE;
@@ -108,9 +103,6 @@ static enum step pop3_stls(
 static enum step pop3_noop(
 	struct op *op, struct pop3 *pop3, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
-	(void)args;
 	pop3_reply(pop3, "+OK");
 	return STEP_DONE;
 }
@@ -118,9 +110,6 @@ static enum step pop3_noop(
 static enum step pop3_unknown(
 	struct op *op, struct pop3 *pop3, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
-	(void)args;
 	pop3_reply(pop3, "-ERR Unknown command");
 	return STEP_DONE;
 }
@@ -151,7 +140,6 @@ static_assert(ARRAY_SIZE(handlers) == POP3_VERB_COUNT, "every verb has a handler
 
 static enum step pop3_greet(struct op *op, struct session *session)
 {
-	(void)op;
 	struct pop3 *pop3 = session_state(session);
 	pop3->session = session;
 	pop3->service = session_context(session);
@@ -181,7 +169,6 @@ static enum step pop3_execute(struct op *op, struct session *session, struct com
 
 static void pop3_closed(struct op *op, struct session *session)
 {
-	(void)op;
 	pop3_end_download(session_state(session));
 	struct pop3 *pop3 = session_state(session);
 	sasl_free(pop3->exchange);

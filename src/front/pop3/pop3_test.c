@@ -28,7 +28,6 @@ static const struct {
 
 static void a_mail_is_stuffed_however_it_comes_in_pieces(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++)
 		for (size_t piece = strlen(cases[i].mail) + 1; piece > 0; piece--) {

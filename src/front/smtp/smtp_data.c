@@ -149,8 +149,6 @@ static const char *not_ready(const struct smtp *smtp)
 
 enum step smtp_data(struct op *op, struct smtp *smtp, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
 	if (slice_trim(args).len)
 		return smtp_refuse(smtp, "501 5.5.4 DATA takes no argument");
 	const char *missing = not_ready(smtp);

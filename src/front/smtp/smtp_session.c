@@ -148,9 +148,6 @@ static enum step smtp_helo(
 static enum step smtp_rset(
 	struct op *op, struct smtp *smtp, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
-	(void)args;
 	smtp_forget_envelope(smtp);
 	smtp_reply(smtp, "250 2.0.0 forgotten");
 	return STEP_DONE;
@@ -159,9 +156,6 @@ static enum step smtp_rset(
 static enum step smtp_noop(
 	struct op *op, struct smtp *smtp, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
-	(void)args;
 	smtp_reply(smtp, "250 2.0.0 OK");
 	return STEP_DONE;
 }
@@ -169,8 +163,6 @@ static enum step smtp_noop(
 static enum step smtp_vrfy(
 	struct op *op, struct smtp *smtp, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
 	if (!slice_trim(args).len)
 		return smtp_refuse(smtp, "501 5.5.4 An address is required");
 	smtp_reply(smtp, "252 2.5.0 Cannot verify the address; try sending to it");
@@ -180,9 +172,6 @@ static enum step smtp_vrfy(
 static enum step smtp_help(
 	struct op *op, struct smtp *smtp, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
-	(void)args;
 	smtp_reply(smtp, "214 2.0.0 See RFC 5321");
 	return STEP_DONE;
 }
@@ -190,9 +179,6 @@ static enum step smtp_help(
 static enum step smtp_quit(
 	struct op *op, struct smtp *smtp, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
-	(void)args;
 	smtp_reply(smtp, "221 2.0.0 %s closing connection", session_server_name());
 	return STEP_CLOSE;
 }
@@ -200,8 +186,6 @@ static enum step smtp_quit(
 static enum step smtp_starttls(
 	struct op *op, struct smtp *smtp, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
 	if (slice_trim(args).len)
 		return smtp_refuse(smtp, "501 5.5.4 STARTTLS takes no argument");
 	if (session_is_tls(smtp->session) || session_is_signed_in(smtp->session))
@@ -219,9 +203,6 @@ static enum step smtp_starttls(
 static enum step smtp_unknown(
 	struct op *op, struct smtp *smtp, struct command *command, struct slice args)
 {
-	(void)op;
-	(void)command;
-	(void)args;
 	return smtp_refuse(smtp, "500 5.5.1 Unknown command");
 }
 
@@ -284,7 +265,6 @@ enum step smtp_execute(struct op *op, struct session *session, struct command *c
 
 void smtp_closed(struct op *op, struct session *session)
 {
-	(void)op;
 	struct smtp *smtp = session_state(session);
 	smtp_forget_envelope(smtp);
 	sasl_free(smtp->exchange);

@@ -5,7 +5,6 @@
 
 static int set_up(void **state)
 {
-	(void)state;
 	smtp_config.max_line = 100;
 	smtp_config.max_message_bytes = 200;
 	return 0;
@@ -25,7 +24,6 @@ static void expect(const char *input, const char *expected)
 
 static void a_command_ends_in_lf_and_has_no_other_cr(void **state)
 {
-	(void)state;
 	expect("NOOP\r\nnoop x\r\n", "NOOP|\nnoop x|\n");
 	expect("NOOP\n", "NOOP|\n");
 	expect("NO\rOP\r\n", "NO\rOP|BAD LINE\n");
@@ -35,7 +33,6 @@ static void a_command_ends_in_lf_and_has_no_other_cr(void **state)
 
 static void a_line_too_long_is_skipped_to_its_end(void **state)
 {
-	(void)state;
 	expect("NOOP "
 	       "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 	       "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\nQUIT\r\n",
@@ -44,7 +41,6 @@ static void a_line_too_long_is_skipped_to_its_end(void **state)
 
 static void a_mail_ends_at_its_dot_and_loses_stuffed_ones(void **state)
 {
-	(void)state;
 	expect("DATA\r\na\r\n.\r\nQUIT\r\n", "DATA|\na\r\n|\nQUIT|\n");
 	expect("DATA\r\n.\r\nQUIT\r\n", "DATA|\n|\nQUIT|\n");
 	expect("DATA\r\n..\r\n.a\r\n...\r\n.\r\n", "DATA|\n.\r\na\r\n..\r\n|\n");
@@ -53,7 +49,6 @@ static void a_mail_ends_at_its_dot_and_loses_stuffed_ones(void **state)
 
 static void smuggled_ends_are_no_ends_and_spoil_the_mail(void **state)
 {
-	(void)state;
 	static const char *const ends[] = {"\n.\n", "\n.\r\n", "\r.\r", "\r.\r\n", "\r\n.\n",
 		"\r\n.\r", "\r\r\n.\r\r\n", "\n.\r", "\r.\n"};
 	AUTO_OP(op, "test");
@@ -72,7 +67,6 @@ static void smuggled_ends_are_no_ends_and_spoil_the_mail(void **state)
 
 static void a_mail_past_the_limit_is_skipped_to_its_end(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct buf input = buf_in(&op.arena), out = buf_in(&op.arena);
 	buf_append(&input, SLICE("DATA\r\n"));
@@ -86,7 +80,6 @@ static void a_mail_past_the_limit_is_skipped_to_its_end(void **state)
 
 static void chunks_are_counted_not_read(void **state)
 {
-	(void)state;
 	expect("BDAT 5\r\na\n.\r\nBDAT 0 LAST\r\nQUIT\r\n",
 		"BDAT 5a\n.\r\n|\nBDAT 0 LAST|\nQUIT|\n");
 	expect("BDAT 4 LAST\r\nQUITNOOP\r\n", "BDAT 4 LASTQUIT|\nNOOP|\n");
@@ -97,13 +90,11 @@ static void chunks_are_counted_not_read(void **state)
 
 static void an_answer_in_auth_is_a_plain_line(void **state)
 {
-	(void)state;
 	expect("AUTH PLAIN\r\nBDAT 5\r\nQUIT\r\n", "AUTH PLAIN|\nBDAT 5|\nQUIT|\n");
 }
 
 static void paths_are_taken_apart(void **state)
 {
-	(void)state;
 	static const struct {
 		const char *arguments;
 		const char *address; /* NULL: none */
@@ -148,7 +139,6 @@ static void paths_are_taken_apart(void **state)
 
 static void parameters_come_one_by_one(void **state)
 {
-	(void)state;
 	struct slice rest = SLICE("SIZE=10  SMTPUTF8 ENVID=a=b");
 	struct smtp_parameter parameter;
 	assert_true(smtp_next_parameter(&rest, &parameter));

@@ -22,32 +22,23 @@ struct task_intervals task_intervals = {.tidy_ms = 604800000, .scrub_ms = 604800
 
 static bool scrub_is_on(struct op *op, struct engine *engine, const struct search *search)
 {
-	(void)op;
-	(void)engine;
 	return task_scrub_is_enabled(search);
 }
 
 static bool follow_is_on(struct op *op, struct engine *engine, const struct search *search)
 {
-	(void)op;
-	(void)engine;
-	(void)search;
 	return old_server_is_set() && features_allow(FEATURE_LEVEL_2);
 }
 
 /* A list of rules that cannot be read is left to the task. */
 static bool retention_is_on(struct op *op, struct engine *engine, const struct search *search)
 {
-	(void)search;
 	bool may_have_rules = false;
 	return expiry_rules_may_exist(op, engine, &may_have_rules) || may_have_rules;
 }
 
 static bool erase_is_on(struct op *op, struct engine *engine, const struct search *search)
 {
-	(void)op;
-	(void)engine;
-	(void)search;
 	return features_allow(FEATURE_LEVEL_3);
 }
 

@@ -98,7 +98,6 @@ struct search_for_mailbox {
  * Otherwise its row may just be lost. */
 static struct error *check_mailbox_gone(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	struct search_for_mailbox *search = context;
 	struct hash_cursor cursor = {0};
 	uint64_t messages = 0;

@@ -252,7 +252,6 @@ static struct error *may_collect(struct op *op, struct mail_store *store, const 
 
 static bool is_running(void *context, size_t rows)
 {
-	(void)rows;
 	const struct mail_store *store = context;
 	return !store->is_stopping;
 }
@@ -480,7 +479,6 @@ static struct error *check_authority_again(struct op *op, struct batch *batch, s
 /* Repeats the checks that cost no request, because the other candidates have taken time. */
 static struct error *check_node_again(struct op *op, struct batch *batch, struct candidate *c)
 {
-	(void)op;
 	wait_unless(c, sites_are_calm(batch->store->engine) && !download_is_running(c->message));
 	return NULL;
 }

@@ -28,7 +28,6 @@ static struct audit_report collect(struct mail_world *w)
 static void content_is_live_until_its_hold_ends(void **state)
 {
 	struct mail_world w = {0};
-	(void)state;
 	mail_world_open(&w, memory_engine_new(true), NULL, 0);
 	put(&w, 0, true);
 	put(&w, clock_realtime_us() + 3600 * US_PER_S, true);
@@ -47,7 +46,6 @@ static void content_is_live_until_its_hold_ends(void **state)
 static void content_without_its_hold_is_an_orphan(void **state)
 {
 	struct mail_world w = {0};
-	(void)state;
 	mail_world_open(&w, memory_engine_new(true), NULL, 0);
 	put(&w, 0, false);
 	clock_set_skew_us(60 * US_PER_S);
@@ -61,7 +59,6 @@ static void a_release_leaves_the_content_to_gc_and_can_be_repeated(void **state)
 	struct mail_world w = {0};
 	bool is_held;
 	size_t removed;
-	(void)state;
 	mail_world_open(&w, memory_engine_new(true), NULL, 0);
 	struct blob_id id = put(&w, 0, true);
 	assert_null(held_content_release(&w.op, w.store, id));

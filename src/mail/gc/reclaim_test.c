@@ -82,7 +82,6 @@ static struct audit_report audit(struct world *w)
 static void shares_of_the_shards_remove_each_message_once(void **state)
 {
 	struct world w;
-	(void)state;
 	open_world(&w);
 	for (int i = 0; i < 250; i++)
 		deliver(&w, ALICE, ALICE);
@@ -98,7 +97,6 @@ static void shares_of_the_shards_remove_each_message_once(void **state)
 static void a_hold_keeps_only_its_own_candidates_of_a_batch(void **state)
 {
 	struct world w;
-	(void)state;
 	features_use(FEATURE_LEVEL_LATEST);
 	open_world(&w);
 	for (size_t i = 0; i < 30; i++)
@@ -192,7 +190,6 @@ static bool collect_with_a_crash(unsigned steps)
 static void the_next_round_finishes_a_batch_that_crashed_at_any_point(void **state)
 {
 	unsigned steps = 1;
-	(void)state;
 	while (collect_with_a_crash(steps))
 		steps += 2;
 	assert_true(steps > 100);

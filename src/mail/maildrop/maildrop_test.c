@@ -28,8 +28,6 @@ struct world {
 static struct error *limits(struct op *op, void *context, struct account_id account,
 	struct slice address, uint64_t *ret_bytes, uint64_t *ret_count)
 {
-	(void)op;
-	(void)account;
 	assert_true(slice_equal(address, SLICE("alice@example.org")));
 	*ret_bytes = 0;
 	*ret_count = ((struct world *)context)->limit_count;

@@ -119,8 +119,6 @@ static struct error *merge_and_delete(struct op *op, struct merge *m, bool has_s
 
 static struct error *plan_closing(struct op *op, struct commit_plan *plan, void *context)
 {
-	(void)op;
-	(void)context;
 	plan_state(plan)->is_closed = true;
 	plan_log(plan, SLICE(""));
 	return NULL;

@@ -21,7 +21,6 @@ static size_t count_items(struct op *op, struct slice entry, struct error **ret_
 
 static void format_1_is_read(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	/* An append with a row of three columns, a move, and a deletion. */
 	struct log_reader log =
@@ -45,7 +44,6 @@ static void format_1_is_read(void **state)
 
 static void unknown_optional_items_and_fields_are_skipped(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct error *err;
 	struct slice entry =
@@ -56,7 +54,6 @@ static void unknown_optional_items_and_fields_are_skipped(void **state)
 
 static void an_unknown_required_item_is_refused(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct error *err;
 	assert_int_equal(count_items(&op, SLICE("\x02\x70\x03xyz\x04\x10" MAILBOX), &err), 0);
@@ -65,7 +62,6 @@ static void an_unknown_required_item_is_refused(void **state)
 
 static void items_of_any_length_are_read_and_a_cut_one_is_damage(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	static const size_t lengths[] = {0, 110, 111, 112, 16365, 16366, 70000};
 	for (size_t i = 0; i < ARRAY_SIZE(lengths); i++) {

@@ -28,7 +28,6 @@
  * for its readers. */
 static struct error *read_state(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	struct account_static *state = context;
 	*state = head->state;
 	state->applied = head_applied(head);

@@ -193,7 +193,6 @@ static void lost_and_damaged_rows_are_repaired(void **state)
 static void rows_lost_since_the_last_commit_are_repaired(void **state)
 {
 	struct world *w = HEAP_NEW(struct world);
-	(void)state;
 	mail_world_open(&w->mail, memory_engine_new(false), NULL, 0);
 	mail_world_make_account(&w->mail, SLICE("a@example.org"));
 	for (int i = 0; i < 3; i++)
@@ -678,7 +677,6 @@ static void looking_at_a_sound_account_commits_nothing(void **state)
 
 static struct error *count_intents(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	*(size_t *)context = head->intents.count;
 	return NULL;
 }
@@ -904,7 +902,6 @@ static bool solves_while_another_deletes(unsigned step)
 
 static void what_another_node_deletes_meanwhile_is_no_damage(void **state)
 {
-	(void)state;
 	unsigned step = 1;
 	while (solves_while_another_deletes(step))
 		step++;

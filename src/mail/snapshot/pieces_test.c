@@ -9,7 +9,6 @@
 
 static void a_uid_set_is_what_was_added(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	for (int round = 0; round < 50; round++) {
 		static bool in[UIDS + 2];
@@ -48,7 +47,6 @@ static void a_uid_set_is_what_was_added(void **state)
 /* Small and large sets are merged by different code. */
 static void two_uid_sets_become_one(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	for (int round = 0; round < 40; round++) {
 		static bool in[UIDS + 2];
@@ -69,7 +67,6 @@ static void two_uid_sets_become_one(void **state)
 
 static void a_uid_set_prints_as_imap_wants_it(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct uid_set set = {.arena = &op.arena};
 	struct buf text = buf_in(&op.arena);
@@ -159,7 +156,6 @@ static void compare_with_expunged(const struct snapshot *last, const struct snap
 
 static void a_chain_of_snapshots_holds_what_was_changed(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct snapshot_builder builder;
 	memset(model, 0, sizeof(model));
@@ -193,7 +189,6 @@ static void a_chain_of_snapshots_holds_what_was_changed(void **state)
 
 static void a_map_chunk_comes_back_as_it_was(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct snapshot_builder builder;
 	struct snapshot_builder again;
@@ -212,7 +207,6 @@ static void a_map_chunk_comes_back_as_it_was(void **state)
 
 static void a_map_chunk_of_short_runs_fills_its_blocks(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	const struct keyword_set none = {0};
 	struct snapshot_builder builder;
@@ -252,7 +246,6 @@ static void set_flags(struct snapshot_builder *builder, uint32_t uid, uint16_t f
 /* A block whose messages are all seen is skipped, but only until one of them changes. */
 static void the_first_unseen_message_of_a_map_is_found(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct snapshot_builder builder;
 	builder_begin(&builder, NULL);
@@ -309,7 +302,6 @@ static void *read_all(void *argument)
 
 static void sessions_unpack_the_same_snapshot_at_once(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct snapshot_builder builder;
 	builder_begin(&builder, NULL);
@@ -333,7 +325,6 @@ static void sessions_unpack_the_same_snapshot_at_once(void **state)
 /* A chunk is validated when it is read, so that unpacking it later cannot fail. */
 static void a_map_chunk_without_all_mod_sequences_is_refused(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct snapshot_builder builder;
 	builder_begin(&builder, NULL);
@@ -353,7 +344,6 @@ static void a_map_chunk_without_all_mod_sequences_is_refused(void **state)
 /* The stored format must not change. */
 static void a_map_chunk_keeps_its_form(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	static const uint8_t stored[] = {1, 2, 1, 3, 0xfb, 0xff, 3, 1, /* 1:3 and 65535 exist */
 		1, 2, 2, 0, 0, 0, 0,                                   /* 2:3 are seen */
@@ -375,7 +365,6 @@ static void a_map_chunk_keeps_its_form(void **state)
 
 static void a_million_messages_take_sixteen_bytes_each(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	const struct keyword_set none = {0};
 	struct snapshot_builder builder;

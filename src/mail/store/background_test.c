@@ -213,7 +213,6 @@ static void a_mailbox_that_its_map_has_whole_needs_no_log(void **state)
 
 static struct error *count_intents(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	*(size_t *)context = head->intents.count;
 	return NULL;
 }

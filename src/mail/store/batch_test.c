@@ -66,10 +66,6 @@ static void several_come_with_one_modseq(void **state)
 static struct error *limited(struct op *op, void *context, struct account_id account,
 	struct slice address, uint64_t *ret_bytes, uint64_t *ret_count)
 {
-	(void)op;
-	(void)context;
-	(void)account;
-	(void)address;
 	*ret_bytes = 12;
 	*ret_count = 0;
 	return NULL;

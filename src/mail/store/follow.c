@@ -18,7 +18,6 @@
 
 static struct error *read_modseq(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	*(uint64_t *)context = head->state.modseq;
 	return NULL;
 }
@@ -105,7 +104,6 @@ struct point {
 
 static struct error *find_in_head(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	struct point *point = context;
 	size_t after = head_tail_after(head, point->modseq);
 	point->has_stood = point->modseq == head->state.modseq;

@@ -444,7 +444,6 @@ static void run_seed(uint64_t seed)
 
 static void the_log_and_the_listing_agree_with_full_reads(void **state)
 {
-	(void)state;
 	commit_settings.tail_entries = 16;
 	for (uint64_t seed = 1; seed <= SEEDS; seed++)
 		run_seed(seed);
@@ -465,7 +464,6 @@ static size_t items_of_last_entry(struct mail_world *w)
 
 static void ordinary_changes_log_no_account_rows(void **state)
 {
-	(void)state;
 	struct mail_world w;
 	struct append_result appended;
 	struct flag_result flagged;

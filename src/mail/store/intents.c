@@ -104,7 +104,6 @@ struct history {
 
 static struct error *read_history(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	struct history *history = context;
 	const struct head_mailbox *mailbox = head_mailbox(head, history->mailbox);
 	history->was_never_used =

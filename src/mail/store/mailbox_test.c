@@ -424,10 +424,6 @@ static void a_summary_that_was_lost_is_written_again_by_who_reads_it(void **stat
 static struct error *room_for_3_mib(struct op *op, void *context, struct account_id account,
 	struct slice address, uint64_t *ret_bytes, uint64_t *ret_count)
 {
-	(void)op;
-	(void)context;
-	(void)account;
-	(void)address;
 	*ret_bytes = MIB(3);
 	*ret_count = 0;
 	return NULL;
@@ -537,10 +533,6 @@ static void what_has_gone_may_be_purged(void **state)
 static struct error *two_messages(struct op *op, void *context, struct account_id account,
 	struct slice address, uint64_t *ret_bytes, uint64_t *ret_count)
 {
-	(void)op;
-	(void)context;
-	(void)account;
-	(void)address;
 	*ret_bytes = 0;
 	*ret_count = 2;
 	return NULL;

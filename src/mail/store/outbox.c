@@ -118,7 +118,6 @@ struct error *outbox_remove(struct op *op, struct mail_store *store, struct acco
 
 static struct error *look_for_entries(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	bool *is_empty = context;
 	struct hash_cursor cursor = {0};
 	void *value;

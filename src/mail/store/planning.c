@@ -48,8 +48,6 @@ void count_message(struct account_mailbox *row, uint16_t flags, uint64_t size, i
 
 static struct error *plan_step(struct op *op, struct commit_plan *plan, void *context)
 {
-	(void)op;
-	(void)context;
 	plan_log(plan, SLICE(""));
 	return NULL;
 }

@@ -120,7 +120,6 @@ struct blob_store *mail_store_blobs(struct mail_store *store)
 
 static struct error *read_has_unapplied(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	bool *has_unapplied = context;
 	*has_unapplied = head_has_changes_after(head, head->state.applied);
 	return NULL;

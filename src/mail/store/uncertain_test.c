@@ -417,7 +417,6 @@ static void reads_are_right_while_no_projection_can_be_written(void **state)
 
 static struct error *copy_state(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	*(struct account_static *)context = head->state;
 	return NULL;
 }
@@ -1073,9 +1072,6 @@ static void many_edits_make_the_next_ones_wait_a_second_at_the_most(void **state
 
 static struct error *look(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
-	(void)head;
-	(void)context;
 	return NULL;
 }
 

@@ -27,32 +27,27 @@ static bool take_utf8(struct mail_parameters *given, struct slice value)
 
 static bool take_ret(struct mail_parameters *given, struct slice value)
 {
-	(void)given;
 	return slice_equal_nocase(value, SLICE("FULL")) || slice_equal_nocase(value, SLICE("HDRS"));
 }
 
 static bool take_envid(struct mail_parameters *given, struct slice value)
 {
-	(void)given;
 	return value.len <= 100 && smtp_is_xtext(value);
 }
 
 static bool take_auth(struct mail_parameters *given, struct slice value)
 {
-	(void)given;
 	return value.len <= 500 && smtp_is_xtext(value);
 }
 
 static bool take_notify(struct mail_parameters *given, struct slice value)
 {
-	(void)given;
 	return value.len && smtp_is_notify(value);
 }
 
 /* "rfc822;user+40example.org" */
 static bool take_orcpt(struct mail_parameters *given, struct slice value)
 {
-	(void)given;
 	size_t semicolon = slice_find_char(value, ';');
 	return value.len <= 500 && semicolon && semicolon < value.len;
 }

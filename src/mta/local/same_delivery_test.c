@@ -4,7 +4,6 @@
 
 static void only_the_topmost_received_counts_and_only_its_own_words(void **state)
 {
-	(void)state;
 	static const struct {
 		const char *content;
 		bool has_id;
@@ -31,7 +30,6 @@ static void only_the_topmost_received_counts_and_only_its_own_words(void **state
 
 static void a_key_differs_when_anything_does(void **state)
 {
-	(void)state;
 	struct delivery_mail mail = {
 		.sender = SLICE("ab"), .content = SLICE("Received: id 1\r\n\r\nc")};
 	struct delivery_recipient recipient = {.address = SLICE("d"), .parameters = SLICE("e")};

@@ -41,8 +41,6 @@ struct error *dkim_key_generate(
 /* Without a callback, OpenSSL would prompt on the terminal. */
 static int no_passphrase(char *buffer, int size, int is_writing, void *context)
 {
-	(void)is_writing;
-	(void)context;
 	if (size > 0)
 		buffer[0] = 0;
 	return -1;

@@ -90,7 +90,6 @@ static struct error *run_spf(
 
 static struct error *is_local(struct op *op, void *context, struct slice domain, bool *ret_is_local)
 {
-	(void)op;
 	*ret_is_local = list_count(*(const struct slice *)context, ',', domain) > 0;
 	return NULL;
 }

@@ -9,8 +9,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static struct error *is_local(struct op *op, void *context, struct slice domain, bool *ret_is_local)
 {
-	(void)op;
-	(void)context;
 	*ret_is_local = slice_equal(domain, SLICE("example.org"));
 	return NULL;
 }

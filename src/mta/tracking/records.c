@@ -93,7 +93,6 @@ static struct error *apply(struct op *op, struct collection *all, void *context)
 
 static struct error *cancel(struct op *op, struct submission_record *record, const void *argument)
 {
-	(void)argument;
 	if (record->is_destroyed)
 		return not_found(op);
 	if (record->undo == UNDO_FINAL)
@@ -133,7 +132,6 @@ struct error *submission_cancel(struct op *op, struct mail_store *store, struct 
 
 static struct error *destroy(struct op *op, struct submission_record *record, const void *argument)
 {
-	(void)argument;
 	if (record->is_destroyed)
 		return not_found(op);
 	record->is_destroyed = true;
@@ -230,7 +228,6 @@ struct error *submission_confirm(struct op *op, struct mail_store *store, struct
 
 static struct error *release(struct op *op, struct submission_record *record, const void *is_due)
 {
-	(void)op;
 	if (*(const bool *)is_due && record->undo == UNDO_PENDING)
 		record->undo = UNDO_FINAL;
 	return NULL;

@@ -170,13 +170,11 @@ static void pump(struct proxy *proxy)
 
 static void on_server_ready(struct bufferevent *server, void *proxy)
 {
-	(void)server;
 	pump(proxy);
 }
 
 static void on_server_event(struct bufferevent *server, short what, void *context)
 {
-	(void)server;
 	struct proxy *proxy = context;
 	proxy->server_has_ended |= (what & (BEV_EVENT_EOF | BEV_EVENT_ERROR)) != 0;
 	pump(proxy);
@@ -200,7 +198,6 @@ static void on_client_ended(struct connection *client)
 
 static void on_tick(struct connection *client, uint64_t now_ns)
 {
-	(void)now_ns;
 	struct proxy *proxy = proxy_of(client);
 	if (!proxy->is_checking && is_older(proxy, proxy->terms.idle_ms))
 		begin_check(proxy);

@@ -93,14 +93,12 @@ static struct frame toy_feed(void *state, unsigned mode, struct slice input)
 
 static enum step toy_greet(struct op *op, struct session *session)
 {
-	(void)op;
 	buf_append(session_output(session), SLICE("hello\n"));
 	return STEP_DONE;
 }
 
 static enum step toy_answer(struct op *op, struct session *session, struct command *command)
 {
-	(void)op;
 	buf_printf(session_output(session), "answer " SLICE_FMT "\n", SLICE_ARG(command->line));
 	return STEP_DONE;
 }
@@ -215,15 +213,12 @@ static enum step toy_execute(struct op *op, struct session *session, struct comm
 
 static enum step toy_woken(struct op *op, struct session *session)
 {
-	(void)op;
 	buf_append(session_output(session), SLICE("woken\n"));
 	return STEP_DONE;
 }
 
 static void toy_closed(struct op *op, struct session *session)
 {
-	(void)op;
-	(void)session;
 	__atomic_fetch_add(&closed_count, 1, __ATOMIC_RELAXED);
 }
 
@@ -270,7 +265,6 @@ static void set(const char *name, const char *value)
 
 static int start(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	set(NULL, NULL);
 	set("tls.self_sign", "yes");
@@ -285,7 +279,6 @@ static int start(void **state)
 
 static int stop(void **state)
 {
-	(void)state;
 	net_stop_accepting(net);
 	sessions_stop();
 	net_stop(net);
@@ -339,7 +332,6 @@ static void hear_end(int fd)
 
 static void pipelined_commands_are_answered_in_order(void **state)
 {
-	(void)state;
 	int fd = client();
 	say(fd, "a\nslow\nb\nslow\nc\nquit\n");
 	hear(fd, "hello\n1 a\n2 slow\n3 b\n4 slow\n5 c\n6 quit\n");
@@ -348,7 +340,6 @@ static void pipelined_commands_are_answered_in_order(void **state)
 
 static void an_answer_does_not_wait_for_slow_commands_behind_it(void **state)
 {
-	(void)state;
 	int fd = client();
 	__atomic_store_n(&slow_count, 0, __ATOMIC_RELAXED);
 	__atomic_store_n(&gated_slow, 20, __ATOMIC_RELAXED);
@@ -362,7 +353,6 @@ static void an_answer_does_not_wait_for_slow_commands_behind_it(void **state)
 
 static void a_short_command_is_run_where_it_is_cut(void **state)
 {
-	(void)state;
 	int fd = client();
 	hear(fd, "hello\n");
 	say(fd, "short, where\n");
@@ -374,7 +364,6 @@ static void a_short_command_is_run_where_it_is_cut(void **state)
 
 static void a_short_command_that_has_to_wait_does_so_in_its_lane(void **state)
 {
-	(void)state;
 	int fd = client();
 	hear(fd, "hello\n");
 	say(fd, "short, waits\n");
@@ -386,7 +375,6 @@ static void a_short_command_that_has_to_wait_does_so_in_its_lane(void **state)
 
 static void a_byte_at_a_time_is_as_good(void **state)
 {
-	(void)state;
 	int fd = client();
 	hear(fd, "hello\n");
 	for (const char *c = "body 5\nabcdeone\nquit\n"; *c; c++) {
@@ -400,7 +388,6 @@ static void a_byte_at_a_time_is_as_good(void **state)
 
 static void a_continuation_waits_for_earlier_answers(void **state)
 {
-	(void)state;
 	int fd = client();
 	say(fd, "slow\nbody 0\nbody 3\nabcquit\n");
 	hear(fd, "hello\n1 slow\n+\nsum 0 0\n+\nsum 3 294\n4 quit\n");
@@ -409,7 +396,6 @@ static void a_continuation_waits_for_earlier_answers(void **state)
 
 static void what_came_together_is_read_together(void **state)
 {
-	(void)state;
 	char body[30001];
 	memset(body, 'a', sizeof(body) - 1);
 	body[sizeof(body) - 1] = '\0';
@@ -429,7 +415,6 @@ static void what_came_together_is_read_together(void **state)
 
 static void a_big_body_goes_through_a_file_unharmed(void **state)
 {
-	(void)state;
 	int fd = client();
 	size_t len = 300000;
 	char *body = malloc(len + 1);
@@ -445,7 +430,6 @@ static void a_big_body_goes_through_a_file_unharmed(void **state)
 
 static void a_slow_reader_pauses_its_command_and_nobody_else(void **state)
 {
-	(void)state;
 	set("session.output_high", "4 KiB");
 	int slow = client(), other = client();
 	say(slow, "big\nafter\nquit\n");
@@ -470,7 +454,6 @@ static void a_slow_reader_pauses_its_command_and_nobody_else(void **state)
 /* The responses are small, but there are very many. */
 static void a_client_that_does_not_read_is_paused(void **state)
 {
-	(void)state;
 	enum { COMMANDS = 40000 };
 	set("session.output_high", "4 KiB");
 	set("session.commands_per_second", "1000000");
@@ -499,7 +482,6 @@ static void a_client_that_does_not_read_is_paused(void **state)
 /* A logout that was pipelined expects the earlier responses, however late it is framed. */
 static void a_pipelined_logout_cancels_nothing(void **state)
 {
-	(void)state;
 	set("session.pipeline_commands", "3");
 	int fd = client();
 	say(fd, "long\nis left\nmore\nleave\n");
@@ -516,7 +498,6 @@ static void a_pipelined_logout_cancels_nothing(void **state)
 
 static void an_expected_line_goes_to_its_own_handler(void **state)
 {
-	(void)state;
 	int fd = client();
 	say(fd, "ask\nbody 7\nnext\nquit\n");
 	hear(fd, "hello\n1 ask\nanswer body 7\n2 next\n3 quit\n");
@@ -525,7 +506,6 @@ static void an_expected_line_goes_to_its_own_handler(void **state)
 
 static void a_woken_session_speaks_by_itself_once(void **state)
 {
-	(void)state;
 	int fd = client();
 	say(fd, "watch\n");
 	hear(fd, "hello\n1 watch\n");
@@ -544,12 +524,10 @@ static void count_watches(void *context, struct slice key, bool is_watched)
 {
 	assert_true(slice_equal(key, SLICE("key")));
 	__atomic_fetch_add(is_watched ? &first_watches : &last_watches, 1, __ATOMIC_RELEASE);
-	(void)context;
 }
 
 static void the_first_and_the_last_watch_of_a_key_are_told(void **state)
 {
-	(void)state;
 	first_watches = last_watches = 0;
 	watch_listen(count_watches, NULL);
 	int one = client(), other = client();
@@ -574,7 +552,6 @@ static void the_first_and_the_last_watch_of_a_key_are_told(void **state)
 
 static void what_came_before_the_handshake_is_forgotten(void **state)
 {
-	(void)state;
 	int fd = client();
 	hear(fd, "hello\n");
 	say(fd, "tls\ninjected\n");
@@ -597,7 +574,6 @@ static void what_came_before_the_handshake_is_forgotten(void **state)
 /* RFC 9266: both ends derive the same binding, in both versions of TLS. */
 static void both_ends_derive_the_same_channel_binding(void **state)
 {
-	(void)state;
 	for (int version = TLS1_2_VERSION; version <= TLS1_3_VERSION; version++) {
 		int fd = client();
 		say(fd, "tls\n");
@@ -622,7 +598,6 @@ static void both_ends_derive_the_same_channel_binding(void **state)
 
 static void wrong_passwords_wait_longer_each_time(void **state)
 {
-	(void)state;
 	set("auth.failure_delay", "50 ms");
 	set("auth.max_failures", "3");
 	int fd = client();
@@ -636,7 +611,6 @@ static void wrong_passwords_wait_longer_each_time(void **state)
 
 static void a_silent_client_is_told_and_closed(void **state)
 {
-	(void)state;
 	idle_ms = 300;
 	int fd = client();
 	hear(fd, "hello\nidle\n");
@@ -646,7 +620,6 @@ static void a_silent_client_is_told_and_closed(void **state)
 
 static void an_endless_line_is_refused(void **state)
 {
-	(void)state;
 	int fd = client();
 	hear(fd, "hello\n");
 	char junk[2001];
@@ -659,7 +632,6 @@ static void an_endless_line_is_refused(void **state)
 
 static void connections_past_the_limit_are_told_so(void **state)
 {
-	(void)state;
 	set("net.max_connections_per_address", "1");
 	int first = client();
 	hear(first, "hello\n");
@@ -671,7 +643,6 @@ static void connections_past_the_limit_are_told_so(void **state)
 
 static void a_half_closed_client_still_gets_its_answers(void **state)
 {
-	(void)state;
 	int fd = client();
 	say(fd, "slow\na\n");
 	shutdown(fd, SHUT_WR);
@@ -681,7 +652,6 @@ static void a_half_closed_client_still_gets_its_answers(void **state)
 
 static void disconnecting_an_account_ends_logins_in_progress(void **state)
 {
-	(void)state;
 	int working = client(), late = client();
 	say(working, "sign in\n");
 	hear(working, "hello\n1 sign in\n");
@@ -721,7 +691,6 @@ static void a_stopping_server_says_bye(void **state)
 
 static void *busy_client(void *argument)
 {
-	(void)argument;
 	for (int round = 0; round < 10; round++) {
 		int fd = client();
 		say(fd, "watch\na\nbody 3\nabcask\nx\nb\nquit\n");
@@ -740,7 +709,6 @@ static void *busy_client(void *argument)
 
 static void many_clients_at_once_each_get_their_own(void **state)
 {
-	(void)state;
 	pthread_t threads[8];
 	for (size_t i = 0; i < ARRAY_SIZE(threads); i++)
 		assert_int_equal(pthread_create(&threads[i], NULL, busy_client, NULL), 0);

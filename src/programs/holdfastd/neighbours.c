@@ -306,7 +306,6 @@ static void end_sessions(struct neighbours *neighbours)
  * next poll still finds the change. */
 static void on_notification(void *context, const struct bus_notification *hint)
 {
-	(void)context;
 	metric_add(&hints, 1);
 	watch_wake(ID_SLICE(hint->account));
 }

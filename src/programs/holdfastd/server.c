@@ -234,7 +234,6 @@ struct error *server_check(struct op *op, const struct config *config, bool is_s
 /* A backup can still save what is readable. */
 static void engine_damaged(void *context)
 {
-	(void)context;
 	backup_watch_hurry();
 }
 
@@ -409,8 +408,6 @@ static void find_faults(struct op *op, void *server, struct health_report *repor
 
 static void find_start_faults(struct op *op, void *context, struct health_report *report)
 {
-	(void)op;
-	(void)context;
 	health_report_add_signals(report);
 	if (!report->count)
 		health_report_add_as(
@@ -419,7 +416,6 @@ static void find_start_faults(struct op *op, void *context, struct health_report
 
 static bool is_never_ready(void *context)
 {
-	(void)context;
 	return false;
 }
 

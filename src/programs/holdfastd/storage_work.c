@@ -177,7 +177,6 @@ static struct error *probe(struct op *op, void *engine, uint64_t *ret_pause_ns)
 
 static struct error *watch_sites(struct op *op, void *mails, uint64_t *ret_pause_ns)
 {
-	(void)op;
 	site_watch_once(mails);
 	*ret_pause_ns = NS_PER_S;
 	return NULL;

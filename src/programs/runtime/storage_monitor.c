@@ -109,7 +109,6 @@ static bool probe(struct prober *prober)
 /* The probes report on the stores, each with a signal of its own. */
 static struct error *probe_round(struct op *op, void *prober, uint64_t *ret_pause_ns)
 {
-	(void)op;
 	bool is_healthy = probe(prober);
 	uint64_t pause_ns = storage_probe_interval_ms * NS_PER_MS;
 	*ret_pause_ns = is_healthy ? pause_ns : MIN_OF(pause_ns, AFTER_FAILURE_NS);

@@ -270,7 +270,6 @@ static void count_taken(void *context, const struct bus_notification *hint, stru
 
 static void ignore(void *context)
 {
-	(void)context;
 }
 
 static int taken_by_another(struct world *w, int wanted)

@@ -144,9 +144,6 @@ static struct error *note_reason(struct op *op, void *context, const struct sear
 	unsigned attempts, const char *reason)
 {
 	struct buf *noted = context;
-	(void)op;
-	(void)subject;
-	(void)attempts;
 	noted->len = 0;
 	buf_append(noted, slice_from_cstr(reason));
 	return NULL;

@@ -151,8 +151,6 @@ static struct slice mail(struct world *w, const char *subject, const char *body)
 
 static bool stop_at_once(void *context, size_t messages)
 {
-	(void)context;
-	(void)messages;
 	return false;
 }
 
@@ -580,7 +578,6 @@ static bool drop_at_the_second_page(void *context, size_t messages)
 {
 	struct dropping *dropping = context;
 	struct world *w = dropping->w;
-	(void)messages;
 	if (++dropping->pages == 2)
 		check(w, index_drop(w->search->index, &w->m.op, w->m.account));
 	return true;
@@ -663,7 +660,6 @@ static void an_index_of_another_history_is_of_no_use(void **state)
 
 static void changed(void *context, struct account_id account, uint64_t modseq)
 {
-	(void)modseq;
 	search_account_changed(context, account);
 }
 
@@ -739,7 +735,6 @@ static void an_index_that_cannot_be_written_is_told_of_and_waits(void **state)
 
 static bool says_behind(void *context, struct account_id account)
 {
-	(void)account;
 	return *(bool *)context;
 }
 

@@ -25,7 +25,6 @@ static void what_tika_says_is_an_answer_a_failure_or_nothing(void **state)
 		{404, false, TIKA_AWAY},
 		{405, false, TIKA_AWAY},
 	};
-	(void)state;
 	AUTO_OP(op, "test");
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		const char *problem;
@@ -49,7 +48,6 @@ static void only_an_origin_is_an_address(void **state)
 		{"tika.example.org", false},
 		{"ftp://tika.example.org", false},
 	};
-	(void)state;
 	AUTO_OP(op, "test");
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct tika *tika = NULL;

@@ -18,20 +18,16 @@ struct world {
 
 static bool ends_every_step(const struct query_pace *pace)
 {
-	(void)pace;
 	return true;
 }
 
 static struct error *go_on(struct op *op, const struct query_pace *pace)
 {
-	(void)op;
-	(void)pace;
 	return NULL;
 }
 
 static struct error *cancel(struct op *op, const struct query_pace *pace)
 {
-	(void)pace;
 	return op_fail(op, ERR_CANCELLED, "cancelled");
 }
 

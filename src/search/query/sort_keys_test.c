@@ -8,7 +8,6 @@ static struct sort_keys keys;
 
 static int set_up(void **state)
 {
-	(void)state;
 	arena_init(&arena);
 	keys = (struct sort_keys){.known = (SORT_KNOWS_REFERENCES << 1) - 1,
 		.arrival_us = 1732752000123456,
@@ -24,7 +23,6 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-	(void)state;
 	arena_done(&arena);
 	return 0;
 }
@@ -38,7 +36,6 @@ static struct buf encoded(void)
 
 static void keys_survive_their_encoding(void **state)
 {
-	(void)state;
 	struct sort_keys read;
 	struct buf bytes = encoded();
 	assert_true(sort_keys_decode(&arena, buf_as_slice(&bytes), &read));
@@ -55,7 +52,6 @@ static void keys_survive_their_encoding(void **state)
 
 static void what_is_cut_short_is_no_encoding(void **state)
 {
-	(void)state;
 	struct sort_keys read;
 	struct buf bytes = encoded();
 	for (size_t len = 0; len < bytes.len; len++)
@@ -66,7 +62,6 @@ static void what_is_cut_short_is_no_encoding(void **state)
 
 static void what_is_not_known_takes_no_room(void **state)
 {
-	(void)state;
 	struct sort_keys read;
 	keys.known = SORT_KNOWS(SORT_CC);
 	struct buf bytes = encoded();

@@ -166,7 +166,6 @@ static struct error *write_file(struct op *op, struct blob_store *store, struct 
 static struct error *file_put(struct blob_store *store, struct op *op, struct blob_id id,
 	struct slice content, struct slice sha256, struct mutations *staged)
 {
-	(void)staged;
 	struct blob_file *files = (struct blob_file *)store;
 	/* Count the other puts in progress too, so that they do not all claim the same free
 	 * space. */

@@ -28,13 +28,11 @@ static struct blob_store *over(struct engine *engine)
 
 static struct blob_store *in_memory(struct op *op)
 {
-	(void)op;
 	return over(memory_engine_new(false));
 }
 
 static struct blob_store *in_rocksdb(struct op *op)
 {
-	(void)op;
 	return over(rocksdb_scratch_new());
 }
 

@@ -105,7 +105,6 @@ static void plain_content_is_read_where_it_is_accepted(void **state)
 /* Only a normal read may conclude that content is missing. */
 static void what_a_relaxed_read_does_not_see_is_not_taken_for_lost(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct slice bytes;
 	struct engine *rows = fault_engine_new(memory_engine_new(false), 1);
@@ -123,7 +122,6 @@ static void what_a_relaxed_read_does_not_see_is_not_taken_for_lost(void **state)
  * claim that nothing was written. */
 static void a_partly_written_content_is_uncertain(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	uint8_t digest[SHA256_SIZE];
 	struct slice content = slice_of(arena_alloc(&op.arena, MIB(9)), MIB(9));
@@ -155,7 +153,6 @@ static struct blob_id put_of(struct op *op, struct blob_store *blobs, size_t siz
 
 static void content_is_found_whatever_the_limit_was(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	const char *place = arena_printf(&op.arena, "%s/%d", folder, folders);
 	struct slice bytes;
@@ -194,7 +191,6 @@ int fsync(int file) /* NOLINT: the name of its argument */
 /* Otherwise a power cut could lose all content files at once. */
 static void the_folder_of_all_files_is_durable(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	synced[0] = 0;
 	blob_store_close(in_files(&op));
@@ -203,7 +199,6 @@ static void the_folder_of_all_files_is_durable(void **state)
 
 static void what_a_killed_put_has_left_goes_after_the_grace(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	uint8_t digest[SHA256_SIZE];
 	size_t removed;
@@ -240,7 +235,6 @@ static struct error *put_and_read_one_blob(struct op *op, void *blobs, size_t in
 
 static void puts_of_one_blob_may_overlap(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct blob_store *blobs = in_files(&op);
 	assert_null(parallel_each(&op, 64, put_and_read_one_blob, blobs));

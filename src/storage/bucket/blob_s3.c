@@ -82,7 +82,6 @@ static void record_read(struct op *op, struct blob_store *store, const struct er
 static struct error *s3_blob_put(struct blob_store *store, struct op *op, struct blob_id id,
 	struct slice content, struct slice sha256, struct mutations *staged)
 {
-	(void)staged;
 	const struct s3_metadata metadata = {
 		sha256, features_allow(FEATURE_LEVEL_7) ? uuid_text(&op->arena, id.uuid) : NULL};
 	struct error *err = s3_put(op, self(store)->s3, key_of(op, store, id), content, metadata);

@@ -20,7 +20,6 @@ static void put(struct outbox *outbox, uint8_t number, uint64_t modseq)
 
 static void hints_are_taken_in_order_one_of_each_account(void **state)
 {
-	(void)state;
 	struct outbox outbox;
 	struct outbox_entry entries[8];
 	outbox_init(&outbox, 10);
@@ -39,7 +38,6 @@ static void hints_are_taken_in_order_one_of_each_account(void **state)
 
 static void only_the_first_hint_wakes_the_sender(void **state)
 {
-	(void)state;
 	struct outbox outbox;
 	struct outbox_entry entry = {.hint = {account_of(1), 1}};
 	outbox_init(&outbox, 10);
@@ -52,7 +50,6 @@ static void only_the_first_hint_wakes_the_sender(void **state)
 
 static void what_does_not_fit_is_dropped_and_known_as_a_gap(void **state)
 {
-	(void)state;
 	struct outbox outbox;
 	struct outbox_entry entries[8];
 	outbox_init(&outbox, 2);
@@ -70,7 +67,6 @@ static void what_does_not_fit_is_dropped_and_known_as_a_gap(void **state)
 
 static void a_hint_is_read_as_it_was_written(void **state)
 {
-	(void)state;
 	const struct notification_message written = {.kind = NOTIFICATION_CHANGED,
 		.origin = UINT64_C(0x0123456789abcdef),
 		.hint = {account_of(9), UINT64_MAX - 1}};
@@ -86,7 +82,6 @@ static void a_hint_is_read_as_it_was_written(void **state)
 
 static void what_is_no_hint_is_refused(void **state)
 {
-	(void)state;
 	const struct notification_message written = {.kind = NOTIFICATION_GAP};
 	struct notification_message read;
 	char bytes[NOTIFICATION_BYTES + 1] = {0};
@@ -126,7 +121,6 @@ static struct bus *new_wrapped_node(void)
 
 static void count(void *context, const struct bus_notification *hint)
 {
-	(void)hint;
 	__atomic_fetch_add((size_t *)context, 1, __ATOMIC_RELAXED);
 }
 
@@ -164,7 +158,6 @@ static size_t heard_of(const struct bus_faults *faults)
 
 static void a_bus_with_faults_loses_and_holds_back(void **state)
 {
-	(void)state;
 	const struct bus_faults losing = {.lost = 300};
 	size_t heard = heard_of(&losing);
 	assert_in_range(heard, 600, 800);
@@ -175,7 +168,6 @@ static void a_bus_with_faults_loses_and_holds_back(void **state)
 
 static void a_gap_is_told_to_all(void **state)
 {
-	(void)state;
 	size_t heard = 0;
 	hub = local_hub_new(1);
 	struct bus *listener = bus_local_new(hub);

@@ -268,13 +268,11 @@ static void local_done(struct bus *bus, struct bus_work work)
 
 static bool local_is_live(struct bus *bus)
 {
-	(void)bus;
 	return true;
 }
 
 static void local_status(struct bus *bus, struct arena *arena, struct bus_status *ret_status)
 {
-	(void)arena;
 	ret_status->is_connected = ret_status->is_live = true;
 	ret_status->waiting = outbox_count(&local_of(bus)->hub->outbox);
 }

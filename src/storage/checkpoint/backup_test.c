@@ -250,13 +250,11 @@ static void a_path_that_leads_elsewhere_is_refused(void **state)
 static struct error *stop_after(struct op *op, void *context, uint64_t bytes)
 {
 	unsigned *left = context;
-	(void)bytes;
 	return (*left)-- ? NULL : op_fail(op, ERR_CANCELLED, "stopped");
 }
 
 static struct error *deny(struct op *op, void *context)
 {
-	(void)context;
 	return op_fail(op, ERR_UNAVAILABLE, "not whole");
 }
 

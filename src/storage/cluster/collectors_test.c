@@ -26,7 +26,6 @@ static void each_shard_has_one_node(void **state)
 {
 	struct node_info nodes[NODES];
 	uint64_t taken = 0;
-	(void)state;
 	given_nodes(nodes);
 	for (size_t i = 0; i < NODES; i++) {
 		const uint64_t shards = shards_of(nodes, NODES, i);
@@ -44,7 +43,6 @@ static void each_shard_has_one_node(void **state)
 static void no_shard_is_left_to_a_node_that_may_not_collect_it(void **state)
 {
 	struct node_info nodes[NODES], others[6];
-	(void)state;
 	given_nodes(nodes);
 	for (size_t i = 0; i < ARRAY_SIZE(others); i++)
 		others[i] = nodes[2];

@@ -17,7 +17,6 @@ static void a_level_is_enabled_when_the_last_node_supports_it(void **state)
 	struct engine *engine = memory_engine_new(true);
 	struct uuid first = uuid_v7();
 	struct uuid second = uuid_v7();
-	(void)state;
 	assert_int_equal(negotiate(engine, first, 1), 1);
 	assert_int_equal(negotiate(engine, second, 3), 1);
 	assert_int_equal(negotiate(engine, first, 2), 2);
@@ -31,7 +30,6 @@ static void a_node_can_go_back_until_the_level_is_enabled(void **state)
 	struct engine *engine = memory_engine_new(true);
 	struct uuid first = uuid_v7();
 	struct uuid second = uuid_v7();
-	(void)state;
 	assert_int_equal(negotiate(engine, first, 1), 1);
 	assert_int_equal(negotiate(engine, second, 2), 1);
 	assert_int_equal(negotiate(engine, second, 1), 1);
@@ -43,7 +41,6 @@ static void a_node_that_is_too_old_is_not_registered(void **state)
 {
 	struct engine *engine = memory_engine_new(true);
 	struct uuid node = uuid_v7();
-	(void)state;
 	assert_int_equal(negotiate(engine, node, 2), 2);
 	assert_int_equal(negotiate(engine, uuid_v7(), 1), 2);
 	assert_int_equal(negotiate(engine, node, 3), 3);
@@ -56,7 +53,6 @@ static void only_a_silent_node_expires(void **state)
 	struct uuid retired = uuid_v7();
 	struct uuid old = uuid_v7();
 	struct uuid upgraded = uuid_v7();
-	(void)state;
 	assert_int_equal(negotiate(engine, retired, 1), 1);
 	assert_int_equal(negotiate(engine, old, 2), 1);
 	clock_set_skew_us(FEATURE_NODE_EXPIRY_US * 3 / 4);
@@ -71,7 +67,6 @@ static void only_a_silent_node_expires(void **state)
 static void only_levels_in_use_are_allowed(void **state)
 {
 	const enum feature_level next = FEATURE_LEVEL_LATEST + 1;
-	(void)state;
 	assert_true(features_allow(FEATURE_LEVEL_BASE));
 	assert_false(features_allow(next));
 	features_use(next);

@@ -17,7 +17,6 @@ static void what_one_node_ends_every_node_finds(void **state)
 {
 	AUTO_OP(op, "test");
 	struct engine *engine = memory_engine_new(true);
-	(void)state;
 	uint64_t now_us = clock_realtime_us();
 	const struct ended_account earlier = {uuid_v7(), now_us - 3 * NODE_ENDED_PERIOD_US};
 	const struct ended_account later = {uuid_v7(), now_us};

@@ -7,7 +7,6 @@
 
 static void only_nodes_with_a_heartbeat_in_this_data_centre_share_work(void **state)
 {
-	(void)state;
 	struct roster roster = {0};
 	struct node_info nodes[] = {{.id = {{1}}, .datacenter = SLICE("dc1")},
 		{.id = {{2}}, .datacenter = SLICE("dc2")},

@@ -23,7 +23,6 @@ static void what_one_node_tells_another_finds(void **state)
 	struct step_event *notes;
 	size_t count;
 	uint64_t left_out, noted = 0;
-	(void)state;
 	struct uuid wanted = note(1, "conflict", uuid_v7());
 	note(1, "applied", uuid_v7());
 	note(2, "applied", wanted);
@@ -53,7 +52,6 @@ static void what_took_several_tries_has_room_first(void **state)
 	struct step_event *notes;
 	size_t count;
 	uint64_t left_out, noted = 0;
-	(void)state;
 	steps_since(&op.arena, &noted, &notes);
 	struct uuid first = uuid_v7();
 	for (int i = 0; i < 1000; i++)

@@ -120,8 +120,6 @@ static struct error *apply_newest(struct op *op, struct commit *commit, struct a
 
 static struct error *move_applied(struct op *op, struct commit_plan *plan, void *context)
 {
-	(void)op;
-	(void)context;
 	/* The entry can be empty, because build_cas() puts `applied` into every CAS. */
 	plan_log(plan, SLICE(""));
 	return NULL;
@@ -695,7 +693,6 @@ struct urgency {
 
 static struct error *check_for_work(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	struct urgency *urgency = context;
 	urgency->is_at_home = commit_is_at_home(urgency->engine, head);
 	urgency->has_work = head->state.applied != head->state.modseq ||
@@ -734,7 +731,6 @@ struct lag_check {
 
 static struct error *check_for_lag(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	struct lag_check *check = context;
 	check->is_lagging = find_allowed_lag(check->engine, head) != 0;
 	return NULL;

@@ -340,7 +340,6 @@ static struct error *deliver_page(struct op *op, struct paging *p)
 
 static struct error *keep_page(struct op *op, void *context, const struct log_walk *page)
 {
-	(void)op;
 	*(struct log_walk *)context = *page;
 	return NULL;
 }
@@ -623,7 +622,6 @@ struct error *plan_log_with_keys(struct op *op, struct commit_plan *plan, uint64
 
 static struct error *list_once_key(struct op *op, const struct log_row *row, struct buf *keys)
 {
-	(void)op;
 	if (row->row.once_key.len)
 		buf_slice(keys, row->row.once_key);
 	return NULL;

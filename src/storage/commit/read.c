@@ -241,7 +241,6 @@ struct error *commit_read(struct op *op, struct commit *commit, struct account_i
 
 static struct error *copy_state(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	struct account_static *state = context;
 	*state = head->state;
 	state->address = state->home = state->date_periods = state->merge = SLICE_NONE;

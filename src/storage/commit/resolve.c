@@ -83,8 +83,6 @@ struct error *resolve_read(struct op *op, struct commit *commit, struct commit_a
  * which decides the outcome. */
 static struct error *plan_nothing(struct op *op, struct commit_plan *plan, void *context)
 {
-	(void)op;
-	(void)context;
 	plan_log(plan, SLICE(""));
 	return NULL;
 }
@@ -209,7 +207,6 @@ struct history {
 
 static struct error *copy_epoch(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	*(struct epoch *)context = head->epoch;
 	return NULL;
 }

@@ -118,7 +118,6 @@ struct inspection {
 
 static struct error *inspect_head(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	struct inspection *inspection = context;
 	bool is_clean = !head_has_changes_after(head, head->state.applied);
 	if (inspection->engine->has_remote_datacenters)

@@ -30,7 +30,6 @@ struct head_finder {
 static struct error *find_in_head(
 	struct op *op, const struct mailbox_finder *finder, struct mailbox_id id, bool *ret_found)
 {
-	(void)op;
 	*ret_found = head_mailbox(((const struct head_finder *)finder)->head, id) != NULL;
 	return NULL;
 }
@@ -71,7 +70,6 @@ struct account_finder {
 
 static struct error *copy_has(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	struct account_finder *finder = context;
 	finder->found = head_mailbox(head, finder->wanted) != NULL;
 	return NULL;

@@ -46,7 +46,6 @@ static struct fallback fallen(void)
 
 static void a_query_goes_out_at_the_primary_level(void **unused)
 {
-	(void)unused;
 	struct fallback state = with_fallback();
 	assert_int_equal(fallback_begin(&state).level, LEVEL_EACH_QUORUM);
 	assert_true(fallback_next_probe_ns(&state) == UINT64_MAX);
@@ -55,7 +54,6 @@ static void a_query_goes_out_at_the_primary_level(void **unused)
 
 static void each_failure_of_missing_or_slow_replicas_means_the_fallback(void **unused)
 {
-	(void)unused;
 	static const struct {
 		enum failure_code code;
 		bool means_fallback;
@@ -92,7 +90,6 @@ static void each_failure_of_missing_or_slow_replicas_means_the_fallback(void **u
 
 static void from_then_on_queries_go_out_at_the_fallback(void **unused)
 {
-	(void)unused;
 	struct fallback state = fallen();
 	assert_int_equal(fallback_begin(&state).level, LEVEL_LOCAL_QUORUM);
 	assert_int_equal(fallback_level(&state), LEVEL_LOCAL_QUORUM);
@@ -101,7 +98,6 @@ static void from_then_on_queries_go_out_at_the_fallback(void **unused)
 
 static void a_failure_at_the_fallback_is_not_tried_again(void **unused)
 {
-	(void)unused;
 	struct fallback state = fallen();
 	struct told told = fails_at(&state, fallback_begin(&state), START + MS);
 	assert_int_equal(told.again, LEVEL_NONE);
@@ -111,7 +107,6 @@ static void a_failure_at_the_fallback_is_not_tried_again(void **unused)
 
 static void many_failures_in_flight_switch_once(void **unused)
 {
-	(void)unused;
 	struct fallback state = with_fallback();
 	struct fallback_attempt attempts[20];
 	for (size_t i = 0; i < ARRAY_SIZE(attempts); i++)
@@ -127,7 +122,6 @@ static void many_failures_in_flight_switch_once(void **unused)
 
 static void a_failure_from_before_the_switch_back_does_not_undo_it(void **unused)
 {
-	(void)unused;
 	struct fallback state = with_fallback();
 	struct fallback_attempt slow = fallback_begin(&state);
 	fails_at(&state, fallback_begin(&state), START);
@@ -141,7 +135,6 @@ static void a_failure_from_before_the_switch_back_does_not_undo_it(void **unused
 
 static void the_primary_is_probed_after_50_ms_doubled_up_to_60_s(void **unused)
 {
-	(void)unused;
 	struct fallback state = fallen();
 	uint64_t now = START;
 	uint64_t wait = 50 * MS;
@@ -158,7 +151,6 @@ static void the_primary_is_probed_after_50_ms_doubled_up_to_60_s(void **unused)
 
 static void the_back_off_counts_from_the_end_of_the_probe(void **unused)
 {
-	(void)unused;
 	struct fallback state = fallen();
 	assert_true(fallback_begin_probe(&state, START + 50 * MS));
 	end_probe(&state, false, START + 7000 * MS);
@@ -167,7 +159,6 @@ static void the_back_off_counts_from_the_end_of_the_probe(void **unused)
 
 static void there_is_one_probe_at_a_time_and_one_failure_for_it(void **unused)
 {
-	(void)unused;
 	struct fallback state = fallen();
 	assert_true(fallback_begin_probe(&state, START + 50 * MS));
 	assert_false(fallback_begin_probe(&state, START + 5000 * MS));
@@ -182,7 +173,6 @@ static void there_is_one_probe_at_a_time_and_one_failure_for_it(void **unused)
 
 static void the_first_success_at_the_primary_switches_back(void **unused)
 {
-	(void)unused;
 	struct fallback state = fallen();
 	assert_true(fallback_begin_probe(&state, START + 50 * MS));
 	assert_true(end_probe(&state, true, START + 80 * MS).changed);
@@ -193,7 +183,6 @@ static void the_first_success_at_the_primary_switches_back(void **unused)
 
 static void after_a_switch_back_the_back_off_begins_anew(void **unused)
 {
-	(void)unused;
 	struct fallback state = fallen();
 	uint64_t now = START + 50 * MS;
 	for (int i = 0; i < 5; i++) {
@@ -209,7 +198,6 @@ static void after_a_switch_back_the_back_off_begins_anew(void **unused)
 
 static void there_is_one_warning_a_minute_and_it_counts_the_others(void **unused)
 {
-	(void)unused;
 	struct fallback state = with_fallback();
 	uint64_t now = START;
 	for (int i = 0; i < 10; i++, now += 100 * MS) {
@@ -233,7 +221,6 @@ static void there_is_one_warning_a_minute_and_it_counts_the_others(void **unused
 
 static void without_a_fallback_it_is_always_the_primary(void **unused)
 {
-	(void)unused;
 	static const enum level none[] = {LEVEL_NONE, LEVEL_EACH_QUORUM};
 	for (size_t i = 0; i < ARRAY_SIZE(none); i++) {
 		struct fallback state;
@@ -251,7 +238,6 @@ static void without_a_fallback_it_is_always_the_primary(void **unused)
 
 static void pinned_to_the_primary_nothing_falls_back(void **unused)
 {
-	(void)unused;
 	struct fallback state = fallen();
 	assert_true(fallback_hold(&state, FALLBACK_PINNED_PRIMARY, START + 10 * MS));
 	assert_int_equal(fallback_level(&state), LEVEL_EACH_QUORUM);
@@ -268,7 +254,6 @@ static void pinned_to_the_primary_nothing_falls_back(void **unused)
 
 static void pinned_to_the_fallback_nothing_is_probed_until_it_is_released(void **unused)
 {
-	(void)unused;
 	struct fallback state = with_fallback();
 	assert_true(fallback_hold(&state, FALLBACK_PINNED_FALLBACK, START + MS));
 	assert_int_equal(fallback_level(&state), LEVEL_LOCAL_QUORUM);
@@ -285,7 +270,6 @@ static void pinned_to_the_fallback_nothing_is_probed_until_it_is_released(void *
 
 static void a_pin_wins_over_a_probe_that_was_under_way(void **unused)
 {
-	(void)unused;
 	struct fallback state = fallen();
 	assert_true(fallback_begin_probe(&state, START + 50 * MS));
 	assert_true(fallback_hold(&state, FALLBACK_PINNED_FALLBACK, START + 51 * MS));

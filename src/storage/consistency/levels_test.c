@@ -98,7 +98,6 @@ static struct error *fake_scan(struct replicated *store, struct op *op, const st
 	enum level level, struct failure *ret_failure, struct engine_rows *ret_rows)
 {
 	(void)store, (void)table, (void)partition, (void)from, (void)to, (void)limit;
-	(void)backwards;
 	*ret_rows = (struct engine_rows){0};
 	return answer(op, "scan", FAILURE_OF_READ, level, LEVEL_NONE, ret_failure);
 }
@@ -107,7 +106,6 @@ static struct error *fake_write(struct replicated *store, struct op *op,
 	const struct mutation *mutations, size_t count, enum level level,
 	struct failure *ret_failure)
 {
-	(void)store;
 	struct error *err = answer(op, "write", FAILURE_OF_WRITE, level, LEVEL_NONE, ret_failure);
 	struct call *call = &fake.calls[fake.call_count - 1];
 	call->count = count;
@@ -141,7 +139,6 @@ static struct error *fake_partitions(struct replicated *store, struct op *op,
 
 static void fake_close(struct replicated *store)
 {
-	(void)store;
 	fake.is_closed = true;
 }
 

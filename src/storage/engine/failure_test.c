@@ -93,7 +93,6 @@ static size_t all_tries(struct try *tries)
 
 static void each_code_is_stated(void **state)
 {
-	(void)state;
 	assert_int_equal(ARRAY_SIZE(facts), FAILURE_CODE_COUNT - 1);
 	for (size_t i = 0; i < ARRAY_SIZE(facts); i++) {
 		struct failure failure = {.code = facts[i].code};
@@ -106,7 +105,6 @@ static void each_code_is_stated(void **state)
 
 static void each_failure_of_one_try_has_its_outcome(void **state)
 {
-	(void)state;
 	struct try *tries = calloc(TRIES_MAX, sizeof(*tries));
 	size_t count = all_tries(tries);
 	assert_int_equal(count, TRIES_MAX);
@@ -119,7 +117,6 @@ static void each_failure_of_one_try_has_its_outcome(void **state)
 /* For every combination, the outcome is uncertain if either attempt may have been executed. */
 static void the_outcome_of_two_tries_is_as_uncertain_as_the_least_certain(void **state)
 {
-	(void)state;
 	struct try *tries = calloc(TRIES_MAX, sizeof(*tries));
 	size_t count = all_tries(tries);
 	size_t pairs = 0;
@@ -149,7 +146,6 @@ static void the_outcome_of_two_tries_is_as_uncertain_as_the_least_certain(void *
 
 static void levels_are_known_by_name_and_by_what_they_can_serve(void **state)
 {
-	(void)state;
 	static const struct {
 		enum level level;
 		const char *name;
@@ -187,7 +183,6 @@ static void levels_are_known_by_name_and_by_what_they_can_serve(void **state)
 
 static void a_read_level_sees_the_write_levels_that_it_overlaps(void **state)
 {
-	(void)state;
 	/* With two data centres of five replicas each: how many must respond locally, remotely and
 	 * in total. */
 	static const struct {

@@ -93,7 +93,6 @@ static uint32_t count_of(struct principal owner, const char *path)
 static int set_up(void **state)
 {
 	const struct password_record password = {0};
-	(void)state;
 	mail_world_open(&mail, memory_engine_new(true), NULL, 0);
 	alice = bob = (struct principal){.store = mail.store, .accounts = accounts_new(mail.store)};
 	assert_null(domain_create(op, alice.accounts, SLICE("example.org")));
@@ -107,7 +106,6 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-	(void)state;
 	account_config.quota_admin = NULL;
 	accounts_free(alice.accounts);
 	mail_world_close(&mail);
@@ -117,7 +115,6 @@ static int tear_down(void **state)
 
 static void lookup_reveals_a_mailbox(void **state)
 {
-	(void)state;
 	struct access_mailbox mailbox;
 	struct mailbox_list list;
 	assert_kind(access_open(op, bob, name_in(alice, "Sent"), false, &mailbox, &status),
@@ -136,7 +133,6 @@ static void lookup_reveals_a_mailbox(void **state)
 
 static void read_opens_until_it_is_revoked(void **state)
 {
-	(void)state;
 	struct access_mailbox mailbox;
 	grant("INBOX", RIGHT_READ);
 	assert_null(access_open(op, bob, name_in(alice, "INBOX"), false, &mailbox, &status));
@@ -148,7 +144,6 @@ static void read_opens_until_it_is_revoked(void **state)
 
 static void read_only_binds_the_owner_too(void **state)
 {
-	(void)state;
 	struct access_mailbox mailbox;
 	struct flag_change change = {.mode = FLAGS_ADD, .flags = FLAG_SEEN};
 	struct flag_result flagged;
@@ -161,7 +156,6 @@ static void read_only_binds_the_owner_too(void **state)
 
 static void each_flag_needs_its_right(void **state)
 {
-	(void)state;
 	static const struct {
 		unsigned right;
 		uint16_t flags;
@@ -183,7 +177,6 @@ static void each_flag_needs_its_right(void **state)
 
 static void insert_appends_with_the_permitted_flags(void **state)
 {
-	(void)state;
 	grant("INBOX", RIGHTS_ALL & ~RIGHT_INSERT);
 	assert_denied(append(bob, "INBOX", 0, NULL));
 	grant("INBOX", RIGHT_INSERT | RIGHT_SEEN);
@@ -194,7 +187,6 @@ static void insert_appends_with_the_permitted_flags(void **state)
 
 static void expunge_removes_only_deleted_messages(void **state)
 {
-	(void)state;
 	struct expunge_result result;
 	assert_null(append(alice, "INBOX", FLAG_DELETED, NULL));
 	struct access_mailbox mailbox = with("INBOX", RIGHTS_ALL & ~RIGHT_EXPUNGE);
@@ -207,7 +199,6 @@ static void expunge_removes_only_deleted_messages(void **state)
 
 static void copy_move_and_replace_check_both_sides(void **state)
 {
-	(void)state;
 	struct copy_result result;
 	struct access_mailbox own = find(bob, bob, "INBOX"), from = with("INBOX", 0),
 			      sent = with("Sent", LR);
@@ -225,7 +216,6 @@ static void copy_move_and_replace_check_both_sides(void **state)
 
 static void create_depends_on_the_nearest_parent(void **state)
 {
-	(void)state;
 	struct mailbox_id id;
 	bool use_is_denied;
 	const struct access_name name = name_in(alice, "Archive/a/b");
@@ -242,7 +232,6 @@ static void create_depends_on_the_nearest_parent(void **state)
 
 static void delete_and_rename_need_the_delete_right(void **state)
 {
-	(void)state;
 	const struct access_name to = name_in(alice, "Archive/old");
 	struct access_mailbox mailbox = with("Sent", RIGHTS_ALL & ~RIGHT_DELETE);
 	grant("Archive", RIGHT_LOOKUP | RIGHT_CREATE);
@@ -261,7 +250,6 @@ static void delete_and_rename_need_the_delete_right(void **state)
 
 static void administer_reads_and_changes_the_acl(void **state)
 {
-	(void)state;
 	const struct access_grantee self = {.name = BOB}, owner = {.name = ALICE},
 				    anyone = {.name = SLICE("anyone")};
 	struct acl acl;
@@ -296,7 +284,6 @@ static size_t entries_seen(struct principal who, const struct access_mailbox *ma
 
 static void private_metadata_stays_private(void **state)
 {
-	(void)state;
 	metadata_limits =
 		(struct metadata_limits){.value_bytes = 100, .entries = 10, .account_bytes = 1000};
 	struct access_mailbox own = find(alice, alice, "INBOX"), mailbox = with("INBOX", 0);
@@ -317,7 +304,6 @@ static void private_metadata_stays_private(void **state)
 
 static void quotas_are_set_by_their_administrators(void **state)
 {
-	(void)state;
 	const struct quota_limits limits = {.count = 7};
 	const struct slice admin = BOB;
 	struct access_quota_root root;

@@ -119,7 +119,6 @@ static bool is_scram_key(Gsasl_property property)
 
 static int answer_library(Gsasl *context, Gsasl_session *native, Gsasl_property property)
 {
-	(void)context;
 	struct sasl_exchange *exchange = gsasl_session_hook_get(native);
 	/* It is checked outside the library, because the check may move to another lane. */
 	if (property == GSASL_VALIDATE_SIMPLE) {

@@ -9,7 +9,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 static struct error *find_login(
 	struct op *op, struct accounts *accounts, struct slice name, struct login *ret_login)
 {
-	(void)accounts;
 	if (!slice_starts_with(name, SLICE("a")))
 		return op_fail(op, ERR_NOT_FOUND, "nobody");
 	*ret_login = (struct login){.is_enabled = true,
@@ -23,7 +22,6 @@ static struct error *find_login(
 static struct error *find_salt_key(
 	struct op *op, struct accounts *accounts, struct slice name, uint64_t *ret_key)
 {
-	(void)accounts;
 	*ret_key = name.len;
 	return name.len ? NULL : op_fail(op, ERR_NOT_FOUND, "no such domain");
 }

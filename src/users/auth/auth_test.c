@@ -19,7 +19,6 @@ static struct local_backend local;
 static struct error *find_login(
 	struct op *op, struct accounts *accounts, struct slice name, struct login *ret_login)
 {
-	(void)accounts;
 	if (store_is_down)
 		return op_fail(op, ERR_UNAVAILABLE, "no engine");
 	if (!slice_equal_nocase(name, SLICE("alice@example.org")))
@@ -37,7 +36,6 @@ static struct error *find_login(
 static struct error *renew_password(struct op *op, struct accounts *accounts,
 	const struct login *login, const struct password_record *password)
 {
-	(void)accounts;
 	renewals++;
 	if (store_is_down)
 		return op_fail(op, ERR_UNAVAILABLE, "no engine");
@@ -49,7 +47,6 @@ static struct error *renew_password(struct op *op, struct accounts *accounts,
 static struct error *find_salt_key(
 	struct op *op, struct accounts *accounts, struct slice name, uint64_t *ret_key)
 {
-	(void)accounts;
 	if (store_is_down)
 		return op_fail(op, ERR_UNAVAILABLE, "no engine");
 	if (!slice_ends_with(name, SLICE("@example.org")))
@@ -156,7 +153,6 @@ static struct error *verify_by_bind(struct op *op, const struct auth_backend *ba
 	struct slice name, struct slice password, struct auth_identity *ret_identity,
 	bool *ret_is_valid)
 {
-	(void)backend;
 	if (store_is_down)
 		return op_fail(op, ERR_UNAVAILABLE, "no directory server");
 	*ret_identity = (struct auth_identity){.account.uuid.bytes = {9}};
@@ -279,7 +275,6 @@ static void a_store_that_is_down_is_no_wrong_password(void **state)
 
 static int client_properties(Gsasl *context, Gsasl_session *client, Gsasl_property property)
 {
-	(void)context;
 	const char *const *values = gsasl_session_hook_get(client);
 	if (property == GSASL_AUTHID)
 		gsasl_property_set(client, property, values[0]);

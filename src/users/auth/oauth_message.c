@@ -66,6 +66,5 @@ bool oauthbearer_parse(struct arena *arena, struct slice input, struct oauth_mes
 
 bool xoauth2_parse(struct arena *arena, struct slice input, struct oauth_message *ret_message)
 {
-	(void)arena;
 	return parse_pairs(input, &ret_message->user, &ret_message->token);
 }

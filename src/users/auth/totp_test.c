@@ -10,7 +10,6 @@
 
 static void a_login_works_at_the_read_fallback_level(void **state)
 {
-	(void)state;
 	struct mail_world world;
 	struct op *op = &world.op;
 	const struct account_id with = {uuid_random()}, without = {uuid_random()};

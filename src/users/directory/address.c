@@ -117,7 +117,6 @@ struct error *domain_normalise(struct op *op, struct slice text, struct slice *r
 struct error *address_normalise(
 	struct op *op, struct accounts *accounts, struct slice text, struct address *ret_address)
 {
-	(void)accounts;
 	size_t at = text.len;
 	while (at && AT(text, at - 1) != '@')
 		at--;

@@ -75,7 +75,6 @@ static struct error *resolve_write(struct op *op, struct accounts *accounts,
 struct error *record_write(struct op *op, struct accounts *accounts, const struct table *table,
 	struct slice name, struct slice expected, const void *row, uint32_t revision)
 {
-	(void)revision;
 	struct mutation change = {.table = table,
 		.partition = name,
 		.value = row_encode_in(&op->arena, table->static_row, row)};

@@ -49,7 +49,6 @@ static struct error *list_folders(
 static struct error *find_include(struct op *op, void *context, struct slice name, bool is_global,
 	const struct sieve_program **ret_program)
 {
-	(void)op;
 	const struct asking *asking = context;
 	const struct compiled *scripts = is_global ? asking->site : asking->user;
 	*ret_program = NULL;

@@ -334,7 +334,6 @@ static void an_answer_that_breaks_the_protocol_is_uncertain(void **state)
 /* Overlapped work that checks that the server has received the request. */
 static void look_at_the_server(struct op *op, void *context)
 {
-	(void)op;
 	struct scene *s = context;
 	EVENTUALLY(fake_server_counts(s->server).requests == 1);
 	s->was_overlapped = true;
@@ -354,7 +353,6 @@ static void an_errand_is_run_while_the_answer_is_on_its_way(void **state)
 
 static void ask_too(struct op *op, void *context)
 {
-	(void)op;
 	struct scene *s = context;
 	clock_sleep_ns(50 * NS_PER_MS);
 	assert_int_equal(fake_server_counts(s->server).requests, 0);
@@ -365,8 +363,6 @@ static void ask_too(struct op *op, void *context)
 
 static void ask_nothing(struct op *op, void *context)
 {
-	(void)op;
-	(void)context;
 }
 
 static void a_request_waits_for_that_of_its_errand_to_go_together(void **state)

@@ -95,8 +95,6 @@ static struct error *check_options(struct op *op, const struct cql_options *opti
 /* Runs on the reactor thread. */
 static void tick(evutil_socket_t fd, short what, void *argument)
 {
-	(void)fd;
-	(void)what;
 	struct cql_cluster *cluster = argument;
 	uint64_t now = clock_monotonic_ns();
 	AUTO_LOCK(&cluster->lock);

@@ -96,7 +96,6 @@ static void a_frame_is_found_when_it_is_whole(void **state)
 
 static void what_no_server_sends_is_no_frame(void **state)
 {
-	(void)state;
 	struct cql_frame frame;
 	size_t length;
 	assert_int_equal(cql_frame_scan(SLICE("\4"), &frame, &length), CQL_SCAN_BROKEN);
@@ -204,7 +203,6 @@ static void segments_carry_frames_of_any_size(void **state)
 
 static void a_damaged_segment_is_seen(void **state)
 {
-	(void)state;
 	for (int compression = 0; compression < 2; compression++) {
 		struct buf out = buf_heap(), frames = buf_heap();
 		cql_segment_wrap(&out, SLICE("some bytes of a frame, again and again and again"),
@@ -312,7 +310,6 @@ static void counts_that_lie_are_refused(void **state)
 
 static void every_error_has_its_fields(void **state)
 {
-	(void)state;
 	static const struct {
 		const char *name;
 		uint8_t version;
@@ -433,7 +430,6 @@ static void every_error_has_its_fields(void **state)
 
 static void an_error_that_ends_early_keeps_its_code(void **state)
 {
-	(void)state;
 	struct cql_failure failure = {0};
 	struct cql_server_error error;
 	struct reader body = reader_of(SLICE("\0\0\x11\0" MESSAGE "\0\6\0\0"));
@@ -446,7 +442,6 @@ static void an_error_that_ends_early_keeps_its_code(void **state)
 
 static void silence_is_certain_only_when_nothing_was_sent(void **state)
 {
-	(void)state;
 	struct cql_failure failure = {.code = CQL_CONNECTION_LOST};
 	assert_int_equal(cql_error_kind(&failure), ERR_UNAVAILABLE);
 	failure.may_have_been_sent = true;

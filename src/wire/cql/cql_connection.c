@@ -163,8 +163,6 @@ static void end_round(struct cql_connection *connection)
 
 static void on_writable(evutil_socket_t fd, short what, void *argument)
 {
-	(void)fd;
-	(void)what;
 	struct cql_connection *connection = cql_connection_ref(argument);
 	mutex_lock(&connection->lock);
 	if (connection->phase == CQL_PHASE_CONNECTING)
@@ -179,8 +177,6 @@ static void on_writable(evutil_socket_t fd, short what, void *argument)
 
 static void on_readable(evutil_socket_t fd, short what, void *argument)
 {
-	(void)fd;
-	(void)what;
 	struct cql_connection *connection = cql_connection_ref(argument);
 	mutex_lock(&connection->lock);
 	if (connection->phase == CQL_PHASE_HANDSHAKE)
@@ -224,8 +220,6 @@ static void suspect(struct cql_connection *connection)
  * heartbeats. */
 static void on_timer(evutil_socket_t fd, short what, void *argument)
 {
-	(void)fd;
-	(void)what;
 	struct cql_connection *connection = cql_connection_ref(argument);
 	mutex_lock(&connection->lock);
 	if (connection->phase != CQL_PHASE_READY)

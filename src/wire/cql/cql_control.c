@@ -75,7 +75,6 @@ void cql_control_refresh_soon(struct cql_cluster *cluster)
 
 static void control_event(struct cql_connection *connection, void *owner, struct slice body)
 {
-	(void)connection;
 	struct cql_cluster *cluster = ((struct cql_control *)owner)->cluster;
 	struct reader in = reader_of(body);
 	if (slice_equal(cql_get_string(&in), SLICE("STATUS_CHANGE")))

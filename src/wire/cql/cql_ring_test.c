@@ -6,7 +6,6 @@
 /* The expected values come from `SELECT token(k)` on Cassandra 5.0.5. */
 static void tokens_are_those_of_the_server(void **state)
 {
-	(void)state;
 	static const struct {
 		struct slice key;
 		int64_t token;
@@ -106,7 +105,6 @@ static void then_plan_is(struct cql_ring *ring, struct cql_ring_query query, con
 
 static void without_a_key_local_nodes_come_in_turn(void **state)
 {
-	(void)state;
 	struct cql_ring *ring = given_ring();
 	then_plan_is(ring, (struct cql_ring_query){.turn = 0}, "0135");
 	then_plan_is(ring, (struct cql_ring_query){.turn = 3}, "5013");
@@ -120,7 +118,6 @@ static void without_a_key_local_nodes_come_in_turn(void **state)
 
 static void replicas_come_first(void **state)
 {
-	(void)state;
 	struct cql_ring *ring = given_ring();
 	struct cql_ring_query query = {.routing_key = KEY, .in_ring_order = true, .turn = 3};
 	query.keyspace = SLICE("simple"); /* 0, 1, 2 */
@@ -136,7 +133,6 @@ static void replicas_come_first(void **state)
 
 static void remote_replicas_come_before_other_remote_nodes(void **state)
 {
-	(void)state;
 	struct cql_ring *ring = given_ring();
 	struct cql_ring_query query = {
 		.routing_key = KEY, .keyspace = SLICE("two"), .remote = true, .turn = 1};
@@ -147,7 +143,6 @@ static void remote_replicas_come_before_other_remote_nodes(void **state)
 
 static void a_keyspace_with_enough_copies_is_everywhere(void **state)
 {
-	(void)state;
 	struct cql_ring *ring = given_ring();
 	assert_true(cql_ring_is_everywhere(ring, SLICE("many")));
 	assert_false(cql_ring_is_everywhere(ring, SLICE("three"))); /* there are four local nodes */
@@ -159,7 +154,6 @@ static void a_keyspace_with_enough_copies_is_everywhere(void **state)
 
 static void an_empty_ring_plans_nothing(void **state)
 {
-	(void)state;
 	struct cql_ring *ring = cql_ring_new(NULL, 0, keyspaces, ARRAY_SIZE(keyspaces));
 	then_plan_is(ring,
 		(struct cql_ring_query){

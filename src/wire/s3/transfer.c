@@ -212,10 +212,6 @@ static size_t take_body(char *bytes, size_t size, size_t count, void *context)
 
 static int count_send(void *context, char *peer, char *local, int peer_port, int local_port)
 {
-	(void)peer;
-	(void)local;
-	(void)peer_port;
-	(void)local_port;
 	((struct task *)context)->sends++;
 	return CURL_PREREQFUNC_OK;
 }

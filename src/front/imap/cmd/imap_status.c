@@ -43,7 +43,6 @@ static uint64_t value_modseq(const struct mailbox_status *status)
 
 static uint64_t value_appendlimit(const struct mailbox_status *status)
 {
-	(void)status;
 	return imap_limits.message_bytes;
 }
 

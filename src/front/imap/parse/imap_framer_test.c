@@ -82,7 +82,6 @@ static const struct framer_case {
 
 static void commands_are_cut_alike_however_the_bytes_arrive(void **state)
 {
-	(void)state;
 	struct arena arena;
 	arena_init(&arena);
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
@@ -98,7 +97,6 @@ static void commands_are_cut_alike_however_the_bytes_arrive(void **state)
 
 static void a_line_past_the_limit_keeps_its_tag_and_is_passed_over(void **state)
 {
-	(void)state;
 	struct arena arena;
 	arena_init(&arena);
 	struct buf input = buf_in(&arena);
@@ -119,7 +117,6 @@ static void a_line_past_the_limit_keeps_its_tag_and_is_passed_over(void **state)
 
 static void a_dialog_takes_any_line(void **state)
 {
-	(void)state;
 	struct arena arena;
 	arena_init(&arena);
 	struct slice got = framed(&arena, SLICE("DONE\r\nAGx{4}\r\n"), 3, IMAP_MODE_LINE);

@@ -13,7 +13,6 @@ static struct imap_args args_of(const char *text, bool has_utf8)
 
 static void a_command_is_a_tag_and_a_name(void **state)
 {
-	(void)state;
 	struct imap_args args;
 	struct slice name;
 	assert_true(imap_args_begin(SLICE("a1 uid Fetch 1 FLAGS\r\n"), &args, &name));
@@ -53,7 +52,6 @@ static const struct string_case {
 
 static void astrings_are_atoms_quoted_strings_or_literals(void **state)
 {
-	(void)state;
 	for (size_t i = 0; i < ARRAY_SIZE(string_cases); i++) {
 		AUTO_OP(op, "test");
 		struct imap_args args = args_of(string_cases[i].text, false);
@@ -69,7 +67,6 @@ static void astrings_are_atoms_quoted_strings_or_literals(void **state)
 
 static void quoted_strings_are_utf8_where_that_is_spoken(void **state)
 {
-	(void)state;
 	static const char *const wrong[] = {"\"\xff\"", "\"a\xc3\"", "\"\xed\xa0\x80\""};
 	for (size_t i = 0; i < ARRAY_SIZE(wrong); i++) {
 		AUTO_OP(op, "test");
@@ -84,7 +81,6 @@ static void quoted_strings_are_utf8_where_that_is_spoken(void **state)
 
 static void mailbox_names_become_paths(void **state)
 {
-	(void)state;
 	static const struct {
 		const char *text;
 		bool has_utf8;
@@ -113,7 +109,6 @@ static void mailbox_names_become_paths(void **state)
 
 static void sequences_keep_their_stars(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct imap_sequence sequence;
 	struct imap_args args = args_of("1,3:*,*:7 x", false);
@@ -132,7 +127,6 @@ static void sequences_keep_their_stars(void **state)
 
 static void fetch_items_are_read(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct fetch_request request;
 	struct imap_args args = args_of(
@@ -156,7 +150,6 @@ static void fetch_items_are_read(void **state)
 
 static void wrong_fetches_are_refused(void **state)
 {
-	(void)state;
 	static const char *const wrong[] = {" 1 (", " 1 ()", " 1 BODY[", " 1 BODY[0]",
 		" 1 BODY[1.]", " 1 BODY[MIME]", " 1 BODY[HEADER.FIELDS ()]", " 1 BODY[]<1>",
 		" 1 BODY[]<1.0>", " 1 NOSUCH", " 1 FLAGS x", " 1 BINARY[HEADER]", " 1 (FLAGS UID",
@@ -173,7 +166,6 @@ static void wrong_fetches_are_refused(void **state)
 
 static void searches_ask_cheap_keys_first(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct search_request request;
 	struct imap_args args = args_of(
@@ -191,7 +183,6 @@ static void searches_ask_cheap_keys_first(void **state)
 
 static void uids_on_one_side_are_a_range(void **state)
 {
-	(void)state;
 	static const struct {
 		const char *text;
 		size_t count;
@@ -220,7 +211,6 @@ static void uids_on_one_side_are_a_range(void **state)
 
 static void searches_are_bounded(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct search_request request;
 	struct buf text = buf_in(&op.arena);
@@ -252,7 +242,6 @@ static void searches_are_bounded(void **state)
 
 static void list_patterns_know_two_wildcards(void **state)
 {
-	(void)state;
 	static const struct {
 		const char *pattern, *name;
 		bool matches;

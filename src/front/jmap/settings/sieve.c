@@ -133,7 +133,6 @@ static struct error *read_name(struct jmap_call *call, const json_t *object, str
 
 static struct error *create(struct jmap_call *call, void *context, json_t *object, json_t *report)
 {
-	(void)context;
 	struct script_edit edit = {.kind = SCRIPT_CREATE, .id = uuid_v7()};
 	json_auto_t *defaults = json_is_false(json_object_get(object, "isActive"))
 					? json_pack("{sb}", "isActive", false)
@@ -149,7 +148,6 @@ static struct error *create(struct jmap_call *call, void *context, json_t *objec
 static struct error *update(
 	struct jmap_call *call, void *context, const char *id, json_t *patch, json_t *report)
 {
-	(void)context;
 	struct script_edit edit = {.kind = SCRIPT_UPDATE};
 	struct script_set set;
 	TRY(jmap_small_id(call, id, SCRIPT_ID, &edit.id));
@@ -169,7 +167,6 @@ static struct error *update(
 
 static struct error *destroy(struct jmap_call *call, void *context, const char *id)
 {
-	(void)context;
 	struct script_edit edit = {.kind = SCRIPT_DELETE};
 	TRY(jmap_small_id(call, id, SCRIPT_ID, &edit.id));
 	return run_edit(call, &edit);
@@ -177,7 +174,6 @@ static struct error *destroy(struct jmap_call *call, void *context, const char *
 
 static struct error *state(struct jmap_call *call, void *context, const char **ret_state)
 {
-	(void)context;
 	return jmap_document_state(call, SCRIPT_SET_DOCUMENT, ret_state);
 }
 
@@ -293,14 +289,11 @@ static struct error *query_changes(struct jmap_call *call)
 
 static json_t *describe(const struct jmap_user *user)
 {
-	(void)user;
 	return json_pack("{ss}", "implementation", "Holdfast");
 }
 
 static json_t *describe_account(const struct jmap_user *user, bool is_own)
 {
-	(void)user;
-	(void)is_own;
 	return json_pack("{si sI sI sI so s[s] sn}", "maxSizeScriptName", SCRIPT_NAME_MAX,
 		"maxSizeScript", (json_int_t)sieve_config.max_script_bytes, "maxNumberScripts",
 		(json_int_t)sieve_config.max_scripts, "maxNumberRedirects",

@@ -99,8 +99,6 @@ static struct error *check_id(struct jmap_call *call, const char *id)
 static struct error *update(
 	struct jmap_call *call, void *context, const char *id, json_t *patch, json_t *report)
 {
-	(void)context;
-	(void)report;
 	struct patching patching = {call, patch};
 	struct script_edit edit = {.kind = SCRIPT_EDIT_OUT_OF_OFFICE,
 		.edit_out_of_office = apply_patch,
@@ -111,9 +109,6 @@ static struct error *update(
 
 static struct error *create(struct jmap_call *call, void *context, json_t *object, json_t *report)
 {
-	(void)context;
-	(void)object;
-	(void)report;
 	return jmap_fail(call, "singleton", "There is exactly one VacationResponse");
 }
 
@@ -125,7 +120,6 @@ static struct error *destroy(struct jmap_call *call, void *context, const char *
 
 static struct error *state(struct jmap_call *call, void *context, const char **ret_state)
 {
-	(void)context;
 	return jmap_document_state(call, SCRIPT_SET_DOCUMENT, ret_state);
 }
 

@@ -186,7 +186,6 @@ static struct error *destroy(struct jmap_call *call, void *emails, const char *i
 
 static struct error *state(struct jmap_call *call, void *context, const char **ret_state)
 {
-	(void)context;
 	return jmap_document_state(call, SUBMISSIONS_DOCUMENT, ret_state);
 }
 
@@ -226,8 +225,6 @@ static struct error *query_changes(struct jmap_call *call)
 /* FUTURERELEASE lacks its latest date, which would change the session every second. */
 static json_t *describe_account(const struct jmap_user *user, bool is_own)
 {
-	(void)user;
-	(void)is_own;
 	json_int_t delay = sending_is_enabled ? (json_int_t)(smtp_config.max_hold_ms / 1000) : 0;
 	json_t *extensions = json_pack("{s[o] s[] s[]}", "SIZE",
 		json_sprintf("%llu", (unsigned long long)smtp_config.max_message_bytes), "8BITMIME",

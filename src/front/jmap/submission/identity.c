@@ -131,7 +131,6 @@ static struct error *translate(struct jmap_call *call, struct error *err)
 
 static struct error *create(struct jmap_call *call, void *context, json_t *object, json_t *report)
 {
-	(void)context;
 	struct identity identity = {0};
 	const char *name;
 	json_t *value;
@@ -170,8 +169,6 @@ static struct error *apply_patch(struct identity *identity, void *context)
 static struct error *update(
 	struct jmap_call *call, void *context, const char *id, json_t *patch, json_t *report)
 {
-	(void)context;
-	(void)report;
 	struct uuid uuid;
 	TRY(jmap_small_id(call, id, JMAP_IDENTITY, &uuid));
 	return translate(call, identity_update(call->op, owner_of(call), uuid, apply_patch,
@@ -180,7 +177,6 @@ static struct error *update(
 
 static struct error *destroy(struct jmap_call *call, void *context, const char *id)
 {
-	(void)context;
 	struct uuid uuid;
 	TRY(jmap_small_id(call, id, JMAP_IDENTITY, &uuid));
 	return identity_remove(call->op, owner_of(call), uuid);
@@ -188,7 +184,6 @@ static struct error *destroy(struct jmap_call *call, void *context, const char *
 
 static struct error *state(struct jmap_call *call, void *context, const char **ret_state)
 {
-	(void)context;
 	return jmap_document_state(call, IDENTITIES_DOCUMENT, ret_state);
 }
 

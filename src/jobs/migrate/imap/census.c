@@ -141,7 +141,6 @@ static struct error *identify(
 	struct op *op, void *context, const struct source_message *messages, size_t count)
 {
 	struct sighting ***next = context;
-	(void)op;
 	for (size_t i = 0; i < count; i++, ++*next)
 		if (!messages[i].fault)
 			(**next)->id =

@@ -124,7 +124,6 @@ static bool is_here(const struct known *known, const struct imported_message *me
 
 static struct error *note_known(struct op *op, void *context, const struct record *record)
 {
-	(void)op;
 	struct known *known = context;
 	const struct imported_message *message = &record->message;
 	const struct pair pair = {record->source_uid, message->uid};
@@ -140,7 +139,6 @@ static struct error *note_known(struct op *op, void *context, const struct recor
 
 static struct error *note_elsewhere(struct op *op, void *context, const struct record *record)
 {
-	(void)op;
 	struct known *known = context;
 	if (is_here(known, &record->message))
 		uid_set_add(&known->here, record->message.uid);

@@ -418,7 +418,6 @@ struct opening {
 
 static struct error *note_opened(struct op *op, void *context, const struct imap_response *response)
 {
-	(void)op;
 	struct opening *opening = context;
 	struct kept_flags *kept = opening->kept;
 	if (response->has_number && slice_equal_nocase(response->name, SLICE("EXISTS")))
@@ -781,7 +780,6 @@ struct place {
 
 static struct error *note_place(struct op *op, void *context, const struct imap_response *response)
 {
-	(void)op;
 	struct place place;
 	if (response->status == IMAP_STATUS_OK &&
 		imap_code_appenduid(response->code, &place.uidvalidity, &place.uid))

@@ -99,8 +99,6 @@ static struct error *compare_samples(struct folder_mirror *m)
 static struct error *note_readable(
 	struct op *op, struct fetching *fetching, struct append_request *messages, size_t count)
 {
-	(void)op;
-	(void)messages;
 	fetching->has_found |= count > 0;
 	return NULL;
 }

@@ -9,7 +9,6 @@
 
 static struct error *plan_delete_all(struct op *op, struct commit_plan *plan, void *context)
 {
-	(void)context;
 	struct mailbox_id *ids;
 	const struct account_mailbox **rows;
 	size_t count;

@@ -61,7 +61,6 @@ struct error *document_find(struct op *op, struct mail_store *store, struct acco
 
 static struct error *read_generation(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	*(uint64_t *)context = head->epoch.generation;
 	return NULL;
 }

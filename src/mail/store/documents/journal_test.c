@@ -45,7 +45,6 @@ static void edit(struct arena *arena, struct document *document, unsigned *seed)
 
 static void paged_changes_are_exact(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct document document = {0};
 	struct journal_position position = {0};
@@ -78,7 +77,6 @@ static void paged_changes_are_exact(void **state)
 
 static void forgotten_and_discarded_versions_are_unknown(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct document document = {0};
 	struct journal_changes changes;

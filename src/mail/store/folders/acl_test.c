@@ -180,7 +180,6 @@ static void a_lost_row_of_the_listing_is_put_back(void **state)
 
 static void a_damaged_acl_is_detected(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct acl_entry entries[] = {{.account = {uuid_v7()}, .name = SLICE("b"), .rights = 3}};
 	struct acl acl = {entries, 1};
@@ -279,9 +278,6 @@ static void a_move_leaves_nothing_behind(void **state)
 static struct error *room_for_150(struct op *op, void *context, struct account_id account,
 	struct slice address, uint64_t *ret_limit_bytes, uint64_t *ret_limit_count)
 {
-	(void)op;
-	(void)context;
-	(void)account;
 	*ret_limit_bytes = 0;
 	*ret_limit_count = slice_equal(address, SLICE("alice@example.org")) ? 150 : 0;
 	return NULL;

@@ -203,7 +203,6 @@ void plan_forget_metadata(struct op *op, struct commit_plan *plan, const struct 
 
 static struct error *read_modseq(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	*(uint64_t *)context = head->state.modseq;
 	return NULL;
 }

@@ -189,7 +189,6 @@ struct error *uidvalidity_renew_uidls(
  * its value, which goes into new UIDLs, is then above all those of an earlier restore. */
 static struct error *plan_renewal(struct op *op, struct commit_plan *plan, void *context)
 {
-	(void)context;
 	struct mailbox_id *ids;
 	struct mailbox_id inbox;
 	const struct account_mailbox **rows;

@@ -308,7 +308,6 @@ static struct error *read_idempotency_row(struct op *op, struct append *append)
 
 static struct error *copy_applied(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	*(uint64_t *)context = head_applied(head);
 	return NULL;
 }
@@ -813,7 +812,6 @@ static struct error *begin_threads(struct op *op, struct append *append)
 
 static struct error *refuse_copy(struct op *op, const struct head *head, void *context)
 {
-	(void)context;
 	return head->is_copy ? op_fail(op, ERR_UNAVAILABLE, "the account's home does not answer")
 			     : NULL;
 }

@@ -163,8 +163,6 @@ static struct error *fill_account(struct op *op, struct filling *f, bool *ret_is
 
 static struct error *plan_done(struct op *op, struct commit_plan *plan, void *context)
 {
-	(void)op;
-	(void)context;
 	if (plan_state(plan)->data_version >= ACCOUNT_DATA_VERSION)
 		return NULL;
 	plan_state(plan)->data_version = ACCOUNT_DATA_VERSION;

@@ -103,7 +103,6 @@ static bool read_originals(struct reader *rest, struct copy_originals *ret)
 
 static struct error *plan_closed(struct op *op, struct commit_plan *plan, void *context)
 {
-	(void)op;
 	const struct uuid *intent = context;
 	if (!plan_has_intent(plan, *intent))
 		return NULL;

@@ -104,7 +104,6 @@ void thread_candidate_init(struct arena *arena, struct message_id message,
 
 static struct error *copy_applied(struct op *op, const struct head *head, void *context)
 {
-	(void)op;
 	*(uint64_t *)context = head_applied(head);
 	return NULL;
 }

@@ -194,8 +194,6 @@ static size_t waiting_changes(struct mail_world *w)
 /* Holds the account's lead until both appends are queued. */
 static struct error *plan_queue_two(struct op *op, struct commit_plan *plan, void *context)
 {
-	(void)op;
-	(void)plan;
 	struct appender *appenders = context;
 	for (int i = 0; i < 2; i++)
 		thread_start(&appenders[i].thread, "append", run_appender, &appenders[i]);

@@ -32,7 +32,6 @@ static volatile sig_atomic_t is_told_to_stop;
 
 static void stop(int signal_number)
 {
-	(void)signal_number;
 	is_told_to_stop = 1;
 }
 

@@ -305,7 +305,6 @@ static struct slice text_of(const json_t *object, const char *name)
 
 static struct error *print_page(struct op *op, json_t *page, void *context)
 {
-	(void)context;
 	struct buf text = buf_in(&op->arena);
 	const json_t *users = json_object_get(page, "users");
 	for (size_t i = 0; i < json_array_size(users); i++) {

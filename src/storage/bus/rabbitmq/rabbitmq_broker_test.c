@@ -62,7 +62,6 @@ struct world {
 static void on_changed(void *context, const struct bus_notification *hint)
 {
 	struct world *w = context;
-	(void)hint;
 	w->changed++;
 }
 
@@ -75,7 +74,6 @@ static void on_missed(void *context)
 static void on_take(void *context, const struct bus_notification *hint, struct bus_work work)
 {
 	struct world *w = context;
-	(void)hint;
 	w->taken++;
 	bus_done(w->bus, work);
 }

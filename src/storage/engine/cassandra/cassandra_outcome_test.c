@@ -12,7 +12,6 @@ static enum error_kind outcome(enum failure_request request, struct cql_failure 
 
 static void an_answer_that_cannot_be_read_tells_nothing_of_a_write(void **state)
 {
-	(void)state;
 	const struct cql_failure sent = {
 		.code = CQL_PROTOCOL_ERROR, .attempts = 1, .may_have_been_sent = true};
 	const struct cql_failure unsent = {.code = CQL_PROTOCOL_ERROR};
@@ -23,7 +22,6 @@ static void an_answer_that_cannot_be_read_tells_nothing_of_a_write(void **state)
 
 static void only_an_uncertain_attempt_makes_a_later_refusal_uncertain(void **state)
 {
-	(void)state;
 	struct cql_failure why = {.code = CQL_UNAVAILABLE,
 		.level = CQL_LOCAL_SERIAL,
 		.attempts = 2,

@@ -33,7 +33,6 @@ static struct repair_run run(struct op *op, int64_t ms, const char *ranges, cons
 
 static void ranges_add_up_and_the_oldest_needed_run_counts(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	const struct repair_run runs[] = {run(&op, 10, LOW, ""), run(&op, 30, LOW, ""),
 		run(&op, 40, "(51,-100] (x,y]", ""), run(&op, 20, HIGH, ""),
@@ -46,7 +45,6 @@ static void ranges_add_up_and_the_oldest_needed_run_counts(void **state)
 
 static void a_run_of_one_table_does_not_count_for_the_others(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	struct repair_run runs[] = {run(&op, 20, LOW " " HIGH, ""), run(&op, 10, LOW " " HIGH, "")};
 	runs[0].tables = collection(&op, "account");
@@ -56,7 +54,6 @@ static void a_run_of_one_table_does_not_count_for_the_others(void **state)
 
 static void of_the_tables_that_expire_only_the_log_is_needed(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	size_t count;
 	const struct table *const *tables = table_all(&count);
@@ -74,7 +71,6 @@ static void of_the_tables_that_expire_only_the_log_is_needed(void **state)
 
 static void a_run_that_leaves_out_replicas_does_not_count(void **state)
 {
-	(void)state;
 	AUTO_OP(op, "test");
 	static const char *const partial[] = {"hosts 10.0.0.1,10.0.0.2", "dataCenters dc1",
 		"forceRepair true", "pullRepair true", "paxosOnly true"};

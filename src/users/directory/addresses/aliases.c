@@ -208,7 +208,6 @@ struct error *alias_set_policy(
 
 static struct error *remove_alias(struct op *op, void *row, bool found, void *context)
 {
-	(void)context;
 	struct alias *alias = row;
 	if (!found || alias->state != RECORD_LIVE)
 		return op_fail(op, ERR_NOT_FOUND, "no such alias");

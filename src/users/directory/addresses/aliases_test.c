@@ -326,7 +326,6 @@ static void act(struct meeting *meeting, bool creates)
 				    : domain_begin_removal(&op, accounts, meeting->domain);
 	if (!creates && !err)
 		err = domain_end_removal(&op, accounts, meeting->domain);
-	(void)err;
 }
 
 static void meet(void *context)
