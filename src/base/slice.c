@@ -129,3 +129,12 @@ struct slice slice_truncate_utf8(struct slice s, size_t max)
 		max--;
 	return slice_range(s, 0, max);
 }
+
+bool slice_has_word(struct slice list, struct slice word)
+{
+	struct slice one;
+	while (word.len && slice_split(&list, ' ', &one))
+		if (slice_equal_nocase(one, word))
+			return true;
+	return false;
+}

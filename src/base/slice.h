@@ -139,6 +139,9 @@ struct slice slice_trim(struct slice s);
  * Returns false when *rest is exhausted (ptr NULL). */
 bool slice_split(struct slice *rest, char separator, struct slice *ret_part);
 
+/* Is the word in this list, which is separated by spaces? Case is ignored. */
+bool slice_has_word(struct slice list, struct slice word);
+
 /* Decimal digits only, no sign, the whole slice; false on overflow or anything else. */
 bool slice_parse_u64(struct slice s, uint64_t *ret_value);
 bool slice_parse_u32(struct slice s, uint32_t *ret_value);

@@ -270,8 +270,7 @@ const char *compose_entity(struct buf *out, struct slice entity)
 	}
 	if (!has_type)
 		buf_append(out, SLICE("Content-Type: text/plain; charset=utf-8\r\n"));
-	if (!is_encoded && !slice_equal_nocase(part.type, SLICE("multipart")) &&
-		!slice_equal_nocase(part.type, SLICE("message"))) {
+	if (!is_encoded && !slice_has_word(SLICE("multipart message"), part.type)) {
 		compose_body(out, body);
 		return NULL;
 	}

@@ -38,7 +38,7 @@ void do_addheader(struct run *run, const struct node *node)
 	struct slice name = run_string(run, node->at[0]), value = run_string(run, node->at[1]);
 	if (value.len > VALUE_BYTES_MAX)
 		run_fail(run, "the value of the header field is longer than 32 KiB");
-	if (run->has_failed || is_listed(UNADDABLE, name))
+	if (run->has_failed || slice_has_word(UNADDABLE, name))
 		return;
 	struct view_header *header = editable_header(run);
 	if (header->count == run->script.header_room)
@@ -78,7 +78,7 @@ static bool delete_if_matching(struct matcher *matcher, struct view_field *field
 
 void do_deleteheader(struct run *run, const struct node *node)
 {
-	if (is_listed(UNDELETABLE, run_string(run, node->at[0])) || run->has_failed)
+	if (slice_has_word(UNDELETABLE, run_string(run, node->at[0])) || run->has_failed)
 		return;
 	struct view_header *header = editable_header(run);
 	struct matcher matcher =

@@ -43,7 +43,7 @@ const struct sieve_folder *folder_by_id(struct run *run, struct slice id)
 const struct sieve_folder *folder_by_use(struct run *run, struct slice use)
 {
 	for (size_t i = 0, count = load_folders(run); i < count; i++)
-		if (is_listed(run->folders[i].special_use, use))
+		if (slice_has_word(run->folders[i].special_use, use))
 			return &run->folders[i];
 	return NULL;
 }
@@ -73,7 +73,7 @@ bool test_specialuse_exists(struct run *run, const struct node *node)
 		return all_exist(run, node->at[1], folder_by_use);
 	const struct sieve_folder *folder = folder_by_path(run, run_string(run, node->at[0]));
 	for (const struct string *use = node->at[1]->strings; use && folder; use = use->next)
-		if (!is_listed(folder->special_use, run_expand(run, node->at[1], use)))
+		if (!slice_has_word(folder->special_use, run_expand(run, node->at[1], use)))
 			return false;
 	return folder != NULL;
 }

@@ -41,7 +41,7 @@ static const char *add_field(struct arena *arena, struct mailto *mailto, struct 
 		return bad_escape;
 	if (slice_equal_nocase(name, SLICE("to")))
 		return add_recipients(mailto, value, MAILTO_TO);
-	if (is_listed(SLICE("cc bcc"), name))
+	if (slice_has_word(SLICE("cc bcc"), name))
 		return add_recipients(mailto, value, name.len == 2 ? MAILTO_CC : MAILTO_BCC);
 	struct slice *text = slice_equal_nocase(name, SLICE("subject"))    ? &mailto->subject
 			     : slice_equal_nocase(name, SLICE("body"))     ? &mailto->body

@@ -19,7 +19,7 @@ static void check_composed(struct slice message)
 	struct slice rest = message, line;
 	struct header_field field;
 	while (header_next(&rest, &field))
-		assert(is_listed(SLICE(FIELDS), field.name) ||
+		assert(slice_has_word(SLICE(FIELDS), field.name) ||
 			slice_starts_with_nocase(field.name, SLICE("Content-")));
 	assert(slice_find_char(message, '\0') == message.len);
 	while (message.len && slice_split(&message, '\n', &line))

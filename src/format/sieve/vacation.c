@@ -13,13 +13,13 @@ static bool is_system_address(struct arena *arena, struct slice address)
 {
 	struct slice local = view_envelope_address(arena, address).local;
 	struct slice user = slice_range(local, 0, slice_find_char(local, '+'));
-	if (is_listed(SLICE("mailer-daemon listserv majordomo noreply no-reply donotreply "
+	if (slice_has_word(SLICE("mailer-daemon listserv majordomo noreply no-reply donotreply "
 			    "do-not-reply"),
 		    user) ||
 		slice_starts_with_nocase(user, SLICE("owner-")))
 		return true;
 	const char *dash = user.len ? memrchr(user.ptr, '-', user.len) : NULL;
-	return dash && is_listed(SLICE("-request -owner -bounces"),
+	return dash && slice_has_word(SLICE("-request -owner -bounces"),
 			       slice_from(user, (size_t)(dash - user.ptr)));
 }
 
@@ -30,7 +30,7 @@ static bool field_lists(struct run *run, struct slice name, struct slice words)
 	while ((field = run_find_field(run, name, field))) {
 		struct slice rest = field->value, item;
 		while (slice_split(&rest, ',', &item))
-			if (is_listed(words, mime_token(&item)))
+			if (slice_has_word(words, mime_token(&item)))
 				return true;
 	}
 	return false;
@@ -40,7 +40,7 @@ static bool has_list_field(struct run *run)
 {
 	const struct view_header *header = view_header(&run->view);
 	for (size_t i = 0; i < header->count; i++)
-		if (is_listed(SLICE("List-Id List-Help List-Subscribe List-Unsubscribe List-Post "
+		if (slice_has_word(SLICE("List-Id List-Help List-Subscribe List-Unsubscribe List-Post "
 				    "List-Owner List-Archive"),
 			    header->fields[i].name))
 			return true;

@@ -21,15 +21,6 @@ const char *shown(struct arena *arena, struct slice text)
 	return out.ptr;
 }
 
-bool is_listed(struct slice list, struct slice word)
-{
-	struct slice one;
-	while (word.len && slice_split(&list, ' ', &one))
-		if (slice_equal_nocase(one, word))
-			return true;
-	return false;
-}
-
 static bool is_plain_text(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
@@ -188,11 +179,11 @@ static const char *expectation(struct arena *arena, enum value_kind kind, struct
 		!(is_name(text) && AT(text, 0) == '\\' &&
 			consists_of(slice_from(text, 1), "-_.", false)))
 		return "a special-use attribute such as \"\\\\Junk\"";
-	if (kind == VALUE_IMPORTANCE && !is_listed(SLICE("1 2 3"), text))
+	if (kind == VALUE_IMPORTANCE && !slice_has_word(SLICE("1 2 3"), text))
 		return "an importance; use \"1\", \"2\" or \"3\"";
 	if (kind == VALUE_SCRIPT_NAME && !(is_name(text) && slice_find_char(text, '/') == text.len))
 		return "a valid script name";
-	if (kind == VALUE_ENVELOPE_PARTS && !is_listed(SLICE("from to auth"), text))
+	if (kind == VALUE_ENVELOPE_PARTS && !slice_has_word(SLICE("from to auth"), text))
 		return "an envelope part; use \"from\" or \"to\"";
 	if (kind == VALUE_OPTIONS && !is_option(text))
 		return "an option of the form \"name=value\"";

@@ -37,8 +37,5 @@ enum date_part {
 };
 enum date_part date_part_named(struct slice name);
 
-/* Is the word in this list, which is separated by spaces? Case is ignored. */
-bool is_listed(struct slice list, struct slice word);
-
 /* For messages: in double quotes, shortened, and with control characters escaped. */
 const char *shown(struct arena *arena, struct slice text);

@@ -7,7 +7,6 @@
 #include "format/header.h"
 #include "format/mime_field.h"
 #include "format/compose.h"
-#include "format/sieve/values.h"
 #include "mta/envelope/safeguards.h"
 #include "mta/intake/dsn_request.h"
 #include "mta/intake/intake.h"
@@ -107,7 +106,7 @@ static const char *find_obstacle(struct op *op, const struct notifier *notifier,
 				!slice_equal_nocase(word, SLICE("no"));
 		is_bulk |= slice_equal_nocase(field.name, SLICE("List-Id")) ||
 			   (slice_equal_nocase(field.name, SLICE("Precedence")) &&
-				   is_listed(SLICE("bulk list junk"), word));
+				   slice_has_word(SLICE("bulk list junk"), word));
 	}
 	if (is_automatic && !may_report_automatic(op, notifier, notice))
 		return "the mail is automatic";

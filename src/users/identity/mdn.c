@@ -8,7 +8,6 @@
 #include "format/header.h"
 #include "format/mime.h"
 #include "format/compose.h"
-#include "format/sieve/values.h"
 
 #define NAME_BYTES_MAX 76
 #define STANDARD_FIELDS                                                                          \
@@ -42,7 +41,7 @@ bool mdn_is_extension_name(struct slice name)
 	for (size_t i = 0; i < name.len; i++)
 		if (AT(name, i) <= ' ' || AT(name, i) > '~' || AT(name, i) == ':')
 			return false;
-	return name.len && name.len <= NAME_BYTES_MAX && !is_listed(STANDARD_FIELDS, name);
+	return name.len && name.len <= NAME_BYTES_MAX && !slice_has_word(STANDARD_FIELDS, name);
 }
 
 bool mdn_is_field_value(struct slice value)

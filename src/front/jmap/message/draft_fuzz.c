@@ -7,7 +7,6 @@
 #include "front/jmap/message/draft.h"
 #include "front/jmap/message/header_property.h"
 #include "format/compose.h"
-#include "format/sieve/values.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 
@@ -44,7 +43,7 @@ static void check_message(json_t *email, struct slice message)
 	assert(header_find(message, SLICE("Content-Type"), &field));
 	while (header_next(&message, &field))
 		assert(is_named(email, field.name) ||
-			is_listed(SLICE("Date Message-ID MIME-Version Content-Type "
+			slice_has_word(SLICE("Date Message-ID MIME-Version Content-Type "
 					"Content-Disposition "
 					"Content-Transfer-Encoding Content-ID Content-Language "
 					"Content-Location"),
