@@ -13,6 +13,8 @@
 #include <event2/bufferevent.h>
 #include <event2/bufferevent_ssl.h>
 #include <event2/event.h>
+#include <openssl/err.h>
+#include <xxhash.h>
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -36,6 +38,9 @@ METRIC_COUNTER(slow_readers, "slow_readers_closed_total",
 
 /* The `written` event fires when the unsent output has fallen to this. */
 #define LOW_WATER KIB(32)
+
+#define HANDSHAKE_LOG_SLOTS 64
+#define HANDSHAKE_LOG_NS (60 * NS_PER_S)
 
 enum connection_phase {
 	PHASE_OPEN,
@@ -148,6 +153,41 @@ static void connection_linger(struct connection *connection)
 
 static void on_read(struct bufferevent *bev, void *argument);
 static void on_write(struct bufferevent *bev, void *argument);
+/* A client's failure is logged once a minute, so that a port scan or a device that retries does
+ * not crowd out the others. Clients whose addresses hash to the same slot share that limit. */
+static bool may_log_handshake(const struct peer_address *peer)
+{
+	static uint64_t next_ns[HANDSHAKE_LOG_SLOTS];
+	const uint64_t now_ns = clock_monotonic_ns();
+	uint64_t *slot =
+		&next_ns[XXH3_64bits(peer->text, strlen(peer->text)) % ARRAY_SIZE(next_ns)];
+	uint64_t due_ns = __atomic_load_n(slot, __ATOMIC_RELAXED);
+	return now_ns >= due_ns &&
+	       __atomic_compare_exchange_n(slot, &due_ns, now_ns + HANDSHAKE_LOG_NS, false,
+		       __ATOMIC_RELAXED, __ATOMIC_RELAXED);
+}
+
+static void log_failed_handshake(const struct connection *connection, const char *reason)
+{
+	if (may_log_handshake(&connection->origin.peer))
+		log_info(NULL, "tls-handshake-failed",
+			FIELD_TEXT("peer", connection->origin.peer.text),
+			FIELD_U64("port", connection->local.port), FIELD_TEXT("reason", reason));
+}
+
+/* Returns NULL if the client has sent nothing, because a load balancer's check is no failure. */
+static const char *handshake_failure(struct connection *connection)
+{
+	const char *reason = NULL;
+	if (!BIO_number_read(SSL_get_rbio(connection->ssl)))
+		return NULL;
+	/* libevent returns the newest error first, and the oldest one is the cause. */
+	for (unsigned long code; (code = bufferevent_get_openssl_error(connection->bev));)
+		if (ERR_GET_LIB(code) == ERR_LIB_SSL)
+			reason = ERR_reason_error_string(code);
+	return reason ? reason : "the client closed the connection";
+}
+
 static void on_event(struct bufferevent *bev, short what, void *argument);
 
 static void output_changed(
@@ -319,8 +359,12 @@ static void on_event(struct bufferevent *bev, short what, void *argument)
 		handshake_done(connection);
 		return;
 	}
-	if (connection->phase == PHASE_HANDSHAKE)
+	if (connection->phase == PHASE_HANDSHAKE) {
+		const char *reason = handshake_failure(connection);
 		metric_add(&handshakes_failed, 1);
+		if (reason)
+			log_failed_handshake(connection, reason);
+	}
 	/* EOF while writing means that both directions are closed; libevent reports a reset that
 	 * way under TLS. */
 	bool is_end = (what & BEV_EVENT_EOF) && !(what & (BEV_EVENT_ERROR | BEV_EVENT_WRITING)) &&
@@ -410,7 +454,11 @@ static void on_tick(evutil_socket_t fd, short what, void *argument)
 	struct connection *next;
 	for (struct connection *connection = list->first; connection; connection = next) {
 		next = connection->next; /* closing one closes no other */
-		if (ran_out_of_time(connection, now_ns))
+		const bool is_late = ran_out_of_time(connection, now_ns);
+		if (is_late && connection->phase == PHASE_HANDSHAKE)
+			log_failed_handshake(
+				connection, "timed out; the client may not use TLS on this port");
+		if (is_late)
 			connection_close(connection);
 		else if (connection->phase == PHASE_OPEN && connection->opened)
 			connection->origin.events->tick(connection, now_ns);

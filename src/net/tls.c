@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <openssl/err.h>
+#include <openssl/rsa.h>
 #include <openssl/x509v3.h>
 #include <xxhash.h>
 
@@ -215,8 +216,8 @@ struct error *tls_open(struct op *op, struct tls **ret_tls)
 		return op_fail(op, ERR_INVALID, "tls.certificate is set, but tls.key is not");
 	if (net_config.tls_self_sign && access(net_config.tls_certificate, F_OK) != 0 &&
 		errno == ENOENT)
-		TRY(tls_self_sign(
-			op, net_config.tls_certificate, net_config.tls_key, net_server_name()));
+		TRY(tls_self_sign(op, net_config.tls_certificate, net_config.tls_key, TLS_KEY_ECDSA,
+			net_server_name()));
 	struct tls *tls = HEAP_NEW(struct tls);
 	*tls = (struct tls){.files_digest = tls_digest_files(&op->arena), .references = 1};
 	mutex_init(&tls->lock);
@@ -456,11 +457,12 @@ static struct error *write_certificate(struct op *op, const char *path, X509 *ce
 
 /* An existing key is never replaced: it may be the operator's, whose certificate is merely
  * missing. */
-static struct error *key_get(struct op *op, const char *path, EVP_PKEY **ret_key)
+static struct error *key_get(
+	struct op *op, const char *path, enum tls_key_type type, EVP_PKEY **ret_key)
 {
 	if (access(path, F_OK) == 0)
 		return pem_read_key(op, path, ret_key);
-	EVP_PKEY *key = EVP_EC_gen("P-256");
+	EVP_PKEY *key = type == TLS_KEY_RSA ? EVP_RSA_gen(2048) : EVP_EC_gen("P-256");
 	if (!key)
 		return tls_fail(op, "create a key for", path);
 	struct error *err = write_key(op, path, key);
@@ -472,11 +474,11 @@ static struct error *key_get(struct op *op, const char *path, EVP_PKEY **ret_key
 	return NULL;
 }
 
-struct error *tls_self_sign(
-	struct op *op, const char *certificate_path, const char *key_path, const char *name)
+struct error *tls_self_sign(struct op *op, const char *certificate_path, const char *key_path,
+	enum tls_key_type type, const char *name)
 {
 	EVP_PKEY *key = NULL;
-	TRY(key_get(op, key_path, &key));
+	TRY(key_get(op, key_path, type, &key));
 	X509 *certificate = X509_new();
 	assert(certificate);
 	struct error *err = certificate_fill(op, certificate, key, name)

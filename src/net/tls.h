@@ -28,6 +28,10 @@ uint64_t tls_near_end_us(const struct tls *tls);
  * The caller must keep its reference to `tls` until it has freed the SSL. */
 SSL *tls_accept(struct tls *tls, uint16_t local_port);
 
-/* Writes a key and a self-signed certificate for `name` and localhost. */
-MUST_CHECK struct error *tls_self_sign(
-	struct op *op, const char *certificate_path, const char *key_path, const char *name);
+/* Some scanners and printers know only RSA. An ECDSA key is much faster to make. */
+enum tls_key_type { TLS_KEY_ECDSA, TLS_KEY_RSA };
+
+/* Writes a self-signed certificate for `name` and localhost, and a key of this type if there is
+ * none yet. */
+MUST_CHECK struct error *tls_self_sign(struct op *op, const char *certificate_path,
+	const char *key_path, enum tls_key_type type, const char *name);

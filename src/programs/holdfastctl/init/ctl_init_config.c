@@ -283,7 +283,7 @@ struct error *init_write_config(struct op *op, struct init_plan *plan)
 	TRY(make_way(op, plan));
 	TRY(make_folder(op, plan, arena_printf(arena, "%s/tls", folder)));
 	if (access(certificate, F_OK) != 0) {
-		TRY(tls_self_sign(op, certificate, key,
+		TRY(tls_self_sign(op, certificate, key, TLS_KEY_RSA,
 			plan->shared_name ? plan->shared_name : arena_cstr(arena, plan->host)));
 		TRY(share(op, plan, certificate, 0644));
 		TRY(share(op, plan, key, 0640));
