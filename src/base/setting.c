@@ -167,6 +167,15 @@ const char *setting_default(const struct setting *setting, uint64_t level)
 	return setting->default_value;
 }
 
+struct error *setting_check_text(struct op *op, const struct setting *setting, struct slice value)
+{
+	if (!setting->check)
+		return NULL;
+	struct error *err =
+		setting->check(op, setting->type == SETTING_WORDS ? as_words(op, value) : value);
+	return err ? op_fail(op, ERR_INVALID, "%s: %s", setting->name, err->message) : NULL;
+}
+
 struct error *setting_store(struct op *op, const struct setting *setting, struct slice value)
 {
 	if (setting->type == SETTING_WORDS)

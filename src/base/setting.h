@@ -33,6 +33,8 @@ struct setting {
 	const char *const *choices; /* NULL-ended */
 	bool reloadable;            /* takes effect at SIGHUP */
 	const char *help;           /* one sentence */
+	/* Optional, for text. It refuses a value before anything is stored, also at a reload. */
+	struct error *(*check)(struct op *op, struct slice value);
 	/* An entry replaces the default from that compatibility level on. NULL changes nothing. */
 	const char *level_default[COMPATIBILITY_LEVEL_LATEST + 1];
 };
@@ -50,6 +52,10 @@ bool setting_is_file(const struct setting *setting);
 
 /* The default at a compatibility level. */
 const char *setting_default(const struct setting *setting, uint64_t level);
+
+/* Runs the row's own check, if it has one, without storing the value. */
+MUST_CHECK struct error *setting_check_text(
+	struct op *op, const struct setting *setting, struct slice value);
 
 /* Parses one value by the row's rules and stores it. Strings are kept on the heap for the life of
  * the process. ERR_INVALID names the setting and what was expected. */

@@ -100,7 +100,7 @@ static struct error *normalise_value(struct op *op, const struct setting *row,
 	 */
 	*ret_text = value->is_null && takes_list ? SLICE("") : value->text;
 	if (setting_is_text(row))
-		return NULL;
+		return setting_check_text(op, row, *ret_text);
 	TRY(setting_store(op, &copy, value->text));
 	if (row->type == SETTING_BOOL)
 		*ret_text = scratch.yes ? SLICE("yes") : SLICE("no");

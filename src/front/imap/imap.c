@@ -162,6 +162,17 @@ const struct setting imap_settings[] = {
 		.help = "Text returned as the METADATA entry /shared/comment.",
 	},
 	{
+		.name = "imap.hidden_capabilities",
+		.type = SETTING_WORDS,
+		.target = &imap_hidden_capabilities,
+		.default_value = "",
+		.level_default[8] = "UIDONLY",
+		.reloadable = true,
+		.check = imap_check_hidden_capabilities,
+		.help = "Capabilities that CAPABILITY and ENABLE leave out, for clients that "
+			"misuse them. Keep UIDONLY in the list, or Outlook gets no mail.",
+	},
+	{
 		.name = "imap.separator",
 		.type = SETTING_CHOICE,
 		.target = &naming_config.separator,

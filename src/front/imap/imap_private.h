@@ -83,6 +83,8 @@ void imap_write_bad(struct imap_session *session, struct slice tag, const char *
 
 /* ---- imap_capability.c ---- */
 
+extern const char *imap_hidden_capabilities;
+MUST_CHECK struct error *imap_check_hidden_capabilities(struct op *op, struct slice names);
 void imap_write_capabilities(struct imap_session *session);
 void imap_enable_metadata(struct imap_session *session);
 void imap_enable_qresync(struct imap_session *session);

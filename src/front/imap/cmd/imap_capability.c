@@ -5,10 +5,39 @@
 #include "format/imap/imap_string.h"
 #include "front/imap/imap_limit.h"
 
-/* The capabilities, and the states in which each is advertised. */
+const char *imap_hidden_capabilities;
+
+static bool has_jmap(const struct imap_session *session)
+{
+	return imap_jmap_url != NULL;
+}
+
+static bool has_word_index(const struct imap_session *session)
+{
+	return search_has_words(session->search);
+}
+
+static bool has_unauthenticate(const struct imap_session *session)
+{
+	return imap_unauthenticate_is_offered;
+}
+
+static bool has_quota_admins(const struct imap_session *session)
+{
+	return account_has_quota_admins();
+}
+
+static bool has_sharing(const struct imap_session *session)
+{
+	return sharing_config.other_users_root != NULL;
+}
+
+/* The capabilities, and the states in which each is advertised. The operator may hide any of them
+ * but the first. Limits, STARTTLS and the ways to log in are not listed, and are always shown. */
 static const struct capability {
 	struct slice name;
 	unsigned states;
+	bool (*is_available)(const struct imap_session *session); /* NULL: always */
 } capabilities[] = {
 	{SLICE_INIT("IMAP4rev1"), IMAP_ANY},
 	{SLICE_INIT("IMAP4rev2"), IMAP_ANY},
@@ -57,35 +86,65 @@ static const struct capability {
 	{SLICE_INIT("QUOTA=RES-STORAGE"), IMAP_SIGNED_IN},
 	{SLICE_INIT("QUOTA=RES-MESSAGE"), IMAP_SIGNED_IN},
 	{SLICE_INIT("OBJECTID"), IMAP_SIGNED_IN},
+	{SLICE_INIT("JMAPACCESS"), IMAP_SIGNED_IN, has_jmap},
+	{SLICE_INIT("SEARCH=FUZZY"), IMAP_SIGNED_IN, has_word_index},
+	{SLICE_INIT("UNAUTHENTICATE"), IMAP_SIGNED_IN, has_unauthenticate},
+	{SLICE_INIT("QUOTASET"), IMAP_SIGNED_IN, has_quota_admins},
+	{SLICE_INIT("ACL"), IMAP_SIGNED_IN, has_sharing},
+	{SLICE_INIT("RIGHTS=texk"), IMAP_SIGNED_IN, has_sharing},
+	{SLICE_INIT("LIST-MYRIGHTS"), IMAP_SIGNED_IN, has_sharing},
 };
+
+/* Returns why the operator may not hide this name, or NULL. */
+static const char *why_not_hidden(struct slice name)
+{
+	if (slice_equal_nocase(name, capabilities[0].name))
+		return "cannot be hidden, because every client needs it";
+	if (slice_starts_with_nocase(name, SLICE("AUTH=")) ||
+		slice_has_word(SLICE("STARTTLS LOGINDISABLED"), name))
+		return "cannot be hidden, because logins or TLS need it";
+	if (slice_starts_with_nocase(name, SLICE("APPENDLIMIT")) ||
+		slice_starts_with_nocase(name, SLICE("MESSAGELIMIT")))
+		return "cannot be hidden, because it announces a limit";
+	for (size_t i = 0; i < ARRAY_SIZE(capabilities); i++)
+		if (slice_equal_nocase(name, capabilities[i].name))
+			return NULL;
+	return "is not one of this server's capabilities";
+}
+
+struct error *imap_check_hidden_capabilities(struct op *op, struct slice names)
+{
+	for (struct slice name; slice_split(&names, ' ', &name);) {
+		const char *reason = name.len ? why_not_hidden(name) : NULL;
+		if (reason)
+			return op_fail(op, ERR_INVALID, SLICE_FMT " %s", SLICE_ARG(name), reason);
+	}
+	return NULL;
+}
+
+/* QRESYNC implies CONDSTORE (RFC 7162 3.2.3), so hiding the second hides both. */
+static bool is_hidden(struct slice name)
+{
+	const struct slice hidden = slice_from_cstr(imap_hidden_capabilities);
+	return slice_has_word(hidden, name) ||
+	       (slice_equal(name, SLICE("QRESYNC")) && slice_has_word(hidden, SLICE("CONDSTORE")));
+}
 
 void imap_write_capabilities(struct imap_session *session)
 {
 	struct buf *out = session->out;
-	bool first = true;
-	for (size_t i = 0; i < ARRAY_SIZE(capabilities); i++) {
-		if (!(capabilities[i].states & session->state))
-			continue;
-		if (!first)
-			buf_append_char(out, ' ');
-		first = false;
-		buf_append(out, capabilities[i].name);
+	buf_append(out, capabilities[0].name);
+	for (size_t i = 1; i < ARRAY_SIZE(capabilities); i++) {
+		const struct capability *row = &capabilities[i];
+		if (row->states & session->state && !is_hidden(row->name) &&
+			(!row->is_available || row->is_available(session)))
+			buf_printf(out, " " SLICE_FMT, SLICE_ARG(row->name));
 	}
 	if (session->state != IMAP_NOT_AUTHED) {
-		if (imap_jmap_url)
-			buf_append(out, SLICE(" JMAPACCESS"));
-		if (search_has_words(session->search))
-			buf_append(out, SLICE(" SEARCH=FUZZY"));
 		buf_printf(out, " APPENDLIMIT=%llu", (unsigned long long)imap_limits.message_bytes);
 		if (imap_message_limit)
 			buf_printf(
 				out, " MESSAGELIMIT=%llu", (unsigned long long)imap_message_limit);
-		if (imap_unauthenticate_is_offered)
-			buf_append(out, SLICE(" UNAUTHENTICATE"));
-		if (account_has_quota_admins())
-			buf_append(out, SLICE(" QUOTASET"));
-		if (sharing_config.other_users_root)
-			buf_append(out, SLICE(" ACL RIGHTS=texk LIST-MYRIGHTS"));
 		for (size_t i = 0; extension_name_at(EXTENSION_IMAP, i); i++)
 			buf_printf(out, " %s", extension_name_at(EXTENSION_IMAP, i));
 		return;
@@ -146,7 +205,7 @@ void imap_enable_uidonly(struct imap_session *session)
 	session->has_uidonly = true;
 }
 
-/* ENABLE (RFC 5161). Unknown names are ignored. */
+/* ENABLE (RFC 5161). Unknown and hidden names are ignored. */
 IMAP_HANDLER(imap_enable)
 {
 	struct buf enabled = buf_in(&op->arena);
@@ -155,7 +214,8 @@ IMAP_HANDLER(imap_enable)
 		TRY(imap_space(op, args));
 		TRY(imap_atom(op, args, &name));
 		for (size_t i = 0; i < ARRAY_SIZE(extensions); i++) {
-			if (!slice_equal_nocase(name, extensions[i].name))
+			if (!slice_equal_nocase(name, extensions[i].name) ||
+				is_hidden(extensions[i].name))
 				continue;
 			extensions[i].enable(session);
 			buf_printf(&enabled, " " SLICE_FMT, SLICE_ARG(extensions[i].name));

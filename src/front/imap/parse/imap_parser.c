@@ -253,6 +253,19 @@ struct error *imap_astring(struct op *op, struct imap_args *args, struct slice *
 	return NULL;
 }
 
+struct error *imap_loose_astring(struct op *op, struct imap_args *args, struct slice *ret_text)
+{
+	size_t len = 0;
+	while (len < args->rest.len &&
+		(is_astring_char(args, AT(args->rest, len)) || AT(args->rest, len) == '%' ||
+			AT(args->rest, len) == '*'))
+		len++;
+	if (len == 0)
+		return imap_string(op, args, ret_text);
+	*ret_text = take(args, len);
+	return NULL;
+}
+
 struct error *imap_login_argument(struct op *op, struct imap_args *args, struct slice *ret_text)
 {
 	size_t len = 0;
@@ -305,24 +318,10 @@ struct error *imap_name_to_path(
 	return NULL;
 }
 
-/* An astring that may have "%" and "*" without quotes. */
-static struct error *take_name(struct op *op, struct imap_args *args, struct slice *ret_name)
-{
-	size_t len = 0;
-	while (len < args->rest.len &&
-		(is_astring_char(args, AT(args->rest, len)) || AT(args->rest, len) == '%' ||
-			AT(args->rest, len) == '*'))
-		len++;
-	if (len == 0)
-		return imap_string(op, args, ret_name);
-	*ret_name = take(args, len);
-	return NULL;
-}
-
 struct error *imap_mailbox(struct op *op, struct imap_args *args, struct slice *ret_path)
 {
 	struct slice name;
-	TRY(take_name(op, args, &name));
+	TRY(imap_loose_astring(op, args, &name));
 	if (name.len > MAILBOX_PATH_MAX * 3)
 		return op_fail(op, ERR_INVALID, "The mailbox name is too long");
 	return imap_name_to_path(op, args, name, ret_path);
@@ -331,7 +330,7 @@ struct error *imap_mailbox(struct op *op, struct imap_args *args, struct slice *
 struct error *imap_list_pattern(struct op *op, struct imap_args *args, struct slice *ret_pattern)
 {
 	struct slice name;
-	TRY(take_name(op, args, &name));
+	TRY(imap_loose_astring(op, args, &name));
 	if (name.len > MAILBOX_PATH_MAX * 3)
 		return op_fail(op, ERR_INVALID, "The pattern is too long");
 	/* A pattern with an invalid encoding matches nothing, but does not fail the command. */

@@ -54,6 +54,9 @@ MUST_CHECK struct error *imap_string(struct op *op, struct imap_args *args, stru
 MUST_CHECK struct error *imap_value(struct op *op, struct imap_args *args, struct slice *ret_value);
 MUST_CHECK struct error *imap_astring(
 	struct op *op, struct imap_args *args, struct slice *ret_text);
+/* An astring that may have "%" and "*" without quotes. */
+MUST_CHECK struct error *imap_loose_astring(
+	struct op *op, struct imap_args *args, struct slice *ret_text);
 /* An astring in the forms that Dovecot also accepts in LOGIN: "%", "*" and "\" in an atom, and a
  * backslash before any character of a quoted string. */
 MUST_CHECK struct error *imap_login_argument(

@@ -103,10 +103,23 @@ static struct error *take_text(struct op *op, struct imap_args *args,
 {
 	struct slice text, utf8;
 	TRY(imap_space(op, args));
-	TRY(imap_astring(op, args, &text));
+	TRY(imap_loose_astring(op, args, &text));
 	if (!charset_to_utf8(&op->arena, request->charset, text, &utf8))
 		return op_fail(op, ERR_INVALID, "The text is not valid in its charset");
 	search_node_set_text(&op->arena, node, utf8, request->fuzzy_keys > 0);
+	return NULL;
+}
+
+/* Some clients quote a keyword. What is in the quotes must still be one atom. */
+static struct error *take_keyword(struct op *op, struct imap_args *args, struct search_node *node)
+{
+	struct imap_args quoted = {0};
+	TRY(imap_space(op, args));
+	if (!imap_next_is(args, '"'))
+		return imap_atom(op, args, &node->text);
+	TRY(imap_string(op, args, &quoted.rest));
+	if (imap_atom(op, &quoted, &node->text) || !imap_at_end(&quoted))
+		return imap_bad(op, args, "Invalid keyword");
 	return NULL;
 }
 
@@ -189,8 +202,7 @@ static struct error *take_argument(struct op *op, struct imap_args *args,
 	case TAKES_INTERVAL:
 		return take_interval(op, args, node);
 	case TAKES_KEYWORD:
-		TRY(imap_space(op, args));
-		return imap_atom(op, args, &node->text);
+		return take_keyword(op, args, node);
 	case TAKES_ID:
 		TRY(imap_space(op, args));
 		return imap_astring(op, args, &node->text);
