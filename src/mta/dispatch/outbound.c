@@ -153,6 +153,18 @@ static struct queue_route route(struct op *op, void *context, struct slice sende
 	return (struct queue_route){found.destination, found.concurrency, found.mails_per_minute};
 }
 
+/* Mail without a user behind it comes from a trusted network, or is the server's own. */
+static struct error *sign(struct op *op, struct outbound *outbound, const struct queue_item *item,
+	struct slice content, struct slice *ret_fields)
+{
+	const bool is_forward = item->group.via.len || item->group.header.len ||
+				!slice_equal(item->group.sender, item->envelope.sender);
+	if (is_forward || !uuid_is_nil(item->envelope.submitter))
+		return dkim_signer_sign(op, outbound->options.signer, content, ret_fields);
+	return dkim_signer_sign_for_network(op, outbound->options.signer,
+		outbound->options.accounts, item->envelope.sender, content, ret_fields);
+}
+
 /* Mail from strangers is never signed, whatever its From field says. */
 static struct error *make_header(struct op *op, struct outbound *outbound,
 	const struct queue_item *item, const struct send_batch *batch, struct slice *ret_header)
@@ -163,7 +175,7 @@ static struct error *make_header(struct op *op, struct outbound *outbound,
 		transport_route(op, outbound->transport, queue_item_origin(item),
 			batch->recipients[0]->address, batch->route)
 			.signs)
-		TRY(dkim_signer_sign(op, outbound->options.signer, batch->content, &signatures));
+		TRY(sign(op, outbound, item, batch->content, &signatures));
 	buf_append(&header, item->group.header);
 	buf_append(&header, signatures);
 	*ret_header = buf_as_slice(&header);

@@ -18,6 +18,7 @@ struct mailauth_config {
 	const char *trusted_sealers;
 	uint64_t dns_timeout_ms;
 	uint64_t max_signatures;
+	bool signs_subdomains_and_lists;
 };
 
 extern struct mailauth_config mailauth_config;

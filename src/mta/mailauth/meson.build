@@ -22,6 +22,7 @@ sources += files(
   'rsa_key.c',
   'signature.c',
   'signer.c',
+  'signing_domain.c',
   'spf.c',
   'spf_macro.c',
   'spf_record.c',

@@ -33,6 +33,8 @@ const struct setting mailauth_settings[] = {
 		.help = "Maximum number of DKIM signatures verified per message. Signatures of the From domain come first."},
 	{"dkim.key_for_new_domains", SETTING_BOOL, &dkim_new_domains_get_key, .default_value = "no", .reloadable = true,
 		.help = "Generate a DKIM key for a domain that is added with holdfastctl, the console or the API.", .level_default[2] = "yes"},
+	{"dkim.sign_subdomains_and_lists", SETTING_BOOL, &mailauth_config.signs_subdomains_and_lists, .default_value = "no", .reloadable = true,
+		.help = "Sign mail from outbound.networks with the key of the nearest hosted domain above its From domain. If there is none, mail with a List-Id is signed for its envelope sender.", .level_default[8] = "yes"},
 	{"tests.dkim_bits", SETTING_NUMBER, &dkim_new_domain_bits, .default_value = "2048", .min = DKIM_RSA_BITS_MIN, .max = DKIM_RSA_BITS_MAX, .reloadable = true,
 		.help = "For tests: the size of a new domain's key."},
 };

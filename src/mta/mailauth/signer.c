@@ -6,6 +6,7 @@
 #include "base/metric.h"
 #include "format/text/encoding.h"
 #include "mta/mailauth/authors.h"
+#include "mta/mailauth/inbound.h"
 #include "mta/mailauth/signer_private.h"
 
 #define LINE_WIDTH 76
@@ -102,25 +103,48 @@ static struct error *sign_with(struct op *op, const struct signing_key *key, str
 	return NULL;
 }
 
-struct error *dkim_signer_sign(
-	struct op *op, struct dkim_signer *signer, struct slice message, struct slice *ret_fields)
+/* The result is empty for several domains, because none of them vouches for another's author. */
+static struct slice author_domain(struct op *op, const struct split_message *message)
 {
-	struct split_message split = message_split(&op->arena, message);
-	struct authors authors = authors_find(op, &split);
-	*ret_fields = SLICE("");
-	/* No domain vouches for a message that also names another as its author. */
-	if (authors.count != 1 || authors.is_incomplete)
-		return NULL;
+	const struct authors authors = authors_find(op, message);
+	return authors.count == 1 && !authors.is_incomplete ? authors.domains[0] : SLICE_NONE;
+}
+
+static struct error *sign_as(struct op *op, struct dkim_signer *signer, struct slice domain,
+	struct split_message *message, struct slice *ret_fields)
+{
 	struct signing_keys keys;
-	struct error *err = key_cache_get(op, signer, authors.domains[0], &keys);
+	*ret_fields = SLICE("");
+	if (!domain.len)
+		return NULL;
+	struct error *err = key_cache_get(op, signer, domain, &keys);
 	if (err)
-		return op_wrap(op, err, "cannot read the DKIM keys of " SLICE_FMT,
-			SLICE_ARG(authors.domains[0]));
+		return op_wrap(
+			op, err, "cannot read the DKIM keys of " SLICE_FMT, SLICE_ARG(domain));
+
 	struct buf fields = buf_in(&op->arena);
 	for (size_t i = 0; i < keys.count && !err; i++)
-		err = sign_with(op, &keys.items[i], authors.domains[0], &split, &fields);
+		err = sign_with(op, &keys.items[i], domain, message, &fields);
 	signing_keys_done(&keys);
 	if (!err && fields.len)
 		*ret_fields = buf_as_slice(&fields);
 	return err;
+}
+
+struct error *dkim_signer_sign(
+	struct op *op, struct dkim_signer *signer, struct slice message, struct slice *ret_fields)
+{
+	struct split_message split = message_split(&op->arena, message);
+	return sign_as(op, signer, author_domain(op, &split), &split, ret_fields);
+}
+
+struct error *dkim_signer_sign_for_network(struct op *op, struct dkim_signer *signer,
+	struct accounts *accounts, struct slice sender, struct slice message,
+	struct slice *ret_fields)
+{
+	struct split_message split = message_split(&op->arena, message);
+	struct slice domain = author_domain(op, &split);
+	if (domain.len && mailauth_config.signs_subdomains_and_lists)
+		TRY(signing_domain_choose(op, accounts, sender, message, &domain));
+	return sign_as(op, signer, domain, &split, ret_fields);
 }

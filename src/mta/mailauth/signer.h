@@ -4,6 +4,7 @@
 
 #include "storage/engine/engine.h"
 
+struct accounts;
 struct dkim_signer;
 
 struct dkim_signer *dkim_signer_new(struct engine *engine);
@@ -14,3 +15,9 @@ void dkim_signer_free(struct dkim_signer *signer);
  * address. After an error the mail should wait, not leave unsigned. */
 MUST_CHECK struct error *dkim_signer_sign(
 	struct op *op, struct dkim_signer *signer, struct slice message, struct slice *ret_fields);
+
+/* The same for mail that comes straight from a trusted network, with this envelope sender. With
+ * dkim.sign_subdomains_and_lists, a parent of the From domain or the sender's domain may sign. */
+MUST_CHECK struct error *dkim_signer_sign_for_network(struct op *op, struct dkim_signer *signer,
+	struct accounts *accounts, struct slice sender, struct slice message,
+	struct slice *ret_fields);

@@ -38,3 +38,7 @@ MUST_CHECK struct error *key_cache_get(struct op *op, struct dkim_signer *signer
 void signing_keys_done(struct signing_keys *keys);
 
 void key_cache_forget(struct dkim_signer *signer, struct slice domain);
+
+/* Replaces the domain of the From field by the domain that signs. An empty one means none. */
+MUST_CHECK struct error *signing_domain_choose(struct op *op, struct accounts *accounts,
+	struct slice sender, struct slice message, struct slice *inout_domain);
