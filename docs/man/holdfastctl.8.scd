@@ -176,6 +176,15 @@ or with *--json*, it prints all fields of the task instead.
 *user sending-limit* ADDRESS RECIPIENTS
 	Sets that limit. 0 uses the domain's.
 
+*user send-as* ADDRESS
+	Shows the domains whose addresses a user may all send as.
+
+*user send-as* ADDRESS DOMAIN...
+	Lets an application's login send as any address of these domains, and of no others. It gives no access to mail.
+
+*user send-as* ADDRESS --clear
+	Ends that right.
+
 *user phone* ADDRESS [NAME]
 	Creates an app password, and prints a QR code that sets up a phone with it.
 
@@ -298,6 +307,9 @@ or with *--json*, it prints all fields of the task instead.
 
 *alias import* FILE|- [--domain DOMAIN] [--domains] [--dry-run]
 	Creates aliases, forwards, catch-alls and domain aliases from Postfix's virtual or aliases file. Import the users first. --domain applies to names without a domain; --domains creates missing domains.
+
+*alias sync* DOMAIN FILE|- [--dry-run] [--force]
+	Makes a domain's aliases equal to those in a generated file, which has the format of Postfix's virtual or aliases. A file that is empty, has a bad line or lacks its final newline changes nothing. Removing more than five aliases and more than a tenth needs --force.
 
 *dkim list* DOMAIN
 	Lists a domain's DKIM keys and their states.

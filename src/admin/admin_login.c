@@ -7,6 +7,7 @@
 #include "users/auth/totp.h"
 #include "format/text/encoding.h"
 #include "net/session/handover.h"
+#include "users/directory/addresses/send_as.h"
 #include "users/directory/tenants/tenants.h"
 
 #define LOGIN_CACHE_MS 60000
@@ -134,6 +135,20 @@ static struct error *refuse_if_tenant_administrator(
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
 
+/* With this user's password, the caller could send for domains that are not the caller's. */
+static struct error *refuse_if_sends_for_others(struct admin_request *request, struct slice address)
+{
+	struct slice *domains;
+	size_t count;
+	TRY(send_as_list(&request->op, request->context->accounts, address, &domains, &count));
+	for (size_t i = 0; i < count; i++)
+		if (!domain_set_has(request->caller.domains, domains[i]))
+			return op_fail(&request->op, ERR_DENIED,
+				"a token for one domain cannot change a user who sends for "
+				"another");
+	return NULL;
+}
+
 struct error *admin_may_change_user(struct admin_request *request, struct slice name)
 {
 	struct address address;
@@ -143,6 +158,7 @@ struct error *admin_may_change_user(struct admin_request *request, struct slice 
 	if (!is_listed(request, SERVER_RIGHT_CONSOLE, address.text) &&
 		!is_listed(request, SERVER_RIGHT_IMPERSONATION, address.text)) {
 		TRY(refuse_if_tenant_administrator(request, address.text));
+		TRY(refuse_if_sends_for_others(request, address.text));
 		return refuse_if_locked(request, address.text);
 	}
 	return op_fail(&request->op, ERR_DENIED,

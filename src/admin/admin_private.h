@@ -163,6 +163,8 @@ extern const struct admin_routes admin_rename_routes;
 extern const struct admin_routes admin_report_routes;
 extern const struct admin_routes admin_retention_routes;
 extern const struct admin_routes admin_sending_limit_routes;
+extern const struct admin_routes admin_send_as_routes;
+extern const struct admin_routes admin_alias_sync_routes;
 extern const struct admin_routes admin_sieve_quota_routes;
 extern const struct admin_routes admin_session_routes;
 extern const struct admin_routes admin_share_routes;

@@ -20,12 +20,13 @@ static const struct admin_routes *const tables[] = {&admin_status_routes, &admin
 	&admin_repository_routes, &admin_extension_routes, &admin_user_token_routes,
 	&admin_delegate_routes, &admin_acl_routes, &admin_expiry_routes, &admin_retention_routes,
 	&admin_journal_routes, &admin_undo_routes, &admin_identity_routes, &admin_quota_routes,
-	&admin_sieve_quota_routes, &admin_sending_limit_routes, &admin_disable_routes,
-	&admin_phone_routes, &admin_leaver_routes, &admin_share_routes, &admin_totp_routes,
-	&admin_user_summary_routes, &admin_mail_log_routes, &admin_preview_routes,
-	&admin_report_routes, &admin_certificate_routes, &admin_config_routes, &admin_rename_routes,
-	&admin_test_mail_routes, &admin_login_lock_routes, &admin_user_sheet_routes,
-	&admin_tenant_routes, &admin_store_routes, &admin_caller_routes};
+	&admin_sieve_quota_routes, &admin_sending_limit_routes, &admin_send_as_routes,
+	&admin_alias_sync_routes, &admin_disable_routes, &admin_phone_routes, &admin_leaver_routes,
+	&admin_share_routes, &admin_totp_routes, &admin_user_summary_routes, &admin_mail_log_routes,
+	&admin_preview_routes, &admin_report_routes, &admin_certificate_routes,
+	&admin_config_routes, &admin_rename_routes, &admin_test_mail_routes,
+	&admin_login_lock_routes, &admin_user_sheet_routes, &admin_tenant_routes,
+	&admin_store_routes, &admin_caller_routes};
 
 #define PAGE_DEFAULT 1000
 #define PAGE_MAX 10000

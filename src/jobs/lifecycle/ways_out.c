@@ -8,6 +8,7 @@
 #include "storage/schema/push.h"
 #include "users/directory/addresses/memberships.h"
 #include "users/directory/addresses/rewriting.h"
+#include "users/directory/addresses/send_as.h"
 #include "users/identity/identities.h"
 #include "users/scripts/script_edits.h"
 
@@ -49,6 +50,23 @@ struct error *way_find_forwards(
 struct error *way_end_forward(struct op *op, const struct lifecycle *life, const struct way *way)
 {
 	return forward_delete(op, life->accounts, life->user.address);
+}
+
+struct error *way_find_send_as(
+	struct op *op, const struct lifecycle *life, enum way_kind kind, struct ways *ways)
+{
+	struct slice *domains;
+	size_t count;
+	TRY(send_as_list(op, life->accounts, life->user.address, &domains, &count));
+	for (size_t i = 0; i < count; i++)
+		ways_add(op, ways, kind, "the right to send for",
+			ways_visible_name(life, domains[i]));
+	return NULL;
+}
+
+struct error *way_end_send_as(struct op *op, const struct lifecycle *life, const struct way *way)
+{
+	return send_as_set(op, life->accounts, &life->user, NULL, 0);
 }
 
 /* Also one that sends nothing: a thief's script may hide or discard the replies to a fraud. */

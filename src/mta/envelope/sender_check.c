@@ -9,6 +9,7 @@
 #include "format/header.h"
 #include "users/directory/tenants/tenants.h"
 #include "users/directory/addresses/own_address.h"
+#include "users/directory/addresses/send_as.h"
 
 #define AUTHORS_MAX 16
 
@@ -18,6 +19,7 @@ struct author_check {
 	struct account_id account;
 	bool is_resent;
 	bool may_be_disabled;
+	bool is_script; /* Anyone can trigger a script, so it may not send for a whole domain. */
 };
 
 static struct error *is_allowed(
@@ -28,6 +30,8 @@ static struct error *is_allowed(
 	struct slice address = slice_from_cstr(arena_printf(&op->arena, SLICE_FMT "@" SLICE_FMT,
 		SLICE_ARG(author->local), SLICE_ARG(author->host)));
 	TRY(access_may_send_as(op, check->accounts, check->account, address, ret_is));
+	if (!*ret_is && !check->is_script)
+		TRY(send_as_allows(op, check->accounts, check->account, address, ret_is));
 	if (!*ret_is && check->may_be_disabled)
 		TRY(account_could_send_as(op, check->accounts, check->account, address, ret_is));
 	if (*ret_is || !check->is_resent)
@@ -106,11 +110,19 @@ struct error *submission_check_author(
 	return check_header((struct author_check){op, accounts, account}, content);
 }
 
-struct error *submission_check_reply_author(
+struct error *submission_check_script_author(
 	struct op *op, struct accounts *accounts, struct account_id account, struct slice content)
 {
 	return check_header(
-		(struct author_check){op, accounts, account, .may_be_disabled = true}, content);
+		(struct author_check){op, accounts, account, .is_script = true}, content);
+}
+
+struct error *submission_check_reply_author(
+	struct op *op, struct accounts *accounts, struct account_id account, struct slice content)
+{
+	return check_header((struct author_check){op, accounts, account, .may_be_disabled = true,
+				    .is_script = true},
+		content);
 }
 
 /* All fields with this name, as a header of their own. */
@@ -132,7 +144,7 @@ struct error *submission_check_edited_author(struct op *op, struct accounts *acc
 		const struct slice fields = fields_named(&op->arena, edited, names[i]);
 		if (fields.len &&
 			!slice_equal(fields, fields_named(&op->arena, original, names[i])))
-			TRY(submission_check_author(op, accounts, account, fields));
+			TRY(submission_check_script_author(op, accounts, account, fields));
 	}
 	return NULL;
 }
@@ -144,6 +156,8 @@ struct error *submission_check_sender(
 	struct error *err = sender.len ? NULL : account_address(op, accounts, account, &sender);
 	if (!err)
 		err = access_may_send_as(op, accounts, account, sender, &may);
+	if (!err && !may)
+		err = send_as_allows(op, accounts, account, sender, &may);
 	if (err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_INVALID))
 		err = NULL;
 	TRY(err);

@@ -9,6 +9,10 @@
 MUST_CHECK struct error *submission_check_author(
 	struct op *op, struct accounts *accounts, struct account_id account, struct slice content);
 
+/* The same for a Sieve script, which never has the right of users/directory/addresses/send_as.h. */
+MUST_CHECK struct error *submission_check_script_author(
+	struct op *op, struct accounts *accounts, struct account_id account, struct slice content);
+
 /* The same for an automatic reply, which a disabled user sends too. */
 MUST_CHECK struct error *submission_check_reply_author(
 	struct op *op, struct accounts *accounts, struct account_id account, struct slice content);

@@ -154,10 +154,10 @@ static struct error *plan_message(struct op *op, const struct filing *filing,
 		return NULL;
 	}
 	/* The author of a rejection is the server. */
-	struct error *foreign = action->kind == SIEVE_REJECT
-					? NULL
-					: submission_check_author(op, filing->service->accounts,
-						  account, action->content);
+	struct error *foreign = action->kind == SIEVE_REJECT ? NULL
+							     : submission_check_script_author(op,
+								       filing->service->accounts,
+								       account, action->content);
 	if (error_is_temporary(foreign))
 		return foreign;
 	struct slice content = action->content;

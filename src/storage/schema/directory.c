@@ -29,7 +29,8 @@ ROW(user_row, user,
 	COLUMN(user, is_locked, COLUMN_U8),
 	COLUMN(user, former_account, COLUMN_UUID),
 	COLUMN(user, renamed_from, COLUMN_TEXT),
-	COLUMN(user, renamed_us, COLUMN_U64));
+	COLUMN(user, renamed_us, COLUMN_U64),
+	COLUMN(user, send_as, COLUMN_BYTES));
 
 ROW(domain_row, domain,
 	COLUMN(domain, revision, COLUMN_U32),
@@ -45,7 +46,8 @@ ROW(domain_row, domain,
 	COLUMN(domain, is_on_old_server, COLUMN_U8),
 	COLUMN(domain, tenant, COLUMN_TEXT),
 	COLUMN(domain, is_elsewhere, COLUMN_U8),
-	COLUMN(domain, is_leaving, COLUMN_U8));
+	COLUMN(domain, is_leaving, COLUMN_U8),
+	COLUMN(domain, owned_since, COLUMN_U32));
 
 ROW(alias_row, alias,
 	COLUMN(alias, revision, COLUMN_U32),

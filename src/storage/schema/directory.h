@@ -37,6 +37,8 @@ struct user {
 	struct slice renamed_from;  /* that user may still exist, with the same account */
 	/* From feature level 6 on: when a rename gave the user this address, or 0. */
 	uint64_t renamed_us;
+	/* From feature level 8 on: the domains that it may send for, as send_as.c encodes them. */
+	struct slice send_as;
 };
 
 extern const struct table user_table;
@@ -66,6 +68,8 @@ struct domain {
 	uint8_t is_elsewhere; /* our own mail to it follows its MX records */
 	/* From feature level 6 on. */
 	uint8_t is_leaving; /* it is being removed, and takes no new user or alias */
+	/* From feature level 8 on: the revision at which it was last created or changed tenant. */
+	uint32_t owned_since;
 };
 
 extern const struct table domain_table;

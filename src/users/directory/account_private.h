@@ -137,6 +137,8 @@ MUST_CHECK struct error *domain_is_ours(
 MUST_CHECK struct error *domain_change(struct op *op, struct accounts *accounts, struct slice name,
 	struct error *(*edit)(struct op *op, void *row, bool found, void *context), void *context,
 	struct domain *ret_domain);
+/* Records that the domain has a new owner, which ends the rights of addresses/send_as.h. */
+void domain_change_hands(struct domain *domain);
 bool name_is_in_domain(struct slice address, struct slice domain);
 
 /* Caches the user's limits from these freshly read rows, to save the next delivery a read. */

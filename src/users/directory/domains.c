@@ -87,6 +87,12 @@ struct error *domain_salt_key(
 	return NULL;
 }
 
+void domain_change_hands(struct domain *domain)
+{
+	if (features_allow(FEATURE_LEVEL_8))
+		domain->owned_since = domain->revision;
+}
+
 static struct error *make_domain(struct op *op, void *row, bool found, void *context)
 {
 	struct domain *domain = row;
@@ -99,6 +105,7 @@ static struct error *make_domain(struct op *op, void *row, bool found, void *con
 		.created_us = clock_realtime_us(),
 		.is_elsewhere = *(bool *)context,
 		.salt_key = random_u64() | 1};
+	domain_change_hands(domain);
 	return NULL;
 }
 

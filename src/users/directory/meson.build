@@ -8,6 +8,7 @@ sources += files(
   'addresses/patterns.c',
   'addresses/references.c',
   'addresses/resolve.c',
+  'addresses/send_as.c',
   'addresses/srs.c',
   'addresses/targets.c',
   'directory.c',

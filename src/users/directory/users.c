@@ -109,7 +109,7 @@ static void set_password(struct user *user, const struct password_record *passwo
 void user_retire(struct user *user)
 {
 	user->state = RECORD_DELETED;
-	user->renamed_from = SLICE_NONE;
+	user->renamed_from = user->send_as = SLICE_NONE;
 	set_password(user, &(struct password_record){0});
 }
 
@@ -119,6 +119,7 @@ void user_succeed(struct user *user, const struct user *before)
 	bool has_predecessor = !uuid_is_nil(before->account_id) && features_allow(FEATURE_LEVEL_3);
 	user->revision = before->revision;
 	user->has_confirmed_rights = is_same && before->has_confirmed_rights;
+	user->send_as = is_same ? before->send_as : SLICE_NONE;
 	user->successor_since_us =
 		has_predecessor && !is_same ? clock_realtime_us() : before->successor_since_us;
 }

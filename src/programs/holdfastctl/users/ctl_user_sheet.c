@@ -35,16 +35,20 @@ static void print_report(json_t *report, bool is_dry_run, bool lists_rows)
 	}
 }
 
-int ctl_import_sheet(struct ctl *ctl, struct slice text, const char *format)
+static json_t *file_json(struct ctl *ctl, struct slice text)
 {
 	struct buf file = buf_in(&ctl->op.arena);
+	base64_encode(&file, text);
+	return json_string(arena_cstr(&ctl->op.arena, buf_as_slice(&file)));
+}
+
+int ctl_import_sheet(struct ctl *ctl, struct slice text, const char *format)
+{
 	bool is_dry_run = ctl_has(ctl, "--dry-run");
 	bool is_csv = strcmp(format, "csv") == 0;
-	base64_encode(&file, text);
-	buf_append_char(&file, '\0');
 	json_decref(ctl->body);
-	ctl->body = json_pack("{s:s, s:b, s:b}", "file", file.ptr, "dry_run", is_dry_run,
-		"create_domains", ctl_has(ctl, "--domains"));
+	ctl->body = json_pack("{s:o, s:b, s:b}", "file", file_json(ctl, text), "dry_run",
+		is_dry_run, "create_domains", ctl_has(ctl, "--domains"));
 	/* A server that has not been upgraded yet does not know the field. */
 	if (!is_csv)
 		json_object_set_new(ctl->body, "format", json_string(format));
@@ -58,4 +62,33 @@ int ctl_import_sheet(struct ctl *ctl, struct slice text, const char *format)
 	else
 		print_report(report, is_dry_run, is_dry_run || is_csv);
 	return code || !ctl_number_of(report, "failed") ? code : EXIT_FAILURE;
+}
+
+int ctl_sync_aliases(struct ctl *ctl, struct slice text)
+{
+	static const struct ctl_column columns[] = {{"ACTION", "action", CTL_TEXT},
+		{"ALIAS", "address", CTL_TEXT}, {"TARGETS", "targets", CTL_TEXT}, {0}};
+	AUTO_REPLY(reply);
+	if (!ctl->body)
+		ctl->body = json_object();
+	json_object_set_new(ctl->body, "file", file_json(ctl, text));
+	const int code = ctl_call(ctl, 0, NULL, &reply);
+	if (code)
+		return code;
+	if (ctl->wants_json) {
+		ctl_print(ctl, reply.json);
+		return EXIT_SUCCESS;
+	}
+
+	json_t *changes = json_object_get(reply.json, "changes");
+	const bool is_dry_run = ctl_has(ctl, "--dry-run");
+	if (json_array_size(changes))
+		ctl_print_table(changes, columns);
+	printf("%s%zu changed, %lld unchanged, %zu kept although the file lacks them.\n",
+		is_dry_run ? "Nothing was changed. The aliases would be: " : "Aliases: ",
+		json_array_size(changes), ctl_number_of(reply.json, "unchanged"),
+		json_array_size(json_object_get(reply.json, "kept")));
+	if (is_dry_run && json_is_true(json_object_get(reply.json, "needs_force")))
+		puts("These removals need --force.");
+	return EXIT_SUCCESS;
 }

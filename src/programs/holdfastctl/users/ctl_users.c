@@ -362,6 +362,13 @@ static int import_aliases(struct ctl *ctl)
 	return err ? ctl_complain(&ctl->op, err) : ctl_import_sheet(ctl, text, "postfix");
 }
 
+static int sync_aliases(struct ctl *ctl)
+{
+	struct slice text = SLICE_NONE;
+	struct error *err = read_file(&ctl->op, ctl->arguments[1], &text);
+	return err ? ctl_complain(&ctl->op, err) : ctl_sync_aliases(ctl, text);
+}
+
 static int export_users(struct ctl *ctl)
 {
 	return ctl_visit_pages(ctl, print_page, NULL);
@@ -375,6 +382,9 @@ const struct ctl_command ctl_user_file_commands[] = {
 	{"alias", "import", "FILE|- [--domain DOMAIN{?domain}] [--domains] [--dry-run]", {"POST /v1/user-sheet"},
 		"Creates aliases, forwards, catch-alls and domain aliases from Postfix's virtual or aliases file. Import the users first. --domain applies to names without a domain; --domains creates missing domains.",
 		"/etc/postfix/virtual --domains", .run = import_aliases, .allows_empty = true},
+	{"alias", "sync", "DOMAIN FILE|- [--dry-run{dry_run}] [--force{force}]", {"POST /v1/domains/{domain}/alias-sync"},
+		"Makes a domain's aliases equal to those in a generated file, which has the format of Postfix's virtual or aliases. A file that is empty, has a bad line or lacks its final newline changes nothing. Removing more than five aliases and more than a tenth needs --force.",
+		"example.org /etc/postfix/virtual --dry-run", .run = sync_aliases},
 	{"user", "export", "[DOMAIN{domain}]", {"GET /v1/user-records"},
 		"Prints users in passwd-file format, including password hashes.",
 		"example.org", .run = export_users},

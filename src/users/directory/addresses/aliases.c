@@ -5,8 +5,6 @@
 #include "storage/schema/feature_level.h"
 #include "users/directory/addresses/targets.h"
 
-#define ALIAS_TARGETS_MAX 1000
-
 static struct error *decode_targets(
 	struct op *op, struct slice bytes, struct slice **ret_targets, size_t *ret_count)
 {

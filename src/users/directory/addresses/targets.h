@@ -7,6 +7,8 @@
 #include "users/directory/account_private.h"
 #include "users/directory/addresses/rewriting.h"
 
+#define ALIAS_TARGETS_MAX 1000
+
 #define OUTSIDE_PREFIX SLICE("outside:")
 #define ERROR_PREFIX SLICE("error:")
 /* A user's forward is stored as the alias of this name and the user's address. */

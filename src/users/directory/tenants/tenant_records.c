@@ -272,6 +272,8 @@ static struct error *assign_domain(struct op *op, void *row, bool found, void *c
 	if (domain->tenant.len && !is_own)
 		return op_fail(op, ERR_EXISTS, SLICE_FMT " belongs to another tenant",
 			SLICE_ARG(edit->domain));
+	if (is_live && edit->adds != is_own)
+		domain_change_hands(domain);
 	/* The resolver must know whose a removed domain was. */
 	if (is_live)
 		domain->tenant = edit->adds ? edit->tenant : SLICE_NONE;
