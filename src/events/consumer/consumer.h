@@ -45,17 +45,14 @@ struct consumer_outcome {
 #define CONSUMER_NAME_MAX 64
 
 struct consumer {
-	const char *name; /* "usage", "webhook-crm": [a-z0-9-]; stored, so it must not change */
-	/* The consumer needs only the final state, so it gets only the last of the pending
-	 * events. */
-	bool only_last;
+	const char *name;  /* "usage", "webhook-crm": [a-z0-9-]; stored, so it must not change */
 	uint64_t delay_ms; /* so that one turn serves several commits */
 	unsigned workers;  /* threads */
 	/* Processes one event. An outage (error_is_outage()) does not count as an attempt, and is
 	 * retried without limit. Any other error counts as a failure of the event. */
 	struct error *(*take)(struct op *op, void *context, const struct consumer_event *event,
 		struct consumer_outcome *ret_outcome);
-	/* Optional, for a consumer that only records the account's size. It needs no cursor,
+	/* Optional, for a consumer that depends only on the account's size. It needs no cursor,
 	 * because this checks its record. Its events have only an account, and flag changes make
 	 * none. */
 	struct error *(*is_current)(

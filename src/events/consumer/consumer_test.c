@@ -510,19 +510,6 @@ static void other_accounts_are_not_held_up(void **state)
 
 /* ---- The log ---- */
 
-static void only_last_delivers_only_the_last_event(void **state)
-{
-	struct world *w = *state;
-	follower(w)->consumer.only_last = true;
-	uint64_t last = 0;
-	for (int i = 0; i < 5; i++)
-		last = append(w);
-	assert_int_equal(turn(w).end, TURN_DONE);
-	assert_int_equal(w->receiver.count, 1);
-	assert_int_equal(w->receiver.seen[0].modseq, last);
-	assert_int_equal(cursor(w), last);
-}
-
 static void a_long_log_is_followed_in_turns(void **state)
 {
 	struct world *w = *state;
@@ -883,7 +870,6 @@ int main(void)
 		TEST(a_slower_node_does_not_move_the_cursor_back),
 		TEST(a_store_that_does_not_answer_is_no_failure_of_the_event),
 		TEST(other_accounts_are_not_held_up),
-		TEST(only_last_delivers_only_the_last_event),
 		TEST(a_long_log_is_followed_in_turns),
 		TEST(a_cursor_that_the_log_does_not_know_begins_with_all_that_is_kept),
 		TEST(an_expired_log_is_reported_as_a_gap),

@@ -8,6 +8,8 @@
 #include "format/text/charset.h"
 #include "format/date.h"
 #include "format/compose.h"
+#include "mail/store/account/mover.h"
+#include "mail/store/follow.h"
 #include "mail/store/store.h"
 #include "mail/texts/texts.h"
 #include "storage/engine/rows.h"
@@ -143,74 +145,138 @@ static struct slice compose(
 	return buf_as_slice(&out);
 }
 
+struct comparison {
+	struct account_status facts;
+	struct quota quota;
+	uint64_t percent;
+	uint64_t version;        /* of the row; 0: there is none */
+	uint32_t stored, wanted; /* the threshold in the row, and the one that belongs there */
+};
+
 /* The key names the row that the warning replaces, so a repeated event adds no second one. */
-static struct error *warn(struct op *op, struct mail_store *store,
-	const struct consumer_event *event, struct slice content, uint32_t threshold,
-	uint64_t row_version)
+static struct error *warn(struct op *op, struct mail_store *store, struct account_id account,
+	const struct comparison *found)
 {
 	uint8_t key[IDEMPOTENCY_KEY_SIZE];
 	struct append_result result;
-	sha256_of(slice_from_cstr(arena_printf(&op->arena, "quota warning %u %llu", threshold,
-			  (unsigned long long)row_version)),
+	sha256_of(slice_from_cstr(arena_printf(&op->arena, "quota warning %u %llu", found->wanted,
+			  (unsigned long long)found->version)),
 		key);
-	const struct append_request request = {.account = event->account,
+	const struct append_request request = {.account = account,
 		.path = SLICE("INBOX"),
-		.content = content,
+		.content = compose(op, found->facts.address, &found->quota, found->percent),
 		.once_key = slice_of(key, sizeof(key)),
 		.ignores_quota = true};
 	TRY(mailbox_append(op, store, &request, &result));
-	log_info(op, "quota-warning", FIELD_SLICE("user", event->address),
-		FIELD_U64("threshold", threshold));
+	log_info(op, "quota-warning", FIELD_SLICE("user", found->facts.address),
+		FIELD_U64("threshold", found->wanted));
 	return NULL;
 }
 
-static struct error *check_account(
-	struct op *op, struct mail_store *store, const struct consumer_event *event)
+static struct error *read_warning(
+	struct op *op, struct mail_store *store, struct account_id account, struct comparison *c)
 {
-	struct engine *engine = mail_store_engine(store);
-	struct mutation write = {.table = &quota_warning_table,
-		.partition = key_id(&op->arena, event->account.uuid),
-		.key = key_kind_row(&op->arena, 0)};
-	struct quota_warning told = {0};
+	struct quota_warning stored = {0};
 	struct engine_row row = {0};
-	struct quota quota;
-	uint32_t reached, still_near;
 	bool is_found;
-	TRY(mailbox_quota(op, store, event->account, &quota));
-	uint64_t percent = MAX_OF(percent_of(quota.used_bytes, quota.limit_bytes),
-		percent_of(quota.used_count, quota.limit_count));
-	find_threshold(percent, &reached);
-	find_threshold(percent + HYSTERESIS, &still_near);
-	TRY(engine_get(
-		engine, op, write.table, write.partition, write.key, READ_NORMAL, &is_found, &row));
-	struct error *err = is_found ? row_decode(op, &quota_warning_row, row.value, &told) : NULL;
-	if (!engine_skip_damaged(op, write.table, err))
+	TRY(engine_get(mail_store_engine(store), op, &quota_warning_table, ID_SLICE(account),
+		key_kind_row(&op->arena, 0), READ_NORMAL, &is_found, &row));
+	struct error *err =
+		is_found ? row_decode(op, &quota_warning_row, row.value, &stored) : NULL;
+	if (!engine_skip_damaged(op, &quota_warning_table, err))
 		TRY(err);
-	uint64_t version = is_found ? row.version : 0;
-	if (reached > told.threshold)
-		TRY(warn(op, store, event, compose(op, event->address, &quota, percent), reached,
-			version));
-	else if (still_near >= told.threshold)
+	c->version = is_found ? row.version : 0;
+	c->stored = stored.threshold;
+	return NULL;
+}
+
+static struct error *compare(
+	struct op *op, struct mail_store *store, struct account_id account, struct comparison *c)
+{
+	uint32_t reached, still_near;
+	bool is_moving = false;
+	*c = (struct comparison){0};
+	TRY(account_status_get(op, store, account, &c->facts));
+	if (!c->facts.is_here)
 		return NULL;
-	told.threshold = reached > told.threshold ? reached : still_near;
-	write.value = row_encode_in(&op->arena, &quota_warning_row, &told);
-	write.version = rows_version_above(version);
-	return engine_write(engine, op, &write, 1, DURABLE);
+
+	TRY(mailbox_quota(op, store, account, &c->quota));
+	c->percent = MAX_OF(percent_of(c->quota.used_bytes, c->quota.limit_bytes),
+		percent_of(c->quota.used_count, c->quota.limit_count));
+	find_threshold(c->percent, &reached);
+	find_threshold(c->percent + HYSTERESIS, &still_near);
+	TRY(read_warning(op, store, account, c));
+
+	/* An account that is being moved in takes no mail, so its warning waits for the switch. */
+	if (reached > c->stored)
+		TRY(account_is_locked(op, store, account, &is_moving));
+	c->wanted = reached > c->stored && !is_moving ? reached : MIN_OF(still_near, c->stored);
+	return NULL;
+}
+
+/* The cached head is enough, because each later commit has a follow-up of its own. */
+static struct error *is_current_by_cache(
+	struct op *op, struct mail_store *store, struct account_id account, bool *ret_is_current)
+{
+	struct comparison found;
+	OP_MODE(op, accepts_cached_head, true);
+	TRY(compare(op, store, account, &found));
+	*ret_is_current = found.wanted == found.stored;
+	return NULL;
+}
+
+/* An account is not found while its user is being removed. */
+static struct error *unless_removed(struct error *err)
+{
+	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
+}
+
+/* The sweep asks this after another node has died, so it must not use this node's cached head. */
+static struct error *is_current(
+	struct op *op, void *store, struct account_id account, bool *ret_is_current)
+{
+	struct comparison found;
+	struct error *err = compare(op, store, account, &found);
+	*ret_is_current = found.wanted == found.stored;
+	return unless_removed(err);
+}
+
+static struct error *check_account(
+	struct op *op, struct mail_store *store, struct account_id account)
+{
+	struct comparison found;
+	bool is_done = false;
+	TRY(is_current_by_cache(op, store, account, &is_done));
+	if (is_done)
+		return NULL;
+
+	op_require_fresh_reads(op);
+	TRY(compare(op, store, account, &found));
+	if (found.wanted > found.stored)
+		TRY(warn(op, store, account, &found));
+	if (found.wanted == found.stored)
+		return NULL;
+
+	const struct mutation write = {.table = &quota_warning_table,
+		.partition = ID_SLICE(account),
+		.key = key_kind_row(&op->arena, 0),
+		.value = row_encode_in(
+			&op->arena, &quota_warning_row, &(struct quota_warning){found.wanted}),
+		.version = rows_version_above(found.version)};
+	return engine_write(mail_store_engine(store), op, &write, 1, DURABLE);
 }
 
 static struct error *take(struct op *op, void *store, const struct consumer_event *event,
 	struct consumer_outcome *ret_outcome)
 {
 	*ret_outcome = (struct consumer_outcome){.delivery = DELIVERY_DONE};
-	struct error *err = check_account(op, store, event);
-	/* The user is being removed. */
-	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
+	return unless_removed(check_account(op, store, event->account));
 }
 
 void quota_warning_consumer(struct mail_store *store, struct consumer *ret_consumer)
 {
 	*ret_consumer = (struct consumer){.name = "quota-warning",
-		.only_last = true,
+		.is_current = is_current,
 		.delay_ms = config.delay_ms,
 		.workers = 1,
 		.take = take,

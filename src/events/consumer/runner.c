@@ -133,8 +133,8 @@ static enum marker_fate visit_account(
 	struct op *op, void *consumers, const struct sweep_visit *visit)
 {
 	bool behind[CONSUMERS_MAX] = {0};
-	/* A consumer without a cursor would cost two more reads for each marker. It only counts, so
-	 * it can wait for the last visit. */
+	/* A consumer without a cursor would cost two more reads for each marker. It is not urgent,
+	 * so it can wait for the last visit. */
 	struct error *err = (visit->reason == VISIT_ROUTINE ? find_lagging_cursors : find_behind)(
 		op, consumers, visit->account, behind);
 	/* In doubt each consumer gets a turn, which retries and reports a failure. */

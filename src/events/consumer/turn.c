@@ -160,10 +160,9 @@ static struct error *pass_rows(
 	struct op *op, struct at_work *work, const struct account_log_part *part, struct turn *turn)
 {
 	size_t events = 0;
-	bool only_last = work->follower->consumer.only_last;
-	for (size_t i = only_last && part->count ? part->count - 1 : 0; i < part->count; i++) {
+	for (size_t i = 0; i < part->count; i++) {
 		const struct log_row *row = &part->rows[i];
-		if (!row->row.entry.len && !only_last) {
+		if (!row->row.entry.len) {
 			work->passed = row->modseq;
 			continue;
 		}
@@ -218,20 +217,6 @@ static bool is_to_wait(const struct position *position, struct turn *turn)
 	return true;
 }
 
-static struct error *read_pending_events(
-	struct op *op, const struct at_work *work, struct account_log_part *ret_part)
-{
-	struct mail_store *store = work->follower->consumers->store;
-	const struct position *position = &work->position;
-	struct account_status facts = {0};
-	if (!work->follower->consumer.only_last)
-		return account_log_since(
-			op, store, work->account, position->modseq, position->is_stored, ret_part);
-	TRY(account_status_get(op, store, work->account, &facts));
-	uint64_t since = facts.modseq ? MAX_OF(position->modseq, facts.modseq - 1) : 0;
-	return account_log_since(op, store, work->account, since, false, ret_part);
-}
-
 /* The turn of a consumer that has no cursor. */
 static struct error *record_size(
 	struct op *op, struct follower *follower, struct account_id account)
@@ -263,13 +248,14 @@ struct error *turn_run(
 	if (is_to_wait(&work.position, ret_turn))
 		return NULL;
 	work.passed = work.position.modseq;
-	struct error *err = read_pending_events(op, &work, &part);
+	struct error *err = account_log_since(op, follower->consumers->store, account,
+		work.position.modseq, work.position.is_stored, &part);
 	if (err && err->kind == ERR_NOT_FOUND)
 		return NULL;
 	TRY(err);
 	if (!part.facts.is_here)
 		return NULL;
-	if (!part.is_complete && !follower->consumer.only_last)
+	if (!part.is_complete)
 		TRY(report_gap(op, &work, &part));
 	TRY(pass_rows(op, &work, &part, ret_turn));
 	if (part.has_more && ret_turn->end == TURN_DONE)

@@ -118,3 +118,17 @@ def test_each_quota_threshold_warns_once_until_the_use_has_fallen(start):
         client.store("1:*", "+FLAGS", "\\Deleted")
         client.expunge()
     assert warnings_after(5) == ["Your mailbox is 50% full"]
+
+
+def test_a_quota_warning_that_a_crash_prevents_arrives_once_after_the_restart(start):
+    server = start({"quota_warning.thresholds": "50", "quota_warning.delay": "1 h"})
+    server.ctl("user", "quota", ALICE, "0", "4")
+    for _ in range(2):
+        server.deliver(message())
+    server.settings["quota_warning.delay"] = "0 s"
+    for _ in range(2):
+        server.kill()
+        server.start()
+        until(lambda: len(inbox(server)) > 2)
+        server.settle()
+        assert [one["Subject"] for one in inbox(server)[2:]] == ["Your mailbox is 50% full"]
