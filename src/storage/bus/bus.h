@@ -8,6 +8,7 @@
  * work group. Thread-safe. */
 
 #include "base/op.h"
+#include "storage/schema/feature_level.h"
 #include "storage/schema/ids.h"
 
 struct bus;
@@ -15,7 +16,7 @@ struct bus;
 struct bus_notification {
 	struct account_id account;
 	uint64_t modseq; /* 0: not known */
-	/* The sender does the work groups' part itself. Only for a bus with `can_skip_groups`. */
+	/* The sender does the work groups' part itself. It requires bus_can_skip_groups(). */
 	bool skips_groups;
 };
 
@@ -80,10 +81,15 @@ struct bus {
 	struct bus_watcher follower;
 	struct bus_worker workers[BUS_WORKERS_MAX];
 	size_t worker_count;
-	bool reaches_others; /* it connects nodes in different processes */
-	bool can_skip_groups;
+	bool reaches_others;                  /* it connects nodes in different processes */
+	enum feature_level skips_groups_from; /* 0: it cannot skip them */
 	bool is_stopped;
 };
+
+static inline bool bus_can_skip_groups(const struct bus *bus)
+{
+	return bus->skips_groups_from && features_allow(bus->skips_groups_from);
+}
 
 /* Call these before bus_start. The contexts must stay valid until bus_close returns. */
 void bus_set_watcher(struct bus *bus, struct bus_watcher watcher);

@@ -185,7 +185,7 @@ struct bus *bus_rabbitmq_new(const struct rabbitmq_options *options)
 	struct rabbitmq *rabbitmq = HEAP_NEW(struct rabbitmq);
 	rabbitmq->bus.ops = &ops;
 	rabbitmq->bus.reaches_others = true;
-	rabbitmq->bus.can_skip_groups = true;
+	rabbitmq->bus.skips_groups_from = FEATURE_LEVEL_5;
 	op_init(&rabbitmq->op, "bus");
 	copy_options(rabbitmq, options);
 	rabbitmq->origin = random_u64();
