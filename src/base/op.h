@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "base/uuid.h"
 
+struct login_memo;
 struct op;
 
 /* Work that an operation can do while it waits for its next request to a store. */
@@ -59,6 +60,7 @@ struct op {
 	const char *via;
 	struct overlapped_work *overlapped; /* NULL if there is none, or it has run */
 	struct op_progress *watcher;        /* may be NULL */
+	struct login_memo *login_memo;      /* NULL, except while a password is being checked */
 	struct actor actor;
 	struct op_sent sent; /* the last request */
 };

@@ -11,6 +11,7 @@
 #include "users/auth/totp.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "users/directory/account.h"
 
 #define ABANDONED_AFTER_NS (2 * NS_PER_S)
 
@@ -36,7 +37,7 @@ struct error *password_suffices(struct op *op, const struct auth_backend *backen
 	return NULL;
 }
 
-struct error *password_log_in(struct op *op, const struct auth_backend *backend,
+static struct error *check_password(struct op *op, const struct auth_backend *backend,
 	const struct password_attempt *attempt, struct auth_identity *ret_identity,
 	enum password_verdict *ret_verdict)
 {
@@ -77,4 +78,15 @@ struct error *password_log_in(struct op *op, const struct auth_backend *backend,
 	if (*ret_verdict == PASSWORD_WRONG && !is_app_password)
 		guess_was_wrong(op, backend, who, password);
 	return NULL;
+}
+
+struct error *password_log_in(struct op *op, const struct auth_backend *backend,
+	const struct password_attempt *attempt, struct auth_identity *ret_identity,
+	enum password_verdict *ret_verdict)
+{
+	struct login_memo memo = {0};
+	op->login_memo = &memo;
+	struct error *err = check_password(op, backend, attempt, ret_identity, ret_verdict);
+	op->login_memo = NULL;
+	return err;
 }

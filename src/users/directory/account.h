@@ -41,6 +41,14 @@ struct login {
 MUST_CHECK struct error *account_find_login(
 	struct op *op, struct accounts *accounts, struct slice user_name, struct login *ret_login);
 
+/* While an operation points to one of these, account_find_login() reads a name only once. The limit
+ * on guesses, the login cache and the hash then all see the same record. It starts zeroed. */
+struct login_memo {
+	struct slice name;
+	struct login login;
+	struct error *err;
+};
+
 /* ---- For mail ---- */
 
 /* outbound.enabled. Only then may a target be outside our domains. */

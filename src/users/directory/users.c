@@ -63,7 +63,7 @@ static struct error *follow_rename(
 	return NULL;
 }
 
-struct error *account_find_login(
+static struct error *read_login(
 	struct op *op, struct accounts *accounts, struct slice user_name, struct login *ret_login)
 {
 	struct user user = {0};
@@ -89,6 +89,21 @@ struct error *account_find_login(
 		.scram_stored_key = user.scram_stored_key,
 		.scram_server_key = user.scram_server_key};
 	return NULL;
+}
+
+struct error *account_find_login(
+	struct op *op, struct accounts *accounts, struct slice user_name, struct login *ret_login)
+{
+	struct login_memo *memo = op->login_memo;
+	if (!memo)
+		return read_login(op, accounts, user_name, ret_login);
+	if (!memo->name.len || !slice_equal(memo->name, user_name) ||
+		error_is_temporary(memo->err)) {
+		memo->name = user_name;
+		memo->err = read_login(op, accounts, user_name, &memo->login);
+	}
+	*ret_login = memo->login;
+	return memo->err;
 }
 
 struct making {
