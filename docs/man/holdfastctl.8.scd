@@ -158,6 +158,9 @@ or with *--json*, it prints all fields of the task instead.
 *user quota* ADDRESS BYTES MESSAGES
 	Sets a user's quota, which overrides the domain's. BYTES may have a unit. 0 uses the domain's.
 
+*user quota* ADDRESS [BYTES] [--messages MESSAGES]
+	Sets one of these limits, and keeps the other.
+
 *user disconnect* ADDRESS
 	Closes a user's sessions on all nodes. The user can log in again.
 
@@ -642,7 +645,7 @@ or with *--json*, it prints all fields of the task instead.
 	Shows the caller's role, its domain and the routes that it may use.
 
 *token create* NAME read|operate|admin [DAYS [DOMAIN]] [--tenant TENANT]
-	Creates an API token and prints it once. With 0 days it never expires; DOMAIN restricts it to one domain, and --tenant to a tenant's domains.
+	Creates an API token and prints it once. To rotate a token, create its successor and revoke the old one. With 0 days it never expires; DOMAIN restricts it to one domain, and --tenant to a tenant's domains.
 
 *token revoke* TOKEN
 	Revokes the token with the id that *token list* shows.

@@ -49,7 +49,7 @@ const struct setting admin_settings[] = {
 	{"admin.self_service_listen_tls", SETTING_LIST, &admin_config.self_service_listen_tls, .default_value = "",
 		.help = "Addresses for the users' self-service page over HTTPS, separated by commas. They serve nothing else of the admin API, so they can be public."},
 	{"admin.token_file", SETTING_FILE, &admin_config.token_file, .default_value = "",
-		.help = "File with a token that has full access over HTTP, in addition to those from holdfastctl token. A reload reads it again, and an empty file revokes the token."},
+		.help = "File with a token that has full access over HTTP, in addition to those from holdfastctl token. To rotate the token, replace the file and reload; an empty file revokes the token."},
 	{"admin.token_allows_hash", SETTING_BOOL, &admin_config.token_allows_hash, .default_value = "yes",
 		.help = "Accept a token that starts with #, if admin.token_file holds only that word. Otherwise it is a comment.", .level_default[7] = "no"},
 	{"admin.users", SETTING_LIST, &admin_users, .default_value = "", .reloadable = true,

@@ -1,5 +1,7 @@
 #include "base/config/listing.h"
 
+#include <arpa/inet.h>
+#include <libpq-fe.h>
 #include <unistd.h>
 
 #include "base/buf.h"
@@ -89,15 +91,48 @@ struct slice config_hide_secrets(struct arena *arena, struct slice value)
 	return buf_as_slice(&out);
 }
 
-static bool has_item_of_several_words(const char *list)
+/* HOST, HOST:PORT, an IPv6 address, or one in brackets with or without a port. */
+static bool is_host_and_port(struct arena *arena, struct slice text)
 {
-	struct slice rest = slice_from_cstr(list), item;
-	while (slice_split(&rest, ',', &item)) {
-		item = slice_trim(item);
-		if (slice_find_char(item, ' ') < item.len || slice_find_char(item, '\t') < item.len)
-			return true;
-	}
-	return false;
+	static const char name[] =
+		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_[]";
+	struct in6_addr address;
+	uint32_t port;
+	const char *colon = text.len ? memrchr(text.ptr, ':', text.len) : NULL;
+	struct slice host = slice_range(text, 0, colon ? (size_t)(colon - text.ptr) : text.len);
+	if (!slice_parse_u32(slice_from(text, host.len + 1), &port) || port > UINT16_MAX ||
+		slice_ends_with(host, SLICE(":")))
+		host = text;
+	if (strspn(arena_cstr(arena, host), name) == host.len ||
+		inet_pton(AF_INET6, arena_cstr(arena, text), &address) == 1)
+		return true;
+	return slice_starts_with(host, SLICE("[")) && slice_ends_with(host, SLICE("]")) &&
+	       inet_pton(AF_INET6, arena_cstr(arena, slice_range(host, 1, host.len - 1)),
+		       &address) == 1;
+}
+
+bool config_is_host_list(struct arena *arena, struct slice list)
+{
+	for (struct slice item; slice_split(&list, ',', &item);)
+		if (!is_host_and_port(arena, slice_trim(item)))
+			return false;
+	return true;
+}
+
+/* Other programs take a login beside a server's address, in many forms. Where it stands in a value
+ * that cannot be parsed is unknown. */
+static bool is_malformed_address(struct arena *arena, const char *name, const char *value)
+{
+	const struct slice host_lists = SLICE(
+		"outbound.relay redis.address bus.hosts cassandra.contact_points move.mail_host");
+	if (slice_has_word(host_lists, slice_from_cstr(name)))
+		return *value != '/' && !config_is_host_list(arena, slice_from_cstr(value));
+	if (strcmp(name, "postgresql.connection") != 0)
+		return false;
+	PQconninfoOption *options = PQconninfoParse(value, NULL);
+	const bool is_parsed = options != NULL;
+	PQconninfoFree(options);
+	return !is_parsed;
 }
 
 static bool is_secret(const struct setting *row, const char *value)
@@ -106,12 +141,6 @@ static bool is_secret(const struct setting *row, const char *value)
 
 	/* A monitor's token is in its URL, and some relays take their token as the user name. */
 	if (strcmp(name, "health.ping_url") == 0 || strcmp(name, "outbound.relay_user") == 0)
-		return true;
-
-	/* Other programs take a login beside these addresses: PASSWORD@HOST, or HOST USER:PASSWORD.
-	 */
-	if ((strcmp(name, "redis.address") == 0 && strchr(value, '@')) ||
-		(strcmp(name, "outbound.relay") == 0 && has_item_of_several_words(value)))
 		return true;
 
 	/* The operator may have written the secret in place of its file's name. */
@@ -160,7 +189,7 @@ static json_t *value_json(struct arena *arena, const struct setting *row, const 
 {
 	if (!value)
 		return json_null();
-	if (*value && is_secret(row, value))
+	if (*value && (is_secret(row, value) || is_malformed_address(arena, row->name, value)))
 		return text_json(HIDDEN);
 	return text_json(
 		hide_bare_login(arena, config_hide_secrets(arena, slice_from_cstr(value))));

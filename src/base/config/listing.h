@@ -12,3 +12,6 @@ json_t *config_listing(struct op *op, struct config *config, uint64_t level);
 /* Hides what URLs and connection strings may hold of passwords and tokens. In doubt, it hides more.
  */
 struct slice config_hide_secrets(struct arena *arena, struct slice value);
+
+/* Says whether the text is only hosts with optional ports, separated by commas. */
+bool config_is_host_list(struct arena *arena, struct slice list);

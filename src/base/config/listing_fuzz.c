@@ -13,6 +13,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	const struct slice plain = config_hide_secrets(&op.arena, input);
 	assert(plain.len || !size);
 
+	assert(!config_is_host_list(&op.arena, input) || slice_find_char(input, '@') == size ||
+		memchr(bytes, 0, size));
+
 	const char *url =
 		arena_printf(&op.arena, "x://u:%shemlock@host", arena_cstr(&op.arena, input));
 	const struct slice shown = config_hide_secrets(&op.arena, slice_from_cstr(url));

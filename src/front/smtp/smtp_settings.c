@@ -22,7 +22,7 @@ const struct setting smtp_settings[] = {
 	{"smtp.max_line", SETTING_BYTES, &smtp_config.max_line, .default_value = "24 KiB", .min = 1000, .max = SMTP_LINE_MAX, .reloadable = true,
 		.help = "Maximum length of a command line. An OAuth token of 16 KiB needs 22 KiB."},
 	{"smtp.max_message", SETTING_BYTES, &smtp_config.max_message_bytes, .default_value = "50 MiB", .min = 65536, .max = 2147483648, .reloadable = true,
-		.help = "Maximum message size."},
+		.help = "Maximum message size. An attachment counts with about a third more than its own size."},
 	{"smtp.memory_budget", SETTING_BYTES, &smtp_config.memory_budget, .default_value = "1 GiB", .max = 1099511627776, .reloadable = true,
 		.help = "Memory for messages over 256 KiB while they are received or sent, half for each direction. Beyond it, senders wait or get a temporary failure. 0 means no limit."},
 	{"smtp.max_header_fields", SETTING_NUMBER, &smtp_config.max_header_fields, .default_value = "1000", .min = 10, .max = 1000000, .reloadable = true,

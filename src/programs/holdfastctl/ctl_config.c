@@ -1,6 +1,7 @@
 /* holdfastctl config: the settings of the running server, or else those of the file. */
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/config/listing.h"
 #include "programs/holdfastctl/ctl_run.h"
@@ -8,9 +9,19 @@
 #include "programs/runtime/all_settings.h"
 #include "programs/runtime/memory_plan.h"
 
+/* ./run keeps the configuration in its data directory. */
+static const char *find_file(struct ctl *ctl)
+{
+	const char *in_data =
+		ctl->data ? arena_printf(&ctl->op.arena, "%s/holdfast.conf", ctl->data) : NULL;
+	return !ctl->config_path && in_data && access(in_data, F_OK) == 0
+		       ? in_data
+		       : config_find(ctl->config_path);
+}
+
 static struct error *read_file(struct ctl *ctl, const struct error *why, json_t **ret_listing)
 {
-	const char *path = config_find(ctl->config_path);
+	const char *path = find_file(ctl);
 	fprintf(stderr,
 		"holdfastctl: %s\nShowing %s instead. This command cannot see the service's "
 		"environment "
@@ -42,7 +53,8 @@ static bool is_wanted(const struct ctl *ctl, const json_t *setting, const char *
 			ctl_text_of(setting, "description"), ctl->arguments,
 			(size_t)ctl->argument_count);
 	return ctl_has(ctl, "--level") || has(setting, "pending") ||
-	       (strcmp(source, "default") != 0 && strcmp(source, "level") != 0);
+	       (strcmp(source, "default") != 0 && strcmp(source, "level") != 0 &&
+		       strcmp(source, "limits") != 0);
 }
 
 /* A whole name selects only its setting, not those that mention it. */

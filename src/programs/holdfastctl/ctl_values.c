@@ -18,6 +18,19 @@ static const struct type {
 	{"MINUTES", UNITS, CTL_MINUTE_MS}, {"AGE", AGE}, {"AGE|never", AGE}, {"TIME", PAST},
 	{"START", START}, {"END", END}, {"RIGHTS", RIGHTS}, {NULL, TEXT}};
 
+/* Returns the start of the local day that is so many days from today. */
+static uint64_t midnight_us(int days)
+{
+	const time_t now = (time_t)(clock_realtime_us() / US_PER_S);
+	struct tm today;
+	localtime_r(&now, &today);
+	struct tm day = {.tm_year = today.tm_year,
+		.tm_mon = today.tm_mon,
+		.tm_mday = today.tm_mday + days,
+		.tm_isdst = -1};
+	return (uint64_t)mktime(&day) * US_PER_S;
+}
+
 /* In local time. With `is_end`, a day without a time is included whole. */
 static bool parse_date(const char *text, bool is_end, uint64_t *ret_us)
 {
@@ -25,6 +38,10 @@ static bool parse_date(const char *text, bool is_end, uint64_t *ret_us)
 		"%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M:%S"};
 	if (text[0] == '@')
 		return slice_parse_u64(slice_from_cstr(text + 1), ret_us);
+	if (strcasecmp(text, "today") == 0 || strcasecmp(text, "yesterday") == 0) {
+		*ret_us = midnight_us(is_end - (ascii_lower(text[0]) == 'y'));
+		return true;
+	}
 	for (size_t i = 0; i < ARRAY_SIZE(formats); i++) {
 		struct tm parts = {.tm_isdst = -1};
 		const char *end = strptime(text, formats[i], &parts);
@@ -57,7 +74,8 @@ static struct error *parse_time(
 	if (quantity_parse_duration(op, slice_from_cstr(text), unit_ms, &ms) ||
 		(grammar != PAST && ms > INT64_MAX / 1000))
 		return op_fail(op, ERR_INVALID,
-			"\"%s\" is not a time; use 2h, 2026-01-31 or 2026-01-31 23:30", text);
+			"\"%s\" is not a time; use 2h, yesterday, 2026-01-31 or 2026-01-31 23:30",
+			text);
 	*ret_us = (grammar == PAST ? now_ms - MIN_OF(ms, now_ms) : now_ms + ms) * 1000;
 	return NULL;
 }

@@ -18,10 +18,10 @@ def test_changed_settings_have_their_sources(bare_server):
     assert set(lines(server)) >= {
         f'memory.limit: "256 MiB"  # {server.config}:{number}',
         'smtp.max_hops: "9"  # HOLDFAST__SMTP__MAX_HOPS',
-        'rocksdb.cache: "16 MiB"  # from memory.limit',
         f'data: "{server.data}"  # from the command line',
     }
-    assert not any(line.startswith(("smtp.mx_checks", "sieve.quota")) for line in lines(server))
+    assert not any(line.startswith(("smtp.mx_checks", "sieve.quota", "rocksdb.cache")) for line in lines(server))
+    assert lines(server, "rocksdb.cache")[0] == 'rocksdb.cache: "16 MiB"  # from memory.limit'
     first, *description = lines(server, "smtp.mx_checks")
     assert first == 'smtp.mx_checks: "yes"  # from compatibility_level' and all(line[0] == " " for line in description)
     assert 'sieve.quota: "1 MiB"  # default' in lines(server, "QUOTA")
@@ -78,12 +78,16 @@ def test_secrets_are_hidden(shared_server):
         ("opensearch.hosts", "http://u:hemlock@a, http://hemlock@b", "http://(hidden)@a, http://(hidden)@b"),
         ("rspamd.url", "http://u:hemlock?@a", "http://(hidden)"),
         ("health.ping_url", "https://ping.test/hemlock", "(hidden)"),
-        ("outbound.relay", "u@example.org:hemlock@relay.test:587", "(hidden)@relay.test:587"),
-        ("postgresql.connection", 'Password="a hemlock"hemlock user=b', "Password=(hidden) user=b"),
-        ("postgresql.connection", "passwd=hemlock user=b;Pwd=hemlock", "passwd=(hidden) user=b;Pwd=(hidden)"),
+        ("outbound.relay", "u@example.org:hemlock@relay.test:587", "(hidden)"),
+        ("postgresql.connection", 'Password="a hemlock"hemlock user=b', "(hidden)"),
+        ("postgresql.connection", "passwd=hemlock user=b;Pwd=hemlock", "(hidden)"),
         ("redis.address", "hemlock@localhost:6379", "(hidden)"),
         ("outbound.relay", "a.test:587, [b.test]:587 u:hemlock", "(hidden)"),
         ("outbound.relay", "a.test:587, b.test:587", "a.test:587, b.test:587"),
+        ("outbound.relay", "a.test:587:user:hemlock", "(hidden)"),
+        ("bus.hosts", "a.test:hemlock", "(hidden)"),
+        ("bus.hosts", "[::1]:5672, [::1], fe80::1, 192.0.2.1", "[::1]:5672, [::1], fe80::1, 192.0.2.1"),
+        ("postgresql.connection", "host=a password=two hemlock", "(hidden)"),
         ("webhook.hooks", "https://chat.test/services/hemlock", "(hidden)"),
         ("s3.credentials_file", "AKIA:hemlock", "(hidden)"),
         ("tls.key", "-----BEGIN PRIVATE KEY----- hemlock", "(hidden)"),
@@ -100,9 +104,21 @@ def test_secrets_are_hidden(shared_server):
 
 
 @pytest.mark.parametrize(
-    ("word", "found"), [("password", ["holdfastctl user password", "password.min_length"]), ("SPAM", ["rspamd.url"])]
+    ("word", "found"),
+    [
+        ("password", ["holdfastctl user password", "password.min_length"]),
+        ("SPAM", ["rspamd.url"]),
+        ("attachment size", ["smtp.max_message"]),
+        ("rotate token", ["holdfastctl token create", "admin.token_file"]),
+    ],
 )
 def test_help_searches_commands_and_settings(bare_server, word, found):
-    said = bare_server.ctl("help", word).stdout
+    said = bare_server.ctl("help", *word.split()).stdout
     assert all(text in said for text in found)
     assert bare_server.ctl("help", "hemlock", check=False).returncode == 64
+
+
+def test_without_a_server_the_file_in_the_data_directory_is_read(bare_server):
+    bare_server.data.mkdir(exist_ok=True)
+    (bare_server.data / "holdfast.conf").write_text("smtp:\n  max_hops: 7\n")
+    assert 'smtp.max_hops: "7"' in bare_server.ctl("config").stdout

@@ -48,6 +48,18 @@ static void print_summary(json_t *answer)
 	}
 }
 
+static int set_one_limit(struct ctl *ctl)
+{
+	AUTO_REPLY(user);
+	if (!json_object_size(ctl->body))
+		return ctl_refuse(ctl, "give a size, --messages or both");
+	const int code = ctl_call(ctl, 1, NULL, &user);
+	if (code)
+		return code;
+	json_object_update_missing(ctl->body, json_object_get(user.json, "quota"));
+	return ctl_run_request(ctl);
+}
+
 static const struct ctl_column share_columns[] = {{"USER OR GROUP", "grantee", CTL_TEXT},
 	{"ACCESS", "access", CTL_TEXT}, {"MAY SEND", "send_as", CTL_TEXT}, {0}};
 static const struct ctl_column user_columns[] = {{"USER", "address", CTL_TEXT},
@@ -118,6 +130,9 @@ const struct ctl_command ctl_account_commands[] = {
 	{"user", "quota", "ADDRESS BYTES{bytes} MESSAGES{count}", {"PUT /v1/users/{address}/quota"},
 		"Sets a user's quota, which overrides the domain's. BYTES may have a unit. 0 uses the domain's.",
 		"alice@example.org 2G 100000", .done = "Set the quota of $1."},
+	{"user", "quota", "ADDRESS [BYTES{bytes}] [--messages MESSAGES{count}]", {"PUT /v1/users/{address}/quota", "GET /v1/users/{address}"},
+		"Sets one of these limits, and keeps the other.",
+		"alice@example.org 2G", .run = set_one_limit, .done = "Set the quota of $1."},
 	{"user", "disconnect", "ADDRESS", {"DELETE /v1/users/{address}/sessions"},
 		"Closes a user's sessions on all nodes. The user can log in again.",
 		"alice@example.org", .done = "Closed the sessions of $1."},
@@ -273,7 +288,7 @@ const struct ctl_command ctl_account_commands[] = {
 		"Shows the caller's role, its domain and the routes that it may use.",
 		""},
 	{"token", "create", "NAME{name} read|operate|admin{role} [DAYS{days} [DOMAIN{domain}]] [--tenant TENANT{tenant}]", {"POST /v1/tokens"},
-		"Creates an API token and prints it once. With 0 days it never expires; DOMAIN restricts it to one domain, and --tenant to a tenant's domains.",
+		"Creates an API token and prints it once. To rotate a token, create its successor and revoke the old one. With 0 days it never expires; DOMAIN restricts it to one domain, and --tenant to a tenant's domains.",
 		"monitoring read 365", .prepare = omit_zero_days},
 	{"token", "revoke", "TOKEN", {"DELETE /v1/tokens/{token}"},
 		"Revokes the token with the id that `token list` shows.",
