@@ -376,7 +376,7 @@ class Idler:
 
 # Polling alone would take this long, so that a notice well below it came over the bus.
 BUS_POLL = 20
-# How long the broker stays away, each time: tools/broker-outage has it away for long.
+# How long the broker stays away, each time. For a long outage, also raise pytest's --timeout.
 OUTAGE = float(os.environ.get("HOLDFAST_OUTAGE", "0"))
 
 

@@ -52,6 +52,7 @@ class Request:
     stream: int
     statements: tuple  # texts; of a batch all of them
     consistency: int = None
+    body: bytes = dataclasses.field(default=b"", repr=False)
 
     @property
     def is_write(self):
@@ -153,7 +154,7 @@ def only_what_is_read_here(body):
     """A SUPPORTED answer without compression and without other versions."""
     reader = Reader(body)
     options = {}
-    for _ in range(reader.number(">H")):
+    for _ in range(reader.number(">H"), bytes(body)):
         name = reader.string()
         options[name] = [reader.string() for _ in range(reader.number(">H"))]
     options["COMPRESSION"] = []

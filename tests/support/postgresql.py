@@ -248,6 +248,7 @@ class Proxy:
         self.lock = threading.Lock()
         self.left, self.pattern, self.gate = 0, b"", None
         self.broken = 0
+        self.observer = None  # is called with each request
         self.hidden_source = b""  # notices from this function lose the field that names it
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -285,6 +286,8 @@ class Proxy:
 
     def pass_requests(self, client, server, is_cut):
         while data := client.recv(1 << 20):
+            if self.observer:
+                self.observer(data)
             with self.lock:
                 breaks = self.left > 0 and b"holdfast.write" in data and self.pattern in data
                 self.left -= breaks
