@@ -15,7 +15,7 @@ import pytest
 from support.cql_proxy import CLOSE, CUT, DROP_REPLY, DROP_REQUEST, SILENT, CqlProxy, Fault, is_lwt, is_serial_read, is_write
 from support.nodes import Nodes
 
-# So many losses. A long run, of 10,000, takes about 20 minutes and needs a higher --timeout.
+# So many losses. A long run, of 10,000, takes about 20 minutes.
 LOSSES = int(os.environ.get("HOLDFAST_LOSSES", "400"))
 CLIENTS = 12
 
