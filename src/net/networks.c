@@ -79,3 +79,15 @@ bool networks_contain(struct slice list, const char *address)
 			return true;
 	return false;
 }
+
+struct slice networks_find_overlap(struct slice list, struct slice others)
+{
+	struct network one, other;
+	struct slice item, text;
+	while (next_item(&list, &item))
+		for (struct slice rest = others; next_item(&rest, &text);)
+			if (parse_network(item, &one) && parse_network(text, &other) &&
+				(contains(&one, &other) || contains(&other, &one)))
+				return item;
+	return SLICE_NONE;
+}

@@ -8,5 +8,8 @@
 /* ERR_INVALID names the first item that is not a network. */
 MUST_CHECK struct error *networks_check(struct op *op, struct slice list);
 
+/* The first item of `list` that shares an address with `others`; empty if there is none. */
+struct slice networks_find_overlap(struct slice list, struct slice others);
+
 /* Items that are not networks contain nothing. */
 bool networks_contain(struct slice list, const char *address);

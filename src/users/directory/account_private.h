@@ -1,6 +1,7 @@
 #pragma once
 
 #include "users/directory/accounts.h"
+#include "users/directory/addresses/inner_route.h"
 #include "users/directory/recent.h"
 #include "users/directory/rename.h"
 #include "users/directory/moving/residence.h"
@@ -29,6 +30,8 @@ struct accounts {
 	rename_listener on_rename;
 	mail_releaser release;
 	void *release_context;
+	_Atomic(inner_route_finder) find_inner_route;
+	void *inner_route_context;
 };
 
 /* Accepts NULL. */

@@ -43,7 +43,7 @@ struct walk {
 	struct arrival *arrivals; /* of each name */
 	size_t name_count;
 	struct arrival at; /* of the name that is being followed */
-	bool has_dead_end;
+	bool has_dead_end; /* also at an inner server, which gets a name that is unknown here */
 	struct delivery_target *targets;
 	size_t count;
 	struct resolve_step *steps;
@@ -321,9 +321,11 @@ static struct error *follow_unknown(struct walk *walk, struct slice name)
 					 .is_away = true});
 		return NULL;
 	}
-	/* Delimiters other than + also occur in names, so the whole name was tried first. */
+	/* Delimiters other than + also occur in names, so the whole name was tried first. An inner
+	 * server may have the whole name too. */
+	const struct slice route = inner_route_of(op, walk->accounts, name);
 	const char *delimiters = account_config.deliver_detail ? account_config.delimiters : NULL;
-	for (size_t i = 1; delimiters && i < local.len; i++)
+	for (size_t i = 1; delimiters && !route.len && i < local.len; i++)
 		if (strchr(delimiters, AT(local, i)))
 			return lead(walk, name, "detail",
 				join_texts(op, slice_range(name, 0, i), slice_from(name, at)));
@@ -348,7 +350,13 @@ static struct error *follow_unknown(struct walk *walk, struct slice name)
 			(!is_root || slice_equal(to.domain, domain_of(name))))
 			return lead(walk, name, "operator", to.text);
 	}
-	end_nowhere(walk, name, SLICE(""));
+	if (!route.len) {
+		end_nowhere(walk, name, SLICE(""));
+		return NULL;
+	}
+	walk->has_dead_end = true;
+	add_step(walk, name, "inbound route", route);
+	add_target(walk, (struct delivery_target){.kind = TARGET_OUTSIDE, .address = name});
 	return NULL;
 }
 
@@ -621,7 +629,10 @@ struct error *account_explain(struct op *op, struct accounts *accounts, struct s
 {
 	struct walk walk = {.op = op, .accounts = accounts, .purpose = FOR_EXPLAINING};
 	struct error *err = resolve(&walk, recipient);
-	if (err && err->kind == ERR_DENIED)
+	const struct slice route = inner_route_of(op, accounts, recipient);
+	if (err && err->kind == ERR_DENIED && route.len)
+		add_step(&walk, recipient, "inbound route", route);
+	else if (err && err->kind == ERR_DENIED)
 		add_step(&walk, recipient, "outside", SLICE("the domain is not local"));
 	else
 		TRY(err);
