@@ -10,6 +10,8 @@
 #include "mta/intake/outbox.h"
 #include "mta/intake/own_mail.h"
 #include "users/activity/mail_log.h"
+#include "users/directory/operator.h"
+#include "users/directory/addresses/inner_route.h"
 #include "users/directory/moving/old_server.h"
 #include "users/directory/moving/residence.h"
 #include "storage/engine/sites.h"
@@ -570,16 +572,31 @@ static struct error *keep_unreturnable(struct op *op, struct outbound *outbound,
 	return NULL;
 }
 
+/* A system user, such as PHP's, sends from outbound.networks with an address that nobody has. Its
+ * reports go to the operator. */
+static struct error *resolve_sender(struct op *op, struct outbound *outbound,
+	const struct queue_envelope *envelope, struct delivery_recipient *sender)
+{
+	struct error *err = delivery_resolve(op, &outbound->delivery, true, sender);
+	if (err && err->kind == ERR_NOT_FOUND && envelope->flags & QUEUE_MAY_SIGN &&
+		uuid_is_nil(envelope->submitter))
+		err = operator_resolve(op, outbound->options.accounts, &sender->address,
+			&sender->targets, &sender->target_count);
+	if (!err || error_is_temporary(err))
+		return err;
+	return intake_resolve_own(op, &outbound->delivery, sender);
+}
+
 static struct error *report(
 	struct op *op, void *context, const struct queue_item *item, struct slice content)
 {
 	struct outbound *outbound = context;
-	struct delivery_recipient sender = {.address = item->envelope.sender};
+	struct delivery_recipient sender = {.address = item->envelope.sender, .gets_bounce = true};
 	struct slice domain;
 	if (item->sender_owner.has_changed || !sender.address.len ||
 		!mail_may_be_answered(item->envelope.flags))
 		return keep_unreturnable(op, outbound, item, content);
-	TRY(intake_resolve_own(op, &outbound->delivery, &sender));
+	TRY(resolve_sender(op, outbound, &item->envelope, &sender));
 	TRY(own_mail_domain(
 		op, &outbound->delivery, item->recipients->original, item->group.sender, &domain));
 	struct dsn dsn =
@@ -642,6 +659,11 @@ static struct error *track(struct op *op, void *context, const struct queue_item
 
 /* ---- The service ---- */
 
+static struct slice find_inner_route(struct op *op, void *transport, struct slice address)
+{
+	return transport_inbound_route(op, transport, address);
+}
+
 struct error *outbound_open(
 	struct op *op, const struct outbound_options *options, struct outbound **ret_outbound)
 {
@@ -664,7 +686,9 @@ struct error *outbound_open(
 		.transport = transport,
 		.prober = prober_new(options->accounts, transport)};
 	outbound->delivery.ask_old_server = prober_ask;
-	outbound->delivery.old_server_context = outbound->prober;
+	outbound->delivery.prober = outbound->prober;
+	if (transport_has_inbound(transport))
+		inner_route_set_finder(options->accounts, find_inner_route, transport);
 	residence_set_releaser(options->accounts, release_held, outbound->delivery.queue);
 	*ret_outbound = outbound;
 	return NULL;
@@ -678,6 +702,11 @@ struct queue *outbound_queue(struct outbound *outbound)
 struct prober *outbound_prober(struct outbound *outbound)
 {
 	return outbound->prober;
+}
+
+bool outbound_has_inbound_route(const struct outbound *outbound)
+{
+	return transport_has_inbound(outbound->transport);
 }
 
 static void close_idle(void *transport)
@@ -701,6 +730,7 @@ void outbound_close(struct outbound *outbound)
 		resolver_cancel(outbound->options.resolver);
 	queue_workers_stop(outbound->workers);
 	residence_set_releaser(outbound->options.accounts, NULL, NULL);
+	inner_route_set_finder(outbound->options.accounts, NULL, NULL);
 	prober_free(outbound->prober);
 	queue_free(outbound->delivery.queue);
 	transport_close(outbound->transport);

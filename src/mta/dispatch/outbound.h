@@ -30,6 +30,7 @@ MUST_CHECK struct error *outbound_open(
 	struct op *op, const struct outbound_options *options, struct outbound **ret_outbound);
 struct queue *outbound_queue(struct outbound *outbound);
 struct prober *outbound_prober(struct outbound *outbound);
+bool outbound_has_inbound_route(const struct outbound *outbound);
 void outbound_start(struct outbound *outbound);
 
 /* Ends the attempts in progress by cancelling the resolver too. Nothing may add mail any more.

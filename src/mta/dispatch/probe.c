@@ -8,6 +8,8 @@
 #include "users/directory/moving/residence.h"
 
 #define PROBE_NS (10 * NS_PER_S)
+/* An inner server that hangs or asks back must not occupy all threads that deliver mail. */
+#define ROUTE_PROBES_MAX 16
 
 struct prober {
 	struct accounts *accounts;
@@ -15,6 +17,8 @@ struct prober {
 	struct mutex lock;
 	/* An old server that asks back would otherwise recurse until no thread is left. */
 	struct hash_map under_way;
+	struct hash_map counts; /* by inbound route: its probes under way, as a size_t in `arena` */
+	struct arena arena;
 };
 
 struct prober *prober_new(struct accounts *accounts, struct transport *transport)
@@ -23,12 +27,16 @@ struct prober *prober_new(struct accounts *accounts, struct transport *transport
 	*prober = (struct prober){.accounts = accounts, .transport = transport};
 	mutex_init(&prober->lock);
 	hash_map_init(&prober->under_way);
+	hash_map_init(&prober->counts);
+	arena_init(&prober->arena);
 	return prober;
 }
 
 void prober_free(struct prober *prober)
 {
 	hash_map_done(&prober->under_way);
+	hash_map_done(&prober->counts);
+	arena_done(&prober->arena);
 	mutex_done(&prober->lock);
 	free(prober);
 }
@@ -45,11 +53,12 @@ static void end_probe(struct prober *prober, struct slice address)
 	hash_map_remove(&prober->under_way, address);
 }
 
-static void probe(struct op *op, struct prober *prober, struct transport_recipient *to)
+static void probe(
+	struct op *op, struct prober *prober, struct slice route, struct transport_recipient *to)
 {
 	struct transport_attempt attempt = {.sender = SLICE(""),
 		.is_probe = true,
-		.route = SLICE(OLD_SERVER_ROUTE),
+		.route = route,
 		.content = SLICE(""),
 		.recipients = to,
 		.recipient_count = 1};
@@ -62,11 +71,18 @@ static void probe(struct op *op, struct prober *prober, struct transport_recipie
 struct error *prober_check(struct op *op, void *prober, struct slice address)
 {
 	struct transport_recipient to = {.address = address};
-	probe(op, prober, &to);
+	probe(op, prober, SLICE(OLD_SERVER_ROUTE), &to);
 	if (to.outcome == TRANSPORT_DELIVERED || strcmp(to.status + 1, ".2.2") == 0)
 		return NULL;
 	return op_fail(op, to.is_peer_reply ? ERR_DENIED : ERR_UNAVAILABLE,
 		"mail cannot be relayed to move.mail_host: " SLICE_FMT, SLICE_ARG(to.reply));
+}
+
+/* The other server's own words may name its hosts and paths. */
+static struct slice refusal_of(struct op *op, const struct transport_recipient *to)
+{
+	return slice_from_cstr(arena_printf(
+		&op->arena, "550 %s The recipient's server refuses this address", to->status));
 }
 
 struct error *prober_ask(
@@ -77,14 +93,59 @@ struct error *prober_ask(
 	struct transport_recipient to = {.address = address};
 	TRY(residence_get(op, prober->accounts, address, &user));
 	if (begin_probe(prober, address)) {
-		probe(op, prober, &to);
+		probe(op, prober, SLICE(OLD_SERVER_ROUTE), &to);
 		end_probe(prober, address);
 	}
-	/* The old server's own words may name its hosts and paths. */
 	if (to.outcome == TRANSPORT_FAILED)
-		*ret_refusal = slice_from_cstr(arena_printf(&op->arena,
-			"550 %s The recipient's server refuses this address", to.status));
+		*ret_refusal = refusal_of(op, &to);
 	else if (to.outcome == TRANSPORT_DEFERRED && !user.has_user)
 		*ret_refusal = SLICE("451 4.4.1 The recipient cannot be verified now");
+	return NULL;
+}
+
+static bool begin_route_probe(struct prober *prober, struct slice route)
+{
+	AUTO_LOCK(&prober->lock);
+	size_t *count = hash_map_find(&prober->counts, route);
+	if (!count) {
+		count = ARENA_NEW(&prober->arena, size_t);
+		hash_map_put(&prober->counts, route, count);
+	}
+	if (*count == ROUTE_PROBES_MAX)
+		return false;
+	++*count;
+	return true;
+}
+
+static void end_route_probe(struct prober *prober, struct slice route)
+{
+	AUTO_LOCK(&prober->lock);
+	size_t *count = hash_map_find(&prober->counts, route);
+	--*count;
+}
+
+struct error *prober_ask_inner(
+	struct op *op, void *context, struct slice address, struct slice *ret_refusal)
+{
+	struct prober *prober = context;
+	const struct slice route = transport_inbound_route(op, prober->transport, address);
+	struct transport_recipient to = {
+		.address = address, .reply = SLICE("too many of its replies are outstanding")};
+	TRY(op_wait(op));
+	if (begin_route_probe(prober, route)) {
+		probe(op, prober, route, &to);
+		end_route_probe(prober, route);
+	}
+	if (to.outcome == TRANSPORT_DEFERRED)
+		return op_fail(op, ERR_UNAVAILABLE,
+			"the server of the route " SLICE_FMT
+			" cannot verify the recipient: " SLICE_FMT,
+			SLICE_ARG(route), SLICE_ARG(to.reply));
+	if (to.outcome == TRANSPORT_DELIVERED)
+		return NULL;
+	/* Mailman's reply has no enhanced status code. */
+	if (strcmp(to.status, "5.1.1") == 0 || strcmp(to.status, "5.0.0") == 0)
+		return op_fail(op, ERR_NOT_FOUND, "Unknown recipient");
+	*ret_refusal = refusal_of(op, &to);
 	return NULL;
 }

@@ -1,7 +1,7 @@
 #pragma once
 
-/* Asks the old server at RCPT whether it takes mail for an address, so that unknown recipients are
- * refused and not bounced. Any thread. */
+/* Asks the old server or an inner one at RCPT whether it takes mail for an address, so that unknown
+ * recipients are refused and not bounced. Any thread. */
 
 #include "users/directory/account.h"
 #include "mta/transport/transport.h"
@@ -18,4 +18,8 @@ MUST_CHECK struct error *prober_check(struct op *op, void *prober, struct slice 
 /* For delivery_service.ask_old_server. Without an answer, mail for a user who is known here is
  * accepted, and any other is deferred. */
 MUST_CHECK struct error *prober_ask(
+	struct op *op, void *prober, struct slice address, struct slice *ret_refusal);
+
+/* For delivery_service.ask_inner_server. ERR_UNAVAILABLE: there is no answer. */
+MUST_CHECK struct error *prober_ask_inner(
 	struct op *op, void *prober, struct slice address, struct slice *ret_refusal);

@@ -93,6 +93,18 @@ static struct slice mapped_refusal(const struct delivery_recipient *recipient)
 	return recipient->target_count ? recipient->targets[0].reply : SLICE_NONE;
 }
 
+/* In a domain that is split with the inner server, a store that has lost its users must not lead to
+ * a final refusal. */
+static struct error *ask_inner_server(struct op *op, const struct delivery_service *service,
+	const struct delivery_recipient *recipient, struct slice *ret_refusal)
+{
+	struct error *err = service->ask_inner_server(
+		op, service->prober, recipient->targets->address, ret_refusal);
+	if (err && err->kind == ERR_NOT_FOUND && service->confirm_refusal)
+		TRY(service->confirm_refusal(op, mail_store_engine(service->store)));
+	return err;
+}
+
 struct error *admission_check_recipient(struct op *op, const struct delivery_service *service,
 	bool may_relay, struct delivery_recipient *recipient, struct slice *ret_refusal)
 {
@@ -114,7 +126,10 @@ struct error *admission_check_recipient(struct op *op, const struct delivery_ser
 	TRY(err);
 	if (recipient->target_count == 1 && recipient->targets->is_away && service->ask_old_server)
 		return service->ask_old_server(
-			op, service->old_server_context, recipient->targets->address, ret_refusal);
+			op, service->prober, recipient->targets->address, ret_refusal);
+	if (recipient->target_count == 1 && service->ask_inner_server &&
+		delivery_inner_route(op, service, recipient->targets).len)
+		return ask_inner_server(op, service, recipient, ret_refusal);
 	*ret_refusal = mapped_refusal(recipient);
 	return ret_refusal->len
 		       ? NULL

@@ -151,6 +151,36 @@ static struct error *choose_tenants_route(struct acceptance *a, struct queue_tar
 	return NULL;
 }
 
+/* The inner server gets the sender unchanged. The route's name is stored, so that neither a
+ * tenant's route nor a node without this one sends the mail elsewhere. A rule's route comes first.
+ */
+static void prepare_inbound(struct acceptance *a, struct slice route, struct queue_target *target)
+{
+	const struct slice address = target->recipient.address;
+	if (!target->route.len)
+		target->route = route;
+	target->header = slice_from_cstr(arena_printf(
+		&a->op->arena, RELAYED_TO_FIELD ": " SLICE_FMT "\r\n", SLICE_ARG(address)));
+	if (has_passed(a->mail->content, SLICE(RELAYED_TO_FIELD), address))
+		fail(target, SLICE(LOOP_REPLY));
+}
+
+static struct error *prepare_outside(struct acceptance *a,
+	const struct delivery_recipient *recipient, struct queue_target *target)
+{
+	const struct delivery_target *from = recipient->targets;
+	const struct slice inner_route = delivery_inner_route(a->op, a->service, from);
+	TRY(attribute(a, ID_IS_NIL(from->account) ? a->mail->script_owner : from->account, target));
+	if (inner_route.len) {
+		prepare_inbound(a, inner_route, target);
+		return NULL;
+	}
+	TRY(choose_tenants_route(a, target));
+	if (!recipient->is_relayed)
+		return prepare_forward(a, recipient, target);
+	return a->mail->forwarder.len ? rewrite_sender(a, a->mail->forwarder, target) : NULL;
+}
+
 static struct error *add_target(struct acceptance *a, const struct delivery_recipient *recipient)
 {
 	const struct delivery_target *from = recipient->targets;
@@ -175,13 +205,7 @@ static struct error *add_target(struct acceptance *a, const struct delivery_reci
 			fail(target, SLICE(LOOP_REPLY));
 		break;
 	case TARGET_OUTSIDE:
-		TRY(choose_tenants_route(a, target));
-		TRY(attribute(a, ID_IS_NIL(from->account) ? a->mail->script_owner : from->account,
-			target));
-		if (!recipient->is_relayed)
-			TRY(prepare_forward(a, recipient, target));
-		else if (a->mail->forwarder.len)
-			TRY(rewrite_sender(a, a->mail->forwarder, target));
+		TRY(prepare_outside(a, recipient, target));
 		break;
 	case TARGET_ERROR:
 		fail(target, from->reply);

@@ -113,13 +113,22 @@ static struct addressee *keep_in_mailbox(
 	return forward;
 }
 
+/* What an inner server sends back is trusted and signed, so no setting lets it have such mail. */
+static bool is_withheld(struct plan *plan, const struct addressee *one, unsigned flags)
+{
+	if (delivery_inner_route(plan->op, plan->service, one->recipient.targets).len)
+		return flags & (QUEUE_IS_JUNK | QUEUE_HAS_FORGED_AUTHOR);
+	return one->recipient.targets->kind == TARGET_OUTSIDE && !one->recipient.is_relayed &&
+	       !mail_may_be_forwarded(flags);
+}
+
 /* A copy or a redirect by a rule is the administrator's own decision, and is left alone. */
 static void withhold_forward(struct plan *plan, struct addressee *one)
 {
 	const struct delivery_target *target = one->recipient.targets;
-	unsigned flags = plan->request->mail->flags | (one->decision.is_junk ? QUEUE_IS_JUNK : 0);
-	if (target->kind != TARGET_OUTSIDE || one->recipient.is_relayed ||
-		one->decision.verdict != VERDICT_ACCEPT || mail_may_be_forwarded(flags))
+	unsigned flags = plan->request->mail->flags | (one->decision.is_junk ? QUEUE_IS_JUNK : 0) |
+			 (one->has_edited_author ? QUEUE_HAS_FORGED_AUTHOR : 0);
+	if (one->decision.verdict != VERDICT_ACCEPT || !is_withheld(plan, one, flags))
 		return;
 	struct slice reason = flags & QUEUE_HAS_FORGED_AUTHOR
 				      ? SLICE("not forwarded: it fails DMARC for a local domain")

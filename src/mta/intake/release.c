@@ -85,8 +85,10 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 {
 	const struct repository_recipient *kept = &stored->recipients[index];
 	struct delivery_recipient *recipient = ret_recipient;
-	*recipient = (struct delivery_recipient){
-		.address = kept->address, .parameters = kept->parameters, .route = kept->route};
+	*recipient = (struct delivery_recipient){.address = kept->address,
+		.parameters = kept->parameters,
+		.route = kept->route,
+		.gets_bounce = !stored->envelope.sender.len};
 	TRY(require_same_tenant(op, owners->recipients[index], kept->address));
 	/* Another server would send its reports to the sender's next owner. */
 	if (kept->is_relayed)

@@ -15,6 +15,7 @@
 #include "users/directory/operator.h"
 #include "users/directory/moving/residence.h"
 #include "users/directory/tenants/tenants.h"
+#include "users/directory/addresses/inner_route.h"
 #include "users/directory/addresses/srs.h"
 
 METRIC_COUNTER(delivered, "deliveries_total", "Messages delivered to a mailbox");
@@ -37,13 +38,15 @@ void delivery_prepare(struct delivery_mail *mail, size_t copies)
 	mail->is_for_many = copies > 1 && many && copies >= many;
 }
 
-/* For a domain that is not local. Strangers may write only to the machine's postmaster. */
-static bool is_for_machine(
-	const struct delivery_service *service, struct slice address, bool may_relay)
+/* For a domain that is not local. Strangers may write only to the machine's postmaster, and return
+ * the mail of its system users. */
+static bool is_for_machine(const struct delivery_service *service,
+	const struct delivery_recipient *recipient, bool may_relay)
 {
+	struct slice address = recipient->address;
 	struct slice domain = slice_from(address, slice_find_char(address, '@') + 1);
 	return slice_equal_nocase(domain, slice_from_cstr(service->server_name)) &&
-	       (slice_starts_with_nocase(address, SLICE("postmaster@")) ||
+	       (recipient->gets_bounce || slice_starts_with_nocase(address, SLICE("postmaster@")) ||
 		       (may_relay && slice_starts_with_nocase(address, SLICE("root@"))));
 }
 
@@ -84,8 +87,7 @@ static struct error *pass_over_old_server(
 			(struct absent_names){names, absent + 1}, &others, &count));
 		if (!has_other_target(recipient, others, count))
 			continue;
-		TRY(service->ask_old_server(
-			op, service->old_server_context, target->address, &refusal));
+		TRY(service->ask_old_server(op, service->prober, target->address, &refusal));
 		if (slice_starts_with(refusal, SLICE("4")) && recipient->target_count == 1)
 			return op_fail(
 				op, ERR_UNAVAILABLE, "the old server cannot verify the recipient");
@@ -99,6 +101,46 @@ static struct error *pass_over_old_server(
 	return NULL;
 }
 
+struct slice delivery_inner_route(
+	struct op *op, const struct delivery_service *service, const struct delivery_target *target)
+{
+	return target->kind == TARGET_OUTSIDE
+		       ? inner_route_of(op, service->accounts, target->address)
+		       : SLICE_NONE;
+}
+
+static bool is_printable(struct slice address)
+{
+	for (size_t i = 0; i < address.len; i++)
+		if ((unsigned char)AT(address, i) <= ' ' || (unsigned char)AT(address, i) >= 0x7f)
+			return false;
+	return true;
+}
+
+/* Is the address itself an inner server's? `err` is from the directory. An address that is invalid
+ * here may be valid there, such as a list's long bounce address. */
+static bool is_for_inner_server(struct op *op, const struct delivery_service *service,
+	const struct delivery_recipient *recipient, const struct error *err)
+{
+	struct address given;
+	if (!inner_route_of(op, service->accounts, recipient->address).len)
+		return false;
+	if (err)
+		return err->kind == ERR_DENIED ||
+		       (err->kind == ERR_INVALID && is_printable(recipient->address));
+	return recipient->target_count == 1 && recipient->targets->kind == TARGET_OUTSIDE &&
+	       !address_normalise(op, service->accounts, recipient->address, &given) &&
+	       slice_equal(given.text, recipient->targets->address);
+}
+
+static void set_own_target(struct op *op, struct delivery_recipient *recipient)
+{
+	recipient->targets = ARENA_NEW(&op->arena, struct delivery_target);
+	*recipient->targets =
+		(struct delivery_target){.address = recipient->address, .kind = TARGET_OUTSIDE};
+	recipient->target_count = 1;
+}
+
 struct error *delivery_resolve(struct op *op, const struct delivery_service *service,
 	bool may_relay, struct delivery_recipient *recipient)
 {
@@ -108,8 +150,11 @@ struct error *delivery_resolve(struct op *op, const struct delivery_service *ser
 			&recipient->targets, &recipient->target_count);
 	struct error *err = account_resolve_from(op, service->accounts, recipient->writer,
 		recipient->address, &recipient->targets, &recipient->target_count);
-	if (err && err->kind == ERR_DENIED &&
-		is_for_machine(service, recipient->address, may_relay))
+	if (is_for_inner_server(op, service, recipient, err)) {
+		set_own_target(op, recipient);
+		return NULL;
+	}
+	if (err && err->kind == ERR_DENIED && is_for_machine(service, recipient, may_relay))
 		return operator_resolve(op, service->accounts, &recipient->address,
 			&recipient->targets, &recipient->target_count);
 	bool is_elsewhere = false;
@@ -120,10 +165,7 @@ struct error *delivery_resolve(struct op *op, const struct delivery_service *ser
 		return pass_over_old_server(op, service, recipient);
 	if (!is_elsewhere && (!err || err->kind != ERR_DENIED || !may_relay || !service->queue))
 		return err;
-	recipient->targets = ARENA_NEW(&op->arena, struct delivery_target);
-	*recipient->targets =
-		(struct delivery_target){.address = recipient->address, .kind = TARGET_OUTSIDE};
-	recipient->target_count = 1;
+	set_own_target(op, recipient);
 	recipient->is_relayed = true;
 	return NULL;
 }

@@ -30,7 +30,11 @@ struct delivery_service {
 	/* Asks the old server about a recipient. *ret_refusal is an SMTP reply, or empty. */
 	struct error *(*ask_old_server)(
 		struct op *op, void *context, struct slice address, struct slice *ret_refusal);
-	void *old_server_context;
+	/* The same for the server of an inbound route. ERR_NOT_FOUND: it does not know the address.
+	 */
+	struct error *(*ask_inner_server)(
+		struct op *op, void *context, struct slice address, struct slice *ret_refusal);
+	void *prober; /* the context of both */
 	/* Asked before a recipient is refused as unknown. An error defers the mail. May be NULL. */
 	struct error *(*confirm_refusal)(struct op *op, struct engine *engine);
 	/* For mail that enters another tenant, also where no stage of the rules runs. May be NULL.
@@ -38,7 +42,8 @@ struct delivery_service {
 	struct rules *rules;
 };
 
-/* Names the recipient in mail that is relayed to the old server, which shows a loop. */
+/* Names the recipient in mail that is relayed to the old server or an inner one, which shows a
+ * loop. */
 #define RELAYED_TO_FIELD "X-Holdfast-Relayed-To"
 
 /* Marks a redirected copy that a script has edited. It stays on through further redirects, because
@@ -101,6 +106,7 @@ struct delivery_recipient {
 	struct slice flags;   /* IMAP flags and keywords for each copy, separated by spaces */
 	struct slice route;   /* for other servers; empty: chosen by the domains */
 	struct writer writer; /* for delivery_resolve */
+	bool gets_bounce;     /* for delivery_resolve: the mail has the null sender */
 };
 
 /* The address as given, unless it is on another server. */
@@ -113,9 +119,14 @@ static inline struct slice delivery_local_address(const struct delivery_recipien
 void delivery_prepare(struct delivery_mail *mail, size_t copies);
 
 /* Sets the targets of recipient->address. ERR_NOT_FOUND: there are none. An address in another
- * domain is its own target if `may_relay` is set and sending is on, and ERR_DENIED otherwise. */
+ * domain is its own target if `may_relay` is set and sending is on, and ERR_DENIED otherwise. One
+ * that an inbound route takes is its own target for every client. */
 MUST_CHECK struct error *delivery_resolve(struct op *op, const struct delivery_service *service,
 	bool may_relay, struct delivery_recipient *recipient);
+
+/* The name of the inbound route that leads to the target; empty: it is not on an inner server. */
+struct slice delivery_inner_route(struct op *op, const struct delivery_service *service,
+	const struct delivery_target *target);
 
 /* As mailbox_has_room. With a local queue, an account whose home cannot be asked has room. */
 MUST_CHECK struct error *delivery_has_room(struct op *op, const struct delivery_service *service,

@@ -237,6 +237,13 @@ static bool leaves_the_server(const struct delivery_recipient *recipient)
 	return false;
 }
 
+static bool leads_to_inner_server(
+	struct op *op, const struct filing *filing, const struct delivery_recipient *recipient)
+{
+	return recipient->target_count == 1 &&
+	       delivery_inner_route(op, filing->service, recipient->targets).len;
+}
+
 static struct error *charge(struct op *op, const struct filing *filing,
 	const struct sieve_action *action, struct sieve_admission *admission,
 	const char **ret_obstacle)
@@ -323,7 +330,9 @@ static struct error *admit_recipients(struct op *op, const struct filing *filing
 		if (error_is_temporary(err))
 			return err;
 		const char *obstacle =
-			is_foreign || recipient.is_relayed || srs_is_address(recipient.address)
+			is_foreign || recipient.is_relayed ||
+					(!err && leads_to_inner_server(op, filing, &recipient)) ||
+					srs_is_address(recipient.address)
 				? for_all
 				: NULL;
 		if (!obstacle && filing->service->sent && leaves_the_server(&recipient))

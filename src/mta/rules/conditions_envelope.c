@@ -228,7 +228,9 @@ static struct error *test_forwarded(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
 	const struct delivery_target *target = run->recipient->target;
-	*ret_holds = !run->recipient->is_relayed && target && target->kind == TARGET_OUTSIDE;
+	/* An address on an inner server is its own target. */
+	*ret_holds = !run->recipient->is_relayed && target && target->kind == TARGET_OUTSIDE &&
+		     !slice_equal(target->address, run->recipient->address);
 	return NULL;
 }
 

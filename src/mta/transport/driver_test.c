@@ -119,7 +119,7 @@ static struct error *start(struct op *op, char **arguments, struct resolver **re
 	const char *setting;
 	TRY(store(op, dns_settings, dns_setting_count, arguments));
 	TRY(store(op, transport_settings, transport_setting_count, arguments));
-	TRY(transport_check(op, &setting));
+	TRY(transport_check(op, &(bool){false}, &setting));
 	TRY(resolver_open(op, ret_resolver));
 	return transport_open(op, *ret_resolver, NULL, "mail.example.org", &transport);
 }

@@ -128,6 +128,16 @@ static bool make_path(struct arena *arena, struct slice address, struct slice *r
 	return local.len && local.len <= LOCAL_PART_MAX;
 }
 
+/* An inner server trusts us, and would relay user%example.net@inner to example.net. */
+static bool names_another_host(struct slice address)
+{
+	struct slice local = slice_range(address, 0, address.len - name_domain_of(address).len - 1);
+	for (const char *c = "%!@"; *c; c++)
+		if (slice_find_char(local, *c) < local.len)
+			return true;
+	return false;
+}
+
 static void examine(struct job *job)
 {
 	const struct transport_attempt *attempt = job->attempt;
@@ -157,7 +167,9 @@ void job_prepare(struct job *job)
 	}
 	for (size_t i = 0; i < job->count; i++) {
 		struct job_recipient *recipient = &job->recipients[i];
-		if (!make_path(arena, recipient->result->address, &recipient->path)) {
+		if (!make_path(arena, recipient->result->address, &recipient->path) ||
+			(job->route->is_inbound &&
+				names_another_host(recipient->result->address))) {
 			struct setback bad =
 				setback_of(job->op, "5.1.3", "The recipient address is not valid");
 			job_record(job, recipient, &bad);

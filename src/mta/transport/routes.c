@@ -202,6 +202,22 @@ const struct route *routes_find(
 	return &routes->fallback;
 }
 
+const struct route *routes_find_inbound(const struct routes *routes, struct slice domain)
+{
+	for (size_t i = 0; i < routes->count; i++)
+		if (routes->items[i].is_inbound && matches(&routes->items[i].recipients, domain))
+			return &routes->items[i];
+	return NULL;
+}
+
+bool routes_have_inbound(const struct routes *routes)
+{
+	for (size_t i = 0; i < routes->count; i++)
+		if (routes->items[i].is_inbound)
+			return true;
+	return false;
+}
+
 const struct route *routes_named(const struct routes *routes, struct slice name)
 {
 	for (size_t i = 0; i < routes->count; i++)

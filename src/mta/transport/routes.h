@@ -4,7 +4,7 @@
 
 #include "mta/transport/names.h"
 
-/* In the order of route_tls_names and route_family_names. */
+/* In the order of route_tls_names, route_protocol_names and route_family_names. */
 enum route_tls {
 	ROUTE_TLS_AUTO,
 	ROUTE_TLS_NONE,
@@ -44,6 +44,7 @@ struct route {
 	const char *helo; /* NULL: the host name */
 	bool signs;
 	bool is_for_rules; /* it matches no mail by itself */
+	bool is_inbound;   /* it takes anyone's mail for `recipients` to an inner server */
 	uint64_t concurrency, mails_per_minute;
 	size_t line; /* in the routes file */
 };
@@ -65,6 +66,10 @@ MUST_CHECK struct error *routes_parse(struct op *op, struct slice text, struct r
 /* The first route that matches both domains. */
 const struct route *routes_find(
 	const struct routes *routes, struct slice sender_domain, struct slice recipient_domain);
+
+/* The first inbound route that names the domain; NULL if there is none. */
+const struct route *routes_find_inbound(const struct routes *routes, struct slice domain);
+bool routes_have_inbound(const struct routes *routes);
 
 /* The route with this name; NULL if there is none. */
 const struct route *routes_named(const struct routes *routes, struct slice name);

@@ -98,11 +98,14 @@ static struct error *set_typed(
 {
 	int tls = (int)route->tls;
 	int family = (int)route->family;
+	int protocol = (int)route->protocol;
 	const struct setting rows[] = {
 		{"tls", SETTING_CHOICE, &tls, .choices = route_tls_names},
+		{"protocol", SETTING_CHOICE, &protocol, .choices = route_protocol_names},
 		{"address_family", SETTING_CHOICE, &family, .choices = route_family_names},
 		{"insecure_auth", SETTING_BOOL, &route->allows_insecure_auth},
 		{"sign", SETTING_BOOL, &route->signs},
+		{"inbound", SETTING_BOOL, &route->is_inbound},
 		{"rules_only", SETTING_BOOL, &route->is_for_rules},
 		{"concurrency", SETTING_NUMBER, &route->concurrency, .min = 1, .max = 1000},
 		{"rate", SETTING_NUMBER, &route->mails_per_minute, .min = 1, .max = 100000000},
@@ -112,13 +115,14 @@ static struct error *set_typed(
 			TRY(setting_store(op, &rows[i], value));
 			route->tls = (enum route_tls)tls;
 			route->family = (enum route_family)family;
+			route->protocol = (enum route_protocol)protocol;
 			return NULL;
 		}
 	return op_fail(op, ERR_INVALID,
 		"unknown key \"" SLICE_FMT "\"; use name, senders, recipients, relay, tls, user, "
 		"password_file, oauth_url, oauth_client_id, oauth_scope, "
 		"insecure_auth, source_address, address_family, helo, sign, "
-		"rules_only, concurrency or rate",
+		"protocol, inbound, rules_only, concurrency or rate",
 		SLICE_ARG(key));
 }
 
@@ -165,6 +169,25 @@ static bool has_key(yaml_document_t *document, const yaml_node_t *mapping,
 	return false;
 }
 
+/* An inbound route takes anyone's mail, so it must say exactly for whom, and where that goes. */
+static const char *fault_of_inbound(const struct route *route)
+{
+	if (route->senders.count || route->is_for_rules)
+		return "an inbound route cannot have senders or rules_only";
+	for (size_t i = 0; i < route->recipients.count; i++)
+		if (AT(route->recipients.items[i], 0) == '.')
+			return "an inbound route must name each domain, without a leading dot";
+	return route->recipients.count ? NULL : "an inbound route requires recipients";
+}
+
+static struct error *check_inner(struct op *op, const struct route *route, bool has_own_relay)
+{
+	const char *fault = route->is_inbound ? fault_of_inbound(route) : NULL;
+	if (!has_own_relay && (route->is_inbound || route->protocol == ROUTE_LMTP))
+		fault = "an inbound or LMTP route requires its own relay, as HOST:PORT";
+	return fault ? op_fail(op, ERR_INVALID, "%s", fault) : NULL;
+}
+
 static struct error *parse_route(
 	struct op *op, yaml_document_t *document, const yaml_node_t *node, struct route *route)
 {
@@ -173,8 +196,9 @@ static struct error *parse_route(
 	const yaml_node_pair_t *end = node->data.mapping.pairs.top;
 	route->name = NULL;
 	route->line = line_of(node);
+	const bool names_relay = has_key(document, node, end, SLICE("relay"));
 	/* The default relay's password must not go to another host. */
-	if (has_key(document, node, end, SLICE("relay"))) {
+	if (names_relay) {
 		route->user = route->password_file = NULL;
 		route->oauth_url = route->oauth_client_id = route->oauth_scope = NULL;
 		route->allows_insecure_auth = false;
@@ -192,6 +216,7 @@ static struct error *parse_route(
 	}
 	if (!route->name)
 		return at_line(op, node, op_fail(op, ERR_INVALID, "the route needs a name"));
+	TRY(at_line(op, node, check_inner(op, route, names_relay && route->relay_count)));
 	return at_line(op, node, route_check(op, route));
 }
 

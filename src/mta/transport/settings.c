@@ -9,7 +9,7 @@ struct transport_config transport_config;
 const char *const route_tls_names[] = {
 	"auto", "none", "opportunistic", "starttls", "implicit", NULL};
 const char *const route_family_names[] = {"any", "ipv4", "ipv6", NULL};
-static const char *const protocol_names[] = {"smtp", "lmtp", NULL};
+const char *const route_protocol_names[] = {"smtp", "lmtp", NULL};
 
 /* clang-format off */
 const struct setting transport_settings[] = {
@@ -61,7 +61,7 @@ const size_t transport_setting_count = ARRAY_SIZE(transport_settings);
 const struct setting old_route_settings[] = {
 	{"move.mail_host", SETTING_LIST, &transport_config.old_host, .default_value = "",
 		.help = "Where the old server takes mail for its users: HOST:PORT, or several separated by commas. Required with move.imap."},
-	{"move.mail_protocol", SETTING_CHOICE, &transport_config.old_protocol, .default_value = "smtp", .choices = protocol_names,
+	{"move.mail_protocol", SETTING_CHOICE, &transport_config.old_protocol, .default_value = "smtp", .choices = route_protocol_names,
 		.help = "Protocol of move.mail_host."},
 	{"move.mail_tls", SETTING_CHOICE, &transport_config.old_tls, .default_value = "opportunistic", .choices = route_tls_names,
 		.help = "TLS towards move.mail_host. starttls and implicit verify the certificate against outbound.ca_file."},

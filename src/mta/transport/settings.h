@@ -25,3 +25,4 @@ extern struct transport_config transport_config;
 
 extern const char *const route_tls_names[];
 extern const char *const route_family_names[];
+extern const char *const route_protocol_names[];

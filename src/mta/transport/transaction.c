@@ -314,18 +314,53 @@ static struct error *write_data(struct transaction *self)
 	return smtp_link_flush(op, link);
 }
 
+static void settle(struct transaction *self, struct job_recipient *recipient,
+	const struct setback *result, bool is_unsure)
+{
+	job_record(self->job, recipient, result);
+	recipient->state = RECIPIENT_SETTLED;
+	recipient->result->may_have_arrived |= is_unsure;
+	recipient->result->peer_takes_dsn = !is_unsure && offers(self, SMTP_OFFERS_DSN);
+}
+
 static void settle_accepted(struct transaction *self, const struct setback *result, bool is_unsure)
 {
 	struct job *job = self->job;
-	for (size_t i = 0; i < job->count; i++) {
-		struct job_recipient *recipient = &job->recipients[i];
-		if (recipient->state != RECIPIENT_ACCEPTED)
-			continue;
-		job_record(job, recipient, result);
-		recipient->state = RECIPIENT_SETTLED;
-		recipient->result->may_have_arrived |= is_unsure;
-		recipient->result->peer_takes_dsn = !is_unsure && offers(self, SMTP_OFFERS_DSN);
+	for (size_t i = 0; i < job->count; i++)
+		if (job->recipients[i].state == RECIPIENT_ACCEPTED)
+			settle(self, &job->recipients[i], result, is_unsure);
+}
+
+/* Reads a reply to the end of the data. It is for `only`, or for all recipients if that is NULL. */
+static void take_data_reply(struct transaction *self, struct job_recipient *only)
+{
+	struct op *op = self->op;
+	struct smtp_response response;
+	struct error *err = smtp_link_read_within(op, self->peer->link,
+		transport_config.data_timeout_ms * NS_PER_MS, CANCEL_GRACE_NS, &response);
+	if (err) {
+		lose(self, "No reply to the end of the data", err);
+		settle_accepted(self, &self->setback, true);
+		return;
 	}
+	const struct setback result = setback_of_reply(op, &response);
+	/* 21x is information and 22x concerns the connection (RFC 5321 4.2.1), so neither accepts a
+	 * mail. */
+	const bool is_taken =
+		response.code / 100 == 2 && response.code / 10 != 21 && response.code / 10 != 22;
+	if (is_taken && only) {
+		settle(self, only, &result, false);
+	} else if (is_taken) {
+		settle_accepted(self, &result, false);
+	} else if (only && response.code >= 400 && response.code != 421) {
+		job_record(self->job, only, &result);
+	} else {
+		refuse_by(self, &response);
+		if (response.code < 400)
+			settle_accepted(self, &self->setback, true);
+	}
+	/* RFC 3030 2: after a failed BDAT, the client must send RSET. */
+	self->is_open |= self->is_binary && !is_taken;
 }
 
 static void send_data(struct transaction *self)
@@ -345,24 +380,15 @@ static void send_data(struct transaction *self)
 		return;
 	}
 	self->is_open = self->awaits_data = false;
-	err = smtp_link_read_within(
-		op, link, transport_config.data_timeout_ms * NS_PER_MS, CANCEL_GRACE_NS, &response);
-	/* 21x is information and 22x concerns the connection (RFC 5321 4.2.1), so neither accepts a
-	 * mail. */
-	if (!err && response.code / 100 == 2 && response.code / 10 != 21 &&
-		response.code / 10 != 22) {
-		struct setback success = setback_of_reply(op, &response);
-		settle_accepted(self, &success, false);
+	struct job *job = self->job;
+	if (job->route->protocol != ROUTE_LMTP) {
+		take_data_reply(self, NULL);
 		return;
 	}
-	if (err)
-		lose(self, "No reply to the end of the data", err);
-	else
-		refuse_by(self, &response);
-	if (err || response.code < 400)
-		settle_accepted(self, &self->setback, true);
-	/* RFC 3030 2: after a failed BDAT, the client must send RSET. */
-	self->is_open = self->is_binary;
+	/* RFC 2033 4.2: each accepted recipient gets a reply, in the order of RCPT. */
+	for (size_t i = 0; i < job->count && !self->is_refused; i++)
+		if (job->recipients[i].state == RECIPIENT_ACCEPTED)
+			take_data_reply(self, &job->recipients[i]);
 }
 
 static void reset(struct transaction *self)

@@ -48,10 +48,11 @@ struct walk {
 	struct slice permanent_peer;
 };
 
-struct error *transport_check(struct op *op, const char **ret_setting)
+struct error *transport_check(struct op *op, bool *ret_has_inbound, const char **ret_setting)
 {
 	struct routes routes;
 	TRY(routes_load(op, &routes, ret_setting));
+	*ret_has_inbound = routes_have_inbound(&routes);
 	if (!transport_config.ca_file)
 		return NULL;
 	*ret_setting = "outbound.ca_file";
@@ -140,6 +141,19 @@ struct transport_route transport_route(struct op *op, struct transport *transpor
 		.signs = route->signs,
 		.concurrency = route->concurrency,
 		.mails_per_minute = route->mails_per_minute};
+}
+
+struct slice transport_inbound_route(
+	struct op *op, struct transport *transport, struct slice address)
+{
+	const struct route *route =
+		routes_find_inbound(&transport->routes, job_domain_of(&op->arena, address));
+	return route ? slice_from_cstr(route->name) : SLICE_NONE;
+}
+
+bool transport_has_inbound(const struct transport *transport)
+{
+	return routes_have_inbound(&transport->routes);
 }
 
 static bool is_stopped(const struct walk *walk)

@@ -79,11 +79,12 @@ extern const size_t transport_setting_count;
 extern const struct setting old_route_settings[];
 extern const size_t old_route_setting_count;
 
-/* The route to move.mail_host. It may speak LMTP, so an attempt has one recipient. */
+/* The route to move.mail_host. */
 #define OLD_SERVER_ROUTE "old server"
 
 /* Checks the settings and the files that they name. *ret_setting names the one at fault. */
-MUST_CHECK struct error *transport_check(struct op *op, const char **ret_setting);
+MUST_CHECK struct error *transport_check(
+	struct op *op, bool *ret_has_inbound, const char **ret_setting);
 
 /* `host_name` is sent in EHLO, and identifies this server among a domain's MX hosts. `engine`
  * keeps MTA-STS policies; NULL: only memory does. */
@@ -93,6 +94,12 @@ MUST_CHECK struct error *transport_open(struct op *op, struct resolver *resolver
 /* Makes no lookup and never blocks. `name` is as `route` in an attempt. */
 struct transport_route transport_route(struct op *op, struct transport *transport,
 	struct slice sender, struct slice recipient, struct slice name);
+
+/* The name of the inbound route for the address's domain, or empty. It lives as long as the
+ * transport. */
+struct slice transport_inbound_route(
+	struct op *op, struct transport *transport, struct slice address);
+bool transport_has_inbound(const struct transport *transport);
 
 /* Every recipient has its result afterwards. */
 void transport_send(struct op *op, struct transport *transport, struct transport_attempt *attempt);

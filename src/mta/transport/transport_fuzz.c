@@ -10,7 +10,11 @@ static void check_address(struct op *op, struct slice address)
 	struct transport_recipient result = {.address = address};
 	struct job_recipient recipient = {.result = &result};
 	struct transport_attempt attempt = {.content = address};
-	struct job job = {.op = op, .attempt = &attempt, .recipients = &recipient, .count = 1};
+	struct job job = {.op = op,
+		.attempt = &attempt,
+		.route = &(struct route){.is_inbound = true},
+		.recipients = &recipient,
+		.count = 1};
 	job_prepare(&job);
 	if (recipient.state != RECIPIENT_WAITING)
 		return;
@@ -26,8 +30,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	AUTO_OP(op, "fuzz");
 	struct slice input = slice_of(data, size);
 	struct routes routes = {0};
-	if (!routes_parse(&op, input, &routes))
+	if (!routes_parse(&op, input, &routes)) {
 		(void)routes_find(&routes, SLICE("example.org"), SLICE("example.net"));
+		/* No route can name the empty domain, so a match would be an open relay. */
+		if (routes_find_inbound(&routes, SLICE("")))
+			abort();
+	}
 
 	struct dns_record record = {.data = input};
 	struct slice id;

@@ -29,13 +29,26 @@ HEALTH_SIGNAL(stranded_health, HEALTH_QUEUE, 1,
 	"the queue has mail, but outbound.enabled is off; switch it on and restart",
 	.traits = HEALTH_IS_OUTAGE);
 
+/* What an inner server sends back is signed, so forged mail must be recognised on its way in. */
+static struct error *check_inbound_needs(struct op *op)
+{
+	if (sending_is_enabled && mailauth_config.mx_checks)
+		return NULL;
+	return op_fail(
+		op, ERR_INVALID, "an inbound route requires outbound.enabled and smtp.mx_checks");
+}
+
 struct error *sending_check(struct op *op, const char **ret_setting)
 {
 	TRY(smtp_check_settings(op, ret_setting));
 	TRY(resolver_check(op, ret_setting));
 	TRY(filters_check(op, ret_setting));
 	TRY(scan_check(op, ret_setting));
-	TRY(transport_check(op, ret_setting));
+	bool has_inbound_route = false;
+	TRY(transport_check(op, &has_inbound_route, ret_setting));
+	*ret_setting = "outbound.routes_file";
+	if (has_inbound_route)
+		TRY(check_inbound_needs(op));
 	TRY(old_server_check(op, ret_setting));
 	*ret_setting = "move.imap";
 	if (old_server_is_set() && !transport_config.old_host)
@@ -104,7 +117,8 @@ struct error *sending_open(struct op *op, const struct storage *storage, const c
 		.send_outgoing = outgoing_queue,
 		.confirm_refusal = blank_store_confirm_refusal,
 		.ask_old_server = prober_ask,
-		.old_server_context = outbound_prober(sending->outbound),
+		.ask_inner_server = prober_ask_inner,
+		.prober = outbound_prober(sending->outbound),
 		.sent = options.sent,
 		.records_sent = storage->webhook_events & WEBHOOK_SENT};
 	task_move_set_relay_check(prober_check, outbound_prober(sending->outbound));
@@ -126,10 +140,17 @@ static void probe_resolver_if_used(struct sending *sending)
 
 struct error *sending_reload(struct op *op, struct sending *sending)
 {
+	const char *setting;
+	struct error *err = smtp_check_settings(op, &setting);
+	if (err)
+		return op_wrap(op, err, "%s", setting);
+	if (outbound_has_inbound_route(sending->outbound))
+		TRY(check_inbound_needs(op));
+
 	struct rule_set *rules;
 	TRY(rules_read(op, sending->rules, &rules));
 	struct site_texts *texts;
-	struct error *err = site_texts_read(op, &texts);
+	err = site_texts_read(op, &texts);
 	if (!err && sending->filters)
 		err = filters_reload(op, sending->filters);
 	if (err) {
