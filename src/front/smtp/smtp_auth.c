@@ -77,6 +77,15 @@ static enum step auth_answer(struct op *op, struct session *session, struct comm
 	return auth_step(op, smtp, command, is_broken ? SLICE("!") : command->line);
 }
 
+static bool is_offered_with_tls(struct sasl_terms terms, struct slice mechanism)
+{
+	terms.is_private = true;
+	for (const char *const *name = sasl_mechanisms(&terms); *name; name++)
+		if (slice_equal_nocase(mechanism, slice_from_cstr(*name)))
+			return true;
+	return false;
+}
+
 enum step smtp_auth(struct op *op, struct smtp *smtp, struct command *command, struct slice args)
 {
 	if (command->lane == LANE_AUTH)
@@ -93,6 +102,9 @@ enum step smtp_auth(struct op *op, struct smtp *smtp, struct command *command, s
 		initial = slice_trim(rest);
 	struct sasl_terms terms = sasl_terms_of(smtp->service->auth, smtp->session);
 	struct error *err = sasl_begin(op, &terms, mechanism, &smtp->exchange);
+	if (err && err->kind == ERR_INVALID && is_offered_with_tls(terms, mechanism))
+		return smtp_refuse(
+			smtp, "504 5.5.4 This mechanism requires TLS; use STARTTLS first");
 	if (err && err->kind == ERR_INVALID)
 		return smtp_refuse(smtp, "504 5.5.4 %s", err->message);
 	if (err) {

@@ -1,7 +1,6 @@
 /* What is checked in a message, and added to it, before it is delivered or queued. */
 
 #include "users/directory/tenants/hosted.h"
-#include "mta/envelope/safeguards.h"
 #include "mta/intake/admission.h"
 #include "mta/intake/submission_checks.h"
 #include "front/smtp/smtp_private.h"
@@ -20,7 +19,7 @@ static struct slice joined(struct arena *arena, struct slice first, struct slice
 static struct error *mark_forged_author(struct op *op, struct accounts *accounts,
 	const struct auth_results *results, struct delivery_mail *mail)
 {
-	for (size_t i = 0; safeguards.withholds_junk && i < results->dmarc_count; i++) {
+	for (size_t i = 0; i < results->dmarc_count; i++) {
 		const struct dmarc_result *dmarc = &results->dmarc[i];
 		struct slice hosted = SLICE_NONE;
 		if (dmarc->domain.len && dmarc->alignment != AUTH_PASS && !dmarc->is_overridden)
@@ -33,14 +32,14 @@ static struct error *mark_forged_author(struct op *op, struct accounts *accounts
 	return NULL;
 }
 
-static struct error *check_as_mx(
-	struct op *op, struct smtp *smtp, struct delivery_mail *mail, const char **ret_refusal)
+static struct error *check_as_mx(struct op *op, struct smtp *smtp, const struct rule_client *client,
+	struct delivery_mail *mail, const char **ret_refusal)
 {
 	struct inbound_verdict verdict;
 	const struct inbound_mail inbound = {.resolver = smtp->service->resolver,
 		.server_name = slice_from_cstr(session_server_name()),
-		.client_address = slice_from_cstr(session_peer(smtp->session)),
-		.helo = slice_from_cstr(smtp->hello),
+		.client_address = client->address,
+		.helo = client->helo,
 		.sender = mail->sender,
 		.content = mail->content,
 		.is_local_domain = domain_is_hosted_here,
@@ -64,11 +63,11 @@ static struct error *check_as_mx(
 	return NULL;
 }
 
-struct error *smtp_prepare_mail(struct op *op, struct smtp *smtp, struct slice content,
-	struct delivery_mail *ret_mail, const char **ret_refusal)
+struct error *smtp_prepare_mail(struct op *op, struct smtp *smtp, const struct rule_client *client,
+	struct slice content, struct delivery_mail *ret_mail, const char **ret_refusal)
 {
 	const struct envelope *envelope = smtp->envelope;
-	bool is_trusted = smtp_is_trusted(smtp);
+	bool is_trusted = client->is_trusted;
 	*ret_refusal = admission_content_refusal(content);
 	if (*ret_refusal)
 		return NULL;
@@ -84,7 +83,7 @@ struct error *smtp_prepare_mail(struct op *op, struct smtp *smtp, struct slice c
 			is_trusted ? envelope->given.priority : MIN_OF(envelope->given.priority, 0),
 		.release_us = envelope->given.release_us};
 	if (mailauth_config.mx_checks && smtp->kind == SMTP_MX && !is_trusted)
-		return check_as_mx(op, smtp, ret_mail, ret_refusal);
+		return check_as_mx(op, smtp, client, ret_mail, ret_refusal);
 	bool is_checked = smtp->kind == SMTP_SUBMISSION && smtp_config.always_checks_header;
 	if (is_checked || (is_trusted && smtp_sends(smtp)))
 		TRY(submission_prepare(op, &smtp->service->delivery, smtp->account,

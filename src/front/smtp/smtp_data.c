@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "mta/intake/mail_guard.h"
 #include "mta/intake/submission_checks.h"
+#include "front/smtp/smtp_gateway.h"
 #include "front/smtp/smtp_private.h"
 #include "mta/intake/admission.h"
 #include "mta/intake/intake.h"
@@ -49,6 +50,21 @@ static void send_reply(struct op *op, struct smtp *smtp, const struct intake_rep
 
 /* ---- The complete mail ---- */
 
+/* A gateway's client replaces its address and HELO name, and stays a stranger wherever it is. */
+static struct error *describe_origin(
+	struct op *op, struct smtp *smtp, struct slice content, struct rule_client *ret_client)
+{
+	TRY(smtp_describe_client(op, smtp, ret_client));
+	if (!ret_client->is_gateway)
+		return NULL;
+	const struct gateway_client client =
+		gateway_find_client(&op->arena, slice_from_cstr(smtp_config.gateways), content);
+	smtp->envelope->gateway_client = arena_dup(&smtp->envelope->arena, client.address);
+	ret_client->address = client.address;
+	ret_client->helo = client.helo;
+	return NULL;
+}
+
 /* Without an error, the replies have been sent. */
 static struct error *take_in(
 	struct op *op, struct smtp *smtp, struct spool *spool, bool has_bare_ends)
@@ -69,16 +85,16 @@ static struct error *take_in(
 	TRY(mail_guard_enter(op, envelope->sender, content, &guard));
 	if (has_bare_ends)
 		content = submission_fix_line_ends(&op->arena, content, true);
-	TRY(smtp_prepare_mail(op, smtp, content, &mail, &refusal));
+	TRY(describe_origin(op, smtp, content, &request.client));
+	TRY(smtp_prepare_mail(op, smtp, &request.client, content, &mail, &refusal));
 	if (refusal) {
 		log_info(op, "mail-refused", FIELD_TEXT("peer", session_peer(smtp->session)),
 			FIELD_SLICE("sender", envelope->sender), FIELD_TEXT("answer", refusal));
-		smtp->errors++;
+		smtp->errors += smtp_counts_refusals(smtp);
 		reply_to_all(smtp, refusal);
 		smtp_log_refusal(op, smtp, SLICE_NONE, content);
 		return NULL;
 	}
-	TRY(smtp_describe_client(op, smtp, &request.client));
 	request.auth = envelope->auth;
 	request.signed_content = content;
 	smtp_trace_firings(op, smtp);

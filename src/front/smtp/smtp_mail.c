@@ -147,7 +147,8 @@ static struct error *rcpt_resolve(struct op *op, struct smtp *smtp, const struct
 	struct envelope *envelope = smtp->envelope;
 	struct delivery_recipient recipient = {.address = path->address,
 		.parameters = path->parameters,
-		.writer = {smtp_is_trusted(smtp) ? WRITER_USER : WRITER_STRANGER, smtp->account}};
+		.writer = {smtp_is_trusted(smtp) ? WRITER_USER : WRITER_STRANGER, smtp->account},
+		.gets_bounce = !envelope->sender.len};
 	bool is_alone;
 	*ret_waits = false;
 	*ret_refusal = SLICE_NONE;
@@ -196,9 +197,9 @@ static enum step answer_recipient(struct op *op, struct smtp *smtp, const struct
 		return STEP_DONE;
 	}
 	/* Unknown recipients count as errors, to limit address harvesting and the log lines that it
-	 * causes. An LMTP client is our own MTA, and is exempt. */
+	 * causes. */
 	bool guessed = err->kind == ERR_NOT_FOUND || err->kind == ERR_DENIED;
-	smtp->errors += guessed && smtp->kind != SMTP_LMTP;
+	smtp->errors += guessed && smtp_counts_refusals(smtp);
 	if (smtp->errors > smtp_config.max_errors) {
 		smtp_reply(smtp, "421 4.7.0 Too many errors");
 		return STEP_CLOSE;

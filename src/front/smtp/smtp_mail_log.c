@@ -54,6 +54,8 @@ void smtp_log_refusal(
 		.client = slice_from_cstr(session_peer(smtp->session)),
 		.user = slice_from_cstr(smtp->login),
 		.reason = reply};
+	if (envelope && envelope->gateway_client.len)
+		event.client = envelope->gateway_client;
 	size_t count = recipient.len || !envelope ? 0 : envelope->recipient_count;
 	if (content.len)
 		mail_event_describe(&op->arena, content, &event);

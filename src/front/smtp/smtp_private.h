@@ -24,6 +24,7 @@ struct envelope {
 	bool is_broken;               /* a chunk was refused, so the rest are too */
 	struct smtp_firings *firings; /* of rules at MAIL and RCPT */
 	const struct auth_results *auth; /* of smtp.mx_checks, during the last command */
+	struct slice gateway_client;     /* the address that a gateway has named; may be empty */
 };
 
 struct smtp {
@@ -73,14 +74,25 @@ static inline bool smtp_sends(const struct smtp *smtp)
 /* Has the client logged in, or is it in outbound.networks? */
 bool smtp_is_trusted(const struct smtp *smtp);
 
+/* Is the client in smtp.gateways? */
+bool smtp_is_gateway(const struct smtp *smtp);
+
+/* Do refused recipients and messages count as the client's errors? An LMTP client or a gateway
+ * only passes on the mail of others. */
+static inline bool smtp_counts_refusals(const struct smtp *smtp)
+{
+	return smtp->kind != SMTP_LMTP && !smtp_is_gateway(smtp);
+}
+
 /* smtp_offers.c */
 unsigned smtp_offers(const struct smtp *smtp); /* enum smtp_offer */
 /* The EHLO lines of the extensions that need the queue. */
 void smtp_offer_sending(struct op *op, struct smtp *smtp);
 
 /* smtp_content.c. *ret_refusal is NULL, or the reply that refuses the message. */
-MUST_CHECK struct error *smtp_prepare_mail(struct op *op, struct smtp *smtp, struct slice content,
-	struct delivery_mail *ret_mail, const char **ret_refusal);
+MUST_CHECK struct error *smtp_prepare_mail(struct op *op, struct smtp *smtp,
+	const struct rule_client *client, struct slice content, struct delivery_mail *ret_mail,
+	const char **ret_refusal);
 
 /* smtp_rules.c */
 MUST_CHECK struct error *smtp_describe_client(

@@ -69,6 +69,7 @@ struct error *smtp_describe_client(struct op *op, struct smtp *smtp, struct rule
 		.login = slice_from_cstr(smtp->login),
 		.tls_version = slice_from_cstr(session_tls_version(smtp->session)),
 		.is_tls = session_is_tls(smtp->session),
+		.is_gateway = smtp_is_gateway(smtp),
 		.is_trusted = smtp->login || smtp_is_trusted(smtp)};
 	return NULL;
 }
@@ -122,7 +123,7 @@ struct slice smtp_ask_rules(struct op *op, struct smtp *smtp, enum rule_stage st
 
 enum step smtp_refuse_by_rule(struct smtp *smtp, struct slice reply)
 {
-	if (AT(reply, 0) == '5' && smtp->kind != SMTP_LMTP)
+	if (AT(reply, 0) == '5' && smtp_counts_refusals(smtp))
 		return smtp_refuse(smtp, SLICE_FMT, SLICE_ARG(reply));
 	smtp_reply(smtp, SLICE_FMT, SLICE_ARG(reply));
 	return STEP_DONE;

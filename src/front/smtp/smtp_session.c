@@ -43,11 +43,18 @@ enum step smtp_refuse(struct smtp *smtp, const char *format, ...)
 
 /* ---- Commands ---- */
 
+bool smtp_is_gateway(const struct smtp *smtp)
+{
+	return smtp->kind == SMTP_MX &&
+	       networks_contain(slice_from_cstr(smtp_config.gateways), session_peer(smtp->session));
+}
+
 bool smtp_is_trusted(const struct smtp *smtp)
 {
 	if (smtp->kind == SMTP_SUBMISSION)
 		return session_is_signed_in(smtp->session);
-	return smtp->kind == SMTP_MX &&
+	/* A reload that lists a host in both settings is in force until it has been refused. */
+	return smtp->kind == SMTP_MX && !smtp_is_gateway(smtp) &&
 	       networks_contain(slice_from_cstr(smtp_config.networks), session_peer(smtp->session));
 }
 

@@ -15,6 +15,8 @@ const struct setting smtp_settings[] = {
 		.help = "Addresses for submission with implicit TLS, such as 0.0.0.0:465."},
 	{"submission.always_check_header", SETTING_BOOL, &smtp_config.always_checks_header, .default_value = "no", .reloadable = true,
 		.help = "Check From, remove Bcc and add missing fields on the submission port even if outbound.enabled is off, as JMAP does.", .level_default[2] = "yes"},
+	{"submission.hide_client", SETTING_BOOL, &smtp_config.hides_client, .default_value = "no", .reloadable = true,
+		.help = "Leave the IP address and the machine name of a user who has logged in out of the Received field, also with JMAP. The mail log still has the address."},
 	{"lmtp.listen", SETTING_LIST, &smtp_addresses.lmtp, .default_value = "",
 		.help = "Addresses for LMTP, such as 127.0.0.1:24 or unix:/var/spool/postfix/holdfast/lmtp. LMTP has no authentication, so any client that can connect may deliver."},
 	{"smtp.max_recipients", SETTING_NUMBER, &smtp_config.max_recipients, .default_value = "1000", .min = 1, .max = 100000, .reloadable = true,
@@ -38,7 +40,9 @@ const struct setting smtp_settings[] = {
 	{"smtp.bare_lf", SETTING_CHOICE, &smtp_config.bare_lf, .default_value = "trusted", .choices = bare_lf_names, .reloadable = true,
 		.help = "Whose messages may contain a bare CR or LF, which is then repaired: nobody's, those of users and outbound.networks, or everybody's. Only CRLF . CRLF ever ends a message.", .level_default[2] = "accept"},
 	{"outbound.networks", SETTING_LIST, &smtp_config.networks, .default_value = "", .reloadable = true,
-		.help = "Networks whose clients may send mail to other domains through smtp.listen without logging in, such as 192.0.2.0/24. Their mail is signed, and skips the MX checks."},
+		.help = "Networks whose clients may send mail to other domains through smtp.listen without logging in, such as 192.0.2.0/24. Their mail is signed, and skips the MX checks. Never list a spam gateway or a backup MX here, or forged mail from strangers is signed too; use smtp.gateways."},
+	{"smtp.gateways", SETTING_LIST, &smtp_config.gateways, .default_value = "", .reloadable = true,
+		.help = "Addresses or networks of the spam gateways and backup MX hosts that pass on mail from outside. Their mail is not trusted, and is checked against the client that their Received fields name."},
 	{"submission.max_hold", SETTING_DURATION, &smtp_config.max_hold_ms, .default_value = "30 d", .min = 1000, .max = 31536000000, .reloadable = true,
 		.help = "Longest delay that a user may request with FUTURERELEASE."},
 };
@@ -47,6 +51,17 @@ const size_t smtp_setting_count = ARRAY_SIZE(smtp_settings);
 
 struct error *smtp_check_settings(struct op *op, const char **ret_setting)
 {
+	const struct slice networks = slice_from_cstr(smtp_config.networks);
+	const struct slice gateways = slice_from_cstr(smtp_config.gateways);
 	*ret_setting = "outbound.networks";
-	return networks_check(op, slice_from_cstr(smtp_config.networks));
+	TRY(networks_check(op, networks));
+	*ret_setting = "smtp.gateways";
+	TRY(networks_check(op, gateways));
+	const struct slice shared = networks_find_overlap(gateways, networks);
+	if (shared.len)
+		return op_fail(op, ERR_INVALID,
+			SLICE_FMT " overlaps outbound.networks, whose mail is trusted and signed; "
+				  "take it out of there",
+			SLICE_ARG(shared));
+	return NULL;
 }

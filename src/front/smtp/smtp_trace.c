@@ -22,9 +22,11 @@ struct slice smtp_received(struct op *op, const struct smtp *smtp)
 {
 	struct buf out = buf_in(&op->arena);
 	const char *peer = session_peer(smtp->session);
-	buf_printf(&out, "Received: from %s", smtp->hello[0] ? smtp->hello : "unknown");
+	const bool is_hidden = smtp_config.hides_client && smtp->kind == SMTP_SUBMISSION;
+	buf_printf(
+		&out, "Received: from %s", smtp->hello[0] && !is_hidden ? smtp->hello : "unknown");
 	/* A client on a Unix socket has no address. */
-	if (strpbrk(peer, ".:"))
+	if (strpbrk(peer, ".:") && !is_hidden)
 		buf_printf(&out, " ([%s%s])", strchr(peer, ':') ? "IPv6:" : "", peer);
 	buf_append(&out, SLICE("\r\n"));
 	buf_printf(&out, "\tby %s (Holdfast) with %s", session_server_name(), with_protocol(smtp));

@@ -14,7 +14,8 @@ struct smtp_config {
 	uint64_t max_hold_ms;
 	uint64_t memory_budget; /* 0: none */
 	bool always_checks_header;
-	const char *networks;
+	bool hides_client;
+	const char *networks, *gateways;
 	int bare_lf; /* enum smtp_bare_lf */
 };
 extern struct smtp_config smtp_config;

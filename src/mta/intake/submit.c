@@ -188,7 +188,7 @@ static struct slice received_field(const struct submitting *s)
 	struct slice peer = s->request->client_address;
 	bool is_ipv6 = slice_find_char(peer, ':') < peer.len;
 	buf_append(&out, SLICE("Received: from unknown"));
-	if (is_ipv6 || slice_find_char(peer, '.') < peer.len)
+	if (!smtp_config.hides_client && (is_ipv6 || slice_find_char(peer, '.') < peer.len))
 		buf_printf(&out, " ([%s" SLICE_FMT "])", is_ipv6 ? "IPv6:" : "", SLICE_ARG(peer));
 	buf_printf(&out, "\r\n\tby %s (Holdfast) with %s\r\n\tid %s;\r\n\t",
 		s->service->delivery->server_name, s->request->is_tls ? "HTTPS" : "HTTP",

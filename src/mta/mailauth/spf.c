@@ -346,6 +346,8 @@ struct spf_result spf_check(struct op *op, const struct spf_request *request)
 	if (domain_normalise(op, given, &e.sender_domain))
 		return spf;
 	spf.domain = e.sender_domain;
+	if (request->client.len == 4 && memcmp(request->client.bytes, (uint8_t[4]){0}, 4) == 0)
+		return spf;
 	if (request->sender.len > given.len + 1)
 		e.local_part = slice_range(request->sender, 0, request->sender.len - given.len - 1);
 	struct outcome outcome = check_host(&e, spf.domain);

@@ -234,7 +234,8 @@ static struct error *is_no_local_domain(
 	return NULL;
 }
 
-/* Before the data stage, only SPF is checked. Without a client address every result is "none". */
+/* Before the data stage, only SPF is checked, and a gateway's client is not known. Without a client
+ * address every result is "none". */
 static struct error *authenticate(struct rule_run *run)
 {
 	const struct rule_facts *facts = run->facts;
@@ -253,7 +254,7 @@ static struct error *authenticate(struct rule_run *run)
 			.content = facts->signed_content,
 			.is_local_domain = is_no_local_domain};
 		TRY(inbound_check(run->op, &mail, verdict));
-	} else if (has_client) {
+	} else if (has_client && !facts->client.is_gateway) {
 		TRY(op_wait(run->op));
 		struct dns_budget budget = dns_budget_of(options->resolver,
 			clock_monotonic_ns() + mailauth_config.dns_timeout_ms * NS_PER_MS);

@@ -69,6 +69,9 @@ static struct slice subject_of(struct rule_run *run, enum rate_subject per)
 {
 	switch (per) {
 	case PER_CLIENT:
+		/* A gateway's own address stands for all strangers. */
+		if (run->facts->client.is_gateway && run->stage != STAGE_DATA)
+			return SLICE_NONE;
 		return run->facts->client.address;
 	case PER_LOGIN:
 		return run->facts->client.login;

@@ -41,7 +41,8 @@ static struct error *apply_greylist(
 	struct op *op = run->op;
 	struct engine *engine = mail_store_engine(run->rules->options.store);
 	struct ip_address address;
-	if (!client_is_stranger(client) || !ip_address_parse(client->address, &address))
+	if (!client_is_stranger(client) || client->is_gateway ||
+		!ip_address_parse(client->address, &address))
 		return NULL;
 	struct mutation put = {.table = &greylist_table,
 		.partition = triplet_of(run, &address),

@@ -84,9 +84,13 @@ struct rule_client {
 	struct slice tls_version; /* for the filters */
 	bool is_tls;
 	bool is_jmap;
+	/* It is in smtp.gateways. At the data stage, `address` and `helo` are those of its client.
+	 */
+	bool is_gateway;
 	bool is_trusted; /* authenticated, or from outbound.networks */
 };
 
+/* A gateway counts too, because it brings the mail of strangers. */
 static inline bool client_is_stranger(const struct rule_client *client)
 {
 	return !client->is_trusted && slice_equal(client->listener, SLICE("smtp"));

@@ -31,6 +31,12 @@ def test_mail_protocols(node, protocol, way):
         assert client.log_in(way, ALICE) != "ok" and not client.challenges
 
 
+def test_smtp_says_that_tls_is_missing(node):
+    with Client(node, "submission", proxy_for=FAR) as client:
+        assert client.say("AUTH login").startswith("504 5.5.4 This mechanism requires TLS")
+        assert client.say("AUTH NTLM").startswith("504 5.5.4 unsupported")
+
+
 @pytest.mark.parametrize(
     ("listener", "path"), [("jmap", "/jmap/session"), ("self_service", "/v1/caller"), ("admin", "/v1/caller")]
 )
