@@ -69,7 +69,7 @@ build_clang() {
 
 # shellcheck disable=SC2120
 install_counterparts() {
-	tools/install-counterparts cyrus dovecot nsd postfix postgresql dkim sieve sieve-connect redis rspamd slapd "$@" &&
+	tools/install-counterparts cyrus dovecot mailman nsd postfix postgresql dkim sieve sieve-connect redis rspamd slapd "$@" &&
 		{ ! is_deep || tools/install-counterparts patroni; }
 }
 

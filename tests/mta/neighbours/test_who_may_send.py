@@ -1,0 +1,104 @@
+"""Each kind of client against each kind of recipient and claimed sender: what is accepted, filtered and signed."""
+
+import itertools
+
+import pytest
+
+from support.neighbours import CAROL, GATEWAY, INNER, NETWORK, STRANGER, parsed, received_from
+from support.sending import inbox, message
+
+# Without a source address, the client logs in.
+CLIENTS = {"stranger": STRANGER, "gateway": GATEWAY, "network": NETWORK, "inner server": INNER, "user": None}
+STRANGERS = ("stranger", "gateway")
+SENDERS = {"foreign": CAROL, "local": "alice@{}", "subdomain": "pay@hr.{}", "junk": CAROL}
+
+# The address, where accepted mail arrives, and the refusals for strangers and for the other clients.
+RECIPIENTS = {
+    "user": ("bob@{}", "mailbox", None, None),
+    "closed group": ("staff@{}", "mailbox", "550 5.7.2", None),
+    "forward": ("partner@{}", "outside", None, None),
+    "outside": ("dave@far.test", "outside", "550 5.7.1", None),
+    "inner domain": ("Team+Token@lists.{}", "inner", None, None),
+    "split domain": ("erin+x@{}", "inner", None, None),
+    "alias to inner": ("team@{}", "inner", None, None),
+    "unknown there": ("gone@lists.{}", None, "550 5.1.1", "550 5.1.1"),
+    "below inner": ("team@sub.lists.{}", "outside", "550 5.7.1", None),
+    "percent": ("dave%far.test@lists.{}", None, "550 5.1.3", "550 5.1.3"),
+}
+
+
+def expected(client, recipient, sender, is_tenant):
+    """A refusal; or the place, whether the MX checks ran, and whether the mail is signed."""
+    _, place, for_strangers, for_others = RECIPIENTS[recipient]
+    is_stranger = client in STRANGERS
+    if client == "user" and sender in ("foreign", "subdomain"):
+        return "550 5.7.1"
+    if refusal := for_strangers if is_stranger else for_others:
+        return refusal
+    if recipient == "closed group" and is_tenant and client != "user":
+        return "550 5.7.2"  # a trusted network is the operator's
+    if is_stranger and sender == "local":
+        return "550 5.7.26"
+    if place == "inner" and (sender == "junk" or (is_stranger and sender == "subdomain")):
+        return ("quarantine",)
+    if place == "mailbox":
+        return ("junk folder" if sender == "junk" else place, is_stranger, False)
+    return (place, is_stranger, not is_stranger and (sender == "local" or client == "user"))
+
+
+def prepare(site, domain):
+    if domain != "example.org":
+        site.ctl("tenant", "add", "shop", domain)
+        site.ctl("tenant", "limit", "shop", "--route", "shop")
+    site.add_user(f"alice@{domain}")
+    site.add_user(f"bob@{domain}")
+    site.ctl("alias", "set", f"staff@{domain}", f"bob@{domain}")
+    site.ctl("alias", "policy", f"staff@{domain}", "--writers", "users")
+    site.ctl("alias", "set", f"partner@{domain}", "dave@far.test")
+    site.ctl("alias", "set", f"team@{domain}", f"team@lists.{domain}")
+    site.inner.replies[f"gone@lists.{domain}"] = "550 5.1.1 No such user"
+
+
+def send(site, domain, case):
+    client, recipient, sender = case
+    author = SENDERS["local" if (client, sender) == ("user", "junk") else sender].format(domain)
+    content = message("/".join(case), author, fields="X-Junk: yes\r\n" * (sender == "junk"))
+    to = RECIPIENTS[recipient][0].format(domain)
+    if not CLIENTS[client]:
+        return site.send(to, content, author, client=site.submission(f"alice@{domain}"))
+    return site.arrive(CLIENTS[client], to, received_from(STRANGER).encode() + content, author)
+
+
+def arrivals(site, domain):
+    places = {
+        "mailbox": inbox(site, f"bob@{domain}"),
+        "junk folder": inbox(site, f"bob@{domain}", folder="Junk"),
+        "inner": map(parsed, site.inner.mails),
+        "outside": map(parsed, site.outside.mails),
+    }
+    for place, mails in places.items():
+        for mail in mails:
+            yield mail["Subject"], (place, "Authentication-Results" in mail, "DKIM-Signature" in mail)
+
+
+@pytest.mark.parametrize("domain", ["example.org", "shop.test"], ids=["operator", "tenant"])
+def test_what_is_accepted_filtered_and_signed(site, domain):
+    prepare(site, domain)
+    cases = list(itertools.product(CLIENTS, RECIPIENTS, SENDERS))
+    kept_before = {mail["id"] for mail in site.kept()}
+    found = {"/".join(case): [] for case in cases}
+    for case in cases:
+        reply = send(site, domain, case)
+        if not reply.startswith("250"):
+            found["/".join(case)].append(" ".join(reply.split()[:2]))
+    site.drain()
+    for name, arrival in arrivals(site, domain):
+        found[name].append(arrival)
+    for mail in site.kept():
+        if mail["id"] not in kept_before:
+            found[mail["subject"]].append(("quarantine",))
+
+    assert found == {"/".join(case): [expected(*case, domain != "example.org")] for case in cases}
+    addresses = {f"Team+Token@lists.{domain}", f"erin+x@{domain}", f"team@lists.{domain}"}
+    assert set(site.inner.recipients()) == addresses
+    assert all(mail.sender == parsed(mail)["From"] for mail in site.inner.mails)
