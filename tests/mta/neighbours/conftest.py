@@ -9,7 +9,10 @@ from support.remote import Remote
 ROUTES = """
 - {{name: everything}}
 - {{name: shop, rules_only: yes}}
-- {{name: inner, inbound: yes, relay: "{}", recipients: [lists.example.org, example.org, lists.shop.test, shop.test]}}
+- name: inner
+  inbound: yes
+  relay: {}
+  recipients: [example.org, lists.example.org, shop.test, lists.shop.test, club.test, lists.club.test]
 """
 
 
@@ -21,7 +24,6 @@ def shared_site(tmp_path_factory):
         site.settings |= {
             "outbound.routes_file": site.folder / "routes.yaml",
             "outbound.networks": f"{INNER}, {NETWORK}",
-            "outbound.withhold_junk": "no",
             "smtp.gateways": GATEWAY,
             "server.operator": "operator@example.org",
         }

@@ -193,10 +193,11 @@ def test_forwards_and_scripts_bring_no_junk_or_forgery_to_the_inner_server(site)
     put_script(site, f'{edit} redirect "{TEAM}";', edits)
     before = len(site.kept())
     junk = message("Junk", CAROL, fields="X-Junk: 1\r\n")
-    assert site.arrive(STRANGER, [forwards, redirects], junk).startswith("250")
+    with site.reloaded({"outbound.withhold_junk": "no"}):
+        assert site.arrive(STRANGER, [forwards, redirects], junk).startswith("250")
+        site.drain()
     assert site.arrive(NETWORK, edits, sender="operator@example.org").startswith("250")
-    with site.reloaded({"outbound.withhold_junk": "yes"}):
-        assert site.arrive(STRANGER, redirects, junk).startswith("250")
+    assert site.arrive(STRANGER, redirects, junk + b"More\r\n").startswith("250")
     site.drain()
     assert len(site.kept()) == before + 2
     assert not site.inner.mails and site.counts(forwards, redirects, folder="Junk") == [1, 1]

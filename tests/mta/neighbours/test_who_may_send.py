@@ -27,7 +27,7 @@ RECIPIENTS = {
 }
 
 
-def expected(client, recipient, sender, is_tenant):
+def expected(client, recipient, sender, is_tenant, withholds_junk):
     """A refusal; or the place, whether the MX checks ran, and whether the mail is signed."""
     _, place, for_strangers, for_others = RECIPIENTS[recipient]
     is_stranger = client in STRANGERS
@@ -39,15 +39,18 @@ def expected(client, recipient, sender, is_tenant):
         return "550 5.7.2"  # a trusted network is the operator's
     if is_stranger and sender == "local":
         return "550 5.7.26"
-    if place == "inner" and (sender == "junk" or (is_stranger and sender == "subdomain")):
+    is_guarded = place == "inner" or (recipient == "forward" and withholds_junk)
+    if is_guarded and (sender == "junk" or (is_stranger and sender == "subdomain")):
         return ("quarantine",)
     if place == "mailbox":
         return ("junk folder" if sender == "junk" else place, is_stranger, False)
     return (place, is_stranger, not is_stranger and (sender == "local" or client == "user"))
 
 
-def prepare(site, domain):
+def prepare(site, domain, is_tenant):
     if domain != "example.org":
+        site.add_domain(domain)
+    if is_tenant:
         site.ctl("tenant", "add", "shop", domain)
         site.ctl("tenant", "limit", "shop", "--route", "shop")
     site.add_user(f"alice@{domain}")
@@ -81,24 +84,29 @@ def arrivals(site, domain):
             yield mail["Subject"], (place, "Authentication-Results" in mail, "DKIM-Signature" in mail)
 
 
-@pytest.mark.parametrize("domain", ["example.org", "shop.test"], ids=["operator", "tenant"])
-def test_what_is_accepted_filtered_and_signed(site, domain):
-    prepare(site, domain)
+@pytest.mark.parametrize(
+    ("domain", "is_tenant", "withholds_junk"),
+    [("example.org", False, True), ("shop.test", True, True), ("club.test", False, False)],
+    ids=["operator", "tenant", "junk is forwarded"],
+)
+def test_what_is_accepted_filtered_and_signed(site, domain, is_tenant, withholds_junk):
+    prepare(site, domain, is_tenant)
     cases = list(itertools.product(CLIENTS, RECIPIENTS, SENDERS))
     kept_before = {mail["id"] for mail in site.kept()}
     found = {"/".join(case): [] for case in cases}
-    for case in cases:
-        reply = send(site, domain, case)
-        if not reply.startswith("250"):
-            found["/".join(case)].append(" ".join(reply.split()[:2]))
-    site.drain()
+    with site.reloaded({} if withholds_junk else {"outbound.withhold_junk": "no"}):
+        for case in cases:
+            reply = send(site, domain, case)
+            if not reply.startswith("250"):
+                found["/".join(case)].append(" ".join(reply.split()[:2]))
+        site.drain()
     for name, arrival in arrivals(site, domain):
         found[name].append(arrival)
     for mail in site.kept():
         if mail["id"] not in kept_before:
             found[mail["subject"]].append(("quarantine",))
 
-    assert found == {"/".join(case): [expected(*case, domain != "example.org")] for case in cases}
+    assert found == {"/".join(case): [expected(*case, is_tenant, withholds_junk)] for case in cases}
     addresses = {f"Team+Token@lists.{domain}", f"erin+x@{domain}", f"team@lists.{domain}"}
     assert set(site.inner.recipients()) == addresses
     assert all(mail.sender == parsed(mail)["From"] for mail in site.inner.mails)
