@@ -7,8 +7,8 @@ import pytest
 from support.neighbours import CAROL, GATEWAY, INNER, NETWORK, STRANGER, parsed, received_from
 from support.sending import inbox, message
 
-# Without a source address, the client logs in.
-CLIENTS = {"stranger": STRANGER, "gateway": GATEWAY, "network": NETWORK, "inner server": INNER, "user": None}
+SOURCES = {"stranger": STRANGER, "gateway": GATEWAY, "network": NETWORK, "inner server": INNER}
+LOGINS = {"user": "alice@{}", "application": "tickets@{}"}
 STRANGERS = ("stranger", "gateway")
 SENDERS = {"foreign": CAROL, "local": "alice@{}", "subdomain": "pay@hr.{}", "junk": CAROL}
 
@@ -31,11 +31,11 @@ def expected(client, recipient, sender, is_tenant, withholds_junk):
     """A refusal; or the place, whether the MX checks ran, and whether the mail is signed."""
     _, place, for_strangers, for_others = RECIPIENTS[recipient]
     is_stranger = client in STRANGERS
-    if client == "user" and sender in ("foreign", "subdomain"):
+    if client in LOGINS and sender in ("foreign", "subdomain"):
         return "550 5.7.1"
     if refusal := for_strangers if is_stranger else for_others:
         return refusal
-    if recipient == "closed group" and is_tenant and client != "user":
+    if recipient == "closed group" and is_tenant and client not in LOGINS:
         return "550 5.7.2"  # a trusted network is the operator's
     if is_stranger and sender == "local":
         return "550 5.7.26"
@@ -44,7 +44,11 @@ def expected(client, recipient, sender, is_tenant, withholds_junk):
         return ("quarantine",)
     if place == "mailbox":
         return ("junk folder" if sender == "junk" else place, is_stranger, False)
-    return (place, is_stranger, not is_stranger and (sender == "local" or client == "user"))
+    # A parent's key signs only what leaves directly.
+    has_key = (
+        sender == "local" or client in LOGINS or (sender == "subdomain" and recipient in ("outside", "below inner"))
+    )
+    return (place, is_stranger, not is_stranger and has_key)
 
 
 def prepare(site, domain, is_tenant):
@@ -55,6 +59,8 @@ def prepare(site, domain, is_tenant):
         site.ctl("tenant", "limit", "shop", "--route", "shop")
     site.add_user(f"alice@{domain}")
     site.add_user(f"bob@{domain}")
+    site.add_user(f"tickets@{domain}")
+    site.ctl("user", "send-as", f"tickets@{domain}", domain)
     site.ctl("alias", "set", f"staff@{domain}", f"bob@{domain}")
     site.ctl("alias", "policy", f"staff@{domain}", "--writers", "users")
     site.ctl("alias", "set", f"partner@{domain}", "dave@far.test")
@@ -64,12 +70,12 @@ def prepare(site, domain, is_tenant):
 
 def send(site, domain, case):
     client, recipient, sender = case
-    author = SENDERS["local" if (client, sender) == ("user", "junk") else sender].format(domain)
+    author = SENDERS["local" if client in LOGINS and sender == "junk" else sender].format(domain)
     content = message("/".join(case), author, fields="X-Junk: yes\r\n" * (sender == "junk"))
     to = RECIPIENTS[recipient][0].format(domain)
-    if not CLIENTS[client]:
-        return site.send(to, content, author, client=site.submission(f"alice@{domain}"))
-    return site.arrive(CLIENTS[client], to, received_from(STRANGER).encode() + content, author)
+    if client in LOGINS:
+        return site.send(to, content, author, client=site.submission(LOGINS[client].format(domain)))
+    return site.arrive(SOURCES[client], to, received_from(STRANGER).encode() + content, author)
 
 
 def arrivals(site, domain):
@@ -91,7 +97,7 @@ def arrivals(site, domain):
 )
 def test_what_is_accepted_filtered_and_signed(site, domain, is_tenant, withholds_junk):
     prepare(site, domain, is_tenant)
-    cases = list(itertools.product(CLIENTS, RECIPIENTS, SENDERS))
+    cases = list(itertools.product(SOURCES | LOGINS, RECIPIENTS, SENDERS))
     kept_before = {mail["id"] for mail in site.kept()}
     found = {"/".join(case): [] for case in cases}
     with site.reloaded({} if withholds_junk else {"outbound.withhold_junk": "no"}):
