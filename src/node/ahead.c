@@ -4,7 +4,8 @@
 #include "base/log.h"
 #include "base/sync.h"
 
-#define THREADS_MAX ((size_t)128)
+/* Each request needs a connection to the bucket, and most need a thread. */
+#define REQUESTS_MAX ((size_t)100)
 #define BYTES_MAX MIB(128)
 #define HOLDER_BYTES_MAX MIB(16)
 /* After a failure, holders get an eighth for this long, in case the link is too slow for more. */
@@ -13,7 +14,7 @@
 
 static struct mutex lock = MUTEX_INIT;
 static uint64_t bytes_max = BYTES_MAX, bytes_held;
-static size_t threads_held;
+static size_t requests_held;
 static uint64_t cautious_until_ns;
 
 void ahead_plan(uint64_t memory_limit)
@@ -51,24 +52,28 @@ void ahead_release(uint64_t held)
 	bytes_held -= held;
 }
 
-static size_t take_threads(size_t wanted)
+size_t ahead_take_requests(size_t wanted)
 {
 	AUTO_LOCK(&lock);
-	const size_t taken = MIN_OF(wanted, THREADS_MAX - threads_held);
-	threads_held += taken;
+	const size_t taken = MIN_OF(wanted, REQUESTS_MAX - requests_held);
+	requests_held += taken;
 	return taken;
+}
+
+void ahead_end_requests(size_t taken)
+{
+	AUTO_LOCK(&lock);
+	requests_held -= taken;
 }
 
 struct error *ahead_each(
 	struct op *op, size_t width, size_t count, parallel_work work, void *context)
 {
 	const size_t wanted = MIN_OF(MIN_OF(width, count), PARALLEL_THREADS_MAX);
-	const size_t taken = take_threads(wanted);
+	const size_t taken = ahead_take_requests(wanted);
 	struct error *err = parallel_each_on(
 		op, taken, taken < wanted ? MIN_OF(count, 2 * taken) : count, work, context);
-
-	AUTO_LOCK(&lock);
-	threads_held -= taken;
+	ahead_end_requests(taken);
 	return err;
 }
 

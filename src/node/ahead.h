@@ -25,6 +25,10 @@ uint64_t ahead_request_bytes(void);
 MUST_CHECK bool ahead_reserve(uint64_t *inout_held, uint64_t bytes);
 void ahead_release(uint64_t held);
 
+/* Returns how many of the wanted requests may run at once, which may be none. It never waits. */
+size_t ahead_take_requests(size_t wanted);
+void ahead_end_requests(size_t taken);
+
 /* As parallel_each(), on up to `width` threads. If too few are free, it leaves out the last
  * indexes, or all. */
 MUST_CHECK struct error *ahead_each(

@@ -138,12 +138,16 @@ static bool parse_sha256(struct arena *arena, struct slice hex, struct slice *re
 
 struct error *s3_check_bucket(struct op *op, struct s3 *s3)
 {
+	return s3_check_prefix(op, s3, SLICE(""));
+}
+
+struct error *s3_check_prefix(struct op *op, struct s3 *s3, struct slice prefix)
+{
+	const struct s3_parameter parameters[] = {
+		{"list-type", SLICE("2")}, {"max-keys", SLICE("1")}, {"prefix", prefix}};
 	struct s3_request request = {.method = S3_GET,
 		.is_probe = true,
-		.url = s3_url(&op->arena, s3->base_url, SLICE(""),
-			(const struct s3_parameter[]){
-				{"list-type", SLICE("2")}, {"max-keys", SLICE("1")}},
-			2),
+		.url = s3_url(&op->arena, s3->base_url, SLICE(""), parameters, prefix.len ? 3 : 2),
 		.answer_max = S3_LIST_BODY_MAX};
 	s3_perform(op, s3, &request, 1);
 	struct s3_listing listing;
@@ -182,6 +186,18 @@ struct error *s3_is_versioned(struct op *op, struct s3 *s3, bool *ret_is_version
 
 /* ---- Putting ---- */
 
+static struct error *hash_object(
+	struct op *op, struct s3 *s3, struct slice key, struct slice *ret_sha256)
+{
+	struct s3_get get = {.key = key, .length = UINT64_MAX};
+	uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
+	s3_get_many(op, s3, &get, 1);
+	TRY(error_reclassify(get.err, ERR_UNCERTAIN));
+	sha256_of(get.bytes, digest);
+	*ret_sha256 = slice_of(digest, SHA256_SIZE);
+	return NULL;
+}
+
 struct error *s3_check_existing(struct op *op, struct s3 *s3, struct slice key, struct slice sha256)
 {
 	struct slice stored;
@@ -193,9 +209,9 @@ struct error *s3_check_existing(struct op *op, struct s3 *s3, struct slice key, 
 		struct error *err = s3_fail(op, &request, false);
 		return error_reclassify(err, ERR_UNCERTAIN);
 	}
+	/* A tool that has copied the bucket may have dropped the metadata. */
 	if (!parse_sha256(&op->arena, request.meta_sha256, &stored))
-		return op_fail(
-			op, ERR_UNCERTAIN, "HEAD %s: the response has no checksum", request.url);
+		TRY(hash_object(op, s3, key, &stored));
 	if (slice_equal(stored, sha256))
 		return NULL;
 	return op_fail(op, ERR_EXISTS,

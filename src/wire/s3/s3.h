@@ -51,6 +51,7 @@ void s3_free(struct s3 *s3);
 /* Checks that the bucket can be listed, on a new connection. Returns ERR_DENIED for status 403 and
  * ERR_NOT_FOUND for 404. */
 MUST_CHECK struct error *s3_check_bucket(struct op *op, struct s3 *s3);
+MUST_CHECK struct error *s3_check_prefix(struct op *op, struct s3 *s3, struct slice prefix);
 
 /* What is stored with an object. */
 struct s3_metadata {
@@ -83,6 +84,10 @@ void s3_get_many(struct op *op, struct s3 *s3, struct s3_get *gets, size_t count
 
 /* Removing a missing key is not an error. */
 MUST_CHECK struct error *s3_remove(struct op *op, struct s3 *s3, struct slice key);
+
+/* Removes the current version itself, which leaves no delete marker in a versioned bucket. If the
+ * store does not allow that, it falls back to s3_remove(). */
+MUST_CHECK struct error *s3_remove_version(struct op *op, struct s3 *s3, struct slice key);
 
 /* Removes any number of keys, 1,000 per request. */
 MUST_CHECK struct error *s3_remove_many(

@@ -141,6 +141,7 @@ struct s3_request {
 	struct slice code;        /* the XML error code, or empty */
 	struct slice meta_sha256; /* hex */
 	struct slice meta_id;
+	struct slice version;
 	struct slice etag;
 	struct slice location;
 	bool is_unproven;     /* 2xx without the proof */
@@ -185,7 +186,7 @@ const char *s3_hex(struct arena *arena, struct slice bytes);
 const char *s3_md5_header(struct op *op, struct slice body);
 
 /* Checks an object that should already exist. Returns NULL if it has this SHA-256, ERR_EXISTS if it
- * has another, and ERR_UNCERTAIN if its checksum cannot be read. */
+ * has another, and ERR_UNCERTAIN if it cannot be read. */
 MUST_CHECK struct error *s3_check_existing(
 	struct op *op, struct s3 *s3, struct slice key, struct slice sha256);
 

@@ -26,7 +26,8 @@ METRIC_HISTOGRAM(
 #define BACKOFF_MAX_NS (5 * NS_PER_S)
 #define RETRY_AFTER_MAX_S 30
 #define REDIRECTS_MAX 3
-#define IDLE_LANES_MAX 128
+/* Stores limit the connections of a client, for example to 256. */
+#define IDLE_CONNECTIONS_MAX ((size_t)100)
 #define EXPECT_WAIT_MS 300L
 #define RESERVE_MAX (curl_off_t) MIB(64)
 
@@ -34,15 +35,15 @@ METRIC_HISTOGRAM(
 
 struct handle_set {
 	CURLM *multi;
-	CURL **easies; /* created on first use */
+	CURL **easies;      /* created on first use */
+	size_t connections; /* at most: the widest call that has used it */
 	struct handle_set *next;
 };
 
 struct handle_set_pool {
 	struct mutex lock;
-	struct handle_set *idle;
-	size_t idle_count;
-	size_t width; /* easy handles per handle set */
+	struct handle_set *idle; /* the one that was used last comes first */
+	size_t width;            /* easy handles per handle set */
 };
 
 struct handle_set_pool *handle_set_pool_new(const struct s3 *s3)
@@ -67,7 +68,6 @@ static struct handle_set *handle_set_new(const struct handle_set_pool *pool)
 	*handle_set = (struct handle_set){
 		.multi = multi, .easies = heap_alloc(pool->width * sizeof(CURL *))};
 	memset(handle_set->easies, 0, pool->width * sizeof(CURL *));
-	curl_multi_setopt(handle_set->multi, CURLMOPT_MAXCONNECTS, (long)pool->width);
 	return handle_set;
 }
 
@@ -81,43 +81,70 @@ static void handle_set_free(const struct handle_set_pool *pool, struct handle_se
 	free(handle_set);
 }
 
+static void free_handle_sets(const struct handle_set_pool *pool, struct handle_set *list)
+{
+	while (list) {
+		struct handle_set *handle_set = list;
+		list = handle_set->next;
+		handle_set_free(pool, handle_set);
+	}
+}
+
 void handle_set_pool_free(struct handle_set_pool *pool)
 {
 	if (!pool)
 		return;
-	while (pool->idle) {
-		struct handle_set *handle_set = pool->idle;
-		pool->idle = handle_set->next;
-		handle_set_free(pool, handle_set);
-	}
+	free_handle_sets(pool, pool->idle);
 	mutex_done(&pool->lock);
 	free(pool);
 }
 
-static struct handle_set *take_handle_set(struct handle_set_pool *pool)
+/* A call takes no set that is much wider than it needs. The spare connections would escape the
+ * limit on idle ones, while the next wide call opened more. */
+static struct handle_set *take_idle(struct handle_set_pool *pool, size_t wanted)
 {
-	mutex_lock(&pool->lock);
-	struct handle_set *handle_set = pool->idle;
-	if (handle_set) {
-		pool->idle = handle_set->next;
-		pool->idle_count--;
-	}
-	mutex_unlock(&pool->lock);
-	return handle_set ? handle_set : handle_set_new(pool);
+	AUTO_LOCK(&pool->lock);
+	struct handle_set **best = NULL;
+	for (struct handle_set **at = &pool->idle; *at; at = &(*at)->next)
+		if ((*at)->connections <= wanted + wanted / 4 &&
+			(!best || (*at)->connections > (*best)->connections))
+			best = at;
+	if (!best)
+		return NULL;
+	struct handle_set *handle_set = *best;
+	*best = handle_set->next;
+	return handle_set;
 }
 
+/* It never waits, so a delivery gets its connection whatever else the node is reading. */
+static struct handle_set *take_handle_set(struct handle_set_pool *pool, size_t requests)
+{
+	const size_t wanted = MAX_OF(MIN_OF(requests, pool->width), (size_t)1);
+	struct handle_set *handle_set = take_idle(pool, wanted);
+	handle_set = handle_set ? handle_set : handle_set_new(pool);
+	if (!handle_set)
+		return NULL;
+	handle_set->connections = MAX_OF(handle_set->connections, wanted);
+	/* One more, because a redirect leads to a second host. */
+	curl_multi_setopt(
+		handle_set->multi, CURLMOPT_MAXCONNECTS, (long)handle_set->connections + 1);
+	return handle_set;
+}
+
+/* Closes the sets that have been idle for longest, if there are too many connections. */
 static void give_handle_set_back(struct handle_set_pool *pool, struct handle_set *handle_set)
 {
 	mutex_lock(&pool->lock);
-	bool is_kept = pool->idle_count < IDLE_LANES_MAX;
-	if (is_kept) {
-		handle_set->next = pool->idle;
-		pool->idle = handle_set;
-		pool->idle_count++;
-	}
+	handle_set->next = pool->idle;
+	pool->idle = handle_set;
+	size_t kept = handle_set->connections;
+	struct handle_set **end = &handle_set->next;
+	while (*end && (kept += (*end)->connections) <= IDLE_CONNECTIONS_MAX)
+		end = &(*end)->next;
+	struct handle_set *surplus = *end;
+	*end = NULL;
 	mutex_unlock(&pool->lock);
-	if (!is_kept)
-		handle_set_free(pool, handle_set);
+	free_handle_sets(pool, surplus);
 }
 
 /* ---- One request ---- */
@@ -161,7 +188,7 @@ static void forget_answer(struct task *task)
 	struct s3_request *request = task->request;
 	request->status = 0;
 	request->answer = request->code = request->meta_sha256 = request->etag = SLICE("");
-	request->location = request->meta_id = SLICE("");
+	request->location = request->meta_id = request->version = SLICE("");
 	request->is_unproven = false;
 	request->range_total = UINT64_MAX;
 	request->problem = "no response";
@@ -180,6 +207,8 @@ static size_t take_header(char *bytes, size_t size, size_t count, void *context)
 		request->meta_sha256 = arena_dup(&task->op->arena, value);
 	else if (has_name(line, SLICE("x-amz-meta-id:"), &value))
 		request->meta_id = arena_dup(&task->op->arena, value);
+	else if (has_name(line, SLICE("x-amz-version-id:"), &value))
+		request->version = arena_dup(&task->op->arena, value);
 	else if (has_name(line, SLICE("etag:"), &value))
 		request->etag = arena_dup(&task->op->arena, value);
 	else if (has_name(line, SLICE("location:"), &value))
@@ -522,7 +551,7 @@ static bool take_results(struct batch *batch)
 void s3_perform(struct op *op, struct s3 *s3, struct s3_request *requests, size_t count)
 {
 	const char *problem = s3_credentials_refresh(op, s3);
-	struct handle_set *handle_set = problem ? NULL : take_handle_set(s3->handle_sets);
+	struct handle_set *handle_set = problem ? NULL : take_handle_set(s3->handle_sets, count);
 	if (!problem && !handle_set)
 		problem = "libcurl lacks a file descriptor or memory";
 	for (size_t i = 0; problem && i < count; i++) {

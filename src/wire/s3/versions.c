@@ -57,6 +57,25 @@ struct error *s3_list_oldest_versions(
 	return NULL;
 }
 
+struct error *s3_remove_version(struct op *op, struct s3 *s3, struct slice key)
+{
+	struct s3_request head = {
+		.method = S3_HEAD, .url = s3_url(&op->arena, s3->base_url, key, NULL, 0)};
+	s3_perform(op, s3, &head, 1);
+	/* Another node has removed it, and a further DELETE would add a delete marker. */
+	if (head.status == 404)
+		return NULL;
+	if (!s3_is_good(&head) || !head.version.len)
+		return s3_remove(op, s3, key);
+
+	struct s3_request request = {.method = S3_DELETE,
+		.url = s3_url(&op->arena, s3->base_url, key,
+			&(struct s3_parameter){"versionId", head.version}, 1),
+		.answer_max = S3_ERROR_BODY_MAX};
+	s3_perform(op, s3, &request, 1);
+	return request.status == 204 ? NULL : s3_remove(op, s3, key);
+}
+
 static const char *retention_url(struct op *op, const struct s3 *s3, struct slice key)
 {
 	return s3_url(

@@ -141,8 +141,14 @@ static struct error *read_window(struct op *op, struct window *window)
 	struct error *failure = NULL;
 	for (size_t i = 0; i < window->whole_count; i++)
 		parts[i] = (struct blob_part){.id = window->whole[i]->blob, .length = UINT64_MAX};
+	/* A bucket needs a connection for each request, whereas a database has its own limit. */
+	const size_t wanted = blobs->is_apart ? MIN_OF(window->whole_count, blobs->ahead_width) : 0;
+	const size_t taken = ahead_take_requests(wanted);
+	if (taken < wanted)
+		window->whole_count = taken;
 	if (window->whole_count)
 		blob_read_many(blob_cache_below(blobs), op, parts, window->whole_count);
+	ahead_end_requests(taken);
 
 	for (size_t i = 0; i < window->whole_count; i++) {
 		struct error *err = keep(window->ahead, window->whole[i], &parts[i]);
