@@ -46,6 +46,10 @@ struct op {
 	/* The operation reads only data that cannot change, so it may use a cached head that was
 	 * checked within the last 60 s. */
 	bool accepts_cached_head;
+	/* The caller reads held content and checks its size, so it needs no checksum. */
+	bool checks_held_size;
+	/* The operator has stated that no other copy of the store runs: storage/copies/token.h. */
+	bool is_only_copy;
 	bool bypasses_cache;  /* read content from the store, to check that it is intact */
 	bool may_not_wait;    /* its thread serves other clients, so op_wait() fails */
 	bool has_to_wait;     /* result: op_wait() has failed for that reason */

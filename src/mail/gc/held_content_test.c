@@ -4,6 +4,8 @@
 
 #include "base/clock.h"
 #include "mail/gc/gc.h"
+#include "storage/blob/row_checksum.h"
+#include "storage/schema/feature_level.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
 
@@ -77,12 +79,41 @@ static void a_release_leaves_the_content_to_gc_and_can_be_repeated(void **state)
 	mail_world_close(&w);
 }
 
+static struct error *verify(struct mail_world *w, struct blob_id id, struct slice bytes)
+{
+	return row_checksum_verify(&w->op, w->engine, id, bytes);
+}
+
+static void a_renewed_hold_has_the_checksum(void **state)
+{
+	struct mail_world w = {0};
+	struct slice content;
+	features_use(FEATURE_LEVEL_LATEST);
+	mail_world_open(&w, memory_engine_new(true), NULL, 0);
+	struct blob_id id = put(&w, 0, true);
+	assert_null(held_content_read(&w.op, w.store, id, UINT64_MAX, &content));
+	assert_null(held_content_release(&w.op, w.store, id));
+	/* Without a hold, it could be a message that has lost its rows. */
+	assert_non_null(verify(&w, id, content));
+
+	/* The second renewal cannot read the content, and still keeps the checksum. */
+	for (uint64_t round = 0; round < 2; round++) {
+		assert_null(held_content_keep(&w.op, w.store, id, clock_realtime_us() + round));
+		assert_null(verify(&w, id, content));
+		assert_non_null(verify(&w, id, slice_from(content, 1)));
+		assert_null(blob_remove(mail_store_blobs(w.store), &w.op, id));
+	}
+	mail_world_close(&w);
+	features_use(FEATURE_LEVEL_BASE);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(content_is_live_until_its_hold_ends),
 		cmocka_unit_test(content_without_its_hold_is_an_orphan),
 		cmocka_unit_test(a_release_leaves_the_content_to_gc_and_can_be_repeated),
+		cmocka_unit_test(a_renewed_hold_has_the_checksum),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -109,7 +109,7 @@ static struct error *load_settings(
 	if (line->data)
 		app_config.data = line->data;
 	TRY(memory_plan_make(op, config));
-	storage_apply_sharing(config);
+	storage_derive_settings(config);
 	TRY(preflight_settings(op, config));
 	TRY(server_check(op, config, line->task == TASK_SERVE));
 	return line->task == TASK_CHECK ? preflight_host(op, config) : NULL;
@@ -161,7 +161,7 @@ static void reload(struct config *config, struct server *server)
 		}
 	}
 	memory_plan_apply(config);
-	storage_apply_sharing(config);
+	storage_derive_settings(config);
 	waiting = server_reloaded(&op, server, err ? NULL : waiting);
 	if (err)
 		log_error(&op, "reload-failed", FIELD_ERROR(&op, err));

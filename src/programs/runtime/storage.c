@@ -79,7 +79,7 @@ const struct setting storage_settings[] = {
 	{"content.fallback_store", SETTING_CHOICE, &content_fallback, .default_value = "none", .choices = content_fallbacks,
 		.help = "A second store from which content is read while it moves: database (the row store and, with RocksDB, its files), or s3 (the section fallback_s3)."},
 	{"content.compression", SETTING_CHOICE, &blob_sealed_config.compression, .default_value = "none", .choices = content_compressions,
-		.help = "Compression of new content. Compressed content is read with either value."},
+		.help = "Compression of new content. Compressed content is read with either value. Unless this is set, nothing is compressed below feature level 3.", .level_default[8] = "zstd"},
 	{"content.key_file", SETTING_FILE, &blob_sealed_config.key_file, .default_value = "",
 		.help = "File of content encryption keys, one per line: a name and 64 hexadecimal digits. The first key encrypts; all keys decrypt."},
 	{"content.accept_plain", SETTING_BOOL, &blob_sealed_config.accept_plain, .default_value = "no",
@@ -343,8 +343,9 @@ struct error *storage_open_copy(struct op *op, const struct data_directory *data
 	return open_mail(op, data, storage);
 }
 
-void storage_apply_sharing(const struct config *file)
+void storage_derive_settings(const struct config *file)
 {
+	blob_sealed_config.compression_is_set = config_is_set(file, "content.compression");
 	const bool applies =
 		config.content_store == CONTENT_S3 && !config_is_set(file, "content.share_min");
 	mail_settings.share_recipients = applies ? config.share_recipients : 0;

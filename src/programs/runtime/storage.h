@@ -47,7 +47,8 @@ struct storage {
 	struct checkpoints *checkpoints;
 	bool is_working;
 	struct periodic worker, reclaimer;
-	uint64_t reclaimed_ns; /* the reclaimer's; 0 before its first round */
+	uint64_t reclaimed_ns;      /* the reclaimer's; 0 before its first round */
+	uint64_t reclaim_credit_ns; /* the next round comes this much earlier */
 	bool needs_compaction;
 	struct cql_cluster *cluster; /* NULL unless the engine is Cassandra */
 	struct cassandra_options cassandra;
@@ -80,8 +81,9 @@ MUST_CHECK struct error *storage_open_unchecked(struct op *op, const struct data
 MUST_CHECK struct error *storage_open_copy(struct op *op, const struct data_directory *data,
 	const char *content_store, struct storage *storage);
 
-/* Derives mail_settings.share_recipients. Call it after each load of the settings. */
-void storage_apply_sharing(const struct config *file);
+/* Derives the values that depend on whether a setting is explicit. Call it after each load of the
+ * settings. */
+void storage_derive_settings(const struct config *file);
 
 /* As engine.kind names it. */
 const char *storage_engine_name(void);

@@ -7,6 +7,7 @@
 #include "base/text_file.h"
 #include "storage/blob/seal.h"
 #include "base/byte_cache.h"
+#include "storage/schema/feature_level.h"
 
 /* A partial read fetches the header first, with a read of this size. That usually covers the whole
  * content, or at least the header. */
@@ -23,7 +24,7 @@ struct blob_sealed {
 	struct blob_store store;
 	struct blob_store *below;
 	struct seal_keys keys; /* on the heap */
-	bool compress;
+	bool compress, compression_is_set;
 	bool accept_plain;
 	struct byte_cache *headers; /* of content that is read in parts; empty: it is plain */
 };
@@ -33,16 +34,22 @@ static struct blob_sealed *self(struct blob_store *store)
 	return (struct blob_sealed *)store;
 }
 
+/* Below feature level 3, a node without the setting may not recognise compressed content. */
+static bool compresses(const struct blob_sealed *sealed)
+{
+	return sealed->compress && (sealed->compression_is_set || features_allow(FEATURE_LEVEL_3));
+}
+
 static struct error *sealed_put(struct blob_store *store, struct op *op, struct blob_id id,
 	struct slice content, struct slice sha256, struct mutations *staged)
 {
 	byte_cache_forget(self(store)->headers, id.uuid);
 	/* Content that only looks sealed is wrapped, so that it reads back as it came. */
-	if (!self(store)->compress && !self(store)->keys.count && !seal_is_there(content))
+	if (!compresses(self(store)) && !self(store)->keys.count && !seal_is_there(content))
 		return blob_put(self(store)->below, op, id, content, sha256, staged);
 	struct slice sealed;
 	uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
-	TRY(seal(op, &self(store)->keys, self(store)->compress, id, content, sha256, &sealed));
+	TRY(seal(op, &self(store)->keys, compresses(self(store)), id, content, sha256, &sealed));
 	sha256_of(sealed, digest);
 	return blob_put(self(store)->below, op, id, sealed, slice_of(digest, SHA256_SIZE), staged);
 }
@@ -80,7 +87,7 @@ static bool is_sealed(struct op *op, const struct blob_sealed *sealed, struct sl
 {
 	struct seal_header header;
 	size_t missing;
-	return seal_is_there(start) && (sealed->compress || sealed->keys.count ||
+	return seal_is_there(start) && (compresses(sealed) || sealed->keys.count ||
 					       (!seal_read_header(op, start, &header, &missing) &&
 						       (!missing || start.len >= FIRST_READ)));
 }
@@ -334,6 +341,7 @@ struct error *blob_sealed_open(struct op *op, const struct blob_sealed_config *c
 		.below = below,
 		.headers = byte_cache_new(HEADER_CACHE_BYTES, HEADER_CACHE_BYTES, &header_bytes),
 		.compress = config->compression == BLOB_ZSTD,
+		.compression_is_set = config->compression_is_set,
 		.accept_plain = config->accept_plain};
 	size_t size = keys.count * sizeof(struct seal_key);
 	sealed->keys.count = keys.count;

@@ -7,9 +7,10 @@
 enum blob_compression { BLOB_PLAIN, BLOB_ZSTD };
 
 struct blob_sealed_config {
-	int compression;      /* enum blob_compression, for new content */
-	const char *key_file; /* NULL: content is not encrypted */
-	bool accept_plain;    /* with keys, also serve unencrypted content */
+	int compression;         /* enum blob_compression, for new content */
+	bool compression_is_set; /* by the operator, so it does not wait for feature level 3 */
+	const char *key_file;    /* NULL: content is not encrypted */
+	bool accept_plain;       /* with keys, also serve unencrypted content */
 };
 
 extern struct blob_sealed_config blob_sealed_config;

@@ -52,7 +52,7 @@ static struct error *matches_sharer(struct op *op, struct engine *engine, struct
 }
 
 /* The header has the checksum of the content. Encrypted frames are authenticated whenever they are
- * opened, so only unencrypted ones are opened here. `expected` is empty for shared content. */
+ * opened, so only unencrypted ones are opened here. `expected` is empty if no row has it. */
 static struct error *matches_sealed(struct op *op, struct blob_id id, struct slice bytes,
 	struct slice expected, bool *ret_matches)
 {
@@ -73,14 +73,28 @@ static struct error *matches_sealed(struct op *op, struct blob_id id, struct sli
 struct error *row_checksum_verify(
 	struct op *op, struct engine *engine, struct blob_id id, struct slice bytes)
 {
+	const struct slice partition = key_id(&op->arena, id.uuid);
 	struct message_summary_columns summary;
-	bool found;
-	TRY(read_row(op, engine, key_id(&op->arena, id.uuid), MESSAGE_SUMMARY, &summary, &found));
-	bool matches = found && has_checksum(SLICE(""), bytes, summary.sha256);
-	if (!found)
+	struct content_hold hold;
+	bool is_message, is_held = false;
+	TRY(read_row(op, engine, partition, MESSAGE_SUMMARY, &summary, &is_message));
+	if (!is_message)
+		TRY(read_row(op, engine, partition, MESSAGE_HOLD, &hold, &is_held));
+	const struct slice expected = is_message ? summary.sha256
+				      : is_held  ? hold.sha256
+						 : SLICE_NONE;
+
+	/* Held content from before feature level 8 has no checksum, and an upload has its checksum
+	 * elsewhere. Their readers check what they know. */
+	if (!expected.len && !is_message && (is_held || op->checks_held_size) &&
+		!seal_is_there(bytes))
+		return NULL;
+
+	bool matches = expected.len && has_checksum(SLICE(""), bytes, expected);
+	if (!is_message && !is_held)
 		TRY(matches_sharer(op, engine, id, bytes, &matches));
 	if (!matches && seal_is_there(bytes))
-		TRY(matches_sealed(op, id, bytes, found ? summary.sha256 : SLICE_NONE, &matches));
+		TRY(matches_sealed(op, id, bytes, expected, &matches));
 	return matches ? NULL
 		       : op_fail(op, ERR_CORRUPT,
 				 "content %s has no checksum metadata and matches no checksum in "

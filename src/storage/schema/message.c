@@ -41,7 +41,8 @@ ROW(message_summary_row, message_summary_columns,
 	COLUMN(message_summary_columns, origin_id, COLUMN_UUID));
 
 ROW(content_hold_row, content_hold,
-	COLUMN(content_hold, until_us, COLUMN_U64));
+	COLUMN(content_hold, until_us, COLUMN_U64),
+	COLUMN(content_hold, sha256, COLUMN_BYTES));
 
 ROW(message_location_row, message_location,
 	COLUMN(message_location, modseq, COLUMN_U64));

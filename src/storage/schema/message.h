@@ -72,6 +72,8 @@ struct message_summary_columns {
 
 struct content_hold {
 	uint64_t until_us; /* 0: until it is released */
+	/* Of the content, or after a restore of its stored bytes. Empty below feature level 8. */
+	struct slice sha256;
 };
 
 extern const struct row_type content_hold_row;

@@ -6,7 +6,8 @@
 ROW(upload_row, upload,
 	COLUMN(upload, account_id, COLUMN_UUID),
 	COLUMN(upload, size, COLUMN_U64),
-	COLUMN(upload, until_us, COLUMN_U64));
+	COLUMN(upload, until_us, COLUMN_U64),
+	COLUMN(upload, sha256, COLUMN_BYTES));
 /* clang-format on */
 
 const struct table upload_table = {

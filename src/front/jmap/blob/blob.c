@@ -31,7 +31,7 @@ static struct error *find_upload(
 	if (!read_uuid(&call->op->arena, blob->parsed.name, &blob->upload.uuid))
 		return no_blob(call->op);
 	return upload_check(call->op, call->service->store, call->user->who.account, account,
-		blob->upload, &blob->upload_size);
+		blob->upload, &blob->upload_size, &blob->upload_sha256);
 }
 
 static struct error *find_message(
@@ -121,6 +121,7 @@ struct error *jmap_blob_load(
 		TRY(message_content(op, store, blob->message, 0, SIZE_MAX, &source));
 	} else if (!ID_IS_NIL(blob->upload)) {
 		TRY(held_content_read(op, store, blob->upload, blob->upload_size, &source));
+		TRY(held_content_verify(op, store, blob->upload, source, blob->upload_sha256));
 	}
 	return jmap_blob_extract(&op->arena, &rest, source, ret_bytes) ? NULL : no_blob(op);
 }

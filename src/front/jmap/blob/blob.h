@@ -37,6 +37,7 @@ struct jmap_blob {
 	struct slice bytes;
 
 	uint64_t upload_size;
+	struct slice upload_sha256;
 };
 
 /* jmap_blob_get() in two steps. The second only reads content, so the caller may release what it

@@ -111,7 +111,8 @@ struct error *upload_add(struct op *op, struct mail_store *store, struct account
 	const struct upload upload = {.account_id = account.uuid,
 		.size = content.len,
 		.until_us =
-			clock_realtime_us() + 1000 * MIN_OF(lifetime_ms, mail_settings.grace_ms)};
+			clock_realtime_us() + 1000 * MIN_OF(lifetime_ms, mail_settings.grace_ms),
+		.sha256 = held_content_checksum(&op->arena, content)};
 	struct mutations unused_hold;
 	mutations_init(&unused_hold, &op->arena);
 	TRY(make_room(op, store, user, content.len));
@@ -121,7 +122,7 @@ struct error *upload_add(struct op *op, struct mail_store *store, struct account
 }
 
 struct error *upload_check(struct op *op, struct mail_store *store, struct account_id user,
-	struct account_id account, struct blob_id id, uint64_t *ret_size)
+	struct account_id account, struct blob_id id, uint64_t *ret_size, struct slice *ret_sha256)
 {
 	struct upload upload = {0};
 	struct engine_row row;
@@ -133,5 +134,6 @@ struct error *upload_check(struct op *op, struct mail_store *store, struct accou
 	if (upload.until_us <= clock_realtime_us() || !uuid_equal(upload.account_id, account.uuid))
 		return op_fail(op, ERR_NOT_FOUND, "No such blob");
 	*ret_size = upload.size;
+	*ret_sha256 = upload.sha256;
 	return NULL;
 }

@@ -10,4 +10,5 @@ MUST_CHECK struct error *upload_add(struct op *op, struct mail_store *store, str
 
 /* ERR_NOT_FOUND unless the user has this upload in this account. */
 MUST_CHECK struct error *upload_check(struct op *op, struct mail_store *store,
-	struct account_id user, struct account_id account, struct blob_id id, uint64_t *ret_size);
+	struct account_id user, struct account_id account, struct blob_id id, uint64_t *ret_size,
+	struct slice *ret_sha256);

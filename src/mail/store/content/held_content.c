@@ -10,6 +10,7 @@
 #include "storage/engine/reserve.h"
 #include "mail/store/internal.h"
 #include "storage/schema/content.h"
+#include "storage/schema/feature_level.h"
 
 METRIC_COUNTER(lost_reads, "held_contents_missing_total",
 	"Reads that found Sieve scripts, identities, queued mail or other held content missing");
@@ -29,14 +30,26 @@ bool held_content_was_lost_lately(void)
 	return clock_monotonic_ns() < loss_reported_until_ns;
 }
 
+static struct slice checksum_of(struct arena *arena, struct slice bytes)
+{
+	uint8_t *digest = arena_alloc(arena, SHA256_SIZE);
+	sha256_of(bytes, digest);
+	return slice_of(digest, SHA256_SIZE);
+}
+
+struct slice held_content_checksum(struct arena *arena, struct slice bytes)
+{
+	return features_allow(FEATURE_LEVEL_8) ? checksum_of(arena, bytes) : SLICE_NONE;
+}
+
 struct error *held_content_put(struct op *op, struct mail_store *store, struct slice content,
 	uint64_t until_us, struct mutations *rows, struct blob_id *ret_id)
 {
-	const struct content_hold hold = {.until_us = until_us};
+	const struct slice sha256 = checksum_of(&op->arena, content);
+	const struct content_hold hold = {
+		until_us, features_allow(FEATURE_LEVEL_8) ? sha256 : SLICE_NONE};
 	const struct blob_id id = {uuid_v7()};
-	uint8_t digest[SHA256_SIZE];
-	sha256_of(content, digest);
-	TRY(blob_put(store->blobs, op, id, content, slice_of(digest, sizeof(digest)), NULL));
+	TRY(blob_put(store->blobs, op, id, content, sha256, NULL));
 	mutations_put(rows, &message_table, key_id(rows->arena, id.uuid),
 		key_kind_row(rows->arena, MESSAGE_HOLD),
 		row_encode_in(rows->arena, &content_hold_row, &hold), blob_put_us(id));
@@ -44,15 +57,42 @@ struct error *held_content_put(struct op *op, struct mail_store *store, struct s
 	return NULL;
 }
 
+/* A hold that is missing or damaged has neither an end nor a checksum. */
+static struct error *get_hold(struct op *op, struct engine *engine, struct blob_id id,
+	enum read_level level, bool *ret_found, struct content_hold *ret_hold)
+{
+	struct engine_row row;
+	TRY(engine_get(engine, op, &message_table, key_id(&op->arena, id.uuid),
+		key_kind_row(&op->arena, MESSAGE_HOLD), level, ret_found, &row));
+	if (!*ret_found || row.is_damaged || row_decode(op, &content_hold_row, row.value, ret_hold))
+		*ret_hold = (struct content_hold){0};
+	return NULL;
+}
+
 struct error *held_content_keep(
 	struct op *op, struct mail_store *store, struct blob_id id, uint64_t released_us)
 {
-	const struct mutation hold = {.table = &message_table,
+	struct content_hold hold;
+	bool found;
+	TRY(get_hold(op, store->engine, id, READ_NORMAL, &found, &hold));
+	hold.until_us = 0;
+	/* The release has deleted the checksum with the row. Damaged content is held all the same.
+	 */
+	if (!found) {
+		struct slice content;
+		struct error *err = blob_read(store->blobs, op, id, 0, UINT64_MAX, &content);
+		if (err && err->kind != ERR_CORRUPT && err->kind != ERR_NOT_FOUND)
+			return err;
+		if (!err)
+			hold.sha256 = held_content_checksum(&op->arena, content);
+	}
+
+	const struct mutation row = {.table = &message_table,
 		.partition = key_id(&op->arena, id.uuid),
 		.key = key_kind_row(&op->arena, MESSAGE_HOLD),
-		.value = row_encode_in(&op->arena, &content_hold_row, &(struct content_hold){0}),
+		.value = row_encode_in(&op->arena, &content_hold_row, &hold),
 		.version = MAX_OF(released_us, blob_put_us(id)) + 1};
-	return engine_write(store->engine, op, &hold, 1, DURABLE_EVERYWHERE);
+	return engine_write(store->engine, op, &row, 1, DURABLE_EVERYWHERE);
 }
 
 struct error *held_contents_release_for(struct op *op, struct mail_store *store,
@@ -89,12 +129,9 @@ struct error *held_content_release(struct op *op, struct mail_store *store, stru
 static struct error *read_hold(struct op *op, struct engine *engine, struct blob_id id,
 	enum read_level level, bool *ret_is_held)
 {
-	struct engine_row row;
 	struct content_hold hold;
-	TRY(engine_get(engine, op, &message_table, key_id(&op->arena, id.uuid),
-		key_kind_row(&op->arena, MESSAGE_HOLD), level, ret_is_held, &row));
-	if (*ret_is_held && !row.is_damaged && !row_decode(op, &content_hold_row, row.value, &hold))
-		*ret_is_held = !hold.until_us || clock_realtime_us() < hold.until_us;
+	TRY(get_hold(op, engine, id, level, ret_is_held, &hold));
+	*ret_is_held &= !hold.until_us || clock_realtime_us() < hold.until_us;
 	return NULL;
 }
 
@@ -114,10 +151,21 @@ struct error *content_is_held_anywhere(
 struct error *held_content_read(struct op *op, struct mail_store *store, struct blob_id id,
 	uint64_t size, struct slice *ret_bytes)
 {
+	OP_MODE(op, checks_held_size, size != UINT64_MAX);
 	TRY(blob_read(store->blobs, op, id, 0, UINT64_MAX, ret_bytes));
 	if (size == UINT64_MAX || ret_bytes->len == size)
 		return NULL;
 
 	blob_cache_forget(store->blobs, id);
 	return op_fail(op, ERR_CORRUPT, "the content does not have its recorded size");
+}
+
+struct error *held_content_verify(struct op *op, struct mail_store *store, struct blob_id id,
+	struct slice bytes, struct slice sha256)
+{
+	if (!sha256.len || slice_equal(checksum_of(&op->arena, bytes), sha256))
+		return NULL;
+
+	blob_cache_forget(store->blobs, id);
+	return op_fail(op, ERR_CORRUPT, "the content does not have its recorded checksum");
 }

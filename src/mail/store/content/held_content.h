@@ -39,7 +39,14 @@ MUST_CHECK struct error *content_is_held(
 MUST_CHECK struct error *content_is_held_anywhere(
 	struct op *op, struct engine *engine, struct blob_id id, bool *ret_is_held);
 
-/* ERR_CORRUPT unless it has `size` bytes. Another's content that does not name its id passes its
- * own checksum, and the holder's rows have none. UINT64_MAX: the size is unknown. */
+/* ERR_CORRUPT unless it has `size` bytes. That is the only check of an object without metadata
+ * whose hold has no checksum. UINT64_MAX: the size is unknown. */
 MUST_CHECK struct error *held_content_read(struct op *op, struct mail_store *store,
 	struct blob_id id, uint64_t size, struct slice *ret_bytes);
+
+/* Returns the checksum to record in a row, which is empty below feature level 8. */
+struct slice held_content_checksum(struct arena *arena, struct slice bytes);
+
+/* For an owner that has no hold, and records the checksum itself. An empty one passes. */
+MUST_CHECK struct error *held_content_verify(struct op *op, struct mail_store *store,
+	struct blob_id id, struct slice bytes, struct slice sha256);

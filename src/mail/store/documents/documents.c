@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "storage/engine/sites.h"
+#include "storage/blob/blob_cache.h"
 #include "mail/store/content/held_content.h"
 #include "mail/store/documents/shelf.h"
 #include "mail/store/internal.h"
@@ -79,6 +80,13 @@ struct error *document_read(
 	/* Waiting for a data centre that has been failed over would stop the user's mail. */
 	if (err && err->kind == ERR_UNAVAILABLE && sites_any_is_out(store->engine->sites))
 		err = blob_read(store->blobs, op, version, 0, UINT64_MAX, ret_content);
+	/* No empty document is stored, and a reader would take one for the absence of a document.
+	 */
+	if (!err && !ret_content->len) {
+		blob_cache_forget(store->blobs, version);
+		err = op_fail(op, ERR_CORRUPT, "content %s is empty",
+			uuid_text(&op->arena, version.uuid));
+	}
 	if (err && err->kind == ERR_NOT_FOUND)
 		error_reclassify(err, ERR_CORRUPT);
 	if (err && err->kind == ERR_CORRUPT)
