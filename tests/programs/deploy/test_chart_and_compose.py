@@ -284,3 +284,10 @@ def test_only_a_new_installation_gets_the_newest_level(options, level):
     command = [TOOLS / "helm", "template", "mail", CHART[0], *options, "--values", "-"]
     said = subprocess.check_output(command, input=json.dumps(values), text=True)
     assert re.findall(r"compatibility_level: (.*)", said) == level
+
+
+@pytest.mark.parametrize(("preset", "warnings"), [("", {"thresholds": [80, 95]}), ("pop3-multi-dc", None)])
+def test_a_new_installation_has_the_quota_warnings_of_init(preset, warnings):
+    objects = render({"config": {"consistency": {"preset": preset}}})
+    [text] = [found["data"]["holdfast.conf"] for found in of_kind(objects, "ConfigMap")]
+    assert yaml.safe_load(text).get("quota_warning") == warnings

@@ -53,6 +53,12 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- with ternary 8 (get $installed "compatibility_level") .Release.IsInstall }}
 {{- $_ := set $defaults "compatibility_level" . }}
 {{- end }}
+{{- /* So it is with the quota warnings of `holdfastctl init`, which the preset pop3-multi-dc refuses. */}}
+{{- if ne (dig "consistency" "preset" "" .Values.config) "pop3-multi-dc" }}
+{{- with ternary (dict "thresholds" (list 80 95)) (get $installed "quota_warning") .Release.IsInstall }}
+{{- $_ := set $defaults "quota_warning" . }}
+{{- end }}
+{{- end }}
 {{- range .Values.listeners }}
 {{- if and (eq .section "jmap") (eq .key "listen_tls") }}
 {{- $port := ternary "" (printf ":%d" (int .port)) (eq (int .port) 443) }}
