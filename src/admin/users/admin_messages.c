@@ -359,6 +359,9 @@ static struct error *start_archive(struct admin_request *request)
 	struct user_info user;
 	TRY(admin_path_user(request, &user));
 	TRY(task_archive_check(&request->op));
+	if (request->caller.domains.len)
+		TRY(task_archive_check_room(
+			&request->op, mail_store_engine(request->context->store), user.address));
 	const struct task_request task = {
 		.kind = SLICE("archive"), .subject = user.address, .input = ID_SLICE(user.account)};
 	return admin_submit_task(request, &task);

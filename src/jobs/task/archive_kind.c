@@ -20,6 +20,7 @@
 #include "mail/store/content/read_ahead.h"
 #include "mail/store/messages/keywords.h"
 #include "base/file.h"
+#include "base/file_list.h"
 #include "storage/schema/feature_level.h"
 
 #define PAGE_MESSAGES 100
@@ -76,13 +77,19 @@ bool task_archive_runs_here(const struct task *task)
 #define WHOLE ".zip"
 #define INCOMPLETE ".incomplete.zip"
 
-static const char *path_of(struct op *op, const struct task_run *run, const char *ending)
+/* The start of the path of each file of this user. */
+static const char *stem_of(struct op *op, struct slice address)
 {
-	char *user = arena_cstr(&op->arena, slice_range(run->task->subject, 0, 150));
+	char *user = arena_cstr(&op->arena, slice_range(address, 0, 150));
 	for (char *c = user; *c; c++)
 		if (*c == '/' || (unsigned char)*c <= ' ' || (unsigned char)*c > '~')
 			*c = '_';
-	return arena_printf(&op->arena, "%s/mailbox-backup-%s-%s%s", directory, user,
+	return arena_printf(&op->arena, "%s/mailbox-backup-%s-", directory, user);
+}
+
+static const char *path_of(struct op *op, const struct task_run *run, const char *ending)
+{
+	return arena_printf(&op->arena, "%s%s%s", stem_of(op, run->task->subject),
 		uuid_text(&op->arena, run->id), ending);
 }
 
@@ -169,6 +176,69 @@ static struct error *finish(struct op *op, struct archive *archive)
 		return op_fail(op, ERR_INVALID,
 			"some messages cannot be read; the others are in %s", basename(path));
 	task_add_finding(run, slice_from_cstr(basename(path)));
+	return NULL;
+}
+
+/* ---- The limit for tenants ---- */
+
+#define DOMAIN_ARCHIVES_MAX 100
+
+struct census {
+	struct slice stem;
+	size_t of_user, of_domain;
+};
+
+static struct slice domain_in(struct slice stem)
+{
+	size_t at = stem.len;
+	while (at && AT(stem, at - 1) != '@')
+		at--;
+	return slice_from(stem, at);
+}
+
+static void count_archive(struct census *census, struct slice stem)
+{
+	census->of_user += slice_equal(stem, census->stem);
+	census->of_domain += slice_equal(domain_in(stem), domain_in(census->stem));
+}
+
+/* The tasks are read first, because a task has its file before it ends. */
+struct error *task_archive_check_room(struct op *op, struct engine *engine, struct slice address)
+{
+	struct census census = {slice_from_cstr(stem_of(op, address))};
+	struct task_entry *tasks;
+	const char **paths;
+	size_t task_count, path_count;
+	TRY(task_list(op, engine, &tasks, &task_count));
+	for (size_t i = 0; i < task_count; i++) {
+		const struct task *task = &tasks[i].task;
+		if (slice_equal(task->kind, SLICE("archive")) && !task_has_ended(task))
+			count_archive(&census, slice_from_cstr(stem_of(op, task->subject)));
+	}
+
+	/* The message of ERR_INVALID would show the server's path to the tenant. */
+	TRY(error_reclassify(file_list(op, directory, "", &paths, &path_count), ERR_UNAVAILABLE));
+	for (size_t i = 0; i < path_count; i++) {
+		static const char *const endings[] = {INCOMPLETE, WHOLE, UNFINISHED};
+		const struct slice path = slice_from_cstr(paths[i]);
+		size_t k = 0;
+		while (k < ARRAY_SIZE(endings) &&
+			!slice_ends_with(path, slice_from_cstr(endings[k])))
+			k++;
+		if (k < ARRAY_SIZE(endings))
+			count_archive(&census,
+				slice_range(path, 0,
+					path.len - MIN_OF(path.len,
+							   UUID_TEXT_LENGTH + strlen(endings[k]))));
+	}
+
+	if (census.of_user)
+		return op_fail(op, ERR_LIMIT,
+			"the user already has an archive; ask the operator to remove it");
+	if (census.of_domain >= DOMAIN_ARCHIVES_MAX)
+		return op_fail(op, ERR_LIMIT,
+			"the domain already has %d archives; ask the operator to remove them",
+			DOMAIN_ARCHIVES_MAX);
 	return NULL;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/setting.h"
 
+struct engine;
 struct task;
 struct task_run;
 
@@ -13,6 +14,11 @@ extern const size_t archive_setting_count;
 
 /* ERR_INVALID says why no such task can be started. */
 MUST_CHECK struct error *task_archive_check(struct op *op);
+
+/* For a caller who can neither fetch nor delete archives. ERR_LIMIT: the user or the domain has as
+ * many as it may. */
+MUST_CHECK struct error *task_archive_check_room(
+	struct op *op, struct engine *engine, struct slice address);
 
 extern const char *const task_archive_counts[];
 bool task_archive_runs_here(const struct task *task);

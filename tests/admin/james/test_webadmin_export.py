@@ -117,3 +117,31 @@ def test_it_writes_only_into_the_configured_directory(site):
     site.restart()
     status, reply = site.james.call("POST", EXPORT)
     assert status == 400 and "export.directory" in reply["message"]
+
+
+def test_a_tenant_cannot_fill_the_directory(site):
+    def refusal(user):
+        status, reply = tenant.call("POST", f"/users/{user}/mailboxes?action=export")
+        assert status >= 400
+        return reply["message"]
+
+    tenant = WebAdmin(site, site.ctl_json("token", "create", "tenant", "admin", "30", "example.org")["token"])
+    site.add_user("bob@example.org")
+    site.settings["tasks.at_once"] = 0
+    site.restart()
+    task = tenant.do("POST", EXPORT)["taskId"]
+    assert "user already has an archive" in refusal(ALICE)
+
+    del site.settings["tasks.at_once"]
+    site.restart().ctl("task", "await", task)
+    assert "user already has an archive" in refusal(ALICE)
+    site.james.task("POST", EXPORT)
+    for path in list(site.out.iterdir()):
+        path.unlink()
+
+    # The archives of removed users count, and those of other domains do not.
+    for number in range(100):
+        (site.out / f"mailbox-backup-{number}@sub.example.org-{task}.zip").touch()
+        (site.out / f"mailbox-backup-{number % 99}@example.org-{task}.incomplete.zip").touch()
+    site.ctl("task", "await", tenant.do("POST", EXPORT)["taskId"])
+    assert "domain already has 100 archives" in refusal("bob@example.org")
