@@ -3,6 +3,7 @@ sources += files(
   'clock_guard.c',
   'disk_room.c',
   'health_share.c',
+  'last_run.c',
   'steps.c',
 )
 

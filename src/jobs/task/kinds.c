@@ -15,6 +15,7 @@
 #include "jobs/task/archive_kind.h"
 #include "jobs/task/backup_kind.h"
 #include "jobs/task/expire_kind.h"
+#include "jobs/task/gc_purged_kind.h"
 #include "jobs/task/import_domain_kind.h"
 #include "jobs/task/move_kind.h"
 #include "jobs/task/reconcile_kind.h"
@@ -451,6 +452,11 @@ const struct task_kind task_kinds[] = {
 	{.name = "gc",
 		.help = "Finds orphaned content, which is then removed after content.grace.",
 		AUDITS(tidied_counts, AUDIT_COLLECTS)},
+	{.name = "gc-only-copy",
+		.help = "Removes purged mail without waiting for the bucket's token. Every other "
+			"copy of the store must be stopped.",
+		.counts = task_gc_purged_counts,
+		.step = task_gc_purged_step},
 	{.name = "scrub",
 		.help = "The periodic repair, paced by content.watch_rate and search.watch_rate.",
 		.takes_account = true,

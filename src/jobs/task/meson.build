@@ -6,6 +6,7 @@ sources += files(
   'damage.c',
   'erase_kind.c',
   'expire_kind.c',
+  'gc_purged_kind.c',
   'import_domain_kind.c',
   'import_kind.c',
   'index_kinds.c',

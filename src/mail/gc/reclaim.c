@@ -185,6 +185,8 @@ static struct error *reclaim_page(
  * is still in them goes when the vault's retention has passed. */
 static bool is_bucket_due(const struct round *round, struct bucket_id id)
 {
+	if (round->request->is_for_purged)
+		return id.number == CANDIDATE_DAY_PURGED;
 	return id.number == CANDIDATE_DAY_PURGED || id.number <= round->mail_before_us / DAY_US ||
 	       (uint64_t)id.number + 1 >= round->before_us / DAY_US;
 }

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/last_run.h"
 #include "events/consumer/usage.h"
 #include "programs/runtime/storage.h"
 
@@ -15,6 +16,7 @@
 
 struct maildrop_worker {
 	struct maildrops *drops;
+	const char *folder;
 	uint64_t usage_delay_ns;
 	struct periodic recorder, collector;
 };
@@ -49,21 +51,28 @@ static struct error *collect(struct op *op, void *context, uint64_t *ret_pause_n
 {
 	struct maildrop_worker *worker = context;
 	*ret_pause_ns = collect_pause_ns();
-	return log_failure(op, maildrops_collect(op, worker->drops, goes_on, &worker->collector));
+	struct error *err = maildrops_collect(op, worker->drops, goes_on, &worker->collector);
+	if (goes_on(&worker->collector))
+		last_run_record(worker->folder, DATA_MAILDROPS_COLLECTED);
+	return log_failure(op, err);
 }
 
-struct maildrop_worker *maildrop_worker_start(struct maildrops *drops)
+struct maildrop_worker *maildrop_worker_start(struct maildrops *drops, const char *folder)
 {
 	struct maildrop_worker *worker = HEAP_NEW(struct maildrop_worker);
 	struct consumer usage;
 	usage_consumer(NULL, &usage);
 	worker->drops = drops;
+	worker->folder = folder;
 	worker->usage_delay_ns = MAX_OF(usage.delay_ms * NS_PER_MS, TICK_NS);
 	worker->recorder.failures.concern = worker->collector.failures.concern = HEALTH_STORAGE;
 	worker->collector.has_long_rounds = true;
 	periodic_start(
 		&worker->recorder, "maildrop-usage", worker->usage_delay_ns, record_usage, worker);
-	periodic_start(&worker->collector, "maildrop-delete", collect_pause_ns(), collect, worker);
+	const uint64_t pause_ns = collect_pause_ns(),
+		       age_ns = last_run_age_ns(folder, DATA_MAILDROPS_COLLECTED);
+	periodic_start(&worker->collector, "maildrop-delete", pause_ns - MIN_OF(age_ns, pause_ns),
+		collect, worker);
 	return worker;
 }
 

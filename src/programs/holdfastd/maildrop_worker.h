@@ -6,7 +6,8 @@
 
 struct maildrop_worker;
 
-struct maildrop_worker *maildrop_worker_start(struct maildrops *drops);
+/* `folder` is the data directory, and is borrowed. */
+struct maildrop_worker *maildrop_worker_start(struct maildrops *drops, const char *folder);
 
 /* Records pending usage for a moment longer, then frees the worker. NULL is allowed. */
 void maildrop_worker_stop(struct maildrop_worker *worker);

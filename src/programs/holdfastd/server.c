@@ -74,6 +74,7 @@
 #include "base/suspects.h"
 #include "base/log.h"
 #include "users/directory/tenants/tenants.h"
+#include "jobs/task/gc_purged_kind.h"
 #include "jobs/task/import_domain_kind.h"
 #include "jobs/task/move_content_kind.h"
 
@@ -565,6 +566,8 @@ static struct error *meet_neighbours(struct op *op, struct server *server)
 	task_move_content_set_stores(&(struct content_move){server->storage.content.fallback,
 		server->storage.content.primary, content_fallback_name(&server->lifetime.arena),
 		node.settings.content});
+	task_gc_purged_set_stores(
+		content_bucket(&server->storage.content), server->storage.checkpoints);
 	task_import_domain_set_node(node.id, server->data.path);
 	server->tasks = task_runner_start(
 		server->storage.mails, server->storage.accounts, server->storage.search, &node);

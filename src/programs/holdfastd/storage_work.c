@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "node/clock_guard.h"
+#include "node/last_run.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "storage/bucket/blob_s3.h"
@@ -75,8 +76,7 @@ static bool is_removal_put_off(const struct content_source *content)
 {
 	AUTO_OP(op, "reclaim");
 	op.deadline_ns = clock_monotonic_ns() + CHECK_CLUSTER_NS;
-	return blob_s3_removal_is_put_off(
-		blob_s3_check_removal(&op, content->s3 ? content->s3 : content->fallback));
+	return blob_s3_removal_is_put_off(blob_s3_check_removal(&op, content_bucket(content)));
 }
 
 static struct error *reclaim(struct op *op, struct storage *storage)
@@ -150,16 +150,27 @@ static struct error *collect_periodically(struct op *op, void *argument, uint64_
 		if (storage->cluster)
 			check_cluster(storage);
 		storage->reclaimed_ns = clock_monotonic_ns();
+		storage->reclaim_credit_ns = last_run_age_ns(storage->folder, DATA_COLLECTED);
 		storage->needs_compaction = true; /* the last process may have left some undone */
 	}
 	*ret_pause_ns = WORK_INTERVAL_NS;
+	const uint64_t interval_ns = storage_gc_interval_ms * NS_PER_MS;
 	if (app_config.role == ROLE_FRONT ||
-		clock_monotonic_ns() - storage->reclaimed_ns < storage_gc_interval_ms * NS_PER_MS)
+		clock_monotonic_ns() - storage->reclaimed_ns + storage->reclaim_credit_ns <
+			interval_ns)
 		return &periodic_not_due;
 	if (!clock_is_trusted())
 		return &periodic_not_due;
 	struct error *err = repositories_expire(op, storage->mails, may_collect, storage);
-	err = worse_of(err, reclaim(op, storage));
+	struct error *outcome = reclaim(op, storage);
+	err = worse_of(err, outcome);
+	/* A round that was put off, as by the token's wait after a start, is soon tried again. */
+	const bool is_done = outcome != &periodic_not_due && may_collect(storage);
+	storage->reclaim_credit_ns =
+		is_done ? 0
+			: interval_ns - MIN_OF(interval_ns, app_config.token_period_ms * NS_PER_MS);
+	if (is_done)
+		last_run_record(storage->folder, DATA_COLLECTED);
 	/* In a shared database, rows expire whatever this node has removed. */
 	storage->needs_compaction |= storage->engine->is_shared;
 	if (storage->needs_compaction && storage->engine->ops->compact)
@@ -212,7 +223,8 @@ void storage_start(struct storage *storage)
 	search_start(storage->search);
 	consumers_start(storage->consumers);
 	if (storage->maildrops)
-		storage->maildrop_worker = maildrop_worker_start(storage->maildrops);
+		storage->maildrop_worker =
+			maildrop_worker_start(storage->maildrops, storage->folder);
 	if (storage->cluster)
 		start_cluster_work(storage);
 	periodic_start(&storage->worker, "background", WORK_INTERVAL_NS, work, storage);

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/log.h"
+#include "programs/runtime/app_settings.h"
 #include "storage/blob/blob_by_size.h"
 #include "storage/blob/blob_cache.h"
 #include "storage/blob/blob_inline.h"
@@ -346,8 +347,14 @@ static bool probe_s3(struct op *op, struct content_source *source, const _Atomic
 	health_record(&s3_fails, op, err);
 	if (err || *is_stopping)
 		return !err;
-	err = check_owner(op, source->owner, is_stopping);
-	health_record(&claim_fails, op, err);
+	/* Listing the markers can be slow in a versioned bucket. Removals do not rely on this
+	 * check. */
+	if (!blob_owner_is_settled(source->owner) || clock_monotonic_ns() >= source->owner_due_ns) {
+		err = check_owner(op, source->owner, is_stopping);
+		health_record(&claim_fails, op, err);
+		source->owner_due_ns =
+			clock_monotonic_ns() + app_config.token_period_ms * NS_PER_MS;
+	}
 	if (!err && !*is_stopping)
 		check_versioning(op, source);
 	return !err;

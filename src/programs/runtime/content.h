@@ -44,10 +44,17 @@ struct content_source {
 	struct blob_store *stored; /* borrowed: the layer below compression and encryption */
 	bool was_unavailable;      /* when it was opened */
 	unsigned probes;
+	uint64_t owner_due_ns; /* when a probe next reads the markers */
 	/* Borrowed: the stores below all layers. `fallback` may be NULL. */
 	struct blob_store *primary, *fallback;
 	struct blob_owner *fallback_owner;
 };
+
+/* The store whose right to remove decides for all. It may be no bucket, or NULL. */
+static inline struct blob_store *content_bucket(const struct content_source *source)
+{
+	return source->s3 ? source->s3 : source->fallback;
+}
 
 /* An unreachable object store is opened with a warning, because only operations on content need it.
  * One that rejects our credentials is an error. */

@@ -25,6 +25,8 @@ enum data_format {
 #define DATA_LEDGER "ledger"   /* consistency/ledger.h */
 #define DATA_CONTENT "content" /* content files */
 #define DATA_NODE "NODE"
+#define DATA_COLLECTED "COLLECTED" /* node/last_run.h */
+#define DATA_MAILDROPS_COLLECTED "MAILDROPS_COLLECTED"
 #define DATA_FORMAT_FILE "FORMAT"
 #define DATA_RENEWAL "RENEWAL_PENDING" /* exists from a rollback until UIDVALIDITY is renewed */
 #define DATA_QUEUE_RESTORED                                                   \

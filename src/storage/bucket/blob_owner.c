@@ -31,6 +31,7 @@ HEALTH_SIGNAL(mixed_store, HEALTH_STORAGE, 2,
 struct blob_owner {
 	struct blob_store *s3;
 	struct engine *engine;
+	bool is_exclusive;       /* at the last claim */
 	bool is_unverified;      /* at the last claim */
 	struct uuid verified_to; /* our rows refer to every object up to this one; nil: the start */
 	struct uuid copy_of;     /* at the last claim */
@@ -207,6 +208,7 @@ struct error *blob_owner_claim(
 	struct op *op, struct blob_owner *owner, const _Atomic bool *is_stopping)
 {
 	struct markers markers;
+	owner->is_exclusive = false;
 	renew_deadline(op);
 	TRY(read_markers(op, owner, &markers));
 	struct error *err =
@@ -220,12 +222,18 @@ struct error *blob_owner_claim(
 		health_clear(&shared_store);
 	/* With another installation's marker there, its objects are no news. */
 	owner->is_unverified = markers.has_unverified && !markers.other.len;
+	owner->is_exclusive = !markers.has_unverified && !markers.other.len;
 	owner->copy_of = markers.copy_of;
 	if (!owner->is_unverified)
 		health_clear(&mixed_store);
 	renew_deadline(op);
 	blob_s3_retry_failed(op, owner->s3, markers.id);
 	return NULL;
+}
+
+bool blob_owner_is_settled(const struct blob_owner *owner)
+{
+	return owner->is_exclusive && uuid_is_nil(owner->copy_of) && !blob_s3_has_failed(owner->s3);
 }
 
 /* ---- Copies ---- */

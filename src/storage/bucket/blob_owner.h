@@ -21,8 +21,11 @@ void blob_owner_free(struct blob_owner *owner);
 MUST_CHECK struct error *blob_owner_claim(
 	struct op *op, struct blob_owner *owner, const _Atomic bool *is_stopping);
 
-/* The same for the target of a copy from the installation `source`. It also takes the store over
- * from an earlier copy of that installation, unless a node has served from it. */
+/* False if the next claim may end a finding, or has other work to do. The same thread. */
+bool blob_owner_is_settled(const struct blob_owner *owner);
+
+/* As blob_owner_claim(), for the target of a copy from the installation `source`. It also takes the
+ * store over from an earlier copy of that installation, unless a node has served from it. */
 MUST_CHECK struct error *blob_owner_claim_for_copy(
 	struct op *op, struct blob_owner *owner, struct uuid source);
 

@@ -9,7 +9,8 @@
 #include "storage/schema/feature_level.h"
 
 HEALTH_SIGNAL(writes_fail, HEALTH_STORAGE, 3,
-	"writes to the object store fail, so new mail is refused; check the store and the "
+	"writes to the object store fail, so new mail is refused; check the store, its quota and "
+	"the "
 	"permissions of s3.access_key",
 	.traits = HEALTH_IS_OUTAGE);
 HEALTH_SIGNAL(reads_fail, HEALTH_STORAGE, 3,
@@ -276,9 +277,11 @@ struct error *blob_s3_open(
 	return NULL;
 }
 
+/* Nothing is stored below this name, so the listing has no delete markers to walk over. */
 struct error *blob_s3_check(struct op *op, struct blob_store *store)
 {
-	return s3_check_bucket(op, self(store)->s3);
+	return s3_check_prefix(op, self(store)->s3,
+		slice_from_cstr(arena_printf(&op->arena, "%sprobe/", self(store)->prefix)));
 }
 
 struct error *blob_s3_check_versioning(struct op *op, struct blob_store *store)
@@ -299,10 +302,16 @@ struct error *blob_s3_check_versioning(struct op *op, struct blob_store *store)
 
 /* ---- The right to remove ---- */
 
+static struct error *remove_token(struct op *op, struct blob_store *store, const char *name)
+{
+	return s3_remove_version(op, self(store)->s3,
+		slice_from_cstr(blob_s3_marker_key(op, store, slice_from_cstr(name))));
+}
+
 void blob_s3_use_token(struct blob_store *store, struct token *token)
 {
 	static const struct marker_ops markers = {
-		blob_s3_list_markers, blob_s3_put_marker, blob_s3_remove_marker};
+		blob_s3_list_markers, blob_s3_put_marker, remove_token};
 	if (!store || store->ops != &s3_ops)
 		return;
 
@@ -375,6 +384,11 @@ struct error *blob_s3_put_marker(struct op *op, struct blob_store *store, const 
 struct error *blob_s3_remove_marker(struct op *op, struct blob_store *store, const char *name)
 {
 	return s3_remove(op, self(store)->s3, marker_key(op, store, name));
+}
+
+bool blob_s3_has_failed(struct blob_store *store)
+{
+	return self(store)->last_write_failed || self(store)->last_read_failed;
 }
 
 void blob_s3_retry_failed(struct op *op, struct blob_store *store, const char *name)

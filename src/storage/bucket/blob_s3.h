@@ -61,6 +61,9 @@ MUST_CHECK struct error *blob_s3_put_marker(
 MUST_CHECK struct error *blob_s3_remove_marker(
 	struct op *op, struct blob_store *store, const char *name);
 
+/* Has the last write or read of content failed? */
+bool blob_s3_has_failed(struct blob_store *store);
+
 /* If the last write or read of content failed, repeats that kind of request on a marker, so that
  * the health finding follows the store on an idle node too. */
 void blob_s3_retry_failed(struct op *op, struct blob_store *store, const char *name);

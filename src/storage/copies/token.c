@@ -2,9 +2,16 @@
 
 #include <xxhash.h>
 
+#include "base/health.h"
 #include "base/random.h"
 #include "storage/copies/installation.h"
 #include "storage/engine/sites.h"
+
+/* Stores have no common error for a quota, so the finding names both causes. */
+HEALTH_SIGNAL(token_is_refused, HEALTH_STORAGE, 3,
+	"the bucket refuses the store's token, so nothing is removed from it; raise the bucket's "
+	"quota, or check the permissions of s3.access_key. To make room instead, stop every other "
+	"copy of this store, purge mail from the vault, and run `holdfastctl gc --only-copy`");
 
 /* A leap also passes the tokens that a failover has lost while they were on their way to a bucket.
  */
@@ -164,11 +171,12 @@ struct error *token_require_calm(struct op *op, const struct token *token)
 		return NULL;
 
 	const uint64_t leapt_to = token->leapt_to;
-	if (token->calm_periods >= TOKEN_CALM_PERIODS) {
+	if (op->is_only_copy || token->calm_periods >= TOKEN_CALM_PERIODS) {
 		TRY(look(op, token, &seen));
 		TRY(standing_get(op, token->engine, &standing));
-		if (!must_leap(&seen, &standing) && standing.leapt_to == leapt_to &&
-			!sign_of(&seen, &standing))
+		const bool has_waited =
+			!must_leap(&seen, &standing) && standing.leapt_to == leapt_to;
+		if ((has_waited || op->is_only_copy) && !sign_of(&seen, &standing))
 			return NULL;
 	}
 	return op_fail(op, ERR_CONFLICT,
@@ -206,13 +214,25 @@ static void advance(struct arena *arena, struct standing *standing, const void *
 	standing->site_since_us = MAX_OF(standing->site_since_us, site_since_us(from->seen));
 }
 
+/* A node that has finished its wait goes on removing, so a refusal is no finding there. */
+static struct error *publish_token(
+	struct op *op, const struct sighting *seen, const struct standing *standing)
+{
+	const struct token *token = seen->token;
+	struct error *err = publish(op, seen, standing->count, standing->nonce);
+	if (err &&
+		(token->calm_periods < TOKEN_CALM_PERIODS || token->leapt_to != standing->leapt_to))
+		health_record(&token_is_refused, op, err);
+	return err;
+}
+
 static struct error *end_period(
 	struct op *op, struct token *token, const struct sighting *seen, struct standing standing)
 {
 	/* The old token is in the buckets before the next exists, so that a store whose writes fail
 	 * cannot overtake its clone unseen. */
 	if (standing.count && !must_leap(seen, &standing))
-		TRY(publish(op, seen, standing.count, standing.nonce));
+		TRY(publish_token(op, seen, &standing));
 	TRY(remove_outdated(op, seen, &standing));
 
 	if (must_leap(seen, &standing) || !token->last_count ||
@@ -221,7 +241,7 @@ static struct error *end_period(
 			&(struct advance){seen, standing.revision}, &standing));
 		if (!standing.count || standing_shares_bucket(&standing))
 			return NULL;
-		TRY(publish(op, seen, standing.count, standing.nonce));
+		TRY(publish_token(op, seen, &standing));
 	}
 
 	if (token->leapt_to != standing.leapt_to)
@@ -250,6 +270,8 @@ static struct error *run_round(struct op *op, struct token *token, bool ends_per
 struct error *token_round(struct op *op, struct token *token, bool ends_period)
 {
 	struct error *err = is_in_use(token) ? run_round(op, token, ends_period) : NULL;
+	if (!err && ends_period)
+		health_clear(&token_is_refused);
 	/* The same outage may have kept a running site from answering. */
 	if (err && token->calm_periods < TOKEN_CALM_PERIODS)
 		token->calm_periods = 0;

@@ -41,5 +41,6 @@ MUST_CHECK struct error *token_find_sign(
  * thread at a time. */
 MUST_CHECK struct error *token_round(struct op *op, struct token *token, bool ends_period);
 
-/* For a store whose standing allows removals. ERR_CONFLICT: they must wait. Any thread. */
+/* For a store whose standing allows removals. ERR_CONFLICT: they must wait. With op->is_only_copy,
+ * only a sign of another store stops them. Any thread. */
 MUST_CHECK struct error *token_require_calm(struct op *op, const struct token *token);

@@ -12,9 +12,11 @@ static int name_task(struct ctl *ctl)
 		json_object_del(ctl->body, "subject");
 	if (accepts_loss && !json_object_get(ctl->body, "subject"))
 		return ctl_refuse(ctl, "--accept-loss requires an address");
+	const char *kind = accepts_loss                  ? "accept-loss"
+			   : ctl_has(ctl, "--only-copy") ? "gc-only-copy"
+							 : ctl->command->group;
 	if (!json_object_get(ctl->body, "kind"))
-		json_object_set_new(ctl->body, "kind",
-			json_string(accepts_loss ? "accept-loss" : ctl->command->group));
+		json_object_set_new(ctl->body, "kind", json_string(kind));
 	return EXIT_SUCCESS;
 }
 
@@ -47,9 +49,9 @@ const struct ctl_command ctl_task_commands[] = {
 	{"repair", "", "[ADDRESS|all{subject} [ROWS-PER-SECOND{rate}]] [--accept-loss]", {"POST /v1/tasks"},
 		"Repairs derived data, and waits for the result. With an address, --accept-loss also gives up what is lost (with Cassandra, try nodetool repair --full first): it rebuilds the account from what still exists, renews its UIDVALIDITYs, and resets lost Sieve scripts, identities and submission records.",
 		"all 2000", .prepare = name_task, .needs_whole_options = true, .starts_task = true},
-	{"gc", "", "[all{subject} [ROWS-PER-SECOND{rate}]]", {"POST /v1/tasks"},
-		"Collects content that no message refers to, and waits for the result.",
-		"", .prepare = name_task, .starts_task = true},
+	{"gc", "", "[all{subject} [ROWS-PER-SECOND{rate}]] [--only-copy]", {"POST /v1/tasks"},
+		"Collects content that no message refers to, and waits for the result. --only-copy instead removes purged mail from a full bucket that refuses the store's token; stop every other copy of the store first.",
+		"", .prepare = name_task, .needs_whole_options = true, .starts_task = true},
 	{"reindex", "", "[SUBJECT|all{subject} [ROWS-PER-SECOND{rate}]]", {"POST /v1/tasks"},
 		"Rebuilds the search index, and waits for the result. SUBJECT is ADDRESS, ADDRESS/MAILBOX or ADDRESS/MAILBOX;UID=N.",
 		"alice@example.org", .prepare = name_task, .starts_task = true},

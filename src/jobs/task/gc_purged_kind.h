@@ -1,0 +1,15 @@
+#pragma once
+
+/* The task `gc-only-copy`, which removes purged mail without waiting for the token. A bucket at its
+ * quota refuses the token, so the operator states instead that no other copy of the store runs. */
+
+#include "storage/blob/blob.h"
+#include "storage/checkpoint/checkpoint.h"
+
+struct task_run;
+
+/* Call it before any task runs. Both are borrowed, and may be NULL. */
+void task_gc_purged_set_stores(struct blob_store *bucket, struct checkpoints *checkpoints);
+
+extern const char *const task_gc_purged_counts[];
+struct error *task_gc_purged_step(struct op *op, struct task_run *run, bool *ret_more);
