@@ -2,6 +2,7 @@
 
 import imaplib
 import re
+import time
 
 import pytest
 
@@ -42,6 +43,21 @@ def test_a_session_begun_meanwhile_is_revoked(server):
     server.ctl("user", "disable", "alice@example.org")
     with pytest.raises((imaplib.IMAP4.abort, OSError)):
         client.noop()
+
+
+def test_new_mail_is_dated_by_the_corrected_clock(tmp_path):
+    with Server(tmp_path, {"domains": "example.org"}) as server:
+        server.use_clock()
+        server.clock.set_error(365 * DAY)
+        server.start().add_user(ALICE)
+        server.clock.set_error(0)
+        server.deliver(message())
+        with server.imap() as client:
+            client.select("INBOX")
+            [reply] = client.fetch("1", "(INTERNALDATE SAVEDATE)")[1]
+    saved = re.sub(rb".*SAVEDATE", b"INTERNALDATE", reply)
+    received, saved = (time.mktime(imaplib.Internaldate2tuple(text)) - time.time() for text in (reply, saved))
+    assert abs(received) < DAY and saved > 364 * DAY
 
 
 def delete(server, subject):

@@ -702,7 +702,6 @@ static struct error *commit_append(struct op *op, struct append *append)
 static struct error *begin_part(struct op *op, const struct mail_store *store,
 	const struct append_request *request, struct part *ret_part)
 {
-	uint64_t now_us = clock_guarded_us();
 	struct part part = {.request = request,
 		.summary = request->summary,
 		.message = {.flags = request->flags & FLAGS_ALL,
@@ -711,9 +710,9 @@ static struct error *begin_part(struct op *op, const struct mail_store *store,
 			.blob_id = request->shared
 					   ? request->shared->blob
 					   : blob_new_id(store->blobs, request->content.len),
-			.internal_date_us =
-				request->internal_date_us ? request->internal_date_us : now_us,
-			.save_date_us = now_us,
+			.internal_date_us = request->internal_date_us ? request->internal_date_us
+								      : clock_realtime_us(),
+			.save_date_us = clock_guarded_us(),
 			.size = request->content.len}};
 	part.message.id.uuid =
 		request->shared ? blob_new_inline_id().uuid : part.message.blob_id.uuid;
