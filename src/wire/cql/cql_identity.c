@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/sync.h"
 
 /* Beyond this, the host that was learned first is forgotten. */
@@ -124,7 +125,7 @@ static struct error *write_hosts(
 		is_written = fclose(file) == 0 && is_written;
 	if (!is_written || rename(new_path, path) < 0)
 		return op_fail(op, ERR_UNAVAILABLE, "cannot write %s: %s", path, strerror(errno));
-	return NULL;
+	return file_sync_name(op, path);
 }
 
 struct error *cql_identity_save(struct op *op, struct cql_identity *identity)

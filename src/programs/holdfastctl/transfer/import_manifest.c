@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "jobs/migrate/flag_list.h"
 
 /* A power failure can lose this many lines. The server remembers those messages for a week. */
@@ -326,7 +327,7 @@ struct error *import_manifest_set_incomplete(struct op *op, struct import_manife
 			json_array_append_new(origins, origin_json(each));
 	bool is_done = json_array_size(origins) ? replace_file(op, path, origins)
 						: unlink(path) == 0 || errno == ENOENT;
-	struct error *err = is_done ? NULL
+	struct error *err = is_done ? file_sync_name(op, path)
 				    : op_fail(op, ERR_UNAVAILABLE, "cannot write %s: %s", path,
 					      strerror(errno));
 	json_decref(origins);
