@@ -19,6 +19,7 @@ sources += files(
   'file_list.c',
   'hash_map.c',
   'health.c',
+  'host.c',
   'log.c',
   'memory.c',
   'metric.c',
@@ -34,6 +35,7 @@ sources += files(
   'suspects.c',
   'sync.c',
   'text_file.c',
+  'tls_groups.c',
   'uuid.c',
   'yaml_problem.c',
 )

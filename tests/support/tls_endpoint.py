@@ -49,15 +49,15 @@ class Endpoint(socketserver.ThreadingTCPServer):
 
     request_queue_size = 128
 
-    def __init__(self, scheme, host, certificate, key):
-        super().__init__(("127.0.0.1", 0), None)
+    def __init__(self, scheme, host, certificate, key, listens_on="127.0.0.1"):
+        super().__init__((listens_on, 0), None)
         self.host, self.port = host, self.server_address[1]
         self.address = f"{host}:{self.port}"
         self.url = f"{scheme}://{self.address}"
         self.start, self.greeting = PROTOCOLS.get(scheme, (None, b""))
         self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self.context.load_cert_chain(certificate, key)
-        self.received = []
+        self.received, self.hello_sizes = [], []
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
     def __exit__(self, *_):
@@ -72,6 +72,8 @@ class Endpoint(socketserver.ThreadingTCPServer):
             first = stream.recv(1, socket.MSG_PEEK) or None
             if first == HANDSHAKE:
                 first = b""
+                header = stream.recv(5, socket.MSG_PEEK | socket.MSG_WAITALL)
+                self.hello_sizes.append(5 + int.from_bytes(header[3:], "big"))
                 with self.context.wrap_socket(stream, server_side=True) as protected:
                     protected.sendall(self.greeting)
                     first = protected.recv(999)

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/health.h"
+#include "base/host.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/secret_file.h"
@@ -133,20 +134,38 @@ static struct error *probe(struct op *op, redisContext *connection)
 	return call(op, connection, &(struct rate_charge){.limit.period_ms = 1}, false, &exceeded);
 }
 
-/* *ret_connection may be set after an error too. */
-static struct error *connect_to(
-	struct op *op, const struct redis_target *target, redisContext **ret_connection)
+struct opening {
+	const struct redis_target *target;
+	redisContext **connection;
+};
+
+static struct error *open_socket(struct op *op, void *context, const char *address, size_t left)
 {
+	const struct opening *opening = context;
+	const struct redis_target *target = opening->target;
 	uint64_t ms = rules_config.redis_timeout_ms;
 	struct timeval timeout = {(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)};
-	redisContext *connection = *ret_connection =
-		target->port ? redisConnectWithTimeout(target->host, target->port, timeout)
+	redisFree(*opening->connection);
+	redisContext *connection = *opening->connection =
+		target->port ? redisConnectWithTimeout(
+				       address ? address : target->host, target->port, timeout)
 			     : redisConnectUnixWithTimeout(target->host, timeout);
-	long long unused;
 	if (!connection || connection->err || redisSetTimeout(connection, timeout) != REDIS_OK)
 		return op_fail(op, ERR_UNAVAILABLE, "cannot connect to %s: %s",
 			rules_config.redis_address,
 			connection ? connection->errstr : "out of memory");
+	return NULL;
+}
+
+/* *ret_connection may be set after an error too. */
+static struct error *connect_to(
+	struct op *op, const struct redis_target *target, redisContext **ret_connection)
+{
+	*ret_connection = NULL;
+	TRY(host_try_each(op, target->port ? target->host : "", open_socket,
+		&(struct opening){target, ret_connection}));
+	redisContext *connection = *ret_connection;
+	long long unused;
 	const char *password = secret_file_last(&op->arena, rules_config.redis_password_file, NULL);
 	if (password)
 		TRY(take_reply(op, connection,

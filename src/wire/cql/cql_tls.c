@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/tls_groups.h"
 
 struct cql_tls {
 	const struct cql_options *options;
@@ -52,6 +53,7 @@ static struct error *new_context(
 	SSL_CTX *context = SSL_CTX_new(TLS_client_method());
 	if (!context)
 		return tls_fail(op, "set up", "TLS");
+	tls_groups_offer(context);
 	SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
 	SSL_CTX_set_options(context, SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION);
 	SSL_CTX_set_mode(

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/ca_file.h"
+#include "base/tls_groups.h"
 
 static bool ca_replaces_system;
 
@@ -47,6 +48,12 @@ void curl_handle_distrust_system(CURL *easy)
 	curl_easy_setopt(easy, CURLOPT_CAPATH, (char *)NULL);
 }
 
+static CURLcode prepare_tls(CURL *easy, void *context, void *unused)
+{
+	tls_groups_offer(context);
+	return CURLE_OK;
+}
+
 void curl_handle_prepare(CURL *easy, const char *protocols, const char *ca_file)
 {
 	curl_easy_reset(easy);
@@ -55,6 +62,7 @@ void curl_handle_prepare(CURL *easy, const char *protocols, const char *ca_file)
 	curl_easy_setopt(easy, CURLOPT_PROXY, "");
 	curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(easy, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
+	curl_easy_setopt(easy, CURLOPT_SSL_CTX_FUNCTION, prepare_tls);
 	curl_easy_setopt(easy, CURLOPT_USERAGENT, "holdfast/" HOLDFAST_VERSION);
 	if (ca_file)
 		curl_easy_setopt(easy, CURLOPT_CAINFO, ca_file_current(ca_file));

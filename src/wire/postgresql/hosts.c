@@ -4,8 +4,11 @@
 
 /* The connection string overrides these. Without keepalives, a host that vanished goes unnoticed
  * for hours. */
-static const char *const defaults[][2] = {{"application_name", "holdfast"},
-	{"keepalives_idle", "10"}, {"keepalives_interval", "5"}, {"keepalives_count", "3"},
+static const char *const defaults[][2] = {[PG_ADDRESS_INDEX] = {"hostaddr", ""},
+	{"application_name", "holdfast"},
+	{"keepalives_idle", "10"},
+	{"keepalives_interval", "5"},
+	{"keepalives_count", "3"},
 	{"tcp_user_timeout", "25000"}};
 
 /* These are lists with one item for each host. One port may also serve for all. */
@@ -51,7 +54,8 @@ static struct error *count_hosts(struct op *op, const PQconninfoOption *options,
 static struct pg_host describe(struct arena *arena, const PQconninfoOption *options,
 	const char *password_file, size_t index)
 {
-	const char *name = "the default host", *port = "5432";
+	const char *name = "the default host", *port = "5432", *lookup = "";
+	bool has_address = false;
 	size_t room = ARRAY_SIZE(defaults) + 2, count = 0;
 	for (const PQconninfoOption *o = options; o->keyword; o++)
 		room++;
@@ -68,14 +72,17 @@ static struct pg_host describe(struct arena *arena, const PQconninfoOption *opti
 			is_per_host(o->keyword) ? item_at(o->val, index) : slice_from_cstr(o->val));
 		if (*value && is_per_host(o->keyword))
 			*(strcmp(o->keyword, "port") ? &name : &port) = value;
+		if (!strcmp(o->keyword, "host"))
+			lookup = value;
+		has_address |= *value && !strcmp(o->keyword, "hostaddr");
 		keywords[count] = arena_cstr(arena, slice_from_cstr(o->keyword));
 		values[count++] = value;
 	}
 	keywords[count] = password_file ? "password" : NULL;
 	values[count++] = NULL;
 	keywords[count] = values[count] = NULL;
-	return (struct pg_host){
-		arena_printf(arena, "%s:%s", name, port), keywords, values, password_file};
+	return (struct pg_host){arena_printf(arena, "%s:%s", name, port), has_address ? "" : lookup,
+		keywords, values, password_file};
 }
 
 struct error *pg_hosts_parse(

@@ -5,9 +5,12 @@
 #include "base/op.h"
 
 #define PG_HOSTS_MAX 16
+/* The value at this index is that of hostaddr. It is empty, and the string's own overrides it. */
+#define PG_ADDRESS_INDEX 0
 
 struct pg_host {
-	const char *name; /* for messages */
+	const char *name;   /* for messages */
+	const char *lookup; /* the value of host; empty if there is none, or hostaddr replaces it */
 	/* For PQconnectStartParams(); both end with NULL. */
 	const char **keywords, **values;
 	const char *password_file; /* not NULL: it has the value of the last keyword */

@@ -11,6 +11,7 @@
 #include "base/ca_file.h"
 #include "base/clock.h"
 #include "base/health.h"
+#include "base/host.h"
 #include "base/log.h"
 #include "base/secret_file.h"
 #include "base/sync.h"
@@ -97,14 +98,18 @@ static bool wait_for(const struct pg_link *link, short events, uint64_t until_ns
 	return ready > 0;
 }
 
-static struct error *finish_connecting(struct op *op, struct pg_link *link, uint64_t until_ns)
+/* The server must send its first byte by `answer_ns`. */
+static struct error *finish_connecting(
+	struct op *op, struct pg_link *link, uint64_t answer_ns, uint64_t until_ns)
 {
 	PostgresPollingStatusType status = PQstatus(link->native) == CONNECTION_BAD
 						   ? PGRES_POLLING_FAILED
 						   : PGRES_POLLING_WRITING;
 	while (status != PGRES_POLLING_OK && status != PGRES_POLLING_FAILED) {
-		if (!wait_for(link, status == PGRES_POLLING_READING ? POLLIN : POLLOUT, until_ns))
+		if (!wait_for(link, status == PGRES_POLLING_READING ? POLLIN : POLLOUT, answer_ns))
 			return fail(op, link, ERR_UNAVAILABLE, "connecting timed out");
+		if (status == PGRES_POLLING_READING)
+			answer_ns = until_ns;
 		status = PQconnectPoll(link->native);
 	}
 	if (status == PGRES_POLLING_FAILED || PQsetnonblocking(link->native, 1) != 0)
@@ -130,20 +135,69 @@ static struct error *values_of(struct op *op, const struct pg_host *host, const 
 	return error_reclassify(err, ERR_UNAVAILABLE);
 }
 
+struct opening {
+	const struct pg_host *host;
+	uint64_t until_ns;
+	bool is_probe;
+	const char **values;
+
+	/* Results. */
+	struct pg_link *link;
+	bool is_at_role_limit;
+};
+
+/* A refused connection has no result with fields, so only the verbose message has the SQLSTATE and
+ * the server's function. Neither depends on lc_messages. */
+static bool says_role_limit(const char *message)
+{
+	return strstr(message, " 53300: ") && strstr(message, "InitializeSessionUserId");
+}
+
+/* Each address gets an equal share of the time that is left. */
+static struct error *open_address(struct op *op, void *context, const char *address, size_t left)
+{
+	struct opening *opening = context;
+	const uint64_t now_ns = MIN_OF(clock_monotonic_ns(), opening->until_ns);
+	struct pg_link *link = HEAP_NEW(struct pg_link);
+	link->name = opening->host->name;
+	opening->values[PG_ADDRESS_INDEX] = address;
+	link->native = PQconnectStartParams(opening->host->keywords, opening->values, 0);
+	PQsetNoticeReceiver(link->native, take_notice, link);
+	if (opening->is_probe)
+		PQsetErrorVerbosity(link->native, PQERRORS_VERBOSE);
+
+	struct error *err = finish_connecting(
+		op, link, now_ns + (opening->until_ns - now_ns) / left, opening->until_ns);
+	if (err) {
+		opening->is_at_role_limit |= says_role_limit(PQerrorMessage(link->native));
+		pg_close(link);
+	}
+	opening->link = err ? NULL : link;
+	return err;
+}
+
+static struct error *open_host(struct op *op, struct opening *opening)
+{
+	TRY(values_of(op, opening->host, &opening->values));
+	return host_try_each(op, opening->host->lookup, open_address, opening);
+}
+
 struct error *pg_connect(
 	struct op *op, const struct pg_host *host, uint64_t until_ns, struct pg_link **ret_link)
 {
-	const char **values;
-	*ret_link = NULL;
-	TRY(values_of(op, host, &values));
-	struct pg_link *link = HEAP_NEW(struct pg_link);
-	link->name = host->name;
-	link->native = PQconnectStartParams(host->keywords, values, 0);
-	PQsetNoticeReceiver(link->native, take_notice, link);
-	struct error *err = finish_connecting(op, link, until_ns);
-	if (err)
-		pg_close(link);
-	*ret_link = err ? NULL : link;
+	struct opening opening = {host, until_ns};
+	struct error *err = open_host(op, &opening);
+	*ret_link = opening.link;
+	return err;
+}
+
+struct error *pg_probe(
+	struct op *op, const struct pg_host *host, uint64_t until_ns, bool *ret_is_at_role_limit)
+{
+	struct opening opening = {host, until_ns, .is_probe = true};
+	struct error *err = open_host(op, &opening);
+	pg_close(opening.link);
+	*ret_is_at_role_limit = opening.is_at_role_limit;
 	return err;
 }
 

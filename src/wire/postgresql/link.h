@@ -30,6 +30,11 @@ MUST_CHECK struct error *pg_connect(
 	struct op *op, const struct pg_host *host, uint64_t until_ns, struct pg_link **ret_link);
 void pg_close(struct pg_link *link);
 
+/* Connects and disconnects. After an error, *ret_is_at_role_limit says that the server has accepted
+ * the login, but the role's CONNECTION LIMIT is in use. */
+MUST_CHECK struct error *pg_probe(
+	struct op *op, const struct pg_host *host, uint64_t until_ns, bool *ret_is_at_role_limit);
+
 /* Finds out whether the link has a server process of its own, and no pooler. If so, it makes the
  * server give up on a lock after `lock_timeout_ms`, and on a client that has vanished. */
 MUST_CHECK struct error *pg_set_up_session(

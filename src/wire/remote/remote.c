@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/tls_groups.h"
 
 /* A POP3 server sends a message's lines as they are. */
 #define LINE_MAX_BYTES MIB(64)
@@ -18,6 +19,7 @@ struct error *remote_trust_new(struct op *op, struct slice ca_pem, SSL_CTX **ret
 	SSL_CTX *trust = SSL_CTX_new(TLS_client_method());
 	if (!trust)
 		return op_fail(op, ERR_INTERNAL, "OpenSSL is out of memory");
+	tls_groups_offer(trust);
 	SSL_CTX_set_min_proto_version(trust, TLS1_2_VERSION);
 	SSL_CTX_set_verify(trust, SSL_VERIFY_PEER, NULL);
 	X509_STORE_set_flags(SSL_CTX_get_cert_store(trust), X509_V_FLAG_PARTIAL_CHAIN);

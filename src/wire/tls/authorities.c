@@ -8,6 +8,7 @@
 #include "base/buf.h"
 #include "base/ca_file.h"
 #include "base/hash_map.h"
+#include "base/tls_groups.h"
 
 struct loaded {
 	SSL_CTX *context; /* NULL: the file cannot be read */
@@ -63,6 +64,7 @@ static SSL_CTX *load(struct arena *arena, struct authorities authorities)
 	if (!authorities.file || authorities.adds_system)
 		add_system(arena, context);
 	ERR_clear_error();
+	tls_groups_offer(context);
 	SSL_CTX_dane_set_flags(context, DANE_FLAG_NO_DANE_EE_NAMECHECKS); /* RFC 7672 3.1.1 */
 	SSL_CTX_set_options(context, SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_RENEGOTIATION);
 	return context;

@@ -55,6 +55,24 @@ def test_postgresql(tmp_path):
         wait_for_finding(server, "not permitted to log in")
 
 
+def test_postgresql_at_the_connection_limit_of_the_role(tmp_path):
+    def refusals():
+        return (database.folder / "log").read_text().count("too many connections for role")
+
+    with (
+        PostgreSQL() as database,
+        database.keyspace() as name,
+        nodes_over(tmp_path, database, name, 1, **QUICK) as nodes,
+    ):
+        [server] = nodes.servers
+        database.sql("ALTER ROLE holdfast CONNECTION LIMIT 1")
+        until(lambda: refusals() > 5)
+        assert not findings(server)
+
+        database.sql("ALTER ROLE holdfast PASSWORD 'second'")
+        wait_for_finding(server, "authentication failed")
+
+
 def test_postgresql_keeps_its_last_valid_ca(tmp_path, authorities):
     old, new = authorities
     trusted = shutil.copy(old / "ca.pem", tmp_path / "ca.pem")

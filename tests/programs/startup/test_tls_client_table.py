@@ -1,6 +1,7 @@
 """Each TLS client but those of outgoing mail, with certificates that are nearly right."""
 
 import shutil
+import socket
 import subprocess
 
 import pytest
@@ -33,6 +34,8 @@ ATTACHMENT = "Subject: a\r\nContent-Type: application/pdf\r\nContent-Disposition
 class Site(Server):
     """One authority is in its CA files, and one is the system's. An untrusted certificate is from the other one."""
 
+    listens_on = "127.0.0.1"
+
     def __init__(self, folder, authorities, flaw):
         super().__init__(folder)
         self.authorities, self.flaw, self.endpoints = authorities, flaw, {}
@@ -45,7 +48,7 @@ class Site(Server):
 
     def endpoint(self, name, scheme="https", has_ca_file=True):
         issuer = self.authorities / ("own" if has_ca_file != (self.flaw == "untrusted") else "system")
-        made = Endpoint(scheme, FLAWS[self.flaw][0], issuer / f"{self.flaw}.pem", issuer / "key.pem")
+        made = Endpoint(scheme, FLAWS[self.flaw][0], issuer / f"{self.flaw}.pem", issuer / "key.pem", self.listens_on)
         self.endpoints[name] = self.own_stores.enter_context(made)
         return made
 
@@ -264,16 +267,11 @@ def test_every_client_has_a_row():
     assert callers_of(f"{libraries}|{layers}") == tried | set(" ".join(WITHOUT_ROW.values()).split())
 
 
-@pytest.mark.parametrize("flaw", FLAWS)
-@pytest.mark.parametrize("clients", ROWS)
-def test_only_the_right_certificate_gets_a_request(tmp_path, authorities, clients, flaw):
-    # libldap falls back to the common name.
-    is_right = flaw.startswith("none") or (clients, flaw) == (directory, "only the common name")
-
+def try_clients(site, clients, is_right):
     def waiting():
         return [name for name, one in site.endpoints.items() if not (any if is_right else len)(one.received)]
 
-    with Site(tmp_path, authorities, flaw) as site:
+    with site:
         try:
             clients(site)
             until(lambda: not waiting(), 30, every=0.02, shows=lambda: f"{waiting()}\n{site.log_text()}")
@@ -281,3 +279,65 @@ def test_only_the_right_certificate_gets_a_request(tmp_path, authorities, client
             if site.is_running():
                 site.kill()
     assert is_right or not {name: one.received for name, one in site.endpoints.items() if any(one.received)}
+
+
+@pytest.mark.parametrize("flaw", FLAWS)
+@pytest.mark.parametrize("clients", ROWS)
+def test_only_the_right_certificate_gets_a_request(tmp_path, authorities, clients, flaw):
+    # libldap falls back to the common name.
+    is_right = flaw.startswith("none") or (clients, flaw) == (directory, "only the common name")
+    try_clients(Site(tmp_path, authorities, flaw), clients, is_right)
+
+
+# libpq and libldap choose their own groups.
+@pytest.mark.parametrize("clients", [listeners, old_server, bus, content, cassandra])
+def test_the_client_hello_fits_one_packet(tmp_path, authorities, clients, monkeypatch):
+    """This configuration gives any OpenSSL a key share as large as the post-quantum one of 3.5."""
+    site = Site(tmp_path, authorities, "none, by address")
+    large = "openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\nGroups = ffdhe8192:X25519\n"
+    monkeypatch.setenv("OPENSSL_CONF", str(site.file("openssl.cnf", large)))
+    try_clients(site, clients, True)
+    assert not {name: one.hello_sizes for name, one in site.endpoints.items() if max(one.hello_sizes) > 1000}
+
+
+class SiteWithSilentAddress(Site):
+    """The name localhost has two addresses. The first drops each SYN, because its backlog is full."""
+
+    silent, listens_on = "127.0.0.2", "127.42.0.1"
+
+    def silence(self, port):
+        self.own_stores.enter_context(socket.create_server((self.silent, port), backlog=0))
+        self.own_stores.enter_context(socket.create_connection((self.silent, port)))
+
+    def endpoint(self, *arguments, **options):
+        made = super().endpoint(*arguments, **options)
+        self.silence(made.port)
+        return made
+
+    def launch(self, wait=False):
+        hosts = self.file("hosts", f"{self.silent} localhost s3.test\n{self.listens_on} localhost s3.test\n")
+        self.settings |= dict.fromkeys(["bus.timeout", "ldap.timeout", "postgresql.connect_timeout"], "1 s")
+        mount = 'mount --bind "$0" /etc/hosts; hostname localhost; exec "$@"'
+        self.start(wait, ["unshare", "--mount", "--uts", "sh", "-ec", mount, hosts])
+
+
+@pytest.mark.parametrize(
+    ("clients", "flaw"),
+    [(clients, flaw) for clients in (database, bus) for flaw in ("none, by name", "another name")]
+    + [pytest.param(clients, "none, by name", marks=pytest.mark.full) for clients in (cassandra, directory)],
+)
+def test_the_second_address_is_tried_and_verified(tmp_path, authorities, clients, flaw):
+    try_clients(SiteWithSilentAddress(tmp_path, authorities, flaw), clients, flaw.startswith("none"))
+
+
+def test_the_second_address_of_redis_and_of_a_bucket_is_tried(tmp_path, authorities):
+    """libcurl does not look localhost up."""
+    with SiteWithSilentAddress(tmp_path, authorities, "none, by name") as site:
+        redis = site.endpoint("Redis")
+        site.set("redis.", address=redis.address)
+        bucket(site, "backup.s3_")
+        store = site.endpoints["backup.s3_"]
+        site.set("backup.s3_", endpoint=f"http://s3.test:{store.port}")
+        site.launch(wait=True)
+        until(lambda: b"*" in redis.received and b"G" in store.received, 30, shows=site.log_text)
+        site.kill()

@@ -6,7 +6,9 @@
 
 #include "base/ca_file.h"
 #include "base/clock.h"
+#include "base/host.h"
 #include "base/secret_file.h"
+#include "base/tls_groups.h"
 
 /* Queue length limits, which bound what piles up on the broker when a node stops consuming. */
 #define WATCH_LENGTH_MAX 10000
@@ -78,6 +80,7 @@ static struct error *set_up_tls(struct op *op, const struct rabbitmq_options *op
 	const char *host, amqp_socket_t *socket)
 {
 	SSL_CTX *context = amqp_ssl_socket_get_context(socket);
+	tls_groups_offer(context);
 	amqp_ssl_socket_set_verify_peer(socket, 1);
 	bool is_trusting = options->tls_ca ? amqp_ssl_socket_set_cacert(
 						     socket, ca_file_current(options->tls_ca)) == 0
@@ -93,6 +96,28 @@ static struct error *set_up_tls(struct op *op, const struct rabbitmq_options *op
 	return NULL;
 }
 
+struct opening {
+	const struct rabbitmq_options *options;
+	const struct rabbitmq_host *host;
+	amqp_socket_t *socket;
+	struct error *err; /* of the attempt by name */
+};
+
+/* The library sends the name for SNI only if it resolves the name itself, so that comes first. Then
+ * OpenSSL still verifies the name that expect_host() has set. */
+static struct error *open_address(struct op *op, void *context, const char *address, size_t left)
+{
+	struct opening *opening = context;
+	struct timeval timeout = timeval_of(opening->options->timeout_ms);
+	if (!address)
+		return opening->err;
+	if (opening->options->tls)
+		amqp_ssl_socket_set_verify_hostname(opening->socket, false);
+	return rabbitmq_check_status(op,
+		amqp_socket_open_noblock(opening->socket, address, opening->host->port, &timeout),
+		"connecting");
+}
+
 struct error *rabbitmq_open_socket(struct op *op, const struct rabbitmq_options *options,
 	const struct rabbitmq_host *host, amqp_connection_state_t connection)
 {
@@ -105,8 +130,12 @@ struct error *rabbitmq_open_socket(struct op *op, const struct rabbitmq_options 
 		TRY(set_up_tls(op, options, host->name, socket));
 	amqp_set_handshake_timeout(connection, &timeout);
 	amqp_set_rpc_timeout(connection, &timeout);
-	return rabbitmq_check_status(op,
-		amqp_socket_open_noblock(socket, host->name, host->port, &timeout), "connecting");
+	const int status = amqp_socket_open_noblock(socket, host->name, host->port, &timeout);
+	struct opening opening = {
+		options, host, socket, rabbitmq_check_status(op, status, "connecting")};
+	/* The library goes on to the next address after a refusal, but not after a timeout. */
+	return status == AMQP_STATUS_TIMEOUT ? host_try_each(op, host->name, open_address, &opening)
+					     : opening.err;
 }
 
 static struct error *open_socket(

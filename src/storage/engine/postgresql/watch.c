@@ -129,14 +129,15 @@ static struct error *remember_xid(struct op *op, struct watch *watch)
 	return err;
 }
 
+/* At the role's limit, each connection of this node that ends makes room for a new one. */
 struct error *postgresql_probe(struct op *op, struct engine *engine)
 {
-	const struct pool *pool = pool_of(engine);
-	struct pg_link *link;
-	TRY(pg_connect(op, &pool->options->hosts.items[pool->primary],
-		deadline_of(op, pool->options->connect_timeout_ms), &link));
-	pg_close(link);
-	return NULL;
+	struct pool *pool = pool_of(engine);
+	bool is_at_role_limit;
+	struct error *err = pg_probe(op, &pool->options->hosts.items[pool->primary],
+		deadline_of(op, pool->options->connect_timeout_ms), &is_at_role_limit);
+	AUTO_LOCK(&pool->lock);
+	return is_at_role_limit && (pool->used_count || pool->idle_count) ? NULL : err;
 }
 
 static struct error *watch_round(struct op *op, void *context, uint64_t *ret_pause_ns)
