@@ -136,7 +136,7 @@ def services(site):
 @row(
     "programs/holdfastd/health_notice",
     "programs/holdfastctl/users/ctl_james",
-    "jobs/migrate/source",
+    "jobs/migrate/imap/source",
     "jobs/migrate/domain/credentials",
 )
 def monitor_and_imports(site):
@@ -160,7 +160,7 @@ def monitor_and_imports(site):
     run("import", "domain", "example.com", old.host, "--port", old.port, "--ca", site.ca, *oauth)
 
 
-@row("jobs/migrate/importing")
+@row("jobs/migrate/imap/importing")
 def uidls(site):
     """The import reads them after the mail. It gets that from this server, whose own certificate is right."""
     pop3, own = site.endpoint("UIDLs", "pop3"), site.authorities / "own"
@@ -173,7 +173,7 @@ def uidls(site):
     assert task["counts"]["failed"] and "UIDLs are not kept" in str(task)
 
 
-@row("users/directory/old_server")
+@row("users/directory/moving/old_server")
 def old_server(site):
     schemes = {"imap": "imaps", "pop3": "pop3", "managesieve": "sieve"}
     site.settings |= sieve.listening(site)
@@ -213,7 +213,7 @@ def bus(site):
     site.launch()
 
 
-@row("storage/blob/blob_s3")
+@row("storage/bucket/blob_s3")
 def content(site):
     site.set("content.", store="s3")
     bucket(site, "s3.")

@@ -118,6 +118,15 @@ def test_the_files_of_init(disk, tmp_path, monkeypatch):
         assert "INBOX" in server.start().folders("postmaster@example.org")
 
 
+def test_the_mark_of_an_incomplete_import(server, disk, tmp_path):
+    server.ctl("quota", "default", "1", "0")
+    (tmp_path / "old.mbox").write_text("From sender Thu Jan  1 00:00:00 2026\nSubject: too large\n\ntext\n")
+    command = ["import", "mbox", tmp_path / "old.mbox", ALICE, "--manifest", disk.root / "manifest"]
+    subprocess.run([*disk.prefix, HOLDFASTCTL, "--data", server.data, *command], check=False, capture_output=True)
+    disk.lose_unsynced()
+    assert "old.mbox" in (disk.root / "manifest.incomplete").read_text()
+
+
 def test_the_ledger_of_uncertain_commits(postgresql, disk, tmp_path):
     with postgresql.keyspace() as database, Proxy(postgresql) as proxy:
         connection = {"postgresql.connection": connection_to(database, proxy) + "?sslmode=disable"}

@@ -175,7 +175,7 @@ WAYS = {
     "Email/get": ("front/jmap/message/stored", lambda site: jmap(site, "Email/get")),
     "export maildir": ("admin/users/admin_messages", lambda site: export(site, "maildir")),
     "export mbox": ("", lambda site: export(site, "mbox")),
-    "export imap": ("jobs/migrate/export_batch", export_by_imap),
+    "export imap": ("jobs/migrate/imap/export_batch", export_by_imap),
     "archive": ("jobs/task/archive_kind", archive),
     "backup": ("jobs/backup/indexer", backup),
 }
@@ -183,13 +183,13 @@ WITHOUT_ROW = {
     "is part of the way backup": "jobs/backup/restore_account",
     "has a test below": "jobs/task/move_content_kind mail/repair/repair_mailbox mta/queue/items search/query/match",
     "belongs to an operation of the interruption checker": "front/jmap/mail/email_set front/jmap/submission/mdn "
-    "front/jmap/submission/email_submission jobs/migrate/compare "
+    "front/jmap/submission/email_submission jobs/migrate/imap/compare "
     "jobs/migrate/move/mirror_folder jobs/task/sieve_kind mail/gc/audit mail/repair/repair_vault mail/repair/summaries "
     "jobs/migrate/message_change",
     "see test_misplaced_files.py": "mta/repository/read",
     "requires a second engine; see test_store_copy.py": "jobs/copy/procedure jobs/copy/source",
     "gives no message to a user": "admin/mail/admin_trace events/consumer/webhook_calendar "
-    "front/jmap/mail/email_filter jobs/backup/unused_store jobs/migrate/pop3_uidls mta/scan/learn "
+    "front/jmap/mail/email_filter jobs/backup/unused_store jobs/migrate/imap/pop3_uidls mta/scan/learn "
     "programs/holdfastd/mail_probe programs/runtime/content programs/runtime/store_check "
     "search/indexer/attachments search/query/sort_keys",
 }

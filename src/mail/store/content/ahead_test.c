@@ -127,7 +127,7 @@ static void work_is_left_out_while_all_threads_are_taken(void **state)
 	for (int round = 0; round < 2; round++) {
 		unsigned depth = 0;
 		assert_null(ahead_each(&w->op, 1, 1, nest, &depth));
-		assert_int_equal(depth, 128);
+		assert_int_equal(depth, 100);
 	}
 }
 
