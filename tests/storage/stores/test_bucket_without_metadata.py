@@ -62,7 +62,9 @@ def copied(folder, settings):
 
 
 def script_is_read(site):
-    return SCRIPT in site.ctl("sieve", "get", ALICE, "main", check=False).stdout
+    done = site.ctl("sieve", "get", ALICE, "main", check=False)
+    assert done.returncode or SCRIPT in done.stdout
+    return not done.returncode
 
 
 def quarantine_is_released(site):
