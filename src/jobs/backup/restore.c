@@ -12,6 +12,7 @@
 #include "jobs/backup/unused_store.h"
 #include "storage/blob/blob.h"
 #include "storage/blob/blob_sealed.h"
+#include "mail/store/content/held_content.h"
 #include "mail/image/image.h"
 #include "mail/store/follow.h"
 #include "storage/blob/seal.h"
@@ -72,11 +73,10 @@ static struct error *begin_restore(
 	struct engine *engine = mail_store_engine(target->mails);
 	struct restore_mark mark;
 	bool found;
-	if ((run->has_sealed_content && !blob_sealed_is_wanted(&blob_sealed_config)) ||
-		(run->has_content_key && !blob_sealed_config.key_file))
+	if (run->has_content_key && !blob_sealed_config.key_file)
 		return op_fail(op, ERR_INVALID,
-			"the backup's content is compressed or encrypted; set content.compression "
-			"and content.key_file as on the server that it is from");
+			"the backup's content is encrypted; set content.key_file as on the server "
+			"that it is from");
 	TRY(restore_mark_get(op, engine, &found, &mark));
 	if (found && mark.run_number && !uuid_is_nil(mark.run_id)) {
 		return uuid_equal(mark.run_id, run->id)
@@ -176,7 +176,9 @@ static struct error *take_content(
 	if (content->is_held)
 		mutations_put(&u->rows, &message_table, key_id(arena, id.uuid),
 			key_kind_row(arena, MESSAGE_HOLD),
-			row_encode_in(arena, &content_hold_row, &(struct content_hold){0}),
+			row_encode_in(arena, &content_hold_row,
+				&(struct content_hold){
+					.sha256 = held_content_checksum(arena, content->bytes)}),
 			blob_put_us(id));
 	if (!blob_is_apart(u->target->stored, id))
 		return blob_put_copy(u->target->stored, op, id, content->bytes, &u->rows);

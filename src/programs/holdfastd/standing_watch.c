@@ -233,7 +233,7 @@ void standing_watch_start(struct standing_watch *watch, struct queue *queue)
 	/* An outage has findings of its own, so these come only after some minutes. */
 	watch->token_job.failures = (struct health_signal){.concern = HEALTH_STORAGE,
 		.problem = "the store's token cannot be advanced, so removals from the bucket may "
-			   "wait; check the permissions of s3.access_key",
+			   "wait; check the bucket's quota and the permissions of s3.access_key",
 		.threshold = 30};
 	watch->held_job.failures = (struct health_signal){.concern = HEALTH_QUEUE,
 		.problem = "the queue cannot be searched for restored mail; check the row store",

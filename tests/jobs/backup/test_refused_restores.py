@@ -18,18 +18,25 @@ def refusal_of_restore(server, *arguments):
     return done.stderr
 
 
-@pytest.mark.parametrize("flaw", [{"content.compression": "none"}, {"content.key_file": ""}], ids=min)
-def test_it_requires_the_settings_of_the_content(tmp_path, flaw):
-    settings = backing_up(tmp_path, content__compression="zstd")
-    if "content.key_file" in flaw:
-        settings["content.key_file"] = key_file(tmp_path / "key")
+def test_it_requires_the_key_of_the_content_but_no_compression_setting(tmp_path):
+    settings = backing_up(tmp_path, content__compression="zstd") | {"content.key_file": key_file(tmp_path / "key")}
     with with_users(tmp_path / "old", settings) as old:
         old.deliver(noise("first", 9000))
         back_up(old)
 
-    with new_server(tmp_path / "new", settings | flaw) as new:
-        assert "content is compressed or encrypted" in refusal_of_restore(new)
-        new.settings |= settings
+    with new_server(tmp_path / "new", settings | {"content.key_file": ""}) as new:
+        assert "content is encrypted" in refusal_of_restore(new)
+        new.settings |= settings | {"content.compression": "none"}
+        offline(new, "restore")
+        assert [mail["Subject"] for mail in inbox(new.start())] == ["first"]
+
+
+def test_compressed_content_is_restored_without_its_setting(tmp_path):
+    with with_users(tmp_path / "old", backing_up(tmp_path, content__compression="zstd")) as old:
+        old.deliver(noise("first", 9000))
+        back_up(old)
+
+    with new_server(tmp_path / "new", backing_up(tmp_path, content__compression="none")) as new:
         offline(new, "restore")
         assert [mail["Subject"] for mail in inbox(new.start())] == ["first"]
 
