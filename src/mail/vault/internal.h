@@ -29,11 +29,6 @@ bool vault_keeps(const struct message_deletion *gone, bool is_on_hold);
 uint64_t vault_reach_us(struct account_id account, bool is_on_hold);
 
 struct message_rows;
-struct vault_message;
-
-/* Is this result of reading its content damage, which garbage collection cannot explain? */
-bool vault_content_is_lost(const struct vault_message *message, const struct error *err);
-
 /* The two halves of vault_restore. The request has no mailbox yet. */
 MUST_CHECK struct error *vault_request(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, const struct message_rows *rows,

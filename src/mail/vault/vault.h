@@ -88,6 +88,9 @@ MUST_CHECK struct error *vault_find(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *vault_content(struct op *op, struct mail_store *store,
 	const struct vault_message *message, struct slice *ret_bytes);
 
+/* Is this result of reading its content damage, which garbage collection cannot explain? */
+bool vault_content_is_lost(const struct vault_message *message, const struct error *err);
+
 /* Takes a message out of the vault because the account has a sound copy of it. Nothing happens if
  * it is not there. */
 MUST_CHECK struct error *vault_mark_replaced(

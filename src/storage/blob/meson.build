@@ -15,6 +15,7 @@ unit_tests += {
   'blob': files('blob_test.c'),
   'blob_cache': files('blob_cache_test.c'),
   'blob_checksums': files('checksums_test.c'),
+  'blob_fallback': files('blob_fallback_test.c'),
   'blob_inline': files('blob_inline_test.c'),
   'blob_seal': files('seal_test.c'),
   'blob_verified': files('blob_verified_test.c'),

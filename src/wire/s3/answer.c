@@ -65,7 +65,8 @@ bool s3_parse_listing(struct arena *arena, struct slice body, struct s3_listing 
 {
 	struct walk walk;
 	struct s3_listing listing = {0};
-	size_t room = 0;
+	size_t room = 0, class_count = 0;
+	bool is_archived = false;
 	walk_begin(&walk, arena, body);
 	while (walk_next(&walk)) {
 		if (!has_root(&walk, SLICE("ListBucketResult")))
@@ -78,6 +79,14 @@ bool s3_parse_listing(struct arena *arena, struct slice body, struct s3_listing 
 		if (is_within(&walk, SLICE("Contents"), SLICE("Size")) &&
 			slice_parse_u64(walk.value, &size))
 			*ARENA_PUSH(arena, listing.sizes, listing.size_count) = size;
+		if (is_within(&walk, SLICE("Contents"), SLICE("StorageClass")))
+			is_archived = slice_equal(walk.value, SLICE("GLACIER")) ||
+				      slice_equal(walk.value, SLICE("DEEP_ARCHIVE"));
+		if (is_top(&walk, SLICE("Contents"))) {
+			while (class_count < listing.count)
+				*ARENA_PUSH(arena, listing.is_archived, class_count) = is_archived;
+			is_archived = false;
+		}
 		if (!is_within(&walk, SLICE("Contents"), SLICE("Key")))
 			continue;
 		if (listing.count == room) {

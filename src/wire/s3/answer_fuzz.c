@@ -31,8 +31,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	struct s3_uploads uploads;
 	uint64_t us;
 	arena_init(&arena);
-	if (s3_parse_listing(&arena, text, &listing))
+	if (s3_parse_listing(&arena, text, &listing)) {
 		assert(listing.count <= size);
+		for (size_t i = 0; i < listing.count; i++)
+			assert(!listing.is_archived[i] || size > strlen("GLACIER"));
+	}
 	if (s3_parse_uploads(&arena, text, &uploads))
 		for (size_t i = 0; i < uploads.count; i++)
 			assert(uploads.items[i].upload_id.len && uploads.items[i].begun_us);

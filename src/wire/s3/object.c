@@ -301,6 +301,7 @@ static void finish_get(struct op *op, struct s3_request *request, struct s3_get 
 	get->err = NULL;
 	get->bytes = get->sha256 = get->id = SLICE("");
 	get->size = 0;
+	get->is_archived = slice_equal(request->code, SLICE("InvalidObjectState"));
 	if (request->status == 416) {
 		/* The offset is at or past the end of the object. */
 		get->size = UINT64_MAX;
@@ -468,7 +469,8 @@ struct error *s3_list_all(
 		for (size_t i = 0; i < page.count; i++)
 			*ARENA_PUSH(&op->arena, all.items, all.count) =
 				(struct s3_object){page.keys[i],
-					page.size_count == page.count ? page.sizes[i] : UINT64_MAX};
+					page.size_count == page.count ? page.sizes[i] : UINT64_MAX,
+					.is_archived = page.is_archived[i]};
 	} while (page.is_truncated);
 	*ret_objects = all;
 	return NULL;

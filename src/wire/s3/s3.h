@@ -77,6 +77,7 @@ struct s3_get {
 	uint64_t size;       /* of the whole object; UINT64_MAX: not reported */
 	struct slice sha256; /* from the object's metadata; empty if absent */
 	struct slice id;     /* likewise */
+	bool is_archived;    /* with `err`: the object must be thawed first */
 };
 
 /* Reads several objects concurrently. Each read has its own error. */
@@ -104,6 +105,7 @@ struct s3_objects {
 		struct slice key;
 		uint64_t size; /* UINT64_MAX: the store does not say */
 		struct slice version;
+		bool is_archived; /* its class is an archive, but it may be thawed at present */
 	} * items;
 	size_t count;
 };

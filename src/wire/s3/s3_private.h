@@ -55,6 +55,7 @@ struct s3_listing {
 	struct slice next_token; /* NextContinuationToken */
 	uint64_t *sizes;
 	size_t size_count;
+	bool *is_archived; /* for each key */
 };
 bool s3_parse_listing(struct arena *arena, struct slice body, struct s3_listing *ret_listing);
 

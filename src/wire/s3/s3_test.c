@@ -115,6 +115,22 @@ static void a_listing_is_read_whatever_else_it_says(void **state)
 	assert_int_equal(listing.keys[2].len, 0);
 }
 
+static void a_storage_class_belongs_to_its_own_object(void **state)
+{
+	struct op *op = *state;
+	struct s3_listing listing;
+	assert_true(s3_parse_listing(&op->arena,
+		SLICE("<ListBucketResult>"
+		      "<Contents><StorageClass>GLACIER</StorageClass><Key>a</Key></Contents>"
+		      "<Contents><Key>b</Key></Contents>"
+		      "<Contents><Key>c</Key><StorageClass>DEEP_ARCHIVE</StorageClass></Contents>"
+		      "<Contents><Key>d</Key><StorageClass>GLACIER_IR</StorageClass></Contents>"
+		      "</ListBucketResult>"),
+		&listing));
+	for (size_t i = 0; i < 4; i++)
+		assert_int_equal(listing.is_archived[i], i % 2 == 0);
+}
+
 static void what_is_broken_is_no_listing(void **state)
 {
 	static const struct slice broken[] = {SLICE_INIT(""), SLICE_INIT("text"),
@@ -231,6 +247,7 @@ int main(void)
 		CASE(a_signature_is_as_amazon_has_it),
 		CASE(urls_are_written_as_they_are_signed),
 		CASE(a_listing_is_read_whatever_else_it_says),
+		CASE(a_storage_class_belongs_to_its_own_object),
 		CASE(what_is_broken_is_no_listing),
 		CASE(unfinished_uploads_are_read_with_their_age),
 		CASE(the_code_of_an_error_is_found_where_it_belongs),
