@@ -9,6 +9,7 @@ sources += files(
   'record.c',
   'restore.c',
   'restore_account.c',
+  'restore_content.c',
   'restore_target.c',
   'restore_tenant.c',
   'runs.c',

@@ -5,6 +5,7 @@
 
 #include "node/ahead.h"
 #include "base/suspects.h"
+#include "jobs/backup/restore_content.h"
 #include "jobs/backup/restore_target.h"
 #include "jobs/backup/settings.h"
 #include "jobs/backup/shared_content.h"
@@ -574,7 +575,8 @@ static struct error *name_older_run(
 	struct op *op, struct restoring *r, uint32_t number, const struct backup_entry *entry)
 {
 	const struct restoration_report *report = r->report;
-	const bool was_in_vain = !*report->restored && !*report->scripts && !r->request->run;
+	const bool was_in_vain =
+		!*report->restored && !*report->replaced && !*report->scripts && !r->request->run;
 	const char *advice;
 	if (!was_in_vain && !*report->failed && entry->refresh_us != ENTRY_HAS_PROBLEMS)
 		return NULL;
@@ -615,6 +617,9 @@ static struct error *restore(struct op *op, struct restoring *r, struct accounts
 	for (size_t i = 0; i < live.count; i++)
 		TRY(visit_folder(op, r, live.items[i].id, note_page));
 	TRY(restore_missing(op, r));
+	if (uuid_equal(entry.id, r->target.uuid) && !r->request->folder.len)
+		TRY(restore_other_content(
+			op, r->store, r->server, &r->saved, r->target, r->report));
 	if (r->request->wants_scripts && !ID_IS_NIL(r->saved.scripts))
 		TRY(restore_scripts(op, r));
 	return name_older_run(op, r, manifest.run.number, &entry);

@@ -19,6 +19,13 @@ enum { TOTAL, RESTORED, PRESENT, FAILED, REPLACED, SCRIPTS };
 const char *const task_restore_account_counts[] = {
 	"total", "restored", "present", "failed", "replaced", "scripts", NULL};
 
+static struct blob_store *stored_content;
+
+void task_restore_account_set_content(struct blob_store *stored)
+{
+	stored_content = stored;
+}
+
 /* An earlier release refuses the fields after `into`, so they are left out unless they are needed.
  */
 struct slice task_restore_account_input(
@@ -105,7 +112,8 @@ static struct error *choose_run(
 
 struct error *task_restore_account_step(struct op *op, struct task_run *run, bool *ret_more)
 {
-	const struct backup_source server = {run->store, NULL, run->pace, run->pace_context};
+	const struct backup_source server = {
+		run->store, stored_content, run->pace, run->pace_context};
 	uint64_t *counts = run->counts;
 	const struct restoration_report report = {&counts[TOTAL], &counts[RESTORED],
 		&counts[PRESENT], &counts[FAILED], &counts[REPLACED], &counts[SCRIPTS], add_finding,

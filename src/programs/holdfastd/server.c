@@ -77,6 +77,7 @@
 #include "jobs/task/gc_purged_kind.h"
 #include "jobs/task/import_domain_kind.h"
 #include "jobs/task/move_content_kind.h"
+#include "jobs/task/restore_account_kind.h"
 
 struct server {
 	void (*fail)(const char *reason);
@@ -568,6 +569,7 @@ static struct error *meet_neighbours(struct op *op, struct server *server)
 		node.settings.content});
 	task_gc_purged_set_stores(
 		content_bucket(&server->storage.content), server->storage.checkpoints);
+	task_restore_account_set_content(server->storage.content.stored);
 	task_import_domain_set_node(node.id, server->data.path);
 	server->tasks = task_runner_start(
 		server->storage.mails, server->storage.accounts, server->storage.search, &node);
