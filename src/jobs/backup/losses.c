@@ -108,6 +108,9 @@ static struct error *search_older(struct op *op, struct losses *losses)
 		saved_account_init(&older);
 		struct error *err = search_run(op, losses, &runs.items[i], &older);
 		saved_account_done(&older);
+		if (backup_error_is_refusal(err))
+			REPORT(op, losses, "run %u was not searched: %s", runs.items[i].number,
+				error_chain(&op->arena, err));
 		TRY(op_release(op, mark, err && error_is_outage(err) ? err : NULL));
 	}
 	if (losses->count)

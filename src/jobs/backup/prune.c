@@ -72,8 +72,13 @@ static struct error *remove_object(
 	struct error *err = op_release(op, mark, backup_store_remove(op, pruning->store, name));
 	pruning->refusals = err ? pruning->refusals + 1 : 0;
 	*count += !err;
-	if (err)
-		pruning->report->refused = error_chain(&op->arena, err);
+	if (!err)
+		return NULL;
+	pruning->report->refused = error_chain(&op->arena, err);
+	pruning->report->overdue = arena_printf(&op->arena,
+		"old runs or packs cannot be removed; let the server delete at the destination, "
+		"and run holdfastctl backup prune (%s)",
+		pruning->report->refused);
 	return NULL;
 }
 
@@ -149,6 +154,8 @@ static struct error *note_remaining(struct op *op, struct pruning *pruning)
 	TRY(runs_list(op, pruning->store, &runs));
 	if (before.count && !runs_find(runs, before.items[before.count - 1].id))
 		return op_fail(op, ERR_UNAVAILABLE, "the destination does not list its last run");
+	const bool *is_kept = choose_kept(&op->arena, runs);
+	bool has_overdue = false;
 	for (const struct run_name *run = runs.items; run != runs.items + runs.count; run++) {
 		bool is_readable;
 		TRY(read_run(op, pruning, run, &pruning->packs, &is_readable));
@@ -156,8 +163,10 @@ static struct error *note_remaining(struct op *op, struct pruning *pruning)
 			slice_from_cstr(run_prefix(&op->arena, run->number, run->id)), pruning);
 		if (!is_readable)
 			pruning->unreadable = run->number;
-		if (!runs_find(pruning->survey->own, run->id))
-			buf_printf(&foreign, "%s%u", foreign.len ? ", " : "", run->number);
+		if (runs_find(pruning->survey->own, run->id))
+			continue;
+		buf_printf(&foreign, "%s%u", foreign.len ? ", " : "", run->number);
+		has_overdue |= !is_kept[run - runs.items];
 	}
 	if (pruning->unreadable)
 		pruning->report->unreadable = arena_printf(&op->arena,
@@ -170,6 +179,8 @@ static struct error *note_remaining(struct op *op, struct pruning *pruning)
 			"these runs are not this installation's, and stay until holdfastctl backup "
 			"prune --remove N: " SLICE_FMT,
 			SLICE_ARG(buf_as_slice(&foreign)));
+	if (has_overdue && !pruning->report->overdue)
+		pruning->report->overdue = pruning->report->foreign;
 	return NULL;
 }
 

@@ -408,7 +408,7 @@ static struct error *check_both_copies(struct op *op, const struct run_reading *
 	for (size_t i = 0; i < ARRAY_SIZE(names) && reading->manifest->run.has_copies; i++) {
 		struct slice plain;
 		struct error *err = backup_store_load_one(op, reading->store, names[i], &plain);
-		if (err && error_is_outage(err))
+		if (err && (error_is_outage(err) || backup_error_is_refusal(err)))
 			return err;
 		if (err)
 			note_spare_damage(op, reading, counts, err);

@@ -96,6 +96,41 @@ struct error *scrub_choose_packs(
 	return NULL;
 }
 
+static bool is_archived(struct backup_names names, const char *name)
+{
+	const struct backup_object *object = backup_names_find(names, name);
+	return object && object->is_archived;
+}
+
+struct error *scrub_count_archived(struct op *op, struct backup_store *store,
+	const struct run_manifest *manifest, uint64_t *ret_count)
+{
+	struct backup_names packs, copies;
+	*ret_count = 0;
+	if (!backup_config.s3.bucket)
+		return NULL;
+
+	TRY(backup_store_list(op, store, "packs/", &packs));
+	TRY(backup_store_list(op, store, backup_copy_name(&op->arena, "packs/"), &copies));
+	for (size_t i = 0; i < manifest->pack_count; i++) {
+		const char *name = pack_name(&op->arena, manifest->packs[i].id);
+		*ret_count += is_archived(packs, name) ||
+			      is_archived(copies, backup_copy_name(&op->arena, name));
+	}
+	return NULL;
+}
+
+uint64_t scrub_unsettled_damage_us(const struct run_manifest *manifest, uint64_t before_us)
+{
+	const uint64_t begun_us = uuid_made_at_us(manifest->run.id);
+	const uint64_t found_us =
+		manifest->run.damaged_packs ? begun_us : MIN_OF(before_us, begun_us);
+	for (size_t i = 0; i < manifest->pack_count; i++)
+		if (seen_us(&manifest->packs[i]) < found_us)
+			return found_us;
+	return 0;
+}
+
 static bool uses_any(const struct backup_entry *entry, const struct hash_map *packs)
 {
 	struct reader uses = reader_of(entry->packs);

@@ -24,6 +24,14 @@ MUST_CHECK struct error *run_verdict_get(struct op *op, struct backup_store *sto
 MUST_CHECK struct error *scrub_choose_packs(struct op *op, struct backup_store *store,
 	struct run_manifest *base, struct slice *ret_ids);
 
+/* Counts the run's packs that the bucket lists in an archive class. */
+MUST_CHECK struct error *scrub_count_archived(struct op *op, struct backup_store *store,
+	const struct run_manifest *manifest, uint64_t *ret_count);
+
+/* When a sample last had damage, as long as the run has packs that were not read since; else 0.
+ * `before_us` is the result for the previous run. */
+uint64_t scrub_unsettled_damage_us(const struct run_manifest *manifest, uint64_t before_us);
+
 /* Visits those chunks of the entry that are in `packs` (id -> struct backup_pack), in the pack and
  * in its copy. */
 MUST_CHECK struct error *scrub_entry(struct op *op, struct backup_store *store,

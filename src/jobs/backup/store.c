@@ -23,7 +23,7 @@ struct backup_store {
 	struct op op;  /* its arena holds the keys */
 	struct s3 *s3; /* NULL: `directory` */
 	const char *directory;
-	bool is_writable;
+	bool is_writable, replaces_archived;
 	struct seal_keys keys;
 	struct s3_retention retention; /* read when it is first needed */
 	struct mutex lock;             /* guards the members below */
@@ -102,6 +102,11 @@ void backup_store_close(struct backup_store *store)
 	free(store);
 }
 
+void backup_store_replace_archived(struct backup_store *store)
+{
+	store->replaces_archived = true;
+}
+
 struct slice backup_store_key_name(const struct backup_store *store)
 {
 	if (!store->keys.count)
@@ -160,6 +165,11 @@ static struct error *get_once(struct op *op, struct backup_store *store, const c
 		TRY(find_oldest_version(op, store, &get));
 	s3_get_many(op, store->s3, &get, 1);
 	*ret_bytes = get.bytes;
+	if (get.err && get.is_archived)
+		return op_fail(op, store->replaces_archived ? ERR_CORRUPT : ERR_DENIED,
+			"%s is in an archive class; thaw the backup's objects with the store's "
+			"RestoreObject, and repeat the command",
+			name);
 	return get.err;
 }
 
@@ -187,7 +197,7 @@ struct error *backup_store_get(struct op *op, struct backup_store *store, const 
 		struct error *err = get_once(op, store, name, offset, length, ret_bytes);
 		if (!err)
 			note_read(store, name, true);
-		if (!err || !other)
+		if (!err || !other || (store->s3 && backup_error_is_refusal(err)))
 			return err;
 		const struct error *outage = get_once(op, store, other, 0, 1, &byte);
 		if (outage)
@@ -214,7 +224,7 @@ static struct error *list_bucket(
 	for (size_t i = 0; i < found.count; i++)
 		names->items[i] = (struct backup_object){
 			arena_cstr(&op->arena, slice_from(found.items[i].key, skipped)),
-			found.items[i].size};
+			found.items[i].size, found.items[i].is_archived};
 	return NULL;
 }
 
@@ -365,5 +375,5 @@ struct error *backup_store_load(
 		return NULL;
 	struct error *again =
 		backup_store_load_one(op, store, backup_copy_name(&op->arena, name), ret_plain);
-	return !again || error_is_outage(again) ? again : err;
+	return !again || error_is_outage(again) || backup_error_is_refusal(again) ? again : err;
 }

@@ -14,6 +14,9 @@ MUST_CHECK struct error *backup_store_open(struct op *op, struct backup_store **
 struct backup_store *backup_store_new_directory(const char *path);
 void backup_store_close(struct backup_store *store);
 
+/* For a run, which can copy the data again: an archived object then counts as damaged. */
+void backup_store_replace_archived(struct backup_store *store);
+
 /* The name of the key that encrypts; empty: there is none. */
 struct slice backup_store_key_name(const struct backup_store *store);
 
@@ -38,7 +41,7 @@ MUST_CHECK struct error *backup_store_put(
 	struct op *op, struct backup_store *store, const char *name, struct slice bytes);
 
 /* The range is clamped to the object. ERR_NOT_FOUND. ERR_CORRUPT: reading it keeps failing,
- * although other objects can be read. */
+ * although other objects can be read. ERR_DENIED: it is archived, and must be thawed. */
 MUST_CHECK struct error *backup_store_get(struct op *op, struct backup_store *store,
 	const char *name, uint64_t offset, uint64_t length, struct slice *ret_bytes);
 
@@ -46,7 +49,8 @@ struct backup_names {
 	struct backup_object {
 		const char *name;
 		uint64_t size; /* UINT64_MAX: unknown */
-	} * items;             /* ascending */
+		bool is_archived;
+	} * items; /* ascending */
 	size_t count;
 };
 
@@ -78,6 +82,12 @@ MUST_CHECK struct error *backup_store_load(
 /* Reads it without resorting to the copy. */
 MUST_CHECK struct error *backup_store_load_one(
 	struct op *op, struct backup_store *store, const char *name, struct slice *ret_plain);
+
+/* Does the destination withhold an object that it has? A reader must not go on without it. */
+static inline bool backup_error_is_refusal(const struct error *err)
+{
+	return err && err->kind == ERR_DENIED;
+}
 
 /* Is an object missing or damaged, so that another attempt would fail too? */
 static inline bool backup_error_is_damage(const struct error *err)

@@ -128,7 +128,9 @@ static struct error *open_work(struct op *op, struct task_run *task)
 		.task = task, .source = {task->store, task->stored, show_progress_and_pace, work}};
 	op_init(&work->op, "backup");
 	task->own = work;
-	return backup_store_open(op, &work->store);
+	TRY(backup_store_open(op, &work->store));
+	backup_store_replace_archived(work->store);
+	return NULL;
 }
 
 static struct error *step_part(
@@ -289,7 +291,8 @@ static struct error *prune(struct op *op, struct backup_work *work, struct backu
 		if (lines[i])
 			task_add_finding(task, slice_from_cstr(arena_printf(&op->arena,
 						       "not everything was pruned: %s", lines[i])));
-	survey->state.warning = slice_from_cstr(pruned.unreadable);
+	survey->state.warning =
+		slice_from_cstr(pruned.unreadable ? pruned.unreadable : pruned.overdue);
 	return NULL;
 }
 
@@ -324,6 +327,11 @@ static struct error *report_and_prune(struct op *op, struct backup_work *work)
 		TRY(known_damage_record_backup(op, engine, DAMAGE_ALL_ACCOUNTS, false));
 	survey.state.failure = SLICE_NONE;
 	survey.state.read_us = scrub_read_in_full_us(&manifest);
+	if (features_allow(FEATURE_LEVEL_8)) {
+		TRY(scrub_count_archived(op, work->store, &manifest, &survey.state.archived_packs));
+		survey.state.damage_us =
+			scrub_unsettled_damage_us(&manifest, survey.state.damage_us);
+	}
 	TRY(backup_survey_save(op, engine, &survey, (struct uuid){0}));
 	TRY(prune(op, work, &survey, (struct prune_request){.applies_rule = true}));
 	TRY(backup_survey_save(op, engine, &survey, (struct uuid){0}));

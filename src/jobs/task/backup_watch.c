@@ -22,6 +22,7 @@ HEALTH_SIGNAL(is_behind, HEALTH_STORAGE, 1, "backup: see holdfastctl backup list
 HEALTH_SIGNAL(has_stopped, HEALTH_STORAGE, 1, "backup: no runs are made");
 HEALTH_SIGNAL(has_failed, HEALTH_STORAGE, 1, "backup: the last run failed");
 HEALTH_SIGNAL(cannot_prune, HEALTH_STORAGE, 1, "backup: not everything is pruned");
+HEALTH_SIGNAL(may_not_restore, HEALTH_STORAGE, 1, "backup: a restore may not get all mail");
 METRIC_GAUGE_OPTIONAL(read_age, "backup_read_age_seconds",
 	"Time since the backup was last read in full; absent if it never was");
 
@@ -92,6 +93,21 @@ static const char *find_fault(struct arena *arena, struct run_list runs, struct 
 	return NULL;
 }
 
+/* A verdict is on the last run, so it is later than any sample. */
+static const char *find_doubt(
+	struct arena *arena, const struct backup_state *state, struct run_verdict verdict)
+{
+	if (state->archived_packs)
+		return arena_printf(arena,
+			"%llu packs of the last run are in an archive class; remove the bucket's "
+			"lifecycle rule, and run holdfastctl backup run --full",
+			(unsigned long long)state->archived_packs);
+	return state->damage_us && !verdict.at_us
+		       ? "a run has replaced damaged packs, but has read only a sample; run "
+			 "holdfastctl backup verify"
+		       : NULL;
+}
+
 static void set_finding(struct op *op, struct health_signal *signal, struct slice text)
 {
 	if (text.len)
@@ -120,12 +136,15 @@ static struct error *look(struct op *op, struct backup_watch *watch, struct back
 		survey.dispute ? slice_from_cstr(survey.dispute) : survey.state.warning);
 	if (survey.refusal) {
 		health_clear(&is_behind);
+		health_clear(&may_not_restore);
 		return backup_survey_answer(op, store, watch->engine, &survey);
 	}
 	const struct run_name *last =
 		survey.own.count ? &survey.own.items[survey.own.count - 1] : NULL;
 	if (last)
 		TRY(run_verdict_get(op, store, last->number, last->id, &verdict));
+	set_finding(op, &may_not_restore,
+		slice_from_cstr(find_doubt(&op->arena, &survey.state, verdict)));
 	show_read_age(MAX_OF(survey.state.read_us, verdict.at_us));
 	TRY(submit_if_due(op, watch, last, verdict.is_damaged || known_damage_defers_mail()));
 	if (!last) {

@@ -16,6 +16,11 @@ struct backup_state {
 	uint64_t read_us;       /* when the backup was last read in full */
 	struct slice failure;   /* why the last run failed */
 	struct slice warning;   /* what the last run left for the operator */
+
+	/* These require feature level 8. */
+	uint64_t archived_packs;  /* of the last run */
+	uint64_t damage_us;       /* when a sample had damage; 0: all was read since */
+	struct slice other_disks; /* varint-counted: the records of other disks at this path */
 };
 
 extern const struct table backup_state_table;
