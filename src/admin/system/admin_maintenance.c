@@ -4,7 +4,9 @@
 #include "admin/system/admin_maintenance.h"
 
 #include "base/clock.h"
+#include "jobs/task/backup_watch.h"
 #include "mail/store/folders/uidvalidity.h"
+#include "storage/copies/standing.h"
 
 #define REQUEST_NS (20 * NS_PER_S)
 
@@ -35,6 +37,14 @@ static json_t *renewal_json(struct op *op, const struct renewal *renewal)
 		outcomes[renewal->outcome]);
 }
 
+static struct error *record_renewal(struct admin_request *request)
+{
+	struct error *err =
+		standing_record_renewal(&request->op, mail_store_engine(request->context->store));
+	backup_watch_wake();
+	return error_reclassify(err, ERR_UNCERTAIN);
+}
+
 static struct error *renew_page(struct admin_request *request, struct admin_page *page)
 {
 	struct op *op = &request->op;
@@ -47,7 +57,7 @@ static struct error *renew_page(struct admin_request *request, struct admin_page
 		TRY(uidvalidity_renew_next(
 			op, request->context->store, after, &page->has_more, &renewal));
 		if (!page->has_more)
-			break;
+			return record_renewal(request);
 		after = renewal.account;
 		admin_page_add(page, slice_from_cstr(uuid_text(&op->arena, after.uuid)),
 			renewal_json(op, &renewal));

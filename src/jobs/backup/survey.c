@@ -9,6 +9,7 @@
 
 #define STATE_KEY SLICE("\0")
 #define DESTINATIONS_MAX 1000
+#define OTHER_DISKS_MAX 31
 #define TAKE_OVER "holdfastctl backup run --take-over"
 
 static struct slice destination_key(struct arena *arena, const struct engine *engine)
@@ -39,6 +40,34 @@ static struct error *read_state(struct op *op, struct engine *engine, struct sli
 			      row_decode(op, &backup_state_row, row.value, ret_state)))
 		*ret_state = (struct backup_state){0};
 	return NULL;
+}
+
+/* A damaged record of a disk counts as none. */
+static struct backup_disks disks_of(struct op *op, const struct backup_state *stored)
+{
+	struct backup_disks disks = {0};
+	struct backup_state disk = *stored;
+	disk.other_disks = SLICE_NONE;
+	*ARENA_PUSH(&op->arena, disks.items, disks.count) = disk;
+	for (struct reader all = reader_of(stored->other_disks); all.rest.len && !all.failed;)
+		if (!engine_skip_damaged(op, &backup_state_table,
+			    row_decode(op, &backup_state_row, reader_slice(&all), &disk)))
+			*ARENA_PUSH(&op->arena, disks.items, disks.count) = disk;
+	return disks;
+}
+
+/* A record whose last run is not at the destination is that of another disk. */
+static struct slice encode_other_disks(struct arena *arena, const struct backup_survey *survey)
+{
+	struct buf others = buf_in(arena);
+	for (size_t i = 0, count = 0; i < survey->disks.count && count < OTHER_DISKS_MAX; i++) {
+		const struct backup_state *disk = &survey->disks.items[i];
+		if (uuid_is_nil(disk->last_run) || runs_find(survey->runs, disk->last_run))
+			continue;
+		buf_slice(&others, row_encode_in(arena, &backup_state_row, disk));
+		count++;
+	}
+	return buf_as_slice(&others);
 }
 
 struct error *backup_survey_check_record(struct op *op, struct engine *engine)
@@ -78,6 +107,8 @@ struct error *backup_survey_save(
 		buf_append(&ids, uuid_as_slice(&begun));
 	survey->state.runs = buf_as_slice(&ids);
 	survey->state.last_run = own.count ? own.items[own.count - 1].id : (struct uuid){0};
+	if (features_allow(FEATURE_LEVEL_8))
+		survey->state.other_disks = encode_other_disks(&op->arena, survey);
 	survey->version = rows_version_above(survey->version);
 	return write_state(
 		op, engine, destination_key(&op->arena, engine), &survey->state, survey->version);
@@ -107,17 +138,20 @@ static struct error *read_records(
 	*ret_records = (struct records){0};
 	for (size_t i = 0; i < count; i++) {
 		struct backup_state state;
-		struct uuid last;
 		uint64_t version;
 		TRY(read_state(op, engine, keys[i], &state, &version));
-		ret_records->have_newest |= run_ids_contain(state.runs, newest);
-		if (slice_starts_with(keys[i], buf_as_slice(&prefix)) &&
-			state.runs.len >= sizeof(last) &&
-			uuid_from_slice(
-				slice_from(state.runs, state.runs.len - sizeof(last)), &last) &&
-			uuid_compare(last, ret_records->last_begun) > 0)
-			*ret_records =
-				(struct records){ret_records->have_newest, last, state, version};
+		const struct backup_disks disks = disks_of(op, &state);
+		for (size_t k = 0; k < disks.count; k++) {
+			const struct slice runs = disks.items[k].runs;
+			struct uuid last;
+			ret_records->have_newest |= run_ids_contain(runs, newest);
+			if (slice_starts_with(keys[i], buf_as_slice(&prefix)) &&
+				runs.len >= sizeof(last) &&
+				uuid_from_slice(slice_from(runs, runs.len - sizeof(last)), &last) &&
+				uuid_compare(last, ret_records->last_begun) > 0)
+				*ret_records = (struct records){
+					ret_records->have_newest, last, disks.items[k], version};
+		}
 	}
 	return NULL;
 }
@@ -142,7 +176,8 @@ static void take_latest(struct backup_survey *survey, const struct records *reco
 {
 	survey->state = (struct backup_state){.runs = records->latest.runs,
 		.last_run = records->latest.last_run,
-		.taken_over = records->latest.taken_over};
+		.taken_over = records->latest.taken_over,
+		.damage_us = records->latest.damage_us};
 	survey->version = MAX_OF(survey->version, records->latest_version);
 	mark_own_runs(survey);
 }
@@ -295,8 +330,9 @@ static struct error *find_later_run(struct op *op, struct backup_store *store,
 	survey->refusal = arena_printf(&op->arena,
 		"this store does not remember run %u: it was written by a copy of this one, or "
 		"this store was rolled back; stop every other copy, and run " STORE_TAKE_OVER
-		" on the store that stays" AFTER_ROLLBACK,
-		newest->number);
+		" on the store that stays%s",
+		newest->number,
+		standing_renewal_advice(survey->standing.renewed_us > uuid_made_at_us(newest->id)));
 	return NULL;
 }
 
@@ -351,20 +387,17 @@ static bool is_unused(const struct backup_survey *survey)
 	return !survey->runs.count && !survey->state.runs.len;
 }
 
-static struct error *apply_standing(struct op *op, struct engine *engine, struct slice destination,
-	struct backup_survey *survey)
+static void apply_standing(
+	struct arena *arena, struct slice destination, struct backup_survey *survey)
 {
-	struct standing standing;
-	TRY(standing_get(op, engine, &standing));
-	const char *pause = standing_stops_pruning(&op->arena, &standing, destination);
+	const char *pause = standing_stops_pruning(arena, &survey->standing, destination);
 	survey->stops_pruning = pause ? pause : survey->dispute;
 
-	const char *refusal = standing_stops_backups(&op->arena, &standing, destination);
+	const char *refusal = standing_stops_backups(arena, &survey->standing, destination);
 	if (refusal && !is_unused(survey)) {
 		survey->refusal = refusal;
 		survey->later_run = NULL; /* a known copy expects them */
 	}
-	return NULL;
 }
 
 struct error *backup_survey_claim(
@@ -401,6 +434,20 @@ static struct error *explain_newest(struct op *op, struct backup_store *store,
 	return find_later_run(op, store, engine, &records, survey);
 }
 
+/* A disk is known by the newest of its runs that a record names. A copy of the store has inherited
+ * the records of the site's disks, and owning their path must not let it write to them. */
+static const struct backup_state *find_disk(const struct backup_survey *survey)
+{
+	const struct backup_disks disks = survey->disks;
+	if (survey->standing.copy || survey->standing.import_stops_backups.len)
+		return disks.items;
+	for (size_t i = survey->runs.count; i-- > 0;)
+		for (size_t k = 0; k < disks.count; k++)
+			if (run_ids_contain(disks.items[k].runs, survey->runs.items[i].id))
+				return &disks.items[k];
+	return disks.items;
+}
+
 static struct error *compare(struct op *op, struct backup_store *store, struct engine *engine,
 	struct backup_survey *survey)
 {
@@ -413,8 +460,11 @@ static struct error *compare(struct op *op, struct backup_store *store, struct e
 		return explain_newest(op, store, engine, newest, survey);
 
 	if (has_finished_one && !runs_find(runs, state->last_run))
-		survey->refusal = "the last run has gone from the destination; mount its disk or "
-				  "correct the settings or, to go on without it, run " TAKE_OVER;
+		survey->refusal =
+			"the last run has gone from the destination; mount its disk or "
+			"correct the settings or, to go on without it or on a new disk, "
+			"run " TAKE_OVER
+			"; for a test start on a copy of the data, set backup.read_only instead";
 	else if (!newest && !state->runs.len)
 		return require_empty(op, store, engine, survey);
 	return NULL;
@@ -433,10 +483,14 @@ struct error *backup_survey(struct op *op, struct backup_store *store, struct en
 		TRY(runs_list(op, store, &survey.runs));
 		TRY(read_state(op, engine, key, &survey.state, &survey.version));
 	} while (before != survey.version);
+	TRY(standing_get(op, engine, &survey.standing));
+	survey.disks = disks_of(op, &survey.state);
+	survey.state = *find_disk(&survey);
+
 	TRY(compare(op, store, engine, &survey));
 	if (survey.runs.count && features_allow(FEATURE_STANDING))
 		TRY(find_note(op, store, &survey));
-	TRY(apply_standing(op, engine, key, &survey));
+	apply_standing(&op->arena, key, &survey);
 
 	if (takes_over)
 		TRY(take_over(op, store, engine, &survey));

@@ -7,17 +7,23 @@
 
 #include "jobs/backup/runs.h"
 #include "storage/schema/backup.h"
+#include "storage/schema/standing.h"
 
 #define BACKUP_NOTES "runs/note-"
 
 struct backup_survey {
 	struct run_list runs, own;
-	struct backup_state state;
+	struct backup_state state; /* of the disk that is at the destination */
+	struct backup_disks {
+		struct backup_state *items; /* the last that was written comes first */
+		size_t count;
+	} disks; /* all that are recorded for this destination */
 	/* Why nothing may be written or pruned, and what to do about it. NULL: it may. */
 	const char *refusal;
 	uint64_t version; /* of the stored state */
 
-	/* See docs/design/copies.md. Each is NULL if there is none. */
+	/* See docs/design/copies.md. Each pointer is NULL if there is none. */
+	struct standing standing;
 	const struct run_name *later_run;
 	const char *dispute;       /* a clone's note */
 	const char *stops_pruning; /* that, or the store's standing */

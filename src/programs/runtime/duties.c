@@ -62,6 +62,7 @@ struct error *duty_renew(struct op *op, struct storage *storage, bool (*is_told_
 	}
 
 	log_warn(op, "uidvalidity-renewed", FIELD_U64("accounts", count));
+	TRY(standing_record_renewal(op, storage->engine));
 	if (storage->postgresql)
 		TRY(standing_excuse_tokens(op, storage->engine));
 	return end_duty(op, storage, DUTY_RENEW, 0);

@@ -138,6 +138,23 @@ static bool owns(const struct standing *standing, struct slice destination)
 	return false;
 }
 
+const char *standing_renewal_advice(bool was_renewed)
+{
+	if (!features_allow(FEATURE_LEVEL_8))
+		return ". After a rollback, also run holdfastctl uidvalidity renew, unless the "
+		       "server "
+		       "has done that at its start";
+	return was_renewed ? ". UIDVALIDITY has been renewed already"
+			   : ". UIDVALIDITY has not been renewed; after a rollback, also run "
+			     "holdfastctl uidvalidity renew";
+}
+
+/* A store does not advance its token after a rollback, so a renewal at this count came after it. */
+static bool was_renewed_at_this_token(const struct standing *standing)
+{
+	return standing->renewed_us && standing->renewed_count == standing->count;
+}
+
 const char *standing_stops_removals(struct arena *arena, const struct standing *standing)
 {
 	if (standing->import_stops_removals.len)
@@ -161,7 +178,9 @@ const char *standing_stops_removals(struct arena *arena, const struct standing *
 			? "the bucket has a token that this store does not remember: a clone has "
 			  "run, or this store was rolled back"
 			: "a clone of this store has left a note in the bucket",
-		standing->sign == SIGN_TOKEN ? AFTER_ROLLBACK : "");
+		standing->sign == SIGN_TOKEN
+			? standing_renewal_advice(was_renewed_at_this_token(standing))
+			: "");
 }
 
 const char *standing_finding(struct arena *arena, const struct standing *standing)
@@ -247,6 +266,26 @@ struct error *standing_excuse_tokens(struct op *op, struct engine *engine)
 	return features_allow(FEATURE_STANDING)
 		       ? standing_change(op, engine, excuse_tokens, NULL, NULL)
 		       : NULL;
+}
+
+/* The first revision of an embedded store is left to its start, which then looks for its former
+ * name. */
+static void record_renewal(struct arena *arena, struct standing *standing, const void *engine)
+{
+	if (!standing->revision && !((const struct engine *)engine)->is_shared)
+		return;
+	standing->renewed_us = clock_realtime_us();
+	standing->renewed_count = standing->count;
+}
+
+/* An offline command opens an embedded store without its feature level. No other node can misread
+ * the record there. A damaged store must still be able to finish its renewal and start. */
+struct error *standing_record_renewal(struct op *op, struct engine *engine)
+{
+	if (engine->is_shared && !features_allow(FEATURE_LEVEL_8))
+		return NULL;
+	struct error *err = standing_change(op, engine, record_renewal, engine, NULL);
+	return engine_skip_damaged(op, &standing_table, err) ? NULL : err;
 }
 
 static void become_current(struct arena *arena, struct standing *standing, const void *context)

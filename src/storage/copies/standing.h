@@ -9,9 +9,6 @@
 
 #define FEATURE_STANDING FEATURE_LEVEL_7
 #define STORE_TAKE_OVER "holdfastctl store take-over"
-#define AFTER_ROLLBACK                                                                            \
-	". After a rollback, also run holdfastctl uidvalidity renew, unless the server has done " \
-	"that at its start"
 
 extern bool standing_copies_stop_backups; /* backup.stop_on_copy */
 
@@ -37,6 +34,8 @@ const char *standing_stops_backups(
 const char *standing_stops_pruning(
 	struct arena *arena, const struct standing *standing, struct slice destination);
 const char *standing_finding(struct arena *arena, const struct standing *standing);
+/* The end of a finding that may mean a rollback. */
+const char *standing_renewal_advice(bool was_renewed);
 
 /* ---- Changes ---- */
 
@@ -49,6 +48,9 @@ MUST_CHECK struct error *standing_mark_imported(
 
 /* The rows may lack this store's own last tokens, as after a failover. */
 MUST_CHECK struct error *standing_excuse_tokens(struct op *op, struct engine *engine);
+
+/* Records that every account has a new UIDVALIDITY. A cluster needs feature level 8 for that. */
+MUST_CHECK struct error *standing_record_renewal(struct op *op, struct engine *engine);
 
 MUST_CHECK struct error *standing_take_over(struct op *op, struct engine *engine);
 

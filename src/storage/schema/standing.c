@@ -9,7 +9,8 @@ ROW(standing_row, standing, COLUMN(standing, revision, COLUMN_U64),
 	COLUMN(standing, behind_version, COLUMN_U64), COLUMN(standing, count, COLUMN_U64),
 	COLUMN(standing, nonce, COLUMN_U64), COLUMN(standing, leap, COLUMN_U8),
 	COLUMN(standing, leapt_to, COLUMN_U64), COLUMN(standing, notes_from, COLUMN_U64),
-	COLUMN(standing, site_since_us, COLUMN_U64));
+	COLUMN(standing, site_since_us, COLUMN_U64), COLUMN(standing, renewed_us, COLUMN_U64),
+	COLUMN(standing, renewed_count, COLUMN_U64));
 
 const struct table standing_table = {
 	.name = "standing",

@@ -33,6 +33,9 @@ struct standing {
 	uint64_t notes_from;   /* notes with a lower count are void */
 	uint64_t site_since_us; /* the last change of the data centre's state that had its leap */
 
+	/* When every UIDVALIDITY was last renewed, and the token's count then. Feature level 8. */
+	uint64_t renewed_us, renewed_count;
+
 	/* These are stored under BACKUP_RESTORED, where earlier releases read them. */
 	struct slice import_stops_backups, import_stops_removals; /* why; empty: it does not */
 };

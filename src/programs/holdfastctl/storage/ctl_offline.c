@@ -156,6 +156,7 @@ struct error *offline_renew(struct op *op, struct offline *offline)
 		offline->damaged += renewal.outcome == RENEWAL_DAMAGED;
 	}
 	offline_wait_for_next_second();
+	TRY(standing_record_renewal(op, offline->storage.engine));
 
 	/* In a cluster, another node may start first. */
 	const bool is_for_all =
