@@ -22,4 +22,5 @@ sources += files(
 unit_tests += {
   'app': files('app_test.c'),
   'memory_plan': files('memory_plan_test.c'),
+  'security_facts': files('security_facts_test.c'),
 }
