@@ -28,6 +28,7 @@ def test_mail_deleted_from_an_idle_account_stays_in_the_vault_for_its_full_time(
     with server.imap(CAROL) as client:
         ok(client.create("Work"))
         ok(client.append("Work", None, None, mail("evidence")))
+    server.settings["tasks.at_once"] = 0  # a periodic task would commit to the accounts
     server.skip_time(100 * DAY)
     server.ctl("clock", "accept")
 
@@ -43,6 +44,7 @@ def test_mail_deleted_from_an_idle_account_stays_in_the_vault_for_its_full_time(
     server.settle().stop()
 
     server.clock.set_error(0)
+    del server.settings["tasks.at_once"]
     server.start().skip_time(29 * DAY)
     assert in_vaults() == [1, 1, 1]
     server.skip_time(4 * DAY)
