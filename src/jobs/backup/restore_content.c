@@ -115,5 +115,5 @@ struct error *restore_other_content(struct op *op, struct backup_store *store,
 			"empty it with holdfastctl repair ADDRESS --accept-loss"));
 
 	return vault_each(op, server->mails, account, &(struct vault_filter){0},
-		&(struct vault_visitor){restore_deleted, &r, .skips_repair = true});
+		&(struct vault_visitor){restore_deleted, &r});
 }

@@ -569,8 +569,8 @@ static struct error *meet_neighbours(struct op *op, struct server *server)
 		node.settings.content});
 	task_gc_purged_set_stores(
 		content_bucket(&server->storage.content), server->storage.checkpoints);
-	task_restore_account_set_content(server->storage.content.stored);
 	task_import_domain_set_node(node.id, server->data.path);
+	task_restore_account_set_content(server->storage.content.stored);
 	server->tasks = task_runner_start(
 		server->storage.mails, server->storage.accounts, server->storage.search, &node);
 	server->admin_context.tasks = server->tasks;
