@@ -23,6 +23,7 @@ def test_a_full_run_does_without_a_lost_key(tmp_path):
         assert verify(site)["messages"] == 1
 
 
+@pytest.mark.embedded("it uses the store's files")
 def test_a_take_over_replaces_a_damaged_record_of_the_origin(tmp_path):
     with with_users(tmp_path / "site", {}) as site:
         site.deliver(mail("kept"))
