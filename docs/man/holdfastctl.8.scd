@@ -723,8 +723,8 @@ or with *--json*, it prints all fields of the task instead.
 *repair* [ADDRESS|all [ROWS-PER-SECOND]] [--accept-loss]
 	Repairs derived data, and waits for the result. With an address, --accept-loss also gives up what is lost (with Cassandra, try nodetool repair --full first): it rebuilds the account from what still exists, renews its UIDVALIDITYs, and resets lost Sieve scripts, identities and submission records.
 
-*gc* [all [ROWS-PER-SECOND]]
-	Collects content that no message refers to, and waits for the result.
+*gc* [all [ROWS-PER-SECOND]] [--only-copy]
+	Collects content that no message refers to, and waits for the result. --only-copy instead removes purged mail from a full bucket that refuses the store's token; stop every other copy of the store first.
 
 *reindex* [SUBJECT|all [ROWS-PER-SECOND]]
 	Rebuilds the search index, and waits for the result. SUBJECT is ADDRESS, ADDRESS/MAILBOX or ADDRESS/MAILBOX;UID=N.

@@ -17,7 +17,12 @@ READS_ONLY = re.compile(
     r"[\w-]+ (list|show|status|check))\b"
 )
 # The commands that the tests' own functions stand for.
-HELPERS = {"run_task": "task submit", "back_up": "backup run", "restored": "restore"}
+HELPERS = {
+    "run_task": "task submit",
+    "back_up": "backup run",
+    "restored": "restore",
+    "advised_command": "gc --only-copy",
+}
 
 BACKUP = "jobs/backup/test_restorable.py::test_"
 DISKS = "jobs/backup/test_rotated_disks.py::test_"
@@ -79,6 +84,7 @@ FOLLOWED = [
     ("storage/copies/standing.c", "by `schema import`", ADVICE + "either_take_over_ends_the_finding_of_an_import"),
     ("storage/copies/standing.c", "are paused", COPIES + "an_identical_clone_pauses_both_sides"),
     ("storage/copies/standing.c", "has not been renewed", DISKS + "health_says_whether_uidvalidity"),
+    ("storage/copies/token.c", "refuses", "storage/stores/test_limited_bucket.py::test_the_advice_makes_room"),
 ]
 
 # The source file, words of the text, and why no test follows it.
@@ -109,6 +115,7 @@ WITHOUT_FINDINGS = {
     "jobs/copy/target.c",
     "jobs/lifecycle/tenant.c",
     "jobs/migrate/move/move.c",
+    "jobs/task/gc_purged_kind.c",
     "jobs/task/kinds.c",
     "jobs/task/move_kind.c",
     "mail/image/read.c",
