@@ -37,6 +37,7 @@ def settings_telling(receiver, folder):
         "consumer.tries": TRIES,
         "consumer.retry_first": "20 ms",
         "usage.delay": "50 ms",
+        "quota_warning.delay": "50 ms",
     }
 
 

@@ -154,7 +154,7 @@ def only_what_is_read_here(body):
     """A SUPPORTED answer without compression and without other versions."""
     reader = Reader(body)
     options = {}
-    for _ in range(reader.number(">H"), bytes(body)):
+    for _ in range(reader.number(">H")):
         name = reader.string()
         options[name] = [reader.string() for _ in range(reader.number(">H"))]
     options["COMPRESSION"] = []
@@ -265,7 +265,7 @@ class Link:
             statements = (self.proxy.prepared.get(reader.short_bytes(), ""),)
         else:
             statements = self.parse_batch(reader)
-        return Request(self.node, opcode, stream, statements, reader.number(">H"))
+        return Request(self.node, opcode, stream, statements, reader.number(">H"), bytes(body))
 
     def parse_batch(self, reader):
         statements = []
