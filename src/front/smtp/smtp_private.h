@@ -40,6 +40,9 @@ struct smtp {
 	char *login; /* the account's address, once a rule or a filter has needed it */
 	struct smtp_firings *firings; /* of rules before MAIL */
 	uint64_t errors;
+	/* These name the cause of the current command's refusal, until smtp_log_refusal() takes
+	 * them. */
+	const char *refusing_rule, *drop_list;
 };
 
 typedef enum step (*smtp_handler)(
@@ -116,7 +119,7 @@ enum step smtp_rcpt(struct op *op, struct smtp *smtp, struct command *command, s
 /* smtp_mail_log.c. Logs the reply that was just given, if it is a refusal: for `recipient`, or else
  * for those of the envelope. `content` may be empty. */
 void smtp_log_refusal(
-	struct op *op, const struct smtp *smtp, struct slice recipient, struct slice content);
+	struct op *op, struct smtp *smtp, struct slice recipient, struct slice content);
 /* For the start of a short command. True: the tenants that a refusal would record are not cached,
  * so the command must be repeated in its lane. */
 bool smtp_log_has_to_wait(struct op *op, const struct smtp *smtp, struct slice recipient);

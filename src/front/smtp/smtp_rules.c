@@ -117,6 +117,11 @@ struct slice smtp_ask_rules(struct op *op, struct smtp *smtp, enum rule_stage st
 	/* An id would tell a refused login from a wrong password. */
 	if (!decision.reply.len || stage == STAGE_AUTH)
 		return decision.reply;
+	/* A refusal of HELO is not logged. */
+	if (decision.rule && stage != STAGE_HELO) {
+		smtp->refusing_rule = decision.rule;
+		smtp->drop_list = decision.drop_list;
+	}
 	return slice_from_cstr(arena_printf(&op->arena, SLICE_FMT " (%s)",
 		SLICE_ARG(decision.reply), uuid_text(&op->arena, op->id)));
 }

@@ -5,6 +5,14 @@
 
 /* ---- Drop lists ---- */
 
+static const char *name_of_drop_list(struct list_owner owner)
+{
+	if (!ID_IS_NIL(owner.account))
+		return "the recipient's drop list";
+	return owner.domain.len ? "the drop list of the recipient's domain"
+				: "the server's drop list";
+}
+
 static struct error *is_in_drop_list(struct rule_run *run, struct list_owner owner,
 	const struct address *sender, bool *inout_holds)
 {
@@ -17,6 +25,8 @@ static struct error *is_in_drop_list(struct rule_run *run, struct list_owner own
 	else if (rule_list_find(list, sender->domain))
 		run->match = sender->domain;
 	*inout_holds = run->match.len;
+	if (*inout_holds)
+		run->drop_list = name_of_drop_list(owner);
 	rule_list_release(list);
 	return NULL;
 }

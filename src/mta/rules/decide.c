@@ -159,6 +159,7 @@ static struct error *run_rule(
 	const char *actions = NULL;
 	bool holds = true;
 	run->rule = rule;
+	run->drop_list = NULL;
 	run->match = SLICE("");
 	if (rule->condition.kind)
 		TRY(condition_test(run, &rule->condition, &holds));
@@ -172,6 +173,8 @@ static struct error *run_rule(
 		if (kind->flags & ACTION_IS_FINAL || decision->verdict != VERDICT_ACCEPT)
 			decision->rule = rule->name;
 	}
+	if (decision->rule)
+		decision->drop_list = run->drop_list;
 	record(run, rule, actions, decision);
 	return NULL;
 }

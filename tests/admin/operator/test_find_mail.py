@@ -47,6 +47,26 @@ def test_each_outcome_has_its_words(site):
     assert said[5].startswith("Refused by the rule no-virus: " + refusal[:9])
 
 
+@pytest.mark.settings({"compatibility_level": 8})
+def test_a_refusal_names_the_drop_list(server):
+    lists = {
+        "the server's drop list": [],
+        "the drop list of the recipient's domain": ["example.org"],
+        "the recipient's drop list": ["alice@example.org"],
+    }
+    for number, (name, owner) in enumerate(lists.items()):
+        sender = f"blocked{number}@example.net"
+        server.ctl("drop-list", "add", sender, *owner)
+        with server.smtp() as client:
+            client.ehlo()
+            client.mail(sender)
+            assert [client.rcpt(one)[0] for one in ("alice@example.org", "nobody@example.org")] == [550, 550]
+        until(lambda sender=sender: len(server.ctl_json("find-mail", "--sender", sender)["events"]) == 2)
+        unknown, blocked = (one["text"] for one in server.ctl_json("find-mail", "--sender", sender)["events"])
+        assert blocked.startswith(f"Refused by the rule built-in-drop-lists (the sender is on {name}): 550")
+        assert unknown.startswith("Refused: 550")
+
+
 def test_it_tells_who_moved_or_deleted_the_mail(site):
     user, other = site.users(2)
     site.ctl("alias", "set", "pair@example.org", user, other)
@@ -73,7 +93,7 @@ def test_refusals_before_the_content_count(site):
     [user] = site.users(1)
     assert site.send(user, message("Urgent", "ceo@example.org"), sender="fraud@example.net").startswith("550")
     assert find(site, 1, sender="typo@") == ["Refused: 550 5.1.1 <nobody@example.org> Unknown recipient"]
-    assert find(site, 1, sender="lottery")[0].startswith("Refused: 5")
+    assert find(site, 1, sender="lottery")[0].startswith("Refused by the rule no-lottery: 5")
     assert find(site, 1, sender="ceo@", subject="urgent")[0].startswith("Refused: 550 5.7.26")
 
 

@@ -88,3 +88,12 @@ def test_a_neighbours_group_is_one_recipient(provider, shop, firm):
     for sent, to in enumerate((group, shop.alias("partners", group), shop.boss), 1):
         assert not send(provider, shop.clerk, to)
         assert shop.shown()["sent_today"] == sent
+
+
+def test_the_mail_log_does_not_name_a_neighbours_drop_list(provider, shop, firm):
+    provider.ctl("drop-list", "add", shop.clerk, firm.boss)
+    provider.ctl("drop-list", "add", shop.clerk, shop.boss)
+    for to, is_named in (firm.boss, False), (shop.boss, True):
+        assert send(provider, shop.clerk, to)
+        [event] = until(lambda to=to: provider.ctl_json("find-mail", "--recipient", to)["events"])
+        assert event["text"].startswith("Refused") and ("drop list" in event["text"]) == is_named
