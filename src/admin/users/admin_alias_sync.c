@@ -6,10 +6,11 @@
 #include "admin/admin_private.h"
 #include "format/postfix_table.h"
 #include "format/text/encoding.h"
+#include "users/directory/addresses/inbound_route.h"
 #include "users/directory/addresses/targets.h"
 
 /* More removals than this, if they are also more than a tenth of the aliases, need `force`. */
-#define REMOVALS_FREE 5
+#define REMOVALS_WITHOUT_FORCE 5
 #define CHAIN_MAX 50
 #define ALIASES_PAGE 500
 
@@ -32,7 +33,7 @@ static const struct admin_field change_fields[] = {
 static const struct admin_field report_fields[] = {
 	{"changes", ADMIN_LIST, "In the order in which they are stored", .fields = change_fields},
 	{"unchanged", ADMIN_NUMBER, "Aliases that already agree with the file"},
-	{"kept", ADMIN_TEXTS, "Aliases that the file lacks, but that are never removed"},
+	{"kept", ADMIN_TEXTS, "Addresses that differ from the file, but are never changed"},
 	{"needs_force", ADMIN_BOOL, "Whether the removals need `force`"},
 	{0},
 };
@@ -117,8 +118,11 @@ static struct error *read_row(struct sync *sync, const struct sheet_row *row)
 	struct address address;
 	TRY(row->err);
 	TRY(address_normalise(op, sync->accounts, qualify(sync, row->address), &address));
+	const bool has_inner_server = inbound_route_of(op, sync->accounts, address.text).len;
 	if (!slice_equal(address.domain, sync->domain))
-		return check_other_domain(sync, address.domain);
+		return has_inner_server ? NULL : check_other_domain(sync, address.domain);
+	if (has_inner_server && slice_starts_with(address.text, SLICE("*@")))
+		return op_fail(op, ERR_INVALID, "a catch-all would take the inner server's mail");
 	if (address.detail.len)
 		return op_fail(op, ERR_INVALID, "an alias cannot have a +detail");
 
@@ -127,6 +131,15 @@ static struct error *read_row(struct sync *sync, const struct sheet_row *row)
 	/* Postfix's tables map each mailbox to itself. */
 	if (entry.target_count == 1 && slice_equal(entry.targets[0], entry.address))
 		return NULL;
+
+	/* Nearly every table names the postmaster, whom `init` has made a user. */
+	struct user postmaster = {.state = RECORD_DELETED};
+	if (slice_starts_with(entry.address, SLICE("postmaster@")))
+		TRY(user_read(op, sync->accounts, entry.address, &postmaster));
+	if (postmaster.state != RECORD_DELETED) {
+		json_array_append_new(sync->kept, admin_json_text(entry.address));
+		return NULL;
+	}
 
 	const struct entry *first = hash_map_find(&sync->by_address, entry.address);
 	if (first)
@@ -236,6 +249,8 @@ static struct error *plan_in_order(struct sync *sync, struct entry *entry, size_
 				"it leads back to itself, or through too many aliases"),
 			entry->line, entry->address);
 
+	if (entry->action != ACTION_NONE)
+		TRY(at_line(op, check_change(sync, entry), entry->line, entry->address));
 	entry->visit = VISITING;
 	for (size_t i = 0; i < entry->target_count; i++) {
 		struct entry *next = hash_map_find(&sync->by_address, entry->targets[i]);
@@ -243,10 +258,9 @@ static struct error *plan_in_order(struct sync *sync, struct entry *entry, size_
 			TRY(plan_in_order(sync, next, depth + 1));
 	}
 	entry->visit = VISITED;
-	if (entry->action == ACTION_NONE)
-		return NULL;
-	*ARENA_PUSH(&op->arena, sync->changes, sync->change_count) = entry;
-	return at_line(op, check_change(sync, entry), entry->line, entry->address);
+	if (entry->action != ACTION_NONE)
+		*ARENA_PUSH(&op->arena, sync->changes, sync->change_count) = entry;
+	return NULL;
 }
 
 /* Removals come last, so that mail to a renamed alias is never refused in between. */
@@ -266,7 +280,8 @@ static struct error *plan(struct sync *sync)
 
 static bool needs_force(const struct sync *sync)
 {
-	return sync->removal_count > REMOVALS_FREE && sync->removal_count * 10 > sync->stored_count;
+	return sync->removal_count > REMOVALS_WITHOUT_FORCE &&
+	       sync->removal_count * 10 > sync->stored_count;
 }
 
 /* ---- Storing ---- */
@@ -277,7 +292,7 @@ static struct error *store_change(struct sync *sync, const struct entry *entry)
 	if (entry->action == ACTION_REMOVE)
 		return alias_delete(op, sync->accounts, entry->address);
 
-	/* A repetition skips an alias that is stored, so its members must be indexed before that.
+	/* The members are indexed first, because a second run after a failure skips a stored alias.
 	 */
 	TRY(groups_index_targets(
 		op, sync->accounts, entry->address, entry->targets, entry->target_count));

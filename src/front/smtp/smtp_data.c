@@ -50,7 +50,8 @@ static void send_reply(struct op *op, struct smtp *smtp, const struct intake_rep
 
 /* ---- The complete mail ---- */
 
-/* A gateway's client replaces its address and HELO name, and stays a stranger wherever it is. */
+/* Behind a gateway, the mail's origin is the client that the gateway names. That client is never
+ * trusted, even if its address is in outbound.networks. */
 static struct error *describe_origin(
 	struct op *op, struct smtp *smtp, struct slice content, struct rule_client *ret_client)
 {

@@ -77,7 +77,7 @@ static void read_comment(struct hop *hop, struct slice comment)
 	struct slice rest = slice_range(comment, 1, comment.len - 1), word;
 	add_address(hop, rest);
 	/* The client has chosen what follows HELO, helo= or ident=. */
-	bool is_clients = false;
+	bool is_chosen_by_client = false;
 	while (next_token(&rest, &word)) {
 		if (slice_equal(word, SLICE("HELO")) || slice_equal(word, SLICE("EHLO"))) {
 			hop->helo = slice_trim(rest);
@@ -85,8 +85,8 @@ static void read_comment(struct hop *hop, struct slice comment)
 		}
 		if (slice_starts_with(word, SLICE("helo=")))
 			hop->helo = slice_from(word, strlen("helo="));
-		is_clients |= slice_find_char(word, '=') < word.len;
-		if (!is_clients)
+		is_chosen_by_client |= slice_find_char(word, '=') < word.len;
+		if (!is_chosen_by_client)
 			add_literal(hop, word);
 	}
 }

@@ -148,7 +148,7 @@ static struct error *rcpt_resolve(struct op *op, struct smtp *smtp, const struct
 	struct delivery_recipient recipient = {.address = path->address,
 		.parameters = path->parameters,
 		.writer = {smtp_is_trusted(smtp) ? WRITER_USER : WRITER_STRANGER, smtp->account},
-		.gets_bounce = !envelope->sender.len};
+		.has_null_sender = !envelope->sender.len};
 	bool is_alone;
 	*ret_waits = false;
 	*ret_refusal = SLICE_NONE;

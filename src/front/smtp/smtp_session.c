@@ -53,7 +53,8 @@ bool smtp_is_trusted(const struct smtp *smtp)
 {
 	if (smtp->kind == SMTP_SUBMISSION)
 		return session_is_signed_in(smtp->session);
-	/* A reload that lists a host in both settings is in force until it has been refused. */
+	/* A reload applies its values before it checks them, so a host may briefly be in both
+	 * lists. */
 	return smtp->kind == SMTP_MX && !smtp_is_gateway(smtp) &&
 	       networks_contain(slice_from_cstr(smtp_config.networks), session_peer(smtp->session));
 }

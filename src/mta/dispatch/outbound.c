@@ -11,7 +11,7 @@
 #include "mta/intake/own_mail.h"
 #include "users/activity/mail_log.h"
 #include "users/directory/operator.h"
-#include "users/directory/addresses/inner_route.h"
+#include "users/directory/addresses/inbound_route.h"
 #include "users/directory/moving/old_server.h"
 #include "users/directory/moving/residence.h"
 #include "storage/engine/sites.h"
@@ -572,26 +572,49 @@ static struct error *keep_unreturnable(struct op *op, struct outbound *outbound,
 	return NULL;
 }
 
-/* A system user, such as PHP's, sends from outbound.networks with an address that nobody has. Its
- * reports go to the operator. */
+/* ERR_NOT_FOUND: neither this server nor an inner one has the sender's address. */
+static struct error *find_sender(
+	struct op *op, struct outbound *outbound, struct delivery_recipient *sender)
+{
+	struct slice refusal;
+	TRY(delivery_resolve(op, &outbound->delivery, true, sender));
+	if (sender->target_count != 1 ||
+		!delivery_inbound_route(op, &outbound->delivery, sender->targets).len)
+		return NULL;
+	return prober_ask_inner(op, outbound->prober, sender->targets->address, &refusal);
+}
+
+/* An application or a system user, such as PHP's, may send with an address that nobody has. The
+ * report then goes to the application's login, or else to the operator. */
 static struct error *resolve_sender(struct op *op, struct outbound *outbound,
 	const struct queue_envelope *envelope, struct delivery_recipient *sender)
 {
-	struct error *err = delivery_resolve(op, &outbound->delivery, true, sender);
-	if (err && err->kind == ERR_NOT_FOUND && envelope->flags & QUEUE_MAY_SIGN &&
-		uuid_is_nil(envelope->submitter))
-		err = operator_resolve(op, outbound->options.accounts, &sender->address,
-			&sender->targets, &sender->target_count);
-	if (!err || error_is_temporary(err))
+	struct accounts *accounts = outbound->options.accounts;
+	struct error *err =
+		envelope->flags & QUEUE_MAY_SIGN ? find_sender(op, outbound, sender) : NULL;
+	if (error_is_temporary(err))
 		return err;
-	return intake_resolve_own(op, &outbound->delivery, sender);
+
+	if (err && err->kind == ERR_NOT_FOUND && uuid_is_nil(envelope->submitter)) {
+		err = operator_resolve(
+			op, accounts, &sender->address, &sender->targets, &sender->target_count);
+		if (!err)
+			return NULL;
+	} else if (err && err->kind == ERR_NOT_FOUND) {
+		struct slice login;
+		err = account_address(
+			op, accounts, (struct account_id){envelope->submitter}, &login);
+		sender->address = err ? sender->address : login;
+	}
+	return error_is_temporary(err) ? err : intake_resolve_own(op, &outbound->delivery, sender);
 }
 
 static struct error *report(
 	struct op *op, void *context, const struct queue_item *item, struct slice content)
 {
 	struct outbound *outbound = context;
-	struct delivery_recipient sender = {.address = item->envelope.sender, .gets_bounce = true};
+	struct delivery_recipient sender = {
+		.address = item->envelope.sender, .has_null_sender = true};
 	struct slice domain;
 	if (item->sender_owner.has_changed || !sender.address.len ||
 		!mail_may_be_answered(item->envelope.flags))
@@ -659,7 +682,7 @@ static struct error *track(struct op *op, void *context, const struct queue_item
 
 /* ---- The service ---- */
 
-static struct slice find_inner_route(struct op *op, void *transport, struct slice address)
+static struct slice find_inbound_route(struct op *op, void *transport, struct slice address)
 {
 	return transport_inbound_route(op, transport, address);
 }
@@ -688,7 +711,7 @@ struct error *outbound_open(
 	outbound->delivery.ask_old_server = prober_ask;
 	outbound->delivery.prober = outbound->prober;
 	if (transport_has_inbound(transport))
-		inner_route_set_finder(options->accounts, find_inner_route, transport);
+		inbound_route_set_finder(options->accounts, find_inbound_route, transport);
 	residence_set_releaser(options->accounts, release_held, outbound->delivery.queue);
 	*ret_outbound = outbound;
 	return NULL;
@@ -730,7 +753,7 @@ void outbound_close(struct outbound *outbound)
 		resolver_cancel(outbound->options.resolver);
 	queue_workers_stop(outbound->workers);
 	residence_set_releaser(outbound->options.accounts, NULL, NULL);
-	inner_route_set_finder(outbound->options.accounts, NULL, NULL);
+	inbound_route_set_finder(outbound->options.accounts, NULL, NULL);
 	prober_free(outbound->prober);
 	queue_free(outbound->delivery.queue);
 	transport_close(outbound->transport);

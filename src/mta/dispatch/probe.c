@@ -124,6 +124,20 @@ static void end_route_probe(struct prober *prober, struct slice route)
 	--*count;
 }
 
+/* A refusal by policy (5.7.x) or of the sender may concern this server, or the probe's null sender,
+ * so it says nothing about the address. */
+static bool refuses_address(const struct transport_recipient *to)
+{
+	const struct slice status = slice_from_cstr(to->status);
+	if (to->outcome != TRANSPORT_FAILED)
+		return false;
+	if (!to->is_peer_reply)
+		return slice_equal(status, SLICE("5.1.3")) ||
+		       slice_starts_with(status, SLICE("5.6."));
+	return to->is_rcpt_reply && !slice_starts_with(status, SLICE("5.7.")) &&
+	       !slice_equal(status, SLICE("5.1.7")) && !slice_equal(status, SLICE("5.1.8"));
+}
+
 struct error *prober_ask_inner(
 	struct op *op, void *context, struct slice address, struct slice *ret_refusal)
 {
@@ -136,13 +150,13 @@ struct error *prober_ask_inner(
 		probe(op, prober, route, &to);
 		end_route_probe(prober, route);
 	}
-	if (to.outcome == TRANSPORT_DEFERRED)
+	if (to.outcome == TRANSPORT_DELIVERED)
+		return NULL;
+	if (!refuses_address(&to))
 		return op_fail(op, ERR_UNAVAILABLE,
 			"the server of the route " SLICE_FMT
 			" cannot verify the recipient: " SLICE_FMT,
 			SLICE_ARG(route), SLICE_ARG(to.reply));
-	if (to.outcome == TRANSPORT_DELIVERED)
-		return NULL;
 	/* Mailman's reply has no enhanced status code. */
 	if (strcmp(to.status, "5.1.1") == 0 || strcmp(to.status, "5.0.0") == 0)
 		return op_fail(op, ERR_NOT_FOUND, "Unknown recipient");

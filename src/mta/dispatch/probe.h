@@ -20,6 +20,7 @@ MUST_CHECK struct error *prober_check(struct op *op, void *prober, struct slice 
 MUST_CHECK struct error *prober_ask(
 	struct op *op, void *prober, struct slice address, struct slice *ret_refusal);
 
-/* For delivery_service.ask_inner_server. ERR_UNAVAILABLE: there is no answer. */
+/* For delivery_service.ask_inner_server. ERR_UNAVAILABLE: it does not answer, or refuses this
+ * server. */
 MUST_CHECK struct error *prober_ask_inner(
 	struct op *op, void *prober, struct slice address, struct slice *ret_refusal);

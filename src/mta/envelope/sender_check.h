@@ -9,7 +9,7 @@
 MUST_CHECK struct error *submission_check_author(
 	struct op *op, struct accounts *accounts, struct account_id account, struct slice content);
 
-/* The same for a Sieve script, which never has the right of users/directory/addresses/send_as.h. */
+/* The same for a Sieve script, which never has its owner's right to send for a domain. */
 MUST_CHECK struct error *submission_check_script_author(
 	struct op *op, struct accounts *accounts, struct account_id account, struct slice content);
 

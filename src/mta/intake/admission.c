@@ -95,8 +95,8 @@ static struct slice mapped_refusal(const struct delivery_recipient *recipient)
 	return recipient->target_count ? recipient->targets[0].reply : SLICE_NONE;
 }
 
-/* In a domain that is split with the inner server, a store that has lost its users must not lead to
- * a final refusal. */
+/* An unknown address is refused for good only after confirm_refusal() has checked the store. If
+ * that had lost its users, their addresses would be asked of the inner server too. */
 static struct error *ask_inner_server(struct op *op, const struct delivery_service *service,
 	const struct delivery_recipient *recipient, struct slice *ret_refusal)
 {
@@ -130,7 +130,7 @@ struct error *admission_check_recipient(struct op *op, const struct delivery_ser
 		return service->ask_old_server(
 			op, service->prober, recipient->targets->address, ret_refusal);
 	if (recipient->target_count == 1 && service->ask_inner_server &&
-		delivery_inner_route(op, service, recipient->targets).len)
+		delivery_inbound_route(op, service, recipient->targets).len)
 		return ask_inner_server(op, service, recipient, ret_refusal);
 	*ret_refusal = mapped_refusal(recipient);
 	return ret_refusal->len

@@ -88,13 +88,14 @@ static struct error *check_edited(struct plan *plan, struct addressee *one, stru
 	return NULL;
 }
 
-/* An inner server would send the mail back to be signed, with a From that the user has chosen. */
+/* An inner server may send a redirected mail back to be signed, so the owner of the script must not
+ * choose the From or List-Id field that selects the key. */
 static struct error *check_edited_for_inner_server(struct plan *plan, struct addressee *one)
 {
 	struct op *op = plan->op;
 	const struct delivery_mail *mail = plan->request->mail;
 	if (ID_IS_NIL(mail->script_owner) ||
-		!delivery_inner_route(op, plan->service, one->recipient.targets).len ||
+		!delivery_inbound_route(op, plan->service, one->recipient.targets).len ||
 		!is_edited(mail->content))
 		return NULL;
 	const struct split_message message = message_split(&op->arena, mail->content);
@@ -102,7 +103,8 @@ static struct error *check_edited_for_inner_server(struct plan *plan, struct add
 	struct slice hosted = SLICE_NONE;
 	for (size_t i = 0; i < authors.count && !hosted.len; i++)
 		TRY(hosted_domain_of(op, plan->service->accounts, authors.domains[i], &hosted));
-	one->has_edited_author = authors.is_incomplete || hosted.len;
+	struct header_field field;
+	one->has_edited_author = hosted.len || header_find(mail->content, SLICE("List-Id"), &field);
 	return NULL;
 }
 

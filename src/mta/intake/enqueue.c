@@ -169,10 +169,10 @@ static struct error *prepare_outside(struct acceptance *a,
 	const struct delivery_recipient *recipient, struct queue_target *target)
 {
 	const struct delivery_target *from = recipient->targets;
-	const struct slice inner_route = delivery_inner_route(a->op, a->service, from);
+	const struct slice inbound_route = delivery_inbound_route(a->op, a->service, from);
 	TRY(attribute(a, ID_IS_NIL(from->account) ? a->mail->script_owner : from->account, target));
-	if (inner_route.len) {
-		prepare_inbound(a, inner_route, target);
+	if (inbound_route.len) {
+		prepare_inbound(a, inbound_route, target);
 		return NULL;
 	}
 	TRY(choose_tenants_route(a, target));

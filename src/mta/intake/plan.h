@@ -13,11 +13,13 @@ struct addressee {
 	struct slice sender; /* a rule's envelope sender; a NULL pointer: the mail's */
 	bool is_replaced;    /* it is discarded because other addressees get the mail instead */
 	struct intake_outcome outcome;
-	struct uuid message;    /* in its account, if it was stored directly */
-	bool is_charged;        /* to the user who forwards it */
-	bool is_over_limit;     /* this mailbox gets the mail in place of its forward */
-	bool allows_author;     /* so the spam verdict does not apply */
-	bool has_edited_author; /* crossing.c: a script may have written its local From address */
+	struct uuid message; /* in its account, if it was stored directly */
+	bool is_charged;     /* to the user who forwards it */
+	bool is_over_limit;  /* this mailbox gets the mail in place of its forward */
+	bool allows_author;  /* so the spam verdict does not apply */
+	/* A script has edited the mail, which now names a local author or a list. See crossing.c.
+	 */
+	bool has_edited_author;
 };
 
 struct inbound_verdict;

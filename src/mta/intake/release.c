@@ -88,7 +88,7 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 	*recipient = (struct delivery_recipient){.address = kept->address,
 		.parameters = kept->parameters,
 		.route = kept->route,
-		.gets_bounce = !stored->envelope.sender.len};
+		.has_null_sender = !stored->envelope.sender.len};
 	TRY(require_same_tenant(op, owners->recipients[index], kept->address));
 	/* Another server would send its reports to the sender's next owner. */
 	if (kept->is_relayed)

@@ -152,7 +152,7 @@ static void try_mail(struct trying *t)
 	for (size_t i = 0; i < request->recipient_count; i++) {
 		size_t count = processed.recipient_count;
 		recipients[count] = (struct delivery_recipient){
-			.address = request->recipients[i], .gets_bounce = !request->sender.len};
+			.address = request->recipients[i], .has_null_sender = !request->sender.len};
 		processed.recipient_count += try_recipient(t, &recipients[count], count);
 	}
 	struct plan plan = {t->op, t->delivery, &processed,

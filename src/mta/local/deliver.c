@@ -15,7 +15,7 @@
 #include "users/directory/operator.h"
 #include "users/directory/moving/residence.h"
 #include "users/directory/tenants/tenants.h"
-#include "users/directory/addresses/inner_route.h"
+#include "users/directory/addresses/inbound_route.h"
 #include "users/directory/addresses/srs.h"
 
 METRIC_COUNTER(delivered, "deliveries_total", "Messages delivered to a mailbox");
@@ -46,7 +46,8 @@ static bool is_for_machine(const struct delivery_service *service,
 	struct slice address = recipient->address;
 	struct slice domain = slice_from(address, slice_find_char(address, '@') + 1);
 	return slice_equal_nocase(domain, slice_from_cstr(service->server_name)) &&
-	       (recipient->gets_bounce || slice_starts_with_nocase(address, SLICE("postmaster@")) ||
+	       (recipient->has_null_sender ||
+		       slice_starts_with_nocase(address, SLICE("postmaster@")) ||
 		       (may_relay && slice_starts_with_nocase(address, SLICE("root@"))));
 }
 
@@ -101,11 +102,11 @@ static struct error *pass_over_old_server(
 	return NULL;
 }
 
-struct slice delivery_inner_route(
+struct slice delivery_inbound_route(
 	struct op *op, const struct delivery_service *service, const struct delivery_target *target)
 {
 	return target->kind == TARGET_OUTSIDE
-		       ? inner_route_of(op, service->accounts, target->address)
+		       ? inbound_route_of(op, service->accounts, target->address)
 		       : SLICE_NONE;
 }
 
@@ -123,7 +124,7 @@ static bool is_for_inner_server(struct op *op, const struct delivery_service *se
 	const struct delivery_recipient *recipient, const struct error *err)
 {
 	struct address given;
-	if (!inner_route_of(op, service->accounts, recipient->address).len)
+	if (!inbound_route_of(op, service->accounts, recipient->address).len)
 		return false;
 	if (err)
 		return err->kind == ERR_DENIED ||

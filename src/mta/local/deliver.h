@@ -106,7 +106,7 @@ struct delivery_recipient {
 	struct slice flags;   /* IMAP flags and keywords for each copy, separated by spaces */
 	struct slice route;   /* for other servers; empty: chosen by the domains */
 	struct writer writer; /* for delivery_resolve */
-	bool gets_bounce;     /* for delivery_resolve: the mail has the null sender */
+	bool has_null_sender; /* of the mail, for delivery_resolve */
 };
 
 /* The address as given, unless it is on another server. */
@@ -125,7 +125,7 @@ MUST_CHECK struct error *delivery_resolve(struct op *op, const struct delivery_s
 	bool may_relay, struct delivery_recipient *recipient);
 
 /* The name of the inbound route that leads to the target; empty: it is not on an inner server. */
-struct slice delivery_inner_route(struct op *op, const struct delivery_service *service,
+struct slice delivery_inbound_route(struct op *op, const struct delivery_service *service,
 	const struct delivery_target *target);
 
 /* As mailbox_has_room. With a local queue, an account whose home cannot be asked has room. */

@@ -241,7 +241,7 @@ static bool leads_to_inner_server(
 	struct op *op, const struct filing *filing, const struct delivery_recipient *recipient)
 {
 	return recipient->target_count == 1 &&
-	       delivery_inner_route(op, filing->service, recipient->targets).len;
+	       delivery_inbound_route(op, filing->service, recipient->targets).len;
 }
 
 static struct error *charge(struct op *op, const struct filing *filing,

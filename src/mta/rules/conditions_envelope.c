@@ -228,7 +228,7 @@ static struct error *test_forwarded(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
 	const struct delivery_target *target = run->recipient->target;
-	/* An address on an inner server is its own target. */
+	/* Mail that an inbound route passes on under the same address is not a forward. */
 	*ret_holds = !run->recipient->is_relayed && target && target->kind == TARGET_OUTSIDE &&
 		     !slice_equal(target->address, run->recipient->address);
 	return NULL;

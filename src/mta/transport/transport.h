@@ -37,6 +37,7 @@ struct transport_recipient {
 	struct slice
 		reply; /* the peer's reply with its code, or our explanation; at most 900 bytes */
 	bool is_peer_reply;    /* `reply` came from the peer */
+	bool is_rcpt_reply;    /* `reply` has refused RCPT, and not the whole session */
 	struct slice peer;     /* "mx.example.net[192.0.2.1]:25"; empty if none was tried */
 	bool peer_takes_dsn;   /* delivered to a peer that offers DSN, which now owes any report */
 	bool may_have_arrived; /* deferred, but the end of the data was sent and no reply was read

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "users/directory/accounts.h"
-#include "users/directory/addresses/inner_route.h"
+#include "users/directory/addresses/inbound_route.h"
 #include "users/directory/recent.h"
 #include "users/directory/rename.h"
 #include "users/directory/moving/residence.h"
@@ -30,8 +30,8 @@ struct accounts {
 	rename_listener on_rename;
 	mail_releaser release;
 	void *release_context;
-	_Atomic(inner_route_finder) find_inner_route;
-	void *inner_route_context;
+	_Atomic(inbound_route_finder) find_inbound_route;
+	void *inbound_route_context;
 };
 
 /* Accepts NULL. */
@@ -140,7 +140,7 @@ MUST_CHECK struct error *domain_is_ours(
 MUST_CHECK struct error *domain_change(struct op *op, struct accounts *accounts, struct slice name,
 	struct error *(*edit)(struct op *op, void *row, bool found, void *context), void *context,
 	struct domain *ret_domain);
-/* Records that the domain has a new owner, which ends the rights of addresses/send_as.h. */
+/* Records that the domain has a new owner, which ends any right to send as its addresses. */
 void domain_change_hands(struct domain *domain);
 bool name_is_in_domain(struct slice address, struct slice domain);
 

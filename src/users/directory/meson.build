@@ -3,7 +3,7 @@ sources += files(
   'addresses/aliases.c',
   'addresses/forward_policy.c',
   'addresses/groups.c',
-  'addresses/inner_route.c',
+  'addresses/inbound_route.c',
   'addresses/leavers.c',
   'addresses/memberships.c',
   'addresses/patterns.c',

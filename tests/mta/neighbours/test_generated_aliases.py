@@ -99,3 +99,19 @@ def test_many_removals_need_force(club, total, removed, needs_force):
     assert len(aliases(club)) == (total if needs_force else total - removed)
     sync(club, shorter, "--force")
     assert len(aliases(club)) == total - removed
+
+
+def test_the_postmasters_line_is_skipped_and_a_users_line_names_the_way(club):
+    club.server.add_user(f"postmaster@{club.domain}")
+    report = json.loads(sync(club, f"postmaster {club.boss}\nteam {club.boss}\n").stdout)
+    assert f"postmaster@{club.domain}" in report["kept"] and len(report["changes"]) == 1
+    assert "forward set" in sync(club, f"{club.boss} {club.boss}, ann@far.test\n", check=False).stderr
+
+
+def test_a_domain_with_an_inner_server_gets_no_catch_all(site):
+    def preview(text):
+        return site.ctl("alias", "sync", "example.org", "-", "--dry-run", text=text, check=False)
+
+    table = "desk operator\nann@lists.example.org bob@lists.example.org\n"
+    assert preview(table).returncode == 0
+    assert "inner server" in preview(table + "@example.org operator\n").stderr

@@ -127,13 +127,58 @@ def test_a_group_reaches_its_members_on_both_servers(site):
         ("552 5.2.2 /var is full", "550 5.2.2"),
         ("450 4.2.0 Later", "451"),
         (CUT, "451"),
+        ("554 5.7.1 Client host rejected", "451"),
+        ("550 5.1.8 Sender address rejected", "451"),
     ],
-    ids=["unknown", "full", "deferred", "cut"],
+    ids=["unknown", "full", "deferred", "cut", "policy", "sender"],
 )
 def test_the_inner_server_decides_at_rcpt(site, reply, ours):
     site.inner.replies[TEAM] = reply
     answer = site.arrive(STRANGER, TEAM)
     assert answer.startswith(ours) and "/var" not in answer and not queued(site)
+
+
+def test_an_inner_server_that_refuses_the_session_refuses_no_address(site, monkeypatch):
+    site.inner.replies["*"] = "550 5.1.1 No such user"
+    # Each refusal closes one of the connections that earlier tests have left open.
+    monkeypatch.setattr(site.inner, "on_connect", lambda: "554 Go away")
+    until(lambda: site.arrive(STRANGER, TEAM).startswith("451"))
+    assert "Go away" in site.log_text()
+
+
+@pytest.mark.parametrize(
+    ("sender", "header"),
+    [
+        (CAROL, "Subject: No author"),
+        (CAROL, "From: ceo"),
+        (CAROL, "From: ceo@inner"),
+        (CAROL, f"X-A: b\r\nnot a field\r\nFrom: {CAROL}"),
+        ("ceo@hr.example.org", "From: ann@far.test\r\nList-Id: <news.far.test>"),
+    ],
+)
+def test_mail_that_could_return_to_be_signed_is_quarantined(site, sender, header):
+    before = {mail["id"] for mail in site.kept()}
+    assert site.arrive(STRANGER, TEAM, f"{header}\r\n\r\nPay me\r\n".encode(), sender).startswith("250")
+    site.drain()
+    [kept] = {mail["id"] for mail in site.kept()} - before
+    assert not site.inner.mails
+    site.ctl("repository", "release", "quarantine", kept)
+    until(lambda: site.inner.recipients() == [TEAM])
+
+
+def test_an_outside_lists_post_and_a_trusted_programs_untidy_mail_pass(site):
+    assert site.arrive(STRANGER, TEAM, message("Post", CAROL, fields="List-Id: <a.example.net>\r\n")).startswith("250")
+    assert site.arrive(NETWORK, TEAM, b"From: cron\r\n\r\nDone\r\n").startswith("250")
+    until(lambda: site.inner.recipients() == [TEAM] * 2)
+
+
+def test_a_script_cannot_make_a_list_post_for_the_inner_server(site):
+    [user] = site.users(1)
+    put_script(site, f'require "editheader"; addheader "List-Id" "<a.b>"; redirect "{TEAM}";', user)
+    before = len(site.kept())
+    assert site.arrive(STRANGER, user, message(author="ann@far.test"), "ceo@hr.example.org").startswith("250")
+    until(lambda: len(site.kept()) == before + 1)
+    assert not site.inner.mails
 
 
 def test_an_inner_server_that_hangs_holds_few_threads(site, monkeypatch):

@@ -30,15 +30,31 @@ def test_a_users_address_and_machine_can_be_left_out_of_received(site):
     assert not any(b"laptop" in mail.content or b"127.0.0.1]" in mail.content for mail in site.outside.mails)
 
 
-@pytest.mark.parametrize("sender", ["www-data@mail.example.org", "www-data@shop.example"])
+@pytest.mark.parametrize("sender", ["www-data@mail.example.org", "www-data@shop.example", "www-data@example.org"])
 def test_the_bounce_of_a_system_users_mail_reaches_the_operator(site, sender):
     if sender.endswith("shop.example"):
         site.add_domain("shop.example")
-    site.outside.replies[GONE] = "550 5.1.1 No such user"
+    site.outside.replies[GONE] = site.inner.replies[sender] = "550 5.1.1 No such user"
     [before] = site.counts(OPERATOR)
     assert site.arrive(NETWORK, GONE, sender=sender).startswith("250")
     site.drain()
     assert site.counts(OPERATOR) == [before + 1] and list(statuses(inbox(site, OPERATOR)[-1])) == [GONE]
+
+
+def test_the_bounce_for_a_user_of_the_inner_server_goes_there(site):
+    site.outside.replies[GONE] = "550 5.1.1 No such user"
+    assert site.arrive(NETWORK, GONE, sender="erin@example.org").startswith("250")
+    until(lambda: site.inner.recipients() == ["erin@example.org"])
+
+
+def test_the_bounce_for_an_address_that_an_application_made_up_reaches_its_login(site):
+    [login] = site.users(1)
+    site.ctl("user", "send-as", login, "example.org")
+    sender = "noreply@example.org"
+    site.outside.replies[GONE] = site.inner.replies[sender] = "550 5.1.1 No such user"
+    assert site.send(GONE, message(author=sender), sender, client=site.submission(login)).startswith("250")
+    [report] = inbox(site, login, 1)
+    assert list(statuses(report)) == [GONE]
 
 
 def test_a_strangers_bounce_for_an_unknown_local_sender_does_not(site):

@@ -43,7 +43,7 @@ struct walk {
 	struct arrival *arrivals; /* of each name */
 	size_t name_count;
 	struct arrival at; /* of the name that is being followed */
-	bool has_dead_end; /* also at an inner server, which gets a name that is unknown here */
+	bool has_dead_end; /* a name is unknown here, even if an inner server then gets its mail */
 	struct delivery_target *targets;
 	size_t count;
 	struct resolve_step *steps;
@@ -323,7 +323,7 @@ static struct error *follow_unknown(struct walk *walk, struct slice name)
 	}
 	/* Delimiters other than + also occur in names, so the whole name was tried first. An inner
 	 * server may have the whole name too. */
-	const struct slice route = inner_route_of(op, walk->accounts, name);
+	const struct slice route = inbound_route_of(op, walk->accounts, name);
 	const char *delimiters = account_config.deliver_detail ? account_config.delimiters : NULL;
 	for (size_t i = 1; delimiters && !route.len && i < local.len; i++)
 		if (strchr(delimiters, AT(local, i)))
@@ -629,7 +629,7 @@ struct error *account_explain(struct op *op, struct accounts *accounts, struct s
 {
 	struct walk walk = {.op = op, .accounts = accounts, .purpose = FOR_EXPLAINING};
 	struct error *err = resolve(&walk, recipient);
-	const struct slice route = inner_route_of(op, accounts, recipient);
+	const struct slice route = inbound_route_of(op, accounts, recipient);
 	if (err && err->kind == ERR_DENIED && route.len)
 		add_step(&walk, recipient, "inbound route", route);
 	else if (err && err->kind == ERR_DENIED)

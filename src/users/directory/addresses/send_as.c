@@ -61,8 +61,8 @@ struct error *send_as_set(struct op *op, struct accounts *accounts, const struct
 			&user_table, user->address, &row, &row.revision, store_grant, &grant});
 }
 
-/* Lists the user's domains that have not changed hands. With a `wanted` one, it skips the others.
- */
+/* Lists the domains for which the user's right still holds. To check one sender, pass its domain as
+ * `wanted`: the others are then not read, and a domain that is hosted elsewhere does not count. */
 static struct error *find_domains(struct op *op, struct accounts *accounts, const struct user *user,
 	struct slice wanted, struct slice **ret_domains, size_t *ret_count)
 {

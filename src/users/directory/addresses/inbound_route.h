@@ -5,10 +5,10 @@
 #include "users/directory/account.h"
 
 /* Returns the name of the inbound route for the address's domain, or an empty slice. */
-typedef struct slice (*inner_route_finder)(struct op *op, void *context, struct slice address);
+typedef struct slice (*inbound_route_finder)(struct op *op, void *context, struct slice address);
 
 /* `find` is NULL if there is no inbound route. */
-void inner_route_set_finder(struct accounts *accounts, inner_route_finder find, void *context);
+void inbound_route_set_finder(struct accounts *accounts, inbound_route_finder find, void *context);
 
 /* It never blocks. Any thread. */
-struct slice inner_route_of(struct op *op, struct accounts *accounts, struct slice address);
+struct slice inbound_route_of(struct op *op, struct accounts *accounts, struct slice address);
