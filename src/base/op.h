@@ -47,7 +47,7 @@ struct op {
 	 * checked within the last 60 s. */
 	bool accepts_cached_head;
 	/* The caller reads held content and checks its size, so it needs no checksum. */
-	bool checks_held_size;
+	bool accepts_no_checksum;
 	/* The operator has stated that no other copy of the store runs: storage/copies/token.h. */
 	bool is_only_copy;
 	bool bypasses_cache;  /* read content from the store, to check that it is intact */

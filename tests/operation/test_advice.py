@@ -36,6 +36,7 @@ ADVICE = "operation/test_advice_followed.py::test_"
 FOLLOWED = [
     ("base/suspects.c", "the server crashed", "storage/crash/test_one_mail.py::test_a_mail_is_deferred_after_three"),
     ("jobs/backup/prune.c", "cannot be removed", BACKUP + "a_key_that_may_not_delete"),
+    ("jobs/backup/prune.c", "archive class", BACKUP + "an_archived_run_is_thawed"),
     ("jobs/backup/prune.c", "cannot be read", OWNERSHIP + "a_rebuilt_server_with_a_new_key"),
     ("jobs/backup/prune.c", "not this installation's", BACKUP + "the_runs_of_another_store"),
     ("jobs/backup/survey.c", "by another installation", BACKUP + "the_runs_of_another_store"),

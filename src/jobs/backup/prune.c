@@ -56,6 +56,7 @@ struct pruning {
 	struct prune_report *report;
 	uint32_t last;            /* the objects of later runs stay */
 	uint32_t unreadable;      /* the last such run, which may need any pack up to its number */
+	uint32_t archived;        /* the last run whose manifest must be thawed */
 	struct hash_map packs;    /* the ids of those that a remaining run uses */
 	struct hash_map prefixes; /* of the remaining runs */
 	unsigned refusals;
@@ -75,7 +76,7 @@ static struct error *remove_object(
 	if (!err)
 		return NULL;
 	pruning->report->refused = error_chain(&op->arena, err);
-	pruning->report->overdue = arena_printf(&op->arena,
+	pruning->report->advice = arena_printf(&op->arena,
 		"old runs or packs cannot be removed; let the server delete at the destination, "
 		"and run holdfastctl backup prune (%s)",
 		pruning->report->refused);
@@ -99,6 +100,8 @@ static struct error *read_run(struct op *op, struct pruning *pruning, const stru
 	struct run_manifest manifest;
 	struct error *err = run_manifest_read(op, pruning->store, run->object, &manifest);
 	*ret_is_readable = !err;
+	if (backup_error_is_refusal(err))
+		pruning->archived = run->number;
 	for (size_t i = 0; !err && packs && i < manifest.pack_count; i++)
 		hash_map_put(packs, pack_key(&manifest.packs[i].id), pruning);
 	return op_release(op, mark, err && error_is_outage(err) ? err : NULL);
@@ -145,17 +148,52 @@ static struct error *remove_chosen(struct op *op, struct pruning *pruning, uint3
 	return remove_manifest(op, pruning, chosen);
 }
 
+static void report_unreadable(struct arena *arena, const struct pruning *pruning)
+{
+	if (pruning->archived)
+		pruning->report->unreadable = arena_printf(arena,
+			"run %u is in an archive class, so it and all packs up to it stay; remove "
+			"the "
+			"bucket's lifecycle rule, thaw the backup's objects, and run holdfastctl "
+			"backup prune",
+			pruning->archived);
+	else if (pruning->unreadable)
+		pruning->report->unreadable = arena_printf(arena,
+			"run %u cannot be read, so it and all packs up to it stay; correct "
+			"backup.key_file and make a run or, if backup verify cannot read it "
+			"either, give it up with holdfastctl backup prune --remove %u",
+			pruning->unreadable, pruning->unreadable);
+}
+
+/* Returns advice that lists other installations' runs except those in `is_skipped`, or NULL. */
+static const char *describe_foreign(struct arena *arena, const struct pruning *pruning,
+	struct run_list runs, const bool *is_skipped)
+{
+	struct buf numbers = buf_in(arena);
+	for (size_t i = 0; i < runs.count; i++)
+		if (!(is_skipped && is_skipped[i]) &&
+			!runs_find(pruning->survey->own, runs.items[i].id))
+			buf_printf(&numbers, "%s%u", numbers.len ? ", " : "", runs.items[i].number);
+	if (!numbers.len)
+		return NULL;
+	return arena_printf(arena,
+		"these runs are not this installation's, so they may have mail that it lacks, and "
+		"stay "
+		"until holdfastctl backup prune --remove N: " SLICE_FMT,
+		SLICE_ARG(buf_as_slice(&numbers)));
+}
+
 /* It lists them again, because a removal may have been refused. */
 static struct error *note_remaining(struct op *op, struct pruning *pruning)
 {
 	const struct run_list before = pruning->survey->runs;
-	struct buf foreign = buf_in(&op->arena);
+	struct prune_report *report = pruning->report;
 	struct run_list runs;
 	TRY(runs_list(op, pruning->store, &runs));
 	if (before.count && !runs_find(runs, before.items[before.count - 1].id))
 		return op_fail(op, ERR_UNAVAILABLE, "the destination does not list its last run");
-	const bool *is_kept = choose_kept(&op->arena, runs);
-	bool has_overdue = false;
+
+	pruning->archived = 0;
 	for (const struct run_name *run = runs.items; run != runs.items + runs.count; run++) {
 		bool is_readable;
 		TRY(read_run(op, pruning, run, &pruning->packs, &is_readable));
@@ -163,24 +201,13 @@ static struct error *note_remaining(struct op *op, struct pruning *pruning)
 			slice_from_cstr(run_prefix(&op->arena, run->number, run->id)), pruning);
 		if (!is_readable)
 			pruning->unreadable = run->number;
-		if (runs_find(pruning->survey->own, run->id))
-			continue;
-		buf_printf(&foreign, "%s%u", foreign.len ? ", " : "", run->number);
-		has_overdue |= !is_kept[run - runs.items];
 	}
-	if (pruning->unreadable)
-		pruning->report->unreadable = arena_printf(&op->arena,
-			"run %u cannot be read, so it and all packs up to it stay; correct "
-			"backup.key_file and make a run or, if backup verify cannot read it "
-			"either, give it up with holdfastctl backup prune --remove %u",
-			pruning->unreadable, pruning->unreadable);
-	if (foreign.len)
-		pruning->report->foreign = arena_printf(&op->arena,
-			"these runs are not this installation's, and stay until holdfastctl backup "
-			"prune --remove N: " SLICE_FMT,
-			SLICE_ARG(buf_as_slice(&foreign)));
-	if (has_overdue && !pruning->report->overdue)
-		pruning->report->overdue = pruning->report->foreign;
+
+	report_unreadable(&op->arena, pruning);
+	report->foreign = describe_foreign(&op->arena, pruning, runs, NULL);
+	if (!report->advice)
+		report->advice =
+			describe_foreign(&op->arena, pruning, runs, choose_kept(&op->arena, runs));
 	return NULL;
 }
 

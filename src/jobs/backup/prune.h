@@ -15,7 +15,7 @@ struct prune_report {
 	uint64_t runs, objects; /* removed */
 	/* Each is NULL, or says what stays and why. */
 	const char *refused, *unreadable, *foreign;
-	const char *overdue; /* for health: what outlasts the rule, and what to do; or NULL */
+	const char *advice; /* for health, if runs stay longer than the rule says; or NULL */
 };
 
 /* The survey must have no refusal. Objects of runs that are later than the survey's are not touched

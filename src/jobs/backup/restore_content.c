@@ -8,6 +8,7 @@
 #include "mail/vault/vault.h"
 #include "storage/blob/blob_fallback.h"
 #include "storage/blob/blob_sealed.h"
+#include "storage/bucket/blob_s3.h"
 
 struct repairing {
 	struct backup_store *store;
@@ -78,7 +79,8 @@ static struct error *read_deleted(
 											  : NULL;
 }
 
-/* A message with a shared body has two contents, and the run need have only the damaged one. */
+/* A message with a shared body has two contents. Only one of them may need a repair, so it is no
+ * failure if the run lacks the other. */
 static struct error *restore_deleted(
 	struct op *op, void *context, const struct vault_message *message)
 {
@@ -94,10 +96,18 @@ static struct error *restore_deleted(
 		if (!err)
 			err = read_deleted(op, r, message);
 	}
-	return count_result(op, r, err,
-		arena_printf(&op->arena, "the deleted message %s",
-			uuid_text(&op->arena, message->id.uuid)),
-		"give it up with holdfastctl vault purge");
+
+	const char *what = arena_printf(
+		&op->arena, "the deleted message %s", uuid_text(&op->arena, message->id.uuid));
+	if (!blob_s3_removal_is_put_off(err))
+		return count_result(op, r, err, what, "give it up with holdfastctl vault purge");
+
+	/* The damaged object must be removed first, which a bucket does not allow after a start. */
+	++*r->report->failed;
+	r->report->add_finding(r->report->context,
+		arena_printf(&op->arena, "%s cannot be replaced yet: %s; repeat the command later",
+			what, error_chain(&op->arena, err)));
+	return NULL;
 }
 
 struct error *restore_other_content(struct op *op, struct backup_store *store,

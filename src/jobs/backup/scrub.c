@@ -120,7 +120,7 @@ struct error *scrub_count_archived(struct op *op, struct backup_store *store,
 	return NULL;
 }
 
-uint64_t scrub_unsettled_damage_us(const struct run_manifest *manifest, uint64_t before_us)
+uint64_t scrub_unverified_since_us(const struct run_manifest *manifest, uint64_t before_us)
 {
 	const uint64_t begun_us = uuid_made_at_us(manifest->run.id);
 	const uint64_t found_us =

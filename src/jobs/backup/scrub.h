@@ -28,9 +28,9 @@ MUST_CHECK struct error *scrub_choose_packs(struct op *op, struct backup_store *
 MUST_CHECK struct error *scrub_count_archived(struct op *op, struct backup_store *store,
 	const struct run_manifest *manifest, uint64_t *ret_count);
 
-/* When a sample last had damage, as long as the run has packs that were not read since; else 0.
- * `before_us` is the result for the previous run. */
-uint64_t scrub_unsettled_damage_us(const struct run_manifest *manifest, uint64_t before_us);
+/* Returns the time at which a sample last had damage, or 0 if every pack of the run has been read
+ * since then. `before_us` is the result for the previous run. */
+uint64_t scrub_unverified_since_us(const struct run_manifest *manifest, uint64_t before_us);
 
 /* Visits those chunks of the entry that are in `packs` (id -> struct backup_pack), in the pack and
  * in its copy. */

@@ -102,9 +102,9 @@ void backup_store_close(struct backup_store *store)
 	free(store);
 }
 
-void backup_store_replace_archived(struct backup_store *store)
+void backup_store_replace_archived(struct backup_store *store, bool replaces)
 {
-	store->replaces_archived = true;
+	store->replaces_archived = replaces;
 }
 
 struct slice backup_store_key_name(const struct backup_store *store)

@@ -15,7 +15,7 @@ struct backup_store *backup_store_new_directory(const char *path);
 void backup_store_close(struct backup_store *store);
 
 /* For a run, which can copy the data again: an archived object then counts as damaged. */
-void backup_store_replace_archived(struct backup_store *store);
+void backup_store_replace_archived(struct backup_store *store, bool replaces);
 
 /* The name of the key that encrypts; empty: there is none. */
 struct slice backup_store_key_name(const struct backup_store *store);

@@ -6,6 +6,7 @@
 #include "storage/engine/reserve.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/feature_level.h"
+#include "node/disk_room.h"
 
 #define STATE_KEY SLICE("\0")
 #define DESTINATIONS_MAX 1000
@@ -25,6 +26,11 @@ static struct slice destination_key(struct arena *arena, const struct engine *en
 	while (AT(key, key.len - 1) == '/')
 		key.len--;
 	return buf_as_slice(&key);
+}
+
+static bool is_on_own_disk(void)
+{
+	return backup_config.directory && !disk_is_that_of_data(backup_config.directory);
 }
 
 /* A damaged row counts as none. */
@@ -107,8 +113,10 @@ struct error *backup_survey_save(
 		buf_append(&ids, uuid_as_slice(&begun));
 	survey->state.runs = buf_as_slice(&ids);
 	survey->state.last_run = own.count ? own.items[own.count - 1].id : (struct uuid){0};
-	if (features_allow(FEATURE_LEVEL_8))
+	if (features_allow(FEATURE_LEVEL_8)) {
 		survey->state.other_disks = encode_other_disks(&op->arena, survey);
+		survey->state.is_on_own_disk = is_on_own_disk();
+	}
 	survey->version = rows_version_above(survey->version);
 	return write_state(
 		op, engine, destination_key(&op->arena, engine), &survey->state, survey->version);
@@ -434,8 +442,9 @@ static struct error *explain_newest(struct op *op, struct backup_store *store,
 	return find_later_run(op, store, engine, &records, survey);
 }
 
-/* A disk is known by the newest of its runs that a record names. A copy of the store has inherited
- * the records of the site's disks, and owning their path must not let it write to them. */
+/* Returns the record that names the newest run at the destination, or else the record that was
+ * written last. A copy of the store always gets the latter, because the other records are inherited
+ * and belong to disks of the original. */
 static const struct backup_state *find_disk(const struct backup_survey *survey)
 {
 	const struct backup_disks disks = survey->disks;
@@ -459,7 +468,10 @@ static struct error *compare(struct op *op, struct backup_store *store, struct e
 	if (newest && is_unknown(survey, newest))
 		return explain_newest(op, store, engine, newest, survey);
 
-	if (has_finished_one && !runs_find(runs, state->last_run))
+	/* The directory below a mount point may still have runs from before the disk was added. */
+	const bool is_unmounted = survey->disks.items->is_on_own_disk && !is_on_own_disk() &&
+				  !runs_find(runs, survey->disks.items->last_run);
+	if (has_finished_one && (is_unmounted || !runs_find(runs, state->last_run)))
 		survey->refusal =
 			"the last run has gone from the destination; mount its disk or "
 			"correct the settings or, to go on without it or on a new disk, "

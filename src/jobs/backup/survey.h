@@ -15,7 +15,7 @@ struct backup_survey {
 	struct run_list runs, own;
 	struct backup_state state; /* of the disk that is at the destination */
 	struct backup_disks {
-		struct backup_state *items; /* the last that was written comes first */
+		struct backup_state *items; /* the record that was written last comes first */
 		size_t count;
 	} disks; /* all that are recorded for this destination */
 	/* Why nothing may be written or pruned, and what to do about it. NULL: it may. */

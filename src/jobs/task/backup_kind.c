@@ -129,7 +129,7 @@ static struct error *open_work(struct op *op, struct task_run *task)
 	op_init(&work->op, "backup");
 	task->own = work;
 	TRY(backup_store_open(op, &work->store));
-	backup_store_replace_archived(work->store);
+	backup_store_replace_archived(work->store, true);
 	return NULL;
 }
 
@@ -283,7 +283,11 @@ static struct error *prune(struct op *op, struct backup_work *work, struct backu
 {
 	struct task_run *task = work->task;
 	struct prune_report pruned;
-	TRY(backup_prune(op, work->store, &work->source, survey, request, &pruned));
+	backup_store_replace_archived(work->store, false);
+	struct error *err = backup_prune(op, work->store, &work->source, survey, request, &pruned);
+	backup_store_replace_archived(work->store, true);
+	TRY(err);
+
 	task->counts[PRUNED_RUNS] = pruned.runs;
 	task->counts[PRUNED_OBJECTS] = pruned.objects;
 	const char *const lines[] = {pruned.refused, pruned.unreadable, pruned.foreign};
@@ -292,7 +296,7 @@ static struct error *prune(struct op *op, struct backup_work *work, struct backu
 			task_add_finding(task, slice_from_cstr(arena_printf(&op->arena,
 						       "not everything was pruned: %s", lines[i])));
 	survey->state.warning =
-		slice_from_cstr(pruned.unreadable ? pruned.unreadable : pruned.overdue);
+		slice_from_cstr(pruned.unreadable ? pruned.unreadable : pruned.advice);
 	return NULL;
 }
 
@@ -330,7 +334,7 @@ static struct error *report_and_prune(struct op *op, struct backup_work *work)
 	if (features_allow(FEATURE_LEVEL_8)) {
 		TRY(scrub_count_archived(op, work->store, &manifest, &survey.state.archived_packs));
 		survey.state.damage_us =
-			scrub_unsettled_damage_us(&manifest, survey.state.damage_us);
+			scrub_unverified_since_us(&manifest, survey.state.damage_us);
 	}
 	TRY(backup_survey_save(op, engine, &survey, (struct uuid){0}));
 	TRY(prune(op, work, &survey, (struct prune_request){.applies_rule = true}));

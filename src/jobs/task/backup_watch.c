@@ -93,8 +93,9 @@ static const char *find_fault(struct arena *arena, struct run_list runs, struct 
 	return NULL;
 }
 
-/* A verdict is on the last run, so it is later than any sample. */
-static const char *find_doubt(
+/* Any verdict of `backup verify` on the last run ends the advice to verify, because it has read
+ * every pack after the sample. */
+static const char *find_restore_risk(
 	struct arena *arena, const struct backup_state *state, struct run_verdict verdict)
 {
 	if (state->archived_packs)
@@ -144,7 +145,7 @@ static struct error *look(struct op *op, struct backup_watch *watch, struct back
 	if (last)
 		TRY(run_verdict_get(op, store, last->number, last->id, &verdict));
 	set_finding(op, &may_not_restore,
-		slice_from_cstr(find_doubt(&op->arena, &survey.state, verdict)));
+		slice_from_cstr(find_restore_risk(&op->arena, &survey.state, verdict)));
 	show_read_age(MAX_OF(survey.state.read_us, verdict.at_us));
 	TRY(submit_if_due(op, watch, last, verdict.is_damaged || known_damage_defers_mail()));
 	if (!last) {

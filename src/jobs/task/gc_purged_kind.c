@@ -1,9 +1,13 @@
 #include "jobs/task/gc_purged_kind.h"
 
+#include "base/clock.h"
 #include "jobs/task/task_private.h"
 #include "mail/gc/gc.h"
 #include "node/clock_guard.h"
 #include "storage/bucket/blob_s3.h"
+
+/* The task does not start or retry later than this, because other copies may be running again. */
+#define VALID_US (600 * US_PER_S)
 
 enum { REMOVED };
 const char *const task_gc_purged_counts[] = {"removed", NULL};
@@ -38,6 +42,12 @@ struct error *task_gc_purged_step(struct op *op, struct task_run *run, bool *ret
 	OP_MODE(op, is_only_copy, true);
 	if (!clock_is_trusted())
 		return op_fail(op, ERR_INVALID, "the clock has jumped; see holdfastctl health");
+	if (clock_realtime_us() > run->task->created_us + VALID_US)
+		return op_fail(op, ERR_INVALID,
+			"it has not finished within ten minutes; make sure that every other copy "
+			"is "
+			"still stopped, and repeat the command");
+
 	/* A round deletes rows before their content, so none begins while the bucket would refuse.
 	 */
 	struct error *err = blob_s3_check_removal(op, stores.bucket);
@@ -60,7 +70,9 @@ struct error *task_gc_purged_step(struct op *op, struct task_run *run, bool *ret
 	run->counts[REMOVED] += removed;
 	*ret_more = round.is_interrupted;
 	if (!*ret_more && !run->counts[REMOVED])
-		task_add_finding(run, SLICE("no purged mail was due; see holdfastctl vault purge "
-					    "and content.purge_after"));
+		return op_fail(op, ERR_INVALID,
+			"nothing was removed, because no purged mail is due; see holdfastctl vault "
+			"purge "
+			"and content.purge_after");
 	return NULL;
 }

@@ -60,7 +60,7 @@ struct gc_request {
 	uint64_t grace_us;
 	bool (*goes_on)(void *context);
 	void *context;
-	bool is_for_purged; /* it leaves every other candidate */
+	bool is_for_purged; /* only purged mail is collected */
 };
 
 /* The same round, for the candidates of some shards. Other nodes may work on them too. */

@@ -50,7 +50,8 @@ struct content_source {
 	struct blob_owner *fallback_owner;
 };
 
-/* The store whose right to remove decides for all. It may be no bucket, or NULL. */
+/* Returns the store to ask whether removals must wait: the bucket, or else the fallback store. The
+ * blob_s3 functions allow every removal from a store that is NULL or not a bucket. */
 static inline struct blob_store *content_bucket(const struct content_source *source)
 {
 	return source->s3 ? source->s3 : source->fallback;

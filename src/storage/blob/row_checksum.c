@@ -86,7 +86,7 @@ struct error *row_checksum_verify(
 
 	/* Held content from before feature level 8 has no checksum, and an upload has its checksum
 	 * elsewhere. Their readers check what they know. */
-	if (!expected.len && !is_message && (is_held || op->checks_held_size) &&
+	if (!expected.len && !is_message && (is_held || op->accepts_no_checksum) &&
 		!seal_is_there(bytes))
 		return NULL;
 

@@ -21,7 +21,8 @@ void blob_owner_free(struct blob_owner *owner);
 MUST_CHECK struct error *blob_owner_claim(
 	struct op *op, struct blob_owner *owner, const _Atomic bool *is_stopping);
 
-/* False if the next claim may end a finding, or has other work to do. The same thread. */
+/* False if the next claim may end a finding, or has other work to do. Only the thread that
+ * claims may call it. */
 bool blob_owner_is_settled(const struct blob_owner *owner);
 
 /* As blob_owner_claim(), for the target of a copy from the installation `source`. It also takes the

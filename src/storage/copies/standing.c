@@ -268,8 +268,8 @@ struct error *standing_excuse_tokens(struct op *op, struct engine *engine)
 		       : NULL;
 }
 
-/* The first revision of an embedded store is left to its start, which then looks for its former
- * name. */
+/* Nothing is recorded in an embedded store that has no standing yet. The server looks for the
+ * store's former server.name only when it creates that record at its start. */
 static void record_renewal(struct arena *arena, struct standing *standing, const void *engine)
 {
 	if (!standing->revision && !((const struct engine *)engine)->is_shared)

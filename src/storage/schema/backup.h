@@ -18,8 +18,9 @@ struct backup_state {
 	struct slice warning;   /* what the last run left for the operator */
 
 	/* These require feature level 8. */
-	uint64_t archived_packs;  /* of the last run */
-	uint64_t damage_us;       /* when a sample had damage; 0: all was read since */
+	uint64_t archived_packs; /* of the last run */
+	uint64_t damage_us;      /* when a sample had damage; 0: all was read since */
+	uint8_t is_on_own_disk;  /* the directory is not on the file system of the data directory */
 	struct slice other_disks; /* varint-counted: the records of other disks at this path */
 };
 

@@ -98,6 +98,20 @@ def test_a_run_copies_the_data_of_an_archived_object_that_it_needs_again(tmp_pat
         assert back_up(site)["damaged_packs"] and verify(site)["messages"] == 4
 
 
+def test_an_archived_run_is_thawed_and_not_given_up(tmp_path, bucket):
+    with with_users(tmp_path / "site", bucket.settings) as site:
+        deliver_packs(site)
+        back_up(site)
+        bucket.classes, bucket.frozen = dict.fromkeys(bucket.objects, "GLACIER"), set(bucket.objects)
+        back_up(site)
+        assert "--remove" not in finding_with(site, "run 1 is in an archive class")
+
+        bucket.frozen = set()
+        follow(site, "archive class", "backup prune")
+        until_ended(site, "backup")
+        assert runs(site) == [1, 2]
+
+
 @pytest.mark.parametrize("frozen", ["mail", "copies/packs", "copies/runs", "copy of a lost manifest"])
 def test_a_restore_stops_at_an_archived_object_and_goes_on_after_the_thaw(tmp_path, bucket, frozen):
     with with_users(tmp_path / "site", bucket.settings) as site:
@@ -179,6 +193,17 @@ def test_the_runs_of_another_store_are_reported_once_the_rule_would_not_keep_the
         assert view(new, ALICE).texts == ["kept"]
         follow(new, "was restored from run 3", "backup run --take-over")
         until_ended(new, "backup")
+
+
+def test_health_names_only_those_runs_of_another_store_that_are_overdue(tmp_path):
+    settings = backing_up(tmp_path, **ONLY_LAST) | {"backup.keep_last": 3}
+    with with_users(tmp_path / "other", settings) as other:
+        for _ in range(3):
+            back_up(other)
+    with with_users(tmp_path / "site", settings) as site:
+        back_up(site, take_over=True)
+        finding = finding_with(site, "not this installation's")
+        assert finding.endswith(": 1") and "mail that it lacks" in finding
 
 
 @pytest.mark.parametrize(("harm", "words"), [(flip_bit, "may be another"), (os.unlink, "has packs but no run")])

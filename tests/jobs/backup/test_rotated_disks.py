@@ -3,6 +3,8 @@
 import re
 import shutil
 import subprocess
+import tempfile
+from pathlib import Path
 
 import pytest
 
@@ -77,6 +79,18 @@ def test_two_disks_take_turns_without_a_command(tmp_path):
         back_up(site)
         swap(tmp_path)
         assert "has gone" in refusal_of_run(site)
+
+
+def test_old_runs_below_the_mount_point_do_not_hide_that_the_disk_is_missing(tmp_path):
+    other_disk = next(one for one in ("/dev/shm", "/var/tmp") if Path(one).stat().st_dev != tmp_path.stat().st_dev)
+    with tempfile.TemporaryDirectory(dir=other_disk) as disk, with_users(tmp_path / "site", backing_up(tmp_path)) as site:
+        (tmp_path / "away").symlink_to(disk)
+        use_both_disks(site, tmp_path)
+        swap(tmp_path)
+        assert "mount its disk" in refusal_of_run(site)
+        swap(tmp_path)
+        back_up(site)
+        assert runs(site) == [1, 2]
 
 
 def test_below_level_8_a_path_has_one_record(tmp_path):

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from support.backups import ALICE, BOB, new_server, noise, with_users
+from support.backups import ALICE, BOB, back_up, backing_up, new_server, noise, with_users
 from support.copies import COLLECTS, await_periods, purge_inbox
 from support.far_stores import literals
 from support.findings import QUICK_PROBES, findings, wait_for_finding, wait_until_healthy
@@ -14,6 +14,7 @@ from support.jmap import Jmap
 from support.limited_bucket import LimitedBucket
 from support.patience import until
 from support.sending import inbox, message
+from support.vault import expunge
 
 
 @pytest.fixture
@@ -43,11 +44,12 @@ def test_the_advice_makes_room_in_a_full_bucket(tmp_path, bucket):
         bucket.quota = bucket.size()
         assert not takes_mail(site.restart())
 
-        purge_inbox(site)
         command = advised_command(site)
+        assert site.ctl(*command, check=False).returncode == 1
+        purge_inbox(site)
         assert site.settle() and bucket.size() == bucket.quota
 
-        until(lambda: site.ctl(*command) and bucket.content() == kept)
+        until(lambda: site.ctl(*command, check=False) and bucket.content() == kept)
         assert takes_mail(site) and len(inbox(site, BOB)) == 1
         wait_until_healthy(site)
 
@@ -94,6 +96,34 @@ def test_that_run_removes_nothing_on_a_clone_or_under_a_checkpoint(tmp_path, buc
         assert bucket.content()
         site.ctl("checkpoint", "drop", checkpoint)
         until(lambda: not bucket.content())
+
+
+@pytest.mark.embedded("it skips time")
+def test_that_run_does_not_go_on_when_other_copies_may_be_running_again(tmp_path, bucket):
+    with with_users(tmp_path / "site", bucket.settings | COLLECTS | {"tests.token_period": "1 h"}) as site:
+        site.use_clock()
+        site.deliver(noise("purged", 9000))
+        checkpoint = site.restart().ctl_json("checkpoint", "take")["id"]
+        purge_inbox(site)
+        task = site.ctl_json("task", "submit", "gc-only-copy")["id"]
+        until(lambda: "a checkpoint is held" in site.ctl("task", "show", task).stdout + site.log_text())
+        site.skip_time(660)
+        site.ctl("checkpoint", "drop", checkpoint)
+        until(lambda: "ten minutes" in site.ctl("task", "show", task, check=False).stdout)
+        assert bucket.content()
+
+
+def test_restore_account_says_when_a_damaged_object_cannot_be_replaced_yet(tmp_path, bucket):
+    settings = bucket.settings | backing_up(tmp_path) | {"tests.token_period": "1 h"}
+    with with_users(tmp_path / "site", settings) as site:
+        site.deliver(noise("deleted", 9000))
+        expunge(site.imap())
+        back_up(site)
+        [key] = bucket.content()
+        body, fields = bucket.objects[key]
+        bucket.objects[key] = body[:-1] + bytes([body[-1] ^ 1]), fields
+        done = site.restart().ctl("restore-account", ALICE, check=False)
+        assert done.returncode == 1 and "repeat the command later" in done.stdout
 
 
 def test_tokens_are_deleted_by_version_where_the_key_may(tmp_path, bucket):

@@ -151,7 +151,7 @@ struct error *content_is_held_anywhere(
 struct error *held_content_read(struct op *op, struct mail_store *store, struct blob_id id,
 	uint64_t size, struct slice *ret_bytes)
 {
-	OP_MODE(op, checks_held_size, size != UINT64_MAX);
+	OP_MODE(op, accepts_no_checksum, size != UINT64_MAX);
 	TRY(blob_read(store->blobs, op, id, 0, UINT64_MAX, ret_bytes));
 	if (size == UINT64_MAX || ret_bytes->len == size)
 		return NULL;
