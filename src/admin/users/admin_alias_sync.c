@@ -33,7 +33,7 @@ static const struct admin_field change_fields[] = {
 static const struct admin_field report_fields[] = {
 	{"changes", ADMIN_LIST, "In the order in which they are stored", .fields = change_fields},
 	{"unchanged", ADMIN_NUMBER, "Aliases that already agree with the file"},
-	{"kept", ADMIN_TEXTS, "Addresses that differ from the file, but are never changed"},
+	{"kept", ADMIN_TEXTS, "Addresses that the command leaves alone, whatever the file says"},
 	{"needs_force", ADMIN_BOOL, "Whether the removals need `force`"},
 	{0},
 };

@@ -4,8 +4,6 @@
 #include "mta/intake/admission.h"
 #include "mta/intake/submission_checks.h"
 #include "front/smtp/smtp_private.h"
-#include "format/header.h"
-#include "mta/mailauth/authors.h"
 #include "mta/mailauth/inbound.h"
 #include "users/directory/tenants/tenants.h"
 
@@ -17,47 +15,20 @@ static struct slice joined(struct arena *arena, struct slice first, struct slice
 	return buf_as_slice(&out);
 }
 
-/* Marks the mail if the domain that it falsely claims is under one that is hosted here. */
-static struct error *mark_if_local(
-	struct op *op, struct accounts *accounts, struct slice claimed, struct delivery_mail *mail)
-{
-	struct slice hosted;
-	bool is_elsewhere;
-	if (!claimed.len)
-		return NULL;
-	TRY(hosted_domain_of(op, accounts, claimed, &hosted));
-	TRY(domain_is_elsewhere(op, accounts, hosted, &is_elsewhere));
-	if (hosted.len && !is_elsewhere)
-		mail->flags |= QUEUE_HAS_FORGED_AUTHOR;
-	return NULL;
-}
-
-static bool vouches_for_sender(const struct auth_results *results)
-{
-	for (size_t i = 0; i < results->dkim_count; i++)
-		if (results->dkim[i].result == AUTH_PASS &&
-			domain_is_within(results->spf.domain, results->dkim[i].domain))
-			return true;
-	return results->spf.result == AUTH_PASS;
-}
-
-/* An author is marked also without a DMARC record, and if a lookup has failed, because the next
- * server may find one. */
+/* Also without a DMARC record, and if a lookup has failed: the next server may find one. */
 static struct error *mark_forged_author(struct op *op, struct accounts *accounts,
 	const struct auth_results *results, struct delivery_mail *mail)
 {
 	for (size_t i = 0; i < results->dmarc_count; i++) {
 		const struct dmarc_result *dmarc = &results->dmarc[i];
-		if (dmarc->alignment != AUTH_PASS && !dmarc->is_overridden)
-			TRY(mark_if_local(op, accounts, dmarc->domain, mail));
+		struct slice hosted = SLICE_NONE;
+		if (dmarc->domain.len && dmarc->alignment != AUTH_PASS && !dmarc->is_overridden)
+			TRY(hosted_domain_of(op, accounts, dmarc->domain, &hosted));
+		bool is_elsewhere;
+		TRY(domain_is_elsewhere(op, accounts, hosted, &is_elsewhere));
+		if (hosted.len && !is_elsewhere)
+			mail->flags |= QUEUE_HAS_FORGED_AUTHOR;
 	}
-
-	/* If a list post returns from a trusted network, its envelope sender selects the key. */
-	struct header_field field;
-	if (mailauth_config.signs_subdomains_and_lists && !results->spf.is_helo &&
-		!vouches_for_sender(results) &&
-		header_find(mail->content, SLICE("List-Id"), &field))
-		return mark_if_local(op, accounts, results->spf.domain, mail);
 	return NULL;
 }
 

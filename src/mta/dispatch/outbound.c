@@ -167,13 +167,14 @@ static struct error *sign(struct op *op, struct outbound *outbound, const struct
 		outbound->options.accounts, item->envelope.sender, content, ret_fields);
 }
 
-/* Mail from strangers is never signed, whatever its From field says. */
+/* Mail from strangers is never signed, whatever its From field says. Neither is mail whose sender's
+ * domain has changed hands while it waited, because the keys are the next owner's. */
 static struct error *make_header(struct op *op, struct outbound *outbound,
 	const struct queue_item *item, const struct send_batch *batch, struct slice *ret_header)
 {
 	struct buf header = buf_in(&op->arena);
 	struct slice signatures = SLICE_NONE;
-	if (item->envelope.flags & QUEUE_MAY_SIGN &&
+	if (item->envelope.flags & QUEUE_MAY_SIGN && !item->sender_owner.has_changed &&
 		transport_route(op, outbound->transport, queue_item_origin(item),
 			batch->recipients[0]->address, batch->route)
 			.signs)
@@ -581,7 +582,11 @@ static struct error *find_sender(
 	if (sender->target_count != 1 ||
 		!delivery_inbound_route(op, &outbound->delivery, sender->targets).len)
 		return NULL;
-	return prober_ask_inner(op, outbound->prober, sender->targets->address, &refusal);
+
+	/* Without an answer, the report waits in the queue for that server. */
+	struct error *err =
+		prober_ask_inner(op, outbound->prober, sender->targets->address, &refusal);
+	return err && err->kind == ERR_NOT_FOUND ? err : NULL;
 }
 
 /* An application or a system user, such as PHP's, may send with an address that nobody has. The

@@ -124,9 +124,9 @@ static void end_route_probe(struct prober *prober, struct slice route)
 	--*count;
 }
 
-/* A refusal by policy (5.7.x) or of the sender may concern this server, or the probe's null sender,
- * so it says nothing about the address. */
-static bool refuses_address(const struct transport_recipient *to)
+/* Only some refusals say that the address is wrong. The others, such as those by policy (5.7.x),
+ * may concern this server or the probe's null sender. */
+static bool refuses_address(struct arena *arena, const struct transport_recipient *to)
 {
 	const struct slice status = slice_from_cstr(to->status);
 	if (to->outcome != TRANSPORT_FAILED)
@@ -134,8 +134,18 @@ static bool refuses_address(const struct transport_recipient *to)
 	if (!to->is_peer_reply)
 		return slice_equal(status, SLICE("5.1.3")) ||
 		       slice_starts_with(status, SLICE("5.6."));
-	return to->is_rcpt_reply && !slice_starts_with(status, SLICE("5.7.")) &&
-	       !slice_equal(status, SLICE("5.1.7")) && !slice_equal(status, SLICE("5.1.8"));
+	if (!to->is_refused_at_rcpt)
+		return false;
+
+	/* Mailman and Exim send no enhanced status code, and Exim also refuses a client with 550.
+	 */
+	if (slice_equal(status, SLICE("5.0.0")))
+		return slice_starts_with(to->reply, SLICE("550")) &&
+		       !strcasestr(arena_cstr(arena, to->reply), "relay");
+	if (slice_starts_with(status, SLICE("5.1.")))
+		return !slice_equal(status, SLICE("5.1.7")) && !slice_equal(status, SLICE("5.1.8"));
+	/* Exchange Online refuses an unknown address with 5.4.1. */
+	return slice_starts_with(status, SLICE("5.2.")) || slice_equal(status, SLICE("5.4.1"));
 }
 
 struct error *prober_ask_inner(
@@ -152,12 +162,11 @@ struct error *prober_ask_inner(
 	}
 	if (to.outcome == TRANSPORT_DELIVERED)
 		return NULL;
-	if (!refuses_address(&to))
+	if (!refuses_address(&op->arena, &to))
 		return op_fail(op, ERR_UNAVAILABLE,
 			"the server of the route " SLICE_FMT
 			" cannot verify the recipient: " SLICE_FMT,
 			SLICE_ARG(route), SLICE_ARG(to.reply));
-	/* Mailman's reply has no enhanced status code. */
 	if (strcmp(to.status, "5.1.1") == 0 || strcmp(to.status, "5.0.0") == 0)
 		return op_fail(op, ERR_NOT_FOUND, "Unknown recipient");
 	*ret_refusal = refusal_of(op, &to);

@@ -95,8 +95,8 @@ static struct slice mapped_refusal(const struct delivery_recipient *recipient)
 	return recipient->target_count ? recipient->targets[0].reply : SLICE_NONE;
 }
 
-/* An unknown address is refused for good only after confirm_refusal() has checked the store. If
- * that had lost its users, their addresses would be asked of the inner server too. */
+/* A node with an empty store asks the inner server about its own users too. confirm_refusal()
+ * defers their mail then, which the inner server would refuse for good. */
 static struct error *ask_inner_server(struct op *op, const struct delivery_service *service,
 	const struct delivery_recipient *recipient, struct slice *ret_refusal)
 {

@@ -6,7 +6,6 @@
 #include "mta/mailauth/authors.h"
 #include "mta/mailauth/inbound.h"
 #include "mta/rules/rule.h"
-#include "users/directory/tenants/hosted.h"
 #include "users/directory/tenants/tenants.h"
 
 #define DROPPED_REPLY SLICE("550 5.7.1 The recipient does not accept mail from this sender")
@@ -88,26 +87,6 @@ static struct error *check_edited(struct plan *plan, struct addressee *one, stru
 	return NULL;
 }
 
-/* An inner server may send a redirected mail back to be signed, so the owner of the script must not
- * choose the From or List-Id field that selects the key. */
-static struct error *check_edited_for_inner_server(struct plan *plan, struct addressee *one)
-{
-	struct op *op = plan->op;
-	const struct delivery_mail *mail = plan->request->mail;
-	if (ID_IS_NIL(mail->script_owner) ||
-		!delivery_inbound_route(op, plan->service, one->recipient.targets).len ||
-		!is_edited(mail->content))
-		return NULL;
-	const struct split_message message = message_split(&op->arena, mail->content);
-	const struct authors authors = authors_find(op, &message);
-	struct slice hosted = SLICE_NONE;
-	for (size_t i = 0; i < authors.count && !hosted.len; i++)
-		TRY(hosted_domain_of(op, plan->service->accounts, authors.domains[i], &hosted));
-	struct header_field field;
-	one->has_edited_author = hosted.len || header_find(mail->content, SLICE("List-Id"), &field);
-	return NULL;
-}
-
 static struct error *check(
 	struct plan *plan, struct addressee *one, struct slice forwarder, struct slice entered)
 {
@@ -127,8 +106,6 @@ struct error *plan_check_crossing(struct plan *plan, struct addressee *one)
 	const struct delivery_target *target = one->recipient.targets;
 	if (!plan->service->rules || target->kind == TARGET_ERROR)
 		return NULL;
-
-	TRY(check_edited_for_inner_server(plan, one));
 
 	/* The mail of a user who has just been removed still has to leave. */
 	struct slice owner = mail->forwarder;

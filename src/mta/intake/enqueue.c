@@ -1,6 +1,7 @@
 /* Builds the queue's request, with sender rewriting and loop detection for forwarded mail. */
 
 #include "mta/intake/enqueue.h"
+#include "mta/intake/inner_server.h"
 
 #include "base/clock.h"
 #include "base/digest.h"
@@ -154,15 +155,20 @@ static struct error *choose_tenants_route(struct acceptance *a, struct queue_tar
 /* The inner server gets the sender unchanged. The route's name is stored, so that neither a
  * tenant's route nor a node without this one sends the mail elsewhere. A rule's route comes first.
  */
-static void prepare_inbound(struct acceptance *a, struct slice route, struct queue_target *target)
+static struct error *prepare_inbound(
+	struct acceptance *a, struct slice route, struct queue_target *target)
 {
 	const struct slice address = target->recipient.address;
+	bool is_untrusted;
+	TRY(inner_server_needs_field(a->op, a->service->accounts, a->mail, &is_untrusted));
 	if (!target->route.len)
 		target->route = route;
-	target->header = slice_from_cstr(arena_printf(
-		&a->op->arena, RELAYED_TO_FIELD ": " SLICE_FMT "\r\n", SLICE_ARG(address)));
+	target->header = slice_from_cstr(
+		arena_printf(&a->op->arena, RELAYED_TO_FIELD ": " SLICE_FMT "\r\n%s",
+			SLICE_ARG(address), is_untrusted ? UNTRUSTED_FIELD ": yes\r\n" : ""));
 	if (has_passed(a->mail->content, SLICE(RELAYED_TO_FIELD), address))
 		fail(target, SLICE(LOOP_REPLY));
+	return NULL;
 }
 
 static struct error *prepare_outside(struct acceptance *a,
@@ -171,10 +177,8 @@ static struct error *prepare_outside(struct acceptance *a,
 	const struct delivery_target *from = recipient->targets;
 	const struct slice inbound_route = delivery_inbound_route(a->op, a->service, from);
 	TRY(attribute(a, ID_IS_NIL(from->account) ? a->mail->script_owner : from->account, target));
-	if (inbound_route.len) {
-		prepare_inbound(a, inbound_route, target);
-		return NULL;
-	}
+	if (inbound_route.len)
+		return prepare_inbound(a, inbound_route, target);
 	TRY(choose_tenants_route(a, target));
 	if (!recipient->is_relayed)
 		return prepare_forward(a, recipient, target);

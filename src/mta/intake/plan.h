@@ -17,9 +17,6 @@ struct addressee {
 	bool is_charged;     /* to the user who forwards it */
 	bool is_over_limit;  /* this mailbox gets the mail in place of its forward */
 	bool allows_author;  /* so the spam verdict does not apply */
-	/* A script has edited the mail, which now names a local author or a list. See crossing.c.
-	 */
-	bool has_edited_author;
 };
 
 struct inbound_verdict;

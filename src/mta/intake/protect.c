@@ -3,12 +3,10 @@
 
 #include "base/log.h"
 #include "base/metric.h"
-#include "format/header.h"
 #include "mta/envelope/safeguards.h"
 #include "mta/intake/dsn_request.h"
 #include "mta/intake/plan.h"
 #include "mta/limits/counter.h"
-#include "mta/mailauth/authors.h"
 #include "mta/repository/repository.h"
 #include "users/directory/moving/residence.h"
 #include "users/directory/tenants/tenants.h"
@@ -115,56 +113,30 @@ static struct addressee *keep_in_mailbox(
 	return forward;
 }
 
-/* Another server completes a From field that has no full domain, and ends the header at a line that
- * is no field. It may thus turn the mail into one from a local domain. */
-static bool has_unclear_author(struct op *op, struct slice content)
+/* No setting lets an inner server have junk or forged mail, because what it sends back is trusted.
+ * The forged mail of a trusted client has returned from there: see inner_server.h. */
+static bool is_withheld(struct plan *plan, const struct addressee *one, unsigned flags)
 {
-	struct header_field field;
-	for (struct slice rest = content; header_next(&rest, &field);)
-		if (!field.name.len)
-			return true;
-
-	const struct split_message message = message_split(&op->arena, content);
-	const struct authors authors = authors_find(op, &message);
-	for (size_t i = 0; i < authors.count; i++)
-		if (slice_find_char(authors.domains[i], '.') == authors.domains[i].len)
-			return true;
-	return !authors.count || authors.is_incomplete;
-}
-
-/* Returns why the mail must not go to the target's server, or NULL. No setting lets an inner server
- * have doubtful mail, because whatever it sends back is trusted and signed. */
-static const char *reason_to_withhold(struct plan *plan, const struct addressee *one)
-{
-	const struct delivery_mail *mail = plan->request->mail;
 	const struct delivery_target *target = one->recipient.targets;
-	const unsigned flags = mail->flags | (one->decision.is_junk ? QUEUE_IS_JUNK : 0) |
-			       (one->has_edited_author ? QUEUE_HAS_FORGED_AUTHOR : 0);
-	const bool is_inner = delivery_inbound_route(plan->op, plan->service, target).len;
-	if (!is_inner && (target->kind != TARGET_OUTSIDE || one->recipient.is_relayed ||
-				 mail_may_be_forwarded(flags)))
-		return NULL;
-
-	if (flags & QUEUE_HAS_FORGED_AUTHOR)
-		return "not forwarded: it fails DMARC for a local domain";
-	if (flags & QUEUE_IS_JUNK)
-		return "not forwarded: it is junk";
-	if (!(flags & (QUEUE_MAY_SIGN | QUEUE_IS_RELEASED)) &&
-		has_unclear_author(plan->op, mail->content))
-		return "not forwarded: its header is malformed, or From has no domain";
-	return NULL;
+	if (target->kind != TARGET_OUTSIDE)
+		return false;
+	if (delivery_inbound_route(plan->op, plan->service, target).len)
+		return flags & (QUEUE_IS_JUNK | QUEUE_HAS_FORGED_AUTHOR);
+	if (plan->request->client.is_trusted && flags & QUEUE_HAS_FORGED_AUTHOR)
+		return true;
+	return !one->recipient.is_relayed && !mail_may_be_forwarded(flags);
 }
 
 /* A copy or a redirect by a rule is the administrator's own decision, and is left alone. */
 static void withhold_forward(struct plan *plan, struct addressee *one)
 {
 	const struct delivery_target *target = one->recipient.targets;
-	if (one->decision.verdict != VERDICT_ACCEPT)
+	unsigned flags = plan->request->mail->flags | (one->decision.is_junk ? QUEUE_IS_JUNK : 0);
+	if (one->decision.verdict != VERDICT_ACCEPT || !is_withheld(plan, one, flags))
 		return;
-	const struct slice reason = slice_from_cstr(reason_to_withhold(plan, one));
-	if (!reason.len)
-		return;
-
+	struct slice reason = flags & QUEUE_HAS_FORGED_AUTHOR
+				      ? SLICE("not forwarded: it fails DMARC for a local domain")
+				      : SLICE("not forwarded: it is junk");
 	if (!plan->facts.is_dry_run) {
 		metric_add(&withheld, 1);
 		log_info(plan->op, "forward-withheld",

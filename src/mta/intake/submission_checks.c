@@ -1,6 +1,7 @@
 #include "mta/intake/submission_checks.h"
 
 #include "base/clock.h"
+#include "mta/intake/inner_server.h"
 #include "format/date.h"
 #include "format/header.h"
 #include "mta/intake/long_lines.h"
@@ -115,11 +116,16 @@ struct error *submission_prepare(struct op *op, const struct delivery_service *s
 			TRY(account_address(op, service->accounts, account, &author));
 	}
 	mail->content = submission_remove_bcc(&op->arena, mail->content);
+	mail->submitter = account;
+
+	struct header_field field;
+	if (header_find(mail->content, SLICE(UNTRUSTED_FIELD), &field))
+		return inner_server_check_return(op, service->accounts, mail);
+
 	buf_append(&added, mail->received_by_us);
 	buf_append(
 		&added, submission_missing_fields(op, mail->content, author, service->server_name));
 	mail->received_by_us = buf_as_slice(&added);
 	mail->flags |= QUEUE_MAY_SIGN;
-	mail->submitter = account;
 	return NULL;
 }

@@ -113,3 +113,48 @@ struct authors authors_find(struct op *op, const struct split_message *message)
 	}
 	return authors;
 }
+
+/* Removes the comments, and replaces each quoted string by a letter. Returns an empty text if one
+ * of them does not end. */
+static struct slice strip_quoting(struct arena *arena, struct slice rest)
+{
+	struct buf plain = buf_in(arena);
+	struct slice quoted;
+	while (rest.len) {
+		const char c = AT(rest, 0);
+		if (c != '"' && c != '(')
+			rest = slice_from(rest, 1);
+		else if (c == '"' ? !lex_take_quoted(arena, &rest, &quoted)
+				  : !lex_skip_comment(&rest))
+			return SLICE_NONE;
+		buf_append_char(&plain, c == '"' ? 'q' : c == '(' ? ' ' : c);
+	}
+	return buf_as_slice(&plain);
+}
+
+static bool is_qualified(struct slice mailbox)
+{
+	const size_t bracket = slice_find_char(mailbox, '<');
+	if (bracket < mailbox.len && slice_ends_with(mailbox, SLICE(">")))
+		mailbox = slice_trim(slice_range(mailbox, bracket + 1, mailbox.len - 1));
+	for (size_t i = 0; i < mailbox.len; i++)
+		if ((unsigned char)AT(mailbox, i) <= ' ' || strchr("<>:;", AT(mailbox, i)))
+			return false;
+
+	const struct slice domain = domain_part(mailbox);
+	return slice_find_char(domain, '.') + 1 < domain.len;
+}
+
+bool authors_are_qualified(struct arena *arena, struct slice value)
+{
+	if (value.len > FROM_BYTES_MAX)
+		return false;
+	struct slice rest = strip_quoting(arena, value), mailbox;
+	bool has_any = false;
+	while (slice_split(&rest, ',', &mailbox)) {
+		if (!is_qualified(slice_trim(mailbox)))
+			return false;
+		has_any = true;
+	}
+	return has_any;
+}

@@ -17,6 +17,10 @@ struct authors {
 /* Reads all From fields. */
 struct authors authors_find(struct op *op, const struct split_message *message);
 
+/* Whether each address in a From field's value is plainly local@domain, with a dot in the domain. A
+ * group, a source route and a value over 16 KiB do not pass. */
+bool authors_are_qualified(struct arena *arena, struct slice value);
+
 /* Whether `name` is `parent` or a subdomain of it. Both are in lower case. */
 bool domain_is_within(struct slice name, struct slice parent);
 

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "mta/mailauth/authors.h"
 #include "mta/mailauth/inbound.h"
 #include "testing/resolver_memory.h"
 
@@ -54,5 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	assert((verdict.action == INBOUND_ACCEPT) == !verdict.reply.len);
 	assert(auth_results_remove(&op, mail.server_name, verdict.content).len ==
 		verdict.content.len);
+	assert(!authors_are_qualified(&op.arena, mail.content) ||
+		slice_find_char(mail.content, '@') < size);
 	return 0;
 }

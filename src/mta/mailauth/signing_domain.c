@@ -33,8 +33,8 @@ struct error *signing_domain_choose(struct op *op, struct accounts *accounts, st
 	if (of_author.len && of_sender.len)
 		TRY(tenants_differ(op, accounts, of_author, of_sender, &crosses_tenants));
 
-	/* The hosted domain above From signs. Only a list post without one gets the signature of
-	 * the hosted domain above its envelope sender. */
+	/* The key is that of From's nearest hosted domain. If From is under no hosted domain, a
+	 * list post gets the key of the envelope sender's nearest one, and other mail gets none. */
 	const struct slice chosen = of_author.len || !is_list_post ? of_author : of_sender;
 	if (!is_exact)
 		TRY(domain_is_elsewhere(op, accounts, chosen, &is_elsewhere));

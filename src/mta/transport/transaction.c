@@ -170,7 +170,7 @@ static bool take_rcpt_reply(struct transaction *self, struct job_recipient *reci
 	if (is_full)
 		setback.status[0] = '4';
 	job_record(self->job, recipient, &setback);
-	recipient->result->is_rcpt_reply = true;
+	recipient->result->is_refused_at_rcpt = true;
 	if (is_full && self->accepted)
 		recipient->state = RECIPIENT_OVERFLOW;
 	return recipient->state == RECIPIENT_OVERFLOW;
@@ -422,8 +422,9 @@ bool transaction_run(struct job *job, struct smtp_peer *peer)
 			job_move(job, RECIPIENT_OVERFLOW, RECIPIENT_WAITING);
 			return false;
 		}
-		/* A server slows a connection down after some refusals, which would delay the
-		 * probes for valid addresses too. */
+		/* The connection is closed after a refused probe, because servers slow a client
+		 * down after some refusals, and the probes for valid addresses would then wait too.
+		 */
 		peer->is_broken |= job->attempt->is_probe && !self.accepted;
 		reset(&self);
 		job_move(job, RECIPIENT_OVERFLOW, RECIPIENT_WAITING);

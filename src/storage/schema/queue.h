@@ -16,8 +16,7 @@ enum queue_mail_flag {
 	QUEUE_REQUIRES_TLS = 4,
 	QUEUE_MAY_SIGN = 8, /* it comes from a user, a trusted network or the server itself */
 	QUEUE_IS_JUNK = 16,
-	/* From names one of our domains or their subdomains, and does not pass DMARC. The same
-	 * holds for the envelope sender of a list post. */
+	/* From names one of our domains or their subdomains, and does not pass DMARC. */
 	QUEUE_HAS_FORGED_AUTHOR = 32,
 	/* SPF fails, and no DKIM signature that is aligned with the envelope sender passes. */
 	QUEUE_HAS_FORGED_SENDER = 64,

@@ -6,7 +6,7 @@ import smtplib
 import pytest
 
 from support.provider import Customer, outsider, running_provider, send, send_as_stranger, until_received
-from support.sending import message, send_with
+from support.sending import message, queued, send_with
 from support.sieve import put_script
 
 TRUSTED = "127.0.0.31"
@@ -90,6 +90,17 @@ def test_the_right_ends(provider, ending):
     ENDINGS[ending](provider, own, other)
     assert may_send(provider, own.clerk, own.clerk)
     assert not may_send(provider, own.clerk, other.at("billing"))
+
+
+def test_held_mail_is_not_signed_with_the_key_of_the_domains_next_owner(provider):
+    own, other = granted(provider)
+    before = {mail["id"] for mail in queued(provider)}
+    with provider.submission(own.clerk) as client:
+        client.sendmail(other.boss, [to := outsider()], message(author=other.boss), ["HOLDFOR=3"])
+    assert {mail["id"] for mail in queued(provider)} - before
+    other.join()
+    until_received(provider, to)
+    assert b"DKIM-Signature" not in content_for(provider, to)
 
 
 def test_a_leaver_a_renamed_and_a_disabled_login_lose_the_right(provider):

@@ -129,8 +129,11 @@ def test_a_group_reaches_its_members_on_both_servers(site):
         (CUT, "451"),
         ("554 5.7.1 Client host rejected", "451"),
         ("550 5.1.8 Sender address rejected", "451"),
+        ("550 relay not permitted", "451"),
+        ("530 Authentication is required", "451"),
+        ("550 5.5.2 Helo command rejected", "451"),
     ],
-    ids=["unknown", "full", "deferred", "cut", "policy", "sender"],
+    ids=["unknown", "full", "deferred", "cut", "policy", "sender", "relay", "login", "helo"],
 )
 def test_the_inner_server_decides_at_rcpt(site, reply, ours):
     site.inner.replies[TEAM] = reply
@@ -146,39 +149,73 @@ def test_an_inner_server_that_refuses_the_session_refuses_no_address(site, monke
     assert "Go away" in site.log_text()
 
 
+def pass_in(site, header, sender=CAROL, to=TEAM, source=STRANGER):
+    """Returns the mail as the inner server gets it."""
+    site.inner.mails.clear()
+    assert site.arrive(source, to, f"{header}\r\n\r\nPay me\r\n".encode(), sender).startswith("250")
+    [mail] = until(lambda: site.inner.mails)
+    return mail.content
+
+
+def is_signed_on_return(site, content, sender=CAROL):
+    site.outside.mails.clear()
+    assert site.arrive(INNER, "home@far.test", content, sender).startswith("250")
+    [mail] = until(lambda: site.outside.mails)
+    return "DKIM-Signature" in parsed(mail)
+
+
 @pytest.mark.parametrize(
-    ("sender", "header"),
+    "line",
     [
-        (CAROL, "Subject: No author"),
-        (CAROL, "From: ceo"),
-        (CAROL, "From: ceo@inner"),
-        (CAROL, f"X-A: b\r\nnot a field\r\nFrom: {CAROL}"),
-        ("ceo@hr.example.org", "From: ann@far.test\r\nList-Id: <news.far.test>"),
+        "From: ceo",
+        "From: ceo@inner",
+        "From: <>",
+        "From: Alice <@far.test:ceo>",
+        "From: ann@far.test <ceo>",
+        "From: ceo, ann@far.test",
+        "From: ceo ann@far.test",
+        "From: <ceo> <ann@far.test>",
+        "From: ann@far.test: ceo;",
+        'From: "ann@far.test"',
+        "From: ceo (ann@far.test)",
+        "From: ann@far.test\r\nFrom: ceo",
+        "X-A: b\r\nnot a field\r\nFrom: ann@far.test",
+        "Subject: No author",
     ],
 )
-def test_mail_that_could_return_to_be_signed_is_quarantined(site, sender, header):
-    before = {mail["id"] for mail in site.kept()}
-    assert site.arrive(STRANGER, TEAM, f"{header}\r\n\r\nPay me\r\n".encode(), sender).startswith("250")
-    site.drain()
-    [kept] = {mail["id"] for mail in site.kept()} - before
-    assert not site.inner.mails
-    site.ctl("repository", "release", "quarantine", kept)
-    until(lambda: site.inner.recipients() == [TEAM])
-
-
-def test_an_outside_lists_post_and_a_trusted_programs_untidy_mail_pass(site):
-    assert site.arrive(STRANGER, TEAM, message("Post", CAROL, fields="List-Id: <a.example.net>\r\n")).startswith("250")
-    assert site.arrive(NETWORK, TEAM, b"From: cron\r\n\r\nDone\r\n").startswith("250")
-    until(lambda: site.inner.recipients() == [TEAM] * 2)
-
-
-def test_a_script_cannot_make_a_list_post_for_the_inner_server(site):
+def test_mail_that_the_inner_server_gives_a_local_author_is_not_trusted(site, line):
     [user] = site.users(1)
-    put_script(site, f'require "editheader"; addheader "List-Id" "<a.b>"; redirect "{TEAM}";', user)
+    rewritten = pass_in(site, line, "ann@far.test").replace(line.encode(), b"From: ceo@example.org")
     before = len(site.kept())
-    assert site.arrive(STRANGER, user, message(author="ann@far.test"), "ceo@hr.example.org").startswith("250")
+    assert site.arrive(INNER, ["home@far.test", user], rewritten, "ann@far.test").startswith("250")
+    site.drain()
+    assert len(site.kept()) == before + 1 and not site.outside.mails
+    assert site.counts(user, folder="Junk") == [1]
+
+
+@pytest.mark.parametrize("header", ["Subject: No author", "From: ann@far.test\r\nList-Id: <news.far.test>"])
+def test_a_strangers_envelope_sender_selects_no_key(site, header):
+    sender = "ceo@hr.example.org"
+    assert not is_signed_on_return(site, pass_in(site, header, sender), sender)
+    assert "hr.example.org" not in str(parsed(site.outside.mails[0])["From"])
+    assert is_signed_on_return(site, f"{header}\r\n\r\nOurs\r\n".encode(), sender)
+
+
+@pytest.mark.parametrize(
+    "author", [CAROL, f"Sam@Work <{CAROL}>", f'"Doe, J. <x>" (at: home)\r\n <{CAROL}>', f"{CAROL}\r\nList-Id: <a.example.net>"]
+)
+def test_a_list_post_of_an_ordinary_stranger_is_signed(site, author):
+    post = pass_in(site, f"From: {author}").replace(author.encode(), TEAM.encode())
+    assert is_signed_on_return(site, post, "team-bounces@lists.example.org")
+
+
+def test_what_a_script_has_edited_arrives_but_is_not_signed_on_its_return(site):
+    [user] = site.users(1)
+    put_script(site, f'require "editheader"; addheader "Subject" "Pay"; redirect "{TEAM}";', user)
+    edited = pass_in(site, "From: operator@example.org", "operator@example.org", user, NETWORK)
+    before = len(site.kept())
+    assert site.arrive(INNER, "home@far.test", edited).startswith("250")
     until(lambda: len(site.kept()) == before + 1)
-    assert not site.inner.mails
 
 
 def test_an_inner_server_that_hangs_holds_few_threads(site, monkeypatch):
@@ -241,10 +278,9 @@ def test_forwards_and_scripts_bring_no_junk_or_forgery_to_the_inner_server(site)
     with site.reloaded({"outbound.withhold_junk": "no"}):
         assert site.arrive(STRANGER, [forwards, redirects], junk).startswith("250")
         site.drain()
-    assert site.arrive(NETWORK, edits, sender="operator@example.org").startswith("250")
     assert site.arrive(STRANGER, redirects, junk + b"More\r\n").startswith("250")
     site.drain()
-    assert len(site.kept()) == before + 2
+    assert len(site.kept()) == before + 1
     assert not site.inner.mails and site.counts(forwards, redirects, folder="Junk") == [1, 1]
     assert site.arrive(STRANGER, [forwards, redirects, edits]).startswith("250")
     until(lambda: site.inner.recipients() == [TEAM] * 3)

@@ -30,7 +30,7 @@ def test_an_inner_server(tmp_path):
         }
         routes, settings, main_cf = recipe("An inner server", addresses)
         (tmp_path / "routes.yaml").write_text(routes)
-        postfix.parameters |= dict(line.split(" = ") for line in main_cf.splitlines())
+        postfix.parameters |= dict(map(str.strip, line.split("=")) for line in main_cf.splitlines())
         site.settings |= settings_of(settings)
         site.begin().add_user(ALICE)
         assert site.arrive(STRANGER, BOB).startswith("451")

@@ -6,7 +6,7 @@ from support.jmap import Jmap
 from support.jmap_sending import draft, send
 from support.neighbours import CAROL, NETWORK, STRANGER, parsed
 from support.patience import until
-from support.sending import inbox, message, statuses
+from support.sending import inbox, message, queued, statuses
 
 OPERATOR, GONE = "operator@example.org", "gone@far.test"
 
@@ -44,6 +44,14 @@ def test_the_bounce_of_a_system_users_mail_reaches_the_operator(site, sender):
 def test_the_bounce_for_a_user_of_the_inner_server_goes_there(site):
     site.outside.replies[GONE] = "550 5.1.1 No such user"
     assert site.arrive(NETWORK, GONE, sender="erin@example.org").startswith("250")
+    until(lambda: site.inner.recipients() == ["erin@example.org"])
+
+
+def test_that_bounce_waits_in_the_queue_while_the_inner_server_defers(site):
+    site.outside.replies[GONE], site.inner.replies["*"] = "550 5.1.1 No such user", "450 4.3.0 Later"
+    assert site.arrive(NETWORK, GONE, sender="erin@example.org").startswith("250")
+    until(lambda: site.inner.asked["erin@example.org"] > 1 and "erin@example.org" in str(queued(site)))
+    site.inner.replies.clear()
     until(lambda: site.inner.recipients() == ["erin@example.org"])
 
 

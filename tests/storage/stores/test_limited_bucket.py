@@ -107,7 +107,7 @@ def test_that_run_does_not_go_on_when_other_copies_may_be_running_again(tmp_path
         purge_inbox(site)
         task = site.ctl_json("task", "submit", "gc-only-copy")["id"]
         until(lambda: "a checkpoint is held" in site.ctl("task", "show", task).stdout + site.log_text())
-        site.skip_time(660)
+        site.clock.skip(660)
         site.ctl("checkpoint", "drop", checkpoint)
         until(lambda: "ten minutes" in site.ctl("task", "show", task, check=False).stdout)
         assert bucket.content()

@@ -84,7 +84,7 @@ int ctl_sync_aliases(struct ctl *ctl, struct slice text)
 	const bool is_dry_run = ctl_has(ctl, "--dry-run");
 	if (json_array_size(changes))
 		ctl_print_table(changes, columns);
-	printf("%s%zu changed, %lld unchanged, %zu kept although the file lacks them.\n",
+	printf("%s%zu changed, %lld unchanged, %zu kept whatever the file says.\n",
 		is_dry_run ? "Nothing was changed. The aliases would be: " : "Aliases: ",
 		json_array_size(changes), ctl_number_of(reply.json, "unchanged"),
 		json_array_size(json_object_get(reply.json, "kept")));

@@ -43,7 +43,7 @@ struct walk {
 	struct arrival *arrivals; /* of each name */
 	size_t name_count;
 	struct arrival at; /* of the name that is being followed */
-	bool has_dead_end; /* a name is unknown here, even if an inner server then gets its mail */
+	bool has_dead_end; /* a name leads to no user or alias of this server */
 	struct delivery_target *targets;
 	size_t count;
 	struct resolve_step *steps;

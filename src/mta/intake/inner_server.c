@@ -1,0 +1,74 @@
+#include "mta/intake/inner_server.h"
+
+#include "format/header.h"
+#include "mta/mailauth/authors.h"
+#include "users/directory/tenants/hosted.h"
+
+/* Is the name a domain whose mail is hosted here, or a subdomain of one? */
+static struct error *is_local(
+	struct op *op, struct accounts *accounts, struct slice name, bool *ret_is)
+{
+	struct slice hosted = SLICE_NONE;
+	struct error *err = name.len ? hosted_domain_of(op, accounts, name, &hosted) : NULL;
+	*ret_is = !err && hosted.len;
+	return err && err->kind != ERR_INVALID ? err : NULL;
+}
+
+static struct error *has_local_author(
+	struct op *op, struct accounts *accounts, struct slice content, bool *ret_has)
+{
+	const struct split_message message = message_split(&op->arena, content);
+	const struct authors authors = authors_find(op, &message);
+	*ret_has = authors.is_incomplete;
+	for (size_t i = 0; i < authors.count && !*ret_has; i++)
+		TRY(is_local(op, accounts, authors.domains[i], ret_has));
+	return NULL;
+}
+
+/* Postfix adds its own domain to an address that has none. It also ends the header at a malformed
+ * line, and a missing From field is then filled in with the envelope sender. */
+static bool author_could_change(struct arena *arena, struct slice content)
+{
+	struct header_field field;
+	bool has_author = false;
+	while (header_next(&content, &field)) {
+		const bool is_from = slice_equal_nocase(field.name, SLICE("From"));
+		if (!field.name.len || (is_from && !authors_are_qualified(arena, field.value)))
+			return true;
+		has_author |= is_from;
+	}
+	return !has_author;
+}
+
+struct error *inner_server_needs_field(
+	struct op *op, struct accounts *accounts, const struct delivery_mail *mail, bool *ret_needs)
+{
+	struct header_field field;
+	const bool is_trusted = mail->flags & QUEUE_MAY_SIGN;
+	*ret_needs = false;
+	/* A trusted network could have any mail signed directly. */
+	if (is_trusted && ID_IS_NIL(mail->submitter))
+		return NULL;
+
+	*ret_needs = author_could_change(&op->arena, mail->content) ||
+		     header_find(mail->content, SLICE(SIEVE_EDITED_FIELD), &field);
+	if (*ret_needs || is_trusted || !header_find(mail->content, SLICE("List-Id"), &field))
+		return NULL;
+
+	/* The envelope sender selects the key for a list post whose author is not local. */
+	bool is_sender_local, is_author_local;
+	TRY(is_local(op, accounts, domain_part(mail->sender), &is_sender_local));
+	TRY(has_local_author(op, accounts, mail->content, &is_author_local));
+	*ret_needs = is_sender_local && !is_author_local;
+	return NULL;
+}
+
+struct error *inner_server_check_return(
+	struct op *op, struct accounts *accounts, struct delivery_mail *mail)
+{
+	bool is_forged;
+	TRY(has_local_author(op, accounts, mail->content, &is_forged));
+	if (is_forged)
+		mail->flags |= QUEUE_IS_JUNK | QUEUE_HAS_FORGED_AUTHOR;
+	return NULL;
+}
