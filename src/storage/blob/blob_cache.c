@@ -4,6 +4,7 @@
 
 #include "base/byte_cache.h"
 #include "base/metric.h"
+#include "storage/blob/blob_verified.h"
 
 METRIC_COUNTER(cache_hits, "content_cache_hits_total", "Content cache hits");
 METRIC_COUNTER(cache_misses, "content_cache_misses_total", "Content cache misses");
@@ -34,8 +35,24 @@ static struct uuid start_key(struct blob_id id)
 	return id.uuid;
 }
 
+/* This entry holds a random UUID, from which the keys of the content's blocks are derived. Dropping
+ * it therefore makes all of them unreachable. */
+static struct uuid blocks_key(struct blob_id id)
+{
+	id.uuid.bytes[6] ^= 0x20;
+	return id.uuid;
+}
+
+static struct uuid block_key(struct uuid base, uint64_t offset)
+{
+	for (int i = 0; i < 4; i++)
+		base.bytes[15 - i] ^= (uint8_t)(offset / BLOB_BLOCK >> 8 * i);
+	return base;
+}
+
 static void forget(struct blob_store *store, struct blob_id id)
 {
+	byte_cache_forget(self(store)->kept, blocks_key(id));
 	byte_cache_forget(self(store)->kept, id.uuid);
 	byte_cache_forget(self(store)->kept, start_key(id));
 }
@@ -233,4 +250,49 @@ void blob_cache_keep(struct blob_store *store, const struct blob_part *part)
 		return;
 	metric_add(&cache_misses, 1);
 	keep(store, part);
+}
+
+static bool find_blocks_base(
+	struct blob_store *store, struct op *op, struct blob_id id, struct uuid *ret_base)
+{
+	struct slice bytes;
+	return byte_cache_find(
+		       self(store)->kept, &op->arena, blocks_key(id), 0, UINT64_MAX, &bytes) &&
+	       uuid_from_slice(bytes, ret_base);
+}
+
+void blob_cache_keep_blocks(struct blob_store *store, struct op *op, const struct blob_part *part)
+{
+	struct uuid base = uuid_random();
+	metric_add(&cache_misses, 1);
+	if (!find_blocks_base(store, op, part->id, &base))
+		byte_cache_put(self(store)->kept, blocks_key(part->id), uuid_as_slice(&base));
+
+	/* A short block marks the end of the content, so no other block may be short. */
+	const bool has_end = part->bytes.len < part->length;
+	for (size_t at = 0; at + (has_end ? 0 : BLOB_BLOCK) <= part->bytes.len; at += BLOB_BLOCK)
+		byte_cache_put(self(store)->kept, block_key(base, part->offset + at),
+			part_of(part->bytes, at, BLOB_BLOCK));
+}
+
+bool blob_cache_find_blocks(struct blob_store *store, struct op *op, struct blob_part *part)
+{
+	struct uuid base;
+	if (!find_blocks_base(store, op, part->id, &base))
+		return false;
+
+	struct buf joined = buf_in(&op->arena);
+	buf_reserve(&joined, part->length);
+	for (bool has_more = true; has_more && joined.len < part->length;) {
+		const uint64_t at = part->offset + joined.len;
+		struct slice bytes;
+		if (!byte_cache_find(self(store)->kept, &op->arena, block_key(base, at),
+			    at % BLOB_BLOCK, part->length - joined.len, &bytes))
+			return false;
+		buf_append(&joined, bytes);
+		has_more = at % BLOB_BLOCK + bytes.len == BLOB_BLOCK;
+	}
+	metric_add(&cache_hits, 1);
+	part->bytes = buf_as_slice(&joined);
+	return true;
 }

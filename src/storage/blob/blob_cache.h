@@ -6,7 +6,7 @@
 
 #include "storage/blob/blob.h"
 
-/* Of larger content, only the start is cached. */
+/* Of larger content, only the start is cached, and blocks that were read ahead. */
 #define BLOB_CACHE_ENTRY_MAX KIB(256)
 #define BLOB_CACHE_START KIB(64)
 
@@ -31,3 +31,10 @@ bool blob_cache_has(struct blob_store *store, struct op *op, struct blob_id id);
 
 /* Caches what it can of a successful read from the store below. */
 void blob_cache_keep(struct blob_store *store, const struct blob_part *part);
+
+/* Caches a successful read of large content, which must begin at a multiple of BLOB_BLOCK. Only
+ * blob_cache_find_blocks() finds it. The store must be a cache. */
+void blob_cache_keep_blocks(struct blob_store *store, struct op *op, const struct blob_part *part);
+
+/* Sets part->bytes. Returns false if one of its blocks is not cached. */
+bool blob_cache_find_blocks(struct blob_store *store, struct op *op, struct blob_part *part);

@@ -343,9 +343,16 @@ static void plan_reads(struct op *op, struct imap_session *session, const struct
 	const struct fetch *fetch, const struct message *rows, size_t count,
 	struct read_ahead *ahead)
 {
-	if (count == 1 && uid_set_size(&fetch->uids) == 1)
+	if (count == 1 && uid_set_size(&fetch->uids) == 1) {
 		reading_run_follow(op, session->store, &session->fetched, session->selected.owner,
 			now, rows->uid, ahead->mode);
+		for (size_t i = 0; i < fetch->request.item_count; i++) {
+			const struct fetch_item *item = &fetch->request.items[i];
+			if (item->has_partial)
+				reading_run_note_piece(
+					&session->fetched, ahead, rows, item->offset, item->length);
+		}
+	}
 	for (size_t i = 0; i < count; i++)
 		if (rows[i].uid > fetch->read_ahead_to)
 			read_ahead_add(ahead, &rows[i], 1);

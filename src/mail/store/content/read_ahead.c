@@ -3,12 +3,14 @@
 #include "node/ahead.h"
 #include "mail/store/internal.h"
 #include "storage/blob/blob_cache.h"
+#include "storage/blob/blob_verified.h"
 
 #define WINDOW_ITEMS ((size_t)100)
 /* A start costs this much while it is read: small stored content is verified whole. */
 #define START_COST KIB(256)
 /* A person who opens the next message twice is not yet downloading the mailbox. */
 #define RUN_MIN 4
+#define PIECES_MIN 3
 
 struct ahead_item {
 	struct blob_id blob;
@@ -180,7 +182,47 @@ static void move_window(struct op *op, struct read_ahead *ahead, size_t first)
 	arena_release(&op->arena, mark);
 }
 
+/* Reads the piece and what follows it into the cache, in one request. After a failure, the rest of
+ * the run is read piece by piece, so that damage further on fails only its own piece. */
+static void read_blocks(struct op *op, struct read_ahead *ahead, const struct blob_part *piece)
+{
+	struct blob_store *blobs = ahead->store->blobs;
+	struct blob_part window = {.id = piece->id,
+		.offset = piece->offset / BLOB_BLOCK * BLOB_BLOCK,
+		.length = MIN_OF(AHEAD_MESSAGE_MAX, blob_cache_size(blobs) / 8)};
+	uint64_t reserved = 0;
+	if (op->may_not_wait || window.length < 2 * piece->length + BLOB_BLOCK ||
+		!ahead_reserve(&reserved, AHEAD_COST(window.length)))
+		return;
+
+	const struct arena_mark mark = arena_mark(&op->arena);
+	const uint64_t deadline_ns = ahead_shorten_deadline(op);
+	blob_read_many(blob_cache_below(blobs), op, &window, 1);
+	op->deadline_ns = deadline_ns;
+	ahead->pieces->has_failed_window = window.err != NULL;
+	if (!window.err)
+		blob_cache_keep_blocks(blobs, op, &window);
+	else if (error_is_outage(window.err))
+		ahead_report_failure(op, window.err);
+	arena_release(&op->arena, mark);
+	ahead_release(reserved);
+}
+
 /* ---- Serving a read ---- */
+
+/* The ordinary read caches small content and the start of large content. */
+static bool find_piece(struct op *op, struct read_ahead *ahead, struct blob_part *piece)
+{
+	struct blob_store *blobs = ahead->store->blobs;
+	if (!ahead->pieces || ahead->pieces->has_failed_window || op->bypasses_cache ||
+		piece->length > AHEAD_MESSAGE_MAX ||
+		blob_cache_start_covers(piece->offset, piece->length))
+		return false;
+	if (blob_cache_find_blocks(blobs, op, piece))
+		return true;
+	read_blocks(op, ahead, piece);
+	return blob_cache_find_blocks(blobs, op, piece);
+}
 
 static const struct ahead_item *find_kept(
 	struct op *op, struct read_ahead *ahead, struct blob_id blob)
@@ -198,8 +240,14 @@ static const struct ahead_item *find_kept(
 struct error *read_ahead_read(struct op *op, struct mail_store *store, struct blob_id blob,
 	uint64_t offset, uint64_t length, struct slice *ret_bytes)
 {
-	const struct ahead_item *item =
-		current && current->store == store ? find_kept(op, current, blob) : NULL;
+	struct read_ahead *ahead = current && current->store == store ? current : NULL;
+	struct blob_part piece = {.id = blob, .offset = offset, .length = length};
+	if (ahead && find_piece(op, ahead, &piece)) {
+		*ret_bytes = piece.bytes;
+		return NULL;
+	}
+
+	const struct ahead_item *item = ahead ? find_kept(op, ahead, blob) : NULL;
 	if (!item || !(item->is_whole || blob_cache_start_covers(offset, length)))
 		return blob_read(store->blobs, op, blob, offset, length, ret_bytes);
 
@@ -251,4 +299,22 @@ void reading_run_follow(struct op *op, struct mail_store *store, struct reading_
 		ahead_report_failure(op, err);
 	else
 		reading_run_fetch(op, store, run, messages, count, mode);
+}
+
+void reading_run_note_piece(struct reading_run *run, struct read_ahead *ahead,
+	const struct message *message, uint64_t offset, uint64_t length)
+{
+	/* A command that had to wait for the store is repeated, and notes its piece again. */
+	if (message->uid != run->piece_uid ||
+		(offset != run->piece_end && offset + length != run->piece_end)) {
+		run->piece_count = 0;
+		run->has_failed_window = false;
+	}
+	run->piece_count += !run->piece_count || offset == run->piece_end;
+	run->piece_uid = message->uid;
+	run->piece_end = offset + length;
+
+	if (run->piece_count >= PIECES_MIN && message->size > BLOB_CACHE_ENTRY_MAX &&
+		blob_cache_size(ahead->store->blobs))
+		ahead->pieces = run;
 }

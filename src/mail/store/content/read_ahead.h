@@ -23,9 +23,10 @@ struct read_ahead {
 	struct arena arena;
 	struct ahead_item *items;
 	size_t count;
-	size_t from, to;    /* the window: the items that were read last */
-	uint64_t reserved;  /* of the shared memory, for the window */
-	bool is_from_store; /* the window was read with op->bypasses_cache */
+	size_t from, to;            /* the window: the items that were read last */
+	uint64_t reserved;          /* of the shared memory, for the window */
+	bool is_from_store;         /* the window was read with op->bypasses_cache */
+	struct reading_run *pieces; /* set by reading_run_note_piece(); borrowed */
 	struct read_ahead *outer;
 };
 
@@ -51,6 +52,10 @@ struct reading_run {
 	uint32_t position; /* in the mailbox, of the last message */
 	uint32_t length;
 	uint32_t last_uid; /* as in struct read_ahead */
+	/* The consecutive pieces that the client has read of one message. */
+	uint32_t piece_uid, piece_count;
+	uint64_t piece_end;
+	bool has_failed_window;
 };
 
 /* Notes that the client reads this message. Returns how many messages, from this one on, to pass to
@@ -63,3 +68,8 @@ void reading_run_fetch(struct op *op, struct mail_store *store, struct reading_r
 /* Both steps, for a message of a snapshot. */
 void reading_run_follow(struct op *op, struct mail_store *store, struct reading_run *run,
 	struct account_id account, const struct snapshot *snapshot, uint32_t uid, unsigned mode);
+
+/* Notes that the client reads this piece of a message or of one of its parts. From the third
+ * consecutive piece on, the cursor reads the following bytes too. */
+void reading_run_note_piece(struct reading_run *run, struct read_ahead *ahead,
+	const struct message *message, uint64_t offset, uint64_t length);
