@@ -10,6 +10,7 @@
 #include "base/metric.h"
 #include "base/world.h"
 #include "base/suspects.h"
+#include "node/ahead.h"
 #include "format/text/charset.h"
 #include "format/date.h"
 #include "format/search/envelope_texts.h"
@@ -17,6 +18,7 @@
 #include "format/header.h"
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/content/damage.h"
+#include "mail/store/content/read_ahead.h"
 #include "mail/store/folders/namespaces.h"
 #include "mail/store/folders/uidvalidity.h"
 #include "mail/store/messages/message_rows.h"
@@ -185,6 +187,11 @@ static bool envelope_matches(
 	       ((is_any || term->field == VAULT_DATE) && date_matches(arena, texts, term->folded));
 }
 
+static bool searches_content(const struct vault_term *term)
+{
+	return term->field == VAULT_ANYWHERE || term->field == VAULT_TEXT;
+}
+
 /* The content is read once, when the first term needs it. */
 static struct error *matches_terms(struct op *op, struct mail_store *store,
 	const struct vault_message *message, const struct vault_filter *filter, bool *ret_matches)
@@ -197,7 +204,7 @@ static struct error *matches_terms(struct op *op, struct mail_store *store,
 	for (size_t i = 0; i < filter->term_count && *ret_matches; i++) {
 		const struct vault_term *term = &filter->terms[i];
 		*ret_matches = envelope_matches(&op->arena, &texts, term);
-		if (*ret_matches || (term->field != VAULT_ANYWHERE && term->field != VAULT_TEXT))
+		if (*ret_matches || !searches_content(term))
 			continue;
 		if (!bytes.ptr)
 			TRY(vault_content(op, store, message, &bytes));
@@ -379,6 +386,57 @@ static struct error *examine_entry(struct op *op, struct listing *l, const struc
 	return NULL;
 }
 
+/* Tells the cursor which content a search may read for these entries. An entry whose rows are
+ * missing or damaged is left out, because examine_entry() judges them. */
+static void plan_reads(struct op *op, const struct listing *l, const struct entry *entries,
+	size_t count, struct read_ahead *ahead)
+{
+	const struct arena_mark mark = arena_mark(&op->arena);
+	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, 2 * count);
+	for (size_t i = 0; i < 2 * count; i++)
+		reads[i] = (struct engine_read){&message_table, ID_SLICE(entries[i / 2].id),
+			key_kind_row(&op->arena, i % 2 ? MESSAGE_DELETION : MESSAGE_SUMMARY)};
+	const struct error *err =
+		engine_get_many(l->store->engine, op, reads, 2 * count, READ_RELAXED);
+	if (err)
+		ahead_report_failure(op, err);
+
+	for (const struct engine_read *read = reads; !err && read < reads + 2 * count; read += 2) {
+		struct message_summary_columns summary;
+		struct message_deletion gone;
+		if (!read[0].found || !read[1].found ||
+			row_decode(op, &message_summary_row, read[0].row.value, &summary) ||
+			row_decode(op, &message_deletion_row, read[1].row.value, &gone))
+			continue;
+		if (vault_keeps(&gone, l->is_on_hold) &&
+			(!l->filter->path.len || slice_equal(l->filter->path, gone.path)))
+			read_ahead_add(ahead,
+				&(struct message){
+					.blob_id.uuid = gone.blob_id, .size = summary.size},
+				1);
+	}
+	arena_release(&op->arena, mark);
+}
+
+static struct error *examine_batch(
+	struct op *op, struct listing *l, const struct entry *entries, size_t from, size_t to)
+{
+	bool reads_content = false;
+	for (size_t i = 0; i < l->filter->term_count; i++)
+		reads_content |= searches_content(&l->filter->terms[i]);
+	READ_AHEAD(ahead, l->store, AHEAD_FOR_JOB);
+	if (reads_content && l->store->blobs->ahead_width && to - from > 1)
+		plan_reads(op, l, entries + from, to - from, &ahead);
+
+	for (size_t i = from; i < to && !l->has_more; i++) {
+		if (i && !newest_first(&entries[i], &entries[i - 1]))
+			continue;
+		TRY(examine_entry(op, l, &entries[i]));
+		l->examined_from = entries[i].modseq;
+	}
+	return NULL;
+}
+
 /* Examines the entries, the newest first, until the page is full. Empties the list of them. */
 static struct error *examine_entries(struct op *op, struct listing *l)
 {
@@ -386,12 +444,8 @@ static struct error *examine_entries(struct op *op, struct listing *l)
 	size_t count = l->entries.len / sizeof(*entries);
 	if (count)
 		qsort(entries, count, sizeof(*entries), newest_first);
-	for (size_t i = 0; i < count && !l->has_more; i++) {
-		if (i && !newest_first(&entries[i], &entries[i - 1]))
-			continue;
-		TRY(examine_entry(op, l, &entries[i]));
-		l->examined_from = entries[i].modseq;
-	}
+	for (size_t at = 0; at < count && !l->has_more; at += AHEAD_BATCH)
+		TRY(examine_batch(op, l, entries, at, MIN_OF(at + AHEAD_BATCH, count)));
 	l->entries.len = 0;
 	return NULL;
 }
