@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "node/ahead.h"
 #include "jobs/backup/saved_account.h"
 #include "storage/blob/blob.h"
 #include "storage/schema/keys.h"
@@ -307,25 +308,26 @@ static struct slice encode_content(struct arena *arena, const struct image_conte
 	return buf_as_slice(&records);
 }
 
-static struct error *copy_batch(struct op *op, struct indexer *indexer,
-	const struct image_content *const *batch, size_t count)
+/* Reads the content that `early` lacks, and writes all of it. */
+static struct error *copy_group(struct op *op, struct indexer *indexer,
+	const struct image_content *const *batch, const struct engine_read *summaries,
+	const struct slice *early, size_t count)
 {
 	struct part_output *output = indexer->output;
-	struct engine_read summaries[READ_BATCH];
-	struct blob_part parts[READ_BATCH];
+	struct blob_part parts[READ_BATCH], missing[READ_BATCH];
+	size_t missing_count = 0;
 	for (size_t i = 0; i < count; i++) {
-		parts[i] = (struct blob_part){.id = batch[i]->id, .length = UINT64_MAX};
-		summaries[i] = (struct engine_read){&message_table, ID_SLICE(batch[i]->id),
-			key_kind_row(&op->arena, MESSAGE_SUMMARY)};
+		parts[i] = (struct blob_part){
+			.id = batch[i]->id, .length = UINT64_MAX, .bytes = early[i]};
+		if (!early[i].len)
+			missing[missing_count++] = parts[i];
 	}
-	struct error *err = engine_get_many(
-		mail_store_engine(output->source.mails), op, summaries, count, READ_NORMAL);
-	if (err && err->kind != ERR_CORRUPT)
-		return err;
-	for (size_t i = 0; err && i < count; i++)
-		summaries[i].found = false;
-	blob_read_many(output->source.stored, op, parts, count);
-	for (size_t i = 0; i < count; i++) {
+	if (missing_count)
+		blob_read_many(output->source.stored, op, missing, missing_count);
+
+	for (size_t i = 0, next = 0; i < count; i++) {
+		if (!early[i].len)
+			parts[i] = missing[next++];
 		struct backup_chunk chunk = {.kind = CHUNK_CONTENT, .key = batch[i]->id.uuid};
 		struct slice records = SLICE_NONE;
 		TRY(read_again(op, output, &parts[i]));
@@ -345,11 +347,79 @@ static struct error *copy_batch(struct op *op, struct indexer *indexer,
 	return backup_keep_pace(op, &output->source, count);
 }
 
+/* Reads small messages side by side, as far as the limits for reading ahead allow. The ordinary
+ * read repeats and judges each request that fails here. */
+static void read_early(struct op *op, struct blob_store *store,
+	const struct image_content *const *batch, const struct engine_read *summaries, size_t count,
+	uint64_t *inout_reserved, struct slice *early)
+{
+	struct blob_part parts[AHEAD_BATCH];
+	size_t indexes[AHEAD_BATCH], wanted = 0;
+	for (size_t i = 0; i < count; i++) {
+		struct message_summary_columns summary;
+		if (!summaries[i].found ||
+			row_decode(op, &message_summary_row, summaries[i].row.value, &summary) ||
+			summary.size > AHEAD_MESSAGE_MAX ||
+			!ahead_reserve(inout_reserved, AHEAD_COST(summary.size)))
+			continue;
+		indexes[wanted] = i;
+		parts[wanted++] = (struct blob_part){.id = batch[i]->id, .length = UINT64_MAX};
+	}
+
+	const size_t taken = ahead_take_requests(wanted);
+	const uint64_t deadline_ns = ahead_shorten_deadline(op);
+	if (taken)
+		blob_read_many(store, op, parts, taken);
+	op->deadline_ns = deadline_ns;
+	ahead_end_requests(taken);
+
+	const struct error *outage = NULL;
+	for (size_t i = 0; i < taken; i++)
+		if (!parts[i].err)
+			early[indexes[i]] = parts[i].bytes;
+		else if (error_is_outage(parts[i].err))
+			outage = parts[i].err;
+	if (outage)
+		ahead_report_failure(op, outage);
+}
+
+static struct error *copy_batch(struct op *op, struct indexer *indexer,
+	const struct image_content *const *batch, size_t count)
+{
+	const struct backup_source *source = &indexer->output->source;
+	struct engine *engine = mail_store_engine(source->mails);
+	struct engine_read summaries[AHEAD_BATCH];
+	for (size_t i = 0; i < count; i++)
+		summaries[i] = (struct engine_read){&message_table, ID_SLICE(batch[i]->id),
+			key_kind_row(&op->arena, MESSAGE_SUMMARY)};
+	struct error *err = engine_get_many(engine, op, summaries, count, READ_NORMAL);
+	if (err && err->kind != ERR_CORRUPT)
+		return err;
+	for (size_t i = 0; err && i < count; i++)
+		summaries[i].found = false;
+
+	struct slice early[AHEAD_BATCH] = {0};
+	uint64_t reserved = 0;
+	if (count > READ_BATCH)
+		read_early(op, source->stored, batch, summaries, count, &reserved, early);
+	const struct arena_mark mark = arena_mark(&op->arena);
+	err = NULL;
+	for (size_t at = 0; at < count && !err; at += READ_BATCH)
+		err = op_release(op, mark,
+			copy_group(op, indexer, batch + at, summaries + at, early + at,
+				MIN_OF(count - at, (size_t)READ_BATCH)));
+	ahead_release(reserved);
+	return err;
+}
+
 struct error *indexer_add_contents(
 	struct op *op, struct indexer *indexer, const struct image_content *contents, size_t count)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
-	const struct image_content *batch[READ_BATCH];
+	const struct image_content *batch[AHEAD_BATCH];
+	const size_t limit = mail_store_blobs(indexer->output->source.mails)->ahead_width
+				     ? AHEAD_BATCH
+				     : READ_BATCH;
 	size_t waiting = 0;
 	for (size_t i = 0; i < count; i++) {
 		const struct uuid id = contents[i].id.uuid;
@@ -360,7 +430,7 @@ struct error *indexer_add_contents(
 			note_added(indexer, id);
 		else if (is_new)
 			batch[waiting++] = &contents[i];
-		if (waiting == READ_BATCH || (waiting && i + 1 == count)) {
+		if (waiting == limit || (waiting && i + 1 == count)) {
 			TRY(op_release(op, mark, copy_batch(op, indexer, batch, waiting)));
 			waiting = 0;
 		}
