@@ -20,6 +20,7 @@ ROWS = {
     "snippets": "JMAP snippets of 50",
     "fetch": "One FETCH of 500",
     "single_fetches": "500 single FETCHes, in order",
+    "pieces": "A mail of 4 MB in consecutive pieces of 64 KiB",
     "pop3": "POP3 of 500",
     "indexing": "Indexing 500",
     "check": "`check` of 500",
@@ -28,6 +29,8 @@ ROWS = {
     "imap_import": "Import of 500 over IMAP, from the same server",
     "restore_account": "`restore-account` of 500",
     "vault_restore": "Restore of 500 from the vault",
+    "vault_search": "A search of the text of 200 in the vault",
+    "full_backup": "A full backup of all these accounts",
 }
 Database = tuple[Relay, dict[str, object]]
 
@@ -72,7 +75,8 @@ def measure(engine: str, bucket_ms: float, database_ms: float) -> list[str]:
         cells = []
         for name in ROWS:
             getattr(loads, name)()
-            cells.append(f"{loads.cost.seconds:.1f} | {loads.cost.requests:,} | {loads.cost.chain:,}")
+            cost = loads.cost
+            cells.append(f"{cost.seconds:.1f} | {cost.requests:,} | {cost.chain:,} | {cost.database_chain:,}")
         return cells
 
 
@@ -86,8 +90,8 @@ def main() -> None:
 
     claims.take_engines()
     columns = [measure(engine, options.bucket_ms, options.database_ms) for engine in engines]
-    print("| |" + "".join(f" {engine}, seconds | Requests | In a row |" for engine in engines))
-    print("|---" * (1 + 3 * len(engines)) + "|")
+    print("| |" + "".join(f" {engine}, seconds | Requests | In a row | Database, in a row |" for engine in engines))
+    print("|---" * (1 + 4 * len(engines)) + "|")
     for cells in zip(ROWS.values(), *columns, strict=True):
         print(f"| {' | '.join(cells)} |")
 

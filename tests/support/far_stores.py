@@ -13,11 +13,13 @@ import types
 from support import importing
 from support.backups import back_up
 from support.jmap import Jmap
+from support.large_mail import large_mail
 from support.searching import wait_for_index
 from support.vault import expunge
 
 LETTERS, PAPERS = "letters@example.org", "papers@example.org"
 PAGE = 50
+PIECE = 64 * 1024
 
 
 class Relay:
@@ -93,7 +95,7 @@ def literals(answer):
 class Loads:
     """Each public method does one piece of work after a restart, verifies its result, and leaves its cost in `cost`.
 
-    `distances` maps each relay to its delay; the first is the bucket's."""
+    `distances` maps each relay to its delay; the first is the bucket's, and the last the database's."""
 
     def __init__(self, server, distances, letter_count, paper_count):
         self.server, self.distances = server, distances
@@ -116,15 +118,18 @@ class Loads:
     def cold(self):
         self.server.settle().restart()
         self.server.settle()
-        bucket = next(iter(self.distances))
+        bucket, database = next(iter(self.distances)), next(reversed(self.distances))
         for relay, delay_s in self.distances.items():
             relay.delay_s = delay_s
-        began, requests, chain = time.monotonic(), bucket.requests, bucket.chain
+        began, requests, chain, database_chain = time.monotonic(), bucket.requests, bucket.chain, database.chain
         try:
             yield
         finally:
             self.cost = types.SimpleNamespace(
-                seconds=time.monotonic() - began, requests=bucket.requests - requests, chain=bucket.chain - chain
+                seconds=time.monotonic() - began,
+                requests=bucket.requests - requests,
+                chain=bucket.chain - chain,
+                database_chain=database.chain - database_chain,
             )
             for relay in self.distances:
                 relay.delay_s = 0
@@ -177,6 +182,13 @@ class Loads:
             for number, mail in enumerate(self.letters, 1):
                 assert literals(client.fetch(str(number), "(BODY.PEEK[])")) == [mail]
 
+    def pieces(self):
+        mail = large_mail(3_000_000)
+        user = self.fill("pieces@example.org", [mail])
+        with self.cold(), self.selected(user) as client:
+            for at in range(0, len(mail), PIECE):
+                assert literals(client.fetch("1", f"(BODY.PEEK[]<{at}.{PIECE}>)")) == [mail[at : at + PIECE]]
+
     def pop3(self):
         with self.cold(), contextlib.closing(self.server.pop3(LETTERS)) as client:
             for number, mail in enumerate(self.letters, 1):
@@ -226,3 +238,15 @@ class Loads:
             expunge(client)
         self.command("vault", "restore", user, "--all")
         assert sorted(self.contents(user)) == sorted(self.letters)
+
+    def vault_search(self):
+        user = self.fill("searched@example.org", self.letters[:200])
+        with self.server.imap(user) as client:
+            expunge(client)
+        with self.cold():
+            assert len(self.server.ctl_json("vault", "search", user, "text:invoice 7 is due")["messages"]) == 1
+
+    def full_backup(self):
+        """It copies the accounts of all earlier loads too."""
+        with self.cold():
+            back_up(self.server, full=True)

@@ -6,9 +6,10 @@ import json
 import pytest
 
 from support import control
-from support.backups import backing_up
+from support.backups import back_up, backing_up
 from support.bucket import Bucket, Request
-from support.far_stores import LETTERS, PAGE, Loads, Relay, letter, literals
+from support.far_stores import LETTERS, PAGE, PIECE, Loads, Relay, letter, literals
+from support.large_mail import large_mail
 from support.server import Server
 
 # Probes and markers.
@@ -37,6 +38,7 @@ def loads(tmp_path_factory):
 
 
 ONCE = "first_lines search bodies snippets fetch single_fetches pop3 indexing export file_import restore_account"
+ONCE += " vault_search"
 TWICE = "check imap_import vault_restore"
 
 
@@ -45,6 +47,66 @@ def test_requests_run_side_by_side(loads, name):
     getattr(loads, name)()
     assert loads.cost.chain < PAGE * 0.8
     assert PAGE <= loads.cost.requests <= PAGE * (1 + (name in TWICE.split())) + BACKGROUND_REQUESTS
+
+
+def test_a_backup_reads_more_than_eight_mails_at_once(loads):
+    loads.full_backup()
+    assert loads.cost.chain < loads.cost.requests / 8
+
+
+def test_a_backup_repeats_the_early_reads_that_failed(loads):
+    with loads.cold():
+        loads.bucket.refusals = iter([True, False, True])
+        back_up(loads.server, full=True)
+    assert "early-request-failed" in loads.server.log_text()
+
+
+def test_consecutive_pieces_share_their_requests(loads):
+    loads.pieces()
+    assert loads.cost.chain <= 10
+
+
+@pytest.fixture(scope="module")
+def large(loads):
+    """A user, the user's only mail, and its key in the bucket."""
+    mail, before = large_mail(2_000_000), loads.bucket.content()
+    user = loads.fill("large@example.org", [mail])
+    (key,) = loads.bucket.content() - before
+    return user, mail, key
+
+
+def piece(client, at, length=PIECE, item="BODY.PEEK[]"):
+    return literals(client.fetch("1", f"({item}<{at}.{length}>)"))[0]
+
+
+@pytest.mark.parametrize("length", [50_001, 384 * 1024])
+@pytest.mark.parametrize("item", ["BODY.PEEK[TEXT]", "BINARY.PEEK[2]"])
+def test_pieces_of_any_size_add_up_to_their_section(loads, large, item, length):
+    with loads.cold(), loads.selected(large[0]) as client:
+        (whole,) = literals(client.fetch("1", f"({item})"))
+        assert b"".join(piece(client, at, length, item) for at in range(0, len(whole), length)) == whole
+    assert loads.cost.requests < 25
+
+
+def test_scattered_pieces_cause_no_further_reads(loads, large):
+    user, mail, _ = large
+    with loads.cold(), loads.selected(user) as client:
+        for at in (number * PIECE for number in (10, 11, 11, 11, 20, 21, 30, 5)):
+            assert piece(client, at) == mail[at : at + PIECE]
+    assert loads.server.metric("content_cache_bytes") < 2 * PIECE
+
+
+def test_pieces_before_damage_are_served_with_one_failed_window(loads, large):
+    user, mail, key = large
+    whole = loads.bucket.objects[key]
+    damaged = bytearray(whole[0])
+    damaged[13 * PIECE] ^= 1
+    loads.bucket.objects[key] = bytes(damaged), whole[1]
+    with loads.cold(), loads.selected(user) as client:
+        for at in range(0, 12 * PIECE, PIECE):
+            assert piece(client, at) == mail[at : at + PIECE]
+    loads.bucket.objects[key] = whole
+    assert loads.cost.requests < 20
 
 
 def test_mail_that_is_opened_here_and_there_causes_no_further_reads(loads):
