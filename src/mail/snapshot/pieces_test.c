@@ -187,6 +187,30 @@ static void a_chain_of_snapshots_holds_what_was_changed(void **state)
 	snapshot_unref(last);
 }
 
+static void removals_copy_their_block_once(void **state)
+{
+	AUTO_OP(op, "test");
+	struct snapshot_builder builder;
+	builder_begin(&builder, NULL);
+	for (uint32_t uid = 1; uid <= 50; uid++)
+		builder_put(&builder, uid, 0, &(struct keyword_set){0}, 1);
+	struct snapshot *before = finish(&op, &builder);
+
+	size_t copies = 0;
+	builder_begin(&builder, before);
+	for (uint32_t uid = 2; uid <= 50; uid += 2) {
+		const uintptr_t block = (uintptr_t)builder.blocks[0];
+		builder_remove(&builder, uid);
+		copies += (uintptr_t)builder.blocks[0] != block;
+	}
+	assert_int_equal(copies, 1);
+	struct snapshot *after = finish(&op, &builder);
+	assert_int_equal(snapshot_at(before, 24).uid, 25);
+	assert_int_equal(snapshot_at(after, 24).uid, 49);
+	snapshot_unref(before);
+	snapshot_unref(after);
+}
+
 static void a_map_chunk_comes_back_as_it_was(void **state)
 {
 	AUTO_OP(op, "test");
@@ -384,6 +408,7 @@ int main(void)
 		cmocka_unit_test(two_uid_sets_become_one),
 		cmocka_unit_test(a_uid_set_prints_as_imap_wants_it),
 		cmocka_unit_test(a_chain_of_snapshots_holds_what_was_changed),
+		cmocka_unit_test(removals_copy_their_block_once),
 		cmocka_unit_test(a_map_chunk_comes_back_as_it_was),
 		cmocka_unit_test(a_map_chunk_of_short_runs_fills_its_blocks),
 		cmocka_unit_test(the_first_unseen_message_of_a_map_is_found),

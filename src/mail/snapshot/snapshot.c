@@ -283,16 +283,15 @@ static void split_block(
 	}
 }
 
-static void shift_up(struct block *block, uint32_t position)
+/* Moves the messages from `from` on to `to`, which opens or closes a gap. */
+static void move_tail(struct block *block, uint32_t from, uint32_t to)
 {
-	uint32_t behind = block->count - position;
-	memmove(block->modseqs + position + 1, block->modseqs + position,
-		behind * sizeof(uint64_t));
-	memmove(block->uids + position + 1, block->uids + position, behind * sizeof(uint32_t));
-	memmove(block->keyword_sets + position + 1, block->keyword_sets + position,
-		behind * sizeof(uint16_t));
-	memmove(block->flags + position + 1, block->flags + position, behind);
-	block->count++;
+	uint32_t count = block->count - from;
+	memmove(block->modseqs + to, block->modseqs + from, count * sizeof(uint64_t));
+	memmove(block->uids + to, block->uids + from, count * sizeof(uint32_t));
+	memmove(block->keyword_sets + to, block->keyword_sets + from, count * sizeof(uint16_t));
+	memmove(block->flags + to, block->flags + from, count);
+	block->count = to + count;
 }
 
 /* Makes room for one message at `position` of block `at`. A full block is split, unless the message
@@ -319,7 +318,7 @@ static struct block *make_room(
 		replace_block(builder, at, larger);
 		block = larger;
 	}
-	shift_up(block, *inout_position);
+	move_tail(block, *inout_position, *inout_position + 1);
 	return block;
 }
 
@@ -406,10 +405,7 @@ void builder_remove(struct snapshot_builder *builder, uint32_t uid)
 		remove_block(builder, at);
 		return;
 	}
-	struct block *smaller = block_new(block->count - 1, block->count - 1);
-	block_copy(smaller, 0, block, 0, position);
-	block_copy(smaller, position, block, position + 1, block->count - position - 1);
-	replace_block(builder, at, smaller);
+	move_tail(own_block(builder, at), position + 1, position);
 }
 
 bool builder_get(const struct snapshot_builder *builder, uint32_t uid, uint16_t *ret_flags,
@@ -478,7 +474,8 @@ struct error *builder_apply(struct op *op, struct snapshot_builder *builder,
 			apply_flags(builder, scope, &item, row->modseq);
 			break;
 		case LOG_EXPUNGE:
-			for (size_t i = 0; i < item.expunged_count; i++)
+			/* The highest UID goes first, so that only the messages that stay move. */
+			for (size_t i = item.expunged_count; i--;)
 				if (is_in_scope(scope, item.expunged[i].uid, row->modseq))
 					builder_remove(builder, item.expunged[i].uid);
 			break;
