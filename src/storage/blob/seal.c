@@ -2,6 +2,7 @@
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <zstd.h>
 
@@ -81,6 +82,30 @@ struct error *seal_keys_parse(struct op *op, struct slice text, struct seal_keys
 		return op_fail(op, ERR_INVALID, "the key file contains no key");
 	*ret_keys = keys;
 	return NULL;
+}
+
+/* ---- Idle zstd contexts ---- */
+
+/* A new context asks the processor for its features, which is slow in a virtual machine. So a few
+ * are kept for all threads, at about 500 KiB for each pair. */
+#define IDLE_CONTEXTS 4
+static void *_Atomic idle_packers[IDLE_CONTEXTS], *_Atomic idle_unpackers[IDLE_CONTEXTS];
+
+/* Returns NULL if none is idle. */
+static void *take_idle(void *_Atomic *slots)
+{
+	void *context = NULL;
+	for (size_t i = 0; i < IDLE_CONTEXTS && !context; i++)
+		context = atomic_exchange(&slots[i], NULL);
+	return context;
+}
+
+/* Returns a context that the caller must free because all slots are taken, or NULL. */
+static void *keep_idle(void *_Atomic *slots, void *context)
+{
+	for (size_t i = 0; i < IDLE_CONTEXTS && context; i++)
+		context = atomic_exchange(&slots[i], context);
+	return context;
 }
 
 /* ---- One frame ---- */
@@ -195,7 +220,11 @@ static struct error *unpack_frame(
 		return NULL;
 	}
 	char *to = buf_reserve(out, plain_length);
-	size_t length = ZSTD_decompress(to, plain_length, packed.ptr, packed.len);
+	ZSTD_DCtx *unpacker = take_idle(idle_unpackers);
+	if (!unpacker && !(unpacker = ZSTD_createDCtx()))
+		return op_fail(op, ERR_INTERNAL, "cannot initialise zstd");
+	size_t length = ZSTD_decompressDCtx(unpacker, to, plain_length, packed.ptr, packed.len);
+	ZSTD_freeDCtx(keep_idle(idle_unpackers, unpacker));
 	if (ZSTD_isError(length) || length != plain_length)
 		return op_fail(op, ERR_CORRUPT, "content cannot be decompressed");
 	out->len += plain_length;
@@ -261,12 +290,14 @@ struct error *seal(struct op *op, const struct seal_keys *keys, bool compress, s
 	sealed.len = start;
 	memset(SPAN(sealed, 0, start), 0, start);
 	memcpy(SPAN(sealed, 0, FIXED_BYTES), SPAN(cipher.header, 0, FIXED_BYTES), FIXED_BYTES);
-	ZSTD_CCtx *packer = compress ? ZSTD_createCCtx() : NULL;
+	ZSTD_CCtx *packer = compress ? take_idle(idle_packers) : NULL;
+	if (compress && !packer)
+		packer = ZSTD_createCCtx();
 	for (uint32_t i = 0; i < count && !err; i++)
 		err = add_frame(op, &cipher, i,
 			slice_range(content, i * FRAME_BYTES, (i + 1) * FRAME_BYTES), packer,
 			&sealed);
-	ZSTD_freeCCtx(packer);
+	ZSTD_freeCCtx(keep_idle(idle_packers, packer));
 	cipher_done(&cipher);
 	*ret_sealed = buf_as_slice(&sealed);
 	return err;

@@ -1,5 +1,8 @@
 #include "testing/test.h"
 
+#define ZSTD_STATIC_LINKING_ONLY
+#include <zstd.h>
+
 #include "storage/blob/seal.h"
 
 #define KEY_ONE "first 000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n"
@@ -10,6 +13,21 @@ struct world {
 	struct seal_keys keys, none;
 	struct blob_id id;
 };
+
+static unsigned packers_made, unpackers_made;
+
+/* These two replace the library's functions, to count their calls. */
+ZSTD_CCtx *ZSTD_createCCtx(void)
+{
+	packers_made++;
+	return ZSTD_createCCtx_advanced(ZSTD_defaultCMem);
+}
+
+ZSTD_DCtx *ZSTD_createDCtx(void)
+{
+	unpackers_made++;
+	return ZSTD_createDCtx_advanced(ZSTD_defaultCMem);
+}
 
 static int set_up(void **state)
 {
@@ -184,6 +202,17 @@ static void keys_that_are_none_are_refused(void **state)
 		then_kind_is(seal_keys_parse(&w->op, wrong[i], &keys), ERR_INVALID);
 }
 
+static void one_thread_needs_one_context_of_each_kind(void **state)
+{
+	struct world *w = *state;
+	struct slice content;
+	for (int i = 0; i < 3; i++)
+		assert_null(opened(w, &w->none, w->id, sealed(w, &w->none, true, text(w, KIB(200))),
+			&content));
+	assert_int_equal(packers_made, 1);
+	assert_int_equal(unpackers_made, 1);
+}
+
 int main(void)
 {
 #define CASE(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -197,6 +226,7 @@ int main(void)
 		CASE(one_changed_byte_never_gives_other_content),
 		CASE(what_is_cut_off_is_never_opened),
 		CASE(keys_that_are_none_are_refused),
+		CASE(one_thread_needs_one_context_of_each_kind),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
