@@ -94,6 +94,35 @@ static void shares_of_the_shards_remove_each_message_once(void **state)
 	mail_world_close(&w.mail);
 }
 
+/* An older reference can be written afterwards only where no tombstone is. */
+static void only_references_that_exist_get_a_tombstone(void **state)
+{
+	struct world w;
+	struct append_result results[2];
+	struct mutations rows;
+	struct sharers sharers;
+	open_world(&w);
+	struct op *op = &w.mail.op;
+	w.mail.engine->is_shared = false;
+	const struct append_request request = {
+		.account = w.accounts[ALICE], .path = SLICE("INBOX"), .content = SLICE(COMMON)};
+	for (size_t i = 0; i < 2; i++)
+		assert_null(mailbox_append(op, w.mail.store, &request, &results[i]));
+	assert_null(sharers_doubt(op, w.mail.engine, results[1].blob, request.account));
+	expunge(&w, ALICE);
+	assert_int_equal(collect(&w, UINT64_MAX), 2);
+
+	mutations_init(&rows, &op->arena);
+	for (size_t i = 0; i < 2; i++)
+		put_sharer(&rows, request.account, results[i].message, results[i].blob, 1);
+	assert_null(engine_write(w.mail.engine, op, rows.items, rows.count, DURABLE));
+	for (size_t i = 0; i < 2; i++) {
+		assert_null(sharers_list(op, w.mail.engine, results[i].blob, 1, &sharers));
+		assert_int_equal(sharers.count, 1 - i);
+	}
+	mail_world_close(&w.mail);
+}
+
 static void a_hold_keeps_only_its_own_candidates_of_a_batch(void **state)
 {
 	struct world w;
@@ -469,6 +498,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(shares_of_the_shards_remove_each_message_once),
+		cmocka_unit_test(only_references_that_exist_get_a_tombstone),
 		cmocka_unit_test(a_hold_keeps_only_its_own_candidates_of_a_batch),
 		cmocka_unit_test(a_hold_of_the_domain_or_the_server_covers_each_account),
 		cmocka_unit_test(the_next_round_finishes_a_batch_that_crashed_at_any_point),

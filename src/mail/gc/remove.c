@@ -114,6 +114,30 @@ static void delete_summary(struct mutations *out, const struct candidate *c, uin
 		key_kind_row(out->arena, MESSAGE_SUMMARY), now_us);
 }
 
+/* A message with content of its own rarely has a reference. The embedded store reads a row for
+ * less than a tombstone costs, and no write surfaces there later. A damaged row is deleted too. */
+static struct error *delete_references(struct op *op, struct engine *engine,
+	const struct candidate *c, uint64_t now_us, struct mutations *out)
+{
+	size_t at = out->count;
+	delete_sharer(out, c->message, c->blob, now_us);
+	if (engine->is_shared || is_sharer(c) || !c->has_deletion)
+		return NULL;
+
+	while (at < out->count) {
+		const struct mutation *row = &out->items[at];
+		struct engine_read read = {row->table, row->partition, row->key};
+		struct error *err = engine_get_many(engine, op, &read, 1, READ_NORMAL);
+		if (err && err->kind != ERR_CORRUPT)
+			return err;
+		if (err || read.found)
+			at++;
+		else
+			out->items[at] = out->items[--out->count];
+	}
+	return NULL;
+}
+
 /* Deletes the summaries, references and Message-ID rows. */
 static struct error *delete_messages(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
@@ -130,7 +154,7 @@ static struct error *delete_messages(
 		/* Delete the summary before the reference. In the other order, a retry after a
 		 * crash would conclude that the reference was lost. */
 		delete_summary(is_sharer(c) ? &first : &rest, c, now_us);
-		delete_sharer(&rest, c->message, c->blob, now_us);
+		TRY(delete_references(op, batch->store->engine, c, now_us, &rest));
 		/* A release that was made in a cut has not reached every data centre. */
 		if (!c->has_deletion && batch->store->engine->has_remote_datacenters)
 			mutations_delete(&rest, &message_table, key_id(arena, c->message.uuid),
