@@ -224,12 +224,13 @@ static struct error *engine_blob_read(struct blob_store *store, struct op *op, s
 }
 
 /* Does not rely on the info row, which an uncertain put may not have written. 0 if there is no
- * chunk, because an uncertain put may also have left rows that no read sees yet. */
+ * chunk, because an uncertain put may also have left rows that no read sees yet. The scan leaves
+ * out chunk 0, which is always deleted, because it would read the whole of most mail. */
 static struct error *find_last_chunk(
 	struct op *op, struct engine *engine, struct slice partition, uint32_t *ret_last)
 {
 	struct engine_rows chunks;
-	TRY(engine_scan(engine, op, &blob_table, partition, key_blob_chunk(&op->arena, 0),
+	TRY(engine_scan(engine, op, &blob_table, partition, key_blob_chunk(&op->arena, 1),
 		SLICE_NONE, 1, true, READ_NORMAL, &chunks));
 	struct reader key =
 		reader_of(chunks.count ? slice_from(chunks.rows[0].key, 1) : SLICE_NONE);

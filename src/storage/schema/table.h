@@ -45,7 +45,9 @@ struct table {
 	bool no_read_repair;
 	/* Each partition has a home data centre, whose replicas alone decide a CAS. */
 	bool has_home;
-	bool large_values; /* rows of many KiB, stored apart from small ones */
+	/* The rows have many KiB, and are stored apart from small ones. A delete may also remove a
+	 * row with a higher version, so a key must not be reused for other data. */
+	bool large_values;
 	/* Rows are deleted soon after they are written, and one that reappears is harmless. So
 	 * tombstones are kept only briefly. */
 	bool short_lived;

@@ -185,6 +185,7 @@ static struct error *get_bytes(struct rocksdb_engine *rocks, struct op *op,
 {
 	char *status = NULL;
 	size_t len;
+	rocksdb_stop_counting();
 	rocksdb_pinnableslice_t *pinned = rocksdb_get_pinned_cf(
 		rocks->db, rocks->read, family_of(rocks, table), key.ptr, key.len, &status);
 	*ret_bytes = SLICE_NONE;
@@ -245,6 +246,7 @@ struct cursor {
 static void cursor_open(struct rocksdb_engine *rocks, struct cursor *cursor,
 	const struct table *table, struct slice from, struct slice to, bool backwards)
 {
+	rocksdb_stop_counting();
 	cursor->rocks = rocks;
 	cursor->backwards = backwards;
 	cursor->options = rocksdb_readoptions_create();
@@ -445,14 +447,15 @@ static void fail_for_good(struct rocksdb_engine *rocks, struct op *op, const str
 
 /* Large rows cannot use the merge operator, because RocksDB puts only whole values in blob files.
  * So this reads the stored version to compare. For a new row that is cheap: the index shows that it
- * is absent. */
+ * is absent. A delete is not compared, because that would read all content that is removed. */
 static struct error *add_large(struct rocksdb_engine *rocks, struct op *op,
 	rocksdb_writebatch_t *batch, const struct mutation *mutation, struct slice key)
 {
-	struct slice old_bytes;
+	struct slice old_bytes = SLICE_NONE;
 	struct stored_value old;
 	struct stored_value new;
-	TRY(get_bytes(rocks, op, mutation->table, key, &old_bytes));
+	if (!mutation->is_delete)
+		TRY(get_bytes(rocks, op, mutation->table, key, &old_bytes));
 	struct slice head = rocksdb_value_head(&op->arena, mutation);
 	if (!rocksdb_value_read(head, &new))
 		return op_fail(op, ERR_INTERNAL, "an undecodable value was written");
@@ -533,6 +536,7 @@ static struct error *write_batch(struct rocksdb_engine *rocks, struct op *op,
 {
 	uint64_t start_ns = clock_monotonic_ns();
 	char *status = NULL;
+	rocksdb_stop_counting();
 	rocksdb_write(
 		rocks->db, durability == DURABLE ? rocks->durable : rocks->relaxed, batch, &status);
 	bool is_fatal = status && rocksdb_status_is_fatal(status, true);

@@ -6,6 +6,14 @@
 
 #include "storage/engine/engine.h"
 
+/* RocksDB counts every key comparison for each thread that has not turned that off, and Holdfast
+ * never reads those counters. RocksDB's own threads call this from the merge operator and the
+ * compaction filter. */
+static inline void rocksdb_stop_counting(void)
+{
+	rocksdb_set_perf_level(rocksdb_disable);
+}
+
 /* ---- The encoding of keys and values ---- */
 
 /* A key is the table id, the partition key's length, the partition key and the row key. So a

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "storage/blob/blob.h"
 #include "testing/test.h"
 #include "testing/engine_contract.h"
 #include "storage/engine/rocksdb/rocksdb_private.h"
@@ -365,6 +366,49 @@ static void a_row_of_a_large_file_is_found_without_reading_much_of_it(void **sta
 	engine_close(engine);
 }
 
+static void content_is_removed_without_being_read(void **state)
+{
+	AUTO_OP(op, "test");
+	const struct blob_id id = {uuid_v7()};
+	struct buf content = buf_in(&op.arena);
+	struct engine_rows rows;
+	while (content.len < KIB(200))
+		buf_append(&content, slice_of(uuid_random().bytes, sizeof(struct uuid)));
+	struct engine *engine = open_new();
+	struct blob_store *blobs = blob_engine_new(engine);
+	assert_null(blob_put(blobs, &op, id, buf_as_slice(&content), SLICE("unchecked"), NULL));
+	blob_store_close(blobs);
+
+	engine = reopen(engine);
+	blobs = blob_engine_new(engine);
+	const uint64_t before = bytes_read();
+	assert_null(blob_remove(blobs, &op, id));
+	assert_in_range(bytes_read() - before, 0, KIB(50));
+	assert_null(engine_scan(engine, &op, &blob_table, ID_SLICE(id), SLICE_NONE, SLICE_NONE, 10,
+		false, READ_NORMAL, &rows));
+	assert_int_equal(rows.count, 0);
+	blob_store_close(blobs);
+	engine_close(engine);
+}
+
+static void key_comparisons_are_not_counted(void **state)
+{
+	AUTO_OP(op, "test");
+	struct engine *engine = open_new();
+	rocksdb_perfcontext_t *counters = rocksdb_perfcontext_create();
+	rocksdb_set_perf_level(rocksdb_enable_count);
+	rocksdb_perfcontext_reset(counters);
+	for (uint32_t n = 0; n < 10; n++) {
+		const struct mutation row = {
+			&mailbox_map_table, SLICE("p"), key_u32_row(&op.arena, n), SLICE("v"), 1};
+		assert_null(engine_write(engine, &op, &row, 1, RELAXED));
+	}
+	assert_int_equal(
+		rocksdb_perfcontext_metric(counters, rocksdb_user_key_comparison_count), 0);
+	rocksdb_perfcontext_destroy(counters);
+	engine_close(engine);
+}
+
 /* Reads max_open_files from RocksDB's newest OPTIONS file. */
 static int open_files_noted(void)
 {
@@ -455,6 +499,8 @@ int main(int argc, char **argv)
 		cmocka_unit_test(each_status_text_has_its_outcome),
 		cmocka_unit_test(versions_hold_through_flushes_and_compactions),
 		cmocka_unit_test(a_row_of_a_large_file_is_found_without_reading_much_of_it),
+		cmocka_unit_test(content_is_removed_without_being_read),
+		cmocka_unit_test(key_comparisons_are_not_counted),
 		cmocka_unit_test(a_new_store_has_its_limit_of_open_files),
 		cmocka_unit_test(a_store_of_few_files_has_all_of_them_open),
 	};
