@@ -4,6 +4,7 @@
 #include "jobs/backup/restore_content.h"
 
 #include "base/suspects.h"
+#include "mail/store/content/read_ahead.h"
 #include "mail/store/documents/shelf.h"
 #include "mail/vault/vault.h"
 #include "storage/blob/blob_fallback.h"
@@ -91,6 +92,8 @@ static struct error *restore_deleted(
 	if (!backup_error_is_damage(err) || suspect_refusal(err))
 		return suspect_refusal(err) ? NULL : err;
 
+	/* An empty cursor hides what the vault's cursor has read before the repair. */
+	READ_AHEAD(empty, r->server->mails, AHEAD_FOR_JOB);
 	for (size_t i = 0; i < ARRAY_SIZE(ids) && backup_error_is_damage(err); i++) {
 		err = put_back(op, r, ids[i]);
 		if (!err)
@@ -125,5 +128,5 @@ struct error *restore_other_content(struct op *op, struct backup_store *store,
 			"empty it with holdfastctl repair ADDRESS --accept-loss"));
 
 	return vault_each(op, server->mails, account, &(struct vault_filter){0},
-		&(struct vault_visitor){restore_deleted, &r});
+		&(struct vault_visitor){restore_deleted, &r, .reads_content = true});
 }

@@ -386,7 +386,7 @@ static struct error *examine_entry(struct op *op, struct listing *l, const struc
 	return NULL;
 }
 
-/* Tells the cursor which content a search may read for these entries. An entry whose rows are
+/* Tells the cursor which content may be read for these entries. An entry whose rows are
  * missing or damaged is left out, because examine_entry() judges them. */
 static void plan_reads(struct op *op, const struct listing *l, const struct entry *entries,
 	size_t count, struct read_ahead *ahead)
@@ -421,7 +421,7 @@ static void plan_reads(struct op *op, const struct listing *l, const struct entr
 static struct error *examine_batch(
 	struct op *op, struct listing *l, const struct entry *entries, size_t from, size_t to)
 {
-	bool reads_content = false;
+	bool reads_content = l->visitor && l->visitor->reads_content;
 	for (size_t i = 0; i < l->filter->term_count; i++)
 		reads_content |= searches_content(&l->filter->terms[i]);
 	READ_AHEAD(ahead, l->store, AHEAD_FOR_JOB);

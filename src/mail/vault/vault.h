@@ -67,7 +67,8 @@ struct vault_visitor {
 	/* The message, and what this allocates in the operation's arena, are freed on return. */
 	struct error *(*visit)(struct op *op, void *context, const struct vault_message *message);
 	void *context;
-	bool skips_repair; /* the vault's rows are not verified against the log first */
+	bool skips_repair;  /* the vault's rows are not verified against the log first */
+	bool reads_content; /* of each message, which is then read ahead */
 };
 
 /* As vault_list() without the filter's limit, but only one message is in memory at a time. */

@@ -37,9 +37,8 @@ def loads(tmp_path_factory):
             yield made
 
 
-ONCE = "first_lines search bodies snippets fetch single_fetches pop3 indexing export file_import restore_account"
-ONCE += " vault_search"
-TWICE = "check imap_import vault_restore"
+ONCE = "first_lines search bodies snippets fetch single_fetches pop3 indexing export file_import vault_search"
+TWICE = "check imap_import restore_account vault_restore"
 
 
 @pytest.mark.parametrize("name", f"{ONCE} {TWICE}".split())
