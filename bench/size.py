@@ -25,10 +25,13 @@ from support.engines import Cassandra
 from support.jmap import Jmap
 from support.large_mail import Imap, bytes_read
 from support.nodes import PATIENT_DATABASE
+from support.patience import until
 from support.server import Server, free_port_base
 
 REST_SECONDS = 0.002  # a thread's time is added to its process's clock when it stops running
 PIECE = 384 * 1024
+BODIES = "FETCH of 250 bodies"
+DOVECOT_ZSTD = "mail_plugins = zlib\nplugin {\n  zlib_save = zstd\n  zlib_save_level = 1\n}\n"
 FIRST_EVER = ", first ever"  # such a sort stores its keys
 SETTINGS = {
     "memory.limit": "512 MiB",
@@ -188,7 +191,7 @@ def reads(subjects: list[Subject], options: argparse.Namespace, archived: int) -
     after_restart(turns, "Its structure and text part", FILES, "Large", ["FETCH 1 (BODYSTRUCTURE BODY.PEEK[1])"])
     after_restart(turns, "64 KiB of its attachment", FILES, "Large", ["FETCH 1 BODY.PEEK[2]<9000000.65536>"])
     after_restart(turns, "Its attachment in pieces of 384 KiB", FILES, "Large", pieces)
-    after_restart(turns, "FETCH of 250 bodies", SMALL, "INBOX", ["FETCH 1:* BODY.PEEK[]"])
+    after_restart(turns, BODIES, SMALL, "INBOX", ["FETCH 1:* BODY.PEEK[]"])
 
     for kind in ("THREAD REFERENCES", "SORT (DATE)", "SORT (SUBJECT)"):
         for who, when in ((subjects, FIRST_EVER), (turns, "")):
@@ -200,6 +203,26 @@ def reads(subjects: list[Subject], options: argparse.Namespace, archived: int) -
     after_restart(turns, f"SEARCH TEXT VAT in {megabytes:.0f} MB", FILES, "INBOX", ["SEARCH TEXT VAT"])
     for subject in turns:
         body_searches(subject)
+
+
+def compressed_downloads(subjects: list[Subject], options: argparse.Namespace) -> None:
+    """A second Dovecot stores the same 250 mails with zstd, as Holdfast does."""
+    name, theirs = f"{BODIES}, beside a Dovecot that compresses", subjects[-1]
+    if not isinstance(plain := theirs.server, Dovecot) or not re.search(options.match, name):
+        return
+    with tempfile.TemporaryDirectory(dir=plain.folder.parent) as folder:
+        theirs.server = Dovecot(folder, free_port_base(), "mdbox")
+        theirs.server.more = DOVECOT_ZSTD
+        theirs.server.start_for_filling()
+        try:
+            with theirs.client(SMALL) as client:
+                client.append(mails := size_mail.texts())
+            stored = sum(path.stat().st_size for path in pathlib.Path(folder).rglob("m.*"))
+            assert 0 < stored < 0.8 * sum(map(len, mails)), "Dovecot has not compressed the mail"
+            after_restart(subjects * options.runs, name, SMALL, "INBOX", ["FETCH 1:* BODY.PEEK[]"])
+        finally:
+            theirs.server.stop()
+            theirs.server = plain
 
 
 def search_all_folders(subject: Subject, server: Server) -> None:
@@ -242,16 +265,32 @@ def back_up(subject: Subject, server: Server) -> None:
         subject.measure(name, lambda: server.ctl("backup", "run", seconds=7200), 1, writes=True)
 
 
+def collect(subject: Subject, server: Server, count: int) -> None:
+    """Purged mail is collected like expired mail, but without the grace period."""
+
+    def work() -> None:
+        # reload() waits for a log line of the level info.
+        server.settings |= {"content.purge_after": "0 ms", "content.reclaim_interval": "1 s", "log.level": "info"}
+        server.reload()
+        until(lambda: server.metric("blobs_removed_total") >= count, 7200, every=1)
+
+    if subject.begins(name := "Collecting those"):
+        subject.measure(name, work, 1, writes=True)
+
+
 def run(subjects: list[Subject], options: argparse.Namespace) -> None:
     """Holdfast comes first, if it takes part."""
     ours, server, archived = subjects[0], subjects[0].server, int(size_mail.ARCHIVED * options.scale)
     reads(subjects, options, archived)
+    compressed_downloads(subjects, options)
     if isinstance(server, Server) and not options.no_staff:
         search_all_folders(ours, server)
         back_up(ours, server)
     changes(subjects, archived // 2)
     if isinstance(server, Server) and ours.begins(name := "Purging those from the vault"):
         ours.measure(name, lambda: server.ctl("vault", "purge", ARCHIVE, "--all", seconds=7200), 1, writes=True)
+        if "Those three together" in ours.costs:
+            collect(ours, server, archived // 2)
 
 
 def settings_of(options: argparse.Namespace) -> dict[str, object]:
