@@ -14,7 +14,7 @@ static bool is_system_address(struct arena *arena, struct slice address)
 	struct slice local = view_envelope_address(arena, address).local;
 	struct slice user = slice_range(local, 0, slice_find_char(local, '+'));
 	if (slice_has_word(SLICE("mailer-daemon listserv majordomo noreply no-reply donotreply "
-			    "do-not-reply"),
+				 "do-not-reply"),
 		    user) ||
 		slice_starts_with_nocase(user, SLICE("owner-")))
 		return true;
@@ -40,8 +40,9 @@ static bool has_list_field(struct run *run)
 {
 	const struct view_header *header = view_header(&run->view);
 	for (size_t i = 0; i < header->count; i++)
-		if (slice_has_word(SLICE("List-Id List-Help List-Subscribe List-Unsubscribe List-Post "
-				    "List-Owner List-Archive"),
+		if (slice_has_word(
+			    SLICE("List-Id List-Help List-Subscribe List-Unsubscribe List-Post "
+				  "List-Owner List-Archive"),
 			    header->fields[i].name))
 			return true;
 	return false;

@@ -43,10 +43,11 @@ static void check_message(json_t *email, struct slice message)
 	assert(header_find(message, SLICE("Content-Type"), &field));
 	while (header_next(&message, &field))
 		assert(is_named(email, field.name) ||
-			slice_has_word(SLICE("Date Message-ID MIME-Version Content-Type "
-					"Content-Disposition "
-					"Content-Transfer-Encoding Content-ID Content-Language "
-					"Content-Location"),
+			slice_has_word(
+				SLICE("Date Message-ID MIME-Version Content-Type "
+				      "Content-Disposition "
+				      "Content-Transfer-Encoding Content-ID Content-Language "
+				      "Content-Location"),
 				field.name));
 }
 
