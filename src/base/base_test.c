@@ -58,8 +58,7 @@ static void a_reader_past_the_end_fails_and_stays_failed(void **state)
 
 static void an_arena_released_to_a_mark_gives_the_same_memory_again(void **state)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	arena_alloc(&arena, 100);
 	struct arena_mark mark = arena_mark(&arena);
 	char *first = arena_alloc(&arena, 10);
@@ -72,8 +71,7 @@ static void an_arena_released_to_a_mark_gives_the_same_memory_again(void **state
 
 static void a_growing_buf_keeps_its_bytes(void **state)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	struct buf a = buf_in(&arena);
 	struct buf b = buf_in(&arena);
 	for (int i = 0; i < 5000; i++) {
@@ -146,8 +144,7 @@ static void uuids_ascend_and_survive_their_text(void **state)
 
 static void a_hash_map_finds_replaces_and_forgets(void **state)
 {
-	struct hash_map map;
-	hash_map_init(&map);
+	struct hash_map map = {0};
 	int values[1000];
 	for (int i = 0; i < 1000; i++)
 		assert_null(hash_map_put(&map, slice_of(&i, sizeof(i)), &values[i]));

@@ -13,8 +13,7 @@ static void assert_ends_at(const char *start, size_t size)
 
 static void an_arena_exposes_only_the_bytes_in_use(void **state)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	char *first = arena_alloc(&arena, 16);
 	const struct arena_mark mark = arena_mark(&arena);
 	char *second = arena_alloc(&arena, 10);
@@ -29,8 +28,7 @@ static void an_arena_exposes_only_the_bytes_in_use(void **state)
 
 static void a_buffer_hides_its_spare_capacity(void **state)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	struct buf bufs[] = {buf_in(&arena), buf_heap()};
 	for (struct buf *buf = bufs; buf < bufs + ARRAY_SIZE(bufs); buf++) {
 		for (int i = 0; i < 100; i++) {

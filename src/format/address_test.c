@@ -44,8 +44,7 @@ static void print_text(struct buf *out, struct slice text)
 static void addresses_are_read_as_people_write_them(void **state)
 {
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-		struct arena arena;
-		arena_init(&arena);
+		struct arena arena = {0};
 		struct address_list list;
 		address_list_parse(&arena, cases[i].text, &list);
 		struct buf out = buf_in(&arena);
@@ -69,8 +68,7 @@ static void addresses_are_read_as_people_write_them(void **state)
 /* None of the brackets is closed. Scanning to the field's end for each would take hours. */
 static void a_megabyte_of_brackets_is_read_at_once(void **state)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	struct buf text = buf_in(&arena);
 	for (size_t i = 0; i < MIB(1) / 3; i++)
 		buf_append(&text, SLICE("<> "));

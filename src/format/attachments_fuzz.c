@@ -25,11 +25,10 @@ static bool see(void *context, struct arena *arena, struct slice content)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
-	struct arena arena;
+	struct arena arena = {0};
 	struct seen seen = {0};
 	struct slice message = slice_of(bytes, size);
 	struct slice line = SLICE_NONE;
-	arena_init(&arena);
 	mime_limits = (struct mime_limits){20, 100};
 	slice_split(&message, '\n', &line);
 	const struct attachment_rules rules = {arena_cstr(&arena, line), 2000};

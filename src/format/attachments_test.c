@@ -36,9 +36,8 @@ static bool see(void *context, struct arena *arena, struct slice content)
 
 static struct seen visit(struct slice message, const struct attachment_rules *by, size_t most)
 {
-	struct arena arena;
+	struct arena arena = {0};
 	struct seen seen = {.most = most};
-	arena_init(&arena);
 	attachments_visit(&arena, message, by, see, &seen);
 	assert_int_equal(seen.count > 0, attachments_are_there(&arena, message, by));
 	arena_done(&arena);

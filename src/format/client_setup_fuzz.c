@@ -10,8 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const struct client_setup setup = {SLICE("mail.example.org"), {993}};
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	const char *response = client_setup_autodiscover(&arena, &setup, slice_of(data, size));
 	assert(utf8_is_valid(slice_from_cstr(response)) && strstr(response, "</Autodiscover>"));
 	struct client_login login;

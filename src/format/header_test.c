@@ -25,8 +25,7 @@ static void every_byte_of_a_header_belongs_to_some_field(void **state)
 
 static void fields_are_found_in_any_case_and_unfolded(void **state)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	struct header_field field;
 	assert_true(header_find(odd_header, SLICE("SUBJECT"), &field));
 	assert_true(slice_equal(header_unfold(&arena, field.value), SLICE("two words")));

@@ -29,9 +29,8 @@ static void check_keywords(struct slice text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct arena arena;
+	struct arena arena = {0};
 	struct slice bytes = slice_of(data, size);
-	arena_init(&arena);
 	check_mbox(&arena, bytes, MBOX_AUTO);
 	check_mbox(&arena, bytes, MBOX_RD);
 	check_keywords(bytes);

@@ -9,7 +9,6 @@ struct world {
 static int set_up(void **state)
 {
 	struct world *w = HEAP_NEW(struct world);
-	arena_init(&w->arena);
 	*state = w;
 	return 0;
 }

@@ -22,8 +22,7 @@ static const struct parameters_case {
 static void pieces_are_joined_by_their_numbers(void **state)
 {
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-		struct arena arena;
-		arena_init(&arena);
+		struct arena arena = {0};
 		struct buf out = buf_in(&arena);
 		for (struct mime_parameter *p = mime_parameters(&arena, cases[i].text); p;
 			p = p->next)
@@ -37,8 +36,7 @@ static void pieces_are_joined_by_their_numbers(void **state)
 
 static void a_boundary_may_be_encoded(void **state)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	struct mime_part *root = mime_scan(
 		&arena, SLICE("Content-Type: multipart/mixed; boundary*=x-any''b%3D\r\n\r\n"
 			      "--b=\r\n\r\none\r\n--b=\r\n\r\ntwo\r\n--b=--\r\n"));

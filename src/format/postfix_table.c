@@ -166,10 +166,8 @@ static struct error *check_row(struct op *op, struct hash_map *names, struct she
 /* A line that names a domain only declares it, which its addresses do as well. */
 static void keep_mappings(struct op *op, struct user_sheet *sheet)
 {
-	struct hash_map domains, names;
+	struct hash_map domains = {0}, names = {0};
 	size_t count = 0;
-	hash_map_init(&domains);
-	hash_map_init(&names);
 	for (size_t i = 0; i < sheet->count; i++) {
 		struct slice name = sheet->rows[i].address;
 		struct slice domain = slice_from(name, slice_find_char(name, '@') + 1);

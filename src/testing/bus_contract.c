@@ -37,7 +37,6 @@ struct world {
 static int set_up(void **state)
 {
 	struct world *w = HEAP_NEW(struct world);
-	arena_init(&w->arena);
 	for (size_t i = 0; i < NODES_MAX; i++)
 		mutex_init(&w->nodes[i].lock);
 	renew_bus();

@@ -45,10 +45,9 @@ static void try_input(int record, struct slice input)
 
 int main(int argc, char **argv)
 {
-	struct arena arena;
+	struct arena arena = {0};
 	glob_t paths;
 	uint64_t count = 0, random = 1;
-	arena_init(&arena);
 	if (argc < 2 || (argc > 2 && !slice_parse_u64(slice_from_cstr(argv[2]), &count)))
 		errx(EXIT_FAILURE, "the arguments are FOLDER [COUNT]");
 	/* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread runs yet. */

@@ -77,8 +77,7 @@ static bool tell_account(struct admin_request *request, struct filed_mail *mails
 {
 	struct op *op = &request->op;
 	struct journal_page page;
-	struct hash_map ids;
-	hash_map_init(&ids);
+	struct hash_map ids = {0};
 	for (size_t i = 0; i < count; i++)
 		hash_map_put(&ids, ID_SLICE(mails[i].message), &mails[i]);
 	const struct journal_filter filter = {

@@ -197,9 +197,6 @@ static struct error *list_use(struct admin_request *request)
 	struct error *err;
 	if (!usage_is_wanted())
 		return op_fail(op, ERR_INVALID, "this list requires usage.count: yes");
-	arena_init(&ranking.arena);
-	hash_map_init(&ranking.uses);
-	hash_map_init(&ranking.domains);
 	do {
 		struct arena_mark mark = arena_mark(&op->arena);
 		err = op_release(op, mark, rank_page(request, &ranking, &part));

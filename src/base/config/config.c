@@ -45,7 +45,6 @@ struct config {
 struct config *config_new(const struct setting_group *groups, size_t group_count)
 {
 	struct config *config = HEAP_NEW(struct config);
-	hash_map_init(&config->by_name);
 	config->count = 1;
 	for (size_t i = 0; i < group_count; i++)
 		config->count += *groups[i].count;

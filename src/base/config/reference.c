@@ -60,7 +60,6 @@ static void each_by_section(const struct config *config,
 	void (*visit)(void *context, const struct setting *row), void *context)
 {
 	struct section_walk walk = {.config = config, .visit = visit, .context = context};
-	hash_map_init(&walk.seen);
 	config_each(config, visit_new_section, &walk);
 	hash_map_done(&walk.seen);
 }

@@ -43,8 +43,7 @@ static const struct {
 
 static void a_url_names_a_message_or_nothing(void **state)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct imap_url url;
 		bool is_one = imap_url_parse(&arena, slice_from_cstr(cases[i].text), &url);

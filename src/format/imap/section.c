@@ -71,7 +71,6 @@ struct slice section_pick_fields(
 {
 	struct byte_writer picked = writer_in(arena, header.len + 2);
 	struct picking picking = {.section = section};
-	hash_map_init(&picking.names);
 	for (size_t i = 0; section->field_count > NAMES_FEW && i < section->field_count; i++)
 		hash_map_put(&picking.names, lower(arena, section->fields[i]), &picking);
 	struct slice rest = header;

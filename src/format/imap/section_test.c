@@ -54,8 +54,7 @@ static const struct section_case {
 
 static void sections_are_found(void **state)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	const struct mime_part *root = mime_scan(&arena, nested);
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct slice bytes;
@@ -69,8 +68,7 @@ static void sections_are_found(void **state)
 
 static void part_one_of_a_plain_message_is_its_body(void **state)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	struct slice message = SLICE("A: b\n\nbody");
 	const struct mime_part *root = mime_scan(&arena, message);
 	struct slice bytes;
@@ -89,8 +87,7 @@ static void part_one_of_a_plain_message_is_its_body(void **state)
 /* Few and many names take different code paths. */
 static void many_fields_are_picked_as_few_are(void **state)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	struct slice names[40];
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
 		names[i] = slice_from_cstr(arena_printf(&arena, "X-%c%zu", i % 2 ? 'a' : 'A', i));

@@ -23,11 +23,10 @@ static bool check_indexed(void *context, struct arena *arena, struct slice text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
-	struct arena arena;
+	struct arena arena = {0};
 	struct search_texts texts;
 	struct header_field field;
 	struct slice message = slice_of(bytes, size), header = message;
-	arena_init(&arena);
 	search_texts_make(&arena, message, header_length(message), SIZE_MAX, &texts);
 	while (header_next(&header, &field))
 		field_value_visit(

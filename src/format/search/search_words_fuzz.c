@@ -8,9 +8,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 /* A query of a text's own words must match them exactly. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
-	struct arena arena;
+	struct arena arena = {0};
 	struct search_words wanted;
-	arena_init(&arena);
 	struct slice text = slice_of(bytes, size);
 	struct slice folded = utf8_fold(&arena, text);
 	for (int field = 0; field < TEXT_FIELD_COUNT; field++) {

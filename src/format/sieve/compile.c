@@ -217,7 +217,6 @@ struct sieve_program *sieve_compile(
 	struct op *op, struct slice source, struct sieve_problem *ret_problem)
 {
 	struct sieve_program *program = HEAP_NEW(struct sieve_program);
-	arena_init(&program->arena);
 	struct compiler c = {.messages = &op->arena,
 		.program = program,
 		.place = {1, 1},

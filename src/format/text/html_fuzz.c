@@ -7,9 +7,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
-	struct arena arena;
+	struct arena arena = {0};
 	struct slice html = slice_of(bytes, size);
-	arena_init(&arena);
 	struct slice text = html_to_text(&arena, html);
 	assert(text.len <= size * 4 + 4);
 	/* Valid UTF-8 must stay valid. */

@@ -31,8 +31,7 @@ static void html_is_read_as_it_is_shown(void **state)
 		{"<td>1</td><td>2</td>", "1\n2\n"},
 		{"<a title=\"open>text<b>", "<a title=\"open>text<b>\nopen>text<b>\n"},
 	};
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct slice text = html_to_text(&arena, slice_from_cstr(cases[i].html));
 		if (!slice_equal(text, slice_from_cstr(cases[i].text)))

@@ -45,8 +45,7 @@ static const struct {
 static void a_preview_is_the_first_words(void **state)
 {
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-		struct arena arena;
-		arena_init(&arena);
+		struct arena arena = {0};
 		struct slice preview = preview_make(&arena, slice_from_cstr(cases[i].message));
 		if (!slice_equal(preview, slice_from_cstr(cases[i].preview)))
 			fail_msg("%s: <" SLICE_FMT ">", cases[i].name, SLICE_ARG(preview));

@@ -38,8 +38,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 		SLICE_INIT("gb18030"), SLICE_INIT("utf-16"), SLICE_INIT("windows-1252")};
 	if (size == 0)
 		return 0;
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	struct slice text = slice_of(bytes + 1, size - 1);
 	struct address_list list;
 	struct slice out;

@@ -38,11 +38,10 @@ void imap_live_end(struct imap_session *session)
 /* Removes `gone` from the result, and adds `come`. */
 static void keep(struct live_search *live, const struct uid_set *gone, const struct uid_set *come)
 {
-	struct arena arena;
+	struct arena arena = {0};
 	struct uid_set found;
 	struct uid_cursor cursor = {0};
 	uint32_t uid;
-	arena_init(&arena);
 	uid_set_init(&found, &arena);
 	while (uid_cursor_next(&live->found, &cursor, &uid))
 		if (!gone || !uid_set_contains(gone, uid))
@@ -120,8 +119,6 @@ void imap_live_begin(
 	struct live_search *live = HEAP_NEW(struct live_search);
 	*live = (struct live_search){
 		.has_utf8 = args->has_utf8, .has_fuzzy = args->has_fuzzy, .is_uid = args->is_uid};
-	arena_init(&live->arena);
-	arena_init(&live->found_arena);
 	uid_set_init(&live->found, &live->found_arena);
 	live->tag = arena_dup(&live->arena, args->tag);
 	live->charset = arena_dup(&live->arena, request->charset);

@@ -77,11 +77,10 @@ static struct error *take_kept_uidls(struct op *op, struct pop3 *pop3)
 {
 	struct pop3_maildrop *maildrop = &pop3->maildrop;
 	struct kept_uidls kept;
-	struct hash_map taken;
+	struct hash_map taken = {0};
 	TRY(kept_uidls_read(op, pop3->service->store, pop3->account, &kept));
 	if (!kept.count)
 		return NULL;
-	hash_map_init(&taken);
 	for (size_t i = 0; i < kept.count; i++)
 		hash_map_put(&taken, kept.items[i].uidl, &kept);
 	buf_u8(&maildrop->kept_uidls, 0);

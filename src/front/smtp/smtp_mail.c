@@ -13,7 +13,6 @@ static struct envelope *envelope_new(const struct smtp_path *path)
 {
 	struct envelope *envelope = HEAP_NEW(struct envelope);
 	*envelope = (struct envelope){0};
-	arena_init(&envelope->arena);
 	envelope->sender = arena_dup(&envelope->arena, path->address);
 	envelope->sender_parameters = arena_dup(&envelope->arena, path->parameters);
 	return envelope;

@@ -53,9 +53,6 @@ struct backup_part *backup_part_new(const struct backup_source *source, struct b
 	arena_init(&part->output.arena);
 	hash_map_init(&part->output.outdated);
 	hash_map_init(&part->output.shared);
-	hash_map_init(&part->base);
-	hash_map_init(&part->to_read);
-	hash_map_init(&part->damaged);
 	return part;
 }
 

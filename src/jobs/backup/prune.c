@@ -273,8 +273,6 @@ struct error *backup_prune(struct op *op, struct backup_store *store,
 		return request.removed_run ? op_fail(op, ERR_INVALID, "%s", survey->stops_pruning)
 					   : NULL;
 
-	hash_map_init(&pruning.packs);
-	hash_map_init(&pruning.prefixes);
 	struct error *err = prune(op, &pruning, request);
 	hash_map_done(&pruning.packs);
 	hash_map_done(&pruning.prefixes);

@@ -337,7 +337,6 @@ static struct error *try_entry(
 		.entry = entry};
 	struct arena_mark mark = arena_mark(&op->arena);
 	arena_init(&u.arena);
-	hash_map_init(&u.damaged);
 	mutations_init(&u.partition, &u.arena);
 	struct error *err = scrub_entry(op, u.reading->store, entry, work->copied,
 		(struct chunk_visitor){take_spare_damage, NULL, &u});
@@ -450,8 +449,7 @@ static struct error *read_run(struct op *op, const struct run_reading *reading,
 	const struct restore_target *target, struct restore_counts *counts)
 {
 	struct backup_pack *packs = reading->manifest->packs;
-	struct hash_map copied;
-	hash_map_init(&copied);
+	struct hash_map copied = {0};
 	for (size_t i = 0; i < reading->manifest->pack_count; i++)
 		if (packs[i].has_copy)
 			hash_map_put(&copied, pack_key(&packs[i].id), &packs[i]);

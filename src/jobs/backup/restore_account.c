@@ -631,11 +631,7 @@ struct error *backup_restore_account(struct op *op, struct backup_store *store,
 {
 	struct restoring r = {
 		.store = store, .server = server, .request = request, .report = report};
-	arena_init(&r.arena);
 	saved_account_init(&r.saved);
-	hash_map_init(&r.selected);
-	hash_map_init(&r.live);
-	hash_map_init(&r.sound);
 	struct error *err = restore(op, &r, accounts);
 	prepared_clear(&r.prepared);
 	saved_account_done(&r.saved);

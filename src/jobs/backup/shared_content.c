@@ -42,7 +42,6 @@ struct error *saved_account_add_shared(struct op *op, struct backup_store *store
 	const struct run_manifest *manifest, struct saved_account *account)
 {
 	struct search s = {store, account};
-	hash_map_init(&s.lacking);
 	for (size_t i = 0; i < account->message_count; i++) {
 		const struct message *message = &account->messages[i].message;
 		if (!ID_EQUAL(message->id, message->blob_id) &&

@@ -36,7 +36,6 @@ struct backup_store *backup_store_new_directory(const char *path)
 	struct backup_store *store = HEAP_NEW(struct backup_store);
 	op_init(&store->op, "backup");
 	mutex_init(&store->lock);
-	hash_map_init(&store->unreadable);
 	store->directory = arena_cstr(&store->op.arena, slice_from_cstr(path));
 	store->is_writable = true;
 	return store;

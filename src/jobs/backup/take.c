@@ -305,8 +305,6 @@ struct error *backup_run_finish(
 	struct op *op, struct backup_store *store, const struct backup_run *run)
 {
 	struct joining joining = {.store = store, .run = *run};
-	arena_init(&joining.arena);
-	hash_map_init(&joining.packs);
 	struct error *err = write_manifest(op, &joining);
 	hash_map_done(&joining.packs);
 	buf_done(&joining.records);

@@ -228,8 +228,7 @@ static struct error *follow(
 
 	struct buf names = buf_in(&op->arena);
 	struct error *err = NULL;
-	struct hash_map whole;
-	hash_map_init(&whole);
+	struct hash_map whole = {0};
 	for (size_t i = 0; i < count && !err && !is_full(page); i++) {
 		buf_append(&names, changes[i].name);
 		if (is_copied(page, changes[i].row.table))

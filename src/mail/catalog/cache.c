@@ -26,7 +26,6 @@ struct catalogs *catalogs_new(struct mail_store *store)
 	struct catalogs *catalogs = HEAP_NEW(struct catalogs);
 	catalogs->store = store;
 	mutex_init(&catalogs->lock);
-	hash_map_init(&catalogs->by_key);
 	return catalogs;
 }
 

@@ -311,9 +311,8 @@ static struct error *find_orphans(
 static struct error *find_owned(
 	struct op *op, struct audit *a, struct account_id account, struct hash_map *inout_owned)
 {
-	struct hash_map wanted;
+	struct hash_map wanted = {0};
 	bool owns_all = false;
-	hash_map_init(&wanted);
 	for (size_t i = 0; i < a->orphan_count; i++)
 		if (uuid_equal(a->orphans[i].account, account.uuid))
 			hash_map_put(&wanted, ID_SLICE(a->orphans[i].message), a);
@@ -329,9 +328,8 @@ static struct error *find_owned(
 
 static struct error *find_all_owned(struct op *op, struct audit *a, struct hash_map *inout_owned)
 {
-	struct hash_map asked;
+	struct hash_map asked = {0};
 	struct error *err = NULL;
-	hash_map_init(&asked);
 	for (size_t i = 0; i < a->orphan_count && !err; i++) {
 		struct account_id account = {a->orphans[i].account};
 		if (uuid_is_nil(account.uuid) || hash_map_put(&asked, ID_SLICE(account), a))
@@ -374,8 +372,7 @@ static struct error *file_content(
 
 static struct error *file_orphans(struct op *op, struct audit *a)
 {
-	struct hash_map owned;
-	hash_map_init(&owned);
+	struct hash_map owned = {0};
 	struct error *err = find_all_owned(op, a, &owned);
 	for (size_t i = 0, next; i < a->orphan_count && !err; i = next) {
 		bool is_owned = false;
@@ -662,8 +659,6 @@ struct audit *audit_begin(struct mail_store *store, uint64_t grace_us)
 	uint64_t now_us = clock_realtime_us();
 	audit->store = store;
 	audit->collect_before_us = grace_us && now_us > grace_us ? now_us - grace_us : 0;
-	hash_map_init(&audit->candidates);
-	hash_map_init(&audit->mailboxes);
 	return audit;
 }
 

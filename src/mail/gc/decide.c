@@ -143,10 +143,8 @@ static struct error *count_locations(struct op *op, const struct candidate *c,
 static struct error *lives_by_rows(
 	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_lives)
 {
-	struct hash_map wanted;
-	struct hash_map found;
-	hash_map_init(&wanted);
-	hash_map_init(&found);
+	struct hash_map wanted = {0};
+	struct hash_map found = {0};
 	hash_map_put(&wanted, ID_SLICE(c->message), store);
 	struct error *err = restore_locations(op, store, c->account, &wanted, &found);
 	*ret_lives = found.count != 0;

@@ -602,8 +602,6 @@ struct error *account_image_read(struct op *op, struct mail_store *store, struct
 		.vault = ROW_SPOOL_INIT};
 	*ret_image = (struct account_image){0};
 	mutations_init(&r.rows, &op->arena);
-	hash_map_init(&r.changed);
-	arena_init(&r.problems);
 	struct error *err = read_image(&r);
 	const char **problems = ARENA_ARRAY(&op->arena, const char *, ret_image->problem_count + 1);
 	for (size_t i = 0; i < ret_image->problem_count; i++)

@@ -40,8 +40,6 @@ struct image_writer *image_writer_new(struct mail_store *store, struct account_i
 {
 	struct image_writer *writer = HEAP_NEW(struct image_writer);
 	*writer = (struct image_writer){.store = store, .account = account};
-	arena_init(&writer->arena);
-	hash_map_init(&writer->folders);
 	mutations_init(&writer->head, &writer->arena);
 	return writer;
 }

@@ -15,9 +15,6 @@ struct maildrops *maildrops_new(struct mail_store *store, bool records_usage)
 	drops->writer = uuid_random();
 	drops->records_usage = records_usage;
 	mutex_init(&drops->lock);
-	hash_map_init(&drops->known);
-	hash_map_init(&drops->changed);
-	hash_map_init(&drops->incomplete);
 	store->maildrops = drops;
 	store->maildrop_quota = maildrop_quota;
 	return drops;

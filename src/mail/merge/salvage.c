@@ -221,7 +221,6 @@ struct error *source_pin_local(struct op *op, struct mail_store *store, struct a
 		return err;
 	if (takes_all || err || !has_copy) {
 		struct salvage s = {.op = op, .store = store};
-		hash_map_init(&s.folders);
 		mutations_init(&s.rows, &op->arena);
 		err = salvage_rows(&s, account, epoch, &rows);
 		hash_map_done(&s.folders);

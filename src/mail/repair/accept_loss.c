@@ -193,7 +193,6 @@ struct error *account_accept_loss(struct op *op, struct mail_store *store,
 {
 	struct rebuild rebuild = {store, account, pace, ret_report};
 	*ret_report = (struct loss_report){0};
-	hash_map_init(&rebuild.messages);
 	OP_MODE(op, reads_all_replicas, true);
 	struct error *err = accept_loss(op, &rebuild);
 	hash_map_done(&rebuild.messages);

@@ -272,11 +272,9 @@ static struct error *run(struct op *op, struct work *w)
 struct error *rebuild_head(struct op *op, struct rebuild *rebuild)
 {
 	struct work w = {.r = rebuild, .engine = rebuild->store->engine};
-	struct arena periods;
-	arena_init(&periods);
+	struct arena periods = {0};
 	uid_set_init(&w.periods, &periods);
 	mutations_init(&w.changes, &op->arena);
-	hash_map_init(&w.paths);
 	struct error *err = run(op, &w);
 	hash_map_done(&w.paths);
 	arena_done(&periods);

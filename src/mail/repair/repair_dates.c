@@ -21,12 +21,11 @@ struct solving {
 static struct error *drop_pending(struct op *op, const struct solving *s, struct mutations *rows)
 {
 	struct row_changes later;
-	struct hash_map pending;
+	struct hash_map pending = {0};
 	size_t kept = 0;
 	row_changes_init(&later, &op->arena);
 	op_require_fresh_reads(op);
 	TRY(derive_since(op, s->store, s->account, s->applied, &later));
-	hash_map_init(&pending);
 	for (size_t i = 0; i < later.count; i++)
 		if (later.items[i].table == &message_date_table)
 			hash_map_put(&pending, later.items[i].key, rows);

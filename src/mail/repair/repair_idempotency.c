@@ -71,9 +71,8 @@ struct error *repair_idempotency_keys(struct op *op, struct engine *engine,
 	const struct row_changes *changes, const struct repair_bounds *bounds,
 	struct repair_report *inout_report)
 {
-	struct hash_map last; /* partition -> struct row_change */
+	struct hash_map last = {0}; /* partition -> struct row_change */
 	uint64_t now_us = clock_realtime_us();
-	hash_map_init(&last);
 	for (size_t i = 0; i < changes->count; i++) {
 		struct row_change *change = &changes->items[i];
 		if (change->table == &idempotency_table && change->modseq <= bounds->applied &&

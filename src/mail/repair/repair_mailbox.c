@@ -269,8 +269,7 @@ static struct error *repair_rows(
 	struct op *op, struct mailbox_repair *s, const struct snapshot *map, bool *ret_mended)
 {
 	struct row_repair m = {.mailbox_repair = s, .map = map};
-	struct arena strange; /* separate, because each page releases the operation's arena */
-	arena_init(&strange);
+	struct arena strange = {0}; /* separate, because each page releases the operation's arena */
 	uid_set_init(&m.strange, &strange);
 	struct error *err = walk_messages(op, s->store, s->account, &s->mailbox, repair_page, &m);
 	bool removes = !uid_set_is_empty(&m.strange) && m.known == s->mailbox.messages &&

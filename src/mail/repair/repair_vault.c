@@ -330,7 +330,6 @@ struct error *repair_vault(struct op *op, struct mail_store *store, struct accou
 	struct repair_report *inout_report)
 {
 	struct vault_repair r = {.op = op, .store = store, .account = account, .bounds = bounds};
-	hash_map_init(&r.deletions);
 	find_deletions(&r, changes);
 	struct error *err = repair(&r, inout_report);
 	hash_map_done(&r.deletions);

@@ -73,9 +73,8 @@ static void find_all(struct op *op, const struct location_search *s)
 
 static struct error *search_mailbox(struct op *op, struct location_search *s)
 {
-	struct arena read; /* separate, because each page releases the operation's arena */
+	struct arena read = {0}; /* separate, because each page releases the operation's arena */
 	bool lacks = false;
-	arena_init(&read);
 	uid_set_init(&s->read, &read);
 	struct error *err = walk_messages(op, s->store, s->account, s->mailbox, search_page, s);
 	if (!err)

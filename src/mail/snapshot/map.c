@@ -310,7 +310,6 @@ struct error *map_refresh(struct op *op, struct engine *engine, const struct mai
 {
 	struct touching t = {.op = op};
 	struct error *err = NULL;
-	hash_map_init(&t.by_chunk);
 	for (size_t i = 0; i < count && !err; i++)
 		err = collect_touched(&t, &rows[i]);
 	if (!err && count)

@@ -158,7 +158,6 @@ static struct account_rows read_rows(struct mail_world *w)
 {
 	struct account_rows copy = {0};
 	struct engine_rows rows;
-	hash_map_init(&copy.rows);
 	assert_null(engine_scan(w->engine, &w->op, &account_table,
 		key_account(&w->op.arena, w->account, 0), SLICE_NONE, SLICE_NONE, SIZE_MAX, false,
 		READ_NORMAL, &rows));
@@ -226,8 +225,7 @@ static const struct mailbox_status *folder_in(const struct view *view, struct uu
 static uint32_t count_in(
 	const struct view *view, struct mailbox_id folder, bool threads, bool unread)
 {
-	struct hash_map seen;
-	hash_map_init(&seen);
+	struct hash_map seen = {0};
 	for (const struct copy *copy = view->copies; copy < view->copies + view->count; copy++) {
 		uint16_t flags = 0;
 		if (!is_visible(copy) || !ID_EQUAL(copy->mailbox, folder))
@@ -433,7 +431,6 @@ static void run_seed(uint64_t seed)
 		check_listing(r, &r->views[step]);
 		arena_release(&w->op.arena, mark);
 	}
-	hash_map_init(&from_nothing.rows);
 	check_rebuild(w, &from_nothing);
 	hash_map_done(&from_nothing.rows);
 	hash_map_done(&copy.rows);

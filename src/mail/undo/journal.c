@@ -400,8 +400,6 @@ struct error *account_journal(struct op *op, struct mail_store *store, struct ac
 		.page = ret_page};
 	reading.deadline_ns = op->deadline_ns;
 	*ret_page = (struct journal_page){0};
-	hash_map_init(&w.folders);
-	hash_map_init(&w.gone);
 	struct error *err = walk_log(&w);
 	hash_map_done(&w.folders);
 	hash_map_done(&w.gone);

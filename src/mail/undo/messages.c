@@ -403,8 +403,6 @@ static struct error *run_groups(struct op *op, struct undoing *u, struct groups 
 struct error *undo_messages(struct op *op, struct undoing *u)
 {
 	struct groups groups = {0};
-	arena_init(&groups.arena);
-	hash_map_init(&groups.by_key);
 	struct error *err = run_groups(op, u, &groups);
 	hash_map_done(&groups.by_key);
 	arena_done(&groups.arena);

@@ -210,7 +210,6 @@ static struct error *add_purges(struct op *op, struct mail_store *store, struct 
 	const struct message_id *ids, size_t count)
 {
 	struct owed owed = {0};
-	hash_map_init(&owed.last);
 	struct error *err = read_purges(op, store, purging, &owed, ids, count);
 	hash_map_done(&owed.last);
 	return err;

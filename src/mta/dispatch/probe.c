@@ -26,9 +26,6 @@ struct prober *prober_new(struct accounts *accounts, struct transport *transport
 	struct prober *prober = HEAP_NEW(struct prober);
 	*prober = (struct prober){.accounts = accounts, .transport = transport};
 	mutex_init(&prober->lock);
-	hash_map_init(&prober->under_way);
-	hash_map_init(&prober->counts);
-	arena_init(&prober->arena);
 	return prober;
 }
 

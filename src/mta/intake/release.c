@@ -131,8 +131,7 @@ static struct delivery_recipient *resolve_all(struct op *op, const struct delive
 {
 	struct delivery_recipient *all =
 		ARENA_ARRAY(&op->arena, struct delivery_recipient, stored->recipient_count);
-	struct hash_map seen;
-	hash_map_init(&seen);
+	struct hash_map seen = {0};
 	for (size_t i = 0; i < stored->recipient_count; i++) {
 		errors[i] = resolve(op, service, stored, owners, i, &all[i]);
 		if (errors[i])

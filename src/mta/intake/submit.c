@@ -391,7 +391,6 @@ struct error *submit(
 			.is_trusted = true}};
 	request->record.id = op->id;
 	request->fault = SUBMIT_OTHER;
-	arena_init(&s.tracked);
 	struct error *err = run(&s);
 	if (error_is_temporary(err) && !s.is_counted)
 		deferrals_count(op, err);

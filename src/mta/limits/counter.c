@@ -54,7 +54,6 @@ struct sent_counter *sent_counter_new(struct accounts *accounts)
 	counter->engine = mail_store_engine(accounts_store(accounts));
 	counter->run = uuid_random();
 	mutex_init(&counter->lock);
-	hash_map_init(&counter->tallies);
 	return counter;
 }
 

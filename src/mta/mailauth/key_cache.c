@@ -51,7 +51,6 @@ struct dkim_signer *dkim_signer_new(struct engine *engine)
 	struct dkim_signer *signer = HEAP_NEW(struct dkim_signer);
 	signer->engine = engine;
 	mutex_init(&signer->lock);
-	hash_map_init(&signer->cache);
 	return signer;
 }
 

@@ -232,8 +232,6 @@ static struct error *acquire(
 		.low = next.low,
 		.stored_low = next.low,
 		.dropped = next.dropped};
-	hash_map_init(&lease->jobs);
-	hash_map_init(&lease->exposed);
 	extend(lease, begun_ns);
 	if (queue->engine->is_shared)
 		log_info(op, "queue-shard-acquired", FIELD_U64("shard", shard),

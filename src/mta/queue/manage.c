@@ -443,8 +443,7 @@ static struct error *order_page(struct walk *walk, struct queue_page *page)
 {
 	USE_DISK_RESERVE(walk->op);
 	AUTO_LOCK(&walk->queue->order_lock);
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	mutations_init(&walk->orders, &arena);
 	walk->visit = give_order;
 	struct error *err = walk_page(walk, page);

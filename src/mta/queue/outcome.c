@@ -170,11 +170,10 @@ void outcome_track_age(
 
 static void forget_shard(struct hash_map *groups, uint32_t shard)
 {
-	struct hash_map kept;
+	struct hash_map kept = {0};
 	struct hash_cursor cursor = {0};
 	struct slice name;
 	void *mark;
-	hash_map_init(&kept);
 	while (hash_map_next(groups, &cursor, &name, &mark))
 		if (mark != mark_of(shard))
 			hash_map_put(&kept, name, mark);

@@ -54,7 +54,6 @@ struct queue *queue_new(
 	mutex_init(&queue->lock);
 	condition_init(&queue->has_work);
 	condition_init(&queue->has_changed);
-	hash_map_init(&queue->overdue);
 	schedule_init(queue);
 	return queue;
 }

@@ -658,11 +658,10 @@ static void sweep_lease(struct queue *queue, struct lease *lease, uint64_t now_n
 
 static void forget_idle_destinations(struct queue *queue, uint64_t now_ns)
 {
-	struct arena arena;
+	struct arena arena = {0};
 	struct hash_cursor cursor = {0};
 	struct slice name;
 	void *value;
-	arena_init(&arena);
 	struct buf idle = buf_in(&arena);
 	while (hash_map_next(&queue->destinations, &cursor, &name, &value)) {
 		const struct destination *destination = value;

@@ -112,7 +112,6 @@ struct rule_lists *rule_lists_new(struct engine *engine)
 	struct rule_lists *lists = HEAP_NEW(struct rule_lists);
 	lists->engine = engine;
 	mutex_init(&lists->lock);
-	hash_map_init(&lists->cache);
 	return lists;
 }
 

@@ -284,7 +284,6 @@ struct error *rule_set_parse(struct op *op, struct slice text,
 {
 	struct rule_set *set = HEAP_NEW(struct rule_set);
 	set->references = 1;
-	arena_init(&set->arena);
 	struct error *err = parse_text(op, text, environment, set);
 	if (err)
 		rule_set_release(set);

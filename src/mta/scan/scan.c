@@ -42,7 +42,6 @@ struct error *scanners_open(struct op *op, const char *hostname, struct resolver
 {
 	struct scanners *scanners = HEAP_NEW(struct scanners);
 	size_t milters;
-	arena_init(&scanners->arena);
 	scanners->hostname = arena_cstr(&scanners->arena, slice_from_cstr(hostname));
 	scanners->resolver = resolver;
 	if (scan_config.url) {

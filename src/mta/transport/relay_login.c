@@ -32,7 +32,6 @@ struct relay_logins *relay_logins_new(const atomic_bool *is_cancelled)
 		.timeout_ms = transport_config.connect_timeout_ms});
 	logins->is_cancelled = is_cancelled;
 	mutex_init(&logins->lock);
-	hash_map_init(&logins->tokens);
 	return logins;
 }
 

@@ -35,15 +35,13 @@ struct sts_cache *sts_cache_new(struct engine *engine)
 	struct sts_cache *cache = HEAP_NEW(struct sts_cache);
 	cache->engine = engine;
 	mutex_init(&cache->lock);
-	hash_map_init(&cache->entries);
 	return cache;
 }
 
 /* Keeps the policies that have not expired, as far as they fit into `budget`. */
 static void prune(struct sts_cache *cache, size_t budget)
 {
-	struct hash_map kept;
-	hash_map_init(&kept);
+	struct hash_map kept = {0};
 	cache->bytes = 0;
 	uint64_t now = clock_monotonic_ns();
 	struct hash_cursor cursor = {0};

@@ -40,7 +40,6 @@ void session_prepare_proxy(struct session *session, const struct proxy_terms *te
 {
 	struct proxy *proxy = HEAP_NEW(struct proxy);
 	*proxy = (struct proxy){.terms = *terms, .session = session};
-	arena_init(&proxy->arena);
 	proxy->terms.unread = arena_dup(&proxy->arena, terms->unread);
 	proxy->terms.capabilities = arena_dup(&proxy->arena, terms->capabilities);
 	proxy->terms.user = arena_dup(&proxy->arena, terms->user);

@@ -84,8 +84,7 @@ static const char *value_text(struct arena *arena, json_t *value, int kind)
 
 static void add_cell(struct libscols_line *line, size_t at, const char *text)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	struct buf escaped = buf_in(&arena);
 	escape_text(&escaped, slice_from_cstr(text), "");
 	if (scols_line_set_data(line, at, arena_cstr(&arena, buf_as_slice(&escaped)))) {
@@ -109,10 +108,9 @@ static struct libscols_table *table_new(bool has_titles)
 
 void ctl_print_table_part(struct ctl_parts *parts, json_t *list, const struct ctl_column *columns)
 {
-	struct arena arena;
+	struct arena arena = {0};
 	struct libscols_column *made[CTL_COLUMNS_MAX];
 	size_t count = 0;
-	arena_init(&arena);
 	struct libscols_table *table = table_new(!parts->has_begun);
 	for (; columns[count].title; count++) {
 		const struct ctl_column *column = &columns[count];
@@ -210,8 +208,7 @@ static void add_fields(
 
 void ctl_print_fields(json_t *object)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	struct libscols_table *table = table_new(false);
 	scols_table_new_column(table, "NAME", 0, 0);
 	scols_table_new_column(table, "VALUE", 0, 0);

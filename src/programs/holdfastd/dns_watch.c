@@ -215,7 +215,6 @@ static struct error *check_all(struct round *round)
 static struct error *watch_once(struct op *op, void *watch, uint64_t *ret_pause_ns)
 {
 	struct round round = {.op = op, .watch = watch, .after = buf_in(&op->arena)};
-	hash_map_init(&round.before);
 	struct error *err = check_all(&round);
 	hash_map_done(&round.before);
 	const bool is_urgent = err || round.mx.count || round.others.count || round.tlsa.count;

@@ -58,10 +58,9 @@ static struct error *check_sessions(struct op *op, void *context, uint64_t *ret_
 	struct ldap_watch *watch = context;
 	struct error *err = NULL;
 	struct session_info *sessions;
-	struct hash_map seen;
+	struct hash_map seen = {0};
 	size_t count;
 	session_list(op, &sessions, &count);
-	hash_map_init(&seen);
 	for (size_t i = 0; i < count && !watch->job.is_stopping; i++) {
 		check_account(op, watch, &seen, sessions[i].account, &err);
 		check_account(op, watch, &seen, sessions[i].actor, &err);

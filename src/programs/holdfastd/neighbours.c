@@ -388,8 +388,6 @@ struct neighbours *neighbours_start(struct mail_store *store, struct bus *bus,
 	commit_share_sweep(mail_store_commit(store),
 		(struct sweep_share){.keeps_markers = mail_store_engine(store)->is_shared});
 	neighbours->ended_us = node->started_us;
-	hash_map_init(&neighbours->seen);
-	hash_map_init(&neighbours->ended);
 	mutex_init(&neighbours->lock);
 	bus_set_watcher(bus, (struct bus_watcher){on_notification, on_gap, neighbours});
 	watch_listen(subscribe_on_bus, neighbours);

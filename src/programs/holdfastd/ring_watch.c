@@ -49,7 +49,6 @@ struct ring_watch *ring_watch_start(struct storage *storage, const struct data_d
 		return NULL;
 	struct ring_watch *watch = HEAP_NEW(struct ring_watch);
 	*watch = (struct ring_watch){storage, data};
-	arena_init(&watch->arena);
 	storage->cassandra.absences_file = data_directory_file(&watch->arena, data, ABSENCES_FILE);
 	periodic_start(&watch->job, "ring-watch", 0, watch_round, watch);
 	return watch;

@@ -244,8 +244,7 @@ static struct thread_node *join(
 
 static void join_subjects(struct threading *t)
 {
-	struct hash_map by_subject;
-	hash_map_init(&by_subject);
+	struct hash_map by_subject = {0};
 	for (struct thread_node *node = t->root.first; node; node = node->next) {
 		struct slice subject = subject_of(node);
 		const struct thread_node *known = hash_map_find(&by_subject, subject);
@@ -278,8 +277,7 @@ static void join_subjects(struct threading *t)
 /* ORDEREDSUBJECT: the first message with a subject becomes the parent of all others with it. */
 static void group_subjects(struct threading *t)
 {
-	struct hash_map by_subject;
-	hash_map_init(&by_subject);
+	struct hash_map by_subject = {0};
 	for (struct thread_node *node = t->root.first, *next; node; node = next) {
 		struct thread_node *first = hash_map_find(&by_subject, subject_of(node));
 		next = node->next;

@@ -144,8 +144,7 @@ static size_t heard_of(const struct bus_faults *faults)
 		const struct bus_notification hint = {account_of((uint8_t)n), n + 1};
 		bus_publish(speaker, &hint);
 		struct bus_status status;
-		struct arena arena;
-		arena_init(&arena);
+		struct arena arena = {0};
 		do /* wait, so that it is not merged with the next */
 			bus_get_status(speaker, &arena, &status);
 		while (status.waiting);

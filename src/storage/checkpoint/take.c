@@ -139,8 +139,6 @@ struct error *backup_take(struct op *op, const struct backup_folder *folder,
 {
 	struct taking t = {.folder = folder, .watch = watch, .manifest = inout_manifest};
 	op_init(&t.own, "backup");
-	hash_map_init(&t.by_path);
-	hash_map_init(&t.by_sha256);
 	struct error *err = take(op, &t, sources, source_count, is_full);
 	hash_map_done(&t.by_path);
 	hash_map_done(&t.by_sha256);

@@ -77,7 +77,6 @@ struct error *backup_verify(struct op *op, const struct backup_folder *folder, c
 {
 	struct verifying v = {.folder = folder, .tell = tell, .verdict = ret_verdict};
 	*ret_verdict = (struct backup_verdict){0};
-	hash_map_init(&v.seen);
 	struct error *err = verify(op, &v, id);
 	hash_map_done(&v.seen);
 	return err;
@@ -158,7 +157,6 @@ struct error *backup_remove_unused(struct op *op, const struct backup_folder *fo
 {
 	struct sweeping s = {.folder = folder};
 	TRY(file_remove_tree(op, backup_folder_temporary(&op->arena, folder)));
-	hash_map_init(&s.needed);
 	struct error *err = need_files(op, &s, "");
 	if (!err)
 		err = sweep(op, &s);

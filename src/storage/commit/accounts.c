@@ -290,7 +290,6 @@ struct commit *commit_new(
 		hash_map_init(&commit->shards[i].accounts);
 	}
 	mutex_init(&commit->pending_lock);
-	hash_map_init(&commit->owed);
 	hash_map_init(&commit->intents.accounts);
 	return commit;
 }

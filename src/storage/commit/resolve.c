@@ -246,7 +246,6 @@ static void resolve_account(
 	struct op *op, struct round *round, const struct ledger_entry *entries, size_t count)
 {
 	struct history history = {0};
-	hash_map_init(&history.operations);
 	struct error *err = count > 1 ? read_history(op, round->commit, entries, &history) : NULL;
 	if (err && err->kind != ERR_NOT_FOUND)
 		count_outcome(round, err);

@@ -651,12 +651,11 @@ struct error *commit_list_changed(struct op *op, struct commit *commit, uint64_t
 		used_shards(commit), first_kept(now_us), bucket_at(now_us + CLOCK_AHEAD_US) + 1};
 	struct bucket_id *ids;
 	size_t count;
-	struct hash_map found;
+	struct hash_map found = {0};
 	struct hash_cursor cursor = {0};
 	struct slice key;
 	struct error *err = NULL;
 	TRY(buckets_list(op, commit->engine, &dirty_list, &all, &ids, &count));
-	hash_map_init(&found);
 	for (size_t i = 0; !err && i < count; i++) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		if (ids[i].number >= first_open_bucket(MIN_OF(since_us, now_us)))

@@ -449,9 +449,8 @@ static bool wins(const struct mutation *a, const struct mutation *b)
 static size_t keep_winners(
 	struct op *op, const struct mutation *mutations, size_t count, struct mutation *ret_kept)
 {
-	struct hash_map rows;
+	struct hash_map rows = {0};
 	size_t kept = 0;
-	hash_map_init(&rows);
 	for (size_t i = 0; i < count; i++) {
 		struct slice key = full_key(&op->arena, &mutations[i]);
 		struct mutation *earlier = hash_map_find(&rows, key);

@@ -124,8 +124,7 @@ static struct error *scan_partition(struct op *op, struct engine *engine, struct
 	struct engine_rows rows;
 	TRY(engine_scan(engine, op, first->table, first->partition, low, buf_as_slice(&to),
 		SIZE_MAX, false, READ_NORMAL, &rows));
-	struct hash_map stored;
-	hash_map_init(&stored);
+	struct hash_map stored = {0};
 	for (size_t i = 0; i < rows.count; i++)
 		hash_map_put(&stored, rows.rows[i].key, &rows.rows[i]);
 	for (struct pending *row = first; row; row = row->next)
@@ -230,7 +229,6 @@ struct error *projection_rows(struct op *op, struct engine *engine,
 {
 	struct work work = {0};
 	work.last = &work.first;
-	hash_map_init(&work.rows);
 	struct error *err = compute(op, engine, changes, &work, out);
 	hash_map_done(&work.rows);
 	return err;
@@ -423,7 +421,6 @@ struct error *projection_repair(struct op *op, struct engine *engine,
 {
 	struct work work = {0};
 	work.last = &work.first;
-	hash_map_init(&work.rows);
 	struct repairing *repairing = ARENA_NEW(&op->arena, struct repairing);
 	repairing->engine = engine;
 	repairing->bounds = bounds;

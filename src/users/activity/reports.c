@@ -163,7 +163,6 @@ struct error *reports_summarise(struct op *op, struct engine *engine, struct sli
 		TRY(engine_scan(engine, op, &sender_report_table, domain,
 			key_of(&op->arena, today() - days, uuid_as_slice(&lowest)), SLICE_NONE,
 			REPORTS_READ_MAX, true, READ_NORMAL, &rows));
-	hash_map_init(&s.by_name);
 	for (size_t i = 0; i < rows.count && !err; i++) {
 		err = add_report(&s, rows.rows[i].value);
 		if (engine_skip_damaged(op, &sender_report_table, err))

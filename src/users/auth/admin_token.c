@@ -45,8 +45,6 @@ struct admin_tokens *admin_tokens_new(struct engine *engine)
 	struct admin_tokens *tokens = HEAP_NEW(struct admin_tokens);
 	*tokens = (struct admin_tokens){.engine = engine};
 	mutex_init(&tokens->lock);
-	hash_map_init(&tokens->uses);
-	arena_init(&tokens->arena);
 	return tokens;
 }
 

@@ -169,7 +169,6 @@ struct error *filters_open(struct op *op, struct mail_store *store, struct filte
 	struct filters *filters = HEAP_NEW(struct filters);
 	filters->store = store;
 	mutex_init(&filters->lock);
-	hash_map_init(&filters->users);
 	struct error *err = filters_reload(op, filters);
 	if (err)
 		filters_close(filters);

@@ -105,7 +105,6 @@ static void tick(evutil_socket_t fd, short what, void *argument)
 static struct cql_cluster *cluster_new(const struct cql_options *options)
 {
 	struct cql_cluster *cluster = HEAP_NEW(struct cql_cluster);
-	arena_init(&cluster->memory);
 	copy_options(cluster, options);
 	mutex_init(&cluster->lock);
 	condition_init(&cluster->changed);

@@ -66,7 +66,6 @@ static struct cql_prepared *prepared_new(struct slice id, struct slice result_id
 {
 	struct cql_prepared *prepared = HEAP_NEW(struct cql_prepared);
 	prepared->references = 1;
-	arena_init(&prepared->memory);
 	prepared->id = arena_dup(&prepared->memory, id);
 	prepared->result_id = arena_dup(&prepared->memory, result_id);
 	prepared->keyspace = arena_dup(&prepared->memory, keyspace);

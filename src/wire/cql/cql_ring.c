@@ -148,7 +148,6 @@ struct cql_ring *cql_ring_new(const struct cql_ring_node *nodes, size_t node_cou
 {
 	struct cql_ring *ring = HEAP_NEW(struct cql_ring);
 	ring->references = 1;
-	arena_init(&ring->memory);
 	add_nodes(ring, nodes, node_count);
 	ring->keyspaces = ARENA_ARRAY(&ring->memory, struct ring_keyspace, keyspace_count);
 	for (size_t i = 0; i < keyspace_count; i++)

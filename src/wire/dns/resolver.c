@@ -507,7 +507,6 @@ static struct error *open_for(
 		.file_stamp = stamp,
 		.wake_fd = wake_fd};
 	mutex_init(&self->lock);
-	hash_map_init(&self->cache);
 	thread_start(&self->dispatcher, "dns", dispatch, self);
 	*ret_resolver = &self->resolver;
 	return NULL;

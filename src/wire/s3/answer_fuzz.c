@@ -24,13 +24,12 @@ static void check_escaping(struct arena *arena, struct slice text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
-	struct arena arena;
+	struct arena arena = {0};
 	struct slice text = slice_of(bytes, size);
 	struct slice name;
 	struct s3_listing listing;
 	struct s3_uploads uploads;
 	uint64_t us;
-	arena_init(&arena);
 	if (s3_parse_listing(&arena, text, &listing)) {
 		assert(listing.count <= size);
 		for (size_t i = 0; i < listing.count; i++)

@@ -423,7 +423,6 @@ static struct error *collect(struct op *op, struct imap_session *session,
 	struct list_request *request, struct entries *ret_entries)
 {
 	struct collecting c = {.session = session, .request = request};
-	hash_map_init(&c.entries.by_path);
 	struct error *err = collect_all(op, &c);
 	*ret_entries = c.entries;
 	return err;

@@ -80,8 +80,6 @@ static struct imap_notify *notify_new(const struct notify_request *request)
 {
 	struct imap_notify *notify = HEAP_NEW(struct imap_notify);
 	*notify = (struct imap_notify){.group_count = request->group_count};
-	arena_init(&notify->arena);
-	arena_init(&notify->known_arena);
 	for (size_t i = 0; i < request->group_count; i++) {
 		struct notify_group *group = &notify->groups[i];
 		*group = request->groups[i];
@@ -451,12 +449,11 @@ static struct error *read_others(
 {
 	struct slice *names;
 	size_t count;
-	struct hash_map subscribed;
+	struct hash_map subscribed = {0};
 	struct error *err = NULL;
 	if (!notify->other_count)
 		return NULL;
 	TRY(access_subscriptions(op, imap_principal(session), &names, &count));
-	hash_map_init(&subscribed);
 	for (size_t i = 0; i < count; i++)
 		hash_map_put(&subscribed, names[i], notify);
 	for (size_t i = 0; i < notify->other_count && !err; i++)
@@ -485,8 +482,7 @@ static struct error *read_mailboxes(struct op *op, struct imap_session *session,
 
 static void keep(struct imap_notify *notify, const struct known *known, size_t count)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	struct known *kept = ARENA_ARRAY(&arena, struct known, count + 1);
 	for (size_t i = 0; i < count; i++) {
 		kept[i] = known[i];

@@ -82,8 +82,7 @@ static const struct framer_case {
 
 static void commands_are_cut_alike_however_the_bytes_arrive(void **state)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		for (size_t step = 1; step < 40; step++) {
 			struct slice got = framed(&arena, cases[i].input, step, IMAP_MODE_COMMAND);
@@ -97,8 +96,7 @@ static void commands_are_cut_alike_however_the_bytes_arrive(void **state)
 
 static void a_line_past_the_limit_keeps_its_tag_and_is_passed_over(void **state)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	struct buf input = buf_in(&arena);
 	buf_append(&input, SLICE("tag1 NOOP "));
 	for (size_t i = 0; i < 200000; i++)
@@ -117,8 +115,7 @@ static void a_line_past_the_limit_keeps_its_tag_and_is_passed_over(void **state)
 
 static void a_dialog_takes_any_line(void **state)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	struct slice got = framed(&arena, SLICE("DONE\r\nAGx{4}\r\n"), 3, IMAP_MODE_LINE);
 	assert_true(slice_equal(got, SLICE("C[DONE\r\n]? C[AGx{4}\r\n]? ")));
 	arena_done(&arena);

@@ -206,7 +206,6 @@ static struct exchange *new_exchange(
 		.begun_ns = clock_monotonic_ns(),
 		.is_tls = relay_is_tls(&server->http.relay, http_descriptor(connection)),
 		.is_http_1_0 = strcmp(version, MHD_HTTP_VERSION_1_0) == 0};
-	arena_init(&exchange->arena);
 	http_find_peer(connection, &exchange->peer);
 	metric_add(&requests, 1);
 	return exchange;

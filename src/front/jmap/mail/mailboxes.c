@@ -61,8 +61,7 @@ static size_t parent_length(struct slice path)
 
 static void link_parents(struct jmap_mailboxes *list)
 {
-	struct hash_map by_path;
-	hash_map_init(&by_path);
+	struct hash_map by_path = {0};
 	for (size_t i = 0; i < list->count; i++) {
 		struct jmap_mailbox *mailbox = &list->items[i];
 		struct slice path = mailbox->status.path;
@@ -138,11 +137,10 @@ static struct error *read_subscriptions(struct jmap_call *call, struct jmap_mail
 {
 	struct op *op = call->op;
 	struct slice *names;
-	struct hash_map subscribed;
+	struct hash_map subscribed = {0};
 	size_t count;
 	TRY(access_name_prefix(op, call->user->who, call->account, &list->prefix));
 	TRY(access_subscriptions(op, call->user->who, &names, &count));
-	hash_map_init(&subscribed);
 	for (size_t i = 0; i < count; i++)
 		hash_map_put(&subscribed, names[i], list);
 	for (size_t i = 0; i < list->count; i++)

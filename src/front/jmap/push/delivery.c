@@ -24,9 +24,8 @@ static bool is_readable(const struct readable *readable, struct mailbox_id id)
 static struct error *adds_mail(
 	struct op *op, const struct readable *readable, struct slice entry, bool *ret_adds)
 {
-	struct hash_map left;
+	struct hash_map left = {0};
 	struct log_item item;
-	hash_map_init(&left);
 	struct log_reader log = log_entry_read(op, entry);
 	while (log_reader_next(&log, &item))
 		if (item.expunged_count && is_readable(readable, item.mailbox))

@@ -75,11 +75,9 @@ static void check_uidlist(struct slice bytes)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct arena arena;
-	struct hash_map keywords;
+	struct arena arena = {0};
+	struct hash_map keywords = {0};
 	struct slice bytes = slice_of(data, size);
-	arena_init(&arena);
-	hash_map_init(&keywords);
 	check_fields(&arena, bytes);
 	check_names(&arena, bytes);
 	check_uidlist(bytes);

@@ -231,8 +231,7 @@ static void gmail_labels_become_folders_and_flags(void **state)
 static void courier_keyword_lists_are_parsed(void **state)
 {
 	AUTO_OP(op, "test");
-	struct hash_map keywords;
-	hash_map_init(&keywords);
+	struct hash_map keywords = {0};
 	assert_true(courier_keywords_parse(
 		&op.arena, SLICE("Work\n$Junk\n\n1.a,S=5:1 0\n"), &keywords));
 	const struct slice *flags = hash_map_find(&keywords, SLICE("1.a,S=5"));

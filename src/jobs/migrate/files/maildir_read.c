@@ -230,8 +230,6 @@ static struct error *read_folder(
 	struct folder *folder = ARENA_NEW(&op->arena, struct folder);
 	folder->directory = directory;
 	folder->destination = destination;
-	hash_map_init(&folder->courier);
-	hash_map_init(&folder->uidlist.entries);
 	struct error *err = read_messages(op, walk, folder);
 	hash_map_done(&folder->courier);
 	hash_map_done(&folder->uidlist.entries);

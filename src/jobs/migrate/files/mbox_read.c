@@ -146,7 +146,6 @@ static struct error *read_file(struct op *op, const struct walk *walk, const cha
 		*ret_unread = unpack(op, bytes, UNPACKED_MBOX_MAX, &scratch, &plain);
 	if (!*ret_unread)
 		*ret_unread = find_start(op, path, &plain);
-	hash_map_init(&mbox.copies);
 	if (!*ret_unread && (plain.len || may_be_empty))
 		err = read_messages(op, walk, &mbox, plain);
 	hash_map_done(&mbox.copies);

@@ -211,7 +211,6 @@ struct error *import_batch_begin(
 	TRY(find_target(op, importing));
 	uid_set_init(&known.uids, &importing->work.arena);
 	uid_set_init(&known.targets, &importing->work.arena);
-	hash_map_init(&known.places);
 	struct error *err = leave_out_known(op, importing, &known, after, report);
 	importing->work.has_former = known.has_former;
 	hash_map_done(&known.places);

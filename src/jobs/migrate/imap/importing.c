@@ -28,13 +28,6 @@ struct importing *importing_new(
 {
 	struct importing *importing = HEAP_NEW(struct importing);
 	importing->config = *config;
-	arena_init(&importing->arena);
-	arena_init(&importing->source.arena);
-	arena_init(&importing->work.arena);
-	hash_map_init(&importing->work.former);
-	hash_map_init(&importing->work.unclaimed);
-	arena_init(&importing->sync.arena);
-	hash_map_init(&importing->sync.vanished);
 	/* Encoding and decoding makes a deep copy. */
 	if (!import_request_decode(&importing->arena,
 		    import_request_encode(&importing->arena, request), &importing->request))

@@ -141,8 +141,7 @@ void source_settle_paths(
 	struct op *op, struct arena *arena, struct source_mailbox *mailboxes, size_t count)
 {
 	struct source_mailbox *const end = mailboxes + count;
-	struct hash_map owners;
-	hash_map_init(&owners);
+	struct hash_map owners = {0};
 	for (struct source_mailbox *one = mailboxes; one < end; one++) {
 		if (!one->fault)
 			check_path_of(op, arena, one);

@@ -32,16 +32,14 @@ static bool next_line(struct slice *rest, struct slice *ret_line)
 bool nul_bytes_restore(char *body, size_t length, struct slice binary)
 {
 	static char ambiguous;
-	struct hash_map originals; /* from a line as BODY[] has it to its start in `binary` */
-	struct hash_map wanted;
+	struct hash_map originals = {0}; /* from a line as BODY[] has it to its start in `binary` */
+	struct hash_map wanted = {0};
 	struct buf key = buf_heap();
 	struct slice line;
 	bool is_certain = true;
 	if (slice_find_char(binary, '\0') == binary.len || restore_whole(body, length, binary))
 		return true;
 	/* The parts that were not decoded have the same lines in both forms. */
-	hash_map_init(&originals);
-	hash_map_init(&wanted);
 	for (struct slice rest = slice_of(body, length); next_line(&rest, &line);)
 		hash_map_put(&wanted, line, body);
 	while (next_line(&binary, &line)) {

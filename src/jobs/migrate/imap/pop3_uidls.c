@@ -125,10 +125,9 @@ static struct error *read_tops(struct op *op, const struct import_config *config
 static size_t find_wanted(struct op *op, const struct kept_uidls *kept,
 	const struct source_uidls *uidls, struct source_uidl ***ret_wanted)
 {
-	struct hash_map known;
+	struct hash_map known = {0};
 	size_t count = 0;
 	*ret_wanted = ARENA_ARRAY(&op->arena, struct source_uidl *, uidls->count + 1);
-	hash_map_init(&known);
 	for (size_t i = 0; i < kept->count; i++)
 		hash_map_put(&known, kept->items[i].uidl, &known);
 	for (size_t i = 0; i < uidls->count; i++)
@@ -167,8 +166,7 @@ static bool forget_stale(struct op *op, struct matching *m, const struct source_
 {
 	bool *is_live = ARENA_ARRAY(&op->arena, bool, m->kept.count + 1);
 	bool has_changed = false;
-	struct hash_map listed;
-	hash_map_init(&listed);
+	struct hash_map listed = {0};
 	for (size_t i = 0; i < uidls->count; i++)
 		hash_map_put(&listed, uidls->items[i].uidl, &listed);
 	for (uint32_t i = 0; i < snapshot_count(m->inbox); i++) {
@@ -261,7 +259,6 @@ struct error *uidls_match(struct op *op, const struct import_config *config,
 	TRY(uidvalidity_history_get(op, config->store, config->account, inbox.id, &m.history));
 	TRY(kept_uidls_read(op, config->store, config->account, &m.kept));
 	TRY(mailbox_snapshot(op, config->store, config->account, inbox.id, &m.inbox));
-	hash_map_init(&m.unmatched);
 	struct error *err = match_all(op, &m, uidls, mirrors, report);
 	hash_map_done(&m.unmatched);
 	snapshot_unref(m.inbox);

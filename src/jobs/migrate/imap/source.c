@@ -272,7 +272,6 @@ bool source_offers(const struct source *source, const char *capability)
 static struct error *list_mailboxes(struct op *op, struct source *source)
 {
 	struct listing listing = {.source = source};
-	arena_init(&listing.scratch);
 	struct error *err = ask_for_mailboxes(op, source->client, &listing);
 	arena_done(&listing.scratch);
 	TRY(err);

@@ -134,7 +134,6 @@ struct error *sync_prepare(struct op *op, struct importing *importing, bool *ret
 {
 	struct sync_state *sync = &importing->sync;
 	struct survey survey = {.arena = &sync->arena};
-	hash_map_init(&survey.taken);
 	struct error *err = survey_all(op, importing, &survey, ret_of_source);
 	while (!err && survey.found) {
 		struct vanished *vanished = survey.found;

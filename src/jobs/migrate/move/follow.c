@@ -196,8 +196,7 @@ static struct error *follow_all(struct op *op, struct mover *mover, struct arena
 
 struct error *follow_pass(struct op *op, struct mover *mover)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	struct error *err = follow_all(op, mover, &arena);
 	arena_done(&arena);
 	return err;

@@ -207,11 +207,10 @@ static struct error *add_up(
 static struct error *read_messages(
 	struct op *op, struct mover *mover, const struct source_mailbox *from)
 {
-	struct arena arena;
+	struct arena arena = {0};
 	uint32_t *uids;
 	size_t count;
 	TRY(fetch_uids(op, mover, &uids, &count));
-	arena_init(&arena);
 	struct fetching fetching = {
 		mover, from, .take = add_up, .missed = &(struct uid_set){.arena = &arena}};
 	struct error *err = fetch_messages(op, &fetching, uids, count);

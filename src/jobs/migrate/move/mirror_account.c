@@ -94,8 +94,7 @@ static struct error *find_subscriptions(struct op *op, struct mover *mover, stru
 
 static struct error *mirror_subscriptions(struct op *op, struct mover *mover)
 {
-	struct hash_map wanted;
-	hash_map_init(&wanted);
+	struct hash_map wanted = {0};
 	struct error *err = find_subscriptions(op, mover, &wanted);
 	if (!err && !mover->is_dry)
 		err = change_subscriptions(op, mover, &wanted);

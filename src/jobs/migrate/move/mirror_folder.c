@@ -344,9 +344,7 @@ struct error *mirror_folder(struct op *op, struct mover *mover, const struct sou
 		.lacking = ret_missed,
 		.fetching = {.mover = mover, .from = from, .to = to, .missed = &m.missed},
 		.names = buf_heap()};
-	arena_init(&m.arena);
 	uid_set_init(&m.missed, &m.arena);
-	hash_map_init(&m.groups_by_names);
 	struct error *err = run(&m, is_doubtful, ret_outcome);
 	if (m.here)
 		snapshot_unref(m.here);

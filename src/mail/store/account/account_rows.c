@@ -253,7 +253,6 @@ struct error *account_rows_advance(
 {
 	struct account_rows copy = {0};
 	struct error *err = NULL;
-	hash_map_init(&copy.rows);
 	for (size_t i = 0; i < inout_rows->count && !err; i++)
 		err = account_rows_add(op, &copy, &inout_rows->rows[i]);
 	for (size_t i = 0; i < count && !err; i++)

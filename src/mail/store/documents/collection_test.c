@@ -49,14 +49,13 @@ static void the_keys_of_removed_rows_are_reused(void **state)
 {
 	struct two_sites sites;
 	struct mail_world *w = sites.nodes;
-	struct hash_map keys;
+	struct hash_map keys = {0};
 	struct step step;
 	struct blob_id recent = {0};
 	features_use(FEATURE_LEVEL_2);
 	commit_settings.tail_entries = 8;
 	two_sites_open(&sites);
 	mail_world_make_account(w, SLICE("a@example.org"));
-	hash_map_init(&keys);
 	struct collection_name name = {w->store, w->account, SLICE("records"), true};
 	struct collection all;
 	for (size_t i = 0; i < EDITS; i++) {

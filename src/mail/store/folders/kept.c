@@ -79,10 +79,9 @@ static void mark_shared(struct op *op, struct commit_plan *plan)
 {
 	struct mailbox_id *ids;
 	const struct account_mailbox **rows;
-	struct hash_map first; /* by UIDVALIDITY: one of `ids` */
+	struct hash_map first = {0}; /* by UIDVALIDITY: one of `ids` */
 	size_t count;
 	plan_all_mailboxes(op, plan, &ids, &rows, &count);
-	hash_map_init(&first);
 	for (size_t i = 0; i < count; i++) {
 		if (rows[i]->deleted_modseq)
 			continue;

@@ -44,10 +44,8 @@ struct kept_uidl *kept_uidls_find(const struct kept_uidls *uidls, uint64_t place
 
 static size_t choose_distinct(const struct kept_uidls *uidls, struct kept_uidl *ret_chosen)
 {
-	struct hash_map places, names;
+	struct hash_map places = {0}, names = {0};
 	size_t count = 0;
-	hash_map_init(&places);
-	hash_map_init(&names);
 	for (size_t i = 0; i < uidls->count; i++) {
 		struct kept_uidl *one = &uidls->items[i];
 		struct slice place = slice_of(&one->place, sizeof(one->place));

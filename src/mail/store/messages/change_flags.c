@@ -267,8 +267,7 @@ static void join(struct uid_set *all, const struct uid_set *part)
 static void add_result(
 	struct op *op, const struct flagging *f, struct arena_mark mark, struct flag_result *result)
 {
-	struct arena scratch;
-	arena_init(&scratch);
+	struct arena scratch = {0};
 	struct uid_set changed = {.arena = &scratch}, modified = {.arena = &scratch};
 	join(&changed, &f->changed);
 	join(&modified, &f->modified);

@@ -143,7 +143,6 @@ struct error *message_rows_now(struct op *op, struct mail_store *store, struct a
 	struct account_static state;
 	struct owed owed = {0};
 	TRY(commit_read_state(op, store->commit, account, &state));
-	hash_map_init(&owed.last);
 	struct error *err = pending_changes_find(op, store, account, &state, &owed);
 	if (!err)
 		err = message_rows_read(op, store, &owed, id, ret_rows);

@@ -15,7 +15,6 @@ struct error *past_locations_open(struct op *op, struct mail_store *store,
 
 	struct past_locations *past = ARENA_NEW(&op->arena, struct past_locations);
 	past->store = store;
-	hash_map_init(&past->pending.last);
 	struct error *err = pending_changes_find(op, store, account, &state, &past->pending);
 	if (err)
 		past_locations_close(past);

@@ -28,18 +28,15 @@ struct recent_markers *recent_markers_new(void)
 {
 	struct recent_markers *markers = HEAP_NEW(struct recent_markers);
 	mutex_init(&markers->lock);
-	hash_map_init(&markers->cached);
-	hash_map_init(&markers->pending);
 	return markers;
 }
 
 static void drop_stored(struct recent_markers *markers)
 {
-	struct hash_map kept;
+	struct hash_map kept = {0};
 	struct hash_cursor cursor = {0};
 	struct slice key;
 	void *marker;
-	hash_map_init(&kept);
 	while (hash_map_next(&markers->cached, &cursor, &key, &marker))
 		if (hash_map_find(&markers->pending, key))
 			hash_map_put(&kept, key, marker);

@@ -567,8 +567,6 @@ struct error *import_files(struct op *op, const struct import_target *target,
 		.counts = ret_counts,
 		.batch_bytes = FIRST_BATCH_BYTES};
 	*ret_counts = (struct import_counts){0};
-	hash_map_init(&import.folders);
-	hash_map_init(&import.vanished);
 	struct error *err = import_manifest_open(
 		op, &import.manifest, target->manifest_path, target->address, true);
 	if (!err)

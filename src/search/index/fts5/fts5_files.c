@@ -63,8 +63,7 @@ static void close_file(struct fts5_file *file)
 
 static void unlink_file(struct fts5 *fts5, struct fts5_file *file)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	const char *path = fts5_path(&arena, fts5->folder, file->account);
 	unlink(path);
 	unlink(arena_printf(&arena, "%s-wal", path));

@@ -28,8 +28,7 @@ static void put_byte(struct buf *out, unsigned char c)
 
 void opensearch_put_text(struct buf *out, struct slice text)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	/* Folding repairs invalid UTF-8, in the same way for needles and texts. */
 	if (!utf8_is_valid(text))
 		text = utf8_fold(&arena, text);

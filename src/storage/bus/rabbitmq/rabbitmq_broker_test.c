@@ -181,14 +181,13 @@ static void an_exchange_of_another_kind_is_a_trouble_and_no_more(void **state)
 {
 	struct world *w = *state;
 	struct bus_status status;
-	struct arena arena;
+	struct arena arena = {0};
 	char exchange[128];
 	renew();
 	snprintf(exchange, sizeof(exchange), "%s.hints", prefix);
 	amqp_exchange_declare(w->stranger, 1, amqp_cstring_bytes(exchange),
 		amqp_cstring_bytes("direct"), 0, 0, 1, 0, amqp_empty_table);
 	struct bus *bus = open_node();
-	arena_init(&arena);
 	bus_start(bus);
 	uint64_t until_ns = clock_monotonic_ns() + PATIENCE_NS;
 	do {

@@ -122,8 +122,7 @@ static void make_plain_statements(struct arena *arena, struct table_statements *
 void cassandra_make_statements(struct table_statements *out, struct cql_cluster *cluster,
 	const char *keyspace, const struct table *table)
 {
-	struct arena arena;
-	arena_init(&arena);
+	struct arena arena = {0};
 	out->table = table;
 	if (table->kind == TABLE_CAS)
 		make_cas_statements(&arena, out, cluster, keyspace, table);

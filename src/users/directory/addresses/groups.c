@@ -121,7 +121,6 @@ struct error *groups_index_targets(struct op *op, struct accounts *accounts, str
 	TRY(is_indexed(op, accounts, alias, &is_wanted));
 	if (!is_wanted)
 		return NULL;
-	hash_map_init(&walk.seen);
 	struct error *err = index_all(&walk, alias, targets, count);
 	hash_map_done(&walk.seen);
 	recent_forget(&accounts->groups);
@@ -262,7 +261,6 @@ static struct error *read_ids(
 	struct walk walk = {.op = op, .accounts = accounts};
 	struct buf ids = buf_in(&op->arena);
 	uint64_t lifetime_ns = RECENT_NS;
-	hash_map_init(&walk.seen);
 	struct error *err = collect(&walk, account, &ids, &lifetime_ns);
 	hash_map_done(&walk.seen);
 	TRY(err);

@@ -645,7 +645,6 @@ struct error *resolve_check_loop(
 	struct op *op, struct accounts *accounts, const struct loop_check *check)
 {
 	struct walk walk = {.op = op, .accounts = accounts, .purpose = FOR_LOOPS, .check = check};
-	hash_map_init(&walk.seen);
 	struct error *err = add_name(&walk, check->name, walk.at);
 	struct name_list targets = {0};
 	for (size_t i = 0; i < check->count; i++)

@@ -146,7 +146,6 @@ struct error *ldap_group_members(struct op *op, struct accounts *accounts, struc
 	TRY(ldap_search_any(
 		op, accounts, group_query(accounts, base, NULL), &alternatives, &result));
 	*ret_found = result.len > 0;
-	hash_map_init(&search.seen);
 	struct error *err = visit_results(&search, result);
 	if (!err)
 		err = expand(&search, base, members);
@@ -261,7 +260,6 @@ struct error *ldap_groups_of(struct op *op, struct accounts *accounts, struct sl
 	if (!match.is_user)
 		return NULL;
 	TRY(ldap_binding_verify(op, accounts, address, &match, user));
-	hash_map_init(&search.seen);
 	struct error *err =
 		climb(&search, ldap_base_of(accounts, domain_of(address)), match.record, &groups);
 	hash_map_done(&search.seen);

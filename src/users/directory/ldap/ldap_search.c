@@ -29,14 +29,12 @@ struct error *accounts_open_ldap(struct op *op, struct accounts *accounts)
 	struct ldap_directory *ldap = HEAP_NEW(struct ldap_directory);
 	ldap->client = ldap_client_new(&ldap_config.client);
 	ldap->layout = ldap_settings_layout();
-	arena_init(&ldap->arena);
 	ldap->address_attributes = arena_printf(&ldap->arena, "%s %s targetAddress",
 		ldap->layout.address_attribute, or_empty(ldap->layout.alias_attributes));
 	ldap->user_attributes = arena_printf(&ldap->arena,
 		"%s %s %s uid pwdChangedTime pwdLastSet objectSid primaryGroupID",
 		ldap->address_attributes, or_empty(ldap->layout.id_attribute),
 		or_empty(ldap->layout.quota_attribute));
-	hash_map_init(&ldap->bases);
 	for (size_t i = 0; i < count; i++)
 		hash_map_put(&ldap->bases, domains[i].name,
 			arena_printf(&ldap->arena, "%s",

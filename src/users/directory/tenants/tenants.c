@@ -226,8 +226,7 @@ static struct error *count_name(struct op *op, struct accounts *accounts, struct
 struct error *tenant_count_users(struct op *op, struct accounts *accounts, const struct slice *sets,
 	size_t count, uint64_t *ret_users)
 {
-	struct hash_map counters;
-	hash_map_init(&counters);
+	struct hash_map counters = {0};
 	for (size_t i = 0; i < count; i++) {
 		ret_users[i] = 0;
 		for (struct slice rest = sets[i], domain; domain_set_next(&rest, &domain);)
