@@ -72,10 +72,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		break;
 	case 3:
 		decoded = uid_set_decode(&op.arena, &reader, &uids);
+		(void)decoded;
 		break;
 	default:
 		decoded = keyword_names_decode(&op.arena, bytes, &names);
 		decoded |= acl_decode(&op.arena, bytes, &acl);
+		(void)decoded;
 	}
 	return 0;
 }

@@ -91,7 +91,7 @@ static void what_is_no_hint_is_refused(void **state)
 			notification_parse(slice_of(bytes, len), &read), len == NOTIFICATION_BYTES);
 	bytes[1] = 0;
 	assert_false(notification_parse(slice_of(bytes, NOTIFICATION_BYTES), &read));
-	bytes[1] = 4;
+	bytes[1] = NOTIFICATION_FOLLOWED + 1;
 	assert_false(notification_parse(slice_of(bytes, NOTIFICATION_BYTES), &read));
 	bytes[1] = 1, bytes[0] = 2;
 	assert_false(notification_parse(slice_of(bytes, NOTIFICATION_BYTES), &read));
