@@ -74,23 +74,23 @@ FOLLOWED = [
         "engines/data_centres/test_dc_stored.py::test_a_cut_converges",
     ),
     ("programs/holdfastd/site_watch.c", "has returned", "engines/data_centres/test_dc_stored.py::test_a_cut_converges"),
-    ("programs/holdfastd/standing_watch.c", "delete what was sent", COPIES + "a_rollback_renews_and_holds_once"),
+    ("programs/holdfastd/clone_monitor.c", "delete what was sent", COPIES + "a_rollback_renews_and_holds_once"),
     (
         "storage/bucket/blob_owner.c",
         "the adopted",
         "engines/test_s3_installation.py::test_an_adopted_store_with_unknown",
     ),
-    ("storage/copies/standing.c", "a copy, because", COPIES + "a_renamed_copy_leaves_the_bucket"),
-    ("storage/copies/standing.c", "origin is damaged", ADVICE + "a_take_over_replaces_a_damaged_record"),
-    ("storage/copies/standing.c", "by `schema import`", ADVICE + "either_take_over_ends_the_finding_of_an_import"),
-    ("storage/copies/standing.c", "are paused", COPIES + "an_identical_clone_pauses_both_sides"),
-    ("storage/copies/standing.c", "has not been renewed", DISKS + "health_says_whether_uidvalidity"),
+    ("storage/copies/clone_state.c", "a copy, because", COPIES + "a_renamed_copy_leaves_the_bucket"),
+    ("storage/copies/clone_state.c", "origin is damaged", ADVICE + "a_take_over_replaces_a_damaged_record"),
+    ("storage/copies/clone_state.c", "by `schema import`", ADVICE + "either_take_over_ends_the_finding_of_an_import"),
+    ("storage/copies/clone_state.c", "are paused", COPIES + "an_identical_clone_pauses_both_sides"),
+    ("storage/copies/clone_state.c", "has not been renewed", DISKS + "health_says_whether_uidvalidity"),
     ("storage/copies/token.c", "refuses", "storage/stores/test_limited_bucket.py::test_the_advice_makes_room"),
 ]
 
 # The source file, words of the text, and why no test follows it.
 NOT_FOLLOWED = [
-    ("storage/copies/standing.c", "unless the server has done", "It is the older wording of the advice to renew."),
+    ("storage/copies/clone_state.c", "unless the server has done", "It is the older wording of the advice to renew."),
     ("programs/runtime/storage.c", "waiting for PostgreSQL", "Not written yet; other tests adopt a restored database."),
     ("storage/blob/blob_file.c", "no trace of it", "The command gives the mail up, so no data comes back."),
     ("storage/engine/rocksdb/rocksdb.c", "write-ahead log", "It is a refusal to start, so health never shows it."),
@@ -139,7 +139,7 @@ def texts_of(path):
     literal = r'"(?:[^"\\\n]|\\.)*"'
     source = re.sub(rf"/\*.*?\*/|'\\?\"'|({literal})", lambda found: found[1] or "", path.read_text(), flags=re.S)
     source = source.replace("\\\n", "")
-    headers = (ROOT / "src/storage/copies/standing.h").read_text()
+    headers = (ROOT / "src/storage/copies/clone_state.h").read_text()
     definition = rf"^#define (\w+)\s+((?:{literal}\s*?)+)$"
     macros = dict(re.findall(definition, headers + source, re.M))
     source = re.sub(r"\.help =.*", "", re.sub(definition, "", source, flags=re.M))

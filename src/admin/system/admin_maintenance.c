@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "jobs/task/backup_watch.h"
 #include "mail/store/folders/uidvalidity.h"
-#include "storage/copies/standing.h"
+#include "storage/copies/clone_state.h"
 
 #define REQUEST_NS (20 * NS_PER_S)
 

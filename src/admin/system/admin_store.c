@@ -12,7 +12,7 @@
 #include "jobs/task/backup_watch.h"
 #include "jobs/task/runner.h"
 #include "jobs/task/task.h"
-#include "storage/copies/standing.h"
+#include "storage/copies/clone_state.h"
 #include "storage/copies/store_record.h"
 #include "storage/engine/change_log.h"
 #include "storage/schema/feature_level.h"

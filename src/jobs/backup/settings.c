@@ -4,7 +4,7 @@
 
 #include "jobs/backup/store.h"
 #include "storage/bucket/blob_s3.h"
-#include "storage/copies/standing.h"
+#include "storage/copies/clone_state.h"
 #include "wire/s3/settings.h"
 
 struct backup_config backup_config;

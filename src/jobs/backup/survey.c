@@ -1,8 +1,8 @@
 #include "jobs/backup/survey.h"
 
 #include "jobs/backup/settings.h"
+#include "storage/copies/clone_state.h"
 #include "storage/copies/installation.h"
-#include "storage/copies/standing.h"
 #include "storage/engine/reserve.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/feature_level.h"

@@ -7,7 +7,7 @@
 
 #include "jobs/backup/runs.h"
 #include "storage/schema/backup.h"
-#include "storage/schema/standing.h"
+#include "storage/schema/clone_state.h"
 
 #define BACKUP_NOTES "runs/note-"
 

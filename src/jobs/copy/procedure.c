@@ -7,8 +7,8 @@
 #include "storage/blob/blob_fallback.h"
 #include "storage/bucket/blob_owner.h"
 #include "storage/blob/blob_sealed.h"
+#include "storage/copies/clone_state.h"
 #include "storage/copies/content_proof.h"
-#include "storage/copies/standing.h"
 #include "storage/schema/account.h"
 
 /* How long an outage is waited out. It is short while a stopped server waits for the result. */

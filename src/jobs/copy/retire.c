@@ -6,7 +6,7 @@
 #include "storage/engine/postgresql/postgresql.h"
 #include "storage/schema/admin.h"
 #include "storage/schema/backup.h"
-#include "storage/schema/standing.h"
+#include "storage/schema/clone_state.h"
 
 #define STOP_TIMEOUT_NS (300 * NS_PER_S)
 

@@ -11,13 +11,13 @@
 #include "storage/schema/admin.h"
 #include "storage/schema/backup.h"
 #include "storage/schema/bucket.h"
+#include "storage/schema/clone_state.h"
 #include "storage/schema/content.h"
 #include "storage/schema/dirty.h"
 #include "storage/schema/features.h"
 #include "storage/schema/installation.h"
 #include "storage/schema/queue.h"
 #include "storage/schema/restore_mark.h"
-#include "storage/schema/standing.h"
 #include "storage/schema/upgrade.h"
 
 #define READ_AT_ONCE ((size_t)200)

@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "mta/queue/internal.h"
-#include "storage/copies/standing.h"
+#include "storage/copies/clone_state.h"
 
 #define PAGE 256
 

@@ -2,6 +2,7 @@ holdfastd_sources = files(
   'advice.c',
   'agreement.c',
   'blank_store.c',
+  'clone_monitor.c',
   'cut_off.c',
   'dns_watch.c',
   'file_reload.c',
@@ -22,7 +23,6 @@ holdfastd_sources = files(
   'server.c',
   'service_probes.c',
   'site_watch.c',
-  'standing_watch.c',
   'storage_health.c',
   'storage_work.c',
 )

@@ -5,7 +5,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "programs/holdfastd/blank_store.h"
-#include "programs/runtime/duties.h"
+#include "programs/runtime/recovery_steps.h"
 #include "events/consumer/webhook.h"
 #include "jobs/task/move_kind.h"
 #include "users/directory/moving/old_server.h"

@@ -25,7 +25,7 @@
 #include "programs/holdfastd/sending.h"
 #include "net/certificate.h"
 #include "net/renewal.h"
-#include "programs/holdfastd/standing_watch.h"
+#include "programs/holdfastd/clone_monitor.h"
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/data_directory.h"
 #include "admin/admin_acme.h"

@@ -1,7 +1,7 @@
 sources += files(
+  'clone_state.c',
   'content_proof.c',
   'installation.c',
-  'standing.c',
   'store_record.c',
   'token.c',
 )

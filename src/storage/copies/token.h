@@ -4,7 +4,7 @@
  * docs/design/copies.md explains the steps. */
 
 #include "storage/blob/blob.h"
-#include "storage/copies/standing.h"
+#include "storage/copies/clone_state.h"
 
 /* Tokens and notes are markers named "token_INSTALLATION_DATA-CENTRE_COUNT_NONCE". A note's nonce
  * is 0. */

@@ -12,7 +12,7 @@
 #include "mail/store/folders/uidvalidity.h"
 #include "jobs/copy/copy.h"
 #include "programs/holdfastctl/storage/ctl_schema.h"
-#include "storage/copies/standing.h"
+#include "storage/copies/clone_state.h"
 #include "storage/copies/store_record.h"
 #include "storage/cluster/running.h"
 #include "storage/engine/change_log.h"

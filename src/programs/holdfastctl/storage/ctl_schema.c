@@ -8,7 +8,7 @@
 #include "programs/runtime/all_settings.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "storage/copies/standing.h"
+#include "storage/copies/clone_state.h"
 #include "storage/consistency/levels.h"
 #include "storage/engine/cassandra/cassandra.h"
 #include "programs/holdfastctl/ctl_run.h"

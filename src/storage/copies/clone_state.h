@@ -4,8 +4,8 @@
  * lists its states. Any thread. */
 
 #include "storage/engine/engine.h"
+#include "storage/schema/clone_state.h"
 #include "storage/schema/feature_level.h"
-#include "storage/schema/standing.h"
 
 #define FEATURE_STANDING FEATURE_LEVEL_7
 #define STORE_TAKE_OVER "holdfastctl store take-over"

@@ -1,10 +1,10 @@
-#include "programs/runtime/duties.h"
+#include "programs/runtime/recovery_steps.h"
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "mail/store/folders/uidvalidity.h"
 #include "mta/queue/manage.h"
-#include "storage/copies/standing.h"
+#include "storage/copies/clone_state.h"
 #include "storage/engine/postgresql/postgresql.h"
 
 #define READ_NS (3 * NS_PER_S)

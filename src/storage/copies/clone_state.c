@@ -1,4 +1,4 @@
-#include "storage/copies/standing.h"
+#include "storage/copies/clone_state.h"
 
 #include "base/clock.h"
 #include "base/random.h"

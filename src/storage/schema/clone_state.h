@@ -1,7 +1,7 @@
 #pragma once
 
-/* Whether a store is the current one: docs/design/copies.md. Only storage/copies/standing.c reads
- * and writes the row. */
+/* Whether a store is the current one: docs/design/copies.md. Only storage/copies/clone_state.c
+ * reads and writes the row. */
 
 #include "storage/schema/keys.h"
 

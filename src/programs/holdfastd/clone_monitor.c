@@ -1,4 +1,4 @@
-#include "programs/holdfastd/standing_watch.h"
+#include "programs/holdfastd/clone_monitor.h"
 
 #include <stdio.h>
 
@@ -9,7 +9,7 @@
 #include "jobs/task/task.h"
 #include "mta/queue/manage.h"
 #include "programs/runtime/app_settings.h"
-#include "programs/runtime/duties.h"
+#include "programs/runtime/recovery_steps.h"
 #include "storage/bucket/blob_s3.h"
 #include "storage/cluster/nodes.h"
 

@@ -1,6 +1,6 @@
-/* The columns and the table of schema/standing.h. */
+/* The columns and the table of schema/clone_state.h. */
 
-#include "storage/schema/standing.h"
+#include "storage/schema/clone_state.h"
 
 ROW(standing_row, standing, COLUMN(standing, revision, COLUMN_U64),
 	COLUMN(standing, duties, COLUMN_U8), COLUMN(standing, name, COLUMN_BYTES),
