@@ -39,8 +39,8 @@ static json_t *renewal_json(struct op *op, const struct renewal *renewal)
 
 static struct error *record_renewal(struct admin_request *request)
 {
-	struct error *err =
-		standing_record_renewal(&request->op, mail_store_engine(request->context->store));
+	struct error *err = clone_state_record_renewal(
+		&request->op, mail_store_engine(request->context->store));
 	backup_watch_wake();
 	return error_reclassify(err, ERR_UNCERTAIN);
 }

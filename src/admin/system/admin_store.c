@@ -124,7 +124,7 @@ static struct error *continue_backup(struct admin_request *request, struct engin
 static struct error *take_over(struct admin_request *request)
 {
 	struct engine *engine = mail_store_engine(request->context->store);
-	TRY(standing_take_over(&request->op, engine));
+	TRY(clone_state_take_over(&request->op, engine));
 	struct error *err = backup_is_writable() ? continue_backup(request, engine) : NULL;
 	return err ? error_reclassify(op_wrap(&request->op, err,
 					      "the store has taken over, but not yet its backup"),

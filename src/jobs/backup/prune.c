@@ -220,7 +220,7 @@ static bool is_unused(const struct pruning *pruning, const char *object)
 	uint32_t number;
 	uint64_t id;
 	/* A note that is not void has kept the pruning from beginning. */
-	if (slice_starts_with(name, SLICE(BACKUP_NOTES)))
+	if (slice_starts_with(name, SLICE(BACKUP_CONFLICT_MARKERS)))
 		return true;
 	if (slice_starts_with(name, SLICE("packs/")))
 		return pack_name_parse(object, &id) && id >> 32 <= pruning->last &&

@@ -95,7 +95,7 @@ static struct error *write_state(struct op *op, struct engine *engine, struct sl
 struct error *backup_record_restored(struct op *op, struct engine *engine, struct uuid run)
 {
 	/* The restore has emptied the standing, but has kept the installation id. */
-	TRY(standing_excuse_tokens(op, engine));
+	TRY(clone_state_request_counter_jump(op, engine));
 	return write_state(op, engine, BACKUP_RESTORED, &(struct backup_state){.last_run = run},
 		rows_version_above(0));
 }
@@ -173,14 +173,14 @@ static void mark_own_runs(struct backup_survey *survey)
 
 /* A damaged record is not replaced, because the runs that only it named would look like a clone's.
  */
-static bool may_take_latest(const struct backup_survey *survey, const struct records *records)
+static bool may_use_latest_record(const struct backup_survey *survey, const struct records *records)
 {
 	const bool is_damaged = survey->version && !survey->state.runs.len;
 	return !is_damaged && !uuid_is_nil(records->last_begun) &&
 	       !run_ids_contain(survey->state.runs, records->last_begun);
 }
 
-static void take_latest(struct backup_survey *survey, const struct records *records)
+static void use_latest_record(struct backup_survey *survey, const struct records *records)
 {
 	survey->state = (struct backup_state){.runs = records->latest.runs,
 		.last_run = records->latest.last_run,
@@ -242,9 +242,9 @@ static struct error *adopt_newest(struct op *op, struct backup_store *store, str
 	if (is_ours) {
 		/* The store records each run first, so one that began after the last is a clone's.
 		 */
-		if (may_take_latest(survey, records) &&
+		if (may_use_latest_record(survey, records) &&
 			uuid_compare(newest->id, records->last_begun) > 0)
-			take_latest(survey, records);
+			use_latest_record(survey, records);
 		else
 			adopt_up_to(survey->runs, &manifest.run);
 		return NULL;
@@ -333,57 +333,60 @@ static struct error *find_later_run(struct op *op, struct backup_store *store,
 		return NULL;
 
 	survey->later_run = newest;
-	survey->later_run_began_last = began_last;
+	survey->later_run_suggests_rollback = began_last;
 	survey->awaits_take_over = true;
 	survey->refusal = arena_printf(&op->arena,
 		"this store does not remember run %u: it was written by a copy of this one, or "
 		"this store was rolled back; stop every other copy, and run " STORE_TAKE_OVER
 		" on the store that stays%s",
 		newest->number,
-		standing_renewal_advice(survey->standing.renewed_us > uuid_made_at_us(newest->id)));
+		clone_state_renewal_advice(
+			survey->clone_state.renewed_us > uuid_made_at_us(newest->id)));
 	return NULL;
 }
 
-static const char *note_name(struct arena *arena, const struct run_name *run)
+static const char *conflict_marker_name(struct arena *arena, const struct run_name *run)
 {
-	return arena_printf(arena, BACKUP_NOTES "%s", uuid_text(arena, run->id));
+	return arena_printf(arena, BACKUP_CONFLICT_MARKERS "%s", uuid_text(arena, run->id));
 }
 
-static struct error *find_note(
+static struct error *find_conflict_marker(
 	struct op *op, struct backup_store *store, struct backup_survey *survey)
 {
-	struct backup_names notes;
-	TRY(backup_store_list(op, store, BACKUP_NOTES, &notes));
-	for (size_t i = survey->runs.count; i-- > 0 && !survey->dispute;) {
+	struct backup_names markers;
+	TRY(backup_store_list(op, store, BACKUP_CONFLICT_MARKERS, &markers));
+	for (size_t i = survey->runs.count; i-- > 0 && !survey->conflict;) {
 		const struct run_name *run = &survey->runs.items[i];
 		if (uuid_equal(run->id, survey->state.taken_over))
 			break;
-		if (run->is_own && backup_names_find(notes, note_name(&op->arena, run)))
-			survey->dispute = arena_printf(&op->arena,
+		if (run->is_own &&
+			backup_names_find(markers, conflict_marker_name(&op->arena, run)))
+			survey->conflict = arena_printf(&op->arena,
 				"a clone of this store has left a note on run %u; stop every other "
 				"copy, and run " STORE_TAKE_OVER " on the store that stays",
 				run->number);
 	}
-	survey->awaits_take_over |= survey->dispute != NULL;
+	survey->awaits_take_over |= survey->conflict != NULL;
 	return NULL;
 }
 
-static void record_later_run(struct arena *arena, struct standing *standing, const void *survey)
+static void record_later_run(
+	struct arena *arena, struct clone_state *clone_state, const void *survey)
 {
-	standing->behind_version = ((const struct backup_survey *)survey)->version;
+	clone_state->behind_version = ((const struct backup_survey *)survey)->version;
 }
 
-struct error *backup_survey_answer(struct op *op, struct backup_store *store, struct engine *engine,
-	const struct backup_survey *survey)
+struct error *backup_survey_mark_conflict(struct op *op, struct backup_store *store,
+	struct engine *engine, const struct backup_survey *survey)
 {
-	struct backup_names notes;
-	if (!survey->later_run || !features_allow(FEATURE_STANDING))
+	struct backup_names markers;
+	if (!survey->later_run || !features_allow(FEATURE_CLONE_STATE))
 		return NULL;
-	TRY(standing_change(op, engine, record_later_run, survey, NULL));
+	TRY(clone_state_change(op, engine, record_later_run, survey, NULL));
 
-	const char *name = note_name(&op->arena, survey->later_run);
-	TRY(backup_store_list(op, store, name, &notes));
-	struct error *err = notes.count
+	const char *name = conflict_marker_name(&op->arena, survey->later_run);
+	TRY(backup_store_list(op, store, name, &markers));
+	struct error *err = markers.count
 				    ? NULL
 				    : backup_store_put(op, store, name,
 					      SLICE("A copy of the store has seen this run.\n"));
@@ -395,13 +398,13 @@ static bool is_unused(const struct backup_survey *survey)
 	return !survey->runs.count && !survey->state.runs.len;
 }
 
-static void apply_standing(
+static void apply_clone_state(
 	struct arena *arena, struct slice destination, struct backup_survey *survey)
 {
-	const char *pause = standing_stops_pruning(arena, &survey->standing, destination);
-	survey->stops_pruning = pause ? pause : survey->dispute;
+	const char *pause = clone_state_stops_pruning(arena, &survey->clone_state, destination);
+	survey->stops_pruning = pause ? pause : survey->conflict;
 
-	const char *refusal = standing_stops_backups(arena, &survey->standing, destination);
+	const char *refusal = clone_state_stops_backups(arena, &survey->clone_state, destination);
 	if (refusal && !is_unused(survey)) {
 		survey->refusal = refusal;
 		survey->later_run = NULL; /* a known copy expects them */
@@ -412,7 +415,7 @@ struct error *backup_survey_claim(
 	struct op *op, struct engine *engine, const struct backup_survey *survey, bool takes_over)
 {
 	return takes_over || is_unused(survey)
-		       ? standing_own_destination(
+		       ? clone_state_own_destination(
 				 op, engine, destination_key(&op->arena, engine), takes_over)
 		       : NULL;
 }
@@ -431,8 +434,9 @@ static struct error *explain_newest(struct op *op, struct backup_store *store,
 	TRY(read_records(op, engine, newest->id, &records));
 
 	/* A backup that was moved here keeps its record. */
-	if (may_take_latest(survey, &records) && runs_find(survey->runs, records.latest.last_run))
-		take_latest(survey, &records);
+	if (may_use_latest_record(survey, &records) &&
+		runs_find(survey->runs, records.latest.last_run))
+		use_latest_record(survey, &records);
 	else if (!survey->state.runs.len)
 		TRY(adopt_newest(op, store, engine, &records, survey));
 	if (survey->refusal || !is_unknown(survey, newest))
@@ -448,7 +452,7 @@ static struct error *explain_newest(struct op *op, struct backup_store *store,
 static const struct backup_state *find_disk(const struct backup_survey *survey)
 {
 	const struct backup_disks disks = survey->disks;
-	if (survey->standing.copy || survey->standing.import_stops_backups.len)
+	if (survey->clone_state.copy || survey->clone_state.import_stops_backups.len)
 		return disks.items;
 	for (size_t i = survey->runs.count; i-- > 0;)
 		for (size_t k = 0; k < disks.count; k++)
@@ -495,14 +499,14 @@ struct error *backup_survey(struct op *op, struct backup_store *store, struct en
 		TRY(runs_list(op, store, &survey.runs));
 		TRY(read_state(op, engine, key, &survey.state, &survey.version));
 	} while (before != survey.version);
-	TRY(standing_get(op, engine, &survey.standing));
+	TRY(clone_state_get(op, engine, &survey.clone_state));
 	survey.disks = disks_of(op, &survey.state);
 	survey.state = *find_disk(&survey);
 
 	TRY(compare(op, store, engine, &survey));
-	if (survey.runs.count && features_allow(FEATURE_STANDING))
-		TRY(find_note(op, store, &survey));
-	apply_standing(&op->arena, key, &survey);
+	if (survey.runs.count && features_allow(FEATURE_CLONE_STATE))
+		TRY(find_conflict_marker(op, store, &survey));
+	apply_clone_state(&op->arena, key, &survey);
 
 	if (takes_over)
 		TRY(take_over(op, store, engine, &survey));

@@ -9,7 +9,7 @@
 #include "storage/schema/backup.h"
 #include "storage/schema/clone_state.h"
 
-#define BACKUP_NOTES "runs/note-"
+#define BACKUP_CONFLICT_MARKERS "runs/note-"
 
 struct backup_survey {
 	struct run_list runs, own;
@@ -23,12 +23,12 @@ struct backup_survey {
 	uint64_t version; /* of the stored state */
 
 	/* See docs/design/copies.md. Each pointer is NULL if there is none. */
-	struct standing standing;
+	struct clone_state clone_state;
 	const struct run_name *later_run;
-	const char *dispute;       /* a clone's note */
+	const char *conflict;      /* a clone's note */
 	const char *stops_pruning; /* that, or the store's standing */
 	bool awaits_take_over;     /* it is this site's backup, which a take-over would continue */
-	bool later_run_began_last; /* only then can it be the sign of a rollback */
+	bool later_run_suggests_rollback; /* only then can it be the sign of a rollback */
 };
 
 /* With `takes_over` there is no refusal. It writes nothing. */
@@ -56,7 +56,7 @@ MUST_CHECK struct error *backup_record_restored(
 	struct op *op, struct engine *engine, struct uuid run);
 
 /* Records a later run as known, and leaves a note for the store that wrote it. */
-MUST_CHECK struct error *backup_survey_answer(struct op *op, struct backup_store *store,
+MUST_CHECK struct error *backup_survey_mark_conflict(struct op *op, struct backup_store *store,
 	struct engine *engine, const struct backup_survey *survey);
 
 /* Before a run: a destination that is empty or taken over becomes a copy's own. */

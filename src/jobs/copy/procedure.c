@@ -397,7 +397,7 @@ static struct error *keep_import_quiet(struct op *op, struct run *run)
 	uint64_t queued;
 	copy->may_share_bucket = run->shares_bucket || (!copy->has_record && copy->owner);
 	TRY(queue_adopt_restored(op, copy->target.engine, &queued));
-	return standing_mark_imported(op, copy->target.engine, copy->may_share_bucket);
+	return clone_state_mark_imported(op, copy->target.engine, copy->may_share_bucket);
 }
 
 /* ---- Stages ---- */
@@ -484,7 +484,7 @@ static struct error *switch_over(struct op *op, struct run *run)
 	for (int tries = 1;; tries++, clock_sleep_ns(NS_PER_S)) {
 		struct error *err = store_set_origin(op, copy->target.engine, run->mark.run_id);
 		/* The target may have written tokens before the copy replaced its standing. */
-		err = err ? err : standing_excuse_tokens(op, copy->target.engine);
+		err = err ? err : clone_state_request_counter_jump(op, copy->target.engine);
 		err = err ? err : restore_mark_set(op, copy->target.engine, NULL);
 		if (!err || !error_is_outage(err) || tries == OPEN_TRIES)
 			return err;

@@ -134,11 +134,11 @@ static struct error *look(struct op *op, struct backup_watch *watch, struct back
 	set_finding(op, &has_stopped, slice_from_cstr(survey.refusal));
 	set_finding(op, &has_failed, survey.state.failure);
 	set_finding(op, &cannot_prune,
-		survey.dispute ? slice_from_cstr(survey.dispute) : survey.state.warning);
+		survey.conflict ? slice_from_cstr(survey.conflict) : survey.state.warning);
 	if (survey.refusal) {
 		health_clear(&is_behind);
 		health_clear(&may_not_restore);
-		return backup_survey_answer(op, store, watch->engine, &survey);
+		return backup_survey_mark_conflict(op, store, watch->engine, &survey);
 	}
 	const struct run_name *last =
 		survey.own.count ? &survey.own.items[survey.own.count - 1] : NULL;

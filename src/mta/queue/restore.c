@@ -106,7 +106,8 @@ struct error *queue_adopt_restored(struct op *op, struct engine *engine, uint64_
 		TRY(engine_partitions(
 			engine, op, &queue_mail_table, after, PAGE, &partitions, &count));
 		if (!count)
-			return *ret_mails ? standing_change_duties(op, engine, DUTY_REPORT_HELD, 0)
+			return *ret_mails ? clone_state_change_recovery_steps(
+						    op, engine, RECOVERY_REPORT_HELD, 0)
 					  : NULL;
 		if (!due_us)
 			TRY(make_shard(op, engine, &due_us));

@@ -8,12 +8,12 @@
 #include "storage/copies/token.h"
 
 /* A zeroed one can be stopped. It must outlive the storage, whose buckets borrow the token. */
-struct standing_watch {
+struct clone_monitor {
 	struct token token;
 	const struct storage *storage;
 	struct queue *queue;
-	struct slice name;     /* the explicit server.name of an embedded store; borrowed */
-	bool has_looked;       /* the round at the start, which advances nothing, is done */
+	struct slice name;        /* the explicit server.name of an embedded store; borrowed */
+	bool first_round_is_done; /* the round at the start, which advances nothing, is done */
 	char former_name[256]; /* under which the store last ran; empty: unknown, or not needed */
 	uint64_t period_begun_ns;
 	struct periodic token_job, held_job;
@@ -21,10 +21,10 @@ struct standing_watch {
 
 /* Before the queue opens. `name` is the value of server.name, and is borrowed. A bucket or a backup
  * that cannot be reached is no error. */
-MUST_CHECK struct error *standing_watch_open(struct op *op, struct standing_watch *watch,
+MUST_CHECK struct error *clone_monitor_open(struct op *op, struct clone_monitor *monitor,
 	struct storage *storage, const char *name, bool (*is_told_to_stop)(void));
 
-void standing_watch_start(struct standing_watch *watch, struct queue *queue);
-void standing_watch_stop(struct standing_watch *watch);
-void standing_watch_find_faults(
-	struct op *op, struct standing_watch *watch, struct health_report *report);
+void clone_monitor_start(struct clone_monitor *monitor, struct queue *queue);
+void clone_monitor_stop(struct clone_monitor *monitor);
+void clone_monitor_find_faults(
+	struct op *op, struct clone_monitor *monitor, struct health_report *report);

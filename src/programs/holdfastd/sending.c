@@ -126,7 +126,7 @@ struct error *sending_open(struct op *op, const struct storage *storage, const c
 		outbox_set_finisher(storage->mails, outgoing_finish, &sending->delivery);
 	if (!sending_is_enabled && !storage->engine->is_shared)
 		health_record(&stranded_health, op, find_stranded(op, queue));
-	return duty_hold_queue(op, storage, queue);
+	return recovery_hold_queue(op, storage, queue);
 }
 
 /* Held mail needs no lookup, and relays are found without validation. */

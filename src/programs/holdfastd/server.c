@@ -96,7 +96,7 @@ struct server {
 	struct acme_server *acme;
 	char *jmap_url;
 	struct storage storage;
-	struct standing_watch standing;
+	struct clone_monitor clone_monitor;
 	struct sending sending;
 	struct bus *bus;
 	struct neighbours *neighbours;
@@ -388,7 +388,7 @@ static void find_causes(struct op *op, struct server *server, struct health_repo
 	health_report_add_as(report, HEALTH_STORAGE, HEALTH_IS_OUTAGE,
 		blank_store_finding(op, server->storage.engine));
 	periodic_find_stuck(report);
-	standing_watch_find_faults(op, &server->standing, report);
+	clone_monitor_find_faults(op, &server->clone_monitor, report);
 	rules_find_faults(op, server->sending.rules, report);
 	task_runner_find_faults(op, server->tasks, report);
 	known_damage_find_faults(op, server->storage.mails, report);
@@ -472,7 +472,7 @@ static struct error *open_storage(struct op *op, struct server *server, const st
 		storage_disown_postgresql(&server->storage);
 		return blank;
 	}
-	TRY(standing_watch_open(op, &server->standing, &server->storage,
+	TRY(clone_monitor_open(op, &server->clone_monitor, &server->storage,
 		arena_printf(&server->lifetime.arena, "%s", config_value(config, "server.name")),
 		is_told_to_stop));
 	TRY(sending_open(op, &server->storage, net_server_name(), &server->sending));
@@ -607,7 +607,7 @@ static struct error *begin_serving(struct op *op, struct server *server)
 	storage_start(&server->storage);
 	recorder_start(mail_store_engine(server->storage.mails));
 	sending_start(&server->sending);
-	standing_watch_start(&server->standing, outbound_queue(server->sending.outbound));
+	clone_monitor_start(&server->clone_monitor, outbound_queue(server->sending.outbound));
 	lanes_start(mail_store_engine(server->storage.mails)->is_shared);
 	struct error *err = jmap_server_start(
 		op, server->jmap_server, &server->jmap, logins_backend(server->logins));
@@ -727,7 +727,7 @@ void server_stop(struct server *server)
 	catalogs_free(server->jmap.catalogs);
 	neighbours_count_queue(server->neighbours, NULL);
 	periodic_stop(&server->damage_watch);
-	standing_watch_stop(&server->standing);
+	clone_monitor_stop(&server->clone_monitor);
 	backup_watch_stop(server->backup_watch);
 	task_runner_stop(server->tasks);
 	sending_close(&server->sending);

@@ -9,48 +9,51 @@
 
 #define READ_NS (3 * NS_PER_S)
 
-static enum postgresql_duty in_database(enum standing_duty duty)
+static enum postgresql_recovery_step in_database(enum recovery_step step)
 {
-	return duty == DUTY_RENEW ? POSTGRESQL_RENEW : POSTGRESQL_HOLD_QUEUE;
+	return step == RECOVERY_RENEW_UIDVALIDITY ? POSTGRESQL_RENEW : POSTGRESQL_HOLD_QUEUE;
 }
 
 /* A node must start during an outage of Cassandra, and with a damaged file for a last backup. The
  * standing's watch then asks again. */
 static struct error *is_due(
-	struct op *op, const struct storage *storage, enum standing_duty duty, bool *ret_is)
+	struct op *op, const struct storage *storage, enum recovery_step step, bool *ret_is)
 {
 	AUTO_OP(read, "standing");
-	struct standing standing = {0};
+	struct clone_state state = {0};
 	read.deadline_ns = storage->cluster ? clock_monotonic_ns() + READ_NS : 0;
-	const struct error *err = standing_get(&read, storage->engine, &standing);
-	if (err && duty == DUTY_RENEW)
+	const struct error *err = clone_state_get(&read, storage->engine, &state);
+	if (err && step == RECOVERY_RENEW_UIDVALIDITY)
 		return op_error_copy(op, err);
 	if (err)
 		log_warn(&read, "standing-unchecked", FIELD_ERROR(&read, err));
 
-	*ret_is = standing.duties & duty;
+	*ret_is = state.duties & step;
 	return *ret_is || !storage->postgresql
 		       ? NULL
-		       : postgresql_is_due(op, storage->engine, in_database(duty), ret_is);
+		       : postgresql_recovery_step_is_due(
+				 op, storage->engine, in_database(step), ret_is);
 }
 
-static struct error *end_duty(
-	struct op *op, const struct storage *storage, enum standing_duty duty, unsigned next)
+static struct error *end_step(
+	struct op *op, const struct storage *storage, enum recovery_step step, unsigned next)
 {
-	TRY(standing_change_duties(op, storage->engine, next, duty));
-	return storage->postgresql ? postgresql_end_duty(op, storage->engine, in_database(duty))
-				   : NULL;
+	TRY(clone_state_change_recovery_steps(op, storage->engine, next, step));
+	return storage->postgresql
+		       ? postgresql_end_recovery_step(op, storage->engine, in_database(step))
+		       : NULL;
 }
 
 /* Nodes that start together each walk the accounts, until one of them has finished. */
-struct error *duty_renew(struct op *op, struct storage *storage, bool (*is_told_to_stop)(void))
+struct error *recovery_renew_uidvalidity(
+	struct op *op, struct storage *storage, bool (*is_told_to_stop)(void))
 {
 	struct renewal renewal = {0};
 	uint64_t count = 0;
 	for (bool found = true; found; count += found) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		bool is_needed = false;
-		TRY(is_due(op, storage, DUTY_RENEW, &is_needed));
+		TRY(is_due(op, storage, RECOVERY_RENEW_UIDVALIDITY, &is_needed));
 		if (!is_needed)
 			return NULL;
 		if (is_told_to_stop())
@@ -62,18 +65,18 @@ struct error *duty_renew(struct op *op, struct storage *storage, bool (*is_told_
 	}
 
 	log_warn(op, "uidvalidity-renewed", FIELD_U64("accounts", count));
-	TRY(standing_record_renewal(op, storage->engine));
+	TRY(clone_state_record_renewal(op, storage->engine));
 	if (storage->postgresql)
-		TRY(standing_excuse_tokens(op, storage->engine));
-	return end_duty(op, storage, DUTY_RENEW, 0);
+		TRY(clone_state_request_counter_jump(op, storage->engine));
+	return end_step(op, storage, RECOVERY_RENEW_UIDVALIDITY, 0);
 }
 
-struct error *duty_hold_queue(struct op *op, const struct storage *storage, struct queue *queue)
+struct error *recovery_hold_queue(struct op *op, const struct storage *storage, struct queue *queue)
 {
 	const bool is_marked = data_directory_queue_is_restored(op, storage->folder);
 	bool is_needed = false;
 	uint64_t recipients;
-	TRY(is_due(op, storage, DUTY_HOLD_QUEUE, &is_needed));
+	TRY(is_due(op, storage, RECOVERY_HOLD_QUEUE, &is_needed));
 	if (!is_needed && !is_marked)
 		return NULL;
 
@@ -84,6 +87,6 @@ struct error *duty_hold_queue(struct op *op, const struct storage *storage, stru
 				"the restored mail is on hold, because it may have been "
 				"sent since the backup; see holdfastctl queue list"));
 
-	TRY(end_duty(op, storage, DUTY_HOLD_QUEUE, DUTY_REPORT_HELD));
+	TRY(end_step(op, storage, RECOVERY_HOLD_QUEUE, RECOVERY_REPORT_HELD));
 	return is_marked ? data_directory_unmark_queue(op, storage->folder) : NULL;
 }

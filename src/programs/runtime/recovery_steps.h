@@ -6,7 +6,7 @@
 #include "mta/queue/queue.h"
 #include "programs/runtime/storage.h"
 
-MUST_CHECK struct error *duty_renew(
+MUST_CHECK struct error *recovery_renew_uidvalidity(
 	struct op *op, struct storage *storage, bool (*is_told_to_stop)(void));
-MUST_CHECK struct error *duty_hold_queue(
+MUST_CHECK struct error *recovery_hold_queue(
 	struct op *op, const struct storage *storage, struct queue *queue);

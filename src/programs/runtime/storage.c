@@ -318,7 +318,7 @@ struct error *storage_open(struct op *op, const struct data_directory *data,
 		TRY(backup_refuse_incomplete_restore(op, storage->engine));
 	TRY(store_check(op, storage));
 	if (storage->postgresql)
-		TRY(duty_renew(op, storage, is_told_to_stop));
+		TRY(recovery_renew_uidvalidity(op, storage, is_told_to_stop));
 	if (levels_are_pop3_only())
 		storage->maildrops = maildrops_new(storage->mails, usage_is_wanted());
 	TRY(open_checkpoints(op, data, storage));

@@ -166,15 +166,15 @@ static struct error *s3_blob_read(struct blob_store *store, struct op *op, struc
 /* Another store may serve from the same bucket, and this one's rows do not say what that needs. */
 static struct error *require_right_to_remove(struct op *op, struct blob_store *store)
 {
-	struct standing standing;
+	struct clone_state clone_state;
 	if (!self(store)->rows)
 		return NULL;
 
-	TRY(standing_get(op, self(store)->rows, &standing));
-	const char *reason = standing_stops_removals(&op->arena, &standing);
+	TRY(clone_state_get(op, self(store)->rows, &clone_state));
+	const char *reason = clone_state_stops_removals(&op->arena, &clone_state);
 	if (reason)
 		return op_fail(op, ERR_INVALID, "%s", reason);
-	return self(store)->token ? token_require_calm(op, self(store)->token) : NULL;
+	return self(store)->token ? token_require_no_clone(op, self(store)->token) : NULL;
 }
 
 static struct error *s3_blob_remove(struct blob_store *store, struct op *op, struct blob_id id)

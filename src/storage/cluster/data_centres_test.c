@@ -40,7 +40,7 @@ static struct sites *start_with_both(unsigned site)
 	return engines[site]->sites;
 }
 
-static void the_first_data_centres_are_in(void **state)
+static void the_initial_data_centres_start_in_service(void **state)
 {
 	assert_true(sites_are_settled(start_with_both(0)));
 	assert_true(sites_are_settled(start_with_both(1)));
@@ -71,7 +71,7 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
-		TEST(the_first_data_centres_are_in),
+		TEST(the_initial_data_centres_start_in_service),
 		TEST(a_new_data_centre_is_not_in_until_it_rejoins),
 		TEST(the_last_data_centre_is_alone_again),
 	};

@@ -7,57 +7,58 @@
 #include "storage/schema/clone_state.h"
 #include "storage/schema/feature_level.h"
 
-#define FEATURE_STANDING FEATURE_LEVEL_7
+#define FEATURE_CLONE_STATE FEATURE_LEVEL_7
 #define STORE_TAKE_OVER "holdfastctl store take-over"
 
-extern bool standing_copies_stop_backups; /* backup.stop_on_copy */
+extern bool clone_state_stops_backups_on_copy; /* backup.stop_on_copy */
 
-MUST_CHECK struct error *standing_get(
-	struct op *op, struct engine *engine, struct standing *ret_standing);
+MUST_CHECK struct error *clone_state_get(
+	struct op *op, struct engine *engine, struct clone_state *ret_state);
 
 /* Applies `edit` to the result of a serial read, and stores what it has changed. It may be called
  * several times. `ret_standing` may be NULL. */
-typedef void (*standing_edit)(struct arena *arena, struct standing *standing, const void *context);
-MUST_CHECK struct error *standing_change(struct op *op, struct engine *engine, standing_edit edit,
-	const void *context, struct standing *ret_standing);
+typedef void (*clone_state_edit)(
+	struct arena *arena, struct clone_state *state, const void *context);
+MUST_CHECK struct error *clone_state_change(struct op *op, struct engine *engine,
+	clone_state_edit edit, const void *context, struct clone_state *ret_state);
 
 /* ---- Questions. A text says why, and what to do. NULL: nothing is in the way. ---- */
 
-static inline bool standing_shares_bucket(const struct standing *standing)
+static inline bool clone_state_shares_bucket(const struct clone_state *state)
 {
-	return standing->copy || standing->import_stops_removals.len;
+	return state->copy || state->import_stops_removals.len;
 }
 
-const char *standing_stops_removals(struct arena *arena, const struct standing *standing);
-const char *standing_stops_backups(
-	struct arena *arena, const struct standing *standing, struct slice destination);
-const char *standing_stops_pruning(
-	struct arena *arena, const struct standing *standing, struct slice destination);
-const char *standing_finding(struct arena *arena, const struct standing *standing);
+const char *clone_state_stops_removals(struct arena *arena, const struct clone_state *state);
+const char *clone_state_stops_backups(
+	struct arena *arena, const struct clone_state *state, struct slice destination);
+const char *clone_state_stops_pruning(
+	struct arena *arena, const struct clone_state *state, struct slice destination);
+const char *clone_state_finding(struct arena *arena, const struct clone_state *state);
 /* The end of a finding that may mean a rollback. */
-const char *standing_renewal_advice(bool was_renewed);
+const char *clone_state_renewal_advice(bool was_renewed);
 
 /* ---- Changes ---- */
 
 /* For an edit. A name that differs from the last one makes the store a copy. */
-void standing_set_name(struct arena *arena, struct standing *standing, struct slice name);
+void clone_state_set_name(struct arena *arena, struct clone_state *state, struct slice name);
 
-MUST_CHECK struct error *standing_mark_adopted(struct op *op, struct engine *engine);
-MUST_CHECK struct error *standing_mark_imported(
+MUST_CHECK struct error *clone_state_mark_adopted(struct op *op, struct engine *engine);
+MUST_CHECK struct error *clone_state_mark_imported(
 	struct op *op, struct engine *engine, bool shares_bucket);
 
 /* The rows may lack this store's own last tokens, as after a failover. */
-MUST_CHECK struct error *standing_excuse_tokens(struct op *op, struct engine *engine);
+MUST_CHECK struct error *clone_state_request_counter_jump(struct op *op, struct engine *engine);
 
 /* Records that every account has a new UIDVALIDITY. A cluster needs feature level 8 for that. */
-MUST_CHECK struct error *standing_record_renewal(struct op *op, struct engine *engine);
+MUST_CHECK struct error *clone_state_record_renewal(struct op *op, struct engine *engine);
 
-MUST_CHECK struct error *standing_take_over(struct op *op, struct engine *engine);
+MUST_CHECK struct error *clone_state_take_over(struct op *op, struct engine *engine);
 
 /* Lets a copy write and prune there. For an import, `takes_over` makes it a full take-over. */
-MUST_CHECK struct error *standing_own_destination(
+MUST_CHECK struct error *clone_state_own_destination(
 	struct op *op, struct engine *engine, struct slice destination, bool takes_over);
 
-/* Both are sets of enum standing_duty. Below FEATURE_STANDING it does nothing. */
-MUST_CHECK struct error *standing_change_duties(
+/* Both are sets of enum recovery_step. Below FEATURE_CLONE_STATE it does nothing. */
+MUST_CHECK struct error *clone_state_change_recovery_steps(
 	struct op *op, struct engine *engine, unsigned added, unsigned done);

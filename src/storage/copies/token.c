@@ -15,7 +15,7 @@ HEALTH_SIGNAL(token_is_refused, HEALTH_STORAGE, 3,
 
 /* A leap also passes the tokens that a failover has lost while they were on their way to a bucket.
  */
-#define LEAP 1000
+#define COUNTER_JUMP 1000
 
 struct marker {
 	struct blob_store *bucket;
@@ -24,7 +24,7 @@ struct marker {
 };
 
 /* The tokens and notes of this installation and data centre. */
-struct sighting {
+struct marker_listing {
 	const struct token *token;
 	const char *prefix; /* of new names */
 	struct marker *markers;
@@ -42,9 +42,9 @@ static const char *prefix_of(struct arena *arena, const struct engine *engine, s
 }
 
 static void add_if_ours(
-	struct arena *arena, struct sighting *seen, struct marker marker, struct uuid id)
+	struct arena *arena, struct marker_listing *listing, struct marker marker, struct uuid id)
 {
-	const struct slice prefix = slice_from_cstr(prefix_of(arena, seen->token->engine, id));
+	const struct slice prefix = slice_from_cstr(prefix_of(arena, listing->token->engine, id));
 	if (!slice_starts_with(marker.name, prefix))
 		return;
 
@@ -52,16 +52,18 @@ static void add_if_ours(
 	if (!slice_split(&rest, '_', &count) || !slice_parse_u64(count, &marker.count) ||
 		!slice_parse_u64(rest, &marker.nonce) || marker.count > INT64_MAX)
 		return;
-	*ARENA_PUSH(arena, seen->markers, seen->count) = marker;
-	seen->highest = MAX_OF(seen->highest, marker.count);
+	*ARENA_PUSH(arena, listing->markers, listing->count) = marker;
+	listing->highest = MAX_OF(listing->highest, marker.count);
 }
 
 /* The record must be read after this, or another node's new token would look foreign. */
-static struct error *look(struct op *op, const struct token *token, struct sighting *ret_seen)
+static struct error *list_markers(
+	struct op *op, const struct token *token, struct marker_listing *ret_listing)
 {
 	struct installation_ids ids;
 	TRY(installation_ids_get(op, token->engine, &ids));
-	*ret_seen = (struct sighting){token, prefix_of(&op->arena, token->engine, ids.items[0])};
+	*ret_listing =
+		(struct marker_listing){token, prefix_of(&op->arena, token->engine, ids.items[0])};
 
 	for (size_t b = 0; b < token->bucket_count; b++) {
 		struct slice *names;
@@ -69,7 +71,7 @@ static struct error *look(struct op *op, const struct token *token, struct sight
 		TRY(token->markers->list(op, token->buckets[b], &names, &count));
 		for (size_t i = 0; i < count; i++)
 			for (size_t k = 0; k < ids.count; k++)
-				add_if_ours(&op->arena, ret_seen,
+				add_if_ours(&op->arena, ret_listing,
 					(struct marker){token->buckets[b], names[i]}, ids.items[k]);
 	}
 	return NULL;
@@ -77,16 +79,16 @@ static struct error *look(struct op *op, const struct token *token, struct sight
 
 /* Writes the marker to each bucket that lacks it. */
 static struct error *publish(
-	struct op *op, const struct sighting *seen, uint64_t count, uint64_t nonce)
+	struct op *op, const struct marker_listing *listing, uint64_t count, uint64_t nonce)
 {
-	const struct token *token = seen->token;
-	const char *name = arena_printf(&op->arena, "%s%llu_%llu", seen->prefix,
+	const struct token *token = listing->token;
+	const char *name = arena_printf(&op->arena, "%s%llu_%llu", listing->prefix,
 		(unsigned long long)count, (unsigned long long)nonce);
 	for (size_t b = 0; b < token->bucket_count; b++) {
 		bool is_there = false;
-		for (size_t i = 0; i < seen->count; i++)
-			is_there |= seen->markers[i].bucket == token->buckets[b] &&
-				    slice_equal(seen->markers[i].name, slice_from_cstr(name));
+		for (size_t i = 0; i < listing->count; i++)
+			is_there |= listing->markers[i].bucket == token->buckets[b] &&
+				    slice_equal(listing->markers[i].name, slice_from_cstr(name));
 		if (!is_there)
 			TRY(token->markers->put(op, token->buckets[b], name));
 	}
@@ -94,12 +96,12 @@ static struct error *publish(
 }
 
 static struct error *remove_outdated(
-	struct op *op, const struct sighting *seen, const struct standing *standing)
+	struct op *op, const struct marker_listing *listing, const struct clone_state *state)
 {
-	for (size_t i = 0; i < seen->count; i++) {
-		const struct marker *marker = &seen->markers[i];
-		if (marker->count < (marker->nonce ? standing->count : standing->notes_from))
-			TRY(seen->token->markers->remove(
+	for (size_t i = 0; i < listing->count; i++) {
+		const struct marker *marker = &listing->markers[i];
+		if (marker->count < (marker->nonce ? state->count : state->notes_from))
+			TRY(listing->token->markers->remove(
 				op, marker->bucket, arena_cstr(&op->arena, marker->name)));
 	}
 	return NULL;
@@ -108,75 +110,74 @@ static struct error *remove_outdated(
 /* ---- Signs ---- */
 
 /* A data centre that was out may have got its rows back from another, without the last ones. */
-static uint64_t site_since_us(const struct sighting *seen)
+static uint64_t site_changed_us(const struct marker_listing *listing)
 {
-	struct sites *sites = seen->token->engine->sites;
+	struct sites *sites = listing->token->engine->sites;
 	return sites_are_several(sites) ? sites_get(sites, sites_local(sites)).since_us : 0;
 }
 
-static bool must_leap(const struct sighting *seen, const struct standing *standing)
+static bool must_jump(const struct marker_listing *listing, const struct clone_state *state)
 {
-	return standing->leap || site_since_us(seen) > standing->site_since_us;
+	return state->leap || site_changed_us(listing) > state->site_since_us;
 }
 
-static bool has_foreign_token(const struct sighting *seen, const struct standing *standing)
+static bool has_foreign_token(const struct marker_listing *listing, const struct clone_state *state)
 {
-	for (size_t i = 0; i < seen->count; i++) {
-		const struct marker *marker = &seen->markers[i];
-		if (marker->nonce && marker->count >= standing->count &&
-			marker->nonce != standing->nonce)
+	for (size_t i = 0; i < listing->count; i++) {
+		const struct marker *marker = &listing->markers[i];
+		if (marker->nonce && marker->count >= state->count && marker->nonce != state->nonce)
 			return true;
 	}
 	return false;
 }
 
-static enum standing_sign sign_of(const struct sighting *seen, const struct standing *standing)
+static enum clone_evidence evidence_in(
+	const struct marker_listing *listing, const struct clone_state *state)
 {
-	if (standing_shares_bucket(standing) || standing->leap == LEAP_AFTER_TAKE_OVER)
-		return SIGN_NONE;
-	if (!must_leap(seen, standing) && has_foreign_token(seen, standing))
-		return SIGN_TOKEN;
+	if (clone_state_shares_bucket(state) || state->leap == JUMP_AFTER_TAKE_OVER)
+		return EVIDENCE_NONE;
+	if (!must_jump(listing, state) && has_foreign_token(listing, state))
+		return EVIDENCE_FOREIGN_TOKEN;
 
-	for (size_t i = 0; i < seen->count; i++)
-		if (!seen->markers[i].nonce && seen->markers[i].count >= standing->notes_from)
-			return SIGN_NOTE;
-	return SIGN_NONE;
+	for (size_t i = 0; i < listing->count; i++)
+		if (!listing->markers[i].nonce && listing->markers[i].count >= state->notes_from)
+			return EVIDENCE_CONFLICT_MARKER;
+	return EVIDENCE_NONE;
 }
 
 static bool is_in_use(const struct token *token)
 {
-	return token->bucket_count && features_allow(FEATURE_STANDING);
+	return token->bucket_count && features_allow(FEATURE_CLONE_STATE);
 }
 
-struct error *token_find_sign(
-	struct op *op, const struct token *token, enum standing_sign *ret_sign)
+struct error *token_find_evidence(
+	struct op *op, const struct token *token, enum clone_evidence *ret_evidence)
 {
-	struct sighting seen;
-	struct standing standing;
-	*ret_sign = SIGN_NONE;
+	struct marker_listing listing;
+	struct clone_state state;
+	*ret_evidence = EVIDENCE_NONE;
 	if (!is_in_use(token))
 		return NULL;
 
-	TRY(look(op, token, &seen));
-	TRY(standing_get(op, token->engine, &standing));
-	*ret_sign = sign_of(&seen, &standing);
+	TRY(list_markers(op, token, &listing));
+	TRY(clone_state_get(op, token->engine, &state));
+	*ret_evidence = evidence_in(&listing, &state);
 	return NULL;
 }
 
-struct error *token_require_calm(struct op *op, const struct token *token)
+struct error *token_require_no_clone(struct op *op, const struct token *token)
 {
-	struct sighting seen;
-	struct standing standing;
+	struct marker_listing listing;
+	struct clone_state state;
 	if (!is_in_use(token))
 		return NULL;
 
-	const uint64_t leapt_to = token->leapt_to;
-	if (op->is_only_copy || token->calm_periods >= TOKEN_CALM_PERIODS) {
-		TRY(look(op, token, &seen));
-		TRY(standing_get(op, token->engine, &standing));
-		const bool has_waited =
-			!must_leap(&seen, &standing) && standing.leapt_to == leapt_to;
-		if ((has_waited || op->is_only_copy) && !sign_of(&seen, &standing))
+	const uint64_t last_jump = token->last_jump;
+	if (op->is_only_copy || token->periods_waited >= TOKEN_WAIT_PERIODS) {
+		TRY(list_markers(op, token, &listing));
+		TRY(clone_state_get(op, token->engine, &state));
+		const bool has_waited = !must_jump(&listing, &state) && state.leapt_to == last_jump;
+		if ((has_waited || op->is_only_copy) && !evidence_in(&listing, &state))
 			return NULL;
 	}
 	return op_fail(op, ERR_CONFLICT,
@@ -185,86 +186,87 @@ struct error *token_require_calm(struct op *op, const struct token *token)
 
 /* ---- A round ---- */
 
-static void record_sign(struct arena *arena, struct standing *standing, const void *seen)
+static void record_evidence(struct arena *arena, struct clone_state *state, const void *listing)
 {
-	if (!standing->sign)
-		standing->sign = (uint8_t)sign_of(seen, standing);
+	if (!state->sign)
+		state->sign = (uint8_t)evidence_in(listing, state);
 }
 
 struct advance {
-	const struct sighting *seen;
+	const struct marker_listing *listing;
 	uint64_t revision; /* of the record that the sighting was compared with */
 };
 
-static void advance(struct arena *arena, struct standing *standing, const void *context)
+static void advance(struct arena *arena, struct clone_state *state, const void *context)
 {
 	const struct advance *from = context;
-	if (standing->revision != from->revision)
+	if (state->revision != from->revision)
 		return;
 
-	standing->count++;
-	standing->nonce = random_u64() | 1;
-	if (!must_leap(from->seen, standing))
+	state->count++;
+	state->nonce = random_u64() | 1;
+	if (!must_jump(from->listing, state))
 		return;
 
-	standing->leapt_to = standing->count = MAX_OF(standing->count, from->seen->highest) + LEAP;
-	if (standing->leap == LEAP_AFTER_TAKE_OVER)
-		standing->notes_from = standing->count;
-	standing->leap = LEAP_NONE;
-	standing->site_since_us = MAX_OF(standing->site_since_us, site_since_us(from->seen));
+	state->leapt_to = state->count =
+		MAX_OF(state->count, from->listing->highest) + COUNTER_JUMP;
+	if (state->leap == JUMP_AFTER_TAKE_OVER)
+		state->notes_from = state->count;
+	state->leap = JUMP_NONE;
+	state->site_since_us = MAX_OF(state->site_since_us, site_changed_us(from->listing));
 }
 
 /* A node that has finished its wait goes on removing, so a refusal is no finding there. */
 static struct error *publish_token(
-	struct op *op, const struct sighting *seen, const struct standing *standing)
+	struct op *op, const struct marker_listing *listing, const struct clone_state *state)
 {
-	const struct token *token = seen->token;
-	struct error *err = publish(op, seen, standing->count, standing->nonce);
+	const struct token *token = listing->token;
+	struct error *err = publish(op, listing, state->count, state->nonce);
 	if (err &&
-		(token->calm_periods < TOKEN_CALM_PERIODS || token->leapt_to != standing->leapt_to))
+		(token->periods_waited < TOKEN_WAIT_PERIODS || token->last_jump != state->leapt_to))
 		health_record(&token_is_refused, op, err);
 	return err;
 }
 
-static struct error *end_period(
-	struct op *op, struct token *token, const struct sighting *seen, struct standing standing)
+static struct error *end_period(struct op *op, struct token *token,
+	const struct marker_listing *listing, struct clone_state state)
 {
 	/* The old token is in the buckets before the next exists, so that a store whose writes fail
 	 * cannot overtake its clone unseen. */
-	if (standing.count && !must_leap(seen, &standing))
-		TRY(publish_token(op, seen, &standing));
-	TRY(remove_outdated(op, seen, &standing));
+	if (state.count && !must_jump(listing, &state))
+		TRY(publish_token(op, listing, &state));
+	TRY(remove_outdated(op, listing, &state));
 
-	if (must_leap(seen, &standing) || !token->last_count ||
-		token->last_count == standing.count) {
-		TRY(standing_change(op, token->engine, advance,
-			&(struct advance){seen, standing.revision}, &standing));
-		if (!standing.count || standing_shares_bucket(&standing))
+	if (must_jump(listing, &state) || !token->last_count || token->last_count == state.count) {
+		TRY(clone_state_change(op, token->engine, advance,
+			&(struct advance){listing, state.revision}, &state));
+		if (!state.count || clone_state_shares_bucket(&state))
 			return NULL;
-		TRY(publish_token(op, seen, &standing));
+		TRY(publish_token(op, listing, &state));
 	}
 
-	if (token->leapt_to != standing.leapt_to)
-		token->calm_periods = 0;
-	token->leapt_to = standing.leapt_to;
-	token->last_count = standing.count;
-	token->calm_periods += token->calm_periods < TOKEN_CALM_PERIODS;
+	if (token->last_jump != state.leapt_to)
+		token->periods_waited = 0;
+	token->last_jump = state.leapt_to;
+	token->last_count = state.count;
+	token->periods_waited += token->periods_waited < TOKEN_WAIT_PERIODS;
 	return NULL;
 }
 
 static struct error *run_round(struct op *op, struct token *token, bool ends_period)
 {
-	struct sighting seen;
-	struct standing standing;
-	TRY(look(op, token, &seen));
-	TRY(standing_change(op, token->engine, record_sign, &seen, &standing));
+	struct marker_listing listing;
+	struct clone_state state;
+	TRY(list_markers(op, token, &listing));
+	TRY(clone_state_change(op, token->engine, record_evidence, &listing, &state));
 
-	if (standing_shares_bucket(&standing))
+	if (clone_state_shares_bucket(&state))
 		return NULL;
-	if (standing.sign)
-		return has_foreign_token(&seen, &standing) ? publish(op, &seen, seen.highest, 0)
-							   : NULL;
-	return ends_period ? end_period(op, token, &seen, standing) : NULL;
+	if (state.sign)
+		return has_foreign_token(&listing, &state)
+			       ? publish(op, &listing, listing.highest, 0)
+			       : NULL;
+	return ends_period ? end_period(op, token, &listing, state) : NULL;
 }
 
 struct error *token_round(struct op *op, struct token *token, bool ends_period)
@@ -273,7 +275,7 @@ struct error *token_round(struct op *op, struct token *token, bool ends_period)
 	if (!err && ends_period)
 		health_clear(&token_is_refused);
 	/* The same outage may have kept a running site from answering. */
-	if (err && token->calm_periods < TOKEN_CALM_PERIODS)
-		token->calm_periods = 0;
+	if (err && token->periods_waited < TOKEN_WAIT_PERIODS)
+		token->periods_waited = 0;
 	return err;
 }

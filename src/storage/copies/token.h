@@ -10,7 +10,7 @@
  * is 0. */
 #define TOKEN_MARKER "token_"
 #define TOKEN_BUCKETS_MAX 2
-#define TOKEN_CALM_PERIODS 3
+#define TOKEN_WAIT_PERIODS 3
 
 /* As the functions for markers in blob_s3.h. */
 struct marker_ops {
@@ -28,14 +28,14 @@ struct token {
 	size_t bucket_count;
 
 	/* Private; zero at the start. */
-	uint64_t last_count;       /* after this node's last period */
-	_Atomic uint64_t leapt_to; /* the periods are counted since this leap */
-	_Atomic unsigned calm_periods;
+	uint64_t last_count;        /* after this node's last period */
+	_Atomic uint64_t last_jump; /* the periods are counted since this leap */
+	_Atomic unsigned periods_waited;
 };
 
 /* Compares the buckets with the record, and writes nothing. Any thread. */
-MUST_CHECK struct error *token_find_sign(
-	struct op *op, const struct token *token, enum standing_sign *ret_sign);
+MUST_CHECK struct error *token_find_evidence(
+	struct op *op, const struct token *token, enum clone_evidence *ret_evidence);
 
 /* Records a sign, and answers it with a note. Without one, `ends_period` advances the token. One
  * thread at a time. */
@@ -43,4 +43,4 @@ MUST_CHECK struct error *token_round(struct op *op, struct token *token, bool en
 
 /* For a store whose standing allows removals. ERR_CONFLICT: they must wait. With op->is_only_copy,
  * only a sign of another store stops them. Any thread. */
-MUST_CHECK struct error *token_require_calm(struct op *op, const struct token *token);
+MUST_CHECK struct error *token_require_no_clone(struct op *op, const struct token *token);

@@ -27,7 +27,7 @@ static struct {
 	uint64_t random;
 	char names[NAMES_MAX][128]; /* empty: unused */
 	struct node nodes[NODES];
-	struct engine *site, *clone;
+	struct engine *original, *clone;
 	bool wants_clone, has_clone;
 } w;
 
@@ -101,7 +101,7 @@ static void copy_partition(struct op *op, const struct table *table, struct slic
 	struct engine_rows rows;
 	struct mutations all;
 	struct slice current;
-	assert_null(engine_scan(w.site, op, table, partition, SLICE_NONE, SLICE_NONE, SIZE_MAX,
+	assert_null(engine_scan(w.original, op, table, partition, SLICE_NONE, SLICE_NONE, SIZE_MAX,
 		false, READ_NORMAL, &rows));
 	mutations_init(&all, &op->arena);
 	for (size_t i = 0; i < rows.count; i++)
@@ -149,16 +149,16 @@ static void disturb(void)
 static bool is_paused(struct engine *engine)
 {
 	AUTO_OP(op, "test");
-	struct standing standing;
-	assert_null(standing_get(&op, engine, &standing));
-	return standing_stops_removals(&op.arena, &standing) != NULL;
+	struct clone_state state;
+	assert_null(clone_state_get(&op, engine, &state));
+	return clone_state_stops_removals(&op.arena, &state) != NULL;
 }
 
 static bool may_remove(const struct node *node)
 {
 	AUTO_OP(op, "test");
 	return node->token.engine && !is_paused(node->token.engine) &&
-	       !token_require_calm(&op, &node->token);
+	       !token_require_no_clone(&op, &node->token);
 }
 
 /* In each period, every node gets through one round, if only that of a start. */
@@ -180,25 +180,25 @@ static void begin(unsigned seed)
 {
 	AUTO_OP(op, "test");
 	struct installation_ids ids;
-	features_use(FEATURE_STANDING);
-	w = (typeof(w)){seed, seed % 4 * 6, seed, .site = memory_engine_new(false),
+	features_use(FEATURE_CLONE_STATE);
+	w = (typeof(w)){seed, seed % 4 * 6, seed, .original = memory_engine_new(false),
 		.clone = memory_engine_new(false)};
-	assert_null(installation_ids_get(&op, w.site, &ids));
-	start(&w.nodes[0], w.site);
+	assert_null(installation_ids_get(&op, w.original, &ids));
+	start(&w.nodes[0], w.original);
 	if (draw(2))
-		start(&w.nodes[1], w.site);
+		start(&w.nodes[1], w.original);
 }
 
 static void end(void)
 {
-	engine_close(w.site);
+	engine_close(w.original);
 	engine_close(w.clone);
 }
 
 static void then_it_removes_soon(const struct node *node)
 {
 	w.crash_percent = 0;
-	pass_periods(TOKEN_CALM_PERIODS);
+	pass_periods(TOKEN_WAIT_PERIODS);
 	if (!may_remove(node))
 		fail_msg("seed %u: a lone store removes nothing", w.seed);
 }
@@ -216,7 +216,7 @@ static void a_lone_store_never_suspects_itself(void **state)
 	}
 }
 
-static void a_running_site_loses_nothing_to_its_clone(void **state)
+static void a_running_original_loses_nothing_to_its_clone(void **state)
 {
 	for (unsigned seed = 0; seed < SEEDS; seed++) {
 		AUTO_OP(op, "test");
@@ -227,24 +227,24 @@ static void a_running_site_loses_nothing_to_its_clone(void **state)
 			make_clone();
 		/* A promoted standby, and a take-over on the wrong side. */
 		if (!draw(3))
-			assert_null(standing_excuse_tokens(&op, w.clone));
+			assert_null(clone_state_request_counter_jump(&op, w.clone));
 		pass_periods(draw(PERIODS));
 		if (!draw(3))
-			assert_null(standing_take_over(&op, w.clone));
+			assert_null(clone_state_take_over(&op, w.clone));
 		pass_periods(PERIODS);
 
 		w.crash_percent = 0;
 		pass_periods(3);
-		assert_true(is_paused(w.site) && is_paused(w.clone));
+		assert_true(is_paused(w.original) && is_paused(w.clone));
 		start(&w.nodes[CLONE], NULL);
-		assert_null(standing_take_over(&op, w.site));
+		assert_null(clone_state_take_over(&op, w.original));
 		assert_false(may_remove(&w.nodes[0]));
 		then_it_removes_soon(&w.nodes[0]);
 		end();
 	}
 }
 
-static void a_token_that_a_failover_has_lost_is_no_sign(void **state)
+static void a_token_lost_in_a_failover_is_no_evidence_of_a_clone(void **state)
 {
 	AUTO_OP(op, "test");
 	begin(0);
@@ -254,12 +254,12 @@ static void a_token_that_a_failover_has_lost_is_no_sign(void **state)
 
 	start(&w.nodes[0], w.clone);
 	start(&w.nodes[1], NULL);
-	assert_null(standing_excuse_tokens(&op, w.clone));
+	assert_null(clone_state_request_counter_jump(&op, w.clone));
 	then_it_removes_soon(&w.nodes[0]);
 	end();
 }
 
-static void other_data_centres_installations_and_known_copies_leave_no_sign(void **state)
+static void other_data_centres_installations_and_known_copies_leave_no_evidence(void **state)
 {
 	for (int kind = 0; kind < 3; kind++) {
 		AUTO_OP(op, "test");
@@ -269,7 +269,7 @@ static void other_data_centres_installations_and_known_copies_leave_no_sign(void
 		if (kind == 1)
 			w.clone->datacenter = SLICE("second");
 		if (kind == 2)
-			assert_null(standing_mark_adopted(&op, w.clone));
+			assert_null(clone_state_mark_adopted(&op, w.clone));
 		start(&w.nodes[CLONE], NULL);
 		start(&w.nodes[1], w.clone);
 
@@ -279,7 +279,7 @@ static void other_data_centres_installations_and_known_copies_leave_no_sign(void
 	}
 }
 
-static void two_tokens_with_one_count_are_a_sign(void **state)
+static void two_tokens_with_one_count_are_evidence_of_a_clone(void **state)
 {
 	begin(0);
 	make_clone();
@@ -291,10 +291,10 @@ static void two_tokens_with_one_count_are_a_sign(void **state)
 	w.names[0][0] = w.names[1][0] = '\0';
 	act(&w.nodes[0]);
 	w.names[1][0] = TOKEN_MARKER[0];
-	assert_false(is_paused(w.site));
+	assert_false(is_paused(w.original));
 
 	act(&w.nodes[0]);
-	assert_true(is_paused(w.site));
+	assert_true(is_paused(w.original));
 	end();
 }
 
@@ -323,10 +323,10 @@ static void a_damaged_record_pauses_until_a_take_over(void **state)
 	const struct cas cas = {
 		damage.table, damage.partition, .mutations = &damage, .mutation_count = 1};
 	begin(0);
-	assert_null(engine_cas(w.site, &op, &cas, &current));
-	assert_true(is_paused(w.site));
+	assert_null(engine_cas(w.original, &op, &cas, &current));
+	assert_true(is_paused(w.original));
 
-	assert_null(standing_take_over(&op, w.site));
+	assert_null(clone_state_take_over(&op, w.original));
 	then_it_removes_soon(&w.nodes[0]);
 	end();
 }
@@ -335,10 +335,11 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_lone_store_never_suspects_itself),
-		cmocka_unit_test(a_running_site_loses_nothing_to_its_clone),
-		cmocka_unit_test(a_token_that_a_failover_has_lost_is_no_sign),
-		cmocka_unit_test(other_data_centres_installations_and_known_copies_leave_no_sign),
-		cmocka_unit_test(two_tokens_with_one_count_are_a_sign),
+		cmocka_unit_test(a_running_original_loses_nothing_to_its_clone),
+		cmocka_unit_test(a_token_lost_in_a_failover_is_no_evidence_of_a_clone),
+		cmocka_unit_test(
+			other_data_centres_installations_and_known_copies_leave_no_evidence),
+		cmocka_unit_test(two_tokens_with_one_count_are_evidence_of_a_clone),
 		cmocka_unit_test(each_removal_reads_the_bucket_again),
 		cmocka_unit_test(a_damaged_record_pauses_until_a_take_over),
 	};

@@ -2,15 +2,32 @@
 
 #include "storage/schema/clone_state.h"
 
-ROW(standing_row, standing, COLUMN(standing, revision, COLUMN_U64),
-	COLUMN(standing, duties, COLUMN_U8), COLUMN(standing, name, COLUMN_BYTES),
-	COLUMN(standing, copy, COLUMN_U8), COLUMN(standing, reason, COLUMN_BYTES),
-	COLUMN(standing, destinations, COLUMN_BYTES), COLUMN(standing, sign, COLUMN_U8),
-	COLUMN(standing, behind_version, COLUMN_U64), COLUMN(standing, count, COLUMN_U64),
-	COLUMN(standing, nonce, COLUMN_U64), COLUMN(standing, leap, COLUMN_U8),
-	COLUMN(standing, leapt_to, COLUMN_U64), COLUMN(standing, notes_from, COLUMN_U64),
-	COLUMN(standing, site_since_us, COLUMN_U64), COLUMN(standing, renewed_us, COLUMN_U64),
-	COLUMN(standing, renewed_count, COLUMN_U64));
+static const struct column columns[] = {
+	COLUMN(clone_state, revision, COLUMN_U64),
+	COLUMN(clone_state, duties, COLUMN_U8),
+	COLUMN(clone_state, name, COLUMN_BYTES),
+	COLUMN(clone_state, copy, COLUMN_U8),
+	COLUMN(clone_state, reason, COLUMN_BYTES),
+	COLUMN(clone_state, destinations, COLUMN_BYTES),
+	COLUMN(clone_state, sign, COLUMN_U8),
+	COLUMN(clone_state, behind_version, COLUMN_U64),
+	COLUMN(clone_state, count, COLUMN_U64),
+	COLUMN(clone_state, nonce, COLUMN_U64),
+	COLUMN(clone_state, leap, COLUMN_U8),
+	COLUMN(clone_state, leapt_to, COLUMN_U64),
+	COLUMN(clone_state, notes_from, COLUMN_U64),
+	COLUMN(clone_state, site_since_us, COLUMN_U64),
+	COLUMN(clone_state, renewed_us, COLUMN_U64),
+	COLUMN(clone_state, renewed_count, COLUMN_U64),
+};
+
+/* ROW() would name the row type after the struct, but the type keeps the name of its table. */
+const struct row_type standing_row = {
+	.name = "standing",
+	.size = sizeof(struct clone_state),
+	.columns = columns,
+	.column_count = ARRAY_SIZE(columns),
+};
 
 const struct table standing_table = {
 	.name = "standing",

@@ -5,32 +5,32 @@
 
 #include "storage/schema/keys.h"
 
-enum standing_copy { STANDING_NO_COPY, STANDING_POSSIBLE_COPY, STANDING_KNOWN_COPY };
-enum standing_sign { SIGN_NONE, SIGN_TOKEN, SIGN_NOTE };
-enum standing_leap { LEAP_NONE, LEAP_AFTER_LOSS, LEAP_AFTER_TAKE_OVER };
+enum copy_certainty { COPY_NONE, COPY_POSSIBLE, COPY_KNOWN };
+enum clone_evidence { EVIDENCE_NONE, EVIDENCE_FOREIGN_TOKEN, EVIDENCE_CONFLICT_MARKER };
+enum counter_jump { JUMP_NONE, JUMP_AFTER_LOSS, JUMP_AFTER_TAKE_OVER };
 
-enum standing_duty {
-	DUTY_RENEW = 1,       /* UIDVALIDITY, before a node serves */
-	DUTY_HOLD_QUEUE = 2,  /* likewise */
-	DUTY_REPORT_HELD = 4, /* until the held mail is released */
+enum recovery_step {
+	RECOVERY_RENEW_UIDVALIDITY = 1, /* UIDVALIDITY, before a node serves */
+	RECOVERY_HOLD_QUEUE = 2,        /* likewise */
+	RECOVERY_REPORT_HELD = 4,       /* until the held mail is released */
 };
 
-struct standing {
+struct clone_state {
 	uint64_t revision;
-	uint8_t duties;    /* enum standing_duty */
+	uint8_t duties;    /* enum recovery_step */
 	struct slice name; /* the last explicit server.name of an embedded store */
 
-	uint8_t copy;              /* enum standing_copy */
+	uint8_t copy;              /* enum copy_certainty */
 	struct slice reason;       /* why it counts as a copy */
 	struct slice destinations; /* varint-counted: the backups that are the copy's own */
 
-	uint8_t sign;            /* enum standing_sign */
+	uint8_t sign;            /* enum clone_evidence */
 	uint64_t behind_version; /* of the backup's state row, when a later run was found */
 
-	uint64_t count, nonce; /* the token; 0: there is none yet */
-	uint8_t leap;          /* enum standing_leap: the next token passes all that a bucket has */
-	uint64_t leapt_to;     /* the count after the last leap */
-	uint64_t notes_from;   /* notes with a lower count are void */
+	uint64_t count, nonce;  /* the token; 0: there is none yet */
+	uint8_t leap;           /* enum counter_jump: the next token passes all that a bucket has */
+	uint64_t leapt_to;      /* the count after the last leap */
+	uint64_t notes_from;    /* notes with a lower count are void */
 	uint64_t site_since_us; /* the last change of the data centre's state that had its leap */
 
 	/* When every UIDVALIDITY was last renewed, and the token's count then. Feature level 8. */

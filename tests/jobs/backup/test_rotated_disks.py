@@ -101,7 +101,7 @@ def test_below_level_8_a_path_has_one_record(tmp_path):
 
 
 @COPIES_DATA
-def test_a_copy_that_owns_the_path_leaves_the_disks_of_the_site_alone(tmp_path):
+def test_a_copy_that_owns_the_path_leaves_the_disks_of_the_original_alone(tmp_path):
     with with_users(tmp_path / "site", backing_up(tmp_path, **ONLY_LAST)) as site:
         back_up(site)
         saved = files_of(tmp_path)

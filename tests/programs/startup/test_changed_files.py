@@ -55,7 +55,7 @@ def test_every_file_setting_has_an_example():
 
 
 @pytest.mark.embedded("it replaces the stores' files")
-def test_every_file_is_taken_up_or_named(bare_server):
+def test_a_reload_applies_each_changed_file_or_reports_it(bare_server):
     folder = bare_server.folder
     write_examples(folder, "first")
     bare_server.settings = {name: folder / name for name in EXAMPLES}

@@ -39,7 +39,7 @@ def test_an_adopted_dump_is_a_copy_until_it_takes_over(tmp_path, postgresql):
             assert "take-over" not in str(findings(copy))
 
 
-def test_a_staging_copy_is_not_asked_to_agree_with_the_nodes_of_the_site(tmp_path, postgresql):
+def test_a_staging_copy_is_not_asked_to_agree_with_the_nodes_of_the_original(tmp_path, postgresql):
     (tmp_path / "elsewhere").mkdir()
     staging = {"server.name": "staging.example.org", "backup.directory": tmp_path / "elsewhere"}
     with postgresql.keyspace() as live, postgresql.keyspace() as test:

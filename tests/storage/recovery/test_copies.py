@@ -116,7 +116,7 @@ def test_an_identical_clone_pauses_both_sides_until_one_takes_over(tmp_path, buc
 
 
 @COPIES_DATA
-def test_a_clone_that_writes_a_run_first_prunes_nothing_of_the_site(tmp_path):
+def test_a_clone_that_writes_a_run_first_prunes_nothing_of_the_original(tmp_path):
     with with_users(
         tmp_path / "site", backing_up(tmp_path, **ONLY_LAST, backup__max_age="2 s") | {"backup.keep_last": 2}
     ) as site:
@@ -151,7 +151,7 @@ def test_a_clone_is_noticed_before_the_first_run_in_a_moved_backup(tmp_path, clo
 
 
 @COPIES_DATA
-def test_a_clone_whose_run_overlaps_that_of_the_site_is_noticed(tmp_path):
+def test_a_clone_whose_run_overlaps_that_of_the_original_is_noticed(tmp_path):
     def begin_second_run(server):
         task = start_run(server, full=True)
         until(lambda: list((tmp_path / "backup/runs").glob(f"*{task}*.plan")), every=0.01)

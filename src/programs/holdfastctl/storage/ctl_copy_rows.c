@@ -116,7 +116,7 @@ static struct error *open_postgresql(struct op *op, struct command *command)
 	struct copy_end *source = &command->copy.source;
 	bool has_lost;
 	TRY(schema_open_postgresql(op, &command->old.postgresql, &source->engine));
-	TRY(postgresql_is_due(op, source->engine, POSTGRESQL_RENEW, &has_lost));
+	TRY(postgresql_recovery_step_is_due(op, source->engine, POSTGRESQL_RENEW, &has_lost));
 	if (has_lost)
 		return op_fail(op, ERR_INVALID,
 			"after a failover or restore, a node must start and renew UIDVALIDITY "
@@ -156,8 +156,8 @@ static struct error *empty_target(struct op *op, struct copy *copy)
 	TRY(offline_empty(op, target, 0));
 	if (!target->postgresql)
 		return NULL;
-	TRY(postgresql_end_duty(op, target->engine, POSTGRESQL_RENEW));
-	return postgresql_end_duty(op, target->engine, POSTGRESQL_HOLD_QUEUE);
+	TRY(postgresql_end_recovery_step(op, target->engine, POSTGRESQL_RENEW));
+	return postgresql_end_recovery_step(op, target->engine, POSTGRESQL_HOLD_QUEUE);
 }
 
 static struct error *check_start(struct op *op, struct copy *copy)
@@ -195,8 +195,8 @@ static struct error *open_target(struct op *op, struct command *command)
 	copy->stored = target->content.stored;
 	copy->owner = target->content.owner;
 	copy->provided = store_check_provided(op, target);
-	return target->postgresql ? postgresql_is_due(op, target->engine, POSTGRESQL_RENEW,
-					    &copy->has_lost_commits)
+	return target->postgresql ? postgresql_recovery_step_is_due(op, target->engine,
+					    POSTGRESQL_RENEW, &copy->has_lost_commits)
 				  : NULL;
 }
 

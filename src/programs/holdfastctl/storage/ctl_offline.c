@@ -156,13 +156,14 @@ struct error *offline_renew(struct op *op, struct offline *offline)
 		offline->damaged += renewal.outcome == RENEWAL_DAMAGED;
 	}
 	offline_wait_for_next_second();
-	TRY(standing_record_renewal(op, offline->storage.engine));
+	TRY(clone_state_record_renewal(op, offline->storage.engine));
 
 	/* In a cluster, another node may start first. */
 	const bool is_for_all =
-		offline->storage.engine->is_shared && features_allow(FEATURE_STANDING);
+		offline->storage.engine->is_shared && features_allow(FEATURE_CLONE_STATE);
 	if (is_for_all)
-		TRY(standing_change_duties(op, offline->storage.engine, DUTY_HOLD_QUEUE, 0));
+		TRY(clone_state_change_recovery_steps(
+			op, offline->storage.engine, RECOVERY_HOLD_QUEUE, 0));
 	TRY(data_directory_end_renewal(op, offline->data.path));
 	return is_for_all ? data_directory_unmark_queue(op, offline->data.path) : NULL;
 }

@@ -132,19 +132,19 @@ static struct error *record_adoption(
 	struct op *op, const struct postgresql_options *options, bool takes_over)
 {
 	struct engine *engine = NULL;
-	struct standing standing;
+	struct clone_state clone_state;
 	struct error *err = schema_open_postgresql(op, options, &engine);
 	if (!err)
-		err = takes_over ? standing_take_over(op, engine)
-				 : standing_mark_adopted(op, engine);
+		err = takes_over ? clone_state_take_over(op, engine)
+				 : clone_state_mark_adopted(op, engine);
 	if (!err)
-		err = standing_get(op, engine, &standing);
+		err = clone_state_get(op, engine, &clone_state);
 	engine_close(engine);
 	if (err)
 		return op_wrap(
 			op, err, "the adoption is incomplete; repeat it before a node starts");
 
-	const char *finding = standing_finding(&op->arena, &standing);
+	const char *finding = clone_state_finding(&op->arena, &clone_state);
 	if (finding)
 		fprintf(stderr, "holdfastctl: %s\n", finding);
 	return NULL;

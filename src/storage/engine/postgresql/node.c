@@ -10,25 +10,26 @@ bool postgresql_is_in_reach(struct engine *engine)
 	return pool_of(engine)->is_in_reach && !pool_of(engine)->is_outdated;
 }
 
-struct error *postgresql_is_due(
-	struct op *op, struct engine *engine, enum postgresql_duty duty, bool *ret_is_due)
+struct error *postgresql_recovery_step_is_due(
+	struct op *op, struct engine *engine, enum postgresql_recovery_step step, bool *ret_is_due)
 {
 	struct pool_request request = {"SELECT renewed < rolled_back, holds_queue, "
 				       "holdfast.check_state($1) FROM holdfast.state",
 		.parameter_count = 1};
 	TRY(pool_run(op, pool_of(engine), &request));
-	*ret_is_due = !request.row_count || pg_read_boolean(request.cells[duty]);
+	*ret_is_due = !request.row_count || pg_read_boolean(request.cells[step]);
 	return NULL;
 }
 
 /* The check must precede the update, which would hide a restore from it. */
-struct error *postgresql_end_duty(struct op *op, struct engine *engine, enum postgresql_duty duty)
+struct error *postgresql_end_recovery_step(
+	struct op *op, struct engine *engine, enum postgresql_recovery_step step)
 {
 	struct pool_request request = {
 		arena_printf(&op->arena,
 			"UPDATE holdfast.state SET %s WHERE holdfast.begin_write($1, $2) IS NOT "
 			"NULL",
-			duty == POSTGRESQL_RENEW ? "renewed = rolled_back" : "holds_queue = false"),
+			step == POSTGRESQL_RENEW ? "renewed = rolled_back" : "holds_queue = false"),
 		.parameter_count = 2, .effect = POOL_WRITE};
 	return pool_run(op, pool_of(engine), &request);
 }

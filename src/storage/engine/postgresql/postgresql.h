@@ -60,15 +60,15 @@ bool postgresql_is_in_reach(struct engine *engine);
 MUST_CHECK struct error *postgresql_probe(struct op *op, struct engine *engine);
 
 /* What a node must do before it serves. */
-enum postgresql_duty {
+enum postgresql_recovery_step {
 	POSTGRESQL_RENEW,      /* commits may have been lost, so UIDVALIDITY must be renewed */
 	POSTGRESQL_HOLD_QUEUE, /* the queue was restored, so its mail may have been sent */
 };
 
-MUST_CHECK struct error *postgresql_is_due(
-	struct op *op, struct engine *engine, enum postgresql_duty duty, bool *ret_is_due);
-MUST_CHECK struct error *postgresql_end_duty(
-	struct op *op, struct engine *engine, enum postgresql_duty duty);
+MUST_CHECK struct error *postgresql_recovery_step_is_due(
+	struct op *op, struct engine *engine, enum postgresql_recovery_step step, bool *ret_is_due);
+MUST_CHECK struct error *postgresql_end_recovery_step(
+	struct op *op, struct engine *engine, enum postgresql_recovery_step step);
 
 /* Fails if a write would be refused, or would not be confirmed. */
 MUST_CHECK struct error *postgresql_check_durability(struct op *op, struct engine *engine);
