@@ -16,23 +16,23 @@ def test_an_adopted_dump_is_a_copy_until_it_takes_over(tmp_path, postgresql):
     with Bucket(tmp_path) as bucket, postgresql.keyspace() as live, postgresql.keyspace() as test:
         settings = bucket.settings | COLLECTS | PATIENT_POSTGRESQL | backing_up(tmp_path, jmap__upload_quota="1 KiB")
         with (
-            with_users_in(tmp_path, settings | postgresql.settings(live)) as site,
+            with_users_in(tmp_path, settings | postgresql.settings(live)) as original,
             new_server(tmp_path / "copy", settings | postgresql.settings(test)) as copy,
         ):
-            Jmap(site, ALICE).upload(bytes(1024))
+            Jmap(original, ALICE).upload(bytes(1024))
             content = bucket.content()
-            back_up(site)
+            back_up(original)
             copy_database(postgresql, live, test)
             with pytest.raises(RuntimeError, match=r"--take-over only if.*--keep-uidvalidity only if"):
                 copy.start()
 
             assert "makes no backups" in schema(copy, "adopt").stderr
-            Jmap(copy.start(), ALICE).upload(bytes(1024))  # displaces the site's
+            Jmap(copy.start(), ALICE).upload(bytes(1024))  # displaces the original's
             assert "store take-over" in refusal_of_run(copy)
             await_periods(bucket)
-            assert content and content < bucket.content() and not findings(site)
+            assert content and content < bucket.content() and not findings(original)
 
-            site.stop()
+            original.stop()
             copy.stop()
             assert not offline(copy, "schema", "adopt", "--take-over", "--keep-uidvalidity").stderr
             back_up(copy.start())
@@ -45,11 +45,11 @@ def test_a_staging_copy_is_not_asked_to_agree_with_the_nodes_of_the_original(tmp
     with postgresql.keyspace() as live, postgresql.keyspace() as test:
         settings = PATIENT_POSTGRESQL | backing_up(tmp_path)
         with (
-            with_users_in(tmp_path, settings | postgresql.settings(live)) as site,
+            with_users_in(tmp_path, settings | postgresql.settings(live)) as original,
             new_server(tmp_path / "copy", settings | postgresql.settings(test) | staging) as copy,
             new_server(tmp_path / "second", settings | postgresql.settings(test)) as second,
         ):
-            back_up(site)
+            back_up(original)
             copy_database(postgresql, live, test)
             offline(copy, "schema", "adopt")
             back_up(copy.start())
@@ -67,7 +67,7 @@ def copy_database(postgresql, source, target):
 def with_users_in(folder, settings):
     with new_server(folder / "schema", settings) as server:
         offline(server, "schema", "create")
-    return with_users(folder / "site", settings)
+    return with_users(folder / "original", settings)
 
 
 @pytest.mark.parametrize(
@@ -79,22 +79,22 @@ def test_a_recovery_holds_the_queue_and_a_failover_does_not(tmp_path, is_running
         new.stop()
         settings = bucket.settings | COLLECTS | SENDS | old.settings(name) | PATIENT_POSTGRESQL
         settings |= {"postgresql.connection": connection_to(name, old, new), "compatibility_level": level}
-        with with_users_in(tmp_path, settings) as site:
-            queue_mail(site)
+        with with_users_in(tmp_path, settings) as original:
+            queue_mail(original)
             new.follow(old).stop()
-            before = validity(site)
+            before = validity(original)
             await_periods(bucket)
 
             if not is_running:
-                site.stop()
+                original.stop()
             old.kill()
             new.start().promote()
-            site.process.wait(90 * TIME_FACTOR)
-            assert validity(site.start()) > before and is_held(site) == holds
+            original.process.wait(90 * TIME_FACTOR)
+            assert validity(original.start()) > before and is_held(original) == holds
 
             # The tokens that the database has lost are no sign of a clone.
             await_periods(bucket)
-            assert "take-over" not in str(findings(site))
+            assert "take-over" not in str(findings(original))
 
 
 def test_an_offline_renewal_holds_the_queue_on_another_node(tmp_path, postgresql):

@@ -1,4 +1,4 @@
-"""A clone removes nothing that the site needs, and a rollback reuses no UID and sends nothing twice."""
+"""A clone removes nothing that the original needs, and a rollback reuses no UID and sends nothing twice."""
 
 import shutil
 
@@ -38,50 +38,50 @@ def bucket(tmp_path):
         yield bucket
 
 
-def clone_of(site, settings=None):
+def clone_of(original, settings=None):
     """Leaves both stopped."""
-    site.stop()
-    clone = new_server(site.folder.parent / "clone", site.settings | (settings or {}))
-    shutil.copytree(site.data, clone.data)
+    original.stop()
+    clone = new_server(original.folder.parent / "clone", original.settings | (settings or {}))
+    shutil.copytree(original.data, clone.data)
     return clone
 
 
-def move_backup(site, name):
-    """Leaves the site stopped."""
-    site.stop()
-    site.settings["backup.directory"] = site.settings["backup.directory"].rename(site.folder.parent / name)
+def move_backup(original, name):
+    """Leaves the original stopped."""
+    original.stop()
+    original.settings["backup.directory"] = original.settings["backup.directory"].rename(original.folder.parent / name)
 
 
 def test_a_lone_store_waits_after_its_start_and_then_removes(tmp_path, bucket):
-    with with_users(tmp_path / "site", bucket.settings | COLLECTS | {"tests.token_period": "1 h"}) as site:
-        site.deliver(message())
-        purge_inbox(site)
-        site.settle()
-        assert bucket.content() and not bucket.token_count() and not findings(site)
+    with with_users(tmp_path / "original", bucket.settings | COLLECTS | {"tests.token_period": "1 h"}) as original:
+        original.deliver(message())
+        purge_inbox(original)
+        original.settle()
+        assert bucket.content() and not bucket.token_count() and not findings(original)
 
-        site.kill()
-        del site.settings["tests.token_period"]
-        site.start()
+        original.kill()
+        del original.settings["tests.token_period"]
+        original.start()
         until(lambda: not bucket.content())
         assert bucket.token_count() >= 3
 
-        site.kill()
+        original.kill()
         bucket.is_down = True
-        site.start()
+        original.start()
         bucket.is_down = False
         await_periods(bucket)
-        wait_until_healthy(site)
-        assert "uidvalidity-renewed" not in site.log_text()
+        wait_until_healthy(original)
+        assert "uidvalidity-renewed" not in original.log_text()
 
 
 @pytest.mark.embedded("only an embedded store has one name")
 def test_neither_the_wait_nor_a_pause_fails_an_upload_that_displaces_another(tmp_path, bucket):
     with with_users(
-        tmp_path / "site", bucket.settings | {"jmap.upload_quota": "1 KiB", "content.inline_max": 0}
-    ) as site:
+        tmp_path / "original", bucket.settings | {"jmap.upload_quota": "1 KiB", "content.inline_max": 0}
+    ) as original:
         for settings in {}, STAGING:
-            site.settings |= settings
-            user = Jmap(site.restart(), ALICE)
+            original.settings |= settings
+            user = Jmap(original.restart(), ALICE)
             blobs = [user.upload(bytes([number]) * 1024)["blobId"] for number in range(2)]
             assert [user.try_download(blob).status for blob in blobs] == [404, 200]
         assert len(bucket.content()) == 4
@@ -89,65 +89,67 @@ def test_neither_the_wait_nor_a_pause_fails_an_upload_that_displaces_another(tmp
 
 @COPIES_DATA
 def test_an_identical_clone_pauses_both_sides_until_one_takes_over(tmp_path, bucket):
-    with with_users(tmp_path / "site", bucket.settings | COLLECTS | SENDS | backing_up(tmp_path, **ONLY_LAST)) as site:
-        site.deliver(message())
-        content, before = bucket.content(), validity(site)
-        queue_mail(site)
-        back_up(site)
-        with clone_of(site) as clone:
-            site.start()
+    with with_users(
+        tmp_path / "original", bucket.settings | COLLECTS | SENDS | backing_up(tmp_path, **ONLY_LAST)
+    ) as original:
+        original.deliver(message())
+        content, before = bucket.content(), validity(original)
+        queue_mail(original)
+        back_up(original)
+        with clone_of(original) as clone:
+            original.start()
             await_periods(bucket)
             purge_inbox(clone.start())
             wait_for_finding(clone, "does not remember")
-            wait_for_finding(site, "has left a note")
+            wait_for_finding(original, "has left a note")
             clone.ctl("store", "take-over")
             wait_for_finding(clone, "has left a note")
             clone.settle()
 
-        purge_inbox(site.restart())
-        back_up(site)
-        assert content <= bucket.content() and runs(site) == [1, 2]
-        assert validity(site) == before and not is_held(site)
+        purge_inbox(original.restart())
+        back_up(original)
+        assert content <= bucket.content() and runs(original) == [1, 2]
+        assert validity(original) == before and not is_held(original)
 
-        site.ctl("store", "take-over")
+        original.ctl("store", "take-over")
         until(lambda: not content & bucket.content())
-        back_up(site)
-        assert runs(site) == [3] and "take-over" not in str(findings(site))
+        back_up(original)
+        assert runs(original) == [3] and "take-over" not in str(findings(original))
 
 
 @COPIES_DATA
 def test_a_clone_that_writes_a_run_first_prunes_nothing_of_the_original(tmp_path):
     with with_users(
-        tmp_path / "site", backing_up(tmp_path, **ONLY_LAST, backup__max_age="2 s") | {"backup.keep_last": 2}
-    ) as site:
-        back_up(site)
-        before = validity(site)
-        with clone_of(site) as clone:
-            site.start()
+        tmp_path / "original", backing_up(tmp_path, **ONLY_LAST, backup__max_age="2 s") | {"backup.keep_last": 2}
+    ) as original:
+        back_up(original)
+        before = validity(original)
+        with clone_of(original) as clone:
+            original.start()
             back_up(clone.start())
-            wait_for_finding(site, "does not remember run 2")
+            wait_for_finding(original, "does not remember run 2")
             wait_for_finding(clone, "note on run 2")
             back_up(clone)
-        assert validity(site.restart()) == before and runs(site) == [1, 2, 3]
+        assert validity(original.restart()) == before and runs(original) == [1, 2, 3]
 
-        site.ctl("store", "take-over")
-        until(lambda: runs(site) == [1, 2, 3, 4] and not list((tmp_path / "backup/runs").glob("note-*")))
+        original.ctl("store", "take-over")
+        until(lambda: runs(original) == [1, 2, 3, 4] and not list((tmp_path / "backup/runs").glob("note-*")))
 
 
 @COPIES_DATA
 @pytest.mark.parametrize("clone_keeps", [1, 2])
 def test_a_clone_is_noticed_before_the_first_run_in_a_moved_backup(tmp_path, clone_keeps):
-    with with_users(tmp_path / "site", backing_up(tmp_path, **ONLY_LAST)) as site:
-        back_up(site)
-        move_backup(site, "moved")
-        with clone_of(site, {"backup.keep_last": clone_keeps}) as clone:
-            site.start()
+    with with_users(tmp_path / "original", backing_up(tmp_path, **ONLY_LAST)) as original:
+        back_up(original)
+        move_backup(original, "moved")
+        with clone_of(original, {"backup.keep_last": clone_keeps}) as clone:
+            original.start()
             back_up(clone.start())
-        assert "does not remember run 2" in refusal_of_run(site)
+        assert "does not remember run 2" in refusal_of_run(original)
 
-        # The site prunes its own run from before the move, and leaves the clone's.
-        back_up(site, take_over=True)
-        assert runs(site) == [2, 3]
+        # The original prunes its own run from before the move, and leaves the clone's.
+        back_up(original, take_over=True)
+        assert runs(original) == [2, 3]
 
 
 @COPIES_DATA
@@ -157,41 +159,41 @@ def test_a_clone_whose_run_overlaps_that_of_the_original_is_noticed(tmp_path):
         until(lambda: list((tmp_path / "backup/runs").glob(f"*{task}*.plan")), every=0.01)
         return task
 
-    with with_users(tmp_path / "site", backing_up(tmp_path, backup__max_age="2 s", tasks__lease="1 s")) as site:
+    with with_users(tmp_path / "original", backing_up(tmp_path, backup__max_age="2 s", tasks__lease="1 s")) as original:
         for _ in range(30):
-            site.deliver(message())
-        back_up(site)
-        before = validity(site)
-        site.settings["tasks.rate"] = 5
-        with clone_of(site) as clone:
+            original.deliver(message())
+        back_up(original)
+        before = validity(original)
+        original.settings["tasks.rate"] = 5
+        with clone_of(original) as clone:
             tasks = {}
-            for server in clone, site:
+            for server in clone, original:
                 tasks[server] = begin_second_run(server.start())
                 server.kill()
                 del server.settings["tasks.rate"]
             assert end_of(clone.start(), tasks[clone])["state"] == "done"
-            assert end_of(site.start(), tasks[site])["state"] == "failed"
-            wait_for_finding(site, "does not remember run 2")
+            assert end_of(original.start(), tasks[original])["state"] == "failed"
+            wait_for_finding(original, "does not remember run 2")
             wait_for_finding(clone, "note on run 2")
-        assert validity(site) == before
+        assert validity(original) == before
 
-        site.ctl("store", "take-over")
-        until(lambda: runs(site) == [1, 2, 3])
+        original.ctl("store", "take-over")
+        until(lambda: runs(original) == [1, 2, 3])
 
 
 @COPIES_DATA
-@pytest.mark.parametrize("site_begins", [True, False])
-def test_of_two_runs_with_one_number_that_of_the_clone_is_removed(tmp_path, site_begins):
+@pytest.mark.parametrize("original_begins", [True, False])
+def test_of_two_runs_with_one_number_that_of_the_clone_is_removed(tmp_path, original_begins):
     backup = tmp_path / "backup"
-    with with_users(tmp_path / "site", backing_up(tmp_path, backup__keep_last=5)) as site:
-        back_up(site)
-        with clone_of(site) as clone:
-            site.start().deliver(message())
-            site.stop()
+    with with_users(tmp_path / "original", backing_up(tmp_path, backup__keep_last=5)) as original:
+        back_up(original)
+        with clone_of(original) as clone:
+            original.start().deliver(message())
+            original.stop()
 
             # Neither sees the other's run, as when both finish at the same moment.
             shutil.copytree(backup, tmp_path / "before")
-            for server in (site, clone) if site_begins else (clone, site):
+            for server in (original, clone) if original_begins else (clone, original):
                 shutil.rmtree(backup)
                 shutil.copytree(tmp_path / "before", backup)
                 back_up(server.start())
@@ -199,19 +201,19 @@ def test_of_two_runs_with_one_number_that_of_the_clone_is_removed(tmp_path, site
                 shutil.copytree(backup, tmp_path / "both", dirs_exist_ok=True)
             shutil.copytree(tmp_path / "both", backup, dirs_exist_ok=True)
 
-        back_up(site.start(), take_over=True)
-        assert runs(site) == [1, 2, 2, 3]
-        site.ctl("backup", "prune", "--remove", "2")
-        assert runs(site) == [1, 2, 3] and verify(site, "--run", "2")["messages"] == 1
+        back_up(original.start(), take_over=True)
+        assert runs(original) == [1, 2, 2, 3]
+        original.ctl("backup", "prune", "--remove", "2")
+        assert runs(original) == [1, 2, 3] and verify(original, "--run", "2")["messages"] == 1
 
 
 @COPIES_DATA
 def test_a_renamed_copy_leaves_the_bucket_and_the_backup_alone(tmp_path, bucket):
-    with with_users(tmp_path / "site", bucket.settings | COLLECTS | backing_up(tmp_path, **ONLY_LAST)) as site:
-        site.deliver(message())
-        back_up(site)
-        with clone_of(site, STAGING) as copy:
-            back_up(site.start())
+    with with_users(tmp_path / "original", bucket.settings | COLLECTS | backing_up(tmp_path, **ONLY_LAST)) as original:
+        original.deliver(message())
+        back_up(original)
+        with clone_of(original, STAGING) as copy:
+            back_up(original.start())
             saved, content = files_of(tmp_path), bucket.content()
             purge_inbox(copy.start())
             assert "makes no backups" in refusal_of_run(copy) and "store-not-current" in copy.log_text()
@@ -222,9 +224,9 @@ def test_a_renamed_copy_leaves_the_bucket_and_the_backup_alone(tmp_path, bucket)
             await_periods(bucket)
             wait_for_finding(copy, "server.name was mail.example.org")
             assert runs(copy) == [2] and files_of(tmp_path) == saved and bucket.content() == content
-            assert not findings(site)
+            assert not findings(original)
 
-            site.stop()
+            original.stop()
             copy.ctl("store", "take-over")
             until(lambda: not bucket.content())
             wait_until_healthy(copy)
@@ -233,12 +235,12 @@ def test_a_renamed_copy_leaves_the_bucket_and_the_backup_alone(tmp_path, bucket)
 @COPIES_DATA
 @pytest.mark.parametrize("days_old", [0, 2])
 def test_a_renamed_copy_that_rehearses_the_upgrade_leaves_the_bucket_alone(tmp_path, bucket, days_old):
-    with with_users(tmp_path / "site", bucket.settings | COLLECTS | {"tests.feature_level": 6}) as site:
-        site.deliver(message())
-        site.ctl("check")
+    with with_users(tmp_path / "original", bucket.settings | COLLECTS | {"tests.feature_level": 6}) as original:
+        original.deliver(message())
+        original.ctl("check")
         content = bucket.content()
-        del site.settings["tests.feature_level"]
-        with clone_of(site, STAGING) as copy:
+        del original.settings["tests.feature_level"]
+        with clone_of(original, STAGING) as copy:
             copy.clock = Clock(tmp_path)
             copy.clock.skip(days_old * 86400)
             purge_inbox(copy.start())
@@ -246,39 +248,39 @@ def test_a_renamed_copy_that_rehearses_the_upgrade_leaves_the_bucket_alone(tmp_p
             copy.settle()
         assert bucket.content() == content and not bucket.token_count()
 
-        wait_until_healthy(site.start())
-        assert "uidvalidity-renewed" not in site.log_text()
+        wait_until_healthy(original.start())
+        assert "uidvalidity-renewed" not in original.log_text()
 
 
 @pytest.mark.embedded("only an embedded store has one name")
 def test_below_level_7_a_new_name_only_pauses_pruning(tmp_path):
-    with with_users(tmp_path / "site", backing_up(tmp_path, **ONLY_LAST) | {"compatibility_level": 6}) as site:
+    with with_users(tmp_path / "original", backing_up(tmp_path, **ONLY_LAST) | {"compatibility_level": 6}) as original:
         for name in "MAIL.example.org.", "", "mail.example.org":
-            site.settings["server.name"] = name
-            back_up(site.restart())
-        assert runs(site) == [3]
+            original.settings["server.name"] = name
+            back_up(original.restart())
+        assert runs(original) == [3]
 
-        site.settings |= STAGING
-        back_up(site.restart())
-        assert runs(site) == [3, 4]
-        wait_for_finding(site, "may be a copy")
+        original.settings |= STAGING
+        back_up(original.restart())
+        assert runs(original) == [3, 4]
+        wait_for_finding(original, "may be a copy")
 
 
 @COPIES_DATA
 @pytest.mark.parametrize("evidence", ["run", "token"])
 def test_a_rollback_renews_and_holds_once(tmp_path, bucket, evidence):
     settings = backing_up(tmp_path) if evidence == "run" else bucket.settings | COLLECTS
-    with with_users(tmp_path / "site", settings | SENDS) as site:
+    with with_users(tmp_path / "original", settings | SENDS) as original:
 
         def leave_evidence():
-            return back_up(site) if evidence == "run" else await_periods(bucket)
+            return back_up(original) if evidence == "run" else await_periods(bucket)
 
-        queue_mail(site)
+        queue_mail(original)
         leave_evidence()
-        with clone_of(site) as reverted:
-            before = validity(site.start())
+        with clone_of(original) as reverted:
+            before = validity(original.start())
             leave_evidence()
-            site.stop()
+            original.stop()
 
             renewed = validity(reverted.start())
             assert renewed > before and is_held(reverted)
@@ -294,66 +296,66 @@ def test_a_rollback_renews_and_holds_once(tmp_path, bucket, evidence):
 
 @COPIES_DATA
 def test_a_rollback_to_before_the_first_run_in_a_moved_backup_renews(tmp_path):
-    with with_users(tmp_path / "site", backing_up(tmp_path)) as site:
-        back_up(site)
-        before = validity(site)
-        move_backup(site, "moved")
-        with clone_of(site) as snapshot:
-            back_up(site.start())
-            assert validity(site) == before
-            site.stop()
+    with with_users(tmp_path / "original", backing_up(tmp_path)) as original:
+        back_up(original)
+        before = validity(original)
+        move_backup(original, "moved")
+        with clone_of(original) as snapshot:
+            back_up(original.start())
+            assert validity(original) == before
+            original.stop()
             assert validity(snapshot.start()) != before
 
 
 def test_a_backup_that_was_moved_away_and_back_goes_on(tmp_path):
-    with with_users(tmp_path / "site", backing_up(tmp_path, **ONLY_LAST)) as site:
-        before = validity(site)
+    with with_users(tmp_path / "original", backing_up(tmp_path, **ONLY_LAST)) as original:
+        before = validity(original)
         for name in "away", "backup":
-            back_up(site)
-            move_backup(site, name)
-            site.start()
-        back_up(site)
-        assert validity(site) == before and runs(site) == [3]
+            back_up(original)
+            move_backup(original, name)
+            original.start()
+        back_up(original)
+        assert validity(original) == before and runs(original) == [3]
 
 
 def test_an_older_copy_of_the_backup_is_no_rollback(tmp_path):
-    with with_users(tmp_path / "site", backing_up(tmp_path, **ONLY_LAST)) as site:
-        before = validity(site)
-        back_up(site)
-        site.stop()
+    with with_users(tmp_path / "original", backing_up(tmp_path, **ONLY_LAST)) as original:
+        before = validity(original)
+        back_up(original)
+        original.stop()
         older = shutil.copytree(tmp_path / "backup", tmp_path / "older")
-        back_up(site.start())
-        back_up(site)  # the record now forgets the pruned first run
-        site.settings["backup.directory"] = older
-        back_up(site.restart())
-        assert validity(site) == before and runs(site) == [2]
+        back_up(original.start())
+        back_up(original)  # the record now forgets the pruned first run
+        original.settings["backup.directory"] = older
+        back_up(original.restart())
+        assert validity(original) == before and runs(original) == [2]
 
 
 def test_a_damaged_record_of_a_moved_backup_is_no_rollback(tmp_path):
-    with with_users(tmp_path / "site", backing_up(tmp_path, backup__keep_last=5)) as site:
-        rows, before = RocksRows(site), validity(site)
-        back_up(site)
-        move_backup(site, "elsewhere")
-        back_up(site.start())
-        site.stop()
+    with with_users(tmp_path / "original", backing_up(tmp_path, backup__keep_last=5)) as original:
+        rows, before = RocksRows(original), validity(original)
+        back_up(original)
+        move_backup(original, "elsewhere")
+        back_up(original.start())
+        original.stop()
 
         [record] = (row for row in rows.dump("backup_state") if row.partition.endswith(b"/elsewhere"))
         rows.put("backup_state", [record._replace(value=record.value[:5], version=record.version + 1)])
-        back_up(site.start())
-        assert validity(site) == before and runs(site) == [1, 2, 3]
+        back_up(original.start())
+        assert validity(original) == before and runs(original) == [1, 2, 3]
 
 
 def test_an_offline_renewal_holds_the_queue_whichever_node_starts_first(tmp_path):
-    with with_users(tmp_path / "site", SENDS) as site:
-        queue_mail(site)
-        site.stop()
-        offline(site, "uidvalidity", "renew", "--offline", site.data)
-        own_data = site.data
-        if site.everywhere:
-            site.data = site.folder / "other-node"
-        assert is_held(site.start())
+    with with_users(tmp_path / "original", SENDS) as original:
+        queue_mail(original)
+        original.stop()
+        offline(original, "uidvalidity", "renew", "--offline", original.data)
+        own_data = original.data
+        if original.everywhere:
+            original.data = original.folder / "other-node"
+        assert is_held(original.start())
 
-        site.ctl("queue", "release", "--all")
-        site.stop()
-        site.data = own_data
-        assert not is_held(site.start())
+        original.ctl("queue", "release", "--all")
+        original.stop()
+        original.data = own_data
+        assert not is_held(original.start())
