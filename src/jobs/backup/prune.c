@@ -219,7 +219,7 @@ static bool is_unused(const struct pruning *pruning, const char *object)
 	const size_t start = strlen("runs/"), end = start + NUMBER_DIGITS;
 	uint32_t number;
 	uint64_t id;
-	/* A note that is not void has kept the pruning from beginning. */
+	/* Every conflict marker here is obsolete, because a valid one prevents pruning. */
 	if (slice_starts_with(name, SLICE(BACKUP_CONFLICT_MARKERS)))
 		return true;
 	if (slice_starts_with(name, SLICE("packs/")))

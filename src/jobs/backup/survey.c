@@ -94,7 +94,7 @@ static struct error *write_state(struct op *op, struct engine *engine, struct sl
 
 struct error *backup_record_restored(struct op *op, struct engine *engine, struct uuid run)
 {
-	/* The restore has emptied the standing, but has kept the installation id. */
+	/* The restore has emptied the clone state, but has kept the installation id. */
 	TRY(clone_state_request_counter_jump(op, engine));
 	return write_state(op, engine, BACKUP_RESTORED, &(struct backup_state){.last_run = run},
 		rows_version_above(0));
@@ -407,7 +407,7 @@ static void apply_clone_state(
 	const char *refusal = clone_state_stops_backups(arena, &survey->clone_state, destination);
 	if (refusal && !is_unused(survey)) {
 		survey->refusal = refusal;
-		survey->later_run = NULL; /* a known copy expects them */
+		survey->later_run = NULL; /* a known copy expects the original's runs */
 	}
 }
 

@@ -25,10 +25,13 @@ struct backup_survey {
 	/* See docs/design/copies.md. Each pointer is NULL if there is none. */
 	struct clone_state clone_state;
 	const struct run_name *later_run;
-	const char *conflict;      /* a clone's note */
-	const char *stops_pruning; /* that, or the store's standing */
-	bool awaits_take_over;     /* it is this site's backup, which a take-over would continue */
-	bool later_run_suggests_rollback; /* only then can it be the sign of a rollback */
+	const char *conflict;      /* the finding about a clone's conflict marker */
+	const char *stops_pruning; /* why the clone state or a conflict marker stops pruning */
+	/* The destination has the original's backup, which a take-over would continue. */
+	bool awaits_take_over;
+	/* The later run began after every recorded run. One that only overlaps an unfinished run is
+	 * no evidence of a rollback. */
+	bool later_run_suggests_rollback;
 };
 
 /* With `takes_over` there is no refusal. It writes nothing. */
@@ -55,7 +58,7 @@ MUST_CHECK struct error *backup_survey_save(
 MUST_CHECK struct error *backup_record_restored(
 	struct op *op, struct engine *engine, struct uuid run);
 
-/* Records a later run as known, and leaves a note for the store that wrote it. */
+/* Records a later run as known, and leaves a conflict marker for the store that wrote it. */
 MUST_CHECK struct error *backup_survey_mark_conflict(struct op *op, struct backup_store *store,
 	struct engine *engine, const struct backup_survey *survey);
 

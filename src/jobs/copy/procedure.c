@@ -483,7 +483,7 @@ static struct error *switch_over(struct op *op, struct run *run)
 	copy->host->announce(copy, "Opening the new store.");
 	for (int tries = 1;; tries++, clock_sleep_ns(NS_PER_S)) {
 		struct error *err = store_set_origin(op, copy->target.engine, run->mark.run_id);
-		/* The target may have written tokens before the copy replaced its standing. */
+		/* The target may have written tokens before the copy replaced its clone state. */
 		err = err ? err : clone_state_request_counter_jump(op, copy->target.engine);
 		err = err ? err : restore_mark_set(op, copy->target.engine, NULL);
 		if (!err || !error_is_outage(err) || tries == OPEN_TRIES)

@@ -440,7 +440,7 @@ static struct error *step_helper(struct op *op, struct task_run *task, bool *ret
 	if (!task->own) {
 		TRY(open_work(op, task));
 		struct backup_work *work = task->own;
-		/* A copy inherits the tasks of the site's run. */
+		/* A copy inherits the tasks of the original's run. */
 		struct backup_survey survey;
 		if (features_allow(FEATURE_LEVEL_7))
 			TRY(backup_survey_to_write(

@@ -60,6 +60,8 @@ size_t dkim_verify(struct op *op, struct resolver *resolver, struct split_messag
 {
 	struct dkim_result *results = ARENA_ARRAY(&op->arena, struct dkim_result, limit);
 	size_t count = 0;
+	/* The first round verifies the author's signatures, so that other signatures cannot use up
+	 * the limit before them. */
 	for (int round = 0; round < 2; round++) {
 		for (size_t i = 0; i < message->field_count && count < limit; i++) {
 			const struct header_field *field = &message->fields[i];

@@ -153,7 +153,7 @@ struct rule_firing {
 
 struct rule_addresses {
 	struct slice address;
-	struct slice sender; /* of their envelope; with a NULL pointer, it stays */
+	struct slice sender; /* the new envelope sender; a NULL pointer keeps the original one */
 	struct rule_addresses *next;
 };
 

@@ -38,7 +38,8 @@ static void log_unchecked(struct op *op, const struct error *err)
 		log_warn(op, "standing-unchecked", FIELD_ERROR(op, err));
 }
 
-/* The list of nodes forgets a name after a day, so the tasks speak for an older snapshot. */
+/* The list of nodes forgets a name after a day, so the name in an older snapshot is taken from its
+ * tasks. */
 static struct error *find_former_name(struct op *op, struct clone_monitor *monitor)
 {
 	struct node_info *nodes;
@@ -106,7 +107,8 @@ static void record_evidence(struct arena *arena, struct clone_state *state, cons
 	if (found->behind_version)
 		state->behind_version = found->behind_version;
 
-	/* A site below FEATURE_CLONE_STATE has recorded no name, and would not answer a token. */
+	/* An original below FEATURE_CLONE_STATE has recorded no name and writes no conflict marker,
+	 * so only its former name can reveal a copy. */
 	if (!state->revision)
 		clone_state_set_name(arena, state, slice_from_cstr(found->former_name));
 	clone_state_set_name(arena, state, found->name);
@@ -210,7 +212,7 @@ static struct error *report_held(struct op *op, void *context, uint64_t *ret_pau
 	bool found = false;
 	*ret_pause_ns = RETRY_NS;
 	TRY(clone_state_get(op, monitor->token.engine, &state));
-	/* This node was running already, or could not read the standing at its start. */
+	/* This node was running already, or could not read the clone state at its start. */
 	if (state.duties & RECOVERY_HOLD_QUEUE)
 		return recovery_hold_queue(op, monitor->storage, monitor->queue);
 

@@ -1,7 +1,7 @@
 #pragma once
 
-/* A server's part in docs/design/copies.md: it looks for a rollback at its start, advances the
- * token, and reports the store's standing. */
+/* The monitor looks for a rollback when the server starts, advances the token, and reports the
+ * clone state to health. storage/copies/clone_state.c defines the terms. */
 
 #include "mta/queue/queue.h"
 #include "programs/runtime/storage.h"

@@ -15,7 +15,7 @@ static enum postgresql_recovery_step in_database(enum recovery_step step)
 }
 
 /* A node must start during an outage of Cassandra, and with a damaged file for a last backup. The
- * standing's watch then asks again. */
+ * clone monitor checks again later. */
 static struct error *is_due(
 	struct op *op, const struct storage *storage, enum recovery_step step, bool *ret_is)
 {

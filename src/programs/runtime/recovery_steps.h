@@ -1,7 +1,7 @@
 #pragma once
 
-/* What a node does before it serves from a store that may have lost commits. A duty ends only when
- * it is done, so a crash repeats it. */
+/* A node runs these steps before it serves from a store that may have lost commits. A step is
+ * cleared only after it is done, so a crash repeats it. */
 
 #include "mta/queue/queue.h"
 #include "programs/runtime/storage.h"

@@ -1,3 +1,73 @@
+/* This folder decides whether a store may remove content from its bucket and prune its backup.
+ *
+ * A clone, such as a copied VM or database, has the original's installation id, bucket and backup
+ * destination, but not its newer rows. It would remove the original's new mail as orphans. A store
+ * that was rolled back has the same gap, and would also reuse UIDs and send its queue again.
+ * Neither can tell that from its own rows, so each store compares them with what it finds in the
+ * bucket and at the destination. docs/design/copies.md has the full rules.
+ *
+ * TERMS
+ *
+ * Clone state: the record, one for each data centre, that holds the results (schema/clone_state.h).
+ *
+ * Token: a counter and a random number, stored in the clone state and as the name of an empty
+ * object in each bucket. The store advances it every five minutes, which is one period. A token in
+ * a bucket is foreign if its counter is at least the store's and its random number differs. Tokens
+ * require feature level 7; the invariants about them do not hold below it.
+ *
+ * Conflict marker: an object that a store writes when it finds a foreign token, or a later backup
+ * run that it has not recorded. It tells the other store that there are two.
+ *
+ * Evidence: a foreign token or a conflict marker in a bucket. jobs/backup/survey.c evaluates what
+ * is at the backup destination.
+ *
+ * Take-over: the operator's statement that this store is the only one left.
+ *
+ * Counter jump: an advance of the counter past every token in the buckets. It follows a take-over,
+ * failover, restore or import, after which the buckets may have tokens that the rows lack.
+ *
+ * Recovery step: work that must follow a rollback, namely renewing UIDVALIDITY and putting the
+ * queue on hold (programs/runtime/recovery_steps.c).
+ *
+ * STATES
+ *
+ *   State          Entered by                   Removes and prunes  Backs up  Publishes
+ *   current        a new store, or a take-over  yes                 yes       tokens
+ *   contested      evidence                     no                  yes       conflict markers
+ *   possible copy  adoption, a new server.name  no                  yes       nothing
+ *                  or a damaged record
+ *   known copy     adoption or a new name with  no                  no        nothing
+ *                  backup.stop_on_copy; import
+ *
+ * The table is about the original's bucket and destination. A copy writes and prunes at a
+ * destination of its own, and an import that has filled its own bucket removes from that.
+ *
+ * INVARIANTS
+ *
+ * (1) Only this file changes the clone state's row, by compare-and-set after a serial read.
+ *
+ * (2) Only a take-over makes a store current again. Evidence stays recorded after the object that
+ *     showed it has gone.
+ *
+ * (3) A token is in the rows before it is in a bucket, and a node lists the buckets before it reads
+ *     the rows. So a store without a clone never finds a foreign token, unless it has lost commits.
+ *
+ * (4) The counter advances only after the previous token is in every bucket, except in a jump. So
+ *     a store whose writes fail cannot overtake its clone unnoticed.
+ *
+ * (5) After its start, and after each counter jump, a node removes no content until it has
+ *     completed TOKEN_WAIT_PERIODS periods in a row without evidence. By then another running store
+ *     has advanced its own token or written a conflict marker. Only `gc --only-copy` and commands
+ *     that fill a store skip this wait, as does the removal of a probe.
+ *
+ * (6) A node reads the clone state and lists the buckets again before each batch of removals. If
+ *     either fails, it removes nothing.
+ *
+ * (7) Recovery steps are stored in the same write as the evidence of the rollback, and each is
+ *     cleared only after it is done. So a crash repeats a step, and never skips it.
+ *
+ * (8) No state refuses a client. A false alarm pauses removals and backups, and loses no mail. */
+
 #include "storage/copies/clone_state.h"
 
 #include "base/clock.h"
@@ -51,7 +121,7 @@ static struct error *write_import(struct op *op, struct engine *engine, struct s
 	return engine_write(engine, op, &put, 1, DURABLE_HERE);
 }
 
-/* Also prepares the CAS that replaces the record. */
+/* Reads the first row that is not damaged, and prepares the CAS that replaces it. */
 static struct error *read_record(struct op *op, struct engine *engine, enum read_level level,
 	struct clone_state *ret_state, struct cas *ret_cas)
 {
@@ -128,7 +198,7 @@ struct error *clone_state_change(struct op *op, struct engine *engine, clone_sta
 	}
 }
 
-/* ---- Questions ---- */
+/* ---- Queries ---- */
 
 static bool owns(const struct clone_state *state, struct slice destination)
 {
@@ -266,7 +336,7 @@ struct error *clone_state_request_counter_jump(struct op *op, struct engine *eng
 		       : NULL;
 }
 
-/* Nothing is recorded in an embedded store that has no standing yet. The server looks for the
+/* Nothing is recorded in an embedded store that has no clone state yet. The server looks for the
  * store's former server.name only when it creates that record at its start. */
 static void record_renewal(struct arena *arena, struct clone_state *state, const void *engine)
 {
@@ -294,7 +364,8 @@ static void become_current(struct arena *arena, struct clone_state *state, const
 	state->leap = JUMP_AFTER_TAKE_OVER;
 }
 
-/* The leap comes first, or an import would take its source's tokens for a sign. */
+/* The counter jump is requested before the import's mark is cleared. Otherwise an imported store
+ * would mistake its source's tokens for those of a clone. */
 struct error *clone_state_take_over(struct op *op, struct engine *engine)
 {
 	TRY(clone_state_change(op, engine, become_current, NULL, NULL));

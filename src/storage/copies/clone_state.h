@@ -1,7 +1,7 @@
 #pragma once
 
-/* The owner of the record that says whether this store is the current one. docs/design/copies.md
- * lists its states. Any thread. */
+/* Reads and changes the clone state, which says whether this store is the current one. The comment
+ * at the top of clone_state.c defines the terms, states and invariants. Any thread. */
 
 #include "storage/engine/engine.h"
 #include "storage/schema/clone_state.h"
@@ -22,7 +22,7 @@ typedef void (*clone_state_edit)(
 MUST_CHECK struct error *clone_state_change(struct op *op, struct engine *engine,
 	clone_state_edit edit, const void *context, struct clone_state *ret_state);
 
-/* ---- Questions. A text says why, and what to do. NULL: nothing is in the way. ---- */
+/* ---- Queries. A returned text gives the reason and the remedy; NULL means no obstacle. ---- */
 
 static inline bool clone_state_shares_bucket(const struct clone_state *state)
 {
@@ -35,19 +35,20 @@ const char *clone_state_stops_backups(
 const char *clone_state_stops_pruning(
 	struct arena *arena, const struct clone_state *state, struct slice destination);
 const char *clone_state_finding(struct arena *arena, const struct clone_state *state);
-/* The end of a finding that may mean a rollback. */
+/* Returns the advice on UIDVALIDITY that ends a finding about a possible rollback. */
 const char *clone_state_renewal_advice(bool was_renewed);
 
 /* ---- Changes ---- */
 
-/* For an edit. A name that differs from the last one makes the store a copy. */
+/* A clone_state_edit calls this. A name that differs from the last one makes the store a copy. */
 void clone_state_set_name(struct arena *arena, struct clone_state *state, struct slice name);
 
 MUST_CHECK struct error *clone_state_mark_adopted(struct op *op, struct engine *engine);
 MUST_CHECK struct error *clone_state_mark_imported(
 	struct op *op, struct engine *engine, bool shares_bucket);
 
-/* The rows may lack this store's own last tokens, as after a failover. */
+/* The caller requests a jump when the rows may lack this store's own last tokens, as after a
+ * failover. Until the jump, no token counts as foreign. */
 MUST_CHECK struct error *clone_state_request_counter_jump(struct op *op, struct engine *engine);
 
 /* Records that every account has a new UIDVALIDITY. A cluster needs feature level 8 for that. */
@@ -55,10 +56,12 @@ MUST_CHECK struct error *clone_state_record_renewal(struct op *op, struct engine
 
 MUST_CHECK struct error *clone_state_take_over(struct op *op, struct engine *engine);
 
-/* Lets a copy write and prune there. For an import, `takes_over` makes it a full take-over. */
+/* Lets a copy write and prune at the destination. For an import, `takes_over` makes it a full
+ * take-over. */
 MUST_CHECK struct error *clone_state_own_destination(
 	struct op *op, struct engine *engine, struct slice destination, bool takes_over);
 
-/* Both are sets of enum recovery_step. Below FEATURE_CLONE_STATE it does nothing. */
+/* `added` and `done` are sets of enum recovery_step. Below FEATURE_CLONE_STATE, the call does
+ * nothing. */
 MUST_CHECK struct error *clone_state_change_recovery_steps(
 	struct op *op, struct engine *engine, unsigned added, unsigned done);

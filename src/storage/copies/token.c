@@ -13,8 +13,8 @@ HEALTH_SIGNAL(token_is_refused, HEALTH_STORAGE, 3,
 	"quota, or check the permissions of s3.access_key. To make room instead, stop every other "
 	"copy of this store, purge mail from the vault, and run `holdfastctl gc --only-copy`");
 
-/* A leap also passes the tokens that a failover has lost while they were on their way to a bucket.
- */
+/* The counter jumps this far beyond the highest listed token, because a token that a failover has
+ * lost may still be on its way to a bucket. */
 #define COUNTER_JUMP 1000
 
 struct marker {
@@ -23,7 +23,7 @@ struct marker {
 	uint64_t count, nonce;
 };
 
-/* The tokens and notes of this installation and data centre. */
+/* A listing has the tokens and conflict markers of this installation and data centre. */
 struct marker_listing {
 	const struct token *token;
 	const char *prefix; /* of new names */
@@ -107,9 +107,10 @@ static struct error *remove_outdated(
 	return NULL;
 }
 
-/* ---- Signs ---- */
+/* ---- Evidence ---- */
 
-/* A data centre that was out may have got its rows back from another, without the last ones. */
+/* Returns when this data centre's state last changed. One that was out of service may have got its
+ * rows back from another, without its last tokens. */
 static uint64_t site_changed_us(const struct marker_listing *listing)
 {
 	struct sites *sites = listing->token->engine->sites;
@@ -194,7 +195,7 @@ static void record_evidence(struct arena *arena, struct clone_state *state, cons
 
 struct advance {
 	const struct marker_listing *listing;
-	uint64_t revision; /* of the record that the sighting was compared with */
+	uint64_t revision; /* of the record that the listing was compared with */
 };
 
 static void advance(struct arena *arena, struct clone_state *state, const void *context)
@@ -274,7 +275,7 @@ struct error *token_round(struct op *op, struct token *token, bool ends_period)
 	struct error *err = is_in_use(token) ? run_round(op, token, ends_period) : NULL;
 	if (!err && ends_period)
 		health_clear(&token_is_refused);
-	/* The same outage may have kept a running site from answering. */
+	/* The same outage may have kept the original from writing its conflict marker. */
 	if (err && token->periods_waited < TOKEN_WAIT_PERIODS)
 		token->periods_waited = 0;
 	return err;

@@ -19,7 +19,7 @@ struct node {
 	bool is_busy, has_ended_period;
 };
 
-/* The first two nodes are the site's. */
+/* The first two nodes are the original's. */
 enum { CLONE = 2, NODES };
 
 static struct {
@@ -286,7 +286,7 @@ static void two_tokens_with_one_count_are_evidence_of_a_clone(void **state)
 	w.nodes[CLONE].has_ended_period = w.nodes[0].has_ended_period = false;
 	act(&w.nodes[CLONE]);
 
-	/* The site lists the bucket before the clone's token arrives. */
+	/* The original lists the bucket before the clone's token arrives. */
 	memcpy(w.names[1], w.names[0], sizeof(w.names[0]));
 	w.names[0][0] = w.names[1][0] = '\0';
 	act(&w.nodes[0]);

@@ -1,7 +1,8 @@
 #pragma once
 
-/* Whether a store is the current one: docs/design/copies.md. Only storage/copies/clone_state.c
- * reads and writes the row. */
+/* The clone state says whether a store is the current one. Only storage/copies/clone_state.c reads
+ * and writes the row, and it defines the terms. The table and its columns have stored names, which
+ * differ from those terms and must not change. */
 
 #include "storage/schema/keys.h"
 
@@ -10,14 +11,14 @@ enum clone_evidence { EVIDENCE_NONE, EVIDENCE_FOREIGN_TOKEN, EVIDENCE_CONFLICT_M
 enum counter_jump { JUMP_NONE, JUMP_AFTER_LOSS, JUMP_AFTER_TAKE_OVER };
 
 enum recovery_step {
-	RECOVERY_RENEW_UIDVALIDITY = 1, /* UIDVALIDITY, before a node serves */
-	RECOVERY_HOLD_QUEUE = 2,        /* likewise */
-	RECOVERY_REPORT_HELD = 4,       /* until the held mail is released */
+	RECOVERY_RENEW_UIDVALIDITY = 1, /* done before a node serves */
+	RECOVERY_HOLD_QUEUE = 2,        /* done before a node serves */
+	RECOVERY_REPORT_HELD = 4,       /* pending until the held mail is released */
 };
 
 struct clone_state {
 	uint64_t revision;
-	uint8_t duties;    /* enum recovery_step */
+	uint8_t duties;    /* the pending steps, a set of enum recovery_step */
 	struct slice name; /* the last explicit server.name of an embedded store */
 
 	uint8_t copy;              /* enum copy_certainty */
@@ -28,10 +29,10 @@ struct clone_state {
 	uint64_t behind_version; /* of the backup's state row, when a later run was found */
 
 	uint64_t count, nonce;  /* the token; 0: there is none yet */
-	uint8_t leap;           /* enum counter_jump: the next token passes all that a bucket has */
-	uint64_t leapt_to;      /* the count after the last leap */
-	uint64_t notes_from;    /* notes with a lower count are void */
-	uint64_t site_since_us; /* the last change of the data centre's state that had its leap */
+	uint8_t leap;           /* enum counter_jump: why a jump is pending */
+	uint64_t leapt_to;      /* the counter after the last jump */
+	uint64_t notes_from;    /* conflict markers with a lower counter are ignored */
+	uint64_t site_since_us; /* the data centre's last change of state that caused a jump */
 
 	/* When every UIDVALIDITY was last renewed, and the token's count then. Feature level 8. */
 	uint64_t renewed_us, renewed_count;

@@ -93,7 +93,7 @@ enum postgresql_command {
 	POSTGRESQL_CHECK,
 	POSTGRESQL_CREATE,
 	POSTGRESQL_UPGRADE,      /* also accepts the timeline that pg_upgrade has reset */
-	POSTGRESQL_ADOPT,        /* accepts a restored database, and asks for both duties */
+	POSTGRESQL_ADOPT,        /* accepts a restored database, and requests both recovery steps */
 	POSTGRESQL_ADOPT_COPY,   /* accepts one that has lost nothing */
 	POSTGRESQL_SWITCHOVER,   /* pauses writes, so that a promotion provably loses nothing */
 	POSTGRESQL_BEGIN_IMPORT, /* creates, and discards an earlier release's unfinished import */
