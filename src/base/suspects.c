@@ -1,3 +1,9 @@
+/* The mapped file is a hash table of fixed size. A slot counts the threads that work on one item in
+ * one step, and the crashes that the item was present at. A start that finds the file still marked
+ * as running adds a crash to every slot that was in use. That blames harmless items too, so an item
+ * is cleared when it survives its step. Suspects take turns, so that the next crash falls on only
+ * one of them. */
+
 #include "base/suspects.h"
 
 #include <errno.h>

@@ -1,3 +1,9 @@
+/* Loading has two phases. The first reads the file and then the environment, which overrides it,
+ * and validates each value without storing it. Only the second phase writes the settings'
+ * variables, so a bad file changes nothing. Each value is also kept as text, with its line. A
+ * reload compares those texts to find what has changed, and keeps the previous ones so that it can
+ * be undone. */
+
 #include "base/config/config.h"
 
 #include <assert.h>
