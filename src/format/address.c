@@ -1,3 +1,9 @@
+/* The parser makes one pass and never fails. It reads a run of words, and the next character tells
+ * what they were: a group's name before ":", a display name before "<", or a local part. An address
+ * without a display name takes its last comment as one. After a malformed address, the parser
+ * resumes at the next separator or at text that looks like another address, so that one mistake
+ * does not hide the remaining addresses. */
+
 #include "format/address.h"
 
 #include "base/buf.h"

@@ -1,3 +1,9 @@
+/* Dates are converted by arithmetic on the Gregorian calendar, without the C library, so neither
+ * the locale nor the process's time zone affects them. The RFC 5322 parser is lenient, because it
+ * reads what any mail program has written: it ignores the day of the week, and takes a missing or
+ * unknown zone for UTC. The IMAP parsers reject trailing text, because a client can be told of its
+ * mistake. Both kinds reject a day that does not exist. */
+
 #include "format/date.h"
 
 static const char month_names[12][4] = {

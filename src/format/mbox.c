@@ -1,3 +1,9 @@
+/* An mbox file does not say which variant it is, and writers differ in how they quote "From ". So
+ * the end of a message is found by evidence. A Content-Length is trusted only if it leads exactly
+ * to a separator or to the end of the file. Otherwise the lines are scanned, and a "From " line
+ * separates only if its date and the lines around it support that. Splitting copies nothing; the
+ * quoting is removed in a separate step. */
+
 #include "format/mbox.h"
 
 #include <stdio.h>

@@ -1,3 +1,9 @@
+/* Real mail often breaks the MIME grammar, so nothing here fails. A malformed type becomes
+ * text/plain, junk between parameters is skipped, and an unterminated quote or comment runs to the
+ * end of the field. Values point into the header unless they must be unescaped, unfolded or joined.
+ * The number of parameters is limited, which bounds the quadratic work of joining RFC 2231
+ * continuations. */
+
 #include "format/mime_field.h"
 
 #include "base/buf.h"

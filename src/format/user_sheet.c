@@ -1,3 +1,9 @@
+/* Other systems export users under many column titles, so a title is reduced to its letters and
+ * digits and looked up in a table of synonyms. Unknown columns are listed as ignored. Two columns
+ * with the same meaning are an error, because either one could be the intended one. A fault in a
+ * row's values is stored with that row and does not end the parse, so that one run can report all
+ * such rows. */
+
 #include "format/user_sheet.h"
 
 #include "base/buf.h"

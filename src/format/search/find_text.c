@@ -1,3 +1,9 @@
+/* One walk over the MIME tree passes each text to a visitor, and a search is just a visitor that
+ * stops at the first match. Memory is released after each part, so only one part's decoded text is
+ * held at a time. A header field is offered in up to three forms, because the user may type an
+ * address or a space otherwise than the sender wrote it. An attached message in a transfer encoding
+ * is decoded and walked too, to a limited depth. */
+
 #include "format/search/find_text.h"
 
 #include "base/buf.h"

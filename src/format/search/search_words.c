@@ -1,3 +1,9 @@
+/* The tokenizer makes one pass over the text, with a fast path for ASCII. Folding has already
+ * decomposed the letters, so dropping an accent means skipping a combining mark. Scripts that are
+ * written without spaces are split with ICU's dictionaries. Two words are compared for equality,
+ * then as a prefix, and only then by edit distance. Words have a maximum length, so that
+ * computation needs only a small fixed table. */
+
 #include "format/search/search_words.h"
 
 #include <assert.h>

@@ -1,3 +1,9 @@
+/* Most mail is ASCII or valid UTF-8, and ICU is slow in comparison, so conversion and folding avoid
+ * ICU where they can. Folding lowers the case of ASCII runs directly, and passes only the rest to
+ * ICU. Normalisation needs buffers many times the size of its input, so long text is folded in
+ * pieces of at most 64 KiB. A search carries the end of each piece over to the next, and so finds a
+ * match that spans both. */
+
 #include "format/text/charset.h"
 
 #include <unicode/ucnv.h>

@@ -1,3 +1,9 @@
+/* The converter makes one pass over the document and builds no tree, so unbalanced or deeply nested
+ * tags cost nothing extra. A tag only decides whether the line ends, and whether the element's
+ * content is skipped. Link targets and descriptions are collected in a second buffer, so that they
+ * do not split a phrase of the text. Once a tag is found to have no end, no further tag is parsed;
+ * looking for each one's end would take quadratic time. */
+
 #include "format/text/html_text.h"
 
 #include "base/buf.h"
