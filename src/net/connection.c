@@ -1,3 +1,9 @@
+/* A connection is a libevent bufferevent and a phase (enum connection_phase). STARTTLS replaces the
+ * bufferevent with one for OpenSSL on the same socket, and compression is a layer above either. A
+ * connection has no timer of its own: once a second, each reactor checks its list for late
+ * handshakes, slow readers and lingering closes. A closed connection is freed by a later reactor
+ * task, because the close may come from one of its own callbacks. */
+
 #include "net/connection.h"
 
 #include <errno.h>

@@ -1,3 +1,9 @@
+/* Reactor 0 owns all listeners and accepts every connection. It reads a load balancer's PROXY
+ * header first, so that the limit per address applies to the real client. An admitted connection
+ * goes to the next reactor in turn, and stays there. Once the reactors run, other threads change a
+ * listener only by posting a call to reactor 0 and waiting for it, so the listeners need no
+ * lock. */
+
 #include "net/net.h"
 
 #include <assert.h>

@@ -1,3 +1,9 @@
+/* Each certificate has its own OpenSSL context. A connection starts on the default context, and the
+ * SNI callback moves it to the first configured certificate that covers the name, or else to a
+ * domain's certificate. Configured certificates for that name with other key types are added to the
+ * connection, so that OpenSSL can serve both RSA and ECDSA clients. A client that asks for an
+ * unknown name gets the default certificate. */
+
 #include "net/tls.h"
 
 #include <assert.h>

@@ -1,3 +1,9 @@
+/* A lane grows by keeping one spare thread, up to its limit, and other idle threads end after 20
+ * seconds. In the store, bulk and deliver lanes, a task must be admitted before it is queued: first
+ * within its account's share of the threads, and then within its tenant's. A task over either share
+ * waits in a backlog, and the end of a task admits the next. So one busy account or tenant cannot
+ * occupy a whole lane. */
+
 #include "net/session/lane.h"
 
 #include <assert.h>

@@ -1,4 +1,8 @@
-/* Implements session/proxy.h. Once started, a proxy lives on its session's reactor. */
+/* Once started, a proxy lives on its session's reactor and replaces the connection's callbacks, so
+ * no command is framed any more. The lease is renewed on demand: if data arrives after the lease
+ * has run out, neither side is read while a worker asks `may_go_on`, which may block. An idle
+ * session is checked from the connection's tick. Reading from one side also pauses while too much
+ * waits for the other, which bounds the memory. */
 
 #include "net/session/proxy.h"
 

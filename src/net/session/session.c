@@ -1,3 +1,9 @@
+/* This file schedules and runs a session's steps. next_work derives the next step from the
+ * session's state, under the session's lock, and the `busy` flag keeps a second step from starting.
+ * Work for a lane or the reactor is only marked while the lock is held; it is submitted after the
+ * unlock, with a reference that keeps the session alive. Quick pipelined commands run in one turn,
+ * so that they share a thread switch and a write. */
+
 #include "net/session/session.h"
 
 #include <assert.h>
