@@ -1,3 +1,9 @@
+/* Computes a partition's replicas as Cassandra does, so that a request can go straight to a node
+ * that has the data. The Murmur3 token of the routing key is looked up among the sorted tokens, and
+ * the ring is walked from there by the rules of the keyspace's replication strategy. The result
+ * only orders the nodes. If the keyspace or its strategy is unknown, the plan still lists them, and
+ * the node that gets the request forwards it. */
+
 #include "wire/cql/cql_ring.h"
 
 #include <stdlib.h>

@@ -1,3 +1,9 @@
+/* libunbound parses answers from the network, so it runs in a process with few rights. On x86-64
+ * and AArch64 the child cannot even connect a socket: its filter turns connect(2) into a signal,
+ * whose handler asks the server for a socket to one of the configured resolvers. The child also
+ * parses the DNS packet, follows CNAMEs and expands compressed names, so that the server receives
+ * only a simple list of records. */
+
 #include "wire/dns/child.h"
 
 #include <arpa/nameser.h>

@@ -1,3 +1,9 @@
+/* A libcurl handle serves one request at a time, and keeps its connections open afterwards. So the
+ * client has a stack of idle handles: a request takes the latest one, or makes a new one, and
+ * returns it at the end. The lock covers only that stack, and requests run in parallel. The options
+ * are set again for every request, so that a changed password file takes effect and the timeout
+ * fits the operation's deadline. */
+
 #include "wire/http/http.h"
 
 #include <stdlib.h>

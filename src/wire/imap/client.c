@@ -1,3 +1,9 @@
+/* libcurl connects, negotiates TLS and logs in. From then on it only carries bytes, and this file
+ * writes the commands and cuts the responses itself. The server is not trusted, so the size and
+ * number of its responses are limited, and a command has both an idle and a total deadline. Waits
+ * are split into short polls, so that a cancellation is noticed. Exchange and Gmail report some
+ * throttling only in a response's text, which is therefore matched by its wording. */
+
 #include "wire/imap/client.h"
 
 #include <errno.h>

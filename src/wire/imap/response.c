@@ -1,3 +1,9 @@
+/* Parsing has two stages. The first finds the end of a response from line ends and literal sizes
+ * alone, and resumes where it stopped as more input arrives. It refuses an oversized literal by its
+ * announced size, without waiting for the bytes. The second stage parses the complete response, and
+ * its data only when the caller asks. Unknown values are skipped without recursion, so a server's
+ * extensions neither fail the parse nor exhaust the stack. */
+
 #include "wire/imap/response.h"
 
 #include "base/buf.h"

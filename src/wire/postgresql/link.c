@@ -1,3 +1,9 @@
+/* libpq runs in non-blocking mode, and this file waits in poll(), so that connecting and every
+ * statement have a deadline. The main concern is whether a failed statement may have committed.
+ * Only an error that the server itself reports, in a class that implies a rollback, counts as
+ * certain; a timeout or a lost connection does not. Behind a pooler, a link has no server session
+ * of its own, so it prepares no statements and changes no settings. */
+
 #include "wire/postgresql/link.h"
 
 #include <assert.h>
