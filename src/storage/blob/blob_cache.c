@@ -1,3 +1,9 @@
+/* One LRU cache holds three kinds of entry, under keys derived from the blob's id: small content
+ * whole, the start of large content, and blocks that were read ahead. Small content is also cached
+ * when it is stored, because new mail is usually read soon. Errors are not cached. A read with
+ * op->bypasses_cache neither uses nor fills the cache, so that a check of the store sees what the
+ * store really has. */
+
 #include "storage/blob/blob_cache.h"
 
 #include <stdlib.h>

@@ -1,3 +1,8 @@
+/* The content store on a local file system. Each file begins with the SHA-256 of its content, which
+ * this layer verifies only when the whole content is read. A put is refused unless it leaves a
+ * reserve of free space for the row store. There is no index: listing and cleaning up walk all
+ * 65,536 folders in a fixed order, so both can resume where they stopped. */
+
 #include "storage/blob/blob_file.h"
 
 #include <dirent.h>

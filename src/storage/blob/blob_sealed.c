@@ -1,3 +1,9 @@
+/* Sealed content is recognised by its first bytes, so plain and sealed blobs can share a store, and
+ * a change of the settings rewrites nothing. A partial read fetches the header, and then only the
+ * frames that cover its range. Headers are cached, so that a download in pieces does not fetch the
+ * header for each piece. With keys, unencrypted content is refused by default, because anyone who
+ * can write to the store below could have put it there. */
+
 #include "storage/blob/blob_sealed.h"
 
 #include <openssl/crypto.h>

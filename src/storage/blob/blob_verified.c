@@ -1,3 +1,9 @@
+/* A partial read is widened to whole blocks, which are compared with the XXH3 checksums in the
+ * content's row. A mismatch alone does not count as damage, because the row may be what is wrong.
+ * The content is then read whole, and the store's own checksum decides. So the row can be written
+ * without a sync, and losing it costs only time. Puts and removals also pass through here into the
+ * embedded engine's change log, if one is being kept. */
+
 #include "storage/blob/blob_verified.h"
 
 #include <stdlib.h>

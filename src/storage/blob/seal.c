@@ -1,3 +1,9 @@
+/* The header has a fixed part and then the stored length of each frame, from which a reader
+ * computes where any frame lies. A frame holds up to 64 KiB of content. It is compressed with zstd
+ * if compression is on and makes it smaller. With a key, it is then encrypted with AES-256-GCM. The
+ * nonce is the frame's number, and the tag also covers the fixed header, so a frame fails to
+ * decrypt if it is moved to another position or another blob. */
+
 #include "storage/blob/seal.h"
 
 #include <openssl/evp.h>

@@ -1,3 +1,9 @@
+/* Publishing only queues a notification, so no callback runs on the publisher's thread. The hub's
+ * one thread passes the notification to the other nodes that subscribe to the account, and to one
+ * node of each work group. As with a broker, work is pending until its node acknowledges it, and
+ * returns to the group if the node stops. Every queue is bounded, and an overflow is reported to
+ * all nodes as a gap. */
+
 #include "storage/bus/local.h"
 
 #include <assert.h>

@@ -1,3 +1,9 @@
+/* A checkpoint is a folder with copies of a few small files and the engine's own checkpoint of the
+ * rows. Content is not copied. Instead, one lock makes checkpoints and rounds of content removal
+ * exclude each other, so the content that the rows name stays in place. The list of checkpoints is
+ * only in memory. No timer runs: expired checkpoints are dropped when the list is next used, which
+ * includes the start of each round of removal. */
+
 #include "storage/checkpoint/checkpoint.h"
 
 #include <errno.h>

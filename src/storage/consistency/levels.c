@@ -1,3 +1,9 @@
+/* Reads, writes and deletes each have their own fallback state, which one lock guards. After a
+ * switch to the fallback level, background probes test the primary level, so that clients do not
+ * wait for it to fail again. A normal read may fall back only if both read levels see every
+ * acknowledged write; otherwise it runs at one fixed level. A CAS is never retried here, because a
+ * CAS that reports a failure may still have been applied. */
+
 #include "storage/consistency/levels.h"
 
 #include <stdlib.h>

@@ -1,3 +1,9 @@
+/* Applying and repairing both group the changes by row, and fold each row's changes in memory.
+ * Applying reads a stored row only if all its changes are edits, because a put or a delete does not
+ * depend on the old value. Repairing computes the rows from the changes alone, and compares them
+ * with the stored ones in batches. A row that differs is checked against later commits before it
+ * counts as damaged, because the account may change during the comparison. */
+
 #include "storage/consistency/projection.h"
 
 #include "base/hash_map.h"

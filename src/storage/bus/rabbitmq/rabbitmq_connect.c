@@ -1,3 +1,9 @@
+/* Connects to the broker, and declares the exchanges and queues on every new connection. Each work
+ * group has a durable quorum queue, which the nodes share. Each node also has a temporary queue,
+ * which is bound only to the slots of the accounts that it subscribes to; a slot is a routing key
+ * that many accounts share. A newly subscribed account is reported as changed once its slot is
+ * bound, because a notification may have been missed until then. */
+
 #include "storage/bus/rabbitmq/rabbitmq_private.h"
 
 #include <stdlib.h>

@@ -1,3 +1,9 @@
+/* Looks for faults in how the Cassandra cluster is run: absent hosts, risky settings, clock skew,
+ * the replication of system_auth, overdue repairs and a changed schema. Ordinary queries succeed
+ * despite these, so the checks read Cassandra's system tables and this node's record of absent
+ * hosts. Each finding is a sentence for the operator, and a check that fails does not stop the
+ * others. */
+
 #include "storage/engine/cassandra/cassandra_private.h"
 
 #include <stdio.h>

@@ -1,3 +1,9 @@
+/* Derives the Cassandra schema from the table declarations, and compares it with system_schema.
+ * Every table has the same three blob columns, and a CAS table has static ones too. Checking,
+ * creating and upgrading all begin with that comparison, so a foreign or newer table stops them
+ * before any change. A difference is a fault if it endangers data, and otherwise a matter of
+ * tuning. The format version is kept in each table's comment. */
+
 #include "storage/engine/cassandra/cassandra_private.h"
 
 #include <stdio.h>

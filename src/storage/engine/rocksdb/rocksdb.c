@@ -1,3 +1,9 @@
+/* All tables share two column families: one for ordinary rows, and one whose large values go to
+ * blob files. A plain row carries a version, and the higher version wins. A merge operator decides
+ * that for ordinary rows, so writing them needs no lock. A CAS, and a write of a large row, read
+ * before they write, so they hold a lock stripe of the partition. Once a damaged file is found,
+ * compactions stay off, because a compaction that read the damage would end all writes. */
+
 #include "storage/engine/rocksdb/rocksdb.h"
 
 #include <errno.h>
