@@ -1,3 +1,9 @@
+/* An entry is a format byte followed by items. In format 2, an item is its kind, its length, a
+ * mailbox id and the fields of that kind. The length lets nodes of different releases share a log:
+ * a reader skips an unknown item that is marked optional, and ignores bytes after the fields that
+ * it knows. So new fields go at the end of an item. A decoding failure sets a flag in the reader,
+ * and becomes ERR_CORRUPT before the item is returned. */
+
 #include "mail/model/log_entry.h"
 
 struct buf log_entry_begin(struct arena *arena)

@@ -1,3 +1,9 @@
+/* The equal_body table maps a keyed digest of a body and its domain to a blob. The row is only a
+ * pointer to a candidate: an append compares the stored bytes with its own before it joins the
+ * blob, unless the same delivery has just done so. So the rows need no CAS and no durable write.
+ * Lookups and comparisons get only a part of the operation's time, and when one fails, the body is
+ * simply stored again. */
+
 #include "mail/store/content/equal_bodies.h"
 
 #include "node/clock_guard.h"

@@ -1,3 +1,9 @@
+/* A read finds the cursor through a thread-local pointer, so the code between the loop and the read
+ * needs no parameter for it. When a read goes past the current window, the next window of messages
+ * is fetched concurrently. A window is bounded by a count, by a shared memory budget and, if it
+ * goes into the cache, by a share of that. Reading ahead never fails a read: after an error, the
+ * ordinary read runs and reports its own result. */
+
 #include "mail/store/content/read_ahead.h"
 
 #include "node/ahead.h"

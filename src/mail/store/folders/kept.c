@@ -1,3 +1,9 @@
+/* An empty folder adopts the source's UIDVALIDITY, and reserves the UIDs below the source's
+ * UIDNEXT. Imported messages take their own UIDs in ascending order, and other mail gets UIDs above
+ * the reserved ones. If a wanted UID has already been passed, the folder gets a new UIDVALIDITY.
+ * The account's MODSEQ is raised above the source's, and its UIDVALIDITY generator avoids the kept
+ * value, so that what clients have cached from the source stays valid. */
+
 #include "mail/store/folders/kept.h"
 
 #include "base/clock.h"
