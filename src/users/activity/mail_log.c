@@ -1,3 +1,9 @@
+/* Events go to the recorder, which writes them in the background. Each hour is one partition, whose
+ * rows are ordered by a time-based id, so a search scans the hours backwards and needs no index. A
+ * node logs a limited number of events in an hour, and one sender gets at most half of them. Counts
+ * are kept even for events without room. Each node writes its own running totals for the hour, and
+ * a reader adds up those rows, so no counter is shared. */
+
 #include "users/activity/mail_log.h"
 
 #include <xxhash.h>

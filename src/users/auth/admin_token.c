@@ -1,3 +1,8 @@
+/* All tokens are rows of one partition, which is read whole and cached, so a request normally costs
+ * no read. A secret is random and long, so a plain SHA-256 protects it; hashes are compared in
+ * constant time. Creating or revoking a token invalidates this node's cache at once. The time of
+ * the last use has a row of its own, so that writing it cannot bring a revoked token back. */
+
 #include "users/auth/admin_token.h"
 
 #include <openssl/crypto.h>

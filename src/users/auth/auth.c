@@ -1,3 +1,9 @@
+/* libgsasl runs SCRAM and LOGIN, while PLAIN and the OAuth mechanisms are decoded without it. The
+ * library never verifies a plaintext password: its callback only notes that one has arrived, so
+ * that the check can be repeated in another lane. For SCRAM, a user without stored keys gets a
+ * random key, and the exchange fails at the same point as for a wrong password. A SCRAM proof
+ * counts against the same limit on guesses as a password does. */
+
 #include "users/auth/auth.h"
 
 #include <assert.h>

@@ -1,3 +1,9 @@
+/* Each scheme is a row of a table, with one function that validates a hash and one that checks a
+ * password against it. A hash names its own cost, and anyone can cause a check by trying to log in.
+ * So validation also limits the rounds and the memory. It runs when the hash is imported, and a
+ * check relies on that. Only the cost of SHA-crypt is limited again at the check, because it grows
+ * with the length of the password. */
+
 #include "users/auth/foreign_hash.h"
 
 #include <crypt.h>

@@ -1,3 +1,9 @@
+/* The password is checked by logging in to the old server with it. For IMAP, POP3 and ManageSieve,
+ * that connection then becomes the session's proxy; for submission it is closed. The old server
+ * knows nothing of this server's disabled users, two-step login, login rules or limits on guessing,
+ * so those are applied first. A successful login creates a user who is unknown here, and may store
+ * the password's hash, so that the password still works after the move. */
+
 #include "users/auth/old_server_login.h"
 
 #include <stdatomic.h>

@@ -1,3 +1,9 @@
+/* The password settings, and the making and checking of password records. A stored hash carries its
+ * own parameters, so a change of the settings affects only new passwords. A hash with a "{SCHEME}"
+ * prefix is checked by foreign_hash.c. A check that cannot succeed, for an unknown user or an
+ * impossible password, still computes a hash, so that its duration reveals nothing. The prepared
+ * password is wiped from memory after use. */
+
 #include "users/auth/password.h"
 
 #include <stdlib.h>

@@ -1,4 +1,8 @@
-/* Implements auth/totp.h. A pass is its expiry time and an HMAC of that under the user's key. */
+/* An account has three rows: its key, the hashes of its recovery codes, and a record of use. That
+ * record has the last accepted time step, which stops a code from being used again, and the recent
+ * failures, which limit guessing. A lock orders the checks of codes within one node. A pass is its
+ * expiry time and an HMAC of that under the user's key, so any node can verify it without stored
+ * state, and a new key ends all passes. */
 
 #include "mail/store/account/setting_note.h"
 #include "storage/engine/rows.h"

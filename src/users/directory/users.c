@@ -1,3 +1,9 @@
+/* A user is one record, keyed by address and changed by a CAS. Creating or removing a user also
+ * changes the account and the listing of names, and no transaction spans these. The order of the
+ * writes makes an interruption harmless. A creation writes the record last, so no user lacks an
+ * account. A removal marks the record as leaving first and as deleted last, so it can be repeated.
+ * The deleted record stays, which lets a later user of the address be known as a successor. */
+
 #include "users/directory/account_private.h"
 #include "mail/store/account/setting_note.h"
 #include "storage/schema/feature_level.h"
