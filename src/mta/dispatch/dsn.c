@@ -1,3 +1,9 @@
+/* A report is a multipart/report with a text for people, the status fields for programs, and the
+ * original message or its header. The body is returned only for a failure. Addresses and replies
+ * come from other people and servers, so their control characters are replaced, and they cannot add
+ * a line or a field. If one of the reported addresses is not ASCII, the whole report takes the
+ * UTF-8 form of RFC 6533. */
+
 #include "mta/dispatch/dsn.h"
 
 #include "base/clock.h"

@@ -1,3 +1,9 @@
+/* The queue decides when mail is attempted, and calls back into this file for the attempt itself. A
+ * local group is delivered to mailboxes, or relayed to the old server for users who still live
+ * there. Any other group passes the send rules, is signed if it may be, and goes to the SMTP
+ * transport. Each outcome is recorded on its recipient. A failure that cannot be reported to the
+ * sender is offered to the repository of undeliverable mail instead. */
+
 #include "mta/dispatch/outbound.h"
 
 #include <stdlib.h>

@@ -1,3 +1,9 @@
+/* A notice is mail that the server writes in reaction to other mail, so it could start a loop or go
+ * to a forged sender. Each one is therefore checked against RFC 3834 first, is marked as automatic,
+ * and has an empty envelope sender. A notice is named by a digest of the original mail's name, the
+ * rule, the addressee and usually the text. That name keeps several recipients of one mail from
+ * causing the same notice twice. */
+
 #include "mta/intake/own_mail.h"
 
 #include "base/clock.h"

@@ -1,3 +1,9 @@
+/* Resolves recipients, and stores a message for one of them. An address is looked up in the
+ * directory first. It may then turn out to belong to an inner server, to the operator, to the old
+ * server or, for a client that may relay, to another domain. Each copy is the received bytes after
+ * the recipient's own trace fields, so a large message can be stored once for all recipients. The
+ * copy then goes to a maildrop, or through the user's filters into a folder. */
+
 #include "mta/local/deliver.h"
 
 #include "base/clock.h"

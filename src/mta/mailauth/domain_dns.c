@@ -1,3 +1,9 @@
+/* The checks do not compare text with the planned records. MX hosts are compared by address, DKIM
+ * records by public key, and SPF by evaluating the record for our addresses and for one that must
+ * not pass. Each check ends in conclude(), which sets a status and an explanation for the
+ * administrator. A returned error therefore means only that a lookup failed. The records of one
+ * call share a time budget, so that a silent name server cannot hold up the caller. */
+
 #include "mta/mailauth/domain_dns.h"
 
 #include <ifaddrs.h>
