@@ -1,3 +1,9 @@
+/* Reads one account out of a backup run, without restoring the run. The folders and the message
+ * rows are loaded into memory. For content, only the location of each chunk is kept, and the bytes
+ * are read when they are needed. A damaged chunk of the account's rows is recorded and skipped, so
+ * that the rest can still be restored. Damage in the server's tables is an error, because the
+ * missing row could be a legal hold. */
+
 #include "jobs/backup/saved_account.h"
 
 #include "mail/store/documents/shelf.h"

@@ -1,3 +1,9 @@
+/* A copy scans the source twice: the first pass writes, and the second verifies. If the source
+ * keeps a change log, its changes are applied meanwhile, so it can go on serving. The proof then
+ * reads the messages' content with the new settings, as a server would. A mark in the target
+ * records the position after each page, so that a repetition can continue. A switch retires the
+ * source before it removes that mark, so the two stores can never both serve. */
+
 #include "jobs/copy/procedure.h"
 
 #include "base/clock.h"

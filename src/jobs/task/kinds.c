@@ -1,3 +1,9 @@
+/* The table of all task kinds, with the steps of the repair and audit kinds; most other kinds have
+ * their own files. A step handles one account or one page, and then moves the cursor, so a task can
+ * resume after any step. A task over all accounts skips those whose home is another data centre. An
+ * outage makes the runner retry the step. Any other failure of an account becomes a finding, so
+ * that one damaged account does not hold up the rest. */
+
 #include "jobs/task/task_private.h"
 
 #include <assert.h>

@@ -1,3 +1,9 @@
+/* A move makes several passes, one page in each step: it counts the fallback's objects, copies
+ * them, sweeps up late writes if it also removes, and proves the result. The proof goes by the rows
+ * instead of the listing, so it also finds content that both stores lack. Only then is the fallback
+ * released. Every step first checks that the running nodes of this data centre use the same two
+ * stores, and a step that removes also checks that the two are different places. */
+
 #include "jobs/task/move_content_kind.h"
 
 #include "base/clock.h"

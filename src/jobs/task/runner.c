@@ -1,3 +1,9 @@
+/* A thread takes a task from the stored list under a lease, and runs it step by step. It writes the
+ * cursor back at intervals, which also renews the lease and detects a cancellation. If the node
+ * dies, another node resumes from the last written cursor, so steps may run twice. Scrubs and
+ * backups can take days, and therefore have threads apart from the workers. A keeper thread renews
+ * leases during long steps, and submits the periodic tasks. */
+
 #include "jobs/task/task_private.h"
 #include "base/background.h"
 #include "node/clock_guard.h"

@@ -1,3 +1,9 @@
+/* Exports mail to another IMAP server so that a repeated export makes no duplicates. A stored
+ * record pairs each exported message with its remote UID, and only messages without a record are
+ * sent. The record is written after the APPEND, so an interruption can leave a remote message
+ * without one. Before a message is appended, it is therefore compared with the unrecorded remote
+ * messages: by size and date first, and then by SHA-256. */
+
 #include <stdlib.h>
 
 #include "base/clock.h"

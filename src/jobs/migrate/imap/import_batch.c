@@ -1,3 +1,9 @@
+/* Stores the messages that an import has fetched. Each one gets a record under its UIDVALIDITY and
+ * UID at the source, so that a later run does not fetch it again. If the source's UIDVALIDITY has
+ * changed, the messages are fetched again and matched with the old records by SHA-256. A match gets
+ * a new record instead of a second copy, and the old records are dropped when the mailbox is
+ * finished. */
+
 #include "base/digest.h"
 #include "base/clock.h"
 #include "jobs/migrate/flag_list.h"

@@ -1,3 +1,9 @@
+/* One state machine drives IMAP imports, exports, comparisons and syncs. It visits the mailboxes in
+ * key order, and a step handles at most one batch of messages. The cursor names the mailbox and the
+ * last UID, so a task can resume without any state in memory. A failed step leaves the cursor and
+ * the counts unchanged, and its repetition recognises what was already copied. An unreachable
+ * remote server is retried until import.give_up has passed. */
+
 #include <stdlib.h>
 
 #include "base/clock.h"

@@ -1,3 +1,9 @@
+/* The records of what IMAP imports and exports have copied, in the `imported` table. A remote
+ * mailbox's id is a hash of the host, the user, the mailbox's name and the destination folder, so a
+ * later run derives the same id. One partition of the account lists these mailboxes. Each mailbox
+ * has a further partition, with a row for each message under its remote UIDVALIDITY and UID.
+ * Imports and exports treat a damaged message row as absent. */
+
 #include "base/clock.h"
 #include "base/digest.h"
 #include "jobs/migrate/imap/import_private.h"

@@ -1,3 +1,9 @@
+/* The remote account of an IMAP import or export; it is called the source in both directions.
+ * Opening the source logs in and lists the mailboxes, sorted by the key at which a task resumes.
+ * Messages are addressed by UID, and their flags and sizes are fetched apart from their content. A
+ * mailbox that is only read is opened with EXAMINE and fetched with BODY.PEEK, so that reading
+ * changes no flags. The client reports a NO or BAD response as ERR_NOT_FOUND. */
+
 #include <stdlib.h>
 
 #include "base/clock.h"
