@@ -1,3 +1,9 @@
+/* The IMAP settings and the command dispatcher. The dispatcher checks the session's state and its
+ * rights to the selected mailbox, calls the command's handler, reports other sessions' changes, and
+ * writes the tagged response. A handler with more to do is called again in a later step. NO tells a
+ * client that nothing was done, so the session is closed instead if a failed command may have added
+ * messages, or has committed a part of its changes. */
+
 #include "front/imap/imap.h"
 
 #include <stdlib.h>

@@ -1,3 +1,9 @@
+/* The session keeps each search's keys and the set of UIDs that the client knows as its result.
+ * When the view moves, only the new and changed messages are matched again, and the differences
+ * from that set are sent. So an update matches as many messages as have changed, however large the
+ * mailbox is. If an update fails or would read too many messages, that search ends with NOUPDATE,
+ * and the command that caused the update is not affected. */
+
 #include "front/imap/imap_live.h"
 
 #include <stdlib.h>

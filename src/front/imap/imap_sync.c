@@ -1,3 +1,9 @@
+/* Tells a client what has changed in its selected mailbox. No events are queued for a session. Its
+ * view is the snapshot that the client knows; an update compares that with the current snapshot,
+ * writes the differences, and moves the view. Expunges are written first, because they are numbered
+ * by the old view. While a command forbids them, the view normally stays where it is, and the other
+ * changes wait too. */
+
 #include "base/log.h"
 #include "format/imap/imap_string.h"
 #include "front/imap/imap_live.h"

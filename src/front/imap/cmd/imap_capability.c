@@ -1,3 +1,8 @@
+/* CAPABILITY, ENABLE and the small commands that need no mailbox. The capability list is written
+ * from one table each time, because it depends on the session's state, on the configured features
+ * and on imap.hidden_capabilities. Hiding a name removes it from that list and makes ENABLE ignore
+ * it. It does not turn off the extension's commands. */
+
 #include "events/extension/extension.h"
 #include "users/access/sharing.h"
 #include "users/directory/account.h"

@@ -1,3 +1,9 @@
+/* FETCH resolves its message set and sets \Seen once, and then writes the responses in steps. Rows
+ * are read a page at a time, and memory is released after each message, so the content of a large
+ * FETCH is never held at once. A step ends when the client lags or the step's time is used up, and
+ * the next one continues on a new snapshot. Damaged and missing messages are skipped. Any error
+ * about them comes at the end of the command, so that the client still gets the others. */
+
 #include "front/imap/cmd/imap_fetch.h"
 
 #include "users/access/messages.h"

@@ -1,3 +1,9 @@
+/* Writes the FETCH response for one message. The summary, the header and the content are each read
+ * only when an item first needs them, and are then shared by the other items. A large message is
+ * read by ranges instead, and the rest of a long literal may be left to the session's backlog for
+ * later steps. After an error the partial response is removed from the output, so the client never
+ * sees it. */
+
 #include "base/clock.h"
 #include "format/date.h"
 #include "format/text/encoding.h"

@@ -1,3 +1,9 @@
+/* LIST and LSUB first collect every candidate name: the user's mailboxes, the shared ones, the
+ * levels of the hierarchy above them and, if asked for, subscribed names without a mailbox. They
+ * then match each name against the patterns and the selection options, mark the ancestors of the
+ * selected names, and only then write. The passes are needed because the response for a parent
+ * depends on its descendants (RFC 5258 3.5). */
+
 #include <assert.h>
 
 #include "users/access/sharing.h"

@@ -1,3 +1,9 @@
+/* The commands that change a session's authentication. A SASL exchange spans several lines, so the
+ * session keeps the exchange and the command's tag, and has the next line sent to auth_line. A
+ * login starts in LANE_LOGIN. Only if a password must be hashed does the handler ask to be called
+ * again in LANE_AUTH, so that other logins do not wait behind the hashes. LOGIN and AUTHENTICATE
+ * end in the same code, which writes the tagged response. */
+
 #include "users/auth/auth.h"
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"

@@ -1,3 +1,9 @@
+/* Most entries are stored with the account, but three kinds are kept elsewhere: a mailbox's special
+ * use is in its row, and the server's /shared/admin and /shared/comment are settings. A read merges
+ * them into the stored list, so that depth and size limits apply to all alike. Changes are reported
+ * from the MODSEQ that the session has last reported. Such a report names the entries without their
+ * values, and leaves out the session's own last change. */
+
 #include "front/imap/cmd/imap_metadata.h"
 
 #include "format/imap/imap_string.h"

@@ -1,3 +1,9 @@
+/* Events for mailboxes other than the selected one are derived by comparing states. The session
+ * subscribes to its own account, and to the other accounts that the request names. Each wake-up
+ * lists their mailboxes, and reports how those differ from what the client was last told. So no
+ * events are queued, and several changes may become one response. The selected mailbox is reported
+ * by the session's ordinary update instead. */
+
 #include "users/access/sharing.h"
 #include "front/imap/cmd/imap_notify.h"
 

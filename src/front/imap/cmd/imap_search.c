@@ -1,3 +1,9 @@
+/* SEARCH resolves its message sets against the session's view, and leaves the matching to a query.
+ * The query runs in steps, so that a long search gives up its thread and can report progress. The
+ * matches are kept as UIDs, and become sequence numbers only when the response is written. Messages
+ * that could not be searched do not fail the command; an untagged NO tells the client how many
+ * there were. */
+
 #include "front/imap/cmd/imap_search.h"
 
 #include "format/imap/imap_string.h"

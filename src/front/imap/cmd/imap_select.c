@@ -1,3 +1,8 @@
+/* Opens and closes the selected mailbox. SELECT and EXAMINE take one snapshot, and make it the
+ * session's view. The counts, the flag lists and the QRESYNC changes all describe that snapshot, so
+ * they agree with each other even while other sessions write. If the mailbox belongs to another
+ * account, the session subscribes to that account for as long as the mailbox is selected. */
+
 #include <xxhash.h>
 
 #include "users/access/messages.h"

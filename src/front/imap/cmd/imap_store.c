@@ -1,3 +1,9 @@
+/* STORE commits the flag change, and then reports it from a new snapshot. Once something is
+ * committed the command succeeds, even if the reporting fails. Flags have no MODSEQ of their own,
+ * so two cases compare a message with the client's view of it. A conditional STORE is retried for
+ * messages on which only other flags have changed. A silent STORE still sends the flags of a
+ * message that another session has changed too. */
+
 #include "users/access/messages.h"
 #include "base/log.h"
 #include "front/imap/imap_limit.h"

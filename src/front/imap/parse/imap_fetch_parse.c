@@ -1,3 +1,9 @@
+/* A table gives each FETCH item its kind, the data that it needs, and whether it sets \Seen. The
+ * parser sums these up in the request, so that the command knows before it starts whether it must
+ * read rows or change flags. The macros ALL, FAST and FULL are parsed from their expansions, and
+ * the RFC822 items become sections. An item with a section keeps the label for its response, which
+ * repeats the client's spelling of the field names. */
+
 #include "front/imap/cmd/imap_fetch.h"
 
 struct item_name {

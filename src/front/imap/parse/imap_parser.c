@@ -1,3 +1,9 @@
+/* The parser sees a command only after the framer has received all of it, so it never waits for
+ * input. A literal's bytes follow in the line, or are in a spooled body that is found by its
+ * offset. Most results point into the command instead of being copied. The grammar is looser than
+ * the RFC's where clients are known to deviate: for example, it accepts extra spaces, and wildcards
+ * in an unquoted mailbox name. */
+
 #include "front/imap/parse/imap_parser.h"
 
 #include "base/writer.h"

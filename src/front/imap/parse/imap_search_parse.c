@@ -1,3 +1,9 @@
+/* Parses search keys into a tree. A table gives each key's node kind and the form of its argument.
+ * Operators and groups wait on an explicit stack, so the parser does not recurse. Nested ORs and
+ * nested groups are merged into one node, because clients write a long list of alternatives as a
+ * deep chain. The depth limit applies to the merged tree, and a separate limit bounds the number of
+ * nodes. */
+
 #include <assert.h>
 
 #include "format/text/charset.h"
