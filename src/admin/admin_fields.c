@@ -1,3 +1,8 @@
+/* Validation and schema generation are two walks over the same rows, each with a switch on the
+ * field's type. A new type or limit must be added to both, or the OpenAPI description will differ
+ * from what the server accepts. Path segments and query parameters arrive as text, and share the
+ * checks of lengths, ranges and choices with JSON values. Validation stops at the first fault. */
+
 #include "admin/admin_fields.h"
 
 #include "base/uuid.h"

@@ -1,3 +1,9 @@
+/* Takes an admin API request from its route to its response. The route's row declares the required
+ * role, the valid parameters and body, and the scope of domains. They are checked here in that
+ * order before the handler runs, so a caller without the role learns nothing from validation. An
+ * error becomes a problem document (RFC 9457) through one table of error kinds. Changes by
+ * authenticated callers are logged whether they succeed or not. */
+
 #include <assert.h>
 
 #include "base/log.h"

@@ -1,3 +1,9 @@
+/* Routes that report on the node, and that audit stored content. Liveness and readiness need no
+ * token, so that a supervisor or a load balancer can ask for them; the findings and the metrics
+ * need one. An audit of all content is too long for one request. So each request works for about
+ * two seconds and returns a cursor with the position and the totals, and the server keeps no state
+ * between the requests. */
+
 #include <unistd.h>
 
 #include "base/clock.h"

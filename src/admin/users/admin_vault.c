@@ -1,3 +1,9 @@
+/* Routes that list, read, restore and purge the deleted mail in an account's vault. One message is
+ * handled within the request. Restoring or purging all matches can take long, so those routes start
+ * a task. The task's filter ends by default at the time of the request, so that a resumed task does
+ * not take in mail that was deleted later. Listing and reading show a user's mail, and are
+ * therefore logged although they change nothing. */
+
 #include "base/clock.h"
 #include "format/search/envelope_texts.h"
 #include "admin/admin_private.h"
