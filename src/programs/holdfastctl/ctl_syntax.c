@@ -1,3 +1,9 @@
+/* A command's syntax is one string, such as "DOMAIN FILE|- [--force{force}]", which is also its
+ * usage line. Brackets mark what is optional, "..." what repeats, and "|" before an option an
+ * alternative. A name in braces is the request field that gets the value. That field is in the body
+ * of a POST or PUT, and otherwise, or after "?", in the query. So parsing also builds the request,
+ * and many commands need no code of their own. */
+
 #include "programs/holdfastctl/ctl_syntax.h"
 
 #include <assert.h>

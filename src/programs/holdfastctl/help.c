@@ -1,3 +1,8 @@
+/* Help is generated from the rows that also drive the parsing of commands, so a usage line cannot
+ * differ from what a command accepts. A search matches words against the names and descriptions of
+ * both commands and settings. For a mistyped command or option, the nearest name by edit distance
+ * is suggested if it is close enough; it is never run in place of what was typed. */
+
 #include "programs/holdfastctl/help.h"
 
 #include <stdlib.h>

@@ -1,3 +1,9 @@
+/* A periodic job collects the health findings and follows each one over time. A finding's text
+ * changes with its numbers, so it is recognised by its beginning without them. One mail lists what
+ * has lasted for health.notify_after, and what has been gone for as long. The findings that were
+ * mailed are kept in a file, so a restart does not repeat them. For a finding that several nodes
+ * see, a claim in the store chooses the node that sends the mail. */
+
 #include "programs/holdfastd/health_notice.h"
 
 #include <stdlib.h>

@@ -1,3 +1,9 @@
+/* The entry point of holdfastd. It loads and checks the settings, sets the limits of the process,
+ * and starts the server. The main thread then only waits for signals, and checks for renewed
+ * certificates. So a reload or a stop runs as ordinary code, and not in a signal handler. A reload
+ * that the server refuses is undone. The exit code tells the service manager whether the
+ * configuration or the store was at fault. */
+
 #include <errno.h>
 #include <fcntl.h>
 #include <getopt.h>

@@ -1,3 +1,9 @@
+/* One periodic job writes the heartbeat, publishes trace events, applies the revocations of other
+ * nodes, and polls accounts. A poll compares each account's stored MODSEQ with the last one seen,
+ * and wakes its sessions if that has changed. Polls are frequent without a working bus and rare
+ * with one, and a gap in the notifications causes one at once. So a lost notification delays an
+ * update, but does not lose it. */
+
 #include "programs/holdfastd/neighbours.h"
 
 #include <stdlib.h>

@@ -1,3 +1,9 @@
+/* Most of this file is about order. A start binds the listeners while it still has privileges,
+ * drops those, opens the stores, and only then accepts mail clients. A stop ends the sessions first
+ * and the background work next, and closes the stores after their users. A failed start calls
+ * server_stop too, so every step of the stop must accept a component that was never created. The
+ * file also gathers the components' faults into the health report. */
+
 #include "programs/holdfastd/server.h"
 
 #include <errno.h>

@@ -1,3 +1,9 @@
+/* The content store is a stack of layers, which content_open builds from the bottom: the primary
+ * store, an optional fallback store, verification, inline content, compression and encryption, and
+ * a cache if the store is remote. Verification, inline content and decompression are present
+ * whatever the settings say, because another node or an earlier configuration may have written
+ * content that needs them. */
+
 #include "programs/runtime/content.h"
 
 #include <errno.h>

@@ -1,3 +1,9 @@
+/* The storage settings, and the order in which the stores open. The row store comes first, because
+ * the content layers and the mail store are built on it; a shared database that does not answer yet
+ * is waited for. The settings are then checked against the store's record, before the consumers and
+ * the search index open. Closing accepts parts that never opened, so it also cleans up after a
+ * failed start. */
+
 #include "programs/runtime/storage.h"
 
 #include "programs/runtime/app_settings.h"

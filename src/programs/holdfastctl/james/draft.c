@@ -1,3 +1,8 @@
+/* A conversion must not drop any of James's configuration silently. So reading an element marks it
+ * as used, and whatever is left unmarked becomes a finding. Settings, files and findings are only
+ * collected here, in the operation's arena. The configuration is untrusted input: its text is
+ * escaped before it goes into YAML or a finding, and the total size of the text is limited. */
+
 #include "programs/holdfastctl/james/draft.h"
 
 #include <arpa/inet.h>

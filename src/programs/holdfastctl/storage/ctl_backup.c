@@ -1,3 +1,9 @@
+/* The commands for checkpoint backups of an embedded store. The server only creates the checkpoint;
+ * this process copies its files, so it must be able to read the data directory. A checkpoint
+ * expires unless it is renewed, so the copy renews it as it goes. The checkpoint is deleted
+ * afterwards, also after a failure or an interruption. Listing, verifying, removing and restoring
+ * work on the backup folder, and need no running server. */
+
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>

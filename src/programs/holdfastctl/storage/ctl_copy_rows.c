@@ -1,3 +1,9 @@
+/* A copy needs two configurations, but settings are global. So store copy and store switch load the
+ * old settings first, save what the source needs, and load the new settings over them. An embedded
+ * source is opened directly only when its server is not running, because a data directory is locked
+ * by one process. If both configurations name the same data directory, the target works in a folder
+ * inside it. */
+
 #include "programs/holdfastctl/storage/ctl_copy_rows.h"
 
 #include <stdlib.h>

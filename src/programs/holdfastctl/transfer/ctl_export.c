@@ -1,3 +1,9 @@
+/* Exports a user's mail through the admin API: it pages through each folder's listing, and fetches
+ * one message at a time. A Maildir file is named after the message's date, UIDVALIDITY and UID, so
+ * a repeated export recognises it and does not fetch it again. An mbox is always a new file, and is
+ * removed if the export stops early. A message that the server refuses is reported and skipped, but
+ * a lost connection ends the export. */
+
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>

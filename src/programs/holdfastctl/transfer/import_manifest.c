@@ -1,3 +1,9 @@
+/* The manifest is an append-only log. Opening it replays every line into a hash map, where a later
+ * line replaces an earlier one that has the same key or that it names. A new line goes through the
+ * same code before it is written, so memory matches what the next run will read. Lines are flushed
+ * one by one but synced in batches. An interrupted last line is cut off when the manifest is next
+ * opened for writing. */
+
 #include "programs/holdfastctl/transfer/import_manifest.h"
 
 #include <errno.h>

@@ -1,3 +1,8 @@
+/* Commands that import users and aliases from files, and export users. A passwd-file is parsed here
+ * and sent to the server in batches, while CSV and Postfix files are passed on for the server to
+ * parse. A bad line of a passwd-file is reported with its number, and the import goes on. Existing
+ * users are not changed, so an interrupted import can be run again. */
+
 #include <errno.h>
 #include <jansson.h>
 #include <stdio.h>
