@@ -83,7 +83,8 @@ def test_two_disks_take_turns_without_a_command(tmp_path):
 
 def test_old_runs_below_the_mount_point_do_not_hide_that_the_disk_is_missing(tmp_path):
     other_disk = next(one for one in ("/dev/shm", "/var/tmp") if Path(one).stat().st_dev != tmp_path.stat().st_dev)
-    with tempfile.TemporaryDirectory(dir=other_disk) as disk, with_users(tmp_path / "site", backing_up(tmp_path)) as site:
+    settings = backing_up(tmp_path)
+    with tempfile.TemporaryDirectory(dir=other_disk) as disk, with_users(tmp_path / "site", settings) as site:
         (tmp_path / "away").symlink_to(disk)
         use_both_disks(site, tmp_path)
         swap(tmp_path)

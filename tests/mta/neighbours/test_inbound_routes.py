@@ -202,7 +202,8 @@ def test_a_strangers_envelope_sender_selects_no_key(site, header):
 
 
 @pytest.mark.parametrize(
-    "author", [CAROL, f"Sam@Work <{CAROL}>", f'"Doe, J. <x>" (at: home)\r\n <{CAROL}>', f"{CAROL}\r\nList-Id: <a.example.net>"]
+    "author",
+    [CAROL, f"Sam@Work <{CAROL}>", f'"Doe, J. <x>" (at: home)\r\n <{CAROL}>', f"{CAROL}\r\nList-Id: <a.example.net>"],
 )
 def test_a_list_post_of_an_ordinary_stranger_is_signed(site, author):
     post = pass_in(site, f"From: {author}").replace(author.encode(), TEAM.encode())
