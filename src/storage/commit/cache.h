@@ -1,6 +1,7 @@
 #pragma once
 
-/* The cache of accounts' heads. commit_settings.cached_accounts limits it too. */
+/* The size limit of the cache of account heads. commit_settings.cached_accounts also limits the
+ * number of heads in it. */
 
 #include "storage/commit/commit.h"
 

@@ -109,8 +109,8 @@ struct ledger *commit_ledger(struct commit *commit);
 
 /* ---- Reading ---- */
 
-/* Is this node in the account's home, and the head the real one? Background work on an account
- * runs only there. */
+/* Returns true if this node is in the account's home and the head is not a copy. Background work on
+ * an account runs only then. */
 bool commit_is_at_home(const struct engine *engine, const struct head *head);
 
 /* Brings the account's head up to date and calls `read` on it with account->lock held. The callback
@@ -157,7 +157,8 @@ struct log_rewind {
 	uint32_t segments_done; /* counted from the newest */
 };
 
-/* Up to `most` rows, the newest first. None: the log begins here, or has a gap. */
+/* Reads up to `most` rows, the newest first. It returns no rows at the beginning of the log or at a
+ * gap. */
 MUST_CHECK struct error *commit_log_back(struct op *op, struct commit *commit,
 	struct account_id account, struct log_rewind *rewind, size_t most,
 	struct log_row **ret_rows, size_t *ret_count);
@@ -241,7 +242,7 @@ struct operation_id plan_operation(const struct commit_plan *plan);
 /* Returns the MODSEQ that this change will have. */
 uint64_t plan_modseq(const struct commit_plan *plan);
 
-/* Makes it higher than `floor`. Only before it is used. */
+/* Raises this change's MODSEQ above `floor`. Call it before anything has used that MODSEQ. */
 void plan_raise_modseq(struct commit_plan *plan, uint64_t floor);
 
 /* Takes the account's next UIDVALIDITY that is at least `floor`. No other generation of the account
@@ -332,8 +333,9 @@ MUST_CHECK struct error *plan_replicate(
 /* Adds the keys under which a row is indexed to `keys`, each after its length as a varint. */
 typedef struct error *(*log_key_lister)(struct op *op, const struct log_row *row, struct buf *keys);
 
-/* As plan_log_since, but of the rows that have left the head only the latest with each of these
- * keys. So its cost does not grow while the log cannot be applied. ERR_CORRUPT: a gap. */
+/* Like plan_log_since, but from the trimmed part of the log it returns only the latest row for each
+ * of `keys`. Its cost therefore does not grow while the log cannot be applied. ERR_CORRUPT: the log
+ * has a gap. */
 MUST_CHECK struct error *plan_log_with_keys(struct op *op, struct commit_plan *plan,
 	uint64_t modseq, log_key_lister list_keys, const struct slice *keys, size_t key_count,
 	struct log_row **ret_rows, size_t *ret_count);
@@ -359,12 +361,14 @@ size_t commit_apply_pending(struct op *op, struct commit *commit, bool *ret_is_a
  * stay in the queue. Only one thread may call it. */
 size_t commit_finish_pending(struct op *op, struct commit *commit);
 
-/* Writes the account's pending projections now, whichever node committed them, and with several
- * data centres its copy. It does nothing outside the account's home, unless the id is pinned. */
+/* Writes the account's pending projections now, whichever node committed them. With several data
+ * centres it also writes account_copy. It does nothing outside the account's home, unless `account`
+ * is a pin (pins.h). */
 MUST_CHECK struct error *commit_apply_now(
 	struct op *op, struct commit *commit, struct account_id account);
 
-/* What this node has failed to send to every data centre, or has not sent to one that was out. */
+/* The commits that this node has failed to send to every data centre, or has not sent to a data
+ * centre because that was out (SITE_OUT). */
 struct replication_backlog {
 	uint64_t lag_us;   /* the age of the oldest such commit; 0: there is none */
 	uint64_t messages; /* messages added by those commits */
@@ -378,7 +382,7 @@ MUST_CHECK struct error *commit_sweep(struct op *op, struct commit *commit);
  * resolving stop too; the next start finds what they leave. */
 void commit_stop_sweeping(struct commit *commit);
 
-/* Has mailbox_map brought up to date soon, for a caller that is about to open many mailboxes. */
+/* Schedules an early update of mailbox_map, for a caller that is about to open many mailboxes. */
 void commit_hurry_map(struct commit *commit, struct account_id account);
 
 /* Resolves the ledger entries in one of `parts` partitions by account, so that several threads can

@@ -25,7 +25,7 @@ struct log_index {
 
 struct commit_account {
 	struct account_id id;
-	struct account_id owner; /* the same, unless this is a pin */
+	struct account_id owner; /* equals `id`, unless this is a pin (pins.h) */
 	bool is_pinned;
 	bool is_frozen;      /* a pin whose head is never reloaded */
 	uint32_t generation; /* of a pin */
@@ -36,12 +36,12 @@ struct commit_account {
 	struct commit_change *queue;
 	struct commit_change **queue_end;
 	size_t waiting;
-	/* The epoch that the following marks are of. Work that was begun on another one must not
-	 * set them. */
+	/* The epoch to which the progress marks below refer. Work that began in another epoch must
+	 * not set them. */
 	struct epoch marked;
 	uint64_t head_copy_pending; /* account_copy is written up to here */
 	uint64_t applied_pending;   /* projections are written up to here; goes into the next CAS */
-	uint64_t mapped_pending;    /* the same of mailbox_map */
+	uint64_t mapped_pending;    /* likewise for mailbox_map */
 	uint64_t unmapped;          /* changes committed here since mailbox_map was written */
 	uint64_t copied;            /* log rows up to here are in segment `copied_segment` */
 	uint32_t copied_segment;
@@ -52,7 +52,7 @@ struct commit_account {
 	 * head. The leader sets these three. */
 	uint64_t confirmed;
 	atomic_bool has_gone_back; /* the last serial read lacked a commit: gone_back.h */
-	bool has_forked;           /* and others have been made in its place */
+	bool has_forked;           /* other commits have replaced the missing one */
 	/* Only the leader uses these five. */
 	uint64_t replicated; /* every data centre has the log up to here */
 	uint64_t next_takeover_ns;
@@ -65,8 +65,8 @@ struct commit_account {
 	struct condition polled;
 	uint32_t dirty_bucket; /* the last bucket in which this node wrote a dirty marker */
 
-	/* Guarded by `lock`. The thread that sets it owns the indexes, and signals `polled` after.
-	 */
+	/* `lock` guards `is_indexing`. The thread that sets the flag owns `indexes`, and signals
+	 * `polled` when it clears the flag. */
 	bool is_indexing;
 	struct log_index indexes[LOG_INDEXES];
 
@@ -98,7 +98,7 @@ struct intent_queue {
 	struct hash_map
 		accounts; /* account_id -> its entry; this and the rest under pending_lock */
 	struct due_queue due;
-	size_t reported; /* accounts that health has named */
+	size_t reported; /* the number of accounts reported in a health finding */
 };
 
 struct commit {
@@ -127,7 +127,8 @@ struct commit {
 	struct due_queue due; /* those of them that no thread is working on */
 	size_t failing;       /* those of them that keep failing */
 	size_t unreplicated;  /* those of them that have a backlog */
-	/* What this node has applied while a data centre was out, until that one has rejoined. */
+	/* The time of the first commit, and the number of messages, that this node has applied
+	 * while a data centre was out. Both are reset once that data centre has rejoined. */
 	uint64_t left_out_since_us, left_out_messages;
 	atomic_bool is_stopping;
 };
@@ -173,7 +174,7 @@ MUST_CHECK struct error *account_load_copy(
 MUST_CHECK struct error *account_check_epoch(
 	struct op *op, struct commit *commit, struct commit_account *account, bool *ret_is_live);
 
-/* The name for op->via; NULL with one data centre. */
+/* Returns the name of the epoch's home, for op->via, or NULL if there is only one data centre. */
 const char *epoch_home(const struct engine *engine, struct epoch epoch);
 
 /* ERR_UNAVAILABLE if the home is known not to answer. */
@@ -248,8 +249,8 @@ MUST_CHECK struct error *log_read_trimmed(struct op *op, struct commit *commit,
 	const struct log_source *place, const struct account_static *state, uint64_t from,
 	struct log_walk *ret_walk);
 
-/* The first of the trimmed rows above `after`: about `most`. is_complete: they follow it without
- * a gap. */
+/* Reads the first page of the trimmed rows above `after`, which has about `most` rows. is_complete
+ * is set if the page follows `after` without a gap. */
 MUST_CHECK struct error *log_read_page(struct op *op, struct commit *commit,
 	const struct log_source *place, const struct account_static *state, uint64_t after,
 	size_t most, struct log_walk *ret_walk);
@@ -274,7 +275,8 @@ MUST_CHECK struct error *log_index_find(struct op *op, struct commit *commit,
 /* The caller holds account->lock or the last reference. Does nothing while an index is in use. */
 void log_indexes_drop(struct commit_account *account);
 
-/* The log above `applied`, or its first page, and the head that it is of. */
+/* The log rows above `applied`, or their first page, with the state of the head that they were read
+ * from. */
 struct unapplied {
 	struct epoch epoch;
 	struct log_source place;
@@ -285,7 +287,8 @@ struct unapplied {
 	bool has_more; /* the rows end before the head's */
 };
 
-/* `also` runs on the same head; it may fail the call. */
+/* Reads the unapplied log, and calls `also` on the same head. An error from `also` fails the
+ * call. */
 MUST_CHECK struct error *log_read_unapplied(struct op *op, struct commit *commit,
 	struct commit_account *account,
 	struct error *(*also)(struct op *op, const struct head *head, void *context), void *context,
@@ -347,7 +350,8 @@ void plan_mutations(struct commit_plan *plan, struct slice partition, struct mut
 MUST_CHECK struct error *replicate_log(struct op *op, struct commit *commit,
 	struct commit_account *account, const struct uuid *operations, size_t count);
 
-/* Every data centre has the tail up to here, given that it has the log up to `sent`. */
+/* Returns the MODSEQ up to which every data centre has the tail, given that each has the log up to
+ * `sent`. */
 uint64_t replicated_floor(const struct head *head, uint64_t sent);
 
 void replicate_put_row(struct mutations *out, struct account_id generation, uint32_t segment,

@@ -43,7 +43,8 @@ struct recent_log {
 	size_t bytes;
 };
 
-/* One `account` partition, and the site that decides about it. With one data centre, all zero. */
+/* Identifies one `account` partition, and the data centre that decides its commits. All fields are
+ * zero if there is only one data centre. */
 struct epoch {
 	uint32_t generation;
 	uint32_t move;
@@ -57,7 +58,8 @@ static inline bool epoch_equal(struct epoch a, struct epoch b)
 
 struct head {
 	struct epoch epoch;
-	/* It was not read serially in its home and may be stale, so no commit is planned on it. */
+	/* The head does not come from a serial read in the account's home. It may be stale, so no
+	 * commit is planned on it. */
 	bool is_copy;
 	uint64_t orders; /* sites_digest() when the epoch was found */
 	bool is_loaded;
@@ -101,7 +103,7 @@ void head_done(struct head *head);
 MUST_CHECK struct error *head_load(struct op *op, struct engine *engine, struct slice partition,
 	enum read_level level, struct head *head);
 
-/* The same from rows that are at hand, in any order. */
+/* Like head_load(), from rows that the caller has already read, in any order. */
 MUST_CHECK struct error *head_build(
 	struct op *op, const struct engine_rows *rows, struct head *head);
 

@@ -21,14 +21,15 @@ struct account_homes {
 	struct engine_rows rows;
 };
 
-/* In the arena. READ_NORMAL or READ_EVERYWHERE. */
+/* Reads the account's generations into the arena. `level` is READ_NORMAL or READ_EVERYWHERE. */
 MUST_CHECK struct error *homes_read(struct op *op, struct engine *engine, struct account_id account,
 	enum read_level level, struct account_homes *ret_homes);
 
 const struct generation *homes_find(const struct account_homes *homes, uint32_t generation);
 
-/* The site without which the generation cannot be read: its home, or, if a planned move has not
- * created the last epoch yet and the site that it came from is lost, that one. */
+/* Finds the data centre that is needed to read the generation. Normally that is its home. If a
+ * planned move has not created the last epoch yet, and the move's source is lost, it is that
+ * source. */
 MUST_CHECK struct error *generation_find_keeper(struct op *op, struct engine *engine,
 	struct account_id account, const struct generation *generation, unsigned *ret_site);
 

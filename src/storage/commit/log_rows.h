@@ -5,8 +5,8 @@
 #include "storage/commit/commit.h"
 
 struct log_visit {
-	/* What it allocates in `scratch` is freed after the row; the caller's own operation is left
-	 * alone, and can hold the results. */
+	/* Called for each row. Whatever it allocates in `scratch` is freed after that row. The
+	 * arena of the caller's own operation is not released, so it can hold the results. */
 	struct error *(*take)(
 		struct op *scratch, struct log_visit *visit, const struct log_row *row);
 	void *context;

@@ -4,7 +4,7 @@
 
 #include "storage/commit/commit.h"
 
-/* As if `count` threads had called commit_run(), so the changes share groups. They are not atomic
- * together. Returns the first error. None of them may make the account. */
+/* Commits the changes as if `count` threads had called commit_run(), so they share groups. They are
+ * not atomic as a whole. Returns the first error. No change may set `makes_account`. */
 MUST_CHECK struct error *commit_run_several(struct op *op, struct commit *commit,
 	struct account_id id, struct commit_change *changes, size_t count);

@@ -25,13 +25,15 @@ struct sweep_state {
 	uint32_t next_bucket;       /* earlier buckets have been checked; 0: none has */
 	uint64_t retired_us;        /* when old buckets were last retired */
 	struct hash_map unfinished; /* account_id -> non-NULL: checked in every sweep */
-	struct hash_map awaited;    /* shard and account -> retire_end() when it got MARKER_WAITS */
+	/* Maps a shard and an account to the value that retire_end() had when a follower returned
+	 * MARKER_WAITS for them. */
+	struct hash_map awaited;
 };
 
 enum visit_reason {
 	VISIT_ROUTINE,  /* a notification may have been lost without notice */
 	VISIT_RECOVERY, /* a node has started or died, and its queues are lost */
-	VISIT_LAST,     /* the markers are old enough to go */
+	VISIT_LAST,     /* the markers are old enough to be removed */
 };
 
 struct sweep_visit {
@@ -52,16 +54,17 @@ enum marker_fate {
 typedef enum marker_fate (*sweep_visitor)(
 	struct op *op, void *context, const struct sweep_visit *visit);
 
-/* Has the sweep wake the follower that commit_follow() has registered with this context.
- * *interval_ms is its setting for routine visits. They come when a bucket closes, and more often
- * only if that is above 0 and below the length of a bucket. */
+/* Makes the sweep call `visit` for the follower that commit_follow() has registered with this
+ * context. Routine visits happen when a time bucket closes. *interval_ms is the follower's setting
+ * for them, and makes them more frequent only if it is above 0 and shorter than a bucket. */
 void commit_visit_follower(struct commit *commit, const void *context, sweep_visitor visit,
 	const uint64_t *interval_ms);
 
-/* Can every node do all that follows its own commits? Any thread. */
+/* Returns true if every node can itself do all the followers' work for its own commits.
+ * Thread-safe. */
 bool commit_is_followed_locally(struct commit *commit);
 
-/* Any thread. */
+/* Sets the part of the dirty shards that this node sweeps. Thread-safe. */
 void commit_share_sweep(struct commit *commit, struct sweep_share share);
 
 /* True if the share has changed since the last sweep began, or a follower's interval has passed.
@@ -76,8 +79,8 @@ MUST_CHECK struct error *commit_list_dirty(
 MUST_CHECK struct error *commit_list_changed(struct op *op, struct commit *commit,
 	uint64_t since_us, struct account_id **ret_accounts, size_t *ret_count);
 
-/* Stores `applied` now if it was left to the account's next commit, for a caller that needs the
- * stored mark. */
+/* Stores the account's `applied` mark now, if storing it was deferred to the next commit. It is for
+ * a caller that depends on the stored mark. */
 MUST_CHECK struct error *commit_end_lag(struct op *op, struct commit *commit, struct account_id id);
 
 /* The projections of all commits before *ret_us have been written. 0: unknown. */
