@@ -44,8 +44,8 @@ MUST_CHECK struct error *buckets_list(struct op *op, struct engine *engine,
 	const struct bucket_list *list, const struct bucket_range *range,
 	struct bucket_id **ret_ids, size_t *ret_count);
 
-/* The buckets from range->end on, which only a clock that was ahead fills. It lists the table's
- * partitions. */
+/* Lists the buckets from range->end on. Only a writer whose clock was ahead puts entries there. The
+ * call enumerates the table's partitions. */
 MUST_CHECK struct error *buckets_list_later(struct op *op, struct engine *engine,
 	const struct bucket_list *list, const struct bucket_range *range,
 	struct bucket_id **ret_ids, size_t *ret_count);
@@ -77,8 +77,8 @@ void bucket_put_receipt(struct mutations *out, const struct table *table, struct
 	struct slice key, uint64_t version);
 
 /* Drops the bucket if nothing in it is pending in any data centre and no row is newer than
- * `before_us`. *ret_is_gone is also true if it was empty. Otherwise, some finished entries may go.
- */
+ * `before_us`. *ret_is_gone is true if the bucket was dropped or was empty. Even if the bucket
+ * stays, some of its finished entries may have been deleted. */
 MUST_CHECK struct error *bucket_drop_finished(struct op *op, struct engine *engine,
 	const struct table *table, struct bucket_id id, uint64_t before_us, bool *ret_is_gone);
 

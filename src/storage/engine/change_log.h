@@ -22,10 +22,12 @@ struct change_log_state {
 
 struct change_log_state change_log_state(struct change_log *log);
 
-/* Discards the entries. Unless `id` is nil, every write that a later read might miss is logged. */
+/* Discards all entries. Unless `id` is nil, the log then records every write that a read after this
+ * call might miss. */
 MUST_CHECK struct error *change_log_reset(struct op *op, struct change_log *log, struct uuid id);
 
-/* Logs a change of content that may be outside the rows, after it is made. `log` may be NULL. */
+/* Logs a change of content, which may be stored outside the rows. Call it after the change is made.
+ * `log` may be NULL. */
 MUST_CHECK struct error *change_log_add_content(
 	struct op *op, struct change_log *log, struct uuid content);
 
@@ -41,11 +43,11 @@ struct logged_change {
 MUST_CHECK struct error *change_log_read(struct op *op, struct change_log *log, size_t limit,
 	struct logged_change **ret_changes, size_t *ret_count);
 
-/* `names` are concatenated. It can be repeated. */
+/* Removes the entries whose names are concatenated in `names`. The call is idempotent. */
 MUST_CHECK struct error *change_log_remove(
 	struct op *op, struct change_log *log, struct slice names);
 
-/* Makes everything durable that has been read, and begins a new round. ERR_CONFLICT: the log is not
- * that of `id`, or has gone back behind *inout_round. */
+/* Makes everything durable that has been read, and begins a new round. ERR_CONFLICT: the log does
+ * not belong to the copy `id`, or was rolled back to a round before *inout_round. */
 MUST_CHECK struct error *change_log_sync(
 	struct op *op, struct change_log *log, struct uuid id, uint64_t *inout_round);

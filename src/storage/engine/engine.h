@@ -29,8 +29,8 @@ struct engine_row {
 	struct slice key;   /* empty: the static row */
 	struct slice value; /* an encoding of the table's row type */
 	uint64_t version;   /* 0 in CAS tables */
-	/* Its bytes are not those that were written (checksum.h): `value` is empty, which no row's
-	 * encoding is. */
+	/* The row has failed its checksum (checksum.h). `value` is then empty, which is not a valid
+	 * encoding of any row. */
 	bool is_damaged;
 };
 
@@ -193,7 +193,8 @@ MUST_CHECK struct error *engine_cas(
  * as before, the request has stored nothing, whatever operations it used. */
 uint64_t engine_possible_writes(void);
 
-/* Counts a write with this result, which another thread may have sent for this one. */
+/* Adds a write with the result `err` to this thread's engine_possible_writes(), unless it certainly
+ * wrote nothing. Another thread may have sent the write on this thread's behalf. */
 void engine_count_write(const struct error *err);
 
 /* Lists the keys of partitions that have rows, in the engine's own order, starting after `after`

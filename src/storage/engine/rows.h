@@ -20,8 +20,8 @@ MUST_CHECK struct error *rows_find_to_delete(struct engine *engine, struct op *o
 	const struct table *table, struct slice partition, struct slice key, bool *ret_found,
 	struct engine_row *ret_row);
 
-/* The time, as the version of a write that replaces `stored` even if that came from a faster clock.
- */
+/* Returns a version for a write that replaces the version `stored`. It is the current time, or
+ * `stored` + 1 if a faster clock wrote that version. */
 uint64_t rows_version_above(uint64_t stored);
 
 /* Deletes rows that were read from a plain table whose versions are times. */
@@ -31,8 +31,8 @@ MUST_CHECK struct error *rows_delete(struct engine *engine, struct op *op,
 
 typedef struct error *(*rows_page_visitor)(struct op *op, void *context, struct engine_rows page);
 
-/* Visits a partition in key order. The pages are not one moment of it. What a visit allocates in
- * the operation's arena is freed after it. */
+/* Visits a partition in key order, one page at a time. The pages do not come from one snapshot.
+ * Whatever `visit` allocates in the operation's arena is freed when it returns. */
 MUST_CHECK struct error *rows_each_page(struct engine *engine, struct op *op,
 	const struct table *table, struct slice partition, rows_page_visitor visit, void *context);
 

@@ -16,20 +16,22 @@ MUST_CHECK struct error *sites_open(struct op *op, struct engine *engine, struct
  * one that was out. To be called about once a second. */
 MUST_CHECK struct error *sites_refresh(struct op *op, struct engine *engine);
 
-/* After a request to a data centre has failed: asks it once more. False: it does not answer. */
+/* Probes a data centre once more after a request to it has failed. Returns false if it does not
+ * respond. */
 bool sites_probe(struct op *op, struct engine *engine, unsigned number);
 
-/* Makes sure that this node knows the orders of a node that committed through `home` and had this
- * digest. */
+/* Makes sure that this node knows all the orders that another node knew. That node committed
+ * through the data centre `home`, and its sites_digest() was `digest`. */
 MUST_CHECK struct error *sites_catch_up(
 	struct op *op, struct engine *engine, uint64_t digest, unsigned home);
 
-/* The number of a data centre that a stored row names. One that was never registered left the
- * keyspace under an earlier release, and is recorded as removed. */
+/* Returns the number of a data centre that a stored row names. If the name was never registered,
+ * the data centre left the keyspace under an earlier release, and is now recorded as removed. */
 MUST_CHECK struct error *sites_discover(
 	struct op *op, struct engine *engine, struct slice name, unsigned *ret_number);
 
-/* Makes sure that this node knows the name of a number that a stored row has. */
+/* Makes sure that this node knows the data centre with this number, which the caller has found in a
+ * stored row. */
 MUST_CHECK struct error *sites_know_number(struct op *op, struct engine *engine, unsigned number);
 
 /* Stores an order with the durability that the resulting state requires, and applies it. */

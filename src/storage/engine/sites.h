@@ -1,8 +1,9 @@
 #pragma once
 
 /* What this node knows of the data centres ("sites"): their numbers, their states, and which of
- * them answer. docs/design/data-centres.md has the states. Any thread. Every function takes NULL,
- * the sites of an engine that knows none, and then answers as for one data centre. */
+ * them respond. docs/design/data-centres.md describes the states. Thread-safe. An engine without
+ * data centres has NULL for its sites. Every function accepts that, and then behaves as if there
+ * were one data centre. */
 
 #include "base/slice.h"
 
@@ -19,7 +20,9 @@ struct site {
 	bool is_configured; /* it is in this node's cassandra.replication */
 	bool answers;
 	bool is_draining;
-	unsigned heir;     /* who gets its accounts, while it is out, removed or draining */
+	/* The data centre that takes over this one's accounts while this one is out, removed or
+	 * draining. */
+	unsigned heir;
 	uint64_t since_us; /* of the state; 0: from the beginning */
 };
 
@@ -37,10 +40,12 @@ static inline bool sites_are_several(struct sites *sites)
 	return sites_count(sites) > 1;
 }
 
-/* Must its accounts be taken over? A node never says so of its own data centre. */
+/* Returns true if the data centre is out or removed, so that its accounts must be taken over. It is
+ * always false for the node's own data centre. */
 bool sites_is_lost(struct sites *sites, unsigned number);
 
-/* The data centre that gets the accounts of a lost or draining one; else the same. */
+/* Returns the data centre that takes over the accounts of `number` if that is lost or draining, and
+ * otherwise `number` itself. */
 unsigned sites_heir(struct sites *sites, unsigned number);
 
 /* The data centres that a DURABLE_EVERYWHERE write needs, the local one first. Returns how many. */
@@ -51,7 +56,7 @@ bool sites_any_is_out(struct sites *sites);
 /* Is every data centre in, or removed? */
 bool sites_are_settled(struct sites *sites);
 
-/* Is a data centre that such writes need known not to answer? */
+/* Returns true if a data centre that DURABLE_EVERYWHERE writes need is known to be unreachable. */
 bool sites_are_cut(struct sites *sites);
 
 /* Was the local data centre left out of DURABLE_EVERYWHERE writes since its last full repair? Then

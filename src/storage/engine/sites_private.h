@@ -18,7 +18,7 @@ struct sites {
 	char names[SITES_MAX][SITE_NAME_MAX + 1];
 	struct site items[SITES_MAX];
 	unsigned silences[SITES_MAX]; /* consecutive probes without an answer */
-	unsigned link_failures;       /* the same of reads at EACH_QUORUM */
+	unsigned link_failures;       /* consecutive failed reads at EACH_QUORUM */
 	struct site_order *orders;    /* ascending */
 	size_t order_count;
 	_Atomic uint64_t digest;
@@ -31,5 +31,5 @@ struct sites {
 /* So many probes in a row must fail before a data centre counts as not answering. */
 #define SILENCES_MAX 2
 
-/* With the lock held. False: the order was known. */
+/* Applies an order. The caller holds the lock. Returns false if the order was already known. */
 bool sites_take_order(struct sites *sites, const struct site_order *order);

@@ -20,11 +20,14 @@ MUST_CHECK struct error *unsent_send(
 MUST_CHECK struct error *unsent_add(struct op *op, struct engine *engine, enum unsent_list list,
 	const struct mutation *rows, size_t count);
 
-/* ERR_CORRUPT. ERR_UNAVAILABLE: it names a table of a newer release. */
+/* Decodes an entry of the table `unsent`. ERR_CORRUPT: the entry is damaged. ERR_UNAVAILABLE: it
+ * names a table of a newer release. */
 MUST_CHECK struct error *unsent_decode(
 	struct op *op, struct slice value, struct mutations *ret_rows);
 
-/* For engine.c, after a write that began at `begun_ns` by clock_boottime_ns() and ended with
- * `outcome`. Returns the outcome of both, and may set op->has_unsent_change. */
+/* engine.c calls this after a write that began at `begun_ns` (by clock_boottime_ns()) and ended
+ * with `outcome`. If necessary, it sends the write's rows of global tables, or lists them for
+ * later. Returns the combined outcome of the write and this step, and may set
+ * op->has_unsent_change. */
 MUST_CHECK struct error *unsent_follow(struct op *op, struct engine *engine,
 	const struct mutation *mutations, size_t count, uint64_t begun_ns, struct error *outcome);

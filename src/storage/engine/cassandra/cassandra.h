@@ -50,7 +50,7 @@ struct cassandra_differences {
 MUST_CHECK struct error *cassandra_schema_compare(struct op *op, struct cql_cluster *cluster,
 	const struct cassandra_options *options, struct cassandra_differences *ret_differences);
 
-/* Also checks that the user may read and write. */
+/* Like cassandra_schema_compare(), and also checks that the Cassandra user may read and write. */
 MUST_CHECK struct error *cassandra_schema_check(struct op *op, struct cql_cluster *cluster,
 	const struct cassandra_options *options, struct cassandra_differences *ret_differences);
 
@@ -59,8 +59,8 @@ MUST_CHECK struct error *cassandra_schema_check(struct op *op, struct cql_cluste
 MUST_CHECK struct error *cassandra_schema_create(
 	struct op *op, struct cql_cluster *cluster, const struct cassandra_options *options);
 
-/* Also alters the replication and the table options, but never shortens gc_grace_seconds.
- * ERR_INVALID: a replication factor would change by more than one. */
+/* Creates the missing tables, and alters the replication and the table options, but never shortens
+ * gc_grace_seconds. ERR_INVALID: a replication factor would change by more than one. */
 MUST_CHECK struct error *cassandra_schema_upgrade(struct op *op, struct cql_cluster *cluster,
 	const struct cassandra_options *options, bool *ret_needs_repair);
 
@@ -76,7 +76,7 @@ MUST_CHECK struct error *cassandra_truncate(struct op *op, struct cql_cluster *c
 void cassandra_health(struct op *op, struct cql_cluster *cluster,
 	const struct cassandra_options *options, struct slice **ret_findings, size_t *ret_count);
 
-/* Looks at the hosts. *ret_text is the new content for `absences_file`, or NULL if it is current.
- */
+/* Checks which local hosts are up or down. *ret_text is the new content for `absences_file`, or
+ * NULL if the file is current. */
 MUST_CHECK struct error *cassandra_observe_hosts(struct op *op, struct cql_cluster *cluster,
 	const struct cassandra_options *options, const char **ret_text);

@@ -1,8 +1,8 @@
 #pragma once
 
-/* What one node has seen of the local hosts' absences, and what the operator must do about them.
- * Cassandra records neither how long a host was away nor that one was replaced. Pure. Times are
- * seconds since 1970. */
+/* Tracks the downtime of the local Cassandra hosts as one node has seen it, and says what the
+ * operator must do about it. Cassandra records neither how long a host was down nor that a host was
+ * replaced. The functions are pure. Times are seconds since 1970. */
 
 #include "base/health.h"
 #include "wire/cql/cql.h"
@@ -25,7 +25,7 @@ struct ring_view {
 	uint64_t now_s, hint_window_s, grace_s;
 };
 
-/* `before`, continued up to the view, in the arena. */
+/* Returns the records in `before`, updated with the host states in `view`, in the arena. */
 struct absences absences_observe(
 	struct arena *arena, const struct absences *before, const struct ring_view *view);
 

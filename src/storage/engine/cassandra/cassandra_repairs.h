@@ -20,8 +20,9 @@ struct repair_run {
 int64_t repairs_complete_since(struct arena *arena, const struct repair_run *runs, size_t count,
 	const char *only_datacenter);
 
-/* The same for the tables that need regular repair. Rows that expire may be missing on a replica or
- * return after a delete, at the cost of a repeated step. But account_log holds the changes from
- * which mailboxes are rebuilt. */
+/* Like repairs_complete_since(), but only for the tables that need regular repair. Tables whose
+ * rows expire do not: if such a row is missing on a replica or returns after a delete, a step is
+ * merely repeated. account_log does need repair although its rows expire, because mailboxes are
+ * rebuilt from it. */
 int64_t repairs_needed_since(struct arena *arena, const struct repair_run *runs, size_t count,
 	const char *only_datacenter);

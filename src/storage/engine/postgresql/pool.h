@@ -11,8 +11,10 @@
 
 struct connection {
 	struct pg_link *link;
-	uint64_t timeline; /* the node's when it was opened; a later one means another server */
-	uint64_t since_ns; /* idle or abandoned */
+	/* The node's timeline when the connection was opened. If the node's is now later, another
+	 * server has become the primary. */
+	uint64_t timeline;
+	uint64_t since_ns; /* when it became idle or was abandoned */
 	unsigned cancels;
 };
 
@@ -65,15 +67,15 @@ void pool_close(struct pool *pool);
 
 enum pool_effect {
 	POOL_READ,
-	POOL_LOOK,    /* it changes nothing, but takes the mode */
-	POOL_CONFIRM, /* likewise, and it waits for a synchronous standby */
-	POOL_WRITE,   /* likewise; only this can end as ERR_UNCERTAIN */
+	POOL_LOOK,    /* changes nothing, but gets the mode parameter (see below) */
+	POOL_CONFIRM, /* like POOL_LOOK, and waits for a synchronous standby */
+	POOL_WRITE,   /* writes, and waits like POOL_CONFIRM; only it can be ERR_UNCERTAIN */
 };
 
 struct pool_request {
 	const char *text;
-	/* The pool sets the first to its term. Except for POOL_READ, it sets the second to the
-	 * mode: whether commits must wait for a standby. */
+	/* The pool sets the first parameter to its term. Except for POOL_READ, it sets the second
+	 * to the mode, which says whether commits must wait for a standby. */
 	struct slice parameters[PG_PARAMETERS_MAX];
 	size_t parameter_count;
 	enum pool_effect effect;
@@ -92,8 +94,8 @@ MUST_CHECK struct error *pool_connect(struct op *op, struct pool *pool, struct p
 /* Closes connections that have not been used for a while, so that other nodes can have them. */
 void pool_shrink(struct pool *pool);
 
-/* Turns the failure of a request that needs the operator into ERR_INVALID, and that of one which
- * needs a newer schema into ERR_NOT_FOUND. */
+/* Classifies a failed request by its SQLSTATE. The result is ERR_INVALID if the operator has to
+ * act, and ERR_NOT_FOUND if the schema needs an upgrade. */
 struct error *postgresql_explain(struct op *op, struct error *err, const char *sqlstate);
 
 /* ---- terms.c ---- */
@@ -104,7 +106,7 @@ MUST_CHECK struct error *term_enter(
 
 struct error *term_outdated(struct op *op);
 
-/* Stores the node's memory if it has changed. */
+/* Stores the node's struct postgresql_memory if it has changed. */
 MUST_CHECK struct error *term_remember(struct op *op, struct pool *pool);
 
 void term_note_xid(struct pool *pool, uint64_t xid);

@@ -12,7 +12,9 @@
 enum postgresql_replication {
 	POSTGRESQL_ASYNCHRONOUS,
 	POSTGRESQL_SYNCHRONOUS, /* every commit waits for the standby that would be promoted */
-	POSTGRESQL_MANAGED, /* likewise, but a manager may go on without one, and promote none */
+	/* Like POSTGRESQL_SYNCHRONOUS, but a manager such as Patroni may let the primary continue
+	 * without a standby, and then promotes none. */
+	POSTGRESQL_MANAGED,
 };
 
 struct postgresql_options {
@@ -38,7 +40,8 @@ struct postgresql_memory {
 };
 
 struct postgresql_owner {
-	/* Makes the memory durable. The engine uses a new term only after that. */
+	/* Stores `memory` durably. The engine uses a new term only after this call has
+	 * succeeded. */
 	struct error *(*remember)(struct op *op, void *context, struct postgresql_memory memory);
 	/* A failover may have lost commits that the node has cached. The engine refuses every
 	 * further request, and the process must restart. Called once. */
@@ -46,9 +49,9 @@ struct postgresql_owner {
 	void *context;
 };
 
-/* The options are borrowed until the engine is closed. It asks every host, and takes the one with
- * the latest term. ERR_UNAVAILABLE: none is fit now. ERR_INVALID: the operator has to act.
- * ERR_NOT_FOUND: the schema needs POSTGRESQL_UPGRADE or POSTGRESQL_CREATE. */
+/* Opens the engine. It asks every host, and uses the one with the latest term. The options are
+ * borrowed until the engine is closed. ERR_UNAVAILABLE: no host is usable now. ERR_INVALID: the
+ * operator has to act. ERR_NOT_FOUND: the schema needs POSTGRESQL_UPGRADE or POSTGRESQL_CREATE. */
 MUST_CHECK struct error *postgresql_engine_open(struct op *op,
 	const struct postgresql_options *options, struct postgresql_memory memory,
 	struct postgresql_owner owner, struct engine **ret_engine);
@@ -78,8 +81,9 @@ MUST_CHECK struct error *postgresql_check_durability(struct op *op, struct engin
 const char *postgresql_find_standby_fault(
 	struct arena *arena, struct engine *engine, uint64_t patience_ns);
 
-/* Opens a connection of the caller's own that gets what any node passes to postgresql_notify(), as
- * hexadecimal text. *ret_hears false: it can only send, because of a transaction pooler. */
+/* Opens a connection for the caller, which receives what any node passes to postgresql_notify(), as
+ * hexadecimal text. *ret_hears is false if a transaction pooler prevents that, so that the
+ * connection can only send. */
 MUST_CHECK struct error *postgresql_listen(
 	struct op *op, struct engine *engine, struct pg_link **ret_link, bool *ret_hears);
 
@@ -94,13 +98,13 @@ enum postgresql_command {
 	POSTGRESQL_CREATE,
 	POSTGRESQL_UPGRADE,      /* also accepts the timeline that pg_upgrade has reset */
 	POSTGRESQL_ADOPT,        /* accepts a restored database, and requests both recovery steps */
-	POSTGRESQL_ADOPT_COPY,   /* accepts one that has lost nothing */
+	POSTGRESQL_ADOPT_COPY,   /* accepts a copy of the database that has lost nothing */
 	POSTGRESQL_SWITCHOVER,   /* pauses writes, so that a promotion provably loses nothing */
 	POSTGRESQL_BEGIN_IMPORT, /* creates, and discards an earlier release's unfinished import */
 };
 
-/* Runs it on the primary with the highest timeline, and checks the schema. ERR_NOT_FOUND: a part
- * of the schema is missing. */
+/* Runs the command on the primary with the highest timeline, and checks the schema. ERR_NOT_FOUND:
+ * a part of the schema is missing. */
 MUST_CHECK struct error *postgresql_schema_run(
 	struct op *op, const struct postgresql_options *options, enum postgresql_command command);
 
