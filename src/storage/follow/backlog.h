@@ -1,6 +1,7 @@
 #pragma once
 
-/* Schedules the accounts that one follower of the logs is behind with. Any thread. */
+/* Schedules the accounts whose logs one follower has yet to process. A "turn" is one attempt of a
+ * thread to process an account, from backlog_take() to backlog_give_back(). Thread-safe. */
 
 #include "base/due_queue.h"
 #include "base/hash_map.h"
@@ -34,7 +35,8 @@ struct turn {
 };
 
 struct backlog_options {
-	/* Further notifications are acknowledged at once, and the dirty markers stand for them. */
+	/* The maximum number of notifications that are held unacknowledged. Further ones are
+	 * acknowledged at once, and only the dirty markers then record their work. */
 	size_t held_max;
 	unsigned doublings; /* of the pause after a failed turn, from 100 ms */
 	/* Each may be NULL. */
@@ -48,12 +50,12 @@ struct commit_range {
 #define ANY_COMMIT ((struct commit_range){0, UINT64_MAX})
 
 struct waiting {
-	struct due_entry entry; /* first; in the queue unless its turn is under way */
+	struct due_entry entry; /* must be first; it is in the queue except during a turn */
 	struct account_id account;
 	uint64_t since_ns;   /* it has been behind since then */
 	uint64_t renewed_ns; /* when it changed again after its turn began; 0: it has not */
 	unsigned failures;   /* consecutive */
-	unsigned faults;     /* those of them that were the account's own */
+	unsigned faults;     /* those failures that the account itself caused */
 	unsigned marks;      /* bits that the follower defines */
 	struct commit_range commits, commits_of_turn;
 	bool is_retrying;
@@ -63,13 +65,13 @@ struct waiting {
 struct backlog {
 	const struct backlog_options *options;
 	struct mutex lock;        /* guards the fields below */
-	struct condition wake;    /* of threads that take */
-	struct condition stopped; /* of threads that pause */
+	struct condition wake;    /* wakes the threads in backlog_take() */
+	struct condition stopped; /* wakes the threads in backlog_pause() */
 	struct hash_map waiting;  /* account -> struct waiting */
 	struct due_queue due;
 	size_t held, retrying;
-	/* How often accounts may have been forgotten, and up to which of those times the dirty
-	 * markers have been read since. */
+	/* `forgotten` counts the times that accounts may have been dropped from the backlog.
+	 * `remembered` is the count that the last read of the dirty markers has covered. */
 	uint64_t forgotten, remembered;
 	uint64_t rescan_ns; /* the markers are not read before then */
 	bool is_stopping;
@@ -82,7 +84,7 @@ void backlog_done(struct backlog *backlog);
 
 void backlog_stop(struct backlog *backlog);
 bool backlog_is_stopping(struct backlog *backlog);
-/* Waits until then, or until the backlog is stopped. */
+/* Waits until `until_ns`, or until the backlog is stopped. */
 void backlog_pause(struct backlog *backlog, uint64_t until_ns);
 
 /* Adds the account; one that is waiting already keeps its time. Takes a reference to `hint`, if
@@ -92,7 +94,8 @@ bool backlog_put(struct backlog *backlog, struct account_id account, uint64_t de
 /* The same, if the commits are known. */
 bool backlog_put_commits(struct backlog *backlog, struct account_id account,
 	struct commit_range commits, uint64_t delay_ns, struct held_notification *hint);
-/* As backlog_put, but a waiting account is due no later than that, unless it has failed. */
+/* Like backlog_put, but an account that is already waiting becomes due within `delay_ns`, unless
+ * its last turn has failed. */
 void backlog_put_by(struct backlog *backlog, struct account_id account, uint64_t delay_ns);
 /* Makes the account due at once, even after a failure, and sets these marks. False: no room. */
 bool backlog_hurry(struct backlog *backlog, struct account_id account, unsigned marks);
@@ -101,22 +104,25 @@ bool backlog_hurry(struct backlog *backlog, struct account_id account, unsigned 
 unsigned backlog_mark(
 	struct backlog *backlog, struct account_id account, unsigned set, unsigned clear);
 
-/* Waits until an account is due and takes it; nobody else gets it until it is given back. False:
- * the backlog is stopped, or *ret_forgotten is not 0. Then the caller reads the dirty markers and
- * passes that value to backlog_remember. NULL: the caller watches for lost accounts itself. */
+/* Waits until an account is due, and takes it. No other thread gets the account until it is given
+ * back. Returns false if the backlog is stopped, or if *ret_forgotten is not 0. In the latter case
+ * the caller must read the dirty markers and pass *ret_forgotten to backlog_remember.
+ * `ret_forgotten` is NULL if the caller finds dropped accounts by itself. */
 bool backlog_take(struct backlog *backlog, struct account_id *ret_account, uint64_t *ret_forgotten);
 void backlog_give_back(struct backlog *backlog, struct account_id account, const struct turn *turn);
 
 /* The commits that the turn under way is for. */
 struct commit_range backlog_commits(struct backlog *backlog, struct account_id account);
 
-/* Counts the turn under way as the account's own fault. Returns how many since its last success. */
+/* Records that the account itself has caused the current turn to fail. Returns the number of such
+ * failures since its last success. */
 unsigned backlog_count_fault(struct backlog *backlog, struct account_id account);
 
 /* Accounts may have been lost, so backlog_take asks for the dirty markers to be read. */
 void backlog_forget(struct backlog *backlog);
 void backlog_remember(struct backlog *backlog, uint64_t forgotten);
-/* The markers could not be read; other accounts have their turns until then. */
+/* Call this if the dirty markers could not be read. They are read again at `at_ns`, and the waiting
+ * accounts are processed in the meantime. */
 void backlog_remember_later(struct backlog *backlog, uint64_t at_ns);
 
 /* True if the account is waiting, or may have been forgotten. */
