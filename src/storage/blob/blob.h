@@ -52,8 +52,8 @@ struct blob_store {
 	/* New content up to this size is stored inline, in its message's partition. 0 disables
 	 * that. */
 	uint64_t inline_max;
-	/* Set on the outermost store if it is remote: the requests that a command may make at once.
-	 */
+	/* The number of requests that one command may make in parallel. It is set only on the
+	 * outermost store, and only if that is remote. */
 	size_t ahead_width;
 	/* Set on the outermost store if other installations can reach the same objects; borrowed.
 	 */
@@ -155,8 +155,8 @@ MUST_CHECK static inline struct error *blob_list(struct blob_store *store, struc
  * refers to be removed. Asks the store each time; see blob_owner.h. */
 MUST_CHECK struct error *blob_is_exclusive(struct blob_store *store, struct op *op, bool *ret_is);
 
-/* Removes what puts left behind that were begun before a time (microseconds since 1970) and never
- * finished: it is no blob, but it takes room. Does nothing unless blob_is_exclusive. */
+/* Removes the leftovers of unfinished puts that began before `before_us` (microseconds since 1970).
+ * They are not blobs, but they take space. Does nothing unless blob_is_exclusive() is true. */
 MUST_CHECK static inline struct error *blob_clean_up(
 	struct blob_store *store, struct op *op, uint64_t before_us, size_t *ret_removed)
 {

@@ -26,7 +26,7 @@ void blob_cache_forget(struct blob_store *store, struct blob_id id);
 uint64_t blob_cache_size(struct blob_store *store);
 struct blob_store *blob_cache_below(struct blob_store *store);
 
-/* Has it the content, or its start? */
+/* Returns true if the cache has the content, or its start. */
 bool blob_cache_has(struct blob_store *store, struct op *op, struct blob_id id);
 
 /* Caches what it can of a successful read from the store below. */

@@ -21,8 +21,8 @@ bool blob_sealed_is_wanted(const struct blob_sealed_config *config);
 /* ERR_INVALID: the keys cannot be used. */
 MUST_CHECK struct error *blob_sealed_check(struct op *op, const struct blob_sealed_config *config);
 
-/* Owns `below` once NULL is returned. Without one, it serves only blob_decrypt_value. ERR_INVALID:
- * the keys cannot be used. */
+/* On success, the new store owns `below`. If `below` is NULL, the store serves only
+ * blob_decrypt_value. ERR_INVALID: the keys cannot be used. */
 MUST_CHECK struct error *blob_sealed_open(struct op *op, const struct blob_sealed_config *config,
 	struct blob_store *below, struct blob_store **ret_store);
 
