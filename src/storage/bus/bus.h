@@ -16,7 +16,8 @@ struct bus;
 struct bus_notification {
 	struct account_id account;
 	uint64_t modseq; /* 0: not known */
-	/* The sender does the work groups' part itself. It requires bus_can_skip_groups(). */
+	/* The sender does the work groups' work for this change itself, so they need not be
+	 * notified. Set it only if bus_can_skip_groups() is true. */
 	bool skips_groups;
 };
 
@@ -82,7 +83,7 @@ struct bus {
 	struct bus_worker workers[BUS_WORKERS_MAX];
 	size_t worker_count;
 	bool reaches_others;                  /* it connects nodes in different processes */
-	enum feature_level skips_groups_from; /* 0: it cannot skip them */
+	enum feature_level skips_groups_from; /* 0: the bus does not support `skips_groups` */
 	bool is_stopped;
 };
 

@@ -1,8 +1,8 @@
 #pragma once
 
 /* A bus over LISTEN and NOTIFY. Every node gets every notification. The nodes that have workers
- * divide the accounts among themselves. Work is not acknowledged: when one of them falls silent,
- * the others are told that they may have missed some. */
+ * divide the accounts among themselves. Work is not acknowledged. When one of those nodes stops
+ * responding, the other nodes' workers are told that they may have missed notifications. */
 
 #include "storage/bus/bus.h"
 #include "storage/engine/engine.h"
