@@ -46,11 +46,12 @@ MUST_CHECK struct error *checkpoints_take(
 MUST_CHECK struct error *checkpoints_renew(
 	struct op *op, struct checkpoints *points, struct uuid id, struct checkpoint *ret_point);
 
-/* Records that a backup of it is complete (last_backup.h). ERR_NOT_FOUND. */
+/* Records that a backup of the checkpoint is complete (last_backup.h). ERR_NOT_FOUND: the
+ * checkpoint is no longer held. */
 MUST_CHECK struct error *checkpoints_mark_saved(
 	struct op *op, struct checkpoints *points, struct uuid id);
 
-/* Removes it. ERR_NOT_FOUND. */
+/* Removes the checkpoint. ERR_NOT_FOUND: it is no longer held. */
 MUST_CHECK struct error *checkpoints_drop(
 	struct op *op, struct checkpoints *points, struct uuid id);
 
