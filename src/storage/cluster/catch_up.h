@@ -1,7 +1,7 @@
 #pragma once
 
-/* Works off the table `unsent` once every data centre answers: see engine/unsent.h. Every node
- * does so, for the entries of all data centres. */
+/* Sends the rows that the table `unsent` lists, once every data centre responds: see
+ * engine/unsent.h. Every node does so, for the entries of all data centres. */
 
 #include "storage/engine/engine.h"
 

@@ -5,11 +5,12 @@
 
 #include "storage/cluster/nodes.h"
 
-/* Has the node a recent heartbeat in this data centre, and does it do the shared background work?
- */
+/* Returns true if the node is in this data centre, has a recent heartbeat, and takes part in the
+ * shared background work. */
 bool node_is_collector(const struct node_info *node, struct slice datacenter);
 
-/* A bit mask of the shards that node `self` collects every `interval_ms`. Nodes whose lists differ
- * may both take a shard, but each shard is taken by at least one of those that collect. */
+/* Returns a bit mask of the shards that the node `self` collects every `interval_ms`. Two nodes
+ * with different node lists may both take a shard, but at least one collecting node takes each
+ * shard. */
 uint64_t collector_shards(
 	const struct node_info *nodes, size_t count, struct uuid self, uint64_t interval_ms);

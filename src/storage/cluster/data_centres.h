@@ -10,13 +10,15 @@
 MUST_CHECK struct error *data_centre_find(
 	struct op *op, struct engine *engine, struct slice name, unsigned *ret_number);
 
-/* Has `heir` fetch every account of `name` by planned moves. An empty `heir` is the only other data
- * centre that is in. A repeated drain also moves the accounts that were created since. */
+/* Orders the data centre `heir` to take every account of `name` by planned moves. If `heir` is
+ * empty, it is the only other data centre in the state SITE_IN. A repeated drain also moves the
+ * accounts that were created since. */
 MUST_CHECK struct error *data_centre_drain(
 	struct op *op, struct engine *engine, struct slice name, struct slice heir);
 
-/* Has `heir` take over the accounts of a data centre that is unreachable. `force` accepts an heir
- * that has returned and not rejoined. Repeating it changes nothing. */
+/* Orders the data centre `heir` to take over the accounts of `name`, which is unreachable. With
+ * `force`, `heir` may be a data centre that has returned but not rejoined. Repeating the call
+ * changes nothing. */
 MUST_CHECK struct error *data_centre_failover(
 	struct op *op, struct engine *engine, struct slice name, struct slice heir, bool force);
 

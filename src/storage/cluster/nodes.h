@@ -28,7 +28,8 @@ struct node_info {
 	/* The interval of its garbage collection. 0: others must not rely on it, because it is a
 	 * front node, is failing, or has a release that does not divide the work. */
 	uint64_t collect_ms;
-	/* The names of what follows its commits, separated by spaces; empty from older releases. */
+	/* The names of the node's log followers, separated by spaces. Older releases leave it
+	 * empty. */
 	struct slice followers;
 	bool lacks_bus;   /* its change notifications do not reach the others */
 	bool has_stopped; /* it has signed off since its last announcement */
@@ -43,7 +44,7 @@ MUST_CHECK struct error *node_announce(
 /* Records that the node has stopped, after its last announcement. */
 MUST_CHECK struct error *node_sign_off(struct op *op, struct engine *engine, struct uuid id);
 
-/* By id. */
+/* Lists the nodes, sorted by id. */
 MUST_CHECK struct error *node_list(
 	struct op *op, struct engine *engine, struct node_info **ret_nodes, size_t *ret_count);
 

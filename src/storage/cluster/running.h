@@ -15,8 +15,8 @@ bool node_has_announced(const struct node_info *node, const struct node_info *be
 
 typedef bool (*node_filter)(const struct node_info *node, const void *context);
 
-/* Finds a running node other than `self` that `matches`, which may be NULL. To tell it from one
- * that has just died, this waits up to 15 s for its next announcement. *ret_node is NULL without
- * one. */
+/* Finds a running node other than `self` for which `matches` returns true. `matches` may be NULL.
+ * To tell a running node from one that has just died, the call waits up to 15 s for the node's next
+ * announcement. *ret_node is NULL if there is no such node. */
 MUST_CHECK struct error *node_find_running(struct op *op, struct engine *engine, struct uuid self,
 	node_filter matches, const void *context, const struct node_info **ret_node);
