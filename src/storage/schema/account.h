@@ -30,9 +30,11 @@ struct account_static {
 	/* The rest is for several data centres: docs/design/data-centres.md. */
 	uint64_t checkpoint; /* account_copy holds the account as of this MODSEQ */
 	uint64_t orders;     /* digest of the orders that the last commit's node knew */
-	uint8_t moved_to;    /* not 0: this epoch is closed, and the next is in this site + 1 */
-	uint8_t is_closed;   /* a later generation has replaced this one */
-	struct slice merge;  /* the position of the last pass: mail/merge/pass.c */
+	/* If not 0, a move has closed this epoch, and the value is 1 + the number of the next
+	 * epoch's data centre. */
+	uint8_t moved_to;
+	uint8_t is_closed;  /* a later generation has replaced this one */
+	struct slice merge; /* the position of the last pass: mail/merge/pass.c */
 	/* For mail from another server: mail/store/folders/kept.h, mail/store/account/mover.h. */
 	struct slice kept_uidvalidities; /* u32 each, ascending: plan_take_uidvalidity skips them */
 	struct uuid mover;               /* not nil: only this operation may change the mail */
@@ -56,18 +58,20 @@ struct account_mailbox {
 	uint32_t deleted;
 	uint64_t bytes;
 	uint64_t deleted_bytes;
-	struct slice keywords; /* varint-counted names; a name's index is its permanent bit */
+	struct slice keywords; /* varint-counted names; a name's index is its bit */
 	uint32_t special_use;
 	uint64_t created_modseq;
 	uint64_t deleted_modseq;           /* not 0: removed; its contents are being cleaned up */
 	struct slice acl;                  /* what others may do: mail/store/folders/acl.h */
 	struct slice former_uidvalidities; /* mail/store/folders/uidvalidity.h */
-	/* The rest is zero unless it began with another server's UIDs: mail/store/folders/kept.h.
-	 */
-	uint32_t uidl_validity;        /* unique in the account; UIDLs have it for the kept value */
+	/* The remaining fields are zero unless the mailbox began with another server's UIDs:
+	 * mail/store/folders/kept.h. */
+
+	/* UIDLs use this value, which is unique in the account, instead of the kept UIDVALIDITY. */
+	uint32_t uidl_validity;
 	uint8_t is_uidvalidity_shared; /* another folder has or had the same value */
 	uint32_t reserved_uids;        /* the other server has assigned the UIDs below this one */
-	uint64_t foreign_modseq;       /* a client may have values up to this from there */
+	uint64_t foreign_modseq;       /* clients may have that server's MODSEQs up to here */
 	struct slice uid_gaps;         /* mail/model/uid_gaps.h */
 };
 

@@ -1,7 +1,7 @@
 #pragma once
 
-/* Whose an address in stored mail is. mta/envelope/ownership.h decides it when the mail is loaded,
- * and it is never stored itself. For new mail it is zeroed. */
+/* The owner of an address in stored mail. mta/envelope/ownership.h determines it when the mail is
+ * loaded, and this struct is never stored. For new mail it is zeroed. */
 
 #include "base/uuid.h"
 

@@ -4,9 +4,10 @@
 
 #include "storage/schema/keys.h"
 
-/* Partition: the data centre and the destination, as text. Under BACKUP_RESTORED, `last_run` is the
- * run that the installation was restored from, `failure` says that it is an import, and `warning`
- * that it shares its source's bucket. */
+/* Partition: the data centre and the destination, as text. The partition BACKUP_RESTORED uses three
+ * fields differently. There, `last_run` is the run that the installation was restored from,
+ * `failure` is set if the installation is an import, and `warning` is set if it shares its source's
+ * bucket. */
 #define BACKUP_RESTORED SLICE("restored")
 
 struct backup_state {

@@ -12,10 +12,11 @@ struct probe {
 extern const struct table probe_table;
 extern const struct row_type probe_row;
 
-/* The nodes that serve from these tables (partition 0, 0), their trace events of operations (1, and
- * the minute in which those began), and whose sessions each is to end (2, and the period in which
- * that was said). Kind 3 is retired: earlier releases wrote scrub claims there, which expire.
- * Certificate challenges are in partition 4, 0, and claims on notices in 6, 0. */
+/* The node table has these partitions. (0, 0) lists the nodes that serve from these tables. (1,
+ * minute) has their trace events of the operations that began in that minute. (2, period) has the
+ * requests, made in that period, that every node end an account's sessions. Kind 3 is retired:
+ * earlier releases wrote scrub claims there, which expire. (4, 0) has certificate challenges, and
+ * (6, 0) has claims on notices. */
 enum node_row_kind {
 	NODE_SEEN = 0,
 	NODE_STEPS = 1,
@@ -66,7 +67,7 @@ struct node_challenge {
 };
 
 struct node_notice {
-	struct uuid node; /* which tells the operator */
+	struct uuid node; /* the node that notifies the operator */
 	uint64_t at_us;
 };
 

@@ -25,16 +25,17 @@ struct user {
 	uint8_t move_state;     /* directory/moving/residence.h */
 	uint64_t held_until_us; /* when the hold of a move lapses */
 	/* From feature level 3 on. */
-	uint64_t successor_since_us;  /* when it took the address over from another account, or 0 */
-	uint8_t has_confirmed_rights; /* a successor has the rights that settings give its address
-				       */
+	uint64_t successor_since_us; /* when it took the address over from another account, or 0 */
+	/* The user has taken the address over from another account, and has been confirmed in the
+	 * rights that the settings give to this address. */
+	uint8_t has_confirmed_rights;
 	uint8_t was_renamed; /* of a deleted user: a rename has made the address an alias */
 	uint8_t has_left;    /* disabled by the procedure for a leaver */
 	uint8_t is_locked;   /* disabled by the operator; from feature level 5 on */
 	/* From feature level 6 on. Each is set while an operation of several steps is unfinished.
 	 */
-	struct uuid former_account; /* was replaced by an empty one, and has yet to be removed */
-	struct slice renamed_from;  /* that user may still exist, with the same account */
+	struct uuid former_account; /* the account that an empty one replaced; not removed yet */
+	struct slice renamed_from;  /* the old address, whose user row may still exist */
 	/* From feature level 6 on: when a rename gave the user this address, or 0. */
 	uint64_t renamed_us;
 	/* From feature level 8 on: the domains that it may send for, as send_as.c encodes them. */
@@ -44,8 +45,9 @@ struct user {
 extern const struct table user_table;
 extern const struct row_type user_row;
 
-/* What a failover's survivor has changed without a majority. Partition: the address; key: the
- * kind. Each row is a user_row, of which the account id and that kind's columns count. */
+/* The changes to users that the surviving data centre has made after a failover, without a
+ * majority. Partition: the address; key: the kind. Each row is a user_row, in which only the
+ * account id and the columns of that kind are used. */
 enum override_kind { OVERRIDE_PASSWORD, OVERRIDE_DISABLING, OVERRIDE_KINDS };
 
 extern const struct table user_override_table;
@@ -62,7 +64,7 @@ struct domain {
 	struct slice alias_of;    /* a domain, or empty */
 	struct slice patterns;    /* length-prefixed pairs of a regular expression and a target */
 	uint8_t may_have_aliases; /* another domain has been made an alias of it */
-	uint8_t is_on_old_server; /* so are its new users and its unknown addresses */
+	uint8_t is_on_old_server; /* new users and unknown addresses are on the old server */
 	/* From feature level 5 on. */
 	struct slice tenant;  /* empty: it is the operator's. A deleted domain keeps it. */
 	uint8_t is_elsewhere; /* our own mail to it follows its MX records */
@@ -93,7 +95,8 @@ struct tenant {
 	uint32_t revision;
 	uint8_t state;
 	struct uuid id; /* never reused; it also stands for an account in sent_count */
-	/* Each after a space. A domain belongs to the tenant only if its own row says so too. */
+	/* The tenant's domains, each preceded by a space. A domain belongs to the tenant only if
+	 * the domain's own row says so too. */
 	struct slice domains;
 	uint64_t max_users, daily_recipients; /* 0: unlimited */
 	uint8_t is_suspended;

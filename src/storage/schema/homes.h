@@ -20,7 +20,8 @@ enum generation_stage {
 	STAGE_SALVAGE_DELETED = 3,
 	STAGE_MERGED = 4,
 	STAGE_DELETED = 5,
-	/* Not a step of its own: its late mail has been taken, and its other changes reported. */
+	/* This is not a stage in the sequence above. It records that the generation's late mail has
+	 * been merged, and its other late changes reported. */
 	STAGE_REPORTED = 6,
 };
 
@@ -71,8 +72,8 @@ static inline uint32_t generation_residue(uint32_t generation)
 	return (generation >> 8) % 16 * 16 + generation % 16;
 }
 
-/* What stands for the account in the keys of `account`, `account_log`, `account_copy` and `taken`.
- * For generation 0 it is the account's id. */
+/* Returns the id that replaces the account's id in the keys of `account`, `account_log`,
+ * `account_copy` and `taken`. For generation 0 it is the account's id. */
 struct account_id generation_id(struct account_id account, uint32_t generation);
 
 /* True for exactly one `account` partition of each account: that of its first epoch. */

@@ -32,8 +32,8 @@ struct imported_message {
 	uint64_t received_us;
 };
 
-/* ---- import_progress. Partition: the account. How far the last import of its domain has come with
- * it, and what that has found. It requires feature level 6. ---- */
+/* ---- import_progress. Partition: the account. The progress and the findings of the last import of
+ * the account's domain, for this account. It requires feature level 6. ---- */
 
 enum import_progress_row_kind { IMPORT_PROGRESS_STATE = 0, IMPORT_PROGRESS_FINDING = 1 };
 
@@ -45,7 +45,8 @@ struct import_progress {
 	struct slice counts;   /* varints, by enum import_count */
 	struct slice cursor;
 	uint32_t finding_count; /* rows with higher numbers are left from an earlier import */
-	/* Why the user waits, since when there has been no progress, and until when. */
+	/* `trouble` says why the user's import is waiting. It has made no progress since
+	 * `troubled_since_us`, and waits until `retry_us`. */
 	struct slice trouble;
 	uint8_t is_throttled;
 	uint64_t troubled_since_us, retry_us;

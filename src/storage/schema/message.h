@@ -72,7 +72,8 @@ struct message_summary_columns {
 
 struct content_hold {
 	uint64_t until_us; /* 0: until it is released */
-	/* Of the content, or after a restore of its stored bytes. Empty below feature level 8. */
+	/* The checksum of the content. After a restore it is that of the content's bytes as stored.
+	 * It is empty below feature level 8. */
 	struct slice sha256;
 };
 

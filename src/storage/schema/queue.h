@@ -63,7 +63,8 @@ enum queue_doubt {
 	DOUBT_COUNT,
 };
 
-/* Who has yet to hear of a recipient's state, besides the sender. */
+/* The work that is pending for a recipient's state, besides the report to the sender: running the
+ * result rules, and publishing the event. */
 enum queue_debt { OWES_RULES = 1, OWES_EVENT = 2 };
 
 /* Lists of these are stored in a group and in an event. */
@@ -105,7 +106,9 @@ struct queue_group {
 	uint8_t is_sending;       /* the end of the data may have been sent */
 	struct slice route;       /* chosen by a rule; empty: none */
 	uint64_t epoch;           /* of the shard's owner that wrote the row */
-	uint8_t crashes; /* of any node while at work on it; counted before a retry begins */
+	/* The number of times that a node crashed while it worked on this group. It is raised
+	 * before a retry begins. */
+	uint8_t crashes;
 	/* The user whose forward or script sends the mail to other domains; nil: none. */
 	struct uuid forwarder;
 	struct slice forwarder_address;
@@ -118,8 +121,8 @@ struct queue_group {
 
 enum queue_order { ORDER_NONE, ORDER_HOLD, ORDER_DELETE, ORDER_BOUNCE };
 
-/* RESTORED_AND_HELD: the hold has a reason besides the restore, so releasing everything leaves it.
- */
+/* RESTORED_AND_HELD: the mail is held for another reason besides the restore, so a release of all
+ * mail does not release it. */
 enum queue_restored { RESTORED = 1, RESTORED_AND_HELD };
 
 /* What an administrator has ordered for a group. The shard's owner never writes it. */

@@ -1,6 +1,7 @@
 #pragma once
 
-/* Whose a removed user's mail is, until that is erased. It requires feature level 7. */
+/* Records the tenant and the domain of a removed user until the user's mail is erased. It requires
+ * feature level 7. */
 
 #include "storage/schema/keys.h"
 

@@ -1,17 +1,20 @@
 #pragma once
 
-/* Whose each table's rows are, and what a backup does with them. tables.c declares it. */
+/* Says who owns each table's rows, and what a backup does with them. tables.c declares this for
+ * every table. */
 
 #include "storage/schema/table.h"
 
 enum table_owner {
 	OWNER_UNDECLARED,
 	OWNER_SERVER,
-	/* jobs/lifecycle/domain.c has a step for it, which its test enforces. */
+	/* The rows belong to a domain. jobs/lifecycle/domain.c has a step for each such table, and
+	 * its test enforces that. */
 	OWNER_DOMAIN,
 	/* The partition is an account's id, and the removal of its user clears it. */
 	OWNER_USER,
-	/* A user's, under another key. jobs/lifecycle has a step for it. */
+	/* The rows belong to a user, but their partition is not the account's id. jobs/lifecycle
+	 * has a step for each such table. */
 	OWNER_USER_BY_STEP,
 	/* Some rows are as OWNER_USER_BY_STEP, and some as OWNER_DOMAIN. */
 	OWNER_USER_OR_DOMAIN,

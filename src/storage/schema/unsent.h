@@ -4,7 +4,7 @@
 
 #include "storage/schema/keys.h"
 
-/* The partitions. The first is sent first. */
+/* The partitions of the table, in the order in which they are sent. */
 enum unsent_list { UNSENT_GLOBAL, UNSENT_MAILDROP, UNSENT_LISTS };
 
 /* Key: a time-based id. */
