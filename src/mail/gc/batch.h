@@ -9,8 +9,8 @@
 
 enum candidate_state {
 	CANDIDATE_OPEN = 1,    /* it has passed every step so far */
-	CANDIDATE_DROPPED = 2, /* the content stays; its deletion record and the candidate end */
-	CANDIDATE_SETTLED = 4, /* only the candidate itself is left to end */
+	CANDIDATE_DROPPED = 2, /* keep the content; remove candidate and deletion record */
+	CANDIDATE_SETTLED = 4, /* nothing remains but to mark the candidate as done */
 	CANDIDATE_WAITS = 8,   /* for a later round */
 };
 
@@ -31,8 +31,10 @@ struct candidate {
 	bool has_deletion;
 	bool account_is_unreadable; /* the reason why this candidate failed */
 	bool was_last;              /* nothing refers to the blob any more */
-	bool blob_is_young;         /* an append may still join it */
-	size_t home_rows;           /* when it was first asked who may decide */
+	bool blob_is_young;         /* an append may still add a reference to the blob */
+	/* The number of the account's account_home rows at the first authority check. If the second
+	 * check counts another number, the candidate waits. */
+	size_t home_rows;
 	uint64_t gone_version;
 	struct message_deletion gone;
 	uint64_t name_hash; /* from its summary; 0: none */
@@ -48,7 +50,9 @@ struct batch {
 /* A step has either `one` or `many`. If `many` fails, it is repeated for each candidate alone, so
  * it must be idempotent. The candidates of a batch have different messages. */
 struct step {
-	unsigned states; /* enum candidate_state: the candidates that it is for; 0 ends a list */
+	/* A mask of the enum candidate_state values that the step applies to. A step with 0 ends
+	 * the list. */
+	unsigned states;
 	struct error *(*one)(struct op *op, struct batch *batch, struct candidate *c);
 	struct error *(*many)(
 		struct op *op, struct batch *batch, struct candidate *const *list, size_t count);
@@ -56,7 +60,8 @@ struct step {
 
 #define STEPS_MAX 10
 
-/* decide.c: afterwards, the content of the open candidates may be deleted. */
+/* The steps of decide.c. The content of a candidate that is still open after them may be
+ * deleted. */
 extern const struct step deciding_steps[STEPS_MAX];
 /* remove.c */
 extern const struct step removing_steps[STEPS_MAX];
@@ -69,5 +74,6 @@ MUST_CHECK struct error *candidates_are_on_hold(struct op *op, struct mail_store
 MUST_CHECK struct error *blob_is_shared_anywhere(
 	struct op *op, struct engine *engine, struct blob_id blob, bool *ret_is);
 
-/* The deadline of a request to the content store. A round has none, and must not hang with it. */
+/* The timeout of a request to the content store. A collection round has no deadline of its own, and
+ * must not hang when the content store does. */
 #define CONTENT_REQUEST_NS (10 * NS_PER_S)

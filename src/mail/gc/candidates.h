@@ -9,7 +9,8 @@
 MUST_CHECK struct error *candidates_list(struct op *op, struct mail_store *store, uint64_t until_us,
 	struct bucket_id **ret_ids, size_t *ret_count);
 
-/* The days that this leaves out. Their mail was deleted while a clock was ahead. */
+/* Lists the buckets of the later days, which candidates_list() leaves out. Their mail was deleted
+ * while a clock was ahead. */
 MUST_CHECK struct error *candidates_list_later(struct op *op, struct mail_store *store,
 	uint64_t until_us, struct bucket_id **ret_ids, size_t *ret_count);
 

@@ -8,12 +8,13 @@
 /* Counts of stored content objects, by state. */
 struct audit_report {
 	uint64_t blobs;
-	uint64_t live;       /* referred to by a message with a location, or held */
-	uint64_t waiting;    /* not live, and a collection candidate */
-	uint64_t orphaned;   /* neither, as after a crash between storing and committing */
-	uint64_t left;       /* orphans that were filed as collection candidates */
-	uint64_t suspect;    /* messages in use whose content is missing; audit only */
-	const char *refused; /* why tidy collects nothing, a static text; NULL: it does */
+	uint64_t live;     /* referred to by a message with a location, or held */
+	uint64_t waiting;  /* not live, and a collection candidate */
+	uint64_t orphaned; /* neither, as after a crash between storing and committing */
+	uint64_t left;     /* orphans that were filed as collection candidates */
+	uint64_t suspect;  /* messages in use whose content is missing; audit only */
+	/* A static text that says why orphan collection was refused, or NULL if it was not. */
+	const char *refused;
 };
 MUST_CHECK struct error *mail_store_audit(
 	struct op *op, struct mail_store *store, struct audit_report *ret_report);
@@ -42,9 +43,10 @@ struct audit_position {
 	bool is_at_messages;
 };
 
-/* Goes on from a position of any audit of the same stores. *ret_count 0: it was the end. After an
- * error the page may be repeated: nothing was added to the report. The report must hold the totals
- * of the earlier pages, because tidy decides by them; it resets them for its second pass. */
+/* Processes the next page. *inout_at may come from any audit of the same stores. *ret_count is 0 at
+ * the end of the walk. After an error the page may be repeated, because nothing was added to the
+ * report. The report must hold the totals of the earlier pages, because orphan collection decides
+ * by them whether to collect. It resets them for its second pass. */
 MUST_CHECK struct error *audit_page(struct op *op, struct audit *audit,
 	struct audit_position *inout_at, size_t *ret_count, struct audit_report *inout_report);
 
