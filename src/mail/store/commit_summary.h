@@ -5,12 +5,12 @@
 #include "mail/store/mailbox.h"
 
 struct commit_summary {
-	/* The head no longer has all of them, or they did more than add, remove and flag messages.
-	 */
+	/* Some of the commits are no longer in the head, or they did more than add, remove and flag
+	 * messages. */
 	bool has_other;
 	size_t added, removed;
 	bool ends_batch;         /* an added message has a UID that is a multiple of `batch` */
-	uint32_t largest_shrunk; /* the messages in the largest mailbox that has lost any */
+	uint32_t largest_shrunk; /* the size, in messages, of the largest mailbox that lost any */
 };
 
 /* Covers at least the commits with a MODSEQ from `first` to `last`. Afterwards the cached head has

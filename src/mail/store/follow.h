@@ -39,7 +39,7 @@ struct account_status {
 	struct slice address;
 	uint64_t used_bytes;
 	uint64_t used_count;
-	bool is_here;      /* this node is in its home, and has its real head */
+	bool is_here;      /* this node is in the account's home, and the head is no copy */
 	bool is_read_only; /* its home does not answer, and a copy is shown */
 	const char *home;  /* the data centre; NULL: the engine knows none */
 };
@@ -48,8 +48,8 @@ struct account_status {
 MUST_CHECK struct error *account_status_get(struct op *op, struct mail_store *store,
 	struct account_id account, struct account_status *ret_facts);
 
-/* By one small read, and without it being held in memory: it may be another node's. 0: there is no
- * such account. */
+/* Reads the account's MODSEQ with one small read. It does not load the head into memory, because
+ * another node may be serving the account. *ret_modseq is 0 if there is no such account. */
 MUST_CHECK struct error *account_stored_modseq(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_modseq);
 

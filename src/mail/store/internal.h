@@ -161,8 +161,9 @@ struct sharers {
 MUST_CHECK struct error *sharers_list(struct op *op, struct engine *engine, struct blob_id blob,
 	size_t most, struct sharers *ret_sharers);
 
-/* ERR_CORRUPT unless it has `size` bytes, because another message's object passes its own checksum.
- * A size of 0 is unknown. */
+/* Reads a message's whole content, and fails with ERR_CORRUPT unless it has `size` bytes. The
+ * checksum alone is not enough, because another message's object would pass its own checksum. A
+ * `size` of 0 means unknown. */
 MUST_CHECK struct error *read_whole_content(struct op *op, struct mail_store *store,
 	struct message_id message, struct blob_id blob, uint64_t size, struct slice *ret_bytes);
 
@@ -236,8 +237,8 @@ MUST_CHECK struct error *read_repair_messages(struct op *op, struct mail_store *
 MUST_CHECK struct error *read_repair_account(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_repaired);
 
-/* Verifies the deletions from this MODSEQ on, and returns whether it repaired any. What fails is
- * logged: the vault is then listed as it is. */
+/* Verifies the deletions from the MODSEQ `from` on, and returns whether it repaired any. A failure
+ * is only logged, and the vault is then listed without the repair. */
 bool read_repair_vault(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t from);
 
@@ -264,8 +265,8 @@ MUST_CHECK struct error *plan_live_mailbox(struct op *op, struct commit_plan *pl
 void log_acl(struct op *op, struct buf *entry, struct mailbox_id mailbox, struct slice acl,
 	bool is_granted);
 
-/* The range of source UIDs that a COPY has passed. A range never gains a message, so the originals
- * are all there while it still has `count`. */
+/* The range of source UIDs that a COPY has processed. A UID range never gains a message, so all
+ * originals still exist as long as the range holds `count` messages. */
 struct copy_originals {
 	struct account_id account;
 	struct mailbox_id mailbox;
@@ -275,7 +276,8 @@ struct copy_originals {
 /* Adds the UIDs of the next piece, which was read from `source`. */
 void originals_extend(struct copy_originals *originals, const struct snapshot *source,
 	uint32_t first_uid, uint32_t last_uid);
-/* ERR_NOT_FOUND: one may be gone. `plan` is of their account, or NULL. */
+/* Checks that all originals still exist. ERR_NOT_FOUND: one of them may be gone. `plan` is a plan
+ * for the source account, or NULL. */
 MUST_CHECK struct error *originals_check(struct op *op, struct mail_store *store,
 	struct commit_plan *plan, const struct copy_originals *originals);
 
@@ -296,7 +298,8 @@ void pieces_committed(
 /* Removes the intent, if one is open. */
 MUST_CHECK struct error *pieces_close(struct op *op, struct mail_store *store,
 	struct account_id account, const struct copy_pieces *pieces);
-/* Takes the copies back and returns `cause`, or ERR_UNCERTAIN if some may stay. */
+/* Expunges the copies that a failed COPY has made, and returns `cause`. Returns ERR_UNCERTAIN if
+ * some copies may remain. */
 MUST_CHECK struct error *pieces_fail(struct op *op, struct mail_store *store,
 	struct account_id account, const struct copy_pieces *pieces, struct error *cause);
 
@@ -345,7 +348,8 @@ MUST_CHECK struct error *undo_copy(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid intent, struct mailbox_id target,
 	struct reader *rest);
 
-/* Stops as soon as an open intent is gone, and with ERR_NOT_FOUND as soon as an original is. */
+/* Expunges the copies in `pieces`. If the COPY has an intent, the call stops as soon as that intent
+ * is gone. It stops with ERR_NOT_FOUND as soon as an original is gone. */
 MUST_CHECK struct error *expunge_copies(struct op *op, struct mail_store *store,
 	struct account_id account, const struct copy_pieces *pieces);
 

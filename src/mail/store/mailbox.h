@@ -74,8 +74,9 @@ MUST_CHECK struct error *mailbox_create_unshared(struct op *op, struct mail_stor
 	struct account_id account, struct slice path, uint32_t special_use,
 	struct mailbox_id *ret_id);
 
-/* The same for a folder that the server makes: most mail programs show it only if it is subscribed.
- * Both are one commit, so a repetition never finds the folder without its subscription. */
+/* Like mailbox_create(), and also subscribes to the folder. It is for folders that the server
+ * creates, because most mail clients show only subscribed ones. Both steps are one commit, so a
+ * retry never finds the folder without its subscription. */
 MUST_CHECK struct error *mailbox_create_subscribed(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, struct mailbox_id *ret_id);
 
@@ -88,8 +89,9 @@ MUST_CHECK struct error *mailbox_delete(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *mailbox_delete_empty(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, const struct mailbox_id *expected);
 
-/* The whole subtree in one commit. INBOX: its messages move, it stays (RFC 9051 6.3.6). `expected`
- * as above; if it is NULL, `from` may also be a deleted parent that still has children. */
+/* Renames a mailbox and its whole subtree in one commit. Renaming INBOX moves its messages and
+ * leaves INBOX in place (RFC 9051 6.3.6). `expected` is as for mailbox_delete(). If it is NULL,
+ * `from` may also be a deleted parent that still has children. */
 MUST_CHECK struct error *mailbox_rename(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice from, const struct mailbox_id *expected,
 	struct slice to);
@@ -208,7 +210,8 @@ MUST_CHECK struct error *message_summary_get(struct op *op, struct mail_store *s
 	struct message_summary *ret_summary);
 
 /* Fills in the preview, the references, the list fields and has_attachment without reading content.
- * Not found: the summary is missing, or older than these; mime_summarise() makes them. */
+ * *ret_found is false if the summary is missing, or has an older format without these fields.
+ * mime_summarise() can then compute them. */
 MUST_CHECK struct error *message_details_find(struct op *op, struct mail_store *store,
 	const struct message *message, bool *ret_found, struct message_summary *inout_summary);
 
@@ -250,7 +253,7 @@ struct shared_content {
 	struct blob_id blob;
 	uint64_t made_ns; /* when `blob` was chosen, by clock_boottime_ns() */
 	bool is_stored;
-	/* The last one that it deduplicated, which need not be verified again. */
+	/* The body blob that this delivery last deduplicated, which need not be verified again. */
 	struct blob_id body;
 };
 
@@ -277,8 +280,9 @@ struct append_request {
 	size_t own_length;
 	bool ignores_quota;           /* it is counted, but never refused */
 	struct document_guard *guard; /* documents.h; NULL: none */
-	/* Its UID at the server whose UIDs the mailbox keeps; 0: the next one. If the mailbox is
-	 * past it, the mailbox gets a new UIDVALIDITY in the same commit. */
+	/* If the mailbox keeps another server's UIDs, this is the message's UID on that server. 0
+	 * assigns the next UID. If the mailbox's UIDNEXT is already higher, the mailbox gets a new
+	 * UIDVALIDITY in the same commit. */
 	uint32_t uid;
 };
 
@@ -302,8 +306,8 @@ MUST_CHECK struct error *mailbox_append(struct op *op, struct mail_store *store,
 #define APPEND_BATCH_MAX 100
 
 struct append_batch {
-	/* The first request names the target mailbox. Only a lone one may have an idempotency key.
-	 */
+	/* The first request names the target mailbox. A request may have an idempotency key only if
+	 * it is the only one in the batch. */
 	const struct append_request *requests;
 	size_t count;
 	struct mailbox_id replaced_mailbox;

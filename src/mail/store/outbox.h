@@ -13,13 +13,14 @@
 struct outbox_entry {
 	struct uuid id;
 	struct blob_id content; /* held content, which the store does not interpret */
-	struct uuid queue_id;   /* of the latest claim, and made at its time */
+	struct uuid queue_id;   /* of the latest claim; it contains the time of that claim */
 };
 
 typedef struct error *(*outbox_finisher)(
 	struct op *op, void *context, struct account_id account, const struct outbox_entry *entry);
 
-/* NULL ends it, and waits for a call in progress. */
+/* Sets the finisher, or removes it if `finish` is NULL. It waits for a call of the finisher that is
+ * in progress. */
 void outbox_set_finisher(struct mail_store *store, outbox_finisher finish, void *context);
 
 /* Gives the entry a new queue id. ERR_NOT_FOUND: another node has claimed or removed it. */

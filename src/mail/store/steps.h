@@ -45,6 +45,7 @@ MUST_CHECK struct error *append_with_plan(struct op *op, struct mail_store *stor
 MUST_CHECK struct error *plan_append_step(struct op *op, struct commit_plan *plan,
 	struct append *append, size_t index, struct append_result *ret_result);
 
-/* The first call of a plan that may delete messages. The vault is ordered and read by MODSEQ, so
- * under a clock that is behind, their MODSEQ must be the guard's time. */
+/* A plan that may delete messages calls this first. The vault is ordered and read by MODSEQ, so if
+ * the node's clock is behind, this raises the MODSEQ of the deletions to the time of
+ * clock_guarded_us(). */
 void plan_date_deletions(struct commit_plan *plan);

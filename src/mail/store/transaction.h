@@ -27,9 +27,10 @@ struct mail_step {
 	/* The other kinds work on these messages. UIDs that are gone are skipped. */
 	struct mailbox_id mailbox;
 	const struct uid_set *uids;
-	/* Instead of the two above: the message that this earlier step appends. Copying it is how
-	 * one message goes into several folders and is stored once. The step may also be a
-	 * MAIL_COPY, and then stands for its copies. */
+	/* If set, this replaces `mailbox` and `uids`: the step works on the message that the
+	 * earlier step `of_append` appends. Copying that message puts it into several folders while
+	 * it is stored once. `of_append` may also be a MAIL_COPY, and the step then works on its
+	 * copies. */
 	const struct mail_step *of_append;
 	struct flag_change flags; /* MAIL_CHANGE_FLAGS */
 	struct mailbox_id to;     /* MAIL_COPY, MAIL_MOVE; nil: the folder at `path` */
@@ -53,7 +54,7 @@ struct mail_transaction {
 	size_t count;
 	struct document_guard *guard; /* NULL: none */
 	uint64_t if_modseq;           /* not 0: it fails unless the account is at this MODSEQ */
-	bool is_stale;        /* result: that, or a MAIL_REQUIRE step, is why it is ERR_NOT_FOUND */
+	bool is_stale;        /* result: `if_modseq` or a MAIL_REQUIRE step caused ERR_NOT_FOUND */
 	bool was_done_before; /* result: the key was seen, and nothing was changed now */
 };
 

@@ -7,15 +7,16 @@
 #include "base/health.h"
 #include "mail/store/store.h"
 
-/* Stored. */
+/* These values are stored, so they must not change. */
 enum damage_kind {
 	DAMAGE_ROWS = 1,
 	DAMAGE_CONTENT = 2,
 	DAMAGE_BLOCKS_BACKUP = 4, /* damaged rows keep its new mail out of backups */
-	DAMAGE_RISK_ACCEPTED = 8, /* the operator wants that mail all the same */
+	DAMAGE_RISK_ACCEPTED = 8, /* the operator has chosen to accept new mail anyway */
 };
 
-/* Stands for every account when backups fail, or lack the tables or the list of accounts. */
+/* The id under which damage is recorded that affects every account: backups fail, or they lack the
+ * tables or the list of accounts. */
 #define DAMAGE_ALL_ACCOUNTS ((struct account_id){0})
 
 /* Adds the kinds in `found`, and removes the others in `checked`. */

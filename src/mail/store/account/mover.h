@@ -1,7 +1,8 @@
 #pragma once
 
-/* While a user lives on the old server, the account is locked: it holds a copy that only the move
- * changes. The lock names the id of the move's operation, so a second move fences the first. */
+/* While a user's mail is still served by the old server, the account here is locked. It holds a
+ * copy that only `holdfastctl move` changes. The lock records the id of the move's operation, so a
+ * second move fences off the first. */
 
 #include "mail/store/store.h"
 
@@ -20,7 +21,8 @@ MUST_CHECK struct error *account_unlock(
 MUST_CHECK struct error *account_is_locked(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_is_locked);
 
-/* For a task, which would else wait for the end of the move. ERR_INVALID: the account is locked. */
+/* Fails with ERR_INVALID if the account is locked. A task calls this, because it would otherwise
+ * wait until the move ends. */
 MUST_CHECK struct error *account_require_unlocked(
 	struct op *op, struct mail_store *store, struct account_id account);
 

@@ -29,8 +29,9 @@ static inline uint64_t download_left(const struct download *download)
 	return download->end - download->at;
 }
 
-/* Call it before the reply begins. If an earlier download of this content broke off at damage, all
- * of this one is verified first: a client that is cut off each time would try for ever. */
+/* Reads the first piece. Call it before the reply begins. If an earlier download of this content
+ * was aborted because of damage, the call first verifies the whole range, because a client that is
+ * disconnected each time would retry for ever. */
 MUST_CHECK struct error *download_first(
 	struct op *op, struct download *download, struct slice *ret_piece);
 

@@ -53,7 +53,8 @@ struct body *body_of_request(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *bodies_store(
 	struct op *op, struct mail_store *store, struct body *const *bodies, size_t count);
 
-/* Adds to the saving after a commit, and returns the total of all nodes. */
+/* body_saving_add() records the bytes that a commit has saved by deduplication. body_saving_get()
+ * returns the total of all nodes. */
 void body_saving_add(struct op *op, struct mail_store *store, uint64_t bytes);
 MUST_CHECK struct error *body_saving_get(
 	struct op *op, struct mail_store *store, uint64_t *ret_bytes);

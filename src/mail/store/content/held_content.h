@@ -6,9 +6,9 @@
 
 #include "mail/store/store.h"
 
-/* Stores the content durably, and adds its hold to `rows`. The owner must write those, with its own
- * rows, within an hour; until then the grace period protects the content. If they are never
- * written, the content is an orphan. So it is after `until_us`, unless that is 0. */
+/* Stores the content durably, and adds its hold to `rows`. The owner must write `rows`, together
+ * with its own rows, within an hour. Until then the grace period protects the content. The content
+ * becomes an orphan if `rows` are never written, and also after `until_us`, unless that is 0. */
 MUST_CHECK struct error *held_content_put(struct op *op, struct mail_store *store,
 	struct slice content, uint64_t until_us, struct mutations *rows, struct blob_id *ret_id);
 
@@ -23,7 +23,7 @@ MUST_CHECK struct error *held_contents_release(
 MUST_CHECK struct error *held_contents_release_for(struct op *op, struct mail_store *store,
 	struct account_id account, const struct blob_id *ids, size_t count);
 
-/* Undoes the release that was made at that time. */
+/* Restores a hold that was released at `released_us`. */
 MUST_CHECK struct error *held_content_keep(
 	struct op *op, struct mail_store *store, struct blob_id id, uint64_t released_us);
 
@@ -31,7 +31,7 @@ MUST_CHECK struct error *held_content_keep(
 void held_content_note_lost(void);
 bool held_content_was_lost_lately(void);
 
-/* A damaged hold counts as one without an end. */
+/* Checks whether the content has a hold. A damaged hold counts as a hold that never expires. */
 MUST_CHECK struct error *content_is_held(
 	struct op *op, struct engine *engine, struct blob_id id, bool *ret_is_held);
 
@@ -39,14 +39,16 @@ MUST_CHECK struct error *content_is_held(
 MUST_CHECK struct error *content_is_held_anywhere(
 	struct op *op, struct engine *engine, struct blob_id id, bool *ret_is_held);
 
-/* ERR_CORRUPT unless it has `size` bytes. That is the only check of an object without metadata
- * whose hold has no checksum. UINT64_MAX: the size is unknown. */
+/* Reads held content, and fails with ERR_CORRUPT unless it has `size` bytes. The size is the only
+ * check if the object has no checksum metadata and its hold has no checksum. A `size` of UINT64_MAX
+ * means unknown. */
 MUST_CHECK struct error *held_content_read(struct op *op, struct mail_store *store,
 	struct blob_id id, uint64_t size, struct slice *ret_bytes);
 
 /* Returns the checksum to record in a row, which is empty below feature level 8. */
 struct slice held_content_checksum(struct arena *arena, struct slice bytes);
 
-/* For an owner that has no hold, and records the checksum itself. An empty one passes. */
+/* Verifies `bytes` against `sha256`, for an owner that has no hold and records the checksum itself.
+ * An empty `sha256` always passes. */
 MUST_CHECK struct error *held_content_verify(struct op *op, struct mail_store *store,
 	struct blob_id id, struct slice bytes, struct slice sha256);

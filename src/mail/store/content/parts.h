@@ -5,11 +5,13 @@
 #include "format/part_map.h"
 #include "mail/store/mailbox.h"
 
-/* From the summary. If that has none, the content is read once and the map is added to it. */
+/* Returns the message's part map from its summary. If the summary has none, the call reads the
+ * content once and adds the map to the summary. */
 MUST_CHECK struct error *message_part_map(struct op *op, struct mail_store *store,
 	const struct message *message, struct part_map *ret_map);
 
-/* The message without the large bodies whose use is below `least`. */
+/* Returns the message without the bodies of those large parts whose enum part_use is below
+ * `least`. */
 MUST_CHECK struct error *message_abridged(struct op *op, struct mail_store *store,
 	const struct message *message, enum part_use least, struct abridged *ret_abridged);
 

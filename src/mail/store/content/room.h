@@ -6,7 +6,8 @@
 #include "storage/engine/engine.h"
 #include "mail/store/store.h"
 
-/* ERR_LIMIT. A shared store is not on this node's disk. */
+/* Fails with ERR_LIMIT if the local disk has no room for `bytes`. A shared store is not checked,
+ * because it is not on this node's disk. */
 MUST_CHECK static inline struct error *mail_store_require_room(
 	struct op *op, struct mail_store *store, uint64_t bytes)
 {

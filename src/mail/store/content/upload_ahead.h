@@ -6,11 +6,12 @@
 
 #include "mail/store/mailbox.h"
 
-/* Is the content store far enough away for that to pay? */
+/* Returns true if the content store is remote and takes parallel requests, so that uploading ahead
+ * saves time. */
 bool upload_ahead_pays(const struct mail_store *store);
 
-/* Uploads what it can of the first AHEAD_BATCH. The appends upload the rest, and report any
- * failure. */
+/* Uploads as many of the first AHEAD_BATCH contents as it can. The appends upload the rest, and
+ * report any failure. */
 void upload_ahead(struct op *op, struct mail_store *store, struct account_id account,
 	const struct slice *contents, size_t count, bool is_restore);
 

@@ -9,7 +9,7 @@
 struct collection_item {
 	struct uuid id;
 	struct slice value;
-	bool is_hidden; /* for the journal it does not exist */
+	bool is_hidden; /* the journal treats the item as absent */
 };
 
 struct collection {
@@ -18,8 +18,8 @@ struct collection {
 	size_t count;
 	struct journal journal;
 	bool is_rows;                /* it is stored as rows of the head */
-	uint64_t first_entry;        /* then: the number of the journal's first entry */
-	struct collection_row *rows; /* and the rows as they were read */
+	uint64_t first_entry;        /* with `is_rows`: the number of the journal's first entry */
+	struct collection_row *rows; /* with `is_rows`: the rows as they were read */
 	size_t row_count;
 };
 
@@ -27,15 +27,16 @@ struct collection_name {
 	struct mail_store *store;
 	struct account_id account;
 	struct slice document;
-	/* It changes often, so from feature level 2 on each item and journal entry is a row of the
-	 * head. The items are then in the order of their ids. */
+	/* Set this for a collection that changes often. From feature level 2 on, each of its items
+	 * and journal entries is then a row of the head, and the items are in the order of their
+	 * ids. */
 	bool wants_rows;
 };
 
 MUST_CHECK struct error *collection_read(struct op *op, struct collection_name name,
 	enum document_view view, struct collection *ret_collection);
 
-/* It runs again if another writer was faster. */
+/* Edits a collection in memory. The editor runs again if another writer has committed first. */
 typedef struct error *(*collection_editor)(
 	struct op *op, struct collection *collection, void *context);
 

@@ -5,7 +5,8 @@
 
 #include "mail/store/documents/collection.h"
 
-/* Sets the version. If the collection is rows, it also sets `is_rows` and all the rest. */
+/* Reads the collection's version. If the collection is stored as rows, the call also sets `is_rows`
+ * and fills in all other fields. */
 MUST_CHECK struct error *collection_rows_read(struct op *op, struct collection_name name,
 	enum document_view view, struct collection *ret_collection);
 

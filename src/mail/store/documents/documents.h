@@ -14,8 +14,8 @@ struct document_guard {
 };
 
 enum document_view {
-	DOCUMENT_KNOWN,   /* as this node knows the account */
-	DOCUMENT_CURRENT, /* during a cut, as this data centre knows it */
+	DOCUMENT_KNOWN,   /* from this node's cached head, which may be stale */
+	DOCUMENT_CURRENT, /* from the current head; during a cut, from the local copy */
 	DOCUMENT_CERTAIN, /* ERR_UNAVAILABLE unless the account's home answers */
 };
 

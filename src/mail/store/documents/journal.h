@@ -48,7 +48,8 @@ struct journal journal_decode(struct arena *arena, struct reader *reader);
 /* Nil if the reader fails. */
 struct uuid document_read_uuid(struct reader *reader);
 
-/* A version, with so many of the changes that lead to the next one. */
+/* A position in the journal: a version, plus the first `offset` of the changes that lead to the
+ * next version. */
 struct journal_position {
 	struct blob_id version;
 	uint32_t offset;

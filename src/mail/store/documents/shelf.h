@@ -22,7 +22,8 @@ struct slice shelf_find(
 	struct op *op, const struct head *head, struct mailbox_id shelf, struct slice name);
 struct blob_id shelf_version(struct slice value);
 
-/* The document that a log item changes. No name: none. A nil version: it was removed. */
+/* Finds the document that a log item changes. The result's name is empty if the item changes none,
+ * and its version is nil if the item removes the document. */
 MUST_CHECK struct error *document_in_log(
 	struct op *op, const struct log_item *item, struct shelved *ret_document);
 
@@ -30,7 +31,8 @@ MUST_CHECK struct error *document_in_log(
 MUST_CHECK struct error *documents_list(struct op *op, struct mail_store *store,
 	struct account_id account, struct shelved **ret_documents, size_t *ret_count);
 
-/* Is this the current version of one of them? It needs the account's home. */
+/* Checks whether `version` is the current version of one of the account's documents. The account's
+ * home must be reachable. */
 MUST_CHECK struct error *document_is_current(struct op *op, struct mail_store *store,
 	struct account_id account, struct blob_id version, bool *ret_is);
 
@@ -39,6 +41,6 @@ MUST_CHECK struct error *document_is_current(struct op *op, struct mail_store *s
 MUST_CHECK struct error *document_release(
 	struct op *op, struct mail_store *store, struct account_id account, struct blob_id version);
 
-/* Those whose content is missing or damaged. */
+/* Lists the account's documents whose content is missing or damaged. */
 MUST_CHECK struct error *documents_find_lost(struct op *op, struct mail_store *store,
 	struct account_id account, struct shelved **ret_documents, size_t *ret_count);

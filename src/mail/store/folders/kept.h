@@ -25,7 +25,8 @@ struct uid_keeping {
 MUST_CHECK struct error *folder_keep_uids(struct op *op, struct mail_store *store,
 	struct account_id account, struct uid_keeping *keeping);
 
-/* MODSEQs are times here, so one that lies far in the future cannot be exceeded. */
+/* Returns false if the other server's HIGHESTMODSEQ is too high to keep. Holdfast's MODSEQs are
+ * times, so they cannot exceed a value that lies far in the future. */
 bool modseq_can_be_kept(uint64_t highest_modseq);
 
 struct mirrored_folder {
@@ -35,8 +36,9 @@ struct mirrored_folder {
 	uint32_t special_use;
 };
 
-/* Makes these the folders of an account that `op` has claimed, in one commit: it creates, renames
- * and deletes. The paths must be distinct, pass folder_check_path, and include INBOX. */
+/* Creates, renames and deletes folders in one commit, so that the account has exactly `folders`.
+ * `op` must have claimed the account with account_claim(). The paths must be distinct, pass
+ * folder_check_path, and include INBOX. */
 MUST_CHECK struct error *folders_mirror(struct op *op, struct mail_store *store,
 	struct account_id account, struct mirrored_folder *folders, size_t count);
 
@@ -47,10 +49,12 @@ MUST_CHECK struct error *folder_check_path(struct op *op, struct slice *inout_pa
 
 bool folder_keeps_uids(const struct account_mailbox *row);
 
-/* Skips the UIDs below `uidnext`, unless the folder is past them. */
+/* Raises the folder's UIDNEXT to `uidnext` if it is lower, and records the skipped UIDs as a
+ * gap. */
 void kept_raise_uidnext(struct arena *arena, struct account_mailbox *row, uint32_t uidnext);
 
-/* Sets UIDNEXT for a message that is not the source's. */
+/* Raises UIDNEXT above the UIDs that the other server has assigned, for a message that does not
+ * come from that server. */
 void kept_skip_reserved(struct arena *arena, struct account_mailbox *row);
 
 /* Sets UIDNEXT for a message with this append_request.uid. */

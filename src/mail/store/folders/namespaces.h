@@ -6,11 +6,13 @@
 #include "base/arena.h"
 
 struct sharing_config {
-	bool allows_anyone;         /* every user may grant rights to "anyone" */
-	bool is_within_domain;      /* only users of the owner's domain get rights */
-	const char *shared_account; /* this one may do so regardless; NULL: none */
-	/* Where its mailboxes, and those of other users, appear in a user's hierarchy. NULL:
-	 * nowhere. */
+	bool allows_anyone;    /* every user may grant rights to "anyone" */
+	bool is_within_domain; /* only users of the owner's domain get rights */
+	/* The account whose mailboxes form the shared namespace, or NULL. The two settings above do
+	 * not restrict it. */
+	const char *shared_account;
+	/* Where the shared account's mailboxes, and those of other users, appear in a user's
+	 * hierarchy. With NULL they do not appear. */
 	const char *shared_root, *other_users_root;
 };
 extern struct sharing_config sharing_config;
@@ -18,7 +20,8 @@ extern struct sharing_config sharing_config;
 /* Is the path's first level the root of a namespace? */
 bool path_is_reserved(struct slice path);
 
-/* The path itself, or for a reserved one "Other Users (private)/..." */
+/* Returns the path unchanged unless it is reserved. A reserved path gets " (private)" after its
+ * first level, as in "Other Users (private)/...". */
 struct slice path_unreserved(struct arena *arena, struct slice path);
 
 /* ---- How IMAP and Sieve spell folder names. Stored paths always have '/'. ---- */
@@ -41,6 +44,7 @@ static inline char name_separator(void)
 struct slice path_to_name(struct arena *arena, struct slice path);
 struct slice name_to_path(struct arena *arena, struct slice name);
 
-/* The two steps of that, for LIST, whose patterns match the prefix too. */
+/* Partial conversions for LIST, whose patterns also match the prefix. The first only adds the INBOX
+ * prefix, and the second only converts the separators. */
 struct slice path_with_prefix(struct arena *arena, struct slice path);
 struct slice name_with_slashes(struct arena *arena, struct slice name);

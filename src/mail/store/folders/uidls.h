@@ -1,7 +1,8 @@
 #pragma once
 
-/* The POP3 UIDLs that messages had on another server. They are one document of the account, by the
- * place where each message first arrived here, which moves and failovers do not change. */
+/* The POP3 UIDLs that messages had on another server. They are stored in one document of the
+ * account. The key, called `place`, is the UIDVALIDITY and UID with which a message first arrived
+ * here, because moves and failovers do not change those. */
 
 #include "mail/store/folders/uidvalidity.h"
 

@@ -11,8 +11,9 @@ struct uidvalidity_history {
 	/* For each renewal, oldest first: UIDNEXT at the time and the replaced value, as two u32.
 	 */
 	struct slice former;
-	uint32_t uidl_validity; /* not 0: stands for the first value, which other folders may share
-				 */
+	/* If not 0, this replaces the mailbox's first UIDVALIDITY in UIDLs, because other folders
+	 * may have that value too. */
+	uint32_t uidl_validity;
 };
 
 /* Borrows from the row. */
@@ -55,8 +56,9 @@ struct renewal {
 MUST_CHECK struct error *uidvalidity_renew(struct op *op, struct mail_store *store,
 	struct account_id account, struct renewal *ret_renewal);
 
-/* After a renewal, if a UID of INBOX may have named two messages. Its former values then name no
- * message, so POP3 clients and exports copy its mail again. */
+/* Call this after a renewal if a UID of INBOX may have named two messages. INBOX's former
+ * UIDVALIDITYs then no longer identify any message, so POP3 clients and exports copy its mail
+ * again. */
 MUST_CHECK struct error *uidvalidity_renew_uidls(
 	struct op *op, struct mail_store *store, struct account_id account);
 

@@ -5,9 +5,10 @@
 #include "base/suspects.h"
 #include "mail/store/mailbox.h"
 
-/* ERR_INVALID: they have crashed this node too often. The error is permanent, so that an import
- * goes on with its other messages; the client keeps its own copy. Within another step, such as a
- * delivery, this does nothing, because that step counts the crash and keeps the mail. */
+/* ERR_INVALID: these messages have crashed this node too often. The error is permanent, so that an
+ * import continues with its other messages; the client keeps its own copy. Inside another guarded
+ * step, such as a delivery, the call does nothing, because that step counts the crash and keeps the
+ * mail. */
 MUST_CHECK struct error *append_guard_enter(struct op *op, const struct append_request *requests,
 	size_t count, struct suspect_guard *guard);
 

@@ -4,8 +4,8 @@
 
 #include "mail/store/store.h"
 
-/* Only keys that were made up to the MODSEQ `up_to`. The log must have ended there, or a repair
- * would miss them. One call may leave some for the next. Adds the rows that it read to
- * *inout_rows. */
+/* Removes only keys that were created up to the MODSEQ `up_to`. The log must have expired up to
+ * there, or a repair would find those keys missing. One call may leave some keys for the next. It
+ * adds the number of rows that it has read to *inout_rows. */
 MUST_CHECK struct error *dead_threads_remove(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t up_to, uint64_t *inout_rows);

@@ -13,6 +13,7 @@ struct message_details {
 MUST_CHECK struct error *message_details_find_many(struct op *op, struct mail_store *store,
 	const struct message *const *messages, size_t count, struct message_details **ret_details);
 
-/* Reads the summaries into the cache together, unless the first and the last are there. */
+/* Reads the messages' summaries into the cache together. Does nothing if those of the first and the
+ * last message are cached already. */
 MUST_CHECK struct error *summaries_read_ahead(
 	struct op *op, struct mail_store *store, const struct message *messages, size_t count);

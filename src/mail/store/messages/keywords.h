@@ -28,7 +28,8 @@ MUST_CHECK struct error *mailbox_keyword_slots(
 MUST_CHECK struct error *plan_keyword_slots(struct op *op, struct mail_store *store,
 	struct commit_plan *plan, struct mailbox_id mailbox, const struct keyword_names *wanted,
 	struct keyword_names *ret_slots);
-/* The same for appends and copies, where ERR_LIMIT means "over quota": fails with ERR_INVALID. */
+/* Like plan_keyword_slots(), but fails with ERR_INVALID if all slots are in use. It is for appends
+ * and copies, where ERR_LIMIT means "over quota". */
 MUST_CHECK struct error *plan_incoming_keywords(struct op *op, struct mail_store *store,
 	struct commit_plan *plan, struct mailbox_id mailbox, const struct keyword_names *wanted,
 	struct keyword_names *ret_slots);

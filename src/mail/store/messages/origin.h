@@ -6,7 +6,8 @@
 #include "mail/store/mailbox.h"
 #include "mail/store/messages/by_date.h"
 
-/* The ids themselves for messages that were not restored, or whose summary is lost. */
+/* Returns the origin of each message. That is the message's own id if it was not restored, or if
+ * its summary is lost. */
 MUST_CHECK struct error *message_origins(struct op *op, struct mail_store *store,
 	const struct message_id *ids, size_t count, struct message_id *ret_origins);
 

@@ -14,7 +14,8 @@ MUST_CHECK struct error *past_locations_open(struct op *op, struct mail_store *s
 /* Accepts NULL. */
 void past_locations_close(struct past_locations *past);
 
-/* Returns the mailboxes that have held the message since before `modseq`, and that of its last
- * expunge if that came later. Moves and earlier expunges leave no record. A mailbox may repeat. */
+/* Returns the mailboxes that have held the message since before `modseq`. If the message was last
+ * expunged after `modseq`, the mailbox of that expunge is included too. Moves and earlier expunges
+ * leave no record. A mailbox may be listed more than once. */
 MUST_CHECK struct error *past_locations_find(struct op *op, const struct past_locations *past,
 	struct message_id id, uint64_t modseq, struct uuid **ret_mailboxes, size_t *ret_count);
