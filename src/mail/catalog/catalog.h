@@ -48,7 +48,8 @@ struct catalog_thread {
 	bool is_uncounted;
 };
 
-/* Changes whenever something that the reader can see does, and for the owner with every commit. */
+/* The state of a catalog. It changes whenever something that the reader can see changes. If the
+ * reader is the account's owner, it changes with every commit. */
 struct catalog_state {
 	uint64_t modseq;
 	uint64_t basis; /* MODSEQs are comparable only if this is equal */
@@ -113,5 +114,6 @@ static inline const struct catalog_copy *catalog_visible(const struct catalog_co
 /* The system flags that any visible copy has. */
 uint16_t catalog_flags(const struct catalog_message *message);
 
-/* For the readers in mail/store/mailbox.h. It has no UID or flags. */
+/* Returns the message as a struct message, for the read functions of mail/store/mailbox.h. The
+ * result has no UID or flags. */
 struct message catalog_row(const struct catalog_message *message);

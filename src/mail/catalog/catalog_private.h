@@ -40,7 +40,7 @@ struct catalog_contents {
 struct catalog_key {
 	struct account_id owner;
 	uint64_t basis;
-	uint64_t is_owner; /* as wide as this, the key has no padding */
+	uint64_t is_owner; /* 64 bits wide, so that the key has no padding */
 };
 
 struct catalog {
@@ -88,7 +88,8 @@ struct catalog_log_walk {
 	struct error *(*take)(
 		struct op *op, struct catalog_log_walk *walk, const struct log_row *row);
 	void *context;
-	/* The result. `take` clears it to give up; so does a log that does not link the two. */
+	/* The result. `take` clears it to stop the walk. It is also false if the log does not lead
+	 * from `after` to `until` without a gap. */
 	bool is_whole;
 };
 MUST_CHECK struct error *catalog_walk_log(
