@@ -29,8 +29,8 @@ struct account_image {
 
 /* Takes an image piece by piece. What it is given is valid only during the call. */
 struct image_sink {
-	/* The rows that image_writer_add needs, in the order that it needs. It derives the others.
-	 */
+	/* Receives the rows that image_writer_add() needs, in the order in which it needs them. The
+	 * writer derives all other rows. */
 	struct error *(*add_row)(struct op *op, void *context, const struct mutation *row);
 	/* Content comes before the rows that name it, and may come repeatedly. */
 	struct error *(*add_contents)(
@@ -57,11 +57,12 @@ struct image_writer;
 struct image_writer *image_writer_new(struct mail_store *store, struct account_id account);
 void image_writer_free(struct image_writer *writer);
 
-/* Adds the plain rows that this row stands for to `out`. They borrow from it. */
+/* Adds to `out` the plain rows that result from one row of the image. They borrow from `row`. */
 MUST_CHECK struct error *image_writer_add(struct op *op, struct image_writer *writer,
 	const struct mutation *row, struct mutations *out);
 
-/* When all of those are written: writes the head, and the account exists. It can be repeated. */
+/* Writes the head, which makes the account exist. Call it once all rows from image_writer_add() are
+ * written. It can be repeated. */
 MUST_CHECK struct error *image_writer_finish(struct op *op, struct image_writer *writer);
 
 /* Writes plain rows of a restore, which are durable at the latest with the next CAS. */

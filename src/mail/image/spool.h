@@ -6,7 +6,7 @@
 #include "storage/engine/engine.h"
 
 struct row_spool {
-	struct buf memory; /* it follows what is in the file */
+	struct buf memory; /* the newest bytes, which come after those in the file */
 	int fd;
 	uint64_t file_bytes, read_bytes;
 };
