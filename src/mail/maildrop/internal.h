@@ -18,7 +18,7 @@ struct maildrops {
 	struct mutex lock;          /* of what follows */
 	struct hash_map known;      /* account_id -> struct known_usage */
 	struct hash_map changed;    /* account_id -> non-NULL: its usage row is out of date */
-	struct hash_map incomplete; /* the same, because it was counted during a cut */
+	struct hash_map incomplete; /* like `changed`, for usage that was counted during a cut */
 };
 
 static inline uint32_t week_of(struct message_id id)
