@@ -45,21 +45,23 @@ struct pass {
 	struct account_id target;    /* a pin */
 	struct account_id target_id; /* generation_id() */
 	uint64_t until_ns;           /* then it stops with ERR_TIMEOUT; 0: never */
-	/* Results, including what other nodes have done of it. */
+	/* Results. They include the work that other nodes have done on this pass. */
 	uint64_t seen, taken;
 	bool has_committed; /* in this call */
 };
 
-/* Afterwards the target's log is applied. */
+/* Runs the pass to its end. On success, the projections of the target's log are written. */
 MUST_CHECK struct error *pass_run(struct op *op, struct mail_store *store, struct pass *pass);
 
-/* The folder of a generation that stands for this one of the generation before. */
+/* Returns the id of the folder in `generation` that corresponds to `folder` of the previous
+ * generation. */
 struct mailbox_id successor_folder(struct account_id generation, struct mailbox_id folder);
 
 /* ---- salvage.c ---- */
 
-/* Pins what this data centre has of a generation whose home cannot be asked. Without `takes_all`
- * that is its copy, if there is one. ERR_NOT_FOUND: there is nothing. */
+/* Pins this data centre's data of a generation whose home is unreachable. Without `takes_all` it
+ * uses only the generation's account_copy, if that exists. ERR_NOT_FOUND: this data centre has no
+ * data of the generation. */
 MUST_CHECK struct error *source_pin_local(struct op *op, struct mail_store *store,
 	struct account_id account, const struct generation *generation, bool takes_all,
 	struct source *ret_source);
@@ -71,7 +73,8 @@ MUST_CHECK struct error *takeover_find_heir(struct op *op, struct engine *engine
 	struct account_id account, const struct account_homes *homes, bool *ret_is_needed,
 	unsigned *ret_heir);
 
-/* Does nothing if none is needed. `until_ns` as in struct pass. */
+/* Takes the account over, or does nothing if it needs no takeover. `until_ns` is as in struct
+ * pass. */
 MUST_CHECK struct error *takeover_run(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t until_ns);
 

@@ -6,11 +6,13 @@
 
 #include "mail/store/store.h"
 
-/* From now on, the store takes an account over when it needs one whose home is lost. */
+/* After this call, the store takes over an account whose home is lost as soon as an operation needs
+ * that account. */
 void mail_merge_attach(struct mail_store *store);
 
-/* ERR_UNAVAILABLE, with the reason, unless every data centre is in and answers and the account has
- * nothing left to merge. Nothing is done if the account is there already. */
+/* Moves the account's home to the data centre `site`, unless it is there already. Fails with
+ * ERR_UNAVAILABLE and the reason unless every data centre is in the state SITE_IN and responds, and
+ * the account has nothing left to merge. */
 MUST_CHECK struct error *account_move(
 	struct op *op, struct mail_store *store, struct account_id account, unsigned site);
 
@@ -24,8 +26,8 @@ struct reconcile_report {
 	uint64_t unreadable_messages; /* of an old generation: their rows are damaged */
 };
 
-/* Does whatever the states of the data centres ask of this one for the account: takes it over,
- * merges older generations, fetches it from a draining data centre, and brings its copy up to
- * date. */
+/* Does the work on the account that the states of the data centres require of the local one. It
+ * takes the account over, merges older generations, moves it here from a draining data centre, and
+ * updates its account_copy. */
 MUST_CHECK struct error *account_reconcile(struct op *op, struct mail_store *store,
 	struct account_id account, struct reconcile_report *ret_report);
