@@ -99,7 +99,7 @@ struct log_item {
 	uint16_t flags;
 	struct keyword_set keywords;
 	struct uid_set uids;
-	struct uid_set toggled; /* includes those of them whose \Deleted flag has changed */
+	struct uid_set toggled; /* includes the `uids` whose \Deleted flag has changed */
 
 	/* LOG_EXPUNGE */
 	struct expunged_message *expunged; /* ascending by UID */
@@ -163,10 +163,10 @@ struct log_reader {
 	struct op *op;
 	struct error *err;
 	uint8_t format;
-	bool wants_account_rows; /* the caller may set it */
-	bool wants_taken;        /* and this */
-	bool wants_notices;      /* and this */
-	bool wants_journal;      /* and this */
+	bool wants_account_rows; /* the caller may set this flag and the three below */
+	bool wants_taken;
+	bool wants_notices;
+	bool wants_journal;
 };
 struct log_reader log_entry_read(struct op *op, struct slice entry);
 bool log_reader_next(struct log_reader *log, struct log_item *ret_item);
