@@ -10,14 +10,14 @@ struct loss_report {
 	uint64_t messages;        /* found in its folders */
 	uint64_t missing;         /* counted by its folders, and not found in them */
 	uint64_t recovered;       /* found without a folder */
-	uint64_t without_content; /* they stay listed */
+	uint64_t without_content; /* messages whose content is lost; they stay listed */
 	uint64_t documents_reset;
 	const char **findings; /* in the arena */
 	size_t finding_count;
 };
 
-/* It must run in the account's home. A temporary error: not every replica has answered. Only the
- * pace of `pace` is used. The report is valid after an error too. */
+/* Call this in the account's home. A temporary error means that not every replica has responded. Of
+ * `pace`, only the pacing callback is used. The report is valid after an error too. */
 MUST_CHECK struct error *account_accept_loss(struct op *op, struct mail_store *store,
 	struct account_id account, const struct repair_scope *pace, struct loss_report *ret_report);
 

@@ -53,9 +53,9 @@ struct vault_bounds {
 	uint64_t version;    /* as in struct repair_bounds */
 	const struct hash_map *marks;
 	const struct repair_scope *scope;
-	/* NULL if the changes reach up to the present, as they must for a repair. Otherwise it
-	 * receives the keys of the unmarked deletion records, which are wrong if the rest of the
-	 * log has one. */
+	/* NULL if the changes reach up to the present, as they must for a repair. Otherwise this
+	 * receives the keys of the deletion records that are marked neither as restored nor as
+	 * purged. Such a record is wrong if the rest of the log has its key. */
 	struct buf *unmarked;
 };
 MUST_CHECK struct error *repair_vault(struct op *op, struct mail_store *store,

@@ -17,8 +17,8 @@ struct log_selection {
 	uint32_t share;
 	uint32_t shares; /* 0: keep all changes, or only count them if there are too many */
 	const struct repair_scope *scope; /* paces the read and may stop it; may be NULL */
-	/* Optional. It gets the share whenever that is full, and the share then starts again empty.
-	 * So the log is read once, but the changes to one row may come in different calls. */
+	/* Optional. It is called whenever the share is full, and the share is then emptied. The log
+	 * is thus read only once, but the changes to one row may be spread over several calls. */
 	struct error *(*take_full)(struct op *op, void *context, const struct log_share *share);
 	void *context;
 };

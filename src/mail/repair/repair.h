@@ -64,7 +64,7 @@ MUST_CHECK struct error *mail_store_fill_summaries(struct op *op, struct mail_st
 	struct fill_report *inout_report);
 
 /* The scrub of one account: repairs rows, maps, message locations and missing summaries. It commits
- * nothing to a sound account. Only the pace of `pace` is used. Adds to the reports. */
+ * nothing to a sound account. Of `pace`, only the pacing callback is used. Adds to the reports. */
 MUST_CHECK struct error *mail_store_scrub(struct op *op, struct mail_store *store,
 	struct account_id account, const struct repair_scope *pace,
 	struct account_repair_report *inout_repaired, struct fill_report *inout_filled);
