@@ -28,8 +28,9 @@ uint32_t snapshot_uidnext(const struct snapshot *snapshot);
 /* The mailbox's HIGHESTMODSEQ. */
 uint64_t snapshot_highest_modseq(const struct snapshot *snapshot);
 
-/* What a client's MODSEQ is compared as: 0 if it may be from the server that the mailbox came from,
- * because such a value says nothing about the order of changes here. */
+/* Returns the value to use for a client's MODSEQ in comparisons. That is 0 if the MODSEQ may come
+ * from the server that the mailbox was migrated from, because such a value says nothing about the
+ * order of changes here. */
 uint64_t snapshot_own_modseq(const struct snapshot *snapshot, uint64_t modseq);
 /* Had the mailbox been deleted when the snapshot was made? */
 bool snapshot_is_deleted(const struct snapshot *snapshot);
