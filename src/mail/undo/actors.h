@@ -1,6 +1,7 @@
 #pragma once
 
-/* How people name the actor of a change. Pure. */
+/* Formats the actor of a change for display, and matches it against a search text. The functions
+ * are pure. */
 
 #include "base/actor.h"
 #include "base/arena.h"

@@ -9,7 +9,8 @@
 #include "mail/undo/change.h"
 #include "mail/undo/undo.h"
 
-/* The actor's note when a folder gets a name only to free its own for another. */
+/* The note in the actor of a commit that gives a folder a temporary name, so that another folder
+ * can take its name. */
 #define NOTE_TEMPORARY SLICE("temporary")
 
 struct author {
@@ -37,7 +38,7 @@ struct grantee {
 	struct grantee *next;
 };
 
-/* A deleted folder and the one that is created in its place are one. */
+/* A deleted folder and the folder that is created in its place count as the same folder. */
 struct folder {
 	struct mailbox_id id;
 	struct slice path; /* empty while it is deleted */
@@ -78,8 +79,12 @@ struct copy {
 	bool is_deleted;
 	struct place_step *places;
 	struct flag_step *flags;
-	const struct author *copied_by; /* it was made by COPY, and replaces no other yet */
-	struct copy *replaced_by;       /* its deletion has completed a move by COPY */
+	/* The author of the COPY that made this copy. It is set only while the copy has not
+	 * replaced another one. */
+	const struct author *copied_by;
+	/* The copy that replaces this one, if deleting this one completed a move that a client made
+	 * with COPY. */
+	struct copy *replaced_by;
 	struct family *family;
 	struct copy *next_in_family;
 	/* As it was deleted. */
@@ -137,7 +142,8 @@ void undo_add_line(struct undoing *u, enum undo_line_kind kind, const char *form
 /* Counts and lists something that stays because of a later change. */
 void undo_add_kept(struct op *op, struct undoing *u, const char *what, const struct author *later);
 
-/* Keeps the pace, and catches up unless it is a preview. */
+/* Calls the request's `pace` callback. Then, except in a preview, it replays the commits that are
+ * new. */
 MUST_CHECK struct error *undo_go_on(struct op *op, struct undoing *u, size_t rows);
 
 /* ---- folders.c ---- */

@@ -9,7 +9,7 @@
 #define JOURNAL_TITLES_MAX 5
 
 struct journal_filter {
-	uint64_t since_us, until_us; /* from the first, and before the second; 0: no limit */
+	uint64_t since_us, until_us; /* since_us <= time < until_us; 0: no limit */
 	struct slice by;             /* for actor_matches */
 	struct slice folder;         /* this one or one below it, under its name at the time */
 	struct slice subject;        /* a message must have these words in its subject or sender */
@@ -17,8 +17,8 @@ struct journal_filter {
 	/* Not NULL: only what this other user has done, in folders that the user may still read. */
 	const struct acl_user *guest;
 	struct slice guest_login;
-	/* Not NULL: only what brought or took a message whose id is a key. A restored message goes
-	 * by the id that it had. */
+	/* If not NULL, only the changes that added or removed a message whose id is a key of this
+	 * map are listed. A restored message is matched by its former id. */
 	const struct hash_map *messages;
 	size_t limit; /* a change is never split, so there may be a few more */
 };
@@ -30,7 +30,7 @@ struct journal_event {
 	uint64_t at_us;
 	struct actor actor;
 	const char *action;
-	struct slice folder, target; /* the latter of a move or a rename */
+	struct slice folder, target; /* `target` is set for a move or a rename */
 	uint64_t message_count;
 	struct message_title titles[JOURNAL_TITLES_MAX];
 	size_t title_count;

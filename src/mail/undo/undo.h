@@ -5,7 +5,7 @@
 
 #include "mail/store/store.h"
 
-/* Of each kind. */
+/* The maximum number of report lines of each enum undo_line_kind, except LINE_GRANT. */
 #define UNDO_LINES_MAX 100
 
 struct undo_request {
@@ -14,9 +14,11 @@ struct undo_request {
 	struct slice by;     /* for actor_matches */
 	struct slice folder; /* only changes of this one and those below it; empty: all */
 	struct slice viewer; /* for actor_as_seen_by */
-	/* The `grant_code` of a preview. Without the right one, nobody is given access. */
+	/* The `grant_code` from a preview's report. The undo grants no access rights unless this
+	 * code matches. */
 	struct slice grant_code;
-	/* May wait. False: stop, with ERR_CANCELLED. May be NULL. */
+	/* Paces the undo, and may sleep. If it returns false, the undo stops with ERR_CANCELLED.
+	 * May be NULL. */
 	bool (*pace)(void *context, size_t rows);
 	void *pace_context;
 };
