@@ -22,7 +22,8 @@ struct slice vault_mark_key(
 /* Adds a collection candidate that does not wait for the grace period. */
 void put_purged(struct mutations *out, struct message_id id, const struct message_deletion *gone);
 
-/* Is a message with this deletion in the vault, unless it is in a mailbox? */
+/* Returns true if this deletion record keeps its message in the vault, provided that the message is
+ * in no mailbox. */
 bool vault_keeps(const struct message_deletion *gone, bool is_on_hold);
 
 /* No deletion before this time is in the vault. */
@@ -52,6 +53,7 @@ MUST_CHECK struct error *vault_read_rows(struct op *op, struct mail_store *store
 void vault_put_mark(struct op *op, struct message_id id, const struct message_rows *rows,
 	enum gone_state state, struct mutations *out);
 
-/* Completes the purge that an INTENT_PURGE records, if its request has had time to do that. */
+/* Completes the purge that an INTENT_PURGE records. Does nothing while the request that wrote the
+ * intent may still complete the purge itself. */
 MUST_CHECK struct error *vault_finish_purge(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid intent, struct slice detail);

@@ -9,7 +9,8 @@
 MUST_CHECK struct error *vault_purge_many(struct op *op, struct mail_store *store,
 	struct account_id account, const struct message_id *ids, size_t count, size_t *ret_purged);
 
-/* Call it after the last vault_purge_many(). Below feature level 6, an interrupted attempt may not
- * have advanced the MODSEQ, without which backups keep an image that was read before the marks. */
+/* Advances the account's MODSEQ. Call it after the last vault_purge_many(). Below feature level 6,
+ * an interrupted purge may have marked messages without advancing the MODSEQ. Backups would then
+ * keep an image of the account from before the purge. */
 MUST_CHECK struct error *vault_purge_finish(
 	struct op *op, struct mail_store *store, struct account_id account);

@@ -45,8 +45,8 @@ struct vault_filter {
 	const struct vault_term *terms; /* all must match, ignoring case */
 	size_t term_count;
 	size_t limit;
-	/* For going through all of them. Then the next page has those after this deletion; 0: the
-	 * first. */
+	/* Set `is_paged` to list the whole vault page by page. A page starts after the deletion
+	 * that `after_modseq` and `after` name. For the first page, `after_modseq` is 0. */
 	bool is_paged;
 	uint64_t after_modseq;
 	struct message_id after;
@@ -89,7 +89,8 @@ MUST_CHECK struct error *vault_find(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *vault_content(struct op *op, struct mail_store *store,
 	const struct vault_message *message, struct slice *ret_bytes);
 
-/* Is this result of reading its content damage, which garbage collection cannot explain? */
+/* Returns true if `err`, from reading the message's content, indicates damage that garbage
+ * collection cannot explain. */
 bool vault_content_is_lost(const struct vault_message *message, const struct error *err);
 
 /* Takes a message out of the vault because the account has a sound copy of it. Nothing happens if
