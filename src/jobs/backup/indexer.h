@@ -11,7 +11,7 @@
 struct backup_source {
 	struct mail_store *mails;
 	struct blob_store *stored; /* content below compression and encryption */
-	/* May wait. False: stop, with ERR_CANCELLED. */
+	/* Paces the run, and may sleep. If it returns false, the run stops with ERR_CANCELLED. */
 	bool (*pace)(void *context, size_t rows);
 	void *pace_context;
 	struct account_id only; /* not nil: just what a restore of this account needs */
@@ -38,7 +38,7 @@ struct indexer {
 	struct arena arena;
 	struct buf known;         /* an array of struct known_chunk, sorted by key */
 	struct hash_map added;    /* the ids of the other content that has been added */
-	struct buf elsewhere;     /* as `known`: the chunks that are left out */
+	struct buf elsewhere;     /* like `known`, the chunks from indexer_leave_out() */
 	struct hash_map pack_use; /* pack id -> uint64_t */
 	struct buf index, rows, partition;
 	size_t partition_start;             /* in `rows` */
@@ -53,11 +53,12 @@ void indexer_done(struct indexer *indexer);
 /* Begins the entry again. What has been written for it is reused, not copied a second time. */
 void indexer_restart(struct op *op, struct indexer *indexer);
 
-/* Makes the chunks of an earlier entry reusable. If its index is damaged, none is. */
+/* Makes the chunks of an earlier entry reusable. If that entry's index is damaged, no chunk is
+ * reused. */
 MUST_CHECK struct error *indexer_reuse(
 	struct op *op, struct indexer *indexer, const struct backup_entry *earlier);
 
-/* The chunks of this entry, which is of the same run, are not listed again. */
+/* Leaves the chunks of `other`, an entry of the same run, out of the index that is being built. */
 MUST_CHECK struct error *indexer_leave_out(
 	struct op *op, struct indexer *indexer, const struct backup_entry *other);
 
@@ -68,8 +69,8 @@ MUST_CHECK struct error *indexer_add_row(
 /* Ends the current chunk of rows. */
 MUST_CHECK struct error *indexer_cut(struct op *op, struct indexer *indexer);
 
-/* Content that is missing, damaged or persistently unreadable adds a problem. Each is added only
- * once. */
+/* Adds the contents to the entry, each only once. Content that is missing, damaged or persistently
+ * unreadable is recorded as a problem. */
 MUST_CHECK struct error *indexer_add_contents(
 	struct op *op, struct indexer *indexer, const struct image_content *contents, size_t count);
 
@@ -78,7 +79,7 @@ struct image_sink indexer_sink(struct indexer *indexer, const struct backup_entr
 
 void indexer_add_problem(struct indexer *indexer, const char *text);
 
-/* Writes the index, and sets the entry's fields for it and its packs. They borrow from the indexer.
- */
+/* Writes the index, and sets the entry's `index_` fields and `packs`. `packs` borrows from the
+ * indexer. */
 MUST_CHECK struct error *indexer_finish(
 	struct op *op, struct indexer *indexer, struct backup_entry *inout_entry);

@@ -5,7 +5,8 @@
 
 #include "base/op.h"
 
-/* It owns all that the operation uses, because the operation may outlive the caller. */
+/* One file operation. The struct owns everything that the operation uses, because the operation may
+ * outlive its caller. */
 struct mount_call {
 	struct op op; /* for the arguments and results */
 	const char *root, *name;
@@ -22,8 +23,9 @@ struct mount_call {
 
 struct mount_call *mount_call_new(const char *root, const char *name);
 
-/* ERR_UNAVAILABLE: it made no progress for `patience_ns`, or another call has just hung. It may
- * still take effect later. The results may be read only after a success. */
+/* Calls `run` on a new thread and waits for it. ERR_UNAVAILABLE: the call made no progress for
+ * `patience_ns`, or another call has just hung. The operation may then still take effect later. The
+ * caller may read the results only after a success. */
 MUST_CHECK struct error *mount_call_run(struct op *op, struct mount_call *call,
 	struct error *(*run)(struct mount_call *call), uint64_t patience_ns);
 

@@ -5,12 +5,12 @@
 #include "jobs/backup/record.h"
 #include "jobs/backup/store.h"
 
-/* Mail is packed apart from the rest, which is outdated much sooner, and is written twice because
- * whole accounts depend on it. */
+/* Mail and metadata go into separate packs, because metadata becomes outdated much sooner. Metadata
+ * packs are written twice, because whole accounts depend on them. */
 enum pack_kind { PACK_METADATA, PACK_MAIL };
 
-/* All zero but for the first two
- * fields at the start. One thread at a time. */
+/* The caller sets `store` and `run_number`, and zeroes the rest. Only one thread at a time may use
+ * a writer. */
 struct pack_writer {
 	struct backup_store *store;
 	uint32_t run_number;
@@ -23,7 +23,8 @@ struct pack_writer {
 	bool has_failed; /* chunks that were added are lost, so the writer must not be used again */
 };
 
-/* The chunk is durable after pack_writer_flush. `inout_chunk` comes with its kind and key. */
+/* Adds a chunk, which is durable after pack_writer_flush. The caller sets the kind and the key in
+ * `inout_chunk`, and the call fills in its location. */
 MUST_CHECK struct error *pack_writer_add(struct op *op, struct pack_writer *writer,
 	enum pack_kind kind, struct slice records, struct backup_chunk *inout_chunk);
 MUST_CHECK struct error *pack_writer_flush(struct op *op, struct pack_writer *writer);
@@ -41,7 +42,8 @@ static inline struct slice pack_key(const uint64_t *id)
 /* The key of a chunk that is not content. */
 struct uuid chunk_key_of(struct slice records);
 
-/* ERR_NOT_FOUND and ERR_CORRUPT name the pack. The pack's copy stands in if it has one. */
+/* Reads a chunk, and falls back on the pack's copy if there is one. The messages of ERR_NOT_FOUND
+ * and ERR_CORRUPT name the pack. */
 MUST_CHECK struct error *pack_read_chunk(struct op *op, struct backup_store *store,
 	const struct backup_chunk *chunk, struct slice *ret_records);
 
@@ -60,7 +62,8 @@ struct chunk_visitor {
 	/* `damage` is set instead of `records` if the chunk cannot be read. */
 	struct error *(*take)(struct op *op, void *context, const struct backup_chunk *chunk,
 		struct slice records, const struct error *damage);
-	/* Called before what `take` has been given or has allocated is freed. May be NULL. */
+	/* Called before the records that were passed to `take`, and its allocations, are freed. May
+	 * be NULL. */
 	struct error *(*flush)(struct op *op, void *context);
 	void *context;
 	enum pack_choice choice;

@@ -27,8 +27,8 @@ struct backup_totals backup_part_totals(const struct backup_part *part);
 MUST_CHECK struct error *backup_part_segments(struct op *op, struct backup_store *store,
 	const struct backup_run *run, uint32_t number, struct backup_names *ret_names);
 
-/* As the part's last segment has it; all zero without one. `ret_count`, of segments, may be NULL.
- */
+/* Reads the progress from the part's last segment, or zeroes it if there is no segment. *ret_count
+ * is the number of segments; `ret_count` may be NULL. */
 MUST_CHECK struct error *backup_part_progress(struct op *op, struct backup_store *store,
 	const struct backup_run *run, uint32_t number, struct backup_progress *ret_progress,
 	size_t *ret_count);

@@ -6,9 +6,11 @@
 #include "jobs/backup/survey.h"
 
 struct prune_request {
-	bool applies_rule;       /* backup.keep_*, to the own runs that can be read */
-	uint32_t removed_run;    /* goes too, whoever wrote it; 0: none */
-	bool removes_unfinished; /* the objects of a run after the last; none may be under way */
+	bool applies_rule;    /* apply backup.keep_* to this installation's readable runs */
+	uint32_t removed_run; /* a run to remove too, of any installation; 0: none */
+	/* Also remove the objects of an unfinished run that follows the last finished one. No run
+	 * may be in progress then. */
+	bool removes_unfinished;
 };
 
 struct prune_report {
@@ -18,9 +20,10 @@ struct prune_report {
 	const char *advice; /* for health, if runs stay longer than the rule says; or NULL */
 };
 
-/* The survey must have no refusal. Objects of runs that are later than the survey's are not touched
- * without `removes_unfinished`, so it is safe even on a node that has stalled and lost its task. It
- * can be interrupted and repeated, and it writes nothing. */
+/* Prunes the destination. `survey->refusal` must be NULL. Without `removes_unfinished`, the call
+ * does not touch objects of runs that are later than those in the survey, so it is safe even on a
+ * node that has stalled and lost its task. It can be interrupted and repeated, and it writes
+ * nothing. */
 MUST_CHECK struct error *backup_prune(struct op *op, struct backup_store *store,
 	const struct backup_source *source, const struct backup_survey *survey,
 	struct prune_request request, struct prune_report *ret_report);

@@ -28,7 +28,7 @@ struct backup_row {
 	struct slice value;
 };
 
-/* As it is stored, so compressed or encrypted content stays so. */
+/* Content as the server stores it, so it stays compressed or encrypted if it was. */
 struct backup_content {
 	struct uuid id;
 	uint8_t is_held; /* it belongs to something other than a message in a mailbox */
@@ -37,14 +37,15 @@ struct backup_content {
 
 enum backup_chunk_kind { CHUNK_ROWS, CHUNK_CONTENT, CHUNK_INDEX, CHUNK_KIND_COUNT };
 
-/* Where sealed records are. */
+/* The location in a pack of some records that backup_store_seal() has encoded. */
 struct backup_chunk {
 	uint8_t kind;
 	struct uuid key; /* the id of the content; else the start of the records' SHA-256 */
 	uint64_t pack, offset, length;
 };
 
-/* A `refresh_us` that has always passed. */
+/* The `refresh_us` of an entry that has problems. This time is always in the past, so the next run
+ * reads the entry again. */
 #define ENTRY_HAS_PROBLEMS 1
 
 /* An account, or the tables that belong to no account. */
@@ -52,8 +53,9 @@ struct backup_entry {
 	struct uuid id;
 	struct slice address;
 	uint64_t modseq;
-	uint64_t refresh_us; /* from then on it is read again although it has not changed; 0: never
-			      */
+	/* From this time on, a run reads the entry again even if it has not changed. 0 means
+	 * never. */
+	uint64_t refresh_us;
 	uint8_t is_removed;
 	uint64_t messages;
 	struct uuid index_key;
@@ -63,16 +65,18 @@ struct backup_entry {
 	uint8_t has_copies; /* its index, rows and documents are in packs that have a copy */
 };
 
-/* The weight of a damaged pack. The next run takes it for unused, and replaces it. */
+/* The weight that marks a pack as damaged. The next run treats such a pack as unused, and replaces
+ * it. */
 #define PACK_LOST_WEIGHT (UINT64_C(1) << 62)
 
 struct backup_pack {
 	uint64_t id; /* the number of the run that wrote it, and 32 random bits */
 	uint64_t created_us;
-	uint64_t weight; /* its size, and a chunk's length again for each further entry that uses it
-			  */
-	uint64_t used;   /* the same sum over the entries of this run */
-	uint64_t size;   /* 0: not recorded */
+	/* `weight` is the pack's size, plus the length of a shared chunk for each further entry
+	 * that uses the chunk. */
+	uint64_t weight;
+	uint64_t used;    /* the same sum, over only the chunks that this run's entries use */
+	uint64_t size;    /* 0: not recorded */
 	uint64_t read_us; /* when it was last read back; 0: never */
 	uint8_t has_copy;
 };

@@ -9,7 +9,7 @@
 
 struct restore_counts {
 	_Atomic uint64_t accounts, messages, bytes, damaged;
-	_Atomic uint64_t damaged_copies; /* which lose nothing by themselves */
+	_Atomic uint64_t damaged_copies; /* one of two copies is damaged, which loses no data */
 	_Atomic uint64_t undecryptable;  /* contents that content.key_file does not open */
 };
 
@@ -28,16 +28,16 @@ struct run_reading {
 struct restore_target {
 	struct mail_store *mails;
 	struct blob_store *stored; /* content below compression and encryption */
-				   /* Removes what the store has, which is no mail. */
+	/* Removes the store's existing rows. The restore has checked that they hold no mail. */
 	struct error *(*empty)(struct op *op, void *context);
-	/* Called for each account when it exists, also if an interrupted restore has created it.
-	 * `has_keys`: its content can be decrypted. */
+	/* Called for each account once it exists in the store, even if an earlier, interrupted
+	 * restore created it. `has_keys` is true if the account's content can be decrypted. */
 	struct error *(*finish_account)(
 		struct op *op, void *context, struct account_id account, bool has_keys);
 };
 
-/* Waits, and returns true, unless the error is none that passes or has lasted for minutes.
- * `inout_since_ns` begins as 0. */
+/* If `err` is a temporary outage that has not yet lasted for minutes, waits and returns true, so
+ * that the caller retries. *inout_since_ns must start as 0. */
 bool restore_tries_again(
 	const struct run_reading *reading, const struct error *err, uint64_t *inout_since_ns);
 

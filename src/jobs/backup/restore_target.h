@@ -17,6 +17,7 @@ struct restore_target {
 MUST_CHECK struct error *restore_find_source(
 	struct op *op, const struct restore_target *t, struct backup_entry *ret_entry);
 
-/* It creates a removed user again, disabled. */
+/* Finds the account that receives the mail. If its user was removed, the user is created again,
+ * disabled. */
 MUST_CHECK struct error *restore_find_target(struct op *op, const struct restore_target *t,
 	const struct backup_entry *entry, struct account_id *ret_account);

@@ -47,7 +47,8 @@ struct run_manifest {
 MUST_CHECK struct error *run_manifest_read(struct op *op, struct backup_store *store,
 	const char *object, struct run_manifest *ret_manifest);
 
-/* The manifest of the run with this number; for 0, that of the newest. ERR_NOT_FOUND. */
+/* Reads the manifest of the run with this number, or of the newest run if `number` is 0.
+ * ERR_NOT_FOUND: there is no such run. */
 MUST_CHECK struct error *run_manifest_choose(struct op *op, struct backup_store *store,
 	uint32_t number, struct run_manifest *ret_manifest);
 
@@ -62,5 +63,6 @@ struct entry_list {
 MUST_CHECK struct error *segment_entries(struct op *op, struct backup_store *store,
 	struct slice name, struct entry_list *ret_entries);
 
-/* For people: an account's address, or what else the entry is. */
+/* Returns a name for display: the account's address, its id if it has no address, or "the server's
+ * tables". */
 const char *entry_title(struct arena *arena, const struct backup_entry *entry);

@@ -9,9 +9,10 @@
 #include "mail/store/mailbox.h"
 #include "storage/schema/directory.h"
 
-/* Finds the account with this id or, failing that, with this address. Either may be empty. A
- * removed one is found last. Its `index_length` is 0 if there is none, and its `packs` are left
- * out. ERR_CORRUPT: it may be in a segment that is damaged. */
+/* Finds the entry of the account with this id or, failing that, with this address. Either may be
+ * empty. A removed account is chosen only if no other matches. ret_entry->index_length is 0 if none
+ * matches, and ret_entry->packs is always empty. ERR_CORRUPT: the account may be in a damaged
+ * segment. */
 MUST_CHECK struct error *run_find_account(struct op *op, struct backup_store *store,
 	const struct run_manifest *manifest, struct uuid id, struct slice address,
 	struct backup_entry *ret_entry);
@@ -55,7 +56,7 @@ MUST_CHECK struct error *saved_content_read(struct op *op, struct backup_store *
 
 /* What the server's tables say about an account. */
 struct saved_user {
-	struct user user; /* without a password if there is none */
+	struct user user; /* its password is empty if no such user was found */
 	bool is_on_hold;
 };
 

@@ -1,14 +1,14 @@
 #pragma once
 
-/* Reads old packs back. A run reads some before it reuses them, so it can copy the mail of a
- * damaged one again at once. */
+/* Verifies old packs by reading them back. A run verifies some packs before it reuses them, so that
+ * it can at once copy the mail of a damaged pack again. */
 
 #include "base/hash_map.h"
 #include "jobs/backup/pack.h"
 #include "jobs/backup/runs.h"
 
-/* What `holdfastctl backup verify` has last found in a run. It needs no server, so it leaves this
- * at the destination. */
+/* The last result of `holdfastctl backup verify` for a run. The command works without a server, so
+ * it stores the result at the destination. */
 struct run_verdict {
 	uint64_t at_us; /* 0: there is none */
 	bool is_damaged;
@@ -19,8 +19,8 @@ MUST_CHECK struct error *run_verdict_put(
 MUST_CHECK struct error *run_verdict_get(struct op *op, struct backup_store *store, uint32_t number,
 	struct uuid id, struct run_verdict *ret_verdict);
 
-/* The `packs_to_read` of the run that follows `base`: those with a wrong size, and its share of
- * the others. It reorders the packs of `base`. */
+/* Chooses the `packs_to_read` of the run that follows `base`: every pack with a wrong size, and the
+ * part of the others that is due for verification. It reorders the packs of `base`. */
 MUST_CHECK struct error *scrub_choose_packs(struct op *op, struct backup_store *store,
 	struct run_manifest *base, struct slice *ret_ids);
 
@@ -38,5 +38,6 @@ MUST_CHECK struct error *scrub_entry(struct op *op, struct backup_store *store,
 	const struct backup_entry *entry, const struct hash_map *packs,
 	struct chunk_visitor visitor);
 
-/* All that the run has from before this time has been read since. 0: there is no such time. */
+/* Returns a time such that all of the run's data from before that time has been read back since, or
+ * 0 if there is no such time. */
 uint64_t scrub_read_in_full_us(const struct run_manifest *manifest);

@@ -22,7 +22,7 @@ extern const size_t backup_setting_count;
 
 bool backup_is_configured(void);
 
-/* It has a destination that this server may write to. */
+/* Returns true if a backup destination is configured and this server may write to it. */
 bool backup_is_writable(void);
 
 /* `data` is the data directory. ERR_INVALID: *ret_setting is the one at fault. */

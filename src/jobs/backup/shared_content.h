@@ -1,7 +1,7 @@
 #pragma once
 
-/* A body that several accounts share may be in a run only for some of them, because it was damaged
- * before the others were read. */
+/* A run may have a shared body in the entries of only some of the accounts that share it. That
+ * happens if the body was damaged before the run read the other accounts. */
 
 #include "jobs/backup/saved_account.h"
 

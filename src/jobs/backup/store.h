@@ -7,23 +7,26 @@
 
 struct backup_store;
 
-/* Reads the keys, and does not touch the destination. ERR_INVALID: none is set, or the settings
- * cannot be used. */
+/* Opens the configured destination. It reads the keys, but does not access the destination.
+ * ERR_INVALID: no destination is set, or the settings cannot be used. */
 MUST_CHECK struct error *backup_store_open(struct op *op, struct backup_store **ret_store);
-/* Another destination, without encryption. */
+/* Opens the directory `path` as a destination without encryption, instead of the configured one. */
 struct backup_store *backup_store_new_directory(const char *path);
 void backup_store_close(struct backup_store *store);
 
-/* For a run, which can copy the data again: an archived object then counts as damaged. */
+/* With `replaces`, an archived object counts as damaged. A run sets this, because it can copy the
+ * data again. */
 void backup_store_replace_archived(struct backup_store *store, bool replaces);
 
 /* The name of the key that encrypts; empty: there is none. */
 struct slice backup_store_key_name(const struct backup_store *store);
 
-/* Creates the folders of a directory. A put never does, so it fails once the disk is unmounted. */
+/* Creates the folders of a destination that is a directory. A put never creates them, so puts fail
+ * once the disk is unmounted. */
 MUST_CHECK struct error *backup_store_prepare(struct op *op, struct backup_store *store);
 
-/* An object that more than its own messages depend on has a copy under this name. */
+/* Returns the name of an object's second copy. An object has a copy if losing it would lose more
+ * than the messages in it. */
 const char *backup_copy_name(struct arena *arena, const char *name);
 /* The reverse. Other names are returned as they are. */
 const char *backup_original_name(struct arena *arena, const char *name);
@@ -57,7 +60,8 @@ struct backup_names {
 /* NULL: it is not listed. */
 const struct backup_object *backup_names_find(struct backup_names names, const char *name);
 
-/* `prefix` has at least the part before the slash, and the slash. */
+/* Lists the objects whose names begin with `prefix`, which must include at least the first
+ * component and its slash, as in "packs/". */
 MUST_CHECK struct error *backup_store_list(struct op *op, struct backup_store *store,
 	const char *prefix, struct backup_names *ret_names);
 
@@ -69,17 +73,19 @@ MUST_CHECK struct error *backup_store_remove(
 MUST_CHECK struct error *backup_store_seal(struct op *op, const struct backup_store *store,
 	struct uuid key, struct slice plain, struct slice *ret_sealed);
 
-/* ERR_CORRUPT. ERR_INVALID: its key is not in backup.key_file. */
+/* Reverses backup_store_seal(). ERR_CORRUPT: the bytes are damaged. ERR_INVALID: their encryption
+ * key is not in backup.key_file. */
 MUST_CHECK struct error *backup_store_unseal(struct op *op, const struct backup_store *store,
 	struct uuid key, struct slice sealed, struct slice *ret_plain);
 
-/* Put and get of an object that is sealed as a whole. Its copy stands in if it is damaged. */
+/* These two write and read an object that backup_store_seal() encodes as a whole. If the object is
+ * damaged, the read falls back on its copy. */
 MUST_CHECK struct error *backup_store_save(
 	struct op *op, struct backup_store *store, const char *name, struct slice plain);
 MUST_CHECK struct error *backup_store_load(
 	struct op *op, struct backup_store *store, const char *name, struct slice *ret_plain);
 
-/* Reads it without resorting to the copy. */
+/* Like backup_store_load(), but does not fall back on the copy. */
 MUST_CHECK struct error *backup_store_load_one(
 	struct op *op, struct backup_store *store, const char *name, struct slice *ret_plain);
 
