@@ -153,7 +153,9 @@ struct rule_firing {
 
 struct rule_addresses {
 	struct slice address;
-	struct slice sender; /* the new envelope sender; a NULL pointer keeps the original one */
+	/* The envelope sender of the mail to `address`. If sender.ptr is NULL, or the mail has the
+	 * null sender, the sender is not changed. */
+	struct slice sender;
 	struct rule_addresses *next;
 };
 
