@@ -5,8 +5,9 @@ import smtplib
 
 import pytest
 
+from support.patience import until
 from support.provider import Customer, outsider, running_provider, send, send_as_stranger, until_received
-from support.sending import message, queued, send_with
+from support.sending import message, send_with
 from support.sieve import put_script
 
 TRUSTED = "127.0.0.31"
@@ -92,15 +93,24 @@ def test_the_right_ends(provider, ending):
     assert not may_send(provider, own.clerk, other.at("billing"))
 
 
-def test_held_mail_is_not_signed_with_the_key_of_the_domains_next_owner(provider):
-    own, other = granted(provider)
-    before = {mail["id"] for mail in queued(provider)}
-    with provider.submission(own.clerk) as client:
-        client.sendmail(other.boss, [to := outsider()], message(author=other.boss), ["HOLDFOR=3"])
-    assert {mail["id"] for mail in queued(provider)} - before
-    other.join()
+@pytest.mark.parametrize("changes_hands", [False, True])
+def test_held_mail_is_not_signed_with_the_key_of_the_domains_next_owner(provider, changes_hands, monkeypatch):
+    own, to = Customer(provider, "own").join(), outsider()
+    domain = f"second-{own.domain}"
+    provider.ctl("tenant", "add", own.name, domain)
+    provider.ctl("user", "send-as", own.clerk, domain)
+    with monkeypatch.context() as patch:
+        patch.setitem(provider.receiver.script, "RCPT", lambda line: "451 4.3.0 Later" if to in line else None)
+        assert send(provider, own.clerk, to, sender=f"boss@{domain}") is None
+        until(lambda: "Later" in provider.ctl("find-mail", "--recipient", to).stdout)
+    if changes_hands:
+        provider.ctl("tenant", "release", own.name, domain)
+        provider.ctl("domain", "remove", domain)
+        provider.ctl("tenant", "add", f"next-{own.name}", domain)
+    provider.ctl("dkim", "generate", domain, "--algorithm", "ed25519")
+    provider.ctl("queue", "flush", "--recipient", to)
     until_received(provider, to)
-    assert b"DKIM-Signature" not in content_for(provider, to)
+    assert (b"DKIM-Signature" in content_for(provider, to)) != changes_hands
 
 
 def test_a_leaver_a_renamed_and_a_disabled_login_lose_the_right(provider):
