@@ -131,8 +131,6 @@ static bool refuses_address(struct arena *arena, const struct transport_recipien
 	if (!to->is_peer_reply)
 		return slice_equal(status, SLICE("5.1.3")) ||
 		       slice_starts_with(status, SLICE("5.6."));
-	if (!to->is_refused_at_rcpt)
-		return false;
 
 	/* Mailman and Exim send no enhanced status code, and Exim also refuses a client with 550.
 	 */

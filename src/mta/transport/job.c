@@ -56,7 +56,6 @@ void job_record(struct job *job, struct job_recipient *recipient, const struct s
 	memcpy(to->status, result->status, sizeof(to->status));
 	to->reply = result->text;
 	to->is_peer_reply = result->is_peer_reply;
-	to->is_refused_at_rcpt = false;
 	to->peer = job->peer;
 	recipient->state =
 		to->outcome == TRANSPORT_DEFERRED ? RECIPIENT_POSTPONED : RECIPIENT_SETTLED;

@@ -170,7 +170,6 @@ static bool take_rcpt_reply(struct transaction *self, struct job_recipient *reci
 	if (is_full)
 		setback.status[0] = '4';
 	job_record(self->job, recipient, &setback);
-	recipient->result->is_refused_at_rcpt = true;
 	if (is_full && self->accepted)
 		recipient->state = RECIPIENT_OVERFLOW;
 	return recipient->state == RECIPIENT_OVERFLOW;

@@ -36,9 +36,8 @@ struct transport_recipient {
 	char status[12]; /* RFC 3463, such as "5.1.1" */
 	struct slice
 		reply; /* the peer's reply with its code, or our explanation; at most 900 bytes */
-	bool is_peer_reply;      /* `reply` came from the peer */
-	bool is_refused_at_rcpt; /* and not at the greeting or at MAIL */
-	struct slice peer;       /* "mx.example.net[192.0.2.1]:25"; empty if none was tried */
+	bool is_peer_reply;    /* `reply` came from the peer */
+	struct slice peer;     /* "mx.example.net[192.0.2.1]:25"; empty if none was tried */
 	bool peer_takes_dsn;   /* delivered to a peer that offers DSN, which now owes any report */
 	bool may_have_arrived; /* deferred, but the end of the data was sent and no reply was read
 				*/

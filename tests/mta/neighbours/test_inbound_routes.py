@@ -144,7 +144,7 @@ def test_the_inner_server_decides_at_rcpt(site, reply, ours):
 def test_an_inner_server_that_refuses_the_session_refuses_no_address(site, monkeypatch):
     site.inner.replies["*"] = "550 5.1.1 No such user"
     # Each refusal closes one of the connections that earlier tests have left open.
-    monkeypatch.setattr(site.inner, "on_connect", lambda: "554 5.1.1 Go away")
+    monkeypatch.setattr(site.inner, "on_connect", lambda: "554 Go away")
     until(lambda: site.arrive(STRANGER, TEAM).startswith("451"))
     assert "Go away" in site.log_text()
 
