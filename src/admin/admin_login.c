@@ -1,8 +1,8 @@
 /* A login checks the transport, the password, the login rules, the right to use the console if that
  * is needed, and the TOTP code last. A user without that right gets the same response as for a
- * wrong password. The file also keeps a restricted administrator from gaining rights: whoever may
- * change a user can set that user's password, so such a caller may not change a user who has more
- * rights than the caller. */
+ * wrong password. The file also keeps a restricted administrator from gaining rights: a caller who
+ * may change a user can set that user's password, so such a caller may not change a user who has
+ * more rights than the caller. */
 
 #include "admin/admin_login.h"
 

@@ -74,6 +74,7 @@ CALLERS = {
     "test_outgoing_tables.py": "mta/transport/hosts mta/transport/policy",
     "test_system_resolver.py": "front/jmap/push/service wire/dns/system wire/milter/link wire/remote/remote",
     "no row, because it finds only a listener or a Cassandra host": "net/endpoint wire/cql/cql_node",
+    "no row, because after a failure the store's library looks the name up, and reports that": "base/host",
 }
 
 
