@@ -218,6 +218,14 @@ static struct error *report_held(struct op *op, void *context, uint64_t *ret_pau
 
 	if (state.duties & RECOVERY_REPORT_HELD) {
 		TRY(find_held(op, monitor, &found));
+		/* A search can miss mail that the queue is rescheduling, as it does after a start.
+		 * So only a second empty search ends the finding for good. */
+		const bool is_first_miss = !found && !monitor->last_search_was_empty;
+		monitor->last_search_was_empty = is_first_miss;
+		if (is_first_miss) {
+			health_clear(&mail_is_held);
+			return NULL;
+		}
 		if (!found)
 			TRY(clone_state_change_recovery_steps(
 				op, monitor->token.engine, 0, RECOVERY_REPORT_HELD));

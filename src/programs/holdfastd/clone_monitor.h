@@ -16,6 +16,7 @@ struct clone_monitor {
 	bool first_round_is_done; /* the round at the start, which advances nothing, is done */
 	char former_name[256]; /* under which the store last ran; empty: unknown, or not needed */
 	uint64_t period_begun_ns;
+	bool last_search_was_empty; /* the search for restored mail that is on hold */
 	struct periodic token_job, held_job;
 };
 
