@@ -70,9 +70,8 @@ struct error *task_gc_purged_step(struct op *op, struct task_run *run, bool *ret
 	run->counts[REMOVED] += removed;
 	*ret_more = round.is_interrupted;
 	if (!*ret_more && !run->counts[REMOVED])
-		return op_fail(op, ERR_INVALID,
-			"nothing was removed, because no purged mail is due; see holdfastctl vault "
-			"purge "
-			"and content.purge_after");
+		task_add_finding(
+			run, SLICE("nothing was removed, because no purged mail is due; see "
+				   "holdfastctl vault purge and content.purge_after"));
 	return NULL;
 }

@@ -45,11 +45,11 @@ def test_the_advice_makes_room_in_a_full_bucket(tmp_path, bucket):
         assert not takes_mail(site.restart())
 
         command = advised_command(site)
-        assert site.ctl(*command, check=False).returncode == 1
+        assert "nothing was removed" in site.ctl(*command).stdout
         purge_inbox(site)
         assert site.settle() and bucket.size() == bucket.quota
 
-        until(lambda: site.ctl(*command, check=False) and bucket.content() == kept)
+        until(lambda: site.ctl(*command) and bucket.content() == kept)
         assert takes_mail(site) and len(inbox(site, BOB)) == 1
         wait_until_healthy(site)
 
