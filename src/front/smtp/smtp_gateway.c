@@ -18,7 +18,8 @@
 #define HOPS_MAX 20
 #define FIELD_MAX KIB(4)
 #define HELO_MAX 255
-/* A gateway passes mail through its own content filter over these. */
+/* These addresses are skipped, because a gateway passes mail through its own content filter over
+ * them. */
 #define LOOPBACK SLICE("127.0.0.1, ::1")
 
 struct hop {
@@ -91,7 +92,8 @@ static void read_comment(struct hop *hop, struct slice comment)
 	}
 }
 
-/* The clause ends at the last "by", because HELO may contain that word too. */
+/* The "from" clause of a Received field ends at the last "by", because the HELO name may contain
+ * that word too. */
 static bool read_hop(struct slice value, struct hop *ret_hop)
 {
 	struct slice first, token;

@@ -21,7 +21,7 @@ static const struct {
 	{"Received: from a.example (198.51.100.1) by gw (192.0.2.1) with Microsoft SMTP Server\r\n", "198.51.100.1", "a.example"},
 	{"Received: from unknown (HELO a.example) (198.51.100.1)" BY, "198.51.100.1", "a.example"},
 
-	/* Listed hosts and the gateway's own filter are passed. */
+	/* The search for the client skips listed hosts and the gateway's own filter. */
 	{"Received: from mx2 (mx2 [192.0.2.2])" BY "Received: from a (a [198.51.100.1])" BY, "198.51.100.1", "a"},
 	{"Received: from mx2 (mx2 [IPv6:::ffff:192.0.2.2])" BY "Received: from a (a [198.51.100.1])" BY, "198.51.100.1", "a"},
 	{"Received: from localhost (localhost [127.0.0.1])" BY "Received: from a (a [198.51.100.1])" BY, "198.51.100.1", "a"},

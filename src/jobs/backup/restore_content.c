@@ -18,7 +18,8 @@ struct repairing {
 	const struct restoration_report *report;
 };
 
-/* The bytes are as the content store had them, so they may be compressed or encrypted. */
+/* Reads content from the backup run. The bytes are those of the content store, so they may be
+ * compressed or encrypted. */
 static struct error *read_saved(
 	struct op *op, const struct repairing *r, struct blob_id id, struct slice *ret_stored)
 {

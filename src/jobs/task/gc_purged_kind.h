@@ -9,7 +9,8 @@
 
 struct task_run;
 
-/* Call it before any task runs. Both are borrowed, and may be NULL. */
+/* The server calls this before any task runs. `bucket` and `checkpoints` are borrowed, and may be
+ * NULL. */
 void task_gc_purged_set_stores(struct blob_store *bucket, struct checkpoints *checkpoints);
 
 extern const char *const task_gc_purged_counts[];

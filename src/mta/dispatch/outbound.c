@@ -579,7 +579,8 @@ static struct error *keep_unreturnable(struct op *op, struct outbound *outbound,
 	return NULL;
 }
 
-/* ERR_NOT_FOUND: neither this server nor an inner one has the sender's address. */
+/* Resolves the address that a report goes to. ERR_NOT_FOUND means that neither this server nor an
+ * inner server has that address. */
 static struct error *find_sender(
 	struct op *op, struct outbound *outbound, struct delivery_recipient *sender)
 {

@@ -39,6 +39,7 @@ void signing_keys_done(struct signing_keys *keys);
 
 void key_cache_forget(struct dkim_signer *signer, struct slice domain);
 
-/* Replaces the domain of the From field by the domain that signs. An empty one means none. */
+/* *inout_domain is the domain of the From field, and becomes the domain whose key signs. It becomes
+ * empty if the mail must not be signed. */
 MUST_CHECK struct error *signing_domain_choose(struct op *op, struct accounts *accounts,
 	struct slice sender, struct slice message, struct slice *inout_domain);

@@ -16,6 +16,6 @@ MUST_CHECK struct error *send_as_set(struct op *op, struct accounts *accounts,
 MUST_CHECK struct error *send_as_list(struct op *op, struct accounts *accounts,
 	struct slice address, struct slice **ret_domains, size_t *ret_count);
 
-/* Says whether the account is enabled, and has the right for the domain of `sender`. */
+/* Says whether the account is enabled, and may send as any address of the domain of `sender`. */
 MUST_CHECK struct error *send_as_allows(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice sender, bool *ret_may);
