@@ -14,6 +14,7 @@ struct roster_entry {
 	struct uuid id;
 	uint64_t seen_us;
 	uint64_t live_until_ns;
+	uint64_t new_until_ns; /* Until then, a node without a heartbeat may still be alive. */
 	uint64_t clock_lag_us;
 	bool has_missed; /* the last update found no new heartbeat */
 };
@@ -21,7 +22,8 @@ struct roster_entry {
 static struct roster_entry observe(
 	const struct roster *roster, const struct node_info *node, uint64_t now_ns)
 {
-	struct roster_entry entry = {.id = node->id, .seen_us = node->seen_us};
+	struct roster_entry entry = {
+		.id = node->id, .seen_us = node->seen_us, .new_until_ns = now_ns + SILENT_NS};
 	for (size_t i = 0; i < roster->count; i++) {
 		const struct roster_entry *before = &roster->entries[i];
 		if (!uuid_equal(before->id, node->id))
@@ -41,6 +43,7 @@ static struct roster_entry observe(
 			clock_realtime_us() - (now_ns - roster->read_ns) / 1000;
 		entry.clock_lag_us = earliest_us - MIN_OF(earliest_us, node->seen_us);
 		entry.live_until_ns = now_ns + SILENT_NS;
+		entry.new_until_ns = 0;
 	}
 	return entry;
 }
@@ -58,7 +61,9 @@ void roster_update(struct roster *roster, const struct node_info *self,
 			continue;
 		struct roster_entry entry = observe(roster, node, now_ns);
 		bool is_live = now_ns < entry.live_until_ns;
-		const uint64_t state[] = {node->started_us, is_live};
+		/* A node that dies before its second heartbeat is never live. The fingerprint must
+		 * change all the same, so that the sweep finds what that node has left undone. */
+		const uint64_t state[] = {node->started_us, is_live, now_ns < entry.new_until_ns};
 		next.entries[next.count++] = entry;
 		next.live += is_live;
 		next.index += is_live && uuid_compare(node->id, self->id) < 0;

@@ -55,11 +55,30 @@ static void an_outage_of_the_store_is_neither_a_death_nor_a_slow_clock(void **st
 	roster_done(&roster);
 }
 
+static void the_death_of_a_node_before_its_second_heartbeat_is_noticed(void **state)
+{
+	struct roster roster = {0};
+	const struct node_info self = {.id = {{1}}}, other = {.id = {{2}}, .seen_us = 1};
+	roster_update(&roster, &self, &other, 1, NS_PER_S);
+	const uint64_t at_first_sight = roster.fingerprint;
+	roster_update(&roster, &self, &other, 1, 11 * NS_PER_S);
+	assert_int_equal(roster.fingerprint, at_first_sight);
+
+	roster_update(&roster, &self, &other, 1, 16 * NS_PER_S);
+	assert_int_not_equal(roster.fingerprint, at_first_sight);
+	const uint64_t after_its_death = roster.fingerprint;
+	roster_update(&roster, &self, &other, 1, 600 * NS_PER_S);
+	assert_int_equal(roster.fingerprint, after_its_death);
+	assert_int_equal(roster.live, 1);
+	roster_done(&roster);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_nodes_with_a_heartbeat_in_this_data_centre_share_work),
 		cmocka_unit_test(an_outage_of_the_store_is_neither_a_death_nor_a_slow_clock),
+		cmocka_unit_test(the_death_of_a_node_before_its_second_heartbeat_is_noticed),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
