@@ -76,6 +76,11 @@ FOLLOWED = [
     ("programs/holdfastd/site_watch.c", "has returned", "engines/data_centres/test_dc_stored.py::test_a_cut_converges"),
     ("programs/holdfastd/clone_monitor.c", "delete what was sent", COPIES + "a_rollback_renews_and_holds_once"),
     (
+        "programs/runtime/storage.c",
+        "waiting for PostgreSQL",
+        "storage/postgresql/test_database_terms.py::test_a_node_that_waits_for_a_lost_primary",
+    ),
+    (
         "storage/bucket/blob_owner.c",
         "the adopted",
         "engines/test_s3_installation.py::test_an_adopted_store_with_unknown",
@@ -91,7 +96,6 @@ FOLLOWED = [
 # The source file, words of the text, and why no test follows it.
 NOT_FOLLOWED = [
     ("storage/copies/clone_state.c", "unless the server has done", "It is the older wording of the advice to renew."),
-    ("programs/runtime/storage.c", "waiting for PostgreSQL", "Not written yet; other tests adopt a restored database."),
     ("storage/blob/blob_file.c", "no trace of it", "The command gives the mail up, so no data comes back."),
     ("storage/engine/rocksdb/rocksdb.c", "write-ahead log", "It is a refusal to start, so health never shows it."),
     ("users/auth/oidc.c", "another owner", "It is the reason for a refused login, so health never shows it."),

@@ -7,6 +7,7 @@ import pytest
 
 from storage.postgresql.test_database_failover import ALICE, deliver, inbox, installation, mail
 from storage.postgresql.test_database_set_up import schema
+from support.advice import follow, until_ended
 from support.nodes import nodes_over
 from support.patience import timed, until
 from support.postgresql import PATIENT_POSTGRESQL, PORT, PostgreSQL, connection_to, run
@@ -122,6 +123,26 @@ def test_a_running_node_leaves_an_old_primary_that_still_answers(tmp_path):
         stored = "SELECT count(*) > 0 FROM holdfast.records WHERE position('newcomer' IN value) > 0"
         assert [member.sql(stored, nodes.keyspace) for member in (pair.primary, pair.standby)] == ["t", "f"]
         until(lambda: has_one_finding(server, "Stop it if it is a former primary"))
+
+
+def test_a_node_that_waits_for_a_lost_primary_goes_on_after_the_advice(tmp_path):
+    with installation(tmp_path, False, count=1) as (pair, nodes):
+        [server] = nodes.servers
+        deliver(server, "before")
+        pair.wait_for_standby()
+        pair.promote()
+        restart_after_loss(server)
+        deliver(server, "lost")
+        validity = inbox(server)[0]
+        server.stop()
+        pair.primary.kill()
+
+        server.start(wait=False)
+        until(lambda: "is a former primary" in server.log_text())
+        follow(server, "waiting for PostgreSQL", "schema adopt --take-over")
+        until_ended(server, "waiting for PostgreSQL")
+        deliver(server, "after")
+        assert inbox(server)[0] > validity and list(inbox(server)[1].values()) == ["before", "after"]
 
 
 def test_a_second_failover_to_a_server_that_lacks_the_term_locks_nobody_out(tmp_path):
