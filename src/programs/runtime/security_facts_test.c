@@ -1,5 +1,6 @@
 /* The facts that a node caches and that decide access or the protection of mail. Each is tried
- * after a restart, with the store unreadable, and beyond its cache's limits of time and size. */
+ * after a restart, with the store unreadable, and beyond its cache's limits of time and size.
+ * tests/users/login/test_security_facts.py tries those from LDAP or an OpenID provider. */
 
 #include "base/clock.h"
 #include "base/world.h"
@@ -14,10 +15,18 @@
 #include "testing/mail_world.h"
 #include "testing/resolver_memory.h"
 #include "users/auth/admin_token.h"
+#include "users/auth/local_backend.h"
+#include "users/auth/login_cache.h"
+#include "users/auth/password.h"
 #include "users/directory/accounts.h"
+#include "users/directory/recent.h"
+#include "users/directory/tenants/tenants.h"
 
 #define DOMAIN SLICE("example.org")
 #define SPAMMER SLICE("spammer@example.net")
+#define USER SLICE("alice@example.org")
+#define PASSWORD SLICE("hold fast")
+#define TENANT SLICE("shop")
 #define POLICY "version: STSv1\nmode: enforce\nmx: mx.example.org\nmax_age: 86400\n"
 
 /* ---- A clock that the tests move ---- */
@@ -62,6 +71,9 @@ struct node {
 	struct sts_cache *policies;
 	struct rule_lists *lists;
 	struct dkim_signer *signer;
+	struct accounts *accounts;
+	struct local_backend local;
+	struct login_cache *logins;
 };
 
 struct site {
@@ -74,10 +86,12 @@ struct site {
 	struct slice secret;
 };
 
-static struct node node_start(struct engine *engine)
+static void node_start(struct node *node, struct engine *engine, struct mail_store *store)
 {
-	return (struct node){admin_tokens_new(engine), sts_cache_new(engine),
-		rule_lists_new(engine), dkim_signer_new(engine)};
+	*node = (struct node){admin_tokens_new(engine), sts_cache_new(engine),
+		rule_lists_new(engine), dkim_signer_new(engine), accounts_new(store)};
+	node->local = local_backend_of(node->accounts);
+	node->logins = login_cache_new(&node->local.backend, UINT32_MAX);
 }
 
 static void node_stop(struct node *node)
@@ -86,6 +100,8 @@ static void node_stop(struct node *node)
 	sts_cache_free(node->policies);
 	rule_lists_free(node->lists);
 	dkim_signer_free(node->signer);
+	login_cache_free(node->logins);
+	accounts_free(node->accounts);
 }
 
 /* ---- The facts ---- */
@@ -200,10 +216,7 @@ static enum answer ask_list(struct site *s)
 
 static void add_key(struct site *s)
 {
-	struct accounts *accounts = accounts_new(s->world.store);
-	assert_null(domain_add(s->op, accounts, DOMAIN, false));
-	accounts_free(accounts);
-
+	assert_null(domain_add(s->op, s->other.accounts, DOMAIN, false));
 	const struct dkim_new_key request = {SLICE("one"), .algorithm = DKIM_ED25519};
 	struct dkim_key_info key;
 	assert_null(dkim_keys_add(s->op, s->other.signer, DOMAIN, &request, &key));
@@ -235,12 +248,95 @@ static void crowd_keys(struct site *s)
 		assert_int_equal(ask_key_of(s, numbered_domain(s, i)), ABSENT);
 }
 
+static void add_user(struct site *s)
+{
+	struct password_record password;
+	struct account_id account;
+	assert_null(domain_add(s->op, s->other.accounts, DOMAIN, false));
+	assert_null(password_make(s->op, PASSWORD, false, &password));
+	assert_null(user_create(s->op, s->other.accounts, USER, &password, &account));
+}
+
+static void change_password(struct site *s)
+{
+	struct password_record password;
+	assert_null(password_make(s->op, SLICE("another one"), false, &password));
+	assert_null(user_set_password(s->op, s->other.accounts, USER, &password));
+}
+
+static void disable_user(struct site *s)
+{
+	assert_null(user_set_enabled(s->op, s->other.accounts, USER, false));
+}
+
+static enum answer ask_login(struct site *s)
+{
+	struct login_cache *cache = s->here.logins;
+	struct auth_identity identity;
+	bool is_valid;
+	if (login_cache_find(s->op, cache, USER, PASSWORD, UINT32_MAX, &identity, &is_valid))
+		return UNKNOWN;
+	if (!is_valid && login_cache_verify(s->op, cache, USER, PASSWORD, &identity, &is_valid))
+		return UNKNOWN;
+	return is_valid ? HOLDS : ABSENT;
+}
+
+static void add_tenant(struct site *s)
+{
+	assert_null(domain_add(s->op, s->other.accounts, DOMAIN, false));
+	assert_null(tenant_create(s->op, s->other.accounts, TENANT));
+	assert_null(tenant_add_domain(s->op, s->other.accounts, TENANT, DOMAIN));
+}
+
+static void release_domain(struct site *s)
+{
+	assert_null(tenant_release_domain(s->op, s->other.accounts, TENANT, DOMAIN));
+}
+
+static enum answer ask_tenant(struct site *s)
+{
+	struct slice tenant;
+	if (tenant_of(s->op, s->here.accounts, USER, &tenant))
+		return UNKNOWN;
+	return slice_equal(tenant, TENANT) ? HOLDS : ABSENT;
+}
+
+static void set_suspension(struct site *s, bool is_suspended)
+{
+	assert_null(tenant_set_terms(s->op, s->other.accounts, TENANT,
+		(struct tenant_terms){.is_suspended = &is_suspended}));
+}
+
+static void suspend_tenant(struct site *s)
+{
+	add_tenant(s);
+	set_suspension(s, true);
+}
+
+static void resume_tenant(struct site *s)
+{
+	set_suspension(s, false);
+}
+
+static enum answer ask_suspension(struct site *s)
+{
+	bool is_suspended;
+	if (tenant_is_suspended(s->op, s->here.accounts, USER, &is_suspended))
+		return UNKNOWN;
+	return is_suspended ? HOLDS : ABSENT;
+}
+
 static const struct fact facts[] = {
 	{"an API token", create_token, revoke_token, ask_token, 5, 300},
 	{"an MTA-STS policy", store_policy, NULL, ask_policy, 86400, 86400, crowd_policies},
 	{"a drop list", list_sender, unlist_sender, ask_list, LIST_CACHE_S, LIST_CACHE_S},
 	{"a DKIM key", add_key, retire_key, ask_key, DKIM_CACHE_LIFETIME_S, DKIM_CACHE_LIFETIME_S,
 		crowd_keys},
+	{"a password", add_user, change_password, ask_login, 0, 0},
+	{"a user's right to log in", add_user, disable_user, ask_login, 0, 0},
+	{"a domain's tenant", add_tenant, release_domain, ask_tenant, RECENT_NS / NS_PER_S,
+		RECENT_NS / NS_PER_S},
+	{"a tenant's suspension", suspend_tenant, resume_tenant, ask_suspension, 0, 0},
 };
 
 /* ---- The trials ---- */
@@ -248,7 +344,7 @@ static const struct fact facts[] = {
 static void restart(struct site *s)
 {
 	node_stop(&s->here);
-	s->here = node_start(s->engine);
+	node_start(&s->here, s->engine, s->world.store);
 }
 
 static void outlasts_a_restart_and_a_full_cache(void **state)
@@ -276,9 +372,11 @@ static void is_cached_through_an_outage_only_for_its_time(void **state)
 {
 	struct site *s = *state;
 	fault_set_down(s->engine, true);
-	now_ns += (s->fact->outage_s - 1) * NS_PER_S;
-	assert_int_equal(s->fact->ask(s), HOLDS);
-	now_ns += 2 * NS_PER_S;
+	if (s->fact->outage_s) {
+		now_ns += (s->fact->outage_s - 1) * NS_PER_S;
+		assert_int_equal(s->fact->ask(s), HOLDS);
+		now_ns += 2 * NS_PER_S;
+	}
 	assert_int_equal(s->fact->ask(s), UNKNOWN);
 }
 
@@ -287,7 +385,8 @@ static void ends_in_time(void **state)
 	struct site *s = *state;
 	if (s->fact->end)
 		s->fact->end(s);
-	now_ns += (s->fact->fresh_s + 1) * NS_PER_S;
+	if (s->fact->fresh_s)
+		now_ns += (s->fact->fresh_s + 1) * NS_PER_S;
 	assert_int_equal(s->fact->ask(s), ABSENT);
 	restart(s);
 	assert_int_equal(s->fact->ask(s), ABSENT);
@@ -310,8 +409,8 @@ static int set_up(void **state)
 	s->engine = fault_engine_new(memory_engine_new(true), 1);
 	mail_world_open(&s->world, s->engine, NULL, 0);
 	s->op = &s->world.op;
-	s->here = node_start(s->engine);
-	s->other = node_start(s->engine);
+	node_start(&s->here, s->engine, s->world.store);
+	node_start(&s->other, s->engine, s->world.store);
 	*state = s;
 
 	s->fact->begin(s);
@@ -332,9 +431,21 @@ static int tear_down(void **state)
 #define CASE(name, fact) \
 	cmocka_unit_test_prestate_setup_teardown(name, set_up, tear_down, (void *)(fact))
 
+static void use_cheap_hashes(void)
+{
+	AUTO_OP(op, "test");
+	for (const struct setting *one = password_settings;
+		one < password_settings + password_setting_count; one++) {
+		const bool is_memory = strcmp(one->name, "password.memory") == 0;
+		assert_null(setting_store(
+			&op, one, slice_from_cstr(is_memory ? "64 KiB" : one->default_value)));
+	}
+}
+
 int main(void)
 {
 	int failed = 0;
+	use_cheap_hashes();
 	world_hooks = &hooks;
 	features_use(FEATURE_LEVEL_LATEST);
 	for (const struct fact *fact = facts; fact < facts + ARRAY_SIZE(facts); fact++) {
