@@ -4,10 +4,13 @@
  * must change with them. Pure. */
 
 #include "storage/engine/engine.h"
+#include "storage/schema/feature_level.h"
 
-/* All formats have the same records. Formats 2 and 3 mark rows of feature levels 6 and 7, which
- * older releases would restore without their new fields. */
-enum { BACKUP_FORMAT_FIRST = 1, BACKUP_FORMAT_LEVEL_6 = 2, BACKUP_FORMAT_LATEST = 3 };
+/* All formats have the same records. From feature level 6 on, each level has a format of its own,
+ * because an older release would restore that level's rows without their new fields. */
+#define BACKUP_FORMAT_OF_LEVEL(level) ((uint32_t)(level) - 4)
+#define BACKUP_FORMAT_FIRST 1
+#define BACKUP_FORMAT_LATEST BACKUP_FORMAT_OF_LEVEL(FEATURE_LEVEL_LATEST)
 
 enum backup_record_kind {
 	RECORD_ROW = 1,

@@ -289,10 +289,9 @@ static struct error *write_manifest(struct op *op, struct joining *joining)
 	struct buf manifest = buf_in(&op->arena);
 	run->packs_to_read = SLICE_NONE;
 	/* Decided last, because the level may have been enabled during the run. */
-	if (features_allow(FEATURE_LEVEL_7))
-		run->format = BACKUP_FORMAT_LATEST;
-	else if (features_allow(FEATURE_LEVEL_6))
-		run->format = BACKUP_FORMAT_LEVEL_6;
+	for (enum feature_level level = FEATURE_LEVEL_6; level <= FEATURE_LEVEL_LATEST; level++)
+		if (features_allow(level))
+			run->format = BACKUP_FORMAT_OF_LEVEL(level);
 	run->has_copies = true;
 	run->ended_us = clock_realtime_us();
 	backup_record_put(&manifest, RECORD_RUN, run);

@@ -8,11 +8,11 @@ import io
 import pathlib
 import struct
 
-ROW, CONTENT, CHUNK, ENTRY, SEGMENT = 1, 2, 3, 4, 8
+ROW, CONTENT, CHUNK, ENTRY, SEGMENT, RUN = 1, 2, 3, 4, 8, 9
 MAGIC = b"\x89HFSEAL\x01"
 HEADER = struct.Struct(">8sB16sIQ32sI")
 # n: varint, c: one byte, u: UUID, b: bytes
-COLUMNS = {ROW: "bbbnb", CONTENT: "ucb", CHUNK: "cunnn", ENTRY: "ubnncnunnn", SEGMENT: "bc"}
+COLUMNS = {ROW: "bbbnb", CONTENT: "ucb", CHUNK: "cunnn", ENTRY: "ubnncnunnn", SEGMENT: "bc", RUN: "n"}
 
 
 def varint(stream):

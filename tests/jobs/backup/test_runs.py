@@ -168,6 +168,14 @@ def test_keys_and_the_documented_format(tmp_path):
         assert fetch_all(new.imap()) == mail["INBOX"]
 
 
+@pytest.mark.parametrize(("level", "expected"), [(5, 1), (6, 2), (7, 3), (8, 4)])
+def test_a_run_has_a_format_that_releases_before_its_feature_level_refuse(tmp_path, level, expected):
+    with with_users(tmp_path / "server", backing_up(tmp_path) | {"tests.feature_level": level}) as server:
+        back_up(server)
+    [manifest] = (tmp_path / "backup/manifests").iterdir()
+    assert list(reader.records(reader.Backup(tmp_path / "backup").load(manifest), reader.RUN)) == [[expected]]
+
+
 @pytest.mark.embedded("it uses the store's files")
 def test_damage_is_named_and_an_incomplete_run_displaces_nothing(tmp_path):
     settings = backing_up(tmp_path, **ONLY_LAST, content__watch_rate=0)
