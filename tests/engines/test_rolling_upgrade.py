@@ -17,6 +17,7 @@ from support.nodes import PATIENT_CASSANDRA, Nodes
 from support.patience import until
 from support.probes import expunge, selected, view
 from support.probes import send as deliver
+from support.sending import inbox, message
 from support.server import Server
 from support.sieve import put_script
 from support.tasks import end_of, show
@@ -111,6 +112,36 @@ def test_a_cluster_is_upgraded_one_node_at_a_time(released, release, cassandra, 
 def test_nodes_over_postgresql_are_upgraded_one_at_a_time(released, release, postgresql, tmp_path):
     with postgresql.keyspace() as name:
         upgrade_in_turn(Nodes(tmp_path, postgresql, name), released, release, {})
+
+
+@pytest.mark.parametrize("release", [LAST])
+@pytest.mark.parametrize("engine", ["cassandra", "postgresql"])
+def test_each_quota_warning_arrives_once_beside_the_release(released, release, engine, request, tmp_path):
+    """The release follows the log with a cursor, and this version compares the account with the warning's row."""
+    cluster = request.getfixturevalue(engine)
+    settings = {"quota_warning.delay": "0 s", "quota_warning.thresholds": "30, 60, 90", "consumer.sweep_interval": "1 s"}
+    settings |= PATIENT_CASSANDRA if engine == "cassandra" else {}
+    with contextlib.ExitStack() as stack:
+        with released():
+            nodes = stack.enter_context(Nodes(tmp_path, cluster, stack.enter_context(cluster.keyspace())))
+            old = nodes.start(**settings)
+            old.add_domain("example.org")
+            old.add_user(ALICE)
+            old.ctl("user", "quota", ALICE, "0", "20")
+        old.ctl("--config", old.config, "schema", "create", seconds=300)
+        new = nodes.start(**settings)
+
+        def warnings():
+            return [one["Subject"] for one in inbox(new) if one["Auto-Submitted"]]
+
+        # Each warning takes one message of the quota.
+        for count, servers in enumerate([[new] * 6, [old] * 5, [old, new, old, new, old]], 1):
+            for server in servers:
+                server.deliver(message())
+            until(lambda count=count: len(warnings()) >= count)
+        for server in (old, new) * 2:
+            server.settle()
+        assert warnings() == [f"Your mailbox is {percent}% full" for percent in (30, 60, 90)]
 
 
 @pytest.mark.parametrize("release", [LAST])
