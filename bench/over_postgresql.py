@@ -1,7 +1,9 @@
-"""Measures deliveries and notifications over PostgreSQL: see bench/run over-postgresql."""
+"""Measures deliveries, notifications and statements over PostgreSQL: see bench/run over-postgresql."""
 
 import argparse
 import re
+import time
+from collections.abc import Callable, Sequence
 
 import idle_over_nodes
 import over_cassandra
@@ -9,12 +11,14 @@ import processes
 import set_ups
 from clients import summary
 from delivery_cost import deliver
+from support import request_counts
 from support.nodes import is_live
 from support.patience import until
 from support.postgresql import PORT, PostgreSQL, run
 from support.server import Server
 
 CONNECTIONS = 16  # postgresql.connections
+COUNTED_ACCOUNTS = 150
 TABLE = """CREATE TABLE bare (LIKE holdfast.records INCLUDING ALL);
 INSERT INTO bare SELECT int4send(n), '', 0, false FROM generate_series(1, 2000) n"""
 # One transaction: the head, the counters of a folder, the content, and the other new rows, of which one expires.
@@ -95,11 +99,55 @@ def measure_notifications() -> None:
         print(f"\nNotifications: {idle_over_nodes.deliver_and_listen(one, other, 300, 0.03)}")
 
 
+def count_statements() -> None:
+    """Each account gets each operation once. The count includes the work that follows, and not the idle nodes' own."""
+    with set_ups.over_postgresql(request_counts.SETTINGS, 3) as set_up:
+        servers = set_up.servers
+        servers[0].add_domain("example.org")
+        users = [(servers[number % 3], f"user{number}@example.org") for number in range(COUNTED_ACCOUNTS)]
+        for server, user in users:
+            server.add_user(user)
+            request_counts.deliver(server, user)
+        until(lambda: all(map(is_live, servers)))
+        clients = [(server.imap(user),) for server, user in users]
+        for (client,) in clients:
+            client.select()
+
+        def total() -> float:
+            for server in servers * 2:
+                server.settle()
+            return float(sum(server.metric("postgresql_requests_total") for server in servers))
+
+        def measure(action: Callable[..., object], items: Sequence[tuple[object, ...]]) -> tuple[float, float]:
+            before, began = total(), time.monotonic()
+            for item in items:
+                action(*item)
+            return total() - before, time.monotonic() - began
+
+        # The nodes sweep every 30 s for two minutes after one has started.
+        time.sleep(150)
+        idle, idle_seconds = measure(time.sleep, [(20,)])
+        print("\n| On three nodes | Statements |\n|---|---|")
+        for name, action, items in [
+            ("Login", request_counts.log_in, users),
+            ("Delivery", request_counts.deliver, users),
+            ("STORE one flag", lambda client: client.store("1", "+FLAGS.SILENT", r"(\Deleted)"), clients),
+            ("EXPUNGE one message", lambda client: client.expunge(), clients),
+        ]:
+            measure(lambda client: client.noop(), clients)
+            spent, seconds = measure(action, items)
+            print(f"| {name} | {(spent - idle * seconds / idle_seconds) / len(items):.1f} |", flush=True)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--seconds", type=int, default=8)
     parser.add_argument("--warm-up", type=float, default=60, help="of Cassandra; 0 leaves it out")
+    parser.add_argument("--statements", action="store_true", help="only count the statements of each operation")
     options = parser.parse_args()
+    if options.statements:
+        count_statements()
+        return
     print("| | Per second | Own CPU time, µs | PostgreSQL's CPU time, µs |\n|---|---|---|---|")
     measure_deliveries(options.seconds)
     if options.warm_up:

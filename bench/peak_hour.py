@@ -139,13 +139,14 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--users", type=int, default=480, help="a multiple of 48 gives exact shares")
     parser.add_argument("--hours", type=int, default=3, help="before the measured one")
+    parser.add_argument("--hosts", type=int, default=1, help="of Cassandra; from 4 on, there are more than replicas")
     options = parser.parse_args()
     settings = PATIENT_CASSANDRA | PATIENT_BUS | {"content.summary_cache": "0", "content.store": "cassandra"}
     settings |= {"bus.heartbeat": "600 s", "outbound.enabled": "no", "opensearch.refresh_interval": "100 ms"}
     settings |= {"search.threads": "8", "usage.delay": "30 s", "consistency.attempt_timeout": "60 s"}
     settings |= {"cassandra.request_timeout": "60 s"}
     arguments = ["cluster", "--nodes=3", f"--users={options.users}", "--folders=15", "--mails=40"]
-    arguments += [f"--set={name}={value}" for name, value in settings.items()]
+    arguments += [f"--hosts={options.hosts}", *(f"--set={name}={value}" for name, value in settings.items())]
     with reference.started(reference.parse_options(arguments)) as run:
         assert run.cluster
         run.cluster.set_patient(True)

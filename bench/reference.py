@@ -85,6 +85,7 @@ def parse_options(arguments: list[str] | None = None) -> argparse.Namespace:
         ("runs", 1, "of each mix, without a rest between them"),
         ("warm-up", 150, "seconds in which the JVMs of a cluster or an external server compile what the mix needs"),
         ("nodes", 1, "of Holdfast in a cluster; the mixes use the first"),
+        ("hosts", 1, "of Cassandra, with up to three replicas; only the first one's CPU time is counted"),
         ("bytes", 22000, "of a new mail"),
         ("each", 200, "times that each single action is measured; 0: not"),
     ]:
@@ -136,7 +137,7 @@ def servers(options: argparse.Namespace) -> Iterator[set_ups.SetUp]:
             "opensearch.hosts": OpenSearch.URL,
             "opensearch.replicas": 0,
         }
-        yield stack.enter_context(set_ups.over_cassandra(settings | chosen, options.nodes))
+        yield stack.enter_context(set_ups.over_cassandra(settings | chosen, options.nodes, hosts=options.hosts))
 
 
 def store_pids() -> dict[str, int]:

@@ -32,15 +32,19 @@ def embedded(settings: Mapping[str, object]) -> Iterator[SetUp]:
 
 
 @contextlib.contextmanager
-def over_cassandra(settings: Mapping[str, object], count: int = 1, started: int | None = None) -> Iterator[SetUp]:
-    """One Cassandra node. Several Holdfast nodes get a bus. With `started`, only so many are started."""
+def over_cassandra(
+    settings: Mapping[str, object], count: int = 1, started: int | None = None, hosts: int = 1
+) -> Iterator[SetUp]:
+    """Several Holdfast nodes get a bus. With `started`, only so many are started. `hosts` are Cassandra's."""
     claims.take_engines()
     for name, value in JVM.items():
         os.environ.setdefault(name, value)
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp")))
         cluster = Cassandra()
-        for store in [cluster, S3(), *([RabbitMQ(folder)] if count > 1 else [])]:
+        stack.callback(cluster.down)
+        cluster.up(hosts)
+        for store in [S3(), *([RabbitMQ(folder)] if count > 1 else [])]:
             stack.callback(store.down)
             store.up()
         common = S3.settings(folder, "bench/") | dict(settings) | ({"bus.hosts": RabbitMQ.HOST} if count > 1 else {})
