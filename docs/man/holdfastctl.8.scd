@@ -923,7 +923,7 @@ or with *--json*, it prints all fields of the task instead.
 	Gives up a copy, so that the server stops logging changes for it.
 
 *store take-over*
-	Makes this store the current one after a rename, a restore, a rollback or a clone. It then removes from the bucket, and continues and prunes the site's backup. Stop every other copy for good first. Held mail stays on hold.
+	Makes this store the current one after a rename, a restore, a rollback or a clone. It then removes from the bucket, and continues and prunes the original's backup. Stop every other copy for good first. Held mail stays on hold.
 
 *store revive* [--never-served]
 	Lets a retired or frozen store serve again. For a retired one, --never-served confirms that the store that replaced it has never served.

@@ -280,6 +280,7 @@ void clone_monitor_find_faults(
 		health_report_add(report, HEALTH_STORAGE, clone_state_finding(&op->arena, &state));
 	else if (!error_is_outage(err))
 		health_report_add(report, HEALTH_STORAGE,
-			arena_printf(&op->arena, "the store's standing cannot be read: %s",
+			arena_printf(&op->arena,
+				"the record of whether this store is a copy cannot be read: %s",
 				error_chain(&op->arena, err)));
 }

@@ -236,8 +236,8 @@ const char *clone_state_stops_removals(struct arena *arena, const struct clone_s
 			"never serve again, run " STORE_TAKE_OVER,
 			state->copy == COPY_KNOWN ? "counts as" : "may be",
 			SLICE_ARG(state->reason),
-			state->copy == COPY_KNOWN ? "makes no backups to the site's destination"
-						  : "does not prune the site's backup");
+			state->copy == COPY_KNOWN ? "makes no backups to the original's destination"
+						  : "does not prune the original's backup");
 	if (!state->sign)
 		return NULL;
 	return arena_printf(arena,
