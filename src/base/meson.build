@@ -1,5 +1,6 @@
 sources += files(
   'arena.c',
+  'ascii.c',
   'background.c',
   'buf.c',
   'byte_cache.c',

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/ascii.h"
+
 _Thread_local void (*bounds_handler)(const char *file, int line);
 
 void bounds_exceeded(size_t wanted, size_t len, const char *file, int line)
@@ -64,18 +66,13 @@ size_t slice_find(struct slice s, struct slice needle)
 	return at ? (size_t)(at - s.ptr) : s.len;
 }
 
-static bool is_blank(char c)
-{
-	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
 struct slice slice_trim(struct slice s)
 {
 	size_t from = 0;
 	size_t to = s.len;
-	while (from < to && is_blank(AT(s, from)))
+	while (from < to && ascii_is_space(AT(s, from)))
 		from++;
-	while (to > from && is_blank(AT(s, to - 1)))
+	while (to > from && ascii_is_space(AT(s, to - 1)))
 		to--;
 	return slice_range(s, from, to);
 }

@@ -6,15 +6,11 @@
 
 #include "format/mime_field.h"
 
+#include "base/ascii.h"
 #include "base/buf.h"
 #include "base/writer.h"
 #include "format/text/encoded_word.h"
 #include "format/header.h"
-
-static bool is_space(char c)
-{
-	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
 
 /* RFC 2045 5.1, but 8-bit characters pass. */
 static bool is_token_char(char c)
@@ -43,7 +39,7 @@ static void skip_space(struct slice *text)
 	while (text->len) {
 		if (AT(*text, 0) == '(')
 			skip_comment(text);
-		else if (is_space(AT(*text, 0)))
+		else if (ascii_is_space(AT(*text, 0)))
 			*text = slice_from(*text, 1);
 		else
 			return;
@@ -102,7 +98,7 @@ static struct slice take_bare_value(struct slice *text)
 {
 	skip_space(text);
 	size_t len = 0;
-	while (len < text->len && AT(*text, len) != ';' && !is_space(AT(*text, len)) &&
+	while (len < text->len && AT(*text, len) != ';' && !ascii_is_space(AT(*text, len)) &&
 		AT(*text, len) != '(')
 		len++;
 	struct slice value = slice_range(*text, 0, len);

@@ -1,5 +1,6 @@
 #include "format/postfix_table.h"
 
+#include "base/ascii.h"
 #include "base/buf.h"
 #include "base/hash_map.h"
 
@@ -141,14 +142,6 @@ static struct error *read_targets(struct op *op, struct sheet_row *row)
 			   : op_fail(op, ERR_INVALID, "it has no targets");
 }
 
-static struct slice lower(struct arena *arena, struct slice text)
-{
-	char *copy = arena_cstr(arena, text);
-	for (size_t i = 0; i < text.len; i++)
-		copy[i] = ascii_lower(copy[i]);
-	return slice_of(copy, text.len);
-}
-
 static struct error *check_row(struct op *op, struct hash_map *names, struct sheet_row *row)
 {
 	const struct sheet_row *first = hash_map_find(names, row->address);
@@ -201,7 +194,7 @@ struct error *postfix_table_parse(struct op *op, struct slice bytes, struct user
 		if (ret_sheet->count == USER_SHEET_ROWS_MAX)
 			return op_fail(op, ERR_INVALID,
 				"the file has more than %d entries; split it", USER_SHEET_ROWS_MAX);
-		row.address = lower(&op->arena, without_quotes(row.address));
+		row.address = ascii_lower_copy(&op->arena, without_quotes(row.address));
 		*ARENA_PUSH(&op->arena, ret_sheet->rows, ret_sheet->count) = row;
 	}
 	keep_mappings(op, ret_sheet);

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/ascii.h"
 #include "admin/users/admin_imports.h"
 #include "base/hash_map.h"
 #include "format/text/encoding.h"
@@ -77,11 +78,7 @@ static struct engine *engine_of(struct admin_request *request)
 
 static bool is_tenant(struct slice name)
 {
-	for (size_t i = 0; i < name.len; i++)
-		if (!ascii_is_alpha(AT(name, i)) && !ascii_is_digit(AT(name, i)) &&
-			AT(name, i) != '.' && AT(name, i) != '-')
-			return false;
-	return true;
+	return ascii_all_alnum_or(name, ".-");
 }
 
 static struct error *read_plan(struct admin_request *request, struct domain_submission *submission)

@@ -1,5 +1,6 @@
 #include "format/imap/section.h"
 
+#include "base/ascii.h"
 #include "base/hash_map.h"
 #include "base/writer.h"
 #include "format/header.h"
@@ -43,20 +44,12 @@ struct picking {
 	struct hash_map names; /* in lower case; used above NAMES_FEW */
 };
 
-static struct slice lower(struct arena *arena, struct slice name)
-{
-	struct slice copy = arena_dup(arena, name);
-	for (size_t i = 0; i < copy.len; i++)
-		((char *)(uintptr_t)copy.ptr)[i] = ascii_lower(AT(copy, i));
-	return copy;
-}
-
 static bool is_named(struct arena *arena, const struct picking *picking, struct slice name)
 {
 	const struct section *section = picking->section;
 	if (section->field_count > NAMES_FEW) {
 		struct arena_mark mark = arena_mark(arena);
-		bool is = hash_map_find(&picking->names, lower(arena, name)) != NULL;
+		bool is = hash_map_find(&picking->names, ascii_lower_copy(arena, name)) != NULL;
 		arena_release(arena, mark);
 		return is;
 	}
@@ -72,7 +65,7 @@ struct slice section_pick_fields(
 	struct byte_writer picked = writer_in(arena, header.len + 2);
 	struct picking picking = {.section = section};
 	for (size_t i = 0; section->field_count > NAMES_FEW && i < section->field_count; i++)
-		hash_map_put(&picking.names, lower(arena, section->fields[i]), &picking);
+		hash_map_put(&picking.names, ascii_lower_copy(arena, section->fields[i]), &picking);
 	struct slice rest = header;
 	struct header_field field;
 	while (header_next(&rest, &field)) {

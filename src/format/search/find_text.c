@@ -6,6 +6,7 @@
 
 #include "format/search/find_text.h"
 
+#include "base/ascii.h"
 #include "base/buf.h"
 #include "format/address.h"
 #include "format/text/charset.h"
@@ -20,11 +21,6 @@
 /* An attached message in a transfer encoding is scanned again. Only so many levels are. */
 #define ENCODED_DEPTH_MAX 3
 
-static bool is_blank(char c)
-{
-	return c == ' ' || c == '\t';
-}
-
 /* The text, and again with each run of blanks as one space if that differs: a sender may fold a
  * field with a tab or an indent where the user typed a space. */
 static bool visit_spaced(struct arena *arena, struct slice text, text_visitor visit, void *context)
@@ -35,9 +31,9 @@ static bool visit_spaced(struct arena *arena, struct slice text, text_visitor vi
 		return true;
 	struct buf single = buf_in(arena);
 	for (size_t i = 0; i < text.len; i++)
-		if (!is_blank(AT(text, i)))
+		if (!ascii_is_blank(AT(text, i)))
 			buf_append_char(&single, AT(text, i));
-		else if (!i || !is_blank(AT(text, i - 1)))
+		else if (!i || !ascii_is_blank(AT(text, i - 1)))
 			buf_append_char(&single, ' ');
 	return visit(context, arena, buf_as_slice(&single));
 }

@@ -2,6 +2,7 @@
 
 #include "format/sieve/values.h"
 
+#include "base/ascii.h"
 #include "base/escape.h"
 #include "format/text/charset.h"
 #include "format/sieve/mailto.h"
@@ -23,10 +24,7 @@ const char *shown(struct arena *arena, struct slice text)
 
 static bool is_plain_text(struct slice text)
 {
-	for (size_t i = 0; i < text.len; i++)
-		if ((unsigned char)AT(text, i) < ' ' || AT(text, i) == 0x7f)
-			return false;
-	return utf8_is_valid(text);
+	return !ascii_has_control(text) && utf8_is_valid(text);
 }
 
 /* Not empty, and only letters, digits, the `others`, and if allowed non-ASCII bytes. */
@@ -141,11 +139,8 @@ enum date_part date_part_named(struct slice name)
 
 static bool is_field_name(struct slice text)
 {
-	for (size_t i = 0; i < text.len; i++)
-		if ((unsigned char)AT(text, i) <= ' ' || (unsigned char)AT(text, i) >= 0x7f ||
-			AT(text, i) == ':')
-			return false;
-	return text.len && text.len <= FIELD_NAME_MAX;
+	return text.len && text.len <= FIELD_NAME_MAX && ascii_all_visible(text) &&
+	       slice_find_char(text, ':') == text.len;
 }
 
 static bool is_name(struct slice text)

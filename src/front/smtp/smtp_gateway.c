@@ -11,6 +11,7 @@
 
 #include "front/smtp/smtp_gateway.h"
 
+#include "base/ascii.h"
 #include "format/header.h"
 #include "net/networks.h"
 #include "mta/mailauth/spf.h"
@@ -28,22 +29,18 @@ struct hop {
 	struct slice helo;
 };
 
-static bool is_space(char c)
-{
-	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
 /* Takes a word, or a whole comment with its parentheses. False: there is none, or the comment does
  * not end, which leaves it in *rest. */
 static bool next_token(struct slice *rest, struct slice *ret_token)
 {
-	while (rest->len && is_space(AT(*rest, 0)))
+	while (rest->len && ascii_is_space(AT(*rest, 0)))
 		*rest = slice_from(*rest, 1);
 	const bool is_comment = slice_starts_with(*rest, SLICE("("));
 	size_t end = is_comment, depth = is_comment;
 	for (; end < rest->len && depth; end++)
 		depth = depth + (AT(*rest, end) == '(') - (AT(*rest, end) == ')');
-	while (!is_comment && end < rest->len && !is_space(AT(*rest, end)) && AT(*rest, end) != '(')
+	while (!is_comment && end < rest->len && !ascii_is_space(AT(*rest, end)) &&
+		AT(*rest, end) != '(')
 		end++;
 	if (!end || depth)
 		return false;

@@ -1,3 +1,4 @@
+#include "base/ascii.h"
 #include "format/text/quoted_printable.h"
 #include "mta/intake/long_lines.h"
 
@@ -46,17 +47,12 @@ static struct slice encode_bodies(struct arena *arena, struct slice content)
 	return rewrite_finish(&rewrite);
 }
 
-static bool is_blank(char c)
-{
-	return c == ' ' || c == '\t';
-}
-
 /* Where to break a line that is longer than `room`: before white space, else after a comma, else
  * between two UTF-8 characters. */
 static size_t find_break(struct slice line, size_t room)
 {
 	for (size_t at = room; at > 1; at--)
-		if (is_blank(AT(line, at)) && !is_blank(AT(line, at - 1)))
+		if (ascii_is_blank(AT(line, at)) && !ascii_is_blank(AT(line, at - 1)))
 			return at;
 	for (size_t at = room; at > 1; at--)
 		if (AT(line, at - 1) == ',')
@@ -75,7 +71,7 @@ static struct slice fold(struct arena *arena, struct slice rest)
 		size_t end = is_long ? find_break(rest, room) : slice_find_char(rest, '\n') + 1;
 		buf_append(&out, slice_range(rest, 0, end));
 		rest = slice_from(rest, end);
-		bool needs_space = is_long && !is_blank(AT(rest, 0));
+		bool needs_space = is_long && !ascii_is_blank(AT(rest, 0));
 		if (is_long)
 			buf_append(&out, needs_space ? SLICE("\r\n ") : SLICE("\r\n"));
 		room = LONG_LINE_MAX - needs_space;

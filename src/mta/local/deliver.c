@@ -6,6 +6,7 @@
 
 #include "mta/local/deliver.h"
 
+#include "base/ascii.h"
 #include "base/clock.h"
 #include "base/digest.h"
 #include "base/log.h"
@@ -116,14 +117,6 @@ struct slice delivery_inbound_route(
 		       : SLICE_NONE;
 }
 
-static bool is_printable(struct slice address)
-{
-	for (size_t i = 0; i < address.len; i++)
-		if ((unsigned char)AT(address, i) <= ' ' || (unsigned char)AT(address, i) >= 0x7f)
-			return false;
-	return true;
-}
-
 /* Is the address itself an inner server's? `err` is from the directory. An address that is invalid
  * here may be valid there, such as a list's long bounce address. */
 static bool is_for_inner_server(struct op *op, const struct delivery_service *service,
@@ -134,7 +127,7 @@ static bool is_for_inner_server(struct op *op, const struct delivery_service *se
 		return false;
 	if (err)
 		return err->kind == ERR_DENIED ||
-		       (err->kind == ERR_INVALID && is_printable(recipient->address));
+		       (err->kind == ERR_INVALID && ascii_all_visible(recipient->address));
 	return recipient->target_count == 1 && recipient->targets->kind == TARGET_OUTSIDE &&
 	       !address_normalise(op, service->accounts, recipient->address, &given) &&
 	       slice_equal(given.text, recipient->targets->address);

@@ -2,13 +2,9 @@
 
 #include <assert.h>
 
+#include "base/ascii.h"
 #include "base/digest.h"
 #include "format/header.h"
-
-static bool is_space(char c)
-{
-	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
 
 /* Returns the index after the comment that begins at `at`. Comments nest (RFC 5322 3.2.2). */
 static size_t skip_comment(struct slice text, size_t at)
@@ -32,12 +28,12 @@ static bool next_word(struct slice text, size_t *at, struct slice *ret_word)
 	while (*at < text.len && AT(text, *at) != ';') {
 		if (AT(text, *at) == '(') {
 			*at = skip_comment(text, *at);
-		} else if (is_space(AT(text, *at))) {
+		} else if (ascii_is_space(AT(text, *at))) {
 			++*at;
 		} else {
 			size_t begin = *at;
-			while (*at < text.len && !is_space(AT(text, *at)) && AT(text, *at) != ';' &&
-				AT(text, *at) != '(')
+			while (*at < text.len && !ascii_is_space(AT(text, *at)) &&
+				AT(text, *at) != ';' && AT(text, *at) != '(')
 				++*at;
 			*ret_word = slice_range(text, begin, *at);
 			return true;

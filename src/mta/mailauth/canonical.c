@@ -2,10 +2,7 @@
 
 #include <stdlib.h>
 
-static bool is_blank(char c)
-{
-	return c == ' ' || c == '\t';
-}
+#include "base/ascii.h"
 
 /* Takes one line off *rest, and returns it without its line break. */
 static struct slice take_line(struct slice *rest)
@@ -69,11 +66,12 @@ static void sink_add_relaxed(struct body_sink *sink, struct slice line)
 {
 	size_t start = 0;
 	for (size_t i = 0; i < line.len; i++) {
-		if (!is_blank(AT(line, i)) || (AT(line, i) == ' ' && !is_blank(AT(line, i + 1))))
+		if (!ascii_is_blank(AT(line, i)) ||
+			(AT(line, i) == ' ' && !ascii_is_blank(AT(line, i + 1))))
 			continue;
 		sink_add(sink, slice_range(line, start, i));
 		sink_add(sink, SLICE(" "));
-		while (is_blank(AT(line, i)))
+		while (ascii_is_blank(AT(line, i)))
 			i++;
 		start = i;
 	}
@@ -86,7 +84,7 @@ static struct body_hash hash_body(struct slice body, enum canonicalization canon
 	size_t empty_lines = 0;
 	while (body.len) {
 		struct slice line = take_line(&body);
-		while (canon == CANON_RELAXED && line.len && is_blank(AT(line, line.len - 1)))
+		while (canon == CANON_RELAXED && line.len && ascii_is_blank(AT(line, line.len - 1)))
 			line.len--;
 		if (!line.len) {
 			empty_lines++;
@@ -131,12 +129,12 @@ static void relaxed_field(struct buf *out, struct slice raw)
 	for (struct slice rest = slice_from(raw, colon + 1); rest.len;) {
 		struct slice line = take_line(&rest);
 		for (size_t i = 0; i < line.len; i++) {
-			if (!is_blank(AT(line, i))) {
+			if (!ascii_is_blank(AT(line, i))) {
 				if (is_after_blank && out->len > start)
 					buf_append_char(out, ' ');
 				buf_append_char(out, AT(line, i));
 			}
-			is_after_blank = is_blank(AT(line, i));
+			is_after_blank = ascii_is_blank(AT(line, i));
 		}
 	}
 }

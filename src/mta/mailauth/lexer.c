@@ -1,5 +1,6 @@
 #include "mta/mailauth/lexer.h"
 
+#include "base/ascii.h"
 #include "base/buf.h"
 
 bool lex_take_char(struct slice *rest, char c)
@@ -39,15 +40,10 @@ bool lex_skip_comment(struct slice *rest)
 	return false;
 }
 
-static bool is_space(char c)
-{
-	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
 void lex_skip_cfws(struct slice *rest)
 {
 	do
-		lex_take_while(rest, is_space);
+		lex_take_while(rest, ascii_is_space);
 	while (lex_skip_comment(rest));
 }
 
@@ -69,11 +65,6 @@ bool lex_take_quoted(struct arena *arena, struct slice *rest, struct slice *ret_
 	return false;
 }
 
-static bool is_blank(char c)
-{
-	return c == ' ' || c == '\t';
-}
-
 bool lex_find_field(struct slice *rest, struct slice name, struct slice *ret_value)
 {
 	for (struct slice next = *rest; next.len;) {
@@ -82,7 +73,7 @@ bool lex_find_field(struct slice *rest, struct slice name, struct slice *ret_val
 		if (!slice_starts_with_nocase(line, name))
 			continue;
 		line = slice_from(line, name.len);
-		lex_take_while(&line, is_blank);
+		lex_take_while(&line, ascii_is_blank);
 		if (lex_take_char(&line, ':')) {
 			*rest = next;
 			*ret_value = line;

@@ -2,6 +2,7 @@
 
 #include <openssl/crypto.h>
 
+#include "base/ascii.h"
 #include "base/ca_file.h"
 #include "base/clock.h"
 #include "base/confined/parser.h"
@@ -181,10 +182,7 @@ static void end_turn(void)
 
 static bool is_printable(struct slice text)
 {
-	for (size_t i = 0; i < text.len; i++)
-		if ((unsigned char)AT(text, i) < ' ' || AT(text, i) == 0x7f)
-			return false;
-	return text.len <= SMIME_DETAIL_MAX && utf8_is_valid(text);
+	return text.len <= SMIME_DETAIL_MAX && !ascii_has_control(text) && utf8_is_valid(text);
 }
 
 /* ERR_INVALID: the message is at fault. */

@@ -12,6 +12,7 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
+#include "base/ascii.h"
 #include "format/text/encoding.h"
 #include "storage/schema/feature_level.h"
 #include "users/auth/argon.h"
@@ -216,11 +217,7 @@ static bool take_number(struct slice *rest, const char *name, char end, uint64_t
 /* Argon2 writes base64 without padding. */
 static bool is_bare_base64(struct slice text)
 {
-	for (size_t i = 0; i < text.len; i++)
-		if (!ascii_is_alpha(AT(text, i)) && !ascii_is_digit(AT(text, i)) &&
-			AT(text, i) != '+' && AT(text, i) != '/')
-			return false;
-	return text.len % 4 != 1;
+	return text.len % 4 != 1 && ascii_all_alnum_or(text, "+/");
 }
 
 /* "$argon2id$v=19$m=65536,t=3,p=1$salt$hash" */

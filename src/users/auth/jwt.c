@@ -7,6 +7,7 @@
 #include <cjose/cjose.h>
 #include <openssl/err.h>
 
+#include "base/ascii.h"
 #include "users/auth/settings.h"
 #include "format/text/base64url.h"
 
@@ -69,12 +70,7 @@ bool jwt_algorithm_is_supported(struct slice name)
 /* cjose aborts on misplaced padding, so it gets only what passes here. */
 static bool is_base64url(struct slice text)
 {
-	for (size_t i = 0; i < text.len; i++) {
-		char c = AT(text, i);
-		if (!ascii_is_alpha(c) && !ascii_is_digit(c) && c != '-' && c != '_')
-			return false;
-	}
-	return text.len && text.len % 4 != 1;
+	return text.len && text.len % 4 != 1 && ascii_all_alnum_or(text, "-_");
 }
 
 static json_t *take_object(struct arena *arena, struct slice *rest)

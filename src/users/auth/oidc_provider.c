@@ -6,6 +6,7 @@
 
 #include <curl/curl.h>
 
+#include "base/ascii.h"
 #include "users/auth/settings.h"
 #include "base/clock.h"
 #include "base/health.h"
@@ -304,10 +305,7 @@ struct error *oidc_introspect(
 /* RFC 6750 2.1. Anything else could end the header field. */
 static bool is_bearer_token(struct slice token)
 {
-	for (size_t i = 0; i < token.len; i++)
-		if (AT(token, i) <= ' ' || AT(token, i) > '~')
-			return false;
-	return true;
+	return ascii_all_visible(token);
 }
 
 static struct error *read_userinfo(

@@ -6,16 +6,15 @@
 #include <unicode/unorm2.h>
 #include <unicode/ustring.h>
 
+#include "base/ascii.h"
+
 #define LOCAL_PART_MAX 64
 #define DOMAIN_MAX 255
 #define LABEL_MAX 63
 
 struct slice lower_ascii(struct op *op, struct slice text)
 {
-	struct slice copy = arena_dup(&op->arena, text);
-	for (size_t i = 0; i < copy.len; i++)
-		((char *)(uintptr_t)copy.ptr)[i] = ascii_lower(AT(copy, i));
-	return copy;
+	return ascii_lower_copy(&op->arena, text);
 }
 
 /* Folds the case and normalises to NFC, so that all spellings give one address. */

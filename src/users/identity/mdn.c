@@ -2,6 +2,7 @@
 
 #include "users/identity/mdn.h"
 
+#include "base/ascii.h"
 #include "format/text/charset.h"
 #include "format/text/encoded_word.h"
 #include "format/text/encoding.h"
@@ -38,10 +39,8 @@ bool mdn_has_valid_disposition(const struct mdn *mdn)
 
 bool mdn_is_extension_name(struct slice name)
 {
-	for (size_t i = 0; i < name.len; i++)
-		if (AT(name, i) <= ' ' || AT(name, i) > '~' || AT(name, i) == ':')
-			return false;
-	return name.len && name.len <= NAME_BYTES_MAX && !slice_has_word(STANDARD_FIELDS, name);
+	return name.len && name.len <= NAME_BYTES_MAX && ascii_all_visible(name) &&
+	       slice_find_char(name, ':') == name.len && !slice_has_word(STANDARD_FIELDS, name);
 }
 
 bool mdn_is_field_value(struct slice value)

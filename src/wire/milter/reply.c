@@ -2,6 +2,7 @@
 
 #include "wire/milter/reply.h"
 
+#include "base/ascii.h"
 #include "base/buf.h"
 
 #define FIELD_NAME_MAX 200
@@ -16,10 +17,8 @@ static struct slice read_string(struct reader *reader)
 
 static bool is_field_name(struct slice name)
 {
-	for (size_t i = 0; i < name.len; i++)
-		if (AT(name, i) <= ' ' || AT(name, i) > '~' || AT(name, i) == ':')
-			return false;
-	return name.len && name.len <= FIELD_NAME_MAX;
+	return name.len && name.len <= FIELD_NAME_MAX && ascii_all_visible(name) &&
+	       slice_find_char(name, ':') == name.len;
 }
 
 /* ESMTP parameters may follow the address, and are ignored. */

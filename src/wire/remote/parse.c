@@ -1,5 +1,6 @@
 #include "wire/remote/parse.h"
 
+#include "base/ascii.h"
 #include "base/buf.h"
 
 static const struct {
@@ -15,13 +16,7 @@ static const struct {
 
 static bool is_host(struct slice host, bool is_v6)
 {
-	for (size_t i = 0; i < host.len; i++) {
-		char c = AT(host, i);
-		if (!ascii_is_digit(c) && !ascii_is_alpha(c) && c != '.' && c != '-' && c != '_' &&
-			!(is_v6 && c == ':'))
-			return false;
-	}
-	return host.len && host.len <= 255;
+	return host.len && host.len <= 255 && ascii_all_alnum_or(host, is_v6 ? ".-_:" : ".-_");
 }
 
 static bool take_host_and_port(struct slice rest, struct remote_address *address)
@@ -55,10 +50,7 @@ bool remote_url_parse(struct slice url, struct remote_address *ret_address)
 
 bool uidl_is_valid(struct slice uidl)
 {
-	for (size_t i = 0; i < uidl.len; i++)
-		if (AT(uidl, i) <= ' ' || AT(uidl, i) > '~')
-			return false;
-	return uidl.len && uidl.len <= UIDL_LENGTH_MAX;
+	return uidl.len && uidl.len <= UIDL_LENGTH_MAX && ascii_all_visible(uidl);
 }
 
 bool pop3_uidl_parse(struct slice line, uint32_t *ret_number, struct slice *ret_uidl)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/ascii.h"
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/secret_file.h"
@@ -20,10 +21,7 @@ HEALTH_SIGNAL(refresh_health, HEALTH_STORAGE, 3, "the S3 credentials cannot be r
 /* They go into request headers. */
 static bool is_plain(struct slice value)
 {
-	for (size_t i = 0; i < value.len; i++)
-		if ((unsigned char)AT(value, i) <= ' ' || (unsigned char)AT(value, i) >= 0x7f)
-			return false;
-	return value.len <= VALUE_MAX;
+	return value.len <= VALUE_MAX && ascii_all_visible(value);
 }
 
 static bool are_usable(const struct s3_credentials *found)

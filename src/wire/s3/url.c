@@ -1,5 +1,7 @@
 #include "wire/s3/s3_private.h"
 
+#include "base/ascii.h"
+
 /* Builds request URLs. The path and query are signed as written, so they must be in the canonical
  * form that the store uses to verify the signature. */
 
@@ -22,12 +24,7 @@ void s3_url_encode(struct buf *out, struct slice text, bool keep_slashes)
 
 static bool is_host(struct slice host)
 {
-	for (size_t i = 0; i < host.len; i++) {
-		char c = AT(host, i);
-		if (!is_unreserved(c) && c != ':' && c != '[' && c != ']')
-			return false;
-	}
-	return host.len > 0;
+	return host.len && ascii_all_alnum_or(host, "-._~:[]");
 }
 
 struct error *s3_base_url(struct op *op, const struct s3_config *config, const char **ret_url)
@@ -86,10 +83,7 @@ static struct slice origin_of(struct slice url)
 
 static bool is_path(struct slice path)
 {
-	for (size_t i = 0; i < path.len; i++)
-		if (!is_unreserved(AT(path, i)) && AT(path, i) != '/' && AT(path, i) != '%')
-			return false;
-	return true;
+	return ascii_all_alnum_or(path, "-._~/%");
 }
 
 /* The query stays ours because it is signed as written, and a store may write it differently. */

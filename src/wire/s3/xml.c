@@ -1,5 +1,7 @@
 #include "wire/s3/xml.h"
 
+#include "base/ascii.h"
+
 #define NAME_MAX_LENGTH 128
 
 void xml_init(struct xml *xml, struct arena *arena, struct slice document)
@@ -21,11 +23,6 @@ static bool take_until(struct slice *rest, struct slice end, struct slice *ret_p
 	return true;
 }
 
-static bool is_blank(char c)
-{
-	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
 static bool is_all_blank(struct slice text)
 {
 	return slice_trim(text).len == 0;
@@ -35,7 +32,7 @@ static bool is_all_blank(struct slice text)
 static bool take_name(struct slice tag, struct slice *ret_name, struct slice *ret_rest)
 {
 	size_t end = 0;
-	while (end < tag.len && !is_blank(AT(tag, end)) && AT(tag, end) != '/')
+	while (end < tag.len && !ascii_is_space(AT(tag, end)) && AT(tag, end) != '/')
 		end++;
 	struct slice name = slice_range(tag, 0, end);
 	size_t colon = slice_find_char(name, ':');

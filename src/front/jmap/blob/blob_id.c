@@ -2,15 +2,12 @@
 
 #include "front/jmap/blob/blob_id.h"
 
+#include "base/ascii.h"
 #include "format/text/encoding.h"
 
 static bool is_name(struct slice name)
 {
-	for (size_t i = 0; i < name.len; i++)
-		if (!ascii_is_alpha(AT(name, i)) && !ascii_is_digit(AT(name, i)) &&
-			AT(name, i) != '-')
-			return false;
-	return name.len && name.len <= JMAP_BLOB_NAME_MAX;
+	return name.len && name.len <= JMAP_BLOB_NAME_MAX && ascii_all_alnum_or(name, "-");
 }
 
 bool jmap_blob_id_parse(struct slice text, struct jmap_blob_id *ret_id)

@@ -2,12 +2,8 @@
 
 #include "front/jmap/mail/terms.h"
 
+#include "base/ascii.h"
 #include "base/buf.h"
-
-static bool is_space(char c)
-{
-	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
 
 /* The index of the quote that closes the phrase at the start of the text, or 0. */
 static size_t phrase_end(struct slice text)
@@ -37,7 +33,7 @@ size_t jmap_search_terms(struct arena *arena, struct slice text, struct slice **
 		if (end) {
 			term = unescape(arena, slice_range(text, 1, end++));
 		} else {
-			while (end < text.len && !is_space(AT(text, end)))
+			while (end < text.len && !ascii_is_space(AT(text, end)))
 				end++;
 			term = slice_range(text, 0, end);
 			while (slice_ends_with(term, SLICE("*")))

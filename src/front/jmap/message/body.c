@@ -2,18 +2,10 @@
 
 #include "front/jmap/message/body.h"
 
-#include "base/writer.h"
+#include "base/ascii.h"
 #include "format/text/charset.h"
 #include "format/text/encoded_word.h"
 #include "format/mime_field.h"
-
-struct slice lower_case(struct arena *arena, struct slice text)
-{
-	struct byte_writer lower = writer_in(arena, text.len + 1);
-	for (size_t i = 0; i < text.len; i++)
-		PUT(&lower, ascii_lower(AT(text, i)));
-	return written(&lower);
-}
 
 /* `starred` is the name of the parameter's RFC 2231 form, which is preferred. */
 static struct slice parameter_text(
@@ -42,8 +34,8 @@ static struct slice type_of(struct arena *arena, struct slice message, const str
 		mime_read_fields(arena, mime_header(mime, message), false, &declared);
 	if (slice_equal_nocase(declared.type, SLICE("message")))
 		mime = &declared;
-	return lower_case(arena, slice_from_cstr(arena_printf(arena, SLICE_FMT "/" SLICE_FMT,
-					 SLICE_ARG(mime->type), SLICE_ARG(mime->subtype))));
+	return ascii_lower_copy(arena, slice_from_cstr(arena_printf(arena, SLICE_FMT "/" SLICE_FMT,
+					       SLICE_ARG(mime->type), SLICE_ARG(mime->subtype))));
 }
 
 static void add(struct part_list *list, const struct body_part *part)

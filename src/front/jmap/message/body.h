@@ -26,5 +26,3 @@ struct body {
 };
 
 struct body *body_read(struct arena *arena, struct slice message);
-
-struct slice lower_case(struct arena *arena, struct slice text);

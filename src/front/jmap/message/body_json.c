@@ -2,6 +2,7 @@
 
 #include "front/jmap/message/body_json.h"
 
+#include "base/ascii.h"
 #include "base/writer.h"
 #include "format/text/charset.h"
 #include "format/text/charset_label.h"
@@ -82,7 +83,7 @@ static json_t *part_property_json(const struct body_view *view, const struct bod
 	case PART_CHARSET:
 		return text_or_null(r, charset_of(r->arena, part));
 	case PART_DISPOSITION:
-		return text_or_null(r, lower_case(r->arena, mime->disposition));
+		return text_or_null(r, ascii_lower_copy(r->arena, mime->disposition));
 	case PART_CID:
 		return cid_json(r, mime->id);
 	case PART_LANGUAGE:

@@ -1,5 +1,6 @@
 /* Writes the header fields of a draft. No value can end its field or begin another. */
 
+#include "base/ascii.h"
 #include "base/clock.h"
 #include "format/date.h"
 #include "front/jmap/message/body.h"
@@ -200,7 +201,7 @@ bool draft_has_field(const struct draft_header *header, const char *lower_case_n
 
 static const char *field_key(struct draft *draft, struct slice field)
 {
-	return arena_cstr(draft->out->arena, lower_case(draft->out->arena, field));
+	return arena_cstr(draft->out->arena, ascii_lower_copy(draft->out->arena, field));
 }
 
 struct error *draft_claim_field(

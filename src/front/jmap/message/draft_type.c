@@ -1,5 +1,6 @@
 /* Writes Content-Type and Content-Disposition of a draft's part, with their parameters. */
 
+#include "base/ascii.h"
 #include "format/mime_field.h"
 #include "front/jmap/message/body.h"
 #include "front/jmap/message/draft_private.h"
@@ -120,7 +121,7 @@ static bool add_given_parameters(struct words *words, struct slice text, const j
 static bool add_type(struct words *words, struct slice value, json_t *part, struct slice *ret_type)
 {
 	size_t end = slice_find_char(value, ';');
-	struct slice type = lower_case(words->arena, slice_trim(slice_range(value, 0, end)));
+	struct slice type = ascii_lower_copy(words->arena, slice_trim(slice_range(value, 0, end)));
 	size_t slash = slice_find_char(type, '/');
 	if (!is_token(slice_range(type, 0, slash)) || !is_token(slice_from(type, slash + 1)))
 		return false;

@@ -2,6 +2,7 @@
 
 #include "front/jmap/message/header_json.h"
 
+#include "base/ascii.h"
 #include "format/address.h"
 #include "format/text/charset.h"
 #include "format/date.h"
@@ -16,14 +17,9 @@ json_t *rendered_text(struct rendering *r, struct slice text)
 
 /* ---- Text ---- */
 
-static bool is_space(char c)
-{
-	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
-}
-
 static size_t skip_while(struct slice text, size_t at, bool space)
 {
-	while (at < text.len && is_space(AT(text, at)) == space)
+	while (at < text.len && ascii_is_space(AT(text, at)) == space)
 		at++;
 	return at;
 }
@@ -191,7 +187,7 @@ static json_t *bracketed_json(struct rendering *r, struct slice value)
 				jmap_add(items, rendered_text(r, buf_as_slice(&item)));
 			is_inside = c == '<';
 			item.len = 0;
-		} else if (is_inside && !is_space(c)) {
+		} else if (is_inside && !ascii_is_space(c)) {
 			buf_append_char(&item, c);
 		} else if (c == '(' || c == '"') {
 			at = closing(value, at);

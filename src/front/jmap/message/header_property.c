@@ -2,6 +2,8 @@
 
 #include "front/jmap/message/header_property.h"
 
+#include "base/ascii.h"
+
 static const char *const form_names[] = {
 	[FORM_RAW] = "asRaw",
 	[FORM_TEXT] = "asText",
@@ -66,10 +68,7 @@ static bool allows(struct slice field, enum header_form form)
 
 static bool is_field_name(struct slice name)
 {
-	for (size_t i = 0; i < name.len; i++)
-		if ((uint8_t)AT(name, i) <= ' ' || (uint8_t)AT(name, i) > '~')
-			return false;
-	return name.len > 0;
+	return name.len && ascii_all_visible(name);
 }
 
 static bool find_short_name(const char *name, struct header_property *ret_property)

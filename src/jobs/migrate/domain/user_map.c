@@ -1,5 +1,6 @@
 #include "jobs/migrate/domain/user_map.h"
 
+#include "base/ascii.h"
 #include "format/csv.h"
 #include "format/user_sheet.h"
 
@@ -20,10 +21,7 @@ static char first_separator(struct slice text)
 
 static bool is_name(struct slice name)
 {
-	for (size_t i = 0; i < name.len; i++)
-		if ((uint8_t)AT(name, i) < ' ' || AT(name, i) == 0x7f)
-			return false;
-	return name.len && name.len <= NAME_MAX_BYTES;
+	return name.len && name.len <= NAME_MAX_BYTES && !ascii_has_control(name);
 }
 
 static bool is_known_title(struct slice title)

@@ -1,3 +1,4 @@
+#include "base/ascii.h"
 #include "format/text/charset.h"
 #include "format/imap/imap_list_match.h"
 #include "format/text/utf7.h"
@@ -71,14 +72,6 @@ static void append_levels(struct buf *path, struct slice name, char delimiter)
 	}
 }
 
-static bool has_control(struct slice text)
-{
-	for (size_t i = 0; i < text.len; i++)
-		if ((uint8_t)AT(text, i) < ' ' || AT(text, i) == 0x7f)
-			return true;
-	return false;
-}
-
 static struct slice in_our_form(struct arena *arena, struct slice name, char delimiter)
 {
 	struct buf path = buf_in(arena);
@@ -98,7 +91,7 @@ void source_name(struct arena *arena, const struct import_request *request,
 	struct slice rest;
 	bool is_inbox = slice_equal_nocase(mailbox->raw, SLICE("INBOX"));
 	mailbox->space = space_of(namespaces, mailbox->raw, &rest);
-	if (has_control(mailbox->raw) || !decode_name(arena, mailbox->raw, &mailbox->name)) {
+	if (ascii_has_control(mailbox->raw) || !decode_name(arena, mailbox->raw, &mailbox->name)) {
 		/* The name will appear in a report, so replace the invalid bytes. */
 		mailbox->name = SLICE("?");
 		mailbox->fault = "its name is neither modified UTF-7 nor UTF-8";
@@ -198,7 +191,7 @@ struct slice target_name(struct arena *arena, const struct import_request *reque
 		append_their_levels(&name, SLICE("/"), own->delimiter);
 	if (!is_inbox)
 		append_their_levels(&name, path, own->delimiter);
-	if (!has_control(own->prefix))
+	if (!ascii_has_control(own->prefix))
 		buf_append(&raw, own->prefix);
 	utf7_print(&raw, buf_as_slice(&name));
 	return buf_as_slice(&raw);

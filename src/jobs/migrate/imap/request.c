@@ -1,3 +1,4 @@
+#include "base/ascii.h"
 #include "base/buf.h"
 #include "format/text/charset.h"
 #include "jobs/migrate/imap/import_private.h"
@@ -93,10 +94,7 @@ static bool is_host(struct slice host)
 /* The text goes into commands, so it must be UTF-8 without control characters. */
 static bool is_line(struct slice text)
 {
-	for (size_t i = 0; i < text.len; i++)
-		if ((uint8_t)AT(text, i) < ' ' || AT(text, i) == 0x7f)
-			return false;
-	return utf8_is_valid(text);
+	return !ascii_has_control(text) && utf8_is_valid(text);
 }
 
 struct error *import_request_check(struct op *op, const struct import_request *request)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
+#include "base/ascii.h"
 #include "users/auth/foreign_hash.h"
 #include "users/auth/passwd_line.h"
 #include "users/directory/ldap/ldap_users.h"
@@ -205,14 +206,6 @@ static struct error *add_to_batch(struct op *op, struct user_import *import, str
 	return NULL;
 }
 
-static struct slice lower(struct op *op, struct slice text)
-{
-	char *copy = arena_cstr(&op->arena, text);
-	for (size_t i = 0; i < text.len; i++)
-		copy[i] = ascii_lower(copy[i]);
-	return slice_of(copy, text.len);
-}
-
 static bool is_utf8(struct slice text)
 {
 	json_t *json = json_stringn(text.ptr, text.len);
@@ -234,7 +227,7 @@ static struct error *import_line(struct op *op, struct user_import *import, stru
 		report_failure(import, import->line, "it is not UTF-8; save the file as UTF-8");
 		return NULL;
 	}
-	struct slice address = lower(op, line.user);
+	struct slice address = ascii_lower_copy(&op->arena, line.user);
 	bool is_whole = slice_find_char(address, '@') < address.len;
 	if (!is_whole && !import->domain) {
 		report_failure(import, import->line, "the user has no domain; use --domain");

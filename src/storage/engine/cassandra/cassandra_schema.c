@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 
+#include "base/ascii.h"
 #include "base/buf.h"
 #include "base/digest.h"
 #include "storage/schema/cluster.h"
@@ -114,13 +115,7 @@ static const char *create_table_text(
 
 static bool is_name(struct slice name)
 {
-	for (size_t i = 0; i < name.len; i++) {
-		char c = AT(name, i);
-		bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-		if (!letter && !(c >= '0' && c <= '9') && c != '_' && c != '-' && c != '.')
-			return false;
-	}
-	return name.len > 0;
+	return name.len && ascii_all_alnum_or(name, "_-.");
 }
 
 static struct slice trimmed(struct slice text)
