@@ -6,8 +6,8 @@
 
 #include <assert.h>
 
+#include "base/hex.h"
 #include "base/log.h"
-#include "format/text/encoding.h"
 #include "admin/system/admin_pop3_profile.h"
 #include "admin/admin_login.h"
 #include "admin/admin_self_service.h"
@@ -130,22 +130,11 @@ struct list_part admin_list_part(struct admin_request *request, const struct adm
 		.limit = page->limit};
 }
 
-static void append_encoded(struct buf *out, struct slice text)
-{
-	for (size_t i = 0; i < text.len; i++) {
-		char c = AT(text, i);
-		if (ascii_is_alpha(c) || ascii_is_digit(c) || (c && strchr("-._~@", c)))
-			buf_append_char(out, c);
-		else
-			buf_printf(out, "%%%02X", (uint8_t)c);
-	}
-}
-
 void admin_made(struct admin_request *request, const char *collection, struct slice name)
 {
 	struct buf location = buf_in(&request->op.arena);
 	buf_printf(&location, "%s", collection);
-	append_encoded(&location, name);
+	percent_encode(&location, name, URI_UNRESERVED "@");
 	request->location = arena_cstr(&request->op.arena, buf_as_slice(&location));
 }
 
@@ -424,7 +413,7 @@ static const char *path_text(struct admin_request *request)
 	struct buf path = buf_in(&request->op.arena);
 	for (size_t i = 0; i < request->part_count; i++) {
 		buf_append_char(&path, '/');
-		append_encoded(&path, request->parts[i]);
+		percent_encode(&path, request->parts[i], URI_UNRESERVED "@");
 	}
 	return arena_cstr(&request->op.arena, buf_as_slice(&path));
 }

@@ -1,5 +1,5 @@
+#include "base/hex.h"
 #include "testing/test.h"
-#include "format/text/encoding.h"
 #include "admin/admin_private.h"
 
 static void percent_encoding_is_undone_or_refused(void **state)

@@ -20,6 +20,7 @@ sources += files(
   'file_list.c',
   'hash_map.c',
   'health.c',
+  'hex.c',
   'host.c',
   'log.c',
   'memory.c',

@@ -3,6 +3,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
+#include "base/hex.h"
 #include "base/random.h"
 #include "base/world.h"
 
@@ -92,14 +93,6 @@ const char *uuid_text(struct arena *arena, struct uuid uuid)
 	return text;
 }
 
-static int hex_value(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c = ascii_lower(c);
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 bool uuid_parse(struct slice text, struct uuid *ret_uuid)
 {
 	if (text.len != UUID_TEXT_LENGTH)
@@ -109,11 +102,8 @@ bool uuid_parse(struct slice text, struct uuid *ret_uuid)
 	for (int i = 0; i < 16; i++) {
 		if ((i == 4 || i == 6 || i == 8 || i == 10) && AT(text, at++) != '-')
 			return false;
-		int high = hex_value(AT(text, at));
-		int low = hex_value(AT(text, at + 1));
-		if (high < 0 || low < 0)
+		if (!hex_parse(slice_range(text, at, at + 2), &uuid.bytes[i], 1))
 			return false;
-		uuid.bytes[i] = (uint8_t)(high << 4 | low);
 		at += 2;
 	}
 	*ret_uuid = uuid;

@@ -1,4 +1,5 @@
 #include "base/digest.h"
+#include "base/hex.h"
 #include "admin/users/admin_imports.h"
 #include "jobs/migrate/flag_list.h"
 #include "jobs/migrate/imap/import.h"
@@ -239,14 +240,6 @@ static json_t *record_json(
 		"received_us", (json_int_t)record->received_us);
 }
 
-static struct slice hex_of(struct arena *arena, struct slice bytes)
-{
-	struct buf text = buf_in(arena);
-	for (size_t i = 0; i < bytes.len; i++)
-		buf_printf(&text, "%02x", (uint8_t)AT(bytes, i));
-	return buf_as_slice(&text);
-}
-
 static int digit_of(char c)
 {
 	const char *digits = "0123456789abcdef";
@@ -284,7 +277,7 @@ static struct error *list_records(struct admin_request *request)
 	struct error *err = import_records(
 		op, store, user.account, buf_as_slice(&after), page.limit, &records, &count);
 	for (size_t i = 0; !err && i < count; i++)
-		admin_page_add(&page, hex_of(&op->arena, records[i].cursor),
+		admin_page_add(&page, slice_from_cstr(hex_format(&op->arena, records[i].cursor)),
 			record_json(op, &records[i], &mailboxes));
 	page.has_more = !err && count == page.limit;
 	admin_page_end(request, &page, "messages");

@@ -1,5 +1,6 @@
 /* The routes that turn a user's two-step login on and off. */
 
+#include "base/hex.h"
 #include "users/auth/totp.h"
 #include "base/random.h"
 #include "format/text/base64url.h"
@@ -52,12 +53,7 @@ static struct error *offer(struct admin_request *request)
 	random_bytes(key, sizeof(key));
 	const char *secret = totp_key_base32(arena, slice_of(key, sizeof(key)));
 	buf_append(&url, SLICE("otpauth://totp/Mail:"));
-	for (size_t i = 0; i < user.address.len; i++) {
-		char c = AT(user.address, i);
-		buf_printf(&url,
-			ascii_is_alpha(c) || ascii_is_digit(c) || c == '.' ? "%c" : "%%%02X",
-			(uint8_t)c);
-	}
+	percent_encode(&url, user.address, ".");
 	buf_printf(&url, "?issuer=Mail&secret=%s", secret);
 	const char *text = arena_cstr(arena, buf_as_slice(&url));
 	request->answer = json_pack("{s:s, s:s, s:s, s:o}", "key",

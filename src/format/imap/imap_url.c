@@ -1,7 +1,7 @@
 #include "format/imap/imap_url.h"
 
+#include "base/hex.h"
 #include "format/text/charset.h"
-#include "format/text/encoding.h"
 
 static bool take_word(struct slice *rest, struct slice word)
 {

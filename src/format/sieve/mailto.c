@@ -2,7 +2,7 @@
 
 #include "format/sieve/mailto.h"
 
-#include "format/text/encoding.h"
+#include "base/hex.h"
 #include "format/sieve/values.h"
 
 #define URI_MAX KIB(64)

@@ -4,7 +4,7 @@
 #include <unicode/utf8.h>
 
 #include "base/buf.h"
-#include "format/text/encoding.h"
+#include "base/hex.h"
 #include "format/sieve/compiler.h"
 #include "format/sieve/values.h"
 

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "format/sieve/run.h"
 
 #define PIECE_COST 10
@@ -106,14 +107,8 @@ static struct slice quote(struct arena *arena, struct slice value, struct slice 
 
 static struct slice encode_url(struct arena *arena, struct slice value)
 {
-	static const char digits[] = "0123456789ABCDEF";
 	struct buf out = buf_in(arena);
-	for (size_t i = 0; i < value.len; i++) {
-		char c = AT(value, i);
-		const char escape[] = {'%', digits[(c >> 4) & 15], digits[c & 15]};
-		bool is_plain = ascii_is_alpha(c) || ascii_is_digit(c) || memchr("-._~", c, 4);
-		buf_append(&out, is_plain ? slice_of(&c, 1) : slice_of(escape, 3));
-	}
+	percent_encode(&out, value, URI_UNRESERVED);
 	return buf_as_slice(&out);
 }
 

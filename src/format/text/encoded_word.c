@@ -1,6 +1,7 @@
 #include "format/text/encoded_word.h"
 
 #include "base/buf.h"
+#include "base/hex.h"
 #include "base/writer.h"
 #include "format/text/charset.h"
 #include "format/text/charset_label.h"
@@ -45,9 +46,9 @@ static struct slice decode_q(struct arena *arena, struct slice text)
 	struct byte_writer bytes = writer_in(arena, text.len + 1);
 	for (size_t i = 0; i < text.len; i++) {
 		char c = AT(text, i);
-		if (c == '=' && i + 2 < text.len && hex_digit(AT(text, i + 1)) >= 0 &&
-			hex_digit(AT(text, i + 2)) >= 0) {
-			c = (char)(hex_digit(AT(text, i + 1)) * 16 + hex_digit(AT(text, i + 2)));
+		const int byte = c == '=' ? hex_byte_at(text, i + 1) : -1;
+		if (byte >= 0) {
+			c = (char)byte;
 			i += 2;
 		} else if (c == '_') {
 			c = ' ';
@@ -136,17 +137,7 @@ bool encoded_parameter_split(
 	if (!slice_split(&rest, '\'', ret_charset) || !slice_split(&rest, '\'', &language) ||
 		!rest.ptr)
 		return false;
-	struct byte_writer bytes = writer_in(arena, rest.len + 1);
-	for (size_t i = 0; i < rest.len; i++) {
-		char c = AT(rest, i);
-		if (c == '%' && i + 2 < rest.len && hex_digit(AT(rest, i + 1)) >= 0 &&
-			hex_digit(AT(rest, i + 2)) >= 0) {
-			c = (char)(hex_digit(AT(rest, i + 1)) * 16 + hex_digit(AT(rest, i + 2)));
-			i += 2;
-		}
-		PUT(&bytes, c);
-	}
-	*ret_bytes = written(&bytes);
+	*ret_bytes = percent_decode_leniently(arena, rest);
 	return true;
 }
 

@@ -1,5 +1,6 @@
 #include "format/text/encoding.h"
 
+#include "base/hex.h"
 #include "base/writer.h"
 
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -20,14 +21,6 @@ enum transfer_encoding transfer_encoding_of(struct slice name)
 		if (slice_equal_nocase(name, names[i].name))
 			return names[i].encoding;
 	return ENCODING_UNKNOWN;
-}
-
-int hex_digit(char c)
-{
-	if (ascii_is_digit(c))
-		return c - '0';
-	c = ascii_lower(c);
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 /* -1 for no digit. A table, because branches on random digits are mispredicted. */
@@ -101,11 +94,9 @@ static size_t trailing_space(struct slice text, size_t at)
  * stray `=`. */
 static size_t decode_escape(struct slice text, size_t at, int *ret_byte)
 {
-	if (at + 2 < text.len && hex_digit(AT(text, at + 1)) >= 0 &&
-		hex_digit(AT(text, at + 2)) >= 0) {
-		*ret_byte = hex_digit(AT(text, at + 1)) * 16 + hex_digit(AT(text, at + 2));
+	*ret_byte = hex_byte_at(text, at + 1);
+	if (*ret_byte >= 0)
 		return 3;
-	}
 	size_t end = at + 1 + trailing_space(text, at + 1);
 	if (end < text.len && AT(text, end) == '\r')
 		end++;
@@ -177,25 +168,4 @@ void base64_encode(struct buf *out, struct slice bytes)
 			buf_append_char(
 				out, j <= have ? alphabet[group >> (18 - 6 * j) & 63] : '=');
 	}
-}
-
-bool percent_decode(struct arena *arena, struct slice text, struct slice *ret_text)
-{
-	struct byte_writer out = writer_in(arena, text.len + 1);
-	for (size_t i = 0; i < text.len; i++) {
-		char c = AT(text, i);
-		if (c == '%') {
-			int high = i + 2 < text.len ? hex_digit(AT(text, i + 1)) : -1;
-			int low = i + 2 < text.len ? hex_digit(AT(text, i + 2)) : -1;
-			if (high < 0 || low < 0)
-				return false;
-			c = (char)(high * 16 + low);
-			i += 2;
-		}
-		if (c == 0)
-			return false;
-		PUT(&out, c);
-	}
-	*ret_text = written(&out);
-	return true;
 }

@@ -22,10 +22,3 @@ struct slice transfer_decode(
 /* Exactly RFC 4648 4, padding included; false for anything else. */
 bool base64_decode(struct arena *arena, struct slice text, struct slice *ret_bytes);
 void base64_encode(struct buf *out, struct slice bytes);
-
-/* 0 to 15, or -1. */
-int hex_digit(char c);
-
-/* Decodes percent escapes (RFC 3986 2.1). False for a malformed escape or NUL. An empty result
- * still has a pointer. */
-bool percent_decode(struct arena *arena, struct slice text, struct slice *ret_text);

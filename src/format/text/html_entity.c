@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <unicode/utf8.h>
 
-#include "format/text/encoding.h"
+#include "base/hex.h"
 
 /* Of any name, and of one that may lack its semicolon. */
 #define NAME_MAX_LENGTH 31

@@ -7,11 +7,11 @@
 #include "mta/dispatch/dsn.h"
 
 #include "base/clock.h"
+#include "base/hex.h"
 #include "mta/envelope/safeguards.h"
 #include "mta/intake/dsn_request.h"
 #include "format/text/charset.h"
 #include "format/date.h"
-#include "format/text/encoding.h"
 #include "format/header.h"
 #include "format/compose.h"
 #include "format/text/encoded_word.h"
@@ -265,20 +265,6 @@ static void put_text(struct report *report)
 }
 
 /* ---- The part for programs ---- */
-
-struct slice xtext_decode(struct arena *arena, struct slice text)
-{
-	struct buf out = buf_in(arena);
-	for (size_t i = 0; i < text.len; i++) {
-		bool is_code = AT(text, i) == '+' && i + 2 < text.len &&
-			       hex_digit(AT(text, i + 1)) >= 0 && hex_digit(AT(text, i + 2)) >= 0;
-		buf_append_char(&out, is_code ? (char)(hex_digit(AT(text, i + 1)) << 4 |
-							hex_digit(AT(text, i + 2)))
-					      : AT(text, i));
-		i += is_code ? 2 : 0;
-	}
-	return buf_as_slice(&out);
-}
 
 static void put_address(struct report *report, const char *name, struct slice address)
 {

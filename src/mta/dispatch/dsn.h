@@ -9,9 +9,6 @@ struct dsn {
 	bool is_utf8;
 };
 
-/* RFC 3461 4 */
-struct slice xtext_decode(struct arena *arena, struct slice text);
-
 /* Reports on the item's recipients with `owes_report`, of which there must be one. `message` may be
  * empty. The author is MAILER-DAEMON at `domain`. */
 struct dsn dsn_compose(struct arena *arena, const struct queue_item *item, struct slice message,

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/hex.h"
 #include "base/log.h"
 #include "format/header.h"
 #include "mta/intake/dsn_request.h"
@@ -198,16 +199,11 @@ static struct slice orcpt_of(struct arena *arena, const struct queue_recipient *
 	struct buf out = buf_in(arena);
 	if (given.len || slice_equal(recipient->address, recipient->original))
 		return given;
+	if (!slice_is_ascii(recipient->original) ||
+		slice_find_char(recipient->original, 0x7f) < recipient->original.len)
+		return SLICE_NONE;
 	buf_append(&out, SLICE("rfc822;"));
-	for (size_t i = 0; i < recipient->original.len; i++) {
-		unsigned char c = (unsigned char)AT(recipient->original, i);
-		if (c >= 0x7f)
-			return SLICE_NONE;
-		if (c <= ' ' || c == '+' || c == '=')
-			buf_printf(&out, "+%02X", c);
-		else
-			buf_append_char(&out, (char)c);
-	}
+	xtext_encode(&out, recipient->original);
 	return buf_as_slice(&out);
 }
 

@@ -1,6 +1,7 @@
 #include "mta/dispatch/results.h"
 
 #include "base/health.h"
+#include "base/hex.h"
 #include "base/log.h"
 #include "format/header.h"
 #include "format/compose.h"

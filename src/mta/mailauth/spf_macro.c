@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/buf.h"
+#include "base/hex.h"
 #include "mta/mailauth/lexer.h"
 
 #define EXPANSION_BYTES_MAX KIB(8)
@@ -98,17 +99,6 @@ bool spf_is_domain_spec(struct slice text)
 	return text.len && check_syntax(text, &tail) && (!tail.len || ends_in_top_label(tail));
 }
 
-static void append_escaped(struct buf *out, struct slice text)
-{
-	for (size_t i = 0; i < text.len; i++) {
-		char c = AT(text, i);
-		if (ascii_is_alpha(c) || ascii_is_digit(c) || (c && strchr("-._~", c)))
-			buf_append_char(out, c);
-		else
-			buf_printf(out, "%%%02X", (unsigned char)c);
-	}
-}
-
 static void append_macro(struct buf *out, const struct piece *piece, struct slice value)
 {
 	struct slice *parts = heap_alloc((value.len + 1) * sizeof(*parts));
@@ -125,7 +115,7 @@ static void append_macro(struct buf *out, const struct piece *piece, struct slic
 		if (piece->letter == ascii_lower(piece->letter))
 			buf_append(out, part);
 		else
-			append_escaped(out, part);
+			percent_encode(out, part, URI_UNRESERVED);
 		if (i + 1 < count)
 			buf_append_char(out, '.');
 	}

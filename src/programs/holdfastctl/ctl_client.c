@@ -7,15 +7,12 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "base/hex.h"
+
 const char *ctl_encode(struct arena *arena, const char *text)
 {
 	struct buf out = buf_in(arena);
-	for (; *text; text++) {
-		if (ascii_is_alpha(*text) || ascii_is_digit(*text) || strchr("-._~", *text))
-			buf_append_char(&out, *text);
-		else
-			buf_printf(&out, "%%%02X", (uint8_t)*text);
-	}
+	percent_encode(&out, slice_from_cstr(text), URI_UNRESERVED);
 	return arena_cstr(arena, buf_as_slice(&out));
 }
 

@@ -13,6 +13,7 @@
 #include <zstd.h>
 
 #include "base/buf.h"
+#include "base/hex.h"
 
 #define FRAME_BYTES KIB(64) /* the least that a read of a part has to open */
 #define FRAME_BYTES_MAX MIB(16)
@@ -33,16 +34,7 @@ enum { FLAG_ENCRYPTED = 1 };
 
 static bool parse_key(struct slice hex, uint8_t *ret_bytes)
 {
-	if (hex.len != 2 * (size_t)SEAL_KEY_BYTES)
-		return false;
-	for (size_t i = 0; i < hex.len; i++) {
-		char c = ascii_lower(AT(hex, i));
-		if (!ascii_is_digit(c) && !(c >= 'a' && c <= 'f'))
-			return false;
-		int digit = ascii_is_digit(c) ? c - '0' : c - 'a' + 10;
-		ret_bytes[i / 2] = (uint8_t)(ret_bytes[i / 2] << 4 | digit);
-	}
-	return true;
+	return hex_parse(hex, ret_bytes, SEAL_KEY_BYTES);
 }
 
 static const struct seal_key *find_key(const struct seal_keys *keys, struct slice id)

@@ -13,6 +13,7 @@
 #include <openssl/evp.h>
 
 #include "base/ascii.h"
+#include "base/hex.h"
 #include "format/text/encoding.h"
 #include "storage/schema/feature_level.h"
 #include "users/auth/argon.h"
@@ -258,14 +259,8 @@ static struct error *argon_check(struct op *op, const struct scheme *scheme, str
 static bool hex_decode(struct arena *arena, struct slice text, struct slice *ret_bytes)
 {
 	char *bytes = arena_alloc(arena, text.len / 2 + 1);
-	for (size_t i = 0; i < text.len; i++) {
-		int digit = hex_digit(AT(text, i));
-		if (digit < 0)
-			return false;
-		bytes[i / 2] = (char)((uint8_t)bytes[i / 2] << 4 | digit);
-	}
 	*ret_bytes = slice_of(bytes, text.len / 2);
-	return text.len % 2 == 0;
+	return hex_parse(text, bytes, text.len / 2);
 }
 
 /* Decodes the digest and the salt that follows it. */

@@ -4,9 +4,8 @@
 
 #include <stdlib.h>
 
-#include <curl/curl.h>
-
 #include "base/ascii.h"
+#include "base/hex.h"
 #include "users/auth/settings.h"
 #include "base/clock.h"
 #include "base/health.h"
@@ -63,15 +62,11 @@ const char *oidc_discovery_url(struct arena *arena)
 		arena, SLICE_FMT "/.well-known/openid-configuration", SLICE_ARG(issuer));
 }
 
-/* The text must not be empty. */
 static const char *form_encode(struct op *op, struct slice text)
 {
-	char *encoded = curl_easy_escape(NULL, text.ptr, (int)text.len);
-	if (!encoded)
-		abort();
-	const char *copy = arena_cstr(&op->arena, slice_from_cstr(encoded));
-	curl_free(encoded);
-	return copy;
+	struct buf out = buf_in(&op->arena);
+	percent_encode(&out, text, URI_UNRESERVED);
+	return arena_cstr(&op->arena, buf_as_slice(&out));
 }
 
 static struct oidc *oidc_new(struct op *op)

@@ -3,6 +3,7 @@
 #include <jansson.h>
 
 #include "base/buf.h"
+#include "base/hex.h"
 #include "base/text_file.h"
 #include "format/login_reason.h"
 
@@ -15,11 +16,7 @@ static void add_form_field(struct buf *form, const char *name, const char *value
 	if (!value)
 		return;
 	buf_printf(form, "&%s=", name);
-	for (; *value; value++)
-		if (ascii_is_alpha(*value) || ascii_is_digit(*value) || *value == '_')
-			buf_append_char(form, *value);
-		else
-			buf_printf(form, "%%%02X", (uint8_t)*value);
+	percent_encode(form, slice_from_cstr(value), "_");
 }
 
 static const char *member(const json_t *object, const char *name)

@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "base/clock.h"
 #include "base/health.h"
+#include "base/hex.h"
 #include "base/secret_file.h"
 #include "base/text_file.h"
 #include "wire/http/http.h"
@@ -89,10 +90,10 @@ static struct error *assume_role(struct op *op, const struct s3_config *config,
 	TRY(text_file_read(op, config->token_file, FILE_MAX, &token));
 	buf_append(&form, SLICE("Action=AssumeRoleWithWebIdentity&Version=2011-06-15"
 				"&RoleSessionName=holdfast&WebIdentityToken="));
-	s3_url_encode(&form, slice_trim(token), false);
+	percent_encode(&form, slice_trim(token), URI_UNRESERVED);
 	if (config->role_arn) {
 		buf_append(&form, SLICE("&RoleArn="));
-		s3_url_encode(&form, slice_from_cstr(config->role_arn), false);
+		percent_encode(&form, slice_from_cstr(config->role_arn), URI_UNRESERVED);
 	}
 	struct http_request request = {.method = "POST",
 		.url = config->sts_endpoint,

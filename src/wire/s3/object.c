@@ -5,6 +5,7 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "wire/s3/settings.h"
 
 #define LIST_PAGE 1000
@@ -108,30 +109,11 @@ struct error *s3_fail(struct op *op, const struct s3_request *request, bool is_w
 		SLICE_ARG(slice_range(request->code, 0, 64)), remark);
 }
 
-const char *s3_hex(struct arena *arena, struct slice bytes)
-{
-	static const char digits[] = "0123456789abcdef";
-	char *hex = arena_alloc(arena, 2 * bytes.len + 1); /* NUL-terminated */
-	for (size_t i = 0; i < bytes.len; i++) {
-		uint8_t byte = (uint8_t)AT(bytes, i);
-		hex[2 * i] = digits[byte >> 4];
-		hex[2 * i + 1] = digits[byte & 15];
-	}
-	return hex;
-}
-
 static bool parse_sha256(struct arena *arena, struct slice hex, struct slice *ret_bytes)
 {
-	if (hex.len != 2 * (size_t)SHA256_SIZE)
-		return false;
 	char *bytes = arena_alloc(arena, SHA256_SIZE);
-	for (size_t i = 0; i < hex.len; i++) {
-		char c = ascii_lower(AT(hex, i));
-		if (!ascii_is_digit(c) && !(c >= 'a' && c <= 'f'))
-			return false;
-		int digit = ascii_is_digit(c) ? c - '0' : c - 'a' + 10;
-		bytes[i / 2] = (char)((unsigned char)bytes[i / 2] << 4 | digit);
-	}
+	if (!hex_parse(hex, bytes, SHA256_SIZE))
+		return false;
 	*ret_bytes = slice_of(bytes, SHA256_SIZE);
 	return true;
 }
@@ -234,7 +216,7 @@ size_t s3_metadata_headers(struct arena *arena, struct s3_metadata metadata,
 {
 	size_t count = 0;
 	ret_headers[count++] =
-		arena_printf(arena, "x-amz-meta-sha256: %s", s3_hex(arena, metadata.sha256));
+		arena_printf(arena, "x-amz-meta-sha256: %s", hex_format(arena, metadata.sha256));
 	if (metadata.id)
 		ret_headers[count++] = arena_printf(arena, "x-amz-meta-id: %s", metadata.id);
 	return count;

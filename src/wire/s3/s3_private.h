@@ -30,9 +30,6 @@ struct s3_parameter {
 	struct slice value;
 };
 
-/* Everything but A-Za-z0-9-_.~ (and '/', if kept) becomes %XX. */
-void s3_url_encode(struct buf *out, struct slice text, bool keep_slashes);
-
 /* Returns ERR_INVALID if the endpoint is not "http[s]://host[:port]" or the bucket name is
  * invalid. */
 MUST_CHECK struct error *s3_base_url(
@@ -180,8 +177,6 @@ MUST_CHECK struct error *s3_fail(struct op *op, const struct s3_request *request
 bool s3_is_good(const struct s3_request *request);
 
 const char *s3_method_name(enum s3_method method);
-
-const char *s3_hex(struct arena *arena, struct slice bytes);
 
 /* NULL: this machine forbids MD5. */
 const char *s3_md5_header(struct op *op, struct slice body);

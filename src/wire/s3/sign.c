@@ -7,6 +7,7 @@
 
 #include <openssl/core_names.h>
 
+#include "base/hex.h"
 #include "wire/s3/s3_private.h"
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
@@ -120,7 +121,7 @@ size_t s3_sign(struct arena *arena, struct s3 *s3, const struct s3_request *requ
 	strftime(when, sizeof(when), "%Y%m%dT%H%M%SZ", &utc);
 	if (!request->sha256.len)
 		sha256_of(SLICE(""), digest);
-	const char *body_hash = s3_hex(
+	const char *body_hash = hex_format(
 		arena, request->sha256.len ? request->sha256 : slice_of(digest, sizeof(digest)));
 	headers[count++] = arena_printf(
 		arena, "host: " SLICE_FMT, SLICE_ARG(host_of(slice_from_cstr(request->url))));
@@ -138,12 +139,12 @@ size_t s3_sign(struct arena *arena, struct s3 *s3, const struct s3_request *requ
 	const char *scope =
 		arena_printf(arena, "%.*s/%s/s3/aws4_request", DAY_LENGTH, when, s3->config.region);
 	const char *text = arena_printf(arena, ALGORITHM "\n%s\n%s\n%s", when, scope,
-		s3_hex(arena, slice_of(digest, sizeof(digest))));
+		hex_format(arena, slice_of(digest, sizeof(digest))));
 	hmac(s3, slice_of(signer.key, sizeof(signer.key)), slice_from_cstr(text), digest);
 	headers[count++] = arena_printf(arena,
 		"Authorization: " ALGORITHM " Credential=" SLICE_FMT "/%s, SignedHeaders=" SLICE_FMT
 		", Signature=%s",
 		SLICE_ARG(signer.access_key), scope, SLICE_ARG(buf_as_slice(&names)),
-		s3_hex(arena, slice_of(digest, sizeof(digest))));
+		hex_format(arena, slice_of(digest, sizeof(digest))));
 	return count;
 }

@@ -1,26 +1,10 @@
 #include "wire/s3/s3_private.h"
 
 #include "base/ascii.h"
+#include "base/hex.h"
 
 /* Builds request URLs. The path and query are signed as written, so they must be in the canonical
  * form that the store uses to verify the signature. */
-
-static bool is_unreserved(char c)
-{
-	return ascii_is_alpha(c) || ascii_is_digit(c) || c == '-' || c == '_' || c == '.' ||
-	       c == '~';
-}
-
-void s3_url_encode(struct buf *out, struct slice text, bool keep_slashes)
-{
-	for (size_t i = 0; i < text.len; i++) {
-		char c = AT(text, i);
-		if (is_unreserved(c) || (keep_slashes && c == '/'))
-			buf_append_char(out, c);
-		else
-			buf_printf(out, "%%%02X", (unsigned char)c);
-	}
-}
 
 static bool is_host(struct slice host)
 {
@@ -62,12 +46,12 @@ const char *s3_url(struct arena *arena, const char *base_url, struct slice key,
 	struct buf url = buf_in(arena);
 	buf_append(&url, slice_from_cstr(base_url));
 	buf_append_char(&url, '/');
-	s3_url_encode(&url, key, true);
+	percent_encode(&url, key, URI_UNRESERVED "/");
 	for (size_t i = 0; i < parameter_count; i++) {
 		buf_append_char(&url, i ? '&' : '?');
-		s3_url_encode(&url, slice_from_cstr(parameters[i].name), false);
+		percent_encode(&url, slice_from_cstr(parameters[i].name), URI_UNRESERVED);
 		buf_append_char(&url, '=');
-		s3_url_encode(&url, parameters[i].value, false);
+		percent_encode(&url, parameters[i].value, URI_UNRESERVED);
 	}
 	return arena_cstr(arena, buf_as_slice(&url));
 }

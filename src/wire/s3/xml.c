@@ -1,6 +1,7 @@
 #include "wire/s3/xml.h"
 
 #include "base/ascii.h"
+#include "base/hex.h"
 
 #define NAME_MAX_LENGTH 128
 
@@ -113,11 +114,10 @@ static bool parse_character(struct slice entity, uint32_t *ret_code)
 	if (!digits.len || digits.len > 7)
 		return false;
 	for (size_t i = 0; i < digits.len; i++) {
-		char c = ascii_lower(AT(digits, i));
-		if (!ascii_is_digit(c) && !(is_hex && c >= 'a' && c <= 'f'))
+		const int digit = hex_digit(AT(digits, i));
+		if (digit < 0 || (digit > 9 && !is_hex))
 			return false;
-		code = code * (is_hex ? 16 : 10) +
-		       (uint32_t)(ascii_is_digit(c) ? c - '0' : c - 'a' + 10);
+		code = code * (is_hex ? 16 : 10) + (uint32_t)digit;
 	}
 	*ret_code = code;
 	return code && code <= 0x10ffff && !(code >= 0xd800 && code < 0xe000);

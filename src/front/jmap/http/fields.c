@@ -2,6 +2,7 @@
 
 #include "front/jmap/http/fields.h"
 
+#include "base/hex.h"
 #include "format/text/base64url.h"
 #include "format/text/encoding.h"
 
@@ -102,11 +103,6 @@ const char *safe_media_type(struct arena *arena, struct slice text)
 	return is_safe ? arena_cstr(arena, text) : "application/octet-stream";
 }
 
-bool is_unreserved(char c)
-{
-	return ascii_is_alpha(c) || ascii_is_digit(c) || (c && strchr("-._~", c));
-}
-
 /* Without control characters, separators of paths and a leading dot. */
 static struct slice safe_file_name(struct arena *arena, struct slice name)
 {
@@ -130,12 +126,7 @@ const char *attachment_disposition(struct arena *arena, struct slice name)
 		buf_printf(&value, "%c",
 			is_printable(AT(name, i)) && AT(name, i) != '%' ? AT(name, i) : '_');
 	buf_append(&value, SLICE("\"; filename*=UTF-8''"));
-	for (size_t i = 0; i < name.len; i++) {
-		if (is_unreserved(AT(name, i)))
-			buf_append_char(&value, AT(name, i));
-		else
-			buf_printf(&value, "%%%02X", (uint8_t)AT(name, i));
-	}
+	percent_encode(&value, name, URI_UNRESERVED);
 	buf_append_char(&value, '\0');
 	return value.ptr;
 }

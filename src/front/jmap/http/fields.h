@@ -40,6 +40,3 @@ const char *attachment_disposition(struct arena *arena, struct slice name);
 struct slice url_origin(struct slice url);
 
 struct slice without_final_slash(struct slice text);
-
-/* RFC 3986 2.3. */
-bool is_unreserved(char c);

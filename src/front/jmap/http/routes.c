@@ -1,6 +1,6 @@
 /* Finds the route of a request, and serves the session resource and the API. */
 
-#include "format/text/encoding.h"
+#include "base/hex.h"
 #include "front/jmap/http/exchange.h"
 #include "front/jmap/push/pusher.h"
 

@@ -2,7 +2,9 @@
 
 #include "front/jmap/http/settings.h"
 
+#include "base/ascii.h"
 #include "base/buf.h"
+#include "base/hex.h"
 #include "front/jmap/http/fields.h"
 #include "front/jmap/jmap.h"
 #include "mail/catalog/catalog.h"
@@ -78,7 +80,7 @@ static struct error *check_url(struct op *op)
 	struct slice origin = url_origin(url);
 	bool is_valid = http_is_origin(origin);
 	for (size_t i = origin.len; i < url.len; i++)
-		is_valid = is_valid && (AT(url, i) == '/' || is_unreserved(AT(url, i)));
+		is_valid = is_valid && ascii_is_alnum_or(AT(url, i), URI_UNRESERVED "/");
 	if (!jmap_config.url || is_valid)
 		return NULL;
 	return op_fail(op, ERR_INVALID,

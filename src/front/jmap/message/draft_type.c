@@ -1,6 +1,7 @@
 /* Writes Content-Type and Content-Disposition of a draft's part, with their parameters. */
 
 #include "base/ascii.h"
+#include "base/hex.h"
 #include "format/mime_field.h"
 #include "front/jmap/message/body.h"
 #include "front/jmap/message/draft_private.h"
@@ -69,12 +70,7 @@ static void add_name(struct words *words, const char *parameter, struct slice na
 		if (is_split)
 			buf_printf(&word, "%u*", number);
 		buf_append(&word, number ? SLICE("=") : SLICE("=utf-8''"));
-		for (const char *c = piece.ptr; c < slice_end(piece); c++)
-			buf_printf(&word,
-				ascii_is_alpha(*c) || ascii_is_digit(*c) || strchr("-._", *c)
-					? "%c"
-					: "%%%02X",
-				(uint8_t)*c);
+		percent_encode(&word, piece, "-._");
 		add_word(words, arena_cstr(words->arena, buf_as_slice(&word)));
 	}
 }

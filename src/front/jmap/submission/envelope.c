@@ -1,7 +1,8 @@
 /* Converts between an Envelope object and SMTP's form, and derives one from a message. */
 
+#include "base/ascii.h"
+#include "base/hex.h"
 #include "mta/envelope/smtp_path.h"
-#include "format/text/encoding.h"
 #include "front/jmap/submission/internal.h"
 
 /* JSON has these values without their xtext encoding (RFC 3461 4). */
@@ -16,16 +17,12 @@ static bool is_xtext_parameter(struct slice name)
 /* False if the text needs an encoding that it may not have. */
 static bool put_word(struct buf *out, struct slice text, bool is_xtext)
 {
-	for (size_t i = 0; i < text.len; i++) {
-		unsigned char c = (unsigned char)AT(text, i);
-		bool is_plain = c > ' ' && c <= '~' && c != '=' && !(is_xtext && c == '+');
-		if (is_plain)
-			buf_append_char(out, (char)c);
-		else if (is_xtext)
-			buf_printf(out, "+%02X", c);
-		else
-			return false;
-	}
+	if (is_xtext)
+		xtext_encode(out, text);
+	else if (ascii_all_visible(text) && slice_find_char(text, '=') == text.len)
+		buf_append(out, text);
+	else
+		return false;
 	return text.len > 0;
 }
 
@@ -142,22 +139,11 @@ struct error *jmap_envelope_derive(struct jmap_call *call, struct slice content,
 
 static json_t *value_of(struct arena *arena, struct smtp_parameter parameter)
 {
-	struct buf out = buf_in(arena);
 	struct slice text = parameter.value;
 	if (!text.ptr)
 		return json_null();
-	if (!is_xtext_parameter(parameter.name) || !smtp_is_xtext(text))
-		return jmap_text(text);
-	for (size_t i = 0; i < text.len; i++) {
-		if (AT(text, i) != '+') {
-			buf_append_char(&out, AT(text, i));
-			continue;
-		}
-		buf_u8(&out,
-			(uint8_t)(hex_digit(AT(text, i + 1)) * 16 + hex_digit(AT(text, i + 2))));
-		i += 2;
-	}
-	return jmap_text(buf_as_slice(&out));
+	const bool is_xtext = is_xtext_parameter(parameter.name) && smtp_is_xtext(text);
+	return jmap_text(is_xtext ? xtext_decode(arena, text) : text);
 }
 
 static json_t *address_of(struct arena *arena, struct submission_address address)
