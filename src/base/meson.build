@@ -22,6 +22,7 @@ sources += files(
   'health.c',
   'hex.c',
   'host.c',
+  'lexer.c',
   'log.c',
   'memory.c',
   'metric.c',

@@ -1,6 +1,6 @@
 #include "mta/mailauth/arc.h"
 
-#include "mta/mailauth/lexer.h"
+#include "base/lexer.h"
 #include "mta/mailauth/results_parse.h"
 #include "mta/mailauth/signature.h"
 

@@ -1,9 +1,9 @@
 #include "mta/mailauth/authors.h"
 
+#include "base/lexer.h"
 #include "users/directory/account.h"
 #include "format/address.h"
 #include "format/encoded_name.h"
-#include "mta/mailauth/lexer.h"
 
 #define FROM_BYTES_MAX KIB(16)
 #define FROM_ADDRESSES_MAX 100

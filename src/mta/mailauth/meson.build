@@ -13,7 +13,6 @@ sources += files(
   'key_cache.c',
   'key_record.c',
   'keys.c',
-  'lexer.c',
   'policy.c',
   'results_parse.c',
   'results_write.c',

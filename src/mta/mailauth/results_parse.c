@@ -2,11 +2,11 @@
 
 #include "mta/mailauth/results_parse.h"
 
+#include "base/lexer.h"
 #include "users/directory/account.h"
 #include "format/text/encoded_word.h"
 #include "mta/mailauth/authors.h"
 #include "mta/mailauth/inbound.h"
-#include "mta/mailauth/lexer.h"
 
 #define RESULTS_BYTES_MAX KIB(32)
 

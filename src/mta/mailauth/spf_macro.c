@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 #include "base/hex.h"
-#include "mta/mailauth/lexer.h"
+#include "base/lexer.h"
 
 #define EXPANSION_BYTES_MAX KIB(8)
 

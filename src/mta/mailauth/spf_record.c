@@ -4,7 +4,7 @@
 
 #include <arpa/inet.h>
 
-#include "mta/mailauth/lexer.h"
+#include "base/lexer.h"
 #include "mta/mailauth/spf_macro.h"
 
 #define VERSION SLICE("v=spf1")

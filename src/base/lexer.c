@@ -1,4 +1,4 @@
-#include "mta/mailauth/lexer.h"
+#include "base/lexer.h"
 
 #include "base/ascii.h"
 #include "base/buf.h"
