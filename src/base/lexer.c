@@ -1,7 +1,6 @@
 #include "base/lexer.h"
 
 #include "base/ascii.h"
-#include "base/buf.h"
 
 bool lex_take_char(struct slice *rest, char c)
 {
@@ -21,9 +20,26 @@ struct slice lex_take_while(struct slice *rest, bool (*accepts)(char c))
 	return taken;
 }
 
+struct slice lex_take_line(struct slice *rest)
+{
+	size_t end = slice_find_char(*rest, '\n');
+	struct slice line = slice_range(*rest, 0, end + 1);
+	*rest = slice_from(*rest, line.len);
+	return line;
+}
+
+struct slice lex_without_line_break(struct slice line)
+{
+	if (slice_ends_with(line, SLICE("\n")))
+		line.len--;
+	if (slice_ends_with(line, SLICE("\r")))
+		line.len--;
+	return line;
+}
+
 bool lex_skip_comment(struct slice *rest)
 {
-	if (!slice_starts_with(*rest, SLICE("(")))
+	if (!rest->len || AT(*rest, 0) != '(')
 		return false;
 	size_t depth = 0;
 	for (size_t i = 0; i < rest->len; i++) {
@@ -47,6 +63,13 @@ void lex_skip_cfws(struct slice *rest)
 	while (lex_skip_comment(rest));
 }
 
+void lex_skip_cfws_leniently(struct slice *rest)
+{
+	lex_skip_cfws(rest);
+	if (rest->len && AT(*rest, 0) == '(')
+		*rest = slice_from(*rest, rest->len);
+}
+
 bool lex_take_quoted(struct arena *arena, struct slice *rest, struct slice *ret_text)
 {
 	if (!slice_starts_with(*rest, SLICE("\"")))
@@ -63,6 +86,27 @@ bool lex_take_quoted(struct arena *arena, struct slice *rest, struct slice *ret_
 		buf_append_char(&text, AT(*rest, i));
 	}
 	return false;
+}
+
+bool lex_is_quoted_string(struct slice text)
+{
+	if (text.len < 2 || AT(text, 0) != '"')
+		return false;
+	size_t at = 1;
+	while (at < text.len && AT(text, at) != '"')
+		at += AT(text, at) == '\\' ? 2 : 1;
+	return at == text.len - 1;
+}
+
+void lex_append_quoted(struct buf *out, struct slice text)
+{
+	buf_append_char(out, '"');
+	for (size_t i = 0; i < text.len; i++) {
+		if (AT(text, i) == '"' || AT(text, i) == '\\')
+			buf_append_char(out, '\\');
+		buf_append_char(out, AT(text, i));
+	}
+	buf_append_char(out, '"');
 }
 
 bool lex_find_field(struct slice *rest, struct slice name, struct slice *ret_value)

@@ -2,6 +2,8 @@
 
 #include "base/quantity.h"
 
+#include "base/lexer.h"
+
 #define TEXT_MAX 100
 #define FRACTION_DIGITS_MAX 6 /* times the largest unit, this fits into 64 bits */
 #define MINUTE_MS UINT64_C(60000)
@@ -62,28 +64,18 @@ static struct slice skip_spaces(struct slice text)
 	}
 }
 
-static struct slice take_while(struct slice *rest, bool (*matches)(char))
-{
-	size_t end = 0;
-	while (end < rest->len && matches(AT(*rest, end)))
-		end++;
-	struct slice taken = slice_range(*rest, 0, end);
-	*rest = slice_from(*rest, end);
-	return taken;
-}
-
 /* This and the next two functions return the cause of a failure, or NULL. */
 static const char *take_term(struct slice *rest, struct term *ret_term)
 {
-	*ret_term = (struct term){.whole = take_while(rest, ascii_is_digit)};
+	*ret_term = (struct term){.whole = lex_take_while(rest, ascii_is_digit)};
 	if (!ret_term->whole.len)
 		return "expected a number";
 	if (slice_starts_with(*rest, SLICE(".")) && rest->len > 1 && ascii_is_digit(AT(*rest, 1))) {
 		*rest = slice_from(*rest, 1);
-		ret_term->fraction = take_while(rest, ascii_is_digit);
+		ret_term->fraction = lex_take_while(rest, ascii_is_digit);
 	}
 	*rest = skip_spaces(*rest);
-	ret_term->unit = take_while(rest, ascii_is_alpha);
+	ret_term->unit = lex_take_while(rest, ascii_is_alpha);
 	*rest = skip_spaces(*rest);
 	if (rest->len && !ret_term->unit.len)
 		return "write the number without thousands separators or a decimal comma";

@@ -2,6 +2,7 @@
 
 #include "format/compose.h"
 
+#include "base/lexer.h"
 #include "format/text/charset.h"
 #include "format/text/encoded_word.h"
 #include "format/text/encoding.h"
@@ -150,13 +151,7 @@ static bool put_phrase(struct field *field, struct slice text)
 		put_encoded(field, phrase);
 	} else if (phrase.len) {
 		begin_word(field, phrase.len + 2);
-		buf_append_char(out, '"');
-		for (size_t i = 0; i < phrase.len; i++) {
-			if (AT(phrase, i) == '"' || AT(phrase, i) == '\\')
-				buf_append_char(out, '\\');
-			buf_append_char(out, AT(phrase, i));
-		}
-		buf_append_char(out, '"');
+		lex_append_quoted(out, phrase);
 	}
 	return is_encoded;
 }

@@ -6,6 +6,8 @@
 
 #include "format/date.h"
 
+#include "base/lexer.h"
+
 static const char month_names[12][4] = {
 	"Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
 static const char day_names[7][4] = {"Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"};
@@ -86,28 +88,12 @@ static unsigned month_of(struct slice name)
 	return 0;
 }
 
-/* White space and comments, which nest (RFC 5322 3.2.2). */
-static void skip_cfws(struct slice *text)
-{
-	for (size_t depth = 0; text->len; *text = slice_from(*text, 1)) {
-		char c = AT(*text, 0);
-		if (c == '(')
-			depth++;
-		else if (depth && c == ')')
-			depth--;
-		else if (depth && c == '\\')
-			*text = slice_from(*text, 1);
-		else if (!depth && c != ' ' && c != '\t' && c != '\r' && c != '\n')
-			return;
-	}
-}
-
 static void skip_space(struct slice *text)
 {
-	skip_cfws(text);
+	lex_skip_cfws_leniently(text);
 	while (text->len && (AT(*text, 0) == ',' || AT(*text, 0) == '-')) {
 		*text = slice_from(*text, 1);
-		skip_cfws(text);
+		lex_skip_cfws_leniently(text);
 	}
 }
 
@@ -127,32 +113,19 @@ static bool take_number(struct slice *text, size_t most, unsigned *ret_value, si
 	return true;
 }
 
-static bool take_char(struct slice *text, char c)
-{
-	if (text->len == 0 || AT(*text, 0) != c)
-		return false;
-	*text = slice_from(*text, 1);
-	return true;
-}
-
 static struct slice take_word(struct slice *text)
 {
-	size_t len = 0;
-	while (len < text->len && ascii_is_alpha(AT(*text, len)))
-		len++;
-	struct slice word = slice_range(*text, 0, len);
-	*text = slice_from(*text, len);
-	return word;
+	return lex_take_while(text, ascii_is_alpha);
 }
 
 static bool take_time(struct slice *text, struct civil *civil)
 {
 	if (!take_number(text, 2, &civil->hour, NULL) ||
-		!(take_char(text, ':') || take_char(text, '.')) ||
+		!(lex_take_char(text, ':') || lex_take_char(text, '.')) ||
 		!take_number(text, 2, &civil->minute, NULL))
 		return false;
 	civil->second = 0;
-	if (take_char(text, ':') || take_char(text, '.'))
+	if (lex_take_char(text, ':') || lex_take_char(text, '.'))
 		return take_number(text, 2, &civil->second, NULL);
 	return true;
 }
@@ -224,7 +197,7 @@ bool date_parse_rfc5322(struct slice text, struct date *ret_date)
 	if (!take_time(&text, &civil) || !civil_is_valid(&civil))
 		return false;
 
-	skip_cfws(&text);
+	lex_skip_cfws_leniently(&text);
 	int32_t zone;
 	if (!take_offset(&text, &zone))
 		zone = named_zone(take_word(&text));
@@ -236,11 +209,11 @@ static bool take_imap_day(struct slice *text, struct civil *civil)
 {
 	unsigned year;
 	size_t digits;
-	if (!take_number(text, 2, &civil->day, NULL) || !take_char(text, '-'))
+	if (!take_number(text, 2, &civil->day, NULL) || !lex_take_char(text, '-'))
 		return false;
 	struct slice month = take_word(text);
 	civil->month = month.len == 3 ? month_of(month) : 0;
-	if (!take_char(text, '-') || !take_number(text, 4, &year, &digits) || digits != 4)
+	if (!lex_take_char(text, '-') || !take_number(text, 4, &year, &digits) || digits != 4)
 		return false;
 	civil->year = year;
 	return true;
@@ -250,10 +223,10 @@ bool date_parse_imap(struct slice text, struct date *ret_date)
 {
 	struct civil civil = {0};
 	int32_t zone;
-	take_char(&text, ' ');
-	if (!take_imap_day(&text, &civil) || !take_char(&text, ' ') || !take_time(&text, &civil) ||
-		!take_char(&text, ' ') || !take_offset(&text, &zone) || text.len ||
-		!civil_is_valid(&civil))
+	lex_take_char(&text, ' ');
+	if (!take_imap_day(&text, &civil) || !lex_take_char(&text, ' ') ||
+		!take_time(&text, &civil) || !lex_take_char(&text, ' ') ||
+		!take_offset(&text, &zone) || text.len || !civil_is_valid(&civil))
 		return false;
 	*ret_date = (struct date){seconds_of(&civil, zone), zone};
 	return true;

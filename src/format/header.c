@@ -1,15 +1,7 @@
 #include "format/header.h"
 
+#include "base/lexer.h"
 #include "base/writer.h"
-
-/* The next line with its line break. */
-static struct slice take_line(struct slice *rest)
-{
-	size_t end = slice_find_char(*rest, '\n');
-	struct slice line = slice_range(*rest, 0, end + 1);
-	*rest = slice_from(*rest, line.len);
-	return line;
-}
 
 static bool line_is_empty(struct slice line)
 {
@@ -17,20 +9,11 @@ static bool line_is_empty(struct slice line)
 	       (line.len >= 2 && AT(line, 0) == '\r' && AT(line, 1) == '\n');
 }
 
-static struct slice without_line_break(struct slice line)
-{
-	if (line.len && AT(line, line.len - 1) == '\n')
-		line.len--;
-	if (line.len && AT(line, line.len - 1) == '\r')
-		line.len--;
-	return line;
-}
-
 size_t header_length(struct slice message)
 {
 	struct slice rest = message;
 	while (rest.len) {
-		struct slice line = take_line(&rest);
+		struct slice line = lex_take_line(&rest);
 		if (line_is_empty(line))
 			return message.len - rest.len;
 	}
@@ -61,18 +44,18 @@ bool header_next(struct slice *rest, struct header_field *ret_field)
 	if (rest->len == 0)
 		return false;
 	struct slice start = *rest;
-	struct slice line = take_line(rest);
+	struct slice line = lex_take_line(rest);
 	if (line_is_empty(line)) {
 		*rest = start;
 		return false;
 	}
 	while (line_continues(*rest))
-		take_line(rest);
+		lex_take_line(rest);
 
 	struct slice raw = slice_range(start, 0, start.len - rest->len);
 	size_t colon = slice_find_char(line, ':');
 	struct slice name = name_of(line, colon);
-	struct slice text = without_line_break(raw);
+	struct slice text = lex_without_line_break(raw);
 	ret_field->name = name;
 	ret_field->value = name.len ? slice_from(text, colon + 1) : text;
 	ret_field->raw = raw;

@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 
+#include "base/lexer.h"
 #include "base/writer.h"
 #include "format/header.h"
 
@@ -15,23 +16,6 @@
 #define RECOUNT_BYTES_MAX MIB(64)
 
 static const struct slice from_mark = SLICE_INIT("From ");
-
-static struct slice take_line(struct slice *rest)
-{
-	size_t end = slice_find_char(*rest, '\n');
-	struct slice line = slice_range(*rest, 0, end + 1);
-	*rest = slice_from(*rest, line.len);
-	return line;
-}
-
-static struct slice without_end(struct slice line)
-{
-	if (slice_ends_with(line, SLICE("\n")))
-		line.len--;
-	if (slice_ends_with(line, SLICE("\r")))
-		line.len--;
-	return line;
-}
 
 /* Returns the zone among the words after the time, in a form that date_parse_rfc5322() reads. */
 static struct slice zone_of(const struct slice *words, size_t count)
@@ -106,7 +90,7 @@ static bool starts_with_two_fields(struct slice text)
 	if (!starts_with_field(text))
 		return false;
 	do
-		take_line(&text);
+		lex_take_line(&text);
 	while (text.len && (AT(text, 0) == ' ' || AT(text, 0) == '\t'));
 	return starts_with_field(text);
 }
@@ -118,7 +102,7 @@ static bool starts_with_separator(struct slice text, bool follows_empty_line)
 {
 	if (!slice_starts_with(text, from_mark))
 		return false;
-	struct slice line = without_end(take_line(&text));
+	struct slice line = lex_without_line_break(lex_take_line(&text));
 	bool has_header = starts_with_field(text);
 	if (from_date(line))
 		return follows_empty_line || has_header;
@@ -159,7 +143,7 @@ static uint64_t received_of(const struct mbox_message *message)
 /* git format-patch starts each patch with a commit id and this fixed date. */
 static bool starts_with_patch(struct slice text)
 {
-	struct slice line = without_end(take_line(&text));
+	struct slice line = lex_without_line_break(lex_take_line(&text));
 	return slice_ends_with(line, SLICE(" Mon Sep 17 00:00:00 2001")) &&
 	       slice_find_char(slice_from(line, from_mark.len), ' ') >= 40 &&
 	       slice_find_char(line, '@') == line.len;
@@ -172,7 +156,7 @@ static bool take_length(struct slice *rest, size_t length, struct slice *ret_bod
 	struct slice body = slice_range(*rest, 0, length);
 	struct slice after = slice_from(*rest, length);
 	if (slice_starts_with(after, SLICE("\n")) || slice_starts_with(after, SLICE("\r\n"))) {
-		take_line(&after);
+		lex_take_line(&after);
 		if (slice_ends_with(body, SLICE("\r")))
 			return false;
 	} else if (!slice_ends_with(body, SLICE("\n")) || slice_ends_with(body, SLICE("\n\n")) ||
@@ -204,10 +188,10 @@ static bool take_counted(struct slice *rest, struct slice *ret_body)
 	struct slice body = *rest;
 	struct slice line;
 	do
-		line = take_line(&body);
-	while (without_end(line).len && !slice_starts_with(line, from_mark));
+		line = lex_take_line(&body);
+	while (lex_without_line_break(line).len && !slice_starts_with(line, from_mark));
 	size_t header = rest->len - body.len;
-	if (without_end(line).len ||
+	if (lex_without_line_break(line).len ||
 		!header_find(slice_range(*rest, 0, header), SLICE("Content-Length"), &field) ||
 		!slice_parse_u64(slice_trim(field.value), &length) || length > body.len)
 		return false;
@@ -223,8 +207,8 @@ static struct slice take_to_separator(struct slice *rest, bool is_patch)
 	size_t empty_line = 0; /* the length of the last line, if it is empty */
 	while (rest->len && !(starts_with_separator(*rest, empty_line != 0) &&
 				    (is_patch || !starts_with_patch(*rest)))) {
-		struct slice line = take_line(rest);
-		empty_line = without_end(line).len ? 0 : line.len;
+		struct slice line = lex_take_line(rest);
+		empty_line = lex_without_line_break(line).len ? 0 : line.len;
 		body.len += line.len;
 	}
 	/* The empty line is a separator, also at the end of the file. */
@@ -236,7 +220,7 @@ bool mbox_next(struct slice *rest, enum mbox_format format, struct mbox_message 
 {
 	if (!slice_starts_with(*rest, from_mark))
 		return false;
-	ret_message->from = without_end(take_line(rest));
+	ret_message->from = lex_without_line_break(lex_take_line(rest));
 	bool is_counted =
 		format != MBOX_RD && format != MBOX_O && take_counted(rest, &ret_message->body);
 	if (!is_counted)
@@ -260,7 +244,7 @@ struct slice mbox_content(struct arena *arena, struct slice body, enum mbox_form
 	struct buf content = buf_in(arena);
 	buf_reserve(&content, body.len + body.len / 32 + 1);
 	while (body.len) {
-		struct slice line = take_line(&body);
+		struct slice line = lex_take_line(&body);
 		buf_append(&content, slice_from(line, is_quoted(line, format)));
 	}
 	return lines_with_crlf(arena, buf_as_slice(&content));

@@ -8,6 +8,7 @@
 
 #include "base/ascii.h"
 #include "base/buf.h"
+#include "base/lexer.h"
 #include "base/writer.h"
 #include "format/text/encoded_word.h"
 #include "format/header.h"
@@ -18,52 +19,16 @@ static bool is_token_char(char c)
 	return (unsigned char)c > ' ' && c != 0x7f && !memchr("()<>@,;:\\\"/[]?=", c, 15);
 }
 
-static void skip_comment(struct slice *text)
-{
-	size_t depth = 0;
-	size_t i = 0;
-	for (; i < text->len; i++) {
-		char c = AT(*text, i);
-		if (c == '\\')
-			i++;
-		else if (c == '(')
-			depth++;
-		else if (c == ')' && --depth == 0)
-			break;
-	}
-	*text = slice_from(*text, MIN_OF(i + 1, text->len));
-}
-
-static void skip_space(struct slice *text)
-{
-	while (text->len) {
-		if (AT(*text, 0) == '(')
-			skip_comment(text);
-		else if (ascii_is_space(AT(*text, 0)))
-			*text = slice_from(*text, 1);
-		else
-			return;
-	}
-}
-
 struct slice mime_token(struct slice *text)
 {
-	skip_space(text);
-	size_t len = 0;
-	while (len < text->len && is_token_char(AT(*text, len)))
-		len++;
-	struct slice token = slice_range(*text, 0, len);
-	*text = slice_from(*text, len);
-	return token;
+	lex_skip_cfws_leniently(text);
+	return lex_take_while(text, is_token_char);
 }
 
 static bool take_char(struct slice *text, char c)
 {
-	skip_space(text);
-	if (text->len == 0 || AT(*text, 0) != c)
-		return false;
-	*text = slice_from(*text, 1);
-	return true;
+	lex_skip_cfws_leniently(text);
+	return lex_take_char(text, c);
 }
 
 /* Parses from after the opening quote. It copies only if there are escapes or line breaks to
@@ -96,7 +61,7 @@ static struct slice take_quoted(struct arena *arena, struct slice *text)
  * or a comment. */
 static struct slice take_bare_value(struct slice *text)
 {
-	skip_space(text);
+	lex_skip_cfws_leniently(text);
 	size_t len = 0;
 	while (len < text->len && AT(*text, len) != ';' && !ascii_is_space(AT(*text, len)) &&
 		AT(*text, len) != '(')

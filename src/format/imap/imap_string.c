@@ -1,5 +1,7 @@
 #include "format/imap/imap_string.h"
 
+#include "base/lexer.h"
+
 /* Longer strings become literals, because some clients have a fixed line buffer. */
 #define QUOTED_MAX 1000
 
@@ -15,17 +17,6 @@ static bool fits_quotes(struct slice text, bool *ret_has_nul)
 			fits = false;
 	}
 	return fits;
-}
-
-static void print_quoted(struct buf *out, struct slice text)
-{
-	buf_append_char(out, '"');
-	for (size_t i = 0; i < text.len; i++) {
-		if (AT(text, i) == '"' || AT(text, i) == '\\')
-			buf_append_char(out, '\\');
-		buf_append_char(out, AT(text, i));
-	}
-	buf_append_char(out, '"');
 }
 
 static void print_literal(struct buf *out, struct slice text, bool has_nul)
@@ -48,7 +39,7 @@ void imap_print_string(struct buf *out, struct slice text)
 {
 	bool has_nul;
 	if (fits_quotes(text, &has_nul))
-		print_quoted(out, text);
+		lex_append_quoted(out, text);
 	else
 		print_literal(out, text, has_nul);
 }
@@ -63,5 +54,5 @@ void imap_print_nstring(struct buf *out, struct slice text)
 
 void imap_print_utf8(struct buf *out, struct slice text)
 {
-	print_quoted(out, text);
+	lex_append_quoted(out, text);
 }

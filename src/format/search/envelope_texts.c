@@ -1,6 +1,7 @@
 #include "format/search/envelope_texts.h"
 
 #include "base/buf.h"
+#include "base/lexer.h"
 #include "format/text/encoded_word.h"
 
 static bool take(struct slice *rest, struct slice word)
@@ -9,20 +10,6 @@ static bool take(struct slice *rest, struct slice word)
 		return false;
 	*rest = slice_from(*rest, word.len);
 	return true;
-}
-
-static bool take_quoted(struct arena *arena, struct slice *rest, struct slice *ret_text)
-{
-	struct buf text = buf_in(arena);
-	size_t at = 0;
-	for (; at < rest->len && AT(*rest, at) != '"'; at++) {
-		if (AT(*rest, at) == '\\' && at + 1 < rest->len)
-			at++;
-		buf_append_char(&text, AT(*rest, at));
-	}
-	*rest = slice_from(*rest, at);
-	*ret_text = buf_as_slice(&text);
-	return take(rest, SLICE("\""));
 }
 
 static bool take_literal(struct slice *rest, struct slice *ret_text)
@@ -44,8 +31,8 @@ static bool take_string(struct arena *arena, struct slice *rest, struct slice *r
 {
 	bool taken;
 	*ret_text = SLICE_NONE;
-	if (take(rest, SLICE("\"")))
-		taken = take_quoted(arena, rest, ret_text);
+	if (slice_starts_with(*rest, SLICE("\"")))
+		taken = lex_take_quoted(arena, rest, ret_text);
 	else if (take(rest, SLICE("{")))
 		taken = take_literal(rest, ret_text);
 	else

@@ -4,6 +4,7 @@
 
 #include "base/ascii.h"
 #include "base/escape.h"
+#include "base/lexer.h"
 #include "format/text/charset.h"
 #include "format/sieve/mailto.h"
 
@@ -39,16 +40,6 @@ static bool consists_of(struct slice text, const char *others, bool allows_utf8)
 	return text.len > 0;
 }
 
-static bool is_quoted_string(struct slice text)
-{
-	if (text.len < 2 || AT(text, 0) != '"')
-		return false;
-	size_t at = 1;
-	while (at < text.len && AT(text, at) != '"')
-		at += AT(text, at) == '\\' ? 2 : 1;
-	return at == text.len - 1;
-}
-
 static bool domain_is_valid(struct slice domain)
 {
 	if (slice_starts_with(domain, SLICE("[")) && slice_ends_with(domain, SLICE("]")))
@@ -66,7 +57,7 @@ bool address_is_valid(struct slice text)
 	if (!at || text.len > ADDRESS_MAX || !is_plain_text(text))
 		return false;
 	struct slice local = slice_range(text, 0, (size_t)(at - text.ptr));
-	return (is_quoted_string(local) || consists_of(local, "!#$%&'*+-/=?^_`{|}~.", true)) &&
+	return (lex_is_quoted_string(local) || consists_of(local, "!#$%&'*+-/=?^_`{|}~.", true)) &&
 	       domain_is_valid(slice_from(text, local.len + 1));
 }
 

@@ -3,6 +3,7 @@
 #include "mta/intake/submit.h"
 
 #include "base/clock.h"
+#include "base/lexer.h"
 #include "base/log.h"
 #include "mta/intake/admission.h"
 #include "mta/envelope/smtp_config.h"
@@ -417,14 +418,9 @@ static struct slice mailbox_of(struct arena *arena, const struct header_address 
 	for (size_t i = 0; i < address->local.len; i++)
 		needs_quotes |= strchr(" \"(),:;<>@[\\]", AT(address->local, i)) != NULL;
 	if (needs_quotes)
-		buf_append_char(&out, '"');
-	for (size_t i = 0; i < address->local.len; i++) {
-		if (AT(address->local, i) == '"' || AT(address->local, i) == '\\')
-			buf_append_char(&out, '\\');
-		buf_append_char(&out, AT(address->local, i));
-	}
-	if (needs_quotes)
-		buf_append_char(&out, '"');
+		lex_append_quoted(&out, address->local);
+	else
+		buf_append(&out, address->local);
 	if (address->host.len)
 		buf_append_char(&out, '@');
 	buf_append(&out, address->host);

@@ -4,42 +4,22 @@
 
 #include "base/ascii.h"
 #include "base/digest.h"
+#include "base/lexer.h"
 #include "format/header.h"
 
-/* Returns the index after the comment that begins at `at`. Comments nest (RFC 5322 3.2.2). */
-static size_t skip_comment(struct slice text, size_t at)
+static bool is_word_char(char c)
 {
-	size_t depth = 0;
-	for (; at < text.len; at++) {
-		char c = AT(text, at);
-		if (c == '\\')
-			at++;
-		else if (c == '(')
-			depth++;
-		else if (c == ')' && --depth == 0)
-			return at + 1;
-	}
-	return text.len;
+	return !ascii_is_space(c) && c != ';' && c != '(';
 }
 
 /* The next word outside comments, up to the ';' before the date. */
 static bool next_word(struct slice text, size_t *at, struct slice *ret_word)
 {
-	while (*at < text.len && AT(text, *at) != ';') {
-		if (AT(text, *at) == '(') {
-			*at = skip_comment(text, *at);
-		} else if (ascii_is_space(AT(text, *at))) {
-			++*at;
-		} else {
-			size_t begin = *at;
-			while (*at < text.len && !ascii_is_space(AT(text, *at)) &&
-				AT(text, *at) != ';' && AT(text, *at) != '(')
-				++*at;
-			*ret_word = slice_range(text, begin, *at);
-			return true;
-		}
-	}
-	return false;
+	struct slice rest = slice_from(text, *at);
+	lex_skip_cfws_leniently(&rest);
+	*ret_word = lex_take_while(&rest, is_word_char);
+	*at = text.len - rest.len;
+	return ret_word->len > 0;
 }
 
 bool content_has_received_id(struct slice content)

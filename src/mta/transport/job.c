@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/buf.h"
+#include "base/lexer.h"
 #include "format/header.h"
 
 #define LOCAL_PART_MAX 900
@@ -88,16 +89,6 @@ struct slice job_domain_of(struct arena *arena, struct slice address)
 	return name_to_ascii(arena, domain, &other) ? other : SLICE("");
 }
 
-static bool is_quoted_string(struct slice text)
-{
-	if (text.len < 2 || AT(text, 0) != '"')
-		return false;
-	size_t at = 1;
-	while (at < text.len && AT(text, at) != '"')
-		at += AT(text, at) == '\\' ? 2 : 1;
-	return at == text.len - 1;
-}
-
 static bool make_path(struct arena *arena, struct slice address, struct slice *ret_path)
 {
 	struct slice domain = job_domain_of(arena, address);
@@ -111,17 +102,10 @@ static bool make_path(struct arena *arena, struct slice address, struct slice *r
 		has_specials |= strchr(" \"(),:;<>@[\\]", AT(local, i)) != NULL;
 	}
 	struct buf path = buf_in(arena);
-	if (has_specials && !is_quoted_string(local)) {
-		buf_append_char(&path, '"');
-		for (size_t i = 0; i < local.len; i++) {
-			if (AT(local, i) == '"' || AT(local, i) == '\\')
-				buf_append_char(&path, '\\');
-			buf_append_char(&path, AT(local, i));
-		}
-		buf_append_char(&path, '"');
-	} else {
+	if (has_specials && !lex_is_quoted_string(local))
+		lex_append_quoted(&path, local);
+	else
 		buf_append(&path, local);
-	}
 	buf_append_char(&path, '@');
 	buf_append(&path, domain);
 	*ret_path = buf_as_slice(&path);

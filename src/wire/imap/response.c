@@ -7,25 +7,17 @@
 #include "wire/imap/response.h"
 
 #include "base/buf.h"
+#include "base/lexer.h"
 
 /* Limits the nesting of lists in skipped values. */
 #define DEPTH_MAX 64
 
 /* ---- Finding the end of a response ---- */
 
-static struct slice without_crlf(struct slice line)
-{
-	if (slice_ends_with(line, SLICE("\n")))
-		line.len--;
-	if (slice_ends_with(line, SLICE("\r")))
-		line.len--;
-	return line;
-}
-
 /* Returns true if the line ends with a literal's "{N}". N bytes and another line then follow. */
 static bool ends_with_literal(struct slice line, uint64_t *ret_size)
 {
-	line = without_crlf(line);
+	line = lex_without_line_break(line);
 	if (!slice_ends_with(line, SLICE("}")))
 		return false;
 	line.len--;
@@ -64,7 +56,7 @@ static struct slice take_word(struct slice *rest)
 /* Only untagged data has literals. A status's free text may end with "{5}" by chance. */
 static bool may_have_literals(struct slice line)
 {
-	line = without_crlf(line);
+	line = lex_without_line_break(line);
 	if (!slice_starts_with(line, SLICE("* ")))
 		return false;
 	line = slice_from(line, 2);
@@ -118,7 +110,7 @@ static void take_status(struct slice rest, struct imap_response *response)
 bool imap_response_parse(struct slice bytes, struct imap_response *ret_response)
 {
 	struct imap_response response = {0};
-	struct slice rest = without_crlf(bytes);
+	struct slice rest = lex_without_line_break(bytes);
 	response.tag = take_word(&rest);
 	if (!response.tag.len)
 		return false;
@@ -173,17 +165,9 @@ bool imap_has_word(struct slice words, struct slice word)
 
 /* ---- Values ---- */
 
-static bool take_char(struct slice *rest, char c)
-{
-	if (!rest->len || AT(*rest, 0) != c)
-		return false;
-	*rest = slice_from(*rest, 1);
-	return true;
-}
-
 static void skip_spaces(struct slice *rest)
 {
-	while (take_char(rest, ' '))
+	while (lex_take_char(rest, ' '))
 		;
 }
 
@@ -259,10 +243,10 @@ static bool skip_value(struct slice *rest)
 	struct slice text;
 	do {
 		skip_spaces(rest);
-		if (take_char(rest, '(')) {
+		if (lex_take_char(rest, '(')) {
 			if (++depth > DEPTH_MAX)
 				return false;
-		} else if (depth && take_char(rest, ')')) {
+		} else if (depth && lex_take_char(rest, ')')) {
 			depth--;
 		} else if (!take_string(NULL, rest, &text)) {
 			return false;
@@ -278,11 +262,11 @@ static bool take_words(
 	struct slice word;
 	*ret_words = ARENA_ARRAY(arena, struct slice, IMAP_FLAGS_MAX);
 	*ret_count = 0;
-	if (!take_char(rest, '('))
+	if (!lex_take_char(rest, '('))
 		return false;
 	for (;;) {
 		skip_spaces(rest);
-		if (take_char(rest, ')'))
+		if (lex_take_char(rest, ')'))
 			return true;
 		if (!take_atom(rest, &word))
 			return false;
@@ -304,7 +288,8 @@ bool imap_strings_parse(
 	*ret_strings = NULL;
 	*ret_count = 0;
 	while (rest.len) {
-		if (take_char(&rest, ' ') || take_char(&rest, '(') || take_char(&rest, ')'))
+		if (lex_take_char(&rest, ' ') || lex_take_char(&rest, '(') ||
+			lex_take_char(&rest, ')'))
 			continue;
 		if (*ret_count == IMAP_STRINGS_MAX ||
 			!take_string(arena, &rest, ARENA_PUSH(arena, *ret_strings, *ret_count)))
@@ -341,9 +326,9 @@ static bool take_number(struct slice *rest, uint64_t *ret_number)
 /* Gmail quotes its system labels or not, and quotes a user's label if it must. */
 static bool take_labels(struct arena *arena, struct slice *rest, struct imap_fetched *fetched)
 {
-	if (!take_char(rest, '('))
+	if (!lex_take_char(rest, '('))
 		return false;
-	while (skip_spaces(rest), !take_char(rest, ')')) {
+	while (skip_spaces(rest), !lex_take_char(rest, ')')) {
 		struct slice label;
 		if (!take_string(arena, rest, &label))
 			return false;
@@ -392,11 +377,11 @@ bool imap_fetched_parse(struct arena *arena, struct slice rest, struct imap_fetc
 {
 	struct slice name;
 	*ret_fetched = (struct imap_fetched){0};
-	if (!take_char(&rest, '('))
+	if (!lex_take_char(&rest, '('))
 		return false;
 	for (;;) {
 		skip_spaces(&rest);
-		if (take_char(&rest, ')'))
+		if (lex_take_char(&rest, ')'))
 			return rest.len == 0;
 		if (!take_item_name(&rest, &name))
 			return false;
@@ -447,14 +432,14 @@ static bool take_namespaces(struct arena *arena, struct slice *rest,
 	struct slice nil;
 	*ret_count = 0;
 	skip_spaces(rest);
-	if (!take_char(rest, '('))
+	if (!lex_take_char(rest, '('))
 		return take_atom(rest, &nil) && slice_equal_nocase(nil, SLICE("NIL"));
-	while (skip_spaces(rest), !take_char(rest, ')')) {
+	while (skip_spaces(rest), !lex_take_char(rest, ')')) {
 		struct imap_namespace one;
-		if (!take_char(rest, '(') || !take_string(arena, rest, &one.prefix) ||
+		if (!lex_take_char(rest, '(') || !take_string(arena, rest, &one.prefix) ||
 			!take_delimiter(arena, rest, &one.delimiter))
 			return false;
-		while (skip_spaces(rest), !take_char(rest, ')'))
+		while (skip_spaces(rest), !lex_take_char(rest, ')'))
 			if (!skip_value(rest))
 				return false;
 		if (*ret_count < IMAP_NAMESPACES_MAX)

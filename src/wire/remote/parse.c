@@ -2,6 +2,7 @@
 
 #include "base/ascii.h"
 #include "base/buf.h"
+#include "base/lexer.h"
 
 static const struct {
 	struct slice scheme;
@@ -64,17 +65,12 @@ bool pop3_uidl_parse(struct slice line, uint32_t *ret_number, struct slice *ret_
 
 static bool take_quoted(struct arena *arena, struct slice line, struct sieve_line *parsed)
 {
-	struct buf text = buf_in(arena);
-	for (size_t i = 1; i < line.len; i++) {
-		if (AT(line, i) == '"') {
-			parsed->string = text.len ? buf_as_slice(&text) : SLICE("");
-			parsed->rest = slice_trim(slice_from(line, i + 1));
-			return true;
-		}
-		i += AT(line, i) == '\\' && i + 1 < line.len;
-		buf_append_char(&text, AT(line, i));
-	}
-	return false;
+	struct slice text;
+	if (!lex_take_quoted(arena, &line, &text))
+		return false;
+	parsed->string = text.len ? text : SLICE("");
+	parsed->rest = slice_trim(line);
+	return true;
 }
 
 static void find_literal(struct slice line, struct sieve_line *parsed)

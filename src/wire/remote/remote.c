@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/lexer.h"
 #include "base/tls_groups.h"
 
 /* A POP3 server sends a message's lines as they are. */
@@ -193,12 +194,6 @@ struct error *remote_read_sieve(struct op *op, struct remote *remote, struct sie
 const char *remote_quote(struct arena *arena, struct slice text)
 {
 	struct buf quoted = buf_in(arena);
-	buf_append_char(&quoted, '"');
-	for (size_t i = 0; i < text.len; i++) {
-		if (AT(text, i) == '"' || AT(text, i) == '\\')
-			buf_append_char(&quoted, '\\');
-		buf_append_char(&quoted, AT(text, i));
-	}
-	buf_append_char(&quoted, '"');
+	lex_append_quoted(&quoted, text);
 	return arena_cstr(arena, buf_as_slice(&quoted));
 }

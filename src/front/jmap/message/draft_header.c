@@ -2,6 +2,7 @@
 
 #include "base/ascii.h"
 #include "base/clock.h"
+#include "base/lexer.h"
 #include "format/date.h"
 #include "front/jmap/message/body.h"
 #include "front/jmap/message/draft_private.h"
@@ -56,16 +57,6 @@ static bool write_raw(struct buf *out, struct slice field, const json_t *value)
 	return true;
 }
 
-static bool is_quoted_string(struct slice text)
-{
-	size_t at = 1;
-	if (!slice_starts_with(text, SLICE("\"")))
-		return false;
-	while (at < text.len && AT(text, at) != '"')
-		at += AT(text, at) == '\\' ? 2 : 1;
-	return at == text.len - 1;
-}
-
 static bool is_domain(struct slice text)
 {
 	if (!slice_starts_with(text, SLICE("[")) || !slice_ends_with(text, SLICE("]")))
@@ -81,16 +72,10 @@ static struct slice safe_address(struct arena *arena, struct slice email)
 	struct slice local = at ? slice_range(email, 0, (size_t)(at - email.ptr)) : email;
 	if (!is_domain(slice_from(email, local.len + 1)))
 		local = email;
-	if (is_address_atom(local) || is_quoted_string(local))
+	if (is_address_atom(local) || lex_is_quoted_string(local))
 		return email;
 	struct buf quoted = buf_in(arena);
-	buf_append_char(&quoted, '"');
-	for (size_t i = 0; i < local.len; i++) {
-		if (AT(local, i) == '"' || AT(local, i) == '\\')
-			buf_append_char(&quoted, '\\');
-		buf_append_char(&quoted, AT(local, i));
-	}
-	buf_append_char(&quoted, '"');
+	lex_append_quoted(&quoted, local);
 	buf_append(&quoted, slice_from(email, local.len));
 	return buf_as_slice(&quoted);
 }

@@ -3,6 +3,7 @@
 #include "front/jmap/message/header_json.h"
 
 #include "base/ascii.h"
+#include "base/lexer.h"
 #include "format/address.h"
 #include "format/text/charset.h"
 #include "format/date.h"
@@ -108,17 +109,10 @@ static json_t *name_json(struct rendering *r, struct slice name)
 static json_t *mailbox_json(struct rendering *r, const struct header_address *address)
 {
 	struct buf email = buf_in(r->arena);
-	if (!address->host.len || is_address_atom(address->local)) {
+	if (!address->host.len || is_address_atom(address->local))
 		buf_append(&email, address->local);
-	} else {
-		buf_append_char(&email, '"');
-		for (size_t i = 0; i < address->local.len; i++) {
-			if (AT(address->local, i) == '"' || AT(address->local, i) == '\\')
-				buf_append_char(&email, '\\');
-			buf_append_char(&email, AT(address->local, i));
-		}
-		buf_append_char(&email, '"');
-	}
+	else
+		lex_append_quoted(&email, address->local);
 	buf_append(&email, address->host.len ? SLICE("@") : SLICE(""));
 	buf_append(&email, address->host);
 	json_t *object = json_object();
