@@ -10,6 +10,43 @@
  * order of the attempts. */
 static _Atomic uint64_t last_good[256];
 
+bool host_port_parse(struct slice text, struct host_port *ret_parts)
+{
+	size_t start = text.len;
+	uint32_t port;
+	while (start && AT(text, start - 1) != ':')
+		start--;
+	if (!start || !slice_parse_u32(slice_from(text, start), &port) || port > UINT16_MAX)
+		return false;
+
+	const struct slice host = slice_range(text, 0, start - 1);
+	const bool has_brackets =
+		slice_starts_with(host, SLICE("[")) && slice_ends_with(host, SLICE("]"));
+	*ret_parts = (struct host_port){slice_range(host, has_brackets, host.len - has_brackets),
+		(uint16_t)port, has_brackets};
+	return true;
+}
+
+struct slice host_take(struct slice *rest)
+{
+	const bool has_brackets = slice_starts_with(*rest, SLICE("["));
+	const size_t end = slice_find_char(*rest, has_brackets ? ']' : ':');
+	const struct slice host = slice_range(*rest, has_brackets, end);
+	*rest = slice_from(*rest, end + has_brackets);
+	return host;
+}
+
+bool host_parse_optional_port(struct slice rest, uint16_t *port)
+{
+	struct host_port parts;
+	if (!rest.len)
+		return true;
+	if (!host_port_parse(rest, &parts) || parts.host.len || parts.has_brackets || !parts.port)
+		return false;
+	*port = parts.port;
+	return true;
+}
+
 static uint64_t hash_of(const char *text)
 {
 	return XXH3_64bits(text, strlen(text));

@@ -8,27 +8,23 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/host.h"
 #include "net/unix_socket.h"
 
 /* Checks the port first, because getaddrinfo accepts any number and truncates it to 16 bits. */
 static struct error *resolve(struct op *op, struct slice text, struct addrinfo **ret_found)
 {
-	size_t colon = text.len;
-	uint32_t port;
-	while (colon && AT(text, colon - 1) != ':')
-		colon--;
-	if (!colon || !slice_parse_u32(slice_from(text, colon), &port) || port > UINT16_MAX)
+	struct host_port parts;
+	if (!host_port_parse(text, &parts))
 		return op_fail(op, ERR_INVALID,
 			"\"" SLICE_FMT "\" is not address:port with a port up to 65535",
 			SLICE_ARG(text));
-	struct slice host = slice_range(text, 0, colon - 1);
-	if (host.len > 1 && AT(host, 0) == '[' && AT(host, host.len - 1) == ']')
-		host = slice_range(host, 1, host.len - 1);
+	const struct slice host = parts.host;
 	const struct addrinfo hints = {
 		.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV};
 	int failed = getaddrinfo(
 		host.len && !slice_equal(host, SLICE("*")) ? arena_cstr(&op->arena, host) : NULL,
-		arena_cstr(&op->arena, slice_from(text, colon)), &hints, ret_found);
+		arena_printf(&op->arena, "%u", parts.port), &hints, ret_found);
 	if (failed)
 		return op_fail(op, ERR_INVALID, "listen on " SLICE_FMT ": %s", SLICE_ARG(text),
 			gai_strerror(failed));

@@ -56,21 +56,18 @@ struct redis {
 static struct error *read_target(
 	struct op *op, struct redis_target *ret_target, const char **ret_setting)
 {
-	const char *address = rules_config.redis_address, *colon = strrchr(address, ':');
-	uint32_t port = 0;
+	const char *address = rules_config.redis_address;
+	struct host_port parts;
 	*ret_target = (struct redis_target){.host = address};
 	*ret_setting = "redis.address";
 	if (address[0] != '/') {
-		if (!colon || colon == address ||
-			!slice_parse_u32(slice_from_cstr(colon + 1), &port) || !port ||
-			port > UINT16_MAX || strpbrk(address, "/@ "))
+		if (!host_port_parse(slice_from_cstr(address), &parts) || !parts.port ||
+			(!parts.host.len && !parts.has_brackets) || strpbrk(address, "/@ "))
 			return op_fail(op, ERR_INVALID,
 				"must be HOST:PORT, [ADDRESS]:PORT or the absolute path of a "
 				"socket");
-		size_t bracket = address[0] == '[' && colon[-1] == ']';
-		ret_target->host = arena_cstr(&op->arena,
-			slice_of(address + bracket, (size_t)(colon - address) - 2 * bracket));
-		ret_target->port = (int)port;
+		ret_target->host = arena_cstr(&op->arena, parts.host);
+		ret_target->port = parts.port;
 	}
 	return NULL;
 }

@@ -2,6 +2,7 @@
 
 #include "mta/transport/routes.h"
 
+#include "base/host.h"
 #include "base/secret_file.h"
 #include "base/text_file.h"
 #include "mta/transport/settings.h"
@@ -12,18 +13,14 @@
 
 static bool parse_relay(struct arena *arena, struct slice text, struct mail_host *ret_host)
 {
-	const char *colon = text.len ? memrchr(text.ptr, ':', text.len) : NULL;
-	if (!colon)
+	struct host_port parts;
+	if (!host_port_parse(text, &parts) || !parts.port)
 		return false;
-	struct slice host = slice_range(text, 0, (size_t)(colon - text.ptr));
-	uint32_t port;
-	if (!slice_parse_u32(slice_from(text, host.len + 1), &port) || !port || port > UINT16_MAX)
-		return false;
-	ret_host->port = (uint16_t)port;
-	if (!slice_starts_with(host, SLICE("[")) || !slice_ends_with(host, SLICE("]")))
-		return name_to_ascii(arena, host, &ret_host->name);
+	ret_host->port = parts.port;
+	if (!parts.has_brackets)
+		return name_to_ascii(arena, parts.host, &ret_host->name);
 	union smtp_socket_address address;
-	ret_host->name = arena_dup(arena, slice_range(host, 1, host.len - 1));
+	ret_host->name = arena_dup(arena, parts.host);
 	return ip_parse(ret_host->name, &address);
 }
 

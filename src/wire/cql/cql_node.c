@@ -3,24 +3,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/host.h"
 #include "wire/cql/cql_cluster.h"
 
 /* "host", "host:port", "[v6]", "[v6]:port", "v6". */
 static bool split_port(const char *text, char *host, size_t size, char port[static 8])
 {
-	struct slice rest = slice_from_cstr(text), name = rest, number = SLICE_NONE;
-	size_t colon = slice_find_char(rest, ':');
-	if (rest.len && AT(rest, 0) == '[') {
-		size_t end = slice_find_char(rest, ']');
-		name = slice_range(rest, 1, end);
-		rest = slice_from(rest, end + 1);
-		if (rest.len && AT(rest, 0) == ':')
-			number = slice_from(rest, 1);
-	} else if (colon < rest.len &&
-		   slice_find_char(slice_from(rest, colon + 1), ':') == rest.len - colon - 1) {
-		name = slice_range(rest, 0, colon);
-		number = slice_from(rest, colon + 1);
-	}
+	struct slice rest = slice_from_cstr(text);
+	const bool is_bare_v6 = text[0] != '[' && strchr(text, ':') != strrchr(text, ':');
+	const struct slice name = is_bare_v6 ? rest : host_take(&rest);
+	const bool has_port = !is_bare_v6 && slice_starts_with(rest, SLICE(":"));
+	const struct slice number = has_port ? slice_from(rest, 1) : SLICE_NONE;
 	uint32_t value = 0;
 	if (!name.len || name.len >= size ||
 		(number.len && (!slice_parse_u32(number, &value) || value > UINT16_MAX)))

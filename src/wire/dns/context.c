@@ -9,6 +9,7 @@
 #include <unbound.h>
 #include <unistd.h>
 
+#include "base/host.h"
 #include "wire/dns/resolver.h"
 
 #define SYSTEM_ANCHOR "/usr/share/dns/root.key"
@@ -82,21 +83,14 @@ static bool add_upstream(
 
 static struct error *add_resolver(struct op *op, struct dns_setup *setup, struct slice entry)
 {
-	struct slice host = entry;
-	struct slice port_text = SLICE("53");
-	size_t colon = slice_find_char(entry, ':');
-	if (slice_starts_with(entry, SLICE("["))) {
-		size_t end = slice_find(entry, SLICE("]:"));
-		host = slice_range(entry, 1, end);
-		port_text = slice_from(entry, end + 2);
-	} else if (colon < entry.len &&
-		   !memchr(SPAN(entry, colon + 1, 0), ':', entry.len - colon - 1)) {
-		host = slice_range(entry, 0, colon);
-		port_text = slice_from(entry, colon + 1);
-	}
-	uint32_t port;
-	if (!slice_parse_u32(port_text, &port) || !port || port > UINT16_MAX ||
-		!add_upstream(&op->arena, setup, host, (uint16_t)port))
+	struct host_port parts = {.host = entry, .port = 53};
+	const struct slice after = slice_from(entry, slice_find_char(entry, ':'));
+	/* An IPv6 address has several colons, so only brackets can give it a port. */
+	const bool has_port =
+		slice_starts_with(entry, SLICE("[")) ||
+		(after.len && slice_find_char(slice_from(after, 1), ':') == after.len - 1);
+	if ((has_port && !host_port_parse(entry, &parts)) || !parts.port ||
+		!add_upstream(&op->arena, setup, parts.host, parts.port))
 		return op_fail(op, ERR_INVALID,
 			"dns.resolvers: \"" SLICE_FMT
 			"\" must be an IP address, ADDRESS:PORT or [ADDRESS]:PORT",

@@ -12,6 +12,7 @@
 
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/host.h"
 
 bool milter_address_parse(
 	struct arena *arena, struct slice text, struct milter_address *ret_address)
@@ -25,21 +26,13 @@ bool milter_address_parse(
 	}
 	if (slice_starts_with(text, SLICE("inet:")))
 		text = slice_from(text, strlen("inet:"));
-	size_t colon = text.len;
-	uint32_t port;
-	while (colon && AT(text, colon - 1) != ':')
-		colon--;
-	if (colon < 2 || !slice_parse_u32(slice_from(text, colon), &port) || !port ||
-		port > UINT16_MAX)
+	struct host_port parts;
+	if (!host_port_parse(text, &parts) || !parts.port)
 		return false;
-	struct slice host = slice_range(text, 0, colon - 1);
-	if (host.len > 2 && AT(host, 0) == '[' && AT(host, host.len - 1) == ']')
-		host = slice_range(host, 1, host.len - 1);
-	else if (slice_find_char(host, ':') < host.len)
-		return false;
-	ret_address->host = arena_cstr(arena, host);
-	ret_address->port = arena_cstr(arena, slice_from(text, colon));
-	return true;
+	ret_address->host = arena_cstr(arena, parts.host);
+	ret_address->port = arena_printf(arena, "%u", parts.port);
+	return parts.has_brackets ||
+	       (parts.host.len && slice_find_char(parts.host, ':') == parts.host.len);
 }
 
 static uint64_t deadline_of(const struct op *op, const struct milter_link *link)

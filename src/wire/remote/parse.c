@@ -2,6 +2,7 @@
 
 #include "base/ascii.h"
 #include "base/buf.h"
+#include "base/host.h"
 #include "base/lexer.h"
 
 static const struct {
@@ -22,20 +23,12 @@ static bool is_host(struct slice host, bool is_v6)
 
 static bool take_host_and_port(struct slice rest, struct remote_address *address)
 {
-	bool is_v6 = slice_starts_with(rest, SLICE("["));
-	uint32_t port;
+	const bool is_v6 = slice_starts_with(rest, SLICE("["));
 	rest.len -= slice_ends_with(rest, SLICE("/"));
-	size_t end = slice_find_char(rest, is_v6 ? ']' : ':');
-	address->host = slice_range(rest, is_v6, end);
-	if ((is_v6 && end == rest.len) || !is_host(address->host, is_v6))
+	if (is_v6 && slice_find_char(rest, ']') == rest.len)
 		return false;
-	rest = slice_from(rest, end + is_v6);
-	if (!rest.len)
-		return true;
-	if (AT(rest, 0) != ':' || !slice_parse_u32(slice_from(rest, 1), &port))
-		return false;
-	address->port = (uint16_t)port;
-	return port && port <= UINT16_MAX;
+	address->host = host_take(&rest);
+	return is_host(address->host, is_v6) && host_parse_optional_port(rest, &address->port);
 }
 
 bool remote_url_parse(struct slice url, struct remote_address *ret_address)

@@ -2,6 +2,7 @@
 
 #include <netdb.h>
 
+#include "base/host.h"
 #include "front/jmap/http/fields.h"
 #include "front/jmap/http/settings.h"
 #include "mta/transport/names.h"
@@ -13,11 +14,9 @@
 /* The URL is "https://HOST[:PORT]/...", where an IPv6 address is in brackets. */
 static void split_origin(struct slice url, struct slice *ret_host, struct slice *ret_port)
 {
-	const struct slice origin = slice_from(url_origin(url), strlen("https://"));
-	const bool is_bracketed = slice_starts_with(origin, SLICE("["));
-	const size_t end = slice_find_char(origin, is_bracketed ? ']' : ':');
-	*ret_host = slice_range(origin, is_bracketed, end);
-	*ret_port = slice_from(origin, end + 1 + is_bracketed);
+	struct slice rest = slice_from(url_origin(url), strlen("https://"));
+	*ret_host = host_take(&rest);
+	*ret_port = slice_from(rest, 1);
 	if (!ret_port->len)
 		*ret_port = SLICE("443");
 }

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <unistd.h>
 
+#include "base/host.h"
 #include "programs/holdfastctl/james/convert.h"
 
 /* These tune the JVM, or Holdfast has limits of its own for them. */
@@ -157,12 +158,11 @@ static void convert_size(struct draft *d, struct element *server)
 
 static bool is_socket_address(struct draft *d, const char *text)
 {
-	const char *colon = strrchr(text, ':');
+	struct host_port parts;
 	struct in_addr address;
-	uint32_t port;
-	return colon && slice_parse_u32(slice_from_cstr(colon + 1), &port) && port &&
-	       port < 65536 &&
-	       inet_pton(AF_INET, draft_text(d, "%.*s", (int)(colon - text), text), &address) == 1;
+	return host_port_parse(slice_from_cstr(text), &parts) && parts.port &&
+	       !parts.has_brackets &&
+	       inet_pton(AF_INET, draft_text(d, SLICE_FMT, SLICE_ARG(parts.host)), &address) == 1;
 }
 
 /* Any listener of James may both receive mail and take logins. Here the port decides. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/host.h"
 #include "base/secret_file.h"
 
 #define PORT 5672
@@ -66,25 +67,13 @@ bool rabbitmq_is_configured(void)
 /* "name", "name:port", "[address]" or "[address]:port" */
 static struct error *read_host(struct op *op, struct slice text, struct rabbitmq_host *ret_host)
 {
-	uint32_t port = config.tls ? TLS_PORT : PORT;
-	struct slice name = text;
-	struct slice rest = SLICE_NONE;
-	if (slice_starts_with(text, SLICE("["))) {
-		size_t end = slice_find_char(text, ']');
-		name = slice_range(text, 1, end);
-		rest = slice_from(text, end + 1);
-	} else if (slice_find_char(text, ':') < text.len) {
-		name = slice_range(text, 0, slice_find_char(text, ':'));
-		rest = slice_from(text, name.len);
-	}
-	bool is_right = name.len > 0;
-	if (rest.len)
-		is_right = is_right && AT(rest, 0) == ':' &&
-			   slice_parse_u32(slice_from(rest, 1), &port) && port > 0 && port <= 65535;
-	if (!is_right)
+	uint16_t port = config.tls ? TLS_PORT : PORT;
+	struct slice rest = text;
+	const struct slice name = host_take(&rest);
+	if (!name.len || !host_parse_optional_port(rest, &port))
 		return op_fail(op, ERR_INVALID, "\"" SLICE_FMT "\" is not host or host:port",
 			SLICE_ARG(text));
-	*ret_host = (struct rabbitmq_host){arena_cstr(&op->arena, name), (uint16_t)port};
+	*ret_host = (struct rabbitmq_host){arena_cstr(&op->arena, name), port};
 	return NULL;
 }
 
