@@ -31,6 +31,7 @@ sources += files(
   'periodic.c',
   'quantity.c',
   'random.c',
+  'rfc3339.c',
   'secret_file.c',
   'setting.c',
   'shortage.c',

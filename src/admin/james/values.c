@@ -8,7 +8,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/quantity.h"
-#include "mta/envelope/smtp_path.h"
+#include "base/rfc3339.h"
 
 #define CRITERIA_MAX 32
 
@@ -86,7 +86,7 @@ json_t *james_time_json(uint64_t us)
 struct error *james_parse_time(struct op *op, struct slice text, uint64_t *ret_us)
 {
 	int64_t seconds;
-	if (!smtp_parse_time(text, &seconds) || seconds < 0)
+	if (!rfc3339_parse(text, &seconds) || seconds < 0)
 		return op_fail(op, ERR_INVALID,
 			"a time must look like 2026-01-31T08:00:00Z, and not be before 1970");
 	*ret_us = (uint64_t)seconds * US_PER_S;

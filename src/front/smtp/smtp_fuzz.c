@@ -1,5 +1,6 @@
 #include <assert.h>
 
+#include "base/rfc3339.h"
 #include "front/smtp/smtp_frame_trace_test.h"
 #include "mta/envelope/smtp_path.h"
 
@@ -17,7 +18,7 @@ static void check_paths(struct op *op, struct slice text)
 	while (smtp_next_parameter(&rest, &parameter)) {
 		smtp_is_xtext(parameter.value);
 		smtp_is_notify(parameter.value);
-		smtp_parse_time(parameter.value, &(int64_t){0});
+		rfc3339_parse(parameter.value, &(int64_t){0});
 	}
 }
 

@@ -3,6 +3,7 @@
 #include "mta/envelope/smtp_parameters.h"
 
 #include "base/clock.h"
+#include "base/rfc3339.h"
 #include "mta/envelope/smtp_config.h"
 #include "mta/envelope/smtp_path.h"
 #include "storage/schema/queue.h"
@@ -88,7 +89,7 @@ static bool take_holdfor(struct mail_parameters *given, struct slice value)
 static bool take_holduntil(struct mail_parameters *given, struct slice value)
 {
 	int64_t seconds;
-	return smtp_parse_time(value, &seconds) && hold_until(given, seconds);
+	return rfc3339_parse(value, &seconds) && hold_until(given, seconds);
 }
 
 struct parameter_row {

@@ -1,7 +1,5 @@
 #include "mta/envelope/smtp_path.h"
 
-#include <time.h>
-
 #define PATH_MAX_LENGTH 512
 
 /* Length of a quoted string that begins at `at`, with its quotes; 0 when it does not end. */
@@ -147,25 +145,5 @@ bool smtp_is_notify(struct slice text)
 			!slice_equal_nocase(word, SLICE("FAILURE")) &&
 			!slice_equal_nocase(word, SLICE("DELAY")))
 			return false;
-	return true;
-}
-
-bool smtp_parse_time(struct slice text, int64_t *ret_seconds)
-{
-	char upper[48];
-	struct tm time = {0};
-	if (text.len >= sizeof(upper))
-		return false;
-	for (size_t i = 0; i < text.len; i++)
-		upper[i] = ascii_upper(AT(text, i));
-	upper[text.len] = '\0';
-	const char *rest = strptime(upper, "%Y-%m-%dT%H:%M:%S", &time);
-	if (rest && *rest == '.')
-		rest += 1 + strspn(rest + 1, "0123456789");
-	rest = rest ? strptime(rest, "%z", &time) : NULL;
-	if (rest != upper + text.len)
-		return false;
-	long offset = time.tm_gmtoff;
-	*ret_seconds = timegm(&time) - offset;
 	return true;
 }

@@ -28,6 +28,3 @@ bool smtp_is_xtext(struct slice text);
 
 /* "NEVER", or a list of SUCCESS, FAILURE and DELAY. */
 bool smtp_is_notify(struct slice text);
-
-/* An RFC 3339 time, as seconds since 1970. */
-bool smtp_parse_time(struct slice text, int64_t *ret_seconds);

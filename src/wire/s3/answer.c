@@ -1,6 +1,6 @@
 #include "wire/s3/s3_private.h"
 
-#include <time.h>
+#include "base/rfc3339.h"
 
 /* Parses S3's XML responses in one pass. Elements are matched by their position as well as their
  * name, so one with the same name elsewhere is ignored. An element's text may arrive in pieces. */
@@ -328,19 +328,8 @@ bool s3_parse_error(struct arena *arena, struct slice body, struct slice *ret_co
 
 bool s3_parse_time(struct slice text, uint64_t *ret_us)
 {
-	char copy[40] = "";
-	struct tm time = {0};
-	if (!text.len || text.len >= sizeof(copy))
-		return false;
-	COPY_BYTES(copy, sizeof(copy), text);
-	const char *rest = strptime(copy, "%Y-%m-%dT%H:%M:%S", &time);
-	if (!rest)
-		return false;
-	/* Fractions of a second are ignored. */
-	if (*rest == '.')
-		rest += 1 + strspn(rest + 1, "0123456789");
-	time_t seconds = timegm(&time);
-	if (strcmp(rest, "Z") != 0 || seconds <= 0)
+	int64_t seconds;
+	if (!slice_ends_with(text, SLICE("Z")) || !rfc3339_parse(text, &seconds) || seconds <= 0)
 		return false;
 	*ret_us = (uint64_t)seconds * 1000000;
 	return true;
