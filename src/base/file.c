@@ -94,17 +94,60 @@ struct error *file_sync_all(struct op *op, const char *path)
 	return sync_with(op, path, syncfs, "sync the file system of");
 }
 
-static struct error *write_piece(struct op *op, int file, const char *path, struct slice piece)
+bool file_write_all(int file, struct slice bytes)
 {
-	while (piece.len) {
-		ssize_t written = write(file, piece.ptr, piece.len);
+	while (bytes.len) {
+		ssize_t written = write(file, bytes.ptr, bytes.len);
 		if (written < 0 && errno == EINTR)
 			continue;
 		if (written < 0)
-			return file_fail(op, "write", path);
-		piece = slice_from(piece, (size_t)written);
+			return false;
+		bytes = slice_from(bytes, (size_t)written);
 	}
-	return NULL;
+	return true;
+}
+
+/* Closes the file. After a failure, errno has the first reason. */
+static bool write_and_close(int file, struct slice bytes)
+{
+	if (file_write_all(file, bytes) && fsync(file) == 0)
+		return close(file) == 0;
+	const int cause = errno;
+	close(file);
+	errno = cause;
+	return false;
+}
+
+struct error *file_write(struct op *op, const char *path, int flags, struct slice bytes)
+{
+	const int file = open(path, O_WRONLY | O_CLOEXEC | flags, 0600);
+	if (file >= 0 && write_and_close(file, bytes))
+		return NULL;
+	const int cause = errno;
+	struct error *err = file_fail(op,
+		file >= 0         ? "write"
+		: flags & O_CREAT ? "create"
+				  : "open",
+		path);
+	errno = cause;
+	return err;
+}
+
+struct error *file_rename(struct op *op, const char *from, const char *to)
+{
+	return rename(from, to) == 0 ? file_sync_name(op, to) : file_fail(op, "replace", to);
+}
+
+struct error *file_replace(struct op *op, const char *path, struct slice bytes)
+{
+	const char *temporary = arena_printf(&op->arena, "%s.new", path);
+	/* The leftover of a crash is removed first, because it could be a symbolic link. */
+	if (unlink(temporary) != 0 && errno != ENOENT)
+		return file_fail(op, "write", path);
+	const int file = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+	if (file < 0 || !write_and_close(file, bytes))
+		return file_fail(op, "write", path);
+	return file_rename(op, temporary, path);
 }
 
 struct copying {
@@ -129,8 +172,8 @@ static struct error *copy_pieces(struct op *op, struct copying *c)
 		struct slice bytes = slice_of(piece, (size_t)got);
 		sha256_add(c->digest, bytes);
 		c->size += bytes.len;
-		if (c->out >= 0)
-			TRY(write_piece(op, c->out, c->to, bytes));
+		if (c->out >= 0 && !file_write_all(c->out, bytes))
+			return file_fail(op, "write", c->to);
 		if (c->watch)
 			TRY(c->watch->tick(op, c->watch->context, bytes.len));
 	}

@@ -29,6 +29,20 @@ MUST_CHECK struct error *file_sync_name(struct op *op, const char *path);
 /* Syncs the whole file system that has this path. */
 MUST_CHECK struct error *file_sync_all(struct op *op, const char *path);
 
+/* Writes all bytes to a descriptor. After a failure, errno has the reason. */
+MUST_CHECK bool file_write_all(int file, struct slice bytes);
+
+/* Opens a file with O_WRONLY and the `flags`, writes the bytes and syncs them. A new file has mode
+ * 0600, and its name is not synced. After a failure, errno has the reason. */
+MUST_CHECK struct error *file_write(struct op *op, const char *path, int flags, struct slice bytes);
+
+/* Renames a file, and makes the new name durable. */
+MUST_CHECK struct error *file_rename(struct op *op, const char *from, const char *to);
+
+/* Creates or replaces a file durably, through PATH.new, so that a crash leaves either all of the
+ * old bytes or all of the new. The umask decides the mode. */
+MUST_CHECK struct error *file_replace(struct op *op, const char *path, struct slice bytes);
+
 /* `tick` is called for each piece that is read. An error stops the copy. */
 struct file_watch {
 	struct error *(*tick)(struct op *op, void *context, uint64_t bytes);

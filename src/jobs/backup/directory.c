@@ -38,15 +38,19 @@ static struct error *prepare_folders(struct mount_call *call)
 }
 
 /* Waiting cures neither a full disk nor missing permissions. */
-static struct error *fail_to_write(struct op *op, const char *what, const char *path)
+static struct error *classify(struct error *err, int cause)
 {
-	const int cause = errno;
-	struct error *err = file_fail(op, what, path);
 	if (cause == ENOSPC || cause == EDQUOT)
 		error_reclassify(err, ERR_LIMIT);
 	else if (cause == EACCES || cause == EPERM || cause == EROFS)
 		error_reclassify(err, ERR_DENIED);
 	return err;
+}
+
+static struct error *fail_to_write(struct op *op, const char *what, const char *path)
+{
+	const int cause = errno;
+	return classify(file_fail(op, what, path), cause);
 }
 
 static struct error *fail_to_read(struct op *op, const char *path)
@@ -62,18 +66,8 @@ static struct error *fail_to_read(struct op *op, const char *path)
 
 static struct error *write_new(struct op *op, const char *path, struct slice bytes)
 {
-	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	if (fd < 0)
-		return fail_to_write(op, "create", path);
-	while (bytes.len) {
-		ssize_t written = write(fd, bytes.ptr, bytes.len);
-		if (written < 0 && errno != EINTR)
-			break;
-		bytes = slice_from(bytes, written < 0 ? 0 : (size_t)written);
-	}
-	struct error *err = bytes.len || fsync(fd) != 0 ? fail_to_write(op, "write", path) : NULL;
-	close(fd);
-	return err;
+	struct error *err = file_write(op, path, O_CREAT | O_EXCL, bytes);
+	return err ? classify(err, errno) : NULL;
 }
 
 /* NFS has only link(), and some other file systems only the rename. */

@@ -5,6 +5,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "node/disk_room.h"
 #include "base/metric.h"
 #include "base/shortage.h"
@@ -73,16 +74,8 @@ static void spill(struct spool *spool)
 		}
 		metric_add(&spool_files, 1);
 	}
-	struct slice rest = buf_as_slice(&spool->memory);
-	while (spool->fd >= 0 && rest.len) {
-		ssize_t written = write(spool->fd, rest.ptr, rest.len);
-		if (written < 0 && errno == EINTR)
-			continue;
-		if (written <= 0)
-			break;
-		rest = slice_from(rest, (size_t)written);
-	}
-	if (rest.len) {
+	const struct slice bytes = buf_as_slice(&spool->memory);
+	if (bytes.len && (spool->fd < 0 || !file_write_all(spool->fd, bytes))) {
 		spool->failure = errno ? errno : EIO;
 		metric_add(&spool_failures, 1);
 	}

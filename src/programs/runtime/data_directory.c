@@ -32,17 +32,7 @@ struct error *data_directory_write_line(
 	struct op *op, const struct data_directory *directory, const char *name, const char *line)
 {
 	const char *path = data_directory_file(&op->arena, directory, name);
-	const char *new_path = arena_printf(&op->arena, "%s.new", path);
-	FILE *file = fopen(new_path, "we");
-	if (!file)
-		return op_fail(
-			op, ERR_UNAVAILABLE, "cannot write %s: %s", new_path, strerror(errno));
-	bool written =
-		fprintf(file, "%s\n", line) > 0 && fflush(file) == 0 && fsync(fileno(file)) == 0;
-	written = fclose(file) == 0 && written;
-	if (!written || rename(new_path, path) < 0)
-		return op_fail(op, ERR_UNAVAILABLE, "cannot write %s: %s", path, strerror(errno));
-	return file_sync(op, directory->path);
+	return file_replace(op, path, slice_from_cstr(arena_printf(&op->arena, "%s\n", line)));
 }
 
 struct error *data_directory_read_line(struct op *op, const struct data_directory *directory,

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/health.h"
 #include "base/log.h"
 #include "storage/schema/feature_level.h"
@@ -73,15 +74,10 @@ static struct error *fail_io(
 
 static struct error *sync_folder(struct op *op, const char *path)
 {
-	int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (folder < 0 || fsync(folder) != 0) {
-		struct error *err = fail_io(op, ERR_UNCERTAIN, "sync", path);
-		if (folder >= 0)
-			close(folder);
-		return err;
-	}
-	close(folder);
-	return NULL;
+	struct error *err = file_sync(op, path);
+	if (err)
+		error_reclassify(err, ERR_UNCERTAIN);
+	return err;
 }
 
 /* Creates both levels of folders. A folder that exists may not be durable yet, so its parent is
@@ -107,19 +103,6 @@ static struct error *make_folders(struct op *op, struct blob_store *store, struc
 		parent = levels[i];
 	}
 	return NULL;
-}
-
-static bool write_all(int file, struct slice bytes)
-{
-	while (bytes.len) {
-		ssize_t written = write(file, bytes.ptr, bytes.len);
-		if (written < 0 && errno == EINTR)
-			continue;
-		if (written < 0)
-			return false;
-		bytes = slice_from(bytes, (size_t)written);
-	}
-	return true;
 }
 
 /* Leaves `min_free` bytes for the engine. Content is useless without its rows, and even garbage
@@ -155,8 +138,8 @@ static struct error *write_file(struct op *op, struct blob_store *store, struct 
 	int file = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	if (file < 0)
 		return fail_io(op, ERR_UNAVAILABLE, "make", temporary);
-	bool written = write_all(file, header_of(op, id, sha256)) && write_all(file, content) &&
-		       fdatasync(file) == 0;
+	bool written = file_write_all(file, header_of(op, id, sha256)) &&
+		       file_write_all(file, content) && fdatasync(file) == 0;
 	struct error *err = written ? NULL : fail_io(op, ERR_UNAVAILABLE, "write", temporary);
 	close(file);
 	if (!err && rename(temporary, path) != 0)

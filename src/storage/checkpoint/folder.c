@@ -8,6 +8,8 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "base/file.h"
+
 /* This file marks a backup folder, and is also its lock file. */
 #define MARK "holdfast-backups"
 #define SUFFIX ".json"
@@ -43,14 +45,7 @@ static struct error *make_mark(struct op *op, const struct backup_folder *folder
 		return op_fail(op, ERR_INVALID,
 			"%s contains other files; use an empty or new directory", folder->path);
 	TRY(file_make_folder(op, folder->path));
-	const char *path = below(&op->arena, folder, MARK);
-	int mark = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-	if (mark < 0)
-		return file_fail(op, "make", path);
-	bool is_written = write(mark, "1\n", 2) == 2 && fsync(mark) == 0;
-	struct error *err = is_written ? NULL : file_fail(op, "write", path);
-	close(mark);
-	return err;
+	return file_write(op, below(&op->arena, folder, MARK), O_CREAT, SLICE("1\n"));
 }
 
 static struct error *open_mark(struct op *op, struct backup_folder *folder, enum backup_use use)

@@ -98,13 +98,8 @@ static struct error *write_temporary(
 struct error *manifest_write(struct op *op, const struct backup_manifest *manifest,
 	const char *temporary, const char *path)
 {
-	char *folder = arena_printf(&op->arena, "%s", path);
-	char *slash = strrchr(folder, '/');
 	TRY(write_temporary(op, manifest, temporary));
-	if (rename(temporary, path) != 0)
-		return file_fail(op, "name", path);
-	*slash = '\0';
-	return file_sync(op, folder);
+	return file_rename(op, temporary, path);
 }
 
 /* ---- Reading ---- */

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "storage/checkpoint/folder.h"
 
 struct restoring {
@@ -27,14 +28,8 @@ static struct error *write_placeholder(struct op *op, const struct restoring *r)
 {
 	static const char text[] = "a restore into this directory did not finish\n";
 	const char *path = arena_printf(&op->arena, "%s/%s", r->target, r->last);
-	int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	if (file < 0)
-		return file_fail(op, "make", path);
-	bool is_written =
-		write(file, text, strlen(text)) == (ssize_t)strlen(text) && fsync(file) == 0;
-	struct error *err = is_written ? NULL : file_fail(op, "write", path);
-	close(file);
-	return err ? err : file_sync(op, r->target);
+	TRY(file_write(op, path, O_CREAT | O_EXCL, slice_from_cstr(text)));
+	return file_sync(op, r->target);
 }
 
 static struct error *make_parents(struct op *op, const struct restoring *r, struct slice path)
@@ -72,9 +67,7 @@ static struct error *restore_last(
 	TRY(file_sync_all(op, r->target));
 	if (r->watch && r->watch->confirm)
 		TRY(r->watch->confirm(op, r->watch->context));
-	if (rename(temporary, path) != 0)
-		return file_fail(op, "name", path);
-	return file_sync(op, r->target);
+	return file_rename(op, temporary, path);
 }
 
 static struct error *restore_files(

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/buf.h"
 #include "base/file.h"
 #include "base/sync.h"
 
@@ -115,17 +116,10 @@ void cql_identity_keep_in(struct cql_identity *identity, const char *path)
 static struct error *write_hosts(
 	struct op *op, const char *path, const struct uuid *hosts, size_t count)
 {
-	const char *new_path = arena_printf(&op->arena, "%s.new", path);
-	FILE *file = fopen(new_path, "we");
-	bool is_written = file != NULL;
-	for (size_t i = 0; i < count && is_written; i++)
-		is_written = fprintf(file, "%s\n", uuid_text(&op->arena, hosts[i])) > 0;
-	is_written = is_written && fflush(file) == 0 && fsync(fileno(file)) == 0;
-	if (file)
-		is_written = fclose(file) == 0 && is_written;
-	if (!is_written || rename(new_path, path) < 0)
-		return op_fail(op, ERR_UNAVAILABLE, "cannot write %s: %s", path, strerror(errno));
-	return file_sync_name(op, path);
+	struct buf text = buf_in(&op->arena);
+	for (size_t i = 0; i < count; i++)
+		buf_printf(&text, "%s\n", uuid_text(&op->arena, hosts[i]));
+	return file_replace(op, path, buf_as_slice(&text));
 }
 
 struct error *cql_identity_save(struct op *op, struct cql_identity *identity)

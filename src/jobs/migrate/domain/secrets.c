@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/text_file.h"
 #include "jobs/migrate/domain/domain_import.h"
 #include "jobs/migrate/files/files.h"
@@ -15,28 +16,14 @@ static const char *path_of(struct op *op, const char *directory, struct uuid run
 	return arena_printf(&op->arena, "%s/" PREFIX "%s", directory, uuid_text(&op->arena, run));
 }
 
-static struct error *sync_directory(struct op *op, const char *directory)
-{
-	const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	struct error *err = fd < 0 || fsync(fd) != 0 ? file_error(op, "sync", directory) : NULL;
-	if (fd >= 0)
-		close(fd);
-	return err;
-}
-
 struct error *import_secret_write(
 	struct op *op, const char *directory, struct uuid run, struct slice secret)
 {
 	const char *path = path_of(op, directory, run);
-	const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	if (fd < 0)
-		return file_error(op, "create", path);
-	errno = ENOSPC; /* the cause of a short write */
-	const bool is_written =
-		write(fd, secret.ptr, secret.len) == (ssize_t)secret.len && fsync(fd) == 0;
-	struct error *err = is_written ? NULL : file_error(op, "write", path);
-	close(fd);
-	return err ? err : sync_directory(op, directory);
+	struct error *err = file_write(op, path, O_CREAT | O_EXCL, secret);
+	if (err && errno == ENOENT)
+		error_reclassify(err, ERR_NOT_FOUND);
+	return err ? err : file_sync(op, directory);
 }
 
 struct error *import_secret_read(
@@ -51,7 +38,7 @@ struct error *import_secret_remove(struct op *op, const char *directory, struct 
 {
 	const char *path = path_of(op, directory, run);
 	return unlink(path) != 0 && errno != ENOENT ? file_error(op, "remove", path)
-						    : sync_directory(op, directory);
+						    : file_sync(op, directory);
 }
 
 struct error *import_secret_list(

@@ -77,7 +77,7 @@ struct error *init_take_config_back(struct op *op, const struct init_plan *plan)
 {
 	const char *path = plan->config_path;
 	const int failed = plan->old_path ? rename(plan->old_path, path) : unlink(path);
-	return failed ? file_fail(op, "take back", path) : NULL;
+	return failed ? file_fail(op, "take back", path) : file_sync_name(op, path);
 }
 
 /* The server reads the file through its group, and cannot change it. */
@@ -93,13 +93,10 @@ static struct error *share(
 struct error *init_write_file(struct op *op, const struct init_plan *plan, const char *path,
 	const char *text, mode_t mode)
 {
-	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	if (fd < 0)
-		return file_fail(op, "create", path);
-	bool is_written = dprintf(fd, "%s\n", text) > 0 && fsync(fd) == 0;
-	struct error *err = is_written ? file_sync_name(op, path) : file_fail(op, "write", path);
-	close(fd);
-	return err ? err : share(op, plan, path, mode);
+	TRY(file_write(op, path, O_CREAT | O_EXCL,
+		slice_from_cstr(arena_printf(&op->arena, "%s\n", text))));
+	TRY(file_sync_name(op, path));
+	return share(op, plan, path, mode);
 }
 
 static struct error *make_folder(struct op *op, const struct init_plan *plan, const char *path)
@@ -309,13 +306,7 @@ struct error *init_write_config(struct op *op, struct init_plan *plan)
 
 static struct error *add_settings(struct op *op, const struct init_plan *plan, const char *text)
 {
-	int fd = open(plan->config_path, O_WRONLY | O_APPEND | O_CLOEXEC);
-	if (fd < 0)
-		return file_fail(op, "open", plan->config_path);
-	bool is_written = dprintf(fd, "%s", text) > 0 && fsync(fd) == 0;
-	struct error *err = is_written ? NULL : file_fail(op, "write", plan->config_path);
-	close(fd);
-	return err;
+	return file_write(op, plan->config_path, O_APPEND, slice_from_cstr(text));
 }
 
 /* The file of --stores may have the section already, and YAML tools keep only one of two. */
@@ -346,8 +337,7 @@ static struct error *add_to_section(
 	const char *temporary = arena_printf(&op->arena, "%s.%d", path, getpid());
 	TRY(init_write_file(op, plan, temporary,
 		arena_cstr(&op->arena, slice_trim(buf_as_slice(&text))), 0644));
-	return rename(temporary, path) == 0 ? file_sync_name(op, path)
-					    : file_fail(op, "replace", path);
+	return file_rename(op, temporary, path);
 }
 
 struct error *init_turn_validation_off(struct op *op, const struct init_plan *plan)

@@ -306,19 +306,6 @@ struct error *import_manifest_add(struct op *op, struct import_manifest *manifes
 			unless_equal(entry->key.sha256, entry->sha256), "replaces", replaces));
 }
 
-static bool replace_file(struct op *op, const char *path, const json_t *content)
-{
-	const char *temporary = arena_printf(&op->arena, "%s.new", path);
-	if (unlink(temporary) != 0 && errno != ENOENT)
-		return false;
-	FILE *file = fopen(temporary, "wxe");
-	if (!file)
-		return false;
-	bool is_written =
-		json_dumpf(content, file, 0) == 0 && fflush(file) == 0 && fsync(fileno(file)) == 0;
-	return fclose(file) == 0 && is_written && rename(temporary, path) == 0;
-}
-
 struct error *import_manifest_set_incomplete(struct op *op, struct import_manifest *manifest,
 	struct manifest_origin *origin, bool is_incomplete)
 {
@@ -331,11 +318,17 @@ struct error *import_manifest_set_incomplete(struct op *op, struct import_manife
 	for (const struct manifest_origin *each = manifest->origins; each; each = each->next)
 		if (each->is_incomplete)
 			json_array_append_new(origins, origin_json(each));
-	bool is_done = json_array_size(origins) ? replace_file(op, path, origins)
-						: unlink(path) == 0 || errno == ENOENT;
-	struct error *err = is_done ? file_sync_name(op, path)
-				    : op_fail(op, ERR_UNAVAILABLE, "cannot write %s: %s", path,
-					      strerror(errno));
+	struct error *err;
+	if (json_array_size(origins)) {
+		char *text = json_dumps(origins, 0);
+		err = text ? file_replace(op, path, slice_from_cstr(text))
+			   : file_fail(op, "write", path);
+		free(text);
+	} else if (unlink(path) == 0 || errno == ENOENT) {
+		err = file_sync_name(op, path);
+	} else {
+		err = file_fail(op, "write", path);
+	}
 	json_decref(origins);
 	return err;
 }

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "base/log.h"
 #include "base/metric.h"
 
@@ -90,7 +91,7 @@ struct error *fts5_replace(struct op *op, struct fts5 *fts5, struct fts5_file *f
 	if (rename(from, to) < 0)
 		return op_fail(op, ERR_UNAVAILABLE, "%s: %s", to, strerror(errno));
 	unlink_file(beside, by);
-	return NULL;
+	return file_sync_name(op, to);
 }
 
 static struct error *make_folder(struct op *op, const char *path)
