@@ -36,6 +36,7 @@ sources += files(
   'setting.c',
   'shortage.c',
   'slice.c',
+  'socket_wait.c',
   'suspects.c',
   'sync.c',
   'text_file.c',

@@ -3,7 +3,6 @@
 #include "wire/milter/link.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -13,6 +12,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/host.h"
+#include "base/socket_wait.h"
 
 bool milter_address_parse(
 	struct arena *arena, struct slice text, struct milter_address *ret_address)
@@ -35,32 +35,10 @@ bool milter_address_parse(
 	       (parts.host.len && slice_find_char(parts.host, ':') == parts.host.len);
 }
 
-static uint64_t deadline_of(const struct op *op, const struct milter_link *link)
-{
-	uint64_t left_ns = op_time_left_ns(op);
-	return clock_monotonic_ns() + MIN_OF(link->timeout_ns, left_ns);
-}
-
 static struct error *lost(struct op *op, int number)
 {
 	return op_fail(op, ERR_UNAVAILABLE, "%s",
 		number ? strerror(number) : "the milter closed the connection");
-}
-
-static struct error *wait_for(
-	struct op *op, const struct milter_link *link, short events, uint64_t deadline_ns)
-{
-	for (;;) {
-		uint64_t now = clock_monotonic_ns();
-		if (now >= deadline_ns)
-			return op_fail(op, ERR_TIMEOUT, "timed out");
-		struct pollfd fd = {.fd = link->fd, .events = events};
-		uint64_t ms = (deadline_ns - now) / NS_PER_MS + 1;
-		if (poll(&fd, 1, (int)MIN_OF(ms, INT_MAX)) < 0 && errno != EINTR)
-			return lost(op, errno);
-		if (fd.revents)
-			return NULL;
-	}
 }
 
 /* A Unix socket with a full backlog fails at once unless connect() may block, so the socket is a
@@ -111,13 +89,13 @@ struct error *milter_link_open(struct op *op, const struct milter_address *addre
 
 static struct error *send_all(struct op *op, const struct milter_link *link, struct slice bytes)
 {
-	uint64_t deadline_ns = deadline_of(op, link);
+	struct socket_wait wait = socket_wait_begin(op, link->timeout_ns);
 	while (bytes.len) {
 		ssize_t sent = send(link->fd, bytes.ptr, bytes.len, MSG_NOSIGNAL | MSG_DONTWAIT);
 		if (sent >= 0)
 			bytes = slice_from(bytes, (size_t)sent);
 		else if (errno == EAGAIN || errno == EINTR)
-			TRY(wait_for(op, link, POLLOUT, deadline_ns));
+			TRY(socket_wait_for(op, &wait, link->fd, POLLOUT, -1));
 		else
 			return lost(op, errno);
 	}
@@ -137,10 +115,10 @@ struct error *milter_link_send(
 
 /* It waits before each read, so a milter that never pauses meets the deadline too. */
 static struct error *receive(struct op *op, const struct milter_link *link, char *into,
-	size_t length, uint64_t deadline_ns)
+	size_t length, struct socket_wait *wait)
 {
 	for (size_t done = 0; done < length;) {
-		TRY(wait_for(op, link, POLLIN, deadline_ns));
+		TRY(socket_wait_for(op, wait, link->fd, POLLIN, -1));
 		ssize_t got = recv(link->fd, into + done, length - done, MSG_DONTWAIT);
 		if (got > 0)
 			done += (size_t)got;
@@ -155,16 +133,16 @@ struct error *milter_link_read(
 {
 	struct arena_mark mark = arena_mark(&op->arena);
 	for (;;) {
-		uint64_t deadline_ns = deadline_of(op, link);
+		struct socket_wait wait = socket_wait_begin(op, link->timeout_ns);
 		char head[4];
-		TRY(receive(op, link, head, sizeof(head), deadline_ns));
+		TRY(receive(op, link, head, sizeof(head), &wait));
 		struct reader reader = reader_of(slice_of(head, sizeof(head)));
 		uint32_t length = reader_u32(&reader);
 		if (!length || length > MILTER_PACKET_MAX)
 			return op_fail(op, ERR_UNAVAILABLE,
 				"invalid packet length %u; check that this is a milter", length);
 		char *packet = arena_alloc_raw(&op->arena, length);
-		TRY(receive(op, link, packet, length, deadline_ns));
+		TRY(receive(op, link, packet, length, &wait));
 		if (!milter_reply_parse(slice_of(packet, length), ret_reply))
 			return op_fail(op, ERR_UNAVAILABLE, "malformed packet of type 0x%02x",
 				(uint8_t)packet[0]);

@@ -3,15 +3,14 @@
 #include "wire/smtp/link.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/shortage.h"
+#include "base/socket_wait.h"
 
 #define OUTPUT_SIZE KIB(16) /* one TLS record */
 #define BLOCK_SIZE KIB(64)  /* must be sent within one timeout */
@@ -26,41 +25,6 @@ struct smtp_link {
 	char output[OUTPUT_SIZE];
 };
 
-struct wait {
-	uint64_t deadline_ns, grace_ns;
-	bool is_cancelled;
-};
-
-static struct wait wait_of(const struct op *op, uint64_t timeout_ns)
-{
-	uint64_t left_ns = op_time_left_ns(op);
-	return (struct wait){.deadline_ns = clock_monotonic_ns() + MIN_OF(timeout_ns, left_ns)};
-}
-
-static struct error *wait_on(
-	struct op *op, const struct smtp_link *link, int fd, short events, struct wait *wait)
-{
-	for (;;) {
-		uint64_t now = clock_monotonic_ns();
-		if (now >= wait->deadline_ns)
-			return wait->is_cancelled
-				       ? op_fail(op, ERR_CANCELLED, "the server is shutting down")
-				       : op_fail(op, ERR_TIMEOUT, "timed out");
-		struct pollfd fds[] = {{.fd = fd, .events = events},
-			{.fd = wait->is_cancelled ? -1 : link->cancel_fd, .events = POLLIN}};
-		uint64_t ms = (wait->deadline_ns - now) / NS_PER_MS + 1;
-		if (poll(fds, ARRAY_SIZE(fds), (int)MIN_OF(ms, INT_MAX)) < 0 && errno != EINTR)
-			return op_fail(op, ERR_UNAVAILABLE, "poll: %s", strerror(errno));
-		if (fds[1].revents) {
-			wait->is_cancelled = true;
-			now = clock_monotonic_ns();
-			wait->deadline_ns = MIN_OF(wait->deadline_ns, now + wait->grace_ns);
-		} else if (fds[0].revents) {
-			return NULL;
-		}
-	}
-}
-
 /* The socket to a tunnel does not tell whether the peer or the child is at fault. */
 static struct error *explain(struct op *op, struct smtp_link *link, struct error *err)
 {
@@ -68,9 +32,9 @@ static struct error *explain(struct op *op, struct smtp_link *link, struct error
 }
 
 static struct error *wait_for(
-	struct op *op, struct smtp_link *link, short events, struct wait *wait)
+	struct op *op, struct smtp_link *link, short events, struct socket_wait *wait)
 {
-	return explain(op, link, wait_on(op, link, link->fd, events, wait));
+	return explain(op, link, socket_wait_for(op, wait, link->fd, events, link->cancel_fd));
 }
 
 static struct error *lost(struct op *op, int number)
@@ -80,8 +44,8 @@ static struct error *lost(struct op *op, int number)
 }
 
 /* After a call that made no progress: waits until it can be repeated, or explains the failure. */
-static struct error *await(
-	struct op *op, struct smtp_link *link, ssize_t result, short events, struct wait *wait)
+static struct error *await(struct op *op, struct smtp_link *link, ssize_t result, short events,
+	struct socket_wait *wait)
 {
 	int number = errno;
 	if (!link->ssl) {
@@ -118,7 +82,7 @@ static struct error *connect_socket(
 	if (connect(link->fd, &options->address.any, address_size(&options->address)) &&
 		errno != EINPROGRESS)
 		return lost(op, errno);
-	struct wait wait = wait_of(op, options->connect_timeout_ns);
+	struct socket_wait wait = socket_wait_begin(op, options->connect_timeout_ns);
 	TRY(wait_for(op, link, POLLOUT, &wait));
 	int failure = 0;
 	socklen_t size = sizeof(failure);
@@ -158,8 +122,9 @@ struct error *smtp_link_start_tunnel(struct op *op, struct smtp_link *link,
 	TRY(end_plain_text(op, link));
 	TRY(tunnel_open(op, peer, &link->fd, &link->tunnel));
 
-	struct wait wait = wait_of(op, link->timeout_ns);
-	TRY(explain(op, link, wait_on(op, link, link->tunnel.child.channel, POLLIN, &wait)));
+	struct socket_wait wait = socket_wait_begin(op, link->timeout_ns);
+	TRY(explain(op, link,
+		socket_wait_for(op, &wait, link->tunnel.child.channel, POLLIN, link->cancel_fd)));
 	return tunnel_verdict(op, &link->tunnel, ret_fault);
 }
 
@@ -170,7 +135,7 @@ struct error *smtp_link_start_tls(struct op *op, struct smtp_link *link, SSL *ss
 	TRY(err);
 	if (!SSL_set_fd(ssl, link->fd))
 		return op_fail(op, ERR_INTERNAL, "OpenSSL is out of memory");
-	struct wait wait = wait_of(op, link->timeout_ns);
+	struct socket_wait wait = socket_wait_begin(op, link->timeout_ns);
 	for (;;) {
 		ERR_clear_error();
 		errno = 0;
@@ -192,7 +157,7 @@ static ssize_t send_some(struct smtp_link *link, struct slice bytes)
 
 static struct error *send_block(struct op *op, struct smtp_link *link, struct slice bytes)
 {
-	struct wait wait = wait_of(op, link->timeout_ns);
+	struct socket_wait wait = socket_wait_begin(op, link->timeout_ns);
 	while (bytes.len) {
 		ssize_t sent = send_some(link, bytes);
 		if (sent > 0)
@@ -221,7 +186,7 @@ struct error *smtp_link_write(struct op *op, struct smtp_link *link, struct slic
 	return NULL;
 }
 
-static struct error *receive(struct op *op, struct smtp_link *link, struct wait *wait)
+static struct error *receive(struct op *op, struct smtp_link *link, struct socket_wait *wait)
 {
 	link->input_end -= link->input_start;
 	memmove(link->input, link->input + link->input_start, link->input_end);
@@ -248,7 +213,7 @@ static struct error *receive(struct op *op, struct smtp_link *link, struct wait 
 struct error *smtp_link_read_within(struct op *op, struct smtp_link *link, uint64_t timeout_ns,
 	uint64_t grace_ns, struct smtp_response *ret_response)
 {
-	struct wait wait = wait_of(op, timeout_ns);
+	struct socket_wait wait = socket_wait_begin(op, timeout_ns);
 	wait.grace_ns = grace_ns;
 	for (;;) {
 		struct slice input = slice_of(
@@ -280,7 +245,7 @@ struct error *smtp_link_read(
 struct error *smtp_link_read_bytes(struct op *op, struct smtp_link *link, struct slice *ret_bytes)
 {
 	TRY(smtp_link_flush(op, link));
-	struct wait wait = wait_of(op, link->timeout_ns);
+	struct socket_wait wait = socket_wait_begin(op, link->timeout_ns);
 	if (link->input_start == link->input_end)
 		TRY(receive(op, link, &wait));
 	*ret_bytes = slice_of(link->input + link->input_start, link->input_end - link->input_start);
