@@ -5,6 +5,7 @@
 
 #include "admin/admin_fields.h"
 
+#include "base/utf8.h"
 #include "base/uuid.h"
 
 #define UUID_PATTERN "^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$"
@@ -18,14 +19,6 @@ static uint64_t max_of_field(const struct admin_field *field)
 }
 
 /* ---- Validation ---- */
-
-static uint64_t count_characters(struct slice text)
-{
-	uint64_t count = 0;
-	for (size_t i = 0; i < text.len; i++)
-		count += ((uint8_t)AT(text, i) & 0xc0) != 0x80;
-	return count;
-}
 
 static struct error *check_choice(struct op *op, const struct admin_field *field, struct slice text)
 {
@@ -86,7 +79,7 @@ struct error *admin_check_text(struct op *op, const struct admin_field *field, s
 	case ADMIN_BASE64:
 		return op_fail(op, ERR_INVALID, "\"%s\" cannot be a query parameter", field->name);
 	}
-	uint64_t length = count_characters(text);
+	uint64_t length = utf8_count(text);
 	if (length < field->min || length > max_of_field(field))
 		return op_fail(op, ERR_INVALID, "\"%s\" must be %llu to %llu characters long",
 			field->name, (unsigned long long)field->min,

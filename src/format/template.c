@@ -41,9 +41,7 @@ const char *template_check(struct arena *arena, struct slice text, const char *c
 
 static void append_safely(struct buf *out, struct slice value)
 {
-	size_t length = MIN_OF(value.len, (size_t)VALUE_MAX);
-	while (length && length < value.len && ((uint8_t)AT(value, length) & 0xc0) == 0x80)
-		length--;
+	const size_t length = slice_truncate_utf8(value, VALUE_MAX).len;
 	bool is_utf8 = utf8_is_valid(slice_range(value, 0, length));
 	for (size_t i = 0; i < length; i++) {
 		unsigned char c = (unsigned char)AT(value, i);

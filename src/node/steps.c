@@ -22,9 +22,7 @@ void steps_record_detail(const struct op *op, struct uuid account, const char *s
 {
 	struct step_event note = {
 		.op = op->id, .account = account, .step = step, .outcome = outcome};
-	size_t length = MIN_OF(detail.len, sizeof(note.detail) - 1);
-	while (length && length < detail.len && (AT(detail, length) & 0xc0) == 0x80)
-		length--;
+	const size_t length = slice_truncate_utf8(detail, sizeof(note.detail) - 1).len;
 	for (size_t i = 0; i < length; i++)
 		note.detail[i] = (unsigned char)AT(detail, i) < ' ' ? ' ' : AT(detail, i);
 	steps_record(&note);

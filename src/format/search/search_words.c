@@ -15,6 +15,7 @@
 #include <unicode/utf8.h>
 
 #include "base/buf.h"
+#include "base/utf8.h"
 
 /* Minimum lengths of a query word for inexact matches. Shorter words would match too much. */
 #define NEAR_CHARACTERS_MIN 4
@@ -254,17 +255,9 @@ void search_words_ask(struct arena *arena, struct slice folded, struct search_wo
 
 /* ---- Similarity ---- */
 
-static size_t count_characters(struct slice word)
-{
-	size_t count = 0;
-	for (size_t i = 0; i < word.len; i++)
-		count += ((unsigned char)AT(word, i) & 0xc0) != 0x80;
-	return count;
-}
-
 unsigned search_word_edits(struct slice wanted)
 {
-	size_t characters = count_characters(wanted);
+	size_t characters = utf8_count(wanted);
 	return (characters >= NEAR_CHARACTERS_MIN) + (characters >= FAR_CHARACTERS_MIN);
 }
 
@@ -272,7 +265,7 @@ bool search_word_may_begin(struct slice wanted)
 {
 	size_t end;
 	return wanted.len && (character_at(wanted, 0, &end) >= IDEOGRAPHS_BEGIN ||
-				     count_characters(wanted) >= BEGINNING_CHARACTERS_MIN);
+				     utf8_count(wanted) >= BEGINNING_CHARACTERS_MIN);
 }
 
 static size_t spell(struct slice word, UChar32 *ret_characters)

@@ -1,23 +1,14 @@
 /* Resolves what is inside a script's strings: encoded characters (RFC 5228 2.4.2.4) and the names
  * of variables (RFC 5229 3, RFC 6609 3.4). */
 
-#include <unicode/utf8.h>
-
 #include "base/buf.h"
 #include "base/hex.h"
+#include "base/utf8.h"
 #include "format/sieve/compiler.h"
 #include "format/sieve/values.h"
 
 #define VARIABLE_NAME_MAX 64
 #define CODE_POINT_MAX 0x10ffff
-
-static void append_code_point(struct buf *out, uint32_t code)
-{
-	char bytes[U8_MAX_LENGTH];
-	int32_t len = 0;
-	U8_APPEND_UNSAFE(bytes, len, code);
-	buf_append(out, slice_of(bytes, (size_t)len));
-}
 
 /* Decodes the "${hex:...}" or "${unicode:...}" at the start of the text and returns its length. 0:
  * there is none, and the caller must drop what was appended. */
@@ -44,7 +35,7 @@ static size_t decode_sequence(struct slice text, struct buf *out, bool *ret_is_o
 		else if (code > CODE_POINT_MAX || U_IS_SURROGATE(code))
 			*ret_is_out_of_range = true;
 		else
-			append_code_point(out, code);
+			utf8_append(out, code);
 	}
 }
 

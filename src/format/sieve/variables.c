@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/hex.h"
+#include "base/utf8.h"
 #include "format/sieve/run.h"
 
 #define PIECE_COST 10
@@ -114,10 +115,7 @@ static struct slice encode_url(struct arena *arena, struct slice value)
 
 static struct slice length_of(struct arena *arena, struct slice value)
 {
-	size_t count = 0;
-	for (size_t i = 0; i < value.len; i++)
-		count += (AT(value, i) & 0xc0) != 0x80;
-	return slice_from_cstr(arena_printf(arena, "%zu", count));
+	return slice_from_cstr(arena_printf(arena, "%zu", utf8_count(value)));
 }
 
 /* Applies the modifiers in the order of their precedence. */

@@ -8,17 +8,10 @@
 #include <unicode/utf8.h>
 
 #include "base/buf.h"
+#include "base/utf8.h"
 
 /* The longest decomposition, of U+FDFA, has 18 units. */
 #define DECOMPOSITION_MAX 32
-
-static void append_character(struct buf *out, UChar32 c)
-{
-	char bytes[U8_MAX_LENGTH];
-	int32_t len = 0;
-	U8_APPEND_UNSAFE(bytes, len, c);
-	buf_append(out, slice_of(bytes, (size_t)len));
-}
 
 /* RFC 5051 2: the decomposition is not titlecased again. */
 static void append_decomposed(struct buf *out, UChar32 c)
@@ -28,12 +21,12 @@ static void append_decomposed(struct buf *out, UChar32 c)
 	const UNormalizer2 *form = unorm2_getNFKDInstance(&status);
 	int32_t count = unorm2_getDecomposition(form, c, units, DECOMPOSITION_MAX, &status);
 	if (U_FAILURE(status) || count < 0) {
-		append_character(out, c);
+		utf8_append(out, c);
 		return;
 	}
 	for (int32_t at = 0; at < count;) {
 		U16_NEXT(units, at, count, c);
-		append_character(out, c);
+		utf8_append(out, c);
 	}
 }
 

@@ -4,6 +4,7 @@
 #include <unicode/utf8.h>
 
 #include "base/buf.h"
+#include "base/utf8.h"
 #include "format/search/find_text.h"
 
 /* The limit is large because style sheets may come before the first word. */
@@ -22,14 +23,6 @@ static bool is_blank(UChar32 c)
 static bool is_padding(UChar32 c, bool stands_alone)
 {
 	return stands_alone && u_hasBinaryProperty(c, UCHAR_DEFAULT_IGNORABLE_CODE_POINT);
-}
-
-static void append_character(struct buf *out, UChar32 c)
-{
-	char bytes[U8_MAX_LENGTH];
-	int32_t len = 0;
-	U8_APPEND_UNSAFE(bytes, len, c);
-	buf_append(out, slice_of(bytes, (size_t)len));
 }
 
 static struct slice first_words(struct arena *arena, struct slice text, size_t *ret_unread)
@@ -51,7 +44,7 @@ static struct slice first_words(struct arena *arena, struct slice text, size_t *
 		if (count == PREVIEW_CHARACTERS_MAX)
 			break;
 		is_apart = false;
-		append_character(&out, c);
+		utf8_append(&out, c);
 		count++;
 	}
 	*ret_unread = text.len - (size_t)at;

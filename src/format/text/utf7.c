@@ -3,6 +3,8 @@
 #include <unicode/utf16.h>
 #include <unicode/utf8.h>
 
+#include "base/utf8.h"
+
 static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+,";
 
 static int digit_of(char c)
@@ -16,14 +18,6 @@ static bool is_direct(UChar32 c)
 	return c >= 0x20 && c <= 0x7e;
 }
 
-static void append_utf8(struct buf *out, UChar32 c)
-{
-	char *at = buf_reserve(out, 4);
-	int32_t len = 0;
-	U8_APPEND_UNSAFE(at, len, c);
-	out->len += (size_t)len;
-}
-
 struct unit_state {
 	uint16_t high; /* a pending high surrogate, or 0 */
 };
@@ -34,7 +28,7 @@ static bool take_unit(struct buf *out, struct unit_state *state, uint16_t unit)
 	if (state->high) {
 		if (!U16_IS_TRAIL(unit))
 			return false;
-		append_utf8(out, U16_GET_SUPPLEMENTARY(state->high, unit));
+		utf8_append(out, U16_GET_SUPPLEMENTARY(state->high, unit));
 		state->high = 0;
 		return true;
 	}
@@ -43,7 +37,7 @@ static bool take_unit(struct buf *out, struct unit_state *state, uint16_t unit)
 	if (U16_IS_LEAD(unit))
 		state->high = unit;
 	else
-		append_utf8(out, unit);
+		utf8_append(out, unit);
 	return true;
 }
 

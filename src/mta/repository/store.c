@@ -41,10 +41,7 @@ struct slice repository_encode(struct arena *arena, const struct repository_mail
 /* Does not split a UTF-8 sequence. */
 static struct slice shortened(struct slice text)
 {
-	size_t length = MIN_OF(text.len, (size_t)TEXT_MAX);
-	while (length && length < text.len && ((uint8_t)AT(text, length) & 0xc0) == 0x80)
-		length--;
-	return slice_range(text, 0, length);
+	return slice_truncate_utf8(text, TEXT_MAX);
 }
 
 static struct slice subject_of(struct arena *arena, struct slice content)

@@ -149,9 +149,7 @@ struct error *recorder_forget(
 struct slice recorder_text(struct arena *arena, struct slice bytes, size_t max)
 {
 	struct slice text = bytes.len ? charset_decode(arena, SLICE("utf-8"), bytes) : SLICE("");
-	size_t len = MIN_OF(text.len, max);
-	while (len && len < text.len && ((unsigned char)AT(text, len) & 0xc0) == 0x80)
-		len--;
+	const size_t len = slice_truncate_utf8(text, max).len;
 	char *copy = arena_cstr(arena, slice_range(text, 0, len));
 	for (size_t i = 0; i < len; i++)
 		if ((unsigned char)copy[i] < ' ' || copy[i] == 0x7f)

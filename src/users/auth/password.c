@@ -12,6 +12,7 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
+#include "base/utf8.h"
 #include "users/auth/argon.h"
 #include "users/auth/foreign_hash.h"
 #include "base/digest.h"
@@ -169,10 +170,7 @@ struct error *password_adopt(
 
 struct error *password_check_length(struct op *op, struct slice password)
 {
-	uint64_t characters = 0;
-	for (size_t i = 0; i < password.len; i++)
-		characters += ((uint8_t)AT(password, i) & 0xc0) != 0x80;
-	if (characters < config.min_length)
+	if (utf8_count(password) < config.min_length)
 		return op_fail(op, ERR_INVALID, "a password must have at least %llu characters",
 			(unsigned long long)config.min_length);
 	return NULL;

@@ -2,6 +2,7 @@
 
 #include "base/ascii.h"
 #include "base/hex.h"
+#include "base/utf8.h"
 
 #define NAME_MAX_LENGTH 128
 
@@ -86,25 +87,6 @@ static enum xml_event open_element(struct xml *xml, struct slice tag)
 	return XML_OPEN;
 }
 
-static void append_utf8(struct buf *out, uint32_t code)
-{
-	if (code < 0x80) {
-		buf_append_char(out, (char)code);
-	} else if (code < 0x800) {
-		buf_u8(out, (uint8_t)(0xc0 | code >> 6));
-		buf_u8(out, (uint8_t)(0x80 | (code & 0x3f)));
-	} else if (code < 0x10000) {
-		buf_u8(out, (uint8_t)(0xe0 | code >> 12));
-		buf_u8(out, (uint8_t)(0x80 | (code >> 6 & 0x3f)));
-		buf_u8(out, (uint8_t)(0x80 | (code & 0x3f)));
-	} else {
-		buf_u8(out, (uint8_t)(0xf0 | code >> 18));
-		buf_u8(out, (uint8_t)(0x80 | (code >> 12 & 0x3f)));
-		buf_u8(out, (uint8_t)(0x80 | (code >> 6 & 0x3f)));
-		buf_u8(out, (uint8_t)(0x80 | (code & 0x3f)));
-	}
-}
-
 /* "#38" or "#x26" */
 static bool parse_character(struct slice entity, uint32_t *ret_code)
 {
@@ -138,7 +120,7 @@ static bool append_entity(struct buf *out, struct slice entity)
 	uint32_t code;
 	if (!slice_starts_with(entity, SLICE("#")) || !parse_character(entity, &code))
 		return false;
-	append_utf8(out, code);
+	utf8_append(out, code);
 	return true;
 }
 

@@ -106,9 +106,7 @@ const char *safe_media_type(struct arena *arena, struct slice text)
 /* Without control characters, separators of paths and a leading dot. */
 static struct slice safe_file_name(struct arena *arena, struct slice name)
 {
-	size_t len = MIN_OF(name.len, (size_t)FILE_NAME_MAX);
-	while (len && len < name.len && ((uint8_t)AT(name, len) & 0xc0) == 0x80)
-		len--;
+	const size_t len = slice_truncate_utf8(name, FILE_NAME_MAX).len;
 	char *safe = arena_cstr(arena, slice_range(name, 0, len));
 	for (size_t i = 0; i < len; i++)
 		if ((uint8_t)safe[i] < ' ' || strchr("/\\:\"\x7f", safe[i]) ||

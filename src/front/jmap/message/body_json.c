@@ -179,9 +179,7 @@ static size_t open_tag_start(struct slice html)
 /* The text is longer than `most`. */
 static struct slice truncated(struct slice text, size_t most, bool is_html)
 {
-	while (most && ((uint8_t)AT(text, most) & 0xc0) == 0x80)
-		most--;
-	text = slice_range(text, 0, most);
+	text = slice_truncate_utf8(text, most);
 	return is_html ? slice_range(text, 0, open_tag_start(text)) : text;
 }
 
