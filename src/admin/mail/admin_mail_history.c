@@ -3,10 +3,10 @@
 #include "admin/mail/admin_mail_history.h"
 
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/time_text.h"
 #include "mail/undo/journal.h"
 
 /* The commit comes before the entry of the mail log, and may have been on another node. */
@@ -47,11 +47,8 @@ static bool is_about(const struct journal_event *event, struct message_id messag
 
 static void put_step(struct buf *out, const struct journal_event *event)
 {
-	time_t seconds = (time_t)(event->at_us / US_PER_S);
-	struct tm parts;
-	char when[32] = "";
-	if (gmtime_r(&seconds, &parts))
-		(void)strftime(when, sizeof(when), "%Y-%m-%d at %H:%M UTC", &parts);
+	const char *when = time_text_utc(
+		out->arena, "%Y-%m-%d at %H:%M UTC", (int64_t)(event->at_us / US_PER_S));
 	buf_printf(out, ". %s " SLICE_FMT " on %s by %s", words_of(event),
 		SLICE_ARG(event->target.len ? event->target : event->folder), when,
 		actor_text(out->arena, &event->actor));

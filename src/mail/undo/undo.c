@@ -3,9 +3,9 @@
 #include "mail/undo/undo.h"
 
 #include <stdarg.h>
-#include <time.h>
 
 #include "base/clock.h"
+#include "base/time_text.h"
 #include "mail/store/account/mover.h"
 #include "mail/undo/actors.h"
 #include "mail/undo/internal.h"
@@ -30,12 +30,7 @@ void undo_add_line(struct undoing *u, enum undo_line_kind kind, const char *form
 
 static const char *time_text(struct arena *arena, uint64_t at_us)
 {
-	time_t seconds = (time_t)(at_us / US_PER_S);
-	struct tm parts;
-	char text[32] = "";
-	if (gmtime_r(&seconds, &parts))
-		(void)strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S UTC", &parts);
-	return arena_printf(arena, "%s", text);
+	return time_text_utc(arena, "%Y-%m-%d %H:%M:%S UTC", (int64_t)(at_us / US_PER_S));
 }
 
 void undo_add_kept(struct op *op, struct undoing *u, const char *what, const struct author *later)

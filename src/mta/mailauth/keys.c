@@ -1,9 +1,8 @@
 /* Stores DKIM keys. Each change is one CAS on the domain's partition. */
 
-#include <time.h>
-
 #include "base/clock.h"
 #include "base/random.h"
+#include "base/time_text.h"
 #include "format/text/encoding.h"
 #include "mta/mailauth/signer_private.h"
 #include "storage/schema/directory.h"
@@ -170,12 +169,9 @@ bool dkim_selector_is_valid(struct slice selector)
 /* Random, because resolvers may still cache the record of a removed key. */
 static struct slice choose_selector(struct arena *arena, const struct dkim_key *key)
 {
-	time_t now = (time_t)(key->created_us / US_PER_S);
-	struct tm date;
-	gmtime_r(&now, &date);
-	return slice_from_cstr(arena_printf(arena, "%s-%04d%02d%02d-%04x",
-		dkim_algorithm_name(key->algorithm), date.tm_year + 1900, date.tm_mon + 1,
-		date.tm_mday, (unsigned)random_below(0x10000)));
+	const char *day = time_text_utc(arena, "%Y%m%d", (int64_t)(key->created_us / US_PER_S));
+	return slice_from_cstr(arena_printf(arena, "%s-%s-%04x",
+		dkim_algorithm_name(key->algorithm), day, (unsigned)random_below(0x10000)));
 }
 
 static struct error *add_key(struct op *op, struct key_set *set, void *context)

@@ -1,9 +1,9 @@
 #include "programs/holdfastd/advice.h"
 
-#include <time.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/time_text.h"
 #include "storage/consistency/levels.h"
 #include "net/net.h"
 
@@ -12,11 +12,7 @@ const char *advice_on_end(struct arena *arena, uint64_t end_us)
 	uint64_t now_us = clock_realtime_us();
 	if (!end_us)
 		return NULL;
-	time_t seconds = (time_t)(end_us / US_PER_S);
-	struct tm end;
-	char date[16] = "";
-	if (gmtime_r(&seconds, &end))
-		strftime(date, sizeof(date), "%Y-%m-%d", &end);
+	const char *date = time_text_utc(arena, "%Y-%m-%d", (int64_t)(end_us / US_PER_S));
 	return arena_printf(arena, "%s on %s", end_us <= now_us ? "expired" : "expires", date);
 }
 

@@ -3,11 +3,11 @@
  * byte. */
 
 #include <stdlib.h>
-#include <time.h>
 
 #include <openssl/core_names.h>
 
 #include "base/hex.h"
+#include "base/time_text.h"
 #include "wire/s3/s3_private.h"
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
@@ -115,10 +115,7 @@ size_t s3_sign(struct arena *arena, struct s3 *s3, const struct s3_request *requ
 	const char **headers, size_t count, uint64_t now_s)
 {
 	uint8_t digest[SHA256_SIZE];
-	char when[sizeof("20130524T000000Z")];
-	struct tm utc;
-	gmtime_r(&(time_t){(time_t)now_s}, &utc);
-	strftime(when, sizeof(when), "%Y%m%dT%H%M%SZ", &utc);
+	const char *when = time_text_utc(arena, "%Y%m%dT%H%M%SZ", (int64_t)now_s);
 	if (!request->sha256.len)
 		sha256_of(SLICE(""), digest);
 	const char *body_hash = hex_format(

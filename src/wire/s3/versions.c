@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/time_text.h"
 
 /* Replaces the page with the one that follows it. */
 static struct error *next_page(
@@ -121,10 +122,8 @@ struct error *s3_extend_retention(
 	const time_t until = (time_t)(clock_realtime_us() / US_PER_S + retention.days * 86400);
 	uint8_t digest[SHA256_SIZE];
 	uint64_t present_us;
-	struct tm parts;
-	char date[32];
-	if (!gmtime_r(&until, &parts) ||
-		!strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%SZ", &parts))
+	const char *date = time_text_utc(&op->arena, "%Y-%m-%dT%H:%M:%SZ", until);
+	if (!*date)
 		return op_fail(op, ERR_INVALID, "the retention period is too long");
 	TRY(read_retention(op, s3, key, &present_us));
 	if (present_us / US_PER_S >= (uint64_t)until)

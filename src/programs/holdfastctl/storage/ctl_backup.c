@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
-#include <time.h>
 
+#include "base/time_text.h"
 #include "programs/holdfastctl/ctl_progress.h"
 #include "node/disk_room.h"
 #include "programs/holdfastctl/help.h"
@@ -125,11 +125,7 @@ static json_t *manifest_json(const struct backup_manifest *manifest)
 /* A backup's id is its time in UTC, to the microsecond, so ids sort chronologically. */
 static const char *id_of(struct arena *arena, uint64_t taken_us)
 {
-	time_t seconds = (time_t)(taken_us / US_PER_S);
-	struct tm parts;
-	char text[32];
-	gmtime_r(&seconds, &parts);
-	strftime(text, sizeof(text), "%Y%m%dT%H%M%S", &parts);
+	const char *text = time_text_utc(arena, "%Y%m%dT%H%M%S", (int64_t)(taken_us / US_PER_S));
 	return arena_printf(arena, "%s.%06uZ", text, (unsigned)(taken_us % US_PER_S));
 }
 

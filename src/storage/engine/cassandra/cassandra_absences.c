@@ -1,8 +1,7 @@
 #include "storage/engine/cassandra/cassandra_absences.h"
 
-#include <time.h>
-
 #include "base/buf.h"
+#include "base/time_text.h"
 
 #define HOSTS_MAX 4096
 #define DAY_S 86400
@@ -75,11 +74,8 @@ static const char *advise_on_absent(
 			"for %llu days)",
 			(unsigned long long)(view->grace_s / DAY_S));
 
-	const time_t end = (time_t)(absence->since_s + view->grace_s);
-	struct tm parts = {0};
-	char date[32] = "";
-	(void)gmtime_r(&end, &parts);
-	(void)strftime(date, sizeof(date), "%Y-%m-%d %H:%M UTC", &parts);
+	const char *date = time_text_utc(
+		arena, "%Y-%m-%d %H:%M UTC", (int64_t)(absence->since_s + view->grace_s));
 	return arena_printf(arena,
 		"it has missed writes, so stop no other host; start it and finish `nodetool repair "
 		"--full` before %s, after which it must be replaced",
