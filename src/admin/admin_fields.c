@@ -5,6 +5,7 @@
 
 #include "admin/admin_fields.h"
 
+#include "base/json_text.h"
 #include "base/utf8.h"
 #include "base/uuid.h"
 
@@ -92,8 +93,7 @@ static struct error *check_json_text(
 {
 	if (!json_is_string(value))
 		return op_fail(op, ERR_INVALID, "\"%s\" must be a string", field->name);
-	return admin_check_text(
-		op, field, slice_of(json_string_value(value), json_string_length(value)));
+	return admin_check_text(op, field, json_slice(value));
 }
 
 static struct error *check_texts(

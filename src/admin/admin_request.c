@@ -7,6 +7,7 @@
 #include <assert.h>
 
 #include "base/hex.h"
+#include "base/json_text.h"
 #include "base/log.h"
 #include "admin/system/admin_pop3_profile.h"
 #include "admin/admin_login.h"
@@ -82,8 +83,7 @@ json_t *admin_json_text(struct slice text)
 
 struct slice admin_text_field(struct admin_request *request, const char *name)
 {
-	json_t *field = json_object_get(request->body, name);
-	return slice_of(json_string_value(field), json_string_length(field));
+	return json_member_slice(request->body, name);
 }
 
 uint64_t admin_number_field(struct admin_request *request, const char *name)

@@ -1,5 +1,6 @@
 /* James's routes for aliases, groups, forwards and the list of all mappings. */
 
+#include "base/json_text.h"
 #include "admin/james/call.h"
 #include "admin/james/regex_mapping.h"
 
@@ -16,7 +17,7 @@ static size_t find_target(const json_t *targets, struct slice address)
 {
 	size_t at = 0;
 	while (at < json_array_size(targets) &&
-		!slice_equal_nocase(james_string(json_array_get(targets, at)), address))
+		!slice_equal_nocase(json_slice(json_array_get(targets, at)), address))
 		at++;
 	return at;
 }
@@ -238,7 +239,7 @@ static struct error *remove_sources(struct james_call *call)
 
 	call->names[1] = call->names[0];
 	for (size_t i = 0; i < json_array_size(sources); i++) {
-		call->names[0] = james_string(json_array_get(sources, i));
+		call->names[0] = json_slice(json_array_get(sources, i));
 		TRY(has_type(call, "forward") ? change_forward(call) : remove_member(call));
 	}
 	return NULL;

@@ -2,6 +2,8 @@
 
 #include "admin/james/call.h"
 
+#include "base/json_text.h"
+
 #define SESSIONS(call)        \
 	((struct james_list){ \
 		V1("GET", "sessions", .query = {{"address", (call)->names[0]}}), "sessions"})
@@ -85,14 +87,14 @@ static struct error *disconnect_many(struct james_call *call)
 	const json_t *users = james_keep(call, json_loadb(body.ptr, body.len, 0, NULL));
 	bool is_valid = json_is_array(users);
 	for (size_t i = 0; i < json_array_size(users); i++)
-		is_valid &= james_string(json_array_get(users, i)).len != 0;
+		is_valid &= json_slice(json_array_get(users, i)).len != 0;
 	if (!is_valid)
 		return james_fail(call, 400, "the body must be empty, or an array of user names");
 
 	/* A name that is no address is reported last, so that it keeps nobody else connected. */
 	struct slice invalid = SLICE_NONE;
 	for (size_t i = 0; i < json_array_size(users); i++) {
-		const struct slice user = james_string(json_array_get(users, i));
+		const struct slice user = json_slice(json_array_get(users, i));
 		struct error *err = disconnect(call, user);
 		TRY(james_allow(call, 422, err));
 		invalid = err ? user : invalid;

@@ -2,6 +2,8 @@
 
 #include "admin/james/call.h"
 
+#include "base/json_text.h"
+
 static struct error *list_domains(struct james_call *call)
 {
 	return james_answer_fields(
@@ -76,7 +78,7 @@ static struct error *set_alias(struct james_call *call, struct slice source, str
 {
 	json_t *present;
 	TRY(find_target(call, source, &present));
-	if (present && !slice_equal_nocase(james_string(present), target))
+	if (present && !slice_equal_nocase(json_slice(present), target))
 		return james_fail(call, 409, "the domain is already an alias of %s",
 			json_string_value(present));
 	return james_v1(call,
@@ -92,7 +94,7 @@ static struct error *end_alias(struct james_call *call, struct slice source, str
 		return james_fail(call, 400, "the body must be the destination domain");
 	TRY(james_v1(call, V1("GET", "domains/*", {source}), NULL));
 	TRY(find_target(call, source, &present));
-	if (!slice_equal_nocase(james_string(present), target))
+	if (!slice_equal_nocase(json_slice(present), target))
 		return NULL;
 	return james_v1(call, V1("DELETE", "domains/*/alias", {source}), NULL);
 }

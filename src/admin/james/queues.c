@@ -1,6 +1,7 @@
 /* James's routes for mail queues, and the one that sends a mail. Our queue is "outgoing". We
  * process mail before we accept it, so "spool" is always empty. */
 
+#include "base/json_text.h"
 #include "admin/james/call.h"
 #include "format/text/encoding.h"
 #include "mta/intake/submit.h"
@@ -115,7 +116,7 @@ static struct error *find_sender(struct james_call *call, struct slice *inout_ad
 		call, 404, james_v1(call, V1("GET", "aliases/*", {*inout_address}), &alias)));
 	const json_t *targets = json_object_get(alias, "targets");
 	if (json_array_size(targets) == 1)
-		*inout_address = james_string(json_array_get(targets, 0));
+		*inout_address = json_slice(json_array_get(targets, 0));
 	return NULL;
 }
 

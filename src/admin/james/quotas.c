@@ -2,6 +2,8 @@
 
 #include "admin/james/call.h"
 
+#include "base/json_text.h"
+
 /* The most that /v1/quota-use lists. */
 #define RANKED_MAX 10000
 
@@ -223,7 +225,7 @@ static struct error *search_users(struct james_call *call)
 		json_t *name = json_array_get(names, i), *detail = json_object();
 		json_array_append_new(
 			call->answer, json_pack("{s:O, s:o}", "username", name, "detail", detail));
-		TRY(add_user_detail(call, james_string(name), detail));
+		TRY(add_user_detail(call, json_slice(name), detail));
 	}
 	return NULL;
 }

@@ -1,5 +1,6 @@
 /* James's routes for mail repositories. */
 
+#include "base/json_text.h"
 #include "admin/james/call.h"
 #include "base/clock.h"
 #include "format/james_names.h"
@@ -144,7 +145,7 @@ static struct error *reprocess_each(struct james_call *call, const json_t *ids, 
 {
 	json_int_t done = 0, failed = 0;
 	for (size_t i = 0; i < json_array_size(ids); i++) {
-		struct slice id = james_string(json_array_get(ids, i));
+		struct slice id = json_slice(json_array_get(ids, i));
 		struct error *err = james_v1(call,
 			V1("POST", "repositories/*/mails/*/reprocess", {NAME(call), id}), NULL);
 		done += !err;

@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include "base/clock.h"
+#include "base/json_text.h"
 #include "admin/james/call.h"
 #include "mail/store/store.h"
 #include "jobs/task/task.h"
@@ -92,7 +93,7 @@ static json_t *information_json(const json_t *task)
 {
 	json_t *findings = json_object_get(task, "findings");
 	json_t *information = NULL;
-	struct slice first = james_string(json_array_get(findings, 0));
+	struct slice first = json_slice(json_array_get(findings, 0));
 	if (!task_kind_find(james_text(task, "kind")) && first.len)
 		information = json_loadb(first.ptr, first.len, 0, NULL);
 	if (!information) {

@@ -2,6 +2,8 @@
 
 #include "admin/james/call.h"
 
+#include "base/json_text.h"
+
 #define USER(call) ((call)->names[0])
 
 static struct error *list_users(struct james_call *call)
@@ -89,7 +91,7 @@ static struct error *delete_data_of_domain(struct james_call *call)
 		json_array_append(users, json_object_get(list.item, "address"));
 	TRY(list.err);
 	for (size_t i = 0; i < json_array_size(users); i++) {
-		const struct slice user = james_string(json_array_get(users, i));
+		const struct slice user = json_slice(json_array_get(users, i));
 		TRY(james_allow(call, 404,
 			james_v1(call, V1("POST", "users/*/delete-data", {user}), NULL)));
 	}

@@ -12,14 +12,9 @@
 
 #define CRITERIA_MAX 32
 
-struct slice james_string(const json_t *value)
-{
-	return slice_of(json_string_value(value), json_string_length(value));
-}
-
 struct slice james_text(const json_t *object, const char *name)
 {
-	return james_string(json_object_get(object, name));
+	return json_member_slice(object, name);
 }
 
 bool james_text_is(const json_t *object, const char *name, const char *text)
@@ -110,7 +105,7 @@ struct error *james_parse_limit(
 	if (number == -1)
 		*ret_limit = JAMES_UNLIMITED;
 	if (is_size && json_is_string(value))
-		TRY(quantity_parse_size(op, james_string(value), 1, ret_limit));
+		TRY(quantity_parse_size(op, json_slice(value), 1, ret_limit));
 	if (!*ret_limit)
 		return op_fail(
 			op, ERR_INVALID, "a quota must be a positive integer, or -1 for unlimited");

@@ -5,6 +5,7 @@
 
 #include <jansson.h>
 
+#include "base/json_text.h"
 #include "base/op.h"
 #include "format/james_names.h"
 #include "users/directory/quota/quota_policy.h"
@@ -12,8 +13,6 @@
 /* The limit that stands for James's -1. */
 #define JAMES_UNLIMITED QUOTA_UNLIMITED
 
-/* A JSON string; SLICE_NONE for anything else. */
-struct slice james_string(const json_t *value);
 struct slice james_text(const json_t *object, const char *name);
 bool james_text_is(const json_t *object, const char *name, const char *text);
 uint64_t james_integer(const json_t *object, const char *name);

@@ -1,5 +1,6 @@
 #include "admin/admin_private.h"
 
+#include "base/json_text.h"
 #include "users/directory/addresses/forward_policy.h"
 #include "users/directory/addresses/rewriting.h"
 #include "users/directory/tenants/tenants.h"
@@ -128,7 +129,7 @@ static struct slice *targets_of(struct admin_request *request, size_t *ret_count
 	struct slice *targets = ARENA_ARRAY(&request->op.arena, struct slice, count + 1);
 	for (size_t i = 0; i < count; i++) {
 		json_t *target = json_array_get(field, i);
-		targets[i] = slice_of(json_string_value(target), json_string_length(target));
+		targets[i] = json_slice(target);
 	}
 	*ret_count = count;
 	return targets;
@@ -192,12 +193,6 @@ static const struct admin_field step_fields[] = {
 static const struct admin_field steps_fields[] = {
 	{"steps", ADMIN_LIST, "In the order in which they are taken", .fields = step_fields}, {0}};
 
-static struct slice body_text(const struct admin_request *request, const char *name)
-{
-	const json_t *value = json_object_get(request->body, name);
-	return slice_of(json_string_value(value), json_string_length(value));
-}
-
 static const struct admin_field policy_fields[] = {
 	{"writers", ADMIN_TEXT, "Who may write to it", ADMIN_OPTIONAL, .choices = writer_names},
 	{"send_as", ADMIN_BOOL, "Whether members may send as it", ADMIN_OPTIONAL},
@@ -216,7 +211,7 @@ static struct error *get_policy(struct admin_request *request)
 static struct error *put_policy(struct admin_request *request)
 {
 	const json_t *send_as = json_object_get(request->body, "send_as");
-	struct slice name = body_text(request, "writers");
+	struct slice name = admin_text_field(request, "writers");
 	enum group_writers writers = WRITERS_ANYONE;
 	bool forbids = json_is_false(send_as);
 	while (writers < WRITERS_MEMBERS &&
@@ -297,7 +292,8 @@ static struct error *get_domain_alias(struct admin_request *request)
 /* Without a body, it removes the alias. */
 static struct error *set_domain_alias(struct admin_request *request)
 {
-	struct slice target = request->route->body ? body_text(request, "target") : SLICE_NONE;
+	struct slice target =
+		request->route->body ? admin_text_field(request, "target") : SLICE_NONE;
 	if (target.len)
 		TRY(admin_may_see(request, target));
 	return domain_set_alias(&request->op, request->context->accounts, NAME(request), target);
@@ -322,7 +318,7 @@ static struct error *set_pattern(struct admin_request *request)
 {
 	return domain_set_pattern(&request->op, request->context->accounts, NAME(request),
 		(struct address_pattern){
-			body_text(request, "pattern"), body_text(request, "target")});
+			admin_text_field(request, "pattern"), admin_text_field(request, "target")});
 }
 
 static struct error *delete_pattern(struct admin_request *request)

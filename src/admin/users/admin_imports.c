@@ -1,5 +1,6 @@
 #include "base/digest.h"
 #include "base/hex.h"
+#include "base/json_text.h"
 #include "admin/users/admin_imports.h"
 #include "jobs/migrate/flag_list.h"
 #include "jobs/migrate/imap/import.h"
@@ -128,7 +129,7 @@ struct import_request admin_import_source(struct admin_request *request)
 		import.port = import.security == IMAP_TLS ? PORT_TLS : PORT_CLEAR;
 	for (size_t i = 0; i < count; i++) {
 		json_t *item = json_array_get(list, i);
-		import.patterns[i] = slice_of(json_string_value(item), json_string_length(item));
+		import.patterns[i] = json_slice(item);
 	}
 	return import;
 }

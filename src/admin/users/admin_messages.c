@@ -1,4 +1,5 @@
 #include "base/digest.h"
+#include "base/json_text.h"
 #include "format/text/encoding.h"
 #include "admin/admin_private.h"
 #include "node/ahead.h"
@@ -91,7 +92,7 @@ static struct error *read_flags(struct admin_request *request, struct append_req
 		return op_fail(&request->op, ERR_INVALID, "more than %d flags", FLAGS_MAX);
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		json_t *item = json_array_get(list, i);
-		struct slice name = slice_of(json_string_value(item), json_string_length(item));
+		struct slice name = json_slice(item);
 		uint16_t flag = message_flag_named(name);
 		append->flags |= flag;
 		if (!flag && !keyword_is_valid(name))
@@ -171,9 +172,7 @@ static struct error *upload_contents(struct admin_request *request)
 
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		const json_t *item = json_array_get(list, i);
-		if (!base64_decode(&op->arena,
-			    slice_of(json_string_value(item), json_string_length(item)),
-			    &contents[i]))
+		if (!base64_decode(&op->arena, json_slice(item), &contents[i]))
 			return op_fail(op, ERR_INVALID, "\"contents\" must be base64");
 	}
 	upload_ahead(op, store, account, contents, json_array_size(list), false);

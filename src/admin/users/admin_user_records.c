@@ -1,5 +1,6 @@
 /* Bulk import and export of users with their password hashes, for moving between servers. */
 
+#include "base/json_text.h"
 #include "users/auth/foreign_hash.h"
 #include "users/auth/ldap_backend.h"
 #include "users/auth/password.h"
@@ -55,12 +56,6 @@ struct batch {
 	struct error *failure; /* a failure of the store, which stops the batch */
 };
 
-static struct slice text_of(const json_t *object, const char *name)
-{
-	const json_t *text = json_object_get(object, name);
-	return slice_of(json_string_value(text), json_string_length(text));
-}
-
 static struct quota_limits quota_of(const json_t *record)
 {
 	struct quota_limits quota = {0};
@@ -92,7 +87,8 @@ static struct error *take_password(struct op *op, struct mutex *hashing, const j
 	if (!json_object_get(record, "password_hash"))
 		return NULL;
 	AUTO_LOCK(hashing);
-	return password_import_or_ldap(op, text_of(record, "password_hash"), ret_password);
+	return password_import_or_ldap(
+		op, json_member_slice(record, "password_hash"), ret_password);
 }
 
 /* user_get also finds the user for an address with a +detail, but that address is not an existing
@@ -122,15 +118,15 @@ static struct error *add_user(struct op *op, struct batch *batch, size_t index, 
 	struct accounts *accounts = batch->request->context->accounts;
 	const json_t *record = json_array_get(batch->users, index);
 	struct password_record password;
-	const struct new_user user = {.address = text_of(record, "address"),
+	const struct new_user user = {.address = json_member_slice(record, "address"),
 		.password = &password,
 		.quota = quota_of(record),
 		.is_disabled = json_is_false(json_object_get(record, "enabled"))};
 	/* Check first, because hashing the password is the most expensive step. */
 	TRY(look_for_user(op, accounts, user.address, ret_is_there, &password.password));
 	if (*ret_is_there) {
-		batch->keeps_password[index] =
-			may_differ(op, text_of(record, "password_hash"), password.password);
+		batch->keeps_password[index] = may_differ(
+			op, json_member_slice(record, "password_hash"), password.password);
 		return NULL;
 	}
 	TRY(take_password(op, &batch->hashing[index % HASHED_AT_ONCE], record, &password));
@@ -204,10 +200,11 @@ static void warn_of_short_passwords(struct admin_request *request, const json_t 
 		struct slice password;
 		struct address address;
 		bool is_clear;
-		if (foreign_hash_parse(op, text_of(user, "password_hash"), &password, &is_clear) ||
+		if (foreign_hash_parse(
+			    op, json_member_slice(user, "password_hash"), &password, &is_clear) ||
 			!is_clear || !password_check_length(op, password) ||
-			address_normalise(
-				op, request->context->accounts, text_of(user, "address"), &address))
+			address_normalise(op, request->context->accounts,
+				json_member_slice(user, "address"), &address))
 			continue;
 		if (++count <= NAMED_MAX && slice_is_ascii(address.text))
 			buf_printf(&names, "%s" SLICE_FMT,
@@ -230,7 +227,8 @@ static void warn_of_kept_passwords(struct admin_request *request, const struct b
 		struct address address;
 		if (!batch->keeps_password[i] || ++count > NAMED_MAX ||
 			address_normalise(op, request->context->accounts,
-				text_of(json_array_get(batch->users, i), "address"), &address) ||
+				json_member_slice(json_array_get(batch->users, i), "address"),
+				&address) ||
 			!slice_is_ascii(address.text))
 			continue;
 		buf_printf(&names, "%s" SLICE_FMT, names.len ? ", " : ", including ",

@@ -1,5 +1,6 @@
 /* The condition and the action `lua`. An action's result is parsed as a rule's `then`. */
 
+#include "base/json_text.h"
 #include "mta/rules/lua_message.h"
 #include "users/auth/login_policy.h"
 
@@ -179,8 +180,7 @@ static int add_node(
 	const char *key;
 	json_t *member;
 	if (json_is_string(value) || json_is_true(value))
-		return add_scalar(arena, document,
-			slice_of(json_string_value(value), json_string_length(value)), freedom);
+		return add_scalar(arena, document, json_slice(value), freedom);
 	if (json_is_number(value))
 		return add_scalar(arena, document,
 			slice_from_cstr(arena_printf(arena, "%.15g", json_number_value(value))),

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/health.h"
+#include "base/json_text.h"
 #include "mta/scan/internal.h"
 
 /* Not every message is looked up in every list, so one without a refusal does not end this. */
@@ -36,11 +37,6 @@ static const struct rspamd_action *action_named(const char *name)
 		if (strcmp(name, actions[i].name) == 0)
 			return &actions[i];
 	return NULL;
-}
-
-static struct slice text_of(const json_t *value)
-{
-	return slice_of(json_string_value(value), json_string_length(value));
 }
 
 /* Many members are either one value or an array of them. */
@@ -161,7 +157,7 @@ static struct slice reply_of(struct scan *scan, const struct rspamd_action *acti
 {
 	struct arena *arena = &scan->op->arena;
 	struct slice text = scan_printable(arena,
-		text_of(json_object_get(json_object_get(result, "messages"), "smtp_message")));
+		json_slice(json_object_get(json_object_get(result, "messages"), "smtp_message")));
 	if (action->action == SCAN_REFUSE)
 		return slice_from_cstr(arena_printf(
 			arena, "%s %s", action->code, text.len ? text.ptr : action->text));
@@ -246,7 +242,7 @@ static struct error *apply(struct scan *scan, json_t *result)
 	const struct rspamd_action *action = action_named(json_string_value(name));
 	if (!action)
 		return op_fail(scan->op, ERR_UNAVAILABLE, "unknown action \"%s\"",
-			scan_printable(arena, text_of(name)).ptr);
+			scan_printable(arena, json_slice(name)).ptr);
 	if (!are_valid_changes(removals) || !are_valid_changes(additions))
 		return op_fail(scan->op, ERR_UNAVAILABLE,
 			"an invalid field name, or more than %d header changes", CHANGES_MAX);

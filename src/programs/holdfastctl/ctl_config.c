@@ -45,12 +45,12 @@ static bool has(const json_t *setting, const char *field)
 
 static bool is_wanted(const struct ctl *ctl, const json_t *setting, const char *word)
 {
-	const char *source = ctl_text_of(setting, "source");
+	const char *source = json_member_text(setting, "source");
 	if (ctl_has(ctl, "--level") && !has(setting, "at_level"))
 		return false;
 	if (word)
-		return help_matches(ctl_text_of(setting, "name"),
-			ctl_text_of(setting, "description"), ctl->arguments,
+		return help_matches(json_member_text(setting, "name"),
+			json_member_text(setting, "description"), ctl->arguments,
 			(size_t)ctl->argument_count);
 	return ctl_has(ctl, "--level") || has(setting, "pending") ||
 	       (strcmp(source, "default") != 0 && strcmp(source, "level") != 0 &&
@@ -64,7 +64,7 @@ static json_t *select_settings(const struct ctl *ctl, const json_t *all, const c
 	for (size_t i = 0; i < json_array_size(all); i++) {
 		json_t *setting = json_array_get(all, i);
 		const bool is_named = word && ctl->argument_count == 1 &&
-				      strcmp(ctl_text_of(setting, "name"), word) == 0;
+				      strcmp(json_member_text(setting, "name"), word) == 0;
 		if (is_named)
 			json_array_clear(wanted);
 		if (is_wanted(ctl, setting, word))
@@ -80,12 +80,13 @@ static void mention_pending_level(const json_t *all)
 {
 	for (size_t i = 0; i < json_array_size(all); i++) {
 		const json_t *setting = json_array_get(all, i);
-		if (strcmp(ctl_text_of(setting, "name"), "compatibility_level") == 0 &&
+		if (strcmp(json_member_text(setting, "name"), "compatibility_level") == 0 &&
 			has(setting, "pending"))
 			fprintf(stderr,
 				"holdfastctl: this compares with the running level %s; the file's "
 				"level %s waits for a restart\n",
-				ctl_text_of(setting, "value"), ctl_text_of(setting, "pending"));
+				json_member_text(setting, "value"),
+				json_member_text(setting, "pending"));
 	}
 }
 
@@ -98,11 +99,11 @@ static void print_value(const char *before, const json_t *setting, const char *f
 
 static const char *source_of(const json_t *setting)
 {
-	const char *source = ctl_text_of(setting, "source");
+	const char *source = json_member_text(setting, "source");
 	if (has(setting, "place"))
-		return ctl_text_of(setting, "place");
+		return json_member_text(setting, "place");
 	if (strcmp(source, "limits") == 0)
-		return strcmp(ctl_text_of(setting, "name"), "rocksdb.open_files") == 0
+		return strcmp(json_member_text(setting, "name"), "rocksdb.open_files") == 0
 			       ? "from the limit on files"
 			       : "from memory.limit";
 	if (strcmp(source, "level") == 0)
@@ -112,7 +113,7 @@ static const char *source_of(const json_t *setting)
 
 static void print_setting(const json_t *setting, bool describes)
 {
-	fputs(ctl_text_of(setting, "name"), stdout);
+	fputs(json_member_text(setting, "name"), stdout);
 	print_value(": ", setting, "value");
 	if (has(setting, "at_level"))
 		print_value(" would become ", setting, "at_level");
@@ -126,7 +127,7 @@ static void print_setting(const json_t *setting, bool describes)
 	}
 	putchar('\n');
 	if (describes)
-		help_print_wrapped("    ", ctl_text_of(setting, "description"));
+		help_print_wrapped("    ", json_member_text(setting, "description"));
 }
 
 static int show_config(struct ctl *ctl)
@@ -163,7 +164,7 @@ static int show_config(struct ctl *ctl)
 		fprintf(stderr,
 			"holdfastctl: the server cannot read its file now, so pending changes are "
 			"not shown: %s\n",
-			ctl_text_of(reply.json, "file_error"));
+			json_member_text(reply.json, "file_error"));
 	if (json_array_size(settings))
 		return EXIT_SUCCESS;
 	if (word && ctl_has(ctl, "--level"))

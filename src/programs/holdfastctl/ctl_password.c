@@ -6,6 +6,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "base/json_text.h"
 #include "base/text_file.h"
 
 /* Room for the longest password in UTF-32. */
@@ -33,7 +34,7 @@ static bool read_line(char ret_line[CTL_PASSWORD_SIZE])
 		snprintf(ret_line, CTL_PASSWORD_SIZE, "%.*s", (int)length, text.ptr);
 	if (problem)
 		fprintf(stderr, "holdfastctl: %s\n", problem);
-	text_wipe(slice_of(json_string_value(as_json), json_string_length(as_json)));
+	text_wipe(json_slice(as_json));
 	json_decref(as_json);
 	text_wipe(text);
 	return !problem;

@@ -8,12 +8,6 @@
 /* The maximum number of a list's rows in memory. */
 #define ROWS_MAX 2000
 
-const char *ctl_text_of(const json_t *object, const char *name)
-{
-	const char *text = json_string_value(json_object_get(object, name));
-	return text ? text : "";
-}
-
 json_int_t ctl_number_of(const json_t *object, const char *name)
 {
 	return json_integer_value(json_object_get(object, name));
@@ -226,6 +220,6 @@ int ctl_run_request(struct ctl *ctl)
 		ctl_print(ctl, reply.json);
 	else
 		printf(SLICE_FMT, SLICE_ARG(reply.text));
-	bool is_ailing = strcmp(ctl_text_of(reply.json, "status"), "ailing") == 0;
+	bool is_ailing = strcmp(json_member_text(reply.json, "status"), "ailing") == 0;
 	return reply.status < 300 && !is_ailing ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -3,6 +3,7 @@
 /* What commands share: sending the request of their row, printing, and waiting for tasks. Each
  * function that returns an int prints what went wrong and returns an exit code. */
 
+#include "base/json_text.h"
 #include "programs/holdfastctl/ctl_syntax.h"
 
 /* Sends the first route, reads all pages and prints them. With --json, a refusal is JSON too. */
@@ -33,8 +34,6 @@ int ctl_complain(struct op *op, const struct error *err);
 /* Prints the reason and the command's usage. */
 int ctl_refuse(const struct ctl *ctl, const char *reason);
 
-/* "" and 0 for a missing field. */
-const char *ctl_text_of(const json_t *object, const char *name);
 json_int_t ctl_number_of(const json_t *object, const char *name);
 
 /* Shows the progress of the task at `path` until it ends, and returns its last state. */

@@ -13,7 +13,7 @@
 
 static bool is_in_state(const json_t *task, const char *state)
 {
-	return strcmp(ctl_text_of(task, "state"), state) == 0;
+	return strcmp(json_member_text(task, "state"), state) == 0;
 }
 
 /* " (accounts: 3, messages: 120)", without the counts that are 0. */
@@ -55,13 +55,15 @@ struct error *ctl_follow_task(struct ctl *ctl, const char *path, struct ctl_repl
 			ctl_progress_end(&line);
 			return err;
 		}
-		const char *error = ctl_text_of(task, "error");
-		if (isatty(STDERR_FILENO) && strcmp(error, ctl_text_of(previous, "error")) != 0) {
+		const char *error = json_member_text(task, "error");
+		if (isatty(STDERR_FILENO) &&
+			strcmp(error, json_member_text(previous, "error")) != 0) {
 			ctl_progress_end(&line);
 			print_escaped(arena, stderr, "Current error: ", error);
 		}
-		ctl_progress_show(&line, arena_printf(arena, "%s%s", ctl_text_of(task, "state"),
-						 counts_text(arena, task)));
+		ctl_progress_show(
+			&line, arena_printf(arena, "%s%s", json_member_text(task, "state"),
+				       counts_text(arena, task)));
 		json_decref(previous);
 		previous = task;
 		arena_release(arena, mark);
@@ -82,12 +84,13 @@ static void print_summary(struct arena *arena, const json_t *task)
 	const char *outcome = has_succeeded(task) ? "finished" : "finished with problems";
 	if (!is_in_state(task, "done"))
 		outcome = is_in_state(task, "cancelled") ? "was cancelled" : "failed";
-	printf("The %s task %s%s.\n", ctl_text_of(task, "kind"), outcome, counts_text(arena, task));
+	printf("The %s task %s%s.\n", json_member_text(task, "kind"), outcome,
+		counts_text(arena, task));
 	for (size_t i = 0; i < json_array_size(findings); i++)
 		print_escaped(arena, stdout, "- ", json_string_value(json_array_get(findings, i)));
 	if (ctl_number_of(task, "findings_left_out"))
 		printf("- and %lld more\n", ctl_number_of(task, "findings_left_out"));
-	print_escaped(arena, stdout, "Last error: ", ctl_text_of(task, "error"));
+	print_escaped(arena, stdout, "Last error: ", json_member_text(task, "error"));
 }
 
 int ctl_await_task(struct ctl *ctl, const char *id)
@@ -109,7 +112,7 @@ int ctl_await_task(struct ctl *ctl, const char *id)
 
 const char *ctl_announce_task(const struct ctl *ctl, const json_t *task)
 {
-	const char *id = ctl_text_of(task, "id");
+	const char *id = json_member_text(task, "id");
 	if (!ctl->wants_json)
 		fprintf(stderr,
 			"Waiting for task %s. It continues if you interrupt this command.\n", id);

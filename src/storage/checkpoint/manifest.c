@@ -9,6 +9,7 @@
 
 #include "base/file.h"
 #include "base/buf.h"
+#include "base/json_text.h"
 
 #define FORMAT 1
 
@@ -121,8 +122,7 @@ static bool read_number(const json_t *object, const char *name, uint64_t *ret_nu
 static bool read_text(struct op *op, const json_t *object, const char *name, struct slice *ret_text)
 {
 	json_t *value = json_object_get(object, name);
-	*ret_text = arena_dup(
-		&op->arena, slice_of(json_string_value(value), json_string_length(value)));
+	*ret_text = arena_dup(&op->arena, json_slice(value));
 	return ret_text->len != 0;
 }
 

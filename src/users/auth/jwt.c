@@ -34,14 +34,9 @@ struct jwt_keys {
 	} items[KEYS_MAX];
 };
 
-struct slice jwt_text(const json_t *value)
-{
-	return slice_of(json_string_value(value), json_string_length(value));
-}
-
 static struct slice member(const json_t *object, const char *name)
 {
-	return jwt_text(json_object_get(object, name));
+	return json_member_slice(object, name);
 }
 
 static bool member_is(const json_t *object, const char *name, const char *wanted)

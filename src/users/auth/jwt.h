@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "base/arena.h"
+#include "base/json_text.h"
 
 struct jwt_algorithm;
 struct jwt_keys;
@@ -30,6 +31,3 @@ struct jwt_keys *jwt_keys_new(const json_t *key_set);
 void jwt_keys_free(struct jwt_keys *keys);
 
 bool jwt_verify(const struct jwt *jwt, const struct jwt_keys *keys);
-
-/* The text of a JSON string; it has no pointer for any other value. */
-struct slice jwt_text(const json_t *value);

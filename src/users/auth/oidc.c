@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/json_text.h"
 #include "users/auth/login_name.h"
 #include "users/auth/oidc_provider.h"
 #include "users/auth/settings.h"
@@ -77,11 +78,11 @@ static struct error *by_introspection(struct op *op, struct check *check)
 static struct error *add_userinfo(struct op *op, struct check *check)
 {
 	json_auto_t *info = NULL;
-	struct slice subject = jwt_text(json_object_get(check->claims, "sub"));
+	struct slice subject = json_member_slice(check->claims, "sub");
 	TRY(oidc_userinfo(op, check->oidc, check->token, &info));
 	if (!info) {
 		check->problem = "the userinfo endpoint refuses it";
-	} else if (!subject.len || !slice_equal(subject, jwt_text(json_object_get(info, "sub")))) {
+	} else if (!subject.len || !slice_equal(subject, json_member_slice(info, "sub"))) {
 		check->problem = "the userinfo endpoint names another subject";
 	} else {
 		/* The address and its email_verified must come from one source. */
@@ -208,8 +209,7 @@ struct error *oidc_find_operator(
 		log_refusal(op, &check);
 		return NULL;
 	}
-	struct slice name =
-		check.user.len ? check.user : jwt_text(json_object_get(check.claims, "sub"));
+	struct slice name = check.user.len ? check.user : json_member_slice(check.claims, "sub");
 	struct buf text = buf_in(&op->arena);
 	buf_append(&text, SLICE("oidc:"));
 	buf_append(&text, slice_range(name, 0, LOGGED_NAME_MAX));

@@ -2,6 +2,7 @@
 
 #include "users/auth/oidc_claims.h"
 
+#include "base/json_text.h"
 #include "users/auth/settings.h"
 #include "base/clock.h"
 
@@ -28,15 +29,15 @@ static bool holds(const json_t *claim, struct slice wanted)
 	if (!wanted.len)
 		return false;
 	for (size_t i = 0; i < json_array_size(claim); i++)
-		if (slice_equal(jwt_text(json_array_get(claim, i)), wanted))
+		if (slice_equal(json_slice(json_array_get(claim, i)), wanted))
 			return true;
-	return slice_equal(jwt_text(claim), wanted);
+	return slice_equal(json_slice(claim), wanted);
 }
 
 /* The same, or a string with that word. */
 static bool holds_word(const json_t *claim, struct slice wanted)
 {
-	struct slice rest = jwt_text(claim), word;
+	struct slice rest = json_slice(claim), word;
 	while (slice_split(&rest, ' ', &word))
 		if (word.len && slice_equal(word, wanted))
 			return true;
@@ -68,7 +69,7 @@ const char *oidc_claims_problem(
 	const json_t *start = json_object_get(claims, "nbf");
 	uint64_t expiry_us = oidc_claims_expiry_us(claims);
 	if ((is_jwt || issuer) &&
-		!slice_equal(jwt_text(issuer), slice_from_cstr(oidc_config.issuer)))
+		!slice_equal(json_slice(issuer), slice_from_cstr(oidc_config.issuer)))
 		return "its issuer is not oidc.issuer";
 	bool is_own = purpose == OIDC_FOR_ADMIN && oidc_config.admin_audience;
 	if (!has_audience(claims, is_own ? oidc_config.admin_audience : oidc_config.audience))
@@ -110,7 +111,7 @@ struct slice oidc_claims_user(const json_t *claims)
 	if (is_unverified && oidc_config.requires_verified_email &&
 		strcmp(oidc_config.user_claim, "email") == 0)
 		return SLICE_NONE;
-	return jwt_text(find_claim(claims, oidc_config.user_claim));
+	return json_slice(find_claim(claims, oidc_config.user_claim));
 }
 
 enum oidc_role oidc_claims_role(const json_t *claims)

@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/hex.h"
+#include "base/json_text.h"
 #include "users/auth/settings.h"
 #include "base/clock.h"
 #include "base/health.h"
@@ -155,9 +156,9 @@ static struct error *discover(
 	json_auto_t *document = NULL;
 	const char *source = oidc_discovery_url(&op->arena);
 	TRY(get_json(op, oidc, source, &document));
-	struct slice url = jwt_text(json_object_get(document, name));
-	if (!slice_equal(jwt_text(json_object_get(document, "issuer")),
-		    slice_from_cstr(oidc_config.issuer)))
+	struct slice url = json_member_slice(document, name);
+	if (!slice_equal(
+		    json_member_slice(document, "issuer"), slice_from_cstr(oidc_config.issuer)))
 		return op_fail(
 			op, ERR_UNAVAILABLE, "%s: its issuer differs from oidc.issuer", source);
 	if (!url.len || !oidc_url_is_safe(url))
@@ -276,8 +277,7 @@ static struct error *introspect(
 		&oidc->introspection_url, &request.url));
 	struct error *err = send_request(op, oidc, oidc->client, &request, &answer);
 	/* Some providers answer so for a JWT, which is the client's fault and no outage. */
-	if (slice_equal(
-		    jwt_text(json_object_get(answer, "error")), SLICE("unsupported_token_type")))
+	if (slice_equal(json_member_slice(answer, "error"), SLICE("unsupported_token_type")))
 		return NULL;
 	TRY(err);
 	const json_t *active = json_object_get(answer, "active");

@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "base/hex.h"
+#include "base/json_text.h"
 #include "base/text_file.h"
 #include "format/login_reason.h"
 
@@ -19,19 +20,13 @@ static void add_form_field(struct buf *form, const char *name, const char *value
 	percent_encode(form, slice_from_cstr(value), "_");
 }
 
-static const char *member(const json_t *object, const char *name)
-{
-	const char *text = json_string_value(json_object_get(object, name));
-	return text ? text : "";
-}
-
 /* Some providers write the number as a string. */
 static uint64_t lifetime_s(const json_t *answer)
 {
 	json_int_t number = json_integer_value(json_object_get(answer, "expires_in"));
 	uint64_t seconds = (uint64_t)number;
 	if (number <= 0 &&
-		!slice_parse_u64(slice_from_cstr(member(answer, "expires_in")), &seconds))
+		!slice_parse_u64(slice_from_cstr(json_member_text(answer, "expires_in")), &seconds))
 		seconds = TOKEN_LIFETIME_DEFAULT_S;
 	return MIN_OF(seconds, TOKEN_LIFETIME_MAX_S);
 }
@@ -62,7 +57,7 @@ struct error *oauth_request_token(struct op *op, struct http_client *client,
 		return op_fail(op, ERR_UNAVAILABLE, "no OAuth token: %s", request.problem);
 
 	json_auto_t *answer = json_loadb(request.answer.ptr, request.answer.len, 0, NULL);
-	const struct slice text = slice_from_cstr(member(answer, "access_token"));
+	const struct slice text = slice_from_cstr(json_member_text(answer, "access_token"));
 	if (request.status == 200 && text.len) {
 		*ret_token = (struct oauth_token){arena_dup(&op->arena, text), lifetime_s(answer)};
 		return NULL;
@@ -70,8 +65,8 @@ struct error *oauth_request_token(struct op *op, struct http_client *client,
 
 	const bool is_final =
 		request.status / 100 == 4 && request.status != 408 && request.status != 429;
-	const char *said = arena_printf(
-		&op->arena, "%s %s", member(answer, "error"), member(answer, "error_description"));
+	const char *said = arena_printf(&op->arena, "%s %s", json_member_text(answer, "error"),
+		json_member_text(answer, "error_description"));
 	const char *secret = grant->assertion ? grant->assertion : grant->client_secret;
 	return op_fail(op, is_final ? ERR_DENIED : ERR_UNAVAILABLE,
 		"no OAuth token: HTTP status %d %s", request.status,

@@ -1,5 +1,6 @@
 /* The X commands that Lua scripts register. */
 
+#include "base/json_text.h"
 #include "events/extension/extension.h"
 #include "format/imap/imap_string.h"
 #include "front/imap/imap_private.h"
@@ -25,8 +26,7 @@ static void write_value(struct imap_session *session, const json_t *value)
 	if (json_is_integer(value))
 		buf_printf(session->out, "%" JSON_INTEGER_FORMAT, json_integer_value(value));
 	else if (json_is_string(value))
-		imap_print_string(session->out,
-			slice_of(json_string_value(value), json_string_length(value)));
+		imap_print_string(session->out, json_slice(value));
 	else
 		buf_append(session->out, SLICE("NIL"));
 }

@@ -1,5 +1,6 @@
 /* Mailbox/changes, Mailbox/query and Mailbox/queryChanges (RFC 8621 sections 2.2 to 2.4). */
 
+#include "base/json_text.h"
 #include "front/jmap/mail/mailboxes.h"
 #include "front/jmap/mail/methods.h"
 #include "front/jmap/mail/state.h"
@@ -122,18 +123,12 @@ static struct error *query_read(struct mailbox_query *q)
 	return jmap_filter_read(q->call, read_condition, NULL, &q->filter);
 }
 
-static const char *text_of(const json_t *object, const char *name)
-{
-	const char *text = json_string_value(json_object_get(object, name));
-	return text ? text : "";
-}
-
 static void add_subtree(json_t *ordered, const json_t *children, const char *parent_id)
 {
 	const json_t *siblings = json_object_get(children, parent_id);
 	for (size_t i = 0; i < json_array_size(siblings); i++) {
 		jmap_add(ordered, json_incref(json_array_get(siblings, i)));
-		add_subtree(ordered, children, text_of(json_array_get(siblings, i), "id"));
+		add_subtree(ordered, children, json_member_text(json_array_get(siblings, i), "id"));
 	}
 }
 
@@ -143,9 +138,9 @@ static void order_as_tree(json_t *objects)
 	json_auto_t *children = json_object();
 	for (size_t i = 0; i < json_array_size(objects); i++) {
 		json_t *object = json_array_get(objects, i);
-		if (!json_object_get(children, text_of(object, "parentId")))
-			jmap_put(children, text_of(object, "parentId"), json_array());
-		jmap_add(json_object_get(children, text_of(object, "parentId")),
+		if (!json_object_get(children, json_member_text(object, "parentId")))
+			jmap_put(children, json_member_text(object, "parentId"), json_array());
+		jmap_add(json_object_get(children, json_member_text(object, "parentId")),
 			json_incref(object));
 	}
 	json_array_clear(objects);
@@ -160,17 +155,17 @@ static struct jmap_results query_run(struct mailbox_query *q, struct catalog_sta
 	for (size_t i = 0; i < q->list->count; i++) {
 		json_t *object = q->list->items[i].object;
 		if (q->filters_as_tree && q->list->items[i].parent &&
-			!json_object_get(matching, text_of(object, "parentId")))
+			!json_object_get(matching, json_member_text(object, "parentId")))
 			continue;
 		if (!jmap_mailbox_is_newer(q->call, &q->list->items[i], state) &&
 			jmap_filter_matches(q->filter, matches, object))
-			jmap_put(matching, text_of(object, "id"), json_true());
+			jmap_put(matching, json_member_text(object, "id"), json_true());
 	}
 	jmap_sort_objects(q->call, &q->sort, all);
 	if (q->sorts_as_tree)
 		order_as_tree(all);
 	for (size_t i = 0; i < json_array_size(all); i++)
-		if (json_object_get(matching, text_of(json_array_get(all, i), "id")))
+		if (json_object_get(matching, json_member_text(json_array_get(all, i), "id")))
 			jmap_add(results, json_incref(json_array_get(all, i)));
 	return jmap_results_of(results, jmap_state_text(&q->call->op->arena, state));
 }

@@ -25,9 +25,9 @@ static int add_key(struct ctl *ctl)
 		return code;
 	printf("\nPublish the record that `holdfastctl domain dns %s` prints for this key.\n",
 		domain);
-	if (strcmp(ctl_text_of(reply.json, "state"), "pending") == 0)
+	if (strcmp(json_member_text(reply.json, "state"), "pending") == 0)
 		printf("Then start signing with `holdfastctl dkim activate %s %s`.\n", domain,
-			ctl_text_of(reply.json, "selector"));
+			json_member_text(reply.json, "selector"));
 	return EXIT_SUCCESS;
 }
 
@@ -87,7 +87,7 @@ static const char *import_key_file(struct ctl *ctl, const char *path, bool is_on
 			err ? err->message : ctl_fault(&added));
 		return NULL;
 	}
-	if (strcmp(ctl_text_of(added.json, "state"), "active") == 0)
+	if (strcmp(json_member_text(added.json, "state"), "active") == 0)
 		return "active";
 	if (!is_only)
 		return "pending; choose among the domain's keys with `dkim activate`";
@@ -133,7 +133,7 @@ static const struct ctl_column file_columns[] = {
 
 static void print_private_key(json_t *answer)
 {
-	fputs(ctl_text_of(answer, "private_key"), stdout);
+	fputs(json_member_text(answer, "private_key"), stdout);
 }
 
 /* clang-format off */

@@ -8,24 +8,24 @@
 
 static void print_finding(const json_t *record)
 {
-	const char *status = ctl_text_of(record, "status");
-	printf("%-13s %-5s %s: %s\n", status, ctl_text_of(record, "purpose"),
-		ctl_text_of(record, "name"), ctl_text_of(record, "explanation"));
+	const char *status = json_member_text(record, "status");
+	printf("%-13s %-5s %s: %s\n", status, json_member_text(record, "purpose"),
+		json_member_text(record, "name"), json_member_text(record, "explanation"));
 	if (strcmp(status, "missing") == 0 || strcmp(status, "different") == 0)
-		printf("    Expected: %s\n", ctl_text_of(record, "zone_line"));
+		printf("    Expected: %s\n", json_member_text(record, "zone_line"));
 }
 
 /* For the result of a check that has no record to print. Accepts NULL. */
 static void print_result(const json_t *result, const char *purpose)
 {
 	if (result)
-		printf("%-13s %-5s %s: %s\n", ctl_text_of(result, "status"), purpose,
-			ctl_text_of(result, "name"), ctl_text_of(result, "explanation"));
+		printf("%-13s %-5s %s: %s\n", json_member_text(result, "status"), purpose,
+			json_member_text(result, "name"), json_member_text(result, "explanation"));
 }
 
 static bool is_fault(const json_t *result)
 {
-	return result && strcmp(ctl_text_of(result, "status"), "ok") != 0;
+	return result && strcmp(json_member_text(result, "status"), "ok") != 0;
 }
 
 static void print_records(const json_t *answer, const char *domain, bool is_checked)
@@ -35,7 +35,7 @@ static void print_records(const json_t *answer, const char *domain, bool is_chec
 		if (is_checked)
 			print_finding(json_array_get(records, i));
 		else
-			puts(ctl_text_of(json_array_get(records, i), "zone_line"));
+			puts(json_member_text(json_array_get(records, i), "zone_line"));
 	}
 	const json_t *optional = json_object_get(answer, "optional");
 	print_result(json_object_get(answer, "reverse"), "ptr");

@@ -26,7 +26,7 @@ static struct error *find_account(
 	TRY(ctl_request(op, ctl->socket_path, "GET",
 		arena_printf(&op->arena, "v1/users/%s", ctl_encode(&op->arena, address)), NULL,
 		&live));
-	if (uuid_parse(slice_from_cstr(ctl_text_of(live.json, "account")), &ret_account->uuid))
+	if (uuid_parse(slice_from_cstr(json_member_text(live.json, "account")), &ret_account->uuid))
 		TRY(account_stored_modseq(op, storage->mails, *ret_account, &modseq));
 	if (modseq)
 		return NULL;
@@ -106,8 +106,8 @@ static int await_counts(struct ctl *ctl, const char *id)
 	const json_t *counts = json_object_get(task.json, "counts");
 	for (size_t i = 0; i < json_array_size(findings); i++)
 		print_remark(arena, json_string_value(json_array_get(findings, i)));
-	if (strcmp(ctl_text_of(task.json, "state"), "done") != 0) {
-		const char *error = ctl_text_of(task.json, "error");
+	if (strcmp(json_member_text(task.json, "state"), "done") != 0) {
+		const char *error = json_member_text(task.json, "error");
 		print_remark(arena, *error ? error : "the task was cancelled");
 		return EXIT_FAILURE;
 	}
@@ -125,7 +125,7 @@ static int restore_account(struct ctl *ctl)
 	int code = ctl_call(ctl, ROUTE_STAGING, NULL, &staging);
 	if (code)
 		return code;
-	const char *folder = ctl_text_of(staging.json, "folder");
+	const char *folder = json_member_text(staging.json, "folder");
 	disk_room_init(folder, (uint64_t)ctl_number_of(staging.json, "keep_free_bytes"));
 	json_object_set(ctl->body, "staging", json_object_get(staging.json, "id"));
 	struct error *err = stage(ctl, folder);
@@ -133,7 +133,7 @@ static int restore_account(struct ctl *ctl)
 	if (!code)
 		return await_counts(ctl, ctl_announce_task(ctl, task.json));
 	AUTO_REPLY(dropped);
-	ctl_call(ctl, ROUTE_DROP, ctl_text_of(staging.json, "id"), &dropped);
+	ctl_call(ctl, ROUTE_DROP, json_member_text(staging.json, "id"), &dropped);
 	return code;
 }
 

@@ -92,9 +92,9 @@ static struct error *back_up_and_stop(struct ctl *ctl, const char *directory)
 	if (ctl_fault(&started))
 		return op_fail(op, ERR_INVALID, "%s", ctl_fault(&started));
 
-	const char *id = ctl_text_of(started.json, "id");
+	const char *id = json_member_text(started.json, "id");
 	TRY(ctl_follow_task(ctl, arena_printf(&op->arena, "v1/tasks/%s", id), &task));
-	if (strcmp(ctl_text_of(task.json, "state"), "done") != 0 ||
+	if (strcmp(json_member_text(task.json, "state"), "done") != 0 ||
 		ctl_number_of(json_object_get(task.json, "counts"), "failed"))
 		return op_fail(op, ERR_CORRUPT,
 			"the backup is incomplete, so the server keeps running; see holdfastctl "

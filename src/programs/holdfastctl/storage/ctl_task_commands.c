@@ -8,7 +8,7 @@
 static int name_task(struct ctl *ctl)
 {
 	bool accepts_loss = ctl_has(ctl, "--accept-loss");
-	if (strcmp(ctl_text_of(ctl->body, "subject"), "all") == 0)
+	if (strcmp(json_member_text(ctl->body, "subject"), "all") == 0)
 		json_object_del(ctl->body, "subject");
 	if (accepts_loss && !json_object_get(ctl->body, "subject"))
 		return ctl_refuse(ctl, "--accept-loss requires an address");

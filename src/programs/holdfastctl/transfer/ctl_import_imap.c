@@ -148,7 +148,7 @@ static int print_manifest(struct ctl *ctl)
 		for (size_t i = 0; !code && i < json_array_size(list); i++)
 			code = print_line(ctl->arguments[0], json_array_get(list, i)) ? 0
 										      : EX_IOERR;
-		if (code || !*ctl_text_of(reply.json, "next"))
+		if (code || !*json_member_text(reply.json, "next"))
 			return code;
 		json_object_set(ctl->query, "after", json_object_get(reply.json, "next"));
 	}

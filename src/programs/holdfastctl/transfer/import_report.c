@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/escape.h"
+#include "base/json_text.h"
 
 struct reporting {
 	struct ctl *ctl;
@@ -35,15 +36,15 @@ static void print_line(struct arena *arena, const struct buf *line)
 static void print_finding(struct arena *arena, const json_t *finding)
 {
 	struct buf line = buf_in(arena);
-	const char *folder = ctl_text_of(finding, "folder");
-	buf_printf(&line, "  %-9s %s", ctl_text_of(finding, "result"), folder);
+	const char *folder = json_member_text(finding, "folder");
+	buf_printf(&line, "  %-9s %s", json_member_text(finding, "result"), folder);
 	if (ctl_number_of(finding, "uid"))
 		buf_printf(&line, " UID %lld", ctl_number_of(finding, "uid"));
 	if (ctl_number_of(finding, "received_us")) {
 		buf_append(&line, SLICE(" of "));
 		append_time(&line, ctl_number_of(finding, "received_us"));
 	}
-	buf_printf(&line, "%s%s", *folder ? ": " : "", ctl_text_of(finding, "reason"));
+	buf_printf(&line, "%s%s", *folder ? ": " : "", json_member_text(finding, "reason"));
 	print_line(arena, &line);
 }
 
@@ -52,10 +53,10 @@ static void print_user(struct arena *arena, const json_t *user)
 	struct buf line = buf_in(arena);
 	const char *name;
 	json_t *count;
-	buf_printf(&line, "%s", ctl_text_of(user, "address"));
-	if (*ctl_text_of(user, "old_name"))
-		buf_printf(&line, " (from %s)", ctl_text_of(user, "old_name"));
-	buf_printf(&line, ": %s", ctl_text_of(user, "state"));
+	buf_printf(&line, "%s", json_member_text(user, "address"));
+	if (*json_member_text(user, "old_name"))
+		buf_printf(&line, " (from %s)", json_member_text(user, "old_name"));
+	buf_printf(&line, ": %s", json_member_text(user, "state"));
 	json_object_foreach(json_object_get(user, "counts"), name, count)
 	{
 		if (json_integer_value(count))
@@ -64,7 +65,7 @@ static void print_user(struct arena *arena, const json_t *user)
 	if (ctl_number_of(user, "retry_us")) {
 		buf_append(&line, SLICE("; waits until "));
 		append_time(&line, ctl_number_of(user, "retry_us"));
-		buf_printf(&line, ": %s", ctl_text_of(user, "error"));
+		buf_printf(&line, ": %s", json_member_text(user, "error"));
 	}
 	print_line(arena, &line);
 }
@@ -88,7 +89,7 @@ static struct error *take_users(struct op *op, json_t *page, void *context)
 		json_t *user = json_array_get(users, i);
 		const json_t *counts = json_object_get(user, "counts");
 		const bool has_findings = ctl_number_of(user, "findings") != 0;
-		const char *state = ctl_text_of(user, "state");
+		const char *state = json_member_text(user, "state");
 		reporting->user_count++;
 		reporting->is_incomplete |=
 			(strcmp(state, "done") != 0 && strcmp(state, "skipped") != 0) ||
@@ -102,7 +103,7 @@ static struct error *take_users(struct op *op, json_t *page, void *context)
 		if (has_findings)
 			TRY(ctl_each_page(op, reporting->ctl->socket_path, "GET",
 				arena_printf(&op->arena, "v1/users/%s/imports/findings?",
-					ctl_encode(&op->arena, ctl_text_of(user, "address"))),
+					ctl_encode(&op->arena, json_member_text(user, "address"))),
 				NULL, take_findings, reporting));
 	}
 	return NULL;

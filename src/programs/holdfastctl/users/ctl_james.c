@@ -74,7 +74,7 @@ static struct error *put(struct copy *copy, enum kind kind, const char *what, co
 {
 	AUTO_REPLY(reply);
 	TRY(ctl_request(copy->op, copy->ctl->socket_path, method, path, body, &reply));
-	const char *message = ctl_text_of(reply.json, "message");
+	const char *message = json_member_text(reply.json, "message");
 	if (reply.status < 400)
 		copy->counts[kind]++;
 	else
@@ -134,7 +134,7 @@ static struct error *copy_user(struct copy *copy, const char *name)
 	if (failed || ctl_fault(&reply)) {
 		leave(copy, TEXT(copy, "the user %s", name),
 			!strchr(address, '@') ? "it has no domain; use --domain"
-			: failed              ? ctl_text_of(failed, "error")
+			: failed              ? json_member_text(failed, "error")
 					      : ctl_fault(&reply));
 		return NULL;
 	}
@@ -150,7 +150,7 @@ static struct error *copy_settings(struct copy *copy, const char *address, const
 	TRY(copy_quota(copy, address, TEXT(copy, "quota/users/%s", there), "user",
 		TEXT(copy, "quota/users/%s", here)));
 	TRY(get(copy, TEXT(copy, "vacation/%s", there), JSON_OBJECT, true, &vacation));
-	if (*ctl_text_of(vacation, "textBody") || *ctl_text_of(vacation, "htmlBody") ||
+	if (*json_member_text(vacation, "textBody") || *json_member_text(vacation, "htmlBody") ||
 		json_is_true(json_object_get(vacation, "enabled")))
 		TRY(put(copy, VACATIONS, TEXT(copy, "the vacation reply of %s", address), "POST",
 			TEXT(copy, "vacation/%s", here), vacation));
@@ -166,9 +166,10 @@ static struct error *copy_settings(struct copy *copy, const char *address, const
 	for (size_t i = 0; i < json_array_size(identities); i++) {
 		const json_t *one = json_array_get(identities, i);
 		if (json_is_true(json_object_get(one, "mayDelete")) ||
-			*ctl_text_of(one, "textSignature") || *ctl_text_of(one, "htmlSignature"))
+			*json_member_text(one, "textSignature") ||
+			*json_member_text(one, "htmlSignature"))
 			leave(copy,
-				TEXT(copy, "the identity %s of %s", ctl_text_of(one, "email"),
+				TEXT(copy, "the identity %s of %s", json_member_text(one, "email"),
 					address),
 				"see `identity add`");
 	}
@@ -184,7 +185,7 @@ static struct error *copy_users(struct copy *copy)
 	TRY(get(copy, "users", JSON_ARRAY, false, &users));
 	for (size_t i = 0; i < json_array_size(users); i++) {
 		struct arena_mark mark = arena_mark(&op->arena);
-		TRY(copy_user(copy, ctl_text_of(json_array_get(users, i), "username")));
+		TRY(copy_user(copy, json_member_text(json_array_get(users, i), "username")));
 		arena_release(&op->arena, mark);
 	}
 	json_object_foreach(copy->users, address, name)
@@ -201,7 +202,8 @@ static struct error *copy_users(struct copy *copy)
 /* A source without "@" is a whole domain. Whatever maps a user away is a forward here. */
 static struct error *copy_mapping(struct copy *copy, const char *source, const json_t *mapping)
 {
-	const char *type = ctl_text_of(mapping, "type"), *target = ctl_text_of(mapping, "mapping");
+	const char *type = json_member_text(mapping, "type"),
+		   *target = json_member_text(mapping, "mapping");
 	const char *what = TEXT(copy, "the mapping of %s to %s", source, target);
 	const bool is_domain = !strchr(source, '@');
 	if (strcmp(type, "DomainAlias") == 0 || (is_domain && strcmp(type, "Domain") == 0))

@@ -18,7 +18,7 @@ static const struct ctl_column columns[] = {{"NAME", "name", CTL_TEXT},
 
 static void print_source(json_t *script)
 {
-	fputs(ctl_text_of(script, "source"), stdout);
+	fputs(json_member_text(script, "source"), stdout);
 }
 
 static int put(struct ctl *ctl, const char *script, const char *path, bool activates)

@@ -35,13 +35,13 @@ static void print_event(const struct ctl *ctl, const json_t *event)
 {
 	const json_t *messages = json_object_get(event, "messages");
 	print_time(json_object_get(event, "at_us"));
-	print_text("  ", ctl_text_of(json_object_get(event, "actor"), "text"));
-	print_text(" ", ctl_text_of(event, "text"));
-	if (strcasecmp(ctl_text_of(event, "account"), ctl->arguments[0]) != 0)
-		print_text(", in the account of ", ctl_text_of(event, "account"));
+	print_text("  ", json_member_text(json_object_get(event, "actor"), "text"));
+	print_text(" ", json_member_text(event, "text"));
+	if (strcasecmp(json_member_text(event, "account"), ctl->arguments[0]) != 0)
+		print_text(", in the account of ", json_member_text(event, "account"));
 	for (size_t i = 0; i < json_array_size(messages); i++) {
-		print_text("\n    \"", ctl_text_of(json_array_get(messages, i), "subject"));
-		print_text("\" from ", ctl_text_of(json_array_get(messages, i), "from"));
+		print_text("\n    \"", json_member_text(json_array_get(messages, i), "subject"));
+		print_text("\" from ", json_member_text(json_array_get(messages, i), "from"));
 	}
 	putchar('\n');
 }
@@ -83,11 +83,11 @@ static size_t print_lines(const json_t *preview, const char *kind, const char *t
 	const json_t *lines = json_object_get(preview, "lines");
 	size_t count = 0;
 	for (size_t i = 0; i < json_array_size(lines); i++) {
-		if (strcmp(ctl_text_of(json_array_get(lines, i), "kind"), kind) != 0)
+		if (strcmp(json_member_text(json_array_get(lines, i), "kind"), kind) != 0)
 			continue;
 		if (!count++)
 			puts(title);
-		print_text("  ", ctl_text_of(json_array_get(lines, i), "text"));
+		print_text("  ", json_member_text(json_array_get(lines, i), "text"));
 		putchar('\n');
 	}
 	return count;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/json_text.h"
 #include "format/text/encoding.h"
 
 static const struct ctl_column row_columns[] = {{"LINE", "line", CTL_NUMBER},
@@ -27,11 +28,11 @@ static void print_report(json_t *report, bool is_dry_run, bool lists_rows)
 			json_string_value(json_array_get(warnings, i)));
 	for (size_t i = 0; i < json_array_size(rows); i++) {
 		const json_t *row = json_array_get(rows, i);
-		if (strcmp(ctl_text_of(row, "result"), "failed") == 0)
+		if (strcmp(json_member_text(row, "result"), "failed") == 0)
 			fprintf(stderr, "holdfastctl: line %lld: %s%s%s\n",
 				ctl_number_of(row, "line"),
-				lists_rows ? "" : ctl_text_of(row, "address"),
-				lists_rows ? "" : ": ", ctl_text_of(row, "detail"));
+				lists_rows ? "" : json_member_text(row, "address"),
+				lists_rows ? "" : ": ", json_member_text(row, "detail"));
 	}
 }
 

@@ -125,9 +125,10 @@ static void report_failed_users(struct op *op, struct user_import *import, const
 		if (index >= 0 && index < BATCH_MAX)
 			report_failure(import, import->lines[index],
 				arena_printf(&op->arena, "%s: %s",
-					ctl_text_of(json_array_get(import->batch, (size_t)index),
+					json_member_text(
+						json_array_get(import->batch, (size_t)index),
 						"address"),
-					ctl_text_of(item, "error")));
+					json_member_text(item, "error")));
 	}
 }
 
@@ -295,12 +296,6 @@ static struct error *import_text(struct op *op, struct user_import *import, stru
 
 /* ---- Export ---- */
 
-static struct slice text_of(const json_t *object, const char *name)
-{
-	const json_t *text = json_object_get(object, name);
-	return slice_of(json_string_value(text), json_string_length(text));
-}
-
 static struct error *print_page(struct op *op, json_t *page, void *context)
 {
 	struct buf text = buf_in(&op->arena);
@@ -308,8 +303,8 @@ static struct error *print_page(struct op *op, json_t *page, void *context)
 	for (size_t i = 0; i < json_array_size(users); i++) {
 		const json_t *user = json_array_get(users, i);
 		const json_t *quota = json_object_get(user, "quota");
-		const struct passwd_line line = {.user = text_of(user, "address"),
-			.hash = text_of(user, "password_hash"),
+		const struct passwd_line line = {.user = json_member_slice(user, "address"),
+			.hash = json_member_slice(user, "password_hash"),
 			.quota = {(uint64_t)json_integer_value(json_object_get(quota, "bytes")),
 				(uint64_t)json_integer_value(json_object_get(quota, "count"))},
 			.is_disabled = json_is_false(json_object_get(user, "enabled"))};

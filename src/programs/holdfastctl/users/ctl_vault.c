@@ -72,7 +72,7 @@ static int restore_named(struct ctl *ctl)
 			printf(SLICE_FMT, SLICE_ARG(reply.text));
 		else
 			printf("%s is UID %lld in %s\n", *id, ctl_number_of(reply.json, "uid"),
-				ctl_text_of(reply.json, "mailbox"));
+				json_member_text(reply.json, "mailbox"));
 	}
 	return worst;
 }
@@ -95,7 +95,7 @@ static int call_for_page(struct ctl *ctl, const json_t *messages, FILE *mbox, si
 	for (size_t i = 0; i < json_array_size(messages); i++) {
 		AUTO_REPLY(reply);
 		const json_t *message = json_array_get(messages, i);
-		int code = ctl_call(ctl, 1, ctl_text_of(message, "id"), &reply);
+		int code = ctl_call(ctl, 1, json_member_text(message, "id"), &reply);
 		if (!code && mbox)
 			mbox_file_write(mbox, reply.text,
 				ctl_number_of(message, "received_us") / (json_int_t)US_PER_S);
@@ -120,9 +120,10 @@ static bool purge_by_task(struct ctl *ctl, const char *path, size_t *ret_done, i
 		ctl, arena_printf(arena, "v1/tasks/%s", ctl_encode(arena, id)), &ended);
 	if (!err && ctl_fault(&ended))
 		err = op_fail(&ctl->op, ERR_INTERNAL, "%s", ctl_fault(&ended));
-	else if (!err && strcmp(ctl_text_of(ended.json, "state"), "done") != 0)
+	else if (!err && strcmp(json_member_text(ended.json, "state"), "done") != 0)
 		err = op_fail(&ctl->op, ERR_INTERNAL, "the task ended as %s. %s",
-			ctl_text_of(ended.json, "state"), ctl_text_of(ended.json, "error"));
+			json_member_text(ended.json, "state"),
+			json_member_text(ended.json, "error"));
 	*ret_done = (size_t)ctl_number_of(json_object_get(ended.json, "counts"), "purged");
 	*ret_code = err ? ctl_complain(&ctl->op, err) : EXIT_SUCCESS;
 	return true;
