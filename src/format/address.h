@@ -28,3 +28,10 @@ struct address_list {
 
 /* Every group gets its ADDRESS_GROUP_END. Addresses beyond ADDRESSES_MAX are dropped. */
 void address_list_parse(struct arena *arena, struct slice text, struct address_list *ret_list);
+
+/* Returns what follows the last @, or an empty slice if there is none. */
+static inline struct slice address_domain(struct slice address)
+{
+	const char *at = address.len ? memrchr(address.ptr, '@', address.len) : NULL;
+	return at ? slice_from(address, (size_t)(at - address.ptr) + 1) : SLICE("");
+}

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/domain_set.h"
 #include "node/disk_room.h"
 #include "base/hash_map.h"
 #include "format/james_names.h"
@@ -188,18 +189,10 @@ struct census {
 	size_t of_user, of_domain;
 };
 
-static struct slice domain_in(struct slice stem)
-{
-	size_t at = stem.len;
-	while (at && AT(stem, at - 1) != '@')
-		at--;
-	return slice_from(stem, at);
-}
-
 static void count_archive(struct census *census, struct slice stem)
 {
 	census->of_user += slice_equal(stem, census->stem);
-	census->of_domain += slice_equal(domain_in(stem), domain_in(census->stem));
+	census->of_domain += slice_equal(domain_of_name(stem), domain_of_name(census->stem));
 }
 
 /* The tasks are read first, because a task has its file before it ends. */

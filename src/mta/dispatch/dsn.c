@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/hex.h"
+#include "format/address.h"
 #include "mta/envelope/safeguards.h"
 #include "mta/intake/dsn_request.h"
 #include "format/text/charset.h"
@@ -202,7 +203,7 @@ static struct site_text own_wording(const struct report *report, enum queue_stat
 	struct slice message, struct slice domain)
 {
 	const struct queue_envelope *envelope = &report->item->envelope;
-	const struct slice domains[] = {name_domain_of(envelope->sender), domain};
+	const struct slice domains[] = {address_domain(envelope->sender), domain};
 	const struct queue_recipient *first = NULL;
 	struct buf until = buf_in(report->arena);
 	struct header_field field;

@@ -61,7 +61,7 @@ static bool is_in_list(struct plan *plan, struct list_owner owner)
 		return false;
 	}
 	bool is_in = rule_list_find(list, plan->author) ||
-		     rule_list_find(list, domain_part(plan->author));
+		     rule_list_find(list, address_domain(plan->author));
 	rule_list_release(list);
 	return is_in;
 }
@@ -71,15 +71,15 @@ static bool is_listed(struct plan *plan, const struct delivery_recipient *recipi
 	if (recipient->is_relayed)
 		return false;
 	if (is_in_list(plan, (struct list_owner){0}) ||
-		is_in_list(plan, (struct list_owner){.domain = domain_part(normalised(
+		is_in_list(plan, (struct list_owner){.domain = address_domain(normalised(
 							     plan, recipient->address))}))
 		return true;
 	for (size_t i = 0; i < recipient->target_count; i++) {
 		const struct delivery_target *target = &recipient->targets[i];
 		if (is_in_list(plan, (struct list_owner){.account = target->account}) ||
 			(target->kind == TARGET_ACCOUNT &&
-				is_in_list(plan, (struct list_owner){
-							 .domain = domain_part(target->address)})))
+				is_in_list(plan, (struct list_owner){.domain = address_domain(
+									     target->address)})))
 			return true;
 	}
 	return false;
@@ -89,7 +89,8 @@ static bool is_listed(struct plan *plan, const struct delivery_recipient *recipi
 static enum auth_result alignment_of(const struct plan *plan)
 {
 	const struct auth_results *auth = plan->facts.auth;
-	return auth->dmarc_count == 1 && slice_equal(auth->dmarc->domain, domain_part(plan->author))
+	return auth->dmarc_count == 1 &&
+			       slice_equal(auth->dmarc->domain, address_domain(plan->author))
 		       ? auth->dmarc->alignment
 		       : AUTH_FAIL;
 }

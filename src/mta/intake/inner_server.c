@@ -1,5 +1,6 @@
 #include "mta/intake/inner_server.h"
 
+#include "format/address.h"
 #include "format/header.h"
 #include "mta/mailauth/authors.h"
 #include "users/directory/tenants/hosted.h"
@@ -57,7 +58,7 @@ struct error *inner_server_needs_field(
 
 	/* The envelope sender selects the key for a list post whose author is not local. */
 	bool is_sender_local, is_author_local;
-	TRY(is_local(op, accounts, domain_part(mail->sender), &is_sender_local));
+	TRY(is_local(op, accounts, address_domain(mail->sender), &is_sender_local));
 	TRY(has_local_author(op, accounts, mail->content, &is_author_local));
 	*ret_needs = is_sender_local && !is_author_local;
 	return NULL;

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/digest.h"
 #include "base/log.h"
+#include "format/address.h"
 #include "format/date.h"
 #include "format/header.h"
 #include "format/mime_field.h"
@@ -18,19 +19,12 @@
 #include "mta/intake/intake.h"
 #include "users/directory/tenants/hosted.h"
 
-static struct slice domain_of(struct slice address)
-{
-	size_t start = address.len;
-	while (start && AT(address, start - 1) != '@')
-		start--;
-	return start ? slice_from(address, start) : SLICE("");
-}
-
 struct error *own_mail_domain(struct op *op, const struct delivery_service *service,
 	struct slice recipient, struct slice sender, struct slice *ret_domain)
 {
 	struct slice server_name = slice_from_cstr(service->server_name);
-	const struct slice names[] = {domain_of(recipient), domain_of(sender), server_name};
+	const struct slice names[] = {
+		address_domain(recipient), address_domain(sender), server_name};
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
 		struct error *err = hosted_domain_of(op, service->accounts, names[i], ret_domain);
 		if (err ? err->kind != ERR_INVALID : ret_domain->len)

@@ -14,14 +14,6 @@ bool domain_is_within(struct slice name, struct slice parent)
 	       (name.len == parent.len || AT(name, name.len - parent.len - 1) == '.');
 }
 
-struct slice domain_part(struct slice address)
-{
-	size_t at = address.len;
-	while (at && AT(address, at - 1) != '@')
-		at--;
-	return slice_from(address, at ? at : address.len);
-}
-
 static void add_domain(struct op *op, struct authors *authors, struct slice text)
 {
 	struct slice domain;
@@ -141,7 +133,7 @@ static bool is_qualified(struct slice mailbox)
 		if ((unsigned char)AT(mailbox, i) <= ' ' || strchr("<>:;", AT(mailbox, i)))
 			return false;
 
-	const struct slice domain = domain_part(mailbox);
+	const struct slice domain = address_domain(mailbox);
 	return slice_find_char(domain, '.') + 1 < domain.len;
 }
 

@@ -23,6 +23,3 @@ bool authors_are_qualified(struct arena *arena, struct slice value);
 
 /* Whether `name` is `parent` or a subdomain of it. Both are in lower case. */
 bool domain_is_within(struct slice name, struct slice parent);
-
-/* What follows the last @; empty if there is none. */
-struct slice domain_part(struct slice address);

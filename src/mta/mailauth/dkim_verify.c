@@ -1,5 +1,6 @@
 #include "mta/mailauth/dkim_verify.h"
 
+#include "format/address.h"
 #include "users/directory/account.h"
 #include "format/text/encoding.h"
 #include "mta/mailauth/signature.h"
@@ -14,7 +15,7 @@ static const char *check_dkim_tags(struct op *op, struct signature *signature)
 	struct slice identity = tags_value(&signature->tags, "i"), domain;
 	if (!identity.ptr)
 		return NULL;
-	if (domain_normalise(op, domain_part(identity), &domain) ||
+	if (domain_normalise(op, address_domain(identity), &domain) ||
 		!domain_is_within(domain, signature->domain))
 		return "the identity is outside the signing domain";
 	signature->is_for_subdomain = domain.len > signature->domain.len;

@@ -3,6 +3,7 @@
 #include "mta/mailauth/results_parse.h"
 
 #include "base/lexer.h"
+#include "format/address.h"
 #include "users/directory/account.h"
 #include "format/text/encoded_word.h"
 #include "mta/mailauth/authors.h"
@@ -73,7 +74,7 @@ static struct slice authenticated_domain(struct slice method, struct slice name,
 	if (!slice_equal_nocase(method, SLICE("dkim")))
 		return SLICE_NONE;
 	if (slice_equal_nocase(name, SLICE("header.i")))
-		return domain_part(value);
+		return address_domain(value);
 	return slice_equal_nocase(name, SLICE("header.d")) ? value : SLICE_NONE;
 }
 

@@ -1,6 +1,7 @@
 /* Chooses the domain that signs mail from a trusted network. No login vouches for that mail, and a
  * list manager there passes on what strangers wrote. */
 
+#include "format/address.h"
 #include "format/header.h"
 #include "mta/mailauth/authors.h"
 #include "mta/mailauth/signer_private.h"
@@ -29,7 +30,7 @@ struct error *signing_domain_choose(struct op *op, struct accounts *accounts, st
 		return NULL;
 
 	bool crosses_tenants = false, is_elsewhere = false;
-	TRY(find_hosted(op, accounts, domain_part(sender), &of_sender));
+	TRY(find_hosted(op, accounts, address_domain(sender), &of_sender));
 	if (of_author.len && of_sender.len)
 		TRY(tenants_differ(op, accounts, of_author, of_sender, &crosses_tenants));
 

@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "base/clock.h"
+#include "format/address.h"
 #include "users/directory/account.h"
 #include "mta/mailauth/authors.h"
 #include "mta/mailauth/spf_macro.h"
@@ -342,7 +343,7 @@ struct spf_result spf_check(struct op *op, const struct spf_request *request)
 {
 	struct evaluation e = {.op = op, .request = request, .local_part = SLICE("postmaster")};
 	struct spf_result spf = {.is_helo = !request->sender.len};
-	struct slice given = spf.is_helo ? request->helo : domain_part(request->sender);
+	struct slice given = spf.is_helo ? request->helo : address_domain(request->sender);
 	if (domain_normalise(op, given, &e.sender_domain))
 		return spf;
 	spf.domain = e.sender_domain;

@@ -2,6 +2,7 @@
  * lookup that fails is an error, never a result, except where a standard defines "temperror". */
 
 #include "base/clock.h"
+#include "format/address.h"
 #include "mta/mailauth/dns_budget.h"
 #include "mta/mailauth/inbound.h"
 #include "mta/mailauth/reverse_name.h"
@@ -121,7 +122,7 @@ static struct error *test_dnsbl(
 
 static bool sender_domain(struct rule_run *run, struct slice *ret_domain)
 {
-	return name_to_ascii(&run->op->arena, name_domain_of(run->facts->sender), ret_domain);
+	return name_to_ascii(&run->op->arena, address_domain(run->facts->sender), ret_domain);
 }
 
 static struct error *test_sender_dnsbl(

@@ -6,6 +6,7 @@
 
 #include "base/buf.h"
 #include "base/lexer.h"
+#include "format/address.h"
 #include "format/header.h"
 
 #define LOCAL_PART_MAX 900
@@ -82,7 +83,7 @@ size_t job_move(struct job *job, enum recipient_state from, enum recipient_state
 
 struct slice job_domain_of(struct arena *arena, struct slice address)
 {
-	struct slice domain = name_domain_of(address);
+	struct slice domain = address_domain(address);
 	struct slice other;
 	if (ip_parse_literal(domain, &other))
 		return domain;
@@ -94,7 +95,7 @@ static bool make_path(struct arena *arena, struct slice address, struct slice *r
 	struct slice domain = job_domain_of(arena, address);
 	if (!domain.len)
 		return false;
-	struct slice local = slice_range(address, 0, address.len - name_domain_of(address).len - 1);
+	struct slice local = slice_range(address, 0, address.len - address_domain(address).len - 1);
 	bool has_specials = false;
 	for (size_t i = 0; i < local.len; i++) {
 		if ((uint8_t)AT(local, i) < ' ' || AT(local, i) == 0x7f)
@@ -115,7 +116,7 @@ static bool make_path(struct arena *arena, struct slice address, struct slice *r
 /* An inner server trusts us, and would relay user%example.net@inner to example.net. */
 static bool names_another_host(struct slice address)
 {
-	struct slice local = slice_range(address, 0, address.len - name_domain_of(address).len - 1);
+	struct slice local = slice_range(address, 0, address.len - address_domain(address).len - 1);
 	for (const char *c = "%!@"; *c; c++)
 		if (slice_find_char(local, *c) < local.len)
 			return true;

@@ -35,12 +35,6 @@ bool name_to_ascii(struct arena *arena, struct slice text, struct slice *ret_nam
 	return true;
 }
 
-struct slice name_domain_of(struct slice address)
-{
-	const char *at = address.len ? memrchr(address.ptr, '@', address.len) : NULL;
-	return at ? slice_from(address, (size_t)(at - address.ptr) + 1) : SLICE("");
-}
-
 union smtp_socket_address ip_from_bytes(struct slice bytes)
 {
 	union smtp_socket_address address;

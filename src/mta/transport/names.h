@@ -7,9 +7,6 @@
 /* A host or domain name in lower-case ASCII, without a final dot. False: it is not valid. */
 bool name_to_ascii(struct arena *arena, struct slice text, struct slice *ret_name);
 
-/* What follows the last @ of a mail address; empty if there is none. */
-struct slice name_domain_of(struct slice address);
-
 bool ip_parse(struct slice text, union smtp_socket_address *ret_address);
 
 /* Parses [192.0.2.1] or [IPv6:2001:db8::1], and returns the address without the decoration. */
