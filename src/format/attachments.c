@@ -1,6 +1,6 @@
 #include "format/attachments.h"
 
-#include "format/text/encoding.h"
+#include "format/mime_field.h"
 #include "format/mime.h"
 
 bool media_type_is_listed(const char *list, struct slice type, struct slice subtype)
@@ -41,9 +41,7 @@ void attachments_visit(struct arena *arena, struct slice message,
 	bool goes_on = true;
 	for (size_t i = 0; part && goes_on && i < ATTACHMENTS_MAX; i++) {
 		struct arena_mark round = arena_mark(arena);
-		goes_on = visit(context, arena,
-			transfer_decode(arena, transfer_encoding_of(part->encoding),
-				mime_body(part, message)));
+		goes_on = visit(context, arena, mime_decoded_body(arena, part, message));
 		arena_release(arena, round);
 		part = next_attached(root, mime_next(root, part), rules);
 	}

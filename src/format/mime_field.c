@@ -12,6 +12,7 @@
 #include "base/writer.h"
 #include "format/text/encoded_word.h"
 #include "format/header.h"
+#include "format/text/encoding.h"
 
 /* RFC 2045 5.1, but 8-bit characters pass. */
 static bool is_token_char(char c)
@@ -310,4 +311,11 @@ void mime_read_fields(
 			break;
 		}
 	}
+}
+
+struct slice mime_decoded_body(
+	struct arena *arena, const struct mime_part *part, struct slice message)
+{
+	return transfer_decode(
+		arena, transfer_encoding_of(part->encoding), mime_body(part, message));
 }

@@ -21,3 +21,8 @@ struct slice mime_parameter_bytes(
  * `default_message` message/rfc822 (RFC 2046 5.1.5). */
 void mime_read_fields(
 	struct arena *arena, struct slice header, bool default_message, struct mime_part *part);
+
+/* Returns the body of a part without its Content-Transfer-Encoding. It may borrow from the message.
+ */
+struct slice mime_decoded_body(
+	struct arena *arena, const struct mime_part *part, struct slice message);

@@ -218,7 +218,5 @@ uint64_t abridged_decoded_size(
 	for (size_t i = 0; i < message->omission_count; i++)
 		if (message->omissions[i].at == part->body_start)
 			return message->omissions[i].part->decoded_size;
-	return transfer_decode(
-		arena, transfer_encoding_of(part->encoding), mime_body(part, message->bytes))
-		.len;
+	return mime_decoded_body(arena, part, message->bytes).len;
 }

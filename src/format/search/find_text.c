@@ -181,8 +181,7 @@ static bool is_encoded_message(
 static bool walk_encoded(
 	struct arena *arena, struct slice message, const struct mime_part *part, struct walk *walk)
 {
-	struct slice inner = transfer_decode(
-		arena, transfer_encoding_of(part->encoding), mime_body(part, message));
+	struct slice inner = mime_decoded_body(arena, part, message);
 	walk->depth++;
 	bool goes_on = (walk->wants_part_headers ||
 			       header_texts_visit(arena, inner, walk->visit, walk->context)) &&

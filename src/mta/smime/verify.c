@@ -3,6 +3,7 @@
 #include <openssl/crypto.h>
 
 #include "base/ascii.h"
+#include "base/buf.h"
 #include "base/ca_file.h"
 #include "base/clock.h"
 #include "base/confined/parser.h"
@@ -10,9 +11,9 @@
 #include "base/sync.h"
 #include "base/text_file.h"
 #include "format/header.h"
+#include "format/mime_field.h"
 #include "format/sieve/message.h"
 #include "format/text/charset.h"
-#include "format/text/encoding.h"
 #include "mta/smime/internal.h"
 
 #define MESSAGE_MAX MIB(128)
@@ -51,12 +52,6 @@ static bool has_type(const struct mime_part *part, const char *type, const char 
 		own = slice_from(own, 2);
 	return slice_equal_nocase(part->type, slice_from_cstr(type)) &&
 	       slice_equal_nocase(own, slice_from_cstr(subtype));
-}
-
-static struct slice decoded(struct arena *arena, const struct mime_part *part, struct slice message)
-{
-	return transfer_decode(
-		arena, transfer_encoding_of(part->encoding), mime_body(part, message));
 }
 
 /* The first part, up to the line break before the second boundary (RFC 1847 2.1). */
@@ -113,7 +108,7 @@ struct smime_verdict signed_message_find(
 	const struct mime_part *root = mime_scan(arena, message), *last = root->last_child;
 	*ret_signed = (struct signed_message){.author = smime_author(arena, header)};
 	if (has_type(root, "application", "pkcs7-mime")) {
-		ret_signed->signature = decoded(arena, root, message);
+		ret_signed->signature = mime_decoded_body(arena, root, message);
 		return (struct smime_verdict){SMIME_UNCHECKED};
 	}
 	if (root->child_count != 2 || !has_type(last, "application", "pkcs7-signature"))
@@ -121,7 +116,7 @@ struct smime_verdict signed_message_find(
 	if (last->body_end - last->body_start > DETACHED_MAX)
 		return failure("the signature is too large");
 	ret_signed->is_detached = true;
-	ret_signed->signature = decoded(arena, last, message);
+	ret_signed->signature = mime_decoded_body(arena, last, message);
 	ret_signed->content = signed_bytes(arena, root, message);
 	return (struct smime_verdict){SMIME_UNCHECKED};
 }

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "format/mime_field.h"
 #include "users/activity/recorder.h"
 #include "users/activity/report_child.h"
 #include "base/clock.h"
@@ -10,7 +11,6 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "format/mime.h"
-#include "format/text/encoding.h"
 #include "storage/schema/feature_level.h"
 
 #define ATTACHMENTS_MAX 3
@@ -98,9 +98,8 @@ void reports_take(const struct op *cause, struct slice domain, struct slice mess
 		if (!may_be_report(part))
 			continue;
 		count++;
-		struct error *err = take_report(&op, domain,
-			transfer_decode(&op.arena, transfer_encoding_of(part->encoding),
-				mime_body(part, message)));
+		struct error *err =
+			take_report(&op, domain, mime_decoded_body(&op.arena, part, message));
 		if (err)
 			log_info(&op, "report-ignored", FIELD_SLICE("domain", domain),
 				FIELD_ERROR(&op, err));

@@ -3,9 +3,9 @@
 #include "users/identity/mdn.h"
 
 #include "base/ascii.h"
+#include "format/mime_field.h"
 #include "format/text/charset.h"
 #include "format/text/encoded_word.h"
-#include "format/text/encoding.h"
 #include "format/header.h"
 #include "format/mime.h"
 #include "format/compose.h"
@@ -93,12 +93,6 @@ static void parse_field(struct arena *arena, const struct header_field *field, s
 		mdn->extensions[mdn->extension_count++] = (struct mdn_field){name, value};
 }
 
-static struct slice body_of(struct arena *arena, const struct mime_part *part, struct slice message)
-{
-	return transfer_decode(
-		arena, transfer_encoding_of(part->encoding), mime_body(part, message));
-}
-
 /* A notification inside an attached message is not this message's. */
 static const struct mime_part *find_notification(const struct mime_part *root)
 {
@@ -125,7 +119,7 @@ static struct slice find_text(
 		const struct mime_parameter *charset =
 			mime_parameter_find(part->parameters, SLICE("charset"));
 		return charset_decode(arena, charset ? charset->value : SLICE_NONE,
-			body_of(arena, part, message));
+			mime_decoded_body(arena, part, message));
 	}
 	return SLICE_NONE;
 }
@@ -137,7 +131,7 @@ bool mdn_parse(struct arena *arena, struct slice message, struct mdn *ret_mdn)
 	*ret_mdn = (struct mdn){0};
 	if (!part)
 		return false;
-	struct slice fields = slice_trim(body_of(arena, part, message));
+	struct slice fields = slice_trim(mime_decoded_body(arena, part, message));
 	while (header_next(&fields, &field))
 		parse_field(arena, &field, ret_mdn);
 	if (header_find(mime_header(root, message), SLICE("Subject"), &field))

@@ -3,7 +3,7 @@
 #include "front/jmap/blob/blob_id.h"
 
 #include "base/ascii.h"
-#include "format/text/encoding.h"
+#include "format/mime_field.h"
 
 static bool is_name(struct slice name)
 {
@@ -44,8 +44,7 @@ const struct mime_part *jmap_next_part(const struct mime_part *part)
 struct slice jmap_part_bytes(
 	struct arena *arena, struct slice message, const struct mime_part *part)
 {
-	return transfer_decode(
-		arena, transfer_encoding_of(part->encoding), mime_body(part, message));
+	return mime_decoded_body(arena, part, message);
 }
 
 const struct mime_part *jmap_find_part(const struct mime_part *root, size_t header_start)
