@@ -8,6 +8,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/file.h"
+
 #define SOCKET_TYPE (SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK)
 
 struct slice unix_socket_path(struct slice address)
@@ -35,24 +37,19 @@ struct error *unix_socket_check(struct op *op, const char *path)
 	return NULL;
 }
 
-static struct error *fail(struct op *op, const char *action, const char *path)
-{
-	return op_fail(op, ERR_UNAVAILABLE, "cannot %s %s: %s", action, path, strerror(errno));
-}
-
 static struct error *remove_stale(struct op *op, const struct sockaddr_un *address)
 {
 	const char *path = address->sun_path;
 	int probe = socket(AF_UNIX, SOCKET_TYPE, 0);
 	if (probe < 0)
-		return fail(op, "listen on", path);
+		return file_fail(op, "listen on", path);
 	bool is_served = connect(probe, (const struct sockaddr *)address, sizeof(*address)) == 0;
 	int reason = errno;
 	close(probe);
 	errno = is_served || reason == EAGAIN ? EADDRINUSE : reason;
 	if (errno == ECONNREFUSED)
-		return unlink(path) == 0 ? NULL : fail(op, "remove the stale socket", path);
-	return errno == ENOENT ? NULL : fail(op, "listen on", path);
+		return unlink(path) == 0 ? NULL : file_fail(op, "remove the stale socket", path);
+	return errno == ENOENT ? NULL : file_fail(op, "listen on", path);
 }
 
 /* No client can connect before the owner and the mode are set. */
@@ -64,12 +61,12 @@ static struct error *bind_and_listen(
 	int bound = bind(fd, (const struct sockaddr *)address, sizeof(*address));
 	umask(before);
 	if (bound < 0)
-		return fail(op, "listen on", path);
+		return file_fail(op, "listen on", path);
 	/* The systemd unit denies the call, even one that changes nothing. */
 	bool changes_owner = access->owner != (uid_t)-1 || access->group != (gid_t)-1;
 	if (changes_owner && lchown(path, access->owner, access->group) < 0)
-		return fail(op, "set the owner and group of", path);
-	return listen(fd, SOMAXCONN) == 0 ? NULL : fail(op, "listen on", path);
+		return file_fail(op, "set the owner and group of", path);
+	return listen(fd, SOMAXCONN) == 0 ? NULL : file_fail(op, "listen on", path);
 }
 
 struct error *unix_socket_listen(
@@ -81,7 +78,7 @@ struct error *unix_socket_listen(
 	TRY(remove_stale(op, &address));
 	*ret_fd = socket(AF_UNIX, SOCKET_TYPE, 0);
 	if (*ret_fd < 0)
-		return fail(op, "listen on", path);
+		return file_fail(op, "listen on", path);
 	struct error *err = bind_and_listen(op, *ret_fd, &address, access);
 	if (err)
 		close(*ret_fd);

@@ -98,11 +98,6 @@ static const struct admin_field uidls_fields[] = {
 		300},
 	{0}};
 
-static struct error *account_named(struct admin_request *request, struct user_info *ret_user)
-{
-	return user_get(&request->op, request->context->accounts, ADDRESS(request), ret_user);
-}
-
 /* ---- Submitting a task ---- */
 
 static enum imap_security security_of(struct admin_request *request)
@@ -170,7 +165,7 @@ static struct error *submit(struct admin_request *request, bool goes_out)
 	if (syncs && (goes_out || compares))
 		return op_fail(
 			op, ERR_INVALID, "\"sync\" cannot be used in an export or a comparison");
-	TRY(account_named(request, &user));
+	TRY(admin_path_user(request, &user));
 	TRY(read_request(request, &import));
 	if (import.keeps_uids ? goes_out : import.pop3_port != 0)
 		return op_fail(op, ERR_INVALID,
@@ -269,7 +264,7 @@ static struct error *list_records(struct admin_request *request)
 	struct import_record *records;
 	struct buf after = buf_in(&op->arena);
 	size_t count;
-	TRY(account_named(request, &user));
+	TRY(admin_path_user(request, &user));
 	TRY(mailbox_list(op, store, user.account, &mailboxes));
 	if (!read_hex(admin_argument(request, "after"), &after))
 		return op_fail(
@@ -290,7 +285,7 @@ static struct error *forget_records(struct admin_request *request)
 	struct op *op = &request->op;
 	struct mail_store *store = request->context->store;
 	struct user_info user;
-	TRY(account_named(request, &user));
+	TRY(admin_path_user(request, &user));
 	if (!features_allow(FEATURE_DOMAIN_IMPORT))
 		return import_forget(op, store, user.account, false);
 
@@ -336,7 +331,7 @@ static struct error *change_message(struct admin_request *request)
 	struct buf sha256 = buf_in(&op->arena);
 	struct changed_message changed;
 	struct user_info user;
-	TRY(account_named(request, &user));
+	TRY(admin_path_user(request, &user));
 	if (!read_hex(admin_text_field(request, "sha256"), &sha256))
 		return op_fail(op, ERR_INVALID, "\"sha256\" must be lower-case hexadecimal");
 	struct message_change change = {.account = user.account,
@@ -361,7 +356,7 @@ static struct error *keep_uids(struct admin_request *request)
 	struct mail_store *store = request->context->store;
 	struct user_info user;
 	struct mailbox_status status;
-	TRY(account_named(request, &user));
+	TRY(admin_path_user(request, &user));
 	TRY(mailbox_find(op, store, user.account, admin_text_field(request, "mailbox"), &status));
 	struct uid_keeping keeping = {.mailbox = status.id,
 		.source = {(uint32_t)admin_number_field(request, "uidvalidity"),
@@ -383,7 +378,7 @@ static struct error *keep_uidls(struct admin_request *request)
 	struct mailbox_status inbox;
 	struct uidvalidity_history history;
 	struct kept_uidls kept;
-	TRY(account_named(request, &user));
+	TRY(admin_path_user(request, &user));
 	TRY(mailbox_find(op, store, user.account, SLICE("INBOX"), &inbox));
 	TRY(uidvalidity_history_get(op, store, user.account, inbox.id, &history));
 	TRY(kept_uidls_read(op, store, user.account, &kept));

@@ -55,15 +55,10 @@ static bool is_set(const struct admin_request *request, const char *field)
 	return json_is_true(json_object_get(request->body, field));
 }
 
-static struct error *find_user(struct admin_request *request, struct user_info *ret_user)
-{
-	return user_get(&request->op, request->context->accounts, request->parts[2], ret_user);
-}
-
 static struct error *read_set(
 	struct admin_request *request, struct user_info *ret_user, struct script_set *ret_set)
 {
-	TRY(find_user(request, ret_user));
+	TRY(admin_path_user(request, ret_user));
 	return scripts_read(&request->op, request->context->store, ret_user->account, ret_set);
 }
 
@@ -83,7 +78,7 @@ static struct error *find_script(struct admin_request *request, struct user_info
 static struct error *edit(struct admin_request *request, struct script_edit change)
 {
 	struct user_info user;
-	TRY(find_user(request, &user));
+	TRY(admin_path_user(request, &user));
 	return scripts_edit(&request->op, request->context->store, user.account, &change);
 }
 
@@ -114,7 +109,7 @@ static struct error *set_active(struct admin_request *request)
 static struct error *remove_all(struct admin_request *request)
 {
 	struct user_info user;
-	TRY(find_user(request, &user));
+	TRY(admin_path_user(request, &user));
 	return scripts_remove_all(&request->op, request->context->store, user.account);
 }
 

@@ -13,12 +13,10 @@ static bool is_word_char(char c)
 }
 
 /* The next word outside comments, up to the ';' before the date. */
-static bool next_word(struct slice text, size_t *at, struct slice *ret_word)
+static bool next_word(struct slice *rest, struct slice *ret_word)
 {
-	struct slice rest = slice_from(text, *at);
-	lex_skip_cfws_leniently(&rest);
-	*ret_word = lex_take_while(&rest, is_word_char);
-	*at = text.len - rest.len;
+	lex_skip_cfws_leniently(rest);
+	*ret_word = lex_take_while(rest, is_word_char);
 	return ret_word->len > 0;
 }
 
@@ -28,11 +26,10 @@ bool content_has_received_id(struct slice content)
 	struct slice header = slice_range(content, 0, header_length(content));
 	if (!header_find(header, SLICE("Received"), &field))
 		return false;
-	size_t at = 0;
 	struct slice word;
-	while (next_word(field.value, &at, &word))
+	while (next_word(&field.value, &word))
 		if (slice_equal_nocase(word, SLICE("id")))
-			return next_word(field.value, &at, &word);
+			return next_word(&field.value, &word);
 	return false;
 }
 
