@@ -46,20 +46,27 @@ sources += files(
 )
 
 unit_tests += {
+  'ascii': files('ascii_test.c'),
   'base': files('base_test.c'),
   'bounds': files('bounds_test.c'),
   'fair_share': files('fair_share_test.c'),
   'confined': files('confined/confined_test.c'),
+  'file': files('file_test.c'),
   'health': files('health_test.c'),
+  'hex': files('hex_test.c'),
+  'host': files('host_test.c'),
+  'lexer': files('lexer_test.c'),
   'periodic': files('periodic_test.c'),
   'poison': files('poison_test.c'),
   'quantity': files('quantity_test.c'),
+  'rfc3339': files('rfc3339_test.c'),
   'suspects': files('suspects_test.c'),
   'text_file': files('text_file_test.c'),
 }
 concurrent_tests += ['periodic']
 
 fuzz_targets += {
+  'lexer': files('lexer_fuzz.c'),
   'secret_file': files('secret_file_fuzz.c'),
   'text_file': files('text_file_fuzz.c'),
 }
