@@ -333,6 +333,25 @@ static void a_due_queue_lists_what_a_full_scan_would_find(void **state)
 	due_queue_done(&queue);
 }
 
+static void count_call(void *value)
+{
+	++*(int *)value;
+}
+
+static void a_hash_map_frees_each_value_once_and_can_be_used_again(void **state)
+{
+	struct hash_map map = {0};
+	int calls[100] = {0};
+	for (int round = 1; round <= 2; round++) {
+		for (size_t i = 0; i < ARRAY_SIZE(calls); i++)
+			assert_null(hash_map_put(&map, slice_of(&i, sizeof(i)), &calls[i]));
+		hash_map_free_values(&map, count_call);
+		hash_map_free_values(&map, count_call);
+		for (size_t i = 0; i < ARRAY_SIZE(calls); i++)
+			assert_int_equal(calls[i], round);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -345,6 +364,7 @@ int main(void)
 		cmocka_unit_test(uuids_ascend_and_survive_their_text),
 		cmocka_unit_test(uuids_follow_a_clock_that_is_corrected),
 		cmocka_unit_test(a_hash_map_finds_replaces_and_forgets),
+		cmocka_unit_test(a_hash_map_frees_each_value_once_and_can_be_used_again),
 		cmocka_unit_test(a_due_queue_lists_what_a_full_scan_would_find),
 		cmocka_unit_test(numbers_are_digits_and_nothing_else),
 		cmocka_unit_test(a_setting_says_what_it_expected),

@@ -37,6 +37,14 @@ void hash_map_done(struct hash_map *map)
 	*map = (struct hash_map){0};
 }
 
+void hash_map_free_values(struct hash_map *map, void (*free_value)(void *value))
+{
+	struct hash_cursor cursor = {0};
+	for (void *value; hash_map_next(map, &cursor, NULL, &value);)
+		free_value(value);
+	hash_map_done(map);
+}
+
 static uint64_t hash_of(struct slice key)
 {
 	return XXH3_64bits_withSeed(key.len ? key.ptr : "", key.len, hash_seed);

@@ -18,7 +18,12 @@ struct hash_map {
 void hash_map_set_seed(uint64_t seed);
 
 void hash_map_init(struct hash_map *map);
+
+/* Frees the keys. The map is then empty, and can be used again. */
 void hash_map_done(struct hash_map *map);
+
+/* The same for a map that owns its values, each of which is first passed to `free_value`. */
+void hash_map_free_values(struct hash_map *map, void (*free_value)(void *value));
 
 /* NULL if absent. */
 void *hash_map_find(const struct hash_map *map, struct slice key);

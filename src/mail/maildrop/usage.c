@@ -21,12 +21,7 @@ struct known_usage {
 /* With the lock held, or by the last user. */
 void usage_forget_all(struct maildrops *drops)
 {
-	struct hash_cursor cursor = {0};
-	void *known;
-	while (hash_map_next(&drops->known, &cursor, NULL, &known))
-		free(known);
-	hash_map_done(&drops->known);
-	hash_map_init(&drops->known);
+	hash_map_free_values(&drops->known, free);
 }
 
 static void mark(struct maildrops *drops, struct hash_map *set, struct account_id account)

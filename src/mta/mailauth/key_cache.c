@@ -29,21 +29,12 @@ static struct signing_keys share(const struct signing_keys *keys)
 	return *keys;
 }
 
-static void entry_free(struct cached_keys *entry)
+static void entry_free(void *value)
 {
+	struct cached_keys *entry = value;
 	if (entry)
 		signing_keys_done(&entry->keys);
 	free(entry);
-}
-
-static void cache_done(struct hash_map *cache)
-{
-	struct hash_cursor cursor = {0};
-	struct slice domain;
-	void *entry;
-	while (hash_map_next(cache, &cursor, &domain, &entry))
-		entry_free(entry);
-	hash_map_done(cache);
 }
 
 struct dkim_signer *dkim_signer_new(struct engine *engine)
@@ -58,7 +49,7 @@ void dkim_signer_free(struct dkim_signer *signer)
 {
 	if (!signer)
 		return;
-	cache_done(&signer->cache);
+	hash_map_free_values(&signer->cache, entry_free);
 	mutex_done(&signer->lock);
 	free(signer);
 }
@@ -94,7 +85,7 @@ struct error *key_cache_get(struct op *op, struct dkim_signer *signer, struct sl
 	if (generation != signer->generation)
 		return NULL;
 	if (signer->cache.count >= CACHED_DOMAINS_MAX) {
-		cache_done(&signer->cache);
+		hash_map_free_values(&signer->cache, entry_free);
 		hash_map_init(&signer->cache);
 	}
 	struct cached_keys *entry = HEAP_NEW(struct cached_keys);

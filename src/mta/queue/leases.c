@@ -37,16 +37,8 @@ bool lease_holds(const struct queue *queue, const struct lease *lease)
 
 void lease_free(struct lease *lease)
 {
-	struct hash_cursor cursor = {0};
-	struct slice key;
-	void *job;
-	while (hash_map_next(&lease->jobs, &cursor, &key, &job))
-		free(job);
-	hash_map_done(&lease->jobs);
-	cursor = (struct hash_cursor){0};
-	for (void *exposure; hash_map_next(&lease->exposed, &cursor, &key, &exposure);)
-		free(exposure);
-	hash_map_done(&lease->exposed);
+	hash_map_free_values(&lease->jobs, free);
+	hash_map_free_values(&lease->exposed, free);
 	while (lease->wakes) {
 		struct wake *wake = lease->wakes;
 		lease->wakes = wake->next;

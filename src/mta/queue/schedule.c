@@ -69,8 +69,9 @@ static struct destination *destination_new(uint64_t window)
 	return destination;
 }
 
-static void destination_free(struct destination *destination)
+static void destination_free(void *value)
 {
+	struct destination *destination = value;
 	turns_done(&destination->waiting);
 	fair_share_done(&destination->active);
 	free(destination->refusal);
@@ -84,19 +85,11 @@ void schedule_init(struct queue *queue)
 	queue->overflow = destination_new(DEFERRING_CONCURRENCY);
 }
 
-static void destinations_done(struct hash_map *destinations)
-{
-	struct hash_cursor cursor = {0};
-	for (void *destination; hash_map_next(destinations, &cursor, NULL, &destination);)
-		destination_free(destination);
-	hash_map_done(destinations);
-}
-
 void schedule_done(struct queue *queue)
 {
-	destinations_done(&queue->destinations);
-	destinations_done(&queue->remote.backlogs);
-	destinations_done(&queue->local.backlogs);
+	hash_map_free_values(&queue->destinations, destination_free);
+	hash_map_free_values(&queue->remote.backlogs, destination_free);
+	hash_map_free_values(&queue->local.backlogs, destination_free);
 	fair_share_done(&queue->remote.active);
 	fair_share_done(&queue->local.active);
 	destination_free(queue->overflow);

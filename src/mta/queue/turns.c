@@ -23,8 +23,9 @@ static struct waiter *first_waiter(const struct flow *flow)
 	return (struct waiter *)flow->waiters.heap[1];
 }
 
-static void flow_free(struct flow *flow)
+static void flow_free(void *value)
 {
+	struct flow *flow = value;
 	due_queue_done(&flow->waiters);
 	free(flow);
 }
@@ -44,10 +45,7 @@ static void place(struct turns *turns, struct flow *flow)
 
 void turns_done(struct turns *turns)
 {
-	struct hash_cursor cursor = {0};
-	for (void *flow; hash_map_next(&turns->flows, &cursor, NULL, &flow);)
-		flow_free(flow);
-	hash_map_done(&turns->flows);
+	hash_map_free_values(&turns->flows, flow_free);
 	due_queue_done(&turns->order);
 }
 

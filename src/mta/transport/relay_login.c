@@ -37,11 +37,7 @@ struct relay_logins *relay_logins_new(const atomic_bool *is_cancelled)
 
 void relay_logins_free(struct relay_logins *logins)
 {
-	struct hash_cursor cursor = {0};
-	void *token;
-	while (hash_map_next(&logins->tokens, &cursor, NULL, &token))
-		free(token);
-	hash_map_done(&logins->tokens);
+	hash_map_free_values(&logins->tokens, free);
 	mutex_done(&logins->lock);
 	http_client_free(logins->client);
 	free(logins);

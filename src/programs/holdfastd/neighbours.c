@@ -408,11 +408,7 @@ void neighbours_stop(struct neighbours *neighbours)
 	periodic_stop(&neighbours->job);
 	(void)publish_events(&neighbours->node_op, neighbours);
 	watch_listen(NULL, NULL);
-	struct hash_cursor cursor = {0};
-	void *value;
-	while (hash_map_next(&neighbours->seen, &cursor, NULL, &value))
-		free(value);
-	hash_map_done(&neighbours->seen);
+	hash_map_free_values(&neighbours->seen, free);
 	hash_map_done(&neighbours->ended);
 	roster_done(&neighbours->roster);
 	mutex_done(&neighbours->lock);

@@ -345,11 +345,7 @@ void schedule_projections(struct commit *commit, struct account_id account)
 
 void pending_projections_free(struct commit *commit)
 {
-	struct hash_cursor cursor = {0};
-	void *value;
-	while (hash_map_next(&commit->owed, &cursor, NULL, &value))
-		free(value);
-	hash_map_done(&commit->owed);
+	hash_map_free_values(&commit->owed, free);
 	due_queue_done(&commit->due);
 	hash_map_done(&commit->sweep.unfinished);
 	hash_map_done(&commit->sweep.awaited);

@@ -65,11 +65,7 @@ void schedule_intents(struct commit *commit, struct account_id account)
 
 void pending_intents_free(struct commit *commit)
 {
-	struct hash_cursor cursor = {0};
-	void *value;
-	while (hash_map_next(&commit->intents.accounts, &cursor, NULL, &value))
-		free(value);
-	hash_map_done(&commit->intents.accounts);
+	hash_map_free_values(&commit->intents.accounts, free);
 	due_queue_done(&commit->intents.due);
 	if (commit->intents.reported)
 		health_clear(&finish_health);

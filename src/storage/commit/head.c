@@ -22,24 +22,27 @@ void head_init(struct head *head)
 	hash_map_init(&head->annotations);
 }
 
-static void free_mailbox(struct head_mailbox *mailbox)
+static void free_mailbox(void *value)
 {
+	struct head_mailbox *mailbox = value;
 	if (!mailbox)
 		return;
 	free(mailbox->bytes);
 	free(mailbox);
 }
 
-static void free_intent(struct head_intent *intent)
+static void free_intent(void *value)
 {
+	struct head_intent *intent = value;
 	if (!intent)
 		return;
 	free(intent->bytes);
 	free(intent);
 }
 
-static void free_annotation(struct head_annotation *annotation)
+static void free_annotation(void *value)
 {
+	struct head_annotation *annotation = value;
 	if (!annotation)
 		return;
 	free(annotation->bytes);
@@ -48,22 +51,12 @@ static void free_annotation(struct head_annotation *annotation)
 
 void head_done(struct head *head)
 {
-	void *value;
-	struct hash_cursor cursor = {0};
-	while (hash_map_next(&head->mailboxes, &cursor, NULL, &value))
-		free_mailbox(value);
-	cursor = (struct hash_cursor){0};
-	while (hash_map_next(&head->intents, &cursor, NULL, &value))
-		free_intent(value);
-	cursor = (struct hash_cursor){0};
-	while (hash_map_next(&head->annotations, &cursor, NULL, &value))
-		free_annotation(value);
-	hash_map_done(&head->annotations);
-	hash_map_done(&head->mailboxes);
+	hash_map_free_values(&head->mailboxes, free_mailbox);
+	hash_map_free_values(&head->intents, free_intent);
+	hash_map_free_values(&head->annotations, free_annotation);
 	hash_map_done(&head->paths);
 	free(head->sorted);
 	hash_map_done(&head->subscriptions);
-	hash_map_done(&head->intents);
 	for (size_t i = 0; i < head->tail_count; i++)
 		free(head->tail[i].bytes);
 	free(head->tail);

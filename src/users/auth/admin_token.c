@@ -58,10 +58,7 @@ void admin_tokens_free(struct admin_tokens *tokens)
 	if (!tokens)
 		return;
 	arena_done(&tokens->arena);
-	struct hash_cursor cursor = {0};
-	for (void *use; hash_map_next(&tokens->uses, &cursor, NULL, &use);)
-		free(use);
-	hash_map_done(&tokens->uses);
+	hash_map_free_values(&tokens->uses, free);
 	mutex_done(&tokens->lock);
 	free(tokens);
 }

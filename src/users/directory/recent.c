@@ -19,19 +19,9 @@ void recent_init(struct recent *recent, size_t size)
 	recent->size = size;
 }
 
-static void forget(struct recent *recent)
-{
-	void *value;
-	struct hash_cursor cursor = {0};
-	while (hash_map_next(&recent->values, &cursor, NULL, &value))
-		free(value);
-	hash_map_done(&recent->values);
-	hash_map_init(&recent->values);
-}
-
 void recent_done(struct recent *recent)
 {
-	forget(recent);
+	hash_map_free_values(&recent->values, free);
 	hash_map_done(&recent->values);
 	mutex_done(&recent->lock);
 }
@@ -39,7 +29,7 @@ void recent_done(struct recent *recent)
 void recent_forget(struct recent *recent)
 {
 	AUTO_LOCK(&recent->lock);
-	forget(recent);
+	hash_map_free_values(&recent->values, free);
 }
 
 bool recent_find(struct recent *recent, struct slice name, void *ret_value)
@@ -72,7 +62,7 @@ void recent_keep_bytes(
 	COPY_BYTES(kept->bytes, value.len, value);
 	AUTO_LOCK(&recent->lock);
 	if (recent->values.count >= KEPT_MAX)
-		forget(recent);
+		hash_map_free_values(&recent->values, free);
 	free(hash_map_put(&recent->values, name, kept));
 }
 

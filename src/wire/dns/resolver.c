@@ -158,22 +158,12 @@ static struct error *decode(struct op *op, const struct buf *message, struct sli
 	return dns_reply_answer(op, &reply, name, type, ret_answer);
 }
 
-static void cached_free(struct cached *cached)
+static void cached_free(void *value)
 {
+	struct cached *cached = value;
 	if (cached)
 		buf_done(&cached->message);
 	free(cached);
-}
-
-static void cache_clear(struct hash_map *cache)
-{
-	struct hash_cursor cursor = {0};
-	struct slice key;
-	void *cached;
-	while (hash_map_next(cache, &cursor, &key, &cached))
-		cached_free(cached);
-	hash_map_done(cache);
-	hash_map_init(cache);
 }
 
 /* Under the lock. May take the query's message. */
@@ -183,7 +173,7 @@ static void cache_keep(struct hash_map *cache, struct slice key, struct query *q
 	if (!ttl || query->message.len > CACHE_ANSWER_MAX)
 		return;
 	if (cache->count >= CACHE_ENTRIES_MAX)
-		cache_clear(cache);
+		hash_map_free_values(cache, cached_free);
 	struct cached *cached = HEAP_NEW(struct cached);
 	cached->message = query->message;
 	cached->expires_ns =
@@ -350,7 +340,7 @@ static void replace_setup(struct unbound_resolver *self, const struct dns_setup 
 	self->process.setup = *setup;
 
 	AUTO_LOCK(&self->lock);
-	cache_clear(&self->cache);
+	hash_map_free_values(&self->cache, cached_free);
 	for (struct query *query = self->queries; query; query = query->next)
 		query->is_sent = false;
 }
@@ -566,7 +556,7 @@ void resolver_close(struct resolver *resolver)
 	dns_process_stop(&self->process);
 	if (self->probe)
 		query_release(self->probe);
-	cache_clear(&self->cache);
+	hash_map_free_values(&self->cache, cached_free);
 	hash_map_done(&self->cache);
 	health_clear(&resolver_fails);
 	health_clear(&validation_fails);

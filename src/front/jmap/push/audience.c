@@ -31,11 +31,7 @@ void audiences_init(struct audiences *audiences)
 
 void audiences_done(struct audiences *audiences)
 {
-	struct hash_cursor cursor = {0};
-	void *digests;
-	while (hash_map_next(&audiences->by_owner, &cursor, NULL, &digests))
-		free(digests);
-	hash_map_done(&audiences->by_owner);
+	hash_map_free_values(&audiences->by_owner, free);
 	mutex_done(&audiences->lock);
 }
 

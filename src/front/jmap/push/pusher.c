@@ -79,8 +79,9 @@ static struct job *want(struct jmap_pusher *pusher, enum job_kind kind, struct a
 	return job;
 }
 
-static void free_job(struct job *job)
+static void free_job(void *value)
 {
+	struct job *job = value;
 	buf_done(&job->unverified);
 	free(job);
 }
@@ -189,29 +190,14 @@ void jmap_pusher_stop(struct jmap_pusher *pusher)
 		thread_join(pusher->threads[--pusher->thread_count]);
 }
 
-static void forget_creations(struct jmap_pusher *pusher)
-{
-	struct hash_cursor cursor = {0};
-	void *count;
-	while (hash_map_next(&pusher->creations, &cursor, NULL, &count))
-		free(count);
-	hash_map_done(&pusher->creations);
-	hash_map_init(&pusher->creations);
-}
-
 void jmap_pusher_free(struct jmap_pusher *pusher)
 {
 	if (!pusher)
 		return;
-	for (size_t kind = 0; kind < JOB_KINDS; kind++) {
-		struct hash_cursor cursor = {0};
-		void *job;
-		while (hash_map_next(&pusher->jobs[kind], &cursor, NULL, &job))
-			free_job(job);
-		hash_map_done(&pusher->jobs[kind]);
-	}
+	for (size_t kind = 0; kind < JOB_KINDS; kind++)
+		hash_map_free_values(&pusher->jobs[kind], free_job);
 	due_queue_done(&pusher->queue);
-	forget_creations(pusher);
+	hash_map_free_values(&pusher->creations, free);
 	audiences_done(&pusher->audiences);
 	notifier_done(&pusher->notifier);
 	condition_done(&pusher->changed);
@@ -247,7 +233,7 @@ bool jmap_pusher_admits(struct jmap_pusher *pusher, struct account_id user)
 {
 	AUTO_LOCK(&pusher->lock);
 	if (clock_monotonic_ns() - pusher->creations_ns > 3600 * NS_PER_S) {
-		forget_creations(pusher);
+		hash_map_free_values(&pusher->creations, free);
 		pusher->creations_ns = clock_monotonic_ns();
 	}
 	uint64_t *count = hash_map_find(&pusher->creations, ID_SLICE(user));

@@ -56,7 +56,6 @@ static void begin_pass(struct mover *mover)
 {
 	source_close(&mover->source);
 	hash_map_done(&mover->listed);
-	hash_map_init(&mover->listed);
 	mover->differences.len = mover->positions.len = mover->notes.len = 0;
 	mover->has_unlisted = false;
 }
@@ -514,15 +513,10 @@ struct error *move_user(struct op *op, struct move_request *request, struct impo
 		.room = request->room,
 		.notes = buf_heap(),
 		.positions = buf_heap()};
-	struct hash_cursor cursor = {0};
-	void *settled;
 	const enum actor_kind kind = op->actor.kind;
 	/* Undo leaves the server's changes alone, and so does not take the copy apart. */
 	op->actor.kind = ACTOR_SERVER;
 	arena_init(&mover.source.arena);
-	hash_map_init(&mover.rebuilt);
-	hash_map_init(&mover.settled);
-	hash_map_init(&mover.listed);
 	struct error *err = act(op, &mover, request, report);
 	op->actor.kind = kind;
 	request->has_stopped_at_differences = mover.has_stopped_at_differences;
@@ -532,9 +526,7 @@ struct error *move_user(struct op *op, struct move_request *request, struct impo
 	source_forget_password(&mover.source);
 	arena_done(&mover.source.arena);
 	hash_map_done(&mover.rebuilt);
-	while (hash_map_next(&mover.settled, &cursor, NULL, &settled))
-		free(settled);
-	hash_map_done(&mover.settled);
+	hash_map_free_values(&mover.settled, free);
 	buf_done(&mover.notes);
 	hash_map_done(&mover.listed);
 	buf_done(&mover.differences);

@@ -48,11 +48,7 @@ static void drop_stored(struct recent_markers *markers)
 
 void recent_markers_free(struct recent_markers *markers)
 {
-	struct hash_cursor cursor = {0};
-	void *marker;
-	while (hash_map_next(&markers->cached, &cursor, NULL, &marker))
-		free(marker);
-	hash_map_done(&markers->cached);
+	hash_map_free_values(&markers->cached, free);
 	hash_map_done(&markers->pending);
 	mutex_done(&markers->lock);
 	free(markers);
