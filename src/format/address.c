@@ -16,20 +16,13 @@ struct parser {
 	struct slice rest;
 	struct slice comment; /* the last one seen: "user@host (Name)" */
 	struct address_list *list;
-	size_t capacity;
 	bool in_group;
 };
 
 static struct header_address *add(struct parser *parser, enum address_kind kind)
 {
 	struct address_list *list = parser->list;
-	if (list->count == parser->capacity) {
-		size_t capacity = MAX_OF(parser->capacity * 2, 4);
-		list->items = arena_grow(parser->arena, list->items,
-			parser->capacity * sizeof(*list->items), capacity * sizeof(*list->items));
-		parser->capacity = capacity;
-	}
-	struct header_address *address = &list->items[list->count++];
+	struct header_address *address = ARENA_PUSH(parser->arena, list->items, list->count);
 	*address = (struct header_address){.kind = kind};
 	return address;
 }

@@ -15,7 +15,6 @@ struct run {
 struct run_list {
 	struct run *runs; /* ascending */
 	size_t count;
-	size_t capacity;
 };
 
 struct chunk {
@@ -132,17 +131,6 @@ static struct keyword_set set_at(
 	return set;
 }
 
-static void add_run(struct arena *arena, struct run_list *list, struct run run)
-{
-	if (list->count == list->capacity) {
-		size_t capacity = list->capacity ? list->capacity * 2 : 8;
-		list->runs = arena_grow(
-			arena, list->runs, list->capacity * sizeof(run), capacity * sizeof(run));
-		list->capacity = capacity;
-	}
-	list->runs[list->count++] = run;
-}
-
 /* Converts the stored runs of each keyword into runs of keyword sets. */
 static void read_keywords(
 	struct op *op, struct reader *reader, struct chunk *chunk, struct snapshot_builder *builder)
@@ -161,9 +149,9 @@ static void read_keywords(
 	for (uint32_t at = 0; at < CHUNK_MESSAGES && !reader->failed; at = last + 1) {
 		struct keyword_set set = set_at(keywords, count, at, &last);
 		if (!keyword_set_is_empty(&set))
-			add_run(&chunk->arena, &chunk->keywords,
+			*ARENA_PUSH(&chunk->arena, chunk->keywords.runs, chunk->keywords.count) =
 				(struct run){(uint16_t)at, (uint16_t)last,
-					builder_keyword_set(builder, &set)});
+					builder_keyword_set(builder, &set)};
 	}
 }
 

@@ -172,7 +172,6 @@ struct touched {
 	uint32_t chunk;
 	const struct log_row **rows; /* ascending */
 	size_t count;
-	size_t capacity;
 	struct touched *next;
 };
 
@@ -201,13 +200,7 @@ static void touch(
 	}
 	if (at->count && at->rows[at->count - 1] == row)
 		return;
-	if (at->count == at->capacity) {
-		size_t capacity = at->capacity ? at->capacity * 2 : 4;
-		at->rows = arena_grow(arena, at->rows, at->capacity * sizeof(struct log_row *),
-			capacity * sizeof(struct log_row *));
-		at->capacity = capacity;
-	}
-	at->rows[at->count++] = row;
+	*ARENA_PUSH(arena, at->rows, at->count) = row;
 }
 
 static struct error *collect_touched(struct touching *t, const struct log_row *row)

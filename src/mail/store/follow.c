@@ -44,22 +44,14 @@ static struct error *log_from(struct op *op, struct mail_store *store, struct ac
 struct locations {
 	struct op *op;
 	struct account_location *items;
-	size_t count, capacity;
+	size_t count;
 };
 
 static void add_locations(struct locations *locations, const struct log_item *item)
 {
-	for (size_t i = 0; i < item->expunged_count; i++) {
-		if (locations->count == locations->capacity) {
-			size_t capacity = locations->capacity * 2 + 16;
-			locations->items = arena_grow(&locations->op->arena, locations->items,
-				locations->capacity * sizeof(*locations->items),
-				capacity * sizeof(*locations->items));
-			locations->capacity = capacity;
-		}
-		locations->items[locations->count++] =
+	for (size_t i = 0; i < item->expunged_count; i++)
+		*ARENA_PUSH(&locations->op->arena, locations->items, locations->count) =
 			(struct account_location){item->mailbox, item->expunged[i].uid};
-	}
 }
 
 static struct error *collect_gone(struct op *op, struct log_visit *visit, const struct log_row *row)

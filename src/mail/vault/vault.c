@@ -233,7 +233,6 @@ struct listing {
 	struct buf entries;     /* struct entry */
 	struct vault_message *messages;
 	size_t message_count;
-	size_t message_capacity;
 	bool has_more;
 };
 
@@ -319,17 +318,6 @@ static struct error *add_changed_entries(
 	return NULL;
 }
 
-static void add_message(struct op *op, struct listing *l, const struct vault_message *message)
-{
-	if (l->message_count == l->message_capacity) {
-		size_t capacity = l->message_capacity ? l->message_capacity * 2 : 16;
-		l->messages = arena_grow(&op->arena, l->messages,
-			l->message_count * sizeof(*message), capacity * sizeof(*message));
-		l->message_capacity = capacity;
-	}
-	l->messages[l->message_count++] = *message;
-}
-
 static void copy_texts(struct arena *arena, struct vault_message *message)
 {
 	message->path = arena_dup(arena, message->path);
@@ -382,7 +370,7 @@ static struct error *examine_entry(struct op *op, struct listing *l, const struc
 	arena_release(&op->arena, before);
 	copy_texts(&op->arena, &message);
 	arena_done(&kept);
-	add_message(op, l, &message);
+	*ARENA_PUSH(&op->arena, l->messages, l->message_count) = message;
 	return NULL;
 }
 

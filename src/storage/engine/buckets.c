@@ -57,18 +57,8 @@ static bool is_usable(uint32_t mark, const struct bucket_range *range)
 
 struct id_list {
 	struct bucket_id *items;
-	size_t count, capacity;
+	size_t count;
 };
-
-static void add_id(struct arena *arena, struct id_list *ids, uint8_t shard, uint32_t number)
-{
-	if (ids->count == ids->capacity) {
-		ids->capacity = ids->capacity * 2 + 64;
-		ids->items = arena_grow(arena, ids->items, ids->count * sizeof(*ids->items),
-			ids->capacity * sizeof(*ids->items));
-	}
-	ids->items[ids->count++] = (struct bucket_id){shard, number};
-}
 
 static struct error *enumerate(struct op *op, struct engine *engine, const struct bucket_list *list,
 	uint64_t shards, uint32_t from, uint32_t end, struct id_list *out)
@@ -85,7 +75,8 @@ static struct error *enumerate(struct op *op, struct engine *engine, const struc
 			uint8_t shard = reader_u8(&key);
 			uint32_t number = reader_u32(&key);
 			if (has_shard(shards, shard) && number >= from && number < end)
-				add_id(&op->arena, out, shard, number);
+				*ARENA_PUSH(&op->arena, out->items, out->count) =
+					(struct bucket_id){shard, number};
 		}
 		after = partitions[count - 1];
 	}
@@ -113,7 +104,8 @@ static struct error *list_from_marks(struct op *op, struct engine *engine,
 		else
 			unknown |= UINT64_C(1) << shard;
 		for (uint32_t number = MAX_OF(from, list->first); number < range->end; number++)
-			add_id(&op->arena, out, shard, number);
+			*ARENA_PUSH(&op->arena, out->items, out->count) =
+				(struct bucket_id){shard, number};
 	}
 	if (unknown)
 		TRY(enumerate(op, engine, list, unknown, list->first,

@@ -413,23 +413,14 @@ struct look {
 	struct mailbox_list list;
 	struct known *known; /* those that a group matches, sorted by id */
 	size_t known_count;
-	size_t capacity; /* of both */
 };
 
 static void add_seen(
 	struct op *op, struct look *look, const struct mailbox_status *status, unsigned events)
 {
-	if (look->list.count == look->capacity) {
-		size_t larger = look->capacity * 2 + 16;
-		look->list.items = arena_grow(&op->arena, look->list.items,
-			look->capacity * sizeof(*status), larger * sizeof(*status));
-		look->known = arena_grow(&op->arena, look->known,
-			look->capacity * sizeof(*look->known), larger * sizeof(*look->known));
-		look->capacity = larger;
-	}
-	look->list.items[look->list.count++] = *status;
+	*ARENA_PUSH(&op->arena, look->list.items, look->list.count) = *status;
 	if (events)
-		look->known[look->known_count++] = known_of(status, events);
+		*ARENA_PUSH(&op->arena, look->known, look->known_count) = known_of(status, events);
 }
 
 /* RFC 5465 5.9: a mailbox that may be looked up but not read gets only events about its name. */

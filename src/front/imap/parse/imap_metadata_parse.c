@@ -48,19 +48,12 @@ static struct error *take_path(struct op *op, struct imap_args *args, struct sli
 static struct error *take_names(
 	struct op *op, struct imap_args *args, bool ends_command, struct imap_words *ret_names)
 {
-	struct imap_words names = {.items = ARENA_ARRAY(&op->arena, struct slice, 1)};
-	size_t capacity = 1;
+	struct imap_words names = {0};
 	bool is_list = imap_take_char(args, '(');
 	do {
 		if (names.count == METADATA_NAMES_MAX)
 			return imap_bad(op, args, "Too many entries");
-		if (names.count == capacity) {
-			names.items =
-				arena_grow(&op->arena, names.items, capacity * sizeof(struct slice),
-					2 * capacity * sizeof(struct slice));
-			capacity *= 2;
-		}
-		TRY(take_name(op, args, &names.items[names.count++]));
+		TRY(take_name(op, args, ARENA_PUSH(&op->arena, names.items, names.count)));
 	} while ((is_list || ends_command) && imap_take_char(args, ' '));
 	if (is_list && !imap_take_char(args, ')'))
 		return imap_bad(op, args, "Unterminated list");
@@ -154,7 +147,6 @@ struct error *imap_setmetadata_parse(
 	struct op *op, struct imap_args *args, struct setmetadata *ret_request)
 {
 	*ret_request = (struct setmetadata){0};
-	size_t capacity = 0;
 	TRY(take_path(op, args, &ret_request->path));
 	TRY(imap_space(op, args));
 	if (!imap_take_char(args, '('))
@@ -162,14 +154,8 @@ struct error *imap_setmetadata_parse(
 	do {
 		if (ret_request->count == METADATA_NAMES_MAX)
 			return imap_bad(op, args, "Too many entries");
-		if (ret_request->count == capacity) {
-			size_t larger = capacity * 2 + 4;
-			ret_request->entries = arena_grow(&op->arena, ret_request->entries,
-				capacity * sizeof(struct metadata_entry),
-				larger * sizeof(struct metadata_entry));
-			capacity = larger;
-		}
-		TRY(take_entry(op, args, &ret_request->entries[ret_request->count++]));
+		TRY(take_entry(op, args,
+			ARENA_PUSH(&op->arena, ret_request->entries, ret_request->count)));
 	} while (imap_take_char(args, ' '));
 	if (!imap_take_char(args, ')'))
 		return imap_bad(op, args, "Unterminated list");

@@ -349,21 +349,9 @@ struct error *imap_list_pattern(struct op *op, struct imap_args *args, struct sl
 	return NULL;
 }
 
-static void push(struct op *op, struct imap_words *words, size_t *capacity, struct slice item)
-{
-	if (words->count == *capacity) {
-		size_t larger = MAX_OF(*capacity * 2, 8);
-		words->items = arena_grow(&op->arena, words->items,
-			*capacity * sizeof(struct slice), larger * sizeof(struct slice));
-		*capacity = larger;
-	}
-	words->items[words->count++] = item;
-}
-
 struct error *imap_astring_list(struct op *op, struct imap_args *args, struct imap_words *ret_words)
 {
 	*ret_words = (struct imap_words){0};
-	size_t capacity = 0;
 	if (!imap_take_char(args, '('))
 		return imap_bad(op, args, "A list is missing");
 	while (!imap_take_char(args, ')')) {
@@ -373,7 +361,7 @@ struct error *imap_astring_list(struct op *op, struct imap_args *args, struct im
 		TRY(imap_astring(op, args, &item));
 		if (ret_words->count >= IMAP_ITEMS_MAX)
 			return imap_bad(op, args, "A list is too long");
-		push(op, ret_words, &capacity, item);
+		*ARENA_PUSH(&op->arena, ret_words->items, ret_words->count) = item;
 	}
 	return NULL;
 }
@@ -405,7 +393,6 @@ struct error *imap_flag_list(
 	struct op *op, struct imap_args *args, bool bare, struct imap_flags *ret_flags)
 {
 	struct imap_words keywords = {0};
-	size_t capacity = 0;
 	uint16_t flags = 0;
 	bool in_list = imap_take_char(args, '(');
 	if (!in_list && !bare)
@@ -423,7 +410,7 @@ struct error *imap_flag_list(
 		if (keyword.len > KEYWORD_LENGTH_MAX || keywords.count >= KEYWORDS_MAX)
 			return op_fail(
 				op, ERR_LIMIT, "Too many keywords, or a keyword is too long");
-		push(op, &keywords, &capacity, keyword);
+		*ARENA_PUSH(&op->arena, keywords.items, keywords.count) = keyword;
 	}
 	*ret_flags = (struct imap_flags){flags, keywords.items, keywords.count};
 	return NULL;
@@ -445,7 +432,6 @@ struct error *imap_sequence(
 	struct op *op, struct imap_args *args, struct imap_sequence *ret_sequence)
 {
 	*ret_sequence = (struct imap_sequence){0};
-	size_t capacity = 0;
 	if (imap_take_char(args, '$')) {
 		ret_sequence->is_saved = true;
 		return NULL;
@@ -458,13 +444,7 @@ struct error *imap_sequence(
 			TRY(take_sequence_number(op, args, &range.last));
 		if (ret_sequence->count >= IMAP_ITEMS_MAX)
 			return imap_bad(op, args, "The sequence set has too many ranges");
-		if (ret_sequence->count == capacity) {
-			size_t larger = MAX_OF(capacity * 2, 4);
-			ret_sequence->ranges = arena_grow(&op->arena, ret_sequence->ranges,
-				capacity * sizeof(range), larger * sizeof(range));
-			capacity = larger;
-		}
-		ret_sequence->ranges[ret_sequence->count++] = range;
+		*ARENA_PUSH(&op->arena, ret_sequence->ranges, ret_sequence->count) = range;
 	} while (imap_take_char(args, ','));
 	return NULL;
 }

@@ -29,14 +29,8 @@ static void add_entry(
 	struct op *op, const char *directory, const char *name, struct file_list *list)
 {
 	struct stat status;
-	if (list->count == list->capacity) {
-		size_t capacity = list->capacity ? list->capacity * 2 : 64;
-		list->items = arena_grow(&op->arena, list->items,
-			list->capacity * sizeof(*list->items), capacity * sizeof(*list->items));
-		list->capacity = capacity;
-	}
 	const char *path = arena_printf(&op->arena, "%s/%s", directory, name);
-	struct file_entry *entry = &list->items[list->count++];
+	struct file_entry *entry = ARENA_PUSH(&op->arena, list->items, list->count);
 	*entry = (struct file_entry){.path = path, .name = path + strlen(directory) + 1};
 	if (lstat(path, &status) != 0)
 		return;

@@ -17,7 +17,7 @@ struct file_entry {
 
 struct file_list {
 	struct file_entry *items;
-	size_t count, capacity;
+	size_t count;
 };
 
 /* Appends a directory's entries, sorted by name, in the operation's arena. */

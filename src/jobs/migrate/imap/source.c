@@ -36,7 +36,6 @@ struct listing {
 	bool has_namespaces;
 	struct slice capabilities;
 	bool is_extended; /* LIST-EXTENDED returns the subscriptions too */
-	size_t capacity;
 };
 
 static struct error *note_capability(
@@ -95,14 +94,8 @@ struct source_mailbox *source_find(const struct source *source, struct slice raw
 static struct source_mailbox *add_mailbox(struct listing *listing)
 {
 	struct source *source = listing->source;
-	if (source->count == listing->capacity) {
-		size_t size = sizeof(*source->mailboxes);
-		size_t capacity = listing->capacity ? listing->capacity * 2 : 64;
-		source->mailboxes = arena_grow(&source->arena, source->mailboxes,
-			listing->capacity * size, capacity * size);
-		listing->capacity = capacity;
-	}
-	struct source_mailbox *mailbox = &source->mailboxes[source->count++];
+	struct source_mailbox *mailbox =
+		ARENA_PUSH(&source->arena, source->mailboxes, source->count);
 	*mailbox = (struct source_mailbox){0};
 	return mailbox;
 }

@@ -17,7 +17,7 @@ struct span {
 struct spans {
 	struct arena *arena;
 	struct span *items;
-	size_t count, capacity;
+	size_t count;
 };
 
 /* Skips the element count of a collection: its elements end where its bytes do. */
@@ -85,17 +85,6 @@ static bool parse_range(struct slice text, struct span *span)
 	       parse_token(slice_range(text, comma + 1, text.len - 1), &span->right);
 }
 
-static void add_span(struct spans *spans, struct span span)
-{
-	if (spans->count == spans->capacity) {
-		size_t capacity = spans->capacity * 2 + 64;
-		spans->items = arena_grow(spans->arena, spans->items,
-			spans->capacity * sizeof(span), capacity * sizeof(span));
-		spans->capacity = capacity;
-	}
-	spans->items[spans->count++] = span;
-}
-
 static void add_run(struct spans *spans, const struct repair_run *run)
 {
 	struct span span = {.finished_ms = run->finished_ms,
@@ -108,10 +97,10 @@ static void add_run(struct spans *spans, const struct repair_run *run)
 		if (span.left >= span.right) { /* it wraps around the end of the ring */
 			struct span last = span;
 			last.right = INT64_MAX;
-			add_span(spans, last);
+			*ARENA_PUSH(spans->arena, spans->items, spans->count) = last;
 			span.left = INT64_MIN;
 		}
-		add_span(spans, span);
+		*ARENA_PUSH(spans->arena, spans->items, spans->count) = span;
 	}
 }
 

@@ -301,28 +301,10 @@ static struct error *cursor_status(struct op *op, const struct cursor *cursor)
 	return take_status(cursor->rocks, op, status, false, "scan rows");
 }
 
-struct row_list {
-	struct engine_rows rows;
-	size_t capacity;
-};
-
-static void add_row(struct op *op, struct row_list *list, struct engine_row row)
-{
-	struct engine_rows *rows = &list->rows;
-	if (rows->count == list->capacity) {
-		size_t capacity = list->capacity ? list->capacity * 2 : 16;
-		rows->rows = arena_grow(&op->arena, rows->rows, list->capacity * sizeof(row),
-			capacity * sizeof(row));
-		list->capacity = capacity;
-	}
-	rows->rows[rows->count++] = row;
-}
-
 static struct error *collect_rows(struct op *op, const struct table *table, struct cursor *cursor,
-	size_t limit, struct row_list *list)
+	size_t limit, struct engine_rows *list)
 {
-	for (; list->rows.count < limit && rocksdb_iter_valid(cursor->iterator);
-		cursor_step(cursor)) {
+	for (; list->count < limit && rocksdb_iter_valid(cursor->iterator); cursor_step(cursor)) {
 		uint8_t table_id;
 		struct slice partition;
 		struct engine_row row;
@@ -335,7 +317,7 @@ static struct error *collect_rows(struct op *op, const struct table *table, stru
 			continue;
 		row.key = arena_dup(&op->arena, row.key);
 		row.value = arena_dup(&op->arena, row.value);
-		add_row(op, list, row);
+		*ARENA_PUSH(&op->arena, list->rows, list->count) = row;
 	}
 	return cursor_status(op, cursor);
 }
@@ -347,7 +329,7 @@ static struct error *rocks_scan(struct engine *engine, struct op *op, const stru
 	struct slice first = rocksdb_key(&op->arena, table, partition, from);
 	struct slice end = to.ptr ? rocksdb_key(&op->arena, table, partition, to)
 				  : rocksdb_partition_end(&op->arena, table, partition);
-	struct row_list list = {0};
+	struct engine_rows list = {0};
 	if (slice_compare(first, end) < 0) {
 		struct cursor cursor;
 		cursor_open(self(engine), &cursor, table, first, end, backwards);
@@ -356,7 +338,7 @@ static struct error *rocks_scan(struct engine *engine, struct op *op, const stru
 		if (err)
 			return err;
 	}
-	*ret_rows = list.rows;
+	*ret_rows = list;
 	return NULL;
 }
 

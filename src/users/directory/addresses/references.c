@@ -10,16 +10,9 @@
 static void add_group(
 	struct op *op, struct user_references *removed, struct slice group, bool was_last)
 {
-	size_t count = removed->group_count++;
-	if ((count & (count - 1)) == 0) {
-		size_t room = MAX_OF(2 * count, 1);
-		removed->groups = arena_grow(&op->arena, removed->groups,
-			count * sizeof(struct slice), room * sizeof(struct slice));
-		removed->was_last = arena_grow(
-			&op->arena, removed->was_last, count * sizeof(bool), room * sizeof(bool));
-	}
-	removed->groups[count] = arena_dup(&op->arena, group);
-	removed->was_last[count] = was_last;
+	size_t count = removed->group_count;
+	*ARENA_PUSH(&op->arena, removed->groups, count) = arena_dup(&op->arena, group);
+	*ARENA_PUSH(&op->arena, removed->was_last, removed->group_count) = was_last;
 }
 
 /* An alias goes only after those that name it, so that a repetition still finds them. */

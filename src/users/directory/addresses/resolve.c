@@ -50,27 +50,19 @@ struct walk {
 	size_t step_count;
 };
 
-static void *room_for(struct op *op, void *items, size_t count, size_t size)
-{
-	bool is_full = (count & (count - 1)) == 0;
-	return is_full ? arena_grow(&op->arena, items, count * size, MAX_OF(2 * count, 1) * size)
-		       : items;
-}
-
 static void add_step(struct walk *walk, struct slice address, const char *rule, struct slice result)
 {
 	if (walk->purpose != FOR_EXPLAINING)
 		return;
-	walk->steps = room_for(walk->op, walk->steps, walk->step_count, sizeof(*walk->steps));
-	walk->steps[walk->step_count++] = (struct resolve_step){address, rule, result};
+	*ARENA_PUSH(&walk->op->arena, walk->steps, walk->step_count) =
+		(struct resolve_step){address, rule, result};
 }
 
 static void add_target(struct walk *walk, struct delivery_target target)
 {
-	walk->targets = room_for(walk->op, walk->targets, walk->count, sizeof(target));
 	target.via = walk->at.via;
 	target.exit = walk->at.exit;
-	walk->targets[walk->count++] = target;
+	*ARENA_PUSH(&walk->op->arena, walk->targets, walk->count) = target;
 }
 
 static struct error *add_name(struct walk *walk, struct slice name, struct arrival arrival)
@@ -81,8 +73,10 @@ static struct error *add_name(struct walk *walk, struct slice name, struct arriv
 	if (walk->name_count == RESOLVED_MAX)
 		return op_fail(walk->op, ERR_UNAVAILABLE, GROUP_TOO_LARGE);
 	hash_map_put(&walk->seen, name, walk->forwarder ? (void *)walk->forwarder : walk);
-	walk->names = room_for(walk->op, walk->names, walk->name_count, sizeof(name));
-	walk->arrivals = room_for(walk->op, walk->arrivals, walk->name_count, sizeof(arrival));
+	walk->names =
+		arena_make_room(&walk->op->arena, walk->names, walk->name_count, sizeof(name));
+	walk->arrivals = arena_make_room(
+		&walk->op->arena, walk->arrivals, walk->name_count, sizeof(arrival));
 	walk->arrivals[walk->name_count] = arrival;
 	walk->names[walk->name_count++] = name;
 	return NULL;
