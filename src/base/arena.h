@@ -72,3 +72,11 @@ void *heap_realloc(void *old, size_t size);
 char *heap_cstr(struct slice bytes);
 
 #define HEAP_NEW(type) ((type *)heap_alloc(sizeof(type)))
+
+/* These are arena_make_room and ARENA_PUSH for an array on the heap, which the caller frees. The
+ * new element is not zeroed. The caller may lower `count` to remove elements. */
+void *heap_make_room(void *array, size_t count, size_t element_size);
+
+#define HEAP_PUSH(array, count)                                                    \
+	((array) = heap_make_room((array), (count), sizeof(__typeof__(*(array)))), \
+		&(array)[(count)++])

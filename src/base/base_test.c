@@ -333,6 +333,21 @@ static void a_due_queue_lists_what_a_full_scan_would_find(void **state)
 	due_queue_done(&queue);
 }
 
+static void a_heap_array_keeps_its_elements_as_it_grows_and_shrinks(void **state)
+{
+	static const size_t lengths[] = {1, 0, 9, 8, 17, 3, 1000, 0, 5};
+	size_t *numbers = NULL, count = 0;
+	for (size_t i = 0; i < ARRAY_SIZE(lengths); i++) {
+		count = MIN_OF(count, lengths[i]);
+		for (size_t next = count; next < lengths[i]; next++)
+			*HEAP_PUSH(numbers, count) = next;
+		assert_int_equal(count, lengths[i]);
+		for (size_t k = 0; k < count; k++)
+			assert_int_equal(numbers[k], k);
+	}
+	free(numbers);
+}
+
 static void count_call(void *value)
 {
 	++*(int *)value;
@@ -360,6 +375,7 @@ int main(void)
 		cmocka_unit_test(a_reader_past_the_end_fails_and_stays_failed),
 		cmocka_unit_test(an_arena_released_to_a_mark_gives_the_same_memory_again),
 		cmocka_unit_test(a_growing_buf_keeps_its_bytes),
+		cmocka_unit_test(a_heap_array_keeps_its_elements_as_it_grows_and_shrinks),
 		cmocka_unit_test(a_buf_prints_whatever_room_is_left),
 		cmocka_unit_test(uuids_ascend_and_survive_their_text),
 		cmocka_unit_test(uuids_follow_a_clock_that_is_corrected),

@@ -84,7 +84,6 @@ struct mail_store {
 	 * finds the content. */
 	struct slice *pending_candidates; /* on the heap */
 	size_t pending_candidate_count;
-	size_t pending_candidate_capacity;
 	struct early_upload *uploads; /* on the heap: content/upload_ahead.h */
 	size_t upload_count;
 	struct vain_repair vain_repairs[VAIN_REPAIRS];

@@ -64,12 +64,7 @@ void schedule_gc_candidates(struct mail_store *store, struct slice detail)
 	AUTO_LOCK(&store->lock);
 	if (store->pending_candidate_count >= PENDING_CANDIDATES_MAX)
 		return; /* orphan collection will find the content */
-	if (store->pending_candidate_count == store->pending_candidate_capacity) {
-		store->pending_candidate_capacity = store->pending_candidate_capacity * 2 + 16;
-		store->pending_candidates = heap_realloc(store->pending_candidates,
-			store->pending_candidate_capacity * sizeof(struct slice));
-	}
-	store->pending_candidates[store->pending_candidate_count++] =
+	*HEAP_PUSH(store->pending_candidates, store->pending_candidate_count) =
 		slice_of(heap_cstr(detail), detail.len);
 }
 

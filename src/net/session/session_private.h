@@ -27,7 +27,6 @@ struct queued {
 	struct queued *next;
 	struct command command;
 	struct buf line;
-	size_t body_capacity;
 	struct spool *open_body;
 	size_t bytes; /* counted against the pipeline's limit */
 	step_handler handler;

@@ -53,13 +53,8 @@ static struct spool *body_get(struct session *session)
 	if (queued->open_body)
 		return queued->open_body;
 	struct command *command = &queued->command;
-	if (command->body_count == queued->body_capacity) {
-		queued->body_capacity = queued->body_capacity ? queued->body_capacity * 2 : 2;
-		command->bodies = heap_realloc(
-			command->bodies, queued->body_capacity * sizeof(*command->bodies));
-	}
 	queued->open_body = spool_new();
-	command->bodies[command->body_count++] =
+	*HEAP_PUSH(command->bodies, command->body_count) =
 		(struct command_body){.line_offset = queued->line.len, .spool = queued->open_body};
 	return queued->open_body;
 }

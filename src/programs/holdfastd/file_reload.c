@@ -126,8 +126,7 @@ static void add_file(void *context, const struct setting *row)
 		return;
 	AUTO_OP(op, "reload");
 	const char *path = path_of(&op, files->config, row);
-	files->items = heap_realloc(files->items, (files->count + 1) * sizeof(*files->items));
-	files->items[files->count++] = (struct named_file){row, fingerprint_of(path)};
+	*HEAP_PUSH(files->items, files->count) = (struct named_file){row, fingerprint_of(path)};
 
 	/* The certificates may become invalid before their first use. */
 	if (*path && has_certificates(row))

@@ -142,10 +142,7 @@ static void add_path(struct head *head, struct head_mailbox *mailbox)
 		head->sorted[at - 1] = mailbox;
 		return;
 	}
-	if (count == head->sorted_capacity) {
-		head->sorted_capacity = count ? count * 2 : 8;
-		head->sorted = heap_realloc(head->sorted, head->sorted_capacity * sizeof(void *));
-	}
+	head->sorted = heap_make_room(head->sorted, count, sizeof(void *));
 	memmove(head->sorted + at + 1, head->sorted + at, (count - at) * sizeof(void *));
 	head->sorted[at] = mailbox;
 }

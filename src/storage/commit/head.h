@@ -72,8 +72,7 @@ struct head {
 	struct hash_map intents;            /* operation_id -> struct head_intent */
 	struct hash_map annotations;        /* mailbox id, name -> struct head_annotation */
 	const struct head_mailbox **sorted; /* the values of `paths`, ascending by path */
-	size_t sorted_capacity;
-	struct log_row *tail; /* ascending by MODSEQ */
+	struct log_row *tail;               /* ascending by MODSEQ */
 	size_t tail_count;
 	size_t tail_capacity;
 	size_t tail_bytes;

@@ -56,8 +56,7 @@ bool sites_take_order(struct sites *sites, const struct site_order *order)
 	if (sites->order_count &&
 		bsearch(order, sites->orders, sites->order_count, sizeof(*order), compare_orders))
 		return false;
-	sites->orders = heap_realloc(sites->orders, (sites->order_count + 1) * sizeof(*order));
-	sites->orders[sites->order_count++] = *order;
+	*HEAP_PUSH(sites->orders, sites->order_count) = *order;
 	qsort(sites->orders, sites->order_count, sizeof(*order), compare_orders);
 	for (unsigned i = 0; i < SITES_MAX; i++) {
 		sites->items[i].state = SITE_IN;

@@ -31,12 +31,7 @@ static uint64_t id_of(const struct source *source, const struct source_message *
 
 static void add_sighting(struct census *census, uint64_t id, uint32_t uid)
 {
-	if (census->count == census->capacity) {
-		census->capacity = MAX_OF(census->capacity * 2, (size_t)1024);
-		census->sightings =
-			heap_realloc(census->sightings, census->capacity * sizeof(struct sighting));
-	}
-	census->sightings[census->count++] =
+	*HEAP_PUSH(census->sightings, census->count) =
 		(struct sighting){id, uid, (uint32_t)census->folder_count - 1};
 }
 

@@ -306,7 +306,7 @@ struct census {
 	struct census_folder *folders;
 	size_t folder_count;
 	struct sighting *sightings; /* on the heap, sorted by id */
-	size_t count, capacity;
+	size_t count;
 };
 
 /* Reads all of the user's folders, so it changes the selected mailbox. */

@@ -75,8 +75,7 @@ static struct error *upload_one(struct op *op, void *context, size_t index)
 		return err;
 
 	AUTO_LOCK(&store->lock);
-	store->uploads = heap_realloc(store->uploads, (store->upload_count + 1) * sizeof(upload));
-	store->uploads[store->upload_count++] = upload;
+	*HEAP_PUSH(store->uploads, store->upload_count) = upload;
 	return err;
 }
 

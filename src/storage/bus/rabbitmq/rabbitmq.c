@@ -33,16 +33,6 @@ static void rabbitmq_publish(struct bus *bus, const struct bus_notification *hin
 		rabbitmq_wake(rabbitmq);
 }
 
-static void remember_fresh(struct rabbitmq *rabbitmq, struct account_id account)
-{
-	if (rabbitmq->fresh_count == rabbitmq->fresh_capacity) {
-		rabbitmq->fresh_capacity = rabbitmq->fresh_capacity * 2 + 16;
-		rabbitmq->fresh = heap_realloc(
-			rabbitmq->fresh, rabbitmq->fresh_capacity * sizeof(*rabbitmq->fresh));
-	}
-	rabbitmq->fresh[rabbitmq->fresh_count++] = account;
-}
-
 /* While disconnected, the account need not be remembered as fresh, because reconnecting calls
  * `missed`. */
 static void rabbitmq_watch(struct bus *bus, struct account_id account, bool is_watched)
@@ -55,7 +45,7 @@ static void rabbitmq_watch(struct bus *bus, struct account_id account, bool is_w
 	bool is_fresh =
 		is_watched && rabbitmq->is_connected && !rabbitmq->is_bound[slot_of(account)];
 	if (is_fresh)
-		remember_fresh(rabbitmq, account);
+		*HEAP_PUSH(rabbitmq->fresh, rabbitmq->fresh_count) = account;
 	mutex_unlock(&rabbitmq->lock);
 	if (is_fresh)
 		rabbitmq_wake(rabbitmq);
@@ -65,12 +55,7 @@ static void rabbitmq_done(struct bus *bus, struct bus_work work)
 {
 	struct rabbitmq *rabbitmq = rabbitmq_of(bus);
 	mutex_lock(&rabbitmq->lock);
-	if (rabbitmq->done_count == rabbitmq->done_capacity) {
-		rabbitmq->done_capacity = rabbitmq->done_capacity * 2 + 16;
-		rabbitmq->done = heap_realloc(
-			rabbitmq->done, rabbitmq->done_capacity * sizeof(*rabbitmq->done));
-	}
-	rabbitmq->done[rabbitmq->done_count++] = work;
+	*HEAP_PUSH(rabbitmq->done, rabbitmq->done_count) = work;
 	mutex_unlock(&rabbitmq->lock);
 	rabbitmq_wake(rabbitmq);
 }

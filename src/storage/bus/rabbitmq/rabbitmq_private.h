@@ -76,9 +76,9 @@ struct rabbitmq {
 	uint64_t slot_empty_ns[SLOT_COUNT];
 	bool is_bound[SLOT_COUNT]; /* the broker confirmed the binding on this connection */
 	struct account_id *fresh;  /* accounts first watched while their slot was unbound */
-	size_t fresh_count, fresh_capacity;
+	size_t fresh_count;
 	struct bus_work *done; /* to be acknowledged */
-	size_t done_count, done_capacity;
+	size_t done_count;
 	bool is_connected;
 	uint64_t since_ns;
 	const struct rabbitmq_host *host;
