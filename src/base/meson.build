@@ -37,6 +37,7 @@ sources += files(
   'shortage.c',
   'slice.c',
   'socket_wait.c',
+  'sort.c',
   'suspects.c',
   'sync.c',
   'text_file.c',
@@ -60,6 +61,7 @@ unit_tests += {
   'poison': files('poison_test.c'),
   'quantity': files('quantity_test.c'),
   'rfc3339': files('rfc3339_test.c'),
+  'sort': files('sort_test.c'),
   'suspects': files('suspects_test.c'),
   'text_file': files('text_file_test.c'),
 }

@@ -4,6 +4,7 @@
  * source has is reported as "not known". */
 
 #include "base/clock.h"
+#include "base/sort.h"
 #include "node/steps.h"
 #include "storage/commit/commit.h"
 #include "storage/cluster/trail.h"
@@ -597,12 +598,6 @@ static struct error *find_by_message_id(struct trace *trace, const struct accoun
 	return NULL;
 }
 
-static int compare_accounts(const void *a, const void *b)
-{
-	return uuid_compare(
-		((const struct account_id *)a)->uuid, ((const struct account_id *)b)->uuid);
-}
-
 static struct error *no_account(struct trace *trace)
 {
 	return op_fail(&trace->request->op, ERR_NOT_FOUND,
@@ -640,10 +635,10 @@ static struct error *look(struct trace *trace, const struct step_event *notes, s
 	if (!trace->is_operation && !trace->goes_on)
 		add_step(trace, 0, "search", "slow",
 			"its location is not recorded, so all mail in the account is searched");
-	qsort(accounts.ids, accounts.count, sizeof(*accounts.ids), compare_accounts);
+	qsort(accounts.ids, accounts.count, sizeof(*accounts.ids), sort_by_uuid);
 	for (size_t i = 0; i < accounts.count && !trace->is_cut; i++)
 		if (!trace->goes_on ||
-			compare_accounts(&accounts.ids[i], &trace->after.account) >= 0)
+			uuid_compare(accounts.ids[i].uuid, trace->after.account.uuid) >= 0)
 			TRY(search_account(trace, accounts.ids[i]));
 	trace->has_room = accounts.count < ACCOUNTS_MAX;
 	return NULL;

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/metric.h"
+#include "base/sort.h"
 #include "storage/engine/rows.h"
 
 METRIC_GAUGE(letters_there, "dead_letters",
@@ -153,11 +154,6 @@ struct error *letter_get(
 
 /* ---- Listing ---- */
 
-static int compare_keys(const void *a, const void *b)
-{
-	return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
-}
-
 /* Lists the partitions, one per day and consumer, oldest day first. */
 static struct error *list_partitions(struct op *op, struct consumers *consumers,
 	struct slice **ret_partitions, size_t *ret_count)
@@ -176,7 +172,7 @@ static struct error *list_partitions(struct op *op, struct consumers *consumers,
 	*ret_partitions = ARENA_ARRAY(&op->arena, struct slice, *ret_count + 1);
 	COPY_BYTES(
 		*ret_partitions, (*ret_count + 1) * sizeof(**ret_partitions), buf_as_slice(&all));
-	qsort(*ret_partitions, *ret_count, sizeof(struct slice), compare_keys);
+	qsort(*ret_partitions, *ret_count, sizeof(struct slice), sort_by_slice);
 	return NULL;
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/sort.h"
 #include "mail/image/spool.h"
 #include "mail/model/uid_gaps.h"
 #include "storage/commit/homes.h"
@@ -69,11 +70,6 @@ struct reading {
 	(*ARENA_PUSH(&(r)->problems, (r)->image->problems, (r)->image->problem_count) = \
 			arena_printf(&(r)->problems, __VA_ARGS__))
 
-static int compare_folders(const void *left, const void *right)
-{
-	return memcmp(left, right, sizeof(struct mailbox_id));
-}
-
 static struct error *copy_head(struct op *op, const struct head *head, void *context)
 {
 	struct head_copy *copy = context;
@@ -91,7 +87,7 @@ static struct error *copy_head(struct op *op, const struct head *head, void *con
 		TRY(row_decode(op, &account_mailbox_row, row->value, &folder->row));
 	}
 	if (copy->folder_count)
-		qsort(copy->folders, copy->folder_count, sizeof(struct folder), compare_folders);
+		qsort(copy->folders, copy->folder_count, sizeof(struct folder), sort_by_uuid);
 	return row_decode(op, &account_static_row, copy->rows.rows[0].value, &copy->state);
 }
 
@@ -326,7 +322,7 @@ static struct folder *folder_of(const struct reading *r, const struct mutation *
 {
 	return r->head.folder_count
 		       ? bsearch(row->partition.ptr, r->head.folders, r->head.folder_count,
-				 sizeof(struct folder), compare_folders)
+				 sizeof(struct folder), sort_by_uuid)
 		       : NULL;
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/digest.h"
+#include "base/sort.h"
 #include "base/world.h"
 #include "mail/store/messages/by_date.h"
 #include "mail/store/messages/keywords.h"
@@ -20,11 +21,6 @@
 #define PAGE_UIDS BATCH_LIMIT(500)
 
 /* ---- The source ---- */
-
-static int by_id(const void *left, const void *right)
-{
-	return memcmp(left, right, sizeof(struct mailbox_id));
-}
 
 static struct error *copy_source(struct op *op, const struct head *head, void *context)
 {
@@ -53,7 +49,7 @@ static struct error *copy_source(struct op *op, const struct head *head, void *c
 				(struct head_intent){intent->operation_id,
 					{INTENT_SEND, arena_dup(arena, intent->row.detail)}};
 	}
-	qsort(source->folders, source->folder_count, sizeof(*source->folders), by_id);
+	qsort(source->folders, source->folder_count, sizeof(*source->folders), sort_by_uuid);
 	return NULL;
 }
 

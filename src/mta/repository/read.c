@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/sort.h"
 #include "storage/blob/blob.h"
 #include "format/text/charset.h"
 #include "mail/store/content/held_content.h"
@@ -189,11 +190,6 @@ static struct error *count_mails(
 	return op_release(op, mark, err);
 }
 
-static int compare_names(const void *a, const void *b)
-{
-	return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
-}
-
 struct error *repository_summaries(struct op *op, struct mail_store *store,
 	struct repository_summary **ret_summaries, size_t *ret_count)
 {
@@ -207,7 +203,7 @@ struct error *repository_summaries(struct op *op, struct mail_store *store,
 		names[i] = buckets[i].name;
 	names[count++] = errors;
 	names[count++] = quarantine;
-	qsort(names, count, sizeof(*names), compare_names);
+	qsort(names, count, sizeof(*names), sort_by_slice);
 	*ret_summaries = ARENA_ARRAY(&op->arena, struct repository_summary, count);
 	*ret_count = 0;
 	for (size_t i = 0; i < count; i++) {

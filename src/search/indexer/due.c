@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/sort.h"
 #include "mail/store/commit_summary.h"
 #include "mail/store/follow.h"
 #include "mail/store/store.h"
@@ -105,11 +106,6 @@ void due_follow_store(struct search *search)
 		search_is_shared(search) ? &search_config.sweep_interval_ms : &no_interval_ms);
 }
 
-static int compare_accounts(const void *a, const void *b)
-{
-	return memcmp(a, b, sizeof(struct account_id));
-}
-
 /* The markers are not kept for a node's own index in a cluster. So that looks at every account
  * after a start or a long gap. */
 static struct error *list_missed(
@@ -127,7 +123,7 @@ static struct error *list_missed(
 
 	TRY(mail_store_all_accounts(op, search->store, ret_accounts, ret_count));
 	if (*ret_count)
-		qsort(*ret_accounts, *ret_count, sizeof(**ret_accounts), compare_accounts);
+		qsort(*ret_accounts, *ret_count, sizeof(**ret_accounts), sort_by_uuid);
 	return NULL;
 }
 
@@ -144,7 +140,7 @@ struct error *due_find_missed(struct op *op, struct search *search, uint64_t for
 	TRY(list_missed(op, search, &accounts, &count));
 
 	for (size_t i = 0; i < count; i++) {
-		if (compare_accounts(&accounts[i], &search->noted) <= 0)
+		if (uuid_compare(accounts[i].uuid, search->noted.uuid) <= 0)
 			continue;
 		/* A local index can afford partial batches here, which may include a purge. */
 		if (!queue_marked(search, accounts[i], !search_is_shared(search))) {

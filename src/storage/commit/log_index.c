@@ -9,6 +9,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/sort.h"
 #include "base/world.h"
 
 #define PAGE_ROWS BATCH_LIMIT(1000)
@@ -68,12 +69,6 @@ static struct error *extend(struct op *op, struct commit *commit, const struct t
 	return NULL;
 }
 
-static int compare_modseqs(const void *left, const void *right)
-{
-	const uint64_t *a = left, *b = right;
-	return (*a > *b) - (*a < *b);
-}
-
 static struct error *look_up(struct op *op, struct commit *commit, const struct trimmed_log *log,
 	struct log_index *index, const struct slice *keys, size_t count, uint64_t *ret_modseqs)
 {
@@ -104,7 +99,7 @@ struct error *log_index_find(struct op *op, struct commit *commit, struct commit
 	struct error *err = look_up(op, commit, log, index, keys, key_count, modseqs);
 	set_indexing(account, false);
 	TRY(err);
-	qsort(modseqs, key_count, sizeof(*modseqs), compare_modseqs);
+	qsort(modseqs, key_count, sizeof(*modseqs), sort_by_u64);
 	*ret_walk =
 		(struct log_walk){.rows = ARENA_ARRAY(&op->arena, struct log_row, key_count + 1)};
 	for (size_t i = 0; i < key_count; i++) {

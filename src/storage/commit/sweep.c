@@ -9,6 +9,7 @@
  * projections are written. A live node has written them, so the sweep writes them again only when
  * a node may have died. */
 
+#include "base/sort.h"
 #include "storage/commit/commit_private.h"
 #include "base/world.h"
 #include "storage/commit/unreadable.h"
@@ -625,11 +626,6 @@ struct error *commit_sweep(struct op *op, struct commit *commit)
 
 /* ---- For followers and garbage collection ---- */
 
-static int compare_accounts(const void *a, const void *b)
-{
-	return memcmp(a, b, sizeof(struct account_id));
-}
-
 static struct error *add_accounts(
 	struct op *op, struct engine *engine, struct bucket_id id, struct hash_map *out)
 {
@@ -667,7 +663,7 @@ struct error *commit_list_changed(struct op *op, struct commit *commit, uint64_t
 	while (hash_map_next(&found, &cursor, &key, NULL))
 		*ret_count += uuid_from_slice(key, &(*ret_accounts)[*ret_count].uuid);
 	hash_map_done(&found);
-	qsort(*ret_accounts, *ret_count, sizeof(struct account_id), compare_accounts);
+	qsort(*ret_accounts, *ret_count, sizeof(struct account_id), sort_by_uuid);
 	return err;
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/sort.h"
 #include "users/access/folders.h"
 #include "users/access/whole_account.h"
 #include "users/directory/addresses/groups.h"
@@ -68,11 +69,6 @@ static struct error *unless_skipped(struct op *op, struct error *err)
 	return NULL;
 }
 
-static int compare_names(const void *left, const void *right)
-{
-	return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
-}
-
 struct error *access_subscriptions(
 	struct op *op, struct principal who, struct slice **ret_names, size_t *ret_count)
 {
@@ -87,7 +83,7 @@ struct error *access_subscriptions(
 		return NULL;
 	for (size_t i = 0; i < *ret_count; i++)
 		*ARENA_PUSH(&op->arena, listing.names, listing.count) = (*ret_names)[i];
-	qsort(listing.names, listing.count, sizeof(struct slice), compare_names);
+	qsort(listing.names, listing.count, sizeof(struct slice), sort_by_slice);
 	*ret_names = listing.names;
 	*ret_count = 1;
 	for (size_t i = 1; i < listing.count; i++)

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/random.h"
+#include "base/sort.h"
 #include "users/directory/overrides.h"
 #include "users/directory/tenants/tenants.h"
 
@@ -164,11 +165,6 @@ struct error *directory_unlist_name(struct op *op, struct accounts *accounts,
 	return write_listing(op, accounts, kind, name, NULL, as_of_us);
 }
 
-static int compare_names(const void *left, const void *right)
-{
-	return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
-}
-
 /* `part` must be in lower case, as names are. */
 static bool contains(struct slice name, struct slice part)
 {
@@ -215,7 +211,7 @@ static struct error *read_page(
 			(!page->end.len || slice_compare(last, page->end) < 0))
 			page->end = last;
 	}
-	qsort(page->names, page->count, sizeof(*page->names), compare_names);
+	qsort(page->names, page->count, sizeof(*page->names), sort_by_slice);
 	while (page->end.len && slice_compare(page->names[page->count - 1], page->end) > 0)
 		page->count--;
 	return NULL;

@@ -3,6 +3,7 @@
 #include "front/jmap/mail/email_sort.h"
 
 #include "base/clock.h"
+#include "base/sort.h"
 #include "front/jmap/mail/methods.h"
 #include "search/query/sort_keys.h"
 
@@ -115,11 +116,6 @@ static struct error *make_keys(const struct email_sort *sort, struct email_filte
 	return NULL;
 }
 
-static int compare_keys(const void *left, const void *right)
-{
-	return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
-}
-
 struct error *email_sort_apply(const struct email_sort *sort, struct email_filter *filter,
 	const struct catalog_message **messages, size_t count)
 {
@@ -128,7 +124,7 @@ struct error *email_sort_apply(const struct email_sort *sort, struct email_filte
 	const struct catalog_message **unsorted = arena_alloc(arena, (count + 1) * sizeof(void *));
 	__attribute__((cleanup(buf_done))) struct buf bytes = buf_heap();
 	TRY(make_keys(sort, filter, messages, count, &bytes, keys));
-	qsort(keys, count, sizeof(*keys), compare_keys);
+	qsort(keys, count, sizeof(*keys), sort_by_slice);
 	for (size_t i = 0; i < count; i++)
 		unsorted[i] = messages[i];
 	for (size_t i = 0; i < count; i++) {

@@ -7,6 +7,7 @@
 #include <xxhash.h>
 
 #include "base/clock.h"
+#include "base/sort.h"
 #include "jobs/migrate/imap/import_private.h"
 
 #define FACTS_AT_ONCE 500
@@ -233,12 +234,6 @@ static const struct census_folder *find_folder(const struct census *census, stru
 	return NULL;
 }
 
-static int compare_uids(const void *left, const void *right)
-{
-	uint32_t a = *(const uint32_t *)left, b = *(const uint32_t *)right;
-	return (a > b) - (a < b);
-}
-
 static struct slice failure_key(struct op *op, struct slice raw, uint32_t uid)
 {
 	struct buf key = buf_in(&op->arena);
@@ -285,7 +280,7 @@ static struct error *mark_elsewhere(struct op *op, const struct census *census,
 		if (!one->id || &census->folders[one->folder] != view ||
 			best->folder == one->folder)
 			continue;
-		const uint32_t *at = bsearch(&one->uid, uids, count, sizeof(*uids), compare_uids);
+		const uint32_t *at = bsearch(&one->uid, uids, count, sizeof(*uids), sort_by_u32);
 		struct arena_mark mark = arena_mark(&op->arena);
 		if (at && done)
 			TRY(op_release(op, mark,
@@ -349,7 +344,7 @@ struct error *census_drop_imported(
 		struct arena_mark mark = arena_mark(&op->arena);
 		const uint32_t *at = &census->folders[one->folder] == view
 					     ? bsearch(&one->uid, work->uids, work->uid_count,
-						       sizeof(uint32_t), compare_uids)
+						       sizeof(uint32_t), sort_by_u32)
 					     : NULL;
 		if (at)
 			TRY(op_release(op, mark,

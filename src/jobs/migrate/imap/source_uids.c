@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/sort.h"
 #include "jobs/migrate/imap/import_private.h"
 
 /* Far above any real user's mailbox. */
@@ -41,18 +42,11 @@ static struct error *note_found(struct op *op, void *context, const struct imap_
 	return slice_trim(rest).len ? source_sent_malformed(op, found->source, "SEARCH") : NULL;
 }
 
-static int compare_uids(const void *left, const void *right)
-{
-	uint32_t a = *(const uint32_t *)left;
-	uint32_t b = *(const uint32_t *)right;
-	return a < b ? -1 : a > b;
-}
-
 static void sort_found(struct found_uids *found)
 {
 	size_t kept = 0;
 	if (found->count)
-		qsort(found->items, found->count, sizeof(uint32_t), compare_uids);
+		qsort(found->items, found->count, sizeof(uint32_t), sort_by_u32);
 	for (size_t i = 0; i < found->count; i++)
 		if (!kept || found->items[kept - 1] != found->items[i])
 			found->items[kept++] = found->items[i];

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/sort.h"
 #include "jobs/migrate/move/private.h"
 #include "mail/store/content/room.h"
 #include "mail/store/messages/recent.h"
@@ -49,15 +50,9 @@ static bool find_here(const struct folder_mirror *m, uint32_t uid, struct snapsh
 	return snapshot_find(m->here, uid, &position, ret ? ret : &unused);
 }
 
-static int compare_uids(const void *left, const void *right)
-{
-	uint32_t a = *(const uint32_t *)left, b = *(const uint32_t *)right;
-	return (a > b) - (a < b);
-}
-
 static const uint32_t *find_there(const struct folder_mirror *m, uint32_t uid)
 {
-	return m->count ? bsearch(&uid, m->uids, m->count, sizeof(uid), compare_uids) : NULL;
+	return m->count ? bsearch(&uid, m->uids, m->count, sizeof(uid), sort_by_u32) : NULL;
 }
 
 /* ---- Can the folder be continued? ---- */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/sort.h"
 #include "mail/store/internal.h"
 
 static struct acl_entry *find_entry(struct acl *acl, const struct acl_entry *wanted)
@@ -229,11 +230,6 @@ static struct error *add_sharers(
 	return NULL;
 }
 
-static int compare_accounts(const void *left, const void *right)
-{
-	return memcmp(left, right, sizeof(struct account_id));
-}
-
 struct error *mailbox_sharers(struct op *op, struct mail_store *store, struct acl_user who,
 	bool for_anyone, struct account_id **ret_owners, size_t *ret_count)
 {
@@ -252,7 +248,7 @@ struct error *mailbox_sharers(struct op *op, struct mail_store *store, struct ac
 	struct account_id *owners = ARENA_ARRAY(&op->arena, struct account_id, count + 1);
 	if (count)
 		memcpy(owners, SPAN(bytes, 0, count * sizeof(*owners)), count * sizeof(*owners));
-	qsort(owners, count, sizeof(*owners), compare_accounts);
+	qsort(owners, count, sizeof(*owners), sort_by_uuid);
 	*ret_count = 0;
 	for (size_t i = 0; i < count; i++)
 		if (!ID_EQUAL(owners[i], who.account) &&

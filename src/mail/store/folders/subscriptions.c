@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/sort.h"
 #include "storage/engine/reserve.h"
 #include "mail/store/account/mover.h"
 
@@ -25,17 +26,12 @@ static struct error *list_names(struct op *op, const struct head *head, void *co
 	return NULL;
 }
 
-static int compare_names(const void *left, const void *right)
-{
-	return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
-}
-
 struct error *mailbox_subscriptions(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice **ret_names, size_t *ret_count)
 {
 	struct names names;
 	TRY(commit_read(op, store->commit, account, list_names, &names));
-	qsort(names.items, names.count, sizeof(*names.items), compare_names);
+	qsort(names.items, names.count, sizeof(*names.items), sort_by_slice);
 	*ret_names = names.items;
 	*ret_count = names.count;
 	return NULL;

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "base/sort.h"
 #include "mail/store/folders/kept.h"
 #include "storage/engine/reserve.h"
 #include "mail/store/follow.h"
@@ -81,12 +82,6 @@ static uint64_t advanced_counter(const struct account_static *state)
 	uint64_t committed = state->modseq / US_PER_S;
 	uint64_t step = now >= committed ? now - committed : random_below(RANDOM_STEP_MAX);
 	return MAX_OF(now, state->uidvalidity_last + step);
-}
-
-static int compare_ids(const void *left, const void *right)
-{
-	return uuid_compare(
-		((const struct mailbox_id *)left)->uuid, ((const struct mailbox_id *)right)->uuid);
 }
 
 void plan_renew_mailbox(
@@ -202,7 +197,7 @@ static struct error *plan_renewal(struct op *op, struct commit_plan *plan, void 
 		return op_fail(
 			op, ERR_LIMIT, "no higher UIDVALIDITY is left: check the system clock");
 	plan_state(plan)->uidvalidity_last = (uint32_t)counter;
-	qsort(ids, count, sizeof(*ids), compare_ids);
+	qsort(ids, count, sizeof(*ids), sort_by_uuid);
 	struct buf entry = log_entry_begin(&op->arena);
 	for (size_t i = 0; i < count; i++)
 		if (!ID_EQUAL(ids[i], inbox) && !plan_mailbox(plan, ids[i])->deleted_modseq)

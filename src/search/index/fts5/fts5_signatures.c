@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/sort.h"
 #include "format/search/signature.h"
 #include "search/index/fts5/fts5_private.h"
 
@@ -112,12 +113,6 @@ static struct error *check_part(
 	return NULL;
 }
 
-static int compare_documents(const void *a, const void *b)
-{
-	const uint64_t first = *(const uint64_t *)a, second = *(const uint64_t *)b;
-	return (first > second) - (first < second);
-}
-
 struct error *fts5_scan_signatures(struct op *op, struct fts5_file *file, uint64_t mailbox,
 	const struct index_query *query, const struct fts5_proved *proved,
 	struct index_found *found)
@@ -145,7 +140,7 @@ struct error *fts5_scan_signatures(struct op *op, struct fts5_file *file, uint64
 		const uint64_t document = fts5_number(&statement, 1);
 		const bool is_sure =
 			proved->count && bsearch(&document, proved->documents, proved->count,
-						 sizeof(document), compare_documents);
+						 sizeof(document), sort_by_u64);
 		bool is_candidate = is_sure;
 		for (size_t part = 0; part < FTS5_SIGNATURES && !is_candidate; part++)
 			TRY(check_part(&scan, part, document, &is_candidate));
