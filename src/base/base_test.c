@@ -348,6 +348,24 @@ static void a_heap_array_keeps_its_elements_as_it_grows_and_shrinks(void **state
 	free(numbers);
 }
 
+static void a_pause_doubles_up_to_its_maximum(void **state)
+{
+	static const uint64_t pauses[] = {100, 100, 200, 400, 500, 500};
+	for (unsigned failures = 0; failures < ARRAY_SIZE(pauses); failures++)
+		assert_int_equal(backoff(100, 500, failures), pauses[failures]);
+	assert_int_equal(backoff(100, 500, UINT32_MAX), 500);
+	assert_int_equal(backoff(100, 50, 1), 50);
+}
+
+static void jitter_keeps_at_least_half_of_a_pause(void **state)
+{
+	unsigned seen = 0;
+	for (int i = 0; i < 1000; i++)
+		seen |= 1U << random_jitter(4);
+	assert_int_equal(seen, 1U << 2 | 1U << 3 | 1U << 4);
+	assert_int_equal(random_jitter(0), 0);
+}
+
 static void count_call(void *value)
 {
 	++*(int *)value;
@@ -375,6 +393,8 @@ int main(void)
 		cmocka_unit_test(a_reader_past_the_end_fails_and_stays_failed),
 		cmocka_unit_test(an_arena_released_to_a_mark_gives_the_same_memory_again),
 		cmocka_unit_test(a_growing_buf_keeps_its_bytes),
+		cmocka_unit_test(a_pause_doubles_up_to_its_maximum),
+		cmocka_unit_test(jitter_keeps_at_least_half_of_a_pause),
 		cmocka_unit_test(a_heap_array_keeps_its_elements_as_it_grows_and_shrinks),
 		cmocka_unit_test(a_buf_prints_whatever_room_is_left),
 		cmocka_unit_test(uuids_ascend_and_survive_their_text),

@@ -21,11 +21,8 @@ METRIC_COUNTER(gaps, "consumer_gaps_total",
 
 uint64_t retry_pause_ms(uint32_t failed_attempts)
 {
-	uint64_t pause_ms = consumer_config.retry_first_ms;
-	for (uint32_t i = 1; i < failed_attempts && pause_ms < consumer_config.retry_most_ms; i++)
-		pause_ms *= 2;
-	pause_ms = MIN_OF(pause_ms, consumer_config.retry_most_ms);
-	return pause_ms / 2 + random_below(pause_ms / 2 + 1);
+	return random_jitter(backoff(
+		consumer_config.retry_first_ms, consumer_config.retry_most_ms, failed_attempts));
 }
 
 struct error *event_take(struct op *op, struct follower *follower,

@@ -42,7 +42,8 @@ HEALTH_SIGNAL(
 /* How often progress is written and cancellation is noticed. Short leases make it more often. */
 #define WRITE_EVERY_NS NS_PER_S
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
-#define RETRY_DOUBLINGS 6
+#define RETRY_MAX_NS (6400 * NS_PER_MS)
+#define WRITE_RETRIES 7
 /* Bounds a write to a hanging store, which could otherwise outlast the lease. */
 #define WRITE_TIMEOUT_NS (10 * NS_PER_S)
 #define UPGRADE_EVERY_NS (3600 * NS_PER_S)
@@ -325,8 +326,7 @@ static enum task_state run_steps(struct work *work)
 			break;
 		metric_add(&retries, 1);
 		wait_in_task(work,
-			clock_monotonic_ns() + (RETRY_FIRST_NS << MIN_OF(tries, RETRY_DOUBLINGS)));
-		tries++;
+			clock_monotonic_ns() + backoff(RETRY_FIRST_NS, RETRY_MAX_NS, ++tries));
 	}
 	/* A task that returns to the queue resumes from its cursor. */
 	return work->stop == STOP_CANCELLED ? TASK_CANCELLED : TASK_QUEUED;
@@ -352,12 +352,13 @@ static bool write_end(struct work *work, enum task_state state)
 		struct error *err = write_row(&op, work, state);
 		if (!err)
 			break;
-		if (is_stopping(work->runner) || tries > RETRY_DOUBLINGS) {
+		if (is_stopping(work->runner) || tries >= WRITE_RETRIES) {
 			log_warn(&op, "task-unwritten", FIELD_ID("task", &op, work->entry.id),
 				FIELD_ERROR(&op, err));
 			return false;
 		}
-		wait_until(work->runner, clock_monotonic_ns() + (RETRY_FIRST_NS << tries));
+		wait_until(work->runner,
+			clock_monotonic_ns() + backoff(RETRY_FIRST_NS, RETRY_MAX_NS, tries + 1));
 	}
 	return true;
 }

@@ -55,8 +55,7 @@ static uint64_t retry_at_ns(unsigned failures)
 {
 	if (!failures)
 		return 0;
-	return clock_monotonic_ns() +
-	       MIN_OF(RETRY_FIRST_NS << MIN_OF(failures - 1, 8u), RETRY_MAX_NS);
+	return clock_monotonic_ns() + backoff(RETRY_FIRST_NS, RETRY_MAX_NS, failures);
 }
 
 void schedule_gc_candidates(struct mail_store *store, struct slice detail)

@@ -29,7 +29,7 @@ HEALTH_SIGNAL(turns_fail, HEALTH_INDEX, 3, "indexing of attachments keeps failin
 /* The time after which other accounts get a turn. */
 #define TURN_NS (2 * NS_PER_S)
 #define AWAY_FIRST_NS NS_PER_S
-#define AWAY_DOUBLINGS 6
+#define AWAY_MAX_NS (64 * NS_PER_S)
 /* Attempts to write an entry while the index keeps changing. */
 #define ATTEMPTS 5
 
@@ -311,9 +311,8 @@ static void wait_for_reader(struct search *search)
 	log_warn(&op, "attachments-reader-away", FIELD_TEXT("url", search_config.tika));
 	metric_set(&reader_away, 1);
 	while (!is_back && !backlog_is_stopping(&search->owed)) {
-		uint64_t doublings = MIN_OF(search->times_away, AWAY_DOUBLINGS);
-		search->times_away++;
-		backlog_pause(&search->owed, clock_monotonic_ns() + (AWAY_FIRST_NS << doublings));
+		uint64_t pause_ns = backoff(AWAY_FIRST_NS, AWAY_MAX_NS, ++search->times_away);
+		backlog_pause(&search->owed, clock_monotonic_ns() + pause_ns);
 		is_back = !backlog_is_stopping(&search->owed) && tika_answers(&op, search->tika);
 	}
 	metric_set(&reader_away, 0);

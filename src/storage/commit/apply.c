@@ -50,7 +50,7 @@ HEALTH_SIGNAL(apply_health, HEALTH_PROJECTIONS, 1,
 #define LAG_BYTES_MAX KIB(8)
 #define LAG_AGE_MAX_US (3600 * US_PER_S)
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
-#define RETRY_DOUBLINGS 7
+#define RETRY_MAX_NS (12800 * NS_PER_MS)
 /* Editing a stored row costs a read and a write, but many edits in one partition cost little more
  * than one. So after a turn the account pauses this long for each log row that edited. From 250
  * such changes a second, each pause is longer than the last, up to the maximum. See
@@ -385,12 +385,6 @@ static bool claim_account(struct commit *commit, struct account_id account)
 	return true;
 }
 
-static uint64_t retry_pause_ns(unsigned failures)
-{
-	uint64_t most = RETRY_FIRST_NS << MIN_OF(failures - 1, RETRY_DOUBLINGS);
-	return most / 2 + random_below(most / 2 + 1);
-}
-
 /* With pending_lock held. The finding stays until no account keeps failing. */
 static void count_failure(
 	struct op *op, struct commit *commit, struct owed *owed, const struct error *err)
@@ -500,7 +494,8 @@ static void release_account(struct op *op, struct commit *commit, struct account
 	commit->unreplicated += backlog.oldest != 0;
 	owed->backlog = backlog;
 	if (has_failed)
-		owed->due_ns = clock_monotonic_ns() + retry_pause_ns(owed->failures);
+		owed->due_ns = clock_monotonic_ns() +
+			       random_jitter(backoff(RETRY_FIRST_NS, RETRY_MAX_NS, owed->failures));
 	else if (!owed->is_renewed)
 		owed->due_ns = turn->again_ns;
 	uint64_t rest_ns = MIN_OF(turn->editing * REST_EACH_NS, REST_MAX_NS);

@@ -23,7 +23,7 @@ HEALTH_SIGNAL(finish_health, HEALTH_STORAGE, 1,
 #define FAILURES_REPORTED 5
 #define OVERDUE_NS (600 * NS_PER_S)
 #define PAUSE_FIRST_NS (100 * NS_PER_MS)
-#define PAUSE_DOUBLINGS 7
+#define PAUSE_MAX_NS (12800 * NS_PER_MS)
 
 /* Guarded by commit->pending_lock. */
 struct unfinished {
@@ -133,8 +133,7 @@ static void end_turn(struct op *op, struct commit *commit, struct unfinished *wo
 		report(op, commit, work, err);
 
 	if (err || has_more) {
-		const uint64_t pause_ns = PAUSE_FIRST_NS << MIN_OF(work->turns, PAUSE_DOUBLINGS);
-		work->turns++;
+		const uint64_t pause_ns = backoff(PAUSE_FIRST_NS, PAUSE_MAX_NS, ++work->turns);
 		due_queue_set(&queue->due, &work->entry,
 			clock_monotonic_ns() + pause_ns / 2 + random_below(pause_ns / 2));
 		return;

@@ -482,8 +482,8 @@ static struct uuid first_open_operation(const struct group_commit *s)
 
 static void pause_before(int attempt)
 {
-	uint64_t most = RETRY_FIRST_NS << MIN_OF(attempt, 7);
-	clock_sleep_ns(random_below(MIN_OF(most, RETRY_MAX_NS)) + 1);
+	uint64_t most = backoff(RETRY_FIRST_NS, RETRY_MAX_NS, (unsigned)attempt + 1);
+	clock_sleep_ns(random_below(most) + 1);
 }
 
 /* Tries to resolve the CAS just sent. While the account's MODSEQ is still the expected one, the CAS

@@ -265,9 +265,8 @@ static uint64_t pause_after(
 		return (turn->until_us - MIN_OF(turn->until_us, clock_realtime_us())) * 1000;
 	if (turn->end != TURN_FAILED)
 		return 0;
-	uint64_t max_ns = RETRY_FIRST_NS
-			  << MIN_OF(waiting->failures - 1, backlog->options->doublings);
-	return max_ns / 2 + random_below(max_ns / 2 + 1);
+	uint64_t max_ns = RETRY_FIRST_NS << backlog->options->doublings;
+	return random_jitter(backoff(RETRY_FIRST_NS, max_ns, waiting->failures));
 }
 
 void backlog_give_back(struct backlog *backlog, struct account_id account, const struct turn *turn)

@@ -165,8 +165,7 @@ static struct error *wait_for_unavailable(
 		if (is_outage || round == UNAVAILABLE_ROUNDS)
 			break;
 
-		TRY(pause_for(
-			op, source, MIN_OF(UINT64_C(1000) << round, import_limits.give_up_ms)));
+		TRY(pause_for(op, source, backoff(1000, import_limits.give_up_ms, round + 1)));
 		for (size_t i = 0; i < some.count; i++)
 			if (some.items[i].is_unavailable)
 				TRY(read_alone(op, source, read, &some.items[i]));

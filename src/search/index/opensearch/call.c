@@ -22,11 +22,11 @@ METRIC_HISTOGRAM(
 #define SEARCH_TRIES 2
 #define WRITE_TRIES 5
 #define BACKOFF_FIRST_NS (50 * NS_PER_MS)
-#define BACKOFF_DOUBLINGS 5
+#define BACKOFF_MAX_NS (1600 * NS_PER_MS)
 /* A circuit breaker: after a request has failed all its attempts, others fail at once for this
  * long. */
 #define SILENCE_FIRST_NS (250 * NS_PER_MS)
-#define SILENCE_DOUBLINGS 4
+#define SILENCE_MAX_NS (4 * NS_PER_S)
 
 static void note_answer(struct opensearch *shared, bool is_good)
 {
@@ -39,9 +39,9 @@ static void note_answer(struct opensearch *shared, bool is_good)
 	/* Requests that fail together count as one. */
 	if (clock_monotonic_ns() < shared->silent_until_ns)
 		return;
-	unsigned before = shared->failures++;
+	shared->failures++;
 	shared->silent_until_ns =
-		clock_monotonic_ns() + (SILENCE_FIRST_NS << MIN_OF(before, SILENCE_DOUBLINGS));
+		clock_monotonic_ns() + backoff(SILENCE_FIRST_NS, SILENCE_MAX_NS, shared->failures);
 }
 
 static bool is_passing(int status)
@@ -52,8 +52,7 @@ static bool is_passing(int status)
 /* Sleeps for the backoff. Returns false if the deadline leaves no time for it. */
 static bool wait_before(struct op *op, unsigned tries)
 {
-	uint64_t pause_ns = BACKOFF_FIRST_NS << MIN_OF(tries, BACKOFF_DOUBLINGS);
-	pause_ns = pause_ns / 2 + random_below(pause_ns / 2 + 1);
+	uint64_t pause_ns = random_jitter(backoff(BACKOFF_FIRST_NS, BACKOFF_MAX_NS, tries + 1));
 	if (pause_ns >= op_time_left_ns(op))
 		return false;
 	clock_sleep_ns(pause_ns);
