@@ -47,6 +47,8 @@ struct blob_ops {
 
 struct blob_store {
 	const struct blob_ops *ops;
+	/* The store that this one wraps, and closes with itself; or NULL. */
+	struct blob_store *below;
 	/* Puts go somewhere other than the engine, so rows can be written at the same time. */
 	bool is_apart;
 	/* New content up to this size is stored inline, in its message's partition. 0 disables

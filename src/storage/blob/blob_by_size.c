@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "storage/blob/blob_defaults.h"
+
 struct blob_by_size {
 	struct blob_store store;
 	struct blob_store *rows;
@@ -31,16 +33,6 @@ static void by_size_read_many(
 		if (parts[i].err && parts[i].err->kind == ERR_NOT_FOUND)
 			blob_read_many(self(store)->files, op, &parts[i], 1);
 	}
-}
-
-static struct error *by_size_read(struct blob_store *store, struct op *op, struct blob_id id,
-	uint64_t offset, uint64_t length, struct slice *ret_bytes)
-{
-	struct blob_part part = {.id = id, .offset = offset, .length = length};
-	by_size_read_many(store, op, &part, 1);
-	TRY(part.err);
-	*ret_bytes = part.bytes;
-	return NULL;
 }
 
 static struct error *find_file(
@@ -109,7 +101,7 @@ static void by_size_close(struct blob_store *store)
 static const struct blob_ops by_size_ops = {
 	.name = "by size",
 	.put = by_size_put,
-	.read = by_size_read,
+	.read = blob_read_via_many,
 	.read_many = by_size_read_many,
 	.remove = by_size_remove,
 	.remove_many = by_size_remove_many,

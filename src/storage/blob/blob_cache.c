@@ -10,6 +10,7 @@
 
 #include "base/byte_cache.h"
 #include "base/metric.h"
+#include "storage/blob/blob_defaults.h"
 #include "storage/blob/blob_verified.h"
 
 METRIC_COUNTER(cache_hits, "content_cache_hits_total", "Content cache hits");
@@ -18,7 +19,6 @@ METRIC_GAUGE(cache_bytes, "content_cache_bytes", "Bytes in the content cache");
 
 struct blob_cache {
 	struct blob_store store;
-	struct blob_store *below;
 	struct byte_cache *kept;
 	uint64_t max_bytes;
 };
@@ -98,7 +98,7 @@ static bool has_checksum(struct slice content, struct slice sha256)
 static struct error *cache_put(struct blob_store *store, struct op *op, struct blob_id id,
 	struct slice content, struct slice sha256, struct mutations *staged)
 {
-	TRY(blob_put(self(store)->below, op, id, content, sha256, staged));
+	TRY(blob_put(store->below, op, id, content, sha256, staged));
 	/* Staged content may never be committed. Caching it is harmless, because nothing then
 	 * refers to it. */
 	if (content.len <= BLOB_CACHE_ENTRY_MAX && has_checksum(content, sha256))
@@ -141,7 +141,7 @@ static void cache_read_many(
 	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
 {
 	if (op->bypasses_cache) {
-		blob_read_many(self(store)->below, op, parts, count);
+		blob_read_many(store->below, op, parts, count);
 		return;
 	}
 	struct blob_part *missing = ARENA_ARRAY(&op->arena, struct blob_part, count);
@@ -153,25 +153,15 @@ static void cache_read_many(
 			missing[missing_count++] = widened(&parts[i]);
 		}
 	if (missing_count)
-		blob_read_many(self(store)->below, op, missing, missing_count);
+		blob_read_many(store->below, op, missing, missing_count);
 	for (size_t i = 0; i < missing_count; i++)
 		take(store, &missing[i], &parts[places[i]]);
-}
-
-static struct error *cache_read(struct blob_store *store, struct op *op, struct blob_id id,
-	uint64_t offset, uint64_t length, struct slice *ret_bytes)
-{
-	struct blob_part part = {.id = id, .offset = offset, .length = length};
-	cache_read_many(store, op, &part, 1);
-	TRY(part.err);
-	*ret_bytes = part.bytes;
-	return NULL;
 }
 
 static struct error *cache_remove(struct blob_store *store, struct op *op, struct blob_id id)
 {
 	forget(store, id);
-	return blob_remove(self(store)->below, op, id);
+	return blob_remove(store->below, op, id);
 }
 
 static struct error *cache_remove_many(
@@ -179,25 +169,13 @@ static struct error *cache_remove_many(
 {
 	for (size_t i = 0; i < count; i++)
 		forget(store, ids[i]);
-	return blob_remove_many(self(store)->below, op, ids, count);
-}
-
-static struct error *cache_list(struct blob_store *store, struct op *op, struct slice after,
-	size_t limit, struct blob_id **ret_ids, size_t *ret_count)
-{
-	return blob_list(self(store)->below, op, after, limit, ret_ids, ret_count);
-}
-
-static struct error *cache_clean_up(
-	struct blob_store *store, struct op *op, uint64_t before_us, size_t *ret_removed)
-{
-	return blob_clean_up(self(store)->below, op, before_us, ret_removed);
+	return blob_remove_many(store->below, op, ids, count);
 }
 
 static void cache_close(struct blob_store *store)
 {
 	struct blob_cache *cache = self(store);
-	blob_store_close(cache->below);
+	blob_store_close(cache->store.below);
 	byte_cache_free(cache->kept);
 	free(cache);
 }
@@ -205,12 +183,12 @@ static void cache_close(struct blob_store *store)
 static const struct blob_ops cache_ops = {
 	.name = "cache",
 	.put = cache_put,
-	.read = cache_read,
+	.read = blob_read_via_many,
 	.read_many = cache_read_many,
 	.remove = cache_remove,
 	.remove_many = cache_remove_many,
-	.list = cache_list,
-	.clean_up = cache_clean_up,
+	.list = blob_list_below,
+	.clean_up = blob_clean_up_below,
 	.close = cache_close,
 };
 
@@ -218,9 +196,9 @@ struct blob_store *blob_cache_new(struct blob_store *below, uint64_t max_bytes)
 {
 	struct blob_cache *cache = HEAP_NEW(struct blob_cache);
 	*cache = (struct blob_cache){.store = {.ops = &cache_ops,
+					     .below = below,
 					     .is_apart = below->is_apart,
 					     .inline_max = below->inline_max},
-		.below = below,
 		.max_bytes = max_bytes,
 		.kept = byte_cache_new(max_bytes, BLOB_CACHE_ENTRY_MAX, &cache_bytes)};
 	return &cache->store;
@@ -239,7 +217,7 @@ uint64_t blob_cache_size(struct blob_store *store)
 
 struct blob_store *blob_cache_below(struct blob_store *store)
 {
-	return blob_cache_size(store) ? self(store)->below : store;
+	return blob_cache_size(store) ? store->below : store;
 }
 
 bool blob_cache_has(struct blob_store *store, struct op *op, struct blob_id id)

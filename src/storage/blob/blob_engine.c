@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "storage/schema/content.h"
+#include "storage/blob/blob_defaults.h"
 #include "storage/blob/blob_verified.h"
 #include "storage/schema/feature_level.h"
 
@@ -213,16 +214,6 @@ static void engine_blob_read_many(
 	}
 }
 
-static struct error *engine_blob_read(struct blob_store *store, struct op *op, struct blob_id id,
-	uint64_t offset, uint64_t length, struct slice *ret_bytes)
-{
-	struct blob_part part = {.id = id, .offset = offset, .length = length};
-	engine_blob_read_many(store, op, &part, 1);
-	TRY(part.err);
-	*ret_bytes = part.bytes;
-	return NULL;
-}
-
 /* Does not rely on the info row, which an uncertain put may not have written. 0 if there is no
  * chunk, because an uncertain put may also have left rows that no read sees yet. The scan leaves
  * out chunk 0, which is always deleted, because it would read the whole of most mail. */
@@ -266,11 +257,6 @@ static struct error *engine_blob_remove_many(
 	return engine_write(engine, op, infos.items, infos.count, DURABLE);
 }
 
-static struct error *engine_blob_remove(struct blob_store *store, struct op *op, struct blob_id id)
-{
-	return engine_blob_remove_many(store, op, &id, 1);
-}
-
 static struct error *engine_blob_list(struct blob_store *store, struct op *op, struct slice after,
 	size_t limit, struct blob_id **ret_ids, size_t *ret_count)
 {
@@ -293,9 +279,9 @@ static void engine_blob_close(struct blob_store *store)
 static const struct blob_ops engine_blob_ops = {
 	.name = "engine",
 	.put = engine_blob_put,
-	.read = engine_blob_read,
+	.read = blob_read_via_many,
 	.read_many = engine_blob_read_many,
-	.remove = engine_blob_remove,
+	.remove = blob_remove_via_many,
 	.remove_many = engine_blob_remove_many,
 	.list = engine_blob_list,
 	.close = engine_blob_close,

@@ -3,10 +3,11 @@
 #include <stdlib.h>
 
 #include "base/digest.h"
+#include "storage/blob/blob_defaults.h"
 
 struct blob_fallback {
-	struct blob_store store;
-	struct blob_store *primary, *fallback;
+	struct blob_store store; /* `below` is the primary store */
+	struct blob_store *fallback;
 };
 
 static struct blob_fallback *self(struct blob_store *store)
@@ -17,7 +18,7 @@ static struct blob_fallback *self(struct blob_store *store)
 static struct error *fallback_put(struct blob_store *store, struct op *op, struct blob_id id,
 	struct slice content, struct slice sha256, struct mutations *staged)
 {
-	return blob_put(self(store)->primary, op, id, content, sha256, staged);
+	return blob_put(store->below, op, id, content, sha256, staged);
 }
 
 static bool is_missing(const struct blob_part *part)
@@ -55,7 +56,7 @@ static void read_original(struct blob_store *fallback, struct op *op, struct blo
 static void fallback_read_many(
 	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
 {
-	blob_read_many(self(store)->primary, op, parts, count);
+	blob_read_many(store->below, op, parts, count);
 	/* A check must still report the damage, because the fallback will be removed. */
 	for (size_t i = 0; i < count && !op->bypasses_cache; i++)
 		if (parts[i].err && parts[i].err->kind == ERR_CORRUPT)
@@ -63,17 +64,7 @@ static void fallback_read_many(
 
 	read_missing(self(store)->fallback, op, parts, count);
 	/* The content may have moved between those two reads. */
-	read_missing(self(store)->primary, op, parts, count);
-}
-
-static struct error *fallback_read(struct blob_store *store, struct op *op, struct blob_id id,
-	uint64_t offset, uint64_t length, struct slice *ret_bytes)
-{
-	struct blob_part part = {.id = id, .offset = offset, .length = length};
-	fallback_read_many(store, op, &part, 1);
-	TRY(part.err);
-	*ret_bytes = part.bytes;
-	return NULL;
+	read_missing(store->below, op, parts, count);
 }
 
 /* The fallback goes first, so that the move cannot copy removed content back unnoticed. */
@@ -81,29 +72,12 @@ static struct error *fallback_remove_many(
 	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
 {
 	TRY(blob_remove_many(self(store)->fallback, op, ids, count));
-	return blob_remove_many(self(store)->primary, op, ids, count);
-}
-
-static struct error *fallback_remove(struct blob_store *store, struct op *op, struct blob_id id)
-{
-	return fallback_remove_many(store, op, &id, 1);
-}
-
-static struct error *fallback_list(struct blob_store *store, struct op *op, struct slice after,
-	size_t limit, struct blob_id **ret_ids, size_t *ret_count)
-{
-	return blob_list(self(store)->primary, op, after, limit, ret_ids, ret_count);
-}
-
-static struct error *fallback_clean_up(
-	struct blob_store *store, struct op *op, uint64_t before_us, size_t *ret_removed)
-{
-	return blob_clean_up(self(store)->primary, op, before_us, ret_removed);
+	return blob_remove_many(store->below, op, ids, count);
 }
 
 static void fallback_close(struct blob_store *store)
 {
-	blob_store_close(self(store)->primary);
+	blob_store_close(store->below);
 	blob_store_close(self(store)->fallback);
 	free(store);
 }
@@ -111,12 +85,12 @@ static void fallback_close(struct blob_store *store)
 static const struct blob_ops fallback_ops = {
 	.name = "fallback",
 	.put = fallback_put,
-	.read = fallback_read,
+	.read = blob_read_via_many,
 	.read_many = fallback_read_many,
-	.remove = fallback_remove,
+	.remove = blob_remove_via_many,
 	.remove_many = fallback_remove_many,
-	.list = fallback_list,
-	.clean_up = fallback_clean_up,
+	.list = blob_list_below,
+	.clean_up = blob_clean_up_below,
 	.close = fallback_close,
 };
 
@@ -124,7 +98,7 @@ struct blob_store *blob_fallback_new(struct blob_store *primary, struct blob_sto
 {
 	struct blob_fallback *blobs = HEAP_NEW(struct blob_fallback);
 	*blobs = (struct blob_fallback){
-		{.ops = &fallback_ops, .is_apart = primary->is_apart}, primary, fallback};
+		{.ops = &fallback_ops, .below = primary, .is_apart = primary->is_apart}, fallback};
 	return &blobs->store;
 }
 

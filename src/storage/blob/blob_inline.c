@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/metric.h"
 #include "storage/schema/message.h"
+#include "storage/blob/blob_defaults.h"
 
 METRIC_COUNTER(inline_puts, "content_inline_puts_total", "Messages stored inline in the row store");
 METRIC_COUNTER(inline_reads, "content_inline_reads_total",
@@ -12,7 +13,6 @@ METRIC_COUNTER(inline_reads, "content_inline_reads_total",
 
 struct blob_inline {
 	struct blob_store store;
-	struct blob_store *below;
 	struct engine *engine;
 };
 
@@ -37,7 +37,7 @@ static struct error *inline_put(struct blob_store *store, struct op *op, struct 
 {
 	struct mutations rows;
 	if (!blob_is_inline(id))
-		return blob_put(self(store)->below, op, id, content, sha256, staged);
+		return blob_put(store->below, op, id, content, sha256, staged);
 	if (staged) {
 		add_row(op, id, content, sha256, staged);
 		return NULL;
@@ -89,7 +89,7 @@ static struct error *inline_read(struct blob_store *store, struct op *op, struct
 	uint64_t offset, uint64_t length, struct slice *ret_bytes)
 {
 	if (!blob_is_inline(id))
-		return blob_read(self(store)->below, op, id, offset, length, ret_bytes);
+		return blob_read(store->below, op, id, offset, length, ret_bytes);
 	return read_row(store, op, id, offset, length, ret_bytes);
 }
 
@@ -107,7 +107,7 @@ static void inline_read_many(
 			others[other_count++] = *part;
 	}
 	if (other_count)
-		blob_read_many(self(store)->below, op, others, other_count);
+		blob_read_many(store->below, op, others, other_count);
 	for (size_t i = 0, next = 0; i < count; i++)
 		if (!blob_is_inline(parts[i].id))
 			parts[i] = others[next++];
@@ -131,13 +131,13 @@ static struct error *inline_remove_many(
 	}
 	if (rows.count)
 		TRY(engine_write(self(store)->engine, op, rows.items, rows.count, DURABLE));
-	return other_count ? blob_remove_many(self(store)->below, op, others, other_count) : NULL;
+	return other_count ? blob_remove_many(store->below, op, others, other_count) : NULL;
 }
 
 static struct error *inline_remove(struct blob_store *store, struct op *op, struct blob_id id)
 {
 	if (!blob_is_inline(id))
-		return blob_remove(self(store)->below, op, id);
+		return blob_remove(store->below, op, id);
 	return inline_remove_many(store, op, &id, 1);
 }
 
@@ -179,18 +179,12 @@ static struct error *inline_list(struct blob_store *store, struct op *op, struct
 			return NULL;
 		after = SLICE_NONE;
 	}
-	return blob_list(self(store)->below, op, after, limit, ret_ids, ret_count);
-}
-
-static struct error *inline_clean_up(
-	struct blob_store *store, struct op *op, uint64_t before_us, size_t *ret_removed)
-{
-	return blob_clean_up(self(store)->below, op, before_us, ret_removed);
+	return blob_list(store->below, op, after, limit, ret_ids, ret_count);
 }
 
 static void inline_close(struct blob_store *store)
 {
-	blob_store_close(self(store)->below);
+	blob_store_close(store->below);
 	free(store);
 }
 
@@ -202,7 +196,7 @@ static const struct blob_ops inline_ops = {
 	.remove = inline_remove,
 	.remove_many = inline_remove_many,
 	.list = inline_list,
-	.clean_up = inline_clean_up,
+	.clean_up = blob_clean_up_below,
 	.close = inline_close,
 };
 
@@ -211,9 +205,9 @@ struct blob_store *blob_inline_new(
 {
 	struct blob_inline *blobs = HEAP_NEW(struct blob_inline);
 	*blobs = (struct blob_inline){.store = {.ops = &inline_ops,
+					      .below = below,
 					      .is_apart = below->is_apart,
 					      .inline_max = MIN_OF(max_bytes, BLOB_INLINE_MAX)},
-		.below = below,
 		.engine = engine};
 	return &blobs->store;
 }

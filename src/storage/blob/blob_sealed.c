@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "base/text_file.h"
+#include "storage/blob/blob_defaults.h"
 #include "storage/blob/seal.h"
 #include "base/byte_cache.h"
 #include "storage/schema/feature_level.h"
@@ -28,7 +29,6 @@ struct blob_sealed_config blob_sealed_config;
 
 struct blob_sealed {
 	struct blob_store store;
-	struct blob_store *below;
 	struct seal_keys keys; /* on the heap */
 	bool compress, compression_is_set;
 	bool accept_plain;
@@ -52,12 +52,12 @@ static struct error *sealed_put(struct blob_store *store, struct op *op, struct 
 	byte_cache_forget(self(store)->headers, id.uuid);
 	/* Content that only looks sealed is wrapped, so that it reads back as it came. */
 	if (!compresses(self(store)) && !self(store)->keys.count && !seal_is_there(content))
-		return blob_put(self(store)->below, op, id, content, sha256, staged);
+		return blob_put(store->below, op, id, content, sha256, staged);
 	struct slice sealed;
 	uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
 	TRY(seal(op, &self(store)->keys, compresses(self(store)), id, content, sha256, &sealed));
 	sha256_of(sealed, digest);
-	return blob_put(self(store)->below, op, id, sealed, slice_of(digest, SHA256_SIZE), staged);
+	return blob_put(store->below, op, id, sealed, slice_of(digest, SHA256_SIZE), staged);
 }
 
 /* With keys, unencrypted content is refused unless accept_plain allows it. It may have been stored
@@ -131,7 +131,8 @@ static struct error *read_header(struct op *op, const struct blob_sealed *sealed
 		if (had == inout_start->len)
 			return op_fail(op, ERR_CORRUPT, "content %s is truncated",
 				uuid_text(&op->arena, id.uuid));
-		TRY(blob_read(sealed->below, op, id, 0, inout_start->len + missing, inout_start));
+		TRY(blob_read(
+			sealed->store.below, op, id, 0, inout_start->len + missing, inout_start));
 	}
 }
 
@@ -142,7 +143,8 @@ static struct error *read_span(struct op *op, const struct blob_sealed *sealed, 
 		*ret_frames = slice_range(start, span->from, span->to);
 		return NULL;
 	}
-	return blob_read(sealed->below, op, id, span->from, span->to - span->from, ret_frames);
+	return blob_read(
+		sealed->store.below, op, id, span->from, span->to - span->from, ret_frames);
 }
 
 static struct error *read_part(struct op *op, const struct blob_sealed *sealed, struct blob_id id,
@@ -154,7 +156,7 @@ static struct error *read_part(struct op *op, const struct blob_sealed *sealed, 
 						       0, UINT64_MAX, &start);
 	const uint64_t first = offset ? FIRST_READ : MAX_OF(length, FIRST_READ);
 	if (!is_known)
-		TRY(blob_read(sealed->below, op, id, 0, first, &start));
+		TRY(blob_read(sealed->store.below, op, id, 0, first, &start));
 	/* What the store is asked for directly is not verified. */
 	const bool keeps = !is_known && !op->bypasses_cache;
 	if (!is_sealed(op, sealed, start)) {
@@ -163,7 +165,8 @@ static struct error *read_part(struct op *op, const struct blob_sealed *sealed, 
 			byte_cache_put(sealed->headers, id.uuid, SLICE(""));
 		*ret_bytes = slice_range(slice_from(start, offset), 0, length);
 		bool has_all = !is_known && (ret_bytes->len == length || start.len < first);
-		return has_all ? NULL : blob_read(sealed->below, op, id, offset, length, ret_bytes);
+		return has_all ? NULL
+			       : blob_read(sealed->store.below, op, id, offset, length, ret_bytes);
 	}
 	TRY(read_header(op, sealed, id, &start, &header));
 	if (keeps)
@@ -202,7 +205,7 @@ static void sealed_read_many(
 				.length = UINT64_MAX,
 				.accepts_xxh3 = !op->bypasses_cache};
 	if (whole_count)
-		blob_read_many(self(store)->below, op, whole, whole_count);
+		blob_read_many(store->below, op, whole, whole_count);
 	for (size_t i = 0, next = 0; i < count; i++) {
 		if (!is_whole(parts[i].offset, parts[i].length)) {
 			parts[i].err = read_part(op, self(store), parts[i].id, parts[i].offset,
@@ -216,20 +219,10 @@ static void sealed_read_many(
 	}
 }
 
-static struct error *sealed_read(struct blob_store *store, struct op *op, struct blob_id id,
-	uint64_t offset, uint64_t length, struct slice *ret_bytes)
-{
-	struct blob_part part = {.id = id, .offset = offset, .length = length};
-	sealed_read_many(store, op, &part, 1);
-	TRY(part.err);
-	*ret_bytes = part.bytes;
-	return NULL;
-}
-
 static struct error *sealed_remove(struct blob_store *store, struct op *op, struct blob_id id)
 {
 	byte_cache_forget(self(store)->headers, id.uuid);
-	return blob_remove(self(store)->below, op, id);
+	return blob_remove(store->below, op, id);
 }
 
 static struct error *sealed_remove_many(
@@ -237,25 +230,13 @@ static struct error *sealed_remove_many(
 {
 	for (size_t i = 0; i < count; i++)
 		byte_cache_forget(self(store)->headers, ids[i].uuid);
-	return blob_remove_many(self(store)->below, op, ids, count);
-}
-
-static struct error *sealed_list(struct blob_store *store, struct op *op, struct slice after,
-	size_t limit, struct blob_id **ret_ids, size_t *ret_count)
-{
-	return blob_list(self(store)->below, op, after, limit, ret_ids, ret_count);
-}
-
-static struct error *sealed_clean_up(
-	struct blob_store *store, struct op *op, uint64_t before_us, size_t *ret_removed)
-{
-	return blob_clean_up(self(store)->below, op, before_us, ret_removed);
+	return blob_remove_many(store->below, op, ids, count);
 }
 
 static void sealed_close(struct blob_store *store)
 {
 	struct blob_sealed *sealed = self(store);
-	blob_store_close(sealed->below);
+	blob_store_close(sealed->store.below);
 	OPENSSL_cleanse(sealed->keys.items, sealed->keys.count * sizeof(struct seal_key));
 	free(sealed->keys.items);
 	byte_cache_free(sealed->headers);
@@ -302,12 +283,12 @@ struct error *blob_keyed_digest(struct blob_store *store, struct op *op, struct 
 static const struct blob_ops sealed_ops = {
 	.name = "sealed",
 	.put = sealed_put,
-	.read = sealed_read,
+	.read = blob_read_via_many,
 	.read_many = sealed_read_many,
 	.remove = sealed_remove,
 	.remove_many = sealed_remove_many,
-	.list = sealed_list,
-	.clean_up = sealed_clean_up,
+	.list = blob_list_below,
+	.clean_up = blob_clean_up_below,
 	.close = sealed_close,
 };
 
@@ -342,9 +323,9 @@ struct error *blob_sealed_open(struct op *op, const struct blob_sealed_config *c
 		TRY(read_keys(op, config->key_file, &keys));
 	struct blob_sealed *sealed = HEAP_NEW(struct blob_sealed);
 	*sealed = (struct blob_sealed){.store = {.ops = &sealed_ops,
+					       .below = below,
 					       .is_apart = below && below->is_apart,
 					       .inline_max = below ? below->inline_max : 0},
-		.below = below,
 		.headers = byte_cache_new(HEADER_CACHE_BYTES, HEADER_CACHE_BYTES, &header_bytes),
 		.compress = config->compression == BLOB_ZSTD,
 		.compression_is_set = config->compression_is_set,

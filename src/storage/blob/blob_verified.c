@@ -15,6 +15,7 @@
 #include "storage/schema/message.h"
 #include "base/byte_cache.h"
 #include "storage/engine/change_log.h"
+#include "storage/blob/blob_defaults.h"
 
 METRIC_COUNTER(read_whole, "content_read_whole_total",
 	"Partial reads that had to read the whole content to verify it");
@@ -28,7 +29,6 @@ METRIC_GAUGE(
 
 struct blob_verified {
 	struct blob_store store;
-	struct blob_store *below;
 	struct engine *engine;
 	struct byte_cache *sums; /* rows; a download needs the same one for each piece */
 };
@@ -78,7 +78,7 @@ static struct error *verified_put(struct blob_store *store, struct op *op, struc
 {
 	/* Large content is not staged. If the staged write never happened, nothing would remove its
 	 * checksum row. */
-	TRY(blob_put(self(store)->below, op, id, content, sha256,
+	TRY(blob_put(store->below, op, id, content, sha256,
 		content.len < BLOB_BLOCKS_FROM ? staged : NULL));
 	write_sums(store, op, id, content, clock_realtime_us());
 	return change_log_add_content(op, change_log_of(self(store)->engine), id.uuid);
@@ -141,7 +141,7 @@ static struct error *read_part_from_whole(
 	uint64_t version = clock_realtime_us();
 	struct slice content;
 	byte_cache_forget(self(store)->sums, part->id.uuid);
-	struct error *err = blob_read(self(store)->below, op, part->id, 0, UINT64_MAX, &content);
+	struct error *err = blob_read(store->below, op, part->id, 0, UINT64_MAX, &content);
 	if (err)
 		return op_release(op, mark, err);
 	if (content.len < BLOB_BLOCKS_FROM) {
@@ -165,8 +165,7 @@ static struct error *read_part(struct blob_store *store, struct op *op, struct b
 	struct blob_part wide = widened(part);
 	const struct error *unread = find_sums(store, op, part->id, &row);
 	if (row.len)
-		TRY(blob_read(
-			self(store)->below, op, wide.id, wide.offset, wide.length, &wide.bytes));
+		TRY(blob_read(store->below, op, wide.id, wide.offset, wide.length, &wide.bytes));
 	if (!row.len || !fits(op, row, &wide))
 		return read_part_from_whole(store, op, !unread, part);
 	part->bytes = part_of(wide.bytes, part->offset - wide.offset, part->length);
@@ -177,7 +176,7 @@ static void verified_read_many(
 	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
 {
 	if (op->bypasses_cache) {
-		blob_read_many(self(store)->below, op, parts, count);
+		blob_read_many(store->below, op, parts, count);
 		return;
 	}
 	struct blob_part *whole = ARENA_ARRAY(&op->arena, struct blob_part, count);
@@ -186,22 +185,12 @@ static void verified_read_many(
 		if (is_whole(&parts[i]))
 			whole[whole_count++] = widened(&parts[i]);
 	if (whole_count)
-		blob_read_many(self(store)->below, op, whole, whole_count);
+		blob_read_many(store->below, op, whole, whole_count);
 	for (size_t i = 0; i < count; i++)
 		if (is_whole(&parts[i]))
 			parts[i] = *whole++;
 		else
 			parts[i].err = read_part(store, op, &parts[i]);
-}
-
-static struct error *verified_read(struct blob_store *store, struct op *op, struct blob_id id,
-	uint64_t offset, uint64_t length, struct slice *ret_bytes)
-{
-	struct blob_part part = {.id = id, .offset = offset, .length = length};
-	verified_read_many(store, op, &part, 1);
-	TRY(part.err);
-	*ret_bytes = part.bytes;
-	return NULL;
 }
 
 static struct error *finish_removal(
@@ -220,32 +209,20 @@ static struct error *finish_removal(
 
 static struct error *verified_remove(struct blob_store *store, struct op *op, struct blob_id id)
 {
-	TRY(blob_remove(self(store)->below, op, id));
+	TRY(blob_remove(store->below, op, id));
 	return finish_removal(store, op, &id, 1);
 }
 
 static struct error *verified_remove_many(
 	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
 {
-	TRY(blob_remove_many(self(store)->below, op, ids, count));
+	TRY(blob_remove_many(store->below, op, ids, count));
 	return finish_removal(store, op, ids, count);
-}
-
-static struct error *verified_list(struct blob_store *store, struct op *op, struct slice after,
-	size_t limit, struct blob_id **ret_ids, size_t *ret_count)
-{
-	return blob_list(self(store)->below, op, after, limit, ret_ids, ret_count);
-}
-
-static struct error *verified_clean_up(
-	struct blob_store *store, struct op *op, uint64_t before_us, size_t *ret_removed)
-{
-	return blob_clean_up(self(store)->below, op, before_us, ret_removed);
 }
 
 static void verified_close(struct blob_store *store)
 {
-	blob_store_close(self(store)->below);
+	blob_store_close(store->below);
 	byte_cache_free(self(store)->sums);
 	free(store);
 }
@@ -253,22 +230,21 @@ static void verified_close(struct blob_store *store)
 static const struct blob_ops verified_ops = {
 	.name = "verified",
 	.put = verified_put,
-	.read = verified_read,
+	.read = blob_read_via_many,
 	.read_many = verified_read_many,
 	.remove = verified_remove,
 	.remove_many = verified_remove_many,
-	.list = verified_list,
-	.clean_up = verified_clean_up,
+	.list = blob_list_below,
+	.clean_up = blob_clean_up_below,
 	.close = verified_close,
 };
 
 struct blob_store *blob_verified_new(struct blob_store *below, struct engine *engine)
 {
 	struct blob_verified *blobs = HEAP_NEW(struct blob_verified);
-	*blobs =
-		(struct blob_verified){.store = {.ops = &verified_ops, .is_apart = below->is_apart},
-			.below = below,
-			.engine = engine,
-			.sums = byte_cache_new(SUMS_CACHE_BYTES, SUMS_CACHE_BYTES, &sums_bytes)};
+	*blobs = (struct blob_verified){
+		.store = {.ops = &verified_ops, .below = below, .is_apart = below->is_apart},
+		.engine = engine,
+		.sums = byte_cache_new(SUMS_CACHE_BYTES, SUMS_CACHE_BYTES, &sums_bytes)};
 	return &blobs->store;
 }

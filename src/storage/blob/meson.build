@@ -1,6 +1,7 @@
 sources += files(
   'blob_by_size.c',
   'blob_cache.c',
+  'blob_defaults.c',
   'blob_engine.c',
   'blob_fallback.c',
   'blob_file.c',

@@ -4,6 +4,7 @@
 
 #include "base/health.h"
 #include "base/log.h"
+#include "storage/blob/blob_defaults.h"
 #include "storage/blob/row_checksum.h"
 #include "storage/copies/token.h"
 #include "storage/schema/feature_level.h"
@@ -153,16 +154,6 @@ static void s3_blob_read_many(
 	}
 }
 
-static struct error *s3_blob_read(struct blob_store *store, struct op *op, struct blob_id id,
-	uint64_t offset, uint64_t length, struct slice *ret_bytes)
-{
-	struct blob_part part = {.id = id, .offset = offset, .length = length};
-	s3_blob_read_many(store, op, &part, 1);
-	TRY(part.err);
-	*ret_bytes = part.bytes;
-	return NULL;
-}
-
 /* Another store may serve from the same bucket, and this one's rows do not say what that needs. */
 static struct error *require_right_to_remove(struct op *op, struct blob_store *store)
 {
@@ -236,7 +227,7 @@ static void s3_blob_close(struct blob_store *store)
 static const struct blob_ops s3_ops = {
 	.name = "s3",
 	.put = s3_blob_put,
-	.read = s3_blob_read,
+	.read = blob_read_via_many,
 	.read_many = s3_blob_read_many,
 	.remove = s3_blob_remove,
 	.remove_many = s3_blob_remove_many,

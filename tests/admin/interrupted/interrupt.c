@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "storage/blob/blob_defaults.h"
 #include "mail/store/store.h"
 #include "storage/blob/blob_verified.h"
 
@@ -173,8 +174,16 @@ static struct error *read_content(struct blob_store *store, struct op *op, struc
 	uint64_t offset, uint64_t length, struct slice *ret_bytes)
 {
 	const enum fault fault = next_fault(CONTENT_READ);
-	return fault == FAULT_NONE ? real_content->read(store, op, id, offset, length, ret_bytes)
-				   : fail(op, fault);
+	if (fault != FAULT_NONE)
+		return fail(op, fault);
+	if (real_content->read != blob_read_via_many)
+		return real_content->read(store, op, id, offset, length, ret_bytes);
+
+	/* blob_read_via_many() would call the `read_many` that this file has removed. */
+	struct blob_part part = {.id = id, .offset = offset, .length = length};
+	real_content->read_many(store, op, &part, 1);
+	*ret_bytes = part.bytes;
+	return part.err;
 }
 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker's option --wrap chooses these names. */

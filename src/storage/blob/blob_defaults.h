@@ -1,0 +1,17 @@
+#pragma once
+
+/* Entries of struct blob_ops for a store that has nothing of its own to do in them. */
+
+#include "storage/blob/blob.h"
+
+/* These call the store's own `read_many` and `remove_many`, which it must have, for one blob. */
+MUST_CHECK struct error *blob_read_via_many(struct blob_store *store, struct op *op,
+	struct blob_id id, uint64_t offset, uint64_t length, struct slice *ret_bytes);
+MUST_CHECK struct error *blob_remove_via_many(
+	struct blob_store *store, struct op *op, struct blob_id id);
+
+/* These pass the call to `store->below`. */
+MUST_CHECK struct error *blob_list_below(struct blob_store *store, struct op *op,
+	struct slice after, size_t limit, struct blob_id **ret_ids, size_t *ret_count);
+MUST_CHECK struct error *blob_clean_up_below(
+	struct blob_store *store, struct op *op, uint64_t before_us, size_t *ret_removed);
