@@ -119,14 +119,12 @@ struct error *position_retry(struct op *op, const struct follower *follower,
 	struct account_id account, const struct cursor_retry *retry,
 	struct position *inout_position)
 {
-	struct mutations list;
 	struct position *position = inout_position;
 	uint64_t version = rows_version_above(position->retry_version);
-	mutations_init(&list, &op->arena);
-	mutations_put(&list, &cursor_table, key_id(&op->arena, account.uuid),
-		key_cursor_row(&op->arena, CURSOR_RETRY, follower->name),
-		row_encode_in(&op->arena, &cursor_retry_row, retry), version);
-	TRY(engine_write(follower->consumers->engine, op, list.items, list.count, DURABLE));
+	TRY(rows_put(follower->consumers->engine, op, &cursor_table,
+		key_id(&op->arena, account.uuid),
+		key_cursor_row(&op->arena, CURSOR_RETRY, follower->name), &cursor_retry_row, retry,
+		version));
 	position->has_retry = position->has_retry_row = true;
 	position->retry = *retry;
 	position->retry_version = version;

@@ -257,13 +257,9 @@ static struct error *check_account(
 	if (found.wanted == found.stored)
 		return NULL;
 
-	const struct mutation write = {.table = &quota_warning_table,
-		.partition = ID_SLICE(account),
-		.key = key_kind_row(&op->arena, 0),
-		.value = row_encode_in(
-			&op->arena, &quota_warning_row, &(struct quota_warning){found.wanted}),
-		.version = rows_version_above(found.version)};
-	return engine_write(mail_store_engine(store), op, &write, 1, DURABLE);
+	return rows_put(mail_store_engine(store), op, &quota_warning_table, ID_SLICE(account),
+		key_kind_row(&op->arena, 0), &quota_warning_row,
+		&(struct quota_warning){found.wanted}, rows_version_above(found.version));
 }
 
 static struct error *take(struct op *op, void *store, const struct consumer_event *event,

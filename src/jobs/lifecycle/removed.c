@@ -25,11 +25,8 @@ struct error *removed_user_record(struct op *op, const struct lifecycle *life)
 			       : err;
 
 	const struct removed_user row = {tenant.id, name, clock_realtime_us()};
-	struct mutations list;
-	mutations_init(&list, &op->arena);
-	mutations_put(&list, &removed_user_table, ID_SLICE(life->user.account), SLICE_NONE,
-		row_encode_in(&op->arena, &removed_user_row, &row), row.removed_us);
-	return engine_write(mail_store_engine(life->store), op, list.items, list.count, DURABLE);
+	return rows_put(mail_store_engine(life->store), op, &removed_user_table,
+		ID_SLICE(life->user.account), SLICE_NONE, &removed_user_row, &row, row.removed_us);
 }
 
 struct error *removed_user_find(struct op *op, struct mail_store *store, struct accounts *accounts,

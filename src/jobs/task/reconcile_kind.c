@@ -4,6 +4,7 @@
 #include "jobs/task/reconcile_kind.h"
 
 #include "base/clock.h"
+#include "storage/engine/rows.h"
 #include "storage/engine/sites.h"
 #include "mail/merge/merge.h"
 #include "mail/store/follow.h"
@@ -33,12 +34,9 @@ static struct slice marker_key(struct arena *arena, struct slice datacenter, uin
 static struct error *mark_finished(struct op *op, struct engine *engine, uint64_t digest)
 {
 	const struct upgrade row = {.finished_us = clock_realtime_us()};
-	const struct mutation marker = {.table = &upgrade_table,
-		.partition = key_kind_row(&op->arena, MARKERS),
-		.key = marker_key(&op->arena, engine->datacenter, digest),
-		.value = row_encode_in(&op->arena, &upgrade_row, &row),
-		.version = row.finished_us};
-	return engine_write(engine, op, &marker, 1, DURABLE);
+	return rows_put(engine, op, &upgrade_table, key_kind_row(&op->arena, MARKERS),
+		marker_key(&op->arena, engine->datacenter, digest), &upgrade_row, &row,
+		row.finished_us);
 }
 
 struct error *task_reconcile_is_finished(

@@ -3,6 +3,7 @@
 #include "jobs/task/upgrade_kind.h"
 
 #include "base/clock.h"
+#include "storage/engine/rows.h"
 #include "mail/repair/repair.h"
 #include "mail/store/messages/backfill.h"
 #include "storage/schema/homes.h"
@@ -28,12 +29,8 @@ static struct slice marker_partition(struct op *op)
 static struct error *mark_finished(struct op *op, struct engine *engine)
 {
 	const struct upgrade row = {.finished_us = clock_realtime_us()};
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
-	mutations_put(&rows, &upgrade_table, marker_partition(op),
-		key_text_row(&op->arena, engine->datacenter),
-		row_encode_in(&op->arena, &upgrade_row, &row), row.finished_us);
-	return engine_write(engine, op, rows.items, rows.count, DURABLE);
+	return rows_put(engine, op, &upgrade_table, marker_partition(op),
+		key_text_row(&op->arena, engine->datacenter), &upgrade_row, &row, row.finished_us);
 }
 
 static struct error *is_current(

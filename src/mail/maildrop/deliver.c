@@ -5,6 +5,7 @@
 #include "mail/maildrop/internal.h"
 
 #include "base/log.h"
+#include "storage/engine/rows.h"
 #include "storage/engine/sites.h"
 #include "storage/engine/unsent.h"
 #include "mail/store/content/held_content.h"
@@ -113,12 +114,9 @@ static struct error *write_key(struct op *op, struct maildrops *drops,
 	const struct append_request *request, struct message_id id)
 {
 	const struct once once = {.operation_id = op->id, .message_id = id.uuid};
-	const struct mutation row = {.table = &idempotency_table,
-		.partition = key_idempotency(&op->arena, request->account, request->once_key),
-		.key = key_kind_row(&op->arena, 0),
-		.value = row_encode_in(&op->arena, &idempotency_row, &once),
-		.version = uuid_made_at_us(id.uuid)};
-	return engine_write(drops->engine, op, &row, 1, DURABLE);
+	return rows_put(drops->engine, op, &idempotency_table,
+		key_idempotency(&op->arena, request->account, request->once_key),
+		key_kind_row(&op->arena, 0), &idempotency_row, &once, uuid_made_at_us(id.uuid));
 }
 
 struct error *maildrop_deliver(struct op *op, struct maildrops *drops,

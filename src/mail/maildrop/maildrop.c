@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "storage/engine/rows.h"
 #include "mail/store/internal.h"
 #include "storage/schema/consumer.h"
 
@@ -37,12 +38,9 @@ struct error *maildrop_create(
 	struct op *op, struct maildrops *drops, struct account_id account, struct slice address)
 {
 	const struct maildrop_owner owner = {.address = address};
-	const struct mutation row = {.table = &maildrop_table,
-		.partition = ID_SLICE(account),
-		.key = key_kind_row(&op->arena, MAILDROP_OWNER),
-		.value = row_encode_in(&op->arena, &maildrop_owner_row, &owner),
-		.version = uuid_made_at_us(account.uuid)};
-	return engine_write(drops->engine, op, &row, 1, DURABLE);
+	return rows_put(drops->engine, op, &maildrop_table, ID_SLICE(account),
+		key_kind_row(&op->arena, MAILDROP_OWNER), &maildrop_owner_row, &owner,
+		uuid_made_at_us(account.uuid));
 }
 
 struct error *maildrop_address(struct op *op, struct maildrops *drops, struct account_id account,

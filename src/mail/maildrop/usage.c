@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "storage/engine/rows.h"
 #include "storage/engine/sites.h"
 #include "mail/store/internal.h"
 #include "storage/schema/consumer.h"
@@ -121,12 +122,9 @@ static struct error *record(struct op *op, struct maildrops *drops, struct accou
 		mark(drops, &drops->incomplete, account);
 	const struct usage usage = {
 		.modseq = version, .bytes = total_size(&listing), .messages = listing.count};
-	const struct mutation row = {.table = &usage_table,
-		.partition = usage_partition(&op->arena, account, address),
-		.key = key_id_row(&op->arena, 0, account.uuid),
-		.value = row_encode_in(&op->arena, &usage_row, &usage),
-		.version = version};
-	return engine_write(drops->engine, op, &row, 1, DURABLE);
+	return rows_put(drops->engine, op, &usage_table,
+		usage_partition(&op->arena, account, address),
+		key_id_row(&op->arena, 0, account.uuid), &usage_row, &usage, version);
 }
 
 static struct hash_map take_due(struct maildrops *drops)

@@ -2,6 +2,7 @@
 
 #include "storage/engine/engine.h"
 #include "storage/schema/feature_level.h"
+#include "storage/engine/rows.h"
 #include "mta/transport/sts.h"
 #include "storage/schema/sending.h"
 
@@ -22,10 +23,6 @@ struct error *sts_store_write(struct op *op, struct engine *engine, struct slice
 {
 	if (!engine || !features_allow(FEATURE_LEVEL_2))
 		return NULL;
-	const struct mutation put = {.table = &sts_policy_table,
-		.partition = domain,
-		.key = key_kind_row(&op->arena, 0),
-		.value = row_encode_in(&op->arena, &stored_sts_policy_row, row),
-		.version = row->fetched_us};
-	return engine_write(engine, op, &put, 1, DURABLE);
+	return rows_put(engine, op, &sts_policy_table, domain, key_kind_row(&op->arena, 0),
+		&stored_sts_policy_row, row, row->fetched_us);
 }

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "storage/schema/cluster.h"
 #include "storage/schema/feature_level.h"
+#include "storage/engine/rows.h"
 
 #define PART_MAX 255
 
@@ -33,13 +34,9 @@ struct error *challenge_put(struct op *op, struct engine *engine, struct slice r
 		return op_fail(op, ERR_INVALID, "the response must have the form TOKEN.THUMBPRINT");
 	if (!features_allow(FEATURE_LEVEL_3))
 		return op_fail(op, ERR_UNAVAILABLE, "upgrade every node first");
-	struct mutations rows;
-	mutations_init(&rows, arena);
-	mutations_put(&rows, &node_table, key_shard(arena, NODE_CHALLENGE, 0),
-		key_challenge(arena, token),
-		row_encode_in(arena, &node_challenge_row, &(struct node_challenge){response}),
-		clock_realtime_us());
-	return engine_write(engine, op, rows.items, rows.count, DURABLE);
+	return rows_put(engine, op, &node_table, key_shard(arena, NODE_CHALLENGE, 0),
+		key_challenge(arena, token), &node_challenge_row,
+		&(struct node_challenge){response}, clock_realtime_us());
 }
 
 struct error *challenge_find(

@@ -15,4 +15,5 @@ unit_tests += {
   'engine_buckets': files('buckets_test.c'),
   'engine_failure': files('failure_test.c'),
   'engine_checksum': files('checksum_test.c'),
+  'engine_rows': files('rows_test.c'),
 }

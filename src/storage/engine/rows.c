@@ -14,6 +14,15 @@ struct error *rows_get(struct engine *engine, struct op *op, const struct table 
 	return *ret_found ? row_decode(op, type, row.value, ret_row) : NULL;
 }
 
+struct error *rows_put(struct engine *engine, struct op *op, const struct table *table,
+	struct slice partition, struct slice key, const struct row_type *type, const void *row,
+	uint64_t version)
+{
+	const struct mutation put = {
+		table, partition, key, row_encode_in(&op->arena, type, row), version};
+	return engine_write(engine, op, &put, 1, DURABLE);
+}
+
 /* Cassandra's quorum read already copies what it returns to a quorum. */
 enum read_level rows_confirming_level(const struct engine *engine)
 {

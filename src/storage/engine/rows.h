@@ -9,6 +9,11 @@ MUST_CHECK struct error *rows_get(struct engine *engine, struct op *op, const st
 	struct slice partition, struct slice key, const struct row_type *type, bool *ret_found,
 	void *ret_row);
 
+/* Encodes one row and writes it to a plain table. */
+MUST_CHECK struct error *rows_put(struct engine *engine, struct op *op, const struct table *table,
+	struct slice partition, struct slice key, const struct row_type *type, const void *row,
+	uint64_t version);
+
 /* The level for a read whose result is reported as "already done". PostgreSQL shows a write before
  * its standby has it, so a failover can undo what a normal read saw. A read at this level waits
  * until the standby has everything that was visible to it, in any table. */

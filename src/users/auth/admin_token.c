@@ -288,18 +288,14 @@ static struct slice make_secret(struct arena *arena)
 struct error *admin_token_create(struct op *op, struct admin_tokens *tokens,
 	struct admin_token *token, struct uuid *ret_id, struct slice *ret_secret)
 {
-	struct mutations rows;
 	uint8_t *hash = arena_alloc(&op->arena, SHA256_SIZE);
 	struct slice secret = make_secret(&op->arena);
 	sha256_of(secret, hash);
 	token->hash = slice_of(hash, SHA256_SIZE);
 	token->created_us = clock_realtime_us();
 	struct uuid id = uuid_v7();
-	mutations_init(&rows, &op->arena);
-	mutations_put(&rows, &admin_token_table, partition(&op->arena),
-		key_id_row(&op->arena, TOKEN_ROW, id),
-		row_encode_in(&op->arena, &admin_token_row, token), token->created_us);
-	TRY(engine_write(tokens->engine, op, rows.items, rows.count, DURABLE));
+	TRY(rows_put(tokens->engine, op, &admin_token_table, partition(&op->arena),
+		key_id_row(&op->arena, TOKEN_ROW, id), &admin_token_row, token, token->created_us));
 	forget(tokens);
 	*ret_id = id;
 	*ret_secret = secret;

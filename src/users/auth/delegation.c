@@ -117,12 +117,8 @@ struct error *delegation_grant(struct op *op, struct accounts *accounts, struct 
 		return op_fail(op, ERR_LIMIT, "the user has %d delegates; revoke one first",
 			DELEGATES_MAX);
 	const struct delegation delegation = {.created_us = clock_realtime_us()};
-	const struct mutation put = {.table = &delegation_table,
-		.partition = ID_SLICE(owner),
-		.key = key_of(op, delegate),
-		.value = row_encode_in(&op->arena, &delegation_row, &delegation),
-		.version = delegation.created_us};
-	TRY(engine_write(engine_of(accounts), op, &put, 1, DURABLE));
+	TRY(rows_put(engine_of(accounts), op, &delegation_table, ID_SLICE(owner),
+		key_of(op, delegate), &delegation_row, &delegation, delegation.created_us));
 	note_change(op, accounts, owner, "added", delegate);
 	return error_reclassify(
 		delegation_index_set(op, accounts, owner, delegate, true), ERR_UNCERTAIN);

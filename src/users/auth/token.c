@@ -111,12 +111,8 @@ struct error *token_create(struct op *op, struct accounts *accounts, struct acco
 	sha256_of(*ret_secret, hash);
 	token.hash = slice_of(hash, sizeof(hash));
 	token.created_us = clock_realtime_us();
-	const struct mutation put = {.table = &user_token_table,
-		.partition = ID_SLICE(account),
-		.key = key_id_row(&op->arena, 0, *ret_id),
-		.value = row_encode_in(&op->arena, &user_token_row, &token),
-		.version = token.created_us};
-	TRY(engine_write(engine_of(accounts), op, &put, 1, DURABLE));
+	TRY(rows_put(engine_of(accounts), op, &user_token_table, ID_SLICE(account),
+		key_id_row(&op->arena, 0, *ret_id), &user_token_row, &token, token.created_us));
 	account_note_setting(op, accounts_store(accounts), account, "created the %s " SLICE_FMT,
 		kind_name(token.kind), SLICE_ARG(token.name));
 	return NULL;

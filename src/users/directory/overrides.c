@@ -3,6 +3,7 @@
 #include "users/directory/overrides.h"
 
 #include "base/clock.h"
+#include "storage/engine/rows.h"
 #include "storage/engine/sites.h"
 #include "storage/schema/feature_level.h"
 
@@ -58,13 +59,10 @@ struct error *override_write(struct op *op, struct accounts *accounts, struct sl
 	enum override_kind kind, const struct user *changed)
 {
 	const struct user disabling = {.account_id = changed->account_id};
-	const struct mutation row = {.table = &user_override_table,
-		.partition = name,
-		.key = key_kind_row(&op->arena, (uint8_t)kind),
-		.value = row_encode_in(
-			&op->arena, &user_row, kind == OVERRIDE_PASSWORD ? changed : &disabling),
-		.version = MAX_OF(clock_realtime_us(), version_in(changed, kind) + 1)};
-	return engine_write(accounts->engine, op, &row, 1, DURABLE);
+	return rows_put(accounts->engine, op, &user_override_table, name,
+		key_kind_row(&op->arena, (uint8_t)kind), &user_row,
+		kind == OVERRIDE_PASSWORD ? changed : &disabling,
+		MAX_OF(clock_realtime_us(), version_in(changed, kind) + 1));
 }
 
 struct error *overrides_delete(

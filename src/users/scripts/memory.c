@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "storage/schema/account.h"
 #include "storage/schema/sieve.h"
+#include "storage/engine/rows.h"
 
 struct error *sieve_memory_has(struct op *op, struct mail_store *store, struct account_id account,
 	struct slice key, bool *ret_has)
@@ -26,10 +27,7 @@ struct error *sieve_memory_add(struct op *op, struct mail_store *store, struct a
 	uint64_t now_us = clock_realtime_us();
 	const struct sieve_memory memory = {
 		.until_us = now_us + MIN_OF(seconds, (uint64_t)SIEVE_MEMORY_MAX_S) * US_PER_S};
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
-	mutations_put(&rows, &sieve_memory_table, key_idempotency(&op->arena, account, key),
-		key_kind_row(&op->arena, 0), row_encode_in(&op->arena, &sieve_memory_row, &memory),
-		now_us);
-	return engine_write(mail_store_engine(store), op, rows.items, rows.count, DURABLE);
+	return rows_put(mail_store_engine(store), op, &sieve_memory_table,
+		key_idempotency(&op->arena, account, key), key_kind_row(&op->arena, 0),
+		&sieve_memory_row, &memory, now_us);
 }

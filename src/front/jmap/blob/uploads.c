@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/metric.h"
+#include "storage/engine/rows.h"
 #include "storage/blob/blob.h"
 #include "front/jmap/blob/blob.h"
 #include "mail/store/content/held_content.h"
@@ -49,12 +50,9 @@ const size_t jmap_blob_setting_count = ARRAY_SIZE(jmap_blob_settings);
 static struct error *write_row(struct op *op, struct mail_store *store, struct account_id user,
 	struct blob_id id, const struct upload *upload)
 {
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
-	mutations_put(&rows, &upload_table, key_id(&op->arena, user.uuid),
-		key_id_row(&op->arena, 0, id.uuid), row_encode_in(&op->arena, &upload_row, upload),
+	return rows_put(mail_store_engine(store), op, &upload_table, key_id(&op->arena, user.uuid),
+		key_id_row(&op->arena, 0, id.uuid), &upload_row, upload,
 		blob_put_us(id) + !upload->until_us);
-	return engine_write(mail_store_engine(store), op, rows.items, rows.count, DURABLE);
 }
 
 /* The row is overwritten, not deleted, so that scans meet no tombstones. */

@@ -35,9 +35,8 @@ static struct error *put_reference(
 	buf_append(&key, lowest);
 	buf_append(&key, highest);
 	const struct sort_block_ref row = {block->mailbox.uuid};
-	const struct mutation put = {&sort_block_ref_table, ID_SLICE(block->account),
-		buf_as_slice(&key), row_encode_in(&op->arena, &sort_block_ref_row, &row), version};
-	return engine_write(engine, op, &put, 1, DURABLE);
+	return rows_put(engine, op, &sort_block_ref_table, ID_SLICE(block->account),
+		buf_as_slice(&key), &sort_block_ref_row, &row, version);
 }
 
 static struct error *are_all_present(
