@@ -3,6 +3,7 @@
 #include "admin/james/call.h"
 
 #include "format/text/base64url.h"
+#include "storage/engine/rows.h"
 #include "mail/store/store.h"
 #include "storage/engine/engine.h"
 #include "storage/schema/keys.h"
@@ -70,16 +71,13 @@ static struct error *reindex_message(struct james_call *call)
 	if (!uuid_parse(slice_from(text, slice_starts_with(text, SLICE("M"))), &id))
 		return james_fail(call, 400, "that is no id of a message");
 
-	struct engine_row row;
 	struct message_summary_columns summary;
 	bool found;
 	call->failure = 503;
-	TRY(engine_get(mail_store_engine(context->store), op, &message_table,
-		key_id(&op->arena, id), key_kind_row(&op->arena, MESSAGE_SUMMARY), READ_NORMAL,
-		&found, &row));
+	TRY(rows_get(mail_store_engine(context->store), op, &message_table, key_id(&op->arena, id),
+		key_kind_row(&op->arena, MESSAGE_SUMMARY), &message_summary_row, &found, &summary));
 	if (!found)
 		return james_fail(call, 404, "no such message");
-	TRY(row_decode(op, &message_summary_row, row.value, &summary));
 	TRY(account_address(
 		op, context->accounts, (struct account_id){summary.account_id}, &call->names[0]));
 	return call->names[0].len ? submit(call, "reindex")

@@ -16,17 +16,13 @@
 static struct error *find_earlier(struct op *op, struct maildrops *drops,
 	const struct append_request *request, struct append_result *result)
 {
-	struct engine_row row;
 	struct once once;
 	bool found;
-	TRY(engine_get(drops->engine, op, &idempotency_table,
+	TRY(rows_get_unless_damaged(drops->engine, op, &idempotency_table,
 		key_idempotency(&op->arena, request->account, request->once_key),
-		key_kind_row(&op->arena, 0), READ_NORMAL, &found, &row));
+		key_kind_row(&op->arena, 0), &idempotency_row, &found, &once));
 	if (!found)
 		return NULL;
-	struct error *err = row_decode(op, &idempotency_row, row.value, &once);
-	if (err)
-		return engine_skip_damaged(op, &idempotency_table, err) ? NULL : err;
 	result->was_done_before = true;
 	result->message.uuid = result->blob.uuid = once.message_id;
 	return NULL;

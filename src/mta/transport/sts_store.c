@@ -9,13 +9,12 @@
 struct error *sts_store_read(struct op *op, struct engine *engine, struct slice domain,
 	struct stored_sts_policy *ret_row)
 {
-	struct engine_row row;
 	bool found = false;
 	*ret_row = (struct stored_sts_policy){0};
 	if (engine && features_allow(FEATURE_LEVEL_2))
-		TRY(engine_get(engine, op, &sts_policy_table, domain, key_kind_row(&op->arena, 0),
-			READ_NORMAL, &found, &row));
-	return found ? row_decode(op, &stored_sts_policy_row, row.value, ret_row) : NULL;
+		TRY(rows_get(engine, op, &sts_policy_table, domain, key_kind_row(&op->arena, 0),
+			&stored_sts_policy_row, &found, ret_row));
+	return NULL;
 }
 
 struct error *sts_store_write(struct op *op, struct engine *engine, struct slice domain,

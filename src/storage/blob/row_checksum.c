@@ -1,5 +1,6 @@
 #include "storage/blob/row_checksum.h"
 
+#include "storage/engine/rows.h"
 #include "storage/blob/seal.h"
 #include "storage/schema/content.h"
 #include "storage/schema/message.h"
@@ -10,14 +11,8 @@
 static struct error *read_row(struct op *op, struct engine *engine, struct slice message,
 	enum message_row_kind kind, void *ret_row, bool *ret_found)
 {
-	struct engine_row row;
-	TRY(engine_get(engine, op, &message_table, message, key_kind_row(&op->arena, kind),
-		READ_NORMAL, ret_found, &row));
-	if (!*ret_found)
-		return NULL;
-	struct error *err = row_decode(op, message_table.rows[kind], row.value, ret_row);
-	*ret_found = !err;
-	return engine_skip_damaged(op, &message_table, err) ? NULL : err;
+	return rows_get_unless_damaged(engine, op, &message_table, message,
+		key_kind_row(&op->arena, kind), message_table.rows[kind], ret_found, ret_row);
 }
 
 static bool has_checksum(struct slice first, struct slice second, struct slice sha256)

@@ -3,6 +3,7 @@
 #include "storage/cluster/catch_up.h"
 
 #include "base/clock.h"
+#include "storage/engine/rows.h"
 #include "storage/cluster/nodes.h"
 #include "storage/engine/sites.h"
 #include "storage/engine/unsent.h"
@@ -17,17 +18,14 @@
 static struct error *find_account(
 	struct op *op, struct engine *engine, const struct mutation *row, struct uuid *ret_account)
 {
-	struct engine_row stored;
 	struct user user = {0};
 	bool found = false;
 	if ((row->table == &user_token_table || row->table == &delegation_table) &&
 		row->is_delete && uuid_from_slice(row->partition, ret_account))
 		return NULL;
 	if (row->table == &user_table || row->table == &user_override_table)
-		TRY(engine_get(engine, op, &user_table, row->partition, SLICE_NONE, READ_NORMAL,
-			&found, &stored));
-	if (found)
-		TRY(row_decode(op, &user_row, stored.value, &user));
+		TRY(rows_get(engine, op, &user_table, row->partition, SLICE_NONE, &user_row, &found,
+			&user));
 	*ret_account = user.account_id;
 	return NULL;
 }

@@ -43,13 +43,11 @@ struct error *challenge_find(
 	struct op *op, struct engine *engine, struct slice token, struct slice *ret_response)
 {
 	struct node_challenge challenge = {0};
-	struct engine_row row;
 	bool is_found = false;
 	if (is_base64url(token))
-		TRY(engine_get(engine, op, &node_table, key_shard(&op->arena, NODE_CHALLENGE, 0),
-			key_challenge(&op->arena, token), READ_NORMAL, &is_found, &row));
-	if (is_found)
-		TRY(row_decode(op, &node_challenge_row, row.value, &challenge));
+		TRY(rows_get(engine, op, &node_table, key_shard(&op->arena, NODE_CHALLENGE, 0),
+			key_challenge(&op->arena, token), &node_challenge_row, &is_found,
+			&challenge));
 	*ret_response = challenge.response;
 	return NULL;
 }

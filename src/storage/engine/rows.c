@@ -14,6 +14,19 @@ struct error *rows_get(struct engine *engine, struct op *op, const struct table 
 	return *ret_found ? row_decode(op, type, row.value, ret_row) : NULL;
 }
 
+struct error *rows_get_unless_damaged(struct engine *engine, struct op *op,
+	const struct table *table, struct slice partition, struct slice key,
+	const struct row_type *type, bool *ret_found, void *ret_row)
+{
+	struct engine_row row;
+	TRY(engine_get(engine, op, table, partition, key, READ_NORMAL, ret_found, &row));
+	if (!*ret_found)
+		return NULL;
+	struct error *err = row_decode(op, type, row.value, ret_row);
+	*ret_found = !err;
+	return engine_skip_damaged(op, table, err) ? NULL : err;
+}
+
 struct error *rows_put(struct engine *engine, struct op *op, const struct table *table,
 	struct slice partition, struct slice key, const struct row_type *type, const void *row,
 	uint64_t version)

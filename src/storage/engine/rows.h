@@ -9,6 +9,12 @@ MUST_CHECK struct error *rows_get(struct engine *engine, struct op *op, const st
 	struct slice partition, struct slice key, const struct row_type *type, bool *ret_found,
 	void *ret_row);
 
+/* The same for a row that the caller can do without. A row that cannot be decoded is logged and
+ * reported as not found, and `ret_row` is then invalid. A failed read is still an error. */
+MUST_CHECK struct error *rows_get_unless_damaged(struct engine *engine, struct op *op,
+	const struct table *table, struct slice partition, struct slice key,
+	const struct row_type *type, bool *ret_found, void *ret_row);
+
 /* Encodes one row and writes it to a plain table. */
 MUST_CHECK struct error *rows_put(struct engine *engine, struct op *op, const struct table *table,
 	struct slice partition, struct slice key, const struct row_type *type, const void *row,

@@ -10,15 +10,13 @@
 struct error *sieve_memory_has(struct op *op, struct mail_store *store, struct account_id account,
 	struct slice key, bool *ret_has)
 {
-	struct engine_row row;
 	struct sieve_memory memory = {0};
 	bool is_found;
-	TRY(engine_get(mail_store_engine(store), op, &sieve_memory_table,
-		key_idempotency(&op->arena, account, key), key_kind_row(&op->arena, 0), READ_NORMAL,
-		&is_found, &row));
-	struct error *err = is_found ? row_decode(op, &sieve_memory_row, row.value, &memory) : NULL;
-	*ret_has = !err && clock_realtime_us() < memory.until_us;
-	return engine_skip_damaged(op, &sieve_memory_table, err) ? NULL : err;
+	TRY(rows_get_unless_damaged(mail_store_engine(store), op, &sieve_memory_table,
+		key_idempotency(&op->arena, account, key), key_kind_row(&op->arena, 0),
+		&sieve_memory_row, &is_found, &memory));
+	*ret_has = is_found && clock_realtime_us() < memory.until_us;
+	return NULL;
 }
 
 struct error *sieve_memory_add(struct op *op, struct mail_store *store, struct account_id account,

@@ -123,12 +123,9 @@ struct error *upload_check(struct op *op, struct mail_store *store, struct accou
 	struct account_id account, struct blob_id id, uint64_t *ret_size, struct slice *ret_sha256)
 {
 	struct upload upload = {0};
-	struct engine_row row;
 	bool is_found;
-	TRY(engine_get(mail_store_engine(store), op, &upload_table, key_id(&op->arena, user.uuid),
-		key_id_row(&op->arena, 0, id.uuid), READ_NORMAL, &is_found, &row));
-	if (is_found)
-		TRY(row_decode(op, &upload_row, row.value, &upload));
+	TRY(rows_get(mail_store_engine(store), op, &upload_table, key_id(&op->arena, user.uuid),
+		key_id_row(&op->arena, 0, id.uuid), &upload_row, &is_found, &upload));
 	if (upload.until_us <= clock_realtime_us() || !uuid_equal(upload.account_id, account.uuid))
 		return op_fail(op, ERR_NOT_FOUND, "No such blob");
 	*ret_size = upload.size;

@@ -94,16 +94,10 @@ struct error *record_find(struct op *op, struct mail_store *store, struct accoun
 	struct uuid id, uint32_t uidvalidity, uint32_t uid, bool *ret_found,
 	struct imported_message *ret_message)
 {
-	struct engine_row row;
-	TRY(engine_get(mail_store_engine(store), op, &imported_table,
+	return rows_get_unless_damaged(mail_store_engine(store), op, &imported_table,
 		key_imported(&op->arena, account, id),
-		key_imported_message(&op->arena, uidvalidity, uid), READ_NORMAL, ret_found, &row));
-	struct error *err =
-		*ret_found ? row_decode(op, &imported_message_row, row.value, ret_message) : NULL;
-	if (!engine_skip_damaged(op, &imported_table, err))
-		return err;
-	*ret_found = false;
-	return NULL;
+		key_imported_message(&op->arena, uidvalidity, uid), &imported_message_row,
+		ret_found, ret_message);
 }
 
 struct error *record_put(struct op *op, struct mail_store *store, struct account_id account,
