@@ -473,25 +473,3 @@ void imap_page_print(const struct query_page *page, struct buf *out)
 	buf_printf(out, "%s%u:%s%u", sign, MIN_OF(page->first, page->last), sign,
 		MAX_OF(page->first, page->last));
 }
-
-struct error *imap_skip_value(struct op *op, struct imap_args *args)
-{
-	size_t depth = 0;
-	for (;;) {
-		struct slice text;
-		if (imap_take_char(args, '(')) {
-			if (++depth > IMAP_NESTING_MAX)
-				return imap_bad(op, args, "Too many parentheses");
-			continue;
-		}
-		if (depth && imap_take_char(args, ')'))
-			depth--;
-		else
-			TRY(imap_astring(op, args, &text));
-		while (depth && imap_take_char(args, ')'))
-			depth--;
-		if (depth == 0)
-			return NULL;
-		TRY(imap_space(op, args));
-	}
-}

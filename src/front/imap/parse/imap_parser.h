@@ -118,6 +118,3 @@ MUST_CHECK struct error *imap_page_range(
 	struct op *op, struct imap_args *args, struct query_page *ret_page);
 
 void imap_page_print(const struct query_page *page, struct buf *out);
-
-/* Skips one value, which may be a nested list. */
-MUST_CHECK struct error *imap_skip_value(struct op *op, struct imap_args *args);

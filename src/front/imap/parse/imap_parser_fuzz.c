@@ -53,7 +53,7 @@ static struct error *parse(struct op *op, struct imap_args *args, unsigned what)
 	case 6:
 		return imap_thread_parse(op, args, &sort);
 	default:
-		return imap_skip_value(op, args);
+		return imap_astring(op, args, &text);
 	}
 }
 
