@@ -14,6 +14,7 @@
 #include "base/sync.h"
 #include "wire/cql/cql.h"
 #include "wire/cql/cql_murmur3.h"
+#include "testing/cql_values.h"
 
 #define OWN_KEYSPACE "cqltest"
 

@@ -123,17 +123,11 @@ struct cql_value {
 struct cql_value cql_from_bytes(struct slice bytes); /* borrows; text too */
 struct cql_value cql_from_bigint(struct arena *arena, int64_t number);
 struct cql_value cql_from_int(struct arena *arena, int32_t number);
-struct cql_value cql_from_smallint(struct arena *arena, int16_t number);
-struct cql_value cql_from_tinyint(struct arena *arena, int8_t number);
-struct cql_value cql_from_boolean(bool flag);
-struct cql_value cql_from_uuid(const struct uuid *uuid); /* borrows */
 
 /* These decode values. They return false if the value is null or has the wrong length for its
  * type. */
 bool cql_to_bigint(struct cql_value value, int64_t *ret_number);
 bool cql_to_int(struct cql_value value, int32_t *ret_number);
-bool cql_to_smallint(struct cql_value value, int16_t *ret_number);
-bool cql_to_tinyint(struct cql_value value, int8_t *ret_number);
 bool cql_to_boolean(struct cql_value value, bool *ret_flag);
 bool cql_to_uuid(struct cql_value value, struct uuid *ret_uuid);
 struct slice cql_to_bytes(struct cql_value value); /* null: the empty slice with ptr NULL */
@@ -256,7 +250,7 @@ struct cql_request {
 	int64_t timestamp_us;        /* default timestamp of the request's writes */
 	uint32_t page_rows;          /* 0: all rows at once */
 	struct slice paging_state;   /* from the previous page; empty: the first page */
-	/* The serialized partition key, from which the token is computed: see cql_routing_key(). If
+	/* The serialized partition key, from which the token is computed. If
 	 * it is empty, any host of the local data centre may coordinate. */
 	struct slice routing_key;
 	bool idempotent;        /* may be retried on another host, and sent speculatively */
@@ -264,9 +258,6 @@ struct cql_request {
 	const char *host;       /* use only this host (see cql_cluster_hosts); NULL: any */
 	const char *datacenter; /* only its hosts are asked; NULL: as the options say */
 };
-
-/* Serializes a partition key: the bytes of a single column, or the composite form of several. */
-struct slice cql_routing_key(struct arena *arena, const struct cql_value *columns, size_t count);
 
 struct cql_column {
 	struct slice name;

@@ -6,6 +6,7 @@
 #include "wire/cql/cql_message.h"
 #include "wire/cql/cql_result.h"
 #include "wire/cql/cql_segment.h"
+#include "testing/cql_values.h"
 
 static int set_up(void **state)
 {
