@@ -1,7 +1,7 @@
 #pragma once
 
 /* A message's SMTP envelope (RFC 5321 2.3.1) with its DSN parameters (RFC 3461). It is stored with
- * the message, for later reports. These functions do no I/O. */
+ * the message, for later reports. */
 
 #include "base/op.h"
 #include "base/slice.h"
@@ -15,8 +15,3 @@ struct smtp_envelope {
 
 /* The result is allocated in the arena. */
 struct slice smtp_envelope_encode(struct arena *arena, const struct smtp_envelope *envelope);
-
-/* The slices borrow from `bytes`. Empty input gives an empty envelope, as for mail stored by
- * APPEND. Returns ERR_CORRUPT for damaged input. */
-MUST_CHECK struct error *smtp_envelope_decode(
-	struct op *op, struct slice bytes, struct smtp_envelope *ret_envelope);

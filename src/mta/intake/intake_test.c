@@ -107,6 +107,23 @@ static void equal_mail_without_an_id_is_stored_each_time(void **state)
 }
 
 /* Reads the envelope of the newest message in INBOX. */
+/* The server stores the envelope, and does not yet read its fields. */
+static struct error *smtp_envelope_decode(
+	struct op *op, struct slice bytes, struct smtp_envelope *ret_envelope)
+{
+	*ret_envelope = (struct smtp_envelope){0};
+	if (!bytes.len)
+		return NULL;
+	struct reader reader = reader_of(bytes);
+	ret_envelope->sender = reader_slice(&reader);
+	ret_envelope->sender_parameters = reader_slice(&reader);
+	ret_envelope->recipient = reader_slice(&reader);
+	ret_envelope->recipient_parameters = reader_slice(&reader);
+	if (!reader_is_complete(&reader))
+		return op_fail(op, ERR_CORRUPT, "an SMTP envelope cannot be read");
+	return NULL;
+}
+
 static void read_envelope(struct world *w, const char *address, struct smtp_envelope *ret_envelope)
 {
 	struct user_info user;
