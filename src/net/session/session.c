@@ -704,11 +704,6 @@ bool session_is_signed_in(const struct session *session)
 	return session->signed_in;
 }
 
-struct uuid session_account(const struct session *session)
-{
-	return session->account;
-}
-
 uint64_t login_failed(const char *protocol, const struct peer_address *peer, struct slice user_name,
 	uint64_t failures)
 {

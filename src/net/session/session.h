@@ -257,7 +257,6 @@ void session_set_actor(struct session *session, struct uuid actor, struct slice 
 /* Logs the session out, so that it can log in again. */
 void session_sign_out(struct session *session);
 bool session_is_signed_in(const struct session *session);
-struct uuid session_account(const struct session *session);
 
 /* Logs a failed login, and delays this step's response. The delay grows with the failures of the
  * session and of its address. False: there were too many, so return STEP_CLOSE. */
