@@ -11,6 +11,7 @@ testing_sources += files(
   'engine_model_replica.c',
   'index_contract.c',
   'mail_world.c',
+  'maintenance.c',
   'resolver_memory.c',
   'rocksdb_scratch.c',
   'scratch.c',

@@ -11,6 +11,7 @@
 #include "mail/gc/candidates.h"
 #include "mail/gc/gc.h"
 #include "storage/schema/content.h"
+#include "testing/maintenance.h"
 
 #define DAY_NS (86400 * NS_PER_S)
 #define TIDY_ROUNDS 20

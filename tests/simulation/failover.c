@@ -19,6 +19,7 @@
 #include "mail/merge/merge.h"
 #include "mail/repair/repair.h"
 #include "storage/schema/feature_level.h"
+#include "testing/maintenance.h"
 #include "simulation/belongings.h"
 #include "simulation/fibers.h"
 #include "simulation/worlds.h"

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "mail/gc/gc.h"
+#include "testing/maintenance.h"
 #include "simulation/fibers.h"
 #include "simulation/worlds.h"
 

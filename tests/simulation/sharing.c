@@ -6,6 +6,7 @@
 #include "mail/gc/gc.h"
 #include "mail/store/content/equal_bodies.h"
 #include "mail/vault/vault.h"
+#include "testing/maintenance.h"
 #include "simulation/fibers.h"
 #include "simulation/worlds.h"
 #include "testing/engine_model.h"

@@ -20,6 +20,7 @@
 #include "base/world.h"
 #include "storage/blob/blob_inline.h"
 #include "storage/commit/commit.h"
+#include "testing/maintenance.h"
 #include "simulation/clients.h"
 #include "simulation/failover.h"
 #include "simulation/fibers.h"

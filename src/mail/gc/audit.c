@@ -715,38 +715,3 @@ struct error *audit_page(struct op *op, struct audit *audit, struct audit_positi
 	inout_report->suspect += report->suspect;
 	return NULL;
 }
-
-static struct error *audit_pages(
-	struct op *op, struct audit *audit, struct audit_report *ret_report)
-{
-	struct audit_position at = {0};
-	size_t count;
-	*ret_report = (struct audit_report){0};
-	do {
-		struct arena_mark mark = arena_mark(&op->arena);
-		TRY(audit_page(op, audit, &at, &count, ret_report));
-		arena_release(&op->arena, mark);
-	} while (count);
-	return NULL;
-}
-
-static struct error *audit_all(
-	struct op *op, struct mail_store *store, uint64_t grace_us, struct audit_report *ret_report)
-{
-	struct audit *audit = audit_begin(store, grace_us);
-	struct error *err = audit_pages(op, audit, ret_report);
-	audit_end(audit);
-	return err;
-}
-
-struct error *mail_store_audit(
-	struct op *op, struct mail_store *store, struct audit_report *ret_report)
-{
-	return audit_all(op, store, 0, ret_report);
-}
-
-struct error *mail_store_collect_orphans(
-	struct op *op, struct mail_store *store, uint64_t grace_us, struct audit_report *ret_report)
-{
-	return audit_all(op, store, grace_us, ret_report);
-}

@@ -16,17 +16,12 @@ struct audit_report {
 	/* A static text that says why orphan collection was refused, or NULL if it was not. */
 	const char *refused;
 };
-MUST_CHECK struct error *mail_store_audit(
-	struct op *op, struct mail_store *store, struct audit_report *ret_report);
 
-/* Orphan collection (tidy): walks the content like mail_store_audit(), and files orphans that were
- * stored more than `grace_us` ago as collection candidates. `grace_us` must be well above
- * commit_settings.content_age_ms, the age up to which a commit accepts content. */
-MUST_CHECK struct error *mail_store_collect_orphans(struct op *op, struct mail_store *store,
-	uint64_t grace_us, struct audit_report *ret_report);
-
-/* The same walk, one page at a time, so that the caller can pace it. If `grace_us` is 0 it only
- * reports, as mail_store_audit() does. Only one thread at a time may use an audit. */
+/* An audit walks the content one page at a time, so that the caller can pace it. If `grace_us` is
+ * 0, it only reports. Otherwise it is an orphan collection (tidy), which files orphans that were
+ * stored more than `grace_us` ago as collection candidates. `grace_us` must then be well above
+ * commit_settings.content_age_ms, the age up to which a commit accepts content. Only one thread at
+ * a time may use an audit. */
 struct audit;
 struct audit *audit_begin(struct mail_store *store, uint64_t grace_us);
 void audit_end(struct audit *audit);
@@ -50,13 +45,6 @@ struct audit_position {
 MUST_CHECK struct error *audit_page(struct op *op, struct audit *audit,
 	struct audit_position *inout_at, size_t *ret_count, struct audit_report *inout_report);
 
-/* Runs one round: removes content that has been unreferenced for at least `grace_us`, and counts it
- * in *ret_removed. A candidate that fails is deferred to the next round and does not block the
- * others; the first such error is returned. If `goes_on` is not NULL and returns false, all
- * remaining candidates are deferred. */
-MUST_CHECK struct error *mail_store_collect_garbage(struct op *op, struct mail_store *store,
-	uint64_t grace_us, bool (*goes_on)(void *context), void *context, size_t *ret_removed);
-
 struct gc_request {
 	uint64_t shards; /* bit mask */
 	uint64_t grace_us;
@@ -65,6 +53,10 @@ struct gc_request {
 	bool is_for_purged; /* only purged mail is collected */
 };
 
-/* The same round, for the candidates of some shards. Other nodes may work on them too. */
+/* Runs one round for the candidates of some shards: removes content that has been unreferenced for
+ * at least `grace_us`, and counts it in *ret_removed. A candidate that fails is deferred to the
+ * next round and does not block the others; the first such error is returned. If `goes_on` is not
+ * NULL and returns false, all remaining candidates are deferred. Other nodes may work on the same
+ * shards. */
 MUST_CHECK struct error *mail_store_collect_shards(struct op *op, struct mail_store *store,
 	const struct gc_request *request, size_t *ret_removed);

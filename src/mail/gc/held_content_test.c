@@ -8,6 +8,7 @@
 #include "storage/schema/feature_level.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
+#include "testing/maintenance.h"
 
 static struct blob_id put(struct mail_world *w, uint64_t until_us, bool writes_hold)
 {

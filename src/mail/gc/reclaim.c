@@ -234,10 +234,3 @@ struct error *mail_store_collect_shards(struct op *op, struct mail_store *store,
 				 "%zu content objects are deferred to the next round", round->left)
 		       : NULL;
 }
-
-struct error *mail_store_collect_garbage(struct op *op, struct mail_store *store, uint64_t grace_us,
-	bool (*goes_on)(void *context), void *context, size_t *ret_removed)
-{
-	const struct gc_request all = {UINT64_MAX, grace_us, goes_on, context};
-	return mail_store_collect_shards(op, store, &all, ret_removed);
-}

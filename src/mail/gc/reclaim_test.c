@@ -10,6 +10,7 @@
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
+#include "testing/maintenance.h"
 
 #define COMMON "Subject: common\r\n\r\nbody\r\n"
 #define OWN "Delivered-To: somebody\r\n"

@@ -8,6 +8,7 @@
 #include "testing/engine_memory.h"
 #include "testing/engine_model.h"
 #include "testing/mail_world.h"
+#include "testing/maintenance.h"
 
 #define HOUR_US (3600 * US_PER_S)
 #define GRACE_US (24 * HOUR_US)

@@ -23,6 +23,7 @@
 #include "storage/schema/feature_level.h"
 #include "testing/engine_model.h"
 #include "testing/mail_world.h"
+#include "testing/maintenance.h"
 
 enum { A, B };
 

@@ -7,6 +7,7 @@
 #include "mail/store/folders/uidvalidity.h"
 #include "storage/commit/cache.h"
 #include "storage/commit/gone_back.h"
+#include "testing/maintenance.h"
 #include "testing/two_sites.h"
 
 static int set_up(void **state)

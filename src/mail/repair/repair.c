@@ -370,17 +370,6 @@ struct error *mail_store_repair_parts(struct op *op, struct mail_store *store,
 		       : NULL;
 }
 
-struct error *mail_store_repair(struct op *op, struct mail_store *store, struct account_id account,
-	bool with_content, struct account_repair_report *ret_report)
-{
-	struct repair_scope scope = {.parts = REPAIR_ROWS | REPAIR_MAPS | REPAIR_COUNTS |
-					      REPAIR_LOCATIONS | REPAIR_STRAYS};
-	if (with_content)
-		scope.parts |= REPAIR_CONTENT;
-	*ret_report = (struct account_repair_report){0};
-	return mail_store_repair_parts(op, store, account, &scope, ret_report);
-}
-
 static struct error *scrub(struct op *op, struct mail_store *store, struct account_id account,
 	struct repair_scope scope, struct account_repair_report *repaired,
 	struct fill_report *filled)

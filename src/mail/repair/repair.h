@@ -20,8 +20,6 @@ struct account_repair_report {
 	uint64_t set_aside;    /* not read, because the server has crashed on them */
 	uint64_t deleted_read; /* messages of the vault whose content was checked */
 };
-MUST_CHECK struct error *mail_store_repair(struct op *op, struct mail_store *store,
-	struct account_id account, bool with_content, struct account_repair_report *ret_report);
 
 enum repair_part {
 	REPAIR_ROWS = 1,       /* message rows and locations, against the log */
@@ -43,8 +41,8 @@ struct repair_scope {
 	bool keeps_old;      /* do not rebuild summaries of an older format */
 };
 
-/* As mail_store_repair(), for the parts in `scope`. Adds to the report, also when it fails part of
- * the way. */
+/* Verifies and repairs the parts of an account that `scope` names. Adds to the report, also when it
+ * fails part of the way. */
 MUST_CHECK struct error *mail_store_repair_parts(struct op *op, struct mail_store *store,
 	struct account_id account, const struct repair_scope *scope,
 	struct account_repair_report *inout_report);

@@ -10,6 +10,7 @@
 #include "mail/gc/gc.h"
 #include "mail/snapshot/map.h"
 #include "mail/store/snapshot_cache.h"
+#include "testing/maintenance.h"
 
 #define MESSAGES 30
 

@@ -12,6 +12,7 @@
 #include "mail/gc/gc.h"
 #include "storage/schema/content.h"
 #include "storage/schema/dirty.h"
+#include "testing/maintenance.h"
 
 #define SESSIONS 32
 

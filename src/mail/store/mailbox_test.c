@@ -7,6 +7,7 @@
 #include "testing/mail_world.h"
 #include "mail/store/internal.h"
 #include "mail/gc/gc.h"
+#include "testing/maintenance.h"
 
 static bool engine_is_weak;
 static bool content_is_inline;

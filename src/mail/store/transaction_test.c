@@ -8,6 +8,7 @@
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
+#include "testing/maintenance.h"
 
 #define KEY SLICE("0123456789abcdef0123456789abcdef")
 

@@ -12,6 +12,7 @@
 #include "storage/schema/content.h"
 #include "mail/vault/vault.h"
 #include "storage/schema/dirty.h"
+#include "testing/maintenance.h"
 
 struct world {
 	struct mail_world mail;

@@ -9,6 +9,7 @@
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
+#include "testing/maintenance.h"
 
 #define COUNT 3
 

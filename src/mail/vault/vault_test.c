@@ -11,6 +11,7 @@
 #include "mail/gc/gc.h"
 #include "storage/schema/content.h"
 #include "storage/schema/feature_level.h"
+#include "testing/maintenance.h"
 
 static const char mail[] = "Subject: =?utf-8?q?Gr=C3=BC=C3=9Fe?=\r\n"
 			   "From: Carol <carol@example.net>\r\n"

@@ -8,6 +8,7 @@
 #include "mail/gc/gc.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
+#include "testing/maintenance.h"
 
 static const struct repository_recipient recipients[] = {
 	{.address = SLICE_INIT("a@example.org")}, {.address = SLICE_INIT("b@example.net")}};

@@ -10,6 +10,7 @@
 #include "mail/store/content/upload_ahead.h"
 #include "storage/blob/blob_cache.h"
 #include "testing/engine_memory.h"
+#include "testing/maintenance.h"
 
 static const struct slice mails[] = {SLICE_INIT("Subject: 0\r\n\r\n"),
 	SLICE_INIT("Subject: 1\r\n\r\n"), SLICE_INIT("Subject: 2\r\n\r\n")};

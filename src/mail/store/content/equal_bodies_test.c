@@ -11,6 +11,7 @@
 #include "testing/engine_fault.h"
 #include "storage/blob/blob_cache.h"
 #include "testing/engine_memory.h"
+#include "testing/maintenance.h"
 
 #define BODY "the same body\r\n"
 #define MAIL "Subject: one\r\n\r\n" BODY

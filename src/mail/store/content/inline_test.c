@@ -3,6 +3,7 @@
 #include "testing/mail_world.h"
 
 #include "base/clock.h"
+#include "testing/maintenance.h"
 #include "testing/scratch.h"
 #include "storage/blob/blob_by_size.h"
 #include "storage/blob/blob_inline.h"

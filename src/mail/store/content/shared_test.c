@@ -3,6 +3,7 @@
 #include "testing/mail_world.h"
 
 #include "base/clock.h"
+#include "testing/maintenance.h"
 #include "testing/scratch.h"
 #include "testing/engine_memory.h"
 #include "testing/rocksdb_scratch.h"

@@ -4,6 +4,7 @@
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
 #include "mail/repair/repair.h"
+#include "testing/maintenance.h"
 
 /* Alice owns the mailboxes, and shares them with Bob. */
 struct people {

@@ -10,6 +10,7 @@
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
+#include "testing/maintenance.h"
 
 #define ROOT "Message-ID: <root@x>\r\nSubject: Lunch  plans\r\n\r\n"
 #define REPLY                                                                          \
