@@ -39,7 +39,6 @@ struct health {
 	const struct cassandra_options *options;
 	struct slice *items;
 	size_t count;
-	size_t capacity;
 	struct ring_view ring;
 	struct absences absences;
 	bool forbids_repair;
@@ -47,15 +46,7 @@ struct health {
 
 static void add(struct health *health, const char *text)
 {
-	if (health->count == health->capacity) {
-		size_t capacity = health->capacity ? health->capacity * 2 : 16;
-		struct slice *items = ARENA_ARRAY(&health->op->arena, struct slice, capacity);
-		if (health->count)
-			memcpy(items, health->items, health->count * sizeof(*items));
-		health->items = items;
-		health->capacity = capacity;
-	}
-	health->items[health->count++] = slice_from_cstr(text);
+	*ARENA_PUSH(&health->op->arena, health->items, health->count) = slice_from_cstr(text);
 }
 
 /* Queries one host, or any host if `host` is NULL. */

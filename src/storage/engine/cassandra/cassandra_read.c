@@ -239,24 +239,10 @@ struct scan {
 
 	struct engine_row *rows;
 	size_t count;
-	size_t capacity;
 	bool has_state;
 	struct slice state;
 	struct cql_value first_condition; /* must be the same on every page */
 };
-
-static void add_row(struct scan *scan, struct arena *arena, struct engine_row row)
-{
-	if (scan->count == scan->capacity) {
-		size_t capacity = scan->capacity ? scan->capacity * 2 : 64;
-		struct engine_row *rows = ARENA_ARRAY(arena, struct engine_row, capacity);
-		if (scan->count)
-			memcpy(rows, scan->rows, scan->count * sizeof(*rows));
-		scan->rows = rows;
-		scan->capacity = capacity;
-	}
-	scan->rows[scan->count++] = row;
-}
 
 static bool values_equal(struct cql_value a, struct cql_value b)
 {
@@ -276,10 +262,10 @@ static void take_page(struct scan *scan, struct op *op, const struct cql_result 
 		struct cql_value value = cql_at(result, i, 1);
 		if (!is_row(scan->table, value))
 			continue;
-		add_row(scan, &op->arena,
+		*ARENA_PUSH(&op->arena, scan->rows, scan->count) =
 			(struct engine_row){.key = cql_to_bytes(cql_at(result, i, 0)),
 				.value = cql_to_bytes(value),
-				.version = is_cas ? 0 : number_of(cql_at(result, i, 2))});
+				.version = is_cas ? 0 : number_of(cql_at(result, i, 2))};
 	}
 }
 
@@ -368,7 +354,7 @@ static struct error *find_state(struct scan *scan, struct op *op)
 static void add_state(struct scan *scan, struct arena *arena)
 {
 	struct engine_row state = {.key = SLICE_NONE, .value = scan->state};
-	add_row(scan, arena, state);
+	*ARENA_PUSH(arena, scan->rows, scan->count) = state;
 	if (scan->backwards)
 		return;
 	memmove(scan->rows + 1, scan->rows, (scan->count - 1) * sizeof(*scan->rows));
