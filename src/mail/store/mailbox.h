@@ -58,6 +58,9 @@ struct mailbox_list {
 	size_t count;
 };
 
+const struct mailbox_status *mailbox_list_find(
+	const struct mailbox_list *list, struct mailbox_id id);
+
 MUST_CHECK struct error *mailbox_list(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_list *ret_list);
 MUST_CHECK struct error *mailbox_find(struct op *op, struct mail_store *store,

@@ -45,11 +45,8 @@ const struct index_coverage *find_coverage(
 
 static bool is_listed(const struct mailbox_list *list, const struct index_coverage *covered)
 {
-	for (size_t i = 0; i < list->count; i++)
-		if (ID_EQUAL(list->items[i].id, covered->mailbox))
-			return list->items[i].uidvalidity == covered->uidvalidity ||
-			       covered->uidnext == 0;
-	return false;
+	const struct mailbox_status *status = mailbox_list_find(list, covered->mailbox);
+	return status && (status->uidvalidity == covered->uidvalidity || covered->uidnext == 0);
 }
 
 static bool is_gone_known(const struct index_state *state, const struct account_location *gone)

@@ -260,20 +260,11 @@ static void write_names(struct op *op, struct imap_session *session, struct slic
 	buf_append(session->out, SLICE("\r\n"));
 }
 
-static const struct mailbox_status *find_status(
-	const struct mailbox_list *list, struct mailbox_id id)
-{
-	for (size_t i = 0; i < list->count; i++)
-		if (ID_EQUAL(list->items[i].id, id))
-			return &list->items[i];
-	return NULL;
-}
-
 static void tell_change(struct op *op, struct imap_session *session,
 	const struct mailbox_list *list, const struct metadata_change_seen *change)
 {
 	bool is_server = uuid_is_nil(change->mailbox.uuid);
-	const struct mailbox_status *status = find_status(list, change->mailbox);
+	const struct mailbox_status *status = mailbox_list_find(list, change->mailbox);
 	if (!is_server && !status)
 		return;
 	if (session->has_metadata || imap_notify_means_metadata(session, status))

@@ -389,15 +389,6 @@ static void report_unmatched(struct op *op, struct imap_session *session, const 
 		write_list(op, session, attributes_of(now), old->path, SLICE_NONE);
 }
 
-static const struct mailbox_status *find_status(
-	const struct mailbox_list *list, struct mailbox_id id)
-{
-	for (size_t i = 0; i < list->count; i++)
-		if (ID_EQUAL(list->items[i].id, id))
-			return &list->items[i];
-	return NULL;
-}
-
 /* RFC 5465 5.8: an overflow acts like NOTIFY NONE. */
 static void overflow(struct imap_session *session)
 {
@@ -503,7 +494,7 @@ struct error *imap_notify_report(struct op *op, struct imap_session *session)
 	for (size_t i = 0; i < notify->known_count; i++)
 		if (!find_known(look.known, look.known_count, notify->known[i].id))
 			report_unmatched(op, session, &notify->known[i],
-				find_status(&look.list, notify->known[i].id));
+				mailbox_list_find(&look.list, notify->known[i].id));
 	for (size_t i = 0; i < look.list.count; i++) {
 		const struct known *new =
 			find_known(look.known, look.known_count, look.list.items[i].id);

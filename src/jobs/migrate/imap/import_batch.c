@@ -12,14 +12,6 @@
 
 /* ---- The target mailbox ---- */
 
-static const struct mailbox_status *with_id(const struct mailbox_list *list, struct uuid id)
-{
-	for (size_t i = 0; i < list->count; i++)
-		if (uuid_equal(list->items[i].id.uuid, id))
-			return &list->items[i];
-	return NULL;
-}
-
 /* Matches by special use, because their "Sent Items" is our "Sent". */
 static const struct mailbox_status *with_use(const struct mailbox_list *list, uint32_t use)
 {
@@ -76,7 +68,8 @@ static struct error *find_target(struct op *op, struct importing *importing)
 		op, config->store, config->account, work->record, &is_known, &known));
 	work->is_first = !is_known;
 	TRY(mailbox_list(op, config->store, config->account, &list));
-	const struct mailbox_status *target = is_known ? with_id(&list, known.mailbox_id) : NULL;
+	const struct mailbox_status *target =
+		is_known ? mailbox_list_find(&list, (struct mailbox_id){known.mailbox_id}) : NULL;
 	/* Clients that keep their UIDs know the folder by its name. */
 	if (!target && !importing->request.keeps_uids)
 		target = with_use(&list, use);

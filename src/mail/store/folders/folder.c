@@ -520,3 +520,12 @@ struct error *mailbox_rename(struct op *op, struct mail_store *store, struct acc
 		return rename_inbox(op, store, account, renaming.to);
 	return commit_run(op, store->commit, account, &change);
 }
+
+const struct mailbox_status *mailbox_list_find(
+	const struct mailbox_list *list, struct mailbox_id id)
+{
+	for (size_t i = 0; i < list->count; i++)
+		if (ID_EQUAL(list->items[i].id, id))
+			return &list->items[i];
+	return NULL;
+}

@@ -81,11 +81,20 @@ static void a_change_does_not_make_an_unknown_account(void **state)
 	mail_world_close(&w);
 }
 
+static void a_mailbox_is_found_in_a_list_by_its_id(void **state)
+{
+	struct mailbox_status items[] = {{.id = {uuid_v7()}}, {.id = {uuid_v7()}}};
+	assert_ptr_equal(
+		mailbox_list_find(&(struct mailbox_list){items, 2}, items[1].id), &items[1]);
+	assert_null(mailbox_list_find(&(struct mailbox_list){items, 1}, items[1].id));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(descendants_follow_every_change),
 		cmocka_unit_test(a_change_does_not_make_an_unknown_account),
+		cmocka_unit_test(a_mailbox_is_found_in_a_list_by_its_id),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
