@@ -18,16 +18,6 @@ struct asking {
 	const struct filter_run *run;
 };
 
-static struct slice special_use_text(struct arena *arena, uint32_t use)
-{
-	struct buf text = buf_in(arena);
-	for (size_t i = 0; i < SPECIAL_USE_COUNT; i++)
-		if (use & special_use_names[i].use)
-			buf_printf(&text, "%s" SLICE_FMT, text.len ? " " : "",
-				SLICE_ARG(special_use_names[i].name));
-	return buf_as_slice(&text);
-}
-
 static struct error *list_folders(
 	struct op *op, void *context, const struct sieve_folder **ret_all, size_t *ret_count)
 {

@@ -101,16 +101,6 @@ static void add_entry(struct metadata_list *list, struct slice name, struct slic
 		list->items[list->count++] = (struct metadata_entry){.name = name, .value = value};
 }
 
-static struct slice special_use_text(struct op *op, uint32_t use)
-{
-	struct buf text = buf_in(&op->arena);
-	for (size_t i = 0; i < SPECIAL_USE_COUNT; i++)
-		if (use & special_use_names[i].use)
-			buf_printf(&text, "%s" SLICE_FMT, text.len ? " " : "",
-				SLICE_ARG(special_use_names[i].name));
-	return buf_as_slice(&text);
-}
-
 /* With what is kept elsewhere. `status` and `mailbox` NULL: the server's. */
 static struct metadata_list whole_list(struct op *op, const struct access_metadata *metadata,
 	const struct access_mailbox *mailbox, const struct mailbox_status *status)
@@ -120,7 +110,8 @@ static struct metadata_list whole_list(struct op *op, const struct access_metada
 		ARENA_ARRAY(&op->arena, struct metadata_entry, stored.count + 2), stored.count};
 	memcpy(whole.items, stored.items, stored.count * sizeof(*stored.items));
 	if (status) {
-		add_entry(&whole, special_use_entry, special_use_text(op, status->special_use));
+		add_entry(&whole, special_use_entry,
+			special_use_text(&op->arena, status->special_use));
 		return whole;
 	}
 	add_entry(&whole, SLICE("/shared/admin"), slice_from_cstr(imap_server_admin));

@@ -4,6 +4,7 @@
 
 #include "base/random.h"
 #include "storage/commit/head.h"
+#include "mail/store/folders/special_use.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
 
@@ -89,12 +90,21 @@ static void a_mailbox_is_found_in_a_list_by_its_id(void **state)
 	assert_null(mailbox_list_find(&(struct mailbox_list){items, 1}, items[1].id));
 }
 
+static void special_uses_are_named_as_in_imap(void **state)
+{
+	AUTO_OP(op, "test");
+	assert_true(slice_equal(special_use_text(&op.arena, SPECIAL_TRASH | SPECIAL_JUNK),
+		SLICE("\\Junk \\Trash")));
+	assert_int_equal(special_use_text(&op.arena, SPECIAL_OUTBOX).len, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(descendants_follow_every_change),
 		cmocka_unit_test(a_change_does_not_make_an_unknown_account),
 		cmocka_unit_test(a_mailbox_is_found_in_a_list_by_its_id),
+		cmocka_unit_test(special_uses_are_named_as_in_imap),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

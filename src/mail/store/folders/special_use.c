@@ -25,3 +25,13 @@ uint32_t special_use_find(struct slice name)
 			return special_use_names[i].use;
 	return 0;
 }
+
+struct slice special_use_text(struct arena *arena, uint32_t use)
+{
+	struct buf text = buf_in(arena);
+	for (size_t i = 0; i < SPECIAL_USE_COUNT; i++)
+		if (use & special_use_names[i].use)
+			buf_printf(&text, "%s" SLICE_FMT, text.len ? " " : "",
+				SLICE_ARG(special_use_names[i].name));
+	return buf_as_slice(&text);
+}

@@ -19,6 +19,9 @@ enum {
 /* Returns the enum special_use bit for a name without its backslash, or 0 if it is unknown. */
 uint32_t special_use_find(struct slice name);
 
+/* Returns the names of the attributes in `use`, separated by spaces. */
+struct slice special_use_text(struct arena *arena, uint32_t use);
+
 struct special_use_name {
 	uint32_t use;
 	struct slice name; /* with its backslash */
