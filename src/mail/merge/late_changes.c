@@ -121,15 +121,6 @@ static struct mailbox_id live_successor(const struct late *late, struct mailbox_
 	return id;
 }
 
-static unsigned rights_in(const struct acl *acl, struct account_id grantee, bool is_negative)
-{
-	for (size_t i = 0; i < acl->count; i++)
-		if (ID_EQUAL(acl->entries[i].account, grantee) &&
-			acl->entries[i].is_negative == is_negative)
-			return acl->entries[i].rights;
-	return 0;
-}
-
 static struct error *revoke_rights(struct op *op, struct late *late,
 	const struct source_folder *folder, struct mailbox_id live, struct acl_entry entry)
 {
@@ -157,13 +148,13 @@ static struct error *revoke_in_folder(
 		TRY(acl_read(op, folder->row.acl, &old));
 	for (size_t i = 0; i < now.count; i++) {
 		struct acl_entry entry = now.entries[i];
-		entry.rights &= ~rights_in(&old, entry.account, false);
+		entry.rights &= ~acl_entry_rights(&old, entry.account, false);
 		if (!entry.is_negative)
 			TRY(revoke_rights(op, late, folder, live.id, entry));
 	}
 	for (size_t i = 0; i < old.count; i++) {
 		struct acl_entry entry = old.entries[i];
-		entry.rights &= ~rights_in(&now, entry.account, true);
+		entry.rights &= ~acl_entry_rights(&now, entry.account, true);
 		if (entry.is_negative)
 			TRY(revoke_rights(op, late, folder, live.id, entry));
 	}

@@ -96,3 +96,12 @@ struct error *acl_rights(struct op *op, struct slice acl, struct acl_user who, u
 	*ret_rights = acl_rights_of(&list, who);
 	return NULL;
 }
+
+unsigned acl_entry_rights(const struct acl *acl, struct account_id grantee, bool is_negative)
+{
+	for (size_t i = 0; i < acl->count; i++)
+		if (ID_EQUAL(acl->entries[i].account, grantee) &&
+			acl->entries[i].is_negative == is_negative)
+			return acl->entries[i].rights;
+	return 0;
+}

@@ -65,6 +65,9 @@ struct acl_user {
 struct slice acl_encode(struct arena *arena, const struct acl *acl);
 bool acl_decode(struct arena *arena, struct slice bytes, struct acl *ret_acl);
 
+/* The rights that one entry grants or denies; 0 if the ACL has no such entry. */
+unsigned acl_entry_rights(const struct acl *acl, struct account_id grantee, bool is_negative);
+
 /* The rights of the user, the user's groups and anyone, minus the negative rights of all these. */
 unsigned acl_rights_of(const struct acl *acl, struct acl_user who);
 

@@ -75,15 +75,6 @@ struct keyword_names flags_gained(struct arena *arena, const struct keyword_name
 	return gained;
 }
 
-static unsigned rights_in(const struct acl *acl, const struct acl_entry *wanted)
-{
-	for (size_t i = 0; i < acl->count; i++)
-		if (ID_EQUAL(acl->entries[i].account, wanted->account) &&
-			acl->entries[i].is_negative == wanted->is_negative)
-			return acl->entries[i].rights;
-	return 0;
-}
-
 struct error *acl_differences(struct op *op, struct slice before, struct slice after,
 	struct acl_difference **ret_differences, size_t *ret_count)
 {
@@ -95,8 +86,8 @@ struct error *acl_differences(struct op *op, struct slice before, struct slice a
 	for (size_t i = 0; i < old.count + new.count; i++) {
 		struct acl_entry entry =
 			i < old.count ? old.entries[i] : new.entries[i - old.count];
-		entry.rights = rights_in(&old, &entry);
-		const unsigned rights = rights_in(&new, &entry);
+		entry.rights = acl_entry_rights(&old, entry.account, entry.is_negative);
+		const unsigned rights = acl_entry_rights(&new, entry.account, entry.is_negative);
 		if (rights != entry.rights && (i < old.count || !entry.rights))
 			*ARENA_PUSH(&op->arena, *ret_differences, *ret_count) =
 				(struct acl_difference){entry, rights};

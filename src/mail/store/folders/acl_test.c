@@ -321,6 +321,17 @@ static void a_crash_leaves_nothing_of_a_copy_in_pieces(void **state)
 	assert_int_equal(used_by(p, p->bob), 250 * 17);
 }
 
+static void granted_and_denied_rights_are_separate_entries(void **state)
+{
+	const struct account_id ann = {uuid_v7()}, anyone = {0};
+	struct acl_entry entries[] = {{.account = ann, .is_negative = true, .rights = RIGHT_POST},
+		{.account = ann, .rights = RIGHT_READ}};
+	const struct acl acl = {entries, ARRAY_SIZE(entries)};
+	assert_int_equal(acl_entry_rights(&acl, ann, false), RIGHT_READ);
+	assert_int_equal(acl_entry_rights(&acl, ann, true), RIGHT_POST);
+	assert_int_equal(acl_entry_rights(&acl, anyone, false), 0);
+}
+
 #define SCENARIO(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -338,6 +349,7 @@ int main(void)
 		SCENARIO(a_move_leaves_nothing_behind),
 		SCENARIO(a_copy_in_pieces_is_all_or_nothing),
 		SCENARIO(a_crash_leaves_nothing_of_a_copy_in_pieces),
+		cmocka_unit_test(granted_and_denied_rights_are_separate_entries),
 	};
 	return cmocka_run_group_tests_name("mailbox/acl", tests, NULL, NULL);
 }
