@@ -69,6 +69,10 @@ MUST_CHECK struct error *repair_idempotency_keys(struct op *op, struct engine *e
 MUST_CHECK struct error *repair_locations(struct op *op, struct mail_store *store,
 	struct account_id account, const struct mailbox_status *mailbox, uint64_t before_us,
 	const struct repair_scope *scope, struct repair_report *inout_report);
+/* Was this UID assigned, and does neither the map nor a row have it? UIDs are never reused, so a
+ * yes is final. */
+MUST_CHECK struct error *repair_is_vacated(struct op *op, struct mail_store *store,
+	struct account_id account, struct mailbox_id mailbox, uint32_t uid, bool *ret_is);
 /* Returns the MODSEQ up to which the account's projections are written. */
 MUST_CHECK struct error *read_applied(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_applied);

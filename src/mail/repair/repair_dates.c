@@ -95,29 +95,6 @@ static struct error *take_rows(
 	return NULL;
 }
 
-/* A copy is gone for good if its UID was given out and neither the map nor a row has it. */
-static struct error *is_orphan(
-	struct op *op, const struct solving *s, const struct date_key *key, bool *ret_is)
-{
-	struct uid_set one = {.arena = &op->arena};
-	struct snapshot_message known;
-	struct message *rows;
-	uint32_t position;
-	size_t count;
-	struct snapshot *snapshot;
-	*ret_is = false;
-	TRY(mailbox_snapshot(op, s->store, s->account, key->mailbox, &snapshot));
-	bool may_exist = key->uid >= snapshot_uidnext(snapshot) ||
-			 snapshot_find(snapshot, key->uid, &position, &known);
-	snapshot_unref(snapshot);
-	if (may_exist)
-		return NULL;
-	uid_set_add(&one, key->uid);
-	TRY(read_messages(op, s->store, s->account, NULL, key->mailbox, &one, &rows, &count));
-	*ret_is = !count;
-	return NULL;
-}
-
 static struct error *remove_orphans(
 	struct op *op, struct solving *s, struct date_query *query, struct date_key *last)
 {
@@ -129,7 +106,8 @@ static struct error *remove_orphans(
 	for (size_t i = 0; i < page.count; i++) {
 		bool is;
 		*last = page.items[i].key;
-		struct error *err = is_orphan(op, s, last, &is);
+		struct error *err =
+			repair_is_vacated(op, s->store, s->account, last->mailbox, last->uid, &is);
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
 		if (is)

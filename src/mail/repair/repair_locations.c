@@ -65,8 +65,7 @@ static struct error *put_missing(struct op *op, const struct location_repair *p,
 	return projection_write_repairs(op, p->store->engine, &out, p->report);
 }
 
-/* Has this UID been assigned and expunged? UIDs are never reused, so a yes is final. */
-static struct error *is_vacated(struct op *op, const struct location_repair *p,
+struct error *repair_is_vacated(struct op *op, struct mail_store *store, struct account_id account,
 	struct mailbox_id mailbox, uint32_t uid, bool *ret_is)
 {
 	struct uid_set one = {.arena = &op->arena};
@@ -76,14 +75,14 @@ static struct error *is_vacated(struct op *op, const struct location_repair *p,
 	uint32_t position;
 	size_t count;
 	*ret_is = false;
-	TRY(mailbox_snapshot(op, p->store, p->account, mailbox, &snapshot));
+	TRY(mailbox_snapshot(op, store, account, mailbox, &snapshot));
 	bool may_be_there = uid >= snapshot_uidnext(snapshot) ||
 			    snapshot_find(snapshot, uid, &position, &known);
 	snapshot_unref(snapshot);
 	if (may_be_there)
 		return NULL;
 	uid_set_add(&one, uid);
-	TRY(read_messages(op, p->store, p->account, NULL, mailbox, &one, &rows, &count));
+	TRY(read_messages(op, store, account, NULL, mailbox, &one, &rows, &count));
 	*ret_is = !count;
 	return NULL;
 }
@@ -101,7 +100,7 @@ static struct error *is_stray(struct op *op, const struct location_repair *p,
 	uint32_t uid = reader_u32(&key);
 	if (ID_EQUAL(mailbox, p->mailbox) && uid == message->uid)
 		return NULL;
-	struct error *err = is_vacated(op, p, mailbox, uid, &is_empty);
+	struct error *err = repair_is_vacated(op, p->store, p->account, mailbox, uid, &is_empty);
 	/* Orphan collection removes the locations in deleted mailboxes. */
 	if (err || !is_empty)
 		return err && err->kind == ERR_NOT_FOUND ? NULL : err;
