@@ -173,14 +173,7 @@ static struct error *fill_account(
 
 struct error *task_fill_step(struct op *op, struct task_run *run, bool *ret_more)
 {
-	struct task_account next;
-	TRY(task_next_account(op, run, buf_as_slice(&run->cursor), &next));
-	*ret_more = next.found && !run->task->subject.len;
-	if (next.found && next.is_here)
-		TRY(fill_account(op, run, &next));
-	if (next.found)
-		task_set_cursor(run, next.key);
-	return NULL;
+	return task_visit_next_account(op, run, fill_account, ret_more);
 }
 
 /* ---- Usage ---- */
@@ -203,12 +196,5 @@ static struct error *note_usage(
 
 struct error *task_usage_step(struct op *op, struct task_run *run, bool *ret_more)
 {
-	struct task_account next;
-	TRY(task_next_account(op, run, buf_as_slice(&run->cursor), &next));
-	*ret_more = next.found && !run->task->subject.len;
-	if (next.found && next.is_here)
-		TRY(note_usage(op, run, &next));
-	if (next.found)
-		task_set_cursor(run, next.key);
-	return NULL;
+	return task_visit_next_account(op, run, note_usage, ret_more);
 }

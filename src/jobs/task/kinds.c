@@ -260,16 +260,23 @@ static struct error *repair_account(
 	return task_report_repairs(op, run, account, &report, err);
 }
 
-static struct error *repair_step(struct op *op, struct task_run *run, bool *ret_more)
+struct error *task_visit_next_account(struct op *op, struct task_run *run,
+	struct error *(*visit)(struct op *, struct task_run *, const struct task_account *),
+	bool *ret_more)
 {
 	struct task_account next;
 	TRY(task_next_account(op, run, buf_as_slice(&run->cursor), &next));
 	*ret_more = next.found && !run->task->subject.len;
 	if (next.found && next.is_here)
-		TRY(repair_account(op, run, &next));
+		TRY(visit(op, run, &next));
 	if (next.found)
 		task_set_cursor(run, next.key);
 	return NULL;
+}
+
+static struct error *repair_step(struct op *op, struct task_run *run, bool *ret_more)
+{
+	return task_visit_next_account(op, run, repair_account, ret_more);
 }
 
 /* ---- Repairing the directory's listing ---- */

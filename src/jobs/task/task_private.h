@@ -106,6 +106,12 @@ struct task_account {
 MUST_CHECK struct error *task_next_account(
 	struct op *op, struct task_run *run, struct slice after, struct task_account *ret_next);
 
+/* The step of a task that takes one account at a time. It visits the next account if that is at
+ * home here, and then moves the cursor past it. */
+MUST_CHECK struct error *task_visit_next_account(struct op *op, struct task_run *run,
+	struct error *(*visit)(struct op *, struct task_run *, const struct task_account *),
+	bool *ret_more);
+
 /* Fills in the rest of an account that was found, from its `account`. */
 MUST_CHECK struct error *task_locate_account(
 	struct op *op, struct task_run *run, struct task_account *inout_account);
