@@ -34,15 +34,6 @@ METRIC_COUNTER(rebuilds, "index_rebuilds_total",
 /* An index is rebuilt when at least this many documents, and a third of all, are dead. */
 #define DEAD_MAX 1000
 
-const struct index_coverage *find_coverage(
-	const struct index_state *state, struct mailbox_id mailbox)
-{
-	for (size_t i = 0; i < state->covered_count; i++)
-		if (ID_EQUAL(state->covered[i].mailbox, mailbox))
-			return &state->covered[i];
-	return NULL;
-}
-
 static bool is_listed(const struct mailbox_list *list, const struct index_coverage *covered)
 {
 	const struct mailbox_status *status = mailbox_list_find(list, covered->mailbox);
@@ -51,7 +42,7 @@ static bool is_listed(const struct mailbox_list *list, const struct index_covera
 
 static bool is_gone_known(const struct index_state *state, const struct account_location *gone)
 {
-	const struct index_coverage *covered = find_coverage(state, gone->mailbox);
+	const struct index_coverage *covered = index_find_coverage(state, gone->mailbox);
 	return covered && gone->uid < covered->uidnext;
 }
 
@@ -418,7 +409,7 @@ static bool is_due(const struct index_state *state, const struct account_changes
 		is_due = is_gone_known(state, &news->gone[i]);
 	for (size_t i = 0; i < news->mailboxes.count && !is_due; i++) {
 		const struct mailbox_status *mailbox = &news->mailboxes.items[i];
-		const struct index_coverage *covered = find_coverage(state, mailbox->id);
+		const struct index_coverage *covered = index_find_coverage(state, mailbox->id);
 		is_due = mailbox->uidnext > (covered ? MAX_OF(covered->uidnext, 1U) : 1);
 	}
 	return is_due;
@@ -452,7 +443,7 @@ static struct error *run_turn(struct op *op, struct catch_up *work, bool *ret_mo
 	work->id = state.id;
 	for (size_t i = 0; i < news.mailboxes.count && !*ret_more; i++)
 		TRY(cover_mailbox(op, work, &news.mailboxes.items[i],
-			find_coverage(&state, news.mailboxes.items[i].id), ret_more));
+			index_find_coverage(&state, news.mailboxes.items[i].id), ret_more));
 	bool looks = news.modseq / LOOK_EVERY_US != since / LOOK_EVERY_US;
 	return looks && !*ret_more ? look_for_dead(op, work) : NULL;
 }

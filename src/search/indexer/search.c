@@ -539,7 +539,8 @@ struct error *search_settle(struct op *op, struct search *search)
 
 static uint64_t count_indexed(const struct snapshot *snapshot, const struct index_state *state)
 {
-	const struct index_coverage *covered = find_coverage(state, snapshot_mailbox(snapshot));
+	const struct index_coverage *covered =
+		index_find_coverage(state, snapshot_mailbox(snapshot));
 	return covered ? snapshot_lower_bound(snapshot, covered->uidnext) : 0;
 }
 

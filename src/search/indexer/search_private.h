@@ -189,10 +189,6 @@ MUST_CHECK struct error *read_texts(struct op *op, struct mail_store *store,
 /* The mode for a cursor that reads ahead for read_texts(). */
 unsigned texts_ahead_mode(const struct index *index);
 
-/* Returns NULL if the index has no coverage for the mailbox. */
-const struct index_coverage *find_coverage(
-	const struct index_state *state, struct mailbox_id mailbox);
-
 /* ---- attachments.c: the thread that indexes pending attachments ---- */
 
 const struct attachment_rules *attachment_rules(void);

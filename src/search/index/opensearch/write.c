@@ -183,14 +183,6 @@ static bool is_forgotten(const struct index_batch *batch, struct mailbox_id mail
 	return false;
 }
 
-static struct index_coverage *find_covered(struct index_state *state, struct mailbox_id mailbox)
-{
-	for (size_t i = 0; i < state->covered_count; i++)
-		if (ID_EQUAL(state->covered[i].mailbox, mailbox))
-			return &state->covered[i];
-	return NULL;
-}
-
 static void change_state(struct op *op, const struct index_batch *batch, struct index_state *state)
 {
 	struct index_coverage *before = state->covered;
@@ -202,7 +194,8 @@ static void change_state(struct op *op, const struct index_batch *batch, struct 
 		if (!is_forgotten(batch, before[i].mailbox))
 			state->covered[state->covered_count++] = before[i];
 	for (size_t i = 0; i < batch->covered_count; i++) {
-		struct index_coverage *known = find_covered(state, batch->covered[i].mailbox);
+		struct index_coverage *known =
+			index_find_coverage(state, batch->covered[i].mailbox);
 		*(known ? known : &state->covered[state->covered_count++]) = batch->covered[i];
 	}
 	if (batch->cursor)
@@ -263,7 +256,7 @@ static struct error *remove_late_places(struct op *op, struct opensearch *shared
 		TRY(opensearch_read_progress(op, shared->write_alias, views[i], account, &now));
 		if (!now.found || now.state.id != generation)
 			continue;
-		if (!mailbox || find_covered(&now.state, *mailbox))
+		if (!mailbox || index_find_coverage(&now.state, *mailbox))
 			return NULL;
 		what.mailbox = mailbox;
 	}
@@ -311,7 +304,7 @@ struct error *opensearch_apply(struct index *index, struct op *op, struct accoun
 		return err;
 	const struct mailbox_id *mailbox =
 		batch->added_count ? &batch->added[0].place.mailbox : NULL;
-	if (mailbox && !find_covered(&was.state, *mailbox))
+	if (mailbox && !index_find_coverage(&was.state, *mailbox))
 		mailbox = NULL;
 	struct error *left = remove_late_places(op, view->shared, account, state.id, mailbox);
 	if (left)
