@@ -215,14 +215,6 @@ static struct journal_objects objects_of(struct arena *arena, const struct scrip
 	return (struct journal_objects){objects, set->count};
 }
 
-static const struct user_script *script_with_id(const struct script_set *set, struct uuid id)
-{
-	for (size_t i = 0; i < set->count; i++)
-		if (uuid_equal(set->scripts[i].id, id))
-			return &set->scripts[i];
-	return NULL;
-}
-
 /* NULL if nothing has changed. `before` is NULL for a new script. */
 static const char *verb_for(const struct user_script *before, const struct user_script *after)
 {
@@ -249,11 +241,12 @@ static void note_edit(struct op *op, struct mail_store *store, struct account_id
 		account_note_setting(op, store, account, "%s the vacation reply",
 			after->out_of_office.is_enabled ? "set" : "turned off");
 	for (size_t i = 0; i < before->count; i++)
-		if (!script_with_id(after, before->scripts[i].id))
+		if (!script_set_find_id(after, before->scripts[i].id))
 			note_script(op, store, account, &before->scripts[i], "deleted");
 	for (size_t i = 0; i < after->count; i++)
 		note_script(op, store, account, &after->scripts[i],
-			verb_for(script_with_id(before, after->scripts[i].id), &after->scripts[i]));
+			verb_for(script_set_find_id(before, after->scripts[i].id),
+				&after->scripts[i]));
 }
 
 struct error *scripts_edit(struct op *op, struct mail_store *store, struct account_id account,
