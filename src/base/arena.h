@@ -65,6 +65,16 @@ void *arena_make_room(struct arena *arena, void *array, size_t count, size_t ele
 	((array) = arena_make_room((arena), (array), (count), sizeof(__typeof__(*(array)))), \
 		&(array)[(count)++])
 
+/* The same pair for an array that records its capacity, because elements are also removed from it
+ * or because it starts with some. The new element is not zeroed. */
+void *arena_reserve(struct arena *arena, void *array, size_t count, size_t *inout_capacity,
+	size_t element_size);
+
+#define ARENA_PUSH_SIZED(arena, array, count, capacity)                                 \
+	((array) = arena_reserve(                                                       \
+		 (arena), (array), (count), &(capacity), sizeof(__typeof__(*(array)))), \
+		&(array)[(count)++])
+
 /* Heap allocation, for memory that outlives an operation. These abort instead of returning NULL.
  * heap_alloc returns zeroed memory. */
 void *heap_alloc(size_t size);

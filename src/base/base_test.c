@@ -366,6 +366,24 @@ static void jitter_keeps_at_least_half_of_a_pause(void **state)
 	assert_int_equal(random_jitter(0), 0);
 }
 
+static void an_array_with_a_capacity_reuses_the_room_of_removed_elements(void **state)
+{
+	struct arena arena = {0};
+	size_t *numbers = ARENA_ARRAY(&arena, size_t, 3), count = 0, capacity = 3;
+	for (size_t i = 0; i < 100; i++) {
+		*ARENA_PUSH_SIZED(&arena, numbers, count, capacity) = SIZE_MAX;
+		const size_t *before = numbers;
+		assert_non_null(arena_alloc(&arena, 1));
+		count--;
+		*ARENA_PUSH_SIZED(&arena, numbers, count, capacity) = i;
+		assert_ptr_equal(numbers, before);
+	}
+	assert_int_equal(count, 100);
+	for (size_t i = 0; i < count; i++)
+		assert_int_equal(numbers[i], i);
+	arena_done(&arena);
+}
+
 static void count_call(void *value)
 {
 	++*(int *)value;
@@ -393,6 +411,7 @@ int main(void)
 		cmocka_unit_test(a_reader_past_the_end_fails_and_stays_failed),
 		cmocka_unit_test(an_arena_released_to_a_mark_gives_the_same_memory_again),
 		cmocka_unit_test(a_growing_buf_keeps_its_bytes),
+		cmocka_unit_test(an_array_with_a_capacity_reuses_the_room_of_removed_elements),
 		cmocka_unit_test(a_pause_doubles_up_to_its_maximum),
 		cmocka_unit_test(jitter_keeps_at_least_half_of_a_pause),
 		cmocka_unit_test(a_heap_array_keeps_its_elements_as_it_grows_and_shrinks),

@@ -11,13 +11,8 @@
 struct sieve_action *action_add(struct run *run, enum sieve_action_kind kind)
 {
 	struct sieve_result *result = run->result;
-	if (run->outcome.action_count == run->action_room) {
-		size_t bytes = run->action_room * sizeof(*result->actions);
-		run->action_room = 2 * run->action_room + 2;
-		result->actions = arena_grow(run->arena, result->actions, bytes,
-			run->action_room * sizeof(*result->actions));
-	}
-	struct sieve_action *action = &result->actions[run->outcome.action_count++];
+	struct sieve_action *action = ARENA_PUSH_SIZED(
+		run->arena, result->actions, run->outcome.action_count, run->action_room);
 	*action = (struct sieve_action){.kind = kind};
 	if (run->frame) {
 		action->script = run->frame->name;

@@ -260,18 +260,6 @@ static struct error *end_earlier_commits(
 		       : skip_damaged_account(op, a, account, err, ret_may);
 }
 
-static void add_orphan(struct op *op, struct audit *a, const struct orphan *orphan)
-{
-	if (a->orphan_count == a->orphan_capacity) {
-		size_t capacity = a->orphan_capacity ? a->orphan_capacity * 2 : 16;
-		a->orphans = arena_grow(&op->arena, a->orphans,
-			a->orphan_capacity * sizeof(struct orphan),
-			capacity * sizeof(struct orphan));
-		a->orphan_capacity = capacity;
-	}
-	a->orphans[a->orphan_count++] = *orphan;
-}
-
 static struct error *check_orphan(struct op *op, struct audit *a, struct blob_id blob,
 	struct message_id message, bool *ret_has_owner)
 {
@@ -287,7 +275,8 @@ static struct error *check_orphan(struct op *op, struct audit *a, struct blob_id
 	if (!*ret_has_owner)
 		TRY(has_location(op, a, ID_SLICE(message), ret_has_owner));
 	if (!*ret_has_owner)
-		add_orphan(op, a, &orphan);
+		*ARENA_PUSH_SIZED(&op->arena, a->orphans, a->orphan_count, a->orphan_capacity) =
+			orphan;
 	return NULL;
 }
 

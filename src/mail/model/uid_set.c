@@ -9,12 +9,8 @@ void uid_set_init(struct uid_set *set, struct arena *arena)
 
 static void reserve_one(struct uid_set *set)
 {
-	if (set->count < set->capacity)
-		return;
-	size_t capacity = set->capacity ? set->capacity * 2 : 8;
-	set->ranges = arena_grow(set->arena, set->ranges, set->capacity * sizeof(struct uid_range),
-		capacity * sizeof(struct uid_range));
-	set->capacity = capacity;
+	set->ranges = arena_reserve(
+		set->arena, set->ranges, set->count, &set->capacity, sizeof(*set->ranges));
 }
 
 void uid_set_add(struct uid_set *set, uint32_t uid)

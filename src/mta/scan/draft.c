@@ -5,11 +5,8 @@
 static struct draft_field *make_room(struct draft *draft, size_t position)
 {
 	size_t size = sizeof(*draft->fields);
-	if (draft->count == draft->capacity) {
-		draft->fields = arena_grow(draft->arena, draft->fields, draft->capacity * size,
-			draft->capacity * size * 2);
-		draft->capacity *= 2;
-	}
+	draft->fields =
+		arena_reserve(draft->arena, draft->fields, draft->count, &draft->capacity, size);
 	struct draft_field *at = draft->fields + position;
 	memmove(at + 1, at, (draft->count++ - position) * size);
 	return at;

@@ -14,18 +14,6 @@ void plan_begin(struct commit_plan *plan, struct op *op, struct commit *commit,
 	mutations_init(&plan->extras, &op->arena);
 }
 
-static void append_log(struct commit_plan *plan, const struct log_row *row)
-{
-	if (plan->log_count == plan->log_capacity) {
-		size_t capacity = plan->log_capacity ? plan->log_capacity * 2 : 8;
-		plan->logs = arena_grow(&plan->op->arena, plan->logs,
-			plan->log_capacity * sizeof(struct log_row),
-			capacity * sizeof(struct log_row));
-		plan->log_capacity = capacity;
-	}
-	plan->logs[plan->log_count++] = *row;
-}
-
 /* The last bytes of an id are random, so they serve as its hash. */
 static struct plan_mailbox **bucket_of(const struct commit_plan *plan, struct mailbox_id id)
 {
@@ -163,7 +151,7 @@ static void end_step(struct commit_plan *plan)
 	row.row.has_local_content = plan->current->content_put_ns &&
 				    sites_wrote_locally_since(plan->commit->engine->sites,
 					    plan->current->content_put_ns);
-	append_log(plan, &row);
+	*ARENA_PUSH_SIZED(&plan->op->arena, plan->logs, plan->log_count, plan->log_capacity) = row;
 	plan->state.modseq = plan->modseq;
 }
 

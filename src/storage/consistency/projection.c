@@ -25,14 +25,8 @@ void row_changes_init(struct row_changes *changes, struct arena *arena)
 
 void row_changes_add(struct row_changes *changes, const struct row_change *change)
 {
-	if (changes->count == changes->capacity) {
-		size_t capacity = changes->capacity ? changes->capacity * 2 : 8;
-		changes->items = arena_grow(changes->arena, changes->items,
-			changes->capacity * sizeof(struct row_change),
-			capacity * sizeof(struct row_change));
-		changes->capacity = capacity;
-	}
-	changes->items[changes->count++] = *change;
+	*ARENA_PUSH_SIZED(changes->arena, changes->items, changes->count, changes->capacity) =
+		*change;
 }
 
 /* The state of one row while the changes are applied to it. */

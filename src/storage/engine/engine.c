@@ -230,14 +230,7 @@ void mutations_init(struct mutations *list, struct arena *arena)
 
 static struct mutation *add_mutation(struct mutations *list)
 {
-	if (list->count == list->capacity) {
-		size_t capacity = list->capacity ? list->capacity * 2 : 16;
-		list->items = arena_grow(list->arena, list->items,
-			list->capacity * sizeof(struct mutation),
-			capacity * sizeof(struct mutation));
-		list->capacity = capacity;
-	}
-	return &list->items[list->count++];
+	return ARENA_PUSH_SIZED(list->arena, list->items, list->count, list->capacity);
 }
 
 void mutations_put(struct mutations *list, const struct table *table, struct slice partition,

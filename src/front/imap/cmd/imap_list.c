@@ -223,14 +223,10 @@ struct collecting {
 static struct entry *add_entry(struct op *op, struct collecting *c)
 {
 	struct entries *entries = &c->entries;
-	if (entries->count == c->capacity) {
-		size_t larger = c->capacity * 2 + 16;
-		entries->items = arena_grow(&op->arena, entries->items,
-			c->capacity * sizeof(struct entry), larger * sizeof(struct entry));
-		c->capacity = larger;
-	}
-	entries->items[entries->count] = (struct entry){0};
-	return &entries->items[entries->count++];
+	struct entry *entry =
+		ARENA_PUSH_SIZED(&op->arena, entries->items, entries->count, c->capacity);
+	*entry = (struct entry){0};
+	return entry;
 }
 
 static struct entry *add_named(struct op *op, struct collecting *c, struct slice path)

@@ -31,13 +31,7 @@ static struct error *note_found(struct op *op, void *context, const struct imap_
 		if (found->count == UIDS_MAX)
 			return op_fail(
 				op, ERR_INVALID, "a mailbox has more than %d messages", UIDS_MAX);
-		if (found->count == found->capacity) {
-			size_t capacity = found->capacity ? found->capacity * 2 : 1024;
-			found->items = arena_grow(&op->arena, found->items,
-				found->capacity * sizeof(uint32_t), capacity * sizeof(uint32_t));
-			found->capacity = capacity;
-		}
-		found->items[found->count++] = uid;
+		*ARENA_PUSH_SIZED(&op->arena, found->items, found->count, found->capacity) = uid;
 	}
 	return slice_trim(rest).len ? source_sent_malformed(op, found->source, "SEARCH") : NULL;
 }

@@ -24,13 +24,7 @@ struct reading {
 
 static struct message *add_message(struct reading *r)
 {
-	if (r->count == r->capacity) {
-		size_t capacity = r->capacity ? r->capacity * 2 : 16;
-		r->messages = arena_grow(&r->op->arena, r->messages,
-			r->capacity * sizeof(struct message), capacity * sizeof(struct message));
-		r->capacity = capacity;
-	}
-	return &r->messages[r->count++];
+	return ARENA_PUSH_SIZED(&r->op->arena, r->messages, r->count, r->capacity);
 }
 
 static struct error *take_row(struct reading *r, const struct engine_row *row)
