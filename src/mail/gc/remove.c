@@ -22,9 +22,7 @@ static bool is_sharer(const struct candidate *c)
 
 static struct error *write_rows(struct op *op, struct batch *batch, const struct mutations *rows)
 {
-	return rows->count
-		       ? engine_write(batch->store->engine, op, rows->items, rows->count, DURABLE)
-		       : NULL;
+	return engine_write(batch->store->engine, op, rows->items, rows->count, DURABLE);
 }
 
 static struct error *remove_in_time(

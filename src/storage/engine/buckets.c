@@ -281,7 +281,7 @@ static struct error *delete_rows(
 	for (size_t i = 0; i < rows->count; i++)
 		mutations_delete(
 			&out, p->table, p->partition, rows->rows[i].key, rows->rows[i].version);
-	return out.count ? engine_write(p->engine, op, out.items, out.count, DURABLE) : NULL;
+	return engine_write(p->engine, op, out.items, out.count, DURABLE);
 }
 
 /* An engine that cannot drop a partition loses each finished page at once. */

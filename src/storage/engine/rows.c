@@ -66,7 +66,7 @@ struct error *rows_delete(struct engine *engine, struct op *op, const struct tab
 	for (size_t i = 0; i < count; i++)
 		mutations_delete(&deletes, table, partition, rows[i].key,
 			rows_version_above(rows[i].version));
-	return count ? engine_write(engine, op, deletes.items, count, DURABLE) : NULL;
+	return engine_write(engine, op, deletes.items, count, DURABLE);
 }
 
 struct error *rows_each_page(struct engine *engine, struct op *op, const struct table *table,

@@ -75,6 +75,5 @@ struct error *overrides_delete(
 			mutations_delete(&rows, &user_override_table, name,
 				key_kind_row(&op->arena, (uint8_t)kind),
 				version_in(user, (enum override_kind)kind));
-	return rows.count ? engine_write(accounts->engine, op, rows.items, rows.count, DURABLE)
-			  : NULL;
+	return engine_write(accounts->engine, op, rows.items, rows.count, DURABLE);
 }

@@ -34,8 +34,6 @@ struct uuid record_id(const struct import_request *request, bool goes_out, struc
 
 static struct error *write_all(struct op *op, struct mail_store *store, struct mutations *list)
 {
-	if (!list->count)
-		return NULL;
 	return engine_write(mail_store_engine(store), op, list->items, list->count, DURABLE);
 }
 

@@ -97,7 +97,7 @@ static struct error *write_kinds(struct op *op, struct engine *engine, struct ac
 		if (kind & checked & ~found & stored.kinds)
 			mutations_delete(&rows, &known_damage_table, partition, key, version);
 	}
-	return rows.count ? engine_write(engine, op, rows.items, rows.count, DURABLE) : NULL;
+	return engine_write(engine, op, rows.items, rows.count, DURABLE);
 }
 
 /* The engine reports a damaged block itself, and the copy in memory stands in for the table. */

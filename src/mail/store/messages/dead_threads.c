@@ -77,9 +77,7 @@ static struct error *remove_from_page(struct op *op, void *context, struct engin
 			&deletes, &thread_key_table, r->partition, row->key, row->version + 1);
 		r->deleted++;
 	}
-	return deletes.count ? engine_write(mail_store_engine(r->store), op, deletes.items,
-				       deletes.count, DURABLE)
-			     : NULL;
+	return engine_write(mail_store_engine(r->store), op, deletes.items, deletes.count, DURABLE);
 }
 
 struct error *dead_threads_remove(struct op *op, struct mail_store *store,
