@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/sort.h"
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/quantity.h"
@@ -33,11 +34,6 @@ json_t *james_text_or_null(const json_t *object, const char *name)
 	return json_string_length(value) ? json_incref(value) : json_null();
 }
 
-static int compare_texts(const void *left, const void *right)
-{
-	return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
-}
-
 json_t *james_sorted_keys(struct arena *arena, json_t *object)
 {
 	struct slice *keys = ARENA_ARRAY(arena, struct slice, json_object_size(object) + 1);
@@ -45,7 +41,7 @@ json_t *james_sorted_keys(struct arena *arena, json_t *object)
 	size_t count = 0;
 	for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at))
 		keys[count++] = slice_from_cstr(json_object_iter_key(at));
-	qsort(keys, count, sizeof(*keys), compare_texts);
+	qsort(keys, count, sizeof(*keys), sort_by_slice);
 	for (size_t i = 0; i < count; i++)
 		json_array_append_new(list, json_string(keys[i].ptr));
 	return list;

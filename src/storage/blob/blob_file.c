@@ -319,9 +319,7 @@ static struct error *list_folder(struct op *op, const char *path, const struct b
 		if (!uuid_parse(slice_from_cstr(entry->d_name), &id.uuid) ||
 			(after && compare_by_folder(id, *after) <= 0))
 			continue;
-		*inout_ids = arena_grow(&op->arena, *inout_ids, *inout_count * sizeof(id),
-			(*inout_count + 1) * sizeof(id));
-		(*inout_ids)[(*inout_count)++] = id;
+		*ARENA_PUSH(&op->arena, *inout_ids, *inout_count) = id;
 	}
 	struct error *err = errno ? fail_listing(op, path) : NULL;
 	closedir(folder);

@@ -118,9 +118,7 @@ struct error *backup_folder_list(
 		if (!slice_ends_with(name, SLICE(SUFFIX)))
 			continue;
 		name.len -= strlen(SUFFIX);
-		*ret_ids = arena_grow(&op->arena, *ret_ids, *ret_count * sizeof(**ret_ids),
-			(*ret_count + 1) * sizeof(**ret_ids));
-		(*ret_ids)[(*ret_count)++] = arena_cstr(&op->arena, name);
+		*ARENA_PUSH(&op->arena, *ret_ids, *ret_count) = arena_cstr(&op->arena, name);
 	}
 	struct error *err = errno ? file_fail(op, "list", path) : NULL;
 	closedir(lists);

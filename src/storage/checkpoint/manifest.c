@@ -16,13 +16,7 @@
 void manifest_add(
 	struct arena *arena, struct backup_manifest *manifest, const struct backup_file *file)
 {
-	if (manifest->count == manifest->capacity) {
-		size_t capacity = manifest->capacity ? manifest->capacity * 2 : 64;
-		manifest->files = arena_grow(arena, manifest->files,
-			manifest->capacity * sizeof(*file), capacity * sizeof(*file));
-		manifest->capacity = capacity;
-	}
-	manifest->files[manifest->count++] = *file;
+	*ARENA_PUSH_SIZED(arena, manifest->files, manifest->count, manifest->capacity) = *file;
 	manifest->bytes += file->size;
 }
 

@@ -1,5 +1,6 @@
 #include "storage/cluster/challenges.h"
 
+#include "base/ascii.h"
 #include "base/buf.h"
 #include "base/clock.h"
 #include "storage/schema/cluster.h"
@@ -10,11 +11,7 @@
 
 static bool is_base64url(struct slice text)
 {
-	for (size_t i = 0; i < text.len; i++)
-		if (!ascii_is_alpha(AT(text, i)) && !ascii_is_digit(AT(text, i)) &&
-			AT(text, i) != '-' && AT(text, i) != '_')
-			return false;
-	return text.len && text.len <= PART_MAX;
+	return text.len && text.len <= PART_MAX && ascii_all_alnum_or(text, "-_");
 }
 
 static struct slice key_challenge(struct arena *arena, struct slice token)

@@ -133,9 +133,7 @@ struct cql_node *cql_node_get(struct cql_cluster *cluster, const char *address)
 	struct cql_node *node = node_new(cluster, address);
 	if (!node)
 		return NULL;
-	cluster->nodes =
-		heap_realloc(cluster->nodes, (cluster->node_count + 1) * sizeof(struct cql_node *));
-	cluster->nodes[cluster->node_count++] = node;
+	*HEAP_PUSH(cluster->nodes, cluster->node_count) = node;
 	return node;
 }
 

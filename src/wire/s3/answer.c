@@ -65,7 +65,7 @@ bool s3_parse_listing(struct arena *arena, struct slice body, struct s3_listing 
 {
 	struct walk walk;
 	struct s3_listing listing = {0};
-	size_t room = 0, class_count = 0;
+	size_t class_count = 0;
 	bool is_archived = false;
 	walk_begin(&walk, arena, body);
 	while (walk_next(&walk)) {
@@ -89,13 +89,7 @@ bool s3_parse_listing(struct arena *arena, struct slice body, struct s3_listing 
 		}
 		if (!is_within(&walk, SLICE("Contents"), SLICE("Key")))
 			continue;
-		if (listing.count == room) {
-			size_t more = room ? room * 2 : 64;
-			listing.keys = arena_grow(arena, listing.keys, room * sizeof(struct slice),
-				more * sizeof(struct slice));
-			room = more;
-		}
-		listing.keys[listing.count++] = walk.value;
+		*ARENA_PUSH(arena, listing.keys, listing.count) = walk.value;
 	}
 	*ret_listing = listing;
 	return walk.event == XML_END;
@@ -171,7 +165,6 @@ bool s3_parse_uploads(struct arena *arena, struct slice body, struct s3_uploads 
 	struct walk walk;
 	struct s3_uploads uploads = {0};
 	struct s3_upload upload = {0};
-	size_t room = 0;
 	walk_begin(&walk, arena, body);
 	while (walk_next(&walk)) {
 		if (!has_root(&walk, SLICE("ListMultipartUploadsResult")))
@@ -193,13 +186,7 @@ bool s3_parse_uploads(struct arena *arena, struct slice body, struct s3_uploads 
 			continue;
 		if (!upload.key.len || !upload.upload_id.len || !upload.begun_us)
 			return false;
-		if (uploads.count == room) {
-			size_t more = room ? room * 2 : 16;
-			uploads.items = arena_grow(arena, uploads.items,
-				room * sizeof(struct s3_upload), more * sizeof(struct s3_upload));
-			room = more;
-		}
-		uploads.items[uploads.count++] = upload;
+		*ARENA_PUSH(arena, uploads.items, uploads.count) = upload;
 		upload = (struct s3_upload){0};
 	}
 	*ret_uploads = uploads;

@@ -1,5 +1,6 @@
 #include "front/imap/cmd/imap_metadata.h"
 
+#include "base/ascii.h"
 #include "base/writer.h"
 
 /* RFC 5464 3.2: printable ASCII, without wildcards or empty components. */
@@ -32,10 +33,7 @@ static struct error *take_name(struct op *op, struct imap_args *args, struct sli
 {
 	struct slice name;
 	TRY(imap_astring(op, args, &name));
-	struct byte_writer lower = writer_in(&op->arena, name.len + 1);
-	for (size_t i = 0; i < name.len; i++)
-		PUT(&lower, ascii_lower(AT(name, i)));
-	*ret_name = written(&lower);
+	*ret_name = ascii_lower_copy(&op->arena, name);
 	return is_entry_name(*ret_name) ? NULL : imap_bad(op, args, "Invalid entry name");
 }
 

@@ -218,7 +218,7 @@ const char *jmap_resolve_id(const struct jmap_call *call, const char *id)
 {
 	const json_t *created =
 		id && id[0] == '#' ? json_object_get(call->request->created_ids, id + 1) : NULL;
-	return created ? arena_cstr(&call->op->arena, jmap_slice(created)) : id;
+	return created ? arena_cstr(&call->op->arena, json_slice(created)) : id;
 }
 
 void jmap_remember_id(struct jmap_call *call, const char *creation_id, const char *id)

@@ -58,7 +58,7 @@ static struct error *read_node(
 	if (!name)
 		return read_condition(r, object, ret_node);
 	while (kind < ARRAY_SIZE(names) &&
-		!slice_equal(jmap_slice(name), slice_from_cstr(names[kind])))
+		!slice_equal(json_slice(name), slice_from_cstr(names[kind])))
 		kind++;
 	if (kind == ARRAY_SIZE(names) || !json_is_array(conditions) ||
 		json_object_size(object) != 2)
@@ -152,7 +152,7 @@ static struct slice sort_key(
 		buf_u64(&key,
 			(uint64_t)(json_integer_value(value) + JMAP_INT_MAX) + json_is_true(value));
 		if (json_string_length(value))
-			buf_append(&key, casemap_key(arena, jmap_slice(value)));
+			buf_append(&key, casemap_key(arena, json_slice(value)));
 		buf_u8(&key, 0);
 		for (; !sort->items[i].is_ascending && start < key.len; start++)
 			AT(key, start) = (char)~AT(key, start);
@@ -175,7 +175,7 @@ void jmap_sort_objects(struct jmap_call *call, const struct jmap_sort *sort, jso
 	for (size_t i = 0; i < count; i++) {
 		json_t *object = json_incref(json_array_get(objects, i));
 		items[i] = (struct sorted_object){object, sort_key(arena, sort, object),
-			jmap_slice(json_object_get(object, "id"))};
+			json_slice(json_object_get(object, "id"))};
 	}
 	qsort(items, count, sizeof(*items), compare_objects);
 	for (size_t i = 0; i < count; i++)

@@ -47,11 +47,6 @@ json_t *jmap_text(struct slice text)
 	return string;
 }
 
-struct slice jmap_slice(const json_t *value)
-{
-	return slice_of(json_string_value(value), json_string_length(value));
-}
-
 json_t *jmap_member(const json_t *object, const char *name)
 {
 	json_t *value = json_object_get(object, name);

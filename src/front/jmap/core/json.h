@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 
+#include "base/json_text.h"
 #include "base/uuid.h"
 
 #define JMAP_INT_MAX ((INT64_C(1) << 53) - 1)
@@ -28,9 +29,6 @@ bool jmap_id_parse(const char *text, char kind, struct uuid *ret_uuid);
 
 /* A string. Bytes that are not UTF-8 become U+FFFD, and NULs are dropped. */
 json_t *jmap_text(struct slice text);
-
-/* Empty unless it is a string. */
-struct slice jmap_slice(const json_t *value);
 
 /* NULL if the member is absent or null. */
 json_t *jmap_member(const json_t *object, const char *name);

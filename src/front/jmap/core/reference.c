@@ -100,7 +100,7 @@ static struct error *resolve(struct jmap_call *call, const json_t *reference, js
 			"No earlier response has this call id and name");
 	json_t *value =
 		json_is_string(path)
-			? evaluate(&call->op->arena, json_array_get(response, 1), jmap_slice(path))
+			? evaluate(&call->op->arena, json_array_get(response, 1), json_slice(path))
 			: NULL;
 	if (!value)
 		return jmap_fail(call, "invalidResultReference", "The path leads to no value");

@@ -30,7 +30,7 @@ static struct error *note_failure(
 	struct setting_run *run, json_t *failures, const char *id, struct error *err)
 {
 	if (err == run->call->failure &&
-		slice_equal(jmap_slice(json_object_get(run->call->failure_json, "type")),
+		slice_equal(json_slice(json_object_get(run->call->failure_json, "type")),
 			SLICE("stateMismatch")))
 		return err;
 	bool is_outage = !jmap_is_refusal(err) && err->kind != ERR_CORRUPT;

@@ -89,7 +89,7 @@ static struct error *grant(struct jmap_call *call, void *context, json_t *object
 		return jmap_fail(call, "forbidden", "Only an administrator can add a delegate");
 	TRY(jmap_check_writable(call, NULL, object, "username"));
 	struct error *err = access_find_user(
-		op, call->user->who, jmap_slice(json_object_get(object, "username")), &delegate);
+		op, call->user->who, json_slice(json_object_get(object, "username")), &delegate);
 	if (!err)
 		err = access_is_barred(
 			op, call->user->who, call->account, delegate.address, &is_barred);

@@ -15,7 +15,7 @@ static bool is_wanted(const struct jmap_call *call, const struct jmap_capability
 {
 	const json_t *names = jmap_member(call->arguments, "properties");
 	for (size_t i = 0; i < json_array_size(names); i++)
-		if (slice_equal(jmap_slice(json_array_get(names, i)), slice_from_cstr(property)))
+		if (slice_equal(json_slice(json_array_get(names, i)), slice_from_cstr(property)))
 			return true;
 	return !names && jmap_is_using(call, capability->uri);
 }
@@ -112,7 +112,7 @@ static struct error *add_change(
 	if (!grantee || !*grantee || (!json_is_array(list) && !json_is_null(list)))
 		return bad_rights(call, "sharedWith must map names to arrays of rights");
 	for (size_t i = 0; i < json_array_size(list); i++) {
-		struct slice letter = jmap_slice(json_array_get(list, i));
+		struct slice letter = json_slice(json_array_get(list, i));
 		size_t bit =
 			letter.len == 1 ? slice_find_char(letters, AT(letter, 0)) : letters.len;
 		if (bit == letters.len)

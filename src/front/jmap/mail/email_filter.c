@@ -94,7 +94,7 @@ static bool read_terms(struct email_filter *f, const json_t *text, struct condit
 	if (!json_is_string(text) || json_string_length(text) > TEXT_MAX)
 		return false;
 	out->text.term_count =
-		jmap_search_terms(&f->call->op->arena, jmap_slice(text), &out->text.terms);
+		jmap_search_terms(&f->call->op->arena, json_slice(text), &out->text.terms);
 	f->term_count += out->text.term_count;
 	return true;
 }
@@ -102,7 +102,7 @@ static bool read_terms(struct email_filter *f, const json_t *text, struct condit
 static bool read_header(struct email_filter *f, const json_t *value, struct condition_value *out)
 {
 	const size_t size = json_array_size(value);
-	out->text.fields = jmap_slice(json_array_get(value, 0));
+	out->text.fields = json_slice(json_array_get(value, 0));
 	for (size_t i = 0; i < out->text.fields.len; i++)
 		if (AT(out->text.fields, i) <= ' ' || AT(out->text.fields, i) == ':' ||
 			AT(out->text.fields, i) > '~')
@@ -136,10 +136,10 @@ static bool read_value(struct email_filter *f, const json_t *value, struct condi
 	case SOME_IN_THREAD:
 	case NONE_IN_THREAD:
 		f->looks_at_threads = true;
-		return jmap_keyword_parse(jmap_slice(value), &out->keyword);
+		return jmap_keyword_parse(json_slice(value), &out->keyword);
 	case HAS_KEYWORD:
 	case NOT_KEYWORD:
-		return jmap_keyword_parse(jmap_slice(value), &out->keyword);
+		return jmap_keyword_parse(json_slice(value), &out->keyword);
 	case HAS_ATTACHMENT:
 		return json_is_boolean(value);
 	case HEADER:

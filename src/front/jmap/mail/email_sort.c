@@ -35,7 +35,7 @@ struct error *email_sort_read(struct jmap_call *call, struct email_sort *ret_sor
 	for (size_t i = 0; i < given.count; i++) {
 		struct email_comparator *item = &ret_sort->items[i];
 		const struct slice keyword =
-			jmap_slice(json_object_get(given.items[i].object, "keyword"));
+			json_slice(json_object_get(given.items[i].object, "keyword"));
 		item->property = property_named(given.items[i].property);
 		item->is_ascending = given.items[i].is_ascending;
 		ret_sort->looks_at_threads |= item->property >= ALL_IN_THREAD;

@@ -109,7 +109,7 @@ static bool matches(const struct jmap_filter *leaf, const void *object)
 	const json_t *value = json_object_get(object, leaf->property);
 	if (strcmp(leaf->property, "name") == 0)
 		return jmap_text_contains(
-			leaf->compiled, jmap_slice(value), jmap_slice(leaf->value));
+			leaf->compiled, json_slice(value), json_slice(leaf->value));
 	if (strcmp(leaf->property, "hasAnyRole") == 0)
 		return (jmap_member(object, "role") != NULL) == json_is_true(leaf->value);
 	return json_equal(value, leaf->value);

@@ -51,7 +51,7 @@ static struct error *read_list(struct edit *e)
 
 static struct error *read_name(struct edit *e, struct slice *ret_name)
 {
-	const struct slice given = jmap_slice(json_object_get(e->after, "name"));
+	const struct slice given = json_slice(json_object_get(e->after, "name"));
 	*ret_name = given;
 	if (e->old && !is_changed(e, "name"))
 		return NULL;
@@ -100,7 +100,7 @@ static struct error *read_path(struct edit *e)
 static struct error *read_role(struct edit *e)
 {
 	const json_t *role = jmap_member(e->after, "role");
-	e->use = jmap_role_use(jmap_slice(role));
+	e->use = jmap_role_use(json_slice(role));
 	if (!is_changed(e, "role"))
 		return NULL;
 	if (!principal_owns(e->call->user->who, e->call->account))
@@ -251,7 +251,7 @@ static struct error *create_one(
 	TRY(james_rights_take(call, NULL, object, &e.rights));
 	TRY(read_properties(&e));
 	const struct access_name name = {
-		call->account, e.path, jmap_slice(json_object_get(object, "name"))};
+		call->account, e.path, json_slice(json_object_get(object, "name"))};
 	TRY(committed(&e, explain_name(&e, access_create(call->op, call->user->who, name, e.use,
 						   &id, &use_is_denied))));
 	return finish(&e, id, report);
@@ -279,7 +279,7 @@ static struct error *update_one(
 		TRY(access_check(call->op, &e.old->access, ACCESS_METADATA));
 	if (!slice_equal(e.path, e.old->status.path)) {
 		const struct access_name to = {
-			call->account, e.path, jmap_slice(json_object_get(e.after, "name"))};
+			call->account, e.path, json_slice(json_object_get(e.after, "name"))};
 		TRY(committed(
 			&e, explain_name(&e, access_rename(call->op, call->user->who,
 						     &e.old->access, e.old->status.path, to))));

@@ -86,7 +86,7 @@ static struct error *read_body(struct draft *draft, const json_t *email, const c
 	if (!list)
 		return NULL;
 	const json_t *given = given_value(json_array_get(list, 0), "type", SLICE("Content-Type"));
-	struct slice text = jmap_slice(given);
+	struct slice text = json_slice(given);
 	text = slice_trim(slice_range(text, 0, slice_find_char(text, ';')));
 	if (json_array_size(list) != 1 || !json_is_object(json_array_get(list, 0)) ||
 		(given && !slice_equal_nocase(text, slice_from_cstr(type))))
@@ -114,7 +114,7 @@ static void sort_attachment(json_t *part, bool has_html, json_t *related, json_t
 	const json_t *disposition = given_value(part, "disposition", SLICE("Content-Disposition"));
 	bool is_related =
 		has_html && given_value(part, "cid", SLICE("Content-ID")) &&
-		!slice_starts_with_nocase(slice_trim(jmap_slice(disposition)), SLICE("attachment"));
+		!slice_starts_with_nocase(slice_trim(json_slice(disposition)), SLICE("attachment"));
 	if (!disposition && json_is_object(part))
 		jmap_put(part, "disposition", json_string(is_related ? "inline" : "attachment"));
 	jmap_add(is_related ? related : attached, json_incref(part));

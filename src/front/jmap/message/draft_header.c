@@ -51,7 +51,7 @@ static bool is_folded_properly(struct slice text)
 
 static bool write_raw(struct buf *out, struct slice field, const json_t *value)
 {
-	if (!json_is_string(value) || !is_folded_properly(jmap_slice(value)))
+	if (!json_is_string(value) || !is_folded_properly(json_slice(value)))
 		return false;
 	buf_printf(out, SLICE_FMT ":%s\r\n", SLICE_ARG(field), json_string_value(value));
 	return true;
@@ -93,13 +93,13 @@ static bool read_mailboxes(struct arena *arena, const json_t *list, struct mailb
 	struct mailbox *members = ARENA_ARRAY(arena, struct mailbox, json_array_size(list) + 1);
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		const json_t *item = json_array_get(list, i);
-		struct slice email = jmap_slice(json_object_get(item, "email"));
+		struct slice email = json_slice(json_object_get(item, "email"));
 		if (!is_named_object(item, "email") || !email.ptr)
 			return false;
 		for (size_t at = 0; at < email.len; at++)
 			if (is_control(AT(email, at)))
 				return false;
-		members[i] = (struct mailbox){jmap_slice(json_object_get(item, "name")),
+		members[i] = (struct mailbox){json_slice(json_object_get(item, "name")),
 			safe_address(arena, slice_trim(email))};
 	}
 	group->members = members;
@@ -114,7 +114,7 @@ static bool write_addresses(
 	struct mailbox_group *groups = ARENA_ARRAY(out->arena, struct mailbox_group, count + 1);
 	for (size_t i = 0; i < count; i++) {
 		const json_t *group = is_grouped ? json_array_get(value, i) : NULL;
-		groups[i].name = jmap_slice(json_object_get(group, "name"));
+		groups[i].name = json_slice(json_object_get(group, "name"));
 		if ((is_grouped && !is_named_object(group, "addresses")) ||
 			!read_mailboxes(out->arena,
 				is_grouped ? json_object_get(group, "addresses") : value,
@@ -132,7 +132,7 @@ static bool write_bracketed(
 	const size_t count = json_array_size(value);
 	struct slice *words = ARENA_ARRAY(out->arena, struct slice, count + 1);
 	for (size_t i = 0; i < count; i++) {
-		struct slice item = jmap_slice(json_array_get(value, i));
+		struct slice item = json_slice(json_array_get(value, i));
 		if (!draft_is_word(item))
 			return false;
 		words[i] = slice_from_cstr(arena_printf(
@@ -156,7 +156,7 @@ static bool write_value(
 	struct date date;
 	switch (property->form) {
 	case FORM_TEXT:
-		compose_field(out, property->field, jmap_slice(value));
+		compose_field(out, property->field, json_slice(value));
 		return json_is_string(value);
 	case FORM_ADDRESSES:
 	case FORM_GROUPED_ADDRESSES:

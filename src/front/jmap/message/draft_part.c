@@ -63,7 +63,7 @@ static struct error *write_language(
 	struct slice *words = ARENA_ARRAY(draft->out->arena, struct slice, count + 1);
 	bool is_valid = json_is_array(tags);
 	for (size_t i = 0; is_valid && i < count; i++) {
-		struct slice tag = jmap_slice(json_array_get(tags, i));
+		struct slice tag = json_slice(json_array_get(tags, i));
 		is_valid = draft_is_language(tag);
 		words[i] = slice_from_cstr(arena_printf(draft->out->arena, SLICE_FMT "%s",
 			SLICE_ARG(tag), i + 1 < count ? "," : ""));
@@ -82,7 +82,7 @@ static struct error *write_reference(
 {
 	const bool is_cid = strcmp(name, "cid") == 0;
 	const struct slice field = is_cid ? SLICE("Content-ID") : SLICE("Content-Location");
-	if (!(is_cid ? draft_is_cid : draft_is_word)(jmap_slice(value)))
+	if (!(is_cid ? draft_is_cid : draft_is_word)(json_slice(value)))
 		return refuse(draft, header, name,
 			is_cid ? "must be one line without angle brackets"
 			       : "must be a string without spaces or angle brackets");
@@ -183,7 +183,7 @@ static struct error *write_leaf(struct draft *draft, const json_t *part, struct 
 {
 	const char *part_id = json_string_value(json_object_get(part, "partId"));
 	if (part_id) {
-		struct slice text = jmap_slice(
+		struct slice text = json_slice(
 			json_object_get(json_object_get(draft->values, part_id), "value"));
 		/* Several parts may repeat one value. */
 		draft->text_bytes += text.len;

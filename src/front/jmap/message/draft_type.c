@@ -90,7 +90,7 @@ static struct error *given_type(
 			!slice_equal_nocase(property.field, SLICE("Content-Type")))
 			continue;
 		TRY(draft_claim_field(draft, header, name, property.field));
-		*ret_value = jmap_slice(value);
+		*ret_value = json_slice(value);
 		if (!ret_value->ptr)
 			return jmap_fail_property(draft->call, draft_path(draft, header, name),
 				"%s must be a string", name);
@@ -129,7 +129,7 @@ static bool add_type(struct words *words, struct slice value, json_t *part, stru
 static struct error *write_disposition(
 	struct draft *draft, struct draft_header *header, const json_t *part)
 {
-	struct slice disposition = jmap_slice(jmap_member(part, "disposition"));
+	struct slice disposition = json_slice(jmap_member(part, "disposition"));
 	struct words words = {draft->out->arena};
 	if (!disposition.ptr)
 		return NULL;
@@ -138,7 +138,7 @@ static struct error *write_disposition(
 			"disposition must be a word such as inline or attachment");
 	TRY(draft_claim_field(draft, header, "disposition", SLICE("Content-Disposition")));
 	add_word(&words, disposition.ptr);
-	add_name(&words, "filename", jmap_slice(jmap_member(part, "name")));
+	add_name(&words, "filename", json_slice(jmap_member(part, "name")));
 	compose_words(draft->out, SLICE("Content-Disposition"), words.items, words.count);
 	return NULL;
 }
@@ -147,9 +147,9 @@ struct error *draft_write_type(struct draft *draft, struct draft_header *header,
 	const char *boundary, struct slice *ret_type)
 {
 	const bool has_value = jmap_member(part, "partId") != NULL;
-	const struct slice name = jmap_slice(jmap_member(part, "name"));
+	const struct slice name = json_slice(jmap_member(part, "name"));
 	struct slice charset =
-		has_value ? SLICE("utf-8") : jmap_slice(jmap_member(part, "charset"));
+		has_value ? SLICE("utf-8") : json_slice(jmap_member(part, "charset"));
 	struct words words = {draft->out->arena};
 	struct slice value;
 	TRY(given_type(draft, header, part, &value));
@@ -188,15 +188,15 @@ static bool is_leaf_type(struct slice type)
 /* A value of another JSON type, or of several lines, is not from Email/get and is refused later. */
 static bool is_unfit(const json_t *part, const char *name, bool (*fits)(struct slice text))
 {
-	struct slice text = jmap_slice(json_object_get(part, name));
+	struct slice text = json_slice(json_object_get(part, name));
 	return text.ptr && slice_find_char(text, '\n') == text.len && !fits(text);
 }
 
 void draft_mend_attachment(json_t *part)
 {
-	const struct slice name = jmap_slice(json_object_get(part, "name"));
-	const struct slice type = jmap_slice(json_object_get(part, "type"));
-	struct slice cid = jmap_slice(json_object_get(part, "cid"));
+	const struct slice name = json_slice(json_object_get(part, "name"));
+	const struct slice type = json_slice(json_object_get(part, "type"));
+	struct slice cid = json_slice(json_object_get(part, "cid"));
 	const json_t *tags = json_object_get(part, "language");
 	if (slice_starts_with(cid, SLICE("<"))) {
 		cid = slice_range(cid, 1, cid.len - slice_ends_with(cid, SLICE(">")));
@@ -215,7 +215,7 @@ void draft_mend_attachment(json_t *part)
 	if (name.len > NAME_BYTES_MAX)
 		jmap_put(part, "name", jmap_text(first_bytes(name, NAME_BYTES_MAX)));
 	for (size_t i = 0; i < json_array_size(tags); i++) {
-		struct slice tag = jmap_slice(json_array_get(tags, i));
+		struct slice tag = json_slice(json_array_get(tags, i));
 		if (tag.ptr && slice_find_char(tag, '\n') == tag.len && !draft_is_language(tag)) {
 			json_object_del(part, "language");
 			break;

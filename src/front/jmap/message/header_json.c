@@ -243,16 +243,9 @@ struct header_fields header_fields_read(struct arena *arena, struct slice header
 {
 	struct header_fields fields = {0};
 	struct header_field field;
-	size_t capacity = 0;
-	while (fields.count < HEADER_FIELDS_MAX && header_next(&header, &field)) {
-		if (fields.count == capacity) {
-			capacity = MAX_OF(capacity * 2, 16);
-			fields.items = arena_grow(arena, fields.items, fields.count * sizeof(field),
-				capacity * sizeof(field));
-		}
+	while (fields.count < HEADER_FIELDS_MAX && header_next(&header, &field))
 		if (field.name.len)
-			fields.items[fields.count++] = field;
-	}
+			*ARENA_PUSH(arena, fields.items, fields.count) = field;
 	return fields;
 }
 

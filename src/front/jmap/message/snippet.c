@@ -51,9 +51,9 @@ static void collect_terms(struct arena *arena, const struct jmap_filter *filter,
 	if (filter->kind != JMAP_CONDITION || is_negated || !json_is_string(filter->value))
 		return;
 	if (jmap_is_listed("text subject", filter->property))
-		add_terms(arena, &terms->subject, jmap_slice(filter->value));
+		add_terms(arena, &terms->subject, json_slice(filter->value));
 	if (jmap_is_listed("text body", filter->property))
-		add_terms(arena, &terms->body, jmap_slice(filter->value));
+		add_terms(arena, &terms->body, json_slice(filter->value));
 }
 
 static json_t *subject_json(struct arena *arena, struct highlight_terms terms, struct slice header)

@@ -85,8 +85,8 @@ struct error *push_keep_delivery_states(
 		bool has_new;
 		if (!kept || !jmap_id_parse(name, JMAP_ACCOUNT, &account.uuid))
 			continue;
-		TRY(has_new_mail(op, user, account, jmap_slice(json_object_get(earlier, "Email")),
-			jmap_slice(json_object_get(states, "Email")), &has_new));
+		TRY(has_new_mail(op, user, account, json_slice(json_object_get(earlier, "Email")),
+			json_slice(json_object_get(states, "Email")), &has_new));
 		if (!has_new)
 			json_object_set(states, EMAIL_DELIVERY, kept);
 	}

@@ -78,7 +78,7 @@ struct error *jmap_push_subscription_get(struct jmap_call *call)
 
 static struct error *read_url(struct jmap_call *call, json_t *object, struct push_subscription *row)
 {
-	row->url = jmap_slice(json_object_get(object, "url"));
+	row->url = json_slice(json_object_get(object, "url"));
 	bool is_valid = row->url.len <= URL_MAX && slice_starts_with(row->url, SLICE("https://")) &&
 			http_is_origin(url_origin(row->url));
 	for (size_t i = 0; i < row->url.len; i++)
@@ -95,8 +95,8 @@ static struct error *read_keys(
 	struct arena *arena = &call->op->arena;
 	json_t *keys = jmap_member(object, "keys");
 	if (!keys || (base64url_decode(
-			      arena, jmap_slice(jmap_member(keys, "p256dh")), &row->key_point) &&
-			     base64url_decode(arena, jmap_slice(jmap_member(keys, "auth")),
+			      arena, json_slice(jmap_member(keys, "p256dh")), &row->key_point) &&
+			     base64url_decode(arena, json_slice(jmap_member(keys, "auth")),
 				     &row->key_auth) &&
 			     webpush_keys_are_valid(
 				     (struct webpush_keys){row->key_point, row->key_auth})))
@@ -131,7 +131,7 @@ static struct error *read_new(
 {
 	TRY(jmap_check_writable(
 		call, NULL, object, "deviceClientId url keys verificationCode expires types"));
-	row->device = jmap_slice(json_object_get(object, "deviceClientId"));
+	row->device = json_slice(json_object_get(object, "deviceClientId"));
 	if (!row->device.len || row->device.len > DEVICE_MAX)
 		return jmap_fail_property(call, "deviceClientId",
 			"deviceClientId must be a string of 1 to %d bytes", DEVICE_MAX);
@@ -192,7 +192,7 @@ static struct error *find(struct jmap_call *call, const char *id, struct subscri
 /* Changes are reported from the moment of verification. */
 static struct error *verify(struct jmap_call *call, struct subscription *subscription, json_t *code)
 {
-	struct slice given = jmap_slice(code);
+	struct slice given = json_slice(code);
 	struct slice sent = subscription->row.code;
 	json_auto_t *states = NULL;
 	if (given.len != sent.len || CRYPTO_memcmp(given.ptr, sent.ptr, sent.len) != 0)

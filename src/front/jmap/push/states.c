@@ -39,7 +39,7 @@ struct error *push_read_all_states(struct op *op, const struct jmap_service *ser
 static bool is_wanted(const json_t *types, const char *type)
 {
 	for (size_t i = 0; i < json_array_size(types); i++)
-		if (slice_equal(jmap_slice(json_array_get(types, i)), slice_from_cstr(type)))
+		if (slice_equal(json_slice(json_array_get(types, i)), slice_from_cstr(type)))
 			return true;
 	return !types;
 }
@@ -76,7 +76,7 @@ json_t *push_state_change(json_t *changed)
 bool push_is_type_list(const json_t *types)
 {
 	for (size_t i = 0; i < json_array_size(types); i++) {
-		size_t len = jmap_slice(json_array_get(types, i)).len;
+		size_t len = json_slice(json_array_get(types, i)).len;
 		if (!len || len > TYPE_NAME_MAX)
 			return false;
 	}

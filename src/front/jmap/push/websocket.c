@@ -133,7 +133,7 @@ static struct jmap_reply enable_push(struct op *op, struct session *session, jso
 	push_stream_reset(session);
 	stream->types = json_incref(types);
 	if (state)
-		stream->resumed = heap_cstr(slice_range(jmap_slice(state), 0, PUSH_STATE_MAX));
+		stream->resumed = heap_cstr(slice_range(json_slice(state), 0, PUSH_STATE_MAX));
 	socket->pushes = true;
 	push_changes(op, session);
 	return (struct jmap_reply){0};
@@ -156,7 +156,7 @@ static struct jmap_reply run_request(
 static struct jmap_reply dispatch(struct op *op, struct session *session, json_t *message)
 {
 	struct websocket *socket = session_state(session);
-	struct slice type = jmap_slice(json_object_get(message, "@type"));
+	struct slice type = json_slice(json_object_get(message, "@type"));
 	if (slice_equal(type, SLICE("Request")))
 		return run_request(op, session_context(session), message);
 	if (slice_equal(type, SLICE("WebSocketPushEnable")))
@@ -174,7 +174,7 @@ static void serve_message(struct session *session, const json_t *text)
 	AUTO_OP(op, "jmap");
 	op.deadline_ns = command_deadline_ns();
 	struct jmap_reply reply = json_is_null(text) ? jmap_too_large(JMAP_SLOT_REQUEST)
-						     : jmap_parse(jmap_slice(text));
+						     : jmap_parse(json_slice(text));
 	json_auto_t *message = reply.status == 200 ? reply.body : NULL;
 	if (message)
 		reply = dispatch(&op, session, message);
@@ -212,7 +212,7 @@ static enum step greet(struct op *op, struct session *session)
 
 static bool sends_mail(const json_t *text)
 {
-	json_auto_t *message = json_is_string(text) ? jmap_parse(jmap_slice(text)).body : NULL;
+	json_auto_t *message = json_is_string(text) ? jmap_parse(json_slice(text)).body : NULL;
 	return jmap_sends_mail(message);
 }
 

@@ -184,7 +184,7 @@ static void report_activity(struct jmap_call *call, struct uuid script, bool is_
 	const char *creation_id;
 	json_object_foreach (created, creation_id, report)
 		if (slice_equal(
-			    jmap_slice(json_object_get(report, "id")), slice_from_cstr(id.text))) {
+			    json_slice(json_object_get(report, "id")), slice_from_cstr(id.text))) {
 			jmap_put(report, "isActive", json_boolean(is_active));
 			return;
 		}

@@ -177,7 +177,7 @@ static bool matches(const struct jmap_filter *leaf, const void *object)
 	switch (test->condition->test) {
 	case JMAP_CONTAINS_TEXT:
 		return jmap_text_contains(
-			&test->call->op->arena, jmap_slice(value), jmap_slice(leaf->value));
+			&test->call->op->arena, json_slice(value), json_slice(leaf->value));
 	case JMAP_IS_ONE_OF:
 		return has_item(leaf->value, value);
 	case JMAP_HAS_ITEM:
@@ -256,7 +256,7 @@ struct error *jmap_property_text(
 	struct jmap_call *call, const json_t *object, const char *name, struct slice *ret_text)
 {
 	const json_t *value = jmap_member(object, name);
-	*ret_text = value ? jmap_slice(value) : SLICE_NONE;
+	*ret_text = value ? json_slice(value) : SLICE_NONE;
 	if (value && !json_is_string(value))
 		return jmap_fail_property(call, name, "%s must be a string", name);
 	return NULL;

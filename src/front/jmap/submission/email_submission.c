@@ -166,7 +166,7 @@ static struct error *update(
 	TRY(jmap_check_writable(call, before, after, "undoStatus"));
 	const json_t *undo = json_object_get(after, "undoStatus");
 	if (!json_equal(undo, json_object_get(before, "undoStatus"))) {
-		if (!slice_equal(jmap_slice(undo), SLICE("canceled")))
+		if (!slice_equal(json_slice(undo), SLICE("canceled")))
 			return jmap_fail_property(
 				call, "undoStatus", "undoStatus can only be set to canceled");
 		TRY(cancel(call, &record, report));

@@ -36,7 +36,7 @@ static bool put_parameter(struct buf *out, struct slice name, const json_t *valu
 		return true;
 	buf_append_char(out, '=');
 	if (!json_is_integer(value))
-		return put_word(out, jmap_slice(value), is_xtext_parameter(name));
+		return put_word(out, json_slice(value), is_xtext_parameter(name));
 	buf_printf(out, "%lld", (long long)json_integer_value(value));
 	return true;
 }
@@ -54,7 +54,7 @@ static struct error *read_address(
 	json_object_foreach (parameters, name, value)
 		if (!put_parameter(&text, slice_from_cstr(name), value))
 			return jmap_fail_property(call, "envelope", "Invalid parameter %s", name);
-	*ret_address = (struct submission_address){jmap_slice(email), buf_as_slice(&text)};
+	*ret_address = (struct submission_address){json_slice(email), buf_as_slice(&text)};
 	return NULL;
 }
 

@@ -91,7 +91,7 @@ static struct error *read_addresses(struct jmap_call *call, const json_t *object
 		const json_t *display = jmap_member(json_array_get(array, i), "name");
 		is_valid &= json_is_string(email) && (!display || json_is_string(display));
 		ret_list->items[i] =
-			(struct identity_address){jmap_slice(display), jmap_slice(email)};
+			(struct identity_address){json_slice(display), json_slice(email)};
 	}
 	return is_valid ? NULL
 			: jmap_fail_property(

@@ -71,7 +71,7 @@ static struct error *read_extensions(struct jmap_call *call, json_t *fields, str
 	const char *name;
 	json_t *value;
 	json_object_foreach (fields, name, value) {
-		const struct mdn_field field = {slice_from_cstr(name), jmap_slice(value)};
+		const struct mdn_field field = {slice_from_cstr(name), json_slice(value)};
 		is_valid = is_valid && json_is_string(value) && mdn_is_extension_name(field.name) &&
 			   mdn_is_field_value(field.value);
 		if (is_valid)
@@ -95,9 +95,9 @@ static struct error *read_mdn(struct jmap_call *call, json_t *object, struct mdn
 		return jmap_fail_property(call, "includeOriginalMessage",
 			"includeOriginalMessage must be true or false");
 	mdn->includes_original = json_is_true(includes);
-	mdn->action_mode = jmap_slice(jmap_member(disposition, "actionMode"));
-	mdn->sending_mode = jmap_slice(jmap_member(disposition, "sendingMode"));
-	mdn->type = jmap_slice(jmap_member(disposition, "type"));
+	mdn->action_mode = json_slice(jmap_member(disposition, "actionMode"));
+	mdn->sending_mode = json_slice(jmap_member(disposition, "sendingMode"));
+	mdn->type = json_slice(jmap_member(disposition, "type"));
 	if (!mdn_has_valid_disposition(mdn))
 		return jmap_fail_property(call, "disposition",
 			"disposition needs a valid actionMode, sendingMode and type");
