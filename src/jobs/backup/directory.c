@@ -15,7 +15,8 @@
 #include "base/file.h"
 #include "base/random.h"
 
-/* A read or a listing has hung if one step of it takes so long. Writes wait for fsync. */
+/* A read or a listing counts as hung if one of its steps takes this long. Writes get more time,
+ * because they wait for fsync. */
 #define READ_PATIENCE_NS (10 * NS_PER_S)
 #define WRITE_PATIENCE_NS (300 * NS_PER_S)
 #define READ_STEP_BYTES KIB(256)
@@ -70,7 +71,8 @@ static struct error *write_new(struct op *op, const char *path, struct slice byt
 	return err ? classify(err, errno) : NULL;
 }
 
-/* NFS has only link(), and some other file systems only the rename. */
+/* Renames a file unless the target exists. NFS supports only link() for that, and some other file
+ * systems only RENAME_NOREPLACE. */
 static struct error *give_name(struct op *op, const char *from, const char *to)
 {
 	if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0 ||
@@ -89,7 +91,8 @@ static struct error *put_file(struct mount_call *call)
 	const char *folder = folder_of(op, root, name), *scratch = folder_of(op, root, "runs");
 	const char *temporary = arena_printf(&op->arena, "%s/%.8s.%016llx.new", scratch,
 		name + strcspn(name, "0123456789"), (unsigned long long)random_u64());
-	/* The other objects are small, and complete a run whose packs have fitted. */
+	/* Only packs need a check for free space. The other objects are small, and should not fail
+	 * a run whose packs have been written. */
 	if (strstr(name, "packs"))
 		TRY(disk_require_room(op, root, bytes.len));
 	struct error *err = write_new(op, temporary, bytes);
@@ -169,7 +172,8 @@ static struct error *list_folder(struct mount_call *call)
 	return err;
 }
 
-/* A manifest must not come back after a crash, when its packs have gone. */
+/* The removal of a manifest is synced. Otherwise a crash could bring the manifest back after its
+ * packs have been removed. */
 static struct error *remove_file(struct mount_call *call)
 {
 	struct op *op = &call->op;

@@ -11,23 +11,26 @@
 #include "storage/schema/keys.h"
 #include "storage/schema/message.h"
 
-/* A chunk ends after a large partition, or one that its key selects. So the cuts do not depend on
- * what came before, and unchanged rows give the same chunks in the next run. */
+/* A chunk ends after a large partition, or after a partition that is selected by its key. So the
+ * boundaries do not depend on earlier rows, and unchanged rows give the same chunks in the next
+ * run. */
 #define LARGE_PARTITION KIB(16)
 #define PARTITIONS_PER_CHUNK 256
 #define CHUNK_BYTES_MAX MIB(4)
 #define READ_BATCH 8
 #define READ_TRIES 3
-/* So long does one segment wait, in all, for what is unavailable. */
+/* The total time for which one segment waits for unavailable stores. */
 #define PATIENCE_NS (60 * NS_PER_S)
 #define PAUSE_NS (500 * NS_PER_MS)
-/* This bounds a part's memory. Further shared content is copied for each account that has it. */
+/* The limit on shared blobs that a part remembers, which bounds its memory. Any further ones are
+ * copied once for each account. */
 #define SHARED_MAX 1000000
 
-/* An account has one for each message, so they are kept in an array rather than a map. */
+/* A chunk that is in the backup already. An account has one for each message, so they are kept in
+ * an array rather than a map. */
 struct known_chunk {
 	struct backup_chunk chunk;
-	bool has_copy; /* unless it is mail */
+	bool has_copy; /* only chunks of metadata have a second copy */
 	bool is_added;
 };
 
@@ -172,7 +175,7 @@ static void list_chunk(struct indexer *indexer, const struct backup_chunk *chunk
 	count_use(indexer, chunk);
 }
 
-/* False: the chunk must be written. */
+/* Reuses the chunk if the backup has it already. Returns false if it must be written. */
 static bool reuse(struct indexer *indexer, struct uuid key, enum pack_kind kind)
 {
 	struct part_output *output = indexer->output;
@@ -247,7 +250,8 @@ static void note_added(struct indexer *indexer, struct uuid id)
 		hash_map_put(&indexer->added, uuid_as_slice(&id), indexer);
 }
 
-/* A store that is up says that it does not have an id which was made just now. */
+/* Checks whether the store is up by reading an id that was just generated. A working store answers
+ * that it has no such blob. */
 static bool store_responds(struct op *op, struct blob_store *store)
 {
 	struct slice bytes;
@@ -276,7 +280,8 @@ static struct error *read_again(struct op *op, struct part_output *output, struc
 	return NULL;
 }
 
-/* A pack that is being replaced may have the only copy. */
+/* Handles content that the store cannot read. An earlier run's pack, which this run is replacing,
+ * may have the only intact copy. If none has it, the run records a problem. */
 static struct error *rescue(struct op *op, struct indexer *indexer, const struct blob_part *part,
 	struct slice *ret_records)
 {
@@ -347,8 +352,8 @@ static struct error *copy_group(struct op *op, struct indexer *indexer,
 	return backup_keep_pace(op, &output->source, count);
 }
 
-/* Reads small messages side by side, as far as the limits for reading ahead allow. The ordinary
- * read repeats and judges each request that fails here. */
+/* Reads small messages concurrently, within the limits for reading ahead. A failure is ignored
+ * here, because the ordinary read repeats the request and handles the error. */
 static void read_early(struct op *op, struct blob_store *store,
 	const struct image_content *const *batch, const struct engine_read *summaries, size_t count,
 	uint64_t *inout_reserved, struct slice *early)

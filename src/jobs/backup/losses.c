@@ -8,7 +8,7 @@ struct losses {
 	const struct run_reading *reading;
 	const struct backup_entry *entry;
 	const char *title;
-	bool lacks_rows;                 /* so it is unknown which messages are lost */
+	bool lacks_rows; /* its rows are damaged, so the lost messages are unknown */
 	const struct message **messages; /* not yet found in an older run */
 	size_t count;
 };
@@ -49,7 +49,8 @@ static struct error *list_lost(struct op *op, struct losses *losses, struct save
 	return backup_error_is_damage(err) ? NULL : err;
 }
 
-/* An older run may use the same damaged pack, so the content is read. */
+/* Drops the messages that the older run can restore. Their content is read to be sure, because that
+ * run may use the same damaged pack. */
 static struct error *drop_found(
 	struct op *op, struct losses *losses, const struct saved_account *older)
 {
@@ -95,7 +96,7 @@ static struct error *search_run(struct op *op, struct losses *losses, const stru
 	return NULL;
 }
 
-/* A run that cannot be read has nothing to offer. */
+/* Searches older runs for the lost messages, newest first. A run that cannot be read is skipped. */
 static struct error *search_older(struct op *op, struct losses *losses)
 {
 	struct run_list runs;

@@ -8,8 +8,8 @@
 
 #define HURRIED_NS (2 * NS_PER_S)
 #define RECHECK_NS (100 * NS_PER_MS)
-/* Calls fail at once for so long after one has hung. Then one may try again, because a new mount
- * does not end the calls on the old one. */
+/* After a call has hung, further calls fail at once for this long. Then one is tried again, because
+ * the hung call does not return even if the file system is mounted again. */
 #define REFUSAL_NS (300 * NS_PER_S)
 #define HUNG_MAX 300
 

@@ -105,7 +105,8 @@ static bool has_key(struct op *op, const struct backup_chunk *chunk, struct slic
 	       uuid_equal(first.content.id, chunk->key);
 }
 
-/* The manifest has been read, so a key that is unknown here is a damaged name. */
+/* Decrypts and verifies a chunk. The manifest was readable with our keys, so an unknown key name
+ * here means damage, not a missing key. */
 static struct error *open_chunk(struct op *op, const struct backup_store *store, const char *name,
 	const struct backup_chunk *chunk, struct slice sealed, struct slice *ret_records)
 {
@@ -184,7 +185,8 @@ static struct error *visit_adjacent(struct op *op, struct backup_store *store,
 		if (!damage)
 			damage = open_chunk(op, store, name, chunk,
 				slice_range(sealed, 0, chunk->length), &records);
-		/* By itself, it may also lie beside the bad sector that failed the range. */
+		/* The chunk is read again by itself, because a bad sector elsewhere in the range
+		 * may have failed the combined read. */
 		if (damage && visitor->choice == PACK_OR_COPY)
 			damage = pack_read_chunk(op, store, chunk, &records);
 		if (damage && !backup_error_is_damage(damage))

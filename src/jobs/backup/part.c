@@ -16,12 +16,12 @@
 #include "storage/schema/homes.h"
 
 #define PAGE 256
-/* A segment ends at the first of these. */
+/* A segment ends when it reaches any of these three limits. */
 #define SEGMENT_ACCOUNTS 10000
 #define SEGMENT_PACKS 32
 #define SEGMENT_NS (300 * NS_PER_S)
 #define PROBLEMS_PER_ENTRY 10
-/* How the problems begin that backup_parts_cover_server() looks for. */
+/* The prefixes of the problem texts that backup_parts_cover_server() looks for. */
 #define TABLES_UNREAD "this part"
 #define ACCOUNTS_UNLISTED "the accounts cannot be listed"
 
@@ -32,13 +32,13 @@ struct backup_part {
 	const struct backup_run *run;
 	uint32_t number;
 	bool is_loaded, is_done;
-	bool has_future_base;    /* it has taken the vault's mail for expired */
-	struct hash_map base;    /* id -> struct backup_entry of the base run */
+	bool has_future_base; /* the base run's clock was ahead, so it left out mail in the vault */
+	struct hash_map base; /* id -> struct backup_entry of the base run */
 	struct hash_map to_read; /* id -> struct backup_pack */
 	struct hash_map damaged; /* the ids of packs */
 	size_t segment_count;
 	struct buf cursor;
-	struct backup_totals totals; /* without what the writer has counted */
+	struct backup_totals totals; /* excluding the pack writer's counts */
 	/* The state of the segment being made. */
 	struct buf records;
 	uint64_t accounts_before, begun_ns;
@@ -120,7 +120,8 @@ static bool has_accounts(const struct backup_part *part)
 	return part->number && part->number <= part->run->account_parts;
 }
 
-/* The end of an id is random. */
+/* Does this part back up the account? Accounts are divided by the last bytes of their id, which are
+ * random. */
 static bool is_own(const struct backup_part *part, struct uuid account)
 {
 	if (!ID_IS_NIL(part->output.source.only))
@@ -136,7 +137,7 @@ static bool is_outdated(const struct backup_pack *pack, uint64_t now_us)
 		       pack->created_us + backup_config.repack_ms * 1000 <= now_us);
 }
 
-/* What a damaged segment had is copied again. */
+/* Loads one segment of the base run. If it is damaged, its accounts are copied in full. */
 static struct error *load_base_segment(struct op *op, struct backup_part *part, struct slice name)
 {
 	struct arena *arena = &part->output.arena;
@@ -198,7 +199,8 @@ static const struct backup_entry *base_entry(const struct backup_part *part, str
 	return hash_map_find(&part->base, uuid_as_slice(&id));
 }
 
-/* Entries that come earlier have found their own chunks sound. The next run moves those too. */
+/* Marks a damaged pack as outdated, so that its chunks are written again. Entries that were already
+ * processed found their own chunks in it intact, and the next run moves those. */
 static struct error *note_damage(struct op *op, void *context, const struct backup_chunk *chunk,
 	struct slice records, const struct error *damage)
 {
@@ -306,7 +308,7 @@ bool backup_parts_cover_server(struct arena *arena, const struct run_manifest *m
 			slice_starts_with(manifest->problems[i], slice_from_cstr(unlisted)))
 			return false;
 
-	/* A list that was cut short proves nothing. */
+	/* If the list of problems was truncated, either problem may be among those left out. */
 	return manifest->problem_count >= manifest->run.totals.problems;
 }
 
@@ -340,7 +342,8 @@ static struct error *copy_tables(struct op *op, struct backup_part *part)
 	struct error *err = index_tables(op, part, &indexer);
 	indexer_done(&indexer);
 	part->is_done = true;
-	/* A damaged block among the tables must not cost every account its new mail. */
+	/* If the tables are damaged, the base run's copy of them is kept, so that the accounts' new
+	 * mail is still backed up. */
 	const struct uuid id = part->number ? tables_after : tables_before;
 	if (!err || err->kind != ERR_CORRUPT || part->output.writer.has_failed ||
 		!base_entry(part, id))
@@ -438,7 +441,8 @@ static void set_cursor(struct backup_part *part, struct slice partition)
 	buf_append(&part->cursor, partition);
 }
 
-/* A damaged block hides the names of the remaining accounts, but the base run has most of them. */
+/* Copies the remaining accounts that the base run names. It is for when a damaged block prevents
+ * listing the accounts. */
 static struct error *copy_known_accounts(
 	struct op *op, struct backup_part *part, const struct error *damage)
 {
@@ -468,7 +472,8 @@ static struct error *copy_page(struct op *op, struct backup_part *part)
 	struct error *err = engine_partitions(engine, op, &account_table,
 		buf_as_slice(&part->cursor), PAGE, &partitions, &listed);
 	err = defer_all_if_damaged(op, part, err);
-	/* Only the embedded store lists in the order of the ids. */
+	/* This works only for the embedded store, which lists accounts in the order of their
+	 * ids. */
 	if (err && err->kind == ERR_CORRUPT && part->base.count && !engine->is_shared)
 		return copy_known_accounts(op, part, err);
 	TRY(err);
@@ -537,8 +542,8 @@ struct error *backup_part_step(struct op *op, struct backup_part *part, bool *re
 	struct error *err = has_accounts(part) ? copy_accounts(op, part) : copy_tables(op, part);
 	if (!err)
 		err = write_segment(op, part);
-	/* Another node was faster, or a pack's random id was taken. The next attempt starts over.
-	 */
+	/* Another node has written this segment first, or a pack's random id was in use. The next
+	 * attempt starts the segment again. */
 	if (err && err->kind == ERR_EXISTS)
 		error_reclassify(err, ERR_CONFLICT);
 	*ret_is_done = part->is_done;

@@ -27,7 +27,8 @@ static uint64_t period_of(const struct run_name *run, enum period period)
 	return periods[period];
 }
 
-/* The last run of each period, and the last one without problems. */
+/* Chooses the runs to keep: the last of each retention period, and the last one without
+ * problems. */
 static bool *choose_kept(struct arena *arena, struct run_list runs)
 {
 	const uint64_t wanted[PERIOD_COUNT] = {MAX_OF(backup_config.keep_last, 1U),
@@ -54,15 +55,16 @@ struct pruning {
 	const struct backup_source *source;
 	const struct backup_survey *survey;
 	struct prune_report *report;
-	uint32_t last;            /* the objects of later runs stay */
-	uint32_t unreadable;      /* the last such run, which may need any pack up to its number */
-	uint32_t archived;        /* the last run whose manifest must be thawed */
-	struct hash_map packs;    /* the ids of those that a remaining run uses */
+	uint32_t last;         /* the objects of later runs stay */
+	uint32_t unreadable;   /* the last unreadable run; it may need any pack up to its number */
+	uint32_t archived;     /* the last run whose manifest must be thawed */
+	struct hash_map packs; /* the ids of those that a remaining run uses */
 	struct hash_map prefixes; /* of the remaining runs */
 	unsigned refusals;
 };
 
-/* A locked bucket refuses until the lock has expired. A later run then removes the object. */
+/* A bucket with Object Lock refuses a removal until the lock has expired. A later run then removes
+ * the object. */
 static struct error *remove_object(
 	struct op *op, struct pruning *pruning, const char *name, uint64_t *count)
 {
@@ -128,12 +130,14 @@ static struct error *apply_rule(struct op *op, struct pruning *pruning)
 	return NULL;
 }
 
-/* The record names the two last runs, and the next number follows from them. */
+/* Removes the run that the operator has chosen. The last run and our own last run are refused,
+ * because the stored backup state names them and the next run's number follows from them. */
 static struct error *remove_chosen(struct op *op, struct pruning *pruning, uint32_t number)
 {
 	const struct run_list runs = pruning->survey->runs, own = pruning->survey->own;
 
-	/* A clone's run that finished together with ours has the same number, and goes first. */
+	/* A clone's run that finished at the same time as ours has the same number. The clone's is
+	 * removed first. */
 	const struct run_name *chosen = NULL;
 	for (size_t i = 0; i < runs.count; i++)
 		if (runs.items[i].number == number && (!chosen || chosen->is_own))
@@ -183,7 +187,8 @@ static const char *describe_foreign(struct arena *arena, const struct pruning *p
 		SLICE_ARG(buf_as_slice(&numbers)));
 }
 
-/* It lists them again, because a removal may have been refused. */
+/* Records which packs the remaining runs use. The runs are listed again, because the destination
+ * may have refused to remove one. */
 static struct error *note_remaining(struct op *op, struct pruning *pruning)
 {
 	const struct run_list before = pruning->survey->runs;
@@ -231,7 +236,8 @@ static bool is_unused(const struct pruning *pruning, const char *object)
 	       !hash_map_find(&pruning->prefixes, slice_range(name, 0, end + UUID_TEXT_LENGTH + 2));
 }
 
-/* Segments go before their packs, so that an unfinished run cannot resume without those. */
+/* Segments are removed before packs, so that an unfinished run cannot be resumed with segments
+ * whose packs are gone. */
 static struct error *remove_unused(struct op *op, struct pruning *pruning)
 {
 	static const char *const folders[] = {"runs/", "copies/", "packs/"};

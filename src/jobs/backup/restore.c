@@ -46,7 +46,8 @@ bool restore_tries_again(
 
 /* ---- The mark ---- */
 
-/* A node also starts while its cluster has no quorum; it cannot tell then. */
+/* An outage is no error here, because a node must be able to start while its cluster has no
+ * quorum. */
 struct error *backup_refuse_incomplete_restore(struct op *op, struct engine *engine)
 {
 	AUTO_OP(read, "restore mark");
@@ -110,7 +111,7 @@ struct unpacking {
 	const struct backup_entry *entry;
 	struct image_writer *account;   /* NULL: the entry has the tables */
 	struct mutations rows;          /* in the operation's arena, until the next flush */
-	struct backup_content *objects; /* likewise, for an object store */
+	struct backup_content *objects; /* content for an object store, until the next flush */
 	size_t object_count;
 	struct arena arena;
 	struct mutations partition; /* of a CAS table, in `arena` */
@@ -153,7 +154,8 @@ static struct error *take_row(struct op *op, struct unpacking *u, const struct b
 	TRY(backup_row_mutation(op, stored, &row));
 	if (u->account)
 		return image_writer_add(op, u->account, &row, &u->rows);
-	/* The data centre may have another name here. */
+	/* The row's partition is computed again, because the data centre may have another name
+	 * here. */
 	if (row.table == &restore_mark_table)
 		row.partition = store_released_partition(op, mail_store_engine(u->target->mails));
 	if (row.table->kind == TABLE_PLAIN) {
@@ -194,7 +196,8 @@ static struct error *put_object(struct op *op, void *context, size_t index)
 		u->target->stored, op, (struct blob_id){content->id}, content->bytes, NULL);
 }
 
-/* The bytes are restored in any case, so the right key still opens them later. */
+/* Reports content that the configured keys cannot decrypt. It is restored all the same, so that the
+ * right key can still decrypt it later. */
 static void check_key(struct op *op, struct unpacking *u, const struct backup_content *content)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
@@ -287,7 +290,8 @@ static struct error *unpack(struct op *op, struct unpacking *u)
 	return u->account ? image_writer_finish(op, u->account) : write_partition(op, u);
 }
 
-/* The head is written last, so an account that has one is whole. */
+/* Restores or verifies one entry. An account that already has a head is not written again: the head
+ * is written last, so the account is complete. */
 static struct error *save_what_is_left(struct op *op, struct unpacking *u, bool is_account)
 {
 	const struct run_reading *reading = u->reading;
@@ -322,7 +326,7 @@ struct segment_work {
 	const struct hash_map *copied; /* the packs whose two copies are both read */
 	struct entry_list entries;
 	bool has_accounts;
-	struct mutex lock; /* of what follows, and of the arena of `op` */
+	struct mutex lock; /* guards the members below, and the arena of `op` */
 	size_t next;
 	struct op *op;
 	struct error *failure;
@@ -435,7 +439,8 @@ static struct error *read_segments(struct op *op, const struct run_reading *read
 		else
 			TRY(err);
 
-		/* A large account has a segment to itself, so the jobs share many segments. */
+		/* Entries are collected from several segments before the threads read them, because
+		 * a large account has a segment to itself. */
 		work.has_accounts = segment->has_accounts;
 		if (!work.has_accounts || i + 1 == manifest->segment_count ||
 			!segment[1].has_accounts || work.entries.count >= ENTRIES_AT_ONCE)

@@ -25,7 +25,8 @@
 
 #define PAGE 1000
 
-/* A message in the live account that no saved one has been matched with, unless `is_taken`. */
+/* A message in the live account. `is_taken` is set once it has been matched with a saved
+ * message. */
 struct live_copy {
 	struct mailbox_id mailbox;
 	uint32_t uid;
@@ -118,7 +119,8 @@ static struct error *make_folders(
 				      SLICE_ARG(r->request->folder));
 }
 
-/* The store is asked, because a cache may have a message that it has lost. */
+/* Checks whether a live message is damaged. The read bypasses the cache, which may still have
+ * content that the store has lost. */
 static struct error *find_damage(
 	struct op *op, struct restoring *r, const struct message *message, bool *ret_is_damaged)
 {
@@ -147,7 +149,8 @@ static struct error *visit_page(struct op *op, struct restoring *r, struct mailb
 	return backup_keep_pace(op, r->server, count);
 }
 
-/* A copy is known by its id if the backup has that, and else by its origin. */
+/* Records a page of live messages. Each is identified by its id if the backup has that id, and
+ * otherwise by the id of the message that it was restored from. */
 static struct error *note_page(struct op *op, struct restoring *r, struct mailbox_id mailbox,
 	const struct message *messages, size_t count)
 {
@@ -188,7 +191,7 @@ static struct error *visit_folder(
 	return err;
 }
 
-/* `folder` NULL: a copy in any folder will do. */
+/* Claims an unmatched live copy of the message in `folder`, or in any folder if that is NULL. */
 static bool take_copy(
 	struct restoring *r, struct message_id name, const struct saved_folder *folder)
 {
@@ -227,7 +230,8 @@ static struct error *read_content(struct op *op, struct restoring *r,
 	return records.err;
 }
 
-/* One commit replaces it. It keeps the folder and the flags that it has now. */
+/* Replaces a damaged live message in one commit. The replacement keeps the message's current folder
+ * and flags. */
 static struct error *replace(struct op *op, struct restoring *r, const struct live_copy *copy,
 	struct append_request request)
 {
@@ -255,7 +259,8 @@ static struct error *replace(struct op *op, struct restoring *r, const struct li
 	request.ignores_quota = true;
 	struct error *err = mailbox_append_batch(op, mails, &batch, &result);
 	snapshot_unref(snapshot);
-	/* In the vault, the damaged one would keep every run incomplete. */
+	/* The damaged message is marked as replaced. If it stayed in the vault, every later backup
+	 * run would be incomplete. */
 	return err ? err : vault_mark_replaced(op, mails, r->target, live->id);
 }
 
@@ -278,7 +283,8 @@ static struct error *read_message(struct op *op, struct restoring *r,
 	if (!ID_EQUAL(message->id, message->blob_id))
 		TRY(read_content(op, r, account, message->blob_id.uuid, &content,
 			&(struct message_summary_columns){0}));
-	/* The run may have copied another message's object, which passes its own checksum. */
+	/* The size is checked too, because the run may have copied another message's object, which
+	 * passes its own checksum. */
 	if (message->size && content.len != message->size)
 		return op_fail(op, ERR_CORRUPT, "its content does not have its recorded size");
 
@@ -400,7 +406,8 @@ static void add_failure(
 		arena_printf(&op->arena, "%s: %s", what, error_chain(&op->arena, err)));
 }
 
-/* Copies in their own folders are matched first. One that is left over has been moved there. */
+/* Restores the saved messages that the live account lacks. Live messages are first matched within
+ * their saved folder. One that is then left over in another folder was moved there. */
 static struct error *restore_missing(struct op *op, struct restoring *r)
 {
 	const struct restoration_report *report = r->report;
@@ -541,8 +548,8 @@ static struct error *search_run(struct op *op, struct restoring *r, const struct
 	return backup_keep_pace(op, r->server, older->message_count);
 }
 
-/* A run that was made after the loss has only recorded it. *ret_advice names the newest older run
- * that has more, or is NULL. A run that cannot be read has nothing to offer. */
+/* Searches older runs, because a run that was made after the loss lacks the mail too. *ret_advice
+ * names the newest one that has more, or is NULL. A run that cannot be read is skipped. */
 static struct error *search_older(struct op *op, struct restoring *r, uint32_t number,
 	struct uuid account, const char **ret_advice)
 {

@@ -49,7 +49,8 @@ static struct error *count_result(struct op *op, const struct repairing *r, stru
 	return NULL;
 }
 
-/* An older version is never put in its place: it may have a forward that the user has removed. */
+/* Restores exactly the lost version of a document. An older version is never used instead, because
+ * it may have a forwarding rule that the user has removed. */
 static struct error *restore_document(
 	struct op *op, const struct repairing *r, struct account_id account, struct shelved lost)
 {
@@ -93,7 +94,8 @@ static struct error *restore_deleted(
 	if (!backup_error_is_damage(err) || suspect_refusal(err))
 		return suspect_refusal(err) ? NULL : err;
 
-	/* An empty cursor hides what the vault's cursor has read before the repair. */
+	/* An empty read-ahead cursor hides the vault's cursor, whose content was read before the
+	 * repair. */
 	READ_AHEAD(empty, r->server->mails, AHEAD_FOR_JOB);
 	for (size_t i = 0; i < ARRAY_SIZE(ids) && backup_error_is_damage(err); i++) {
 		err = put_back(op, r, ids[i]);
@@ -106,7 +108,8 @@ static struct error *restore_deleted(
 	if (!blob_s3_removal_is_put_off(err))
 		return count_result(op, r, err, what, "give it up with holdfastctl vault purge");
 
-	/* The damaged object must be removed first, which a bucket does not allow after a start. */
+	/* The damaged object must be removed first, and a node may not remove objects from a bucket
+	 * for some time after it starts. */
 	++*r->report->failed;
 	r->report->add_finding(r->report->context,
 		arena_printf(&op->arena, "%s cannot be replaced yet: %s; repeat the command later",

@@ -55,7 +55,8 @@ static struct slice scope_of(struct op *op, struct uuid account)
 	return slice_from_cstr(uuid_text(&op->arena, account));
 }
 
-/* A hold that was set after the run outlives the removal. */
+/* Puts the new account on legal hold if the saved one was on hold during the run, or is now. A hold
+ * that was set after the run survives the user's removal. */
 static struct error *keep_hold(struct op *op, const struct restore_target *t,
 	const struct backup_entry *entry, bool was_held, struct account_id account)
 {

@@ -14,7 +14,8 @@
 #include "base/domain_set.h"
 #include "storage/schema/tenant_ref.h"
 
-/* An address may have had several accounts. */
+/* Is `entry` a better match than `best`? An address may have had several accounts. A live one is
+ * preferred, then the wanted one, then the newest. */
 static bool is_better(
 	const struct backup_entry *entry, const struct backup_entry *best, struct uuid wanted)
 {
@@ -161,7 +162,7 @@ struct error *saved_account_read(struct op *op, struct backup_store *store,
 	for (size_t i = 0; i < account->message_count; i++)
 		account->messages[i].folder =
 			hash_map_find(&account->folders, ID_SLICE(account->messages[i].mailbox));
-	/* Without its head, no message has a folder. */
+	/* If the head is damaged, no message has a folder, and the account cannot be restored. */
 	return account->folders.count ? NULL : op_error_copy(op, account->damage);
 }
 
@@ -182,7 +183,8 @@ struct user_search {
 	struct saved_user found;
 };
 
-/* A damaged chunk may have had the hold. */
+/* Looks for the user's row and legal hold in one chunk. A damaged chunk is an error, because it may
+ * have contained the hold. */
 static struct error *take_user(struct op *op, void *context, const struct backup_chunk *chunk,
 	struct slice bytes, const struct error *damage)
 {
@@ -235,7 +237,7 @@ struct tenant_search {
 	const struct backup_entry *account;
 	bool has_user, has_domain;
 	struct slice name;
-	struct tenant_ref *tenants; /* all, because they may come before the domain */
+	struct tenant_ref *tenants; /* all tenants, since their rows may precede the domain's */
 	size_t count;
 };
 
@@ -280,8 +282,8 @@ struct error *saved_tenant_read(struct op *op, struct backup_store *store,
 	struct tenant_search search = {&op->arena, account};
 	TRY(visit_tables(op, store, manifest, &(struct chunk_visitor){take_tenant, NULL, &search}));
 
-	/* The tables are copied at another moment than the account, so they count only if they
-	 * have its user. */
+	/* The tables are not copied at the same moment as the account. So they determine its tenant
+	 * only if they contain its user. */
 	*ret_tenant = (struct uuid){0};
 	if (!search.has_user || !search.has_domain)
 		return NULL;

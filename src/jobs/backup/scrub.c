@@ -6,7 +6,8 @@
 #include "node/clock_guard.h"
 #include "jobs/backup/settings.h"
 
-/* The name says it all, because the server may be unable to read a file that root has written. */
+/* A verdict is stored in an object's name, because the server may be unable to read a file that
+ * root has written. */
 static const char *verdict_prefix(struct arena *arena, uint32_t number, struct uuid id)
 {
 	return arena_printf(arena, "%sverified.", run_prefix(arena, number, id));
@@ -42,7 +43,7 @@ struct error *run_verdict_get(struct op *op, struct backup_store *store, uint32_
 	return NULL;
 }
 
-/* When it was written or last read. */
+/* Returns when the pack was last read, or else when it was written. */
 static uint64_t seen_us(const struct backup_pack *pack)
 {
 	return pack->read_us ? pack->read_us : pack->created_us;
@@ -53,7 +54,8 @@ static int compare_seen(const void *left, const void *right)
 	return (seen_us(left) > seen_us(right)) - (seen_us(left) < seen_us(right));
 }
 
-/* Without a recorded size, the weight is the size unless several entries share a chunk. */
+/* Does the listed object have the pack's size? If no size is recorded, the pack's weight is used,
+ * which equals its size unless several entries share a chunk. */
 static bool has_its_size(const struct backup_object *object, const struct backup_pack *pack)
 {
 	return object && (object->size == UINT64_MAX ||
@@ -144,7 +146,7 @@ static bool uses_any(const struct backup_entry *entry, const struct hash_map *pa
 struct batch {
 	struct backup_chunk chunks[256];
 	size_t count;
-	const struct backup_pack *pack; /* of all of them */
+	const struct backup_pack *pack; /* the pack that holds these chunks */
 };
 
 static struct error *visit_batch(struct op *op, struct backup_store *store, struct batch *batch,

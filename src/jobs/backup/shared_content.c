@@ -22,7 +22,8 @@ static struct error *search_entry(struct op *op, struct search *s, const struct 
 	return NULL;
 }
 
-/* What is damaged has nothing to offer. The messages that stay without a body are reported. */
+/* Damaged entries and segments are skipped. Any message that is left without a body is reported
+ * later. */
 static struct error *unless_damage(struct error *err)
 {
 	return backup_error_is_damage(err) ? NULL : err;

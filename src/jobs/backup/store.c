@@ -265,7 +265,8 @@ struct error *backup_store_prepare(struct op *op, struct backup_store *store)
 	return store->s3 ? NULL : backup_directory_prepare(op, store->directory);
 }
 
-/* Some stores refuse or ignore a conditional PUT, so it looks first. */
+/* In a bucket, a read first checks that the object does not exist, because some S3 servers refuse
+ * or ignore a conditional PUT. */
 struct error *backup_store_put(
 	struct op *op, struct backup_store *store, const char *name, struct slice bytes)
 {
@@ -300,7 +301,7 @@ struct error *backup_store_lock(struct op *op, struct backup_store *store, const
 	return s3_extend_retention(op, store->s3, key_of(op, name), store->retention);
 }
 
-/* It is not called beside reads of the same store. */
+/* The caller must not read from the same store concurrently. */
 struct error *backup_store_remove(struct op *op, struct backup_store *store, const char *name)
 {
 	TRY(require_writable(op, store));

@@ -62,7 +62,8 @@ static struct backup_disks disks_of(struct op *op, const struct backup_state *st
 	return disks;
 }
 
-/* A record whose last run is not at the destination is that of another disk. */
+/* Encodes the records of the other disks, which are those whose last run is not at the
+ * destination. */
 static struct slice encode_other_disks(struct arena *arena, const struct backup_survey *survey)
 {
 	struct buf others = buf_in(arena);
@@ -126,7 +127,7 @@ struct error *backup_survey_save(
 
 /* What the records of all destinations say, because a backup may have been moved. */
 struct records {
-	bool have_newest;           /* one names the newest run at this destination */
+	bool have_newest;           /* some record names the newest run at this destination */
 	struct uuid last_begun;     /* in this data centre; nil: no run is recorded */
 	struct backup_state latest; /* the record that names last_begun */
 	uint64_t latest_version;
@@ -204,7 +205,7 @@ static struct error *names_us(
 	return NULL;
 }
 
-/* What was foreign to the installation that wrote the run stays so. */
+/* Marks `run` and the earlier runs as our own, except those that `run` itself lists as foreign. */
 static void adopt_up_to(struct run_list runs, const struct backup_run *run)
 {
 	for (struct run_name *name = runs.items; name != runs.items + runs.count; name++)
@@ -240,8 +241,8 @@ static struct error *adopt_newest(struct op *op, struct backup_store *store, str
 	}
 	TRY(names_us(op, engine, &manifest.run, &is_ours));
 	if (is_ours) {
-		/* The store records each run first, so one that began after the last is a clone's.
-		 */
+		/* This store records each run before it writes it. So a run that began after the
+		 * last recorded one was written by a clone. */
 		if (may_use_latest_record(survey, records) &&
 			uuid_compare(newest->id, records->last_begun) > 0)
 			use_latest_record(survey, records);
@@ -325,8 +326,8 @@ static struct error *find_later_run(struct op *op, struct backup_store *store,
 	TRY(names_us(op, engine, &manifest.run, &is_ours));
 	const bool began_last = uuid_compare(newest->id, records->last_begun) > 0;
 
-	/* A clone has our schedule, so its run may have begun just before one that we could then
-	 * not finish. */
+	/* A clone has the same backup schedule. Its run may have begun just before one of ours,
+	 * which then could not finish. */
 	const bool overlaps =
 		!records->have_newest && uuid_compare(newest->id, survey->state.last_run) > 0;
 	if (!is_ours || !(began_last || overlaps))
@@ -493,7 +494,8 @@ struct error *backup_survey(struct op *op, struct backup_store *store, struct en
 	struct backup_survey survey = {0};
 	uint64_t before;
 	TRY(read_state(op, engine, key, &survey.state, &survey.version));
-	/* A run that begins or ends meanwhile would look foreign, or lost. */
+	/* The listing is repeated until the stored state is the same before and after it. Otherwise
+	 * a run that began or ended meanwhile would look foreign, or lost. */
 	do {
 		before = survey.version;
 		TRY(runs_list(op, store, &survey.runs));

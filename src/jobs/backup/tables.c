@@ -17,9 +17,8 @@
 #define PAUSE_NS (500 * NS_PER_MS)
 #define TRIES 60
 
-/* The tables of BACKUP_WITH_CONTENT, in the order in which mail passes through them. The rows that
- * lead to theirs are written earlier, and read later.
- */
+/* The tables with the policy BACKUP_WITH_CONTENT, in the order in which mail passes through them.
+ * Rows of other tables that refer to these are written earlier, and so are backed up later. */
 static const struct table *const with_mail[] = {
 	&repository_mail_table, &queue_mail_table, &maildrop_message_table};
 
@@ -35,7 +34,7 @@ static struct slice blank_value(struct arena *arena, const struct table *table)
 	return SLICE_NONE;
 }
 
-/* Nil: the row names none. */
+/* Returns the id of the content that the row refers to, or nil. */
 static struct uuid content_of(
 	struct op *op, const struct table *table, const struct engine_row *row)
 {
@@ -49,8 +48,8 @@ static struct uuid content_of(
 	return id;
 }
 
-/* The tables are one step of the task, which an error would make start again. So a read that may
- * succeed later is repeated here. */
+/* Waits, and returns true if a failed read should be repeated. All tables are copied in one step of
+ * the task, which an error would restart from the beginning. */
 static bool tries_again(struct op *op, const struct indexer *indexer, const struct error *err,
 	unsigned *inout_tries)
 {
@@ -71,8 +70,8 @@ static bool tries_again(struct op *op, const struct indexer *indexer, const stru
 		TRY(last_err);                                          \
 	} while (0)
 
-/* `next` is the key to begin at, and is left empty after the last page. A partition of a CAS table
- * is read at once, so that it is one moment. */
+/* Copies one page of a partition. `next` is the key to begin at, and is left empty after the last
+ * page. A partition of a CAS table is read in one scan, so that its rows are consistent. */
 static struct error *copy_page(struct op *op, struct indexer *indexer, const struct table *table,
 	struct slice partition, struct buf *next)
 {
@@ -143,7 +142,8 @@ static struct error *copy_table(struct op *op, struct indexer *indexer, const st
 	return err ? op_wrap(op, err, "copy the table %s", table->name) : indexer_cut(op, indexer);
 }
 
-/* The rest of the store's record describes only the store that has it. */
+/* Copies the list of released stores. The rest of the store's record is left out, because it
+ * applies only to this store and not to a restored one. */
 static struct error *copy_released_stores(struct op *op, struct indexer *indexer)
 {
 	const struct slice partition =

@@ -61,7 +61,8 @@ static struct slice foreign_ids(struct arena *arena, struct run_list runs)
 	return buf_as_slice(&ids);
 }
 
-/* A destination that refuses the first object fails the run, so that nobody waits for it. */
+/* Writes the plan, which is a run's first object. If the destination refuses it, the run fails at
+ * once instead of being retried. */
 static struct error *write_plan(struct op *op, struct backup_store *store, struct engine *engine,
 	const struct backup_request *request, const struct backup_survey *survey, uint32_t number)
 {
@@ -223,8 +224,8 @@ static struct error *add_base_weights(struct op *op, struct joining *joining)
 			base.packs[i].read_us = MAX_OF(base.packs[i].read_us, verdict.at_us);
 		add_weight(joining, &base.packs[i]);
 	}
-	/* A node of an earlier release reads none. What has been read is sound at its present size.
-	 */
+	/* The packs that this run has read are intact at their present size. Below feature level 3
+	 * that is not recorded, because a node of an earlier release reads no packs. */
 	struct reader ids = reader_of(
 		features_allow(FEATURE_LEVEL_3) ? joining->run.packs_to_read : SLICE_NONE);
 	for (uint64_t id = reader_u64(&ids); !ids.failed; id = reader_u64(&ids)) {
@@ -323,7 +324,7 @@ struct error *backup_run_extend_locks(struct op *op, struct backup_store *store,
 		struct error *err = backup_store_lock(op, store, name);
 		if (!err && pack->has_copy)
 			err = backup_store_lock(op, store, backup_copy_name(&op->arena, name));
-		/* A pack that has gone is replaced, and must not leave the others unlocked. */
+		/* A missing pack must not leave the others unlocked. A backup run replaces it. */
 		TRY(op_release(op, mark, backup_error_is_damage(err) ? NULL : err));
 		TRY(backup_keep_pace(op, source, 1));
 	}

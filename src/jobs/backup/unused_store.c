@@ -54,7 +54,8 @@ static struct error *skip_row(struct op *op, void *context, const struct mutatio
 	return NULL;
 }
 
-/* Mail from anywhere else has a Received field after Delivered-To. */
+/* Is this a notice that the server itself wrote? Any other mail has a Received field after
+ * Delivered-To. */
 static bool is_own_notice(struct slice start)
 {
 	struct slice line;

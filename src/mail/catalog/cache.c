@@ -110,7 +110,8 @@ void catalog_close(struct catalog **pointer)
 	}
 }
 
-/* If the catalog is not loaded afterwards, the caller must try again. */
+/* Loads the catalog or brings it up to date. If it is not loaded afterwards, the caller must try
+ * again. */
 static struct error *update(struct op *op, struct catalog *catalog, struct acl_user reader)
 {
 	const struct catalog_contents *contents = &catalog->contents;

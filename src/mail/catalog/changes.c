@@ -23,7 +23,7 @@ struct subject {
 	bool exists[MOMENTS];
 	bool is_changed;
 	bool is_affected;          /* a thread or folder with a changed message */
-	uint64_t created, deleted; /* of a folder; 0: before the window, and never */
+	uint64_t created, deleted; /* a folder's MODSEQs; 0: before the window, or not deleted */
 };
 
 struct copy_history {
@@ -31,10 +31,10 @@ struct copy_history {
 	uint32_t uid;
 	struct message_id message;
 	struct uuid thread;
-	uint64_t added, removed;        /* 0: before the window, and never */
-	bool has_new_flags;             /* in the window */
-	bool is_marked, is_mark_known;  /* \Deleted, after the last item */
-	bool is_toggled_after[MOMENTS]; /* an odd number of times */
+	uint64_t added, removed; /* MODSEQs; added is 0 if before the window, removed if never */
+	bool has_new_flags;      /* in the window */
+	bool is_marked, is_mark_known;  /* whether \Deleted is set after the last log item */
+	bool is_toggled_after[MOMENTS]; /* \Deleted changed an odd number of times since */
 };
 
 struct reading {
@@ -109,8 +109,8 @@ static void take_flags(struct reading *r, const struct log_item *item, uint64_t 
 	}
 }
 
-/* The source of a move has no flags in the log. Its targets precede it in the same order, and
- * `target_marks` has a byte for each. */
+/* The log has no flags for the source of a move. The move's targets precede it in the same order,
+ * and `target_marks` has a byte for each that says whether it has \Deleted. */
 static void take_expunge(
 	struct reading *r, const struct log_item *item, uint64_t modseq, struct slice target_marks)
 {
@@ -220,7 +220,8 @@ static void take_current(struct reading *r, const struct catalog_copy *copy)
 	history->is_marked = copy->flags & FLAG_DELETED;
 }
 
-/* The messages of a deleted folder go with it, whenever they are expunged. */
+/* The messages of a deleted folder count as removed when the folder was deleted, even if they are
+ * expunged later. */
 static void take_deleted_folders(struct reading *r)
 {
 	struct hash_cursor cursor = {0};
@@ -236,7 +237,8 @@ static void take_deleted_folders(struct reading *r)
 	}
 }
 
-/* Whether a message or a thread exists depends on copies that the log does not mention. */
+/* Adds the other copies of the changed messages and threads. Whether those exist also depends on
+ * copies that the log does not mention. */
 static void take_related_copies(struct reading *r)
 {
 	for (size_t i = 0, count = r->copies.count; i < count && r->is_known; i++) {
@@ -247,7 +249,7 @@ static void take_related_copies(struct reading *r)
 			folder ? contents_copy(folder, history->uid) : NULL;
 		if (copy)
 			take_current(r, copy);
-		/* Otherwise its row is lost. */
+		/* If neither the log nor the catalog names the message, its row is lost. */
 		r->is_known &= !ID_IS_NIL(history->message);
 		if (hash_map_find(&r->threads, uuid_as_slice(&history->thread)))
 			continue;

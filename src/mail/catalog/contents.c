@@ -170,7 +170,8 @@ struct error *contents_set_folders(
 		struct catalog_folder *folder = c->folders.slots[i];
 		if (!folder || table_find(&listed, folder->id.uuid))
 			continue;
-		/* It has been deleted and emptied. The log tells when. */
+		/* The head no longer lists the folder, so it was deleted and emptied. The log
+		 * supplies the real MODSEQ of the deletion. */
 		set_deleted(c, folder, 1);
 		folder->slots = (struct keyword_names){0};
 	}

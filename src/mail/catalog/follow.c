@@ -33,7 +33,8 @@ static void apply_flags(struct catalog_contents *contents, const struct catalog_
 	}
 }
 
-/* It gives up if a message has changed its thread, which only loading can follow. */
+/* Applies one log entry to the catalog. If a message has changed its thread, this clears
+ * `is_whole`, because the catalog must then be loaded again. */
 static struct error *apply_entry(
 	struct op *op, struct catalog_log_walk *walk, const struct log_row *row)
 {

@@ -26,7 +26,8 @@ struct head_reading {
 	struct catalog_head *out;
 };
 
-/* Another user's state is made of that user's folders alone, so it shows no other activity. */
+/* Adds a folder to the reader's state if it is shared with the reader. That state covers only the
+ * shared folders, so it reveals no other activity of the owner. */
 static struct error *take_if_shared(struct op *op, const struct head_reading *r,
 	const struct head_mailbox *mailbox, bool *ret_is_shared)
 {
@@ -150,7 +151,8 @@ static struct error *load_folders(struct op *op, struct loading *loading, size_t
 			err = parallel_each(op, count, load_folder, loading);
 		parallel_loads--;
 
-		/* Reading in turn copes with damage, a removed folder and missing replicas. */
+		/* After most errors the folders are read again one by one, which copes with damage,
+		 * a removed folder and missing replicas. */
 		if (err ? error_is_outage(err) && !engine_may_read_relaxed(op, err) : is_parallel)
 			return err;
 	}

@@ -110,7 +110,7 @@ static struct error *check_mailbox_gone(struct op *op, const struct head *head, 
 	return NULL;
 }
 
-/* Such an account waits for the operator, and must not hold up the walk. */
+/* Is the account damaged? It must then wait for the operator, and must not hold up the walk. */
 static bool needs_repair(struct audit *a, struct account_id account, const struct error *err)
 {
 	return err && (err->kind == ERR_CORRUPT || commit_has_gone_back(a->store->commit, account));
@@ -323,7 +323,8 @@ static struct error *find_all_owned(struct op *op, struct audit *a, struct hash_
 		struct account_id account = {a->orphans[i].account};
 		if (uuid_is_nil(account.uuid) || hash_map_put(&asked, ID_SLICE(account), a))
 			continue;
-		/* The search reads the account's whole log. */
+		/* The arena is released after each account, because the search reads its whole
+		 * log. */
 		struct arena_mark mark = arena_mark(&op->arena);
 		err = find_owned(op, a, account, inout_owned);
 		if (!err)
@@ -434,7 +435,7 @@ static struct error *audit_blob(struct op *op, struct audit *a, struct blob_id b
 {
 	struct sharers refs = {0};
 	bool is_live;
-	/* A body that an append may still join is no orphan yet. */
+	/* A deduplicated body is not an orphan while a new message may still share it. */
 	bool is_waiting = blob_may_gain_sharers(blob);
 	TRY(has_location(op, a, ID_SLICE(blob), &is_live));
 	if (!is_live)
@@ -445,7 +446,8 @@ static struct error *audit_blob(struct op *op, struct audit *a, struct blob_id b
 		TRY(has_location(op, a, ID_SLICE(refs.messages[i]), &is_live));
 	if (!is_live && !is_waiting)
 		TRY(is_candidate(op, a, blob, &refs, &is_waiting));
-	/* Nothing resends the hold of a maildrop's message that was delivered during a cut. */
+	/* A maildrop message that was delivered during a network partition may have its hold in
+	 * another data centre only, because holds are not resent. */
 	if (!is_live && !is_waiting && a->store->maildrops)
 		TRY(content_is_held_anywhere(op, a->store->engine, blob, &is_live));
 	if (a->collect_before_us && blob_is_inline(blob))
@@ -505,7 +507,8 @@ static struct error *decide_collection(
 	return NULL;
 }
 
-/* Nothing is collected before everything has been counted. */
+/* Processes one page of orphan collection. The first pass only counts, and the second files
+ * candidates. */
 static struct error *tidy_page(struct op *op, struct audit *a, const struct audit_report *counted,
 	struct audit_position *inout_at, size_t *ret_count)
 {
@@ -536,7 +539,8 @@ static bool is_missed(const struct blob_part *part)
 	return part->err && (part->err->kind == ERR_NOT_FOUND || part->err->kind == ERR_CORRUPT);
 }
 
-/* Held content that is missing here may be in another data centre, or have been released there. */
+/* Is this content held, and really lost? Content that is missing here may be stored in another data
+ * centre, or its hold may have been released there. */
 static struct error *is_held_and_lost(
 	struct op *op, struct audit *a, struct blob_id blob, bool *ret_is)
 {

@@ -16,7 +16,7 @@
 static const struct bucket_list candidate_list = {
 	&blob_candidate_table, DIRTY_SHARDS, CANDIDATE_DAY_PURGED + 1};
 
-/* The first day that had not ended well before `us`. */
+/* Returns the first day that may still get candidates at time `us`. */
 static uint32_t first_open_day(uint64_t us)
 {
 	return (uint32_t)((us - MIN_OF(us, SETTLE_US)) / DAY_US);
@@ -79,7 +79,8 @@ struct error *candidates_retire(
 	struct op *op, struct mail_store *store, uint64_t shards, uint64_t before_us)
 {
 	struct error *err = retire(op, store, shards, before_us);
-	/* While a data centre is cut off the buckets stay, and the next round is soon enough. */
+	/* The buckets cannot be retired while a data centre is unreachable. That is no error,
+	 * because a later round retires them. */
 	if (!err || !mail_store_engine(store)->has_remote_datacenters || !error_is_outage(err))
 		return err;
 	log_info(op, "buckets-kept", FIELD_TEXT("table", blob_candidate_table.name),

@@ -200,8 +200,8 @@ static struct error *lives_by_log(
 	return NULL;
 }
 
-/* Content of no account, such as that of sent mail: does any data centre know it as something else?
- */
+/* Checks content that belongs to no account, such as that of sent mail. Sets *ret_is unless a data
+ * centre has a message row or a reference for it. */
 static struct error *is_unclaimed_everywhere(
 	struct op *op, struct engine *engine, const struct candidate *c, bool *ret_is)
 {
@@ -274,15 +274,16 @@ static const struct candidate *find_sibling(const struct batch *batch, const str
 static struct error *check_unowned(struct op *op, struct mail_store *store, struct candidate *c)
 {
 	bool is_ours, is_message = false;
-	/* An orphan that no row ever named may have turned out to be another installation's. */
+	/* Content that no row has ever named may belong to another installation, so it is removed
+	 * only from a store that is ours alone. */
 	uint64_t deadline_ns = op->deadline_ns;
 	op->deadline_ns = clock_monotonic_ns() + CONTENT_REQUEST_NS;
 	struct error *err = blob_is_exclusive(store->blobs, op, &is_ours);
 	op->deadline_ns = deadline_ns;
 	TRY(err);
 	wait_unless(c, is_ours);
-	/* It was listed before its summary had arrived here. Its account's home decides about it.
-	 */
+	/* The content may have become a candidate before its summary was replicated here. It then
+	 * belongs to an account, whose home decides about it. */
 	if (is_ours && store->engine->has_remote_datacenters)
 		TRY(has_summary(op, store->engine, c->message.uuid, &is_message));
 	if (is_message)
@@ -345,7 +346,8 @@ static struct error *keep_if_alive(struct op *op, struct mail_store *store, stru
 	const struct repair_scope scope = {.pace = is_running, .pace_context = store};
 	struct account_repair_report report = {0};
 	bool is_document = false, lives = false;
-	/* The release of a document may come from a generation whose change was dropped. */
+	/* A document may have been released by a change that a merge of generations has dropped. It
+	 * is then still current. */
 	if (!ID_IS_NIL(c->account))
 		TRY(document_is_current(op, store, c->account, c->blob, &is_document));
 	if (!is_document)
@@ -474,7 +476,8 @@ static struct error *check_authority_again(struct op *op, struct batch *batch, s
 	return NULL;
 }
 
-/* Repeats the checks that cost no request, because the other candidates have taken time. */
+/* Repeats the checks that need no request, because time has passed while the batch's other
+ * candidates were checked. */
 static struct error *check_node_again(struct op *op, struct batch *batch, struct candidate *c)
 {
 	wait_unless(c, sites_are_calm(batch->store->engine) && !download_is_running(c->message));

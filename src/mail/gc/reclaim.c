@@ -28,7 +28,7 @@ struct round {
 	uint64_t before_us;
 	uint64_t mail_before_us; /* for content of an account, which the vault may keep longer */
 	size_t left;
-	size_t deciding_outages[STEPS_MAX], removing_outages[STEPS_MAX]; /* consecutive ones */
+	size_t deciding_outages[STEPS_MAX], removing_outages[STEPS_MAX]; /* consecutive, by step */
 	struct unreadable_accounts unread; /* their other candidates are deferred without a read */
 	struct op *errors;                 /* holds `first` */
 	struct error *first;               /* the error of the first deferred candidate */
@@ -73,7 +73,8 @@ static struct error *step_alone(struct op *op, struct round *round, const struct
 	return go_on(op, round);
 }
 
-/* A request to stop waits for a removal that has begun, unless the removal fails. */
+/* Runs one step for the batch. A request to stop does not interrupt a removal that has begun,
+ * unless the removal fails. */
 static struct error *run_step(struct op *op, struct round *round, const struct step *step,
 	bool is_deciding, size_t *inout_outages)
 {
@@ -84,7 +85,8 @@ static struct error *run_step(struct op *op, struct round *round, const struct s
 		if (round->batch.items[i].state & step->states)
 			list[count++] = &round->batch.items[i];
 	if (step->many && count > 1) {
-		/* The error shows again for the candidate that has caused it. */
+		/* An error is ignored here. The step is then repeated for each candidate alone,
+		 * which shows the one that caused it. */
 		const bool is_done = !step->many(op, &round->batch, list, count);
 		arena_release(&op->arena, mark);
 		if (is_done) {
@@ -120,7 +122,7 @@ static struct error *finish_batch(struct op *op, struct round *round)
 static bool is_too_young(const struct engine *engine, const struct candidate *c)
 {
 	uint64_t age_ms = mail_settings.purge_after_ms;
-	/* Another node may still be sending it. */
+	/* Another node may still be sending the message to a client. */
 	if (engine->is_shared && age_ms && c->version + age_ms * 1000 > clock_realtime_us())
 		return true;
 	if (!ID_EQUAL(c->message, c->blob))
@@ -181,8 +183,9 @@ static struct error *reclaim_page(
 	return NULL;
 }
 
-/* The days in between hold the vault, and are too many to read in every round. Other content that
- * is still in them goes when the vault's retention has passed. */
+/* Should this round read the bucket? The days between the vault's retention and the grace period
+ * are skipped: they mostly hold mail in the vault, and are too many to read in every round. Other
+ * content in them is collected once the retention has passed. */
 static bool is_bucket_due(const struct round *round, struct bucket_id id)
 {
 	if (round->request->is_for_purged)
@@ -204,7 +207,8 @@ static struct error *reclaim_all(struct op *op, struct round *round)
 		const bool is_wanted = (shards >> ids[i].shard & 1) && is_bucket_due(round, ids[i]);
 		while (is_wanted && !cursor.is_at_end)
 			TRY(op_release(op, mark, reclaim_page(op, round, ids[i], &cursor)));
-		/* A batch may span the shards of one day, but a message may be in several days. */
+		/* A batch ends with its day, because a message may be a candidate on several days
+		 * and must not be in one batch twice. */
 		if (i + 1 == count || ids[i + 1].number != ids[i].number)
 			TRY(finish_batch(op, round));
 	}

@@ -71,7 +71,8 @@ static struct error *keep_if_reference_is_lost(
 	for (size_t i = 0; i < references.count; i++) {
 		const struct candidate *c = sharers[i * asked / references.count];
 		struct engine_read summary = read_of_summary(arena, c->message.uuid);
-		/* Only now, because another collector deletes the summary first. */
+		/* The summary is read after the reference, because a concurrent collector deletes
+		 * the summary first. */
 		if (!reads[i].found)
 			TRY(engine_get_many(batch->store->engine, op, &summary, 1, READ_NORMAL));
 		if (summary.found)
@@ -112,8 +113,9 @@ static void delete_summary(struct mutations *out, const struct candidate *c, uin
 		key_kind_row(out->arena, MESSAGE_SUMMARY), now_us);
 }
 
-/* A message with content of its own rarely has a reference. The embedded store reads a row for
- * less than a tombstone costs, and no write surfaces there later. A damaged row is deleted too. */
+/* Adds deletes of the message's references. A message that shares no content rarely has any, so the
+ * embedded store deletes only those that exist or are damaged. There a read is cheaper than a
+ * tombstone, and no delayed write can appear later. */
 static struct error *delete_references(struct op *op, struct engine *engine,
 	const struct candidate *c, uint64_t now_us, struct mutations *out)
 {
@@ -142,7 +144,8 @@ static struct error *delete_messages(
 {
 	struct arena *arena = &op->arena;
 	struct mutations first, rest;
-	/* Before any doubt is recorded, so that tidy's candidate for the same blob leaves it. */
+	/* This version is taken before sharers_doubt() writes a reference. So the protective
+	 * reference survives the deletes for a candidate that tidy filed for the same blob. */
 	const uint64_t now_us = clock_realtime_us();
 	TRY(keep_if_reference_is_lost(op, batch, list, count));
 	mutations_init(&first, arena);
@@ -153,7 +156,8 @@ static struct error *delete_messages(
 		 * crash would conclude that the reference was lost. */
 		delete_summary(is_sharer(c) ? &first : &rest, c, now_us);
 		TRY(delete_references(op, batch->store->engine, c, now_us, &rest));
-		/* A release that was made in a cut has not reached every data centre. */
+		/* The hold is deleted again, because a release during a network partition has not
+		 * reached every data centre. */
 		if (!c->has_deletion && batch->store->engine->has_remote_datacenters)
 			mutations_delete(&rest, &message_table, key_id(arena, c->message.uuid),
 				key_kind_row(arena, MESSAGE_HOLD), now_us);
@@ -179,7 +183,8 @@ static struct error *remove_own_parts(
 	return remove_in_time(op, batch->store, parts, part_count);
 }
 
-/* Invariant 9: a blob is referenced while the message with the same id has a summary, */
+/* Checks the first half of invariant 9: a blob is still in use while the message with the same id
+ * has a summary. */
 static struct error *find_summaries(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
 {
@@ -192,7 +197,7 @@ static struct error *find_summaries(
 	return NULL;
 }
 
-/* or while any sharer is recorded. */
+/* Checks the second half of invariant 9: a blob is still in use while any sharer is recorded. */
 static struct error *find_references(struct op *op, struct batch *batch, struct candidate *c)
 {
 	struct engine *engine = batch->store->engine;
@@ -239,7 +244,8 @@ static struct error *remove_blobs(
 	size_t blob_count = 0;
 	for (size_t i = 0; i < count; i++) {
 		bool is_wanted = list[i]->was_last;
-		/* The last sharers of a blob may be in one batch. */
+		/* Each blob is listed once, although several of its last sharers may be in the
+		 * batch. */
 		for (size_t j = 0; j < blob_count && is_wanted; j++)
 			is_wanted = !ID_EQUAL(blobs[j], list[i]->blob);
 		if (is_wanted)
@@ -251,7 +257,8 @@ static struct error *remove_blobs(
 	return NULL;
 }
 
-/* The rows of a later deletion have a higher version, and stay. */
+/* Returns the version for deleting the deletion record and the vault row. The rows of a later
+ * deletion have a higher version, so they survive. */
 static uint64_t forgetting_version(const struct candidate *c)
 {
 	return c->state == CANDIDATE_OPEN ? rows_version_above(c->gone_version) : c->version;
@@ -304,8 +311,9 @@ static struct error *forget_deletions(
 		struct slice latest = key_vault(arena, c->account, c->gone.modseq);
 		mutations_delete(&rows, &message_table, key_id(arena, c->message.uuid),
 			key_kind_row(arena, MESSAGE_DELETION), version);
-		/* A purge is before its time, so the entries before it must stay. So must those
-		 * before a deletion whose MODSEQ is not its time. */
+		/* Deleting a partition also removes the older vault entries. That is wrong for a
+		 * purge, which comes before the retention has passed, and for a deletion whose
+		 * MODSEQ is not its time. */
 		if (batch->store->engine->drops_partitions && !c->is_purged &&
 			c->arose_us == c->version)
 			expired[expired_count++] = list[i];

@@ -33,7 +33,7 @@ struct folder {
 
 struct head_copy {
 	struct epoch epoch;
-	struct account_static state; /* its numbers only */
+	struct account_static state; /* only its numeric members are valid */
 	struct engine_rows rows;
 	struct folder *folders;
 	size_t folder_count;
@@ -53,7 +53,7 @@ struct reading {
 	struct account_image *image;
 	struct head_copy head;
 	bool is_on_hold;
-	bool has_earlier_rows; /* from the sink, in place of unreadable ones */
+	bool has_earlier_rows; /* the sink has supplied older rows in place of unreadable ones */
 	const char *home;      /* for op->via */
 	const struct image_sink *sink;
 	struct row_spool projections, vault;
@@ -97,7 +97,7 @@ struct scanning {
 	struct row_spool *spool;
 	const struct table *table;
 	struct slice partition;
-	uint32_t last_uid; /* of message rows: how far the scan has come */
+	uint32_t last_uid; /* the last UID that a scan of message rows has reached */
 };
 
 static bool is_damage(const struct error *err)
@@ -111,7 +111,8 @@ static uint32_t uid_of(struct slice key)
 	return reader_u32(&reader);
 }
 
-/* The counts of the head reveal a damaged message row; the other rows can be made again. */
+/* Damaged rows are left out, except in the vault. The head's counters reveal a missing message row,
+ * and the other rows can be rebuilt. */
 static struct error *spool_page(struct op *op, void *context, struct engine_rows found)
 {
 	struct scanning *s = context;
@@ -246,7 +247,7 @@ static struct changed_row *changes_of(struct reading *r, struct mutation row)
 	return r->changed.count ? hash_map_find(&r->changed, row_name(&r->op->arena, row)) : NULL;
 }
 
-/* Brings the row to the moment of the head. */
+/* Applies the log's changes to the row, so that it is as new as the head. */
 static struct error *overlay(struct reading *r, struct mutation *row)
 {
 	struct changed_row *changed = changes_of(r, *row);
@@ -386,7 +387,8 @@ static void add_deletion(struct reading *r, const struct engine_read *read, stru
 			uuid_text(&r->op->arena, id));
 		return;
 	}
-	/* The image may not have the message that it was restored as. */
+	/* A message that was restored after the head was read counts as still deleted, because the
+	 * image may lack the restored copy. */
 	if (gone.state == GONE_RESTORED && row.version > r->head.state.modseq) {
 		gone.state = GONE_KEPT;
 		row.value = row_encode_in(&r->op->arena, &message_deletion_row, &gone);
@@ -565,7 +567,7 @@ static struct error *read_image(struct reading *r)
 	TRY(check_homes(r));
 	struct error *err = account_is_on_hold(op, r->store, r->account, &r->is_on_hold);
 	if (is_damage(err))
-		r->is_on_hold = true; /* which keeps more */
+		r->is_on_hold = true; /* the safe assumption, which keeps more mail */
 	else
 		TRY(err);
 

@@ -13,7 +13,7 @@ void row_spool_done(struct row_spool *spool)
 		close(spool->fd);
 }
 
-/* What cannot be written stays in memory. */
+/* Moves the buffered rows to the scratch file. If that fails, they stay in memory. */
 static void move_to_file(struct op *op, struct row_spool *spool)
 {
 	const size_t length = spool->memory.len;

@@ -17,15 +17,15 @@
 #include "storage/schema/homes.h"
 #include "storage/schema/listing.h"
 
-/* Of one request to an engine that spreads them over its hosts. */
+/* The rows per write, for an engine that spreads them over its hosts. */
 #define WRITE_BATCH 100
-/* Below that of any row that the log tells of. */
+/* A row version below that of any row that is derived from the log. */
 #define LOWEST_VERSION 1
 
 struct folder {
 	struct snapshot_builder map;
 	struct account_mailbox counts;
-	struct uid_set chunks; /* of the map, each + 1 */
+	struct uid_set chunks; /* the numbers of the map's chunks, each plus 1 */
 };
 
 struct image_writer {
@@ -164,7 +164,8 @@ static bool is_live_place(const struct image_writer *writer, struct slice key)
 	return folder && builder_get(&folder->map, reader_u32(&reader), &flags, &keywords);
 }
 
-/* Only the log knows the idempotency keys, and the MODSEQ at which a message came to its folder. */
+/* Derives the rows that only the log can supply: the idempotency keys, and the MODSEQ at which each
+ * message arrived in its folder. */
 static struct error *derive_from_log(struct op *op, const struct image_writer *writer,
 	const struct mutation *row, struct mutations *out)
 {
@@ -238,7 +239,8 @@ static struct error *put_grants(struct op *op, struct account_id owner, struct m
 	return NULL;
 }
 
-/* The counts are those of the rows that have come, so an incomplete image gives a sound account. */
+/* Recomputes a folder's counters from the message rows that were written, so that an incomplete
+ * image still gives a consistent account. */
 static struct error *finish_folder(struct op *op, const struct image_writer *writer,
 	struct mutation *stored, struct account_static *state, struct mutations *out)
 {
@@ -272,8 +274,8 @@ void image_put_dirty_marker(struct op *op, struct account_id account, struct mut
 		row_encode_in(&op->arena, &dirty_row, &(struct dirty){0}), now_us);
 }
 
-/* The account begins its first epoch here. Another account's image may be later, and share a folder
- * with it. */
+/* Resets the state, so that the account begins its first epoch here. `is_given_nothing` is cleared,
+ * because another account's image may be newer and share a folder with this one. */
 static void reset_state(struct sites *sites, struct account_static *state)
 {
 	state->applied = state->mapped = state->modseq;

@@ -28,7 +28,8 @@ static void delete_row(struct mutations *out, struct account_id account, struct 
 		MAX_OF(clock_realtime_us(), uuid_made_at_us(id.uuid) + 1));
 }
 
-/* The entries go first: a row deleted without one would keep its content for ever. */
+/* The entries in maildrop_deleted are written before the message rows are deleted. The content of a
+ * row that was deleted without an entry would never be collected. */
 static struct error *delete_some(struct op *op, struct maildrops *drops, struct account_id account,
 	const struct maildrop_item *items, size_t count)
 {

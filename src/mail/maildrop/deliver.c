@@ -45,7 +45,7 @@ static struct error *store_content(struct op *op, struct maildrops *drops,
 	return NULL;
 }
 
-/* For a message that certainly has no row. */
+/* Releases the content of a message whose row was certainly not written. */
 static void abandon(struct op *op, struct maildrops *drops, struct message_id id)
 {
 	struct error *err = held_content_release(op, drops->store, (struct blob_id){id.uuid});
@@ -62,7 +62,8 @@ static struct error *as_refusal(struct error *err)
 	return err;
 }
 
-/* Lists the content and the rows of a message that was written at the fallback level. */
+/* Adds the content and the rows of a message that was written at the fallback level to the list of
+ * unsent rows, so that the other data centres get them later. */
 static struct error *send_later(struct op *op, struct maildrops *drops, struct message_id id,
 	struct mutations *rows, const struct mutation *message)
 {
@@ -74,7 +75,7 @@ static struct error *send_later(struct op *op, struct maildrops *drops, struct m
 	sites_count_unsent_message(drops->engine->sites);
 	struct error *err =
 		unsent_add(op, drops->engine, UNSENT_MAILDROP, rows->items, rows->count);
-	/* The message row is written. */
+	/* The message row is already written, so a failure here leaves the outcome uncertain. */
 	return error_reclassify(err, ERR_UNCERTAIN);
 }
 

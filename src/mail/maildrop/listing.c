@@ -12,7 +12,7 @@ METRIC_COUNTER(local_listings, "maildrop_local_listings_total",
 #define PAGE 5000
 /* How long one read waits for the other data centres before the listing goes on without them. */
 #define REMOTE_WAIT_NS (2 * NS_PER_S)
-/* So long after its end no delivery adds to a week, even if clocks differ. */
+/* No delivery adds to a week this long after its end, even if clocks differ. */
 #define WEEK_CLOSED_US (US_PER_S * 2 * 86400)
 
 struct lister {

@@ -19,7 +19,7 @@ struct known_usage {
 	uint64_t until_ns;
 };
 
-/* With the lock held, or by the last user. */
+/* The caller must hold the lock, or be the only remaining user of `drops`. */
 void usage_forget_all(struct maildrops *drops)
 {
 	hash_map_free_values(&drops->known, free);

@@ -63,7 +63,8 @@ static struct error *take_row(struct op *op, struct late *late, const struct log
 		has.removals |= item.kind == LOG_EXPUNGE && item.is_deletion;
 		has.copies |= item.kind == LOG_APPEND && item.row.first_uid;
 		has.folders |= item.kind == LOG_MAILBOX || item.kind == LOG_METADATA;
-		/* A changed document, such as the Sieve scripts, has no other item. */
+		/* A change of a document, such as the Sieve scripts, is logged only as an
+		 * annotation row. */
 		has.folders |= item.account_row.key.len &&
 			       AT(item.account_row.key, 0) == ACCOUNT_ANNOTATION;
 		for (size_t i = 0; item.kind == LOG_GRANTS && i < item.grant_count; i++) {

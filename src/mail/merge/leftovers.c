@@ -9,7 +9,8 @@
 #include "mail/model/projections.h"
 #include "mail/store/documents/shelf.h"
 
-/* A repeat finds the work by the message rows, so they go last. */
+/* Writes the rows that are derived from the entry. The message rows come last, because a retry uses
+ * them to find the remaining work. */
 static struct error *write_derived(struct op *op, struct engine *engine, struct account_id account,
 	const struct buf *entry, uint64_t version)
 {

@@ -141,7 +141,8 @@ static struct error *read_position(struct op *op, struct step *step)
 
 /* ---- Choosing messages ---- */
 
-/* A message that this pass has taken from another folder is taken from this one too. */
+/* Drops the messages that an earlier pass has merged. One that this pass has merged from another
+ * folder is kept, so that it appears in both. */
 static struct error *drop_taken(struct op *op, struct step *step)
 {
 	struct arena *arena = &op->arena;
@@ -155,7 +156,7 @@ static struct error *drop_taken(struct op *op, struct step *step)
 	TRY(engine_get_many(step->store->engine, op, reads, step->count, READ_NORMAL));
 	for (size_t i = 0; i < step->count; i++) {
 		struct taken taken = {0};
-		/* A damaged record is none: a duplicate is better than a loss. */
+		/* A damaged record counts as missing, because a duplicate is better than a loss. */
 		bool is_taken = reads[i].found && !reads[i].row.is_damaged;
 		if (is_taken)
 			TRY(row_decode(op, &taken_row, reads[i].row.value, &taken));
@@ -245,7 +246,8 @@ static struct error *plan_messages(
 	for (size_t i = 0; i < step->count; i++) {
 		struct message message = step->messages[i];
 		struct mailbox_message stored;
-		/* This keeps its POP3 UIDL. */
+		/* The first UID and UIDVALIDITY are recorded, so that the message keeps its POP3
+		 * UIDL. */
 		if (!message.first_uid) {
 			message.first_uidvalidity = uidvalidity_at_arrival(history, message.uid);
 			message.first_uid = message.uid;
@@ -283,7 +285,8 @@ static void plan_uid_jumps(struct op *op, struct commit_plan *plan, const struct
 
 		struct account_mailbox *row = plan_change_mailbox(plan, id);
 		kept_raise_uidnext(&op->arena, row, MAX_OF(from->uidnext, from->reserved_uids));
-		/* The jump would hide that bug from a short scenario. */
+		/* The UID jump is skipped for this planted bug, because it would hide the bug from
+		 * a short test. */
 		if (!is_planted(BUG_KEPT_UIDVALIDITY))
 			uidvalidity_skip_lost_uids(&op->arena, row, 0);
 		row->highest_modseq = plan_modseq(plan);
@@ -321,7 +324,8 @@ static struct error *run_step(
 	struct step step = {.store = store, .pass = pass};
 	struct commit_change change = {.plan = plan_step, .context = &step};
 	TRY(read_position(op, &step));
-	/* After the position is read, so that `taken` covers every commit up to it. */
+	/* The log is applied after the position is read, so that `taken` covers every commit up to
+	 * that position. */
 	TRY(commit_apply_now(op, store->commit, pass->target));
 	*ret_is_done = step.next.is_done;
 	pass->seen = step.next.seen;

@@ -21,7 +21,7 @@ struct merge {
 	const struct generation *old;
 	struct source source;
 	bool is_salvage; /* its home has been removed */
-	bool is_settled; /* every data centre was in before the pass began */
+	bool is_settled; /* every data centre was in service before the pass began */
 	struct reconcile_report *report;
 };
 
@@ -49,7 +49,8 @@ static struct error *report_merge(struct op *op, const struct merge *m, const st
 {
 	struct dropped dropped = {0};
 	uint64_t counted = m->source.state.used_count;
-	/* After a salvage, rows are missing because they have been deleted. */
+	/* Missing rows do not count as unreadable after a salvage, because the salvage has deleted
+	 * them. */
 	bool has_all_rows = !m->is_salvage && m->old->stage < STAGE_SALVAGED;
 	uint64_t unreadable = has_all_rows ? counted - MIN_OF(pass->seen, counted) : 0;
 	if (!m->old->is_reported)
@@ -99,11 +100,13 @@ static struct error *merge_and_delete(struct op *op, struct merge *m, bool has_s
 {
 	static const struct home_stage nothing;
 	enum generation_stage merged = m->is_salvage ? STAGE_SALVAGED : STAGE_MERGED;
-	/* A takeover that never opened has only what it took from the live generation. */
+	/* A generation whose takeover never finished needs no pass, because it has only what it
+	 * copied from the live generation. */
 	bool needs_pass = has_source && m->old->stage < merged && m->old < m->homes->live;
 	if (needs_pass)
 		TRY(merge_messages(op, m));
-	/* Until a returned data centre is repaired, the old generation is all that it has. */
+	/* The old generation is not deleted yet. Until a returned data centre is repaired, it has
+	 * no other copy of the account. */
 	if (!m->is_settled) {
 		m->report->is_waiting = true;
 		return NULL;
@@ -129,7 +132,8 @@ static struct error *close_generation(struct op *op, struct merge *m)
 {
 	struct commit *commit = m->store->commit;
 	struct commit_change change = {.plan = plan_closing};
-	/* A node that finds the generation closed must find the live one. */
+	/* The homes are sent again first, so that a node that finds this generation closed also
+	 * finds the live one. */
 	TRY(homes_resend(op, m->store->engine, m->account, m->homes));
 	TRY(source_read(op, m->store, &m->source));
 	if (!m->source.state.is_closed)
@@ -218,7 +222,8 @@ struct error *account_reconcile(struct op *op, struct mail_store *store, struct 
 	TRY(merge_all(op, store, account, &homes, ret_report));
 	if (is_at_home || needs_takeover)
 		return commit_apply_now(op, store->commit, account);
-	/* Its home is being drained. The next order has this looked at again. */
+	/* The account's home is being drained. If it cannot move yet, it is examined again after
+	 * the next order about a data centre. */
 	ret_report->is_waiting |= !sites_are_settled(sites);
 	ret_report->was_moved = !ret_report->is_waiting;
 	return ret_report->was_moved ? account_move(op, store, account, heir) : NULL;

@@ -13,7 +13,7 @@ struct salvage {
 	struct mail_store *store;
 	struct account_static state;
 	struct hash_map folders; /* id -> struct account_mailbox */
-	struct mutations rows;   /* the result, but for the static row and the folders */
+	struct mutations rows;   /* the result, without the static row and the folders */
 };
 
 static struct error *read_replica(struct op *op, struct engine *engine, struct account_id account,
@@ -65,7 +65,8 @@ static void take_settings(struct salvage *s, const struct engine_rows *rows)
 	}
 }
 
-/* The folder's row may be older than the log, or missing. */
+/* Updates the folders from the appends in one log row, because a folder's own row may be older than
+ * the log, or missing. */
 static struct error *cover_appends(struct salvage *s, const struct log_row *row)
 {
 	struct arena *arena = &s->op->arena;
@@ -118,11 +119,12 @@ static struct error *take_log(
 	}
 	for (; next < log->count; next++)
 		TRY(take_log_row(s, log->rows[next]));
-	/* A head ends with a log row. */
+	/* An empty row is added, because a head must end with a log row. */
 	return take_log_row(s, (struct log_row){.modseq = s->state.modseq + 1});
 }
 
-/* An earlier release wrote message rows whose log row may never have arrived. */
+/* Raises the folder's UIDNEXT above its stored message rows. An earlier release wrote message rows
+ * whose log row may never have arrived here. */
 static struct error *cover_rows(struct salvage *s, struct slice id, struct account_mailbox *folder)
 {
 	struct mailbox_id mailbox;
@@ -182,7 +184,7 @@ static void ensure_inbox(struct salvage *s, struct account_id generation)
 	hash_map_put(&s->folders, ID_SLICE(id), inbox);
 }
 
-/* `inout_rows`: the copy, or nothing. */
+/* On entry, `inout_rows` has the rows of the account's head copy, or is empty if there is none. */
 static struct error *salvage_rows(struct salvage *s, struct account_id account, struct epoch epoch,
 	struct engine_rows *inout_rows)
 {
@@ -196,7 +198,7 @@ static struct error *salvage_rows(struct salvage *s, struct account_id account, 
 	TRY(state_of(s->op, &replica, &replicated));
 	bool is_replica_newer = replicated.modseq > copied.modseq;
 	s->state = is_replica_newer ? replicated : copied;
-	/* Any projection may be missing here, so the whole log is laid over them. */
+	/* Any projection may be missing here, so the whole log is treated as unapplied. */
 	s->state.modseq = s->state.applied = s->state.trimmed = 0;
 	s->state.moved_to = 0;
 	TRY(take_folders(s, inout_rows));

@@ -44,7 +44,8 @@ static void plan_folder(struct op *op, struct commit_plan *plan, struct buf *ent
 	struct mailbox_id id, const struct account_mailbox *from)
 {
 	struct mailbox_id other;
-	/* Salvaged rows can be of different ages, and so share a name. */
+	/* A folder is skipped if its name is taken. Salvaged rows can be of different ages, so two
+	 * may have the same name. */
 	if (plan_find_path(plan, from->path, &other))
 		return;
 	uint32_t uidvalidity =
@@ -82,7 +83,8 @@ static struct error *plan_generation(struct op *op, struct commit_plan *plan, vo
 	for (size_t i = 0; i < t->metadata.count; i++) {
 		const struct metadata_entry *one = &t->metadata.items[i];
 		struct mailbox_id own = successor_folder(id, one->mailbox);
-		/* Others are of the account itself, or of folders that it does not own. */
+		/* An entry of the account itself, or of a folder that it does not own, keeps its
+		 * mailbox id. */
 		plan_annotate(
 			plan, plan_mailbox(plan, own) ? own : one->mailbox, one->name, one->value);
 	}

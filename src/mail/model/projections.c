@@ -144,7 +144,8 @@ static void derive_append(struct op *op, struct account_id account, const struct
 				     .value = row_encode_in(arena, &message_location_row, &place)});
 }
 
-/* `append`: the entry's last one, whose result a retry is told; all zero if it has none. */
+/* Derives the idempotency row. `append` is the entry's last append, whose result is reported to a
+ * retry; it is all zero if the entry has none. */
 static void derive_once(struct op *op, struct account_id account, const struct log_item *append,
 	const struct log_row *log, struct row_changes *out)
 {

@@ -21,7 +21,8 @@ static struct error *make_folder(struct op *op, const struct rebuild *r)
 	return err && err->kind == ERR_EXISTS ? NULL : err;
 }
 
-/* It is stored as a new message, like one from the vault. */
+/* Recovers a message without a folder by appending it as a new one, as a restore from the vault
+ * does. */
 static struct error *recover(struct op *op, struct rebuild *r, struct message_id id,
 	const struct message_summary_columns *summary, uint64_t stored_us)
 {
@@ -41,7 +42,7 @@ static struct error *recover(struct op *op, struct rebuild *r, struct message_id
 		return NULL;
 	struct error *err = read_content(op, r->store, id, (struct blob_id){summary->blob_id}, 0,
 		UINT64_MAX, &request.content);
-	/* It is among the missing ones. */
+	/* A message whose content is lost too cannot be recovered. */
 	if (err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_CORRUPT))
 		return NULL;
 	TRY(err);
@@ -84,7 +85,8 @@ static struct error *search_page(struct op *op, struct rebuild *r, uint64_t befo
 	return repair_keep_pace(op, r->pace, *ret_count);
 }
 
-/* Only its summary says whose such a message is, so this reads the summaries of all accounts. */
+/* Recovers the messages that have lost their folder. Only its summary names the account of such a
+ * message, so this reads the summaries of all accounts. */
 static struct error *recover_strays(struct op *op, struct rebuild *r, uint64_t before_us)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
@@ -118,7 +120,7 @@ static struct error *rebuild_mail(struct op *op, struct rebuild *r)
 	if (renewal.outcome != RENEWAL_DONE)
 		return op_fail(op, ERR_CORRUPT, "the rebuilt account cannot be renewed");
 	ADD_FINDING(op, r->report, "every folder has a new UIDVALIDITY");
-	/* Until the maps are right, they must not be used to judge the rows. */
+	/* The maps are repaired first, because the rows are then verified against them. */
 	scope.parts = REPAIR_MAPS;
 	TRY(mail_store_repair_parts(op, r->store, r->account, &scope, &solved));
 	scope.parts = REPAIR_ROWS | REPAIR_MAPS | REPAIR_COUNTS | REPAIR_LOCATIONS | REPAIR_STRAYS |
@@ -128,7 +130,8 @@ static struct error *rebuild_mail(struct op *op, struct rebuild *r)
 	if (r->may_have_strays)
 		TRY(recover_strays(op, r, begun_us));
 
-	/* Commits that are lost leave no trace of the UIDs that they gave out. */
+	/* Lost commits leave no trace of the UIDs that they assigned, so those may have been
+	 * reused. */
 	if (!may_go_back)
 		return NULL;
 	ADD_FINDING(op, r->report, "UIDs may have been reused, so POP3 clients get new UIDLs");
@@ -151,7 +154,8 @@ static struct error *reset_documents(struct op *op, struct rebuild *r)
 	return NULL;
 }
 
-/* Then its clients need not download their mail again. */
+/* Has the account lost only documents, and no mail? Its head then needs no rebuild, and its clients
+ * need not download their mail again. */
 static struct error *has_lost_only_documents(struct op *op, struct rebuild *r, bool *ret_has)
 {
 	struct repair_scope scope = *r->pace;

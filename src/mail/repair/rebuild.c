@@ -20,9 +20,9 @@ struct work {
 	struct engine *engine;
 	struct account_id generation;
 	struct slice partition;
-	struct engine_rows rows; /* of the head, from all replicas together */
+	struct engine_rows rows; /* the head's rows, merged from all replicas */
 	struct account_static state;
-	struct uid_set periods; /* of the date listing, in an arena of its own */
+	struct uid_set periods; /* the date listing's periods, in an arena of their own */
 	struct hash_map paths;  /* of the live folders so far */
 	struct mutations changes;
 	uint64_t modseq; /* the new one */
@@ -30,7 +30,7 @@ struct work {
 
 /* ---- The log ---- */
 
-/* A trim would write the same rows. */
+/* Moves the head's log rows to account_log. It writes the same rows as a trim would. */
 static struct error *save_tail(struct op *op, struct work *w)
 {
 	struct mutations copies;
@@ -101,7 +101,8 @@ static struct error *count_bucket(struct op *op, struct work *w, struct mailbox_
 			    row_decode(op, &mailbox_message_row, row->value, &message)))
 			continue;
 		uint32_t next = reader_u32(&key) + 1;
-		/* A renewal has skipped this UID, because the head was older than the rows. */
+		/* The row's UID lies in a gap that a renewal of UIDVALIDITY skipped, because the
+		 * head was older than the rows. So the gaps are wrong. */
 		if (uid_after_gaps(folder->uid_gaps, next - 1) >= next) {
 			folder->uid_gaps = SLICE_NONE;
 			w->r->may_have_strays = true;
@@ -259,7 +260,8 @@ static struct error *run(struct op *op, struct work *w)
 		return op_fail(op, ERR_CORRUPT,
 			"the account's head is lost; only a backup can restore it");
 	TRY(row_decode(op, &account_static_row, w->rows.rows->value, &w->state));
-	/* Nodes must find it above the lost commits. Ahead of the clock, each of those added 1. */
+	/* The new MODSEQ must be above those of the lost commits. If the account's MODSEQ is ahead
+	 * of the clock, each of them added only 1. */
 	const uint64_t now_us = clock_realtime_us();
 	w->modseq = now_us >= w->state.modseq + 2 ? now_us : w->state.modseq + US_PER_S;
 	TRY(save_tail(op, w));

@@ -26,7 +26,7 @@ static void end_run(struct run_writer *writer)
 	writer->count++;
 }
 
-/* Ascending. */
+/* Offsets must be added in ascending order. */
 static void add_offset(struct run_writer *writer, uint32_t offset)
 {
 	if (offset != writer->end) {

@@ -82,8 +82,9 @@ struct error *remove_map(
 	return engine_write(store->engine, op, gone.items, gone.count, DURABLE);
 }
 
-/* A change that finds nothing to do makes the commit point read the whole head again, so the
- * snapshot is asked first. Where it is damaged, the expunge deals with that. */
+/* Expunges a deleted mailbox unless its snapshot is empty. The snapshot is checked first, because a
+ * commit that finds nothing to do reloads the whole head. A damaged snapshot is left to the
+ * expunge. */
 static struct error *expunge_if_any(struct op *op, struct driving *d, struct mailbox_id mailbox)
 {
 	struct snapshot *snapshot;
@@ -127,7 +128,8 @@ static struct error *empty_removed(struct op *op, struct driving *d, struct remo
 
 /* ---- All intents of an account ---- */
 
-/* Another data centre's node may have left them, so a node outside the home drives them too. */
+/* Copies the head's open intents. A node outside the account's home runs them too, because a node
+ * in its own data centre may have left them. */
 static struct error *copy_intents(struct op *op, const struct head *head, void *context)
 {
 	struct driving *d = context;
@@ -169,8 +171,8 @@ static struct error *drive_intent(
 	return op_fail(op, ERR_CORRUPT, "an intent of unknown kind %u", intent->kind);
 }
 
-/* Keeps the error that says most about what is left to do, and reports the other. What is not found
- * any more is finished. */
+/* Keeps the first error that leaves work to do, and reports the others. ERR_NOT_FOUND has the
+ * lowest priority, because it means that the intent is finished. */
 static void note_result(struct op *op, struct driving *d, struct error *err)
 {
 	struct error *other = err;
@@ -192,7 +194,8 @@ struct error *drive_intents(struct op *op, struct mail_store *store, struct acco
 	USE_DISK_RESERVE(op);
 	struct driving d = {.store = store, .account = account};
 	TRY(commit_read(op, store->commit, account, copy_intents, &d));
-	/* Each snapshot would otherwise read the log back to the map. */
+	/* With many intents the map is written early. Otherwise each snapshot would read all the
+	 * log since the last map. */
 	if (d.count >= BATCH_LIMIT(FORGET_BATCH))
 		commit_hurry_map(store->commit, account);
 	/* From a random start, so that intents that keep failing do not block the same others. */
@@ -215,6 +218,6 @@ struct error *finish_intents(struct op *op, void *store, struct account_id accou
 {
 	struct error *err = drive_intents(op, store, account);
 	report_step(op, "intents", err);
-	/* What is not found any more is finished. */
+	/* ERR_NOT_FOUND means that nothing is left to do. */
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }

@@ -386,7 +386,9 @@ struct error *mailbox_snapshot(struct op *op, struct mail_store *store, struct a
 	return NULL;
 }
 
-/* A small mailbox has one short chunk. A build that needs the stored log would read it in turn. */
+/* Should this mailbox's map be read in a batch? Only if it is small, and so has one short chunk,
+ * and if its snapshot needs no rows from the stored log, which would be read one mailbox at a
+ * time. */
 static bool gains_from_batch(struct mail_store *store, const struct mailbox_numbers *numbers)
 {
 	struct snapshot *cached = find_cached(store, numbers->mailbox);

@@ -120,7 +120,7 @@ void mail_store_stop_work(struct mail_store *store)
 		report_step(&op, "undo", gc_add_candidates(&op, store->engine, unused));
 }
 
-/* Helpers share the signal, so only one that has raised it clears it. */
+/* All helpers share one health signal, so only a helper that has raised it may clear it. */
 static void record_resolve_result(struct op *op, struct mail_helper *helper, struct error *err)
 {
 	report_step(op, "resolve", err);

@@ -22,7 +22,7 @@ bool actor_matches(const struct actor *actor, struct slice text)
 	for (size_t i = 0; i < ARRAY_SIZE(names); i++)
 		if (slice_equal_nocase(names[i], text))
 			return true;
-	/* The login that used neither an app password nor a token. */
+	/* The word "password" matches a login that used neither an app password nor a token. */
 	return !text.len || (actor->kind == ACTOR_USER && !actor->credential.len &&
 				    slice_equal_nocase(text, SLICE("password")));
 }

@@ -129,7 +129,8 @@ static struct error *find_occupant(struct op *op, const struct history *history,
 
 enum way { WAY_FREE, WAY_CIRCULAR, WAY_BLOCKED };
 
-/* Follows the folders that must give up their names first. *ret_first is the last of them. */
+/* Follows the chain of folders that must be renamed before this one can get its name back.
+ * *ret_first is the end of the chain, which must be renamed first. */
 static struct error *find_way(struct op *op, const struct history *history,
 	const struct folder *folder, enum way *ret_way, const struct folder **ret_first)
 {

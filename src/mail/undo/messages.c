@@ -23,7 +23,8 @@ static bool takes_back_flag(const struct history *history, const struct flag_ste
 	return is_selected(history, step->author) && step->folder->is_in_scope;
 }
 
-/* The folder that the copy is to be in, of those on its way that will exist. NULL: it stays. */
+/* Returns the folder that the undo should put the copy in: the earliest of its former folders that
+ * will exist. NULL: the copy stays where it is. */
 static struct folder *wanted_folder(const struct history *history, const struct copy *copy)
 {
 	struct folder *wanted = NULL;
@@ -34,7 +35,7 @@ static struct folder *wanted_folder(const struct history *history, const struct 
 	return wanted == copy->folder && !copy->is_deleted ? NULL : wanted;
 }
 
-/* Is `top` the copy's last change of its flag, and is that flag to be turned over? */
+/* Is `top` the copy's latest change of its flag, and should the undo revert that flag? */
 static bool is_flag_to_undo(
 	const struct history *history, const struct copy *copy, const struct flag_step *top)
 {
@@ -197,7 +198,8 @@ static struct error *restore_from_vault(struct op *op, const struct history *his
 	return NULL;
 }
 
-/* The note tells a later replay which deleted copy the new one stands for. */
+/* Restores a deleted copy. The actor's note in the log tells a later replay which deleted copy the
+ * new one replaces. */
 static struct error *try_to_restore(struct op *op, struct undoing *u, const struct copy *copy,
 	const struct folder *folder, const char **ret_why)
 {
@@ -246,7 +248,7 @@ static struct error *restore_copy(
 /* ---- Groups of copies that one commit can change ---- */
 
 struct group {
-	const struct folder *from, *to; /* of a move; a restored group has only `to` */
+	const struct folder *from, *to; /* a move's folders; restored copies have only `to` */
 	struct slice flag;
 	bool is_set; /* as the flag is now */
 	const struct copy **copies;
@@ -287,7 +289,8 @@ static bool needs_flag_change(
 	return false;
 }
 
-/* Those of the group that no other client has changed since it was formed. */
+/* Returns the UIDs of the group's copies that no other client has changed since the group was
+ * formed. */
 static struct uid_set pending_uids(
 	struct op *op, const struct history *history, const struct group *group)
 {

@@ -12,8 +12,7 @@
 
 struct mailbox_history {
 	struct folder *folder;
-	const struct author
-		*deleted_by; /* the server expunges its messages later, on that behalf */
+	const struct author *deleted_by; /* the later expunges are attributed to this author */
 };
 
 struct replay {
@@ -116,8 +115,8 @@ static void change_rights(
 		grantee->steps = step;
 		return;
 	}
-	/* If no step had these rights, the undo has only taken some away, and others are to come.
-	 */
+	/* If no step began with these rights, the undo has so far only revoked rights, and will
+	 * grant others later. The steps then stay. */
 	for (struct rights_step *step = grantee->steps; step; step = step->below)
 		if (step->before == change->rights) {
 			grantee->steps = step->below;
@@ -231,7 +230,8 @@ static struct place_step *new_place_step(struct replay *r, const struct author *
 	return step;
 }
 
-/* False: no step came from there. */
+/* Pops the copy's location steps, up to and including the one that left `folder`. Returns false if
+ * none did. */
 static bool pop_places(struct copy *copy, const struct folder *folder)
 {
 	bool is_reached = false;
@@ -268,7 +268,8 @@ static void replay_move(struct replay *r, const struct log_item *to, uint32_t fr
 	}
 	if (pop_places(copy, copy->folder))
 		return;
-	/* An undo of a longer period has seen the COPY that made this deletion part of a move. */
+	/* An earlier undo of a longer period saw the COPY that preceded this deletion, and treated
+	 * the two as a move. */
 	struct copy *deleted = find_deleted(
 		hash_map_find(&r->history->families, ID_SLICE(copy->message)), copy->folder, true);
 	if (deleted)
@@ -345,7 +346,8 @@ static struct error *replay_deletion(struct replay *r, const struct log_item *it
 	return NULL;
 }
 
-/* A message is always restored without \Deleted. */
+/* Replays the restore of a deleted copy. A message is always restored without \Deleted, so the
+ * steps for that flag are dropped. */
 static void revive(struct replay *r, struct copy *copy, const struct log_item *to)
 {
 	struct folder *from = copy->folder;
@@ -363,7 +365,8 @@ static void revive(struct replay *r, struct copy *copy, const struct log_item *t
 		copy->places = new_place_step(r, r->author, from, copy->folder, copy->places);
 }
 
-/* An undo of a shorter period has restored the original of what looks like a move here. */
+/* Splits the history of a copy from that of its original. They look like a move here, but an
+ * earlier undo of a shorter period has restored the original. */
 static void separate(struct copy *original)
 {
 	struct place_step **step = &original->replaced_by->places;
@@ -430,7 +433,8 @@ static void replay_flags(struct replay *r, const struct journal_item *item)
 {
 	struct arena *arena = &r->op->arena;
 	const struct keyword_names *slots = &item->fields.slots;
-	/* They are the flags that a restored copy had when it was deleted. */
+	/* A flag change with a note was made by an undo, and only gives a restored copy the flags
+	 * that it had when it was deleted. */
 	if (r->change->actor.note.len)
 		return;
 	for (size_t i = 0; i < item->fields.transition_count; i++) {
@@ -487,7 +491,8 @@ static struct error *require_true_time(
 		"before the clock was wrong");
 }
 
-/* Before a gap, nobody can tell what others have done later. */
+/* Replays one page of the log. Changes before a gap cannot be undone, because the gap may hide
+ * later changes by others. */
 static struct error *replay_page(struct op *op, void *context, const struct log_walk *page)
 {
 	struct history *history = context;

@@ -6,7 +6,8 @@
 
 #define CODE_LENGTH 16
 
-/* *ret_later, if not NULL, has changed the entry after a selected change. */
+/* Returns the rights that the grantee should have after the undo. *ret_later is the author of a
+ * later change that prevents undoing a selected one, or NULL. */
 static unsigned wanted_rights(const struct history *history, const struct folder *folder,
 	const struct grantee *grantee, const struct author **ret_later)
 {

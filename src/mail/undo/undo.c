@@ -71,7 +71,8 @@ static struct error *run(struct op *op, struct undoing *u)
 	TRY(undo_folders(op, u));
 	TRY(undo_revoke_rights(op, u));
 	TRY(undo_messages(op, u));
-	/* Later changes can only shorten the list of grants that the code stands for. */
+	/* The confirmation code still applies here, because later changes can only shorten the list
+	 * of grants that it stands for. */
 	return undo_grant_rights(
 		op, u, code && slice_equal(u->history.request->grant_code, slice_from_cstr(code)));
 }

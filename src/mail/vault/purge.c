@@ -50,7 +50,7 @@ struct purging {
 	struct mutations marked;
 	struct commit_change *logged; /* one for each message and each original */
 	size_t count;
-	size_t originals; /* of restored messages, which are purged with them */
+	size_t originals; /* the originals of restored messages, purged with them */
 	size_t repeated;  /* messages that were marked already */
 };
 
@@ -222,14 +222,15 @@ struct error *vault_purge_many(struct op *op, struct mail_store *store, struct a
 	struct purging purging = purging_of(op, account, count);
 	TRY(add_purges(op, store, &purging, ids, count));
 
-	/* Reading may have taken a while, and the hold must be as recent as for one message. */
+	/* The legal hold is read again now, because reading the messages may have taken a while. */
 	op_require_fresh_reads(op);
 	TRY(refuse_if_held(op, store, account));
 	*ret_purged = purging.count - purging.originals;
 	return purging.count ? commit_purges(op, store, &purging) : NULL;
 }
 
-/* A legal hold does not stop it, because there was none when the intent was committed. */
+/* Finishes a purge from its intent. A legal hold does not stop it, because there was none when the
+ * intent was committed. */
 struct error *vault_finish_purge(struct op *op, struct mail_store *store, struct account_id account,
 	struct uuid intent, struct slice detail)
 {

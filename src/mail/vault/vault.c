@@ -85,7 +85,7 @@ struct error *vault_lacks(struct op *op, struct message_id id)
 		op, ERR_NOT_FOUND, "no message %s in the vault", uuid_text(&op->arena, id.uuid));
 }
 
-/* The hold is read only where it decides. */
+/* The legal hold is read only if the answer depends on it. */
 static struct error *require_in_vault(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, const struct message_rows *rows)
 {
@@ -325,7 +325,8 @@ static void copy_texts(struct arena *arena, struct vault_message *message)
 	message->smtp_envelope = arena_dup(arena, message->smtp_envelope);
 }
 
-/* Reclaim may have begun to remove it. */
+/* Has the entry's retention passed? Garbage collection may then have begun to remove its
+ * message. */
 static bool is_expired(const struct entry *entry)
 {
 	return entry->deleted_us + deleted_mail_kept_ms() * 1000 <= clock_realtime_us();
@@ -527,7 +528,7 @@ struct error *vault_filter_end_now(struct op *op, struct mail_store *store,
 	struct account_static state;
 	TRY(commit_read_state(op, store->commit, account, &state));
 	filter->until_us = MAX_OF(clock_realtime_us(), state.modseq + 1);
-	/* Below that level, no deletion has a time of its own. */
+	/* Below feature level 7, a deletion stores no time apart from its MODSEQ. */
 	if (features_allow(FEATURE_LEVEL_7))
 		filter->until_modseq = filter->until_us;
 	return NULL;
@@ -680,7 +681,7 @@ struct error *vault_request(struct op *op, struct mail_store *store, struct acco
 	return NULL;
 }
 
-/* A backup may have restored it already. */
+/* Looks for a copy of the message that was already restored, for example from a backup. */
 static struct error *find_restored(struct op *op, struct mail_store *store,
 	const struct append_request *request, struct append_result *ret_result)
 {
@@ -711,7 +712,8 @@ struct error *vault_restore(struct op *op, struct mail_store *store, struct acco
 	TRY(vault_request(op, store, account, id, &rows, &request));
 	request.account = target;
 	request.path = path_unreserved(&op->arena, path.len ? path : rows.gone.path);
-	/* Another account gets only a copy of held mail, because it could purge that. */
+	/* Mail on legal hold also stays in the vault if it is restored to another account, because
+	 * that account could purge its copy. */
 	bool stays = false;
 	if (!ID_EQUAL(account, target))
 		TRY(account_is_on_hold(op, store, account, &stays));

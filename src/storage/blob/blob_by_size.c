@@ -27,7 +27,7 @@ static struct error *by_size_put(struct blob_store *store, struct op *op, struct
 static void by_size_read_many(
 	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
 {
-	/* One at a time, so that a damaged row fails only its own part. */
+	/* The parts are read one at a time, so that a damaged row fails only its own part. */
 	for (size_t i = 0; i < count; i++) {
 		blob_read_many(self(store)->rows, op, &parts[i], 1);
 		if (parts[i].err && parts[i].err->kind == ERR_NOT_FOUND)

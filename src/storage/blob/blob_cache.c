@@ -34,7 +34,8 @@ static struct slice part_of(struct slice content, uint64_t offset, uint64_t leng
 	return slice_range(content, from, from + MIN_OF(length, content.len - from));
 }
 
-/* A start is cached under the id with a UUID version that no content has. */
+/* Returns the cache key for the first bytes of a blob. It is the blob's id with a UUID version that
+ * no content has, so it cannot collide with another key. */
 static struct uuid start_key(struct blob_id id)
 {
 	id.uuid.bytes[6] ^= 0x40;

@@ -40,7 +40,7 @@ static void add_rows(struct op *op, struct blob_id id, struct slice content, str
 	struct blob_info info = {.size = content.len, .sha256 = sha256};
 	if (features_allow(FEATURE_LEVEL_6))
 		info.xxh3 = XXH3_64bits(content.ptr, content.len);
-	/* Content that is read in blocks is stored in blocks. */
+	/* Large content is read in blocks, so its chunks get the size of a block. */
 	if (content.len >= BLOB_BLOCKS_FROM && features_allow(FEATURE_LEVEL_3))
 		info.chunk_bytes = BLOB_BLOCK;
 	for (size_t from = 0; from < content.len; from += chunk_size(&info)) {
@@ -89,8 +89,8 @@ static struct engine_read read_of(struct op *op, struct blob_id id, struct slice
 		.table = &blob_table, .partition = key_id(&op->arena, id.uuid), .key = key};
 }
 
-/* A relaxed read that finds a row is right, since content never changes. That there is none is
- * believed only of a read that sees all. */
+/* Content never changes, so a row that a relaxed read finds is correct. A relaxed read may miss a
+ * row, so its absence is confirmed by a normal read. */
 static struct error *confirm_absence(struct op *op, struct engine *engine, struct engine_read *read)
 {
 	return read->found ? NULL
@@ -111,7 +111,7 @@ static struct error *take_chunk(struct op *op, struct engine *engine, struct blo
 	return NULL;
 }
 
-/* Appends what one request brings of the bytes from `at` to `to`. */
+/* Appends the bytes from `at` towards `to`, as many as one request to the engine can fetch. */
 static struct error *add_chunks(struct op *op, struct engine *engine, struct blob_id id,
 	size_t size, uint64_t at, uint64_t to, struct buf *out)
 {
@@ -160,7 +160,8 @@ static bool needs_first_chunk(const struct blob_part *part)
 	return !part->offset && part->length;
 }
 
-/* `reads`: the info row, and then the first chunk if the part needs it. */
+/* Completes the read of one part. `reads` has the info row, followed by the first chunk if the part
+ * needs it. */
 static struct error *finish_read(
 	struct op *op, struct engine *engine, struct engine_read *reads, struct blob_part *part)
 {
@@ -195,7 +196,8 @@ static struct error *finish_read(
 	return NULL;
 }
 
-/* Any number of small contents take one request. */
+/* Reads the info rows and first chunks of all parts together, so that any number of small blobs
+ * take one request. */
 static void engine_blob_read_many(
 	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
 {
@@ -214,9 +216,10 @@ static void engine_blob_read_many(
 	}
 }
 
-/* Does not rely on the info row, which an uncertain put may not have written. 0 if there is no
- * chunk, because an uncertain put may also have left rows that no read sees yet. The scan leaves
- * out chunk 0, which is always deleted, because it would read the whole of most mail. */
+/* Finds the number of a blob's last chunk by a scan, because an uncertain put may not have written
+ * the info row. The result is 0 if the scan finds nothing. Chunk 0 is always deleted, because an
+ * uncertain put may have left rows that no read sees yet. The scan skips it, since it holds the
+ * whole of most messages. */
 static struct error *find_last_chunk(
 	struct op *op, struct engine *engine, struct slice partition, uint32_t *ret_last)
 {

@@ -52,22 +52,26 @@ static void read_original(struct blob_store *fallback, struct op *op, struct blo
 		*part = original;
 }
 
-/* An outage does not lead to the fallback, where it would look like lost mail. */
+/* The fallback store is not read during an outage of the primary one. It would answer "not found",
+ * which would look like lost mail. */
 static void fallback_read_many(
 	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
 {
 	blob_read_many(store->below, op, parts, count);
-	/* A check must still report the damage, because the fallback will be removed. */
+	/* A read that bypasses the cache is a verification. It must report the damage, because the
+	 * fallback store will be removed later. */
 	for (size_t i = 0; i < count && !op->bypasses_cache; i++)
 		if (parts[i].err && parts[i].err->kind == ERR_CORRUPT)
 			read_original(self(store)->fallback, op, &parts[i]);
 
 	read_missing(self(store)->fallback, op, parts, count);
-	/* The content may have moved between those two reads. */
+	/* The primary store is read again, because the content may have moved there between the two
+	 * reads. */
 	read_missing(store->below, op, parts, count);
 }
 
-/* The fallback goes first, so that the move cannot copy removed content back unnoticed. */
+/* Content is removed from the fallback store first. Otherwise a running move between the stores
+ * could copy it back to the primary one unnoticed. */
 static struct error *fallback_remove_many(
 	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
 {

@@ -29,8 +29,8 @@ HEALTH_SIGNAL(reads_fail, HEALTH_STORAGE, 3,
  * first bytes are a timestamp, and would not spread the files. A file is written under a temporary
  * name, synced and renamed, and then its folder is synced, so it is either complete or absent. */
 
-/* The header is a magic and the SHA-256. After `named_magic`, the blob's id follows them, because a
- * file that has got another one's name would still pass its checksum. */
+/* A file's header is a magic string and the SHA-256. With `named_magic`, the blob's id follows
+ * them, because a file that was renamed to another blob's name would still pass its checksum. */
 static const struct slice magic = SLICE_INIT("holdblob");
 static const struct slice named_magic = SLICE_INIT("holdblid");
 #define TEMPORARY ".new"
@@ -132,7 +132,8 @@ static struct error *write_file(struct op *op, struct blob_store *store, struct 
 	struct slice content, struct slice sha256)
 {
 	const char *path = path_of(op, store, id);
-	/* A restore may put one shared blob from several threads at once. */
+	/* The name includes the thread id, because a restore may put one shared blob from several
+	 * threads at once. */
 	const char *temporary = arena_printf(&op->arena, "%s.%d" TEMPORARY, path, gettid());
 	TRY(make_folders(op, store, id));
 	int file = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -251,7 +252,8 @@ static struct error *file_read(struct blob_store *store, struct op *op, struct b
 	return err;
 }
 
-/* Subfolders are never removed, so a file that was stored here has left its own behind. */
+/* Checks that a missing file is really lost, and not on an unmounted volume. Subfolders are never
+ * removed, so the file's subfolder exists if the file was ever stored here. */
 struct error *blob_file_confirm_missing(struct op *op, struct blob_store *files, struct blob_id id)
 {
 	const char *folder = self(files)->folder;
@@ -266,7 +268,8 @@ struct error *blob_file_confirm_missing(struct op *op, struct blob_store *files,
 		folder);
 }
 
-/* The mark is inside the folder, so it goes away with the volume. */
+/* Records that the operator accepts the loss. The marker file is inside the content folder, so it
+ * disappears if the volume is unmounted. */
 struct error *blob_file_accept_loss(struct op *op, const char *folder)
 {
 	const char *path = arena_printf(&op->arena, "%s/" LOSS_ACCEPTED, folder);

@@ -32,7 +32,7 @@ struct blob_sealed {
 	struct seal_keys keys; /* on the heap */
 	bool compress, compression_is_set;
 	bool accept_plain;
-	struct byte_cache *headers; /* of content that is read in parts; empty: it is plain */
+	struct byte_cache *headers; /* for partial reads; an empty entry: the blob is not sealed */
 };
 
 static struct blob_sealed *self(struct blob_store *store)
@@ -50,7 +50,8 @@ static struct error *sealed_put(struct blob_store *store, struct op *op, struct 
 	struct slice content, struct slice sha256, struct mutations *staged)
 {
 	byte_cache_forget(self(store)->headers, id.uuid);
-	/* Content that only looks sealed is wrapped, so that it reads back as it came. */
+	/* Content that happens to begin with the magic bytes is always sealed, so that a read does
+	 * not mistake it for sealed content. */
 	if (!compresses(self(store)) && !self(store)->keys.count && !seal_is_there(content))
 		return blob_put(store->below, op, id, content, sha256, staged);
 	struct slice sealed;
@@ -87,8 +88,8 @@ static struct error *check_whole(
 	return NULL;
 }
 
-/* Without either setting, earlier releases stored even content that begins like a seal as it was.
- */
+/* Is this the start of sealed content? The magic bytes alone do not prove it: without compression
+ * or keys, earlier releases stored content that began with them unchanged. */
 static bool is_sealed(struct op *op, const struct blob_sealed *sealed, struct slice start)
 {
 	struct seal_header header;
@@ -157,7 +158,7 @@ static struct error *read_part(struct op *op, const struct blob_sealed *sealed, 
 	const uint64_t first = offset ? FIRST_READ : MAX_OF(length, FIRST_READ);
 	if (!is_known)
 		TRY(blob_read(sealed->store.below, op, id, 0, first, &start));
-	/* What the store is asked for directly is not verified. */
+	/* A read that bypasses the cache is not verified, so its header must not be cached. */
 	const bool keeps = !is_known && !op->bypasses_cache;
 	if (!is_sealed(op, sealed, start)) {
 		TRY(check_plain(op, sealed, id));

@@ -30,7 +30,7 @@ METRIC_GAUGE(
 struct blob_verified {
 	struct blob_store store;
 	struct engine *engine;
-	struct byte_cache *sums; /* rows; a download needs the same one for each piece */
+	struct byte_cache *sums; /* checksum rows; each piece of a download needs the same one */
 };
 
 static struct blob_verified *self(struct blob_store *store)

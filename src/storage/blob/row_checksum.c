@@ -25,7 +25,8 @@ static bool has_checksum(struct slice first, struct slice second, struct slice s
 	return slice_equal(slice_of(digest, sizeof(digest)), sha256);
 }
 
-/* A sharer's checksum covers its own first part, which is among its rows, and the shared rest. */
+/* Verifies shared content against a sharer's checksum, which covers that message's own part
+ * followed by the shared content. */
 static struct error *matches_sharer(struct op *op, struct engine *engine, struct blob_id id,
 	struct slice bytes, bool *ret_matches)
 {
@@ -79,8 +80,8 @@ struct error *row_checksum_verify(
 				      : is_held  ? hold.sha256
 						 : SLICE_NONE;
 
-	/* Held content from before feature level 8 has no checksum, and an upload has its checksum
-	 * elsewhere. Their readers check what they know. */
+	/* Held content from before feature level 8 has no checksum, and an upload's checksum is
+	 * stored elsewhere. Such content is accepted here, and its readers verify what they can. */
 	if (!expected.len && !is_message && (is_held || op->accepts_no_checksum) &&
 		!seal_is_there(bytes))
 		return NULL;

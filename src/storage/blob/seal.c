@@ -15,7 +15,7 @@
 #include "base/buf.h"
 #include "base/hex.h"
 
-#define FRAME_BYTES KIB(64) /* the least that a read of a part has to open */
+#define FRAME_BYTES KIB(64) /* a partial read must unseal at least one whole frame */
 #define FRAME_BYTES_MAX MIB(16)
 #define CONTENT_MAX (UINT64_C(4) << 30)
 #define RESERVE_MAX MIB(64) /* allocation limit before any frame is verified */
@@ -203,7 +203,8 @@ static struct slice compress_frame(struct op *op, ZSTD_CCtx *packer, struct slic
 	size_t room = ZSTD_compressBound(plain.len);
 	char *packed = arena_alloc_raw(&op->arena, room);
 	ZSTD_CCtx_setParameter(packer, ZSTD_c_compressionLevel, COMPRESSION_LEVEL);
-	/* It lets a read verify the decompressed bytes without computing their SHA-256. */
+	/* zstd's own checksum lets a read verify the decompressed bytes without computing their
+	 * SHA-256. */
 	ZSTD_CCtx_setParameter(packer, ZSTD_c_checksumFlag, 1);
 	size_t length = ZSTD_compress2(packer, packed, room, plain.ptr, plain.len);
 	bool is_smaller = !ZSTD_isError(length) && length < plain.len;
@@ -261,7 +262,7 @@ static struct error *add_frame(struct op *op, struct cipher *cipher, uint32_t nu
 	struct slice frame, ZSTD_CCtx *packer, struct buf *sealed)
 {
 	size_t before = sealed->len;
-	/* `sealed` has all its room already. */
+	/* `sealed` has its full capacity already, so releasing the arena cannot free it. */
 	struct arena_mark mark = arena_mark(&op->arena);
 	if (packer)
 		frame = compress_frame(op, packer, frame);

@@ -17,7 +17,8 @@ HEALTH_SIGNAL(shared_store, HEALTH_STORAGE, 1,
 	"another installation uses the same S3 bucket and prefix, so no orphans are collected; "
 	"give "
 	"each its own s3.prefix, then delete the other installation's marker");
-/* An object whose rows are being written or removed is unknown for a moment. */
+/* The finding needs repeated failures, because an object briefly looks unknown while its rows are
+ * being written or removed. */
 HEALTH_SIGNAL(mixed_store, HEALTH_STORAGE, 2,
 	"the adopted object store may hold another installation's mail, so no orphans are "
 	"collected; if no other installation has used it, run `holdfastctl task submit "
@@ -193,7 +194,8 @@ static struct error *write_marker(struct op *op, struct blob_owner *owner,
 			"location. "
 			"If the objects are this installation's, create the empty object %s",
 			blob_s3_marker_key(op, owner->s3, slice_from_cstr(inout_markers->id)));
-	/* First, so that a crash in between does not leave an adopted store that looks verified. */
+	/* This marker is written before ours, so that a crash between the two cannot leave an
+	 * adopted store that looks verified. */
 	if (!is_empty)
 		TRY(blob_s3_put_marker(op, owner->s3, UNVERIFIED));
 	TRY(blob_s3_put_marker(op, owner->s3, inout_markers->id));
@@ -220,7 +222,8 @@ struct error *blob_owner_claim(
 		health_raise(&shared_store, blob_s3_marker_key(op, owner->s3, markers.other));
 	else
 		health_clear(&shared_store);
-	/* With another installation's marker there, its objects are no news. */
+	/* With another installation's marker present, unknown objects are expected, so they are not
+	 * looked for. */
 	owner->is_unverified = markers.has_unverified && !markers.other.len;
 	owner->is_exclusive = !markers.has_unverified && !markers.other.len;
 	owner->copy_of = markers.copy_of;
@@ -251,7 +254,8 @@ struct error *blob_owner_claim_for_copy(struct op *op, struct blob_owner *owner,
 	TRY(list_after(op, owner, &(struct uuid){0}, &ids, &count));
 	TRY(read_markers(op, owner, &markers));
 
-	/* This marker comes first, so that an interruption never leaves ours without it. */
+	/* The copy marker is written first, so that an interruption never leaves our own marker
+	 * without it. */
 	if (features_allow(FEATURE_COPY_MARKER) && uuid_is_nil(markers.copy_of) &&
 		!markers.other.len && (markers.has_ours || !count)) {
 		TRY(blob_s3_put_marker(op, owner->s3, copy_marker(op, source)));
@@ -260,7 +264,8 @@ struct error *blob_owner_claim_for_copy(struct op *op, struct blob_owner *owner,
 	if (!uuid_equal(markers.copy_of, source))
 		return blob_owner_claim(op, owner, NULL);
 
-	/* Orphan collection removes what only the earlier copy needed. */
+	/* The markers of an earlier copy of the same source are removed. Orphan collection later
+	 * removes the objects that only that copy needed. */
 	while (markers.other.len) {
 		renew_deadline(op);
 		TRY(blob_s3_remove_marker(op, owner->s3, arena_cstr(&op->arena, markers.other)));

@@ -154,7 +154,8 @@ static void s3_blob_read_many(
 	}
 }
 
-/* Another store may serve from the same bucket, and this one's rows do not say what that needs. */
+/* Refuses removals unless this store is the current one. A clone may serve mail from the same
+ * bucket, and our rows do not show which objects it needs. */
 static struct error *require_right_to_remove(struct op *op, struct blob_store *store)
 {
 	struct clone_state clone_state;

@@ -30,7 +30,8 @@ static struct error *find_account(
 	return NULL;
 }
 
-/* The other side has accepted the old credentials until now. */
+/* Ends the sessions of an account whose credentials have changed, because the other data centres
+ * have accepted the old credentials until now. */
 static struct error *end_sessions(struct op *op, struct engine *engine, const struct mutation *row)
 {
 	struct ended_account ended = {.at_us = clock_realtime_us()};

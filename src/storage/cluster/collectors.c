@@ -22,8 +22,9 @@ static uint64_t rank(const struct node_info *node, unsigned shard)
 	return XXH3_64bits_withSeed(node->id.bytes, sizeof(node->id.bytes), shard);
 }
 
-/* A node's first round is one interval after its start, which a node that keeps restarting never
- * reaches. Nodes that have started together trust each other. */
+/* Is the node too new to be given shards? Its first round comes one interval after its start, which
+ * a node that keeps restarting never reaches. Nodes that started together do not count as new to
+ * each other. */
 static bool is_newcomer(const struct node_info *node, const struct node_info *self)
 {
 	const uint64_t interval_us = node->collect_ms * 1000;

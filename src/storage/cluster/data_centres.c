@@ -148,7 +148,8 @@ static struct error *require_unreachable(struct op *op, struct engine *engine, u
 {
 	if (!sites_probe(op, engine, number))
 		return NULL;
-	/* A silent third data centre would fail the test of the link, whatever this one's is. */
+	/* The link is tested only if every data centre answers. An unreachable third one would fail
+	 * the test, whatever the state of this one's link. */
 	if (!find_silent(op, engine) && !link_is_whole(op, engine))
 		return NULL;
 	const char *name = sites_get(engine->sites, number).name;

@@ -37,7 +37,8 @@ static void take_node(struct op *op, struct round *round, const struct engine_ro
 		round->is_registered = !is_damaged && node.supported == round->supported &&
 				       round->now_us < node.seen_us + REGISTER_AGAIN_US;
 	} else if (is_damaged) {
-		/* It holds every level back until that node registers again or expires. */
+		/* A damaged registration is replaced by one at the base level. That blocks higher
+		 * levels until its node registers again or expires. */
 		put_node(op, round, row->key, FEATURE_LEVEL_BASE);
 		round->common = FEATURE_LEVEL_BASE;
 	} else if (round->now_us > node.seen_us + FEATURE_NODE_EXPIRY_US) {

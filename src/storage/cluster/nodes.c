@@ -121,7 +121,8 @@ static struct error *find_ended_in(
 		struct ended_account ended = {
 			.is_unlock =
 				rows.rows[i].key.len && AT(rows.rows[i].key, 0) == NODE_UNLOCKED};
-		/* A row of NODE_ENDED has the first of these columns. */
+		/* A NODE_ENDED row has only the first of these columns, so one row type decodes
+		 * both kinds. */
 		struct node_unlocked row;
 		struct error *err = row_decode(op, &node_unlocked_row, rows.rows[i].value, &row);
 		if (engine_skip_damaged(op, &node_table, err))

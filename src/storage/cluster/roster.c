@@ -30,8 +30,8 @@ static struct roster_entry observe(
 			continue;
 		if (before->seen_us == node->seen_us) {
 			entry = *before;
-			/* After an outage of the store, the others need a moment to write theirs.
-			 */
+			/* After an outage of the store, the other nodes get one more round to write
+			 * their heartbeats. */
 			if (!before->has_missed && before->live_until_ns &&
 				now_ns - roster->read_ns > 2 * SILENT_NS)
 				entry.live_until_ns = now_ns + 1;

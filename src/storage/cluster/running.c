@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 
-/* Three announcements. */
+/* A node counts as stopped after this long, which is three missed heartbeats. */
 #define SILENT_S 15
 
 static bool reads_writes_of(struct slice reader, struct slice writer)

@@ -18,10 +18,10 @@ METRIC_GAUGE(cached_bytes, "cached_account_bytes", "Bytes of the heads that are 
  * cache to the others, whose deliveries and background work would otherwise load them repeatedly.
  */
 #define SPARED_MAX 7
-/* What the allocator and a hash map add to a row, about. */
+/* The approximate number of bytes that the allocator and a hash map add to a row. */
 #define ROW_OVERHEAD 96
 #define LOG_ROW_OVERHEAD 16
-/* Measuring an account costs this many rows for each commit. */
+/* Measuring an account's size is spread out, so that it costs about this many rows per commit. */
 #define ROWS_MEASURED_PER_TURN 16
 
 uint64_t commit_cache_bytes = MIB(1024);
@@ -129,7 +129,8 @@ void account_put(struct commit *commit, struct commit_account *account)
 	struct account_shard *shard = shard_of(commit, account->id);
 	AUTO_LOCK(&shard->lock);
 	count_bytes(commit, account, account->bytes);
-	/* Before the reference goes, so that an account that is larger than the cache stays. */
+	/* Eviction runs before the reference is dropped, so that an account that is larger than the
+	 * whole cache is not evicted. */
 	if (commit->cached_bytes > commit_cache_bytes)
 		evict_old(commit, shard);
 	account->references--;
@@ -171,7 +172,8 @@ static size_t measure_rows(const struct head *head)
 	return bytes + head->paths.count * ROW_OVERHEAD;
 }
 
-/* Only the leader changes the head, so this follows each of its turns. */
+/* Updates the account's size in the cache. Only the leader changes the head, so this is called
+ * after each of its turns. */
 static void measure(struct commit_account *account)
 {
 	const struct head *head = &account->head;
@@ -267,7 +269,8 @@ struct error *account_reload_copy(
 		return NULL;
 	}
 	if (*ret_has_copy) {
-		/* This node's sessions have seen more than the copy has. */
+		/* The cached head is newer than the stored copy, and this node's sessions have seen
+		 * it. So it serves as the copy. */
 		AUTO_LOCK(&account->lock);
 		account->head.is_copy = true;
 		account->head.epoch = copy.epoch;

@@ -42,10 +42,10 @@ HEALTH_SIGNAL(apply_health, HEALTH_PROJECTIONS, 1,
  * the head costs none. */
 #define QUIET_NS (1 * NS_PER_S)
 #define QUIET_SHARED_NS (30 * NS_PER_S)
-/* That commit is left out while only this little is above `applied`, for the account's next commit
- * carries the mark along. Readers overlay these rows, and another node's applier writes their
- * projections again, so more rows would cost more than the commit. The age stays below the two
- * hours after which the sweep looks at a marker for the last time. */
+/* The empty commit is skipped while the log above `applied` is within these limits, because the
+ * account's next commit advances `applied` anyway. Readers overlay these rows, and another node's
+ * applier writes their projections again, so more rows would cost more than the commit. The age
+ * limit is below the two hours after which the sweep checks a dirty marker for the last time. */
 #define LAG_ROWS_MAX 2
 #define LAG_BYTES_MAX KIB(8)
 #define LAG_AGE_MAX_US (3600 * US_PER_S)
@@ -137,7 +137,8 @@ static uint64_t quiet_ns(const struct commit *commit)
 
 uint64_t find_allowed_lag(const struct engine *engine, const struct head *head)
 {
-	/* A move, and a takeover by another data centre, depend on `applied`. */
+	/* No lag is allowed with several data centres, because a home move and a takeover depend on
+	 * `applied`. */
 	if (engine_is_atomic(engine) || !engine->is_shared || !site_is_alone(engine) ||
 		head->state.trimmed > head->state.applied)
 		return 0;
@@ -159,10 +160,10 @@ uint64_t find_allowed_lag(const struct engine *engine, const struct head *head)
 struct turn {
 	struct commit_account *account;
 	struct unapplied log;
-	size_t editing; /* of its rows */
+	size_t editing; /* the number of its log rows that edit a stored row */
 	struct span {
 		size_t first, count;
-	} sent, written;         /* its log rows and its projections among all that are written */
+	} sent, written;         /* where its log rows and its projections are in the batch */
 	bool is_cut_short;       /* it has read more log rows than fit into a page */
 	bool wants_checkpoint;   /* even if the account is not quiet */
 	struct slice checkpoint; /* the image to be written; empty: none */
@@ -179,7 +180,8 @@ struct batch {
 	struct mutations log, projections;
 };
 
-/* With the account's lock held, on the head whose log is applied. */
+/* Encodes the head for a checkpoint if one is due. It runs with the account's lock held, on the
+ * head whose log this turn applies. */
 static struct error *prepare_checkpoint(struct op *op, const struct head *head, void *context)
 {
 	struct turn *turn = context;
@@ -221,7 +223,8 @@ static struct error *gather(
 		op, commit, id, rows, &turn->log.count, &batch->projections, &turn->editing));
 	turn->is_cut_short = turn->log.count < count;
 	turn->log.has_more |= turn->is_cut_short;
-	/* The image says that the whole log is applied. */
+	/* A checkpoint claims that the whole log is applied, so none is written while rows
+	 * remain. */
 	if (turn->log.has_more)
 		turn->checkpoint = SLICE_NONE;
 	if (commit->engine->has_remote_datacenters && count)
@@ -232,7 +235,7 @@ static struct error *gather(
 static struct error *write_checkpoint(struct op *op, struct commit *commit, const struct turn *turn)
 {
 	const struct unapplied *log = &turn->log;
-	/* An account from one data centre has no such row yet. */
+	/* An account that was created with a single data centre has no row in account_home yet. */
 	if (!turn->checkpointed)
 		TRY(homes_record_epoch(
 			op, commit->engine, turn->account->owner, log->epoch, DURABLE_EVERYWHERE));
@@ -277,7 +280,8 @@ static struct error *record_applied(struct op *op, struct commit *commit, struct
 	bool may_lag = find_allowed_lag(commit->engine, head) != 0;
 	turn->again_ns = account->last_commit_ns + quiet_ns(commit);
 	bool is_quiet = clock_monotonic_ns() > turn->again_ns;
-	/* The quiet account's commit must not put off a checkpoint that has just become due. */
+	/* A checkpoint may just have become due. The empty commit for a quiet account must not
+	 * postpone it. */
 	bool awaits_checkpoint =
 		needs_head_copy && head_has_changes_after(head, account->head_copy_pending);
 	if (!turn->log.has_more)
@@ -285,7 +289,8 @@ static struct error *record_applied(struct op *op, struct commit *commit, struct
 	mutex_unlock(&account->lock);
 	if (!is_same_epoch || is_closed)
 		return NULL;
-	/* A commit saves the progress, and the next page follows at once. */
+	/* More rows remain. An empty commit records the progress, and the next page follows at
+	 * once. */
 	if (turn->log.has_more) {
 		turn->is_quiet = true;
 		turn->again_ns = clock_monotonic_ns();
@@ -393,7 +398,7 @@ static void count_failure(
 	owed->failures = err ? owed->failures + 1 : 0;
 	if (owed->failures >= FAILURES_REPORTED) {
 		commit->failing += !was_failing;
-		/* A cut has a finding of its own. */
+		/* A network partition is reported by a health finding of its own. */
 		if (!sites_are_cut(commit->engine->sites))
 			health_record(&apply_health, op,
 				op_wrap(op, err, "account %s",

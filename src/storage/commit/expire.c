@@ -4,15 +4,15 @@
 #include "storage/commit/commit_private.h"
 #include "storage/engine/rows.h"
 
-/* Rows leave the head this much earlier, so that maps, copies and indexes have moved past them when
- * they are due. */
+/* Log rows are trimmed from the head this long before they expire, so that maps, head copies and
+ * indexes no longer need them by then. */
 #define EARLY_US (14 * 86400 * US_PER_S)
 
 struct expiring {
 	struct engine *engine;
 	struct account_static state;
 	struct epoch epoch;
-	uint64_t oldest_in_head; /* of the rows with an entry; 0: none */
+	uint64_t oldest_in_head; /* the oldest MODSEQ whose log entry is not empty; 0: none */
 	uint64_t up_to;
 	struct slice segment;
 	uint64_t deleted;
@@ -90,7 +90,8 @@ struct error *commit_expire_log(struct op *op, struct commit *commit, struct acc
 	*ret_deleted = e.deleted;
 	*ret_up_to = e.up_to;
 	*ret_has_entries = e.oldest_in_head || e.up_to < e.state.trimmed;
-	/* The head also learns only by a commit how far the map and the copy have come. */
+	/* A commit is needed to trim old rows from the head, and also to record there how far the
+	 * map and the head copy have advanced. */
 	bool needs_commit = (e.oldest_in_head && e.oldest_in_head < soon_due_us) ||
 			    e.up_to < MIN_OF(due_us, e.state.trimmed);
 	struct commit_change trim = {.plan = plan_trim, .context = &soon_due_us};

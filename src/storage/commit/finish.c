@@ -19,7 +19,8 @@ HEALTH_SIGNAL(finish_health, HEALTH_STORAGE, 1,
 	"purge, "
 	"or the clean-up of deleted folders or interrupted copies; check the row store");
 
-/* An account is a health finding after so many failures, or if its turn is this late. */
+/* An account is reported as a health finding after this many failures, or if its turn is OVERDUE_NS
+ * late. */
 #define FAILURES_REPORTED 5
 #define OVERDUE_NS (600 * NS_PER_S)
 #define PAUSE_FIRST_NS (100 * NS_PER_MS)
@@ -129,7 +130,7 @@ static void end_turn(struct op *op, struct commit *commit, struct unfinished *wo
 	struct intent_queue *queue = &commit->intents;
 	AUTO_LOCK(&commit->pending_lock);
 	if (err && err->kind != ERR_CANCELLED && ++work->failures >= FAILURES_REPORTED &&
-		!sites_are_cut(commit->engine->sites)) /* a cut has a finding of its own */
+		!sites_are_cut(commit->engine->sites)) /* that is reported separately */
 		report(op, commit, work, err);
 
 	if (err || has_more) {

@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-/* In the order in which they override each other. */
+/* A later value overrides an earlier one for the same row. */
 enum presence { ROW_STORED, ROW_DELETED, ROW_WRITTEN };
 
 struct known_row {

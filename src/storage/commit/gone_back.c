@@ -19,8 +19,9 @@ static const struct log_row *follow_back(
 	return row;
 }
 
-/* MODSEQs follow the clock, so another node's commit on an older head is above the confirmed one
- * too. Only the log tells them apart. Its trimmed part is read only for a refused account. */
+/* Finds out whether `fresh` descends from the confirmed commit. A higher MODSEQ does not prove it:
+ * MODSEQs follow the clock, so a commit on an older head has one too. Only the log can tell. Its
+ * trimmed part is read only for an account that is already refused. */
 static struct error *find_descent(struct op *op, struct commit *commit,
 	const struct commit_account *account, const struct head *fresh, enum descent *ret_descent)
 {
@@ -53,14 +54,16 @@ static struct error *find_descent(struct op *op, struct commit *commit,
 struct error *account_check_progress(struct op *op, struct commit *commit,
 	struct commit_account *account, const struct head *fresh)
 {
-	/* Only Cassandra has sites. PostgreSQL's terms deal with the commits that it loses. */
+	/* Only Cassandra needs this check. PostgreSQL detects lost commits by its terms
+	 * (postgresql/terms.c). */
 	const uint64_t confirmed = account->confirmed;
 	enum descent descent = DESCENT_REBUILT;
 	if (commit->engine->sites && !account->is_pinned &&
 		epoch_equal(account->marked, fresh->epoch))
 		TRY(find_descent(op, commit, account, fresh, &descent));
 
-	/* No repair of the replicas joins two histories. Moving on keeps the next walk short. */
+	/* A fork is remembered, because no repair of the replicas can join two histories.
+	 * `confirmed` advances all the same, which keeps the next walk through the log short. */
 	if (descent == DESCENT_FORKS || descent == DESCENT_REBUILT)
 		account->has_forked = descent == DESCENT_FORKS;
 	if (account->has_forked && descent != DESCENT_UNKNOWN) {
@@ -113,7 +116,8 @@ struct slice commit_name_account(struct op *op, struct commit *commit, struct ac
 	return state.address;
 }
 
-/* Those that were used longest ago come first, so that repeated calls reach each of them. */
+/* Lists accounts whose head has gone back. The least recently used come first, so that repeated
+ * calls reach all of them. */
 static size_t list_gone_back(struct commit *commit, struct account_id ret_ids[static RECHECKED_MAX])
 {
 	size_t count = 0;

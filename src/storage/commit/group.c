@@ -271,7 +271,8 @@ static struct error *write_dirty_marker(struct group_commit *s)
 	struct mutations note;
 	mutations_init(&note, &s->op->arena);
 	put_dirty_marker(s, &note, shard, slice, now_us);
-	/* This data centre's sweep finishes what this node leaves, wherever the home is. */
+	/* The marker is written in this data centre, whose sweep finishes what this node leaves,
+	 * wherever the account's home is. */
 	struct error *err =
 		engine_write(s->commit->engine, s->op, note.items, note.count, DURABLE_HERE);
 	if (err) {
@@ -303,7 +304,8 @@ static struct error *build_cas(struct group_commit *s)
 			MAX_OF(s->plan.state.checkpoint, s->account->head_copy_pending);
 		mutex_unlock(&s->account->lock);
 	}
-	/* The next home must have every trimmed row, and is sure to have only those applied. */
+	/* A move is refused while unapplied rows are trimmed. The next home needs every trimmed
+	 * row, and only the applied ones are sure to have reached it. */
 	if (s->plan.state.moved_to && s->plan.state.trimmed > s->plan.state.applied)
 		return op_fail(s->op, ERR_UNAVAILABLE, "the account is too busy to be moved now");
 	if (head->exists && !s->plan.state.moved_to)
@@ -834,7 +836,8 @@ struct error *commit_run_several(struct op *op, struct commit *commit, struct ac
 	uint64_t modseq = 0;
 	mutex_lock(&account->lock);
 	for (size_t done = 0; done < count && !err;) {
-		/* One group at a time, which leaves room in the queue for other threads. */
+		/* Only one group's changes are queued at a time, which leaves room in the queue for
+		 * other threads. */
 		const size_t most = MIN_OF(
 			commit_settings.group_changes, commit_settings.waiting_changes / 2 + 1);
 		size_t end = done;
@@ -846,7 +849,8 @@ struct error *commit_run_several(struct op *op, struct commit *commit, struct ac
 			else
 				end++;
 		}
-		/* In the order of the queue, because only its first change is woken to lead. */
+		/* The changes are awaited in the order of the queue, because only its first change
+		 * is woken to become the leader. */
 		for (; done < end; done++) {
 			struct commit_change *change = &changes[done];
 			lead_while_needed(commit, account, change);

@@ -55,7 +55,8 @@ struct error *head_copy_write(struct op *op, struct engine *engine, struct accou
 	struct error *err = read_piece(op, engine, partition, root_key, &found, &old, &old_modseq);
 	if (err && !engine_skip_damaged(op, &account_copy_table, err))
 		return err;
-	/* It may have reached only some replicas. */
+	/* The stored copy is new enough, but may have reached only some replicas, so its root is
+	 * written again. */
 	if (!err && old_modseq >= modseq)
 		return write_piece(op, engine, partition, root_key, &old, old_modseq);
 	root.image = uuid_random();

@@ -59,8 +59,9 @@ static struct error *take_row(struct op *op, struct engine *engine, const struct
 	return NULL;
 }
 
-/* An account from before account_home, or from one data centre, names its home in its static row.
- * That never changes, so any replica may be read. */
+/* Finds the home of an account that has no row in account_home, because it is older than that table
+ * or was created with a single data centre. Its static row names the home. That value never
+ * changes, so any replica may be read. */
 static struct error *read_first_home(struct op *op, struct engine *engine,
 	struct account_id account, bool asks_others, bool *ret_found, unsigned *ret_site)
 {

@@ -8,9 +8,10 @@
 #include "storage/engine/site_orders.h"
 
 #define LOAD_AGAIN_MAX 4
-/* Each step of a move or a takeover takes one turn. */
+/* The limit on attempts to find the live epoch. Each step of a move or a takeover uses one. */
 #define TURNS_MAX 10
-/* A client waits this long for a takeover. The next one goes on with it after as long again. */
+/* A client waits this long for a takeover. After a timeout the node pauses for the same time, and
+ * then the next client continues the takeover. */
 #define TAKEOVER_NS (5 * NS_PER_S)
 #define REMOTE_NS (5 * NS_PER_S)
 
@@ -23,7 +24,8 @@ struct home_route home_route_begin(struct op *op, const struct engine *engine, s
 {
 	const struct home_route before = {op, op->via, op->deadline_ns};
 	op->via = epoch_home(engine, epoch);
-	/* A cut link drops packets, and the connection's own timeout is long. */
+	/* A remote home gets a short deadline, because a broken link drops packets and the
+	 * connection's own timeout is long. */
 	if (epoch.site != sites_local(engine->sites))
 		op->deadline_ns = clock_monotonic_ns() + MIN_OF(op_time_left_ns(op), REMOTE_NS);
 	return before;
@@ -75,7 +77,8 @@ static struct error *open_successor(struct op *op, struct engine *engine, struct
 	TRY(load_epoch(op, engine, account, closed, scratch));
 	if (!scratch->exists || scratch->state.moved_to != next.site + 1)
 		return op_fail(op, ERR_CORRUPT, "the account's move has no closed epoch before it");
-	/* The row that led here may be from a write that reached only some replicas. */
+	/* The row in account_home that named this epoch may have reached only some replicas, so it
+	 * is written again. */
 	TRY(homes_record_epoch(op, engine, account, next, DURABLE_EVERYWHERE));
 	struct account_static state = scratch->state;
 	state.epoch = next.move;
@@ -97,7 +100,7 @@ static struct error *open_successor(struct op *op, struct engine *engine, struct
 	return err && (err->kind == ERR_CONFLICT || err->kind == ERR_UNCERTAIN) ? NULL : err;
 }
 
-/* Does the work of a takeover for a short time. NULL: it is finished. */
+/* Works on a takeover for a limited time. Returns NULL if the takeover is finished. */
 static struct error *take_over(
 	struct op *op, struct commit *commit, struct commit_account *account, struct epoch lost)
 {
@@ -118,8 +121,9 @@ static struct error *take_over(
 	return err->kind == ERR_NOT_FOUND ? err : error_reclassify(err, ERR_UNAVAILABLE);
 }
 
-/* While there is one data centre, an account can only have come from one that an earlier release
- * left behind. *ret_is_done false: it has, and there are several sites now. */
+/* Loads the head while only one data centre is known. The account may still name another as its
+ * home, if an earlier release created it there. That data centre is then registered, and
+ * *ret_is_done is false. */
 static struct error *load_only_epoch(struct op *op, struct engine *engine,
 	struct account_id account, struct head *head, bool *ret_is_done)
 {
@@ -144,7 +148,8 @@ static const struct generation *wanted_generation(
 	return account->is_pinned ? homes_find(homes, account->generation) : homes->live;
 }
 
-/* One turn. *ret_is_done false: something has changed, and the search begins again. */
+/* Makes one attempt to load the live epoch. *ret_is_done is false if the account's homes have
+ * changed, and the caller must try again. */
 static struct error *load_live_epoch(struct op *op, struct commit *commit,
 	struct commit_account *account, struct head *head, bool *ret_is_done)
 {
@@ -193,7 +198,8 @@ struct error *account_load(
 	return is_done ? NULL : op_fail(op, ERR_UNAVAILABLE, "the account is changing its home");
 }
 
-/* The only data centre has lost its quorum: whatever the read fallback finds, if it is whole. */
+/* Loads the head with a relaxed read, for when the only data centre has lost its quorum. It does
+ * nothing unless the operation allows stale reads. */
 static struct error *load_relaxed(struct op *op, struct engine *engine, struct account_id account,
 	struct epoch epoch, struct head *head)
 {
@@ -213,7 +219,8 @@ struct error *account_load_copy(
 		TRY(homes_read(op, engine, account->owner, READ_NORMAL, &homes));
 	const struct epoch epoch = homes.live ? homes.live->last : (struct epoch){0};
 	bool is_local = epoch.site == sites_local(engine->sites);
-	/* A move that cannot be finished has its last head in the data centre before. */
+	/* During a network partition a move may be unfinished. The account's last head is then
+	 * still in the previous data centre. */
 	bool is_away = !is_local && (sites_is_lost(engine->sites, epoch.site) ||
 					    !sites_probe(op, engine, epoch.site));
 	is_away |= epoch.move && sites_are_cut(engine->sites);
@@ -246,7 +253,8 @@ struct error *account_check_epoch(
 	*ret_is_live &= !epoch_check_home(op, commit->engine, epoch);
 	if (!*ret_is_live || sites_get(sites, epoch.site).state == SITE_IN)
 		return NULL;
-	/* A takeover that began while the home was out may finish at any time. */
+	/* The homes are read again, because a takeover that began while the home was out of service
+	 * may finish at any time. */
 	TRY(homes_read(op, commit->engine, account->owner, READ_NORMAL, &homes));
 	const struct generation *generation = wanted_generation(account, &homes);
 	*ret_is_live = generation && epoch_equal(generation->last, epoch);

@@ -215,7 +215,8 @@ bool log_is_unbroken(const struct log_row *rows, size_t count)
 	return true;
 }
 
-/* Only the home is sure to have rows that were trimmed before they were applied. */
+/* An incomplete log of a head copy is an outage rather than damage, because only the home is sure
+ * to have rows that were trimmed before they were applied. */
 static struct error *check_copy(struct op *op, const struct tail_request *tail, bool is_complete)
 {
 	if (!is_complete && tail->is_copy && tail->state.trimmed > tail->state.applied)
@@ -305,7 +306,8 @@ static struct error *fill_page(
 	return NULL;
 }
 
-/* A row may describe one flag or a thousand messages, so the size of a page follows the last. */
+/* A log row may describe one flag or a thousand messages, so the number of rows in a page is
+ * adapted to the size of the previous page. */
 #define PAGE_ROWS_FIRST BATCH_LIMIT(8)
 #define PAGE_BYTES BATCH_LIMIT(MIB(1))
 
@@ -425,7 +427,7 @@ struct error *commit_log_visit(struct op *op, struct commit *commit, struct acco
 }
 
 struct rewinding {
-	struct tail_request tail; /* its rows descend */
+	struct tail_request tail; /* its rows are in descending order */
 	struct log_rewind *rewind;
 	size_t most;
 };
@@ -449,7 +451,8 @@ static struct error *rewind_tail(struct op *op, const struct head *head, void *c
 	return NULL;
 }
 
-/* *ret_is_passed: the segment begins after the wanted row. */
+/* Reads log rows backwards from one segment. Sets *ret_is_passed if the segment begins after the
+ * wanted row. */
 static struct error *rewind_segment(struct op *op, struct rewinding *r, bool *ret_is_passed)
 {
 	const struct tail_request *tail = &r->tail;

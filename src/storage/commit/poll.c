@@ -32,7 +32,8 @@ static struct error *find_target(
 	return NULL;
 }
 
-/* Polls the accounts of one home together. One that has left its epoch is not direct afterwards. */
+/* Polls the accounts of one home together. It clears `is_direct` for an account that has left its
+ * epoch. */
 static struct error *poll_site(struct op *op, struct engine *engine, unsigned site,
 	const struct account_id *accounts, struct target *targets, size_t count,
 	uint64_t *ret_modseqs)

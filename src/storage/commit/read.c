@@ -18,10 +18,12 @@ METRIC_COUNTER(copy_reads, "account_copy_reads_total",
 /* Readers wait only this long for another's poll. Otherwise, with an unresponsive store, they would
  * time out one after another. */
 #define AWAIT_POLL_NS (250 * NS_PER_MS)
-/* While its home does not answer, a copy hardly changes. */
+/* How long a cached head copy is used before it is read again. A copy rarely changes while the
+ * account's home is unreachable. */
 #define COPY_LASTS_NS (2 * NS_PER_S)
 
-/* Reads the static row of the cached head's epoch. *ret_has_all: the head is not behind it. */
+/* Reads the static row of the cached head's epoch. Sets *ret_has_all if the cached head has every
+ * commit that the row shows. */
 static struct error *compare_state(struct op *op, struct commit *commit,
 	struct commit_account *account, enum read_level level, bool *ret_found, bool *ret_has_all)
 {
@@ -29,7 +31,8 @@ static struct error *compare_state(struct op *op, struct commit *commit,
 	struct account_static state = {0};
 	mutex_lock(&account->lock);
 	const struct epoch epoch = account->head.epoch;
-	/* Only a serial read can tell whether a lower MODSEQ is a loss. */
+	/* A MODSEQ below the confirmed one makes the head count as stale, because only a serial
+	 * read can tell whether commits were lost. */
 	const uint64_t least =
 		level == READ_NORMAL && commit->engine->sites ? account->confirmed : 0;
 	mutex_unlock(&account->lock);
@@ -119,7 +122,8 @@ static struct error *poll_shared(
 	return err;
 }
 
-/* For the leader, after `failure`. Returns it unless there is a copy to show. */
+/* Loads a read-only copy of the head after `failure`, if that is an outage. Returns `failure` if
+ * there is no copy. The caller must be the account's leader. */
 static struct error *fall_back_to_copy(
 	struct op *op, struct commit *commit, struct commit_account *account, struct error *failure)
 {

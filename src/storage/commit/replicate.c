@@ -11,7 +11,7 @@
 
 /* After a write at the fallback level, a commit sends only its own rows for this long. */
 #define FALLBACK_LASTS_NS (5 * NS_PER_S)
-/* A row of this age may expire before the next copy is written. */
+/* A log row of this age may expire before the next head copy is written. */
 #define OLD_ROW_US (86400 * US_PER_S)
 
 void replicate_put_row(struct mutations *out, struct account_id generation, uint32_t segment,
@@ -49,8 +49,9 @@ struct error *replicate_log(struct op *op, struct commit *commit, struct commit_
 	uint64_t lately_ns = now_ns - MIN_OF(now_ns, FALLBACK_LASTS_NS);
 	struct mutations rows;
 	mutations_init(&rows, &op->arena);
-	/* A row is of no use elsewhere without those before it. Rows that were trimmed meanwhile
-	 * have been written by the trimming node. */
+	/* Earlier rows that may not have been replicated are sent too, because another data centre
+	 * cannot use a log with a gap. Rows that were trimmed meanwhile have been sent by the node
+	 * that trimmed them. */
 	uint64_t floor = sites_wrote_locally_since(sites, lately_ns)
 				 ? head->state.modseq
 				 : replicated_floor(head, account->replicated);
@@ -74,7 +75,8 @@ struct error *plan_replicate(
 		return NULL;
 	uint64_t now_ns = clock_boottime_ns();
 	struct error *err = replicate_log(op, commit, plan->account, &row->row.operation_id, 1);
-	/* The retry is acknowledged at the level that is in force now, content included. */
+	/* The retry is acknowledged at the consistency level that is in force now, so content that
+	 * was written only locally is sent too. */
 	if (!err && row->row.has_local_content &&
 		!sites_wrote_locally_since(
 			commit->engine->sites, now_ns - MIN_OF(now_ns, FALLBACK_LASTS_NS)))

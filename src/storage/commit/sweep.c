@@ -32,15 +32,16 @@ HEALTH_SIGNAL(sweep_health, HEALTH_PROJECTIONS, 3,
 	"the sweeper keeps failing, so work left by a crashed node is not finished; check the row "
 	"store");
 
-/* An operation lasts at most an hour (the age of its content). */
+/* A bucket is kept this long, which is longer than any commit can take: a commit refuses content
+ * that is over an hour old. */
 #define BUCKET_KEEP_US (2 * 3600 * US_PER_S)
 /* Commits that began in a bucket have usually ended this long after it. */
 #define BUCKET_CLOSE_US (60 * US_PER_S)
 /* Buckets this far ahead are read too, for nodes whose clock is ahead. */
 #define CLOCK_AHEAD_US (900 * US_PER_S)
 #define RETIRE_EVERY_US (600 * US_PER_S)
-/* A dead node's last commits may land late, so open buckets are checked this long after a change.
- */
+/* The open buckets are checked for this long after the set of nodes has changed, because a dead
+ * node's last commits may take effect late. */
 #define ALERT_NS (120 * NS_PER_S)
 #define BUCKETS_PER_HOUR 12
 /* This many unreadable accounts in a row end the sweep. */
@@ -62,7 +63,7 @@ struct sweep {
 		visited;         /* the accounts of recent buckets that have had their turn */
 	struct hash_map decided; /* shard and account of old markers -> enum marker_fate + 1 */
 	bool is_partial;
-	bool is_alert;                       /* a node may have died */
+	bool is_alert;                       /* so the open buckets are checked too */
 	char trouble[HEALTH_DETAIL_MAX + 4]; /* of the last account that could not be read */
 };
 
@@ -103,7 +104,7 @@ static bool account_of(const struct engine_row *marker, struct account_id *ret_a
 /* ---- One account ---- */
 
 enum finding {
-	FOUND_CLEAN, /* or it does not exist */
+	FOUND_CLEAN, /* the account has no pending work, or does not exist */
 	FOUND_UNFINISHED,
 	FOUND_LAGGING,   /* `applied` waits for the account's next commit */
 	FOUND_ELSEWHERE, /* applied, and its home data centre does the rest */
@@ -127,7 +128,8 @@ static struct error *inspect_head(struct op *op, const struct head *head, void *
 	inspection->lags_from = find_allowed_lag(inspection->engine, head);
 	if (inspection->lags_from && !head->intents.count)
 		inspection->finding = FOUND_LAGGING;
-	/* A node of this data centre may have left it unapplied, unknown to the home. */
+	/* Only an account with an applied log is left to its home. A node of this data centre may
+	 * have left unapplied rows that the home does not know of. */
 	if (is_clean && !commit_is_at_home(inspection->engine, head))
 		inspection->finding = FOUND_ELSEWHERE;
 	return NULL;
@@ -251,7 +253,9 @@ void commit_visit_follower(struct commit *commit, const void *context, sweep_vis
 		}
 }
 
-/* Consumers run only in an account's home, and older releases expect their work from the bus. */
+/* May this node notify its own followers instead of using the bus? Not with several data centres,
+ * because consumers run only in an account's home. Nor with nodes of older releases, which expect
+ * their work from the bus. */
 bool commit_is_followed_locally(struct commit *commit)
 {
 	if (!features_allow(FEATURE_LEVEL_5) || !site_is_alone(commit->engine))
@@ -326,8 +330,8 @@ static struct error *check_bucket(struct sweep *s, struct bucket_id id, bool wit
 	return NULL;
 }
 
-/* Where the shard's buckets that are due for retirement end. That advances by an hour
- * at a time, and at another minute for each shard. */
+/* Returns the first bucket of the shard that is not yet due for retirement. The result advances by
+ * an hour at a time, and at a different minute for each shard. */
 static uint32_t retire_end(const struct sweep *s, uint8_t shard)
 {
 	const uint32_t end = first_kept(s->now_us);
@@ -410,7 +414,8 @@ static struct slice markers_key(
 	return key_id_row(&s->op->arena, id.shard, account.uuid);
 }
 
-/* A marker waits only once, so that a follower that is stuck does not keep the old bucket. */
+/* Asks the followers whether they still need an old marker. A marker waits for them only once, so
+ * that a stuck follower cannot keep the old bucket for ever. */
 static enum marker_fate ask_followers(
 	struct sweep *s, struct bucket_id id, struct slice key, struct account_id account)
 {
@@ -530,7 +535,7 @@ static struct error *retire_old(struct sweep *s)
 	if (state->retired_us && s->now_us >= state->retired_us &&
 		s->now_us - state->retired_us <= RETIRE_EVERY_US)
 		return NULL;
-	/* The node has yet to learn which followers the others have. */
+	/* Nothing is retired until this node has learnt which followers the other nodes have. */
 	if (!state->share.count && state->share.keeps_markers)
 		return NULL;
 	TRY(buckets_list(s->op, engine, &dirty_list, &old, &ids, &count));
@@ -540,7 +545,8 @@ static struct error *retire_old(struct sweep *s)
 			TRY(op_release(s->op, mark, finish_bucket(s, ids[i])));
 	}
 	struct error *err = buckets_retire(s->op, engine, &dirty_list, &old);
-	/* While a data centre is cut off the buckets stay, and the next attempt is soon enough. */
+	/* The buckets cannot be retired while a data centre is unreachable. That is no error,
+	 * because a later sweep retires them. */
 	if (err && !(engine->has_remote_datacenters && error_is_outage(err)))
 		return err;
 	if (err)

@@ -121,7 +121,7 @@ static bool wants_map(
 void commit_hurry_map(struct commit *commit, struct account_id account)
 {
 	if (engine_is_atomic(commit->engine))
-		return; /* there each trim writes the map */
+		return; /* an atomic engine writes the map with each trim */
 	struct commit_account *cached = account_get(commit, account);
 	mutex_lock(&cached->lock);
 	cached->unmapped = MAX_OF(cached->unmapped, (uint64_t)UNMAPPED_MAX);
@@ -237,7 +237,8 @@ struct error *copy_after_commit(
 	mutations_init(&copies, &op->arena);
 	for (size_t i = 0; i < copying.count; i++)
 		replicate_put_row(&copies, target, copying.segment, &copying.rows[i]);
-	/* At the fallback level it is the home that must have them. */
+	/* The write goes through the account's home, which must have the rows even if the write
+	 * uses the fallback level. */
 	ROUTE_HOME(op, commit->engine, copying.epoch);
 	TRY(engine_write(commit->engine, op, copies.items, copies.count, DURABLE));
 	AUTO_LOCK(&account->lock);

@@ -41,7 +41,8 @@ PER_KIND(primary_failures, METRIC_COUNTER_LABELLED, "consistency_primary_failure
 static const char *const kind_names[FALLBACK_KIND_COUNT] = {
 	[FALLBACK_READ] = "read", [FALLBACK_WRITE] = "write", [FALLBACK_DELETE] = "delete"};
 
-/* The pauses between probes double from 50 ms, so this is after some ten seconds. */
+/* Failed probes become a health finding after this many. The pauses between them double from 50 ms,
+ * so that takes about ten seconds. */
 #define PROBES_REPORTED 8
 #define PROBE_PROBLEM(kind)                                                                   \
 	"probes of the primary consistency level for " kind " keep failing; check `nodetool " \
@@ -146,7 +147,7 @@ struct request {
 		struct failure *ret_failure);
 	const struct table *table;
 	struct slice partition;
-	struct slice key; /* scans: from */
+	struct slice key; /* for a scan, the first key */
 	struct slice to;
 	size_t limit;
 	bool backwards;
@@ -208,7 +209,8 @@ static struct error *send_partitions(
 		level, ret_failure, request->ret_partitions, request->ret_count);
 }
 
-/* EACH_QUORUM among the data centres that are not out. */
+/* Emulates EACH_QUORUM among the data centres that are in service, with one LOCAL_QUORUM request to
+ * each. */
 static struct error *send_to_remaining(
 	struct op *op, const struct request *request, struct failure *ret_failure)
 {

@@ -274,7 +274,8 @@ struct repairing {
 	bool has_differed;
 };
 
-/* A row that was stored before a column was added has other bytes for the same values. */
+/* Compares two rows by their values. A row that was stored before a column was added has different
+ * bytes for the same values. */
 static bool has_same_values(struct op *op, const struct pending *row, struct slice stored)
 {
 	if (slice_equal(row->value, stored))

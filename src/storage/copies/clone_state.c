@@ -219,7 +219,8 @@ const char *clone_state_renewal_advice(bool was_renewed)
 			     "holdfastctl uidvalidity renew";
 }
 
-/* A store does not advance its token after a rollback, so a renewal at this count came after it. */
+/* Was UIDVALIDITY renewed at the token's current count? A store does not advance its token after a
+ * rollback, so such a renewal came after the rollback. */
 static bool was_renewed_at_this_token(const struct clone_state *state)
 {
 	return state->renewed_us && state->renewed_count == state->count;
@@ -273,7 +274,7 @@ const char *clone_state_stops_pruning(
 
 /* ---- Changes ---- */
 
-/* A destination that the original owned is not the copy's. */
+/* A copy does not own the backup destinations that it has inherited from the original. */
 static void disown_destinations(struct arena *arena, struct clone_state *state, const void *context)
 {
 	state->destinations = SLICE_NONE;
@@ -336,8 +337,9 @@ struct error *clone_state_request_counter_jump(struct op *op, struct engine *eng
 		       : NULL;
 }
 
-/* Nothing is recorded in an embedded store that has no clone state yet. The server looks for the
- * store's former server.name only when it creates that record at its start. */
+/* Records a renewal of UIDVALIDITY, except in an embedded store that has no clone state yet. The
+ * server must create that record itself when it starts, because only then does it look for the
+ * store's former server.name. */
 static void record_renewal(struct arena *arena, struct clone_state *state, const void *engine)
 {
 	if (!state->revision && !((const struct engine *)engine)->is_shared)
@@ -346,8 +348,9 @@ static void record_renewal(struct arena *arena, struct clone_state *state, const
 	state->renewed_count = state->count;
 }
 
-/* An offline command opens an embedded store without its feature level. No other node can misread
- * the record there. A damaged store must still be able to finish its renewal and start. */
+/* Only a shared engine requires the feature level. An embedded store has no other node that could
+ * misread the record, and an offline command opens it without a level. Damage is ignored, so that a
+ * damaged store can finish its renewal and start. */
 struct error *clone_state_record_renewal(struct op *op, struct engine *engine)
 {
 	if (engine->is_shared && !features_allow(FEATURE_LEVEL_8))

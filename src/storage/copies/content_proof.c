@@ -8,7 +8,8 @@
 
 #define PAGE 512
 
-/* A position is an index into these, followed by the last partition. */
+/* The tables that the proof walks. A position in the walk is an index into this array, followed by
+ * the last partition that was read. */
 static const struct table *const tables[] = {&message_table, &blob_ref_table};
 
 bool content_proof_covers(const struct table *table)
@@ -43,7 +44,8 @@ struct error *content_proof_list(struct op *op, struct engine *engine, struct sl
 	return NULL;
 }
 
-/* Rows without content are also left by a failed delivery, and by a purge that is under way. */
+/* Does this row show that the content is still needed? Not every row does: a failed delivery and a
+ * running purge leave rows without content. */
 static bool row_needs_content(struct op *op, const struct engine_row *row)
 {
 	struct message_deletion deletion;
@@ -64,7 +66,8 @@ static struct error *is_needed(
 		READ_NORMAL, &rows));
 	*ret_is = rows.count != 0;
 
-	/* At most a summary and one other row come before the first that needs the content. */
+	/* Three rows are enough: at most a summary and one other row precede the first row that
+	 * needs the content. */
 	TRY(engine_scan(engine, op, &message_table, partition, SLICE_NONE, SLICE_NONE, 3, false,
 		READ_NORMAL, &rows));
 	for (size_t i = 0; i < rows.count; i++)
@@ -82,7 +85,8 @@ struct error *content_confirm_missing(
 	return is_wanted ? blob_file_confirm_missing(op, files, id) : NULL;
 }
 
-/* One byte shows that the content is there, and that its key is. The copy has compared the rest. */
+/* Reads one byte, which proves that the content exists and that its encryption key is available.
+ * The other bytes were compared when the content was copied. */
 static struct error *read_start(struct op *op, const struct content_proof *proof, struct blob_id id)
 {
 	struct slice byte;
@@ -100,8 +104,9 @@ struct search {
 	_Atomic bool has_outage;
 };
 
-/* resolve() meets any error again. So after one that may be an outage, the page is left to it,
- * instead of waiting for a timeout with each id. */
+/* Probes one blob of the page. Errors are not returned, because resolve() reads each failed blob
+ * again. After an outage the rest of the page is left to resolve() too, so that not every probe
+ * waits for a timeout. */
 static struct error *try_one(struct op *op, void *context, size_t index)
 {
 	struct search *search = context;
@@ -126,7 +131,8 @@ static struct error *resolve(struct op *op, const struct content_proof *proof, s
 	struct error *err = proof->copy_from_old(op, proof->context, id);
 	if (!err) {
 		err = read_start(op, proof, id);
-		/* It may just have been purged, which a repetition will see. */
+		/* The content may just have been purged. The error is made temporary, so that the
+		 * caller retries and finds out. */
 		if (err && err->kind == ERR_NOT_FOUND)
 			error_reclassify(err, ERR_UNAVAILABLE);
 		return err ? op_wrap(op, err, "the new store cannot serve content %s", name) : NULL;

@@ -29,7 +29,8 @@ static struct error *read_stored(
 				    slice_from(row->key, 1), &stored.ids.items[stored.ids.count++]))
 				return op_fail(op, ERR_CORRUPT, "the installation id is damaged");
 		} else if (AT(row->key, 0) == INSTALLATION_ORPHANS) {
-			/* The next orphan collection counts again before it removes anything. */
+			/* A damaged alarm can be skipped, because the next orphan collection counts
+			 * again before it removes anything. */
 			struct error *err =
 				row_decode(op, &orphan_alarm_row, row->value, &stored.alarm);
 			if (!engine_skip_damaged(op, &task_table, err))

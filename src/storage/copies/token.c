@@ -26,7 +26,7 @@ struct marker {
 /* A listing has the tokens and conflict markers of this installation and data centre. */
 struct marker_listing {
 	const struct token *token;
-	const char *prefix; /* of new names */
+	const char *prefix; /* the prefix for the names of new markers */
 	struct marker *markers;
 	size_t count;
 	uint64_t highest;
@@ -56,7 +56,8 @@ static void add_if_ours(
 	listing->highest = MAX_OF(listing->highest, marker.count);
 }
 
-/* The record must be read after this, or another node's new token would look foreign. */
+/* Lists the markers in the buckets. The caller must read the clone state afterwards, or another
+ * node's new token would look foreign. */
 static struct error *list_markers(
 	struct op *op, const struct token *token, struct marker_listing *ret_listing)
 {
@@ -217,7 +218,8 @@ static void advance(struct arena *arena, struct clone_state *state, const void *
 	state->site_since_us = MAX_OF(state->site_since_us, site_changed_us(from->listing));
 }
 
-/* A node that has finished its wait goes on removing, so a refusal is no finding there. */
+/* Writes the token to the buckets. A failure is a health finding only while the node is still
+ * waiting, because a node that has finished its wait continues to remove content. */
 static struct error *publish_token(
 	struct op *op, const struct marker_listing *listing, const struct clone_state *state)
 {
@@ -275,7 +277,8 @@ struct error *token_round(struct op *op, struct token *token, bool ends_period)
 	struct error *err = is_in_use(token) ? run_round(op, token, ends_period) : NULL;
 	if (!err && ends_period)
 		health_clear(&token_is_refused);
-	/* The same outage may have kept the original from writing its conflict marker. */
+	/* A failed round restarts the wait, because the same outage may have kept the original from
+	 * writing its conflict marker. */
 	if (err && token->periods_waited < TOKEN_WAIT_PERIODS)
 		token->periods_waited = 0;
 	return err;

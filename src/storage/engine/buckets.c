@@ -284,7 +284,8 @@ static struct error *delete_rows(
 	return engine_write(p->engine, op, out.items, out.count, DURABLE);
 }
 
-/* An engine that cannot drop a partition loses each finished page at once. */
+/* Removes a bucket whose entries are all finished. If the engine cannot drop a partition, each
+ * finished page is deleted as soon as it has been read. */
 static struct error *drop_finished(struct op *op, struct engine *engine, const struct table *table,
 	struct bucket_id id, uint64_t before_us, bool *ret_is_gone)
 {

@@ -54,7 +54,8 @@ static bool are_registered(struct sites *sites, const struct slice *names, size_
 	return true;
 }
 
-/* The first names are written together, so any later one is a site that lacks the earlier rows. */
+/* Adds data centres to the register. The first names are written together, so any later one is
+ * marked as added: it lacks the earlier rows. */
 static struct error *append_names(struct op *op, struct engine *engine, struct site_names next,
 	struct slice stored, const struct slice *names, size_t count)
 {
@@ -189,8 +190,8 @@ static struct error *copy_orders_here(struct op *op, struct engine *engine, size
 	return engine_write(engine, op, rows.items, rows.count, DURABLE_HERE);
 }
 
-/* Orders that nodes give by themselves follow the last one directly. So all nodes write the same
- * row, and an administrator's later order wins. */
+/* Returns the stamp for a new order. An automatic order gets the stamp just after the last one. So
+ * all nodes write the same row, and an administrator's later order wins. */
 static uint64_t next_stamp(struct sites *sites, enum site_order_kind kind, unsigned site)
 {
 	uint64_t last = 0;
@@ -259,7 +260,8 @@ static struct error *note_removal(struct op *op, struct engine *engine, unsigned
 
 /* ---- Keeping current ---- */
 
-/* Can the data centres' replicas reach each other? This node may reach them all although not. */
+/* Can the data centres' replicas reach each other? They may not, even if this node reaches all of
+ * them. */
 static bool is_linked(struct op *op, struct engine *engine)
 {
 	struct sites *sites = engine->sites;
@@ -333,7 +335,8 @@ struct error *sites_catch_up(struct op *op, struct engine *engine, uint64_t dige
 	if (is_covered(sites, digest))
 		return NULL;
 	TRY(read_orders(op, engine, home, &count));
-	/* The other node may be in a third data centre, which the home has yet to hear from. */
+	/* The digest may come from a node in a third data centre, whose orders have not reached the
+	 * home yet. */
 	for (unsigned i = 0; i < sites->count && !is_covered(sites, digest); i++)
 		if (i != home && sites_get(sites, i).answers)
 			TRY(read_orders(op, engine, i, &count));

@@ -6,7 +6,7 @@
 #include "storage/engine/sites.h"
 #include "storage/schema/feature_level.h"
 
-/* Of each step after the change itself, which may have used up the caller's time. */
+/* The timeout of each step after the change itself, which may have used up the caller's time. */
 #define STEP_NS (3 * NS_PER_S)
 
 struct error *unsent_send(
@@ -91,7 +91,8 @@ struct error *unsent_follow(struct op *op, struct engine *engine, const struct m
 	for (size_t i = 0; i < count; i++)
 		if (mutations[i].table->is_global)
 			*ARENA_PUSH(&op->arena, rows.items, rows.count) = mutations[i];
-	/* A CAS is never sure to have reached more than a majority. */
+	/* A CAS is always sent again, because it is never sure to have reached more than a
+	 * majority. */
 	if (!rows.count || (!outcome && rows.items->table->kind == TABLE_PLAIN &&
 				   !sites_wrote_locally_since(engine->sites, begun_ns) &&
 				   !sites_any_is_out(engine->sites)))

@@ -238,7 +238,7 @@ bool backlog_take(struct backlog *backlog, struct account_id *ret_account, uint6
 		uint64_t next_ns = needs_rescan ? backlog->rescan_ns : UINT64_MAX;
 		if (needs_rescan && next_ns <= now_ns) {
 			*ret_forgotten = backlog->forgotten;
-			backlog->rescan_ns = UINT64_MAX; /* no other thread joins in */
+			backlog->rescan_ns = UINT64_MAX; /* so that only this thread rescans */
 			return false;
 		}
 		struct due_entry *first = backlog->due.count ? backlog->due.heap[1] : NULL;
@@ -274,7 +274,8 @@ void backlog_give_back(struct backlog *backlog, struct account_id account, const
 	AUTO_LOCK(&backlog->lock);
 	struct waiting *waiting = find(backlog, account);
 	uint64_t now_ns = clock_monotonic_ns();
-	/* A stored failure is durable, and another node would wait for its next attempt too. */
+	/* The notification is released after TURN_RETRIES too. That failure is stored durably, and
+	 * another node would also wait for its next attempt. */
 	if (turn->end == TURN_DONE || turn->end == TURN_RETRIES)
 		end_hint(backlog, &waiting->hint_of_turn);
 	if (turn->end == TURN_DONE) {

@@ -190,7 +190,8 @@ static struct error *edit_mailbox(struct op *op, struct account_rows *copy, stru
 		TRY(apply_patch(op, &account_mailbox_row, &item->account_row, &row));
 	else
 		return op_fail(op, ERR_CORRUPT, "the log changes a mailbox that the copy lacks");
-	/* Otherwise this entry creates the mailbox, and its whole row follows. */
+	/* If the mailbox is not stored, this entry creates it, and a later item has its whole
+	 * row. */
 	if (stored)
 		put_row(op, copy, key, row_encode_in(&op->arena, &account_mailbox_row, &row));
 	return NULL;
@@ -257,7 +258,8 @@ struct error *account_rows_advance(
 		err = account_rows_add(op, &copy, &inout_rows->rows[i]);
 	for (size_t i = 0; i < count && !err; i++)
 		err = account_rows_replay(op, &copy, &log[i]);
-	/* The log goes on across a planned move, whose commit set this. */
+	/* The commit of a planned move sets `moved_to`. It is cleared, because the log continues
+	 * across the move. */
 	copy.state.moved_to = 0;
 	if (!err)
 		*inout_rows = list_rows(&op->arena, &copy);

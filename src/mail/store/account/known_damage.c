@@ -15,7 +15,7 @@
 struct entry {
 	struct account_id account;
 	unsigned kinds;
-	bool is_stored; /* otherwise the table lacks the last change, and must not undo it */
+	bool is_stored; /* if false, a refresh from the table must not undo the last change */
 };
 
 static struct mutex lock = MUTEX_INIT;

@@ -57,7 +57,8 @@ static struct error *decode_between(struct op *op, const struct download *d, str
 	return NULL;
 }
 
-/* A segment that could not be split. Its readers take turns, and keep only what they asked for. */
+/* Decodes a segment that was too large but could not be split. To bound memory, only one thread
+ * does so at a time, and it keeps only the requested piece. */
 static struct error *decode_oversized(struct op *op, const struct download *d,
 	struct position first, struct position last, struct slice *ret_piece)
 {
@@ -102,7 +103,7 @@ static struct error *read_up_to(
 	return NULL;
 }
 
-/* Pieces end where blocks, frames and chunks do. */
+/* Reads the next piece. Pieces are aligned with the boundaries of blocks, frames and chunks. */
 static struct error *read_piece(struct op *op, struct download *d, struct slice *ret_piece)
 {
 	const bool is_remote = d->store->engine->is_shared || d->store->blobs->is_apart;
@@ -137,7 +138,8 @@ struct error *download_next(struct op *op, struct download *download, struct sli
 	log_warn(op, "download-broken-off", FIELD_ID("message", op, download->message.id.uuid),
 		FIELD_ERROR(op, err));
 	AUTO_LOCK(&lock);
-	/* Of any kind: a bad sector is reported like an outage. */
+	/* Any kind of error marks the content as damaged, because a bad sector is reported like an
+	 * outage. */
 	hash_map_put(&damaged, ID_SLICE(download->message.blob_id), &damaged);
 	return err;
 }

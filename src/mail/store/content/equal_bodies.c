@@ -77,8 +77,8 @@ static struct error *copy_domain(struct op *op, const struct head *head, void *c
 	return NULL;
 }
 
-/* The time that an append takes shows whether the body was there, so each domain has its own keys.
- */
+/* Each domain has its own deduplication keys, because the duration of an append reveals whether the
+ * body was already stored. */
 static struct error *make_key(
 	struct op *op, struct mail_store *store, struct account_id account, struct body *body)
 {
@@ -99,7 +99,7 @@ struct body *body_of_request(struct op *op, struct mail_store *store,
 	const uint64_t min_bytes = mail_settings.share_min_bytes;
 	if (!deduplicates_bodies || !features_allow(FEATURE_LEVEL_5))
 		return NULL;
-	/* The header becomes inline content. */
+	/* The header must be small enough to be stored as inline content. */
 	if (!min_bytes || bytes.len < min_bytes || !header_length ||
 		header_length > BLOB_INLINE_MAX)
 		return NULL;
@@ -154,7 +154,8 @@ static bool write_entry(
 	return try_write(op, engine, &row);
 }
 
-/* A blob from the future would stay for too long, or shows that this node's clock is behind. */
+/* May another message still share this body? Not if the blob is dated in the future: either it
+ * would be kept for too long, or this node's clock is behind. */
 static bool is_open(const struct equal_body *row)
 {
 	const struct blob_id blob = {row->blob_id};
@@ -207,11 +208,13 @@ static struct error *put_and_publish(
 	body->is_put = !err || !error_nothing_written(err);
 	TRY(err);
 
-	/* A joining commit would not know that it must send the blob to the other data centres. */
+	/* A blob that may be stored only here is not published, because a message that shared it
+	 * would not know to send it to the other data centres. */
 	if (sites_wrote_locally_since(store->engine->sites, begun_ns))
 		return NULL;
 
-	/* The version outranks every count of the earlier blob's joins. */
+	/* Each join raises the row's version, so this one must exceed any that the earlier blob can
+	 * reach. */
 	const struct entry entry = {{.blob_id = body->blob.uuid},
 		MAX_OF(clock_realtime_us(), earlier->version + BODY_JOINS_MAX + 1)};
 	write_entry(op, store->engine, body, &entry);
@@ -238,7 +241,8 @@ struct body_list {
 	size_t count;
 };
 
-/* The first of several equal bodies stores them all in turn, so that the others join it. */
+/* Stores one group of equal bodies. The call for the group's first member handles all of them in
+ * turn, so that the later ones share its blob. */
 static struct error *store_equal_bodies(struct op *op, void *context, size_t first)
 {
 	const struct body_list *list = context;

@@ -76,8 +76,8 @@ struct error *held_content_keep(
 	bool found;
 	TRY(get_hold(op, store->engine, id, READ_NORMAL, &found, &hold));
 	hold.until_us = 0;
-	/* The release has deleted the checksum with the row. Damaged content is held all the same.
-	 */
+	/* A release has deleted the checksum with the row, so it is computed again. Damaged content
+	 * is held all the same. */
 	if (!found) {
 		struct slice content;
 		struct error *err = blob_read(store->blobs, op, id, 0, UINT64_MAX, &content);

@@ -12,15 +12,17 @@
 #include "storage/blob/blob_verified.h"
 
 #define WINDOW_ITEMS ((size_t)100)
-/* A start costs this much while it is read: small stored content is verified whole. */
+/* The memory that is reserved for reading the start of a message. Small stored content is read
+ * whole, in order to verify it. */
 #define START_COST KIB(256)
-/* A person who opens the next message twice is not yet downloading the mailbox. */
+/* Reading ahead begins after this many consecutive messages. With fewer, a person may just be
+ * opening the next message rather than downloading the mailbox. */
 #define RUN_MIN 4
 #define PIECES_MIN 3
 
 struct ahead_item {
 	struct blob_id blob;
-	uint64_t size; /* at most */
+	uint64_t size; /* an upper bound */
 	uint32_t uid;
 	bool is_whole;
 	bool is_kept;
@@ -97,7 +99,8 @@ static bool is_wanted(struct op *op, const struct read_ahead *ahead, const struc
 static void choose_items(struct op *op, struct window *window)
 {
 	struct read_ahead *ahead = window->ahead;
-	/* More than an eighth of the cache could be evicted before it is used. */
+	/* A window uses at most an eighth of the cache, because more could be evicted before it is
+	 * read. */
 	uint64_t room =
 		ahead->mode & AHEAD_FOR_JOB ? UINT64_MAX : blob_cache_size(ahead->store->blobs) / 8;
 
@@ -180,7 +183,8 @@ static void move_window(struct op *op, struct read_ahead *ahead, size_t first)
 	const uint64_t deadline_ns = ahead_shorten_deadline(op);
 	const struct error *err = read_window(op, &window);
 	op->deadline_ns = deadline_ns;
-	/* A store that fails or throttles gets the rest of this cursor's reads singly. */
+	/* After a failure or throttling, this cursor stops reading ahead, and the rest is read one
+	 * by one. */
 	if (err) {
 		ahead_report_failure(op, err);
 		ahead->count = ahead->to;

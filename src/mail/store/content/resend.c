@@ -20,7 +20,7 @@ struct batch {
 	struct account_id account;
 	struct engine_read reads[BATCH_ROWS];
 	size_t count;
-	uint64_t bytes; /* expected */
+	uint64_t bytes; /* the expected size of the rows */
 };
 
 static int by_table(const void *left, const void *right)
@@ -29,13 +29,15 @@ static int by_table(const void *left, const void *right)
 	return a->table->id - b->table->id;
 }
 
-/* Any data centre may be the only one that has a row. Leaves the newest in each read. */
+/* Reads the rows from every data centre, because any of them may have the only copy. Each read is
+ * left with the newest version. */
 static struct error *read_newest(struct op *op, struct batch *batch)
 {
 	const char *names[SITES_MAX];
 	size_t sites = sites_required(batch->engine->sites, names);
 	struct engine_read *there = ARENA_ARRAY(&op->arena, struct engine_read, batch->count);
-	/* The engine reads neighbours of one table together. */
+	/* The reads are sorted by table, because the engine combines adjacent reads of one
+	 * table. */
 	qsort(batch->reads, batch->count, sizeof(*batch->reads), by_table);
 	memcpy(there, batch->reads, batch->count * sizeof(*there));
 	for (size_t site = 0; site < sites; site++) {
@@ -72,7 +74,7 @@ static void add_row(
 		(struct engine_read){.table = table, .partition = partition, .key = key};
 }
 
-/* ---- Rows that the first ones lead to ---- */
+/* ---- Rows that are found through other rows ---- */
 
 static struct error *make_room(struct op *op, struct batch *batch, uint64_t bytes)
 {
@@ -126,7 +128,7 @@ static struct error *send_with_followers(struct op *op, struct batch *first)
 	return send_rows(op, second);
 }
 
-/* ---- The first rows ---- */
+/* ---- Rows whose keys the log gives ---- */
 
 #define FIRST_ROWS_MAX 7
 

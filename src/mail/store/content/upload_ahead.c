@@ -79,7 +79,8 @@ static struct error *upload_one(struct op *op, void *context, size_t index)
 	return err;
 }
 
-/* After a failure, the link may be too slow for so many uploads at once. */
+/* Must uploads for this account pause? They also do after a failure, because the link may be too
+ * slow for so many at once. */
 static bool must_pause(struct mail_store *store, struct account_id account)
 {
 	AUTO_LOCK(&store->lock);
@@ -174,7 +175,7 @@ struct slice upload_ahead_expire(struct arena *arena, struct mail_store *store, 
 		if (is_young(upload) && !takes_all)
 			continue;
 
-		/* The message would have had the id of its blob. It names no account, because an
+		/* The candidate's message id is the blob's id. It names no account, because an
 		 * account's content would stay for the vault's retention, even after a purge. */
 		buf_append(&detail, ID_SLICE(upload->blob));
 		buf_append(&detail, ID_SLICE(upload->blob));

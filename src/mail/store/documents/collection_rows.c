@@ -36,7 +36,7 @@ static struct slice slot_name(struct arena *arena, struct slice document, uint32
 	return buf_as_slice(&name);
 }
 
-/* That is items by id, and then entries by number. */
+/* Sorting by value puts the items first, by id, and then the journal entries, by number. */
 static int by_value(const void *left, const void *right)
 {
 	const struct collection_row *a = left, *b = right;
@@ -134,7 +134,8 @@ struct writing {
 	struct uuid version;
 };
 
-/* The journal has lost entries at its start, and gained those that name the replaced version. */
+/* Returns the number of the journal's first entry after this write. The journal may have dropped
+ * its oldest entries, and has gained those that name the replaced version. */
 static uint64_t first_entry_after(const struct writing *w)
 {
 	const struct journal *journal = &w->after->journal;

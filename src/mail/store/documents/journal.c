@@ -18,7 +18,8 @@ static void sort(struct journal_objects objects)
 		qsort(objects.items, objects.count, sizeof(*objects.items), compare_objects);
 }
 
-/* A version's entries are forgotten together, and those of the last one never. */
+/* Drops the oldest entries beyond the limit. The entries of one version are dropped together, and
+ * those of the newest version are always kept. */
 static void trim(struct journal *journal, size_t newest)
 {
 	size_t first = journal->count > JOURNAL_ENTRIES_MAX

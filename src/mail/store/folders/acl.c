@@ -37,7 +37,8 @@ static struct error *edit(
 	struct acl_entry *entry = find_entry(acl, &change->entry);
 	unsigned old = entry ? entry->rights : 0;
 	unsigned rights = new_rights(old, change);
-	/* A client cannot name the rights without a letter, so they go with the last letter. */
+	/* Some rights have no IMAP letter, so a client cannot remove them. They are removed
+	 * together with the last right that has a letter. */
 	if (!(rights & RIGHTS_ALL))
 		rights = 0;
 	*ret_changed = rights != old || (entry && !slice_equal(entry->name, change->entry.name));

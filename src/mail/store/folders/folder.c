@@ -182,7 +182,7 @@ static struct slice account_wide_acl(struct op *op, struct commit_plan *plan)
 		!acl_decode(&op->arena, plan_mailbox(plan, id)->acl, &acl))
 		return SLICE_NONE;
 	bool grants = false;
-	/* An exception from a group's grant comes along. */
+	/* Negative entries are inherited too, because they may be exceptions to a group's grant. */
 	for (size_t i = 0; i < acl.count; i++)
 		if (acl.entries[i].rights & RIGHT_WHOLE_ACCOUNT || acl.entries[i].is_negative) {
 			grants |= !acl.entries[i].is_negative;
@@ -427,7 +427,8 @@ static struct error *rename_one(struct op *op, struct commit_plan *plan, struct 
 	buf_append(&path, slice_from(row->path, renaming->from.len));
 	row->path = buf_as_slice(&path);
 	log_entry_mailbox(entry, id);
-	/* A client may know the new name with the same value, but with other messages. */
+	/* A client may have cached another mailbox under the new name and the same UIDVALIDITY, so
+	 * a shared value is renewed. */
 	if (row->is_uidvalidity_shared)
 		plan_renew_mailbox(op, plan, entry, id);
 	return check_path(op, row->path);
@@ -442,7 +443,8 @@ static struct error *plan_rename(struct op *op, struct commit_plan *plan, void *
 	size_t count = plan_descendants(op, plan, renaming->from, &ids);
 	if (renaming->expected || !count)
 		TRY(find_expected(op, plan, renaming->from, renaming->expected, &id));
-	/* Under a bare name, the children of both could collide. */
+	/* A name that exists only as a parent is refused too, because its children could collide
+	 * with the renamed ones. */
 	if (is_in_hierarchy(op, plan, renaming->to))
 		return op_fail(op, ERR_EXISTS, "the mailbox already exists");
 	size_t known = known_ancestor(op, plan, renaming->to);
@@ -492,7 +494,8 @@ static struct error *rename_inbox(
 		{.path = to, .id.uuid = uuid_v7(), .metadata = &metadata}, {.arena = &op->arena}};
 	uid_set_add_range(&r.uids, 1, status.messages ? status.uidnext - 1 : UINT32_MAX);
 
-	/* One commit if it can be, because a repetition is refused once the folder exists. */
+	/* If the messages fit, one commit creates the folder and moves them, because a retry is
+	 * refused once the folder exists. */
 	struct commit_change change = {.plan = plan_rename_inbox, .context = &r};
 	if (status.messages && status.messages <= CHUNK_OF_MESSAGES)
 		return commit_with_repair(op, store, account, &change, &r.rows_are_behind);

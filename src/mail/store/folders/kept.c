@@ -51,7 +51,8 @@ void plan_next_uid(struct op *op, struct commit_plan *plan, struct buf *entry,
 
 /* ---- UIDVALIDITY ---- */
 
-/* The generator must never issue the value. One near the clock just advances the counter. */
+/* Ensures that this UIDVALIDITY is never generated for another folder. For a value near the clock,
+ * it is enough to advance the counter. */
 static void reserve_uidvalidity(struct op *op, struct commit_plan *plan, uint32_t value)
 {
 	struct account_static *state = plan_state(plan);
@@ -85,7 +86,7 @@ static void mark_shared(struct op *op, struct commit_plan *plan)
 {
 	struct mailbox_id *ids;
 	const struct account_mailbox **rows;
-	struct hash_map first = {0}; /* by UIDVALIDITY: one of `ids` */
+	struct hash_map first = {0}; /* UIDVALIDITY -> its first mailbox in `ids` */
 	size_t count;
 	plan_all_mailboxes(op, plan, &ids, &rows, &count);
 	for (size_t i = 0; i < count; i++) {
@@ -139,7 +140,8 @@ struct keeping {
 	struct mailbox_id id; /* result */
 };
 
-/* Rows, maps and the index of a folder that has assigned UIDs cannot start again at a lower one. */
+/* A folder that has already assigned UIDs is replaced by a new one, because its rows, maps and
+ * index cannot restart at a lower UID. */
 static void begin_keeping(struct op *op, struct commit_plan *plan, struct buf *entry,
 	struct keeping *keeping, struct account_mailbox old)
 {

@@ -236,7 +236,7 @@ struct error *mailbox_metadata_since(struct op *op, struct mail_store *store,
 	TRY(commit_read(op, store->commit, account, read_modseq, &ret_news->modseq));
 	if (ret_news->modseq <= modseq)
 		return NULL;
-	/* Where the log does not reach back, the client is told less. */
+	/* Changes that are older than the log are not reported. */
 	return commit_log_visit(
 		op, store->commit, account, modseq, &(struct log_visit){add_changes, &reading});
 }

@@ -101,9 +101,10 @@ void plan_renew_mailbox(
 	log_entry_mailbox(entry, id);
 }
 
-/* mbsync keeps its highest UID across a new UIDVALIDITY if the old messages are still there, so
- * the UIDs of lost mail must not come again. The jump grows slowly with time, which takes a second
- * restore of one backup past the first. Some clients fail on UIDs from 2^31 on. */
+/* mbsync keeps its highest UID across a new UIDVALIDITY if the old messages are still there, so the
+ * UIDs of lost mail must not be reused. The jump in UIDNEXT grows slowly with time, so that a
+ * second restore of the same backup jumps further than the first. It stays small near 2^31, because
+ * some clients fail on higher UIDs. */
 void uidvalidity_skip_lost_uids(struct arena *arena, struct account_mailbox *row, uint64_t idle_us)
 {
 	const uint64_t idle_s = idle_us / US_PER_S;

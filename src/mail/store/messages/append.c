@@ -539,7 +539,8 @@ static struct error *store_early(struct op *op, void *context, size_t index)
 	return err && err->kind == ERR_UNCERTAIN ? error_reclassify(err, ERR_UNAVAILABLE) : err;
 }
 
-/* Parts with shared content depend on the one that stores it. */
+/* Is it worth storing the parts in parallel? Not if they share content, because the others depend
+ * on the part that stores it. */
 static bool gains_from_threads(const struct append *append)
 {
 	size_t waiting = 0;

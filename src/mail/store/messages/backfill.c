@@ -62,7 +62,7 @@ static struct error *find_keys(struct op *op, const struct filling *f,
 		TRY(message_details_find(op, f->store, message, &found, &summary));
 	if (!found) {
 		struct error *err = message_content(op, f->store, message, 0, UINT64_MAX, &content);
-		/* If the content is lost, the old summary has to do. */
+		/* If the content is lost, the keys are taken from the old summary. */
 		if (err && err->kind != ERR_CORRUPT && err->kind != ERR_NOT_FOUND)
 			return err;
 		if (!err)
@@ -123,7 +123,8 @@ struct copy_check {
 	bool is_done;
 };
 
-/* A copy of a message without an id has none either, and may be in a folder that was done. */
+/* Checks the log for messages that were added without a thread id. Copying such a message creates
+ * another, possibly in a folder that the backfill has already finished. */
 static struct error *check_copies(struct op *op, void *context, const struct log_walk *page)
 {
 	struct copy_check *check = context;

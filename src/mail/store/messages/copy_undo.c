@@ -14,7 +14,8 @@
 #include "storage/engine/reserve.h"
 
 #define UNDO_WITHIN_NS (30 * NS_PER_S)
-/* No command of a version that wrote intents on a shared engine lasts longer. */
+/* The longest that a command could last in the earlier releases that wrote these intents on a
+ * shared engine. */
 #define OLD_COMMAND_MAX_US (3600 * US_PER_S)
 
 /* ---- The originals ---- */
@@ -139,7 +140,8 @@ struct error *pieces_fail(struct op *op, struct mail_store *store, struct accoun
 	const struct copy_pieces *pieces, struct error *cause)
 {
 	bool has_copies = !uid_set_is_empty(&pieces->copied);
-	/* The last commit may have been applied, and then the COPY is whole. */
+	/* After an uncertain error the copies stay, because the last commit may have been applied,
+	 * which would complete the COPY. */
 	bool is_unknown = cause->kind == ERR_UNCERTAIN;
 	struct error *err =
 		has_copies && !is_unknown ? take_back(op, store, account, pieces) : NULL;

@@ -10,7 +10,8 @@
 
 #define LISTED_AT_ONCE BATCH_LIMIT(1000)
 #define LIVE_BITS (UINT64_C(1) << 23)
-/* From one partition in one call, so that a scan stays far below Cassandra's tombstone limit. */
+/* The limit on deletes from one partition in one call, so that a scan stays far below Cassandra's
+ * tombstone limit. */
 #define DELETES_MAX 10000
 
 struct removal {
@@ -72,7 +73,8 @@ static struct error *remove_from_page(struct op *op, void *context, struct engin
 		const uint64_t bit = bit_of(r, pointer.thread_id);
 		if (!r->is_complete || r->live[bit / 8] >> bit % 8 & 1)
 			continue;
-		/* Just above its version, so that every later message can make the key anew. */
+		/* The tombstone's version is just above the row's, so that any later message can
+		 * create the key again. */
 		mutations_delete(
 			&deletes, &thread_key_table, r->partition, row->key, row->version + 1);
 		r->deleted++;

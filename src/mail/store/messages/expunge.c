@@ -218,7 +218,7 @@ static struct error *expunge_all(struct op *op, struct expunging *e, struct acco
 	struct expunge_result *result)
 {
 	do {
-		/* An intent makes the next start go on with it. */
+		/* This work is recorded in an intent, so it continues after the next start. */
 		if (e->store->is_stopping && (e->of_removed_mailbox || e->undone))
 			return op_fail(op, ERR_CANCELLED, "the node is stopping");
 		if (e->undone && !op_time_left_ns(op))

@@ -7,7 +7,8 @@
 struct keyword_set snapshot_used_keywords(const struct snapshot *snapshot)
 {
 	struct keyword_set used = {0};
-	/* A full table hides the keywords of some messages: assume that they have all. */
+	/* A full table of keyword sets does not record the keywords of every message, so all
+	 * keywords count as used. */
 	if (snapshot->keywords && snapshot->keywords->count >= KEYWORD_SETS_MAX) {
 		memset(&used, 0xff, sizeof(used));
 		return used;
@@ -45,7 +46,8 @@ struct keyword_names message_keywords(
 	uint32_t position;
 	if (!snapshot_find(snapshot, message->uid, &position, &known))
 		return (struct keyword_names){0};
-	/* The bits of a row from another moment may stand for other names. */
+	/* If the row and the snapshot differ in MODSEQ, the row's bits may stand for other names,
+	 * so the snapshot's bits are used. */
 	return keyword_names_in(arena, snapshot_keyword_names(snapshot),
 		known.modseq == message->modseq ? &message->keywords
 						: snapshot_keywords(snapshot, &known));

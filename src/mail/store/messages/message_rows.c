@@ -88,7 +88,8 @@ static bool is_stored(const struct engine_rows *rows, struct slice key)
 	return false;
 }
 
-/* A message keeps its places in an older generation until that is merged and deleted. */
+/* Drops the locations in mailboxes that the head lacks. A message keeps its locations in an older
+ * generation until that is merged and deleted. */
 static struct error *drop_old_locations(struct op *op, const struct head *head, void *context)
 {
 	struct buf *places = context, kept = buf_in(&op->arena);

@@ -428,7 +428,8 @@ static struct uuid location_cache_key(const struct snapshot *folder, uint32_t ui
 static void remember(struct op *op, struct mail_store *store, const struct snapshot *folder,
 	const struct message *message)
 {
-	/* The upgrade task will still change this row. */
+	/* A row without a thread id is not cached, because the upgrade task will still change
+	 * it. */
 	if (uuid_is_nil(message->thread_id))
 		return;
 	struct arena_mark mark = arena_mark(&op->arena);

@@ -6,7 +6,7 @@
 #include "mail/store/internal.h"
 
 #define READ_BATCH 100
-/* Of the messages with one INTERNALDATE, only so many of the newest are compared. */
+/* The limit on messages with the same INTERNALDATE that are compared, newest first. */
 #define COMPARED_MAX 100
 
 static struct error *read_batch(struct op *op, struct engine *engine, const struct message_id *ids,

@@ -111,7 +111,7 @@ struct error *recent_marker_load(
 	return current_uid(op, store, mailbox, uidnext, &uid);
 }
 
-/* Returns the marker from before. */
+/* Raises the \Recent marker to `uid`, and returns its previous value. */
 static uint32_t claim_below(struct mail_store *store, const struct snapshot *snapshot, uint32_t uid)
 {
 	struct mailbox_id mailbox = snapshot_mailbox(snapshot);

@@ -125,12 +125,14 @@ static struct error *erase_page(struct op *op, void *context, struct engine_rows
 	if (!blocks.count)
 		return NULL;
 
-	/* A retry needs the references. */
+	/* The blocks are deleted before the references, because a retry needs the references to
+	 * find them. */
 	TRY(engine_write(erasure->engine, op, blocks.items, blocks.count, DURABLE));
 	return engine_write(erasure->engine, op, references.items, references.count, DURABLE);
 }
 
-/* It ignores the feature level, which another node may have learnt first. */
+/* Erasing does not check the feature level, because another node may have learnt of a higher one
+ * first and stored blocks. */
 struct error *subject_blocks_erase(struct op *op, struct mail_store *store,
 	struct account_id account, const struct message_id *messages, size_t count)
 {

@@ -131,7 +131,8 @@ static bool read_details(struct op *op, struct mail_store *store, const struct m
 	struct slice stored, struct message_summary *inout_summary, struct slice *ret_part_map)
 {
 	struct slice plain;
-	/* The content has the same facts, and reading it reports a missing key. */
+	/* A decryption error is not reported here. The caller rebuilds the details from the
+	 * content, and reading that reports a missing key. */
 	if (blob_decrypt_value(
 		    store->blobs, op, (struct blob_id){message->id.uuid}, stored, &plain))
 		return false;

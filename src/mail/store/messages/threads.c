@@ -84,7 +84,9 @@ void thread_candidate_init(struct arena *arena, struct message_id message,
 	*ret_candidate = (struct thread_candidate){.message = message};
 	if (!summary->message_id_hash && !rest.len)
 		return;
-	/* Earlier releases stored only the first form, which may be the second of a reply. */
+	/* Keys are made from the subject with all its labels, without the first, and without any.
+	 * Earlier releases stored only the first form, which may equal the second form of a
+	 * reply. */
 	bool is_reply;
 	struct slice whole =
 		base_subject(arena, envelope_subject(arena, summary->envelope), &is_reply);
@@ -130,7 +132,7 @@ struct error *thread_lookup_begin(struct op *op, struct commit *commit, struct a
 		    : NULL;
 }
 
-/* One for each read. */
+/* A thread key and the thread that it leads to. There is one for each row that is read. */
 struct known_key {
 	struct slice key;      /* as the log has it */
 	struct uuid thread_id; /* nil: none */
@@ -209,8 +211,9 @@ struct error *plan_threads(struct op *op, struct engine *engine, struct commit_p
 	for (size_t i = 0; i < lookup->count; i++) {
 		struct thread_candidate *candidate = &lookup->candidates[i];
 		struct buf new_keys = buf_in(&op->arena);
-		/* Afterwards the first key leads to the result. So another copy of an old message
-		 * gets the same id whenever the upgrade task reaches it. */
+		/* The thread of the first known key wins, and the unknown keys are pointed to it.
+		 * So another copy of an old message gets the same thread id whenever the upgrade
+		 * task reaches it. */
 		candidate->thread_id = candidate->message.uuid;
 		for (size_t k = candidate->key_count; k-- > 0;)
 			if (!uuid_is_nil(own[k].thread_id))

@@ -106,7 +106,7 @@ struct opening {
 	const struct rabbitmq_options *options;
 	const struct rabbitmq_host *host;
 	amqp_socket_t *socket;
-	struct error *err; /* of the attempt by name */
+	struct error *err; /* the result of connecting by host name */
 };
 
 /* The library sends the name for SNI only if it resolves the name itself, so that comes first. Then
@@ -162,8 +162,8 @@ static struct error *open_channel(struct op *op, struct rabbitmq_link *link, amq
 	return rabbitmq_check_reply(op, amqp_get_rpc_reply(link->connection), "opening a channel");
 }
 
-/* The work groups get all that is sent to one exchange, which passes it on to that of the watchers.
- */
+/* There are two exchanges. The work groups get everything that is sent to the first, which forwards
+ * it to the second, for the watchers. */
 const char *rabbitmq_exchange(struct op *op, const struct rabbitmq *rabbitmq, bool skips_groups)
 {
 	return arena_printf(

@@ -43,8 +43,8 @@ struct absences absences_observe(
 		*absence = known ? *known : (struct absence){host->id};
 		is_any_up |= host->is_up;
 
-		/* The host may have returned long ago, while this node was stopped. That doubt is
-		 * worth a repair, but not a replacement. */
+		/* The host may have returned long ago, while this node was stopped. So a long
+		 * absence calls for a repair, but not for replacing the host. */
 		if (host->is_up || host->is_refused) {
 			if (length_s(absence, view) > view->hint_window_s)
 				now.repair_after_s = view->now_s;
@@ -56,12 +56,14 @@ struct absences absences_observe(
 		}
 	}
 
-	/* The successors of a host that has left have copied its rows from one replica only. */
+	/* A host that has left calls for a repair, because its successors copied its rows from one
+	 * replica only. */
 	for (size_t i = 0; i < before->count; i++)
 		if (!find(&now, before->items[i].host))
 			now.repair_after_s = view->now_s;
 
-	/* Without any host, nothing is written, or this node is the one that is cut off. */
+	/* If no host is up, the record stays as it was: either nothing is being written, or it is
+	 * this node that is disconnected. */
 	return is_any_up ? now : *before;
 }
 

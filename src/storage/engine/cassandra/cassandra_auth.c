@@ -54,7 +54,8 @@ const char *auth_replication_finding(struct arena *arena, struct slice stored, c
 			copies = stored_factor(stored, "replication_factor");
 		has_too_few |= copies < wanted && copies < our_factor(ours, name);
 
-		/* A data centre that the statement left out would lose its logins. */
+		/* The advice names every data centre, because logins would fail in one that it left
+		 * out. */
 		buf_printf(&factors, ", '%s': %u", name, MAX_OF(copies, wanted));
 	}
 	if (!has_too_few)

@@ -26,7 +26,8 @@ METRIC_GAUGE_OPTIONAL(repaired, "cassandra_repaired_microseconds",
 #define SKEW_MAX_US (2 * US_PER_S)
 /* A repair must finish within the tables' gc_grace_seconds, or deleted rows may reappear. */
 #define GRACE_S 864000
-/* A weekly repair may be a day late, which leaves two to act. */
+/* A weekly repair may be a day late before it is reported, which leaves the operator two days to
+ * act. */
 #define REPAIR_MAX_S (GRACE_S - 2 * 86400)
 #define USUAL_HINT_WINDOW_S 10800
 /* Tools that repair range by range leave thousands of rows of history. */
@@ -130,7 +131,7 @@ static struct error *check_host(struct health *health, const char *host)
 	return check_clock(health, host);
 }
 
-/* Of "dc1=3"; NULL where there are several. */
+/* Returns the data centre of a replication setting such as "dc1=3", or NULL if it names several. */
 static const char *only_datacenter(struct health *health)
 {
 	struct slice replication = slice_from_cstr(health->options->replication);
@@ -236,7 +237,7 @@ static void check_hosts(struct health *health)
 	for (size_t i = 0; i < report.count; i++)
 		add(health, report.items[i].text.ptr);
 
-	/* The nodes of another data centre check its hosts. */
+	/* Only local hosts are checked. Each data centre's nodes check their own. */
 	for (size_t i = 0; i < health->ring.count; i++)
 		if (health->ring.hosts[i].is_up && health->ring.hosts[i].is_local)
 			add_failure(health, check_host(health, health->ring.hosts[i].address));

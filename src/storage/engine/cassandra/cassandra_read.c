@@ -41,7 +41,7 @@ static uint64_t number_of(struct cql_value value)
 	return cql_to_bigint(value, &number) ? (uint64_t)number : 0;
 }
 
-/* Not if the value is null, or a delete marker. */
+/* Does this value stand for a row? A null value and a delete marker do not. */
 static bool is_row(const struct table *table, struct cql_value value)
 {
 	return value.length > 0 || (!value.length && !table->has_many_deletes);

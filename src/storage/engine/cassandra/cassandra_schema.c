@@ -370,7 +370,8 @@ static struct error *check_columns(
 		     : op_fail(op, ERR_INVALID, "the table %s has unexpected columns", table->name);
 }
 
-/* The number of rows if the table does not exist. */
+/* Returns the table's row in the stored schema, or the number of rows if the table does not
+ * exist. */
 static size_t find_table(const struct stored_schema *stored, const struct table *table)
 {
 	size_t row = 0;

@@ -112,7 +112,8 @@ static struct error *get_many(struct engine *engine, struct op *op, struct engin
 	return NULL;
 }
 
-/* Each request reads some keys, and the next skips the rest of the last partition. */
+/* Lists partitions by reading a few keys at a time. Each request skips the rest of the last
+ * partition that the previous one found. */
 static struct error *partitions(struct engine *engine, struct op *op, const struct table *table,
 	struct slice after, size_t limit, struct slice **ret_partitions, size_t *ret_count)
 {

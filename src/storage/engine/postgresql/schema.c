@@ -9,7 +9,8 @@
 
 extern const char postgresql_schema[];
 
-/* The new database keeps the commits, so the term stays. An update would hide a restore. */
+/* Accepts a new database with a lower timeline. It has all the commits, so the term stays. A
+ * restored row is left alone, because an update would hide the restore. */
 static const char accept_timeline[] = "UPDATE holdfast.state SET timeline = holdfast.timeline() "
 				      "WHERE timeline > holdfast.timeline() AND xmin = written_by";
 
@@ -18,7 +19,8 @@ static const char adopt[] = "UPDATE holdfast.state SET timeline = holdfast.timel
 			    "UPDATE holdfast.state SET rolled_back = term, holds_queue = true, "
 			    "is_alone = false, paused_until = NULL";
 
-/* As a planned promotion, but the nodes' transaction ids say nothing about this server. */
+/* Adopts a copy of the database like a planned promotion, except that the nodes' transaction ids do
+ * not apply to this server. */
 static const char adopt_copy[] =
 	"UPDATE holdfast.state SET timeline = holdfast.timeline(), term = "
 	"holdfast.term_after(term);"
@@ -142,7 +144,8 @@ static struct error *ask_has_replayed(struct op *op, const struct pg_host *host,
 	return err;
 }
 
-/* A single name hides the standby, so the operator must check it. */
+/* Waits until a standby has replayed the primary's WAL. With a single host name the standby cannot
+ * be reached, so the operator must check it. */
 static struct error *await_standby(
 	struct op *op, const struct postgresql_options *options, struct pg_link *primary)
 {

@@ -137,7 +137,8 @@ struct error *term_enter(
 	if (!pool->is_open && pool->xid && pool->options->holds_after_recovery)
 		TRY(hold_if_recovered(op, pool, link, until_ns));
 	TRY(ask_state(op, pool, link, until_ns, &cells));
-	/* The first call has recorded a restore, and the second explains it. */
+	/* A call that detects a restore records it and returns nothing. The second call then
+	 * reports it. */
 	if (!cells)
 		TRY(ask_state(op, pool, link, until_ns, &cells));
 	if (!cells || pg_read_bigint(cells[FORMAT]) != POSTGRESQL_FORMAT)

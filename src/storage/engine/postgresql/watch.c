@@ -15,7 +15,7 @@
 #define RECONNECT_EVERY_NS (60 * NS_PER_S)
 #define REQUEST_TIMEOUT_MS 3000
 
-/* What has been wrong, and for how long. */
+/* A fault of a host or of the replication slots, and how long it has lasted. */
 struct trouble {
 	uint64_t since_ns, for_ns;
 	char text[HEALTH_DETAIL_MAX]; /* empty: nothing */
@@ -129,7 +129,8 @@ static struct error *remember_xid(struct op *op, struct watch *watch)
 	return err;
 }
 
-/* At the role's limit, each connection of this node that ends makes room for a new one. */
+/* Checks that the primary accepts connections. Reaching the role's connection limit is no error
+ * while this node has connections, because each one that ends makes room for a new one. */
 struct error *postgresql_probe(struct op *op, struct engine *engine)
 {
 	struct pool *pool = pool_of(engine);
@@ -186,7 +187,8 @@ const char *postgresql_find_standby_fault(
 	const bool is_alone =
 		pool->alone_term == pool->term && pool->options->replication == POSTGRESQL_MANAGED;
 	AUTO_LOCK(&watch->lock);
-	/* A host says more than a slot, and both are likely to be about the same standby. */
+	/* A host's fault is preferred to a slot's. It is more informative, and both probably
+	 * concern the same standby. */
 	const struct trouble *trouble = &watch->slots;
 	for (size_t i = pool->options->hosts.count; i-- > 0;)
 		if (watch->hosts[i].trouble.text[0] &&

@@ -24,7 +24,7 @@ struct change_log {
 	_Atomic uint64_t length;
 };
 
-/* Takes the batch. */
+/* Writes the batch, and destroys it. */
 static struct error *commit(
 	struct op *op, struct change_log *log, rocksdb_writebatch_t *batch, bool syncs)
 {
@@ -166,7 +166,7 @@ void change_log_leave(struct op *op, struct change_log *log, bool is_disk_low)
 	if (!must_end)
 		return;
 
-	/* The caller's write is not affected, and the next one tries again. */
+	/* A failure here does not affect the caller's write, and the next write tries again. */
 	const struct error *err = give_up(op, log,
 		is_disk_low ? "the disk is nearly full" : "rocksdb.change_log_max is exceeded");
 	if (err)
