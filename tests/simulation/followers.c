@@ -30,10 +30,10 @@ static bool is_index_behind(void *node, struct account_id account)
 }
 
 /* Like a partial batch, the model waits for the last visit. */
-static enum marker_fate visit_index(struct op *op, void *node, const struct sweep_visit *visit)
+static enum marker_action visit_index(struct op *op, void *node, const struct sweep_visit *visit)
 {
 	((struct following *)node)->is_index_queued |= visit->reason == VISIT_LAST;
-	return MARKER_WAITS;
+	return MARKER_WAIT;
 }
 
 static void committed(void *consumers, struct account_id account, uint64_t modseq)
@@ -86,7 +86,7 @@ void followers_work(struct sim_world *w, int node)
 			continue;
 		if (turn_run(&op, &consumers->followers[i], account, &turn))
 			turn.end = TURN_FAILED;
-		backlog_give_back(backlog, account, &turn);
+		backlog_end_turn(backlog, account, &turn);
 	}
 
 	struct account_status status;

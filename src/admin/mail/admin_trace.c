@@ -539,7 +539,7 @@ static struct error *examine_named(struct trace *trace, const struct named_messa
 {
 	struct op *op = &trace->request->op;
 	struct mail_store *store = trace->request->context->store;
-	struct placed_message *places;
+	struct located_message *places;
 	struct mailbox_list mailboxes;
 	size_t count;
 	if (!trace->has_tries && !uuid_is_nil(named->operation)) {

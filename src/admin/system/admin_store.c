@@ -44,7 +44,7 @@ static struct error *get_store(struct admin_request *request)
 
 	json_t *content = json_array(), *keys = json_array();
 	for (size_t i = 0; i < needs.count; i++)
-		json_array_append_new(store_need_is_place(needs.items[i]) ? content : keys,
+		json_array_append_new(store_need_is_content_store(needs.items[i]) ? content : keys,
 			admin_json_text(needs.items[i]));
 	request->answer = json_pack("{s:o, s:o, s:b, s:I}", "content", content, "keys", keys,
 		"copying", !uuid_is_nil(copy.id), "pending_changes", (json_int_t)copy.length);

@@ -177,7 +177,7 @@ static struct error *upload_contents(struct admin_request *request)
 	}
 	upload_ahead(op, store, account, contents, json_array_size(list), false);
 	request->answer = json_pack("{s:I}", "wanted_bytes",
-		(json_int_t)(upload_ahead_pays(store) ? ahead_request_bytes() : 0));
+		(json_int_t)(upload_ahead_is_worthwhile(store) ? ahead_request_bytes() : 0));
 	return NULL;
 }
 

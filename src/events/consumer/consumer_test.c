@@ -717,7 +717,7 @@ static void a_lost_notification_is_found_by_the_dirty_marker(void **state)
 	assert_true(backlog_take(&follower(w)->backlog, &found, NULL));
 	assert_true(ID_EQUAL(found, w->m.account));
 	struct turn turn = turn_of(w, found);
-	backlog_give_back(&follower(w)->backlog, found, &turn);
+	backlog_end_turn(&follower(w)->backlog, found, &turn);
 	check(w, consumers_sweep(&w->m.op, w->consumers));
 	backlog_status(&follower(w)->backlog, &waiting, &retrying, &oldest_ns);
 	assert_int_equal(waiting, 0);

@@ -129,7 +129,7 @@ static void queue_behind(struct consumers *consumers, struct account_id account,
 	}
 }
 
-static enum marker_fate visit_account(
+static enum marker_action visit_account(
 	struct op *op, void *consumers, const struct sweep_visit *visit)
 {
 	bool behind[CONSUMERS_MAX] = {0};
@@ -141,7 +141,7 @@ static enum marker_fate visit_account(
 	if (err && !engine_skip_damaged(op, &account_table, err))
 		memset(behind, true, sizeof(behind));
 	queue_behind(consumers, visit->account, behind);
-	return err || memchr(behind, true, sizeof(behind)) ? MARKER_MOVES : MARKER_GOES;
+	return err || memchr(behind, true, sizeof(behind)) ? MARKER_MOVE : MARKER_REMOVE;
 }
 
 struct error *consumers_sweep(struct op *op, struct consumers *consumers)
@@ -222,7 +222,7 @@ static void work_on(struct follower *follower, struct account_id account)
 		log_debug(&op, "consumer-troubled", FIELD_ID("account", &op, account.uuid),
 			FIELD_ERROR(&op, err));
 	}
-	backlog_give_back(&follower->backlog, account, &turn);
+	backlog_end_turn(&follower->backlog, account, &turn);
 }
 
 static void *work(void *argument)

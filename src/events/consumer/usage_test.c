@@ -62,7 +62,7 @@ static bool take_turn(void)
 	assert_true(is_queued(usage));
 	assert_true(backlog_take(&usage->backlog, &account, NULL));
 	const struct error *err = turn_run(&op, usage, account, &turn);
-	backlog_give_back(&usage->backlog, account, &turn);
+	backlog_end_turn(&usage->backlog, account, &turn);
 	return !err;
 }
 

@@ -17,8 +17,8 @@
 
 /* A read or a listing counts as hung if one of its steps takes this long. Writes get more time,
  * because they wait for fsync. */
-#define READ_PATIENCE_NS (10 * NS_PER_S)
-#define WRITE_PATIENCE_NS (300 * NS_PER_S)
+#define READ_TIMEOUT_NS (10 * NS_PER_S)
+#define WRITE_TIMEOUT_NS (300 * NS_PER_S)
 #define READ_STEP_BYTES KIB(256)
 
 static const char *folder_of(struct op *op, const char *root, const char *name)
@@ -73,7 +73,7 @@ static struct error *write_new(struct op *op, const char *path, struct slice byt
 
 /* Renames a file unless the target exists. NFS supports only link() for that, and some other file
  * systems only RENAME_NOREPLACE. */
-static struct error *give_name(struct op *op, const char *from, const char *to)
+static struct error *rename_no_replace(struct op *op, const char *from, const char *to)
 {
 	if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0 ||
 		(errno != EEXIST && link(from, to) == 0))
@@ -97,7 +97,8 @@ static struct error *put_file(struct mount_call *call)
 		TRY(disk_require_room(op, root, bytes.len));
 	struct error *err = write_new(op, temporary, bytes);
 	if (!err)
-		err = give_name(op, temporary, arena_printf(&op->arena, "%s/%s", root, name));
+		err = rename_no_replace(
+			op, temporary, arena_printf(&op->arena, "%s/%s", root, name));
 	unlink(temporary);
 	return err ? err : file_sync(op, folder);
 }
@@ -197,7 +198,7 @@ static struct error *change(struct op *op, struct error *(*run)(struct mount_cal
 {
 	struct mount_call *call = mount_call_new(root, name);
 	call->bytes = arena_dup(&call->op.arena, bytes);
-	struct error *err = mount_call_run(op, call, run, WRITE_PATIENCE_NS);
+	struct error *err = mount_call_run(op, call, run, WRITE_TIMEOUT_NS);
 	mount_call_free(call);
 	return err;
 }
@@ -224,7 +225,7 @@ struct error *backup_directory_get(struct op *op, const char *root, const char *
 	struct mount_call *call = mount_call_new(root, name);
 	call->offset = offset;
 	call->length = length;
-	struct error *err = mount_call_run(op, call, get_file, READ_PATIENCE_NS);
+	struct error *err = mount_call_run(op, call, get_file, READ_TIMEOUT_NS);
 	if (!err)
 		*ret_bytes = call->bytes.len ? arena_dup(&op->arena, call->bytes) : SLICE("");
 	mount_call_free(call);
@@ -235,7 +236,7 @@ struct error *backup_directory_list(
 	struct op *op, const char *root, const char *prefix, struct backup_names *names)
 {
 	struct mount_call *call = mount_call_new(root, prefix);
-	struct error *err = mount_call_run(op, call, list_folder, READ_PATIENCE_NS);
+	struct error *err = mount_call_run(op, call, list_folder, READ_TIMEOUT_NS);
 	for (size_t i = 0; !err && i < call->count; i++) {
 		struct backup_object object = ((const struct backup_object *)call->items)[i];
 		object.name = arena_printf(&op->arena, "%s", object.name);
@@ -249,7 +250,7 @@ bool backup_directory_is_on_data_disk(struct op *op, const char *root)
 {
 	struct mount_call *call = mount_call_new(root, "");
 	const bool is_on_it =
-		!mount_call_run(op, call, compare_disks, READ_PATIENCE_NS) && call->count;
+		!mount_call_run(op, call, compare_disks, READ_TIMEOUT_NS) && call->count;
 	mount_call_free(call);
 	return is_on_it;
 }

@@ -20,7 +20,7 @@
 #define READ_BATCH 8
 #define READ_TRIES 3
 /* The total time for which one segment waits for unavailable stores. */
-#define PATIENCE_NS (60 * NS_PER_S)
+#define OUTAGE_WAIT_MAX_NS (60 * NS_PER_S)
 #define PAUSE_NS (500 * NS_PER_MS)
 /* The limit on shared blobs that a part remembers, which bounds its memory. Any further ones are
  * copied once for each account. */
@@ -43,7 +43,7 @@ struct error *backup_keep_pace(struct op *op, const struct backup_source *source
 
 bool part_output_wait(struct part_output *output)
 {
-	if (output->waited_ns >= PATIENCE_NS)
+	if (output->waited_ns >= OUTAGE_WAIT_MAX_NS)
 		return false;
 	clock_sleep_ns(PAUSE_NS);
 	output->waited_ns += PAUSE_NS;
@@ -91,7 +91,7 @@ static struct known_chunk *find_known(const struct buf *known, struct uuid key)
 			  : NULL;
 }
 
-static struct error *learn(
+static struct error *load_known_chunks(
 	struct op *op, struct indexer *indexer, const struct backup_entry *entry, struct buf *known)
 {
 	const struct backup_chunk index = backup_entry_index(entry);
@@ -143,13 +143,13 @@ void indexer_restart(struct op *op, struct indexer *indexer)
 struct error *indexer_reuse(
 	struct op *op, struct indexer *indexer, const struct backup_entry *earlier)
 {
-	return learn(op, indexer, earlier, &indexer->known);
+	return load_known_chunks(op, indexer, earlier, &indexer->known);
 }
 
 struct error *indexer_leave_out(
 	struct op *op, struct indexer *indexer, const struct backup_entry *other)
 {
-	return learn(op, indexer, other, &indexer->elsewhere);
+	return load_known_chunks(op, indexer, other, &indexer->elsewhere);
 }
 
 void indexer_add_problem(struct indexer *indexer, const char *text)
@@ -282,8 +282,8 @@ static struct error *read_again(struct op *op, struct part_output *output, struc
 
 /* Handles content that the store cannot read. An earlier run's pack, which this run is replacing,
  * may have the only intact copy. If none has it, the run records a problem. */
-static struct error *rescue(struct op *op, struct indexer *indexer, const struct blob_part *part,
-	struct slice *ret_records)
+static struct error *read_from_earlier_pack(struct op *op, struct indexer *indexer,
+	const struct blob_part *part, struct slice *ret_records)
 {
 	const struct known_chunk *old = find_known(&indexer->known, part->id.uuid);
 	struct error *err = part->err;
@@ -337,7 +337,7 @@ static struct error *copy_group(struct op *op, struct indexer *indexer,
 		struct slice records = SLICE_NONE;
 		TRY(read_again(op, output, &parts[i]));
 		if (parts[i].err)
-			TRY(rescue(op, indexer, &parts[i], &records));
+			TRY(read_from_earlier_pack(op, indexer, &parts[i], &records));
 		else
 			records =
 				encode_content(&op->arena, batch[i], parts[i].bytes, &summaries[i]);

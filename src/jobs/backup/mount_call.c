@@ -96,7 +96,7 @@ void mount_call_free(struct mount_call *call)
 		destroy(call);
 }
 
-void mount_calls_hurry(void)
+void mount_calls_shorten_timeout(void)
 {
 	AUTO_LOCK(&lock);
 	is_hurried = true;

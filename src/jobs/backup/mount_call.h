@@ -33,4 +33,4 @@ MUST_CHECK struct error *mount_call_run(struct op *op, struct mount_call *call,
 void mount_call_free(struct mount_call *call);
 
 /* From now on, no call waits for more than two seconds. For a process that is stopping. */
-void mount_calls_hurry(void);
+void mount_calls_shorten_timeout(void);

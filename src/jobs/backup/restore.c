@@ -25,9 +25,9 @@
 
 #define ENTRIES_AT_ONCE 10000
 #define MARK_TIMEOUT_NS (3 * NS_PER_S)
-#define PATIENCE_NS (300 * NS_PER_S)
+#define RETRY_FOR_NS (300 * NS_PER_S)
 
-bool restore_tries_again(
+bool restore_wait_to_retry(
 	const struct run_reading *reading, const struct error *err, uint64_t *inout_since_ns)
 {
 	if (!err || !error_is_outage(err))
@@ -39,9 +39,9 @@ bool restore_tries_again(
 			error_chain(&op.arena, err)));
 	}
 	const uint64_t waited_ns = clock_monotonic_ns() - *inout_since_ns;
-	if (waited_ns < PATIENCE_NS)
+	if (waited_ns < RETRY_FOR_NS)
 		clock_sleep_ns(NS_PER_S + waited_ns / 10);
-	return waited_ns < PATIENCE_NS;
+	return waited_ns < RETRY_FOR_NS;
 }
 
 /* ---- The mark ---- */
@@ -182,7 +182,7 @@ static struct error *take_content(
 				&(struct content_hold){
 					.sha256 = held_content_checksum(arena, content->bytes)}),
 			blob_put_us(id));
-	if (!blob_is_apart(u->target->stored, id))
+	if (!blob_is_outside_engine(u->target->stored, id))
 		return blob_put_copy(u->target->stored, op, id, content->bytes, &u->rows);
 	*ARENA_PUSH(arena, u->objects, u->object_count) = *content;
 	return NULL;
@@ -202,7 +202,7 @@ static void check_key(struct op *op, struct unpacking *u, const struct backup_co
 {
 	struct arena_mark mark = arena_mark(&op->arena);
 	struct slice plain;
-	if (!u->reading->manifest->run.has_sealed_content || !seal_is_there(content->bytes))
+	if (!u->reading->manifest->run.has_sealed_content || !seal_has_magic(content->bytes))
 		return;
 	struct error *err = blob_decrypt_value(u->reading->content_keys, op,
 		(struct blob_id){content->id}, content->bytes, &plain);
@@ -213,7 +213,7 @@ static void check_key(struct op *op, struct unpacking *u, const struct backup_co
 	arena_release(&op->arena, mark);
 }
 
-static void note_spare_damage(struct op *op, const struct run_reading *reading,
+static void note_damaged_copy(struct op *op, const struct run_reading *reading,
 	struct restore_counts *counts, const struct error *err)
 {
 	counts->damaged_copies++;
@@ -221,12 +221,12 @@ static void note_spare_damage(struct op *op, const struct run_reading *reading,
 		arena_printf(&op->arena, "one of two copies: %s", error_chain(&op->arena, err)));
 }
 
-static struct error *take_spare_damage(struct op *op, void *context,
+static struct error *take_damaged_copy(struct op *op, void *context,
 	const struct backup_chunk *chunk, struct slice bytes, const struct error *damage)
 {
 	struct unpacking *u = context;
 	if (damage && chunk->pack != u->damaged_pack) {
-		note_spare_damage(op, u->reading, u->counts, damage);
+		note_damaged_copy(op, u->reading, u->counts, damage);
 		u->damaged_pack = chunk->pack;
 	}
 	return NULL;
@@ -260,7 +260,7 @@ static struct error *take_chunk(struct op *op, void *context, const struct backu
 		if (u->target && record.kind == RECORD_ROW)
 			TRY(take_row(op, u, &record.row));
 		else if (u->target && record.kind == RECORD_CONTENT)
-			RESTORE_PATIENTLY(u->reading, take_content(op, u, &record.content));
+			RESTORE_WITH_RETRIES(u->reading, take_content(op, u, &record.content));
 	}
 	return records.err;
 }
@@ -268,12 +268,12 @@ static struct error *take_chunk(struct op *op, void *context, const struct backu
 static struct error *flush(struct op *op, void *context)
 {
 	struct unpacking *u = context;
-	RESTORE_PATIENTLY(u->reading, parallel_each_wide(op, u->object_count, put_object, u));
+	RESTORE_WITH_RETRIES(u->reading, parallel_each_wide(op, u->object_count, put_object, u));
 	u->objects = NULL;
 	u->object_count = 0;
 
 	if (u->target)
-		RESTORE_PATIENTLY(u->reading,
+		RESTORE_WITH_RETRIES(u->reading,
 			image_write_rows(op, mail_store_engine(u->target->mails), &u->rows));
 	mutations_init(&u->rows, &op->arena);
 	u->reading->progress(u->reading->context, u->counts);
@@ -292,7 +292,7 @@ static struct error *unpack(struct op *op, struct unpacking *u)
 
 /* Restores or verifies one entry. An account that already has a head is not written again: the head
  * is written last, so the account is complete. */
-static struct error *save_what_is_left(struct op *op, struct unpacking *u, bool is_account)
+static struct error *restore_or_verify_entry(struct op *op, struct unpacking *u, bool is_account)
 {
 	const struct run_reading *reading = u->reading;
 	const struct account_id account = {u->entry->id};
@@ -343,11 +343,11 @@ static struct error *try_entry(
 	arena_init(&u.arena);
 	mutations_init(&u.partition, &u.arena);
 	struct error *err = scrub_entry(op, u.reading->store, entry, work->copied,
-		(struct chunk_visitor){take_spare_damage, NULL, &u});
+		(struct chunk_visitor){take_damaged_copy, NULL, &u});
 	err = op_release(op, mark, err);
 	u.damaged_pack = 0;
 	if (!err)
-		err = save_what_is_left(op, &u, work->has_accounts);
+		err = restore_or_verify_entry(op, &u, work->has_accounts);
 	hash_map_done(&u.damaged);
 	arena_done(&u.arena);
 	if (u.account)
@@ -358,7 +358,7 @@ static struct error *try_entry(
 static struct error *read_entry(
 	struct op *op, const struct segment_work *work, const struct backup_entry *entry)
 {
-	RESTORE_PATIENTLY(work->reading, try_entry(op, work, entry));
+	RESTORE_WITH_RETRIES(work->reading, try_entry(op, work, entry));
 	return NULL;
 }
 
@@ -387,13 +387,13 @@ static void *read_entries(void *argument)
 static struct error *read_catalog(struct op *op, struct segment_work *work, struct slice name)
 {
 	struct entry_list more;
-	RESTORE_PATIENTLY(work->reading, segment_entries(op, work->reading->store, name, &more));
+	RESTORE_WITH_RETRIES(work->reading, segment_entries(op, work->reading->store, name, &more));
 	for (size_t i = 0; i < more.count; i++)
 		*ARENA_PUSH(&op->arena, work->entries.items, work->entries.count) = more.items[i];
 	return NULL;
 }
 
-static struct error *read_gathered(struct segment_work *work)
+static struct error *read_queued_entries(struct segment_work *work)
 {
 	const size_t count = MIN_OF(work->entries.count, (size_t)work->reading->jobs);
 	thread_share_work(count, "restore", read_entries, work);
@@ -414,7 +414,7 @@ static struct error *check_both_copies(struct op *op, const struct run_reading *
 		if (err && (error_is_outage(err) || backup_error_is_refusal(err)))
 			return err;
 		if (err)
-			note_spare_damage(op, reading, counts, err);
+			note_damaged_copy(op, reading, counts, err);
 		arena_release(&op->arena, mark);
 	}
 	return NULL;
@@ -427,12 +427,12 @@ static struct error *read_segments(struct op *op, const struct run_reading *read
 	const struct run_manifest *manifest = reading->manifest;
 	struct segment_work work = {reading, target, counts, copied, .lock = MUTEX_INIT, .op = op};
 	struct arena_mark mark = arena_mark(&op->arena);
-	RESTORE_PATIENTLY(reading, check_both_copies(op, reading, counts,
-					   run_manifest_name(&op->arena, &manifest->run)));
+	RESTORE_WITH_RETRIES(reading, check_both_copies(op, reading, counts,
+					      run_manifest_name(&op->arena, &manifest->run)));
 	for (size_t i = 0; i < manifest->segment_count; i++) {
 		const struct backup_segment *segment = &manifest->segments[i];
-		RESTORE_PATIENTLY(reading, check_both_copies(op, reading, counts,
-						   arena_cstr(&op->arena, segment->name)));
+		RESTORE_WITH_RETRIES(reading, check_both_copies(op, reading, counts,
+						      arena_cstr(&op->arena, segment->name)));
 		struct error *err = read_catalog(op, &work, segment->name);
 		if (backup_error_is_damage(err))
 			note_damage(op, reading, counts, "the catalog", err);
@@ -444,7 +444,7 @@ static struct error *read_segments(struct op *op, const struct run_reading *read
 		work.has_accounts = segment->has_accounts;
 		if (!work.has_accounts || i + 1 == manifest->segment_count ||
 			!segment[1].has_accounts || work.entries.count >= ENTRIES_AT_ONCE)
-			TRY(op_release(op, mark, read_gathered(&work)));
+			TRY(op_release(op, mark, read_queued_entries(&work)));
 	}
 	return NULL;
 }
@@ -473,7 +473,8 @@ struct error *backup_restore_run(struct op *op, const struct run_reading *readin
 	const struct restore_target *target, struct restore_counts *counts)
 {
 	struct engine *engine = mail_store_engine(target->mails);
-	RESTORE_PATIENTLY(reading, begin_restore(op, target, reading));
-	RESTORE_PATIENTLY(reading, backup_record_restored(op, engine, reading->manifest->run.id));
+	RESTORE_WITH_RETRIES(reading, begin_restore(op, target, reading));
+	RESTORE_WITH_RETRIES(
+		reading, backup_record_restored(op, engine, reading->manifest->run.id));
 	return read_run(op, reading, target, counts);
 }

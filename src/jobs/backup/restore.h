@@ -38,17 +38,17 @@ struct restore_target {
 
 /* If `err` is a temporary outage that has not yet lasted for minutes, waits and returns true, so
  * that the caller retries. *inout_since_ns must start as 0. */
-bool restore_tries_again(
+bool restore_wait_to_retry(
 	const struct run_reading *reading, const struct error *err, uint64_t *inout_since_ns);
 
-#define RESTORE_PATIENTLY(reading, call)                                     \
-	do {                                                                 \
-		struct error *last_err;                                      \
-		uint64_t since_ns = 0;                                       \
-		do                                                           \
-			last_err = (call);                                   \
-		while (restore_tries_again((reading), last_err, &since_ns)); \
-		TRY(last_err);                                               \
+#define RESTORE_WITH_RETRIES(reading, call)                                    \
+	do {                                                                   \
+		struct error *last_err;                                        \
+		uint64_t since_ns = 0;                                         \
+		do                                                             \
+			last_err = (call);                                     \
+		while (restore_wait_to_retry((reading), last_err, &since_ns)); \
+		TRY(last_err);                                                 \
 	} while (0)
 
 /* Reads the whole run and writes nothing. Damage is reported and counted, and is no error. */

@@ -361,7 +361,8 @@ static struct error *read_next(struct op *op, struct restoring *r,
 	const struct saved_message *saved, struct append_request *ret_request)
 {
 	const struct prepared *prepared = &r->prepared;
-	const bool is_remote = !backup_config.directory || upload_ahead_pays(r->server->mails);
+	const bool is_remote =
+		!backup_config.directory || upload_ahead_is_worthwhile(r->server->mails);
 	if (is_remote && (!prepared->count || prepared->items[prepared->count - 1].saved < saved))
 		prepare_from(op, r, saved);
 
@@ -600,7 +601,7 @@ static struct error *restore(struct op *op, struct restoring *r, struct accounts
 	struct run_manifest manifest;
 	struct backup_entry entry;
 	struct mailbox_list live;
-	const struct restore_target target = {
+	const struct target_lookup target = {
 		r->store, &manifest, r->server->mails, accounts, r->request, r->report};
 	TRY(mail_store_require_room(op, r->server->mails, 0));
 	TRY(run_manifest_choose(op, r->store, r->request->chosen_run, &manifest));

@@ -5,7 +5,7 @@
 
 #include "base/suspects.h"
 #include "mail/store/content/read_ahead.h"
-#include "mail/store/documents/shelf.h"
+#include "mail/store/documents/document_annotations.h"
 #include "mail/vault/vault.h"
 #include "storage/blob/blob_fallback.h"
 #include "storage/blob/blob_sealed.h"
@@ -51,8 +51,8 @@ static struct error *count_result(struct op *op, const struct repairing *r, stru
 
 /* Restores exactly the lost version of a document. An older version is never used instead, because
  * it may have a forwarding rule that the user has removed. */
-static struct error *restore_document(
-	struct op *op, const struct repairing *r, struct account_id account, struct shelved lost)
+static struct error *restore_document(struct op *op, const struct repairing *r,
+	struct account_id account, struct document_ref lost)
 {
 	struct mail_store *mails = r->server->mails;
 	struct slice stored = SLICE_NONE, plain;
@@ -64,7 +64,7 @@ static struct error *restore_document(
 		op, mails, account, &(struct document_guard){lost.name, lost.version}, plain);
 }
 
-static struct error *put_back(struct op *op, const struct repairing *r, struct blob_id id)
+static struct error *restore_blob(struct op *op, const struct repairing *r, struct blob_id id)
 {
 	struct slice stored = SLICE_NONE;
 	bool was_written;
@@ -98,14 +98,14 @@ static struct error *restore_deleted(
 	 * repair. */
 	READ_AHEAD(empty, r->server->mails, AHEAD_FOR_JOB);
 	for (size_t i = 0; i < ARRAY_SIZE(ids) && backup_error_is_damage(err); i++) {
-		err = put_back(op, r, ids[i]);
+		err = restore_blob(op, r, ids[i]);
 		if (!err)
 			err = read_deleted(op, r, message);
 	}
 
 	const char *what = arena_printf(
 		&op->arena, "the deleted message %s", uuid_text(&op->arena, message->id.uuid));
-	if (!blob_s3_removal_is_put_off(err))
+	if (!blob_s3_removal_is_deferred(err))
 		return count_result(op, r, err, what, "give it up with holdfastctl vault purge");
 
 	/* The damaged object must be removed first, and a node may not remove objects from a bucket
@@ -122,7 +122,7 @@ struct error *restore_other_content(struct op *op, struct backup_store *store,
 	struct account_id account, const struct restoration_report *report)
 {
 	struct repairing r = {store, server, saved, report};
-	struct shelved *lost;
+	struct document_ref *lost;
 	size_t count;
 	TRY(documents_find_lost(op, server->mails, account, &lost, &count));
 	for (size_t i = 0; i < count; i++)

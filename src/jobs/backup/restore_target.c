@@ -10,7 +10,7 @@
 #define PREDECESSOR SLICE("restored-from")
 
 /* *ret_account is nil if there is no such user. */
-static struct error *find_user(struct op *op, const struct restore_target *t, struct slice address,
+static struct error *find_user(struct op *op, const struct target_lookup *t, struct slice address,
 	struct account_id *ret_account)
 {
 	struct user_info user;
@@ -26,7 +26,7 @@ static struct error *find_user(struct op *op, const struct restore_target *t, st
 }
 
 struct error *restore_find_source(
-	struct op *op, const struct restore_target *t, struct backup_entry *ret_entry)
+	struct op *op, const struct target_lookup *t, struct backup_entry *ret_entry)
 {
 	const struct slice name = t->request->account;
 	struct account_id account;
@@ -44,7 +44,7 @@ struct error *restore_find_source(
 }
 
 static void report(
-	struct op *op, const struct restore_target *t, struct slice address, const char *text)
+	struct op *op, const struct target_lookup *t, struct slice address, const char *text)
 {
 	t->report->add_finding(t->report->context,
 		arena_printf(&op->arena, SLICE_FMT " %s", SLICE_ARG(address), text));
@@ -57,7 +57,7 @@ static struct slice scope_of(struct op *op, struct uuid account)
 
 /* Puts the new account on legal hold if the saved one was on hold during the run, or is now. A hold
  * that was set after the run survives the user's removal. */
-static struct error *keep_hold(struct op *op, const struct restore_target *t,
+static struct error *keep_hold(struct op *op, const struct target_lookup *t,
 	const struct backup_entry *entry, bool was_held, struct account_id account)
 {
 	struct engine *engine = mail_store_engine(t->mails);
@@ -71,7 +71,7 @@ static struct error *keep_hold(struct op *op, const struct restore_target *t,
 	return NULL;
 }
 
-static struct error *add_user(struct op *op, const struct restore_target *t,
+static struct error *add_user(struct op *op, const struct target_lookup *t,
 	const struct backup_entry *entry, struct account_id *ret_account)
 {
 	struct saved_user saved;
@@ -100,7 +100,7 @@ static struct error *add_user(struct op *op, const struct restore_target *t,
 		&(struct document_guard){.name = PREDECESSOR}, uuid_as_slice(&entry->id));
 }
 
-static struct error *require_same_person(struct op *op, const struct restore_target *t,
+static struct error *require_same_person(struct op *op, const struct target_lookup *t,
 	const struct backup_entry *entry, struct account_id account)
 {
 	struct slice predecessor = SLICE_NONE;
@@ -119,7 +119,7 @@ static struct error *require_same_person(struct op *op, const struct restore_tar
 }
 
 /* *ret_account is nil unless the saved account lives on under another address. */
-static struct error *follow_rename(struct op *op, const struct restore_target *t,
+static struct error *follow_rename(struct op *op, const struct target_lookup *t,
 	const struct backup_entry *entry, struct account_id *ret_account)
 {
 	struct account_id account;
@@ -138,7 +138,7 @@ static struct error *follow_rename(struct op *op, const struct restore_target *t
 	return NULL;
 }
 
-struct error *restore_find_target(struct op *op, const struct restore_target *t,
+struct error *restore_find_target(struct op *op, const struct target_lookup *t,
 	const struct backup_entry *entry, struct account_id *ret_account)
 {
 	const struct account_restoration *request = t->request;

@@ -5,7 +5,7 @@
 
 #include "jobs/backup/restore_account.h"
 
-struct restore_target {
+struct target_lookup {
 	struct backup_store *store;
 	const struct run_manifest *manifest;
 	struct mail_store *mails;
@@ -15,9 +15,9 @@ struct restore_target {
 };
 
 MUST_CHECK struct error *restore_find_source(
-	struct op *op, const struct restore_target *t, struct backup_entry *ret_entry);
+	struct op *op, const struct target_lookup *t, struct backup_entry *ret_entry);
 
 /* Finds the account that receives the mail. If its user was removed, the user is created again,
  * disabled. */
-MUST_CHECK struct error *restore_find_target(struct op *op, const struct restore_target *t,
+MUST_CHECK struct error *restore_find_target(struct op *op, const struct target_lookup *t,
 	const struct backup_entry *entry, struct account_id *ret_account);

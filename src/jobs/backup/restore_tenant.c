@@ -16,7 +16,7 @@ static struct error *find_present(
 	return NULL;
 }
 
-struct error *restore_check_tenant(struct op *op, const struct restore_target *t,
+struct error *restore_check_tenant(struct op *op, const struct target_lookup *t,
 	const struct backup_entry *entry, struct slice address)
 {
 	struct slice *tenants;

@@ -6,5 +6,5 @@
 
 /* ERR_INVALID if the tenant of `address` differs, or may differ, from the one that had the account
  * in the run, unless the request allows that. */
-MUST_CHECK struct error *restore_check_tenant(struct op *op, const struct restore_target *t,
+MUST_CHECK struct error *restore_check_tenant(struct op *op, const struct target_lookup *t,
 	const struct backup_entry *entry, struct slice address);

@@ -6,7 +6,7 @@
 
 #include "jobs/backup/saved_account.h"
 
-#include "mail/store/documents/shelf.h"
+#include "mail/store/documents/document_annotations.h"
 #include "storage/schema/account.h"
 #include "storage/schema/message.h"
 #include "storage/schema/retention.h"
@@ -16,7 +16,7 @@
 
 /* Is `entry` a better match than `best`? An address may have had several accounts. A live one is
  * preferred, then the wanted one, then the newest. */
-static bool is_better(
+static bool is_better_match(
 	const struct backup_entry *entry, const struct backup_entry *best, struct uuid wanted)
 {
 	if (!best->index_length || entry->is_removed != best->is_removed)
@@ -46,7 +46,7 @@ struct error *run_find_account(struct op *op, struct backup_store *store,
 			const struct backup_entry *entry = &entries.items[k];
 			if ((!uuid_equal(entry->id, id) &&
 				    !(address.len && slice_equal(entry->address, address))) ||
-				!is_better(entry, ret_entry, id))
+				!is_better_match(entry, ret_entry, id))
 				continue;
 			*ret_entry = *entry;
 			ret_entry->address = arena_dup(&op->arena, entry->address);
@@ -115,11 +115,11 @@ static struct error *take_head_row(
 	if (AT(row->key, 0) == ACCOUNT_MAILBOX)
 		return take_folder(op, account, row);
 	if (AT(row->key, 0) != ACCOUNT_ANNOTATION ||
-		!slice_starts_with(name, ID_SLICE(document_shelf)) ||
-		!slice_equal(slice_from(name, sizeof(document_shelf)), SCRIPT_SET_DOCUMENT))
+		!slice_starts_with(name, ID_SLICE(document_namespace)) ||
+		!slice_equal(slice_from(name, sizeof(document_namespace)), SCRIPT_SET_DOCUMENT))
 		return NULL;
 	TRY(row_decode(op, &account_annotation_row, row->value, &annotation));
-	account->scripts = shelf_version(annotation.value);
+	account->scripts = document_annotation_version(annotation.value);
 	return NULL;
 }
 

@@ -56,7 +56,7 @@ static int compare_seen(const void *left, const void *right)
 
 /* Does the listed object have the pack's size? If no size is recorded, the pack's weight is used,
  * which equals its size unless several entries share a chunk. */
-static bool has_its_size(const struct backup_object *object, const struct backup_pack *pack)
+static bool has_expected_size(const struct backup_object *object, const struct backup_pack *pack)
 {
 	return object && (object->size == UINT64_MAX ||
 				 object->size == (pack->size ? pack->size : pack->weight));
@@ -86,10 +86,10 @@ struct error *scrub_choose_packs(
 			period_us && (share > 0 || seen_us(pack) + period_us <= next_run_us ||
 					     clock_is_in_future(seen_us(pack)));
 		if (is_due || verdict.is_damaged ||
-			!has_its_size(backup_names_find(packs, name), pack) ||
+			!has_expected_size(backup_names_find(packs, name), pack) ||
 			(pack->has_copy &&
-				!has_its_size(backup_names_find(
-						      copies, backup_copy_name(&op->arena, name)),
+				!has_expected_size(backup_names_find(copies,
+							   backup_copy_name(&op->arena, name)),
 					pack)))
 			buf_u64(&ids, pack->id);
 		share -= (double)pack->used;

@@ -24,7 +24,7 @@ static struct error *search_entry(struct op *op, struct search *s, const struct 
 
 /* Damaged entries and segments are skipped. Any message that is left without a body is reported
  * later. */
-static struct error *unless_damage(struct error *err)
+static struct error *ignore_damage(struct error *err)
 {
 	return backup_error_is_damage(err) ? NULL : err;
 }
@@ -35,7 +35,7 @@ static struct error *search_segment(struct op *op, struct search *s, struct slic
 	TRY(segment_entries(op, s->store, name, &entries));
 	const struct arena_mark mark = arena_mark(&op->arena);
 	for (size_t i = 0; i < entries.count && s->lacking.count; i++)
-		TRY(op_release(op, mark, unless_damage(search_entry(op, s, &entries.items[i]))));
+		TRY(op_release(op, mark, ignore_damage(search_entry(op, s, &entries.items[i]))));
 	return NULL;
 }
 
@@ -55,7 +55,7 @@ struct error *saved_account_add_shared(struct op *op, struct backup_store *store
 	for (size_t i = 0; i < manifest->segment_count && s.lacking.count && !err; i++)
 		if (manifest->segments[i].has_accounts)
 			err = op_release(op, mark,
-				unless_damage(search_segment(op, &s, manifest->segments[i].name)));
+				ignore_damage(search_segment(op, &s, manifest->segments[i].name)));
 	hash_map_done(&s.lacking);
 	return err;
 }

@@ -193,7 +193,7 @@ static void use_latest_record(struct backup_survey *survey, const struct records
 
 /* ---- Adoption ---- */
 
-static struct error *names_us(
+static struct error *is_from_this_installation(
 	struct op *op, struct engine *engine, const struct backup_run *run, bool *ret_does)
 {
 	struct installation_ids ids;
@@ -239,7 +239,7 @@ static struct error *adopt_newest(struct op *op, struct backup_store *store, str
 			newest->number, err->message);
 		return error_is_outage(err) ? err : NULL;
 	}
-	TRY(names_us(op, engine, &manifest.run, &is_ours));
+	TRY(is_from_this_installation(op, engine, &manifest.run, &is_ours));
 	if (is_ours) {
 		/* This store records each run before it writes it. So a run that began after the
 		 * last recorded one was written by a clone. */
@@ -283,7 +283,7 @@ static struct error *require_empty(struct op *op, struct backup_store *store, st
 			return err;
 		is_ours = false;
 		if (!err && plan.number == 1)
-			TRY(names_us(op, engine, &plan, &is_ours));
+			TRY(is_from_this_installation(op, engine, &plan, &is_ours));
 	}
 	if (packs.count && !is_ours)
 		survey->refusal = "the destination has packs but no run; if a backup is being "
@@ -323,7 +323,7 @@ static struct error *find_later_run(struct op *op, struct backup_store *store,
 	struct error *err = run_manifest_read(op, store, newest->object, &manifest);
 	if (err)
 		return error_is_outage(err) ? err : NULL;
-	TRY(names_us(op, engine, &manifest.run, &is_ours));
+	TRY(is_from_this_installation(op, engine, &manifest.run, &is_ours));
 	const bool began_last = uuid_compare(newest->id, records->last_begun) > 0;
 
 	/* A clone has the same backup schedule. Its run may have begun just before one of ours,

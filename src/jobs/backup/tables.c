@@ -50,7 +50,7 @@ static struct uuid content_of(
 
 /* Waits, and returns true if a failed read should be repeated. All tables are copied in one step of
  * the task, which an error would restart from the beginning. */
-static bool tries_again(struct op *op, const struct indexer *indexer, const struct error *err,
+static bool wait_to_retry(struct op *op, const struct indexer *indexer, const struct error *err,
 	unsigned *inout_tries)
 {
 	if (!err || !error_is_outage(err) || indexer->output->writer.has_failed ||
@@ -60,14 +60,14 @@ static bool tries_again(struct op *op, const struct indexer *indexer, const stru
 	return !backup_keep_pace(op, &indexer->output->source, 0);
 }
 
-#define TRY_PATIENTLY(op, indexer, call)                                \
-	do {                                                            \
-		struct error *last_err;                                 \
-		unsigned tries = 0;                                     \
-		do                                                      \
-			last_err = (call);                              \
-		while (tries_again((op), (indexer), last_err, &tries)); \
-		TRY(last_err);                                          \
+#define TRY_WITH_RETRIES(op, indexer, call)                               \
+	do {                                                              \
+		struct error *last_err;                                   \
+		unsigned tries = 0;                                       \
+		do                                                        \
+			last_err = (call);                                \
+		while (wait_to_retry((op), (indexer), last_err, &tries)); \
+		TRY(last_err);                                            \
 	} while (0)
 
 /* Copies one page of a partition. `next` is the key to begin at, and is left empty after the last
@@ -80,7 +80,7 @@ static struct error *copy_page(struct op *op, struct indexer *indexer, const str
 	struct image_content *contents = NULL;
 	struct engine_rows found;
 	size_t count = 0;
-	TRY_PATIENTLY(op, indexer,
+	TRY_WITH_RETRIES(op, indexer,
 		engine_scan(mail_store_engine(source->mails), op, table, partition,
 			buf_as_slice(next), SLICE_NONE, limit, false, READ_NORMAL, &found));
 	for (const struct engine_row *row = found.rows; row != found.rows + found.count; row++) {
@@ -103,7 +103,7 @@ static struct error *copy_page(struct op *op, struct indexer *indexer, const str
 		buf_append(next, found.rows[limit - 1].key);
 		buf_u8(next, 0);
 	}
-	TRY_PATIENTLY(op, indexer, indexer_add_contents(op, indexer, contents, count));
+	TRY_WITH_RETRIES(op, indexer, indexer_add_contents(op, indexer, contents, count));
 	return backup_keep_pace(op, source, found.count / PAGE);
 }
 
@@ -114,7 +114,7 @@ static struct error *copy_partitions(struct op *op, struct indexer *indexer,
 	const struct backup_source *source = &indexer->output->source;
 	struct slice *partitions;
 	size_t count;
-	TRY_PATIENTLY(op, indexer,
+	TRY_WITH_RETRIES(op, indexer,
 		engine_partitions(mail_store_engine(source->mails), op, table, buf_as_slice(after),
 			PAGE, &partitions, &count));
 	struct arena_mark mark = arena_mark(&op->arena);
@@ -163,7 +163,7 @@ struct error *tables_copy_before_accounts(struct op *op, struct indexer *indexer
 		TRY(copy_table(op, indexer, &user_table));
 		return copy_table(op, indexer, &retention_table);
 	}
-	TRY_PATIENTLY(op, indexer, image_await_outboxes(op, indexer->output->source.mails));
+	TRY_WITH_RETRIES(op, indexer, image_await_outboxes(op, indexer->output->source.mails));
 	for (size_t i = 0; i < ARRAY_SIZE(with_mail); i++)
 		TRY(copy_table(op, indexer, with_mail[i]));
 	for (size_t i = 0; i < count; i++)

@@ -76,7 +76,8 @@ static struct error *refuse_mail(
 		struct error *err = blob_read(blobs, op, contents[i].id, 0, KIB(1), &start);
 		if (err || contents[i].kind == IMAGE_HELD || !is_own_notice(start))
 			return err && error_is_outage(err) ? err : in_use(op);
-		if (blob_is_apart(blobs, contents[i].id) && contents[i].kind == IMAGE_MESSAGE &&
+		if (blob_is_outside_engine(blobs, contents[i].id) &&
+			contents[i].kind == IMAGE_MESSAGE &&
 			c->notices->count < ARRAY_SIZE(c->notices->ids))
 			c->notices->ids[c->notices->count++] = contents[i].id;
 	}

@@ -91,7 +91,7 @@ static struct error *describe_source(struct op *op, struct run *run, struct copy
 		slice_split(&rest, '\n', &need) && need.len;) {
 		const bool is_bucket = slice_starts_with(need, SLICE(NEED_BUCKET));
 		run->shares_bucket |= is_bucket;
-		places += store_need_is_place(need);
+		places += store_need_is_content_store(need);
 		if (places > 1)
 			return op_fail(op, ERR_INVALID,
 				"the content is moving; finish `holdfastctl store move-content` "
@@ -102,7 +102,7 @@ static struct error *describe_source(struct op *op, struct run *run, struct copy
 				"; give the new settings the same content.store, s3.bucket and "
 				"s3.prefix",
 				SLICE_ARG(need));
-		if (!store_need_is_place(need) && !store_needs_have(copy->provided, need))
+		if (!store_need_is_content_store(need) && !store_needs_have(copy->provided, need))
 			return op_wrap(op, copy->host->explain_need(op, need), "the new settings");
 	}
 	return NULL;

@@ -272,8 +272,8 @@ static struct error *apply_contents(struct op *op, struct page *page)
 {
 	if (page->removed_count)
 		TRY(blob_remove_many(page->store, op, page->removed, page->removed_count));
-	if (page->store->is_apart || page->mode & COPY_VERIFIES)
-		return (page->store->is_apart ? parallel_each_wide : parallel_each)(
+	if (page->store->is_outside_engine || page->mode & COPY_VERIFIES)
+		return (page->store->is_outside_engine ? parallel_each_wide : parallel_each)(
 			op, page->content_count, apply_content, page);
 
 	for (size_t i = 0; i < page->content_count; i++)

@@ -51,7 +51,7 @@ struct error *task_gc_purged_step(struct op *op, struct task_run *run, bool *ret
 	/* A round deletes rows before their content, so none begins while the bucket would refuse.
 	 */
 	struct error *err = blob_s3_check_removal(op, stores.bucket);
-	TRY(blob_s3_removal_is_put_off(err) ? error_reclassify(err, ERR_INVALID) : err);
+	TRY(blob_s3_removal_is_deferred(err) ? error_reclassify(err, ERR_INVALID) : err);
 	if (!checkpoints_begin_removal(stores.checkpoints))
 		return op_fail(op, ERR_UNAVAILABLE,
 			"a checkpoint is held, or another collection is running");

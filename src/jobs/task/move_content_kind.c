@@ -65,7 +65,7 @@ static struct error *undo_if_purged(struct op *op, struct engine *engine, struct
 		return err;
 	TRY(blob_has_rows(op, engine, id, &has_rows));
 	err = has_rows ? NULL : blob_remove(move.to, op, id);
-	return blob_s3_removal_is_put_off(err) ? NULL : err;
+	return blob_s3_removal_is_deferred(err) ? NULL : err;
 }
 
 /* Its errors never say that content is missing or damaged, because they are not the fallback's. */
@@ -190,7 +190,7 @@ static struct error *require_two_places(struct op *op)
 {
 	const struct blob_id probe = {uuid_v7()};
 	struct slice bytes;
-	if (!move.from->is_apart || !move.to->is_apart)
+	if (!move.from->is_outside_engine || !move.to->is_outside_engine)
 		return NULL;
 
 	TRY(blob_put_copy(move.to, op, probe, SLICE("probe"), NULL));

@@ -74,7 +74,7 @@ static void odd_open(struct odd_store *odd)
 {
 	static const struct blob_ops ops = {"odd", odd_put, odd_read, .remove = odd_remove,
 		.list = odd_list, .close = odd_close};
-	odd->store = (struct blob_store){.ops = &ops, .is_apart = true};
+	odd->store = (struct blob_store){.ops = &ops, .is_outside_engine = true};
 	odd->engine = memory_engine_new(true);
 	odd->below = blob_engine_new(odd->engine);
 }

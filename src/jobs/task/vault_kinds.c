@@ -104,7 +104,7 @@ static struct error *add_listed(struct op *op, void *context, const struct vault
 
 	buf_append(&own->ids, slice_of(&message->id, sizeof(message->id)));
 	const struct listed_content content = {message->blob, message->size};
-	if (!own->is_purge && upload_ahead_pays(run->store))
+	if (!own->is_purge && upload_ahead_is_worthwhile(run->store))
 		buf_append(&own->contents, slice_of(&content, sizeof(content)));
 	own->left++;
 	return NULL;

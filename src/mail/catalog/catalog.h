@@ -15,7 +15,7 @@ struct catalog_folder {
 	struct keyword_names slots;
 	struct catalog_counts counts;
 	struct catalog_copy **copies; /* by UID, with some that are gone */
-	size_t copy_count, copy_room;
+	size_t copy_count, copy_capacity;
 	uint64_t message_mark, thread_mark; /* while counting */
 };
 

@@ -29,7 +29,7 @@ struct catalog_contents {
 	struct id_table folders, messages, threads;
 	struct hash_map keyword_sets;
 	struct catalog_message **by_date;
-	size_t by_date_room, sorted_count;
+	size_t by_date_capacity, sorted_count;
 	struct buf uncounted; /* pointers to threads */
 	size_t copy_count, gone_count;
 	uint64_t last_mark;

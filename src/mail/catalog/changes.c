@@ -127,7 +127,7 @@ static void take_expunge(
 	}
 }
 
-static bool patches(const struct log_account_row *change, size_t offset)
+static bool patches_column(const struct log_account_row *change, size_t offset)
 {
 	for (size_t i = 0; i < account_mailbox_row.column_count; i++)
 		if (account_mailbox_row.columns[i].offset == offset)
@@ -156,7 +156,7 @@ static struct error *take_account_row(
 	if (modseq <= r->at[UNTIL]) {
 		r->has_deleted_folder |= row.deleted_modseq != 0;
 		r->has_changed_special_use |=
-			patches(change, offsetof(struct account_mailbox, special_use));
+			patches_column(change, offsetof(struct account_mailbox, special_use));
 	}
 	/* UIDVALIDITY is renewed after a restore. */
 	r->is_known &= !row.former_uidvalidities.len;
@@ -264,7 +264,7 @@ static void take_related_copies(struct reading *r)
 
 /* ---- Summing up ---- */
 
-static bool lasts(uint64_t from, uint64_t to, uint64_t modseq)
+static bool exists_at(uint64_t from, uint64_t to, uint64_t modseq)
 {
 	return from <= modseq && (!to || modseq < to);
 }
@@ -281,13 +281,14 @@ static void date_folders(struct reading *r)
 		for (int moment = SINCE; moment < MOMENTS; moment++)
 			subject->exists[moment] =
 				!is_long_gone &&
-				lasts(subject->created, subject->deleted, r->at[moment]);
+				exists_at(subject->created, subject->deleted, r->at[moment]);
 	}
 }
 
 static bool is_visible(const struct reading *r, const struct copy_history *copy, enum moment moment)
 {
-	return copy->folder->exists[moment] && lasts(copy->added, copy->removed, r->at[moment]) &&
+	return copy->folder->exists[moment] &&
+	       exists_at(copy->added, copy->removed, r->at[moment]) &&
 	       copy->is_marked == copy->is_toggled_after[moment];
 }
 

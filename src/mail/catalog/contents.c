@@ -75,8 +75,8 @@ void contents_done(struct catalog_contents *contents)
 size_t contents_bytes(const struct catalog_contents *c)
 {
 	const size_t first_blocks = KIB(64), keyword_set = 128;
-	size_t pointers = c->folders.size + c->messages.size + c->threads.size + c->by_date_room +
-			  c->copy_count;
+	size_t pointers = c->folders.size + c->messages.size + c->threads.size +
+			  c->by_date_capacity + c->copy_count;
 	return first_blocks + pointers * sizeof(void *) + c->keyword_sets.count * keyword_set +
 	       c->folders.count * sizeof(struct catalog_folder) +
 	       c->copy_count * sizeof(struct catalog_copy) +
@@ -213,7 +213,7 @@ static struct catalog_message *message_of(struct catalog_contents *c, const stru
 	struct catalog_thread *thread = table_find(&c->threads, thread_id);
 	if (!thread)
 		thread = table_add(&c->threads, &c->arena, thread_id, sizeof(*thread));
-	c->by_date = make_room(c->by_date, c->messages.count, &c->by_date_room);
+	c->by_date = make_room(c->by_date, c->messages.count, &c->by_date_capacity);
 	message = table_add(&c->messages, &c->arena, row->id.uuid, sizeof(*message));
 	*message = (struct catalog_message){.id = row->id,
 		.date_us = row->internal_date_us,
@@ -239,7 +239,7 @@ void contents_add(
 	*copy = (struct catalog_copy){message, folder, message->copies, .uid = row->uid};
 	message->copies = copy;
 	contents_set_flags(c, copy, row->flags, &row->keywords);
-	folder->copies = make_room(folder->copies, folder->copy_count, &folder->copy_room);
+	folder->copies = make_room(folder->copies, folder->copy_count, &folder->copy_capacity);
 	memmove(folder->copies + at + 1, folder->copies + at,
 		(folder->copy_count++ - at) * sizeof(void *));
 	folder->copies[at] = copy;

@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "mail/catalog/catalog_private.h"
 
-static size_t place_of(const struct catalog *catalog, uint64_t since, uint64_t until)
+static size_t index_of(const struct catalog *catalog, uint64_t since, uint64_t until)
 {
 	const struct catalog_contents *contents = &catalog->contents;
 	size_t at = 0;
@@ -53,7 +53,7 @@ void catalog_keep_changes(struct catalog *catalog, uint64_t since, uint64_t unti
 
 void catalog_forget_changes(struct catalog *catalog, uint64_t since, uint64_t until)
 {
-	const size_t at = place_of(catalog, since, until);
+	const size_t at = index_of(catalog, since, until);
 	if (at < catalog->contents.kept_count)
 		forget_at(&catalog->contents, at);
 }
@@ -61,7 +61,7 @@ void catalog_forget_changes(struct catalog *catalog, uint64_t since, uint64_t un
 const struct catalog_changes *catalog_kept_changes(
 	const struct catalog *catalog, uint64_t since, uint64_t until)
 {
-	const size_t at = place_of(catalog, since, until);
+	const size_t at = index_of(catalog, since, until);
 	return at < catalog->contents.kept_count ? &catalog->contents.kept[at].changes : NULL;
 }
 

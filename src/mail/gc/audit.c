@@ -427,7 +427,7 @@ static struct error *restore_reference(
 		return NULL;
 	log_warn(op, "reference-restored", FIELD_ID("message", op, message.uuid));
 	if (is_committed)
-		TRY(sharers_doubt(op, a->store->engine, shared, account));
+		TRY(sharers_protect_blob(op, a->store->engine, shared, account));
 	return sharer_record(op, a->store->engine, shared, message, account);
 }
 
@@ -534,7 +534,7 @@ static void read_uncached(struct op *op, struct audit *a, struct blob_part *part
 	blob_read_many(a->store->blobs, op, parts, count);
 }
 
-static bool is_missed(const struct blob_part *part)
+static bool is_missing_or_damaged(const struct blob_part *part)
 {
 	return part->err && (part->err->kind == ERR_NOT_FOUND || part->err->kind == ERR_CORRUPT);
 }
@@ -572,7 +572,7 @@ static struct error *check_suspect(struct op *op, struct audit *a, struct messag
 	if (!*ret_is)
 		return NULL;
 	read_uncached(op, a, &part, 1);
-	*ret_is = is_missed(&part);
+	*ret_is = is_missing_or_damaged(&part);
 	if (!*ret_is)
 		return part.err;
 	TRY(find_summary(op, a, ID_SLICE(message), &found, &is_damaged, &summary));
@@ -636,7 +636,7 @@ static struct error *messages_page(
 	for (size_t i = 0; i < probes->count; i++) {
 		const struct blob_part *part = &probes->parts[i];
 		is_suspect = is_suspect && ID_EQUAL(probes->owners[i], probes->owners[i - 1]);
-		if (!is_missed(part))
+		if (!is_missing_or_damaged(part))
 			TRY(part->err);
 		else if (!is_suspect)
 			TRY(check_suspect(op, a, probes->owners[i], part->id, &is_suspect));

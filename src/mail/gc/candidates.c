@@ -10,7 +10,7 @@
 
 #define DAY_US (86400 * US_PER_S)
 /* Covers a slow write and the difference between clocks. */
-#define SETTLE_US (3600 * US_PER_S)
+#define DAY_CLOSE_DELAY_US (3600 * US_PER_S)
 #define ALL_SHARDS ((UINT64_C(1) << DIRTY_SHARDS) - 1)
 
 static const struct bucket_list candidate_list = {
@@ -19,7 +19,7 @@ static const struct bucket_list candidate_list = {
 /* Returns the first day that may still get candidates at time `us`. */
 static uint32_t first_open_day(uint64_t us)
 {
-	return (uint32_t)((us - MIN_OF(us, SETTLE_US)) / DAY_US);
+	return (uint32_t)((us - MIN_OF(us, DAY_CLOSE_DELAY_US)) / DAY_US);
 }
 
 static struct bucket_range days_until(uint64_t until_us)
@@ -70,7 +70,7 @@ static struct error *retire(
 		if (shards >> shard & 1)
 			TRY(bucket_drop_finished(op, engine, &blob_candidate_table,
 				(struct bucket_id){shard, CANDIDATE_DAY_PURGED},
-				now_us - MIN_OF(now_us, SETTLE_US), &is_gone));
+				now_us - MIN_OF(now_us, DAY_CLOSE_DELAY_US), &is_gone));
 	}
 	return NULL;
 }

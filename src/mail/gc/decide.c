@@ -9,7 +9,7 @@
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/content/download.h"
 #include "mail/store/content/held_content.h"
-#include "mail/store/documents/shelf.h"
+#include "mail/store/documents/document_annotations.h"
 #include "mail/store/follow.h"
 #include "storage/commit/homes.h"
 #include "storage/commit/log_rows.h"
@@ -62,7 +62,7 @@ static struct error *read_deletion(struct op *op, const struct engine_row *row, 
 	if (err)
 		c->gone = (struct message_deletion){.modseq = row->version};
 	c->has_deletion = true;
-	c->gone_version = row->version;
+	c->deletion_version = row->version;
 	return NULL;
 }
 
@@ -140,7 +140,7 @@ static struct error *count_locations(struct op *op, const struct candidate *c,
 }
 
 /* Searches the account's mailboxes for the message, and restores the locations that it finds. */
-static struct error *lives_by_rows(
+static struct error *is_alive_in_mailboxes(
 	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_lives)
 {
 	struct hash_map wanted = {0};
@@ -171,7 +171,7 @@ static struct error *count_in_row(struct op *op, struct log_visit *visit, const 
  * candidate by a MOVE and was never deleted, its location row is lost, and the content must stay.
  * This counts the locations added and removed since that commit. If the log may have expired, it
  * searches the mailboxes instead. */
-static struct error *lives_by_log(
+static struct error *is_alive_by_log(
 	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_lives)
 {
 	/* The location that the candidate's commit removed. */
@@ -179,7 +179,7 @@ static struct error *lives_by_log(
 	struct log_visit log = {count_in_row, &count};
 	*ret_lives = false;
 	if (clock_realtime_us() > c->arose_us + LOG_KEPT_US)
-		return lives_by_rows(op, store, c, ret_lives);
+		return is_alive_in_mailboxes(op, store, c, ret_lives);
 	struct error *err = commit_log_visit(op, store->commit, c->account, c->version - 1, &log);
 	/* The account was removed, together with all of its mail. */
 	if (err && err->kind == ERR_NOT_FOUND)
@@ -192,7 +192,7 @@ static struct error *lives_by_log(
 	 * Its version is a clock time, which may coincide with the MODSEQ of an unrelated
 	 * commit. But if the log has a gap there, it may have lost the commit. */
 	if (!count.taken)
-		return log.is_complete ? NULL : lives_by_rows(op, store, c, ret_lives);
+		return log.is_complete ? NULL : is_alive_in_mailboxes(op, store, c, ret_lives);
 	if (!log.is_complete)
 		return op_fail(op, ERR_CORRUPT,
 			"the log has a gap, so some message locations are unknown");
@@ -216,7 +216,7 @@ static struct error *is_unclaimed_everywhere(
 	return NULL;
 }
 
-static bool sites_are_calm(const struct engine *engine)
+static bool sites_are_stable(const struct engine *engine)
 {
 	return sites_are_settled(engine->sites) && !sites_are_cut(engine->sites);
 }
@@ -229,7 +229,7 @@ static struct error *may_collect(struct op *op, struct mail_store *store, const 
 	struct engine *engine = store->engine;
 	struct account_homes homes;
 	struct account_status facts;
-	*ret_may = sites_are_calm(engine);
+	*ret_may = sites_are_stable(engine);
 	if (!*ret_may || !sites_are_several(engine->sites))
 		return NULL;
 	if (ID_IS_NIL(c->account))
@@ -351,7 +351,7 @@ static struct error *keep_if_alive(struct op *op, struct mail_store *store, stru
 	if (!ID_IS_NIL(c->account))
 		TRY(document_is_current(op, store, c->account, c->blob, &is_document));
 	if (!is_document)
-		TRY(lives_by_log(op, store, c, &lives));
+		TRY(is_alive_by_log(op, store, c, &lives));
 	if (!is_document && !lives)
 		return NULL;
 	metric_add(&candidates_kept, 1);
@@ -480,7 +480,7 @@ static struct error *check_authority_again(struct op *op, struct batch *batch, s
  * candidates were checked. */
 static struct error *check_node_again(struct op *op, struct batch *batch, struct candidate *c)
 {
-	wait_unless(c, sites_are_calm(batch->store->engine) && !download_is_running(c->message));
+	wait_unless(c, sites_are_stable(batch->store->engine) && !download_is_running(c->message));
 	return NULL;
 }
 

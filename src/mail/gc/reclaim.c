@@ -47,7 +47,7 @@ static void defer_candidate(struct round *round, struct candidate *c, const stru
 		round->first = op_error_copy(round->errors, err);
 }
 
-static struct error *go_on(struct op *op, const struct round *round)
+static struct error *check_cancelled(struct op *op, const struct round *round)
 {
 	if (round->request->goes_on && !round->request->goes_on(round->request->context))
 		return op_fail(op, ERR_CANCELLED, "the rest is deferred to the next round");
@@ -55,7 +55,7 @@ static struct error *go_on(struct op *op, const struct round *round)
 }
 
 /* Returns an error only if the round must end. */
-static struct error *step_alone(struct op *op, struct round *round, const struct step *step,
+static struct error *run_step_for_one(struct op *op, struct round *round, const struct step *step,
 	struct candidate *c, size_t *inout_outages)
 {
 	assert(step->one || step->many);
@@ -70,7 +70,7 @@ static struct error *step_alone(struct op *op, struct round *round, const struct
 			  err->kind == ERR_UNCERTAIN;
 	if (*inout_outages == OUTAGES_MAX)
 		return op_wrap(op, err, "%d consecutive content objects", OUTAGES_MAX);
-	return go_on(op, round);
+	return check_cancelled(op, round);
 }
 
 /* Runs one step for the batch. A request to stop does not interrupt a removal that has begun,
@@ -93,15 +93,15 @@ static struct error *run_step(struct op *op, struct round *round, const struct s
 			*inout_outages = 0;
 			return NULL;
 		}
-		TRY(go_on(op, round));
+		TRY(check_cancelled(op, round));
 	}
 	for (size_t i = 0; i < count; i++) {
 		if (is_deciding)
-			TRY(go_on(op, round));
+			TRY(check_cancelled(op, round));
 		if (is_deciding && unreadable_has(&round->unread, list[i]->account))
 			defer_candidate(round, list[i], NULL);
 		else
-			TRY(step_alone(op, round, step, list[i], inout_outages));
+			TRY(run_step_for_one(op, round, step, list[i], inout_outages));
 		arena_release(&op->arena, mark);
 	}
 	return NULL;
@@ -172,7 +172,7 @@ static struct error *reclaim_page(
 	struct op *op, struct round *round, struct bucket_id id, struct bucket_cursor *cursor)
 {
 	struct bucket page;
-	TRY(go_on(op, round));
+	TRY(check_cancelled(op, round));
 	TRY(bucket_read_page(
 		op, round->batch.store->engine, &blob_candidate_table, id, cursor, &page));
 	for (size_t i = 0; i < page.count; i++) {
@@ -212,7 +212,7 @@ static struct error *reclaim_all(struct op *op, struct round *round)
 		if (i + 1 == count || ids[i + 1].number != ids[i].number)
 			TRY(finish_batch(op, round));
 	}
-	TRY(go_on(op, round));
+	TRY(check_cancelled(op, round));
 	return candidates_retire(op, store, shards, round->mail_before_us);
 }
 

@@ -109,7 +109,7 @@ static void only_references_that_exist_get_a_tombstone(void **state)
 		.account = w.accounts[ALICE], .path = SLICE("INBOX"), .content = SLICE(COMMON)};
 	for (size_t i = 0; i < 2; i++)
 		assert_null(mailbox_append(op, w.mail.store, &request, &results[i]));
-	assert_null(sharers_doubt(op, w.mail.engine, results[1].blob, request.account));
+	assert_null(sharers_protect_blob(op, w.mail.engine, results[1].blob, request.account));
 	expunge(&w, ALICE);
 	assert_int_equal(collect(&w, UINT64_MAX), 2);
 

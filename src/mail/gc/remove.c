@@ -25,7 +25,7 @@ static struct error *write_rows(struct op *op, struct batch *batch, const struct
 	return engine_write(batch->store->engine, op, rows->items, rows->count, DURABLE);
 }
 
-static struct error *remove_in_time(
+static struct error *remove_with_timeout(
 	struct op *op, struct mail_store *store, const struct blob_id *blobs, size_t count)
 {
 	if (!count)
@@ -47,7 +47,7 @@ static struct engine_read read_of_summary(struct arena *arena, struct uuid messa
 }
 
 /* A committed message keeps its blob reference for as long as it has a summary. If the reference is
- * missing, other sharers may have lost theirs too, so sharers_doubt() protects the blob. */
+ * missing, other sharers may have lost theirs too, so sharers_protect_blob() protects the blob. */
 static struct error *keep_if_reference_is_lost(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
 {
@@ -76,7 +76,7 @@ static struct error *keep_if_reference_is_lost(
 		if (!reads[i].found)
 			TRY(engine_get_many(batch->store->engine, op, &summary, 1, READ_NORMAL));
 		if (summary.found)
-			TRY(sharers_doubt(op, batch->store->engine, c->blob, c->account));
+			TRY(sharers_protect_blob(op, batch->store->engine, c->blob, c->account));
 	}
 	return NULL;
 }
@@ -144,7 +144,7 @@ static struct error *delete_messages(
 {
 	struct arena *arena = &op->arena;
 	struct mutations first, rest;
-	/* This version is taken before sharers_doubt() writes a reference. So the protective
+	/* This version is taken before sharers_protect_blob() writes a reference. So the protective
 	 * reference survives the deletes for a candidate that tidy filed for the same blob. */
 	const uint64_t now_us = clock_realtime_us();
 	TRY(keep_if_reference_is_lost(op, batch, list, count));
@@ -180,7 +180,7 @@ static struct error *remove_own_parts(
 	for (size_t i = 0; i < count; i++)
 		if (is_sharer(list[i]))
 			parts[part_count++] = (struct blob_id){list[i]->message.uuid};
-	return remove_in_time(op, batch->store, parts, part_count);
+	return remove_with_timeout(op, batch->store, parts, part_count);
 }
 
 /* Checks the first half of invariant 9: a blob is still in use while the message with the same id
@@ -193,7 +193,7 @@ static struct error *find_summaries(
 		reads[i] = read_of_summary(&op->arena, list[i]->blob.uuid);
 	TRY(engine_get_many(batch->store->engine, op, reads, count, READ_NORMAL));
 	for (size_t i = 0; i < count; i++)
-		list[i]->was_last = !reads[i].found;
+		list[i]->is_last_user = !reads[i].found;
 	return NULL;
 }
 
@@ -202,7 +202,7 @@ static struct error *find_references(struct op *op, struct batch *batch, struct 
 {
 	struct engine *engine = batch->store->engine;
 	struct sharers sharers;
-	if (!c->was_last)
+	if (!c->is_last_user)
 		return NULL;
 	c->blob_is_young = blob_may_gain_sharers(c->blob);
 	TRY(sharers_list(op, engine, c->blob, 1, &sharers));
@@ -211,7 +211,7 @@ static struct error *find_references(struct op *op, struct batch *batch, struct 
 	 * have arrived here. */
 	if (!is_shared && is_sharer(c) && engine->has_remote_datacenters)
 		TRY(blob_is_shared_anywhere(op, engine, c->blob, &is_shared));
-	c->was_last = !is_shared;
+	c->is_last_user = !is_shared;
 	return NULL;
 }
 
@@ -220,9 +220,9 @@ static struct error *find_references(struct op *op, struct batch *batch, struct 
  * so that it meets no row or receipt of the removed one. */
 static struct error *postpone_young_blob(struct op *op, struct batch *batch, struct candidate *c)
 {
-	if (!c->was_last || !c->blob_is_young)
+	if (!c->is_last_user || !c->blob_is_young)
 		return NULL;
-	c->was_last = false;
+	c->is_last_user = false;
 
 	struct arena *arena = &op->arena;
 	const struct message_id nobody = {blob_new_inline_id().uuid};
@@ -243,7 +243,7 @@ static struct error *remove_blobs(
 	struct blob_id blobs[BATCH_MAX];
 	size_t blob_count = 0;
 	for (size_t i = 0; i < count; i++) {
-		bool is_wanted = list[i]->was_last;
+		bool is_wanted = list[i]->is_last_user;
 		/* Each blob is listed once, although several of its last sharers may be in the
 		 * batch. */
 		for (size_t j = 0; j < blob_count && is_wanted; j++)
@@ -251,7 +251,7 @@ static struct error *remove_blobs(
 		if (is_wanted)
 			blobs[blob_count++] = list[i]->blob;
 	}
-	TRY(remove_in_time(op, batch->store, blobs, blob_count));
+	TRY(remove_with_timeout(op, batch->store, blobs, blob_count));
 	batch->removed += blob_count;
 	metric_add(&blobs_removed, (int64_t)blob_count);
 	return NULL;
@@ -259,9 +259,9 @@ static struct error *remove_blobs(
 
 /* Returns the version for deleting the deletion record and the vault row. The rows of a later
  * deletion have a higher version, so they survive. */
-static uint64_t forgetting_version(const struct candidate *c)
+static uint64_t tombstone_version(const struct candidate *c)
 {
-	return c->state == CANDIDATE_OPEN ? rows_version_above(c->gone_version) : c->version;
+	return c->state == CANDIDATE_OPEN ? rows_version_above(c->deletion_version) : c->version;
 }
 
 /* An account's vault list is read whole, so it must not collect a tombstone per message. Every
@@ -284,7 +284,7 @@ static struct error *drop_vault_entries(struct op *op, struct mail_store *store,
 		const struct engine_read *read = &reads[i];
 		if (is_held[i] || (read->found && read->row.version > list[i]->version))
 			mutations_delete(out, &vault_table, read->partition, read->key,
-				forgetting_version(list[i]));
+				tombstone_version(list[i]));
 		else
 			mutations_delete(
 				out, &vault_table, read->partition, SLICE_NONE, list[i]->version);
@@ -293,7 +293,7 @@ static struct error *drop_vault_entries(struct op *op, struct mail_store *store,
 }
 
 /* Removes the deletion records and the vault entries. */
-static struct error *forget_deletions(
+static struct error *delete_deletion_records(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
 {
 	struct arena *arena = &op->arena;
@@ -305,7 +305,7 @@ static struct error *forget_deletions(
 		const struct candidate *c = list[i];
 		if (!c->has_deletion)
 			continue;
-		const uint64_t version = forgetting_version(c);
+		const uint64_t version = tombstone_version(c);
 		struct slice key = key_id_row(arena, 0, c->message.uuid);
 		struct slice earlier = key_vault(arena, c->account, c->version);
 		struct slice latest = key_vault(arena, c->account, c->gone.modseq);
@@ -330,7 +330,7 @@ static struct error *forget_deletions(
 	return write_rows(op, batch, &rows);
 }
 
-static struct error *forget_candidates(
+static struct error *finish_candidates(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
 {
 	struct mutations receipts;
@@ -350,6 +350,6 @@ const struct step removing_steps[STEPS_MAX] = {
 	{CANDIDATE_OPEN, .one = find_references},
 	{CANDIDATE_OPEN, .one = postpone_young_blob},
 	{CANDIDATE_OPEN, .many = remove_blobs},
-	{CANDIDATE_OPEN | CANDIDATE_DROPPED, .many = forget_deletions},
-	{CANDIDATE_OPEN | CANDIDATE_DROPPED | CANDIDATE_SETTLED, .many = forget_candidates},
+	{CANDIDATE_OPEN | CANDIDATE_DROPPED, .many = delete_deletion_records},
+	{CANDIDATE_OPEN | CANDIDATE_DROPPED | CANDIDATE_SETTLED, .many = finish_candidates},
 };

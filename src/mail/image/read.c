@@ -14,7 +14,7 @@
 #include "mail/image/image.h"
 #include "mail/model/projections.h"
 #include "mail/store/account/legal_hold.h"
-#include "mail/store/documents/shelf.h"
+#include "mail/store/documents/document_annotations.h"
 #include "mail/store/follow.h"
 #include "mail/store/internal.h"
 #include "mail/vault/internal.h"
@@ -202,7 +202,7 @@ static struct error *scan_projections(struct reading *r)
 	for (unsigned shard = 0; shard < THREAD_SHARDS && r->head.state.date_periods.len; shard++)
 		TRY(scan(r, &thread_key_table, key_thread_shard(arena, r->account, shard)));
 	uint64_t until_us = MAX_OF(r->head.state.modseq, clock_realtime_us());
-	for (uint64_t period = vault_reach_us(r->account, r->is_on_hold) / VAULT_PERIOD_US;
+	for (uint64_t period = vault_scan_start_us(r->account, r->is_on_hold) / VAULT_PERIOD_US;
 		period <= until_us / VAULT_PERIOD_US; period++)
 		TRY(scan(r, &vault_table, key_vault(arena, r->account, period * VAULT_PERIOD_US)));
 	return NULL;
@@ -523,9 +523,9 @@ static struct uuid held_content_of(struct op *op, const struct engine_row *row)
 	struct uuid id = {0};
 	int kind = row->key.len ? AT(row->key, 0) : 0;
 	if (kind == ACCOUNT_ANNOTATION &&
-		slice_starts_with(slice_from(row->key, 1), ID_SLICE(document_shelf)) &&
+		slice_starts_with(slice_from(row->key, 1), ID_SLICE(document_namespace)) &&
 		!row_decode(op, &account_annotation_row, row->value, &annotation))
-		return shelf_version(annotation.value).uuid;
+		return document_annotation_version(annotation.value).uuid;
 	if (kind == ACCOUNT_INTENT && !row_decode(op, &account_intent_row, row->value, &intent) &&
 		intent.kind == INTENT_SEND)
 		uuid_from_slice(slice_range(intent.detail, 0, sizeof(id)), &id);

@@ -152,7 +152,7 @@ static struct error *derive_from_message_table(struct op *op, const struct image
 	return NULL;
 }
 
-static bool is_live_place(const struct image_writer *writer, struct slice key)
+static bool is_live_location(const struct image_writer *writer, struct slice key)
 {
 	struct reader reader = reader_of(key);
 	struct keyword_set keywords;
@@ -182,7 +182,7 @@ static struct error *derive_from_log(struct op *op, const struct image_writer *w
 			((change->table == &idempotency_table && is_recent) ||
 				change->table == &taken_table ||
 				(change->table == &message_table &&
-					is_live_place(writer, change->key))))
+					is_live_location(writer, change->key))))
 			mutations_put(out, change->table, change->partition, change->key,
 				change->value, change->modseq);
 	}

@@ -101,7 +101,7 @@ static struct error *collect_some(struct op *op, struct maildrops *drops, struct
 	return engine_write(drops->engine, op, receipts.items, receipts.count, DURABLE);
 }
 
-static struct error *go_on(struct op *op, const struct round *round)
+static struct error *check_cancelled(struct op *op, const struct round *round)
 {
 	if (round->goes_on && !round->goes_on(round->context))
 		return op_fail(op, ERR_CANCELLED, "the rest is deferred to the next round");
@@ -111,11 +111,11 @@ static struct error *go_on(struct op *op, const struct round *round)
 static struct error *collect_bucket(struct op *op, const struct round *round, struct bucket_id id)
 {
 	struct bucket bucket;
-	TRY(go_on(op, round));
+	TRY(check_cancelled(op, round));
 	TRY(bucket_read(op, round->drops->engine, &maildrop_deleted_table, id, &bucket));
 	for (size_t at = 0; at < bucket.count; at += ROWS_AT_ONCE) {
 		struct arena_mark mark = arena_mark(&op->arena);
-		TRY(go_on(op, round));
+		TRY(check_cancelled(op, round));
 		TRY(op_release(op, mark,
 			collect_some(op, round->drops, bucket.partition, bucket.pending + at,
 				MIN_OF(bucket.count - at, (size_t)ROWS_AT_ONCE))));

@@ -42,7 +42,8 @@ static struct error *read_page(struct op *op, struct lister *lister, const struc
 			return err;
 		lister->reach = LIST_HERE;
 	}
-	return engine_scan_to_show(engine, op, table, partition, from, SLICE_NONE, PAGE, ret_rows);
+	return engine_scan_for_display(
+		engine, op, table, partition, from, SLICE_NONE, PAGE, ret_rows);
 }
 
 static struct error *read_rows(struct op *op, struct lister *lister, const struct table *table,

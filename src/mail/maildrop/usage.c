@@ -50,7 +50,7 @@ void usage_invalidate(struct maildrops *drops, struct account_id account)
 	free(hash_map_remove(&drops->known, ID_SLICE(account)));
 }
 
-static bool recall(struct maildrops *drops, struct account_id account, struct quota *quota)
+static bool cache_find(struct maildrops *drops, struct account_id account, struct quota *quota)
 {
 	AUTO_LOCK(&drops->lock);
 	const struct known_usage *known = hash_map_find(&drops->known, ID_SLICE(account));
@@ -61,7 +61,7 @@ static bool recall(struct maildrops *drops, struct account_id account, struct qu
 	return true;
 }
 
-static void remember(struct maildrops *drops, struct account_id account, const struct quota *quota)
+static void cache_put(struct maildrops *drops, struct account_id account, const struct quota *quota)
 {
 	struct known_usage *known = HEAP_NEW(struct known_usage);
 	*known = (struct known_usage){
@@ -93,14 +93,14 @@ struct error *maildrop_quota(struct op *op, struct mail_store *store, struct acc
 			&ret_quota->limit_bytes, &ret_quota->limit_count));
 	if (is_for_limit && !ret_quota->limit_bytes && !ret_quota->limit_count)
 		return NULL;
-	if (may_be_cached && recall(drops, account, ret_quota))
+	if (may_be_cached && cache_find(drops, account, ret_quota))
 		return NULL;
 	/* Before a delivery is refused, deletes in other data centres must count. */
 	TRY(list_messages(op, drops, account,
 		may_be_cached ? LIST_HERE : LIST_EVERYWHERE_IF_POSSIBLE, &listing));
 	ret_quota->used_bytes = total_size(&listing);
 	ret_quota->used_count = listing.count;
-	remember(drops, account, ret_quota);
+	cache_put(drops, account, ret_quota);
 	return NULL;
 }
 

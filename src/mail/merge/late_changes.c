@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "base/world.h"
-#include "mail/store/documents/shelf.h"
+#include "mail/store/documents/document_annotations.h"
 #include "mail/store/folders/acl.h"
 
 #define LOG_PAGE BATCH_LIMIT(1000)
@@ -40,7 +40,7 @@ static struct error *describe_item(
 		[NOTICE_RENAMED] = "folder renamed",
 		[NOTICE_DELETED] = "folder deleted",
 		[NOTICE_ACL] = "ACL changed"};
-	struct shelved document;
+	struct document_ref document;
 	if (item->kind == LOG_NOTICE && item->notice.kind < ARRAY_SIZE(changes) &&
 		changes[item->notice.kind])
 		log_dropped(op, late, changes[item->notice.kind], item->notice.path);

@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "mail/model/projections.h"
-#include "mail/store/documents/shelf.h"
+#include "mail/store/documents/document_annotations.h"
 
 /* Writes the rows that are derived from the entry. The message rows come last, because a retry uses
  * them to find the remaining work. */
@@ -55,7 +55,7 @@ static struct error *delete_page(struct op *op, struct mail_store *store, struct
 static struct error *release_documents(struct op *op, struct mail_store *store,
 	struct account_id account, const struct source *source)
 {
-	struct shelved *documents;
+	struct document_ref *documents;
 	size_t count;
 	TRY(documents_list(op, store, source->pin, &documents, &count));
 	for (size_t i = 0; i < count; i++) {

@@ -173,7 +173,7 @@ static struct error *merge_all(struct op *op, struct mail_store *store, struct a
 		unsigned keeper;
 		if (!generation_is_pending(sites, homes, old))
 			continue;
-		TRY(generation_find_keeper(op, store->engine, account, old, &keeper));
+		TRY(generation_find_required_site(op, store->engine, account, old, &keeper));
 		struct merge merge = {.store = store,
 			.account = account,
 			.homes = homes,

@@ -67,7 +67,7 @@ static void take_settings(struct salvage *s, const struct engine_rows *rows)
 
 /* Updates the folders from the appends in one log row, because a folder's own row may be older than
  * the log, or missing. */
-static struct error *cover_appends(struct salvage *s, const struct log_row *row)
+static struct error *update_folders_from_log(struct salvage *s, const struct log_row *row)
 {
 	struct arena *arena = &s->op->arena;
 	struct log_reader reader = log_entry_read(s->op, row->row.entry);
@@ -94,7 +94,7 @@ static struct error *take_log_row(struct salvage *s, struct log_row row)
 	struct arena *arena = &s->op->arena;
 	if (row.modseq <= s->state.modseq)
 		return NULL;
-	TRY(cover_appends(s, &row));
+	TRY(update_folders_from_log(s, &row));
 	row.row.previous = s->state.modseq;
 	s->state.modseq = row.modseq;
 	mutations_put(&s->rows, &account_table, SLICE_NONE, key_account_log(arena, row.modseq),
@@ -125,7 +125,8 @@ static struct error *take_log(
 
 /* Raises the folder's UIDNEXT above its stored message rows. An earlier release wrote message rows
  * whose log row may never have arrived here. */
-static struct error *cover_rows(struct salvage *s, struct slice id, struct account_mailbox *folder)
+static struct error *raise_uidnext_from_rows(
+	struct salvage *s, struct slice id, struct account_mailbox *folder)
 {
 	struct mailbox_id mailbox;
 	if (!uuid_from_slice(id, &mailbox.uuid))
@@ -153,7 +154,7 @@ static struct error *finish(struct salvage *s, struct engine_rows *ret_rows)
 	struct slice id;
 	void *folder;
 	while (hash_map_next(&s->folders, &cursor, &id, &folder)) {
-		TRY(cover_rows(s, id, folder));
+		TRY(raise_uidnext_from_rows(s, id, folder));
 		mutations_put(&s->rows, &account_table, SLICE_NONE,
 			key_account_row(arena, ACCOUNT_MAILBOX, id),
 			row_encode_in(arena, &account_mailbox_row, folder), 0);

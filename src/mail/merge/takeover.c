@@ -34,7 +34,7 @@ struct error *takeover_find_heir(struct op *op, struct engine *engine, struct ac
 	struct sites *sites = engine->sites;
 	const struct generation *live = homes->live, *begun = find_begun(sites, homes);
 	unsigned keeper;
-	TRY(generation_find_keeper(op, engine, account, live, &keeper));
+	TRY(generation_find_required_site(op, engine, account, live, &keeper));
 	*ret_is_needed = begun || sites_is_lost(sites, keeper);
 	*ret_heir = begun ? begun->last.site : sites_heir(sites, live->last.site);
 	return NULL;

@@ -6,7 +6,7 @@
 #include "base/digest.h"
 #include "base/log.h"
 #include "mail/repair/internal.h"
-#include "mail/store/documents/shelf.h"
+#include "mail/store/documents/document_annotations.h"
 #include "mail/store/folders/uidvalidity.h"
 #include "storage/commit/gone_back.h"
 
@@ -140,7 +140,7 @@ static struct error *rebuild_mail(struct op *op, struct rebuild *r)
 
 static struct error *reset_documents(struct op *op, struct rebuild *r)
 {
-	struct shelved *lost;
+	struct document_ref *lost;
 	size_t count;
 	TRY(documents_find_lost(op, r->store, r->account, &lost, &count));
 	for (size_t i = 0; i < count; i++) {
@@ -160,7 +160,7 @@ static struct error *has_lost_only_documents(struct op *op, struct rebuild *r, b
 {
 	struct repair_scope scope = *r->pace;
 	struct account_repair_report solved = {0};
-	struct shelved *lost;
+	struct document_ref *lost;
 	size_t count = 0;
 	scope.parts = REPAIR_ROWS | REPAIR_MAPS | REPAIR_COUNTS;
 	struct error *err = documents_find_lost(op, r->store, r->account, &lost, &count);

@@ -11,12 +11,12 @@
 struct granting {
 	struct mail_store *store;
 	struct account_id account;
-	struct row_changes owed; /* changes from the log that are not applied yet */
+	struct row_changes pending; /* changes from the log that are not applied yet */
 	struct mutations missing;
 	uint64_t checked;
 };
 
-static struct error *look_for_row(struct op *op, struct granting *g, struct slice partition,
+static struct error *check_shared_to_row(struct op *op, struct granting *g, struct slice partition,
 	const struct mailbox_status *status)
 {
 	struct shared_to given = {.modseq = status->highest_modseq};
@@ -29,14 +29,14 @@ static struct error *look_for_row(struct op *op, struct granting *g, struct slic
 	found = found && !row.is_damaged;
 	if (!found)
 		TRY(projection_overlay(
-			op, &g->owed, &shared_to_table, partition, key, &found, &row));
+			op, &g->pending, &shared_to_table, partition, key, &found, &row));
 	if (!found)
 		mutations_put(&g->missing, &shared_to_table, partition, key,
 			row_encode_in(&op->arena, &shared_to_row, &given), 0);
 	return NULL;
 }
 
-static struct error *look_at_grants(
+static struct error *check_grants(
 	struct op *op, struct granting *g, const struct mailbox_status *status)
 {
 	struct acl acl;
@@ -53,10 +53,11 @@ static struct error *look_at_grants(
 		/* A grant made while there were several data centres did not clear the grantee's
 		 * `is_given_nothing`. A failure to clear it now must not fail the owner's
 		 * repair. */
-		struct error *err = expect_gift(op, g->store, acl.entries[i].account);
+		struct error *err = acl_prepare_grantee(op, g->store, acl.entries[i].account);
 		if (err && err->kind != ERR_NOT_FOUND)
 			log_info(op, "gift-untold", FIELD_ERROR(op, err));
-		TRY(look_for_row(op, g, key_id(&op->arena, acl.entries[i].account.uuid), status));
+		TRY(check_shared_to_row(
+			op, g, key_id(&op->arena, acl.entries[i].account.uuid), status));
 	}
 	return NULL;
 }
@@ -66,12 +67,12 @@ static struct error *find_missing(struct op *op, struct granting *g)
 	struct account_static state;
 	struct mailbox_list list;
 	mutations_init(&g->missing, &op->arena);
-	row_changes_init(&g->owed, &op->arena);
+	row_changes_init(&g->pending, &op->arena);
 	TRY(commit_read_state(op, g->store->commit, g->account, &state));
 	TRY(mailbox_list(op, g->store, g->account, &list));
-	TRY(derive_since(op, g->store, g->account, state.applied, &g->owed));
+	TRY(derive_since(op, g->store, g->account, state.applied, &g->pending));
 	for (size_t i = 0; i < list.count; i++)
-		TRY(look_at_grants(op, g, &list.items[i]));
+		TRY(check_grants(op, g, &list.items[i]));
 	return NULL;
 }
 

@@ -29,7 +29,7 @@ MUST_CHECK struct error *repair_mailbox(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, const struct repair_scope *scope,
 	struct account_repair_report *inout_report);
 /* Does the mailbox's map agree with its counters? True also if the mailbox changed meanwhile. */
-MUST_CHECK struct error *map_fits_counts(struct op *op, struct mail_store *store,
+MUST_CHECK struct error *map_matches_counts(struct op *op, struct mail_store *store,
 	struct account_id account, const struct mailbox_status *mailbox, bool *ret_fits);
 /* Deletions before this MODSEQ are not verified against the log. */
 uint64_t vault_verified_from(void);
@@ -71,7 +71,7 @@ MUST_CHECK struct error *repair_locations(struct op *op, struct mail_store *stor
 	const struct repair_scope *scope, struct repair_report *inout_report);
 /* Was this UID assigned, and does neither the map nor a row have it? UIDs are never reused, so a
  * yes is final. */
-MUST_CHECK struct error *repair_is_vacated(struct op *op, struct mail_store *store,
+MUST_CHECK struct error *repair_is_expunged_uid(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, uint32_t uid, bool *ret_is);
 /* Returns the MODSEQ up to which the account's projections are written. */
 MUST_CHECK struct error *read_applied(

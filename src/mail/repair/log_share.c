@@ -14,7 +14,7 @@ METRIC_COUNTER(holes, "log_holes_total", "Gaps found in account logs");
 
 #define PAGE BATCH_LIMIT(512)
 /* A page of the log takes one request, so for pacing this many of its rows count as one read. */
-#define SCANNED_AS_ONE 16
+#define LOG_ROWS_PER_PACED_READ 16
 /* The vault is verified within requests, several of which may run at once. */
 #define VAULT_SHARE_DIVISOR 4
 
@@ -139,7 +139,7 @@ static void free_changes(struct log_share *share)
 	arena_done(&share->arena);
 }
 
-static struct error *hand_over_if_full(struct op *op, const struct reading *r)
+static struct error *flush_if_full(struct op *op, const struct reading *r)
 {
 	if (!r->only->take_full || r->share->change_count < log_share_capacity(r->only))
 		return NULL;
@@ -161,7 +161,7 @@ static struct error *take_row(struct op *op, struct reading *r, const struct log
 	if (row->modseq <= r->newest && may_be_selected(op, r->only, row->row.entry))
 		TRY(derive_projections(op, r->account, row, &all));
 	keep_changes(op, r, &all);
-	return hand_over_if_full(op, r);
+	return flush_if_full(op, r);
 }
 
 static struct error *take_page(struct op *op, void *context, const struct log_walk *page)
@@ -175,7 +175,7 @@ static struct error *take_page(struct op *op, void *context, const struct log_wa
 		log_error(op, "log-row-damaged", FIELD_ID("account", op, r->account.uuid),
 			FIELD_U64("modseq", page->damaged[i]));
 	}
-	return repair_keep_pace(op, r->only->scope, page->count / SCANNED_AS_ONE);
+	return repair_keep_pace(op, r->only->scope, page->count / LOG_ROWS_PER_PACED_READ);
 }
 
 struct error *log_share_read(struct op *op, struct mail_store *store, struct account_id account,

@@ -8,7 +8,7 @@
 #include "mail/vault/internal.h"
 
 /* The pause after a repair that fixed nothing. Without it, every read would try again. */
-#define VAIN_FOR_NS (5 * NS_PER_S)
+#define BACKOFF_NS (5 * NS_PER_S)
 #define DAMAGED_MAX 10000
 
 void mail_repair_note_damage(struct mail_store *store, struct account_id account)
@@ -28,23 +28,23 @@ bool mail_repair_take_damaged(struct mail_store *store, struct account_id *ret_a
 	       hash_map_remove(&store->damaged, ID_SLICE(*ret_account));
 }
 
-static struct vain_repair *vain_of(struct mail_store *store, struct uuid subject)
+static struct repair_backoff *backoff_of(struct mail_store *store, struct uuid subject)
 {
-	return &store->vain_repairs[subject.bytes[15] % VAIN_REPAIRS];
+	return &store->repair_backoffs[subject.bytes[15] % REPAIR_BACKOFFS];
 }
 
-static bool is_vain(struct mail_store *store, struct uuid subject)
+static bool is_backing_off(struct mail_store *store, struct uuid subject)
 {
 	AUTO_LOCK(&store->lock);
-	const struct vain_repair *vain = vain_of(store, subject);
-	return uuid_equal(vain->subject, subject) && clock_monotonic_ns() < vain->until_ns;
+	const struct repair_backoff *backoff = backoff_of(store, subject);
+	return uuid_equal(backoff->subject, subject) && clock_monotonic_ns() < backoff->until_ns;
 }
 
-static void note_vain(struct mail_store *store, struct uuid subject)
+static void start_backoff(struct mail_store *store, struct uuid subject)
 {
 	AUTO_LOCK(&store->lock);
-	*vain_of(store, subject) =
-		(struct vain_repair){subject, clock_monotonic_ns() + VAIN_FOR_NS};
+	*backoff_of(store, subject) =
+		(struct repair_backoff){subject, clock_monotonic_ns() + BACKOFF_NS};
 }
 
 /* Read-only commands may use a weaker consistency level and a cached head. Repair writes, so it
@@ -59,7 +59,7 @@ static struct error *repair_messages(struct op *op, struct mail_store *store,
 {
 	struct account_repair_report report = {0};
 	*ret_repaired = false;
-	if (is_vain(store, mailbox.uuid))
+	if (is_backing_off(store, mailbox.uuid))
 		return NULL;
 	BEGIN_REPAIR(op);
 	TRY(repair_messages_by_log(op, store, account, mailbox, uids, &report));
@@ -73,7 +73,7 @@ static struct error *repair_messages(struct op *op, struct mail_store *store,
 	TRY(messages_have_rows(op, store, account, mailbox, uids, ret_repaired));
 	if (*ret_repaired)
 		return NULL;
-	note_vain(store, mailbox.uuid);
+	start_backoff(store, mailbox.uuid);
 	log_error(op, "message-rows-damaged", FIELD_ID("mailbox", op, mailbox.uuid));
 	return NULL;
 }
@@ -85,7 +85,7 @@ static struct error *repair_account(struct op *op, struct mail_store *store,
 	struct repair_scope scope = {
 		.parts = REPAIR_ROWS | (with_maps ? REPAIR_MAPS : 0), .leaves_pending = true};
 	*ret_repaired = false;
-	if (is_vain(store, account.uuid))
+	if (is_backing_off(store, account.uuid))
 		return NULL;
 	BEGIN_REPAIR(op);
 	TRY(mail_store_repair_parts(op, store, account, &scope, &report));
@@ -93,7 +93,7 @@ static struct error *repair_account(struct op *op, struct mail_store *store,
 	if (*ret_repaired)
 		mail_repair_note_damage(store, account);
 	else
-		note_vain(store, account.uuid);
+		start_backoff(store, account.uuid);
 	return NULL;
 }
 

@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "mail/store/documents/shelf.h"
+#include "mail/store/documents/document_annotations.h"
 #include "mail/store/follow.h"
 #include "mail/repair/log_share.h"
 #include "mail/repair/internal.h"
@@ -18,11 +18,11 @@
 #define SHARES_MAX 32
 
 /* A map takes one request, so for pacing this many of its messages count as one row. */
-#define MAPPED_AS_ONE 256
+#define MESSAGES_PER_PACED_ROW 256
 
 /* A margin for comparing a message id's time with a MODSEQ. The id is made before the commit, and
  * from a different clock. */
-#define CLOCKS_APART_US (3600 * US_PER_S)
+#define CLOCK_SKEW_US (3600 * US_PER_S)
 
 /* Uses head_applied(), so that projections that this node has written count as applied, as they do
  * for its readers. */
@@ -44,7 +44,7 @@ struct error *read_applied(
 }
 
 /* The context for deciding which rows the log still determines when it has a gap. */
-struct crossing {
+struct gap_context {
 	struct op *op;
 	struct mail_store *store;
 	struct account_id account;
@@ -57,27 +57,28 @@ struct crossing {
 	} * known;
 };
 
-static const struct snapshot *known_of(struct crossing *crossing, struct mailbox_id mailbox)
+static const struct snapshot *find_known_snapshot(
+	struct gap_context *gap_context, struct mailbox_id mailbox)
 {
-	struct known_mailbox *known = crossing->known;
+	struct known_mailbox *known = gap_context->known;
 	for (; known; known = known->next)
 		if (ID_EQUAL(known->id, mailbox))
 			return known->snapshot;
-	known = ARENA_NEW(&crossing->op->arena, struct known_mailbox);
+	known = ARENA_NEW(&gap_context->op->arena, struct known_mailbox);
 	known->id = mailbox;
-	known->next = crossing->known;
-	crossing->known = known;
+	known->next = gap_context->known;
+	gap_context->known = known;
 	/* Without a snapshot, the mailbox's messages are uncertain and are skipped. That is not an
 	 * error. */
-	if (snapshot_of_map(
-		    crossing->op, crossing->store, crossing->account, mailbox, &known->snapshot))
+	if (snapshot_of_map(gap_context->op, gap_context->store, gap_context->account, mailbox,
+		    &known->snapshot))
 		known->snapshot = NULL;
 	return known->snapshot;
 }
 
-static void forget_known(struct crossing *crossing)
+static void forget_known(struct gap_context *gap_context)
 {
-	for (struct known_mailbox *known = crossing->known; known; known = known->next)
+	for (struct known_mailbox *known = gap_context->known; known; known = known->next)
 		snapshot_unref(known->snapshot);
 }
 
@@ -86,13 +87,13 @@ static void forget_known(struct crossing *crossing)
  * has the message and, for a message row, shows no change after the log's last one. */
 static bool is_certain(void *context, const struct made_row *row)
 {
-	struct crossing *crossing = context;
+	struct gap_context *gap_context = context;
 	struct mailbox_id mailbox;
 	struct snapshot_message message;
 	uint32_t position;
 	bool is_place = row->table == &message_table;
 	bool is_row = row->table == &mailbox_message_table;
-	if (row->begun >= crossing->whole_from)
+	if (row->begun >= gap_context->whole_from)
 		return true;
 	if (!is_place && !is_row)
 		return false;
@@ -104,7 +105,7 @@ static bool is_certain(void *context, const struct made_row *row)
 	uint32_t uid = reader_u32(&key);
 	if (!reader_is_complete(&key) || !uuid_from_slice(id, &mailbox.uuid))
 		return false;
-	const struct snapshot *known = known_of(crossing, mailbox);
+	const struct snapshot *known = find_known_snapshot(gap_context, mailbox);
 	return known && snapshot_find(known, uid, &position, &message) &&
 	       (is_place || message.modseq == row->version);
 }
@@ -112,15 +113,15 @@ static bool is_certain(void *context, const struct made_row *row)
 static struct error *find_later(
 	struct op *op, void *context, uint64_t newest, struct row_changes *out)
 {
-	const struct crossing *crossing = context;
+	const struct gap_context *gap_context = context;
 	op_require_fresh_reads(op);
-	return derive_since(op, crossing->store, crossing->account, newest, out);
+	return derive_since(op, gap_context->store, gap_context->account, newest, out);
 }
 
 static struct error *go_on(struct op *op, void *context, size_t rows)
 {
-	const struct crossing *crossing = context;
-	return repair_keep_pace(op, crossing->scope, rows);
+	const struct gap_context *gap_context = context;
+	return repair_keep_pace(op, gap_context->scope, rows);
 }
 
 struct repairing {
@@ -135,7 +136,7 @@ static struct error *verify_share(struct op *op, const struct repairing *r,
 	const struct log_share *share, const struct repair_bounds *reach, struct buf *unmarked,
 	struct repair_report *report)
 {
-	struct crossing crossing = {.op = op,
+	struct gap_context gap_context = {.op = op,
 		.store = r->store,
 		.account = r->account,
 		.scope = r->only.scope,
@@ -146,9 +147,9 @@ static struct error *verify_share(struct op *op, const struct repairing *r,
 	bounds.is_certain = share->whole_from ? is_certain : NULL;
 	bounds.find_later = find_later;
 	bounds.go_on = go_on;
-	bounds.context = &crossing;
+	bounds.context = &gap_context;
 	struct error *err = projection_repair(op, r->store->engine, &share->rows, &bounds, report);
-	forget_known(&crossing);
+	forget_known(&gap_context);
 	if (err || !share->others.count)
 		return err;
 	TRY(repair_vault(op, r->store, r->account, &share->others, &of_vault, report));
@@ -291,7 +292,7 @@ struct error *repair_keep_pace(struct op *op, const struct repair_scope *scope, 
 static struct error *verify_documents(struct op *op, struct mail_store *store,
 	struct account_id account, struct account_repair_report *report)
 {
-	struct shelved *lost;
+	struct document_ref *lost;
 	size_t count;
 	TRY(documents_find_lost(op, store, account, &lost, &count));
 	for (size_t i = 0; i < count; i++)
@@ -359,7 +360,7 @@ struct error *mail_store_repair_parts(struct op *op, struct mail_store *store,
 			repair_mailbox(op, store, account, list.items[i].path, scope, inout_report);
 		if (!err && all.complete_from && scope->parts & REPAIR_LOCATIONS)
 			err = repair_locations(op, store, account, &list.items[i],
-				all.complete_from + CLOCKS_APART_US, scope, &inout_report->rows);
+				all.complete_from + CLOCK_SKEW_US, scope, &inout_report->rows);
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
 	}
@@ -402,8 +403,8 @@ struct error *mail_store_scrub_maps(struct op *op, struct mail_store *store,
 	struct arena_mark mark = arena_mark(&op->arena);
 	for (size_t i = 0; i < list.count && fits; i++) {
 		const struct mailbox_status *mailbox = &list.items[i];
-		TRY(op_release(op, mark, map_fits_counts(op, store, account, mailbox, &fits)));
-		TRY(repair_keep_pace(op, &scope, 1 + mailbox->messages / MAPPED_AS_ONE));
+		TRY(op_release(op, mark, map_matches_counts(op, store, account, mailbox, &fits)));
+		TRY(repair_keep_pace(op, &scope, 1 + mailbox->messages / MESSAGES_PER_PACED_ROW));
 	}
 	return fits ? NULL : scrub(op, store, account, scope, inout_repaired, inout_filled);
 }

@@ -8,7 +8,7 @@
 
 #define PAGE BATCH_LIMIT(500)
 
-struct solving {
+struct date_repair {
 	struct mail_store *store;
 	struct account_id account;
 	const struct repair_scope *scope;
@@ -18,7 +18,8 @@ struct solving {
 };
 
 /* Keeps only the rows that the log after `applied` does not write or delete. */
-static struct error *drop_pending(struct op *op, const struct solving *s, struct mutations *rows)
+static struct error *drop_pending(
+	struct op *op, const struct date_repair *s, struct mutations *rows)
 {
 	struct row_changes later;
 	struct hash_map pending = {0};
@@ -38,8 +39,8 @@ static struct error *drop_pending(struct op *op, const struct solving *s, struct
 }
 
 /* Writes at the MODSEQ of a new commit, which wins over the damage and loses to later changes. */
-static struct error *mend(
-	struct op *op, const struct solving *s, struct mutations *rows, uint64_t *inout_found)
+static struct error *write_repairs(
+	struct op *op, const struct date_repair *s, struct mutations *rows, uint64_t *inout_found)
 {
 	uint64_t version;
 	if (rows->count)
@@ -55,7 +56,7 @@ static struct error *mend(
 }
 
 static struct error *put_missing(
-	struct op *op, const struct solving *s, const struct message *messages, size_t count)
+	struct op *op, const struct date_repair *s, const struct message *messages, size_t count)
 {
 	struct arena *arena = &op->arena;
 	struct engine_read *reads = ARENA_ARRAY(arena, struct engine_read, count);
@@ -83,7 +84,7 @@ static struct error *put_missing(
 				reads[i].key, value, 0);
 	}
 	snapshot_unref(snapshot);
-	TRY(mend(op, s, &missing, &s->report->missing));
+	TRY(write_repairs(op, s, &missing, &s->report->missing));
 	return repair_keep_pace(op, s->scope, count);
 }
 
@@ -96,7 +97,7 @@ static struct error *take_rows(
 }
 
 static struct error *remove_orphans(
-	struct op *op, struct solving *s, struct date_query *query, struct date_key *last)
+	struct op *op, struct date_repair *s, struct date_query *query, struct date_key *last)
 {
 	struct date_page page;
 	struct mutations orphans;
@@ -106,8 +107,8 @@ static struct error *remove_orphans(
 	for (size_t i = 0; i < page.count; i++) {
 		bool is;
 		*last = page.items[i].key;
-		struct error *err =
-			repair_is_vacated(op, s->store, s->account, last->mailbox, last->uid, &is);
+		struct error *err = repair_is_expunged_uid(
+			op, s->store, s->account, last->mailbox, last->uid, &is);
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
 		if (is)
@@ -116,14 +117,14 @@ static struct error *remove_orphans(
 				key_date(&op->arena, last), 0);
 	}
 	query->after = page.count == query->limit ? last : NULL;
-	TRY(mend(op, s, &orphans, &s->report->orphaned));
+	TRY(write_repairs(op, s, &orphans, &s->report->orphaned));
 	return repair_keep_pace(op, s->scope, page.count);
 }
 
 struct error *repair_dates(struct op *op, struct mail_store *store, struct account_id account,
 	const struct repair_scope *scope, struct repair_report *inout_report)
 {
-	struct solving s = {
+	struct date_repair s = {
 		.store = store, .account = account, .scope = scope, .report = inout_report};
 	struct date_query query = {.limit = PAGE};
 	struct date_key last;

@@ -18,8 +18,9 @@ struct location_repair {
 	struct repair_report *report;
 };
 
-static struct error *find_unplaced(struct op *op, struct engine *engine, struct mailbox_id mailbox,
-	uint64_t applied, const struct message *messages, size_t count, struct uid_set *out)
+static struct error *find_missing_locations(struct op *op, struct engine *engine,
+	struct mailbox_id mailbox, uint64_t applied, const struct message *messages, size_t count,
+	struct uid_set *out)
 {
 	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, count + 1);
 	for (size_t i = 0; i < count; i++)
@@ -43,7 +44,7 @@ static struct error *put_missing(struct op *op, const struct location_repair *p,
 	struct snapshot *snapshot;
 	struct mutations out;
 	uint64_t version;
-	TRY(find_unplaced(
+	TRY(find_missing_locations(
 		op, p->store->engine, p->mailbox, p->applied, messages, count, &unplaced));
 	if (uid_set_is_empty(&unplaced))
 		return NULL;
@@ -65,8 +66,8 @@ static struct error *put_missing(struct op *op, const struct location_repair *p,
 	return projection_write_repairs(op, p->store->engine, &out, p->report);
 }
 
-struct error *repair_is_vacated(struct op *op, struct mail_store *store, struct account_id account,
-	struct mailbox_id mailbox, uint32_t uid, bool *ret_is)
+struct error *repair_is_expunged_uid(struct op *op, struct mail_store *store,
+	struct account_id account, struct mailbox_id mailbox, uint32_t uid, bool *ret_is)
 {
 	struct uid_set one = {.arena = &op->arena};
 	struct snapshot *snapshot;
@@ -100,7 +101,8 @@ static struct error *is_stray(struct op *op, const struct location_repair *p,
 	uint32_t uid = reader_u32(&key);
 	if (ID_EQUAL(mailbox, p->mailbox) && uid == message->uid)
 		return NULL;
-	struct error *err = repair_is_vacated(op, p->store, p->account, mailbox, uid, &is_empty);
+	struct error *err =
+		repair_is_expunged_uid(op, p->store, p->account, mailbox, uid, &is_empty);
 	/* Orphan collection removes the locations in deleted mailboxes. */
 	if (err || !is_empty)
 		return err && err->kind == ERR_NOT_FOUND ? NULL : err;

@@ -26,7 +26,7 @@ struct mailbox_repair {
 	struct mailbox_status mailbox;
 	const struct repair_scope *scope;
 	struct account_repair_report *report;
-	bool content_is_seen;         /* content is checked in the first pass only */
+	bool content_is_checked;      /* content is checked in the first pass only */
 	bool writes;                  /* an earlier pass found something to repair */
 	uint64_t as_of;               /* the version at which repairs are written */
 	struct snapshot_builder rows; /* the mailbox according to its rows */
@@ -73,7 +73,7 @@ static struct error *check_content(
  */
 static bool is_read_in_parallel(const struct mailbox_repair *s, const struct message *message)
 {
-	return !s->scope->pace && s->store->blobs->is_apart && message->size <= MIB(1);
+	return !s->scope->pace && s->store->blobs->is_outside_engine && message->size <= MIB(1);
 }
 
 struct content_page {
@@ -101,7 +101,7 @@ static struct error *take_rows(
 			messages[i].modseq);
 		s->bytes += messages[i].size;
 		s->count++;
-		if (s->scope->parts & REPAIR_CONTENT && !s->content_is_seen) {
+		if (s->scope->parts & REPAIR_CONTENT && !s->content_is_checked) {
 			if (is_read_in_parallel(s, &messages[i])) {
 				*ARENA_PUSH(&op->arena, page.messages, page.count) = &messages[i];
 				continue;
@@ -132,14 +132,14 @@ static bool same_messages(const struct snapshot *a, const struct snapshot *b)
 	return true;
 }
 
-static bool fits_counts(const struct mailbox_status *mailbox, const struct snapshot *messages)
+static bool matches_counts(const struct mailbox_status *mailbox, const struct snapshot *messages)
 {
 	return snapshot_count(messages) == mailbox->messages &&
 	       snapshot_count_flags(messages, 0, FLAG_SEEN) == mailbox->unseen &&
 	       snapshot_count_flags(messages, FLAG_DELETED, 0) == mailbox->deleted;
 }
 
-struct error *map_fits_counts(struct op *op, struct mail_store *store, struct account_id account,
+struct error *map_matches_counts(struct op *op, struct mail_store *store, struct account_id account,
 	const struct mailbox_status *mailbox, bool *ret_fits)
 {
 	struct snapshot *map;
@@ -147,7 +147,7 @@ struct error *map_fits_counts(struct op *op, struct mail_store *store, struct ac
 	*ret_fits = err && err->kind == ERR_NOT_FOUND;
 	if (err)
 		return *ret_fits || err->kind == ERR_CORRUPT ? NULL : err;
-	*ret_fits = map->highest_modseq != mailbox->highest_modseq || fits_counts(mailbox, map);
+	*ret_fits = map->highest_modseq != mailbox->highest_modseq || matches_counts(mailbox, map);
 	snapshot_unref(map);
 	return NULL;
 }
@@ -200,7 +200,7 @@ struct row_repair {
 	struct mailbox_repair *mailbox_repair;
 	const struct snapshot *map;
 	struct mutations out; /* the writes for the current page */
-	struct uid_set strange;
+	struct uid_set strays;
 	uint64_t known_bytes; /* total size of the messages that the map has too */
 	uint64_t known;
 	uint64_t stale;
@@ -211,12 +211,12 @@ static void repair_row(struct op *op, struct row_repair *m, const struct message
 	const struct snapshot_message *right)
 {
 	const struct mailbox_repair *s = m->mailbox_repair;
-	struct message mended = *message;
+	struct message corrected = *message;
 	struct mailbox_message row;
-	mended.flags = right->flags;
-	mended.keywords = *snapshot_keywords(m->map, right);
-	mended.modseq = right->modseq;
-	message_to_row(&op->arena, &mended, &row);
+	corrected.flags = right->flags;
+	corrected.keywords = *snapshot_keywords(m->map, right);
+	corrected.modseq = right->modseq;
+	message_to_row(&op->arena, &corrected, &row);
 	mutations_put(&m->out, &mailbox_message_table,
 		key_message_bucket(&op->arena, s->mailbox.id, message->uid),
 		key_u32_row(&op->arena, message->uid),
@@ -234,7 +234,7 @@ static struct error *repair_page(
 		uint32_t position;
 		struct snapshot_message right;
 		if (!snapshot_find(m->map, messages[i].uid, &position, &right)) {
-			uid_set_add(&m->strange, messages[i].uid);
+			uid_set_add(&m->strays, messages[i].uid);
 			continue;
 		}
 		m->known++;
@@ -253,8 +253,8 @@ static struct error *remove_strays(
 {
 	struct mutations out;
 	mutations_init(&out, &op->arena);
-	for (size_t i = 0; i < m->strange.count; i++)
-		for (uint64_t uid = m->strange.ranges[i].first; uid <= m->strange.ranges[i].last;
+	for (size_t i = 0; i < m->strays.count; i++)
+		for (uint64_t uid = m->strays.ranges[i].first; uid <= m->strays.ranges[i].last;
 			uid++)
 			mutations_delete(&out, &mailbox_message_table,
 				key_message_bucket(&op->arena, s->mailbox.id, (uint32_t)uid),
@@ -269,14 +269,14 @@ static struct error *repair_rows(
 	struct op *op, struct mailbox_repair *s, const struct snapshot *map, bool *ret_mended)
 {
 	struct row_repair m = {.mailbox_repair = s, .map = map};
-	struct arena strange = {0}; /* separate, because each page releases the operation's arena */
-	uid_set_init(&m.strange, &strange);
+	struct arena strays = {0}; /* separate, because each page releases the operation's arena */
+	uid_set_init(&m.strays, &strays);
 	struct error *err = walk_messages(op, s->store, s->account, &s->mailbox, repair_page, &m);
-	bool removes = !uid_set_is_empty(&m.strange) && m.known == s->mailbox.messages &&
+	bool removes = !uid_set_is_empty(&m.strays) && m.known == s->mailbox.messages &&
 		       m.known_bytes == s->mailbox.bytes;
 	if (!err && removes)
 		err = remove_strays(op, s, &m);
-	arena_done(&strange);
+	arena_done(&strays);
 	s->report->rows.stale += m.stale;
 	s->report->rows.fixed += m.stale;
 	*ret_mended = m.stale || (!err && removes);
@@ -329,7 +329,7 @@ static struct error *compare_map(struct op *op, struct mailbox_repair *s, struct
 		snapshot_unref(map);
 		return NULL;
 	}
-	bool map_fits = is_readable && fits_counts(&s->mailbox, map);
+	bool map_fits = is_readable && matches_counts(&s->mailbox, map);
 	if (!s->writes && (map_fits || rows_fit))
 		s->writes = *ret_again = true;
 	else if (map_fits && (s->scope->parts & REPAIR_ROWS) &&
@@ -360,7 +360,7 @@ static struct error *judge(struct op *op, struct mailbox_repair *s, bool *ret_ag
 	struct account_mailbox numbers = {
 		.uidnext = s->mailbox.uidnext, .uidvalidity = s->mailbox.uidvalidity};
 	TRY(builder_finish(op, &s->rows, s->mailbox.id, &numbers, s->as_of, &rows));
-	bool rows_fit = fits_counts(&s->mailbox, rows) && s->bytes == s->mailbox.bytes;
+	bool rows_fit = matches_counts(&s->mailbox, rows) && s->bytes == s->mailbox.bytes;
 	if (s->scope->parts & REPAIR_MAPS)
 		err = compare_map(op, s, rows, rows_fit, ret_again);
 	if (!err && !*ret_again && s->scope->parts & REPAIR_COUNTS)
@@ -389,7 +389,7 @@ static struct error *run_pass(
 	if (*ret_again)
 		return NULL;
 	TRY(walk_messages(op, s->store, s->account, &s->mailbox, take_rows, s));
-	s->content_is_seen = true;
+	s->content_is_checked = true;
 	op_require_fresh_reads(op);
 	TRY(mailbox_find(op, s->store, s->account, path, &after));
 	*ret_again = after.highest_modseq != s->mailbox.highest_modseq ||

@@ -77,7 +77,7 @@ static void find_deletions(struct vault_repair *r, const struct row_changes *cha
  * purged. Their idempotency keys differ only in the first byte, so the rest is the map key. */
 struct marks {
 	uint8_t first_byte; /* of vault_idempotency_key */
-	uint64_t back, away, purged;
+	uint64_t restored_here, restored_elsewhere, purged;
 };
 
 void vault_expect_marks(
@@ -103,9 +103,9 @@ void vault_record_mark(const struct hash_map *marks, const struct log_row *row)
 	if (state == GONE_PURGED)
 		logged->purged = row->modseq;
 	else if (state == GONE_RESTORED)
-		logged->away = row->modseq;
+		logged->restored_elsewhere = row->modseq;
 	else if (!state)
-		logged->back = row->modseq;
+		logged->restored_here = row->modseq;
 }
 
 void vault_add_key(struct buf *keys, struct slice key)
@@ -142,7 +142,8 @@ static void find_mark(struct vault_repair *r, struct deletion *deletion)
 	if (logged->purged) {
 		deletion->state = GONE_PURGED;
 		deletion->marked = logged->purged;
-	} else if (logged->away || (logged->back && logged->back <= r->bounds->applied)) {
+	} else if (logged->restored_elsewhere ||
+		   (logged->restored_here && logged->restored_here <= r->bounds->applied)) {
 		deletion->state = GONE_RESTORED;
 	}
 }
@@ -199,10 +200,10 @@ static struct error *check_page(struct vault_repair *r, struct repair_report *re
 	return NULL;
 }
 
-enum fate {
-	FATE_OTHER,   /* in a mailbox, or about to be collected */
-	FATE_WAITING, /* waiting for its grace period to end */
-	FATE_RECLAIMED,
+enum collection_state {
+	COLLECTION_OTHER,   /* in a mailbox, or about to be collected */
+	COLLECTION_WAITING, /* waiting for its grace period to end */
+	COLLECTION_DONE,
 };
 
 /* Garbage collection removes a message's own content before its deletion record and vault row. So
@@ -220,8 +221,8 @@ static struct error *has_content(
 	return op_release(r->op, mark, is_told ? NULL : err);
 }
 
-static struct error *find_fate(
-	struct vault_repair *r, const struct deletion *deletion, enum fate *ret_fate)
+static struct error *find_collection_state(
+	struct vault_repair *r, const struct deletion *deletion, enum collection_state *ret_fate)
 {
 	struct arena *arena = &r->op->arena;
 	struct engine_rows rows;
@@ -232,7 +233,7 @@ static struct error *find_fate(
 	struct slice day = key_candidates(arena, deletion->id, deleted_at(&gone));
 	struct engine *engine = r->store->engine;
 	bool is_candidate, is_purged;
-	*ret_fate = FATE_OTHER;
+	*ret_fate = COLLECTION_OTHER;
 	TRY(bucket_is_pending(r->op, engine, &blob_candidate_table, day, key, &is_candidate));
 	TRY(bucket_is_pending(r->op, engine, &blob_candidate_table, purged, key, &is_purged));
 	if (is_purged && !deletion->lacks_mark)
@@ -244,9 +245,9 @@ static struct error *find_fate(
 	if (is_candidate && !rows.count)
 		TRY(has_content(r, deletion, &is_kept));
 	if (is_candidate && is_kept)
-		*ret_fate = FATE_WAITING;
+		*ret_fate = COLLECTION_WAITING;
 	else if (!is_candidate && !rows.count)
-		*ret_fate = FATE_RECLAIMED;
+		*ret_fate = COLLECTION_DONE;
 	return NULL;
 }
 
@@ -292,16 +293,16 @@ static struct error *repair_deletions(struct vault_repair *r, struct repair_repo
 	struct mutations out;
 	mutations_init(&out, &r->op->arena);
 	for (const struct deletion *deletion = r->first; deletion; deletion = deletion->next) {
-		enum fate fate;
+		enum collection_state collection_state;
 		bool may_be_purged = deletion->state == GONE_PURGED ||
 				     (r->bounds->unmarked && !deletion->is_unmarked);
 		bool may_be_back = may_be_purged && deletion->has_rows && deletion->vault;
 		if (!deletion->lacks_gone && !deletion->lacks_vault && !may_be_back)
 			continue;
-		TRY(find_fate(r, deletion, &fate));
-		if (fate == FATE_RECLAIMED && may_be_back)
+		TRY(find_collection_state(r, deletion, &collection_state));
+		if (collection_state == COLLECTION_DONE && may_be_back)
 			TRY(remove_rows(r, deletion, &out, report));
-		if (fate != FATE_WAITING)
+		if (collection_state != COLLECTION_WAITING)
 			continue;
 		report->missing += deletion->lacks_gone + deletion->lacks_vault;
 		if (deletion->lacks_gone)

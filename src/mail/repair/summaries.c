@@ -162,7 +162,7 @@ static struct error *fill_vault(struct op *op, const struct filling *f)
 {
 	struct message_id *ids;
 	size_t count;
-	TRY(vault_young(op, f->store, f->account, &ids, &count));
+	TRY(vault_list_unexpired(op, f->store, f->account, &ids, &count));
 	struct arena_mark mark = arena_mark(&op->arena);
 	for (size_t at = 0; at < count; at += PAGE)
 		TRY(op_release(

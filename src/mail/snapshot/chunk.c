@@ -164,7 +164,7 @@ static uint64_t step_from(uint64_t modseq, uint64_t zigzag)
 
 /* Skips `count` MODSEQ deltas and returns the resulting MODSEQ. Most deltas are one byte long, so
  * it tries eight at a time. */
-static uint64_t pass_modseqs(struct reader *reader, uint64_t modseq, uint32_t count)
+static uint64_t skip_modseqs(struct reader *reader, uint64_t modseq, uint32_t count)
 {
 	const uint64_t more = UINT64_C(0x8080808080808080);
 	while (count && !reader->failed) {
@@ -192,7 +192,7 @@ static void read_modseqs(struct reader *reader, struct chunk *chunk)
 	for (size_t i = 0; i < chunk->part_count; i++) {
 		chunk->parts[i].modseqs = modseqs.rest;
 		chunk->parts[i].modseq_before = modseq;
-		modseq = pass_modseqs(&modseqs, modseq, chunk->parts[i].count);
+		modseq = skip_modseqs(&modseqs, modseq, chunk->parts[i].count);
 	}
 	if (!reader_is_complete(&modseqs))
 		reader->failed = true;
@@ -275,18 +275,18 @@ static void unpack_uids(
 }
 
 /* Positions in a block, from `first` up to but not including `end`. */
-struct stretch {
+struct position_range {
 	uint32_t first;
 	uint32_t end;
 };
 
 /* The messages of a run that are in the part. */
-static struct stretch stretch_of(const struct chunk *chunk, const struct chunk_part *part,
+static struct position_range positions_of(const struct chunk *chunk, const struct chunk_part *part,
 	const struct block *block, const struct run *run)
 {
 	uint32_t first = chunk->first_uid + run->first;
 	uint32_t last = chunk->first_uid + run->last;
-	return (struct stretch){.first = first <= part->first ? 0 : block_find(block, first),
+	return (struct position_range){.first = first <= part->first ? 0 : block_find(block, first),
 		.end = last >= part->last ? part->count : block_find(block, last + 1)};
 }
 
@@ -299,7 +299,8 @@ static void unpack_flags(
 		const struct run_list *list = &chunk->flags[i];
 		for (size_t j = find_run(list, from); j < list->count && list->runs[j].first <= to;
 			j++) {
-			struct stretch has = stretch_of(chunk, part, block, &list->runs[j]);
+			struct position_range has =
+				positions_of(chunk, part, block, &list->runs[j]);
 			for (uint32_t at = has.first; at < has.end; at++)
 				block->flags[at] |= (uint8_t)(1 << i);
 		}
@@ -313,7 +314,7 @@ static void unpack_keywords(
 	uint32_t to = part->last - chunk->first_uid;
 	for (size_t i = find_run(list, part->first - chunk->first_uid);
 		i < list->count && list->runs[i].first <= to; i++) {
-		struct stretch has = stretch_of(chunk, part, block, &list->runs[i]);
+		struct position_range has = positions_of(chunk, part, block, &list->runs[i]);
 		for (uint32_t at = has.first; at < has.end; at++)
 			block->keyword_sets[at] = list->runs[i].keyword_set;
 	}

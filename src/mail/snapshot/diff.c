@@ -7,33 +7,33 @@
 #include "mail/snapshot/chunk.h"
 
 /* A cursor over a snapshot's blocks. */
-struct place {
+struct block_cursor {
 	const struct snapshot *snapshot;
 	size_t block;
 	uint32_t at;
 };
 
-static bool place_has(const struct place *place)
+static bool cursor_is_valid(const struct block_cursor *cursor)
 {
-	return place->block < place->snapshot->block_count;
+	return cursor->block < cursor->snapshot->block_count;
 }
 
-static struct snapshot_message place_message(const struct place *place)
+static struct snapshot_message cursor_message(const struct block_cursor *cursor)
 {
-	return message_in(place->snapshot->blocks[place->block], place->at);
+	return message_in(cursor->snapshot->blocks[cursor->block], cursor->at);
 }
 
-static void place_next(struct place *place)
+static void cursor_next(struct block_cursor *cursor)
 {
-	if (++place->at == place->snapshot->blocks[place->block]->count) {
-		place->block++;
-		place->at = 0;
+	if (++cursor->at == cursor->snapshot->blocks[cursor->block]->count) {
+		cursor->block++;
+		cursor->at = 0;
 	}
 }
 
-static bool skip_shared_block(struct place *before, struct place *after)
+static bool skip_shared_block(struct block_cursor *before, struct block_cursor *after)
 {
-	if (before->at || after->at || !place_has(before) || !place_has(after) ||
+	if (before->at || after->at || !cursor_is_valid(before) || !cursor_is_valid(after) ||
 		before->snapshot->blocks[before->block] != after->snapshot->blocks[after->block])
 		return false;
 	before->block++;
@@ -47,26 +47,26 @@ void snapshot_diff(struct arena *arena, const struct snapshot *before, const str
 	uid_set_init(&ret_difference->expunged, arena);
 	uid_set_init(&ret_difference->added, arena);
 	uid_set_init(&ret_difference->changed, arena);
-	struct place old = {.snapshot = before};
-	struct place new = {.snapshot = after};
-	while (place_has(&old) || place_has(&new)) {
+	struct block_cursor old = {.snapshot = before};
+	struct block_cursor new = {.snapshot = after};
+	while (cursor_is_valid(&old) || cursor_is_valid(&new)) {
 		if (skip_shared_block(&old, &new))
 			continue;
 		struct snapshot_message was =
-			place_has(&old) ? place_message(&old) : (struct snapshot_message){0};
+			cursor_is_valid(&old) ? cursor_message(&old) : (struct snapshot_message){0};
 		struct snapshot_message is =
-			place_has(&new) ? place_message(&new) : (struct snapshot_message){0};
-		if (!place_has(&new) || (place_has(&old) && was.uid < is.uid)) {
+			cursor_is_valid(&new) ? cursor_message(&new) : (struct snapshot_message){0};
+		if (!cursor_is_valid(&new) || (cursor_is_valid(&old) && was.uid < is.uid)) {
 			uid_set_add(&ret_difference->expunged, was.uid);
-			place_next(&old);
-		} else if (!place_has(&old) || is.uid < was.uid) {
+			cursor_next(&old);
+		} else if (!cursor_is_valid(&old) || is.uid < was.uid) {
 			uid_set_add(&ret_difference->added, is.uid);
-			place_next(&new);
+			cursor_next(&new);
 		} else {
 			if (was.modseq != is.modseq)
 				uid_set_add(&ret_difference->changed, is.uid);
-			place_next(&old);
-			place_next(&new);
+			cursor_next(&old);
+			cursor_next(&new);
 		}
 	}
 }

@@ -137,8 +137,8 @@ struct error *map_load(struct op *op, struct engine *engine, struct mailbox_id m
 	struct snapshot_builder *builder, uint64_t **ret_as_of, size_t *ret_chunk_count)
 {
 	struct engine_rows rows;
-	TRY(engine_scan_to_show(engine, op, &mailbox_map_table, key_id(&op->arena, mailbox.uuid),
-		SLICE_NONE, SLICE_NONE, SIZE_MAX, &rows));
+	TRY(engine_scan_for_display(engine, op, &mailbox_map_table,
+		key_id(&op->arena, mailbox.uuid), SLICE_NONE, SLICE_NONE, SIZE_MAX, &rows));
 	return map_decode(op, rows, builder, ret_as_of, ret_chunk_count);
 }
 
@@ -167,33 +167,33 @@ struct error *map_decode(struct op *op, struct engine_rows rows, struct snapshot
 /* ---- Refresh ---- */
 
 /* A chunk that some log rows change. */
-struct touched {
+struct changed_chunk {
 	struct mailbox_id mailbox;
 	uint32_t chunk;
 	const struct log_row **rows; /* ascending */
 	size_t count;
-	struct touched *next;
+	struct changed_chunk *next;
 };
 
-struct touching {
+struct changed_chunks {
 	struct op *op;
 	struct hash_map by_chunk;
-	struct touched *first;
+	struct changed_chunk *first;
 	size_t count;
 };
 
-static void touch(
-	struct touching *t, struct mailbox_id mailbox, uint32_t uid, const struct log_row *row)
+static void touch(struct changed_chunks *t, struct mailbox_id mailbox, uint32_t uid,
+	const struct log_row *row)
 {
 	struct arena *arena = &t->op->arena;
 	uint32_t chunk = uid >> MAILBOX_MAP_CHUNK_BITS;
 	struct buf key = buf_in(arena);
 	buf_append(&key, ID_SLICE(mailbox));
 	buf_u32(&key, chunk);
-	struct touched *at = hash_map_find(&t->by_chunk, buf_as_slice(&key));
+	struct changed_chunk *at = hash_map_find(&t->by_chunk, buf_as_slice(&key));
 	if (!at) {
-		at = ARENA_NEW(arena, struct touched);
-		*at = (struct touched){.mailbox = mailbox, .chunk = chunk, .next = t->first};
+		at = ARENA_NEW(arena, struct changed_chunk);
+		*at = (struct changed_chunk){.mailbox = mailbox, .chunk = chunk, .next = t->first};
 		t->first = at;
 		t->count++;
 		hash_map_put(&t->by_chunk, buf_as_slice(&key), at);
@@ -203,7 +203,7 @@ static void touch(
 	*ARENA_PUSH(arena, at->rows, at->count) = row;
 }
 
-static struct error *collect_touched(struct touching *t, const struct log_row *row)
+static struct error *collect_touched(struct changed_chunks *t, const struct log_row *row)
 {
 	if (!row->row.entry.len)
 		return NULL;
@@ -223,7 +223,7 @@ static struct error *collect_touched(struct touching *t, const struct log_row *r
 	return log.err;
 }
 
-static struct error *refresh_chunk(struct op *op, const struct touched *at,
+static struct error *refresh_chunk(struct op *op, const struct changed_chunk *at,
 	const struct engine_read *stored, uint64_t as_of, struct snapshot_builder *builder,
 	struct mutations *out)
 {
@@ -250,7 +250,7 @@ static struct error *refresh_chunk(struct op *op, const struct touched *at,
 
 /* Skips a damaged chunk, so that it does not block the others. Read repair rebuilds it when the
  * mailbox is opened. */
-static struct error *refresh_or_pass(struct op *op, const struct touched *at,
+static struct error *refresh_or_skip(struct op *op, const struct changed_chunk *at,
 	const struct engine_read *stored, uint64_t as_of, struct mutations *out)
 {
 	struct snapshot_builder builder;
@@ -266,12 +266,12 @@ static struct error *refresh_or_pass(struct op *op, const struct touched *at,
 
 /* Selects the chunks of mailboxes that still exist, because a removed mailbox must not get a map
  * again. */
-static struct error *keep_live(struct touching *t, const struct mailbox_finder *finder,
-	const struct touched ***ret_live, size_t *ret_count)
+static struct error *keep_live(struct changed_chunks *t, const struct mailbox_finder *finder,
+	const struct changed_chunk ***ret_live, size_t *ret_count)
 {
-	*ret_live = ARENA_ARRAY(&t->op->arena, const struct touched *, t->count + 1);
+	*ret_live = ARENA_ARRAY(&t->op->arena, const struct changed_chunk *, t->count + 1);
 	*ret_count = 0;
-	for (struct touched *at = t->first; at; at = at->next) {
+	for (struct changed_chunk *at = t->first; at; at = at->next) {
 		bool found;
 		TRY(finder->find(t->op, finder, at->mailbox, &found));
 		if (found)
@@ -280,11 +280,11 @@ static struct error *keep_live(struct touching *t, const struct mailbox_finder *
 	return NULL;
 }
 
-static struct error *refresh_touched(struct touching *t, struct engine *engine,
+static struct error *refresh_touched(struct changed_chunks *t, struct engine *engine,
 	const struct mailbox_finder *finder, uint64_t as_of, struct mutations *out)
 {
 	struct arena *arena = &t->op->arena;
-	const struct touched **live;
+	const struct changed_chunk **live;
 	size_t count;
 	TRY(keep_live(t, finder, &live, &count));
 	struct engine_read *stored = ARENA_ARRAY(arena, struct engine_read, count + 1);
@@ -294,14 +294,14 @@ static struct error *refresh_touched(struct touching *t, struct engine *engine,
 			.key = key_u32_row(arena, live[i]->chunk)};
 	TRY(engine_get_many(engine, t->op, stored, count, READ_NORMAL));
 	for (size_t i = 0; i < count; i++)
-		TRY(refresh_or_pass(t->op, live[i], &stored[i], as_of, out));
+		TRY(refresh_or_skip(t->op, live[i], &stored[i], as_of, out));
 	return NULL;
 }
 
 struct error *map_refresh(struct op *op, struct engine *engine, const struct mailbox_finder *finder,
 	const struct log_row *rows, size_t count, struct mutations *out)
 {
-	struct touching t = {.op = op};
+	struct changed_chunks t = {.op = op};
 	struct error *err = NULL;
 	for (size_t i = 0; i < count && !err; i++)
 		err = collect_touched(&t, &rows[i]);

@@ -381,10 +381,10 @@ static bool is_never_behind(void *context, struct account_id account)
 	return false;
 }
 
-static enum marker_fate count_visit(struct op *op, void *counts, const struct sweep_visit *visit)
+static enum marker_action count_visit(struct op *op, void *counts, const struct sweep_visit *visit)
 {
 	((unsigned *)counts)[visit->reason]++;
-	return MARKER_GOES;
+	return MARKER_REMOVE;
 }
 
 static void followers_are_visited_by_the_slowest_clock_and_once_at_the_end(void **state)

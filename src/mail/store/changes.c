@@ -5,7 +5,7 @@
 #include "format/header.h"
 #include "storage/commit/log_rows.h"
 
-struct vanishing {
+struct vanished_search {
 	const struct snapshot *snapshot;
 	struct uid_set *uids;
 };
@@ -14,7 +14,7 @@ struct vanishing {
 static struct error *collect_vanished(
 	struct op *op, struct log_visit *visit, const struct log_row *row)
 {
-	const struct vanishing *v = visit->context;
+	const struct vanished_search *v = visit->context;
 	visit->is_done = !visit->is_complete || row->modseq >= v->snapshot->highest_modseq;
 	if (!row->row.entry.len || row->modseq > v->snapshot->as_of)
 		return NULL;
@@ -57,8 +57,8 @@ struct error *mailbox_changes_since(struct op *op, struct mail_store *store,
 			if (block->modseqs[j] > modseq)
 				uid_set_add(&ret_changes->changed, block->uids[j]);
 	}
-	struct vanishing vanishing = {snapshot, &ret_changes->vanished};
-	struct log_visit visit = {collect_vanished, &vanishing};
+	struct vanished_search vanished_search = {snapshot, &ret_changes->vanished};
+	struct log_visit visit = {collect_vanished, &vanished_search};
 	if (!is_foreign)
 		TRY(commit_log_visit(op, store->commit, account, modseq, &visit));
 	ret_changes->is_exact = visit.is_complete;

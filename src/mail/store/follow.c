@@ -88,20 +88,22 @@ struct error *account_changes_since(struct op *op, struct mail_store *store,
 	return mailbox_list(op, store, account, &ret_news->mailboxes);
 }
 
-struct point {
+struct modseq_query {
 	uint64_t modseq;
 	bool is_known; /* the head alone answers the question */
-	bool has_stood;
+	bool is_in_history;
 };
 
 static struct error *find_in_head(struct op *op, const struct head *head, void *context)
 {
-	struct point *point = context;
-	size_t after = head_tail_after(head, point->modseq);
-	point->has_stood = point->modseq == head->state.modseq;
-	if (!point->has_stood && after < head->tail_count)
-		point->has_stood = head->tail[after].row.previous == point->modseq;
-	point->is_known = point->has_stood || after > 0 || point->modseq > head->state.modseq;
+	struct modseq_query *modseq_query = context;
+	size_t after = head_tail_after(head, modseq_query->modseq);
+	modseq_query->is_in_history = modseq_query->modseq == head->state.modseq;
+	if (!modseq_query->is_in_history && after < head->tail_count)
+		modseq_query->is_in_history =
+			head->tail[after].row.previous == modseq_query->modseq;
+	modseq_query->is_known = modseq_query->is_in_history || after > 0 ||
+				 modseq_query->modseq > head->state.modseq;
 	return NULL;
 }
 
@@ -111,15 +113,15 @@ static struct error *take_first(struct op *op, struct log_visit *visit, const st
 	return NULL;
 }
 
-struct error *account_has_stood_at(struct op *op, struct mail_store *store,
+struct error *account_history_has_modseq(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t modseq, bool *ret_has)
 {
 	struct log_visit visit = {take_first};
-	struct point point = {.modseq = modseq};
-	TRY(commit_read(op, store->commit, account, find_in_head, &point));
-	if (!point.is_known)
+	struct modseq_query modseq_query = {.modseq = modseq};
+	TRY(commit_read(op, store->commit, account, find_in_head, &modseq_query));
+	if (!modseq_query.is_known)
 		TRY(log_from(op, store, account, modseq, &visit));
-	*ret_has = point.is_known ? point.has_stood : visit.is_complete;
+	*ret_has = modseq_query.is_known ? modseq_query.is_in_history : visit.is_complete;
 	return NULL;
 }
 

@@ -30,7 +30,7 @@ MUST_CHECK struct error *account_changes_since(struct op *op, struct mail_store 
 	struct account_id account, uint64_t since, struct account_changes *ret_news);
 
 /* Was this ever the account's current MODSEQ? False if the log no longer shows it. */
-MUST_CHECK struct error *account_has_stood_at(struct op *op, struct mail_store *store,
+MUST_CHECK struct error *account_history_has_modseq(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t modseq, bool *ret_has);
 
 /* A summary of the account's head. */

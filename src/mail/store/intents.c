@@ -25,7 +25,7 @@ struct removal {
 	struct uuid intent;
 };
 
-struct driving {
+struct intent_run {
 	struct mail_store *store;
 	struct account_id account;
 	struct open_intent *intents;
@@ -39,7 +39,7 @@ struct driving {
 
 static struct error *plan_forget(struct op *op, struct commit_plan *plan, void *context)
 {
-	const struct driving *d = context;
+	const struct intent_run *d = context;
 	struct buf entry = log_entry_begin(&op->arena);
 	bool is_any = false;
 	for (size_t i = 0; i < d->emptied_count; i++) {
@@ -56,7 +56,7 @@ static struct error *plan_forget(struct op *op, struct commit_plan *plan, void *
 	return NULL;
 }
 
-static struct error *forget_emptied(struct op *op, struct driving *d)
+static struct error *forget_emptied(struct op *op, struct intent_run *d)
 {
 	struct commit_change forget = {.plan = plan_forget, .context = d};
 	struct error *err =
@@ -85,7 +85,7 @@ struct error *remove_map(
 /* Expunges a deleted mailbox unless its snapshot is empty. The snapshot is checked first, because a
  * commit that finds nothing to do reloads the whole head. A damaged snapshot is left to the
  * expunge. */
-static struct error *expunge_if_any(struct op *op, struct driving *d, struct mailbox_id mailbox)
+static struct error *expunge_if_any(struct op *op, struct intent_run *d, struct mailbox_id mailbox)
 {
 	struct snapshot *snapshot;
 	struct error *err = mailbox_snapshot(op, d->store, d->account, mailbox, &snapshot);
@@ -113,7 +113,7 @@ static struct error *read_history(struct op *op, const struct head *head, void *
 	return NULL;
 }
 
-static struct error *empty_removed(struct op *op, struct driving *d, struct removal removal)
+static struct error *empty_removed(struct op *op, struct intent_run *d, struct removal removal)
 {
 	struct history history = {.mailbox = removal.mailbox};
 	TRY(commit_read_cached(op, d->store->commit, d->account, read_history, &history));
@@ -132,7 +132,7 @@ static struct error *empty_removed(struct op *op, struct driving *d, struct remo
  * in its own data centre may have left them. */
 static struct error *copy_intents(struct op *op, const struct head *head, void *context)
 {
-	struct driving *d = context;
+	struct intent_run *d = context;
 	void *value;
 	struct hash_cursor cursor = {0};
 	d->count = 0;
@@ -149,7 +149,7 @@ static struct error *copy_intents(struct op *op, const struct head *head, void *
 }
 
 static struct error *drive_intent(
-	struct op *op, struct driving *d, const struct open_intent *intent)
+	struct op *op, struct intent_run *d, const struct open_intent *intent)
 {
 	struct removal removal = {.intent = intent->id};
 	struct reader reader = reader_of(intent->detail);
@@ -173,7 +173,7 @@ static struct error *drive_intent(
 
 /* Keeps the first error that leaves work to do, and reports the others. ERR_NOT_FOUND has the
  * lowest priority, because it means that the intent is finished. */
-static void note_result(struct op *op, struct driving *d, struct error *err)
+static void note_result(struct op *op, struct intent_run *d, struct error *err)
 {
 	struct error *other = err;
 	if (err && (!d->worst || (d->worst->kind == ERR_NOT_FOUND && err->kind != ERR_NOT_FOUND))) {
@@ -192,12 +192,12 @@ static bool is_unanswered(const struct error *err)
 struct error *drive_intents(struct op *op, struct mail_store *store, struct account_id account)
 {
 	USE_DISK_RESERVE(op);
-	struct driving d = {.store = store, .account = account};
+	struct intent_run d = {.store = store, .account = account};
 	TRY(commit_read(op, store->commit, account, copy_intents, &d));
 	/* With many intents the map is written early. Otherwise each snapshot would read all the
 	 * log since the last map. */
 	if (d.count >= BATCH_LIMIT(FORGET_BATCH))
-		commit_hurry_map(store->commit, account);
+		commit_request_map_write(store->commit, account);
 	/* From a random start, so that intents that keep failing do not block the same others. */
 	size_t first = d.count ? random_below(d.count) : 0, unanswered = 0;
 	for (size_t i = 0; i < d.count && unanswered < UNANSWERED_MAX; i++) {

@@ -33,8 +33,8 @@ struct mail_helper {
 };
 
 /* A mailbox or account in which read repair recently found nothing that it could repair. */
-#define VAIN_REPAIRS 64
-struct vain_repair {
+#define REPAIR_BACKOFFS 64
+struct repair_backoff {
 	struct uuid subject;
 	uint64_t until_ns; /* no new attempt before this time */
 };
@@ -86,7 +86,7 @@ struct mail_store {
 	size_t pending_candidate_count;
 	struct early_upload *uploads; /* on the heap: content/upload_ahead.h */
 	size_t upload_count;
-	struct vain_repair vain_repairs[VAIN_REPAIRS];
+	struct repair_backoff repair_backoffs[REPAIR_BACKOFFS];
 	uint64_t next_sweep_ns;
 	const struct repair_hook *repair; /* NULL: damage is reported, not repaired */
 	struct hash_map damaged;          /* account_id -> non-NULL: a repair is to be queued */
@@ -149,7 +149,7 @@ MUST_CHECK struct error *sharer_is_recorded(struct op *op, struct engine *engine
 /* Protects shared content after one of its references was found missing, since others may be
  * missing too. It writes a reference under the content's own id, which only orphan collection gives
  * up, once it has checked all messages and found no owner. */
-MUST_CHECK struct error *sharers_doubt(
+MUST_CHECK struct error *sharers_protect_blob(
 	struct op *op, struct engine *engine, struct blob_id blob, struct account_id account);
 
 /* The messages that either reference table lists for a blob, without duplicates. */

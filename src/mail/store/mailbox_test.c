@@ -782,7 +782,7 @@ static struct error *plan_while_forgetting(struct op *op, struct commit_plan *pl
 	struct forgetting *f = context;
 	thread_start(&f->thread, "forget", forget_heads, f->w);
 	clock_sleep_ns(50 * NS_PER_MS);
-	commit_hurry_map(f->w->store->commit, f->w->account);
+	commit_request_map_write(f->w->store->commit, f->w->account);
 	plan_log(plan, SLICE(""));
 	return NULL;
 }

@@ -389,7 +389,7 @@ struct error *mailbox_snapshot(struct op *op, struct mail_store *store, struct a
 /* Should this mailbox's map be read in a batch? Only if it is small, and so has one short chunk,
  * and if its snapshot needs no rows from the stored log, which would be read one mailbox at a
  * time. */
-static bool gains_from_batch(struct mail_store *store, const struct mailbox_numbers *numbers)
+static bool should_read_in_batch(struct mail_store *store, const struct mailbox_numbers *numbers)
 {
 	struct snapshot *cached = find_cached(store, numbers->mailbox);
 	const bool is_cached = cached != NULL;
@@ -407,7 +407,7 @@ struct error *snapshots_read_ahead(struct op *op, struct mail_store *store,
 	for (size_t i = 0; i < count; i++) {
 		numbers[wanted] = (struct mailbox_numbers){mailboxes[i], .map = &reads[wanted]};
 		TRY(numbers_now(op, store, account, NULL, &numbers[wanted]));
-		if (gains_from_batch(store, &numbers[wanted]))
+		if (should_read_in_batch(store, &numbers[wanted]))
 			reads[wanted++] = (struct engine_read){&mailbox_map_table,
 				key_id(&op->arena, mailboxes[i].uuid), key_u32_row(&op->arena, 0)};
 	}

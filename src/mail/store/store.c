@@ -27,8 +27,8 @@ struct mail_settings mail_settings = {.grace_ms = 86400 * 1000,
 	.compared_changes = 100000};
 
 /* A larger summary, such as that of a message with very many parts, is not cached. */
-#define SUMMARY_KEPT_MAX KIB(64)
-#define PLACE_KEPT_MAX KIB(1)
+#define SUMMARY_CACHED_MAX KIB(64)
+#define LOCATION_CACHED_MAX KIB(1)
 
 struct mail_store *mail_store_new(
 	struct engine *engine, struct ledger *ledger, struct blob_store *blobs)
@@ -45,10 +45,10 @@ struct mail_store *mail_store_new(
 	store->blobs = blobs;
 	store->commit = commit_new(engine, ledger, &rules);
 	commit_set_finisher(store->commit, finish_intents, store);
-	store->summaries =
-		byte_cache_new(mail_settings.summary_cache_bytes, SUMMARY_KEPT_MAX, &summary_bytes);
+	store->summaries = byte_cache_new(
+		mail_settings.summary_cache_bytes, SUMMARY_CACHED_MAX, &summary_bytes);
 	store->places = byte_cache_new(
-		mail_settings.summary_cache_bytes / 4, PLACE_KEPT_MAX, &summary_bytes);
+		mail_settings.summary_cache_bytes / 4, LOCATION_CACHED_MAX, &summary_bytes);
 	store->recent = recent_markers_new();
 	store->instance = uuid_random();
 	store->opened_ns = clock_boottime_ns();

@@ -8,7 +8,7 @@
 
 #define ALTERNATIVES_MAX 100
 
-static bool takes_back(
+static bool undoes_name_step(
 	const struct history *history, const struct folder *folder, const struct name_step *step)
 {
 	return folder->is_in_scope && is_selected(history, step->author);
@@ -18,7 +18,7 @@ struct slice undo_wanted_path(const struct history *history, const struct folder
 {
 	struct slice path = folder->path;
 	for (const struct name_step *step = folder->steps;
-		step && takes_back(history, folder, step); step = step->below)
+		step && undoes_name_step(history, folder, step); step = step->below)
 		path = step->before;
 	return path;
 }
@@ -100,7 +100,7 @@ static struct error *plan_naming(struct op *op, struct commit_plan *plan, void *
 }
 
 /* *ret_is_done false: the name is taken, or the folder has just been changed. */
-static struct error *give_name(struct op *op, struct undoing *u, const struct folder *folder,
+static struct error *set_folder_path(struct op *op, struct undoing *u, const struct folder *folder,
 	struct slice path, struct slice note, bool *ret_is_done)
 {
 	struct naming naming = {folder, path};
@@ -127,23 +127,23 @@ static struct error *find_occupant(struct op *op, const struct history *history,
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
-enum way { WAY_FREE, WAY_CIRCULAR, WAY_BLOCKED };
+enum rename_chain { CHAIN_FREE, CHAIN_CIRCULAR, CHAIN_BLOCKED };
 
 /* Follows the chain of folders that must be renamed before this one can get its name back.
  * *ret_first is the end of the chain, which must be renamed first. */
-static struct error *find_way(struct op *op, const struct history *history,
-	const struct folder *folder, enum way *ret_way, const struct folder **ret_first)
+static struct error *follow_rename_chain(struct op *op, const struct history *history,
+	const struct folder *folder, enum rename_chain *ret_chain, const struct folder **ret_first)
 {
 	*ret_first = folder;
-	*ret_way = WAY_BLOCKED;
+	*ret_chain = CHAIN_BLOCKED;
 	for (size_t i = 0; i < history->folder_count; i++) {
 		const struct folder *occupant;
 		bool is_taken;
 		TRY(find_occupant(
 			op, history, undo_wanted_path(history, *ret_first), &is_taken, &occupant));
 		if (!is_taken || occupant == folder)
-			*ret_way = is_taken ? WAY_CIRCULAR : WAY_FREE;
-		if (*ret_way != WAY_BLOCKED || !is_to_be_renamed(history, occupant))
+			*ret_chain = is_taken ? CHAIN_CIRCULAR : CHAIN_FREE;
+		if (*ret_chain != CHAIN_BLOCKED || !is_to_be_renamed(history, occupant))
 			break;
 		*ret_first = occupant;
 	}
@@ -162,23 +162,23 @@ static struct error *rename_back(struct op *op, struct undoing *u, const struct 
 	const struct history *history = &u->history;
 	for (bool is_done = true; is_done && is_to_be_renamed(history, folder);) {
 		const struct folder *first;
-		enum way way;
-		TRY(find_way(op, history, folder, &way, &first));
-		if (way == WAY_BLOCKED)
+		enum rename_chain chain;
+		TRY(follow_rename_chain(op, history, folder, &chain, &first));
+		if (chain == CHAIN_BLOCKED)
 			break;
 		if (u->is_preview) {
 			report_rename(u, folder->path, undo_wanted_path(history, folder));
 			return NULL;
 		}
 		const struct slice from = first->path, to = undo_wanted_path(history, first);
-		if (way == WAY_CIRCULAR) {
+		if (chain == CHAIN_CIRCULAR) {
 			const char *aside = arena_printf(
 				&op->arena, "undo-%s", uuid_text(&op->arena, first->id.uuid));
-			TRY(give_name(
+			TRY(set_folder_path(
 				op, u, first, slice_from_cstr(aside), NOTE_TEMPORARY, &is_done));
 			continue;
 		}
-		TRY(give_name(op, u, first, to, SLICE_NONE, &is_done));
+		TRY(set_folder_path(op, u, first, to, SLICE_NONE, &is_done));
 		if (is_done)
 			report_rename(u, from, to);
 	}
@@ -205,7 +205,7 @@ static struct error *recreate(struct op *op, struct undoing *u, const struct fol
 		if (u->is_preview)
 			is_done = !is_taken || is_to_be_renamed(&u->history, occupant);
 		else if (!is_taken)
-			TRY(give_name(op, u, folder, path, ID_SLICE(id), &is_done));
+			TRY(set_folder_path(op, u, folder, path, ID_SLICE(id), &is_done));
 		if (is_done) {
 			u->report->counts[UNDO_FOLDERS]++;
 			undo_add_line(
@@ -225,7 +225,7 @@ static void report_later_change(struct op *op, struct undoing *u, const struct f
 {
 	const struct author *later = NULL;
 	for (const struct name_step *step = folder->steps; step; step = step->below) {
-		if (!takes_back(&u->history, folder, step)) {
+		if (!undoes_name_step(&u->history, folder, step)) {
 			later = later ? later : step->author;
 		} else if (later) {
 			undo_add_kept(op, u,

@@ -50,10 +50,10 @@ struct folder {
 };
 
 /* A move or a deletion. */
-struct place_step {
+struct location_step {
 	const struct author *author;
 	struct folder *from, *to;
-	struct place_step *below;
+	struct location_step *below;
 };
 
 struct flag_step {
@@ -77,7 +77,7 @@ struct copy {
 	uint32_t uid;
 	struct message_id message; /* nil while only its flags have changed */
 	bool is_deleted;
-	struct place_step *places;
+	struct location_step *places;
 	struct flag_step *flags;
 	/* The author of the COPY that made this copy. It is set only while the copy has not
 	 * replaced another one. */

@@ -173,7 +173,7 @@ static struct subjects note_gone(struct walk *w, const struct log_item *item)
 	return (struct subjects){ids, item->expunged_count};
 }
 
-static struct error *tell_deletion(struct walk *w, const struct log_item *item)
+static struct error *report_deletion(struct walk *w, const struct log_item *item)
 {
 	struct folder *folder = folder_of(w, item->mailbox);
 	const struct subjects gone = note_gone(w, item);
@@ -188,7 +188,7 @@ static struct error *tell_deletion(struct walk *w, const struct log_item *item)
 	return NULL;
 }
 
-static struct error *tell_move(struct walk *w, const struct log_item *item)
+static struct error *report_move(struct walk *w, const struct log_item *item)
 {
 	const struct folder *from = folder_of(w, item->mailbox);
 	const struct folder *to = folder_of(w, w->change->appends->mailbox);
@@ -200,7 +200,7 @@ static struct error *tell_move(struct walk *w, const struct log_item *item)
 			messages_text(w, gone.count), SLICE_ARG(from->path), SLICE_ARG(target)));
 }
 
-static struct error *tell_appends(struct walk *w)
+static struct error *report_appends(struct walk *w)
 {
 	static const char *const verbs[] = {
 		[ADDED] = "added", [COPIED] = "copied", [RESTORED] = "restored"};
@@ -224,7 +224,7 @@ static struct error *tell_appends(struct walk *w)
 			messages_text(w, change->append_count), SLICE_ARG(folder->path)));
 }
 
-static struct error *tell_flags(
+static struct error *report_flags(
 	struct walk *w, struct mailbox_id mailbox, const struct uid_set *uids, const char *what)
 {
 	const struct folder *folder = folder_of(w, mailbox);
@@ -241,7 +241,7 @@ static void add_names(struct arena *arena, struct keyword_names *all, struct key
 			*ARENA_PUSH(arena, all->names, all->count) = more.names[i];
 }
 
-static struct error *tell_transitions(struct walk *w, const struct journal_item *item)
+static struct error *report_transitions(struct walk *w, const struct journal_item *item)
 {
 	struct arena *arena = &w->op->arena;
 	const struct log_journal *fields = &item->fields;
@@ -264,12 +264,12 @@ static struct error *tell_transitions(struct walk *w, const struct journal_item 
 		buf_printf(&what, "%s" SLICE_FMT " ", i ? "" : "cleared ",
 			SLICE_ARG(cleared.names[i]));
 	buf_printf(&what, "on");
-	return tell_flags(w, item->mailbox, &uids, arena_cstr(arena, buf_as_slice(&what)));
+	return report_flags(w, item->mailbox, &uids, arena_cstr(arena, buf_as_slice(&what)));
 }
 
 /* ---- Folders ---- */
 
-static struct error *tell_acl(
+static struct error *report_acl(
 	struct walk *w, const struct folder *folder, const struct log_journal *fields)
 {
 	struct acl_difference *differences;
@@ -284,7 +284,7 @@ static struct error *tell_acl(
 	return NULL;
 }
 
-static struct error *tell_folder(struct walk *w, const struct journal_item *item)
+static struct error *report_folder(struct walk *w, const struct journal_item *item)
 {
 	const struct slice before = item->fields.before.path, after = item->fields.after.path;
 	struct folder *folder = folder_of(w, item->mailbox);
@@ -299,7 +299,7 @@ static struct error *tell_folder(struct walk *w, const struct journal_item *item
 				cleaned.count ? " with " : "",
 				cleaned.count ? messages_text(w, cleaned.count) : ""));
 	if (slice_equal(before, after))
-		return tell_acl(w, folder, &item->fields);
+		return report_acl(w, folder, &item->fields);
 	return add_event(w, RENAMED, folder, after, (struct subjects){0},
 		SENTENCE(w, "renamed the folder " SLICE_FMT " to " SLICE_FMT, SLICE_ARG(before),
 			SLICE_ARG(after)));
@@ -307,24 +307,24 @@ static struct error *tell_folder(struct walk *w, const struct journal_item *item
 
 /* ---- The log ---- */
 
-static struct error *tell_change(struct walk *w, const struct change *change)
+static struct error *report_change(struct walk *w, const struct change *change)
 {
 	w->change = change;
 	w->actor = actor_as_seen_by(&change->actor, w->filter->viewer);
 	if (change->move)
-		TRY(tell_move(w, change->move));
+		TRY(report_move(w, change->move));
 	else if (change->append_count)
-		TRY(tell_appends(w));
+		TRY(report_appends(w));
 	if (change->deletion)
-		TRY(tell_deletion(w, change->deletion));
+		TRY(report_deletion(w, change->deletion));
 	if (change->flags && !change->journal_count)
-		TRY(tell_flags(
+		TRY(report_flags(
 			w, change->flags->mailbox, &change->flags->uids, "changed the flags of"));
 	for (size_t i = change->journal_count; i-- > 0;)
 		if (change->journal[i].fields.kind == LOG_JOURNAL_FLAGS)
-			TRY(tell_transitions(w, &change->journal[i]));
+			TRY(report_transitions(w, &change->journal[i]));
 		else if (change->journal[i].fields.kind == LOG_JOURNAL_FOLDER)
-			TRY(tell_folder(w, &change->journal[i]));
+			TRY(report_folder(w, &change->journal[i]));
 		else if (change->journal[i].fields.kind == LOG_JOURNAL_SETTING)
 			TRY(add_event(w, SETTING, &(struct folder){.path = SLICE("")}, SLICE_NONE,
 				(struct subjects){0},
@@ -352,7 +352,7 @@ static struct error *read_page(struct walk *w, struct log_rewind *rewind)
 			break;
 		}
 		TRY(change_decode(w->op, &rows[i], &change));
-		struct error *err = tell_change(w, &change);
+		struct error *err = report_change(w, &change);
 		w->change = NULL;
 		TRY(err);
 	}

@@ -12,13 +12,13 @@
 
 /* ---- Decisions ---- */
 
-static bool takes_back_place(const struct history *history, const struct place_step *step)
+static bool undoes_location_step(const struct history *history, const struct location_step *step)
 {
 	return is_selected(history, step->author) &&
 	       (step->from->is_in_scope || step->to->is_in_scope);
 }
 
-static bool takes_back_flag(const struct history *history, const struct flag_step *step)
+static bool undoes_flag_step(const struct history *history, const struct flag_step *step)
 {
 	return is_selected(history, step->author) && step->folder->is_in_scope;
 }
@@ -28,8 +28,8 @@ static bool takes_back_flag(const struct history *history, const struct flag_ste
 static struct folder *wanted_folder(const struct history *history, const struct copy *copy)
 {
 	struct folder *wanted = NULL;
-	for (const struct place_step *step = copy->places; step && takes_back_place(history, step);
-		step = step->below)
+	for (const struct location_step *step = copy->places;
+		step && undoes_location_step(history, step); step = step->below)
 		if (undo_wanted_path(history, step->from).len)
 			wanted = step->from;
 	return wanted == copy->folder && !copy->is_deleted ? NULL : wanted;
@@ -46,7 +46,7 @@ static bool is_flag_to_undo(
 		if (!slice_equal_nocase(step->name, top->name))
 			continue;
 		is_reached |= step == top;
-		if (!is_reached || !takes_back_flag(history, step))
+		if (!is_reached || !undoes_flag_step(history, step))
 			break;
 		is_to_undo = step->is_set == top->is_set;
 	}
@@ -54,12 +54,13 @@ static bool is_flag_to_undo(
 }
 
 /* The later change that keeps a selected move or deletion from being taken back; or NULL. */
-static const struct author *overruled_place(const struct history *history, const struct copy *copy)
+static const struct author *find_later_location_change(
+	const struct history *history, const struct copy *copy)
 {
 	const struct author *later = NULL;
 	const struct folder *oldest = NULL;
-	for (const struct place_step *step = copy->places; step; step = step->below)
-		if (!takes_back_place(history, step))
+	for (const struct location_step *step = copy->places; step; step = step->below)
+		if (!undoes_location_step(history, step))
 			later = later ? later : step->author;
 		else if (later)
 			return later;
@@ -70,16 +71,18 @@ static const struct author *overruled_place(const struct history *history, const
 		       : NULL;
 }
 
-static const struct author *overruled_flag(const struct history *history, const struct copy *copy)
+static const struct author *find_later_flag_change(
+	const struct history *history, const struct copy *copy)
 {
 	for (const struct flag_step *step = copy->flags; step; step = step->below) {
-		if (!takes_back_flag(history, step))
+		if (!undoes_flag_step(history, step))
 			continue;
-		if (copy->is_deleted && copy->places && !takes_back_place(history, copy->places))
+		if (copy->is_deleted && copy->places &&
+			!undoes_location_step(history, copy->places))
 			return copy->places->author;
 		for (const struct flag_step *later = copy->flags; later != step;
 			later = later->below)
-			if (!takes_back_flag(history, later) &&
+			if (!undoes_flag_step(history, later) &&
 				slice_equal_nocase(later->name, step->name))
 				return later->author;
 	}
@@ -109,9 +112,9 @@ static struct error *name_copy(struct op *op, const struct undoing *u, const str
 
 static struct error *report_overruled(struct op *op, struct undoing *u, const struct copy *copy)
 {
-	const struct author *later = overruled_place(&u->history, copy);
+	const struct author *later = find_later_location_change(&u->history, copy);
 	const char *name;
-	later = later ? later : overruled_flag(&u->history, copy);
+	later = later ? later : find_later_flag_change(&u->history, copy);
 	if (!later)
 		return NULL;
 	TRY(name_copy(op, u, copy, LINE_KEPT, &name));
@@ -322,7 +325,7 @@ static struct error *move_back(struct op *op, struct undoing *u, const struct gr
 	return undo_go_on(op, u, group->count);
 }
 
-static struct error *turn_flag_back(struct op *op, struct undoing *u, const struct group *group)
+static struct error *revert_flag(struct op *op, struct undoing *u, const struct group *group)
 {
 	const struct history *history = &u->history;
 	const uint16_t flag = message_flag_named(group->flag);
@@ -399,7 +402,7 @@ static struct error *run_groups(struct op *op, struct undoing *u, struct groups 
 	}
 	for (size_t i = 0; i < groups->count; i++)
 		if (!groups->items[i]->to)
-			TRY(op_release(op, mark, turn_flag_back(op, u, groups->items[i])));
+			TRY(op_release(op, mark, revert_flag(op, u, groups->items[i])));
 	return NULL;
 }
 

@@ -222,17 +222,17 @@ static struct error *join_family(struct replay *r, struct copy *copy)
 	return NULL;
 }
 
-static struct place_step *new_place_step(struct replay *r, const struct author *author,
-	struct folder *from, struct folder *to, struct place_step *below)
+static struct location_step *new_location_step(struct replay *r, const struct author *author,
+	struct folder *from, struct folder *to, struct location_step *below)
 {
-	struct place_step *step = ARENA_NEW(&r->history->arena, struct place_step);
-	*step = (struct place_step){author, from, to, below};
+	struct location_step *step = ARENA_NEW(&r->history->arena, struct location_step);
+	*step = (struct location_step){author, from, to, below};
 	return step;
 }
 
 /* Pops the copy's location steps, up to and including the one that left `folder`. Returns false if
  * none did. */
-static bool pop_places(struct copy *copy, const struct folder *folder)
+static bool pop_location_steps(struct copy *copy, const struct folder *folder)
 {
 	bool is_reached = false;
 	for (; copy->places && !is_reached; copy->places = copy->places->below)
@@ -263,10 +263,10 @@ static void replay_move(struct replay *r, const struct log_item *to, uint32_t fr
 	copy->message.uuid = to->row.message_id;
 	put_at(r, copy, to->mailbox, to->uid);
 	if (!is_undo(r)) {
-		copy->places = new_place_step(r, r->author, from, copy->folder, copy->places);
+		copy->places = new_location_step(r, r->author, from, copy->folder, copy->places);
 		return;
 	}
-	if (pop_places(copy, copy->folder))
+	if (pop_location_steps(copy, copy->folder))
 		return;
 	/* An earlier undo of a longer period saw the COPY that preceded this deletion, and treated
 	 * the two as a move. */
@@ -298,11 +298,11 @@ static bool continue_in_copy(struct replay *r, struct copy *original)
 		copy = copy->next_in_family;
 	if (!copy)
 		return false;
-	struct place_step **bottom = &copy->places;
+	struct location_step **bottom = &copy->places;
 	struct flag_step **last = &copy->flags, *inherited = original->flags;
 	while (*bottom)
 		bottom = &(*bottom)->below;
-	*bottom = new_place_step(r, r->author, original->folder, copy->folder, original->places);
+	*bottom = new_location_step(r, r->author, original->folder, copy->folder, original->places);
 	while (*last)
 		last = &(*last)->below;
 	while (inherited && inherited->author->modseq > copy->copied_by->modseq)
@@ -341,14 +341,14 @@ static struct error *replay_deletion(struct replay *r, const struct log_item *it
 		TRY(join_family(r, copy));
 		if (mailbox->deleted_by || r->author->actor.kind != ACTOR_USER ||
 			!continue_in_copy(r, copy))
-			copy->places = new_place_step(r, author, folder, folder, copy->places);
+			copy->places = new_location_step(r, author, folder, folder, copy->places);
 	}
 	return NULL;
 }
 
 /* Replays the restore of a deleted copy. A message is always restored without \Deleted, so the
  * steps for that flag are dropped. */
-static void revive(struct replay *r, struct copy *copy, const struct log_item *to)
+static void replay_restore(struct replay *r, struct copy *copy, const struct log_item *to)
 {
 	struct folder *from = copy->folder;
 	copy->message.uuid = to->row.message_id;
@@ -360,16 +360,16 @@ static void revive(struct replay *r, struct copy *copy, const struct log_item *t
 		else
 			step = &(*step)->below;
 	if (is_undo(r) || from == copy->folder)
-		pop_places(copy, copy->folder);
+		pop_location_steps(copy, copy->folder);
 	else
-		copy->places = new_place_step(r, r->author, from, copy->folder, copy->places);
+		copy->places = new_location_step(r, r->author, from, copy->folder, copy->places);
 }
 
 /* Splits the history of a copy from that of its original. They look like a move here, but an
  * earlier undo of a shorter period has restored the original. */
-static void separate(struct copy *original)
+static void split_false_move(struct copy *original)
 {
-	struct place_step **step = &original->replaced_by->places;
+	struct location_step **step = &original->replaced_by->places;
 	while (*step && (*step)->from != original->folder)
 		step = &(*step)->below;
 	original->places = *step;
@@ -389,8 +389,8 @@ static struct error *replay_append(struct replay *r, const struct log_item *item
 			find_deleted(family, mailbox_of(r->history, item->mailbox)->folder, false);
 	if (deleted && deleted->is_deleted) {
 		if (deleted->replaced_by)
-			separate(deleted);
-		revive(r, deleted, item);
+			split_false_move(deleted);
+		replay_restore(r, deleted, item);
 		return NULL;
 	}
 	if (family && !ID_IS_NIL(origin))
@@ -478,7 +478,7 @@ static struct error *replay_change(
 
 /* A change is never dated before the one that precedes it. So after the clock was ahead, the log
  * does not tell which changes fall into a period that begins after the jump. */
-static struct error *require_true_time(
+static struct error *require_no_clock_jump(
 	struct op *op, const struct history *history, uint64_t modseq)
 {
 	const uint64_t since_us = history->request->since_us;
@@ -499,7 +499,7 @@ static struct error *replay_page(struct op *op, void *context, const struct log_
 	for (size_t i = 0; i < page->count; i++) {
 		const struct log_row *row = &page->rows[i];
 		struct change change;
-		TRY(require_true_time(op, history, row->modseq));
+		TRY(require_no_clock_jump(op, history, row->modseq));
 		if (row->row.previous > history->modseq)
 			history->known_from = row->modseq;
 		TRY(change_decode(op, row, &change));

@@ -7,7 +7,7 @@
 
 /* Lists deleted messages that no node can have collected yet, including restored and purged
  * ones. */
-MUST_CHECK struct error *vault_young(struct op *op, struct mail_store *store,
+MUST_CHECK struct error *vault_list_unexpired(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id **ret_ids, size_t *ret_count);
 
 /* The idempotency key of the append that restores a deletion, so that retries restore it only
@@ -27,7 +27,7 @@ void put_purged(struct mutations *out, struct message_id id, const struct messag
 bool vault_keeps(const struct message_deletion *gone, bool is_on_hold);
 
 /* No deletion before this time is in the vault. */
-uint64_t vault_reach_us(struct account_id account, bool is_on_hold);
+uint64_t vault_scan_start_us(struct account_id account, bool is_on_hold);
 
 struct message_rows;
 /* The two halves of vault_restore. The request has no mailbox yet. */

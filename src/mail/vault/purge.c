@@ -190,15 +190,15 @@ struct error *vault_purge(
 }
 
 static struct error *read_purges(struct op *op, struct mail_store *store, struct purging *purging,
-	struct owed *owed, const struct message_id *ids, size_t count)
+	struct pending_changes *pending, const struct message_id *ids, size_t count)
 {
 	struct account_static state;
 	TRY(commit_read_state(op, store->commit, purging->account, &state));
-	TRY(pending_changes_find(op, store, purging->account, &state, owed));
+	TRY(pending_changes_find(op, store, purging->account, &state, pending));
 	for (size_t i = 0; i < count; i++) {
 		struct message_rows rows;
-		TRY(message_rows_read(op, store, owed, ids[i], &rows));
-		rows.modseq = owed->modseq;
+		TRY(message_rows_read(op, store, pending, ids[i], &rows));
+		rows.modseq = pending->modseq;
 		if (add_purge(op, purging, ids[i], &rows))
 			TRY(add_original(op, store, purging, &rows));
 	}
@@ -209,9 +209,9 @@ static struct error *read_purges(struct op *op, struct mail_store *store, struct
 static struct error *add_purges(struct op *op, struct mail_store *store, struct purging *purging,
 	const struct message_id *ids, size_t count)
 {
-	struct owed owed = {0};
-	struct error *err = read_purges(op, store, purging, &owed, ids, count);
-	hash_map_done(&owed.last);
+	struct pending_changes pending = {0};
+	struct error *err = read_purges(op, store, purging, &pending, ids, count);
+	hash_map_done(&pending.last);
 	return err;
 }
 

@@ -228,7 +228,7 @@ struct listing {
 	const struct vault_filter *filter;
 	const struct vault_visitor *visitor; /* NULL: the messages are collected */
 	bool is_on_hold;
-	struct owed owed;
+	struct pending_changes pending;
 	uint64_t examined_from; /* deletions from this MODSEQ on have been examined; 0: none */
 	struct buf entries;     /* struct entry */
 	struct vault_message *messages;
@@ -268,7 +268,7 @@ static struct error *add_entry(struct op *op, struct listing *l, struct slice ke
 }
 
 /* Reaches one period further back than the retention, because garbage collection may be late. */
-uint64_t vault_reach_us(struct account_id account, bool is_on_hold)
+uint64_t vault_scan_start_us(struct account_id account, bool is_on_hold)
 {
 	uint64_t now_us = clock_realtime_us();
 	uint64_t from_us = now_us - MIN_OF(deleted_mail_kept_ms() * 1000, now_us);
@@ -295,7 +295,7 @@ static struct error *add_stored_entries(struct op *op, void *listing, struct eng
 static struct error *find_entries(struct op *op, struct listing *l, uint64_t modseq)
 {
 	uint64_t until_us = MAX_OF(clock_realtime_us(), modseq);
-	uint64_t from_us = vault_reach_us(l->account, l->is_on_hold);
+	uint64_t from_us = vault_scan_start_us(l->account, l->is_on_hold);
 	from_us = MAX_OF(from_us, l->filter->since_us);
 	for (uint64_t at = from_us / VAULT_PERIOD_US; at <= until_us / VAULT_PERIOD_US + 1; at++)
 		TRY(rows_each_page(l->store->engine, op, &vault_table,
@@ -340,7 +340,7 @@ static struct error *examine_entry(struct op *op, struct listing *l, const struc
 	struct vault_message message;
 	bool matches = false;
 	struct arena_mark before = arena_mark(&op->arena);
-	TRY(message_rows_read(op, l->store, &l->owed, entry->id, &rows));
+	TRY(message_rows_read(op, l->store, &l->pending, entry->id, &rows));
 	if (vault_has(&rows, l->account, l->is_on_hold) && rows.gone.modseq == entry->modseq &&
 		(!l->filter->path.len || slice_equal(l->filter->path, rows.gone.path))) {
 		struct error *err = describe(op, l->store, entry->id, &rows, &message);
@@ -471,7 +471,7 @@ static struct error *list_from_log(struct op *op, struct listing *l)
 {
 	uint64_t now_us = clock_realtime_us();
 	uint64_t from_us = now_us - MIN_OF(deleted_mail_kept_ms() * 1000, now_us);
-	struct log_rewind rewind = {.next = l->owed.modseq};
+	struct log_rewind rewind = {.next = l->pending.modseq};
 	from_us = MAX_OF(from_us, l->filter->since_us);
 	for (size_t rows = 1; !l->has_more && rewind.next >= from_us;
 		rows = MIN_OF(rows * 2, LOG_PAGE_MAX)) {
@@ -495,7 +495,7 @@ static struct error *fill_page(struct op *op, struct listing *l)
 	/* Read `applied` before the rows, so that every change is either in the rows or in the
 	 * overlay. */
 	TRY(commit_read_state(op, l->store->commit, l->account, &state));
-	TRY(pending_changes_find(op, l->store, l->account, &state, &l->owed));
+	TRY(pending_changes_find(op, l->store, l->account, &state, &l->pending));
 	TRY(account_is_on_hold(op, l->store, l->account, &l->is_on_hold));
 	/* After a failover, the vault also has deletions from the logs of other generations. */
 	if (!l->visitor && l->filter->limit != SIZE_MAX && !l->filter->is_paged &&
@@ -504,7 +504,7 @@ static struct error *fill_page(struct op *op, struct listing *l)
 	if (l->has_more)
 		return NULL;
 	TRY(find_entries(op, l, state.modseq));
-	TRY(add_changed_entries(op, l, &l->owed.changes));
+	TRY(add_changed_entries(op, l, &l->pending.changes));
 	return examine_entries(op, l);
 }
 
@@ -515,9 +515,9 @@ static struct error *list(struct op *op, struct listing *l)
 		.filter = l->filter,
 		.visitor = l->visitor,
 		.entries = buf_heap()};
-	hash_map_init(&l->owed.last);
+	hash_map_init(&l->pending.last);
 	struct error *err = fill_page(op, l);
-	hash_map_done(&l->owed.last);
+	hash_map_done(&l->pending.last);
 	buf_done(&l->entries);
 	return err;
 }
@@ -566,8 +566,8 @@ struct error *vault_each(struct op *op, struct mail_store *store, struct account
 	return op_release(op, mark, list(op, &l));
 }
 
-struct error *vault_young(struct op *op, struct mail_store *store, struct account_id account,
-	struct message_id **ret_ids, size_t *ret_count)
+struct error *vault_list_unexpired(struct op *op, struct mail_store *store,
+	struct account_id account, struct message_id **ret_ids, size_t *ret_count)
 {
 	uint64_t now_us = clock_realtime_us();
 	uint64_t due_us = now_us - MIN_OF(deleted_mail_kept_ms() * 1000, now_us);
@@ -598,7 +598,7 @@ void vault_put_mark(struct op *op, struct message_id id, const struct message_ro
 	mutations_put(out, &message_table, key_id(&op->arena, id.uuid),
 		key_kind_row(&op->arena, MESSAGE_DELETION),
 		row_encode_in(&op->arena, &message_deletion_row, &gone),
-		MAX_OF(clock_realtime_us(), rows->gone_version + 1));
+		MAX_OF(clock_realtime_us(), rows->deletion_version + 1));
 }
 
 struct slice vault_idempotency_key(struct op *op, struct message_id id, uint64_t modseq)

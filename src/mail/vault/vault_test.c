@@ -623,7 +623,7 @@ static size_t named(struct mail_world *w, const char *name, const struct account
 }
 
 static size_t live_places(
-	struct mail_world *w, struct message_id id, struct placed_message **ret_places)
+	struct mail_world *w, struct message_id id, struct located_message **ret_places)
 {
 	size_t count;
 	assert_null(message_locations(&w->op, w->store, w->account, id, 4, ret_places, &count));
@@ -634,7 +634,7 @@ static void a_message_is_found_by_its_message_id_as_long_as_it_is_kept(void **st
 {
 	struct mail_world *w = *state;
 	struct named_message *found;
-	struct placed_message *where;
+	struct located_message *where;
 	struct account_id other = {uuid_v7()};
 	given(w, "INBOX", "Subject: another\r\n\r\n");
 	struct append_result it = given(w, "INBOX", "Message-ID: <one@example.net>\r\n\r\n");
@@ -694,7 +694,7 @@ static void an_old_message_is_found_once_its_summary_is_rebuilt(void **state)
 {
 	struct mail_world *w = *state;
 	struct named_message *found;
-	struct placed_message *where;
+	struct located_message *where;
 	struct message_summary summary;
 	struct fill_report report = {0};
 	struct repair_scope scope = {0};

@@ -653,17 +653,17 @@ static unsigned debts_for(void *context, const struct queue_recipient *recipient
 	enum rule_outcome outcome;
 	if (!result_outcome(recipient, &outcome))
 		return 0;
-	return (rules_exist(options->rules, STAGE_RESULT) ? OWES_RULES : 0) |
-	       (tells[outcome] ? OWES_EVENT : 0);
+	return (rules_exist(options->rules, STAGE_RESULT) ? PENDING_RULES : 0) |
+	       (tells[outcome] ? PENDING_EVENT : 0);
 }
 
 static struct error *settle(struct op *op, void *context, struct queue_item *item,
-	enum queue_debt debt, struct slice content)
+	enum queue_pending_work debt, struct slice content)
 {
 	struct outbound *outbound = context;
-	return debt == OWES_EVENT ? results_publish(op, &outbound->delivery, item, content)
-				  : results_apply_rules(op, &outbound->delivery,
-					    outbound->options.rules, item, content);
+	return debt == PENDING_EVENT ? results_publish(op, &outbound->delivery, item, content)
+				     : results_apply_rules(op, &outbound->delivery,
+					       outbound->options.rules, item, content);
 }
 
 /* ---- Submissions ---- */

@@ -25,7 +25,7 @@ bool result_outcome(const struct queue_recipient *recipient, enum rule_outcome *
 	       (recipient->state != QUEUE_DELETED && uuid_is_nil(recipient->account));
 }
 
-static bool is_owed(const struct queue_recipient *recipient, enum queue_debt debt,
+static bool is_owed(const struct queue_recipient *recipient, enum queue_pending_work debt,
 	enum rule_outcome *ret_outcome)
 {
 	return recipient->debts & debt && result_outcome(recipient, ret_outcome);
@@ -93,7 +93,7 @@ static struct rule_decision decide(struct rule_run *run, const struct queue_reci
 {
 	struct rule_result result = {.status = one->status, .reply = one->reply, .peer = one->peer};
 	const struct delivery_target target = {.address = one->address, .kind = TARGET_OUTSIDE};
-	if (!is_owed(one, OWES_RULES, &result.outcome))
+	if (!is_owed(one, PENDING_RULES, &result.outcome))
 		return (struct rule_decision){0};
 	return rules_decide(run, &(struct rule_recipient){one->original, &target, true, &result});
 }
@@ -214,7 +214,7 @@ struct error *results_publish(struct op *op, const struct delivery_service *serv
 		    slice_range(content, 0, header_length(content)), SLICE("Message-ID"), &field))
 		message_id = message_id_next(&field.value);
 	for (size_t i = 0; i < item->recipient_count; i++)
-		if (is_owed(&item->recipients[i], OWES_EVENT, &outcome))
+		if (is_owed(&item->recipients[i], PENDING_EVENT, &outcome))
 			notices[all.count++] = notice_of(
 				&op->arena, item, &item->recipients[i], outcome, message_id);
 	op->deadline_ns = clock_monotonic_ns() + RULES_DEADLINE_NS;

@@ -193,7 +193,7 @@ bool item_owes(const struct queue_item *item, unsigned debts)
 bool item_is_finished(const struct queue_item *item)
 {
 	return !item->is_damaged && !item_has_pending(item) && !item_owes_report(item) &&
-	       !item_owes(item, OWES_RULES | OWES_EVENT);
+	       !item_owes(item, PENDING_RULES | PENDING_EVENT);
 }
 
 void recipient_add_debts(const struct queue *queue, struct queue_recipient *recipient)

@@ -143,13 +143,14 @@ struct queue_carrier {
 		const struct queue_item *item, bool is_due, bool *ret_is_cancelled);
 	/* Durably passes on the recipients' states. It may be repeated. */
 	struct error *(*track)(struct op *op, void *context, const struct queue_item *item);
-	/* Who wants to know the recipient's new state: enum queue_debt. NULL: nobody ever does. */
+	/* Who wants to know the recipient's new state: enum queue_pending_work. NULL: nobody ever
+	 * does. */
 	unsigned (*debts_for)(void *context, const struct queue_recipient *recipient);
 	/* Durably serves the recipients that have this debt. It is repeated after an error or a
-	 * crash. OWES_RULES comes before the report, and may clear `owes_report`. `content` as
+	 * crash. PENDING_RULES comes before the report, and may clear `owes_report`. `content` as
 	 * there. */
 	struct error *(*settle)(struct op *op, void *context, struct queue_item *item,
-		enum queue_debt debt, struct slice content);
+		enum queue_pending_work debt, struct slice content);
 	/* Must the group wait, because its tenant is suspended? NULL: none ever must. */
 	struct error *(*check_suspended)(struct op *op, void *context,
 		const struct queue_item *item, bool *ret_is_suspended);

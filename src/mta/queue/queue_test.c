@@ -148,11 +148,11 @@ static void mail_whose_owners_cannot_be_found_is_deferred(void **state)
 
 static unsigned wants_event(void *context, const struct queue_recipient *recipient)
 {
-	return OWES_EVENT;
+	return PENDING_EVENT;
 }
 
 static struct error *publish(struct op *op, void *context, struct queue_item *item,
-	enum queue_debt debt, struct slice content)
+	enum queue_pending_work debt, struct slice content)
 {
 	struct world *w = context;
 	w->events++;

@@ -461,7 +461,7 @@ static struct error *hand_over(struct work *w, unsigned debt)
 	return err;
 }
 
-static struct error *settle(struct work *w, enum queue_debt debt)
+static struct error *settle(struct work *w, enum queue_pending_work debt)
 {
 	struct queue_item *item = &w->item;
 	struct mutations rows;
@@ -481,7 +481,7 @@ static struct error *settle(struct work *w, enum queue_debt debt)
 /* A failure must not delay the next attempt, after which the debt is still there. */
 static struct error *publish_results(struct work *w)
 {
-	struct error *err = settle(w, OWES_EVENT);
+	struct error *err = settle(w, PENDING_EVENT);
 	if (!err || !item_has_pending(&w->item))
 		return err;
 	log_warn(w->op, "result-event-postponed", FIELD_ID("mail", w->op, w->item.id),
@@ -493,7 +493,7 @@ static struct error *send_report(struct work *w)
 {
 	struct queue_item *item = &w->item;
 	struct mutations rows;
-	TRY(settle(w, OWES_RULES));
+	TRY(settle(w, PENDING_RULES));
 	if (!item_owes_report(item))
 		return NULL;
 	if (w->queue->carrier.is_local_only)

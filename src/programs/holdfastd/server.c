@@ -714,7 +714,7 @@ void server_stop(struct server *server)
 {
 	bool was_serving = server->is_serving;
 	server->is_serving = false;
-	mount_calls_hurry();
+	mount_calls_shorten_timeout();
 	health_notice_stop(server->health_notice);
 	mail_probe_stop(server->mail_probe);
 	cut_off_stop(server->cut_off);

@@ -76,7 +76,7 @@ static bool is_removal_put_off(const struct content_source *content)
 {
 	AUTO_OP(op, "reclaim");
 	op.deadline_ns = clock_monotonic_ns() + CHECK_CLUSTER_NS;
-	return blob_s3_removal_is_put_off(blob_s3_check_removal(&op, content_bucket(content)));
+	return blob_s3_removal_is_deferred(blob_s3_check_removal(&op, content_bucket(content)));
 }
 
 static struct error *reclaim(struct op *op, struct storage *storage)

@@ -127,7 +127,7 @@ const char *storage_durability(const struct storage *storage)
 
 bool storage_postgresql_is_in_reach(const struct storage *storage)
 {
-	return postgresql_is_in_reach(storage->engine);
+	return postgresql_is_reachable(storage->engine);
 }
 
 void storage_disown_postgresql(struct storage *storage)

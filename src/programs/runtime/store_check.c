@@ -45,7 +45,7 @@ struct store_needs store_check_provided(struct op *op, const struct storage *sto
 
 struct error *store_check_explain(struct op *op, struct slice need)
 {
-	if (store_need_is_place(need))
+	if (store_need_is_content_store(need))
 		return op_fail(op, ERR_INVALID,
 			"the store keeps content in " SLICE_FMT "; correct " PLACE_SETTINGS
 			", or name it in content.fallback_store until `holdfastctl store "
@@ -182,7 +182,7 @@ static struct error *require_unneeded(
 	const bool is_copy = is_new_place && sample.found && storage->content.s3 &&
 			     slice_starts_with(need, SLICE(NEED_BUCKET));
 	const bool is_unneeded =
-		store_need_is_place(need)
+		store_need_is_content_store(need)
 			? !sample.missing && (sample.is_everything || is_copy)
 			: !sample.unopened && sample.is_everything && !sample.has_queue;
 	return is_unneeded ? NULL : refuse(op, reason);
@@ -198,7 +198,7 @@ static struct error *record(
 		if (store_needs_have(recorded, needs.items[i]))
 			continue;
 		/* A copy to another engine relies on the content staying where it is. */
-		if (log && store_need_is_place(needs.items[i]) &&
+		if (log && store_need_is_content_store(needs.items[i]) &&
 			!uuid_is_nil(change_log_state(log).id))
 			TRY(change_log_reset(op, log, (struct uuid){0}));
 		TRY(store_need_set(op, engine, needs.items[i], true));
@@ -253,7 +253,7 @@ static struct error *refuse_released_place(struct op *op, struct engine *engine,
 		TRY(store_place_was_released(op, engine, place, &was_released));
 
 	for (size_t i = 0; was_released && i < recorded.count; i++)
-		if (store_need_is_place(recorded.items[i]) &&
+		if (store_need_is_content_store(recorded.items[i]) &&
 			!store_needs_have(provided, recorded.items[i]))
 			return refuse(
 				op, arena_printf(&op->arena,

@@ -330,7 +330,7 @@ static void *run(void *argument)
 		bool is_away = false;
 		if (backlog_take(&search->owed, &account, &forgotten)) {
 			const struct turn turn = {take_turn(search, account, &is_away)};
-			backlog_give_back(&search->owed, account, &turn);
+			backlog_end_turn(&search->owed, account, &turn);
 		} else if (forgotten) {
 			/* Accounts were dropped. The indexer reads the dirty markers again, and
 			 * queues them here. */

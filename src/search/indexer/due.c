@@ -81,21 +81,21 @@ static bool is_behind(void *context, struct account_id account)
 	       (search->tika && backlog_has(&search->owed, account));
 }
 
-enum marker_fate due_visit(struct op *op, void *context, const struct sweep_visit *visit)
+enum marker_action due_visit(struct op *op, void *context, const struct sweep_visit *visit)
 {
 	struct search *search = context;
 	const struct account_id account = visit->account;
 	const bool is_last = visit->reason == VISIT_LAST;
 	/* A local index finds its lost notifications itself, and needs only the end of a period. */
 	if (!search_is_shared(search) && !(is_last && due_is_batched(search)))
-		return is_behind(search, account) ? MARKER_MOVES : MARKER_GOES;
+		return is_behind(search, account) ? MARKER_MOVE : MARKER_REMOVE;
 
 	const bool may_wait = is_last ? period_of(account, visit->marked_us) ==
 						period_of(account, clock_realtime_us())
 				      : visit->reason == VISIT_ROUTINE;
 	if (may_wait && due_is_batched(search))
-		return MARKER_MOVES;
-	return queue_marked(search, account, is_last) ? MARKER_WAITS : MARKER_MOVES;
+		return MARKER_MOVE;
+	return queue_marked(search, account, is_last) ? MARKER_WAIT : MARKER_MOVE;
 }
 
 void due_follow_store(struct search *search)

@@ -100,7 +100,7 @@ static bool may_wait(void)
 	assert_true(is_queued());
 	assert_true(backlog_take(&search->queue, &account, NULL));
 	assert_null(due_check_batch(&world.op, search, account, &waits));
-	backlog_give_back(&search->queue, account, &(struct turn){TURN_DONE});
+	backlog_end_turn(&search->queue, account, &(struct turn){TURN_DONE});
 	skip_minutes(1);
 	return waits;
 }
@@ -159,14 +159,14 @@ static void nothing_waits_with_two_data_centres(void **state)
 {
 	struct two_sites sites;
 	const struct sweep_visit visit = {world.account, VISIT_ROUTINE};
-	assert_int_equal(due_visit(&world.op, search, &visit), MARKER_MOVES);
+	assert_int_equal(due_visit(&world.op, search, &visit), MARKER_MOVE);
 
 	two_sites_open(&sites);
 	search->store = sites.nodes[0].store;
-	const enum marker_fate fate = due_visit(&world.op, search, &visit);
+	const enum marker_action fate = due_visit(&world.op, search, &visit);
 	search->store = world.store;
 	two_sites_close(&sites);
-	assert_int_equal(fate, MARKER_WAITS);
+	assert_int_equal(fate, MARKER_WAIT);
 }
 
 static void a_search_ends_the_wait_of_an_expunge(void **state)
@@ -221,7 +221,7 @@ static void a_full_queue_keeps_the_marker(void **state)
 	for (uint32_t i = 1; backlog_put(&search->queue, other, 0, NULL); i++)
 		memcpy(other.uuid.bytes, &i, sizeof(i));
 	const struct sweep_visit visit = {world.account, VISIT_LAST};
-	assert_int_equal(due_visit(&world.op, search, &visit), MARKER_MOVES);
+	assert_int_equal(due_visit(&world.op, search, &visit), MARKER_MOVE);
 }
 
 static void an_index_of_one_node_looks_at_every_account_after_a_gap(void **state)

@@ -373,7 +373,7 @@ static void an_account_has_one_turn_at_a_time(void **state)
 	backlog_hurry(queue, other, 0);
 	assert_true(backlog_take(queue, &taken, &forgotten));
 	assert_true(ID_EQUAL(taken, other));
-	backlog_give_back(queue, w->m.account, &(struct turn){TURN_DONE});
+	backlog_end_turn(queue, w->m.account, &(struct turn){TURN_DONE});
 	/* The lag counts from the change, not from the end of the turn. */
 	const struct waiting *waiting = hash_map_find(&queue->waiting, ID_SLICE(w->m.account));
 	assert_true(waiting->since_ns <= changed_ns);

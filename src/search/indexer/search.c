@@ -358,8 +358,7 @@ static void *run(void *argument)
 	struct account_id account;
 	thread_be_nice(SEARCH_NICENESS);
 	while (take_account(search, &account))
-		backlog_give_back(
-			&search->queue, account, &(struct turn){work_on(search, account)});
+		backlog_end_turn(&search->queue, account, &(struct turn){work_on(search, account)});
 	return NULL;
 }
 
@@ -369,7 +368,8 @@ void search_start(struct search *search)
 		return;
 	search->is_started = true;
 	/* With a remote index or a bucket, a turn mostly waits, so several threads help. */
-	const size_t local_max = upload_ahead_pays(search->store) ? ahead_holders_max() : 1;
+	const size_t local_max =
+		upload_ahead_is_worthwhile(search->store) ? ahead_holders_max() : 1;
 	search->thread_count = search_is_shared(search) ? search_config.threads
 							: MIN_OF(search_config.threads, local_max);
 	for (size_t i = 0; i < search->thread_count; i++)

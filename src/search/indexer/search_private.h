@@ -93,7 +93,7 @@ MUST_CHECK struct error *due_check_batch(
 void due_follow_store(struct search *search);
 
 /* The part of the index in the store's sweep. */
-enum marker_fate due_visit(struct op *op, void *context, const struct sweep_visit *visit);
+enum marker_action due_visit(struct op *op, void *context, const struct sweep_visit *visit);
 
 /* Queues the accounts whose notifications may have been lost. If the queue fills up, a later call
  * continues from there. */

@@ -634,7 +634,7 @@ static void an_index_of_another_history_is_of_no_use(void **state)
 	append(w, "INBOX", mail(w, "second", "pears"));
 	catch_up(w);
 	struct search_status before = status(w);
-	assert_null(account_has_stood_at(
+	assert_null(account_history_has_modseq(
 		&w->m.op, w->m.store, w->m.account, before.cursor, &has_stood));
 	assert_true(has_stood);
 	struct index_batch batch = {.expected_cursor = before.cursor, .cursor = before.cursor - 1};
@@ -981,7 +981,7 @@ static void who_waits_because_it_failed_waits_on(void **state)
 	open_search_with_attachments(w);
 	attachments_enqueue(w->search, w->m.account);
 	assert_true(backlog_take(&w->search->owed, &account, &forgotten));
-	backlog_give_back(&w->search->owed, account, &(struct turn){TURN_FAILED});
+	backlog_end_turn(&w->search->owed, account, &(struct turn){TURN_FAILED});
 	const struct waiting *waiting =
 		hash_map_find(&w->search->owed.waiting, ID_SLICE(w->m.account));
 	uint64_t due_ns = waiting->entry.at;

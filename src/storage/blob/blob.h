@@ -50,7 +50,7 @@ struct blob_store {
 	/* The store that this one wraps, and closes with itself; or NULL. */
 	struct blob_store *below;
 	/* Puts go somewhere other than the engine, so rows can be written at the same time. */
-	bool is_apart;
+	bool is_outside_engine;
 	/* New content up to this size is stored inline, in its message's partition. 0 disables
 	 * that. */
 	uint64_t inline_max;
@@ -92,9 +92,9 @@ static inline uint64_t blob_put_us(struct blob_id id)
 	return ms * 1000;
 }
 
-static inline bool blob_is_apart(const struct blob_store *store, struct blob_id id)
+static inline bool blob_is_outside_engine(const struct blob_store *store, struct blob_id id)
 {
-	return store->is_apart && !blob_is_inline(id);
+	return store->is_outside_engine && !blob_is_inline(id);
 }
 
 /* Stores content. If `staged` is given, a store may add small content to it instead; that becomes

@@ -108,13 +108,13 @@ static struct error *cache_put(struct blob_store *store, struct op *op, struct b
 }
 
 /* One byte more than an entry holds, so a shorter result proves that the content was read whole. */
-#define PROBE (BLOB_CACHE_ENTRY_MAX + 1)
+#define PROBE_BYTES (BLOB_CACHE_ENTRY_MAX + 1)
 
 /* A read near the start is widened to a full cache entry, because a client that fetches one part of
  * a message usually fetches the next. */
 static bool is_near_the_start(const struct blob_part *part)
 {
-	return part->offset < PROBE && part->length <= PROBE - part->offset;
+	return part->offset < PROBE_BYTES && part->length <= PROBE_BYTES - part->offset;
 }
 
 static struct blob_part widened(const struct blob_part *part)
@@ -122,7 +122,7 @@ static struct blob_part widened(const struct blob_part *part)
 	struct blob_part wide = *part;
 	if (is_near_the_start(part)) {
 		wide.offset = 0;
-		wide.length = PROBE;
+		wide.length = PROBE_BYTES;
 	}
 	return wide;
 }
@@ -132,7 +132,7 @@ static void take(struct blob_store *store, const struct blob_part *wide, struct 
 	part->err = wide->err;
 	if (wide->err)
 		return;
-	if (is_near_the_start(part) || wide->bytes.len < PROBE)
+	if (is_near_the_start(part) || wide->bytes.len < PROBE_BYTES)
 		keep(store, wide);
 	part->bytes = is_near_the_start(part) ? part_of(wide->bytes, part->offset, part->length)
 					      : wide->bytes;
@@ -198,7 +198,7 @@ struct blob_store *blob_cache_new(struct blob_store *below, uint64_t max_bytes)
 	struct blob_cache *cache = HEAP_NEW(struct blob_cache);
 	*cache = (struct blob_cache){.store = {.ops = &cache_ops,
 					     .below = below,
-					     .is_apart = below->is_apart,
+					     .is_outside_engine = below->is_outside_engine,
 					     .inline_max = below->inline_max},
 		.max_bytes = max_bytes,
 		.kept = byte_cache_new(max_bytes, BLOB_CACHE_ENTRY_MAX, &cache_bytes)};

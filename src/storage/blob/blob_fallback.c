@@ -101,8 +101,10 @@ static const struct blob_ops fallback_ops = {
 struct blob_store *blob_fallback_new(struct blob_store *primary, struct blob_store *fallback)
 {
 	struct blob_fallback *blobs = HEAP_NEW(struct blob_fallback);
-	*blobs = (struct blob_fallback){
-		{.ops = &fallback_ops, .below = primary, .is_apart = primary->is_apart}, fallback};
+	*blobs = (struct blob_fallback){{.ops = &fallback_ops,
+						.below = primary,
+						.is_outside_engine = primary->is_outside_engine},
+		fallback};
 	return &blobs->store;
 }
 

@@ -41,9 +41,9 @@ struct blob_file {
 	struct blob_store store;
 	char *folder;
 	uint64_t min_free;
-	_Atomic uint64_t under_way; /* bytes of puts in progress */
-	uint64_t next_clean_up_us;  /* unlocked: only one thread cleans up */
-	unsigned cleaned;           /* folders finished in the current cleanup */
+	_Atomic uint64_t pending_bytes; /* bytes of puts in progress */
+	uint64_t next_clean_up_us;      /* unlocked: only one thread cleans up */
+	unsigned cleaned;               /* folders finished in the current cleanup */
 	/* Whether this process has synced each folder's directory entry: 256 for the first level,
 	 * then 65,536 for the second. */
 	atomic_bool is_synced[256 + 65536];
@@ -158,11 +158,11 @@ static struct error *file_put(struct blob_store *store, struct op *op, struct bl
 	struct blob_file *files = (struct blob_file *)store;
 	/* Count the other puts in progress too, so that they do not all claim the same free
 	 * space. */
-	uint64_t size = atomic_fetch_add(&files->under_way, content.len) + content.len;
+	uint64_t size = atomic_fetch_add(&files->pending_bytes, content.len) + content.len;
 	struct error *err = refuse_when_full(op, files, size);
 	if (!err)
 		err = write_file(op, store, id, content, sha256);
-	atomic_fetch_sub(&files->under_way, content.len);
+	atomic_fetch_sub(&files->pending_bytes, content.len);
 	return err;
 }
 
@@ -419,7 +419,7 @@ struct error *blob_file_open(
 		return fail_io(op, ERR_UNAVAILABLE, "make", folder);
 	TRY(sync_folder(op, arena_printf(&op->arena, "%s/..", folder)));
 	struct blob_file *store = HEAP_NEW(struct blob_file);
-	store->store = (struct blob_store){.ops = &file_ops, .is_apart = true};
+	store->store = (struct blob_store){.ops = &file_ops, .is_outside_engine = true};
 	store->folder = heap_cstr(slice_from_cstr(folder));
 	store->min_free = min_free;
 	*ret_store = &store->store;

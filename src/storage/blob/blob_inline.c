@@ -206,7 +206,7 @@ struct blob_store *blob_inline_new(
 	struct blob_inline *blobs = HEAP_NEW(struct blob_inline);
 	*blobs = (struct blob_inline){.store = {.ops = &inline_ops,
 					      .below = below,
-					      .is_apart = below->is_apart,
+					      .is_outside_engine = below->is_outside_engine,
 					      .inline_max = MIN_OF(max_bytes, BLOB_INLINE_MAX)},
 		.engine = engine};
 	return &blobs->store;

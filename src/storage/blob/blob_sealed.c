@@ -52,7 +52,7 @@ static struct error *sealed_put(struct blob_store *store, struct op *op, struct 
 	byte_cache_forget(self(store)->headers, id.uuid);
 	/* Content that happens to begin with the magic bytes is always sealed, so that a read does
 	 * not mistake it for sealed content. */
-	if (!compresses(self(store)) && !self(store)->keys.count && !seal_is_there(content))
+	if (!compresses(self(store)) && !self(store)->keys.count && !seal_has_magic(content))
 		return blob_put(store->below, op, id, content, sha256, staged);
 	struct slice sealed;
 	uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
@@ -94,9 +94,9 @@ static bool is_sealed(struct op *op, const struct blob_sealed *sealed, struct sl
 {
 	struct seal_header header;
 	size_t missing;
-	return seal_is_there(start) && (compresses(sealed) || sealed->keys.count ||
-					       (!seal_read_header(op, start, &header, &missing) &&
-						       (!missing || start.len >= FIRST_READ)));
+	return seal_has_magic(start) && (compresses(sealed) || sealed->keys.count ||
+						(!seal_read_header(op, start, &header, &missing) &&
+							(!missing || start.len >= FIRST_READ)));
 }
 
 /* Unseals content that was read whole. An ordinary read needs no SHA-256 of the result, because the
@@ -323,10 +323,11 @@ struct error *blob_sealed_open(struct op *op, const struct blob_sealed_config *c
 	if (config->key_file)
 		TRY(read_keys(op, config->key_file, &keys));
 	struct blob_sealed *sealed = HEAP_NEW(struct blob_sealed);
-	*sealed = (struct blob_sealed){.store = {.ops = &sealed_ops,
-					       .below = below,
-					       .is_apart = below && below->is_apart,
-					       .inline_max = below ? below->inline_max : 0},
+	*sealed = (struct blob_sealed){
+		.store = {.ops = &sealed_ops,
+			.below = below,
+			.is_outside_engine = below && below->is_outside_engine,
+			.inline_max = below ? below->inline_max : 0},
 		.headers = byte_cache_new(HEADER_CACHE_BYTES, HEADER_CACHE_BYTES, &header_bytes),
 		.compress = config->compression == BLOB_ZSTD,
 		.compression_is_set = config->compression_is_set,

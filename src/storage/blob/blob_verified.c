@@ -25,7 +25,7 @@ METRIC_GAUGE(
 #define SUMS_CACHE_BYTES MIB(2)
 
 /* Larger than any content, so a read that extends past this means "to the end". */
-#define BEYOND (UINT64_C(1) << 48)
+#define MAX_CONTENT_OFFSET (UINT64_C(1) << 48)
 
 struct blob_verified {
 	struct blob_store store;
@@ -86,18 +86,18 @@ static struct error *verified_put(struct blob_store *store, struct op *op, struc
 
 static bool is_whole(const struct blob_part *part)
 {
-	return !part->offset && part->length >= BEYOND;
+	return !part->offset && part->length >= MAX_CONTENT_OFFSET;
 }
 
 static struct blob_part widened(const struct blob_part *part)
 {
-	uint64_t from = MIN_OF(part->offset, BEYOND);
-	uint64_t to = from + MIN_OF(MAX_OF(part->length, 1), BEYOND);
+	uint64_t from = MIN_OF(part->offset, MAX_CONTENT_OFFSET);
+	uint64_t to = from + MIN_OF(MAX_OF(part->length, 1), MAX_CONTENT_OFFSET);
 	from = from / BLOB_BLOCK * BLOB_BLOCK;
 	to = (to + BLOB_BLOCK - 1) / BLOB_BLOCK * BLOB_BLOCK;
 	return (struct blob_part){.id = part->id,
 		.offset = from,
-		.length = to < BEYOND ? to - from : UINT64_MAX,
+		.length = to < MAX_CONTENT_OFFSET ? to - from : UINT64_MAX,
 		.accepts_xxh3 = part->accepts_xxh3};
 }
 
@@ -120,7 +120,7 @@ static struct error *find_sums(
 }
 
 /* Do the blocks that were read have the expected length and checksums? */
-static bool fits(struct op *op, struct slice row, const struct blob_part *wide)
+static bool blocks_match(struct op *op, struct slice row, const struct blob_part *wide)
 {
 	struct message_blocks blocks;
 	if (row_decode(op, &message_blocks_row, row, &blocks))
@@ -166,7 +166,7 @@ static struct error *read_part(struct blob_store *store, struct op *op, struct b
 	const struct error *unread = find_sums(store, op, part->id, &row);
 	if (row.len)
 		TRY(blob_read(store->below, op, wide.id, wide.offset, wide.length, &wide.bytes));
-	if (!row.len || !fits(op, row, &wide))
+	if (!row.len || !blocks_match(op, row, &wide))
 		return read_part_from_whole(store, op, !unread, part);
 	part->bytes = part_of(wide.bytes, part->offset - wide.offset, part->length);
 	return NULL;
@@ -242,8 +242,9 @@ static const struct blob_ops verified_ops = {
 struct blob_store *blob_verified_new(struct blob_store *below, struct engine *engine)
 {
 	struct blob_verified *blobs = HEAP_NEW(struct blob_verified);
-	*blobs = (struct blob_verified){
-		.store = {.ops = &verified_ops, .below = below, .is_apart = below->is_apart},
+	*blobs = (struct blob_verified){.store = {.ops = &verified_ops,
+						.below = below,
+						.is_outside_engine = below->is_outside_engine},
 		.engine = engine,
 		.sums = byte_cache_new(SUMS_CACHE_BYTES, SUMS_CACHE_BYTES, &sums_bytes)};
 	return &blobs->store;

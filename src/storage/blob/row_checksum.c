@@ -83,13 +83,13 @@ struct error *row_checksum_verify(
 	/* Held content from before feature level 8 has no checksum, and an upload's checksum is
 	 * stored elsewhere. Such content is accepted here, and its readers verify what they can. */
 	if (!expected.len && !is_message && (is_held || op->accepts_no_checksum) &&
-		!seal_is_there(bytes))
+		!seal_has_magic(bytes))
 		return NULL;
 
 	bool matches = expected.len && has_checksum(SLICE(""), bytes, expected);
 	if (!is_message && !is_held)
 		TRY(matches_sharer(op, engine, id, bytes, &matches));
-	if (!matches && seal_is_there(bytes))
+	if (!matches && seal_has_magic(bytes))
 		TRY(matches_sealed(op, id, bytes, expected, &matches));
 	return matches ? NULL
 		       : op_fail(op, ERR_CORRUPT,

@@ -304,7 +304,7 @@ struct error *seal(struct op *op, const struct seal_keys *keys, bool compress, s
 
 /* ---- Opening ---- */
 
-bool seal_is_there(struct slice bytes)
+bool seal_has_magic(struct slice bytes)
 {
 	return slice_starts_with(bytes, magic);
 }

@@ -49,7 +49,7 @@ struct seal_header {
 };
 
 /* Do these bytes start with the magic of sealed content? It is 8 bytes long. */
-bool seal_is_there(struct slice bytes);
+bool seal_has_magic(struct slice bytes);
 
 /* Parses the header at the start of `bytes`. If *ret_missing is not 0, call again with at least
  * that many more bytes. ERR_CORRUPT: the header is invalid. */

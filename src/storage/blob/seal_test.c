@@ -98,7 +98,7 @@ static void what_is_sealed_is_opened(void **state)
 			const struct seal_keys *keys = how & 1 ? &w->keys : &w->none;
 			struct slice bytes = sealed(w, keys, how & 2, content);
 			struct slice again = SLICE("");
-			assert_true(seal_is_there(bytes));
+			assert_true(seal_has_magic(bytes));
 			assert_null(opened(w, keys, w->id, bytes, &again));
 			assert_true(slice_equal(again, content));
 		}

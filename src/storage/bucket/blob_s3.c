@@ -260,7 +260,7 @@ struct error *blob_s3_open(
 	TRY(check_prefix(op, prefix));
 	TRY(s3_new(op, &config->client, &s3));
 	struct blob_s3 *store = HEAP_NEW(struct blob_s3);
-	*store = (struct blob_s3){.store = {.ops = &s3_ops, .is_apart = true},
+	*store = (struct blob_s3){.store = {.ops = &s3_ops, .is_outside_engine = true},
 		.s3 = s3,
 		.prefix = heap_cstr(prefix),
 		.rows = config->rows,

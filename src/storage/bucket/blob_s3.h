@@ -42,7 +42,7 @@ void blob_s3_use_token(struct blob_store *store, struct token *token);
  * wait for the token. `store` may be NULL. */
 MUST_CHECK struct error *blob_s3_check_removal(struct op *op, struct blob_store *store);
 
-static inline bool blob_s3_removal_is_put_off(const struct error *err)
+static inline bool blob_s3_removal_is_deferred(const struct error *err)
 {
 	return err && (err->kind == ERR_INVALID || err->kind == ERR_CONFLICT);
 }

@@ -14,14 +14,14 @@ static struct account_id account_of(uint8_t number)
 
 static void put(struct outbox *outbox, uint8_t number, uint64_t modseq)
 {
-	const struct outbox_entry entry = {.hint = {account_of(number), modseq}};
+	const struct queued_notification entry = {.hint = {account_of(number), modseq}};
 	outbox_put(outbox, &entry);
 }
 
 static void hints_are_taken_in_order_one_of_each_account(void **state)
 {
 	struct outbox outbox;
-	struct outbox_entry entries[8];
+	struct queued_notification entries[8];
 	outbox_init(&outbox, 10);
 	put(&outbox, 1, 5);
 	put(&outbox, 2, 1);
@@ -39,7 +39,7 @@ static void hints_are_taken_in_order_one_of_each_account(void **state)
 static void only_the_first_hint_wakes_the_sender(void **state)
 {
 	struct outbox outbox;
-	struct outbox_entry entry = {.hint = {account_of(1), 1}};
+	struct queued_notification entry = {.hint = {account_of(1), 1}};
 	outbox_init(&outbox, 10);
 	assert_true(outbox_put(&outbox, &entry));
 	assert_false(outbox_put(&outbox, &entry));
@@ -51,7 +51,7 @@ static void only_the_first_hint_wakes_the_sender(void **state)
 static void what_does_not_fit_is_dropped_and_known_as_a_gap(void **state)
 {
 	struct outbox outbox;
-	struct outbox_entry entries[8];
+	struct queued_notification entries[8];
 	outbox_init(&outbox, 2);
 	put(&outbox, 1, 1);
 	put(&outbox, 2, 1);

@@ -94,7 +94,7 @@ static void end_call(struct local_hub *hub)
 	condition_broadcast(&hub->called);
 }
 
-static bool must_notify(const struct local_bus *node, const struct outbox_entry *entry)
+static bool must_notify(const struct local_bus *node, const struct queued_notification *entry)
 {
 	return node->is_started && node->id != entry->origin && node->bus.watcher.changed &&
 	       slots_is_watched(&node->slots, entry->hint.account);
@@ -102,7 +102,7 @@ static bool must_notify(const struct local_bus *node, const struct outbox_entry 
 
 /* The list may change while the lock is released for a callback, so the walk restarts after each.
  * Ids descend along the list, so `below` skips the nodes that were already called. */
-static void notify_watchers(struct local_hub *hub, const struct outbox_entry *entry)
+static void notify_watchers(struct local_hub *hub, const struct queued_notification *entry)
 {
 	uint64_t below = UINT64_MAX;
 	for (struct local_bus *node = hub->nodes; node;) {
@@ -138,11 +138,11 @@ static struct local_bus *find_member(
 	return found;
 }
 
-static void hand_out(struct local_hub *hub, struct local_group *group)
+static void distribute_work(struct local_hub *hub, struct local_group *group)
 {
 	size_t i;
 	struct local_bus *node;
-	struct outbox_entry entry;
+	struct queued_notification entry;
 	while ((node = find_member(hub, group, &i)) && outbox_take(&group->waiting, &entry, 1)) {
 		struct bus_work name = {.tag = ++hub->last_tag, .group = (uint32_t)i};
 		node->work[i][node->work_count[i]++] = (struct local_work){entry.hint, name};
@@ -175,7 +175,7 @@ static void notify_gap(struct local_hub *hub)
 
 static void deliver(struct local_hub *hub)
 {
-	struct outbox_entry entries[ROUND];
+	struct queued_notification entries[ROUND];
 	size_t count;
 	while ((count = outbox_take(&hub->outbox, entries, ROUND)) > 0) {
 		for (size_t i = 0; i < count; i++) {
@@ -191,7 +191,7 @@ static void deliver(struct local_hub *hub)
 	if (has_gap)
 		notify_gap(hub);
 	for (struct local_group *group = hub->groups; group; group = group->next)
-		hand_out(hub, group);
+		distribute_work(hub, group);
 }
 
 static void *run(void *argument)
@@ -241,7 +241,7 @@ static void local_publish(struct bus *bus, const struct bus_notification *hint)
 {
 	struct local_bus *node = local_of(bus);
 	struct local_hub *hub = node->hub;
-	const struct outbox_entry entry = {.hint = *hint, .origin = node->id};
+	const struct queued_notification entry = {.hint = *hint, .origin = node->id};
 	AUTO_LOCK(&hub->lock);
 	/* A single node without work groups has no receiver. */
 	if (hub->references == 1 && !hub->groups)
@@ -309,7 +309,7 @@ static void requeue_work(struct local_bus *node)
 {
 	for (size_t i = 0; i < node->bus.worker_count && node->is_started; i++)
 		for (size_t n = 0; n < node->work_count[i]; n++) {
-			const struct outbox_entry entry = {.hint = node->work[i][n].hint};
+			const struct queued_notification entry = {.hint = node->work[i][n].hint};
 			outbox_put(&node->groups[i]->waiting, &entry);
 		}
 }

@@ -5,7 +5,7 @@
 #include "storage/bus/count.h"
 
 struct waiting_entry {
-	struct outbox_entry entry;
+	struct queued_notification entry;
 	struct waiting_entry *next;
 };
 
@@ -19,10 +19,10 @@ void outbox_init(struct outbox *outbox, size_t most)
 	outbox->has_gap = false;
 }
 
-static struct outbox_entry take_first(struct outbox *outbox)
+static struct queued_notification take_first(struct outbox *outbox)
 {
 	struct waiting_entry *waiting = outbox->first;
-	struct outbox_entry entry = waiting->entry;
+	struct queued_notification entry = waiting->entry;
 	outbox->first = waiting->next;
 	if (!outbox->first)
 		outbox->end = &outbox->first;
@@ -39,7 +39,7 @@ void outbox_done(struct outbox *outbox)
 	mutex_done(&outbox->lock);
 }
 
-bool outbox_put(struct outbox *outbox, const struct outbox_entry *entry)
+bool outbox_put(struct outbox *outbox, const struct queued_notification *entry)
 {
 	AUTO_LOCK(&outbox->lock);
 	struct slice key = ID_SLICE(entry->hint.account);
@@ -65,7 +65,7 @@ bool outbox_put(struct outbox *outbox, const struct outbox_entry *entry)
 	return outbox->waiting.count == 1;
 }
 
-size_t outbox_take(struct outbox *outbox, struct outbox_entry *ret_entries, size_t most)
+size_t outbox_take(struct outbox *outbox, struct queued_notification *ret_entries, size_t most)
 {
 	AUTO_LOCK(&outbox->lock);
 	size_t count = 0;

@@ -8,7 +8,7 @@
 #include "base/sync.h"
 #include "storage/bus/bus.h"
 
-struct outbox_entry {
+struct queued_notification {
 	struct bus_notification hint;
 	uint64_t origin; /* identifies the sender; opaque to the outbox */
 };
@@ -25,10 +25,10 @@ void outbox_init(struct outbox *outbox, size_t most);
 void outbox_done(struct outbox *outbox);
 
 /* Returns true if the queue was empty, in which case the caller must wake the sender. */
-bool outbox_put(struct outbox *outbox, const struct outbox_entry *entry);
+bool outbox_put(struct outbox *outbox, const struct queued_notification *entry);
 
 /* Removes the oldest entries, up to the limit, and returns their number. */
-size_t outbox_take(struct outbox *outbox, struct outbox_entry *ret_entries, size_t most);
+size_t outbox_take(struct outbox *outbox, struct queued_notification *ret_entries, size_t most);
 
 size_t outbox_count(struct outbox *outbox);
 

@@ -9,11 +9,11 @@ static void the_groups_are_skipped_only_if_both_notifications_skip_them(void **s
 	struct outbox outbox = {0};
 	outbox_init(&outbox, 1);
 	for (unsigned skips = 0; skips < 4; skips++) {
-		struct outbox_entry merged;
-		outbox_put(
-			&outbox, &(struct outbox_entry){{.modseq = 1, .skips_groups = skips & 1}});
-		outbox_put(
-			&outbox, &(struct outbox_entry){{.modseq = 2, .skips_groups = skips & 2}});
+		struct queued_notification merged;
+		outbox_put(&outbox,
+			&(struct queued_notification){{.modseq = 1, .skips_groups = skips & 1}});
+		outbox_put(&outbox,
+			&(struct queued_notification){{.modseq = 2, .skips_groups = skips & 2}});
 		assert_int_equal(outbox_take(&outbox, &merged, 1), 1);
 		assert_int_equal(merged.hint.skips_groups, skips == 3);
 	}

@@ -76,7 +76,7 @@ static void given_data(struct world *w)
 static struct error *take(struct world *w, bool is_full, const struct file_watch *watch,
 	struct backup_manifest *ret_manifest)
 {
-	const struct backup_source source = {.folder = w->data, .prefix = ""};
+	const struct backup_tree source = {.folder = w->data, .prefix = ""};
 	*ret_manifest =
 		(struct backup_manifest){.id = arena_printf(&w->op.arena, "backup-%u", ++w->taken),
 			.taken_us = w->taken,

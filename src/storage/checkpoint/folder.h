@@ -40,7 +40,7 @@ const char *backup_folder_temporary(struct arena *arena, const struct backup_fol
 /* ---- Taking, verifying, restoring and removing backups ---- */
 
 /* One tree that is copied. */
-struct backup_source {
+struct backup_tree {
 	const char *folder;
 	const char *prefix; /* prepended to its files' paths in the backup; may be "" */
 };
@@ -49,7 +49,7 @@ struct backup_source {
  * manifest's id, time, version and store. With `is_full`, existing objects are not trusted, and
  * every file is copied again. */
 MUST_CHECK struct error *backup_take(struct op *op, const struct backup_folder *folder,
-	const struct backup_source *sources, size_t source_count, bool is_full,
+	const struct backup_tree *sources, size_t source_count, bool is_full,
 	const struct file_watch *watch, struct backup_manifest *inout_manifest);
 
 struct backup_verdict {

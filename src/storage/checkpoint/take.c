@@ -16,11 +16,11 @@ struct taking {
 	struct backup_manifest last; /* also in that arena */
 	struct hash_map by_path;     /* the files of `last`: path -> struct backup_file */
 	struct hash_map by_sha256;   /* the set of objects in `last` or written by this backup */
-	const struct backup_source *source;
+	const struct backup_tree *source;
 	uint64_t unsynced_bytes;
 };
 
-static bool is_there(struct op *op, const struct taking *t, const struct backup_file *file)
+static bool object_exists(struct op *op, const struct taking *t, const struct backup_file *file)
 {
 	struct stat status;
 	return stat(backup_folder_object(&op->arena, t->folder, file->sha256), &status) == 0 &&
@@ -36,7 +36,7 @@ static bool is_unchanged(struct op *op, const struct taking *t, struct slice pat
 	const struct backup_file *file = hash_map_find(&t->by_path, path);
 	*ret_file = file;
 	return file && file->size == found->size && file->mtime_ns == found->mtime_ns &&
-	       file->inode == found->inode && is_there(op, t, file);
+	       file->inode == found->inode && object_exists(op, t, file);
 }
 
 /* Renames the temporary file to its object, or removes it if a trusted object exists. */
@@ -44,7 +44,7 @@ static struct error *keep_object(
 	struct op *op, struct taking *t, const char *temporary, const struct backup_file *file)
 {
 	const char *object = backup_folder_object(&op->arena, t->folder, file->sha256);
-	if (hash_map_find(&t->by_sha256, file->sha256) && is_there(op, t, file))
+	if (hash_map_find(&t->by_sha256, file->sha256) && object_exists(op, t, file))
 		return unlink(temporary) == 0 ? NULL : file_fail(op, "remove", temporary);
 	TRY(file_make_folder(op,
 		arena_printf(&op->arena, "%s/objects/%.2s", t->folder->path, file->sha256.ptr)));
@@ -101,7 +101,7 @@ static struct error *take_file(struct op *op, void *context, const struct file_f
 	return NULL;
 }
 
-static struct error *know_last(struct op *op, struct taking *t)
+static struct error *load_last_manifest(struct op *op, struct taking *t)
 {
 	struct error *err = backup_folder_manifest(&t->own, t->folder, NULL, &t->last);
 	/* Without a readable previous backup, every file is copied. */
@@ -117,11 +117,11 @@ static struct error *know_last(struct op *op, struct taking *t)
 	return NULL;
 }
 
-static struct error *take(struct op *op, struct taking *t, const struct backup_source *sources,
+static struct error *take(struct op *op, struct taking *t, const struct backup_tree *sources,
 	size_t source_count, bool is_full)
 {
 	if (!is_full)
-		TRY(know_last(op, t));
+		TRY(load_last_manifest(op, t));
 	for (size_t i = 0; i < source_count; i++) {
 		t->source = &sources[i];
 		TRY(file_walk(op, sources[i].folder, take_file, t));
@@ -134,7 +134,7 @@ static struct error *take(struct op *op, struct taking *t, const struct backup_s
 }
 
 struct error *backup_take(struct op *op, const struct backup_folder *folder,
-	const struct backup_source *sources, size_t source_count, bool is_full,
+	const struct backup_tree *sources, size_t source_count, bool is_full,
 	const struct file_watch *watch, struct backup_manifest *inout_manifest)
 {
 	struct taking t = {.folder = folder, .watch = watch, .manifest = inout_manifest};

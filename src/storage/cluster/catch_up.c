@@ -68,7 +68,7 @@ static struct error *send_page(struct op *op, struct engine *engine, struct slic
 	return engine_write(engine, op, done.items, done.count, DURABLE_EVERYWHERE);
 }
 
-static struct error *work_off(
+static struct error *process_unsent_list(
 	struct op *op, struct engine *engine, enum unsent_list list, bool *ret_is_pending)
 {
 	struct sites *sites = engine->sites;
@@ -91,6 +91,6 @@ struct error *catch_up_once(struct op *op, struct engine *engine, bool *ret_is_p
 {
 	*ret_is_pending = false;
 	for (int list = 0; list < UNSENT_LISTS && !*ret_is_pending; list++)
-		TRY(work_off(op, engine, (enum unsent_list)list, ret_is_pending));
+		TRY(process_unsent_list(op, engine, (enum unsent_list)list, ret_is_pending));
 	return NULL;
 }

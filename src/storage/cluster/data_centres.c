@@ -30,7 +30,7 @@ struct error *data_centre_find(
 	return NULL;
 }
 
-static bool register_answers(struct op *op, struct engine *engine, enum read_level level)
+static bool can_read_register(struct op *op, struct engine *engine, enum read_level level)
 {
 	struct engine_row row;
 	bool found;
@@ -40,14 +40,14 @@ static bool register_answers(struct op *op, struct engine *engine, enum read_lev
 
 bool data_centres_have_majority(struct op *op, struct engine *engine)
 {
-	return register_answers(op, engine, READ_SERIAL);
+	return can_read_register(op, engine, READ_SERIAL);
 }
 
 /* Can this data centre's replicas reach a quorum of every other's? One slow answer is not a cut. */
-static bool link_is_whole(struct op *op, struct engine *engine)
+static bool reaches_all_quorums(struct op *op, struct engine *engine)
 {
 	for (int attempt = 0; attempt < 2; attempt++)
-		if (register_answers(op, engine, READ_EVERYWHERE))
+		if (can_read_register(op, engine, READ_EVERYWHERE))
 			return true;
 	return false;
 }
@@ -70,7 +70,7 @@ static struct error *require_all(struct op *op, struct engine *engine, const cha
 		return op_fail(op, ERR_INVALID,
 			"a %s needs every data centre to answer, and %s does not; restore it first",
 			command, silent);
-	if (!link_is_whole(op, engine))
+	if (!reaches_all_quorums(op, engine))
 		return op_fail(op, ERR_INVALID,
 			"a %s needs the data centres' Cassandra nodes to reach each other; restore "
 			"the link first",
@@ -150,7 +150,7 @@ static struct error *require_unreachable(struct op *op, struct engine *engine, u
 		return NULL;
 	/* The link is tested only if every data centre answers. An unreachable third one would fail
 	 * the test, whatever the state of this one's link. */
-	if (!find_silent(op, engine) && !link_is_whole(op, engine))
+	if (!find_silent(op, engine) && !reaches_all_quorums(op, engine))
 		return NULL;
 	const char *name = sites_get(engine->sites, number).name;
 	return op_fail(op, ERR_INVALID,
@@ -159,7 +159,7 @@ static struct error *require_unreachable(struct op *op, struct engine *engine, u
 		name, name);
 }
 
-static struct error *require_fit_heir(
+static struct error *require_usable_heir(
 	struct op *op, struct engine *engine, unsigned heir, bool force)
 {
 	const struct site site = sites_get(engine->sites, heir);
@@ -198,7 +198,7 @@ struct error *data_centre_failover(
 			"the data centre %s has already failed over to %s; if that is lost too, "
 			"fail it over as well",
 			site.name, sites_get(sites, site.heir).name);
-	TRY(require_fit_heir(op, engine, heir, force));
+	TRY(require_usable_heir(op, engine, heir, force));
 	TRY(require_unreachable(op, engine, number));
 	TRY(sites_give_order(op, engine, ORDER_FAILOVER, number, heir));
 	log_warn(op, "data-centre-failover", FIELD_TEXT("data_centre", site.name),

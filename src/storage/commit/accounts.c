@@ -17,7 +17,7 @@ METRIC_GAUGE(cached_bytes, "cached_account_bytes", "Bytes of the heads that are 
 /* One eviction passes over at most this many accounts with sessions. That leaves an eighth of the
  * cache to the others, whose deliveries and background work would otherwise load them repeatedly.
  */
-#define SPARED_MAX 7
+#define EVICTION_SKIPS_MAX 7
 /* The approximate number of bytes that the allocator and a hash map add to a row. */
 #define ROW_OVERHEAD 96
 #define LOG_ROW_OVERHEAD 16
@@ -63,7 +63,7 @@ static void free_account(struct commit *commit, struct commit_account *account)
 	log_indexes_drop(account);
 	head_done(&account->head);
 	mutex_done(&account->lock);
-	condition_done(&account->led_no_more);
+	condition_done(&account->leader_released);
 	condition_done(&account->polled);
 	free(account);
 	metric_add(&cached_accounts, -1);
@@ -86,7 +86,7 @@ static void evict_old(struct commit *commit, struct account_shard *shard)
 		if (account->references || account->has_gone_back)
 			continue;
 		unlink_account(shard, account);
-		if (spared < SPARED_MAX && commit->has_sessions &&
+		if (spared < EVICTION_SKIPS_MAX && commit->has_sessions &&
 			commit->has_sessions(account->id.uuid)) {
 			spared++;
 			link_newest(shard, account);
@@ -112,7 +112,7 @@ struct commit_account *account_get(struct commit *commit, struct account_id id)
 		account->id = account->owner = id;
 		account->bytes = sizeof(*account);
 		mutex_init(&account->lock);
-		condition_init(&account->led_no_more);
+		condition_init(&account->leader_released);
 		condition_init(&account->polled);
 		head_init(&account->head);
 		account->queue_end = &account->queue;
@@ -150,7 +150,7 @@ void account_drop(struct commit *commit, struct commit_account *account)
 void account_lead(struct commit_account *account)
 {
 	while (account->is_led)
-		condition_wait(&account->led_no_more, &account->lock);
+		condition_wait(&account->leader_released, &account->lock);
 	account->is_led = true;
 }
 
@@ -195,7 +195,7 @@ void account_release_leader(struct commit_account *account)
 	INVARIANT(account->is_led); /* README.md, invariant 3 */
 	measure(account);
 	account->is_led = false;
-	condition_broadcast(&account->led_no_more);
+	condition_broadcast(&account->leader_released);
 	/* Waking the first queued change is enough: its thread leads a group that includes the next
 	 * ones. */
 	if (account->queue)
@@ -216,7 +216,8 @@ static void reset_marks(struct commit_account *account, struct epoch epoch)
 }
 
 /* Takes ownership of `fresh`. The time is when its read began, or 0 if it is not loaded. */
-static void replace_head(struct commit_account *account, struct head *fresh, uint64_t looked_ns)
+static void replace_head(
+	struct commit_account *account, struct head *fresh, uint64_t current_as_of_ns)
 {
 	mutex_lock(&account->lock);
 	INVARIANT(account->is_led); /* README.md, invariant 3 */
@@ -228,7 +229,7 @@ static void replace_head(struct commit_account *account, struct head *fresh, uin
 		reset_marks(account, fresh->epoch);
 	if (fresh->is_loaded && !fresh->is_copy)
 		account->confirmed = fresh->state.modseq;
-	account->looked_ns = MAX_OF(account->looked_ns, looked_ns);
+	account->current_as_of_ns = MAX_OF(account->current_as_of_ns, current_as_of_ns);
 	mutex_unlock(&account->lock);
 	head_done(&old);
 }
@@ -275,7 +276,7 @@ struct error *account_reload_copy(
 		account->head.is_copy = true;
 		account->head.epoch = copy.epoch;
 		account->head.orders = copy.orders;
-		account->looked_ns = MAX_OF(account->looked_ns, now_ns);
+		account->current_as_of_ns = MAX_OF(account->current_as_of_ns, now_ns);
 	}
 	head_done(&copy);
 	return err;

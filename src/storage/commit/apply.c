@@ -55,11 +55,11 @@ HEALTH_SIGNAL(apply_health, HEALTH_PROJECTIONS, 1,
  * than one. So after a turn the account pauses this long for each log row that edited. From 250
  * such changes a second, each pause is longer than the last, up to the maximum. See
  * docs/design/consistency.md#reads-and-projections. */
-#define REST_EACH_NS (4 * NS_PER_MS)
-#define REST_MAX_NS NS_PER_S
+#define PAUSE_PER_EDIT_NS (4 * NS_PER_MS)
+#define PAUSE_MAX_NS NS_PER_S
 /* Limits on the accounts and projection rows that are batched into one write. */
-#define TOGETHER_ACCOUNTS BATCH_LIMIT(32)
-#define TOGETHER_ROWS BATCH_LIMIT(512)
+#define BATCH_ACCOUNTS BATCH_LIMIT(32)
+#define BATCH_ROWS BATCH_LIMIT(512)
 #define COUNTED_ROWS BATCH_LIMIT(1000)
 #define PAGE_ROWS_MIN BATCH_LIMIT(16)
 /* A log row may describe a thousand messages, so a page also ends with the row that brings it to
@@ -243,13 +243,13 @@ static struct error *write_checkpoint(struct op *op, struct commit *commit, cons
 		op, commit->engine, log->place.generation, turn->checkpoint, log->state.modseq);
 }
 
-static void count_left_out(struct op *op, struct commit *commit, const struct unapplied *log)
+static void count_unsent_to_site(struct op *op, struct commit *commit, const struct unapplied *log)
 {
 	AUTO_LOCK(&commit->pending_lock);
-	if (!commit->left_out_since_us)
-		commit->left_out_since_us = log->rows[0].modseq;
+	if (!commit->unsent_to_site_since_us)
+		commit->unsent_to_site_since_us = log->rows[0].modseq;
 	for (size_t i = 0; i < log->count; i++)
-		commit->left_out_messages += commit->rules.count_arrivals(op, &log->rows[i]);
+		commit->unsent_to_site_messages += commit->rules.count_arrivals(op, &log->rows[i]);
 }
 
 /* Records the progress of a turn whose rows have been written, and decides what the account needs
@@ -264,7 +264,7 @@ static struct error *record_applied(struct op *op, struct commit *commit, struct
 	if (turn->checkpoint.len)
 		TRY(write_checkpoint(op, commit, turn));
 	if (count && sites_any_is_out(commit->engine->sites))
-		count_left_out(op, commit, &turn->log);
+		count_unsent_to_site(op, commit, &turn->log);
 	mutex_lock(&account->lock);
 	const struct head *head = &account->head;
 	bool is_same_epoch = epoch_equal(turn->log.epoch, account->marked);
@@ -319,38 +319,39 @@ struct backlog {
 };
 
 /* The applier's entry for an account with unapplied log rows. Guarded by pending_lock. */
-struct owed {
+struct applier_entry {
 	struct due_entry entry; /* must be first: queue entries are cast to this type */
 	struct account_id account;
 	uint64_t due_ns;
-	uint64_t rested_ns; /* new commits do not bring the turn before this time */
-	unsigned failures;  /* since the last success */
+	uint64_t not_before_ns; /* new commits do not bring the turn before this time */
+	unsigned failures;      /* since the last success */
 	struct backlog backlog;
-	bool is_taken;   /* a thread is working on it */
-	bool is_renewed; /* scheduled again since the turn began */
+	bool is_taken;       /* a thread is working on it */
+	bool is_rescheduled; /* scheduled again since the turn began */
 };
 
 void schedule_projections(struct commit *commit, struct account_id account)
 {
 	AUTO_LOCK(&commit->pending_lock);
-	struct owed *owed = hash_map_find(&commit->owed, ID_SLICE(account));
-	if (!owed) {
-		owed = HEAP_NEW(struct owed);
-		owed->account = account;
-		owed->due_ns = UINT64_MAX;
-		hash_map_put(&commit->owed, ID_SLICE(account), owed);
+	struct applier_entry *scheduled =
+		hash_map_find(&commit->applier_entries, ID_SLICE(account));
+	if (!scheduled) {
+		scheduled = HEAP_NEW(struct applier_entry);
+		scheduled->account = account;
+		scheduled->due_ns = UINT64_MAX;
+		hash_map_put(&commit->applier_entries, ID_SLICE(account), scheduled);
 	}
 	uint64_t due_ns = clock_monotonic_ns() + commit_settings.projection_delay_ms * NS_PER_MS;
-	owed->due_ns = MIN_OF(owed->due_ns, due_ns);
-	owed->due_ns = MAX_OF(owed->due_ns, owed->rested_ns);
-	owed->is_renewed = true;
-	if (!owed->is_taken)
-		due_queue_set(&commit->due, &owed->entry, owed->due_ns);
+	scheduled->due_ns = MIN_OF(scheduled->due_ns, due_ns);
+	scheduled->due_ns = MAX_OF(scheduled->due_ns, scheduled->not_before_ns);
+	scheduled->is_rescheduled = true;
+	if (!scheduled->is_taken)
+		due_queue_set(&commit->due, &scheduled->entry, scheduled->due_ns);
 }
 
 void pending_projections_free(struct commit *commit)
 {
-	hash_map_free_values(&commit->owed, free);
+	hash_map_free_values(&commit->applier_entries, free);
 	due_queue_done(&commit->due);
 	hash_map_done(&commit->sweep.unfinished);
 	hash_map_done(&commit->sweep.awaited);
@@ -363,7 +364,7 @@ static size_t list_due(struct op *op, struct commit *commit, struct account_id *
 	size_t count = due_queue_list(&commit->due, clock_monotonic_ns(), &op->arena, &due);
 	*ret_accounts = ARENA_ARRAY(&op->arena, struct account_id, count + 1);
 	for (size_t i = 0; i < count; i++)
-		(*ret_accounts)[i] = ((const struct owed *)due[i])->account;
+		(*ret_accounts)[i] = ((const struct applier_entry *)due[i])->account;
 	return count;
 }
 
@@ -372,55 +373,57 @@ static size_t list_due(struct op *op, struct commit *commit, struct account_id *
 static bool has_failed(struct commit *commit, struct account_id account)
 {
 	AUTO_LOCK(&commit->pending_lock);
-	const struct owed *owed = hash_map_find(&commit->owed, ID_SLICE(account));
-	return owed && owed->failures;
+	const struct applier_entry *scheduled =
+		hash_map_find(&commit->applier_entries, ID_SLICE(account));
+	return scheduled && scheduled->failures;
 }
 
 /* Claims the account for a turn. Returns false if another thread has it or no work is left. */
 static bool claim_account(struct commit *commit, struct account_id account)
 {
 	AUTO_LOCK(&commit->pending_lock);
-	struct owed *owed = hash_map_find(&commit->owed, ID_SLICE(account));
-	if (!owed || owed->is_taken)
+	struct applier_entry *scheduled =
+		hash_map_find(&commit->applier_entries, ID_SLICE(account));
+	if (!scheduled || scheduled->is_taken)
 		return false;
-	due_queue_remove(&commit->due, &owed->entry);
-	owed->is_taken = true;
-	owed->is_renewed = false;
-	owed->due_ns = UINT64_MAX;
+	due_queue_remove(&commit->due, &scheduled->entry);
+	scheduled->is_taken = true;
+	scheduled->is_rescheduled = false;
+	scheduled->due_ns = UINT64_MAX;
 	return true;
 }
 
 /* With pending_lock held. The finding stays until no account keeps failing. */
-static void count_failure(
-	struct op *op, struct commit *commit, struct owed *owed, const struct error *err)
+static void count_failure(struct op *op, struct commit *commit, struct applier_entry *scheduled,
+	const struct error *err)
 {
-	bool was_failing = owed->failures >= FAILURES_REPORTED;
-	owed->failures = err ? owed->failures + 1 : 0;
-	if (owed->failures >= FAILURES_REPORTED) {
+	bool was_failing = scheduled->failures >= FAILURES_REPORTED;
+	scheduled->failures = err ? scheduled->failures + 1 : 0;
+	if (scheduled->failures >= FAILURES_REPORTED) {
 		commit->failing += !was_failing;
 		/* A network partition is reported by a health finding of its own. */
 		if (!sites_are_cut(commit->engine->sites))
 			health_record(&apply_health, op,
 				op_wrap(op, err, "account %s",
-					uuid_text(&op->arena, owed->account.uuid)));
+					uuid_text(&op->arena, scheduled->account.uuid)));
 	} else if (was_failing && !--commit->failing) {
 		health_clear(&apply_health);
 	}
 }
 
-struct counting {
+struct backlog_count {
 	const struct commit *commit;
 	struct backlog backlog;
 };
 
 static struct error *count_page(struct op *op, void *context, const struct log_walk *page)
 {
-	struct counting *counting = context;
-	struct backlog *backlog = &counting->backlog;
+	struct backlog_count *backlog_count = context;
+	struct backlog *backlog = &backlog_count->backlog;
 	for (const struct log_row *row = page->rows; row < page->rows + page->count; row++) {
 		if (!backlog->oldest && row->row.entry.len)
 			backlog->oldest = row->modseq;
-		backlog->arrivals += counting->commit->rules.count_arrivals(op, row);
+		backlog->arrivals += backlog_count->commit->rules.count_arrivals(op, row);
 		backlog->counted = row->modseq;
 	}
 	return NULL;
@@ -429,7 +432,9 @@ static struct error *count_page(struct op *op, void *context, const struct log_w
 static struct backlog backlog_of(struct commit *commit, struct account_id account)
 {
 	AUTO_LOCK(&commit->pending_lock);
-	return ((const struct owed *)hash_map_find(&commit->owed, ID_SLICE(account)))->backlog;
+	return ((const struct applier_entry *)hash_map_find(
+			&commit->applier_entries, ID_SLICE(account)))
+		->backlog;
 }
 
 /* Reads only the rows that are new since the last turn. Pages that another node has sent are
@@ -440,8 +445,8 @@ static struct backlog backlog_after(
 	const struct unapplied *log = &turn->log;
 	if (!commit->engine->has_remote_datacenters || (!turn->err && !log->has_more))
 		return (struct backlog){0};
-	struct counting counting = {commit, backlog_of(commit, account)};
-	struct backlog *backlog = &counting.backlog;
+	struct backlog_count backlog_count = {commit, backlog_of(commit, account)};
+	struct backlog *backlog = &backlog_count.backlog;
 	uint64_t sent = turn->err ? log->applied : log->rows[log->count - 1].modseq;
 	if (!log->state.modseq) /* the head could not be read */
 		return *backlog;
@@ -452,7 +457,8 @@ static struct backlog backlog_after(
 			MIN_OF(backlog->arrivals, commit->rules.count_arrivals(op, &log->rows[i]));
 	if (backlog->oldest)
 		backlog->oldest = MAX_OF(backlog->oldest, sent);
-	const struct log_taker counter = {COUNTED_ROWS, count_page, &counting, .needs_home = true};
+	const struct log_taker counter = {
+		COUNTED_ROWS, count_page, &backlog_count, .needs_home = true};
 	struct error *err =
 		backlog->counted < log->state.modseq
 			? commit_log_each(op, commit, account, backlog->counted, &counter)
@@ -471,11 +477,14 @@ struct replication_backlog commit_backlog(struct commit *commit)
 	void *value;
 	AUTO_LOCK(&commit->pending_lock);
 	if (sites_are_settled(commit->engine->sites))
-		commit->left_out_since_us = commit->left_out_messages = 0;
-	uint64_t oldest_us = commit->left_out_since_us ? commit->left_out_since_us : UINT64_MAX;
-	backlog.messages = commit->left_out_messages + sites_unsent_messages(commit->engine->sites);
-	while (commit->unreplicated && hash_map_next(&commit->owed, &cursor, NULL, &value)) {
-		const struct backlog *one = &((const struct owed *)value)->backlog;
+		commit->unsent_to_site_since_us = commit->unsent_to_site_messages = 0;
+	uint64_t oldest_us =
+		commit->unsent_to_site_since_us ? commit->unsent_to_site_since_us : UINT64_MAX;
+	backlog.messages =
+		commit->unsent_to_site_messages + sites_unsent_messages(commit->engine->sites);
+	while (commit->unreplicated &&
+		hash_map_next(&commit->applier_entries, &cursor, NULL, &value)) {
+		const struct backlog *one = &((const struct applier_entry *)value)->backlog;
 		oldest_us = one->oldest ? MIN_OF(oldest_us, one->oldest) : oldest_us;
 		backlog.messages += one->arrivals;
 	}
@@ -491,26 +500,28 @@ static void release_account(struct op *op, struct commit *commit, struct account
 	const struct backlog backlog =
 		is_clean ? (struct backlog){0} : backlog_after(op, commit, account, turn);
 	AUTO_LOCK(&commit->pending_lock);
-	struct owed *owed = hash_map_find(&commit->owed, ID_SLICE(account));
-	INVARIANT(owed->is_taken); /* consistency/README.md, invariant 6 */
-	owed->is_taken = false;
-	count_failure(op, commit, owed, has_failed ? turn->err : NULL);
-	commit->unreplicated -= owed->backlog.oldest != 0;
+	struct applier_entry *scheduled =
+		hash_map_find(&commit->applier_entries, ID_SLICE(account));
+	INVARIANT(scheduled->is_taken); /* consistency/README.md, invariant 6 */
+	scheduled->is_taken = false;
+	count_failure(op, commit, scheduled, has_failed ? turn->err : NULL);
+	commit->unreplicated -= scheduled->backlog.oldest != 0;
 	commit->unreplicated += backlog.oldest != 0;
-	owed->backlog = backlog;
+	scheduled->backlog = backlog;
 	if (has_failed)
-		owed->due_ns = clock_monotonic_ns() +
-			       random_jitter(backoff(RETRY_FIRST_NS, RETRY_MAX_NS, owed->failures));
-	else if (!owed->is_renewed)
-		owed->due_ns = turn->again_ns;
-	uint64_t rest_ns = MIN_OF(turn->editing * REST_EACH_NS, REST_MAX_NS);
+		scheduled->due_ns =
+			clock_monotonic_ns() +
+			random_jitter(backoff(RETRY_FIRST_NS, RETRY_MAX_NS, scheduled->failures));
+	else if (!scheduled->is_rescheduled)
+		scheduled->due_ns = turn->again_ns;
+	uint64_t rest_ns = MIN_OF(turn->editing * PAUSE_PER_EDIT_NS, PAUSE_MAX_NS);
 	bool rests = !has_failed && rest_ns && commit_settings.projection_delay_ms;
-	owed->rested_ns = rests ? clock_monotonic_ns() + rest_ns : 0;
-	owed->due_ns = MAX_OF(owed->due_ns, owed->rested_ns);
-	if (is_clean && !owed->is_renewed)
-		free(hash_map_remove(&commit->owed, ID_SLICE(account)));
+	scheduled->not_before_ns = rests ? clock_monotonic_ns() + rest_ns : 0;
+	scheduled->due_ns = MAX_OF(scheduled->due_ns, scheduled->not_before_ns);
+	if (is_clean && !scheduled->is_rescheduled)
+		free(hash_map_remove(&commit->applier_entries, ID_SLICE(account)));
 	else
-		due_queue_set(&commit->due, &owed->entry, owed->due_ns);
+		due_queue_set(&commit->due, &scheduled->entry, scheduled->due_ns);
 }
 
 static struct batch batch_in(struct arena *arena)
@@ -643,14 +654,14 @@ static void write_turns(struct op *op, struct commit *commit, struct turn *turns
 
 /* Applies the logs of the first few accounts in one batch, because on a remote store many small
  * writes cost far more than one large one. Returns how many of `accounts` it has dealt with. */
-static size_t apply_together(
+static size_t apply_batch(
 	struct op *op, struct commit *commit, const struct account_id *accounts, size_t count)
 {
-	struct turn *turns = ARENA_ARRAY(&op->arena, struct turn, TOGETHER_ACCOUNTS);
+	struct turn *turns = ARENA_ARRAY(&op->arena, struct turn, BATCH_ACCOUNTS);
 	struct batch all = batch_in(&op->arena);
 	size_t seen = 0, taken = 0;
 	bool is_alone = false;
-	while (seen < count && taken < TOGETHER_ACCOUNTS && all.projections.count < TOGETHER_ROWS &&
+	while (seen < count && taken < BATCH_ACCOUNTS && all.projections.count < BATCH_ROWS &&
 		!is_alone && !commit->is_stopping) {
 		is_alone = has_failed(commit, accounts[seen]);
 		if (is_alone && taken)
@@ -670,11 +681,11 @@ size_t commit_apply_pending(struct op *op, struct commit *commit, bool *ret_is_a
 	size_t count = list_due(op, commit, &accounts);
 	for (size_t done = 0; done < count && !commit->is_stopping;) {
 		struct arena_mark mark = arena_mark(&op->arena);
-		done += apply_together(op, commit, accounts + done, count - done);
+		done += apply_batch(op, commit, accounts + done, count - done);
 		arena_release(&op->arena, mark);
 	}
 	mutex_lock(&commit->pending_lock);
-	size_t left = commit->owed.count;
+	size_t left = commit->applier_entries.count;
 	mutex_unlock(&commit->pending_lock);
 	metric_set(&accounts_owed, (int64_t)left);
 	if (ret_is_any)
@@ -682,29 +693,30 @@ size_t commit_apply_pending(struct op *op, struct commit *commit, bool *ret_is_a
 	return left;
 }
 
-struct urgency {
+struct work_check {
 	const struct engine *engine;
 	bool is_at_home, has_work;
 };
 
 static struct error *check_for_work(struct op *op, const struct head *head, void *context)
 {
-	struct urgency *urgency = context;
-	urgency->is_at_home = commit_is_at_home(urgency->engine, head);
-	urgency->has_work = head->state.applied != head->state.modseq ||
-			    (urgency->engine->has_remote_datacenters && !head->state.checkpoint);
+	struct work_check *work_check = context;
+	work_check->is_at_home = commit_is_at_home(work_check->engine, head);
+	work_check->has_work =
+		head->state.applied != head->state.modseq ||
+		(work_check->engine->has_remote_datacenters && !head->state.checkpoint);
 	return NULL;
 }
 
 struct error *commit_apply_now(struct op *op, struct commit *commit, struct account_id id)
 {
-	struct urgency urgency = {.engine = commit->engine};
+	struct work_check work_check = {.engine = commit->engine};
 	struct turn turn;
-	TRY(commit_read(op, commit, id, check_for_work, &urgency));
+	TRY(commit_read(op, commit, id, check_for_work, &work_check));
 	struct commit_account *account = account_get(commit, id);
-	bool may_apply = urgency.is_at_home || account->is_pinned;
+	bool may_apply = work_check.is_at_home || account->is_pinned;
 	account_put(commit, account);
-	if (!urgency.has_work || !may_apply)
+	if (!work_check.has_work || !may_apply)
 		return NULL;
 	struct arena_mark mark = arena_mark(&op->arena);
 	do {

@@ -383,7 +383,7 @@ MUST_CHECK struct error *commit_sweep(struct op *op, struct commit *commit);
 void commit_stop_sweeping(struct commit *commit);
 
 /* Schedules an early update of mailbox_map, for a caller that is about to open many mailboxes. */
-void commit_hurry_map(struct commit *commit, struct account_id account);
+void commit_request_map_write(struct commit *commit, struct account_id account);
 
 /* Resolves the ledger entries in one of `parts` partitions by account, so that several threads can
  * share the ledger. Returns the first error. It stops after a few consecutive failures, since the

@@ -30,7 +30,7 @@ struct commit_account {
 	bool is_frozen;      /* a pin whose head is never reloaded */
 	uint32_t generation; /* of a pin */
 	struct mutex lock;
-	struct condition led_no_more; /* broadcast when is_led becomes false */
+	struct condition leader_released; /* broadcast when is_led becomes false */
 	struct head head; /* the leader changes it under `lock`; others read it under `lock` */
 	bool is_led;
 	struct commit_change *queue;
@@ -56,12 +56,12 @@ struct commit_account {
 	/* Only the leader uses these five. */
 	uint64_t replicated; /* every data centre has the log up to here */
 	uint64_t next_takeover_ns;
-	uint64_t cas_took_ns; /* latency of the last successful CAS */
-	uint64_t yielded_ns;  /* when other nodes last had a chance to commit */
-	uint64_t lost_ns;     /* when this node last lost a CAS */
+	uint64_t cas_latency_ns; /* latency of the last successful CAS */
+	uint64_t yielded_ns;     /* when other nodes last had a chance to commit */
+	uint64_t cas_lost_ns;    /* when this node last lost a CAS */
 
-	uint64_t looked_ns;  /* the head has every commit made before this time */
-	uint64_t polling_ns; /* start of the poll in progress, or 0 */
+	uint64_t current_as_of_ns; /* the head has every commit made before this time */
+	uint64_t polling_ns;       /* start of the poll in progress, or 0 */
 	struct condition polled;
 	uint32_t dirty_bucket; /* the last bucket in which this node wrote a dirty marker */
 
@@ -123,13 +123,13 @@ struct commit {
 	struct mutex pending_lock;
 	struct sweep_state sweep;
 	struct intent_queue intents;
-	struct hash_map owed; /* account_id -> pending projection work (apply.c) */
-	struct due_queue due; /* those of them that no thread is working on */
-	size_t failing;       /* those of them that keep failing */
-	size_t unreplicated;  /* those of them that have a backlog */
+	struct hash_map applier_entries; /* account_id -> pending projection work (apply.c) */
+	struct due_queue due;            /* those of them that no thread is working on */
+	size_t failing;                  /* those of them that keep failing */
+	size_t unreplicated;             /* those of them that have a backlog */
 	/* The time of the first commit, and the number of messages, that this node has applied
 	 * while a data centre was out. Both are reset once that data centre has rejoined. */
-	uint64_t left_out_since_us, left_out_messages;
+	uint64_t unsent_to_site_since_us, unsent_to_site_messages;
 	atomic_bool is_stopping;
 };
 

@@ -16,7 +16,7 @@ struct expiring {
 	uint64_t up_to;
 	struct slice segment;
 	uint64_t deleted;
-	bool has_reached_kept;
+	bool has_reached_unexpired;
 };
 
 static struct error *read_head(struct op *op, const struct head *head, void *context)
@@ -37,7 +37,7 @@ static struct error *delete_old_rows(struct op *op, void *context, struct engine
 	size_t count = 0;
 	while (count < page.count && slice_compare(page.rows[count].key, last) <= 0)
 		count++;
-	e->has_reached_kept |= count < page.count;
+	e->has_reached_unexpired |= count < page.count;
 	e->deleted += count;
 	return rows_delete(e->engine, op, &account_log_table, e->segment, page.rows, count);
 }
@@ -54,7 +54,7 @@ static struct error *delete_old_segments(struct op *op, struct expiring *e, stru
 			READ_NORMAL, &rows));
 		empty = rows.count ? 0 : empty + 1;
 	}
-	for (; first <= e->state.segment && !e->has_reached_kept; first++) {
+	for (; first <= e->state.segment && !e->has_reached_unexpired; first++) {
 		e->segment = key_log_segment(&op->arena, log, first);
 		TRY(rows_each_page(
 			e->engine, op, &account_log_table, e->segment, delete_old_rows, e));

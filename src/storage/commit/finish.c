@@ -34,7 +34,7 @@ struct unfinished {
 	unsigned turns; /* since the last commit that scheduled it */
 	/* A turn without an error does not reset this, because it may only have waited. */
 	unsigned failures;
-	bool is_renewed; /* scheduled again since the turn began */
+	bool is_rescheduled; /* scheduled again since the turn began */
 	bool is_reported;
 };
 
@@ -56,7 +56,7 @@ void schedule_intents(struct commit *commit, struct account_id account)
 	}
 
 	/* New commits do not shorten the back-off of an account that keeps failing. */
-	work->is_renewed = true;
+	work->is_rescheduled = true;
 	if (work->failures >= FAILURES_REPORTED)
 		return;
 	work->turns = 0;
@@ -119,7 +119,7 @@ static void begin_turn(
 	struct op *op, struct commit *commit, struct unfinished *work, uint64_t round_begun_ns)
 {
 	AUTO_LOCK(&commit->pending_lock);
-	work->is_renewed = false;
+	work->is_rescheduled = false;
 	if (clock_monotonic_ns() - round_begun_ns > OVERDUE_NS)
 		report(op, commit, work, NULL);
 }
@@ -144,7 +144,7 @@ static void end_turn(struct op *op, struct commit *commit, struct unfinished *wo
 		health_clear(&finish_health);
 	work->is_reported = false;
 	work->failures = 0;
-	if (work->is_renewed)
+	if (work->is_rescheduled)
 		return;
 	due_queue_remove(&queue->due, &work->entry);
 	free(hash_map_remove(&queue->accounts, ID_SLICE(work->account)));

@@ -38,9 +38,9 @@ METRIC_HISTOGRAM(commit_time, "commit_seconds", "Latency of a change, from arriv
 #define LEDGER_MAX 10000
 #define RETRY_FIRST_NS (2 * NS_PER_MS)
 #define RETRY_MAX_NS (200 * NS_PER_MS)
-#define RIVAL_LASTS_NS (30 * NS_PER_S)
-#define UNBROKEN_MAX_NS NS_PER_S
-#define REMOTE_HEAD_LASTS_NS NS_PER_S
+#define CONTENTION_WINDOW_NS (30 * NS_PER_S)
+#define YIELD_INTERVAL_NS NS_PER_S
+#define REMOTE_HEAD_MAX_AGE_NS NS_PER_S
 /* Limit on the trimmed log rows that the head keeps cached, as a multiple of the tail's limits. Not
  * used on atomic engines. See head_keep_recent(). */
 #define RECENT_TAILS 8
@@ -92,19 +92,19 @@ static void fail_group(struct commit_change *group, const struct error *err)
 
 /* Is the home remote, and the cached head old? A CAS on a stale head wastes a round trip between
  * data centres, so the leader reloads first. */
-static bool is_far_and_old(const struct group_commit *s)
+static bool has_old_remote_head(const struct group_commit *s)
 {
 	AUTO_LOCK(&s->account->lock);
 	return s->account->head.epoch.site != sites_local(s->commit->engine->sites) &&
 	       !s->head_is_fresh &&
-	       clock_monotonic_ns() - s->account->looked_ns > REMOTE_HEAD_LASTS_NS;
+	       clock_monotonic_ns() - s->account->current_as_of_ns > REMOTE_HEAD_MAX_AGE_NS;
 }
 
 static struct error *load_head(struct group_commit *s)
 {
 	const struct head *head = &s->account->head;
 	bool is_good =
-		head->is_loaded && !head->is_copy && !s->needs_reload && !is_far_and_old(s) &&
+		head->is_loaded && !head->is_copy && !s->needs_reload && !has_old_remote_head(s) &&
 		(head->exists || s->head_is_fresh || !sites_are_several(s->commit->engine->sites));
 	if (is_good)
 		TRY(account_check_epoch(s->op, s->commit, s->account, &is_good));
@@ -391,9 +391,9 @@ static void install(struct group_commit *s, uint64_t sent_ns)
 {
 	mutex_lock(&s->account->lock);
 	INVARIANT(s->account->is_led); /* README.md, invariant 3 */
-	s->account->looked_ns = MAX_OF(s->account->looked_ns, sent_ns);
+	s->account->current_as_of_ns = MAX_OF(s->account->current_as_of_ns, sent_ns);
 	s->account->confirmed = s->plan.state.modseq;
-	s->account->cas_took_ns = clock_monotonic_ns() - sent_ns;
+	s->account->cas_latency_ns = clock_monotonic_ns() - sent_ns;
 	if (!engine_is_atomic(s->commit->engine))
 		head_keep_recent(&s->account->head, &s->plan.state,
 			RECENT_TAILS * commit_settings.tail_entries,
@@ -632,7 +632,7 @@ static struct error *attempt_group(struct group_commit *s)
 		return NULL;
 	}
 	if (err->kind == ERR_CONFLICT) {
-		s->account->lost_ns = clock_monotonic_ns();
+		s->account->cas_lost_ns = clock_monotonic_ns();
 		return settle_conflict(s);
 	}
 	if (err->kind == ERR_UNCERTAIN) {
@@ -652,10 +652,10 @@ static void yield_to_other_nodes(struct group_commit *s)
 {
 	struct commit_account *account = s->account;
 	uint64_t now = clock_monotonic_ns();
-	uint64_t turn_ns =
-		account->last_commit_ns + MIN_OF(3 * account->cas_took_ns, (uint64_t)RETRY_MAX_NS);
-	bool has_rival = account->lost_ns && now - account->lost_ns < RIVAL_LASTS_NS;
-	if (now < turn_ns && !has_rival && now - account->yielded_ns < UNBROKEN_MAX_NS)
+	uint64_t turn_ns = account->last_commit_ns +
+			   MIN_OF(3 * account->cas_latency_ns, (uint64_t)RETRY_MAX_NS);
+	bool has_rival = account->cas_lost_ns && now - account->cas_lost_ns < CONTENTION_WINDOW_NS;
+	if (now < turn_ns && !has_rival && now - account->yielded_ns < YIELD_INTERVAL_NS)
 		return;
 	account->yielded_ns = MAX_OF(now, turn_ns);
 	if (now >= turn_ns || !s->commit->engine->is_shared)

@@ -30,7 +30,7 @@ const struct generation *homes_find(const struct account_homes *homes, uint32_t 
 /* Finds the data centre that is needed to read the generation. Normally that is its home. If a
  * planned move has not created the last epoch yet, and the move's source is lost, it is that
  * source. */
-MUST_CHECK struct error *generation_find_keeper(struct op *op, struct engine *engine,
+MUST_CHECK struct error *generation_find_required_site(struct op *op, struct engine *engine,
 	struct account_id account, const struct generation *generation, unsigned *ret_site);
 
 /* Is there mail to merge from this generation, or are there rows of it to delete? */

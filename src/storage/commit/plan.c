@@ -49,7 +49,7 @@ bool commit_is_at_home(const struct engine *engine, const struct head *head)
 	return !head->is_copy && head->epoch.site == sites_local(engine->sites);
 }
 
-static bool account_is_as_wanted(struct commit_plan *plan, struct commit_change *change)
+static bool account_admits_change(struct commit_plan *plan, struct commit_change *change)
 {
 	bool exists = plan->head->exists || plan->log_count;
 	if (exists && change->makes_account)
@@ -174,7 +174,7 @@ bool plan_one(struct commit_plan *plan, struct commit_change *change)
 {
 	begin_change(plan, change);
 	const struct commit_plan before = *plan;
-	if (!account_is_as_wanted(plan, change))
+	if (!account_admits_change(plan, change))
 		return false;
 	change->err = change->plan(change->op, plan, change->context);
 	if (!change->err)

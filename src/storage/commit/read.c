@@ -11,16 +11,16 @@ METRIC_COUNTER(copy_reads, "account_copy_reads_total",
 
 #define ATTEMPTS 24
 /* A long operation polls again once its last poll is this old. */
-#define POLL_LASTS_NS NS_PER_S
+#define POLL_MAX_AGE_NS NS_PER_S
 /* The age limit for op->accepts_cached_head. It bounds how long something deleted on another node
  * stays visible. */
-#define CACHED_LASTS_NS (60 * NS_PER_S)
+#define CACHED_MAX_AGE_NS (60 * NS_PER_S)
 /* Readers wait only this long for another's poll. Otherwise, with an unresponsive store, they would
  * time out one after another. */
 #define AWAIT_POLL_NS (250 * NS_PER_MS)
 /* How long a cached head copy is used before it is read again. A copy rarely changes while the
  * account's home is unreachable. */
-#define COPY_LASTS_NS (2 * NS_PER_S)
+#define COPY_MAX_AGE_NS (2 * NS_PER_S)
 
 /* Reads the static row of the cached head's epoch. Sets *ret_has_all if the cached head has every
  * commit that the row shows. */
@@ -62,7 +62,7 @@ static struct error *poll_head(
 	*ret_is_fresh &= found || !sites_are_several(commit->engine->sites);
 	AUTO_LOCK(&account->lock);
 	if (*ret_is_fresh)
-		account->looked_ns = MAX_OF(account->looked_ns, now_ns);
+		account->current_as_of_ns = MAX_OF(account->current_as_of_ns, now_ns);
 	return NULL;
 }
 
@@ -82,8 +82,8 @@ static struct error *poll_relaxed(
  * then serves all the operation's reads. The caller holds account->lock. */
 static bool was_polled(const struct op *op, const struct commit_account *account)
 {
-	return account->looked_ns > op->begun_ns &&
-	       clock_monotonic_ns() - account->looked_ns < POLL_LASTS_NS;
+	return account->current_as_of_ns > op->begun_ns &&
+	       clock_monotonic_ns() - account->current_as_of_ns < POLL_MAX_AGE_NS;
 }
 
 /* Lets concurrent readers share one poll of the account. A poll counts for an operation only if it
@@ -168,7 +168,7 @@ static bool is_recent_copy(const struct commit *commit, const struct commit_acco
 	return head->epoch.site != sites_local(sites) && head->orders == sites_digest(sites) &&
 	       !sites_get(sites, head->epoch.site).answers &&
 	       !sites_is_lost(sites, head->epoch.site) &&
-	       clock_monotonic_ns() - account->looked_ns < COPY_LASTS_NS;
+	       clock_monotonic_ns() - account->current_as_of_ns < COPY_MAX_AGE_NS;
 }
 
 /* May the cached head be used without a poll? A cached "no such account" never may, because another
@@ -177,13 +177,14 @@ static bool may_use_cached(
 	const struct op *op, const struct commit_account *account, bool accepts_cached)
 {
 	if (op->accepts_cached_head)
-		accepts_cached |= clock_monotonic_ns() - account->looked_ns < CACHED_LASTS_NS;
+		accepts_cached |=
+			clock_monotonic_ns() - account->current_as_of_ns < CACHED_MAX_AGE_NS;
 	return accepts_cached && account->head.exists;
 }
 
 /* Loads the head if necessary. On a shared engine it also polls the store for other nodes' commits,
  * and reloads if there are any. */
-static struct error *freshen(
+static struct error *refresh_head(
 	struct op *op, struct commit *commit, struct commit_account *account, bool accepts_cached)
 {
 	mutex_lock(&account->lock);
@@ -215,7 +216,7 @@ static struct error *read_head(struct op *op, struct commit *commit, struct comm
 	struct error *(*read)(struct op *op, const struct head *head, void *context), void *context)
 {
 	for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
-		TRY(freshen(op, commit, account, accepts_cached));
+		TRY(refresh_head(op, commit, account, accepts_cached));
 		AUTO_LOCK(&account->lock);
 		if (!account->head.is_loaded)
 			continue; /* discarded meanwhile, as after an uncertain commit */

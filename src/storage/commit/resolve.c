@@ -59,7 +59,7 @@ static struct error *find_verdict(struct op *op, struct commit *commit,
  * coordinator is still distributing it. Other nodes read from a quorum and could miss it. A second
  * serial read, begun after the first, brings a quorum up to date. Only then may the commit be
  * acknowledged. */
-static struct error *make_sure_of_quorum(
+static struct error *ensure_quorum_has_commit(
 	struct op *op, struct commit *commit, struct account_id account, struct epoch epoch)
 {
 	bool found;
@@ -75,7 +75,7 @@ struct error *resolve_read(struct op *op, struct commit *commit, struct commit_a
 {
 	TRY(find_verdict(op, commit, account, expected, operation, ret_verdict));
 	return *ret_verdict == VERDICT_APPLIED && commit->engine->is_shared
-		       ? make_sure_of_quorum(op, commit, account->owner, account->head.epoch)
+		       ? ensure_quorum_has_commit(op, commit, account->owner, account->head.epoch)
 		       : NULL;
 }
 
@@ -185,7 +185,7 @@ struct round {
 	struct error *first;
 };
 
-static bool goes_on(const struct round *round)
+static bool may_continue(const struct round *round)
 {
 	return round->failures < FAILURES_MAX && !round->commit->is_stopping;
 }
@@ -221,7 +221,7 @@ static struct error *read_history(struct op *op, struct commit *commit,
 	struct epoch epoch;
 	TRY(commit_read_cached(op, commit, oldest->account, copy_epoch, &epoch));
 	if (commit->engine->is_shared)
-		TRY(make_sure_of_quorum(op, commit, oldest->account, epoch));
+		TRY(ensure_quorum_has_commit(op, commit, oldest->account, epoch));
 	for (size_t i = 0; i < walk.count; i++)
 		hash_map_put(&history->operations, uuid_as_slice(&walk.rows[i].row.operation_id),
 			&walk.rows[i]);
@@ -249,7 +249,7 @@ static void resolve_account(
 	struct error *err = count > 1 ? read_history(op, round->commit, entries, &history) : NULL;
 	if (err && err->kind != ERR_NOT_FOUND)
 		count_outcome(round, err);
-	for (size_t i = count; i-- > 0 && goes_on(round);) {
+	for (size_t i = count; i-- > 0 && may_continue(round);) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		count_outcome(round,
 			op_release(op, mark, resolve_by(op, round->commit, &history, &entries[i])));
@@ -266,7 +266,7 @@ static int by_account_and_age(const void *one, const void *other)
 	return a->expected_modseq < b->expected_modseq ? -1 : 1;
 }
 
-static bool is_of_part(const struct ledger_entry *entry, unsigned part, unsigned parts)
+static bool belongs_to_part(const struct ledger_entry *entry, unsigned part, unsigned parts)
 {
 	/* Split by account, because two threads in one account would wait for each other. */
 	return entry->account.uuid.bytes[15] % parts == part;
@@ -291,11 +291,11 @@ struct error *commit_resolve_pending(
 	starts[accounts] = count;
 	/* Start at a random account, so that unresolvable entries cannot always block the rest. */
 	size_t first_at = random_below(accounts);
-	for (size_t i = 0; i < accounts && goes_on(&round); i++) {
+	for (size_t i = 0; i < accounts && may_continue(&round); i++) {
 		const size_t *start = &starts[(first_at + i) % accounts];
 		const struct error *before = round.first;
 		struct arena_mark mark = arena_mark(&op->arena);
-		if (is_of_part(&entries[*start], part, parts))
+		if (belongs_to_part(&entries[*start], part, parts))
 			resolve_account(op, &round, &entries[*start], start[1] - start[0]);
 		if (round.first == before)
 			arena_release(&op->arena, mark);

@@ -42,7 +42,7 @@ HEALTH_SIGNAL(sweep_health, HEALTH_PROJECTIONS, 3,
 #define RETIRE_EVERY_US (600 * US_PER_S)
 /* The open buckets are checked for this long after the set of nodes has changed, because a dead
  * node's last commits may take effect late. */
-#define ALERT_NS (120 * NS_PER_S)
+#define RECOVERY_WINDOW_NS (120 * NS_PER_S)
 #define BUCKETS_PER_HOUR 12
 /* This many unreadable accounts in a row end the sweep. */
 #define UNREADABLE_RUN_MAX 8
@@ -61,9 +61,9 @@ struct sweep {
 	struct unreadable_accounts unread; /* consecutive ones */
 	struct hash_map checked,
 		visited;         /* the accounts of recent buckets that have had their turn */
-	struct hash_map decided; /* shard and account of old markers -> enum marker_fate + 1 */
+	struct hash_map decided; /* shard and account of old markers -> enum marker_action + 1 */
 	bool is_partial;
-	bool is_alert;                       /* so the open buckets are checked too */
+	bool node_may_have_died;             /* so the open buckets are checked too */
 	char trouble[HEALTH_DETAIL_MAX + 4]; /* of the last account that could not be read */
 };
 
@@ -150,7 +150,7 @@ static struct error *inspect_cheaply(
 	struct sweep *s, struct account_id account, struct inspection *ret_found)
 {
 	struct engine *engine = s->commit->engine;
-	if (!engine->is_shared || sites_are_several(engine->sites) || s->is_alert ||
+	if (!engine->is_shared || sites_are_several(engine->sites) || s->node_may_have_died ||
 		hash_map_find(&s->commit->sweep.unfinished, ID_SLICE(account)))
 		return inspect(s, account, ret_found);
 
@@ -218,7 +218,7 @@ static struct error *check_account(
 		s->unread.count = 0;
 	}
 	const enum finding finding = ret_found->finding;
-	bool is_in_doubt = s->is_alert || hash_map_find(unfinished, ID_SLICE(account));
+	bool is_in_doubt = s->node_may_have_died || hash_map_find(unfinished, ID_SLICE(account));
 	if (finding == FOUND_UNFINISHED || (finding == FOUND_LAGGING && is_in_doubt))
 		schedule_all_work(s->commit, account);
 	if (finding != FOUND_CLEAN && finding != FOUND_LAGGING && finding != FOUND_ELSEWHERE)
@@ -274,18 +274,18 @@ static uint64_t routine_interval_us(const struct commit *commit)
 	return shortest_us;
 }
 
-static enum marker_fate visit_followers(struct sweep *s, struct sweep_visit visit)
+static enum marker_action visit_followers(struct sweep *s, struct sweep_visit visit)
 {
-	enum marker_fate highest = MARKER_GOES;
+	enum marker_action highest = MARKER_REMOVE;
 	struct arena_mark mark = arena_mark(&s->op->arena);
 	for (size_t i = 0; i < COMMIT_FOLLOWERS_MAX; i++) {
 		const struct commit_follower *follower = &s->commit->followers[i];
-		enum marker_fate fate = MARKER_GOES;
+		enum marker_action fate = MARKER_REMOVE;
 		if (follower->visit)
 			fate = follower->visit(s->op, follower->context, &visit);
 		else if (visit.reason == VISIT_LAST && follower->is_behind &&
 			 follower->is_behind(follower->context, visit.account))
-			fate = MARKER_MOVES;
+			fate = MARKER_MOVE;
 		highest = MAX_OF(highest, fate);
 	}
 	arena_release(&s->op->arena, mark);
@@ -348,8 +348,8 @@ static struct error *check_recent(struct sweep *s)
 	const uint32_t first_open =
 		first_open_bucket(s->now_us - MIN_OF(s->now_us, state->share.clock_lag_us));
 	const uint32_t all_end = bucket_at(s->now_us + CLOCK_AHEAD_US) + 1;
-	s->is_alert = !state->share.count || !state->next_bucket ||
-		      clock_monotonic_ns() - state->changed_ns < ALERT_NS;
+	s->node_may_have_died = !state->share.count || !state->next_bucket ||
+				clock_monotonic_ns() - state->changed_ns < RECOVERY_WINDOW_NS;
 	const bool visits_open =
 		!state->next_bucket || routine_interval_us(s->commit) < DIRTY_BUCKET_US;
 	const uint32_t visit_end = visits_open ? all_end : first_open;
@@ -359,7 +359,8 @@ static struct error *check_recent(struct sweep *s)
 			continue;
 		const uint32_t from = MIN_OF(state->next_bucket, first_open);
 		const uint32_t first = MAX_OF(retire_end(s, shard), from);
-		const uint32_t end = s->is_alert && shard < DIRTY_FOLLOWED ? all_end : visit_end;
+		const uint32_t end =
+			s->node_may_have_died && shard < DIRTY_FOLLOWED ? all_end : visit_end;
 		for (uint32_t number = end; number-- > first;) {
 			struct arena_mark mark = arena_mark(&s->op->arena);
 			TRY(op_release(s->op, mark,
@@ -416,23 +417,23 @@ static struct slice markers_key(
 
 /* Asks the followers whether they still need an old marker. A marker waits for them only once, so
  * that a stuck follower cannot keep the old bucket for ever. */
-static enum marker_fate ask_followers(
+static enum marker_action ask_followers(
 	struct sweep *s, struct bucket_id id, struct slice key, struct account_id account)
 {
 	struct hash_map *awaited = &s->commit->sweep.awaited;
 	const uintptr_t end = retire_end(s, id.shard);
 	const uintptr_t awaited_end = (uintptr_t)hash_map_remove(awaited, key);
 	if (awaited_end == end)
-		return is_follower_behind(s->commit, account, NULL) ? MARKER_MOVES : MARKER_GOES;
+		return is_follower_behind(s->commit, account, NULL) ? MARKER_MOVE : MARKER_REMOVE;
 
-	const enum marker_fate fate = visit_followers(
+	const enum marker_action fate = visit_followers(
 		s, (struct sweep_visit){account, VISIT_LAST, id.number * DIRTY_BUCKET_US});
-	if (fate != MARKER_WAITS)
+	if (fate != MARKER_WAIT)
 		return fate;
 	if (awaited_end)
-		return MARKER_MOVES;
+		return MARKER_MOVE;
 	hash_map_put(awaited, key, (void *)end);
-	return MARKER_WAITS;
+	return MARKER_WAIT;
 }
 
 /* Decides about all the old markers of an account. If only a follower or a damaged account needs
@@ -440,12 +441,12 @@ static enum marker_fate ask_followers(
  * stay, and those of a lagging account move to the bucket of its first unapplied change;
  * commit_applied_before relies on both. */
 static struct error *decide(struct sweep *s, struct bucket_id id, const struct engine_row *marker,
-	bool is_absent, struct mutations *moved, enum marker_fate *ret_fate)
+	bool is_absent, struct mutations *moved, enum marker_action *ret_fate)
 {
 	struct arena *arena = &s->op->arena;
 	struct account_id account;
 	struct inspection found = {s->commit->engine, FOUND_CLEAN};
-	*ret_fate = MARKER_GOES;
+	*ret_fate = MARKER_REMOVE;
 	TRY(check_running(s));
 	if (!account_of(marker, &account))
 		return NULL;
@@ -458,16 +459,16 @@ static struct error *decide(struct sweep *s, struct bucket_id id, const struct e
 		 * followers. */
 		visit_followers(
 			s, (struct sweep_visit){account, VISIT_LAST, id.number * DIRTY_BUCKET_US});
-		*ret_fate = MARKER_WAITS;
+		*ret_fate = MARKER_WAIT;
 		return NULL;
 	}
 
 	*ret_fate = ask_followers(s, id, markers_key(s, id, marker), account);
-	if (*ret_fate == MARKER_GOES &&
+	if (*ret_fate == MARKER_REMOVE &&
 		(found.finding != FOUND_CLEAN || s->commit->sweep.share.keeps_markers))
-		*ret_fate = MARKER_MOVES;
+		*ret_fate = MARKER_MOVE;
 	const uint64_t now_us = clock_realtime_us();
-	if (*ret_fate == MARKER_MOVES)
+	if (*ret_fate == MARKER_MOVE)
 		mutations_put(moved, &dirty_table,
 			key_shard(
 				arena, id.shard, bucket_at(is_lagging ? found.lags_from : now_us)),
@@ -495,7 +496,7 @@ static struct error *finish_markers(struct sweep *s, struct bucket_id id, struct
 	if (undecided_count && engine->is_shared && !sites_are_several(engine->sites))
 		find_absent(s, undecided, undecided_count, is_absent);
 	for (size_t i = 0; i < undecided_count; i++) {
-		enum marker_fate fate;
+		enum marker_action fate;
 		TRY(decide(s, id, &undecided[i], is_absent[i], &moved, &fate));
 		hash_map_put(&s->decided, markers_key(s, id, &undecided[i]),
 			(void *)((uintptr_t)fate + 1));
@@ -505,7 +506,7 @@ static struct error *finish_markers(struct sweep *s, struct bucket_id id, struct
 	mutations_init(&receipts, arena);
 	for (size_t i = 0; i < count; i++)
 		if ((uintptr_t)hash_map_find(&s->decided, markers_key(s, id, &markers[i])) !=
-			MARKER_WAITS + 1)
+			MARKER_WAIT + 1)
 			bucket_put_receipt(&receipts, &dirty_table, partition, markers[i].key,
 				markers[i].version);
 	return engine_write(engine, s->op, receipts.items, receipts.count, DURABLE);

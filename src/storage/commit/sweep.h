@@ -26,7 +26,7 @@ struct sweep_state {
 	uint64_t retired_us;        /* when old buckets were last retired */
 	struct hash_map unfinished; /* account_id -> non-NULL: checked in every sweep */
 	/* Maps a shard and an account to the value that retire_end() had when a follower returned
-	 * MARKER_WAITS for them. */
+	 * MARKER_WAIT for them. */
 	struct hash_map awaited;
 };
 
@@ -44,14 +44,14 @@ struct sweep_visit {
 
 /* What a follower requires of the markers at VISIT_LAST. If the followers differ, the
  * value that is last in this list applies. */
-enum marker_fate {
-	MARKER_GOES,
-	MARKER_WAITS, /* work was queued; ten minutes later, `is_behind` decides */
-	MARKER_MOVES, /* to the current bucket */
+enum marker_action {
+	MARKER_REMOVE,
+	MARKER_WAIT, /* work was queued; ten minutes later, `is_behind` decides */
+	MARKER_MOVE, /* to the current bucket */
 };
 
 /* Queues whatever the follower may have missed. It may read rows, but must use no other service. */
-typedef enum marker_fate (*sweep_visitor)(
+typedef enum marker_action (*sweep_visitor)(
 	struct op *op, void *context, const struct sweep_visit *visit);
 
 /* Makes the sweep call `visit` for the follower that commit_follow() has registered with this

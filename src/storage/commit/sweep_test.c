@@ -19,7 +19,7 @@ static struct commit *commit;
 static uint64_t start_us;
 static struct fake_follower {
 	uint64_t interval_ms;
-	enum marker_fate fate;
+	enum marker_action fate;
 	bool is_behind;
 	unsigned visits[VISIT_LAST + 1];
 } follower;
@@ -29,7 +29,7 @@ static bool is_behind(void *fake, struct account_id account)
 	return ((const struct fake_follower *)fake)->is_behind;
 }
 
-static enum marker_fate count_visit(struct op *op, void *context, const struct sweep_visit *visit)
+static enum marker_action count_visit(struct op *op, void *context, const struct sweep_visit *visit)
 {
 	struct fake_follower *fake = context;
 	fake->visits[visit->reason]++;
@@ -244,7 +244,7 @@ static void assert_marker_moves_at(uint64_t minute)
 
 static void begin_to_wait(void)
 {
-	follower.fate = MARKER_WAITS;
+	follower.fate = MARKER_WAIT;
 	sweep_at(DUE);
 	assert_true(is_marked_since(0));
 	assert_false(is_marked_since(DUE));
@@ -309,7 +309,7 @@ static void nothing_is_retired_before_the_other_nodes_are_known(void **state)
 
 static void a_marker_that_cannot_be_moved_stays(void **state)
 {
-	follower.fate = MARKER_MOVES;
+	follower.fate = MARKER_MOVE;
 	go_to(DUE);
 	fault_on_call(world.engine, FAULT_WRITES, 1, FAULT_REFUSED);
 	assert_non_null(commit_sweep(&world.op, commit));

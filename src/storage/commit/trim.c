@@ -118,7 +118,7 @@ static bool wants_map(
 	return is_behind && (is_first || is_quiet || account->unmapped >= UNMAPPED_MAX);
 }
 
-void commit_hurry_map(struct commit *commit, struct account_id account)
+void commit_request_map_write(struct commit *commit, struct account_id account)
 {
 	if (engine_is_atomic(commit->engine))
 		return; /* an atomic engine writes the map with each trim */

@@ -35,14 +35,14 @@ static void change_level(struct fallback *state, bool is_down, uint64_t now_ns)
 static struct fallback_warning warn(struct fallback *state, uint64_t now_ns)
 {
 	if (state->has_warned && now_ns - state->warned_ns < WARNING_INTERVAL_NS) {
-		state->swallowed++;
+		state->suppressed++;
 		return (struct fallback_warning){0};
 	}
-	struct fallback_warning warning = {.is_due = true, .swallowed = state->swallowed};
+	struct fallback_warning warning = {.is_due = true, .suppressed = state->suppressed};
 	state->has_warned = true;
 	state->warned_ns = now_ns;
-	state->swallowed = 0;
-	state->is_told = true;
+	state->suppressed = 0;
+	state->was_logged = true;
 	return warning;
 }
 
@@ -66,7 +66,7 @@ enum level fallback_failed(struct fallback *state, struct fallback_attempt attem
 		*ret_changed = true;
 		state->failures++;
 		change_level(state, true, now_ns);
-		state->is_told = false;
+		state->was_logged = false;
 		*ret_warning = warn(state, now_ns);
 	}
 	return state->fallback;
@@ -98,7 +98,7 @@ void fallback_end_probe(struct fallback *state, bool has_worked, uint64_t now_ns
 	if (has_worked) {
 		*ret_changed = true;
 		*ret_warning = (struct fallback_warning){
-			.is_due = state->is_told, .swallowed = state->swallowed};
+			.is_due = state->was_logged, .suppressed = state->suppressed};
 		change_level(state, false, now_ns);
 		return;
 	}

@@ -30,8 +30,8 @@ struct fallback {
 	/* Warnings are limited to one a minute. */
 	bool has_warned;
 	uint64_t warned_ns;
-	uint64_t swallowed;
-	bool is_told; /* a warning was logged for the current fallback period */
+	uint64_t suppressed;
+	bool was_logged; /* a warning was logged for the current fallback period */
 };
 
 /* One attempt of a query. The caller gets it from fallback_begin() and passes it to
@@ -43,7 +43,7 @@ struct fallback_attempt {
 
 struct fallback_warning {
 	bool is_due;
-	uint64_t swallowed; /* warnings suppressed since the last one */
+	uint64_t suppressed; /* warnings suppressed since the last one */
 };
 
 void fallback_init(

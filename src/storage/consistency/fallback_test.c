@@ -214,7 +214,7 @@ static void there_is_one_warning_a_minute_and_it_counts_the_others(void **unused
 	assert_true(fallback_begin_probe(&state, START + 61 * NS_PER_S));
 	told = end_probe(&state, false, START + 61 * NS_PER_S);
 	assert_true(told.warning.is_due);
-	assert_int_equal(told.warning.swallowed, 10);
+	assert_int_equal(told.warning.suppressed, 10);
 	assert_true(fallback_begin_probe(&state, START + 62 * NS_PER_S));
 	assert_true(end_probe(&state, true, START + 62 * NS_PER_S).warning.is_due);
 }

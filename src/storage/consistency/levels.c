@@ -99,11 +99,11 @@ static void log_level_change(struct op *op, enum fallback_kind kind, const struc
 		log_warn(op, "consistency-fallback", FIELD_TEXT("kind", kind_names[kind]),
 			FIELD_TEXT("primary", level_name(state->primary)),
 			FIELD_TEXT("fallback", level_name(state->fallback)),
-			FIELD_U64("not_told", warning->swallowed), FIELD_ERROR(op, err));
+			FIELD_U64("not_told", warning->suppressed), FIELD_ERROR(op, err));
 	else
 		log_info(op, "consistency-primary-again", FIELD_TEXT("kind", kind_names[kind]),
 			FIELD_TEXT("primary", level_name(state->primary)),
-			FIELD_U64("not_told", warning->swallowed));
+			FIELD_U64("not_told", warning->suppressed));
 }
 
 static struct fallback_attempt begin(struct levels_engine *levels, enum fallback_kind kind)
@@ -244,7 +244,7 @@ static struct error *send_at(
 }
 
 /* Returns the deadline for the first of two attempts. */
-static uint64_t share_of_first(const struct levels_engine *levels, const struct op *op)
+static uint64_t first_attempt_deadline(const struct levels_engine *levels, const struct op *op)
 {
 	uint64_t share_ns = levels->config.attempt_timeout_ms * NS_PER_MS;
 	return clock_monotonic_ns() + MIN_OF(share_ns, op_time_left_ns(op) / 2);
@@ -256,7 +256,7 @@ static struct error *send_first(struct op *op, const struct request *request,
 	if (!may_try_again(request->levels, request->kind, attempt))
 		return send_at(op, request, attempt.level, ret_failure);
 	uint64_t deadline_ns = op->deadline_ns;
-	op->deadline_ns = share_of_first(request->levels, op);
+	op->deadline_ns = first_attempt_deadline(request->levels, op);
 	struct error *err = send_at(op, request, attempt.level, ret_failure);
 	op->deadline_ns = deadline_ns;
 	return err;
@@ -296,7 +296,7 @@ static enum level commit_level(enum level write)
 	return write == LEVEL_EACH_QUORUM ? LEVEL_LOCAL_QUORUM : write;
 }
 
-static bool sees_pair(enum level read, const struct levels_pair *writes, bool is_cas)
+static bool sees_both_write_levels(enum level read, const struct levels_pair *writes, bool is_cas)
 {
 	enum level primary = is_cas ? commit_level(writes->primary) : writes->primary;
 	enum level fallback = is_cas ? commit_level(writes->fallback) : writes->fallback;
@@ -306,22 +306,23 @@ static bool sees_pair(enum level read, const struct levels_pair *writes, bool is
 
 /* Does a read at this level see every acknowledged write to the table, at both the primary and the
  * fallback level? */
-static bool sees_all(const struct levels_config *config, enum level read, const struct table *table)
+static bool sees_all_writes(
+	const struct levels_config *config, enum level read, const struct table *table)
 {
 	if (table->kind == TABLE_CAS)
-		return sees_pair(read, &config->kinds[FALLBACK_WRITE], true);
-	return sees_pair(read, &config->kinds[FALLBACK_WRITE], false) &&
-	       sees_pair(read, &config->kinds[FALLBACK_DELETE], false);
+		return sees_both_write_levels(read, &config->kinds[FALLBACK_WRITE], true);
+	return sees_both_write_levels(read, &config->kinds[FALLBACK_WRITE], false) &&
+	       sees_both_write_levels(read, &config->kinds[FALLBACK_DELETE], false);
 }
 
 /* Returns the first candidate level that sees every acknowledged write. If the write levels are so
  * low that none does, returns the configured read level. */
-static enum level seeing_level(const struct levels_config *config, const struct table *table)
+static enum level strong_read_level(const struct levels_config *config, const struct table *table)
 {
 	const enum level candidates[] = {
 		config->kinds[FALLBACK_READ].primary, LEVEL_LOCAL_QUORUM, LEVEL_QUORUM};
 	for (size_t i = 0; i < ARRAY_SIZE(candidates); i++)
-		if (sees_all(config, candidates[i], table))
+		if (sees_all_writes(config, candidates[i], table))
 			return candidates[i];
 	return candidates[0];
 }
@@ -356,12 +357,12 @@ static struct error *send_read(struct op *op, const struct request *request, enu
 	/* A request for one data centre must not depend on the others. */
 	if (op->via && level == READ_NORMAL && request->levels->engine.has_remote_datacenters &&
 		(request->table == &site_order_table ||
-			sees_all(config, LEVEL_LOCAL_QUORUM, request->table)))
+			sees_all_writes(config, LEVEL_LOCAL_QUORUM, request->table)))
 		return send_at(op, request, LEVEL_LOCAL_QUORUM, &failure);
-	enum level seeing = seeing_level(config, request->table);
+	enum level seeing = strong_read_level(config, request->table);
 	bool any_does = seeing == reads->primary &&
 			(reads->fallback == LEVEL_NONE ||
-				sees_all(config, reads->fallback, request->table));
+				sees_all_writes(config, reads->fallback, request->table));
 	if (level == READ_NORMAL && !any_does)
 		return send_at(op, request, seeing, &failure);
 	return send_request(op, request);
@@ -522,7 +523,7 @@ static bool levels_agree(struct levels_engine *levels)
 }
 
 /* Writes the puts and then the deletes, each at their own level. */
-static struct error *write_apart(struct op *op, struct levels_engine *levels,
+static struct error *write_puts_then_deletes(struct op *op, struct levels_engine *levels,
 	const struct mutation *mutations, size_t count, size_t delete_count)
 {
 	struct mutation *sorted = ARENA_ARRAY(&op->arena, struct mutation, count);
@@ -562,7 +563,7 @@ static struct error *levels_write(struct engine *engine, struct op *op,
 		return write_as(op, levels, FALLBACK_WRITE, kept, count);
 	if (deletes == count || levels_agree(levels))
 		return write_as(op, levels, FALLBACK_DELETE, kept, count);
-	return write_apart(op, levels, kept, count, deletes);
+	return write_puts_then_deletes(op, levels, kept, count, deletes);
 }
 
 /* ---- CAS ---- */

@@ -252,11 +252,11 @@ struct error *projection_overlay(struct op *op, const struct row_changes *change
 }
 
 struct error *projection_write_repairs(struct op *op, struct engine *engine,
-	const struct mutations *mended, struct repair_report *inout_report)
+	const struct mutations *repairs, struct repair_report *inout_report)
 {
-	TRY(engine_write(engine, op, mended->items, mended->count, DURABLE));
-	inout_report->fixed += mended->count;
-	metric_add(&repaired, (int64_t)mended->count);
+	TRY(engine_write(engine, op, repairs->items, repairs->count, DURABLE));
+	inout_report->fixed += repairs->count;
+	metric_add(&repaired, (int64_t)repairs->count);
 	return NULL;
 }
 
@@ -321,7 +321,7 @@ static struct error *compare_rows(struct op *op, struct repairing *r)
 	return NULL;
 }
 
-static bool is_judged(const struct pending *row, const struct repair_bounds *bounds)
+static bool can_be_verified(const struct pending *row, const struct repair_bounds *bounds)
 {
 	const struct made_row made = {
 		row->table, row->partition, row->key, row->begun, row->version, row->exists};
@@ -398,7 +398,7 @@ static struct error *repair(
 			TRY(change_row(op, change, &row->exists, &row->value, &row->version));
 	}
 	for (struct pending *row = work->first; row; row = row->next) {
-		if (!is_judged(row, r->bounds))
+		if (!can_be_verified(row, r->bounds))
 			continue;
 		r->rows[r->count] = row;
 		r->reads[r->count++] = (struct engine_read){

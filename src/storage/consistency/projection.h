@@ -99,7 +99,7 @@ MUST_CHECK struct error *projection_repair(struct op *op, struct engine *engine,
 
 /* Writes repaired rows, and counts them in the report and the metric. */
 MUST_CHECK struct error *projection_write_repairs(struct op *op, struct engine *engine,
-	const struct mutations *mended, struct repair_report *inout_report);
+	const struct mutations *repairs, struct repair_report *inout_report);
 
 /* Returns how many rows this process has repaired. In a test that damages none, each one indicates
  * a bug. */

@@ -100,22 +100,22 @@ static struct error *read_start(struct op *op, const struct content_proof *proof
 struct search {
 	const struct content_proof *proof;
 	const struct blob_id *ids;
-	bool *is_served;
+	bool *is_readable;
 	_Atomic bool has_outage;
 };
 
 /* Probes one blob of the page. Errors are not returned, because resolve() reads each failed blob
  * again. After an outage the rest of the page is left to resolve() too, so that not every probe
  * waits for a timeout. */
-static struct error *try_one(struct op *op, void *context, size_t index)
+static struct error *probe_blob(struct op *op, void *context, size_t index)
 {
 	struct search *search = context;
 	const struct blob_id id = search->ids[index];
 	if (search->proof->skips_inline && blob_is_inline(id)) {
-		search->is_served[index] = true;
+		search->is_readable[index] = true;
 	} else if (!search->has_outage) {
 		const struct error *err = read_start(op, search->proof, id);
-		search->is_served[index] = !err;
+		search->is_readable[index] = !err;
 		if (err && error_is_outage(err))
 			search->has_outage = true;
 	}
@@ -153,11 +153,11 @@ struct error *content_prove(
 	struct op *op, const struct content_proof *proof, const struct blob_id *ids, size_t count)
 {
 	struct search search = {proof, ids, ARENA_ARRAY(&op->arena, bool, count + 1)};
-	TRY((proof->is_alone ? parallel_each_wide : parallel_each)(op, count, try_one, &search));
+	TRY((proof->is_alone ? parallel_each_wide : parallel_each)(op, count, probe_blob, &search));
 
 	struct arena_mark mark = arena_mark(&op->arena);
 	for (size_t i = 0; i < count; i++)
-		if (!search.is_served[i])
+		if (!search.is_readable[i])
 			TRY(op_release(op, mark, resolve(op, proof, ids[i])));
 	return NULL;
 }

@@ -55,7 +55,7 @@ static struct error *get(struct op *op, struct engine *engine, enum store_row_ki
 		key_of(op, kind, SLICE_NONE), restore_mark_table.rows[kind], ret_found, ret_row);
 }
 
-bool store_need_is_place(struct slice need)
+bool store_need_is_content_store(struct slice need)
 {
 	return slice_equal(need, SLICE(NEED_ROWS)) || slice_starts_with(need, SLICE(NEED_BUCKET));
 }

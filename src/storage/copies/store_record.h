@@ -20,7 +20,7 @@ struct store_needs {
 	size_t count;
 };
 
-bool store_need_is_place(struct slice need);
+bool store_need_is_content_store(struct slice need);
 bool store_needs_have(struct store_needs needs, struct slice need);
 
 /* Each data centre has its own needs. None: they have not been recorded yet. */

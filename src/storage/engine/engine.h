@@ -223,10 +223,10 @@ static inline bool engine_may_read_relaxed(const struct op *op, const struct err
 }
 
 /* engine_get and engine_scan at READ_NORMAL, then at READ_RELAXED if that may be tried. */
-MUST_CHECK struct error *engine_get_to_show(struct engine *engine, struct op *op,
+MUST_CHECK struct error *engine_get_for_display(struct engine *engine, struct op *op,
 	const struct table *table, struct slice partition, struct slice key, bool *ret_found,
 	struct engine_row *ret_row);
-MUST_CHECK struct error *engine_scan_to_show(struct engine *engine, struct op *op,
+MUST_CHECK struct error *engine_scan_for_display(struct engine *engine, struct op *op,
 	const struct table *table, struct slice partition, struct slice from, struct slice to,
 	size_t limit, struct engine_rows *ret_rows);
 

@@ -2,7 +2,7 @@
 
 static const struct {
 	const char *name;
-	bool executed_perhaps;
+	bool may_have_executed;
 	bool means_fallback;
 } codes[FAILURE_CODE_COUNT] = {
 	[FAILURE_NONE] = {"none", false, false},
@@ -27,7 +27,7 @@ const char *failure_code_name(enum failure_code code)
 	return codes[code].name;
 }
 
-static bool executed_perhaps(enum failure_request request, const struct failure *failure)
+static bool may_have_executed(enum failure_request request, const struct failure *failure)
 {
 	if (failure->tried_before)
 		return true;
@@ -37,12 +37,12 @@ static bool executed_perhaps(enum failure_request request, const struct failure 
 	 * sent to the replicas. */
 	if (failure->code == FAILURE_OVERLOADED && request == FAILURE_OF_CAS)
 		return true;
-	return codes[failure->code].executed_perhaps;
+	return codes[failure->code].may_have_executed;
 }
 
 enum error_kind failure_outcome(enum failure_request request, const struct failure *failure)
 {
-	bool perhaps = executed_perhaps(request, failure);
+	bool perhaps = may_have_executed(request, failure);
 	if (request == FAILURE_OF_READ) {
 		if (failure->code == FAILURE_REJECTED)
 			return ERR_INTERNAL;

@@ -47,7 +47,7 @@ static void set_retrying(struct backlog *backlog, struct waiting *waiting, bool 
 	waiting->is_retrying = is_retrying;
 }
 
-static void end_hint(struct backlog *backlog, struct held_notification **hint)
+static void release_notification(struct backlog *backlog, struct held_notification **hint)
 {
 	backlog->held -= *hint != NULL;
 	held_notification_end(*hint);
@@ -64,7 +64,7 @@ static void abandon(struct held_notification *hint)
 static void free_waiting(struct backlog *backlog, struct waiting *waiting)
 {
 	abandon(waiting->hint);
-	abandon(waiting->hint_of_turn);
+	abandon(waiting->turn_notification);
 	set_retrying(backlog, waiting, false);
 	count(backlog->options->waiting, -1);
 	free(waiting);
@@ -154,7 +154,7 @@ static void hold(struct backlog *backlog, struct waiting *waiting, struct held_n
 	if (!hint || (!waiting->hint && backlog->held >= backlog->options->held_max))
 		return;
 	hint->references++;
-	end_hint(backlog, &waiting->hint);
+	release_notification(backlog, &waiting->hint);
 	waiting->hint = hint;
 	backlog->held++;
 }
@@ -217,8 +217,8 @@ static void begin_turn(struct backlog *backlog, struct waiting *waiting)
 	waiting->commits = (struct commit_range){UINT64_MAX, 0};
 	/* An unfinished turn's notification stays held, unless a newer one replaces it. */
 	if (waiting->hint) {
-		end_hint(backlog, &waiting->hint_of_turn);
-		waiting->hint_of_turn = waiting->hint;
+		release_notification(backlog, &waiting->turn_notification);
+		waiting->turn_notification = waiting->hint;
 		waiting->hint = NULL;
 	}
 	/* Another thread takes over the wait for the next account. */
@@ -269,7 +269,7 @@ static uint64_t pause_after(
 	return random_jitter(backoff(RETRY_FIRST_NS, max_ns, waiting->failures));
 }
 
-void backlog_give_back(struct backlog *backlog, struct account_id account, const struct turn *turn)
+void backlog_end_turn(struct backlog *backlog, struct account_id account, const struct turn *turn)
 {
 	AUTO_LOCK(&backlog->lock);
 	struct waiting *waiting = find(backlog, account);
@@ -277,7 +277,7 @@ void backlog_give_back(struct backlog *backlog, struct account_id account, const
 	/* The notification is released after TURN_RETRIES too. That failure is stored durably, and
 	 * another node would also wait for its next attempt. */
 	if (turn->end == TURN_DONE || turn->end == TURN_RETRIES)
-		end_hint(backlog, &waiting->hint_of_turn);
+		release_notification(backlog, &waiting->turn_notification);
 	if (turn->end == TURN_DONE) {
 		if (backlog->options->lag)
 			metric_observe_ns(backlog->options->lag, now_ns - waiting->since_ns);

@@ -1,7 +1,7 @@
 #pragma once
 
 /* Schedules the accounts whose logs one follower has yet to process. A "turn" is one attempt of a
- * thread to process an account, from backlog_take() to backlog_give_back(). Thread-safe. */
+ * thread to process an account, from backlog_take() to backlog_end_turn(). Thread-safe. */
 
 #include "base/due_queue.h"
 #include "base/hash_map.h"
@@ -59,7 +59,7 @@ struct waiting {
 	unsigned marks;      /* bits that the follower defines */
 	struct commit_range commits, commits_of_turn;
 	bool is_retrying;
-	struct held_notification *hint, *hint_of_turn;
+	struct held_notification *hint, *turn_notification;
 };
 
 struct backlog {
@@ -109,7 +109,7 @@ unsigned backlog_mark(
  * the caller must read the dirty markers and pass *ret_forgotten to backlog_remember.
  * `ret_forgotten` is NULL if the caller finds dropped accounts by itself. */
 bool backlog_take(struct backlog *backlog, struct account_id *ret_account, uint64_t *ret_forgotten);
-void backlog_give_back(struct backlog *backlog, struct account_id account, const struct turn *turn);
+void backlog_end_turn(struct backlog *backlog, struct account_id account, const struct turn *turn);
 
 /* The commits that the turn under way is for. */
 struct commit_range backlog_commits(struct backlog *backlog, struct account_id account);

@@ -49,7 +49,7 @@ static void take(struct world *w, struct account_id wanted)
 static void give_back(struct world *w, struct account_id account, enum turn_end end)
 {
 	const struct turn turn = {end, clock_realtime_us() + 1000000};
-	backlog_give_back(&w->backlog, account, &turn);
+	backlog_end_turn(&w->backlog, account, &turn);
 }
 
 static size_t waiting(struct world *w)
@@ -126,7 +126,7 @@ static void who_retries_waits_and_others_have_their_turn(void **state)
 	backlog_put(&w->backlog, w->account, 0, NULL);
 	take(w, w->account);
 	uint64_t now_ns = clock_monotonic_ns();
-	backlog_give_back(&w->backlog, w->account,
+	backlog_end_turn(&w->backlog, w->account,
 		&(struct turn){TURN_RETRIES, clock_realtime_us() + 60 * US_PER_S});
 	/* A new change does not bring the retry forward. */
 	backlog_put(&w->backlog, w->account, 0, NULL);

@@ -23,7 +23,7 @@ enum mail_outcome {
 	MAIL_OUTCOME_COUNT,
 };
 
-enum author_standing { AUTHOR_ORDINARY, AUTHOR_UNPROVEN, AUTHOR_ALLOWED };
+enum author_trust { AUTHOR_ORDINARY, AUTHOR_UNPROVEN, AUTHOR_ALLOWED };
 
 /* What happened to a message for one final recipient. Partition: the hour since 1970; row key: an
  * id that begins with the time. */
@@ -43,7 +43,7 @@ struct mail_event {
 	/* Of scanned mail. */
 	struct slice spam_score, spam_reasons;
 	struct slice author_address; /* empty unless From has exactly one */
-	uint8_t author_standing;     /* enum author_standing */
+	uint8_t author_standing;     /* enum author_trust */
 	struct mail_tenants tenants; /* who may see it; from feature level 6 */
 };
 

@@ -65,7 +65,7 @@ enum queue_doubt {
 
 /* The work that is pending for a recipient's state, besides the report to the sender: running the
  * result rules, and publishing the event. */
-enum queue_debt { OWES_RULES = 1, OWES_EVENT = 2 };
+enum queue_pending_work { PENDING_RULES = 1, PENDING_EVENT = 2 };
 
 /* Lists of these are stored in a group and in an event. */
 struct queue_recipient {
@@ -86,7 +86,7 @@ struct queue_recipient {
 	uint8_t peer_takes_dsn;
 	struct slice folder; /* as in struct delivery_recipient */
 	struct slice flags;  /* the same; from feature level 4 */
-	uint8_t debts;       /* enum queue_debt; from feature level 4 */
+	uint8_t debts;       /* enum queue_pending_work; from feature level 4 */
 	/* The tenants of `original` and `address`; nil outside this server. From feature level 6.
 	 */
 	struct uuid original_tenant, tenant;

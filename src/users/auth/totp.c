@@ -110,7 +110,7 @@ static struct error *read_row(struct op *op, struct accounts *accounts, struct a
 	void *const decoded[] = {&stored->key, &stored->use, &stored->recovery};
 	bool found = false;
 	if (features_allow(FEATURE_LEVEL_2))
-		TRY(engine_get_to_show(engine_of(accounts), op, &totp_table, ID_SLICE(account),
+		TRY(engine_get_for_display(engine_of(accounts), op, &totp_table, ID_SLICE(account),
 			key_kind_row(&op->arena, (uint8_t)kind), &found, &row));
 	if (!found)
 		return NULL;

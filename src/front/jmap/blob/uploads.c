@@ -67,7 +67,7 @@ static struct error *evict(
 
 	/* The content has been a candidate since its upload, so it is collected after a pause. */
 	struct error *err = blob_remove(mail_store_blobs(store), op, id);
-	return blob_s3_removal_is_put_off(err) ? NULL : err;
+	return blob_s3_removal_is_deferred(err) ? NULL : err;
 }
 
 /* No upload below this key can be unexpired. */

@@ -125,7 +125,7 @@ struct known {
 static bool is_here(const struct known *known, const struct imported_message *message)
 {
 	return uuid_equal(message->mailbox_id, known->mailbox.uuid) &&
-	       uidvalidity_still_names(known->history, message->uidvalidity, message->uid);
+	       uidvalidity_is_valid_for_uid(known->history, message->uidvalidity, message->uid);
 }
 
 static struct error *note_known(struct op *op, void *context, const struct record *record)

@@ -101,7 +101,7 @@ static struct error *write_kinds(struct op *op, struct engine *engine, struct ac
 }
 
 /* The engine reports a damaged block itself, and the copy in memory stands in for the table. */
-static struct error *unless_damage(struct error *err)
+static struct error *ignore_damage(struct error *err)
 {
 	return err && err->kind == ERR_CORRUPT ? NULL : err;
 }
@@ -113,7 +113,7 @@ struct error *known_damage_record(struct op *op, struct engine *engine, struct a
 	if (!checked && !found)
 		return NULL;
 	struct error *err = has_table ? write_kinds(op, engine, account, checked, found) : NULL;
-	TRY(unless_damage(err));
+	TRY(ignore_damage(err));
 
 	AUTO_LOCK(&lock);
 	const struct entry *known = find_entry(account);
@@ -165,7 +165,7 @@ struct error *known_damage_refresh(struct op *op, struct engine *engine)
 
 	AUTO_LOCK(&lock);
 	if (err || changes != changes_before)
-		return unless_damage(err);
+		return ignore_damage(err);
 	for (size_t i = 0; i < entry_count; i++)
 		if (entries[i].is_stored)
 			entries[i].kinds = 0;

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "storage/engine/reserve.h"
-#include "mail/store/documents/shelf.h"
+#include "mail/store/documents/document_annotations.h"
 
 static struct error *plan_delete_all(struct op *op, struct commit_plan *plan, void *context)
 {
@@ -31,7 +31,7 @@ struct error *mail_store_empty_account(
 {
 	USE_DISK_RESERVE(op);
 	struct commit_change change = {.plan = plan_delete_all};
-	struct shelved *documents;
+	struct document_ref *documents;
 	size_t count;
 	TRY(documents_list(op, store, account, &documents, &count));
 	TRY(commit_run(op, store->commit, account, &change));

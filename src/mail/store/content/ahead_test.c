@@ -19,7 +19,7 @@ static int set_up(void **state)
 {
 	struct mail_world *w = HEAP_NEW(struct mail_world);
 	mail_world_open(w, memory_engine_new(true), NULL, 0);
-	w->blobs->is_apart = true;
+	w->blobs->is_outside_engine = true;
 	w->blobs->ahead_width = 8;
 	mail_world_make_account(w, SLICE("alice@example.org"));
 	*state = w;

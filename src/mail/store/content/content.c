@@ -67,7 +67,7 @@ struct error *read_content(struct op *op, struct mail_store *store, struct messa
 	if (!is_absence(err) || !store->engine->has_remote_datacenters)
 		return err;
 	/* It may have been acknowledged at the fallback level, and not have been sent here yet. */
-	bool may_come = blob_is_apart(store->blobs, blob) && err->kind == ERR_NOT_FOUND &&
+	bool may_come = blob_is_outside_engine(store->blobs, blob) && err->kind == ERR_NOT_FOUND &&
 			clock_realtime_us() < blob_put_us(blob) + OBJECT_LAG_US;
 	for (unsigned i = 0; i < sites_count(sites); i++) {
 		const struct site site = sites_get(sites, i);

@@ -106,7 +106,7 @@ static struct error *read_up_to(
 /* Reads the next piece. Pieces are aligned with the boundaries of blocks, frames and chunks. */
 static struct error *read_piece(struct op *op, struct download *d, struct slice *ret_piece)
 {
-	const bool is_remote = d->store->engine->is_shared || d->store->blobs->is_apart;
+	const bool is_remote = d->store->engine->is_shared || d->store->blobs->is_outside_engine;
 	const uint64_t piece = is_remote ? REMOTE_PIECE : PIECE;
 	return read_up_to(op, d,
 		download_left(d) <= 2 * piece ? d->end : (d->at / piece + 1) * piece, ret_piece);

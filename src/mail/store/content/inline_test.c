@@ -67,7 +67,7 @@ static const struct blob_ops down_ops = {.name = "down",
 static struct blob_store *down_new(void)
 {
 	struct blob_store *store = HEAP_NEW(struct blob_store);
-	*store = (struct blob_store){.ops = &down_ops, .is_apart = true};
+	*store = (struct blob_store){.ops = &down_ops, .is_outside_engine = true};
 	return store;
 }
 

@@ -153,7 +153,8 @@ static struct error *read_window(struct op *op, struct window *window)
 	for (size_t i = 0; i < window->whole_count; i++)
 		parts[i] = (struct blob_part){.id = window->whole[i]->blob, .length = UINT64_MAX};
 	/* A bucket needs a connection for each request, whereas a database has its own limit. */
-	const size_t wanted = blobs->is_apart ? MIN_OF(window->whole_count, blobs->ahead_width) : 0;
+	const size_t wanted =
+		blobs->is_outside_engine ? MIN_OF(window->whole_count, blobs->ahead_width) : 0;
 	const size_t taken = ahead_take_requests(wanted);
 	if (taken < wanted)
 		window->whole_count = taken;

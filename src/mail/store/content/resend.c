@@ -9,7 +9,7 @@
 #include "base/world.h"
 #include "storage/engine/sites.h"
 #include "mail/model/log_entry.h"
-#include "mail/store/documents/shelf.h"
+#include "mail/store/documents/document_annotations.h"
 #include "storage/schema/content.h"
 
 #define BATCH_ROWS 256
@@ -174,7 +174,7 @@ static struct error *add_entry(struct op *op, struct batch *batch, struct slice 
 	struct log_item item;
 	reader.wants_account_rows = true;
 	while (log_reader_next(&reader, &item)) {
-		struct shelved document;
+		struct document_ref document;
 		if (batch->count + FIRST_ROWS_MAX > BATCH_LIMIT(BATCH_ROWS))
 			TRY(flush(op, batch));
 		if (is_arrival(&item))

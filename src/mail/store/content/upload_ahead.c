@@ -28,9 +28,9 @@ struct batch {
 	uint64_t bytes;
 };
 
-bool upload_ahead_pays(const struct mail_store *store)
+bool upload_ahead_is_worthwhile(const struct mail_store *store)
 {
-	return store->blobs->is_apart && store->blobs->ahead_width > 1;
+	return store->blobs->is_outside_engine && store->blobs->ahead_width > 1;
 }
 
 static bool is_young(const struct early_upload *upload)
@@ -123,7 +123,7 @@ static struct error *upload_batch(struct op *op, struct batch *batch)
 void upload_ahead(struct op *op, struct mail_store *store, struct account_id account,
 	const struct slice *contents, size_t count, bool is_restore)
 {
-	if (!upload_ahead_pays(store) || store->is_stopping || must_pause(store, account))
+	if (!upload_ahead_is_worthwhile(store) || store->is_stopping || must_pause(store, account))
 		return;
 
 	/* A body that may be deduplicated is stored apart from its header, or not at all. */
@@ -151,7 +151,7 @@ bool upload_ahead_take(struct mail_store *store, struct account_id account, stru
 	struct blob_id *ret_blob, uint64_t *ret_begun_ns)
 {
 	uint8_t sha256[SHA256_SIZE];
-	if (!upload_ahead_pays(store) || !has_upload(store, account, content.len, NULL))
+	if (!upload_ahead_is_worthwhile(store) || !has_upload(store, account, content.len, NULL))
 		return false;
 	sha256_of(content, sha256);
 

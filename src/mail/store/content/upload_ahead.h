@@ -8,7 +8,7 @@
 
 /* Returns true if the content store is remote and takes parallel requests, so that uploading ahead
  * saves time. */
-bool upload_ahead_pays(const struct mail_store *store);
+bool upload_ahead_is_worthwhile(const struct mail_store *store);
 
 /* Uploads as many of the first AHEAD_BATCH contents as it can. The appends upload the rest, and
  * report any failure. */

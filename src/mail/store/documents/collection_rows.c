@@ -1,4 +1,4 @@
-/* The rows of a collection are annotations on the row shelf:
+/* The rows of a collection are annotations under collection_namespace:
  *
  *   NAME         the version
  *   NAME 0 SLOT  'i', an item's id, whether it is hidden, and its value; or
@@ -11,7 +11,7 @@
 
 #include <stdlib.h>
 
-#include "mail/store/documents/shelf.h"
+#include "mail/store/documents/document_annotations.h"
 #include "mail/store/internal.h"
 
 enum { ITEM = 'i', ENTRY = 'j' };
@@ -55,8 +55,8 @@ static void find_rows(struct op *op, const struct head *head, const struct readi
 {
 	struct collection *all = r->collection;
 	const struct buf name = slot_prefix(&op->arena, r->document);
-	struct slice prefix =
-		slice_from(key_annotation(&op->arena, row_shelf, buf_as_slice(&name)), 1);
+	struct slice prefix = slice_from(
+		key_annotation(&op->arena, collection_namespace, buf_as_slice(&name)), 1);
 	struct hash_cursor cursor = {0};
 	void *value;
 	all->rows = ARENA_ARRAY(&op->arena, struct collection_row, head->annotations.count);
@@ -97,12 +97,13 @@ static struct error *read_rows(struct op *op, const struct head *head, void *con
 {
 	const struct reading *r = context;
 	struct collection *all = r->collection;
-	struct slice root = shelf_find(op, head, row_shelf, r->document);
+	struct slice root = document_annotation_find(op, head, collection_namespace, r->document);
 	if (r->needs_home && head->is_copy)
 		return op_fail(op, ERR_UNAVAILABLE, "the account's home does not answer");
-	*all = (struct collection){
-		.version = shelf_version(
-			root.len ? root : shelf_find(op, head, document_shelf, r->document)),
+	*all = (struct collection){.version = document_annotation_version(
+					   root.len ? root
+						    : document_annotation_find(op, head,
+							      document_namespace, r->document)),
 		.is_rows = root.len != 0};
 	if (!root.len)
 		return NULL;
@@ -194,13 +195,13 @@ static void plan_slots(struct op *op, struct commit_plan *plan, const struct wri
 			continue;
 		while (is_taken[next])
 			next++;
-		plan_annotate(
-			plan, row_shelf, slot_name(arena, w->guard->name, next++), rows[i].value);
+		plan_annotate(plan, collection_namespace, slot_name(arena, w->guard->name, next++),
+			rows[i].value);
 	}
 	for (size_t i = 0; i < old_count; i++)
 		if (!stays[i] && old[i].slot >= next)
-			plan_remove_annotation(
-				plan, row_shelf, slot_name(arena, w->guard->name, old[i].slot));
+			plan_remove_annotation(plan, collection_namespace,
+				slot_name(arena, w->guard->name, old[i].slot));
 }
 
 static struct error *plan_rows(struct op *op, struct commit_plan *plan, void *context)
@@ -209,9 +210,9 @@ static struct error *plan_rows(struct op *op, struct commit_plan *plan, void *co
 	const struct buf entry = log_entry_begin(&op->arena);
 	TRY(plan_check_document(op, plan, w->guard));
 	if (!w->before->is_rows && !ID_IS_NIL(w->before->version))
-		plan_remove_annotation(plan, document_shelf, w->guard->name);
+		plan_remove_annotation(plan, document_namespace, w->guard->name);
 	plan_slots(op, plan, w);
-	plan_annotate(plan, row_shelf, w->guard->name, uuid_as_slice(&w->version));
+	plan_annotate(plan, collection_namespace, w->guard->name, uuid_as_slice(&w->version));
 	plan_log(plan, buf_as_slice(&entry));
 	return NULL;
 }

@@ -4,7 +4,7 @@
 
 #include "base/hash_map.h"
 #include "mail/store/documents/collection.h"
-#include "mail/store/documents/shelf.h"
+#include "mail/store/documents/document_annotations.h"
 #include "storage/schema/feature_level.h"
 #include "testing/two_sites.h"
 
@@ -31,7 +31,8 @@ static void note_keys(struct mail_world *w, struct hash_map *keys)
 {
 	AUTO_OP(op, "keys");
 	struct engine_rows rows;
-	struct slice *partitions, shelf = key_annotation(&op.arena, row_shelf, SLICE("records"));
+	struct slice *partitions,
+		rows_prefix = key_annotation(&op.arena, collection_namespace, SLICE("records"));
 	size_t count;
 	assert_null(engine_partitions(
 		w->engine, &op, &account_table, SLICE_NONE, 9, &partitions, &count));
@@ -39,7 +40,7 @@ static void note_keys(struct mail_world *w, struct hash_map *keys)
 	assert_null(engine_scan(w->engine, &op, &account_table, *partitions, SLICE_NONE, SLICE_NONE,
 		SIZE_MAX, false, READ_NORMAL, &rows));
 	for (size_t i = 0; i < rows.count; i++)
-		if (slice_starts_with(rows.rows[i].key, shelf) &&
+		if (slice_starts_with(rows.rows[i].key, rows_prefix) &&
 			!hash_map_find(keys, rows.rows[i].key))
 			hash_map_put(keys, arena_dup(&w->op.arena, rows.rows[i].key), w);
 }

@@ -6,14 +6,14 @@
 #include "storage/engine/sites.h"
 #include "storage/blob/blob_cache.h"
 #include "mail/store/content/held_content.h"
-#include "mail/store/documents/shelf.h"
+#include "mail/store/documents/document_annotations.h"
 #include "mail/store/internal.h"
 #include "mail/store/account/mover.h"
 
-const struct mailbox_id document_shelf = {{{[15] = 1}}};
-const struct mailbox_id row_shelf = {{{[15] = 2}}};
+const struct mailbox_id document_namespace = {{{[15] = 1}}};
+const struct mailbox_id collection_namespace = {{{[15] = 2}}};
 
-struct blob_id shelf_version(struct slice value)
+struct blob_id document_annotation_version(struct slice value)
 {
 	struct blob_id version;
 	return uuid_from_slice(slice_range(value, 0, sizeof(version)), &version.uuid)
@@ -21,11 +21,11 @@ struct blob_id shelf_version(struct slice value)
 		       : (struct blob_id){0};
 }
 
-struct slice shelf_find(
-	struct op *op, const struct head *head, struct mailbox_id shelf, struct slice name)
+struct slice document_annotation_find(
+	struct op *op, const struct head *head, struct mailbox_id namespace_id, struct slice name)
 {
 	const struct head_annotation *found = hash_map_find(
-		&head->annotations, slice_from(key_annotation(&op->arena, shelf, name), 1));
+		&head->annotations, slice_from(key_annotation(&op->arena, namespace_id, name), 1));
 	return found ? found->row.value : SLICE_NONE;
 }
 
@@ -40,9 +40,11 @@ static struct error *find_version(struct op *op, const struct head *head, void *
 	struct finding *finding = context;
 	if (finding->needs_home && head->is_copy)
 		return op_fail(op, ERR_UNAVAILABLE, "the account's home does not answer");
-	struct slice value = shelf_find(op, head, document_shelf, finding->name);
-	finding->version =
-		shelf_version(value.len ? value : shelf_find(op, head, row_shelf, finding->name));
+	struct slice value = document_annotation_find(op, head, document_namespace, finding->name);
+	finding->version = document_annotation_version(
+		value.len
+			? value
+			: document_annotation_find(op, head, collection_namespace, finding->name));
 	return NULL;
 }
 
@@ -95,30 +97,30 @@ struct error *document_read(
 }
 
 struct error *document_in_log(
-	struct op *op, const struct log_item *item, struct shelved *ret_document)
+	struct op *op, const struct log_item *item, struct document_ref *ret_document)
 {
 	const struct log_account_row *change = &item->account_row;
 	struct account_annotation row = {0};
-	*ret_document = (struct shelved){0};
+	*ret_document = (struct document_ref){0};
 	if (item->kind != LOG_ACCOUNT_ROW)
 		return NULL;
-	struct slice prefix = key_annotation(&op->arena, document_shelf, SLICE(""));
+	struct slice prefix = key_annotation(&op->arena, document_namespace, SLICE(""));
 	if (!slice_starts_with(change->key, prefix))
 		return NULL;
 	if (change->action == LOG_ROW_PUT)
 		TRY(row_decode(op, &account_annotation_row, change->value, &row));
-	*ret_document =
-		(struct shelved){slice_from(change->key, prefix.len), shelf_version(row.value)};
+	*ret_document = (struct document_ref){
+		slice_from(change->key, prefix.len), document_annotation_version(row.value)};
 	return NULL;
 }
 
 struct listing {
 	bool needs_home;
-	struct shelved *items;
+	struct document_ref *items;
 	size_t count;
 };
 
-static struct error *list_shelf(struct op *op, const struct head *head, void *context)
+static struct error *list_documents(struct op *op, const struct head *head, void *context)
 {
 	struct listing *listing = context;
 	struct hash_cursor cursor = {0};
@@ -127,20 +129,20 @@ static struct error *list_shelf(struct op *op, const struct head *head, void *co
 		return op_fail(op, ERR_UNAVAILABLE, "the account's home does not answer");
 	while (hash_map_next(&head->annotations, &cursor, NULL, &value)) {
 		const struct head_annotation *one = value;
-		if (!slice_starts_with(one->key, ID_SLICE(document_shelf)))
+		if (!slice_starts_with(one->key, ID_SLICE(document_namespace)))
 			continue;
-		*ARENA_PUSH(&op->arena, listing->items, listing->count) = (struct shelved){
-			arena_dup(&op->arena, slice_from(one->key, sizeof(document_shelf))),
-			shelf_version(one->row.value)};
+		*ARENA_PUSH(&op->arena, listing->items, listing->count) = (struct document_ref){
+			arena_dup(&op->arena, slice_from(one->key, sizeof(document_namespace))),
+			document_annotation_version(one->row.value)};
 	}
 	return NULL;
 }
 
 struct error *documents_list(struct op *op, struct mail_store *store, struct account_id account,
-	struct shelved **ret_documents, size_t *ret_count)
+	struct document_ref **ret_documents, size_t *ret_count)
 {
 	struct listing listing = {0};
-	TRY(commit_read(op, store->commit, account, list_shelf, &listing));
+	TRY(commit_read(op, store->commit, account, list_documents, &listing));
 	*ret_documents = listing.items;
 	*ret_count = listing.count;
 	return NULL;
@@ -152,14 +154,14 @@ struct error *document_is_current(struct op *op, struct mail_store *store,
 	struct listing listing = {.needs_home = true};
 	*ret_is = false;
 	op_require_fresh_reads(op);
-	struct error *err = commit_read(op, store->commit, account, list_shelf, &listing);
+	struct error *err = commit_read(op, store->commit, account, list_documents, &listing);
 	for (size_t i = 0; i < listing.count; i++)
 		*ret_is |= ID_EQUAL(listing.items[i].version, version);
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
 struct error *documents_find_lost(struct op *op, struct mail_store *store,
-	struct account_id account, struct shelved **ret_documents, size_t *ret_count)
+	struct account_id account, struct document_ref **ret_documents, size_t *ret_count)
 {
 	size_t count;
 	TRY(documents_list(op, store, account, ret_documents, &count));
@@ -186,10 +188,10 @@ struct error *plan_check_document(
 	struct op *op, struct commit_plan *plan, struct document_guard *guard)
 {
 	struct slice value;
-	TRY(plan_annotation(plan, document_shelf, guard->name, &value));
+	TRY(plan_annotation(plan, document_namespace, guard->name, &value));
 	if (!value.len)
-		TRY(plan_annotation(plan, row_shelf, guard->name, &value));
-	guard->is_stale = !ID_EQUAL(shelf_version(value), guard->version);
+		TRY(plan_annotation(plan, collection_namespace, guard->name, &value));
+	guard->is_stale = !ID_EQUAL(document_annotation_version(value), guard->version);
 	return guard->is_stale ? op_fail(op, ERR_EXISTS, "\"" SLICE_FMT "\" has just been changed",
 					 SLICE_ARG(guard->name))
 			       : NULL;
@@ -207,9 +209,9 @@ static struct error *plan_replacement(struct op *op, struct commit_plan *plan, v
 	TRY(plan_check_writable(op, plan));
 	TRY(plan_check_document(op, plan, replacement->guard));
 	if (ID_IS_NIL(replacement->version))
-		plan_remove_annotation(plan, document_shelf, replacement->guard->name);
+		plan_remove_annotation(plan, document_namespace, replacement->guard->name);
 	else
-		plan_annotate(plan, document_shelf, replacement->guard->name,
+		plan_annotate(plan, document_namespace, replacement->guard->name,
 			ID_SLICE(replacement->version));
 	plan_log(plan, buf_as_slice(&entry));
 	return NULL;

@@ -120,7 +120,7 @@ static void show_grant(struct op *op, struct mail_store *store, struct account_i
 		log_debug(op, "grant-shown-later", FIELD_ERROR(op, err));
 }
 
-static struct error *plan_given(struct op *op, struct commit_plan *plan, void *context)
+static struct error *plan_mark_as_grantee(struct op *op, struct commit_plan *plan, void *context)
 {
 	struct account_static *state = plan_state(plan);
 	if (!state->is_given_nothing)
@@ -143,9 +143,10 @@ static struct error *read_is_given_nothing(struct op *op, const struct head *hea
 	return NULL;
 }
 
-struct error *expect_gift(struct op *op, struct mail_store *store, struct account_id grantee)
+struct error *acl_prepare_grantee(
+	struct op *op, struct mail_store *store, struct account_id grantee)
 {
-	struct commit_change commit = {.plan = plan_given};
+	struct commit_change commit = {.plan = plan_mark_as_grantee};
 	bool is_given_nothing;
 	if (ID_IS_NIL(grantee) || acl_is_group(grantee) || !heads_record_grants(store))
 		return NULL;
@@ -155,12 +156,12 @@ struct error *expect_gift(struct op *op, struct mail_store *store, struct accoun
 
 /* Clears the grantee's `is_given_nothing` before the grant, so that its listings start to look for
  * shared mailboxes. */
-static struct error *expect_gifts(
+static struct error *prepare_grantee_of_change(
 	struct op *op, struct mail_store *store, const struct acl_change *change)
 {
 	if (change->entry.is_negative || change->mode == ACL_REMOVE || !change->entry.rights)
 		return NULL;
-	return expect_gift(op, store, change->entry.account);
+	return acl_prepare_grantee(op, store, change->entry.account);
 }
 
 struct error *mailbox_change_acl(struct op *op, struct mail_store *store, struct account_id owner,
@@ -169,7 +170,7 @@ struct error *mailbox_change_acl(struct op *op, struct mail_store *store, struct
 	struct acl_planned planned = {.change = change};
 	struct commit_change commit = {
 		.plan = plan_acl, .context = &planned, .commits_if_noop = true};
-	TRY(expect_gifts(op, store, change));
+	TRY(prepare_grantee_of_change(op, store, change));
 	TRY(commit_run(op, store->commit, owner, &commit));
 	if (commit.modseq && planned.grant.is_granted && !engine_is_atomic(store->engine))
 		show_grant(op, store, owner, &planned, commit.modseq);
@@ -224,7 +225,7 @@ static struct error *add_sharers(
 	struct op *op, struct mail_store *store, struct account_id grantee, struct buf *owners)
 {
 	struct engine_rows rows;
-	TRY(engine_scan_to_show(store->engine, op, &shared_to_table,
+	TRY(engine_scan_for_display(store->engine, op, &shared_to_table,
 		key_id(&op->arena, grantee.uuid), SLICE_NONE, SLICE_NONE, SHARED_ROWS_MAX, &rows));
 	for (size_t i = 0; i < rows.count; i++)
 		buf_append(owners, slice_range(rows.rows[i].key, 1, 1 + sizeof(struct account_id)));

@@ -48,5 +48,5 @@ struct copy_across {
 MUST_CHECK struct error *mailbox_copy_across(struct op *op, struct mail_store *store,
 	const struct copy_across *copy, struct copy_result *ret_result);
 
-MUST_CHECK struct error *expect_gift(
+MUST_CHECK struct error *acl_prepare_grantee(
 	struct op *op, struct mail_store *store, struct account_id grantee);

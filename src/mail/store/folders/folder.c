@@ -32,7 +32,7 @@ static bool is_inbox(struct slice path)
 }
 
 /* Control characters, line and paragraph separators (RFC 6855 3). */
-static bool begins_wrongly(struct slice text)
+static bool starts_with_forbidden_character(struct slice text)
 {
 	unsigned char c = (unsigned char)AT(text, 0);
 	bool is_c1 = c == 0xc2 && text.len > 1 && (unsigned char)AT(text, 1) < 0xa0;
@@ -56,7 +56,7 @@ struct error *check_path(struct op *op, struct slice path)
 				MAILBOX_DEPTH_MAX);
 	}
 	for (size_t i = 0; i < path.len; i++) {
-		if (begins_wrongly(slice_from(path, i)))
+		if (starts_with_forbidden_character(slice_from(path, i)))
 			return op_fail(op, ERR_INVALID,
 				"a mailbox name must not contain control characters");
 	}

@@ -177,7 +177,7 @@ static struct error *plan_keeping(struct op *op, struct commit_plan *plan, void 
 	TRY(plan_live_mailbox(op, plan, keeping->id, &row));
 	bool is_same = row->uidvalidity == source.uidvalidity;
 	bool is_continued = is_same && folder_keeps_uids(row);
-	bool was_given_up = !is_same && uidvalidity_still_names(
+	bool was_given_up = !is_same && uidvalidity_is_valid_for_uid(
 						uidvalidity_history_of(row), source.uidvalidity, 0);
 	request->is_kept =
 		modseq_can_be_kept(source.highest_modseq) &&

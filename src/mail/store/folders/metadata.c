@@ -1,4 +1,4 @@
-#include "mail/store/documents/shelf.h"
+#include "mail/store/documents/document_annotations.h"
 #include "mail/store/account/mover.h"
 #include "mail/store/internal.h"
 
@@ -104,7 +104,7 @@ static void measure(struct op *op, struct commit_plan *plan, struct mailbox_id m
 	*ret_bytes = *ret_beside = 0;
 	plan_annotations(op, plan, &all, &count);
 	for (size_t i = 0; i < count; i++) {
-		if (ID_EQUAL(all[i].mailbox, row_shelf))
+		if (ID_EQUAL(all[i].mailbox, collection_namespace))
 			continue;
 		*ret_bytes += all[i].name.len + all[i].value_bytes + ENTRY_OVERHEAD;
 		*ret_beside += ID_EQUAL(all[i].mailbox, mailbox);

@@ -64,7 +64,7 @@ struct error *sharer_record(struct op *op, struct engine *engine, struct blob_id
 	return engine_write(engine, op, rows.items, rows.count, DURABLE);
 }
 
-struct error *sharers_doubt(
+struct error *sharers_protect_blob(
 	struct op *op, struct engine *engine, struct blob_id blob, struct account_id account)
 {
 	return sharer_record(op, engine, blob, (struct message_id){blob.uuid}, account);

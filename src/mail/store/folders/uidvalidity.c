@@ -64,7 +64,8 @@ uint32_t uidvalidity_at_arrival(struct uidvalidity_history history, uint32_t uid
 	return stand_in ? stand_in : history.current;
 }
 
-bool uidvalidity_still_names(struct uidvalidity_history history, uint32_t uidvalidity, uint32_t uid)
+bool uidvalidity_is_valid_for_uid(
+	struct uidvalidity_history history, uint32_t uidvalidity, uint32_t uid)
 {
 	struct reader reader = reader_of(history.former);
 	for (uint32_t uidnext, former; next_former(&reader, &uidnext, &former);)

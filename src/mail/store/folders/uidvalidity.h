@@ -29,7 +29,7 @@ MUST_CHECK struct error *uidvalidity_history_get(struct op *op, struct mail_stor
 uint32_t uidvalidity_at_arrival(struct uidvalidity_history history, uint32_t uid);
 
 /* Does this pair, recorded at some earlier time, name the message that has the UID now? */
-bool uidvalidity_still_names(
+bool uidvalidity_is_valid_for_uid(
 	struct uidvalidity_history history, uint32_t uidvalidity, uint32_t uid);
 
 /* For plan functions: renews one mailbox. */

@@ -114,7 +114,7 @@ static struct error *result_of_log(
 		       : op_fail(op, ERR_CORRUPT, "an idempotency key has no matching append");
 }
 
-static struct error *done_before(struct op *op, const struct append *append,
+static struct error *answer_duplicate(struct op *op, const struct append *append,
 	const struct commit_plan *plan, const struct log_row *row)
 {
 	metric_add(&duplicates, 1);
@@ -270,7 +270,7 @@ static struct error *plan_append(struct op *op, struct commit_plan *plan, void *
 	bool is_done;
 	TRY(find_earlier_append(op, append, plan, &is_done, &done));
 	if (is_done)
-		return done_before(op, append, plan, done);
+		return answer_duplicate(op, append, plan, done);
 	append->result->was_done_before = false;
 	if (append->request->guard)
 		TRY(plan_check_document(op, plan, append->request->guard));
@@ -472,17 +472,17 @@ struct put {
 	struct error *err;
 };
 
-static void put_meanwhile(struct op *op, void *context)
+static void put_overlapped(struct op *op, void *context)
 {
 	struct put *put = context;
 	put->err = put_content(op, put->append, put->part, put->sha256, NULL);
 }
 
-static struct error *put_beside_rows(struct op *op, struct append *append, struct part *part,
+static struct error *put_while_writing_rows(struct op *op, struct append *append, struct part *part,
 	struct slice sha256, const struct mutations *rows)
 {
 	struct put put = {.append = append, .part = part, .sha256 = sha256};
-	struct overlapped_work overlapped = {.run = put_meanwhile, .context = &put};
+	struct overlapped_work overlapped = {.run = put_overlapped, .context = &put};
 	op_set_overlapped(op, &overlapped);
 	struct error *err = write_rows(op, append, part, rows);
 	part->is_put |= !err || !error_nothing_written(err);
@@ -502,12 +502,12 @@ static struct error *store_content(
 	struct slice sha256 = digest_of(op, request->content);
 	struct error *err;
 	bool waits_elsewhere =
-		!is_stored(request) && blob_is_apart(store->blobs, part->message.blob_id);
+		!is_stored(request) && blob_is_outside_engine(store->blobs, part->message.blob_id);
 	TRY(stage_rows(op, append->store, part, sha256, staged));
 	if (request->shared)
 		TRY(stage_own_part(op, append, part, staged));
 	if (!engine_is_atomic(store->engine) && waits_elsewhere) {
-		err = put_beside_rows(op, append, part, sha256, staged);
+		err = put_while_writing_rows(op, append, part, sha256, staged);
 	} else {
 		err = put_content(op, append, part, sha256, staged);
 		if (!err && !engine_is_atomic(store->engine)) {
@@ -531,7 +531,7 @@ static struct error *store_early(struct op *op, void *context, size_t index)
 	mutations_init(&rows, &op->arena);
 	if (!engine_is_atomic(append->store->engine))
 		return store_content(op, append, part, &rows);
-	if (!blob_is_apart(append->store->blobs, part->message.blob_id))
+	if (!blob_is_outside_engine(append->store->blobs, part->message.blob_id))
 		return NULL;
 	struct error *err =
 		put_content(op, append, part, digest_of(op, part->request->content), NULL);
@@ -541,16 +541,16 @@ static struct error *store_early(struct op *op, void *context, size_t index)
 
 /* Is it worth storing the parts in parallel? Not if they share content, because the others depend
  * on the part that stores it. */
-static bool gains_from_threads(const struct append *append)
+static bool should_store_in_parallel(const struct append *append)
 {
 	size_t waiting = 0;
 	for (const struct part *part = append->parts; part < append->parts + append->part_count;
 		part++) {
 		if (part->request->shared && !part->body)
 			return false;
-		waiting +=
-			!engine_is_atomic(append->store->engine) ||
-			(!part->body && blob_is_apart(append->store->blobs, part->message.blob_id));
+		waiting += !engine_is_atomic(append->store->engine) ||
+			   (!part->body && blob_is_outside_engine(
+						   append->store->blobs, part->message.blob_id));
 	}
 	return waiting > 1;
 }
@@ -558,7 +558,7 @@ static bool gains_from_threads(const struct append *append)
 /* On an atomic engine, `staged` receives the rows to write with the commit. */
 static struct error *store_parts(struct op *op, struct append *append, struct mutations *staged)
 {
-	bool is_parallel = gains_from_threads(append);
+	bool is_parallel = should_store_in_parallel(append);
 	if (is_parallel)
 		TRY(parallel_each(op, append->part_count, store_early, append));
 	for (size_t i = 0; i < append->part_count; i++) {
@@ -576,7 +576,7 @@ struct storing {
 	struct error *err;
 };
 
-static void store_meanwhile(struct op *op, void *context)
+static void store_overlapped(struct op *op, void *context)
 {
 	struct storing *storing = context;
 	storing->err = store_parts(op, storing->append, storing->staged);
@@ -588,7 +588,7 @@ static struct error *read_key_and_store(
 	struct op *op, struct append *append, struct mutations *staged)
 {
 	struct storing storing = {.append = append, .staged = staged};
-	struct overlapped_work overlapped = {.run = store_meanwhile,
+	struct overlapped_work overlapped = {.run = store_overlapped,
 		.context = &storing,
 		.asks_soon = !engine_is_atomic(append->store->engine)};
 	op_set_overlapped(op, &overlapped);

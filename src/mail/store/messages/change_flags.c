@@ -107,7 +107,7 @@ static void walk_wanted(struct flagging *f, const struct snapshot *snapshot,
 }
 
 /* Messages that have the same flags and keywords after the change. */
-struct alike {
+struct flag_group {
 	uint16_t flags;
 	struct keyword_set keywords;
 	struct uid_set uids;
@@ -118,13 +118,13 @@ struct alike {
 static void log_results(struct op *op, const struct flagging *f, const struct snapshot *snapshot,
 	const struct keyword_set *wanted, const struct uid_set *toggled, struct buf *entry)
 {
-	struct alike *groups = ARENA_ARRAY(&op->arena, struct alike, f->count);
+	struct flag_group *groups = ARENA_ARRAY(&op->arena, struct flag_group, f->count);
 	size_t count = 0;
 	for (uint32_t uid = uid_set_from(&f->changed, 1); uid;
 		uid = uid_set_from(&f->changed, uid + 1)) {
 		struct snapshot_message message =
 			snapshot_at(snapshot, snapshot_lower_bound(snapshot, uid));
-		struct alike result = {.flags = message.flags,
+		struct flag_group result = {.flags = message.flags,
 			.keywords = *snapshot_keywords(snapshot, &message),
 			.uids.arena = &op->arena};
 		flag_change_apply(f->change, wanted, &result.flags, &result.keywords);

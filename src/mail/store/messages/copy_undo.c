@@ -122,8 +122,8 @@ struct error *pieces_close(struct op *op, struct mail_store *store, struct accou
 
 /* ---- Undoing ---- */
 
-static struct error *take_back(struct op *op, struct mail_store *store, struct account_id account,
-	const struct copy_pieces *pieces)
+static struct error *remove_copies(struct op *op, struct mail_store *store,
+	struct account_id account, const struct copy_pieces *pieces)
 {
 	USE_DISK_RESERVE(op);
 	uint64_t deadline_ns = op->deadline_ns;
@@ -144,7 +144,7 @@ struct error *pieces_fail(struct op *op, struct mail_store *store, struct accoun
 	 * which would complete the COPY. */
 	bool is_unknown = cause->kind == ERR_UNCERTAIN;
 	struct error *err =
-		has_copies && !is_unknown ? take_back(op, store, account, pieces) : NULL;
+		has_copies && !is_unknown ? remove_copies(op, store, account, pieces) : NULL;
 	if (!err && !is_unknown)
 		return cause;
 	return is_unknown ? cause
@@ -169,7 +169,7 @@ struct error *undo_copy(struct op *op, struct mail_store *store, struct account_
 	bool is_fresh = is_ours ? now_us - written_us < UNDO_WITHIN_NS / 1000
 				: clock_boottime_ns() - store->opened_ns < UNDO_WITHIN_NS;
 	if (is_fresh && !is_shared && read_originals(rest, &pieces.originals)) {
-		struct error *err = take_back(op, store, account, &pieces);
+		struct error *err = remove_copies(op, store, account, &pieces);
 		if (!err || err->kind != ERR_NOT_FOUND)
 			return err;
 	}

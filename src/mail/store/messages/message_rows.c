@@ -5,46 +5,47 @@
 /* ---- Unapplied changes ---- */
 
 struct error *pending_changes_find(struct op *op, struct mail_store *store,
-	struct account_id account, const struct account_static *state, struct owed *owed)
+	struct account_id account, const struct account_static *state,
+	struct pending_changes *pending)
 {
 	struct log_row *rows;
 	size_t count;
 	bool complete;
-	owed->account = account;
-	row_changes_init(&owed->changes, &op->arena);
+	pending->account = account;
+	row_changes_init(&pending->changes, &op->arena);
 	TRY(commit_log_since(op, store->commit, account, state->applied, &rows, &count, &complete));
 	if (!complete)
 		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
-	owed->modseq = count ? MAX_OF(state->modseq, rows[count - 1].modseq) : state->modseq;
+	pending->modseq = count ? MAX_OF(state->modseq, rows[count - 1].modseq) : state->modseq;
 	for (size_t i = 0; i < count; i++)
-		TRY(derive_projections(op, account, &rows[i], &owed->changes));
-	owed->next = ARENA_ARRAY(&op->arena, size_t, owed->changes.count + 1);
-	for (size_t i = 0; i < owed->changes.count; i++) {
-		const struct row_change *change = &owed->changes.items[i];
+		TRY(derive_projections(op, account, &rows[i], &pending->changes));
+	pending->next = ARENA_ARRAY(&op->arena, size_t, pending->changes.count + 1);
+	for (size_t i = 0; i < pending->changes.count; i++) {
+		const struct row_change *change = &pending->changes.items[i];
 		if (change->table != &message_table)
 			continue;
-		owed->next[i] = (size_t)hash_map_find(&owed->last, change->partition);
-		hash_map_put(&owed->last, change->partition, (void *)(i + 1));
+		pending->next[i] = (size_t)hash_map_find(&pending->last, change->partition);
+		hash_map_put(&pending->last, change->partition, (void *)(i + 1));
 	}
 	return NULL;
 }
 
 /* Returns the pending changes to one message's rows, oldest first. */
 static struct row_changes pending_changes_of(
-	struct op *op, const struct owed *owed, struct message_id id)
+	struct op *op, const struct pending_changes *pending, struct message_id id)
 {
 	struct row_changes changes;
 	size_t count = 0;
 	row_changes_init(&changes, &op->arena);
-	size_t last = (size_t)hash_map_find(&owed->last, ID_SLICE(id));
-	for (size_t at = last; at; at = owed->next[at - 1])
+	size_t last = (size_t)hash_map_find(&pending->last, ID_SLICE(id));
+	for (size_t at = last; at; at = pending->next[at - 1])
 		count++;
 	if (!count)
 		return changes;
 	changes.items = ARENA_ARRAY(&op->arena, struct row_change, count);
 	changes.count = changes.capacity = count;
-	for (size_t at = last; at; at = owed->next[at - 1])
-		changes.items[--count] = owed->changes.items[at - 1];
+	for (size_t at = last; at; at = pending->next[at - 1])
+		changes.items[--count] = pending->changes.items[at - 1];
 	return changes;
 }
 
@@ -72,7 +73,7 @@ static struct error *take_row(
 		return NULL;
 	case MESSAGE_DELETION:
 		rows->has_gone = true;
-		rows->gone_version = row->version;
+		rows->deletion_version = row->version;
 		return take_if_whole(row_decode(op, &message_deletion_row, row->value, &rows->gone),
 			&rows->has_gone);
 	default:
@@ -104,8 +105,8 @@ static struct error *drop_old_locations(struct op *op, const struct head *head, 
 	return NULL;
 }
 
-struct error *message_rows_read(struct op *op, struct mail_store *store, const struct owed *owed,
-	struct message_id id, struct message_rows *ret_rows)
+struct error *message_rows_read(struct op *op, struct mail_store *store,
+	const struct pending_changes *pending, struct message_id id, struct message_rows *ret_rows)
 {
 	struct arena *arena = &op->arena;
 	struct engine_rows rows;
@@ -114,7 +115,7 @@ struct error *message_rows_read(struct op *op, struct mail_store *store, const s
 	TRY(engine_scan(store->engine, op, &message_table, partition,
 		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_DELETION + 1),
 		SIZE_MAX, false, READ_NORMAL, &rows));
-	struct row_changes changes = pending_changes_of(op, owed, id);
+	struct row_changes changes = pending_changes_of(op, pending, id);
 	for (size_t i = 0; i < rows.count; i++) {
 		bool found = true;
 		TRY(projection_overlay(op, &changes, &message_table, partition, rows.rows[i].key,
@@ -135,19 +136,19 @@ struct error *message_rows_read(struct op *op, struct mail_store *store, const s
 	if (!ret_rows->places.len || !sites_digest(store->engine->sites))
 		return NULL;
 	return commit_read_cached(
-		op, store->commit, owed->account, drop_old_locations, &ret_rows->places);
+		op, store->commit, pending->account, drop_old_locations, &ret_rows->places);
 }
 
 struct error *message_rows_now(struct op *op, struct mail_store *store, struct account_id account,
 	struct message_id id, struct message_rows *ret_rows)
 {
 	struct account_static state;
-	struct owed owed = {0};
+	struct pending_changes pending = {0};
 	TRY(commit_read_state(op, store->commit, account, &state));
-	struct error *err = pending_changes_find(op, store, account, &state, &owed);
+	struct error *err = pending_changes_find(op, store, account, &state, &pending);
 	if (!err)
-		err = message_rows_read(op, store, &owed, id, ret_rows);
-	ret_rows->modseq = owed.modseq;
-	hash_map_done(&owed.last);
+		err = message_rows_read(op, store, &pending, id, ret_rows);
+	ret_rows->modseq = pending.modseq;
+	hash_map_done(&pending.last);
 	return err;
 }

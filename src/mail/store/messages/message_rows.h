@@ -7,7 +7,7 @@
 #include "mail/store/internal.h"
 
 /* The projection changes that the unapplied log implies, chained by message. */
-struct owed {
+struct pending_changes {
 	struct account_id account;
 	struct row_changes changes;
 	uint64_t modseq;      /* the applied rows plus these changes cover the log up to here */
@@ -23,16 +23,17 @@ struct message_rows {
 	struct engine_row *locations; /* their rows, including those of older generations */
 	size_t location_count;
 	bool has_gone;
-	uint64_t gone_version;
+	uint64_t deletion_version;
 	struct message_deletion gone;
 };
 
-/* The caller initialises and frees `owed->last`. It must read `state` before any message row, so
+/* The caller initialises and frees `pending->last`. It must read `state` before any message row, so
  * that every change is either in the rows or in the overlay. */
 MUST_CHECK struct error *pending_changes_find(struct op *op, struct mail_store *store,
-	struct account_id account, const struct account_static *state, struct owed *owed);
+	struct account_id account, const struct account_static *state,
+	struct pending_changes *pending);
 MUST_CHECK struct error *message_rows_read(struct op *op, struct mail_store *store,
-	const struct owed *owed, struct message_id id, struct message_rows *ret_rows);
+	const struct pending_changes *pending, struct message_id id, struct message_rows *ret_rows);
 
 /* Calls both functions above for one message. */
 MUST_CHECK struct error *message_rows_now(struct op *op, struct mail_store *store,

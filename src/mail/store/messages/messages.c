@@ -414,8 +414,8 @@ struct error *mailbox_messages(struct op *op, struct mail_store *store, struct a
 }
 
 /* The cache key of a location. The second half of a mailbox id is random, so collisions are rare;
- * recall() checks for them. After an accepted loss, a UID may name another message under the new
- * UIDVALIDITY. */
+ * cache_find() checks for them. After an accepted loss, a UID may name another message under the
+ * new UIDVALIDITY. */
 static struct uuid location_cache_key(const struct snapshot *folder, uint32_t uid)
 {
 	const uint64_t number = (uint64_t)snapshot_uidvalidity(folder) << 32 | uid;
@@ -425,7 +425,7 @@ static struct uuid location_cache_key(const struct snapshot *folder, uint32_t ui
 	return id;
 }
 
-static void remember(struct op *op, struct mail_store *store, const struct snapshot *folder,
+static void cache_put(struct op *op, struct mail_store *store, const struct snapshot *folder,
 	const struct message *message)
 {
 	/* A row without a thread id is not cached, because the upgrade task will still change
@@ -445,7 +445,7 @@ static void remember(struct op *op, struct mail_store *store, const struct snaps
 	arena_release(&op->arena, mark);
 }
 
-static bool recall(struct op *op, struct mail_store *store, const struct snapshot *folder,
+static bool cache_find(struct op *op, struct mail_store *store, const struct snapshot *folder,
 	uint32_t uid, struct message *ret_message)
 {
 	struct slice bytes;
@@ -460,12 +460,12 @@ static bool recall(struct op *op, struct mail_store *store, const struct snapsho
 		       op, uid, slice_from(bytes, sizeof(of) + sizeof(uid)), ret_message);
 }
 
-static bool recall_all(struct op *op, struct mail_store *store, const struct snapshot *folder,
+static bool cache_find_all(struct op *op, struct mail_store *store, const struct snapshot *folder,
 	const struct uid_set *uids, struct message *messages)
 {
 	for (size_t i = 0; i < uids->count; i++)
 		for (uint64_t uid = uids->ranges[i].first; uid <= uids->ranges[i].last; uid++)
-			if (!recall(op, store, folder, (uint32_t)uid, messages++))
+			if (!cache_find(op, store, folder, (uint32_t)uid, messages++))
 				return false;
 	return true;
 }
@@ -476,12 +476,12 @@ struct error *mailbox_known_messages(struct op *op, struct mail_store *store,
 {
 	*ret_count = uid_set_size(uids);
 	*ret_messages = ARENA_ARRAY(&op->arena, struct message, *ret_count + 1);
-	if (recall_all(op, store, folder, uids, *ret_messages))
+	if (cache_find_all(op, store, folder, uids, *ret_messages))
 		return NULL;
 	op->accepts_cached_head = false;
 	TRY(mailbox_messages(
 		op, store, account, snapshot_mailbox(folder), uids, ret_messages, ret_count));
 	for (size_t i = 0; i < *ret_count; i++)
-		remember(op, store, folder, &(*ret_messages)[i]);
+		cache_put(op, store, folder, &(*ret_messages)[i]);
 	return NULL;
 }

@@ -53,9 +53,9 @@ struct error *messages_named(struct op *op, struct mail_store *store, uint64_t n
 	return NULL;
 }
 
-static struct error *read_place(struct op *op, struct mail_store *store, struct account_id account,
-	struct message_id id, struct reader *places, struct placed_message *ret_place,
-	bool *ret_found)
+static struct error *read_location(struct op *op, struct mail_store *store,
+	struct account_id account, struct message_id id, struct reader *places,
+	struct located_message *ret_place, bool *ret_found)
 {
 	struct message *messages;
 	size_t count = 0;
@@ -72,10 +72,10 @@ static struct error *read_place(struct op *op, struct mail_store *store, struct 
 }
 
 struct error *message_locations(struct op *op, struct mail_store *store, struct account_id account,
-	struct message_id id, size_t most, struct placed_message **ret_places, size_t *ret_count)
+	struct message_id id, size_t most, struct located_message **ret_places, size_t *ret_count)
 {
 	struct message_rows rows = {0};
-	*ret_places = ARENA_ARRAY(&op->arena, struct placed_message, most + 1);
+	*ret_places = ARENA_ARRAY(&op->arena, struct located_message, most + 1);
 	*ret_count = 0;
 	struct error *err = message_rows_now(op, store, account, id, &rows);
 	if (err)
@@ -83,7 +83,7 @@ struct error *message_locations(struct op *op, struct mail_store *store, struct 
 	struct reader places = reader_of(buf_as_slice(&rows.places));
 	while (places.rest.len && !places.failed && *ret_count < most) {
 		bool found;
-		TRY(read_place(
+		TRY(read_location(
 			op, store, account, id, &places, &(*ret_places)[*ret_count], &found));
 		*ret_count += found;
 	}

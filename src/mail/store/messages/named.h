@@ -18,7 +18,7 @@ MUST_CHECK struct error *messages_named(struct op *op, struct mail_store *store,
 	const struct account_id *account, size_t most, struct named_message **ret_messages,
 	size_t *ret_count);
 
-struct placed_message {
+struct located_message {
 	struct mailbox_id mailbox;
 	struct message message;
 };
@@ -27,4 +27,4 @@ struct placed_message {
  * was deleted, or if its location rows are damaged. */
 MUST_CHECK struct error *message_locations(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, size_t most,
-	struct placed_message **ret_places, size_t *ret_count);
+	struct located_message **ret_places, size_t *ret_count);

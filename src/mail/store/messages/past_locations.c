@@ -4,7 +4,7 @@
 
 struct past_locations {
 	struct mail_store *store;
-	struct owed pending;
+	struct pending_changes pending;
 };
 
 struct error *past_locations_open(struct op *op, struct mail_store *store,

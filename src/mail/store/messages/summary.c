@@ -38,7 +38,7 @@ static struct error *read_summary_row(struct op *op, struct mail_store *store,
 }
 
 /* A valid summary always has an ENVELOPE and a BODYSTRUCTURE. */
-static bool is_of_use(bool found, const struct message_summary_columns *columns)
+static bool is_usable(bool found, const struct message_summary_columns *columns)
 {
 	return found && columns->envelope.len && columns->bodystructure.len;
 }
@@ -56,7 +56,7 @@ static struct error *read_summary(struct op *op, struct mail_store *store,
 	}
 	metric_add(&summaries_missed, 1);
 	TRY(read_summary_row(op, store, message, READ_RELAXED, ret_found, ret_columns, &row));
-	if (is_of_use(*ret_found, ret_columns))
+	if (is_usable(*ret_found, ret_columns))
 		byte_cache_put(store->summaries, message->id.uuid, row);
 	return NULL;
 }
@@ -68,7 +68,7 @@ struct error *summary_find(struct op *op, struct mail_store *store, const struct
 	struct slice row;
 	*ret_columns = (struct message_summary_columns){0};
 	TRY(read_summary_row(op, store, message, READ_NORMAL, &found, ret_columns, &row));
-	*ret_found = is_of_use(found, ret_columns);
+	*ret_found = is_usable(found, ret_columns);
 	return NULL;
 }
 
@@ -110,7 +110,7 @@ struct error *message_summary_get(struct op *op, struct mail_store *store,
 	bool found;
 	struct message_summary_columns columns;
 	TRY(read_summary(op, store, message, &found, &columns));
-	if (!is_of_use(found, &columns)) {
+	if (!is_usable(found, &columns)) {
 		/* Rebuild the summary from the content. */
 		struct slice content;
 		TRY(message_content(op, store, message, 0, UINT64_MAX, &content));
@@ -166,7 +166,7 @@ static struct error *decode_details(struct op *op, struct mail_store *store,
 	if (err)
 		return err->kind == ERR_CORRUPT ? NULL : err;
 	ret_details->is_found =
-		is_of_use(true, &columns) && columns.format >= SUMMARY_FORMAT_DETAILS &&
+		is_usable(true, &columns) && columns.format >= SUMMARY_FORMAT_DETAILS &&
 		read_details(op, store, message, columns.details, &ret_details->summary, NULL);
 	ret_details->summary.has_attachment = columns.has_attachment;
 	return NULL;
@@ -333,7 +333,7 @@ struct error *summaries_find(struct op *op, struct mail_store *store,
 			row_decode(op, &message_summary_row, reads[i].row.value, &columns);
 		if (err && err->kind != ERR_CORRUPT)
 			return err;
-		if (is_of_use(!err, &columns))
+		if (is_usable(!err, &columns))
 			found[i] = columns;
 	}
 	*ret_columns = found;
@@ -390,7 +390,7 @@ static struct error *write_if_missing(struct op *op, struct mail_store *store,
 	enum read_level level =
 		store->engine->has_remote_datacenters ? READ_EVERYWHERE : READ_NORMAL;
 	TRY(read_summary_row(op, store, message, level, &found, &stored, &row));
-	if (is_of_use(found, &stored))
+	if (is_usable(found, &stored))
 		return NULL;
 	return write_summary(op, store, account, message, stored.smtp_envelope, summary, content);
 }

@@ -146,7 +146,7 @@ static struct error *copy_checkpoint(struct op *op, const struct backup_call *ca
 	/* A final renewal confirms that the checkpoint never expired, so no content was collected
 	 * during the copy. */
 	const struct file_watch watch = {.tick = tick, .confirm = renew, .context = &progress};
-	const struct backup_source sources[] = {
+	const struct backup_tree sources[] = {
 		{.folder = text_of(op, point, "folder"), .prefix = ""},
 		{.folder = text_of(op, point, "content"), .prefix = DATA_CONTENT}};
 	uint64_t taken_us = (uint64_t)json_integer_value(json_object_get(point, "taken_us"));

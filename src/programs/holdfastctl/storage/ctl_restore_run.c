@@ -262,16 +262,16 @@ static struct error *restore_into(struct op *op, struct job *job, struct offline
 		.empty = empty_store,
 		.finish_account = finish_account};
 	TRY(backup_restore_run(op, reading, &target, &job->counts));
-	RESTORE_PATIENTLY(reading, ensure_accounts(op, job));
-	RESTORE_PATIENTLY(reading, queue_adopt_restored(op, job->storage->engine, &job->queued));
+	RESTORE_WITH_RETRIES(reading, ensure_accounts(op, job));
+	RESTORE_WITH_RETRIES(reading, queue_adopt_restored(op, job->storage->engine, &job->queued));
 	/* Older runs may have what is lost, so a take-over must neither prune them nor build on
 	 * this one. */
 	if (has_losses(job))
-		RESTORE_PATIENTLY(reading,
+		RESTORE_WITH_RETRIES(reading,
 			backup_record_restored(op, job->storage->engine, (struct uuid){0}));
-	RESTORE_PATIENTLY(reading, record_needs(op, job));
+	RESTORE_WITH_RETRIES(reading, record_needs(op, job));
 	offline_wait_for_next_second();
-	RESTORE_PATIENTLY(reading, backup_restore_end(op, job->storage->engine));
+	RESTORE_WITH_RETRIES(reading, backup_restore_end(op, job->storage->engine));
 	return NULL;
 }
 

@@ -28,7 +28,7 @@ static void rabbitmq_start(struct bus *bus)
 static void rabbitmq_publish(struct bus *bus, const struct bus_notification *hint)
 {
 	struct rabbitmq *rabbitmq = rabbitmq_of(bus);
-	const struct outbox_entry entry = {.hint = *hint};
+	const struct queued_notification entry = {.hint = *hint};
 	if (outbox_put(&rabbitmq->outbox, &entry))
 		rabbitmq_wake(rabbitmq);
 }

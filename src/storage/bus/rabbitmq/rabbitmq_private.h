@@ -27,7 +27,7 @@
 #define WINDOW 256
 
 struct published {
-	struct outbox_entry entry;
+	struct queued_notification entry;
 	enum notification_kind kind;
 	bool is_confirmed;
 	bool is_refused; /* ignore later confirmations; it will be sent again */
@@ -53,7 +53,7 @@ struct rabbitmq_link {
 	struct published window[WINDOW];
 	uint64_t first_tag, next_tag;
 	uint64_t ping_ns; /* when the next is due */
-	bool has_ponged;
+	bool has_ping_reply;
 };
 
 struct rabbitmq {

@@ -18,7 +18,7 @@ static void take_watched(struct rabbitmq *rabbitmq, struct slice bytes)
 	bool is_own = message.origin == rabbitmq->origin;
 	if (message.kind == NOTIFICATION_PING && is_own) {
 		rabbitmq->pong_ns = clock_monotonic_ns();
-		link->has_ponged = true;
+		link->has_ping_reply = true;
 	}
 	if (message.kind == NOTIFICATION_PING || is_own)
 		return;

@@ -65,7 +65,7 @@ static struct error *publish_unsent(struct op *op, struct rabbitmq *rabbitmq)
 
 struct error *rabbitmq_publish_waiting(struct op *op, struct rabbitmq *rabbitmq)
 {
-	struct outbox_entry entries[BATCH];
+	struct queued_notification entries[BATCH];
 	size_t count;
 	TRY(publish_unsent(op, rabbitmq));
 	do {
@@ -147,7 +147,7 @@ struct error *rabbitmq_acknowledge(struct op *op, struct rabbitmq *rabbitmq)
 /* Handles a refusal: schedules a change of channel, and returns true if refusals have lasted too
  * long. After the leader of a group's queue is killed, a broker may refuse a channel's first
  * message for that queue and then all its later ones, yet accept them on a new channel. */
-static bool is_given_up(struct rabbitmq *rabbitmq)
+static bool handle_refusal(struct rabbitmq *rabbitmq)
 {
 	uint64_t now_ns = clock_monotonic_ns();
 	if (!rabbitmq->refused_ns)
@@ -183,7 +183,7 @@ void rabbitmq_confirm(struct rabbitmq *rabbitmq, uint64_t tag, bool is_multiple,
 		return;
 	if (is_taken)
 		rabbitmq->refused_ns = 0;
-	bool is_tried_again = !is_taken && !is_given_up(rabbitmq);
+	bool is_tried_again = !is_taken && !handle_refusal(rabbitmq);
 	for (uint64_t at = is_multiple ? link->first_tag : tag; at <= tag; at++) {
 		struct published *published = &link->window[at % WINDOW];
 		if (at < link->first_tag || published->is_confirmed || published->is_refused)

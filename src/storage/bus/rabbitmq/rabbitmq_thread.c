@@ -13,7 +13,7 @@
 /* The thread wakes at least this often, for pings, heartbeats and unbinding slots. */
 #define ROUND_MS 500
 /* A shorter connection may be flapping, so it does not reset the backoff. */
-#define LASTING_NS (10 * NS_PER_S)
+#define STABLE_CONNECTION_NS (10 * NS_PER_S)
 #define WARN_EVERY_NS (60 * NS_PER_S)
 
 void rabbitmq_wake(struct rabbitmq *rabbitmq)
@@ -133,7 +133,8 @@ static bool run_connection(struct rabbitmq *rabbitmq)
 			FIELD_U64("port", host->port));
 		err = serve(&op, rabbitmq);
 	}
-	bool has_lasted = rabbitmq->link.has_ponged && clock_monotonic_ns() - begun_ns > LASTING_NS;
+	bool has_lasted = rabbitmq->link.has_ping_reply &&
+			  clock_monotonic_ns() - begun_ns > STABLE_CONNECTION_NS;
 	rabbitmq_keep_unconfirmed(rabbitmq);
 	rabbitmq_disconnect(rabbitmq, !err);
 	if (err && !is_stopping(rabbitmq)) {

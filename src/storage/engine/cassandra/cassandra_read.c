@@ -109,39 +109,39 @@ static bool is_static_row(const struct engine_read *read)
 }
 
 /* Can these reads share a request? Small plain rows of one partition can. */
-static bool goes_with(const struct engine_read *a, const struct engine_read *b)
+static bool can_share_request(const struct engine_read *a, const struct engine_read *b)
 {
 	return a->table == b->table && a->table->kind == TABLE_PLAIN && !a->table->large_values &&
 	       slice_equal(a->partition, b->partition);
 }
 
 /* The reads that one request answers. */
-struct question {
+struct read_group {
 	const struct engine_read *first;
 	uint32_t count;
 	struct buf keys; /* as the elements of a list */
 };
 
 /* Adds the read to a matching request or a new one, and returns that request's index. */
-static size_t ask_for(struct arena *arena, struct question *questions, size_t *inout_count,
-	const struct engine_read *read)
+static size_t add_to_read_group(struct arena *arena, struct read_group *read_groups,
+	size_t *inout_count, const struct engine_read *read)
 {
 	size_t at = 0;
-	while (at < *inout_count && !goes_with(questions[at].first, read))
+	while (at < *inout_count && !can_share_request(read_groups[at].first, read))
 		at++;
 	if (at == *inout_count)
-		questions[(*inout_count)++] =
-			(struct question){.first = read, .keys = buf_in(arena)};
-	questions[at].count++;
-	buf_u32(&questions[at].keys, (uint32_t)read->key.len);
-	buf_append(&questions[at].keys, read->key);
+		read_groups[(*inout_count)++] =
+			(struct read_group){.first = read, .keys = buf_in(arena)};
+	read_groups[at].count++;
+	buf_u32(&read_groups[at].keys, (uint32_t)read->key.len);
+	buf_append(&read_groups[at].keys, read->key);
 	return at;
 }
 
-static struct cql_request request_of(
-	struct replicated *store, struct op *op, const struct question *question, enum level level)
+static struct cql_request request_of(struct replicated *store, struct op *op,
+	const struct read_group *read_group, enum level level)
 {
-	const struct engine_read *read = question->first;
+	const struct engine_read *read = read_group->first;
 	const struct table_statements *statements = cassandra_statements(store, read->table);
 	struct cql_bound *bound = ARENA_NEW(&op->arena, struct cql_bound);
 	struct cql_value *values = ARENA_ARRAY(&op->arena, struct cql_value, 2);
@@ -149,10 +149,10 @@ static struct cql_request request_of(
 	values[1] = cql_from_bytes(read->key);
 	*bound = is_static_row(read) ? (struct cql_bound){statements->get_state, NULL, values, 1}
 				     : (struct cql_bound){statements->get, NULL, values, 2};
-	if (question->count > 1) {
+	if (read_group->count > 1) {
 		struct buf list = buf_in(&op->arena);
-		buf_u32(&list, question->count);
-		buf_append(&list, buf_as_slice(&question->keys));
+		buf_u32(&list, read_group->count);
+		buf_append(&list, buf_as_slice(&read_group->keys));
 		values[1] = cql_from_bytes(buf_as_slice(&list));
 		bound->statement = statements->get_several;
 	}
@@ -180,10 +180,10 @@ static struct error *take_of_several(
 	return NULL;
 }
 
-static struct error *take_row(struct op *op, const struct question *question,
+static struct error *take_row(struct op *op, const struct read_group *read_group,
 	const struct cql_result *result, struct engine_read *read)
 {
-	if (question->count > 1)
+	if (read_group->count > 1)
 		return take_of_several(op, result, read);
 	return is_static_row(read)
 		       ? take_state(op, result, read->table, &read->found, &read->row)
@@ -194,24 +194,24 @@ static struct error *get_together(struct replicated *store, struct op *op,
 	struct engine_read *reads, size_t count, enum level level, struct failure *ret_failure)
 {
 	struct arena *arena = &op->arena;
-	struct question *questions = ARENA_ARRAY(arena, struct question, count);
+	struct read_group *read_groups = ARENA_ARRAY(arena, struct read_group, count);
 	size_t *asked_by = ARENA_ARRAY(arena, size_t, count);
 	size_t asked = 0;
 	for (size_t i = 0; i < count; i++)
-		asked_by[i] = ask_for(arena, questions, &asked, &reads[i]);
+		asked_by[i] = add_to_read_group(arena, read_groups, &asked, &reads[i]);
 	struct cql_request *requests = ARENA_ARRAY(arena, struct cql_request, asked);
 	struct cql_result *results = ARENA_ARRAY(arena, struct cql_result, asked);
 	struct cql_failure *whys = ARENA_ARRAY(arena, struct cql_failure, asked);
 	struct error **errors = ARENA_ARRAY(arena, struct error *, asked);
 	for (size_t i = 0; i < asked; i++)
-		requests[i] = request_of(store, op, &questions[i], level);
+		requests[i] = request_of(store, op, &read_groups[i], level);
 	cql_execute_many(op, cassandra_of(store)->cluster, requests, asked, results, whys, errors);
 	for (size_t i = 0; i < count; i++) {
 		size_t by = asked_by[i];
 		if (errors[by])
 			return cassandra_fail(op, FAILURE_OF_READ, &whys[by], errors[by],
 				reads[i].table, ret_failure);
-		TRY(take_row(op, &questions[by], &results[by], &reads[i]));
+		TRY(take_row(op, &read_groups[by], &results[by], &reads[i]));
 	}
 	return NULL;
 }
@@ -324,12 +324,12 @@ static struct error *read_pages(struct scan *scan, struct op *op, bool *ret_is_o
 	return NULL;
 }
 
-static struct error *read_one_moment(struct scan *scan, struct op *op)
+static struct error *read_consistent_pages(struct scan *scan, struct op *op)
 {
 	for (int tries = 0; tries < SCAN_TRIES; tries++) {
-		bool is_one_moment;
-		TRY(read_pages(scan, op, &is_one_moment));
-		if (is_one_moment)
+		bool is_consistent;
+		TRY(read_pages(scan, op, &is_consistent));
+		if (is_consistent)
 			return NULL;
 	}
 	*scan->ret_failure = (struct failure){.code = FAILURE_READ_TIMEOUT};
@@ -378,7 +378,7 @@ struct error *cassandra_scan(struct replicated *store, struct op *op, const stru
 		*ret_rows = (struct engine_rows){0};
 		return NULL;
 	}
-	TRY(read_one_moment(&scan, op));
+	TRY(read_consistent_pages(&scan, op));
 	if (table->kind == TABLE_CAS && !from.len) {
 		TRY(find_state(&scan, op));
 		if (scan.has_state)

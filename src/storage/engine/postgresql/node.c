@@ -5,9 +5,9 @@
 
 #define ECHO_TIMEOUT_MS 3000
 
-bool postgresql_is_in_reach(struct engine *engine)
+bool postgresql_is_reachable(struct engine *engine)
 {
-	return pool_of(engine)->is_in_reach && !pool_of(engine)->is_outdated;
+	return pool_of(engine)->is_reachable && !pool_of(engine)->is_outdated;
 }
 
 struct error *postgresql_recovery_step_is_due(
@@ -81,7 +81,7 @@ struct error *postgresql_remove_fence(struct op *op, struct engine *engine)
 
 /* A transaction pooler passes a notification only if it happens to arrive during a statement. So
  * another connection sends one while the link is idle. */
-static struct error *test_hearing(
+static struct error *test_notifications(
 	struct op *op, struct pool *pool, struct pg_link *link, bool *ret_hears)
 {
 	const char *channel =
@@ -101,7 +101,7 @@ struct error *postgresql_listen(
 	struct pg_request listen = {"LISTEN holdfast"};
 	TRY(pool_connect(op, pool, ret_link));
 	*ret_hears = pg_is_direct(*ret_link);
-	struct error *err = *ret_hears ? NULL : test_hearing(op, pool, *ret_link, ret_hears);
+	struct error *err = *ret_hears ? NULL : test_notifications(op, pool, *ret_link, ret_hears);
 	if (!err && *ret_hears)
 		err = pg_run(
 			op, *ret_link, &listen, deadline_of(op, pool->options->request_timeout_ms));

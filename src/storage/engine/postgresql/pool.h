@@ -29,7 +29,7 @@ struct pool {
 	struct watch *watch;
 	_Atomic size_t host;    /* where the next connection is tried first, modulo their number */
 	_Atomic size_t primary; /* the host that last accepted the node */
-	_Atomic bool is_in_reach;
+	_Atomic bool is_reachable;
 	_Atomic bool is_outdated;
 	_Atomic uint64_t xid; /* the latest transaction that was confirmed to this node */
 
@@ -67,9 +67,9 @@ void pool_close(struct pool *pool);
 
 enum pool_effect {
 	POOL_READ,
-	POOL_LOOK,    /* changes nothing, but gets the mode parameter (see below) */
-	POOL_CONFIRM, /* like POOL_LOOK, and waits for a synchronous standby */
-	POOL_WRITE,   /* writes, and waits like POOL_CONFIRM; only it can be ERR_UNCERTAIN */
+	POOL_READ_WITH_MODE, /* changes nothing, but gets the mode parameter (see below) */
+	POOL_CONFIRM,        /* like POOL_READ_WITH_MODE, and waits for a synchronous standby */
+	POOL_WRITE,          /* writes, and waits like POOL_CONFIRM; only it can be ERR_UNCERTAIN */
 };
 
 struct pool_request {

@@ -57,7 +57,7 @@ MUST_CHECK struct error *postgresql_engine_open(struct op *op,
 	struct postgresql_owner owner, struct engine **ret_engine);
 
 /* False from a failed attempt to connect until the next request that succeeds. */
-bool postgresql_is_in_reach(struct engine *engine);
+bool postgresql_is_reachable(struct engine *engine);
 
 /* Logs in to the primary on a new connection. */
 MUST_CHECK struct error *postgresql_probe(struct op *op, struct engine *engine);

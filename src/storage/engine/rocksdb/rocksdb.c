@@ -424,7 +424,7 @@ static bool only_deletes(const struct mutation *mutations, size_t count)
 	return true;
 }
 
-static void fail_for_good(struct rocksdb_engine *rocks, struct op *op, const struct error *err)
+static void fail_permanently(struct rocksdb_engine *rocks, struct op *op, const struct error *err)
 {
 	if (atomic_exchange(&rocks->failed, true))
 		return;
@@ -530,7 +530,7 @@ static struct error *write_batch(struct rocksdb_engine *rocks, struct op *op,
 	bool is_fatal = status && rocksdb_status_is_fatal(status, true);
 	struct error *err = take_status(rocks, op, status, true, "write to the store");
 	if (is_fatal)
-		fail_for_good(rocks, op, err);
+		fail_permanently(rocks, op, err);
 	metric_observe_ns(&write_time, clock_monotonic_ns() - start_ns);
 	return err;
 }

@@ -149,7 +149,7 @@ static struct error *rewrite_oldest(
 	return err ? err : reset;
 }
 
-static struct error *check_goes_on(struct op *op, const struct engine_compaction *request)
+static struct error *check_cancelled(struct op *op, const struct engine_compaction *request)
 {
 	if (!request->goes_on || request->goes_on(request->context))
 		return NULL;
@@ -165,7 +165,7 @@ static struct error *rewrite_blobs(
 	for (size_t passes = files.count; passes && files.count && garbage_bytes(compactor);
 		passes--) {
 		struct arena_mark mark = arena_mark(&op->arena);
-		TRY(check_goes_on(op, request));
+		TRY(check_cancelled(op, request));
 		TRY(rocksdb_files_list(op, compactor->directory, ".blob", &files));
 		if (files.count)
 			TRY(rewrite_oldest(op, compactor, &files));
@@ -198,7 +198,7 @@ static struct error *compact_rows(
 	if (!request->is_full && bytes > SMALL_BYTES &&
 		(!are_many_deleted || bytes > ROWS_MAX_BYTES))
 		return NULL;
-	TRY(check_goes_on(op, request));
+	TRY(check_cancelled(op, request));
 	TRY(compact_family(op, compactor, compactor->rows, 0));
 	compactor->deleted_rows -= deleted;
 	return NULL;

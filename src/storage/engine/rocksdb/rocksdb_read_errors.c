@@ -18,7 +18,7 @@ static struct place {
 
 /* File systems report their own checksum errors as EBADMSG or EUCLEAN. Other errors, such as a lack
  * of descriptors, say nothing about the data. */
-static bool is_of_medium(const char *status)
+static bool is_media_error(const char *status)
 {
 	return strstr(status, strerror(EIO)) || strstr(status, strerror(EBADMSG)) ||
 	       strstr(status, strerror(EUCLEAN));
@@ -26,7 +26,7 @@ static bool is_of_medium(const char *status)
 
 bool rocksdb_read_error_persists(const char *status)
 {
-	if (!status || !is_of_medium(status))
+	if (!status || !is_media_error(status))
 		return false;
 	const uint64_t hash = XXH3_64bits(status, strlen(status)), now_ns = clock_monotonic_ns();
 

@@ -73,9 +73,9 @@ static bool is_valid(const struct record *record)
 static bool has_one_flipped_bit(const struct record *record)
 {
 	for (int bit = 0; bit < 16; bit++) {
-		struct record mended = *record;
-		mended.length ^= (size_t)1 << bit;
-		if (is_valid(&mended))
+		struct record corrected = *record;
+		corrected.length ^= (size_t)1 << bit;
+		if (is_valid(&corrected))
 			return true;
 	}
 	if (record->length >= record->rest.len)

@@ -7,29 +7,29 @@
 #include "mail/store/documents/documents.h"
 
 /* The value is the id of the document's content. */
-extern const struct mailbox_id document_shelf;
+extern const struct mailbox_id document_namespace;
 /* Collections that are kept as rows: collection_rows.c. The value under a collection's own name
  * starts with its version. */
-extern const struct mailbox_id row_shelf;
+extern const struct mailbox_id collection_namespace;
 
-struct shelved {
+struct document_ref {
 	struct slice name;
 	struct blob_id version;
 };
 
 /* Empty if there is none. It borrows from the head. */
-struct slice shelf_find(
-	struct op *op, const struct head *head, struct mailbox_id shelf, struct slice name);
-struct blob_id shelf_version(struct slice value);
+struct slice document_annotation_find(
+	struct op *op, const struct head *head, struct mailbox_id namespace_id, struct slice name);
+struct blob_id document_annotation_version(struct slice value);
 
 /* Finds the document that a log item changes. The result's name is empty if the item changes none,
  * and its version is nil if the item removes the document. */
 MUST_CHECK struct error *document_in_log(
-	struct op *op, const struct log_item *item, struct shelved *ret_document);
+	struct op *op, const struct log_item *item, struct document_ref *ret_document);
 
 /* The documents whose content is in the content store. */
 MUST_CHECK struct error *documents_list(struct op *op, struct mail_store *store,
-	struct account_id account, struct shelved **ret_documents, size_t *ret_count);
+	struct account_id account, struct document_ref **ret_documents, size_t *ret_count);
 
 /* Checks whether `version` is the current version of one of the account's documents. The account's
  * home must be reachable. */
@@ -43,4 +43,4 @@ MUST_CHECK struct error *document_release(
 
 /* Lists the account's documents whose content is missing or damaged. */
 MUST_CHECK struct error *documents_find_lost(struct op *op, struct mail_store *store,
-	struct account_id account, struct shelved **ret_documents, size_t *ret_count);
+	struct account_id account, struct document_ref **ret_documents, size_t *ret_count);
