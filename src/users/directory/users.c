@@ -281,6 +281,7 @@ struct editing {
 	bool is_last_step; /* of the removal */
 	/* The account that the address must have; nil: any, and it is filled in. */
 	struct account_id account;
+	bool has_changed_quota; /* a result */
 };
 
 static struct error *edit_user(struct op *op, void *row, bool found, void *context)
@@ -294,6 +295,8 @@ static struct error *edit_user(struct op *op, void *row, bool found, void *conte
 	if (editing->password)
 		set_password(user, editing->password);
 	if (editing->quota) {
+		editing->has_changed_quota |= user->quota_bytes != editing->quota->bytes ||
+					      user->quota_count != editing->quota->count;
 		user->quota_bytes = editing->quota->bytes;
 		user->quota_count = editing->quota->count;
 	}
@@ -369,6 +372,9 @@ static struct error *change_user(
 	if (editing->enabled)
 		account_note_setting(op, accounts->store, editing->account, "%s the login",
 			*editing->enabled ? "enabled" : "disabled");
+	/* This commit also makes the quota warning compare the use with the new limits. */
+	if (editing->has_changed_quota)
+		account_note_setting(op, accounts->store, editing->account, "changed the quota");
 	if (!editing->remove)
 		return NULL;
 	/* The record is deleted last. If a step fails, the user still exists as leaving, and the

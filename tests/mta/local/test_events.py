@@ -120,6 +120,20 @@ def test_each_quota_threshold_warns_once_until_the_use_has_fallen(start):
     assert warnings_after(5) == ["Your mailbox is 50% full"]
 
 
+def test_a_changed_quota_is_compared_with_the_use_at_once(start):
+    server = start({"quota_warning.thresholds": "80", "quota_warning.delay": "0 s"})
+    for _ in range(8):
+        server.deliver(message())
+
+    def warnings_with(limit):
+        server.settle().ctl("user", "quota", ALICE, "0", limit)
+        return [one["Subject"] for one in inbox(server.settle()) if one["Auto-Submitted"]]
+
+    assert warnings_with("10") == ["Your mailbox is 80% full"]
+    assert len(warnings_with("100")) == 1
+    assert warnings_with("10") == ["Your mailbox is 80% full", "Your mailbox is 90% full"]
+
+
 def test_a_quota_warning_that_a_crash_prevents_arrives_once_after_the_restart(start):
     server = start({"quota_warning.thresholds": "50", "quota_warning.delay": "1 h"})
     server.ctl("user", "quota", ALICE, "0", "4")
