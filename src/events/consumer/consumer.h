@@ -52,9 +52,9 @@ struct consumer {
 	 * retried without limit. Any other error counts as a failure of the event. */
 	struct error *(*take)(struct op *op, void *context, const struct consumer_event *event,
 		struct consumer_outcome *ret_outcome);
-	/* Optional, for a consumer that depends only on the account's size. It needs no cursor,
-	 * because this checks its record. Its events have only an account, and flag changes make
-	 * none. */
+	/* Optional, for a consumer that follows the account's size and not its log. Such a consumer
+	 * has no cursor: the sweep calls this function to learn whether the consumer's stored row
+	 * is up to date. Its events have only an account, and a flag change causes none. */
 	struct error *(*is_current)(
 		struct op *op, void *context, struct account_id account, bool *ret_is_current);
 	void (*stop)(void *context); /* interrupts calls in progress; may be NULL */

@@ -145,15 +145,18 @@ static struct slice compose(
 	return buf_as_slice(&out);
 }
 
+/* An account's use of its quota, beside the threshold that the user was last warned of. */
 struct comparison {
 	struct account_status facts;
 	struct quota quota;
 	uint64_t percent;
-	uint64_t version;        /* of the row; 0: there is none */
-	uint32_t stored, wanted; /* the threshold in the row, and the one that belongs there */
+	uint64_t version; /* of the row; 0: there is none */
+	uint32_t stored;  /* the threshold in the row */
+	uint32_t wanted;  /* the threshold that the row should have for the present use */
 };
 
-/* The key names the row that the warning replaces, so a repeated event adds no second one. */
+/* The idempotency key has the version of the row that was read, so a repeated check adds no second
+ * warning. */
 static struct error *warn(struct op *op, struct mail_store *store, struct account_id account,
 	const struct comparison *found)
 {
@@ -207,14 +210,15 @@ static struct error *compare(
 	find_threshold(c->percent + HYSTERESIS, &still_near);
 	TRY(read_warning(op, store, account, c));
 
-	/* An account that is being moved in takes no mail, so its warning waits for the switch. */
+	/* An account is locked while it is moved in from another server. It then takes no mail, so
+	 * its warning waits until the move has ended. */
 	if (reached > c->stored)
 		TRY(account_is_locked(op, store, account, &is_moving));
 	c->wanted = reached > c->stored && !is_moving ? reached : MIN_OF(still_near, c->stored);
 	return NULL;
 }
 
-/* The cached head is enough, because each later commit has a follow-up of its own. */
+/* The cached head is enough, because each later change of size causes another turn. */
 static struct error *is_current_by_cache(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_is_current)
 {

@@ -214,8 +214,7 @@ static bool is_to_wait(const struct position *position, struct turn *turn)
 	return true;
 }
 
-/* The turn of a consumer that has no cursor. */
-static struct error *record_size(
+static struct error *run_turn_without_cursor(
 	struct op *op, struct follower *follower, struct account_id account)
 {
 	const struct commit_range commits = backlog_commits(&follower->backlog, account);
@@ -240,7 +239,7 @@ struct error *turn_run(
 	struct account_log_part part;
 	*ret_turn = (struct turn){TURN_DONE, 0};
 	if (follower->consumer.is_current)
-		return record_size(op, follower, account);
+		return run_turn_without_cursor(op, follower, account);
 	TRY(position_read(op, follower, account, &work.position));
 	if (is_to_wait(&work.position, ret_turn))
 		return NULL;

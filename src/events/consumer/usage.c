@@ -57,7 +57,7 @@ static struct error *write_usage(struct op *op, struct mail_store *store, struct
 	return engine_write(mail_store_engine(store), op, list.items, list.count, RELAXED);
 }
 
-/* The cached head is enough, because each later commit has a follow-up of its own. */
+/* The cached head is enough, because each later change of size causes another turn. */
 struct error *usage_note(struct op *op, struct mail_store *store, struct account_id account)
 {
 	struct account_status facts = {0};

@@ -17,7 +17,7 @@
 #define LARGE_PARTITION KIB(16)
 #define PARTITIONS_PER_CHUNK 256
 #define CHUNK_BYTES_MAX MIB(4)
-#define READ_BATCH 8
+#define READ_GROUP 8
 #define READ_TRIES 3
 /* The total time for which one segment waits for unavailable stores. */
 #define OUTAGE_WAIT_MAX_NS (60 * NS_PER_S)
@@ -313,25 +313,26 @@ static struct slice encode_content(struct arena *arena, const struct image_conte
 	return buf_as_slice(&records);
 }
 
-/* Reads the content that `early` lacks, and writes all of it. */
+/* Copies up to READ_GROUP contents of a batch. `prefetched` has the bytes of those that were read
+ * ahead, and the others are read here. */
 static struct error *copy_group(struct op *op, struct indexer *indexer,
 	const struct image_content *const *batch, const struct engine_read *summaries,
-	const struct slice *early, size_t count)
+	const struct slice *prefetched, size_t count)
 {
 	struct part_output *output = indexer->output;
-	struct blob_part parts[READ_BATCH], missing[READ_BATCH];
+	struct blob_part parts[READ_GROUP], missing[READ_GROUP];
 	size_t missing_count = 0;
 	for (size_t i = 0; i < count; i++) {
 		parts[i] = (struct blob_part){
-			.id = batch[i]->id, .length = UINT64_MAX, .bytes = early[i]};
-		if (!early[i].len)
+			.id = batch[i]->id, .length = UINT64_MAX, .bytes = prefetched[i]};
+		if (!prefetched[i].len)
 			missing[missing_count++] = parts[i];
 	}
 	if (missing_count)
 		blob_read_many(output->source.stored, op, missing, missing_count);
 
 	for (size_t i = 0, next = 0; i < count; i++) {
-		if (!early[i].len)
+		if (!prefetched[i].len)
 			parts[i] = missing[next++];
 		struct backup_chunk chunk = {.kind = CHUNK_CONTENT, .key = batch[i]->id.uuid};
 		struct slice records = SLICE_NONE;
@@ -354,9 +355,9 @@ static struct error *copy_group(struct op *op, struct indexer *indexer,
 
 /* Reads small messages concurrently, within the limits for reading ahead. A failure is ignored
  * here, because the ordinary read repeats the request and handles the error. */
-static void read_early(struct op *op, struct blob_store *store,
+static void prefetch_batch(struct op *op, struct blob_store *store,
 	const struct image_content *const *batch, const struct engine_read *summaries, size_t count,
-	uint64_t *inout_reserved, struct slice *early)
+	uint64_t *inout_reserved, struct slice *prefetched)
 {
 	struct blob_part parts[AHEAD_BATCH];
 	size_t indexes[AHEAD_BATCH], wanted = 0;
@@ -381,7 +382,7 @@ static void read_early(struct op *op, struct blob_store *store,
 	const struct error *outage = NULL;
 	for (size_t i = 0; i < taken; i++)
 		if (!parts[i].err)
-			early[indexes[i]] = parts[i].bytes;
+			prefetched[indexes[i]] = parts[i].bytes;
 		else if (error_is_outage(parts[i].err))
 			outage = parts[i].err;
 	if (outage)
@@ -403,16 +404,16 @@ static struct error *copy_batch(struct op *op, struct indexer *indexer,
 	for (size_t i = 0; err && i < count; i++)
 		summaries[i].found = false;
 
-	struct slice early[AHEAD_BATCH] = {0};
+	struct slice prefetched[AHEAD_BATCH] = {0};
 	uint64_t reserved = 0;
-	if (count > READ_BATCH)
-		read_early(op, source->stored, batch, summaries, count, &reserved, early);
+	if (count > READ_GROUP)
+		prefetch_batch(op, source->stored, batch, summaries, count, &reserved, prefetched);
 	const struct arena_mark mark = arena_mark(&op->arena);
 	err = NULL;
-	for (size_t at = 0; at < count && !err; at += READ_BATCH)
+	for (size_t at = 0; at < count && !err; at += READ_GROUP)
 		err = op_release(op, mark,
-			copy_group(op, indexer, batch + at, summaries + at, early + at,
-				MIN_OF(count - at, (size_t)READ_BATCH)));
+			copy_group(op, indexer, batch + at, summaries + at, prefetched + at,
+				MIN_OF(count - at, (size_t)READ_GROUP)));
 	ahead_release(reserved);
 	return err;
 }
@@ -424,7 +425,7 @@ struct error *indexer_add_contents(
 	const struct image_content *batch[AHEAD_BATCH];
 	const size_t limit = mail_store_blobs(indexer->output->source.mails)->ahead_width
 				     ? AHEAD_BATCH
-				     : READ_BATCH;
+				     : READ_GROUP;
 	size_t waiting = 0;
 	for (size_t i = 0; i < count; i++) {
 		const struct uuid id = contents[i].id.uuid;

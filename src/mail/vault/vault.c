@@ -375,8 +375,8 @@ static struct error *examine_entry(struct op *op, struct listing *l, const struc
 	return NULL;
 }
 
-/* Tells the cursor which content may be read for these entries. An entry whose rows are
- * missing or damaged is left out, because examine_entry() judges them. */
+/* Adds the content of these entries to `ahead`. An entry whose rows are missing or damaged is
+ * left out, because examine_entry() reads those rows again and handles the error. */
 static void plan_reads(struct op *op, const struct listing *l, const struct entry *entries,
 	size_t count, struct read_ahead *ahead)
 {

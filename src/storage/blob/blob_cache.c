@@ -44,7 +44,7 @@ static struct uuid start_key(struct blob_id id)
 
 /* This entry holds a random UUID, from which the keys of the content's blocks are derived. Dropping
  * it therefore makes all of them unreachable. */
-static struct uuid blocks_key(struct blob_id id)
+static struct uuid base_uuid_key(struct blob_id id)
 {
 	id.uuid.bytes[6] ^= 0x20;
 	return id.uuid;
@@ -59,7 +59,7 @@ static struct uuid block_key(struct uuid base, uint64_t offset)
 
 static void forget(struct blob_store *store, struct blob_id id)
 {
-	byte_cache_forget(self(store)->kept, blocks_key(id));
+	byte_cache_forget(self(store)->kept, base_uuid_key(id));
 	byte_cache_forget(self(store)->kept, id.uuid);
 	byte_cache_forget(self(store)->kept, start_key(id));
 }
@@ -242,7 +242,7 @@ static bool find_blocks_base(
 {
 	struct slice bytes;
 	return byte_cache_find(
-		       self(store)->kept, &op->arena, blocks_key(id), 0, UINT64_MAX, &bytes) &&
+		       self(store)->kept, &op->arena, base_uuid_key(id), 0, UINT64_MAX, &bytes) &&
 	       uuid_from_slice(bytes, ret_base);
 }
 
@@ -251,9 +251,10 @@ void blob_cache_keep_blocks(struct blob_store *store, struct op *op, const struc
 	struct uuid base = uuid_random();
 	metric_add(&cache_misses, 1);
 	if (!find_blocks_base(store, op, part->id, &base))
-		byte_cache_put(self(store)->kept, blocks_key(part->id), uuid_as_slice(&base));
+		byte_cache_put(self(store)->kept, base_uuid_key(part->id), uuid_as_slice(&base));
 
-	/* A short block marks the end of the content, so no other block may be short. */
+	/* A short block marks the end of the content, so no other block may be short. If the
+	 * content ends with a full block, an empty one is stored after it. */
 	const bool has_end = part->bytes.len < part->length;
 	for (size_t at = 0; at + (has_end ? 0 : BLOB_BLOCK) <= part->bytes.len; at += BLOB_BLOCK)
 		byte_cache_put(self(store)->kept, block_key(base, part->offset + at),

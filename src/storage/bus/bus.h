@@ -82,14 +82,15 @@ struct bus {
 	struct bus_watcher follower;
 	struct bus_worker workers[BUS_WORKERS_MAX];
 	size_t worker_count;
-	bool reaches_others;                  /* it connects nodes in different processes */
-	enum feature_level skips_groups_from; /* 0: the bus does not support `skips_groups` */
+	bool reaches_others; /* it connects nodes in different processes */
+	enum feature_level
+		level_for_skipping_groups; /* 0: the bus does not support `skips_groups` */
 	bool is_stopped;
 };
 
 static inline bool bus_can_skip_groups(const struct bus *bus)
 {
-	return bus->skips_groups_from && features_allow(bus->skips_groups_from);
+	return bus->level_for_skipping_groups && features_allow(bus->level_for_skipping_groups);
 }
 
 /* Call these before bus_start. The contexts must stay valid until bus_close returns. */

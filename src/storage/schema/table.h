@@ -45,8 +45,9 @@ struct table {
 	bool no_read_repair;
 	/* Each partition has a home data centre, whose replicas alone decide a CAS. */
 	bool has_home;
-	/* The rows have many KiB, and are stored apart from small ones. A delete may also remove a
-	 * row with a higher version, so a key must not be reused for other data. */
+	/* The rows have many KiB, and are stored apart from small ones. A delete does not compare
+	 * its version with the row's on every engine, so a key must not be reused for other data.
+	 */
 	bool large_values;
 	/* Rows are deleted soon after they are written, and one that reappears is harmless. So
 	 * tombstones are kept only briefly. */

@@ -202,6 +202,8 @@ static void read_blocks(struct op *op, struct read_ahead *ahead, const struct bl
 		.offset = piece->offset / BLOB_BLOCK * BLOB_BLOCK,
 		.length = MIN_OF(AHEAD_MESSAGE_MAX, blob_cache_size(blobs) / 8)};
 	uint64_t reserved = 0;
+	/* The window begins up to a block before the piece, and saves a request only if it also
+	 * holds the next piece. */
 	if (op->may_not_wait || window.length < 2 * piece->length + BLOB_BLOCK ||
 		!ahead_reserve(&reserved, AHEAD_COST(window.length)))
 		return;
@@ -221,8 +223,9 @@ static void read_blocks(struct op *op, struct read_ahead *ahead, const struct bl
 
 /* ---- Serving a read ---- */
 
-/* The ordinary read caches small content and the start of large content. */
-static bool find_piece(struct op *op, struct read_ahead *ahead, struct blob_part *piece)
+/* Serves a piece from the cached blocks, and reads them from the store first if they are missing.
+ * Returns false for a piece that is left to the ordinary read, such as the start of the content. */
+static bool serve_piece(struct op *op, struct read_ahead *ahead, struct blob_part *piece)
 {
 	struct blob_store *blobs = ahead->store->blobs;
 	if (!ahead->pieces || ahead->pieces->has_failed_window || op->bypasses_cache ||
@@ -253,7 +256,7 @@ struct error *read_ahead_read(struct op *op, struct mail_store *store, struct bl
 {
 	struct read_ahead *ahead = current && current->store == store ? current : NULL;
 	struct blob_part piece = {.id = blob, .offset = offset, .length = length};
-	if (ahead && find_piece(op, ahead, &piece)) {
+	if (ahead && serve_piece(op, ahead, &piece)) {
 		*ret_bytes = piece.bytes;
 		return NULL;
 	}
@@ -321,7 +324,8 @@ void reading_run_note_piece(struct reading_run *run, struct read_ahead *ahead,
 		run->piece_count = 0;
 		run->has_failed_window = false;
 	}
-	run->piece_count += !run->piece_count || offset == run->piece_end;
+	if (!run->piece_count || offset == run->piece_end)
+		run->piece_count++;
 	run->piece_uid = message->uid;
 	run->piece_end = offset + length;
 

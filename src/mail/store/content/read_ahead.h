@@ -23,10 +23,12 @@ struct read_ahead {
 	struct arena arena;
 	struct ahead_item *items;
 	size_t count;
-	size_t from, to;            /* the window: the items that were read last */
-	uint64_t reserved;          /* of the shared memory, for the window */
-	bool is_from_store;         /* the window was read with op->bypasses_cache */
-	struct reading_run *pieces; /* set by reading_run_note_piece(); borrowed */
+	size_t from, to;    /* the window: the items that were read last */
+	uint64_t reserved;  /* of the shared memory, for the window */
+	bool is_from_store; /* the window was read with op->bypasses_cache */
+	/* This is NULL unless the client is fetching one message in consecutive pieces. It is
+	 * borrowed. */
+	struct reading_run *pieces;
 	struct read_ahead *outer;
 };
 

@@ -191,7 +191,7 @@ static struct error *get_bytes(struct rocksdb_engine *rocks, struct op *op,
 {
 	char *status = NULL;
 	size_t len;
-	rocksdb_stop_counting();
+	disable_perf_counters();
 	rocksdb_pinnableslice_t *pinned = rocksdb_get_pinned_cf(
 		rocks->db, rocks->read, family_of(rocks, table), key.ptr, key.len, &status);
 	*ret_bytes = SLICE_NONE;
@@ -252,7 +252,7 @@ struct cursor {
 static void cursor_open(struct rocksdb_engine *rocks, struct cursor *cursor,
 	const struct table *table, struct slice from, struct slice to, bool backwards)
 {
-	rocksdb_stop_counting();
+	disable_perf_counters();
 	cursor->rocks = rocks;
 	cursor->backwards = backwards;
 	cursor->options = rocksdb_readoptions_create();
@@ -524,7 +524,7 @@ static struct error *write_batch(struct rocksdb_engine *rocks, struct op *op,
 {
 	uint64_t start_ns = clock_monotonic_ns();
 	char *status = NULL;
-	rocksdb_stop_counting();
+	disable_perf_counters();
 	rocksdb_write(
 		rocks->db, durability == DURABLE ? rocks->durable : rocks->relaxed, batch, &status);
 	bool is_fatal = status && rocksdb_status_is_fatal(status, true);

@@ -9,7 +9,7 @@
 /* RocksDB counts every key comparison for each thread that has not turned that off, and Holdfast
  * never reads those counters. RocksDB's own threads call this from the merge operator and the
  * compaction filter. */
-static inline void rocksdb_stop_counting(void)
+static inline void disable_perf_counters(void)
 {
 	rocksdb_set_perf_level(rocksdb_disable);
 }

@@ -162,7 +162,7 @@ static char *merge_full(void *state, const char *key, size_t key_len, const char
 {
 	struct stored_value best;
 	struct slice bytes = SLICE_NONE;
-	rocksdb_stop_counting();
+	disable_perf_counters();
 	bool sound = !existing || merge_one(slice_of(existing, existing_len), &best, &bytes);
 	for (int i = 0; sound && i < count; i++)
 		sound = merge_one(slice_of(operands[i], operand_lens[i]), &best, &bytes);
@@ -209,7 +209,7 @@ static unsigned char filter_row(void *state, int level, const char *key, size_t 
 	struct slice row_key;
 	struct stored_value stored;
 	*changed = 0;
-	rocksdb_stop_counting();
+	disable_perf_counters();
 	if (!rocksdb_key_parts(slice_of(key, key_len), &table_id, &partition, &row_key))
 		return false;
 	const struct table *table = table_by_id(table_id);
