@@ -17,10 +17,9 @@ from support import certificates
 from support.name_server import counterpart, free_port
 from support.patience import until
 from support.postfix import Postfix
-from support.remote import Remote
 from support.sending import message, send_with
 from support.server import Server
-from support.smtp_peer import Peer
+from support.smtp_peer import Peer, Remote
 
 SESSIONS = 20
 BYTES = 4096

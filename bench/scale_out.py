@@ -14,9 +14,9 @@ from support.engines import Cassandra
 from support.engines import run as run_script
 from support.jmap import Jmap
 from support.patience import until
-from support.remote import Remote
 from support.sending import message, send_with, sending_to
 from support.server import Server
+from support.smtp_peer import Remote
 
 USERS = [f"user{number}@example.org" for number in range(32)]
 CLIENTS = 4

@@ -31,8 +31,8 @@ from support.new_server import NewServer
 from support.nodes import PATIENT_DATABASE, cassandra_settings, engine_settings, nodes_over
 from support.patience import until
 from support.receiver import Receiver
-from support.remote import Remote
 from support.sending import inbox, message, sending_to, submit, until_attempted
+from support.smtp_peer import Remote
 from support.tasks import end_of, show
 
 pytestmark = pytest.mark.timeout(900)

@@ -12,8 +12,8 @@ from support.name_server import NameServer, free_port
 from support.new_server import NewServer
 from support.nodes import PATIENT_CASSANDRA, cassandra_settings
 from support.patience import until
-from support.remote import Remote
 from support.server import PASSWORD
+from support.smtp_peer import Remote
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(1200)]
 

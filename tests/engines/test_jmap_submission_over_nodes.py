@@ -4,8 +4,8 @@ from support.jmap import Jmap
 from support.jmap_sending import cancel, changes, send_later, settled, submission
 from support.nodes import nodes_over
 from support.patience import until
-from support.remote import Remote
 from support.sending import queued, sending_to
+from support.smtp_peer import Remote
 
 
 def test_another_node_cancels_and_follows_delayed_mail(database, tmp_path):

@@ -12,7 +12,7 @@ from nemesis.filtering import Filtered
 from nemesis.jmap_client import JmapClient
 from nemesis.nemesis import World
 from support.nodes import PATIENT_CASSANDRA, nodes_over, restart_without
-from support.remote import Remote
+from support.smtp_peer import Remote
 
 # So long go the faults of each run, and this is the random one's seed: `tools/nemesis` tells others.
 SECONDS = float(os.environ.get("HOLDFAST_NEMESIS_SECONDS", "45"))

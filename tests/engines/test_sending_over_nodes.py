@@ -7,8 +7,8 @@ import pytest
 
 from support.nodes import PATIENT_DATABASE, nodes_over
 from support.patience import until
-from support.remote import Remote
 from support.sending import inbox, message, queued, send_with, sending_to, statuses, submit, until_attempted
+from support.smtp_peer import Remote
 
 LONG_LEASE, SHORT_LEASE = "10 min", "4 s"
 

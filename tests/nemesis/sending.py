@@ -7,8 +7,8 @@ import threading
 import time
 
 from nemesis.aftermath import despite_stalls, request
-from support.remote import CUT
 from support.sending import message, send_with, sending_to, statuses
+from support.smtp_peer import CUT
 
 SENDER = "origin@sender.example"  # outside, so bounces reach the remote server too
 BOUND_S = 120

@@ -39,7 +39,7 @@ AS_THE_UNIT = (
 # Another domain's server. It prints its address, and then the first mail that it receives.
 REMOTE = """
 from support.patience import until
-from support.remote import Remote
+from support.smtp_peer import Remote
 with Remote() as remote:
     print(remote.address, flush=True)
     until(lambda: remote.mails)

@@ -11,8 +11,8 @@ import time
 import pytest
 
 from support.patience import until
-from support.remote import Remote
 from support.server import OFFSETS, free_port_base, is_free
+from support.smtp_peer import Remote
 
 ROOT = pathlib.Path(__file__).parent.parent.parent
 

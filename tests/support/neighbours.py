@@ -11,9 +11,9 @@ import yaml
 from support.name_server import NameServer, txt
 from support.on_demand import ROOT
 from support.patience import TIME_FACTOR, until
-from support.remote import Remote
 from support.ruled import Ruled
 from support.sending import QUICK_RETRIES, message, queued, sending_to
+from support.smtp_peer import Remote
 
 STRANGER, FORGER, INNER, GATEWAY, NETWORK = "127.0.0.9", "127.0.0.8", "127.0.0.10", "127.0.0.11", "127.0.0.12"
 CAROL = "carol@example.net"

@@ -12,11 +12,11 @@ from support.name_server import NameServer
 from support.page import TOKEN, sign_in
 from support.patience import until
 from support.pebble import self_signed
-from support.remote import Remote
 from support.reports import attached, report
 from support.ruled import Ruled
 from support.sending import message, send_with, sending_to
 from support.server import PASSWORD, Server, needs
+from support.smtp_peer import Remote
 
 ALICE, BOB = "alice@example.org", "bob@example.org"
 RULES = """

@@ -3,9 +3,9 @@
 import pytest
 
 from support.name_server import NameServer
-from support.remote import Remote
 from support.ruled import Ruled
 from support.sending import QUICK_RETRIES, sending_to
+from support.smtp_peer import Remote
 
 RULES = """
 - {name: no-lottery, stage: mail, if: {sender: "*@lottery.test"}, then: reject}

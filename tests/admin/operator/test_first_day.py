@@ -20,9 +20,9 @@ from support import control
 from support.name_server import NameServer
 from support.new_server import NewServer
 from support.patience import until
-from support.remote import Remote
 from support.sending import inbox
 from support.server import HOLDFASTCTL, HOLDFASTD, Server, needs
+from support.smtp_peer import Remote
 
 ALICE = "alice@example.org"
 

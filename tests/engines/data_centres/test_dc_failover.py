@@ -8,8 +8,8 @@ import pytest
 from support.centres import eventually, home_of, status, wait_for_status
 from support.patience import until
 from support.probes import expunge, mail, ok, pop3_texts, selected, send, view, wait_for_texts
-from support.remote import Remote
 from support.sending import message, queued, send_with, sending_to
+from support.smtp_peer import Remote
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(1800)]
 

@@ -27,9 +27,9 @@ from support.jmap_sending import (
     try_send,
 )
 from support.patience import until
-from support.remote import Remote
 from support.ruled import Ruled
 from support.sending import QUICK_RETRIES, inbox, message, queued, sending_to
+from support.smtp_peer import Remote
 
 LIMITS = {"smtp.max_recipients": "5", "smtp.max_message": "64 KiB", "submission.max_hold": "1 d"}
 DISPLAYED = {"actionMode": "manual-action", "sendingMode": "mdn-sent-manually", "type": "displayed"}

@@ -31,10 +31,10 @@ from support.backups import (
 )
 from support.everything import change, everything, fill, modseqs, ok, then_same
 from support.patience import until
-from support.remote import Remote
 from support.scanned import held, holding_server
 from support.sending import message, sending_to
 from support.server import HOLDFASTCTL
+from support.smtp_peer import Remote
 from support.tasks import end_of, show
 from support.vault import expunge, fetch_all, listed
 

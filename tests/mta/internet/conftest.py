@@ -3,9 +3,9 @@
 import pytest
 
 from support.name_server import NameServer, txt
-from support.remote import Remote
 from support.ruled import Ruled
 from support.sending import QUICK_RETRIES, sending_to
+from support.smtp_peer import Remote
 
 RECORDS = {"victim.test": "v=spf1 -all", "honest.test": "v=spf1 ip4:127.0.0.1 -all"}
 RULES = "- {name: junk, stage: data, if: {header: X-Junk}, then: junk}"

@@ -13,9 +13,9 @@ import pytest
 
 from support.everything import ok
 from support.patience import until
-from support.remote import Remote
 from support.ruled import Ruled
 from support.sending import incoming, message, sending_to
+from support.smtp_peer import Remote
 from support.undoing import Account, act
 
 SHIPPED = pathlib.Path(__file__).parents[3] / "etc/lua"

@@ -1,31 +1,16 @@
 """Submitted mail leaves with signatures that dkimpy and OpenDKIM verify."""
 
-import queue
 import re
-import socketserver
-import threading
 
 import pytest
 
 from support.dkim_counterparts import opendkim_verifies
 from support.name_server import NameServer
+from support.patience import until
 from support.server import Server
+from support.smtp_peer import Peer
 
 HEADER = b"From: Alice\r\n\t<alice@example.org> \r\nTo: bob@far.test\r\nBcc: eve@far.test\r\nSubject:  a \t b\r\n"
-
-
-class Relay(socketserver.StreamRequestHandler):
-    def handle(self):
-        self.wfile.write(b"220 relay.test\r\n")
-        for line in self.rfile:
-            verb = line[:4].upper()
-            if verb == b"QUIT":
-                return
-            if verb == b"DATA":
-                self.wfile.write(b"354 Go on\r\n")
-                lines = iter(self.rfile.__next__, b".\r\n")
-                self.server.messages.put(b"".join(each.removeprefix(b".") for each in lines))
-            self.wfile.write(b"250-relay.test\r\n250 8BITMIME\r\n" if verb == b"EHLO" else b"250 OK\r\n")
 
 
 @pytest.fixture
@@ -35,20 +20,17 @@ def sending(tmp_path):
     def submit(content):
         with server.submission() as client:
             client.sendmail("alice@example.org", ["bob@far.test"], content)
-        return relay.messages.get(timeout=60)
+        until(lambda: relay.mails)
+        return relay.mails.pop(0)[1]
 
-    with NameServer() as names, socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay) as relay:
-        relay.daemon_threads = True
-        relay.messages = queue.Queue()
-        threading.Thread(target=relay.serve_forever, args=(0.05,), daemon=True).start()
-        settings = {"outbound.enabled": "yes", "outbound.relay": f"127.0.0.1:{relay.server_address[1]}"}
+    with NameServer() as names, Peer(extensions=["8BITMIME"]) as relay:
+        settings = {"outbound.enabled": "yes", "outbound.relay": f"127.0.0.1:{relay.port}"}
         settings["dkim.key_for_new_domains"] = "no"  # the tests choose the keys
         with Server(tmp_path, {**names.settings(), **settings}) as server:
             server.start()
             server.add_domain("example.org")
             server.add_user("alice@example.org")
             yield server, submit
-        relay.shutdown()
 
 
 def generate(server, *options):

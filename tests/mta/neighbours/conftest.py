@@ -3,7 +3,7 @@
 import pytest
 
 from support.neighbours import GATEWAY, INNER, JUNK_RULE, NETWORK, new_site
-from support.remote import Remote
+from support.smtp_peer import Remote
 
 # The first route matches everything, so each test also shows that an inbound route comes before it.
 ROUTES = """

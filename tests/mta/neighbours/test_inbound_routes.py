@@ -9,10 +9,10 @@ import pytest
 
 from support.neighbours import CAROL, INNER, NETWORK, STRANGER, connect, new_site, parsed
 from support.patience import until
-from support.remote import CUT, Remote
 from support.sending import inbox, message, queued, statuses
 from support.server import HOLDFASTD, Server
 from support.sieve import put_script
+from support.smtp_peer import CUT, Remote
 
 TEAM = "team@lists.example.org"
 GOOD = "recipients: [lists.example.org], relay: '127.0.0.1:9', inbound: yes"

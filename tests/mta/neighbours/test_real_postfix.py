@@ -5,9 +5,9 @@ import pytest
 from support.neighbours import CAROL, FORGER, GATEWAY, INNER, STRANGER, new_site, parsed, recipe, settings_of
 from support.patience import until
 from support.postfix import Postfix
-from support.remote import Remote
 from support.sending import inbox, message, statuses
 from support.sieve import put_script
+from support.smtp_peer import Remote
 
 ALICE, BOB, SALES = "alice@example.org", "bob@example.org", "info@sales.example.org"
 

@@ -11,9 +11,9 @@ import subprocess
 import pytest
 
 from support.patience import until
-from support.remote import Remote
 from support.sending import inbox, incoming, message, send_with, sending_to
 from support.server import PASSWORD, counterpart, needs
+from support.smtp_peer import Remote
 
 ROOT = pathlib.Path(__file__).parents[3]
 GUIDE = (ROOT / "docs/guides/neighbours.md").read_text()

@@ -3,9 +3,9 @@
 import pytest
 
 from support.milter import Milter
-from support.remote import Remote
 from support.ruled import Ruled
 from support.sending import QUICK_RETRIES, sending_to
+from support.smtp_peer import Remote
 
 BEFORE = 'require "fileinto"; if exists "X-Suspect" { fileinto "Archive"; stop; }'
 

@@ -8,9 +8,9 @@ from support.jmap import Jmap
 from support.jmap_sending import draft, send
 from support.milter import Milter, packet
 from support.patience import until
-from support.remote import Remote
 from support.ruled import Ruled
 from support.sending import inbox, incoming, sending_to
+from support.smtp_peer import Remote
 
 LARGE = incoming(body=("x" * 98 + "\r\n") * 10_000)
 

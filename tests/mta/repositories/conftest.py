@@ -2,9 +2,9 @@
 
 import pytest
 
-from support.remote import Remote
 from support.scanned import holding_server
 from support.sending import sending_to
+from support.smtp_peer import Remote
 
 
 @pytest.fixture(scope="module")

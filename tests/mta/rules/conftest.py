@@ -2,9 +2,9 @@
 
 import pytest
 
-from support.remote import Remote
 from support.ruled import Ruled
 from support.sending import QUICK_RETRIES, sending_to
+from support.smtp_peer import Remote
 
 
 @pytest.fixture(scope="module")

@@ -9,9 +9,9 @@ import re
 import pytest
 
 from support.patience import until
-from support.remote import Remote
 from support.ruled import Ruled
 from support.sending import QUICK_RETRIES, inbox, incoming, message, queued, sending_to, statuses
+from support.smtp_peer import Remote
 
 GUIDE = (pathlib.Path(__file__).parents[3] / "docs/guides/templates.md").read_text()
 HOSTILE = "=?utf-8?q?Gr=C3=BC=C3=9Fe=0D=0ABcc:_x@example.net_${id}?="

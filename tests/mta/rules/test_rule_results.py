@@ -7,9 +7,9 @@ import pytest
 
 from support.patience import until
 from support.receiver import Receiver
-from support.remote import Remote
 from support.ruled import Ruled
 from support.sending import QUICK_RETRIES, inbox, message, queued, send_with, sending_to, statuses, until_attempted
+from support.smtp_peer import Remote
 
 KEY = b"a key that both know"
 

@@ -16,9 +16,9 @@ from support.jmap import Jmap
 from support.jmap_sending import draft, send
 from support.on_demand import ROOT
 from support.patience import until
-from support.remote import Remote
 from support.ruled import Ruled
 from support.sending import message, sending_to, submit
+from support.smtp_peer import Remote
 
 ANN, ALICE, BOB = "ann@example.net", "alice@example.org", "bob@example.org"
 ENTITY = b"Content-Type: text/plain\r\n\r\nPay 100 euros.\r\n"

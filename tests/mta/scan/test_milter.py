@@ -8,9 +8,9 @@ import pytest
 from support.dkim_counterparts import Dkimpy, Key, environment
 from support.milter import NO_REPLY, Milter, packet
 from support.patience import until
-from support.remote import Remote
 from support.scanned import SENDER, Scanned, mail
 from support.sending import inbox, sending_to, statuses
+from support.smtp_peer import Remote
 
 LEADING_SPACE = 1 << 20
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from support.remote import Remote
 from support.sending import sending_to
+from support.smtp_peer import Remote
 
 
 @pytest.fixture

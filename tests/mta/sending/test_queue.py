@@ -6,9 +6,9 @@ import time
 import pytest
 
 from support.patience import until
-from support.remote import CUT, Remote
 from support.sending import QUICK_RETRIES, inbox, message, queued, send_with, statuses, submit, until_attempted
 from support.server import Server
+from support.smtp_peer import CUT, Remote
 
 GREYLISTED = "450 4.7.1 Greylisted"
 

@@ -6,22 +6,22 @@ import pytest
 
 from support.patience import until
 from support.raw import Raw
-from support.remote import Remote, Session
 from support.sending import inbox, sending_to
 from support.server import Server
+from support.smtp_peer import Remote, Session
 
 FALSE_ENDS = ["\n.\n", "\r.\r", "\n.\r\n", "\r\n.\n", "\r.\r\n", "\r\n.\r", "\r.\n", "\n.\r", "\r\n.\r\r\n"]
 SECOND = "MAIL FROM:<boss@example.org>\r\nRCPT TO:<alice@example.org>\r\nDATA\r\nSubject: Second\r\n\r\nPay\r\n"
 
 
-def read_raw(session):
+def read_raw(session, _command):
     """The message as it is on the wire."""
     return b"".join(iter(session.rfile.readline, b".\r\n"))
 
 
 @pytest.mark.parametrize("protocol", ["smtp", "lmtp"])
 def test_a_false_end_of_data_ends_nothing(tmp_path, monkeypatch, protocol):
-    monkeypatch.setattr(Session, "read_content", read_raw)
+    monkeypatch.setattr(Session, "read_data", read_raw)
     settings = {"smtp.bare_lf": "accept"}
     with Remote() as remote, Server(tmp_path, sending_to(remote, **settings)) as server:
         server.start()

@@ -17,8 +17,8 @@ from james_draft import PIPELINE, Draft
 from support import old_servers
 from support.james_server import HANDLERS, RECIPIENT_CHECK, James
 from support.patience import until
-from support.remote import Remote
 from support.server import HOLDFASTCTL, PASSWORD
+from support.smtp_peer import Remote
 
 pytestmark = pytest.mark.full
 

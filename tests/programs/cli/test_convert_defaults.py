@@ -21,9 +21,9 @@ from support.james_server import HANDLERS, RECIPIENT_CHECK, James
 from support.name_server import NameServer
 from support.new_server import NewServer
 from support.patience import until
-from support.remote import Remote
 from support.sending import inbox, message
 from support.server import PASSWORD, needs
+from support.smtp_peer import Remote
 from support.webadmin import WebAdmin
 
 ALICE, BOB, STAFF, STRANGER = "alice@example.org", "bob@example.org", "staff@example.org", "ann@example.net"

@@ -7,8 +7,8 @@ import pytest
 from support.nodes import nodes_over
 from support.patience import until
 from support.postgresql import PATIENT_POSTGRESQL, Pair
-from support.remote import Remote
 from support.sending import queued, sending_to, submit, until_attempted
+from support.smtp_peer import Remote
 
 
 @pytest.mark.full

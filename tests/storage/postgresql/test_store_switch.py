@@ -30,9 +30,9 @@ from support.growing import STAGES, encrypted_site, follow_the_guide, refusal, s
 from support.nodes import Nodes, nodes_over
 from support.patience import until
 from support.postgresql import PATIENT_POSTGRESQL, PORT, SECRET, PostgreSQL, connection_to, give_to_database
-from support.remote import Remote
 from support.sending import inbox, message, queued, sending_to, submit, until_attempted
 from support.server import HOLDFASTCTL
+from support.smtp_peer import Remote
 
 pytestmark = [pytest.mark.ci, pytest.mark.timeout(300)]
 

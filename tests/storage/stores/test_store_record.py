@@ -5,8 +5,8 @@ import pytest
 from support.backups import ALICE, back_up, backing_up, key_file, largest_file, new_server, noise, offline, with_users
 from support.growing import refusal, store
 from support.patience import until
-from support.remote import Remote
 from support.sending import inbox, message, queued, sending_to, submit, until_attempted
+from support.smtp_peer import Remote
 
 
 @pytest.mark.alarms
