@@ -14,8 +14,8 @@ from rounds import settle
 from support import control
 from support.backups import ALICE, backing_up, new_server, offline, with_users
 from support.engines import S3
+from support.relay import Relay
 from support.server import Server
-from support.slow_proxy import SlowProxy
 from support.tasks import end_of
 
 QUIET = {"search.index": "none", "content.watch_rate": 0, "tasks.rate": 1000000, "log.level": "warning"}
@@ -63,7 +63,7 @@ def measure_restore(folder: pathlib.Path, mails: int) -> None:
         s3 = S3()
         stack.callback(s3.down)
         s3.up()
-        proxy = stack.enter_context(SlowProxy(int(S3.ENDPOINT.rpartition(":")[2])))
+        proxy = stack.enter_context(Relay(("127.0.0.1", int(S3.ENDPOINT.rpartition(":")[2]))))
         proxy.delay_s = S3_DELAY_S
         settings |= S3.settings(folder, "bench/") | {"s3.endpoint": f"http://127.0.0.1:{proxy.port}"}
         server = stack.enter_context(new_server(folder / "new", settings))

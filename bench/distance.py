@@ -7,7 +7,7 @@ import tempfile
 
 from support import claims
 from support.engines import S3, Cassandra
-from support.far_stores import Loads, Relay
+from support.far_stores import DistantRelay, Loads
 from support.nodes import PATIENT_DATABASE, cassandra_settings
 from support.other_engines import create_schema
 from support.postgresql import PORT, PostgreSQL
@@ -32,12 +32,12 @@ ROWS = {
     "vault_search": "A search of the text of 200 in the vault",
     "full_backup": "A full backup of all these accounts",
 }
-Database = tuple[Relay, dict[str, object]]
+Database = tuple[DistantRelay, dict[str, object]]
 
 
 def start_postgresql(stack: contextlib.ExitStack) -> Database:
     database = stack.enter_context(PostgreSQL())
-    name, relay = stack.enter_context(database.keyspace()), Relay(database.address, PORT)
+    name, relay = stack.enter_context(database.keyspace()), DistantRelay(database.address, PORT)
     connection = f"postgresql://holdfast@127.0.0.1:{relay.port}/{name}"
     return relay, database.settings(name) | {"postgresql.connection": connection}
 
@@ -48,7 +48,7 @@ def start_cassandra(stack: contextlib.ExitStack) -> Database:
     cluster.up()
     cluster.set_patient(True)
     through = {"cassandra.contact_points": "127.0.1.1", "cassandra.address_map": "127.0.0.1=127.0.1.1:9042"}
-    return Relay("127.0.0.1", 9042, ("127.0.1.1", 9042)), cassandra_settings(cluster, "bench_distance") | through
+    return DistantRelay("127.0.0.1", 9042, ("127.0.1.1", 9042)), cassandra_settings(cluster, "bench_distance") | through
 
 
 ENGINES = {"PostgreSQL": start_postgresql, "Cassandra": start_cassandra}
@@ -58,7 +58,7 @@ def measure(engine: str, bucket_ms: float, database_ms: float) -> list[str]:
     """Returns the engine's cells of each row."""
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        gateway, bucket = S3(), Relay("127.0.0.1", int(S3.ENDPOINT.rpartition(":")[2]))
+        gateway, bucket = S3(), DistantRelay("127.0.0.1", int(S3.ENDPOINT.rpartition(":")[2]))
         stack.callback(gateway.down)
         gateway.up()
         gateway.request("PUT", "-backup")

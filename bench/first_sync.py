@@ -9,8 +9,8 @@ from clients import SETTINGS, summary
 from line_client import LineClient
 from mail_text import Text
 from processes import await_quiet
+from support.relay import Relay
 from support.server import PASSWORD, Server
-from support.slow_proxy import SlowProxy
 
 USER = "user@example.org"
 FIELDS = (
@@ -68,7 +68,7 @@ def main() -> None:
     options = parser.parse_args()
     with (
         set_ups.over_cassandra(SETTINGS) if options.cassandra else set_ups.embedded(SETTINGS) as set_up,
-        SlowProxy(S3_PORT) as proxy,
+        Relay(("127.0.0.1", S3_PORT)) as proxy,
     ):
         server = set_up.servers[0]
         fill(server, options.mails)

@@ -9,8 +9,8 @@ import time
 from mail_text import Text
 from support import old_servers
 from support.moving import start_move
+from support.relay import Relay
 from support.server import PASSWORD, Server, needs
-from support.slow_proxy import SlowProxy
 
 POLL_S = 0.02
 MBSYNC_STORE = """IMAPStore {name}
@@ -85,7 +85,7 @@ def time_many_folders(old: old_servers.Dovecot, count: int, latency_ms: int) -> 
         client.create(f"F{number}")
         client.append(f"F{number}", None, None, b"Subject: one\r\n\r\ntext\r\n")
     with (
-        SlowProxy(old.port("imap_tls")) as proxy,
+        Relay(("127.0.0.1", old.port("imap_tls"))) as proxy,
         tempfile.TemporaryDirectory() as folder,
         Server(pathlib.Path(folder), old.settings() | {"move.imap": f"imaps://127.0.0.1:{proxy.port}"}) as new,
     ):

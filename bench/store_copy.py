@@ -12,7 +12,7 @@ import time
 from support import claims
 from support.backups import with_users
 from support.engines import S3, Cassandra
-from support.far_stores import Relay
+from support.far_stores import DistantRelay
 from support.growing import start_store, successor
 from support.nodes import PATIENT_DATABASE, cassandra_settings
 from support.postgresql import PostgreSQL
@@ -62,7 +62,7 @@ def main() -> None:
         s3, cassandra, database = S3(), Cassandra(), stack.enter_context(PostgreSQL())
         stack.callback(s3.down)
         s3.up()
-        relay = Relay("127.0.0.1", int(S3.ENDPOINT.rpartition(":")[2]))
+        relay = DistantRelay("127.0.0.1", int(S3.ENDPOINT.rpartition(":")[2]))
         relay.delay_s, endpoint = ROUND_TRIP_S, f"http://127.0.0.1:{relay.port}"
         stores = database.settings(stack.enter_context(database.keyspace())) | PATIENT_DATABASE
         stores |= S3.settings(folder, "bench/") | {"s3.endpoint": endpoint}

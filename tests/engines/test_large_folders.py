@@ -15,8 +15,8 @@ from support.engines import S3
 from support.nodes import nodes_over
 from support.patience import until
 from support.postgresql import PostgreSQL
+from support.relay import Relay
 from support.server import Server
-from support.slow_proxy import SlowProxy
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(3600)]
 
@@ -159,7 +159,7 @@ def test_a_copy_that_makes_progress_outlasts_the_deadline(s3, tmp_path):
     count, deadline_s, delay_s = 1700, 8, 0.1
     settings = S3.settings(tmp_path, f"{tmp_path.name}/") | {"content.inline_max": "0", "search.index": "none"}
     with (
-        SlowProxy(9000) as far,
+        Relay(("127.0.0.1", 9000)) as far,
         Server(tmp_path, settings | {"s3.endpoint": f"http://127.0.0.1:{far.port}"}).start() as server,
     ):
         server.add_domain("example.org")

@@ -20,7 +20,7 @@ from support.on_demand import built
 from support.patience import timed, until
 from support.searching import FRUIT, answers, fill, fuzzy_answers, give_words, index, mail, varied_lines, wait_for_index
 from support.server import Server
-from support.slow_proxy import SlowProxy
+from support.relay import Relay
 
 URL = "http://127.0.0.1:9200"
 SETTINGS = {
@@ -313,7 +313,7 @@ def test_whatever_becomes_of_it_searches_find_the_same(default_timeouts, mailbox
 
 @pytest.mark.full
 def test_an_index_that_is_slow_slows_nothing_else(opensearch_engine, tmp_path):
-    with SlowProxy(9200) as proxy:
+    with Relay(("127.0.0.1", 9200)) as proxy:
         with Server(tmp_path, {**SETTINGS, "opensearch.hosts": f"http://127.0.0.1:{proxy.port}"}) as server:
             server.start()
             server.add_domain("example.org")
@@ -341,7 +341,7 @@ def test_a_reindex_replaces_a_rebuild_that_is_still_writing(opensearch_engine, t
             request("PUT", staging, document)
 
     overtaken = []
-    with SlowProxy(9200) as proxy:
+    with Relay(("127.0.0.1", 9200)) as proxy:
         own = {"opensearch.name": "overtaken", "opensearch.hosts": f"http://127.0.0.1:{proxy.port}"}
         with Server(tmp_path, SETTINGS | PATIENT_OPENSEARCH | own) as server:
             server.start().add_domain("example.org")
@@ -389,7 +389,7 @@ def test_accounts_share_a_refresh_and_not_a_refusal(opensearch_engine, tmp_path)
 
     settings = {**SETTINGS, "opensearch.name": "many", "opensearch.refresh_interval": "10 min", "opensearch.shards": "2"}
     settings["opensearch.search_timeout"] = "60 s"
-    with SlowProxy(9200) as proxy, Server(tmp_path, {**settings, "opensearch.hosts": f"http://127.0.0.1:{proxy.port}"}) as server:
+    with Relay(("127.0.0.1", 9200)) as proxy, Server(tmp_path, {**settings, "opensearch.hosts": f"http://127.0.0.1:{proxy.port}"}) as server:
         server.start()
         server.add_domain("example.org")
         mailboxes = [Mailbox(server, f"user{number}@example.org") for number in range(16)]

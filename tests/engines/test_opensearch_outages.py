@@ -12,9 +12,9 @@ from support.engines import PATIENT_OPENSEARCH
 from support.findings import QUICK_PROBES, findings, run_task, wait_for_finding, wait_until_healthy
 from support.mailbox import Mailbox
 from support.patience import timed, until
+from support.relay import Relay
 from support.searching import fill, mail, wait_for_index
 from support.server import Server
-from support.slow_proxy import SlowProxy
 
 URL = "http://127.0.0.1:9200"
 
@@ -32,7 +32,7 @@ def request(method, path, body=None):
     return json.loads(answer)
 
 
-class Relay(http.server.BaseHTTPRequestHandler):
+class HttpRelay(http.server.BaseHTTPRequestHandler):
     """Passes requests to OpenSearch, unless the server's `refuses(path, body)` says to answer 503."""
 
     def relay(self):
@@ -56,7 +56,7 @@ class Relay(http.server.BaseHTTPRequestHandler):
 
 @pytest.fixture
 def relay(opensearch_engine):
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay) as relay:
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), HttpRelay) as relay:
         relay.refuses, relay.refused = lambda path, body: False, 0
         relay.url = f"http://127.0.0.1:{relay.server_port}"
         threading.Thread(target=relay.serve_forever, args=(0.05,)).start()
@@ -161,7 +161,10 @@ def test_an_index_under_the_name_of_the_alias_is_reported_and_removed(opensearch
 
 @pytest.mark.full
 def test_a_hung_host_is_failed_over_and_reported(opensearch_engine, tmp_path):
-    with SlowProxy(9200) as proxy, indexed(tmp_path, "hung", f"http://127.0.0.1:{proxy.port} {URL}", {}) as mailbox:
+    with (
+        Relay(("127.0.0.1", 9200)) as proxy,
+        indexed(tmp_path, "hung", f"http://127.0.0.1:{proxy.port} {URL}", {}) as mailbox,
+    ):
         proxy.delay_s = 60
         mailbox.server.deliver(mail(13))
         until(lambda: documents("hung") == 13, 30)

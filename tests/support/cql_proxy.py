@@ -9,13 +9,17 @@ a write that was carried out (nobody can know but by reading), or the request it
 Clients connect to the second address of each pair, on the same port. They get protocol v4 without compression,
 whatever they ask for: that is what is read here. The faults may be changed at any time, from any thread."""
 
-import asyncio
 import collections
+import contextlib
 import dataclasses
+import functools
 import random
 import re
 import struct
 import threading
+import time
+
+from support.relay import Link, Relay
 
 PORT = 9042
 HEADER = struct.Struct(">BBhBi")  # version, flags, stream, opcode, length of the body
@@ -165,89 +169,88 @@ def only_what_is_read_here(body):
     return out
 
 
-class Link:
+class CqlLink(Link):
     """One client's connection and its counterpart at the node."""
 
-    def __init__(self, proxy, node, reader, writer):
-        self.proxy, self.node, self.client, self.to_client = proxy, node, reader, writer
-        self.to_node = None
+    def __init__(self, proxy, relay, client):
+        super().__init__(relay, client)
+        self.proxy, self.node = proxy, relay.target[0]
+        self.to_client, self.to_node = threading.Lock(), threading.Lock()  # delayed frames come from a third thread
         self.preparing = {}  # stream: text
         self.replies = {}  # stream: fault to be done to the reply
 
-    async def run(self):
+    def pass_requests(self):
+        self.pump(self.pump_requests, self.client)
+
+    def pass_replies(self):
+        self.pump(self.pump_replies, self.server)
+
+    def pump(self, direction, source):
         try:
-            from_node, self.to_node = await asyncio.open_connection(self.node, self.proxy.port)
-            pumps = [asyncio.ensure_future(self.pump_requests()), asyncio.ensure_future(self.pump_replies(from_node))]
-            _, pending = await asyncio.wait(pumps, return_when=asyncio.FIRST_COMPLETED)
-            for pump in pending:
-                pump.cancel()
-            for outcome in await asyncio.gather(*pumps, return_exceptions=True):
-                if isinstance(outcome, Exception) and not isinstance(outcome, (OSError, asyncio.IncompleteReadError)):
-                    self.proxy.problems.append(outcome)
+            with source.makefile("rb") as reader:
+                direction(reader)
         except OSError:
-            pass  # the node is down: the client loses its connection
-        finally:
-            self.close()
+            pass
+        except Exception as problem:
+            self.proxy.problems.append(problem)
+        self.cut()
 
-    def close(self):
-        for writer in (self.to_client, self.to_node):
-            if writer:
-                writer.transport.abort()
-
-    @staticmethod
-    async def frame(reader):
-        header = await reader.readexactly(HEADER.size)
+    def frame(self, reader):
+        header = self.read(reader, HEADER.size)
         version, flags, stream, opcode, length = HEADER.unpack(header)
         if not 0 <= length <= FRAME_MAX:
             raise ValueError(f"a frame of {length} bytes")
-        return version, flags, stream, opcode, header, await reader.readexactly(length)
+        return version, flags, stream, opcode, header, self.read(reader, length)
+
+    def read(self, reader, size):
+        data = reader.read(size)
+        if len(data) < size or self.is_cut:
+            raise ConnectionAbortedError
+        return data
 
     # ---- towards the node ----
 
-    async def pump_requests(self):
+    def pump_requests(self, from_client):
         while True:
-            version, flags, stream, opcode, header, body = await self.frame(self.client)
+            version, flags, stream, opcode, header, body = self.frame(from_client)
             if version != 4:
                 # The shape of the header is that of v3 to v5, and a client that hears this comes again.
-                self.to_client.write(error_frame(stream, "Invalid or unsupported protocol version; supported: 4/v4"))
-                await self.to_client.drain()
+                self.answer(error_frame(stream, "Invalid or unsupported protocol version; supported: 4/v4"))
                 self.proxy.count("refused versions")
             elif flags & FLAG_COMPRESSED or (opcode == STARTUP and b"COMPRESSION" in body):
-                self.to_client.write(error_frame(stream, "no compression here"))
+                self.answer(error_frame(stream, "no compression here"))
                 self.proxy.count("refused compression")
             else:
-                await self.request(flags, stream, opcode, header + body, body)
+                self.request(flags, stream, opcode, header + body, body)
 
-    async def request(self, flags, stream, opcode, frame, body):
+    def request(self, flags, stream, opcode, frame, body):
         request = self.parse(flags, stream, opcode, body)
         fault = self.proxy.decide(request) if request else None
         if fault is None or fault.action == PASS:
-            await self.forward(frame)
+            self.forward(frame)
         elif fault.action == DROP_REQUEST:
             self.lose(fault)
         elif fault.action == REFUSE:
-            await self.answer(error_frame(stream, "User mail has no permission", ERROR_UNAUTHORIZED))
+            self.answer(error_frame(stream, "User mail has no permission", ERROR_UNAUTHORIZED))
         elif fault.action == CUT:
-            await self.forward(frame)
-            # Gone from our hands before the connection is: what the node has taken in, it may carry out.
-            while self.to_node.transport.get_write_buffer_size():
-                await asyncio.sleep(0.001)
-            await asyncio.sleep(fault.seconds)
-            self.to_client.transport.abort()
-            self.to_node.close()
+            # Without a pause, no reply may slip through before the cut.
+            with contextlib.nullcontext() if fault.seconds else self.to_client:
+                self.forward(frame)
+                time.sleep(fault.seconds)
+                self.cut()
         elif fault.action == DELAY_REQUEST:
-            self.proxy.later(fault.seconds, self.forward, frame)
+            self.call_at(time.monotonic() + fault.seconds, self.forward, frame)
         else:
             self.replies[stream] = fault
-            await self.forward(frame)
+            self.forward(frame)
 
-    async def forward(self, frame):
-        self.to_node.write(frame)
-        await self.to_node.drain()
+    def forward(self, frame):
+        with self.to_node:
+            self.server.sendall(frame)
 
     def lose(self, fault):
         if fault.then == CLOSE:
-            self.close()
+            self.cut()
 
     def parse(self, flags, stream, opcode, body):
         """None for what is no statement."""
@@ -279,9 +282,9 @@ class Link:
 
     # ---- towards the client ----
 
-    async def pump_replies(self, from_node):
+    def pump_replies(self, from_node):
         while True:
-            _, flags, stream, opcode, header, body = await self.frame(from_node)
+            _, flags, stream, opcode, header, body = self.frame(from_node)
             if opcode == SUPPORTED:
                 body = only_what_is_read_here(body)
                 header = header[:5] + struct.pack(">i", len(body))
@@ -290,17 +293,17 @@ class Link:
                 self.learn(flags, body, text)
             fault = self.replies.pop(stream, None)
             if fault is None:
-                await self.answer(header + body)
+                self.answer(header + body)
                 continue
             self.proxy.replies.append((fault, opcode, body))
             if fault.action == DELAY_REPLY:
-                self.proxy.later(fault.seconds, self.answer, header + body)
+                self.call_at(time.monotonic() + fault.seconds, self.answer, header + body)
             else:
                 self.lose(fault)
 
-    async def answer(self, frame):
-        self.to_client.write(frame)
-        await self.to_client.drain()
+    def answer(self, frame):
+        with self.to_client:
+            self.client.sendall(frame)
 
     def learn(self, flags, body, text):
         reader = Reader(body)
@@ -327,14 +330,9 @@ class CqlProxy:
         self._faults = []
         self._counts = collections.Counter()
         self._lock = threading.Lock()
-        self._listeners = {}
-        self._links = {node: set() for node in self.addresses}
-        self._later = set()
-        self._loop = asyncio.new_event_loop()
-        self._thread = threading.Thread(target=self._loop.run_forever, name="cql proxy", daemon=True)
+        self._relays = {}
 
     def __enter__(self):
-        self._thread.start()
         for node in self.addresses:
             self.open(node)
         return self
@@ -342,10 +340,6 @@ class CqlProxy:
     def __exit__(self, kind, *_):
         for node in self.addresses:
             self.close(node)
-        self._call(self._end())
-        self._loop.call_soon_threadsafe(self._loop.stop)
-        self._thread.join(10)
-        self._loop.close()
         if kind is None and self.problems:
             raise self.problems[0]
 
@@ -367,21 +361,22 @@ class CqlProxy:
 
     def open(self, node):
         """Takes connections for a node again."""
-        if node not in self._listeners:
-            self._listeners[node] = self._call(self._listen(node))
+        if node not in self._relays:
+            address = self.addresses[node], self.port
+            self._relays[node] = Relay((node, self.port), address, functools.partial(CqlLink, self))
 
     def close(self, node):
         """Refuses connections for a node, and cuts those that there are."""
-        listener = self._listeners.pop(node, None)
-        if listener:
-            self._call(self._close(node, listener))
+        relay = self._relays.pop(node, None)
+        if relay:
+            relay.close()
 
     def counts(self):
         """{"requests", "writes", "lwts", each action: how often}"""
         with self._lock:
             return dict(self._counts)
 
-    # ---- inside the loop ----
+    # ---- for the links ----
 
     def count(self, what):
         with self._lock:
@@ -397,40 +392,3 @@ class CqlProxy:
                     self._counts[fault.action] += 1
                     return fault
         return None
-
-    def later(self, seconds, action, *arguments):
-        async def wait():
-            await asyncio.sleep(seconds)
-            try:
-                await action(*arguments)
-            except OSError:
-                pass  # the connection has gone meanwhile
-
-        task = asyncio.ensure_future(wait())
-        self._later.add(task)
-        task.add_done_callback(self._later.discard)
-
-    def _call(self, coroutine):
-        return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result(10)
-
-    async def _listen(self, node):
-        async def serve(reader, writer):
-            link = Link(self, node, reader, writer)
-            self._links[node].add(link)
-            try:
-                await link.run()
-            finally:
-                self._links[node].discard(link)
-
-        return await asyncio.start_server(serve, self.addresses[node], self.port)
-
-    async def _close(self, node, listener):
-        listener.close()
-        for link in list(self._links[node]):
-            link.close()
-
-    async def _end(self):
-        tasks = [task for task in asyncio.all_tasks() if task is not asyncio.current_task()]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)

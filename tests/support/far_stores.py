@@ -1,6 +1,5 @@
 """Stores at a distance, and the work that reads or writes many mails. Tests and `bench/run distance` share both."""
 
-import asyncio
 import base64
 import contextlib
 import random
@@ -14,6 +13,7 @@ from support import importing
 from support.backups import back_up
 from support.jmap import Jmap
 from support.large_mail import large_mail
+from support.relay import Link, Relay
 from support.searching import wait_for_index
 from support.vault import expunge
 
@@ -22,53 +22,40 @@ PAGE = 50
 PIECE = 64 * 1024
 
 
-class Relay:
+class DistantLink(Link):
+    depth = due = 0
+
+    def later(self, *call):
+        self.due = max(time.monotonic() + self.relay.delay_s, self.due)
+        self.call_at(self.due, *call)
+
+    def pass_requests(self):
+        while data := self.client.recv(1 << 20):
+            with self.relay.lock:
+                self.relay.requests += not self.depth
+                self.depth = self.depth or self.relay.chain + 1
+            self.later(self.server.sendall, data)
+
+    def end_requests(self):
+        self.later(self.cut)
+
+    def pass_replies(self):
+        while data := self.server.recv(1 << 20):
+            with self.relay.lock:
+                self.relay.chain, self.depth = max(self.relay.chain, self.depth), 0
+            self.client.sendall(data)
+
+
+class DistantRelay(Relay):
     """Delays what a client sends, without limiting the throughput.
 
     A request is what a client sends between two answers. `chain` is the longest series of requests in which each began
     after the one before it was answered."""
 
     def __init__(self, host, port, address=("127.0.0.1", 0)):
-        self.target, self.delay_s = (host, port), 0
+        self.lock = threading.Lock()
         self.requests = self.chain = 0
-        self.loop = asyncio.new_event_loop()
-        self.listener = self.loop.run_until_complete(
-            asyncio.start_server(self.serve, *address, limit=1 << 20, backlog=1024)
-        )
-        self.port = self.listener.sockets[0].getsockname()[1]
-        self.connections = set()
-        threading.Thread(target=self.loop.run_forever, daemon=True).start()
-
-    async def serve(self, reader, writer):
-        far_reader, far_writer = await asyncio.open_connection(*self.target, limit=1 << 20)
-        depth = due = 0
-
-        def later(*call):
-            nonlocal due
-            due = max(self.loop.time() + self.delay_s, due + 1e-6)
-            self.loop.call_at(due, *call)
-
-        async def pass_requests():
-            nonlocal depth
-            with contextlib.suppress(OSError):
-                while data := await reader.read(1 << 20):
-                    self.requests += not depth
-                    depth = depth or self.chain + 1
-                    later(far_writer.write, data)
-            later(far_writer.close)
-
-        async def pass_answers():
-            nonlocal depth
-            with contextlib.suppress(OSError):
-                while data := await far_reader.read(1 << 20):
-                    self.chain, depth = max(self.chain, depth), 0
-                    writer.write(data)
-            writer.close()
-
-        # The loop holds only weak references to its tasks.
-        self.connections.add(both := asyncio.gather(pass_requests(), pass_answers()))
-        await both
-        self.connections.remove(both)
+        super().__init__((host, port), address, DistantLink)
 
 
 def letter(number):

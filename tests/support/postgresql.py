@@ -6,7 +6,6 @@ import os
 import pathlib
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 import threading
@@ -15,6 +14,7 @@ import uuid
 from support import claims
 from support.on_demand import unpacked
 from support.patience import until
+from support.relay import Link, Relay, shut_down
 
 IN_POSTGRESQL = pathlib.Path(__file__).parents[2] / "tools/in-postgresql"
 PORT = 7432
@@ -239,71 +239,45 @@ class Pair:
         self.proxy.break_writes(0)
 
 
-class Proxy:
+class BreakingLink(Link):
+    loses_replies = False
+
+    def pass_requests(self):
+        proxy = self.relay
+        while data := self.client.recv(1 << 20):
+            if proxy.observer:
+                proxy.observer(data)
+            with proxy.lock:
+                breaks = proxy.left > 0 and b"holdfast.write" in data and proxy.pattern in data
+                proxy.left -= breaks
+                proxy.broken += breaks
+                gate = proxy.gate
+            if breaks:
+                self.loses_replies = True
+                if gate:
+                    shut_down(self.client)
+                    gate.wait(120)
+            self.server.sendall(data)
+
+    def pass_replies(self):
+        while (data := self.server.recv(1 << 20)) and not self.loses_replies:
+            source = self.relay.hidden_source
+            self.client.sendall(data.replace(b"\0R" + source, b"\0z" + source) if source else data)
+
+
+class Proxy(Relay):
     """Passes connections on, and cuts some of them at a write."""
 
-    def __init__(self, target):
-        self.target, self.address = target, new_address()
-        self.listener = socket.create_server((self.address, PORT))
+    def __init__(self, database):
+        self.address = new_address()
         self.lock = threading.Lock()
         self.left, self.pattern, self.gate = 0, b"", None
         self.broken = 0
         self.observer = None  # is called with each request
         self.hidden_source = b""  # notices from this function lose the field that names it
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.listener.shutdown(socket.SHUT_RDWR)
-        self.listener.close()
+        super().__init__((database.address, PORT), (self.address, PORT), BreakingLink)
 
     def break_writes(self, count, pattern=b"", gate=None):
         """The next writes that contain the pattern get no reply. With a gate, they wait until it is set."""
         with self.lock:
             self.left, self.pattern, self.gate = count, pattern, gate
-
-    def accept(self):
-        while True:
-            try:
-                client, _ = self.listener.accept()
-            except OSError:
-                return
-            threading.Thread(target=self.serve, args=(client,), daemon=True).start()
-
-    def serve(self, client):
-        with client, contextlib.suppress(OSError), socket.create_connection((self.target.address, PORT)) as server:
-            for side in (client, server):
-                side.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            is_cut = threading.Event()
-            replies = threading.Thread(target=self.pass_replies, args=(server, client, is_cut), daemon=True)
-            replies.start()
-            with contextlib.suppress(OSError):
-                self.pass_requests(client, server, is_cut)
-            server.shutdown(socket.SHUT_WR)
-            replies.join()
-
-    def pass_requests(self, client, server, is_cut):
-        while data := client.recv(1 << 20):
-            if self.observer:
-                self.observer(data)
-            with self.lock:
-                breaks = self.left > 0 and b"holdfast.write" in data and self.pattern in data
-                self.left -= breaks
-                self.broken += breaks
-                gate = self.gate
-            if breaks:
-                is_cut.set()
-                if gate:
-                    client.shutdown(socket.SHUT_RDWR)
-                    gate.wait(120)
-            server.sendall(data)
-
-    def pass_replies(self, server, client, is_cut):
-        with contextlib.suppress(OSError):
-            while (data := server.recv(1 << 20)) and not is_cut.is_set():
-                source = self.hidden_source
-                client.sendall(data.replace(b"\0R" + source, b"\0z" + source) if source else data)
-        with contextlib.suppress(OSError):
-            client.shutdown(socket.SHUT_RDWR)

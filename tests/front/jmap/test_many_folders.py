@@ -8,8 +8,8 @@ from support import engine_limits
 from support.jmap_mail import Both, message, ok
 from support.other_engines import create_schema
 from support.postgresql import PATIENT_POSTGRESQL, PORT, PostgreSQL
+from support.relay import Relay
 from support.server import Server
-from support.slow_proxy import SlowProxy
 
 FOLDERS = 100
 
@@ -54,8 +54,7 @@ def test_requests_in_a_row(tmp_path):
         time.sleep(0.02)
         depths.append(depth)
 
-    with PostgreSQL() as database, database.keyspace() as name, SlowProxy(PORT) as proxy:
-        proxy.target = database.address, PORT
+    with PostgreSQL() as database, database.keyspace() as name, Relay((database.address, PORT)) as proxy:
         settings = database.settings(name) | PATIENT_POSTGRESQL
         settings["postgresql.connection"] = f"postgresql://holdfast@127.0.0.1:{proxy.port}/{name}"
         create_schema(settings)

@@ -1,12 +1,9 @@
 """Mail out to other IMAP servers: Dovecot and another Holdfast. Whole and once, also when the connection is cut just as the
 other server has taken a message; and with both sides compared afterwards."""
 
-import contextlib
 import functools
 import json
 import re
-import socket
-import threading
 import time
 
 import pytest
@@ -15,6 +12,7 @@ from support.damage import RocksRows
 from support.importing import counts, end_of, fill, mails, quoted, sign_in, submit
 from support.importing import run as run_task
 from support.patience import until
+from support.relay import Link, Relay
 from support.server import Server
 from storage.recovery.test_disk_full import small_disk
 from jobs.migrate.test_import_imap import TIMEOUTS, Hostile, other
@@ -121,52 +119,41 @@ def test_a_mailbox_there_with_many_keywords_takes_another(server, other, user):
         client.logout()
 
 
-class Cutting:
+class CuttingLink(Link):
+    def pass_requests(self):
+        relay = self.relay
+        with self.client.makefile("rb") as stream:
+            while line := stream.readline():
+                relay.appends += b" APPEND " in line
+                relay.note(line)
+                self.server.sendall(line)
+                if b" APPEND " in line and relay.cuts.get(relay.appends) == "in the middle":
+                    self.server.sendall(stream.read(5))
+                    del relay.cuts[relay.appends]
+                    break
+
+    def end_requests(self):
+        self.cut()
+
+    def pass_replies(self):
+        relay = self.relay
+        with self.server.makefile("rb") as lines:
+            for line in lines:
+                if b"APPENDUID" in line and relay.cuts.pop(relay.appends, None):
+                    break
+                self.client.sendall(re.sub(rb" (UIDPLUS|LITERAL\+|NAMESPACE|LIST-EXTENDED)|\[APPENDUID [^]]*\]", b"", line) if relay.is_old else line)
+
+
+class Cutting(Relay):
     """Stands before an IMAP server, and cuts the connection at some of its APPENDs: in the middle of the message, or when it
     was taken and nobody has been told. `is_old`: what the server has learned since 1996 is kept from its client."""
 
     def __init__(self, port, cuts, is_old=False):
-        self.port_there, self.cuts, self.is_old, self.appends = port, dict(cuts), is_old, 0
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.port = self.listener.getsockname()[1]
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        with contextlib.suppress(OSError):
-            while True:
-                client = self.listener.accept()[0]
-                there = socket.create_connection(("127.0.0.1", self.port_there))
-                for work in (self.go, self.come):
-                    threading.Thread(target=work, args=(client, there), daemon=True).start()
+        self.cuts, self.is_old, self.appends = dict(cuts), is_old, 0
+        super().__init__(("127.0.0.1", port), link=CuttingLink)
 
     def note(self, line):
         """A line of the client, before it goes on."""
-
-    def end(self, *sockets):
-        for one in sockets:
-            with contextlib.suppress(OSError):
-                one.shutdown(socket.SHUT_RDWR)
-
-    def go(self, client, there):
-        with contextlib.suppress(OSError):
-            stream = client.makefile("rb")
-            while line := stream.readline():
-                self.appends += b" APPEND " in line
-                self.note(line)
-                there.sendall(line)
-                if b" APPEND " in line and self.cuts.get(self.appends) == "in the middle":
-                    there.sendall(stream.read(5))
-                    del self.cuts[self.appends]
-                    break
-        self.end(client, there)
-
-    def come(self, client, there):
-        with contextlib.suppress(OSError):
-            for line in there.makefile("rb"):
-                if b"APPENDUID" in line and self.cuts.pop(self.appends, None):
-                    break
-                client.sendall(re.sub(rb" (UIDPLUS|LITERAL\+|NAMESPACE|LIST-EXTENDED)|\[APPENDUID [^]]*\]", b"", line) if self.is_old else line)
-        self.end(client, there)
 
 
 @pytest.mark.full
@@ -185,7 +172,7 @@ def test_what_was_taken_as_the_connection_was_cut_is_there_once(server, other, u
     theirs.logout()
     shown = run(server, user, cutting.port, "--clear", "--compare", name=name)
     assert counts(shown, "messages", "differences", "failed") == (150, 0, 0) and not shown["findings"]
-    cutting.listener.close()
+    cutting.close()
 
 
 def test_a_message_whose_row_is_lost_is_told(other, tmp_path):
@@ -251,7 +238,7 @@ def test_what_could_not_be_noted_is_found_there(other, tmp_path):
         assert mails(theirs, "INBOX") == mails(mine, "INBOX")
         for client in (mine, theirs):
             client.logout()
-        filling.listener.close()
+        filling.close()
 
 
 @pytest.mark.full
@@ -275,7 +262,7 @@ def test_a_server_that_does_not_say_where_a_message_went_has_it_once(server, oth
     assert shown["findings"] == ["INBOX UID 3: the flags differ", "Work/New: remote messages that do not exist locally: 1"]
     for client in (mine, theirs):
         client.logout()
-    old.listener.close()
+    old.close()
 
 
 @pytest.mark.parametrize("answer, why", [

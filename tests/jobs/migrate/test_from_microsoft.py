@@ -1,13 +1,9 @@
 """Microsoft's list of users, and an IMAP server that offers Kerberos as Exchange does."""
 
-import contextlib
-import socket
-import socketserver
-import threading
-
 import pytest
 
 from support import importing
+from support.relay import Link, Relay
 from support.slapd import rcpt
 
 ALICE, BOB = "alice@example.org", "bob@example.org"
@@ -28,32 +24,19 @@ def test_each_local_proxy_address_takes_mail(server, separator):
     assert [domain["name"] for domain in server.ctl_json("domain", "list")["domains"]] == ["example.org"]
 
 
-@contextlib.contextmanager
-def offering_kerberos(port):
-    def pass_on(source, target):
-        with contextlib.suppress(OSError):
-            for line in source.makefile("rb"):
-                target.sendall(line.replace(b"AUTH=PLAIN", b"AUTH=PLAIN AUTH=NTLM AUTH=GSSAPI"))
-            target.shutdown(socket.SHUT_WR)
-
-    def serve(client, *_):
-        with socket.create_connection(("127.0.0.1", port)) as server:
-            threading.Thread(target=pass_on, args=(client, server), daemon=True).start()
-            pass_on(server, client)
-
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), serve) as proxy:
-        proxy.daemon_threads = True
-        threading.Thread(target=proxy.serve_forever, daemon=True).start()
-        yield proxy.server_address[1]
-        proxy.shutdown()
+class OfferingKerberos(Link):
+    def pass_replies(self):
+        with self.server.makefile("rb") as lines:
+            for line in lines:
+                self.client.sendall(line.replace(b"AUTH=PLAIN", b"AUTH=PLAIN AUTH=NTLM AUTH=GSSAPI"))
 
 
 def test_an_import_uses_the_password_and_a_listener_can_leave_its_mail_alone(server, tmp_path):
     server.deliver(b"Subject: Old\r\n\r\n", to=BOB)
     (tmp_path / "read.lua").write_text(LISTENER.replace("if not", f'if event.account == "{ALICE}" and not'))
     server.settings["extensions.scripts"] = tmp_path / "read.lua"
-    with offering_kerberos(server.restart().port("imap")) as port:
-        assert importing.run(server, ALICE, port, "--clear", name=BOB)["state"] == "done"
+    with Relay(("127.0.0.1", server.restart().port("imap")), link=OfferingKerberos) as relay:
+        assert importing.run(server, ALICE, relay.port, "--clear", name=BOB)["state"] == "done"
     (tmp_path / "INBOX").write_text("From a@example.net Thu Jan  1 00:00:00 2026\nSubject: Saved\n\n")
     server.ctl("import", "mbox", tmp_path / "INBOX", ALICE, "--manifest", tmp_path / "manifest")
     server.deliver(b"Subject: New\r\n\r\n")

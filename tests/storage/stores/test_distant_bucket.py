@@ -8,7 +8,7 @@ import pytest
 from support import control
 from support.backups import back_up, backing_up
 from support.bucket import Bucket, Request
-from support.far_stores import LETTERS, PAGE, PIECE, Loads, Relay, letter, literals
+from support.far_stores import LETTERS, PAGE, PIECE, DistantRelay, Loads, letter, literals
 from support.large_mail import large_mail
 from support.server import Server
 
@@ -29,7 +29,7 @@ def loads(tmp_path_factory):
     folder = tmp_path_factory.mktemp("distant")
     with Bucket(folder) as bucket:
         bucket.RequestHandlerClass, bucket.refusals = RefusingRequest, iter(())
-        relay = Relay(*bucket.server_address)
+        relay = DistantRelay(*bucket.server_address)
         settings = bucket.settings | backing_up(folder, s3__endpoint=f"http://127.0.0.1:{relay.port}", s3__tries=1)
         with Server(folder, settings | {"tasks.scrub_interval": 0, "s3.parallel": 50}) as server:
             made = Loads(server.start(), {relay: 0.1}, PAGE, PAGE)

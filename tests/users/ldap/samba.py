@@ -4,11 +4,10 @@ import contextlib
 import os
 import signal
 import socket
-import socketserver
 import subprocess
-import threading
 
 from support.patience import until
+from support.relay import Link, Relay
 from support.server import PASSWORD, counterpart
 from support.slapd import NUMBERS, ldif
 
@@ -144,24 +143,15 @@ def with_short_ranges(tag, content):
     return element(tag, content)
 
 
+class RangingLink(Link):
+    def pass_requests(self):
+        with self.client.makefile("rb") as stream:
+            while stream.peek(1):
+                self.server.sendall(with_short_ranges(*take_element(stream.read)))
+
+
 @contextlib.contextmanager
 def ranging_proxy(samba):
     """The URL of a proxy through which long lists come in ranges. Windows does so unasked, but Samba does not."""
-
-    class Relay(socketserver.StreamRequestHandler):
-        def handle(self):
-            with socket.create_connection((samba.host, 389)) as server:
-                threading.Thread(target=self.copy_back, args=(server,), daemon=True).start()
-                while self.rfile.peek(1):
-                    server.sendall(with_short_ranges(*take_element(self.rfile.read)))
-
-        def copy_back(self, server):
-            with contextlib.suppress(OSError):
-                while data := server.recv(65536):
-                    self.request.sendall(data)
-
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay) as proxy:
-        proxy.daemon_threads = True
-        threading.Thread(target=proxy.serve_forever, daemon=True).start()
-        yield f"ldap://127.0.0.1:{proxy.server_address[1]}"
-        proxy.shutdown()
+    with Relay((samba.host, 389), link=RangingLink) as relay:
+        yield f"ldap://127.0.0.1:{relay.port}"
