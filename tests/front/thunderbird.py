@@ -1,5 +1,8 @@
-"""Thunderbird's day, run by tools/thunderbird: what it keeps on its disk is what the server has, and what is done in it is
-so on the server."""
+"""Thunderbird's day: what it keeps on its disk is what the server has, and what is done in it is so on the server.
+
+No tier runs this, because the package is large:
+
+    tools/install-packages thunderbird && ./test full tests/front/thunderbird.py"""
 
 import email
 import email.policy
