@@ -23,7 +23,7 @@ BACKGROUND += (".repository_day WHERE", ".known_damage", ".restore_mark WHERE") 
 BACKGROUND += (".queue_shard ", ".queue_slot WHERE")  # the idle queue's leases and scans
 BACKGROUND += (".standing ", ".backup_state WHERE")  # the watch for copies of the store
 # Consumers read the account's head, which cannot be told from a command's read.
-NO_CONSUMERS = {"usage__delay": "1 h", "consumer__sweep_interval": "1 h"}
+NO_CONSUMERS = {"usage__delay": "1 h", "quota_warning__delay": "1 h", "consumer__sweep_interval": "1 h"}
 
 
 class Counter:
@@ -68,6 +68,13 @@ class Counter:
         return [" ".join(request.statements)[:90] for request in self.requests]
 
 
+def wait_for_first_sweep(server):
+    """It follows the node's first heartbeat, and reads each account that has changed by then."""
+    [first] = server.ctl_json("nodes")["nodes"]
+    until(lambda: server.ctl_json("nodes")["nodes"][0]["seen_us"] != first["seen_us"])
+    server.settle()
+
+
 @pytest.fixture(scope="module")
 def counted(cluster, tmp_path_factory):
     """(a server, the counter of its requests). Projections wait long enough not to be counted with a commit."""
@@ -83,6 +90,7 @@ def counted(cluster, tmp_path_factory):
             **NO_CONSUMERS,
         )
         server.add_domain("example.org")
+        wait_for_first_sweep(server)
         yield server, Counter(proxy)
 
 
