@@ -128,12 +128,14 @@ def count_statements() -> None:
         time.sleep(150)
         idle, idle_seconds = measure(time.sleep, [(20,)])
         print("\n| On three nodes | Statements |\n|---|---|")
-        for name, action, items in [
+        operations: list[tuple[str, Callable[..., object], Sequence[tuple[object, ...]]]] = [
             ("Login", request_counts.log_in, users),
             ("Delivery", request_counts.deliver, users),
-            ("STORE one flag", lambda client: client.store("1", "+FLAGS.SILENT", r"(\Deleted)"), clients),
+            ("STORE \\Seen", lambda client: client.store("1", "+FLAGS.SILENT", r"(\Seen)"), clients),
+            ("STORE \\Deleted", lambda client: client.store("1", "+FLAGS.SILENT", r"(\Deleted)"), clients),
             ("EXPUNGE one message", lambda client: client.expunge(), clients),
-        ]:
+        ]
+        for name, action, items in operations:
             measure(lambda client: client.noop(), clients)
             spent, seconds = measure(action, items)
             print(f"| {name} | {(spent - idle * seconds / idle_seconds) / len(items):.1f} |", flush=True)

@@ -119,7 +119,8 @@ def test_nodes_over_postgresql_are_upgraded_one_at_a_time(released, release, pos
 def test_each_quota_warning_arrives_once_beside_the_release(released, release, engine, request, tmp_path):
     """The release follows the log with a cursor, and this version compares the account with the warning's row."""
     cluster = request.getfixturevalue(engine)
-    settings = {"quota_warning.delay": "0 s", "quota_warning.thresholds": "30, 60, 90", "consumer.sweep_interval": "1 s"}
+    settings = {"quota_warning.delay": "0 s", "quota_warning.thresholds": "30, 60, 90"}
+    settings |= {"consumer.sweep_interval": "1 s"}
     settings |= PATIENT_CASSANDRA if engine == "cassandra" else {}
     with contextlib.ExitStack() as stack:
         with released():

@@ -359,8 +359,8 @@ static void prefetch_batch(struct op *op, struct blob_store *store,
 	const struct image_content *const *batch, const struct engine_read *summaries, size_t count,
 	uint64_t *inout_reserved, struct slice *prefetched)
 {
-	struct blob_part parts[AHEAD_BATCH];
-	size_t indexes[AHEAD_BATCH], wanted = 0;
+	struct blob_part parts[AHEAD_BATCH] = {0};
+	size_t indexes[AHEAD_BATCH] = {0}, wanted = 0;
 	for (size_t i = 0; i < count; i++) {
 		struct message_summary_columns summary;
 		if (!summaries[i].found ||

@@ -8,7 +8,7 @@
 
 /* All formats have the same records. From feature level 6 on, each level has a format of its own,
  * because an older release would restore that level's rows without their new fields. */
-#define BACKUP_FORMAT_OF_LEVEL(level) ((uint32_t)(level) - 4)
+#define BACKUP_FORMAT_OF_LEVEL(level) ((uint32_t)(level)-4)
 #define BACKUP_FORMAT_FIRST 1
 #define BACKUP_FORMAT_LATEST BACKUP_FORMAT_OF_LEVEL(FEATURE_LEVEL_LATEST)
 

@@ -187,7 +187,7 @@ static struct error *read_part(struct op *op, int file, const char *path, uint64
 static struct error *read_header(struct op *op, int file, const char *path, struct blob_id id,
 	uint64_t file_size, struct slice *ret_header)
 {
-	struct slice start;
+	struct slice start = SLICE_NONE;
 	TRY(read_part(op, file, path, 0, MIN_OF(file_size, HEADER_SIZE + sizeof(id)), &start));
 	if (start.len >= HEADER_SIZE && slice_starts_with(start, magic)) {
 		*ret_header = slice_range(start, 0, HEADER_SIZE);
