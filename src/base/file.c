@@ -143,10 +143,10 @@ struct error *file_replace(struct op *op, const char *path, struct slice bytes)
 	const char *temporary = arena_printf(&op->arena, "%s.new", path);
 	/* The leftover of a crash is removed first, because it could be a symbolic link. */
 	if (unlink(temporary) != 0 && errno != ENOENT)
-		return file_fail(op, "write", path);
+		return file_fail(op, "write", temporary);
 	const int file = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
 	if (file < 0 || !write_and_close(file, bytes))
-		return file_fail(op, "write", path);
+		return file_fail(op, "write", temporary);
 	return file_rename(op, temporary, path);
 }
 
