@@ -65,8 +65,8 @@ void *arena_make_room(struct arena *arena, void *array, size_t count, size_t ele
 	((array) = arena_make_room((arena), (array), (count), sizeof(__typeof__(*(array)))), \
 		&(array)[(count)++])
 
-/* The same pair for an array that records its capacity, because elements are also removed from it
- * or because it starts with some. The new element is not zeroed. */
+/* These are arena_make_room and ARENA_PUSH for an array that records its capacity, because elements
+ * are also removed from it or because it starts with some. The new element is not zeroed. */
 void *arena_reserve(struct arena *arena, void *array, size_t count, size_t *inout_capacity,
 	size_t element_size);
 

@@ -68,8 +68,8 @@ struct backup_entry {
 	uint8_t has_copies; /* its index, rows and documents are in packs that have a copy */
 };
 
-/* The weight that marks a pack as damaged. The next run treats such a pack as unused, and replaces
- * it. */
+/* This value of backup_pack.weight marks a pack as damaged. The next run treats such a pack as
+ * unused, and replaces it. */
 #define PACK_LOST_WEIGHT (UINT64_C(1) << 62)
 
 struct backup_pack {

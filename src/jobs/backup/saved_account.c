@@ -282,8 +282,8 @@ struct error *saved_tenant_read(struct op *op, struct backup_store *store,
 	struct tenant_search search = {&op->arena, account};
 	TRY(visit_tables(op, store, manifest, &(struct chunk_visitor){take_tenant, NULL, &search}));
 
-	/* The tables are not copied at the same moment as the account. So they determine its tenant
-	 * only if they contain its user. */
+	/* The backup copies the directory tables and the account at different times. So the
+	 * tenant is taken from the tables only if they have the account's user and domain. */
 	*ret_tenant = (struct uuid){0};
 	if (!search.has_user || !search.has_domain)
 		return NULL;

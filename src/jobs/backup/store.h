@@ -28,7 +28,7 @@ MUST_CHECK struct error *backup_store_prepare(struct op *op, struct backup_store
 /* Returns the name of an object's second copy. An object has a copy if losing it would lose more
  * than the messages in it. */
 const char *backup_copy_name(struct arena *arena, const char *name);
-/* The reverse. Other names are returned as they are. */
+/* Reverses backup_copy_name(). Any other name is returned unchanged. */
 const char *backup_original_name(struct arena *arena, const char *name);
 
 /* Writes the copy, unless it is there. */

@@ -172,8 +172,8 @@ static void mark_own_runs(struct backup_survey *survey)
 		runs.items[i].is_own = run_ids_contain(survey->state.runs, runs.items[i].id);
 }
 
-/* A damaged record is not replaced, because the runs that only it named would look like a clone's.
- */
+/* A damaged record is not replaced, because runs that are listed only in it would then seem to
+ * come from a clone. */
 static bool may_use_latest_record(const struct backup_survey *survey, const struct records *records)
 {
 	const bool is_damaged = survey->version && !survey->state.runs.len;

@@ -32,7 +32,7 @@ struct copy_history {
 	struct message_id message;
 	struct uuid thread;
 	uint64_t added, removed; /* MODSEQs; added is 0 if before the window, removed if never */
-	bool has_new_flags;      /* in the window */
+	bool has_new_flags;      /* its flags changed between the SINCE and UNTIL states */
 	bool is_marked, is_mark_known;  /* whether \Deleted is set after the last log item */
 	bool is_toggled_after[MOMENTS]; /* \Deleted changed an odd number of times since */
 };

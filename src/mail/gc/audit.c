@@ -209,8 +209,8 @@ static struct error *has_location(
 
 /* ---- Owners ---- */
 
-/* Handles an account that needs a repair: it counts as the owner, and the walk continues with
- * the others. */
+/* Skips an account that needs a repair. The account is assumed to own the message, so the
+ * message is kept, and the audit continues. */
 static struct error *skip_damaged_account(struct op *op, struct audit *a, struct account_id account,
 	struct error *err, bool *inout_has_owner)
 {

@@ -6,7 +6,7 @@
 #include "mail/store/store.h"
 
 enum image_content_kind {
-	IMAGE_MESSAGE,  /* under a message's id, which also has a summary row */
+	IMAGE_MESSAGE,  /* a message's own content, stored under the message's id */
 	IMAGE_SHARED,   /* other messages, also of other accounts, may have it too */
 	IMAGE_HELD,     /* mail outside the folders, such as that in the outbox */
 	IMAGE_DOCUMENT, /* scripts, identities and the like */
@@ -57,7 +57,8 @@ struct image_writer;
 struct image_writer *image_writer_new(struct mail_store *store, struct account_id account);
 void image_writer_free(struct image_writer *writer);
 
-/* Adds to `out` the plain rows that result from one row of the image. They borrow from `row`. */
+/* Adds to `out` the rows of non-CAS tables that restore one row of the image. They borrow from
+ * `row`. */
 MUST_CHECK struct error *image_writer_add(struct op *op, struct image_writer *writer,
 	const struct mutation *row, struct mutations *out);
 

@@ -15,7 +15,8 @@ METRIC_COUNTER(holes, "log_holes_total", "Gaps found in account logs");
 #define PAGE BATCH_LIMIT(512)
 /* A page of the log takes one request, so for pacing this many of its rows count as one read. */
 #define LOG_ROWS_PER_PACED_READ 16
-/* The vault is verified within requests, several of which may run at once. */
+/* A check of the vault gets this fraction of the limit on changes in memory, because several
+ * requests may run one at once. */
 #define VAULT_SHARE_DIVISOR 4
 
 struct reading {

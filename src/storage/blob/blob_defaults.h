@@ -1,6 +1,6 @@
 #pragma once
 
-/* Entries of struct blob_ops for a store that has nothing of its own to do in them. */
+/* Default entries of struct blob_ops, which do nothing or only forward to the store below. */
 
 #include "storage/blob/blob.h"
 

@@ -99,8 +99,8 @@ static bool is_sealed(struct op *op, const struct blob_sealed *sealed, struct sl
 							(!missing || start.len >= FIRST_READ)));
 }
 
-/* Unseals content that was read whole. An ordinary read needs no SHA-256 of the result, because the
- * store has verified the sealed bytes, as it does for a part. */
+/* Decrypts and decompresses a complete blob. An ordinary read does not verify the result's
+ * SHA-256, because the store below has verified the stored bytes. */
 static struct error *open_whole(struct op *op, const struct blob_sealed *sealed, struct blob_id id,
 	struct slice bytes, bool checks_sha256, struct slice *ret_content)
 {

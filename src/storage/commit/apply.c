@@ -51,10 +51,10 @@ HEALTH_SIGNAL(apply_health, HEALTH_PROJECTIONS, 1,
 #define LAG_AGE_MAX_US (3600 * US_PER_S)
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
 #define RETRY_MAX_NS (12800 * NS_PER_MS)
-/* Editing a stored row costs a read and a write, but many edits in one partition cost little more
- * than one. So after a turn the account pauses this long for each log row that edited. From 250
- * such changes a second, each pause is longer than the last, up to the maximum. See
- * docs/design/consistency.md#reads-and-projections. */
+/* Editing a stored row costs a read and a write, but many edits in one partition cost little
+ * more than one. So the applier lets edits accumulate: after each turn, it skips the account
+ * this long for every log row that caused an edit. Above 250 such rows a second, the pause grows
+ * up to PAUSE_MAX_NS. See docs/design/consistency.md#reads-and-projections. */
 #define PAUSE_PER_EDIT_NS (4 * NS_PER_MS)
 #define PAUSE_MAX_NS NS_PER_S
 /* Limits on the accounts and projection rows that are batched into one write. */

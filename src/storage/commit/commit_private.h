@@ -284,7 +284,7 @@ struct unapplied {
 	uint64_t applied;
 	struct log_row *rows;
 	size_t count;
-	bool has_more; /* the rows end before the head's */
+	bool has_more; /* more unapplied log rows follow these */
 };
 
 /* Reads the unapplied log, and calls `also` on the same head. An error from `also` fails the

@@ -15,7 +15,7 @@ void log_copy_row(struct op *op, const struct log_row *row, struct log_row *ret_
 struct tail_request {
 	uint64_t after;
 	bool with_recent;            /* use the recent rows too, if they reach back to `after` */
-	struct account_static state; /* its `trimmed` is where the in-memory part begins */
+	struct account_static state; /* the in-memory log begins after state.trimmed */
 	struct log_source place;
 	struct log_row *rows;
 	size_t count;

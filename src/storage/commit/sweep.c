@@ -61,7 +61,8 @@ struct sweep {
 	struct unreadable_accounts unread; /* consecutive ones */
 	struct hash_map checked,
 		visited;         /* the accounts of recent buckets that have had their turn */
-	struct hash_map decided; /* shard and account of old markers -> enum marker_action + 1 */
+	struct hash_map decided; /* caches the action for old dirty markers: (shard, account) ->
+				    enum marker_action + 1 */
 	bool is_partial;
 	bool node_may_have_died;             /* so the open buckets are checked too */
 	char trouble[HEALTH_DETAIL_MAX + 4]; /* of the last account that could not be read */

@@ -21,6 +21,8 @@
  * Evidence: a foreign token or a conflict marker in a bucket. jobs/backup/survey.c evaluates what
  * is at the backup destination.
  *
+ * Adoption: `schema adopt`, with which the operator accepts a restored or copied database.
+ *
  * Take-over: the operator's statement that this store is the only one left.
  *
  * Counter jump: an advance of the counter past every token in the buckets. It follows a take-over,

@@ -41,6 +41,7 @@ MUST_CHECK struct error *token_find_evidence(
  * `ends_period` advances the token. One thread at a time. */
 MUST_CHECK struct error *token_round(struct op *op, struct token *token, bool ends_period);
 
-/* The caller has checked that the clone state allows removals. ERR_CONFLICT means that they must
- * still wait. With op->is_only_copy, only evidence of another store stops them. Any thread. */
+/* Fails with ERR_CONFLICT while content must not be removed yet, because a clone may exist. The
+ * caller must have checked that the clone state allows removals. op->is_only_copy skips the
+ * waiting period, but not the check for evidence. Any thread. */
 MUST_CHECK struct error *token_require_no_clone(struct op *op, const struct token *token);

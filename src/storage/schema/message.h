@@ -48,7 +48,7 @@ enum message_row_kind {
 	MESSAGE_DELETION = 3,
 	/* It sorts after the kinds above, so that a scan of those can stop before the content. */
 	MESSAGE_CONTENT = 4,
-	MESSAGE_SHARER = 5, /* under a blob's id: a copy of its blob_ref rows */
+	MESSAGE_SHARER = 5, /* a copy of a blob_ref row, in the partition of the blob's id */
 	MESSAGE_BLOCKS = 6, /* also under a blob's id */
 };
 

@@ -150,7 +150,7 @@ struct queue_entry {
 	struct slice sender;
 	struct slice recipient; /* any of the group; empty if they are local */
 	uint8_t priority;
-	uint64_t started_in; /* the epoch whose owner started it from memory; 0: none */
+	uint64_t started_in; /* the lease epoch in which delivery began without a scan; 0: none */
 	uint64_t written_us; /* shard time of the rescheduling that wrote it; 0: none */
 	struct slice route;  /* of the group */
 	struct slice flow;

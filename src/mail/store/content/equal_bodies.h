@@ -35,7 +35,7 @@ static inline bool blob_may_gain_sharers(struct blob_id id)
 struct body {
 	struct slice bytes;
 	uint8_t sha256[SHA256_SIZE];
-	uint8_t key[SHA256_SIZE]; /* in equal_body */
+	uint8_t key[SHA256_SIZE]; /* its key in the equal_body table */
 	struct blob_id verified;  /* the same delivery has just read or written it; may be nil */
 
 	/* Results of bodies_store(). */

@@ -135,8 +135,8 @@ struct writing {
 	struct uuid version;
 };
 
-/* Returns the number of the journal's first entry after this write. The journal may have dropped
- * its oldest entries, and has gained those that name the replaced version. */
+/* Returns the sequence number of the journal's oldest entry after this write. The number
+ * advances by one for each stored entry that the write drops. */
 static uint64_t first_entry_after(const struct writing *w)
 {
 	const struct journal *journal = &w->after->journal;

@@ -26,7 +26,8 @@ struct journal {
 	size_t count;
 };
 
-/* An object as one version has it. Only a different fingerprint makes an update. */
+/* An object in one version of a document. It counts as updated only if its fingerprint differs
+ * between two versions. */
 struct journal_object {
 	struct uuid id;
 	struct slice fingerprint;

@@ -35,7 +35,7 @@ struct error *plan_date_period(struct op *op, struct commit_plan *plan, uint64_t
 struct version {
 	struct slice key;
 	struct slice value; /* empty: deleted or damaged */
-	uint64_t modseq;    /* 0: the stored row */
+	uint64_t modseq;    /* of the log change; 0 for a stored row */
 };
 
 /* Reads up to query->limit stored rows, and merges the log into that range of keys. */

@@ -3,8 +3,9 @@
  * The copies are visible meanwhile, and a user may come to rely on them. So they are taken back
  * only at once, and only while every original is there. Otherwise they stay for good.
  *
- * The failing command does that itself. On the embedded engine an intent also lets the next start
- * do it. On a shared engine there is no intent: other nodes show the copies before they can know
+ * The failing command does that itself. On the embedded engine it first stores an intent
+ * row, so that the next start can do it after a crash. A shared engine gets no such row:
+ * other nodes show the copies before they can know
  * that the node has died, and nodes before feature level 4 would expunge them two hours later. */
 
 #include "mail/store/internal.h"

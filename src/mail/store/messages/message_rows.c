@@ -89,8 +89,8 @@ static bool is_stored(const struct engine_rows *rows, struct slice key)
 	return false;
 }
 
-/* Drops the locations in mailboxes that the head lacks. A message keeps its locations in an older
- * generation until that is merged and deleted. */
+/* Omits the message locations whose mailbox is not in the head. Those belong to the account's
+ * generation before a failover, and stay stored until it is merged and deleted. */
 static struct error *drop_old_locations(struct op *op, const struct head *head, void *context)
 {
 	struct buf *places = context, kept = buf_in(&op->arena);
