@@ -251,8 +251,8 @@ static void follow_run(struct admin_request *request, struct account_id account,
 	struct reading_run run = *slot;
 	mutex_unlock(&lock);
 
-	reading_run_follow(
-		&request->op, request->context->store, &run, account, snapshot, uid, AHEAD_WHOLE);
+	reading_run_follow(&request->op, request->context->store, &run, account, snapshot, uid,
+		AHEAD_SMALL_MESSAGES);
 	AUTO_LOCK(&lock);
 	*slot = run;
 }

@@ -56,7 +56,7 @@ static void follow_run(struct op *op, struct pop3 *pop3, const struct pop3_messa
 	if (err)
 		ahead_report_failure(op, err);
 	else
-		reading_run_fetch(op, store, &pop3->retrieved, rows, count, AHEAD_WHOLE);
+		reading_run_fetch(op, store, &pop3->retrieved, rows, count, AHEAD_SMALL_MESSAGES);
 }
 
 /* *ret_retrieval is NULL if the message has been expunged since the login. */

@@ -5,7 +5,7 @@
 #define LISTED_MAX 1000
 
 struct losses {
-	const struct run_reading *reading;
+	const struct run_read_options *reading;
 	const struct backup_entry *entry;
 	const char *title;
 	bool lacks_rows; /* its rows are damaged, so the lost messages are unknown */
@@ -119,7 +119,7 @@ static struct error *search_older(struct op *op, struct losses *losses)
 	return NULL;
 }
 
-struct error *backup_report_losses(struct op *op, const struct run_reading *reading,
+struct error *backup_report_losses(struct op *op, const struct run_read_options *reading,
 	const struct backup_entry *entry, const struct hash_map *damaged)
 {
 	struct losses losses = {

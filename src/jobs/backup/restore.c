@@ -28,7 +28,7 @@
 #define RETRY_FOR_NS (300 * NS_PER_S)
 
 bool restore_wait_to_retry(
-	const struct run_reading *reading, const struct error *err, uint64_t *inout_since_ns)
+	const struct run_read_options *reading, const struct error *err, uint64_t *inout_since_ns)
 {
 	if (!err || !error_is_outage(err))
 		return false;
@@ -68,7 +68,7 @@ struct error *backup_refuse_incomplete_restore(struct op *op, struct engine *eng
 }
 
 static struct error *begin_restore(
-	struct op *op, const struct restore_target *target, const struct run_reading *reading)
+	struct op *op, const struct restore_target *target, const struct run_read_options *reading)
 {
 	const struct backup_run *run = &reading->manifest->run;
 	struct engine *engine = mail_store_engine(target->mails);
@@ -105,7 +105,7 @@ struct error *backup_restore_end(struct op *op, struct engine *engine)
 /* ---- One entry ---- */
 
 struct unpacking {
-	const struct run_reading *reading;
+	const struct run_read_options *reading;
 	const struct restore_target *target; /* NULL: the run is only verified */
 	struct restore_counts *counts;
 	const struct backup_entry *entry;
@@ -120,7 +120,7 @@ struct unpacking {
 	uint64_t undecryptable;
 };
 
-static void note_damage(struct op *op, const struct run_reading *reading,
+static void note_damage(struct op *op, const struct run_read_options *reading,
 	struct restore_counts *counts, const char *title, const struct error *err)
 {
 	counts->damaged++;
@@ -213,7 +213,7 @@ static void check_key(struct op *op, struct unpacking *u, const struct backup_co
 	arena_release(&op->arena, mark);
 }
 
-static void note_damaged_copy(struct op *op, const struct run_reading *reading,
+static void note_damaged_copy(struct op *op, const struct run_read_options *reading,
 	struct restore_counts *counts, const struct error *err)
 {
 	counts->damaged_copies++;
@@ -294,7 +294,7 @@ static struct error *unpack(struct op *op, struct unpacking *u)
  * is written last, so the account is complete. */
 static struct error *restore_or_verify_entry(struct op *op, struct unpacking *u, bool is_account)
 {
-	const struct run_reading *reading = u->reading;
+	const struct run_read_options *reading = u->reading;
 	const struct account_id account = {u->entry->id};
 	const bool restores_account = is_account && u->target;
 	uint64_t modseq = 0;
@@ -320,7 +320,7 @@ static struct error *restore_or_verify_entry(struct op *op, struct unpacking *u,
 /* ---- All entries ---- */
 
 struct segment_work {
-	const struct run_reading *reading;
+	const struct run_read_options *reading;
 	const struct restore_target *target;
 	struct restore_counts *counts;
 	const struct hash_map *copied; /* the packs whose two copies are both read */
@@ -403,7 +403,7 @@ static struct error *read_queued_entries(struct segment_work *work)
 	return work->failure;
 }
 
-static struct error *check_both_copies(struct op *op, const struct run_reading *reading,
+static struct error *check_both_copies(struct op *op, const struct run_read_options *reading,
 	struct restore_counts *counts, const char *name)
 {
 	const char *const names[] = {name, backup_copy_name(&op->arena, name)};
@@ -420,7 +420,7 @@ static struct error *check_both_copies(struct op *op, const struct run_reading *
 	return NULL;
 }
 
-static struct error *read_segments(struct op *op, const struct run_reading *reading,
+static struct error *read_segments(struct op *op, const struct run_read_options *reading,
 	const struct restore_target *target, struct restore_counts *counts,
 	const struct hash_map *copied)
 {
@@ -450,7 +450,7 @@ static struct error *read_segments(struct op *op, const struct run_reading *read
 }
 
 /* Reads every entry, and writes it to `target` unless that is NULL. */
-static struct error *read_run(struct op *op, const struct run_reading *reading,
+static struct error *read_run(struct op *op, const struct run_read_options *reading,
 	const struct restore_target *target, struct restore_counts *counts)
 {
 	struct backup_pack *packs = reading->manifest->packs;
@@ -464,12 +464,12 @@ static struct error *read_run(struct op *op, const struct run_reading *reading,
 }
 
 struct error *backup_verify_run(
-	struct op *op, const struct run_reading *reading, struct restore_counts *counts)
+	struct op *op, const struct run_read_options *reading, struct restore_counts *counts)
 {
 	return read_run(op, reading, NULL, counts);
 }
 
-struct error *backup_restore_run(struct op *op, const struct run_reading *reading,
+struct error *backup_restore_run(struct op *op, const struct run_read_options *reading,
 	const struct restore_target *target, struct restore_counts *counts)
 {
 	struct engine *engine = mail_store_engine(target->mails);

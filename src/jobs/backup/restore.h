@@ -14,7 +14,7 @@ struct restore_counts {
 };
 
 /* The functions are called from several threads. */
-struct run_reading {
+struct run_read_options {
 	struct backup_store *store;
 	const struct run_manifest *manifest;
 	unsigned jobs;
@@ -39,7 +39,7 @@ struct restore_target {
 /* If `err` is a temporary outage that has not yet lasted for minutes, waits and returns true, so
  * that the caller retries. *inout_since_ns must start as 0. */
 bool restore_wait_to_retry(
-	const struct run_reading *reading, const struct error *err, uint64_t *inout_since_ns);
+	const struct run_read_options *reading, const struct error *err, uint64_t *inout_since_ns);
 
 #define RESTORE_WITH_RETRIES(reading, call)                                    \
 	do {                                                                   \
@@ -53,11 +53,11 @@ bool restore_wait_to_retry(
 
 /* Reads the whole run and writes nothing. Damage is reported and counted, and is no error. */
 MUST_CHECK struct error *backup_verify_run(
-	struct op *op, const struct run_reading *reading, struct restore_counts *counts);
+	struct op *op, const struct run_read_options *reading, struct restore_counts *counts);
 
 /* The store must hold no mail, or have an interrupted restore of the same run. It stays marked as
  * incomplete until backup_restore_end. */
-MUST_CHECK struct error *backup_restore_run(struct op *op, const struct run_reading *reading,
+MUST_CHECK struct error *backup_restore_run(struct op *op, const struct run_read_options *reading,
 	const struct restore_target *target, struct restore_counts *counts);
 MUST_CHECK struct error *backup_restore_end(struct op *op, struct engine *engine);
 

@@ -12,7 +12,7 @@
 
 struct clearing {
 	struct mail_store *mails;
-	const struct run_reading *reading;
+	const struct run_read_options *reading;
 	struct discarded_notices *notices;
 };
 
@@ -108,7 +108,7 @@ static struct error *require_unused(
 }
 
 struct error *unused_store_require(struct op *op, struct mail_store *mails,
-	const struct run_reading *reading, struct discarded_notices *inout_notices)
+	const struct run_read_options *reading, struct discarded_notices *inout_notices)
 {
 	const struct clearing c = {mails, reading, inout_notices};
 	size_t count;

@@ -15,4 +15,4 @@ struct discarded_notices {
 /* Fails with ERR_EXISTS if the store has mail other than the server's own notices, or has an
  * account that is in the run. `reading` may be NULL. */
 MUST_CHECK struct error *unused_store_require(struct op *op, struct mail_store *mails,
-	const struct run_reading *reading, struct discarded_notices *inout_notices);
+	const struct run_read_options *reading, struct discarded_notices *inout_notices);

@@ -371,7 +371,7 @@ static struct error *count_proof_page(struct op *op, struct run *run)
 	struct slice position = buf_as_slice(&run->cursor);
 	struct blob_id *ids;
 	size_t count;
-	TRY(content_proof_list(op, run->copy->target.engine, &position, &ids, &count));
+	TRY(content_proof_list_blobs(op, run->copy->target.engine, &position, &ids, &count));
 	run->total += count;
 	set_position(&run->cursor, position);
 	return NULL;
@@ -382,7 +382,7 @@ static struct error *prove_page(struct op *op, struct run *run)
 	struct slice position = buf_as_slice(&run->cursor);
 	struct blob_id *ids;
 	size_t count;
-	TRY(content_proof_list(op, run->copy->target.engine, &position, &ids, &count));
+	TRY(content_proof_list_blobs(op, run->copy->target.engine, &position, &ids, &count));
 	TRY(prove(op, run, ids, count));
 	run->done += count;
 	set_position(&run->cursor, position);

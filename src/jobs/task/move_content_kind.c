@@ -171,7 +171,7 @@ static struct error *prove_page(struct op *op, struct page *page, struct slice *
 		.copy_from_old = copy_from_fallback,
 		.report_lost = note_loss,
 		.context = page};
-	TRY(content_proof_list(op, page->engine, inout_position, &page->ids, &page->count));
+	TRY(content_proof_list_blobs(op, page->engine, inout_position, &page->ids, &page->count));
 	return content_prove(op, &proof, page->ids, page->count);
 }
 

@@ -33,8 +33,8 @@ struct copy_history {
 	struct uuid thread;
 	uint64_t added, removed; /* MODSEQs; added is 0 if before the window, removed if never */
 	bool has_new_flags;      /* its flags changed between the SINCE and UNTIL states */
-	bool is_marked, is_mark_known;  /* whether \Deleted is set after the last log item */
-	bool is_toggled_after[MOMENTS]; /* \Deleted changed an odd number of times since */
+	bool is_marked, is_mark_known; /* whether \Deleted is set after the last log item */
+	bool is_deleted_toggled_later[MOMENTS]; /* \Deleted changed an odd number of times since */
 };
 
 struct reading {
@@ -42,7 +42,7 @@ struct reading {
 	struct arena kept; /* outlives each page of the log */
 	const struct catalog *catalog;
 	uint64_t at[MOMENTS];
-	bool is_known, has_until, has_deleted_folder, has_changed_special_use;
+	bool is_known, has_seen_until_modseq, has_deleted_folder, has_changed_special_use;
 	struct hash_map copies, messages, threads, folders;
 	struct buf histories;     /* pointers to the values of `copies` */
 	struct buf subscriptions; /* slices */
@@ -102,8 +102,8 @@ static void take_flags(struct reading *r, const struct log_item *item, uint64_t 
 		history->has_new_flags |= modseq <= r->at[UNTIL];
 		if (!uid_set_contains(&item->toggled, uid))
 			continue;
-		history->is_toggled_after[SINCE] ^= true;
-		history->is_toggled_after[UNTIL] ^= modseq > r->at[UNTIL];
+		history->is_deleted_toggled_later[SINCE] ^= true;
+		history->is_deleted_toggled_later[UNTIL] ^= modseq > r->at[UNTIL];
 		history->is_marked = item->mode != FLAGS_REMOVE && (item->flags & FLAG_DELETED);
 		history->is_mark_known = true;
 	}
@@ -196,7 +196,7 @@ static struct error *take_row(
 {
 	struct reading *r = walk->context;
 	TRY(take_entry(r, row->row.entry, row->modseq));
-	r->has_until |= row->modseq == r->at[UNTIL];
+	r->has_seen_until_modseq |= row->modseq == r->at[UNTIL];
 	walk->is_whole = r->is_known;
 	return NULL;
 }
@@ -206,7 +206,7 @@ static struct error *read_log(struct reading *r)
 	struct catalog_log_walk walk = {r->at[SINCE], r->catalog->account_modseq, take_row, r};
 	r->is_known = true;
 	TRY(catalog_walk_log(r->op, r->catalog, &walk));
-	r->is_known = walk.is_whole && r->has_until;
+	r->is_known = walk.is_whole && r->has_seen_until_modseq;
 	return NULL;
 }
 
@@ -289,7 +289,7 @@ static bool is_visible(const struct reading *r, const struct copy_history *copy,
 {
 	return copy->folder->exists[moment] &&
 	       exists_at(copy->added, copy->removed, r->at[moment]) &&
-	       copy->is_marked == copy->is_toggled_after[moment];
+	       copy->is_marked == copy->is_deleted_toggled_later[moment];
 }
 
 static void sum_up(struct reading *r)

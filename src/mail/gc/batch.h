@@ -30,7 +30,7 @@ struct candidate {
 	bool has_location;
 	bool has_deletion;
 	bool account_is_unreadable; /* the reason why this candidate failed */
-	bool is_last_user;          /* nothing refers to the blob any more */
+	bool is_unreferenced;       /* nothing refers to the blob any more */
 	bool blob_is_young;         /* an append may still add a reference to the blob */
 	/* The number of the account's account_home rows at the first authority check. If the second
 	 * check counts another number, the candidate waits. */

@@ -115,7 +115,7 @@ static void only_references_that_exist_get_a_tombstone(void **state)
 
 	mutations_init(&rows, &op->arena);
 	for (size_t i = 0; i < 2; i++)
-		put_sharer(&rows, request.account, results[i].message, results[i].blob, 1);
+		put_blob_references(&rows, request.account, results[i].message, results[i].blob, 1);
 	assert_null(engine_write(w.mail.engine, op, rows.items, rows.count, DURABLE));
 	for (size_t i = 0; i < 2; i++) {
 		assert_null(sharers_list(op, w.mail.engine, results[i].blob, 1, &sharers));

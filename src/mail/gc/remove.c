@@ -60,7 +60,8 @@ static struct error *keep_if_reference_is_lost(
 		if (!is_sharer(list[i]) || !list[i]->has_deletion)
 			continue;
 		sharers[asked++] = list[i];
-		put_sharer(&references, list[i]->account, list[i]->message, list[i]->blob, 0);
+		put_blob_references(
+			&references, list[i]->account, list[i]->message, list[i]->blob, 0);
 	}
 	struct engine_read *reads = ARENA_ARRAY(arena, struct engine_read, references.count + 1);
 	for (size_t i = 0; i < references.count; i++)
@@ -193,7 +194,7 @@ static struct error *find_summaries(
 		reads[i] = read_of_summary(&op->arena, list[i]->blob.uuid);
 	TRY(engine_get_many(batch->store->engine, op, reads, count, READ_NORMAL));
 	for (size_t i = 0; i < count; i++)
-		list[i]->is_last_user = !reads[i].found;
+		list[i]->is_unreferenced = !reads[i].found;
 	return NULL;
 }
 
@@ -202,7 +203,7 @@ static struct error *find_references(struct op *op, struct batch *batch, struct 
 {
 	struct engine *engine = batch->store->engine;
 	struct sharers sharers;
-	if (!c->is_last_user)
+	if (!c->is_unreferenced)
 		return NULL;
 	c->blob_is_young = blob_may_gain_sharers(c->blob);
 	TRY(sharers_list(op, engine, c->blob, 1, &sharers));
@@ -211,7 +212,7 @@ static struct error *find_references(struct op *op, struct batch *batch, struct 
 	 * have arrived here. */
 	if (!is_shared && is_sharer(c) && engine->has_remote_datacenters)
 		TRY(blob_is_shared_anywhere(op, engine, c->blob, &is_shared));
-	c->is_last_user = !is_shared;
+	c->is_unreferenced = !is_shared;
 	return NULL;
 }
 
@@ -220,9 +221,9 @@ static struct error *find_references(struct op *op, struct batch *batch, struct 
  * so that it meets no row or receipt of the removed one. */
 static struct error *postpone_young_blob(struct op *op, struct batch *batch, struct candidate *c)
 {
-	if (!c->is_last_user || !c->blob_is_young)
+	if (!c->is_unreferenced || !c->blob_is_young)
 		return NULL;
-	c->is_last_user = false;
+	c->is_unreferenced = false;
 
 	struct arena *arena = &op->arena;
 	const struct message_id nobody = {blob_new_inline_id().uuid};
@@ -243,7 +244,7 @@ static struct error *remove_blobs(
 	struct blob_id blobs[BATCH_MAX];
 	size_t blob_count = 0;
 	for (size_t i = 0; i < count; i++) {
-		bool is_wanted = list[i]->is_last_user;
+		bool is_wanted = list[i]->is_unreferenced;
 		/* Each blob is listed once, although several of its last sharers may be in the
 		 * batch. */
 		for (size_t j = 0; j < blob_count && is_wanted; j++)

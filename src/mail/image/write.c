@@ -104,7 +104,8 @@ static struct error *derive_from_message(struct op *op, struct image_writer *wri
 			arena, &message_location_row, &(struct message_location){message.modseq}),
 		LOWEST_VERSION);
 	if (!ID_EQUAL(message.id, message.blob_id))
-		put_sharer(out, writer->account, message.id, message.blob_id, row->version);
+		put_blob_references(
+			out, writer->account, message.id, message.blob_id, row->version);
 	if (uuid_is_nil(message.thread_id))
 		return NULL;
 	const struct date_key date = {message.internal_date_us, message.id, mailbox, uid};
@@ -133,7 +134,8 @@ static struct error *derive_from_deletion(struct op *op, const struct image_writ
 		key_id_row(arena, 0, id.uuid),
 		row_encode_in(arena, &blob_candidate_row, &candidate), gone.modseq);
 	if (!uuid_equal(id.uuid, gone.blob_id))
-		put_sharer(out, writer->account, id, (struct blob_id){gone.blob_id}, gone.modseq);
+		put_blob_references(
+			out, writer->account, id, (struct blob_id){gone.blob_id}, gone.modseq);
 	return NULL;
 }
 

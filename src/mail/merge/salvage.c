@@ -39,7 +39,7 @@ static struct error *state_of(
 }
 
 /* Takes the folders that are new, or newer than those taken before. */
-static struct error *take_folders(struct salvage *s, const struct engine_rows *rows)
+static struct error *merge_folder_rows(struct salvage *s, const struct engine_rows *rows)
 {
 	for (size_t i = 1; i < rows->count; i++) {
 		const struct engine_row *row = &rows->rows[i];
@@ -202,8 +202,8 @@ static struct error *salvage_rows(struct salvage *s, struct account_id account, 
 	/* Any projection may be missing here, so the whole log is treated as unapplied. */
 	s->state.modseq = s->state.applied = s->state.trimmed = 0;
 	s->state.moved_to = 0;
-	TRY(take_folders(s, inout_rows));
-	TRY(take_folders(s, &replica));
+	TRY(merge_folder_rows(s, inout_rows));
+	TRY(merge_folder_rows(s, &replica));
 	take_settings(s, is_replica_newer ? &replica : inout_rows);
 	TRY(commit_read_local_log(s->op, s->store->commit, generation_id(account, epoch.generation),
 		0, MAX_OF(copied.segment, replicated.segment) + 1, 0, &log));

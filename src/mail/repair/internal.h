@@ -48,9 +48,9 @@ void vault_add_key(struct buf *keys, struct slice key);
 bool vault_keys_overlap(struct buf *keys, const struct buf *others);
 /* Verifies deletion records and vault rows against the changes derived from the log. */
 struct vault_bounds {
-	uint64_t whole_from; /* the log has a gap before this MODSEQ */
-	uint64_t applied;    /* later changes are not applied yet */
-	uint64_t version;    /* as in struct repair_bounds */
+	uint64_t gapless_from_modseq; /* the log has a gap before this MODSEQ */
+	uint64_t applied;             /* later changes are not applied yet */
+	uint64_t version;             /* as in struct repair_bounds */
 	const struct hash_map *marks;
 	const struct repair_scope *scope;
 	/* NULL if the changes reach up to the present, as they must for a repair. Otherwise this

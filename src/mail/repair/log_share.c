@@ -100,7 +100,7 @@ static void follow_chain(struct op *op, struct reading *r, const struct log_row 
 	}
 	if (!before || row->row.previous == before)
 		return;
-	r->share->whole_from = row->modseq;
+	r->share->gapless_from_modseq = row->modseq;
 	/* The oldest rows may expire while the log is read, and such a gap is not damage. */
 	bool has_expired =
 		row->row.previous + account_log_table.ttl_s * US_PER_S <= clock_realtime_us();

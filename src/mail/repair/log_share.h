@@ -38,7 +38,7 @@ struct log_share {
 	bool has_beginning;
 	/* The first MODSEQ after the log's last gap, or 0 if it has none. The log determines a
 	 * row's value only if it is complete since the row was created. */
-	uint64_t whole_from;
+	uint64_t gapless_from_modseq;
 };
 
 /* The number of changes that one share should hold. */

@@ -49,7 +49,7 @@ struct gap_context {
 	struct mail_store *store;
 	struct account_id account;
 	const struct repair_scope *scope;
-	uint64_t whole_from;
+	uint64_t gapless_from_modseq;
 	struct known_mailbox {
 		struct mailbox_id id;
 		struct snapshot *snapshot; /* built from its map; NULL if that failed */
@@ -93,7 +93,7 @@ static bool is_certain(void *context, const struct made_row *row)
 	uint32_t position;
 	bool is_place = row->table == &message_table;
 	bool is_row = row->table == &mailbox_message_table;
-	if (row->begun >= gap_context->whole_from)
+	if (row->begun >= gap_context->gapless_from_modseq)
 		return true;
 	if (!is_place && !is_row)
 		return false;
@@ -140,11 +140,11 @@ static struct error *verify_share(struct op *op, const struct repairing *r,
 		.store = r->store,
 		.account = r->account,
 		.scope = r->only.scope,
-		.whole_from = share->whole_from};
-	const struct vault_bounds of_vault = {share->whole_from, reach->applied, reach->version,
-		&share->marks, r->only.scope, unmarked};
+		.gapless_from_modseq = share->gapless_from_modseq};
+	const struct vault_bounds of_vault = {share->gapless_from_modseq, reach->applied,
+		reach->version, &share->marks, r->only.scope, unmarked};
 	struct repair_bounds bounds = *reach;
-	bounds.is_certain = share->whole_from ? is_certain : NULL;
+	bounds.is_certain = share->gapless_from_modseq ? is_certain : NULL;
 	bounds.find_later = find_later;
 	bounds.go_on = go_on;
 	bounds.context = &gap_context;
@@ -184,9 +184,9 @@ static struct error *verify_against_log(
 	struct error *err = read_share(op, r, reach.newest, &share);
 	if (!err)
 		err = verify_share(op, r, &share, &reach, NULL, report);
-	if (share.whole_from || !share.has_beginning)
+	if (share.gapless_from_modseq || !share.has_beginning)
 		r->complete_from =
-			MAX_OF(share.whole_from, share.first ? share.first : state.modseq);
+			MAX_OF(share.gapless_from_modseq, share.first ? share.first : state.modseq);
 	log_share_done(&share);
 	return op_release(op, mark, err);
 }

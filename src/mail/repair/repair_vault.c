@@ -51,7 +51,7 @@ uint64_t vault_verified_from(void)
 
 static void find_deletions(struct vault_repair *r, const struct row_changes *changes)
 {
-	uint64_t from = MAX_OF(r->bounds->whole_from, vault_verified_from());
+	uint64_t from = MAX_OF(r->bounds->gapless_from_modseq, vault_verified_from());
 	for (size_t i = 0; i < changes->count; i++) {
 		const struct row_change *change = &changes->items[i];
 		bool is_gone =

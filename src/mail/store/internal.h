@@ -132,10 +132,10 @@ void summary_write_back(struct op *op, struct mail_store *store, struct account_
 	const struct message *message, const struct message_summary *summary, struct slice content);
 
 /* A blob reference records that a message shares content, and protects that content from garbage
- * collection. It is stored as two rows. put_sharer() adds both to `out`, put_blob_ref() adds only
- * the blob_ref row, and sharer_record() writes both immediately. */
-void put_sharer(struct mutations *out, struct account_id account, struct message_id message,
-	struct blob_id blob, uint64_t version);
+ * collection. It is stored as two rows. put_blob_references() adds both to `out`, put_blob_ref()
+ * adds only the blob_ref row, and sharer_record() writes both immediately. */
+void put_blob_references(struct mutations *out, struct account_id account,
+	struct message_id message, struct blob_id blob, uint64_t version);
 void put_blob_ref(struct mutations *out, struct account_id account, struct message_id message,
 	struct blob_id blob, uint64_t version);
 void delete_sharer(

@@ -134,7 +134,7 @@ static struct error *read_guarded(struct op *op, struct mail_store *store,
 
 unsigned texts_ahead_mode(const struct index *index)
 {
-	return AHEAD_FOR_JOB | (index->has_attached ? AHEAD_WHOLE : AHEAD_STARTS);
+	return AHEAD_FOR_JOB | (index->has_attached ? AHEAD_SMALL_MESSAGES : AHEAD_STARTS);
 }
 
 struct error *read_texts(struct op *op, struct mail_store *store, const struct index *index,

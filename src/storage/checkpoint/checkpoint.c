@@ -125,7 +125,7 @@ static void drop_expired(struct checkpoints *points)
 	}
 }
 
-static struct error *fail_unknown(struct op *op)
+static struct error *fail_no_checkpoint(struct op *op)
 {
 	return op_fail(op, ERR_NOT_FOUND, "the checkpoint does not exist or has expired");
 }
@@ -218,7 +218,7 @@ struct error *checkpoints_renew(
 	AUTO_LOCK(&points->lock);
 	struct held *held = find(points, id);
 	if (!held || !held->is_ready)
-		return fail_unknown(op);
+		return fail_no_checkpoint(op);
 	renew(held);
 	*ret_point = describe(op, points, held);
 	return NULL;
@@ -240,7 +240,7 @@ struct error *checkpoints_drop(struct op *op, struct checkpoints *points, struct
 		forget(points, id);
 	mutex_unlock(&points->lock);
 	if (!found)
-		return fail_unknown(op);
+		return fail_no_checkpoint(op);
 	return file_remove_tree(op, folder_of(&op->arena, points, id));
 }
 

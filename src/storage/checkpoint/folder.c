@@ -37,7 +37,7 @@ const char *backup_folder_temporary(struct arena *arena, const struct backup_fol
 	return below(arena, folder, "unfinished/file");
 }
 
-static struct error *make_mark(struct op *op, const struct backup_folder *folder)
+static struct error *create_marker_file(struct op *op, const struct backup_folder *folder)
 {
 	bool is_empty;
 	TRY(file_is_empty_folder(op, folder->path, &is_empty));
@@ -53,7 +53,7 @@ static struct error *open_mark(struct op *op, struct backup_folder *folder, enum
 	const char *path = below(&op->arena, folder, MARK);
 	folder->lock = open(path, O_RDONLY | O_CLOEXEC);
 	if (folder->lock < 0 && errno == ENOENT && use == BACKUP_WRITES) {
-		TRY(make_mark(op, folder));
+		TRY(create_marker_file(op, folder));
 		folder->lock = open(path, O_RDONLY | O_CLOEXEC);
 	}
 	if (folder->lock < 0 && errno == ENOENT)

@@ -167,7 +167,7 @@ static bool read_file(struct op *op, const json_t *object, struct backup_file *f
 	       read_text(op, object, "sha256", &file->sha256) && is_hex(file->sha256);
 }
 
-static bool read_end(
+static bool read_trailer(
 	struct op *op, const json_t *object, struct slice covered, struct backup_manifest *manifest)
 {
 	uint64_t count;
@@ -201,7 +201,7 @@ static bool take_line(struct op *op, struct reading *r, struct slice line)
 		if (is_good)
 			manifest_add(&op->arena, &r->manifest, &file);
 	} else if (is_good) {
-		is_good = r->has_end = read_end(op, object,
+		is_good = r->has_end = read_trailer(op, object,
 			slice_of(r->text.ptr, (size_t)(line.ptr - r->text.ptr)), &r->manifest);
 	}
 	json_decref(object);

@@ -17,8 +17,8 @@ bool content_proof_covers(const struct table *table)
 	return table == &message_table || table == &blob_ref_table;
 }
 
-struct error *content_proof_list(struct op *op, struct engine *engine, struct slice *inout_position,
-	struct blob_id **ret_ids, size_t *ret_count)
+struct error *content_proof_list_blobs(struct op *op, struct engine *engine,
+	struct slice *inout_position, struct blob_id **ret_ids, size_t *ret_count)
 {
 	struct reader position = reader_of(*inout_position);
 	const uint8_t index = reader_u8(&position);

@@ -26,7 +26,7 @@ bool content_proof_covers(const struct table *table);
 
 /* Lists the next ids that the rows name. An empty position is the start, and the end. The new one
  * is in the arena. */
-MUST_CHECK struct error *content_proof_list(struct op *op, struct engine *engine,
+MUST_CHECK struct error *content_proof_list_blobs(struct op *op, struct engine *engine,
 	struct slice *inout_position, struct blob_id **ret_ids, size_t *ret_count);
 
 /* For content that the old store has not found. It fails if the rows need the content, and the

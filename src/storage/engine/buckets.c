@@ -144,7 +144,7 @@ static bool is_receipt(const struct engine_row *row)
 }
 
 /* A damaged receipt finishes nothing: the work is done again. */
-static bool finishes(const struct engine_row *receipt, const struct engine_row *entry)
+static bool receipt_covers_entry(const struct engine_row *receipt, const struct engine_row *entry)
 {
 	return !receipt->is_damaged && receipt->version >= entry->version;
 }
@@ -169,7 +169,7 @@ static void find_pending(struct arena *arena, const struct engine_rows *rows, st
 			at++;
 		const struct engine_row *receipt = at < rows->count ? &rows->rows[at] : NULL;
 		if (!receipt || !is_receipt(receipt) || compare_keys(receipt, entry) != 0 ||
-			!finishes(receipt, entry))
+			!receipt_covers_entry(receipt, entry))
 			bucket->pending[bucket->count++] = *entry;
 	}
 }
@@ -259,8 +259,8 @@ struct error *bucket_is_pending(struct op *op, struct engine *engine, const stru
 	struct engine_read reads[] = {{.table = table, .partition = partition, .key = key},
 		{.table = table, .partition = partition, .key = receipt_key(&op->arena, key)}};
 	TRY(engine_get_many(engine, op, reads, ARRAY_SIZE(reads), READ_NORMAL));
-	*ret_is_pending =
-		reads[0].found && !(reads[1].found && finishes(&reads[1].row, &reads[0].row));
+	*ret_is_pending = reads[0].found &&
+			  !(reads[1].found && receipt_covers_entry(&reads[1].row, &reads[0].row));
 	return NULL;
 }
 

@@ -327,7 +327,7 @@ static bool reads_summaries(const struct fetch_request *request)
  * message follows. */
 static unsigned ahead_mode(const struct fetch_request *request)
 {
-	unsigned mode = AHEAD_WHOLE;
+	unsigned mode = AHEAD_SMALL_MESSAGES;
 	for (size_t i = 0; i < request->item_count; i++) {
 		const struct fetch_item *item = &request->items[i];
 		const struct section *section = &item->section;
@@ -339,7 +339,7 @@ static unsigned ahead_mode(const struct fetch_request *request)
 			 (item->has_partial && (uint64_t)item->offset + item->length <= KIB(32)))
 			mode |= AHEAD_STARTS;
 		else
-			return AHEAD_WHOLE;
+			return AHEAD_SMALL_MESSAGES;
 	}
 	return mode;
 }

@@ -8,7 +8,7 @@
 
 enum ahead_mode {
 	/* Small messages come whole, into the content cache. */
-	AHEAD_WHOLE = 0,
+	AHEAD_SMALL_MESSAGES = 0,
 	/* Of large messages, the header and the first parts are wanted. */
 	AHEAD_STARTS = 1,
 	/* The bytes stay in the cursor, so that a job does not evict what clients read. */

@@ -23,8 +23,8 @@ static void put_references(struct mutations *out, size_t count, struct account_i
 			row_encode_in(arena, &blob_ref_row, &ref), version);
 }
 
-void put_sharer(struct mutations *out, struct account_id account, struct message_id message,
-	struct blob_id blob, uint64_t version)
+void put_blob_references(struct mutations *out, struct account_id account,
+	struct message_id message, struct blob_id blob, uint64_t version)
 {
 	put_references(out, ARRAY_SIZE(reference_tables), account, message, blob, version);
 }
@@ -60,7 +60,7 @@ struct error *sharer_record(struct op *op, struct engine *engine, struct blob_id
 {
 	struct mutations rows;
 	mutations_init(&rows, &op->arena);
-	put_sharer(&rows, account, message, blob, clock_realtime_us());
+	put_blob_references(&rows, account, message, blob, clock_realtime_us());
 	return engine_write(engine, op, rows.items, rows.count, DURABLE);
 }
 

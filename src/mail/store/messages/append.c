@@ -367,7 +367,7 @@ static struct error *stage_own_part(struct op *op, const struct append *append,
 {
 	const struct append_request *request = part->request;
 	struct slice own = slice_range(request->content, 0, request->own_length);
-	put_sharer(staged, request->account, part->message.id, part->message.blob_id,
+	put_blob_references(staged, request->account, part->message.id, part->message.blob_id,
 		clock_realtime_us());
 	return blob_put(append->store->blobs, op, (struct blob_id){part->message.id.uuid}, own,
 		digest_of(op, own), staged);

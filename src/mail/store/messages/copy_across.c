@@ -72,7 +72,7 @@ static struct error *fill(struct piece *piece, struct across *a)
 	a->result->is_refused = a->copy->needs_all && count < end - a->done;
 	if (a->result->is_refused)
 		return op_fail(op, ERR_NOT_FOUND, "some of the messages no longer exist");
-	READ_AHEAD(ahead, a->store, AHEAD_WHOLE);
+	READ_AHEAD(ahead, a->store, AHEAD_SMALL_MESSAGES);
 	read_ahead_add(&ahead, messages, count);
 	for (size_t i = 0; i < count; i++) {
 		if (piece->bytes >= PIECE_BYTES) {

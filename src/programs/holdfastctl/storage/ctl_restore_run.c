@@ -31,7 +31,7 @@ struct job {
 	const struct run_request *request;
 	struct run_manifest manifest;
 	struct restore_counts counts;
-	struct run_reading reading;
+	struct run_read_options reading;
 	bool is_newest, is_final;
 	struct storage *storage;
 	struct mutex lock; /* guards the members below */
@@ -70,7 +70,7 @@ static struct error *begin(struct op *op, struct job *job)
 	if (manifest->problem_count && complete)
 		fprintf(stderr, "holdfastctl: run %u is the last one without problems\n",
 			complete->number);
-	job->reading = (struct run_reading){.store = job->request->store,
+	job->reading = (struct run_read_options){.store = job->request->store,
 		.manifest = manifest,
 		.jobs = job->request->jobs,
 		.report_damage = report_damage,
@@ -250,7 +250,7 @@ static struct error *record_needs(struct op *op, struct job *job)
 
 static struct error *restore_into(struct op *op, struct job *job, struct offline *offline)
 {
-	struct run_reading *reading = &job->reading;
+	struct run_read_options *reading = &job->reading;
 	const char *setting;
 	struct error *err = storage_check(op, &setting);
 	if (err)
