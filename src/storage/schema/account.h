@@ -4,7 +4,8 @@
 
 #include "storage/schema/keys.h"
 
-/* ---- account: the commit point's partition, with all that needs one order per account ---- */
+/* ---- account: the partition that a commit writes. It holds all data whose changes must be ordered
+ * within the account. ---- */
 
 /* 1: every message has a thread id, and is in the date listing. */
 #define ACCOUNT_DATA_VERSION 1
@@ -19,17 +20,17 @@ struct account_static {
 	uint32_t used_count;
 	uint32_t uidvalidity_last;
 	uint32_t segment;         /* the current segment of account_log */
-	uint32_t segment_entries; /* the number of rows trimmed into it */
+	uint32_t segment_entries; /* the number of log rows moved into that segment */
 	struct slice address;     /* the owner's address */
 	uint64_t oldest_change;   /* changes up to here are no longer listed one by one */
 	struct slice home;        /* the home data centre; empty: any */
-	uint8_t is_given_nothing; /* no ACL of another account has ever named it */
+	uint8_t is_given_nothing; /* no ACL of another account has ever named this account */
 	struct slice
 		date_periods; /* the partitions of message_date: mail/store/messages/by_date.h */
 	uint8_t data_version; /* 0: the upgrade task has yet to finish this account */
-	/* The rest is for several data centres: docs/design/data-centres.md. */
+	/* The remaining fields are used with several data centres: docs/design/data-centres.md. */
 	uint64_t checkpoint; /* account_copy holds the account as of this MODSEQ */
-	uint64_t orders;     /* digest of the orders that the last commit's node knew */
+	uint64_t orders;     /* sites_digest() on the node that made the last commit */
 	/* If not 0, a move has closed this epoch, and the value is 1 + the number of the next
 	 * epoch's data centre. */
 	uint8_t moved_to;
@@ -62,14 +63,14 @@ struct account_mailbox {
 	uint32_t special_use;
 	uint64_t created_modseq;
 	uint64_t deleted_modseq;           /* not 0: removed; its contents are being cleaned up */
-	struct slice acl;                  /* what others may do: mail/store/folders/acl.h */
+	struct slice acl;                  /* other users' rights: mail/store/folders/acl.h */
 	struct slice former_uidvalidities; /* mail/store/folders/uidvalidity.h */
 	/* The remaining fields are zero unless the mailbox began with another server's UIDs:
 	 * mail/store/folders/kept.h. */
 
 	/* UIDLs use this value, which is unique in the account, instead of the kept UIDVALIDITY. */
 	uint32_t uidl_validity;
-	uint8_t is_uidvalidity_shared; /* another folder has or had the same value */
+	uint8_t is_uidvalidity_shared; /* another folder has or had the same UIDVALIDITY */
 	uint32_t reserved_uids;        /* the other server has assigned the UIDs below this one */
 	uint64_t foreign_modseq;       /* clients may have that server's MODSEQs up to here */
 	struct slice uid_gaps;         /* mail/model/uid_gaps.h */
@@ -80,7 +81,7 @@ struct account_log {
 	uint64_t previous; /* MODSEQ of the previous log row, which reveals gaps */
 	struct slice once_key;
 	struct slice entry;        /* mail/model/log_entry.h */
-	uint8_t has_local_content; /* its content may be in only one data centre */
+	uint8_t has_local_content; /* the row's content may be in only one data centre */
 };
 
 struct account_intent {

@@ -1,6 +1,7 @@
 #pragma once
 
-/* What the helpdesk looks up. The rows expire, and nothing is decided by them. */
+/* Mail events and logins, for the helpdesk to look up. The rows expire, and no decision of the
+ * server depends on them. */
 
 #include "storage/schema/keys.h"
 #include "storage/schema/tenant_ref.h"
@@ -15,7 +16,7 @@ enum mail_outcome {
 	MAIL_DISCARDED,
 	MAIL_FILED,
 	MAIL_FILED_AS_JUNK,
-	MAIL_REDIRECTED, /* by the user's script, which kept no copy */
+	MAIL_REDIRECTED, /* the user's script redirected the mail and kept no copy */
 	MAIL_QUEUED,
 	MAIL_DELAYED, /* the first attempt of the queue has failed */
 	MAIL_SENT,
@@ -30,21 +31,21 @@ enum author_trust { AUTHOR_ORDINARY, AUTHOR_UNPROVEN, AUTHOR_ALLOWED };
 struct mail_event {
 	uint8_t outcome;     /* enum mail_outcome */
 	struct uuid mail;    /* the id that `trace` takes */
-	struct slice sender; /* of the envelope */
+	struct slice sender; /* the envelope sender */
 	struct slice author, subject, message_id;
-	struct slice recipient; /* as given */
-	struct slice target;    /* where that led */
-	struct uuid account;    /* of the target; nil: it has none */
-	struct uuid message;    /* in that account; nil: unknown */
+	struct slice recipient; /* the recipient as the client gave it */
+	struct slice target;    /* the final address that `recipient` led to */
+	struct uuid account;    /* the target's account; nil: it has none */
+	struct uuid message;    /* the message's id in that account; nil: unknown */
 	struct slice client;    /* an IP address */
 	struct slice user;      /* who submitted or redirected it */
 	struct slice place;     /* the folder, repository or host */
 	struct slice reason;
-	/* Of scanned mail. */
+	/* The spam scanner's results, if the mail was scanned. */
 	struct slice spam_score, spam_reasons;
 	struct slice author_address; /* empty unless From has exactly one */
 	uint8_t author_standing;     /* enum author_trust */
-	struct mail_tenants tenants; /* who may see it; from feature level 6 */
+	struct mail_tenants tenants; /* who may see the event; from feature level 6 */
 };
 
 /* The events of one process in one hour. Partition: the day; row key: the hour and the process. */

@@ -6,6 +6,6 @@
 #include "base/uuid.h"
 
 struct address_owner {
-	struct uuid tenant; /* what a copy of the mail records; nil: the present owner */
+	struct uuid tenant; /* the tenant to record in a copy of the mail; nil: the present owner */
 	bool has_changed;   /* the address has passed to another tenant since the mail was stored */
 };

@@ -14,9 +14,9 @@ struct admin_token {
 	struct slice domain; /* empty: all domains */
 	uint64_t created_us;
 	uint64_t expires_us;       /* 0: never */
-	struct slice maker;        /* empty: unknown */
-	struct uuid maker_account; /* nil: no user made it */
-	struct slice tenant;       /* not empty: it covers the domains of this tenant */
+	struct slice maker;        /* who created the token; empty: unknown */
+	struct uuid maker_account; /* the creator's account; nil: not created by a user */
+	struct slice tenant;       /* if set, the token covers this tenant's domains */
 };
 
 struct admin_token_use {
@@ -49,24 +49,24 @@ struct task {
 	uint8_t state;        /* enum task_state */
 	uint8_t is_cancelling;
 	uint64_t created_us;
-	uint64_t started_us; /* of the first run */
+	uint64_t started_us; /* when the first run began */
 	uint64_t ended_us;
 	uint32_t runs;       /* how often a node has started or resumed it */
 	struct uuid node_id; /* the current or last node to run it */
-	struct slice node;   /* its name */
+	struct slice node;   /* that node's name */
 	struct uuid lease;   /* a new id for each run */
 	uint64_t lease_until_us;
-	struct slice cursor;   /* the kind's */
+	struct slice cursor;   /* where to resume, in a format defined by the task's kind */
 	struct slice counts;   /* varints, defined by the task's kind */
 	struct slice findings; /* lines of text */
 	uint32_t findings_left_out;
 	struct slice error;  /* why it failed, or was retried */
-	struct slice source; /* its source, for display; empty: this server */
+	struct slice source; /* the source of the task's data, for display; empty: this server */
 	/* Further input, defined by the task's kind. It may contain passwords, so it is never
 	 * shown, and is erased when the task ends. */
 	struct slice input;
-	uint32_t abandoned; /* nodes that died running it since it last made progress */
-	struct uuid tenant; /* of its subject, as in tenant_ref.h; from feature level 6 */
+	uint32_t abandoned; /* how many nodes died running the task since its last progress */
+	struct uuid tenant; /* the subject's tenant (tenant_ref.h); from feature level 6 */
 };
 
 extern const struct table task_table;

@@ -11,17 +11,17 @@
 #define BACKUP_RESTORED SLICE("restored")
 
 struct backup_state {
-	struct slice runs;      /* the ids of its own runs, each recorded before it is written */
-	struct uuid last_run;   /* the newest that it has finished; it must be at the destination */
-	struct uuid taken_over; /* the newest run when it took the destination over */
+	struct slice runs; /* ids of this installation's runs, each recorded before it is written */
+	struct uuid last_run;   /* the newest finished run, which must be at the destination */
+	struct uuid taken_over; /* the newest run at the time of the destination's take-over */
 	uint64_t read_us;       /* when the backup was last read in full */
 	struct slice failure;   /* why the last run failed */
 	struct slice warning;   /* what the last run left for the operator */
 
-	/* These require feature level 8. */
-	uint64_t archived_packs; /* of the last run */
-	uint64_t damage_us;      /* when a sample had damage; 0: all was read since */
-	uint8_t is_on_own_disk;  /* the directory is not on the file system of the data directory */
+	/* The remaining fields require feature level 8. */
+	uint64_t archived_packs; /* the last run's packs in an archive storage class */
+	uint64_t damage_us;     /* when a sample check found damage; 0: all packs were read since */
+	uint8_t is_on_own_disk; /* the directory is not on the file system of the data directory */
 	struct slice other_disks; /* varint-counted: the records of other disks at this path */
 };
 

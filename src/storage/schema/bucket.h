@@ -1,13 +1,14 @@
 #pragma once
 
-/* The rows that all work lists in time buckets share: receipts and low-water marks. */
+/* The rows that all time-bucketed work lists share: receipts, which mark an entry as finished, and
+ * low-water marks. */
 
 #include "storage/schema/keys.h"
 
 /* A receipt has the key of its entry, except for this first byte. */
 enum bucket_row_kind { BUCKET_ENTRY = 0, BUCKET_RECEIPT = 1 };
 
-/* The entry is finished up to the receipt's version. */
+/* A receipt marks its entry as finished, up to the receipt's version. */
 struct bucket_receipt {
 	uint8_t unused; /* a row needs one column */
 };

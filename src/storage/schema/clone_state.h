@@ -22,11 +22,12 @@ struct clone_state {
 	struct slice name; /* the last explicit server.name of an embedded store */
 
 	uint8_t copy;              /* enum copy_certainty */
-	struct slice reason;       /* why it counts as a copy */
-	struct slice destinations; /* varint-counted: the backups that are the copy's own */
+	struct slice reason;       /* why the store counts as a copy */
+	struct slice destinations; /* varint-counted: the backup destinations that the copy owns */
 
-	uint8_t sign;            /* enum clone_evidence */
-	uint64_t behind_version; /* of the backup's state row, when a later run was found */
+	uint8_t sign; /* enum clone_evidence */
+	/* The version of the backup's state row when a later run was found. */
+	uint64_t behind_version;
 
 	uint64_t count, nonce;  /* the token; 0: there is none yet */
 	uint8_t leap;           /* enum counter_jump: why a jump is pending */
@@ -38,7 +39,7 @@ struct clone_state {
 	uint64_t renewed_us, renewed_count;
 
 	/* These are stored under BACKUP_RESTORED, where earlier releases read them. */
-	struct slice import_stops_backups, import_stops_removals; /* why; empty: it does not */
+	struct slice import_stops_backups, import_stops_removals; /* the reason; empty: no stop */
 };
 
 /* Partition: a number, and the data centre. No CAS can replace a damaged row, so the record then

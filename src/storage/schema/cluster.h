@@ -38,25 +38,25 @@ struct node {
 	struct slice backup, shared_name, sts_id, replication; /* struct node_settings */
 	struct slice host;
 	struct slice content; /* struct node_settings */
-	uint64_t collect_ms;  /* struct node_info, as are the rest */
+	uint64_t collect_ms;  /* this field and the rest are as in struct node_info */
 	struct slice followers;
 	uint8_t lacks_bus;
 	uint8_t has_stopped;
 };
 
 struct node_steps {
-	struct slice name;    /* the node's */
-	struct slice notes;   /* as cluster/trail.c writes them */
+	struct slice name;    /* the node's name */
+	struct slice notes;   /* the trace events, as cluster/trail.c writes them */
 	uint32_t left_out;    /* the number of events that did not fit */
 	struct slice sent;    /* the consistency levels of each event */
-	struct slice details; /* the text of each */
+	struct slice details; /* the text of each event */
 };
 
 struct node_ended {
 	uint64_t at_us; /* sessions that began later may stay */
 };
 
-/* In the partitions of NODE_ENDED, from feature level 4 on. */
+/* Stored in the partitions of NODE_ENDED, from feature level 4 on. */
 struct node_unlocked {
 	uint64_t at_us;
 	struct slice client; /* an IP address that now counts as known for the user; may be empty */

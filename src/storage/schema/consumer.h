@@ -16,7 +16,7 @@ struct cursor {
 /* The retry state of the next event, which has failed. It is obsolete once the cursor reaches that
  * event. */
 struct cursor_retry {
-	uint64_t modseq; /* of the event */
+	uint64_t modseq; /* the MODSEQ of the failed event */
 	uint32_t attempts;
 	uint64_t next_try_us;
 	uint64_t first_failed_us;
@@ -36,12 +36,12 @@ enum dead_letter_kind { DEAD_LETTER_EVENT = 0, DEAD_LETTER_MESSAGE = 1 };
 struct dead_letter {
 	uint32_t attempts;
 	uint64_t first_failed_us;
-	uint64_t failed_us; /* the last time */
+	uint64_t failed_us; /* when the last attempt failed */
 	struct slice last_error;
 	struct slice address; /* the account's address at the time */
 	struct uuid operation_id;
 	struct slice payload; /* a copy of the log entry, which outlasts the log */
-	uint64_t came_us;     /* this and the following are for messages only */
+	uint64_t came_us;     /* this field and the rest are set only for messages */
 	struct uuid message_id;
 	struct slice path; /* the mailbox's name at the time */
 };

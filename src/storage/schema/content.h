@@ -23,7 +23,8 @@ struct blob_chunk {
 extern const struct table blob_table;
 extern const struct row_type blob_info_row, blob_chunk_row;
 
-/* A reference to a blob from a message other than its owner, which has the blob's id. */
+/* A reference from a message to a blob that it shares. The blob's owner, which is the message with
+ * the blob's id, needs no reference. */
 struct blob_ref {
 	struct uuid account_id;
 };
@@ -33,7 +34,7 @@ extern const struct row_type blob_ref_row;
 
 /* Candidates for garbage collection: messages that may have lost their last location. The collector
  * examines nothing else. Partition: shard, day. Day 0 has the messages that an administrator has
- * purged, which are not delayed. */
+ * purged, which are collected without the grace period. */
 #define CANDIDATE_DAY_PURGED 0
 
 struct blob_candidate {

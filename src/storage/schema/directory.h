@@ -23,14 +23,14 @@ struct user {
 	uint64_t password_override_us;
 	uint64_t disabling_override_us;
 	uint8_t move_state;     /* directory/moving/residence.h */
-	uint64_t held_until_us; /* when the hold of a move lapses */
+	uint64_t held_until_us; /* when the pause of logins and mail during a move expires */
 	/* From feature level 3 on. */
-	uint64_t successor_since_us; /* when it took the address over from another account, or 0 */
+	uint64_t successor_since_us; /* when it replaced another account at this address, or 0 */
 	/* The user has taken the address over from another account, and has been confirmed in the
 	 * rights that the settings give to this address. */
 	uint8_t has_confirmed_rights;
-	uint8_t was_renamed; /* of a deleted user: a rename has made the address an alias */
-	uint8_t has_left;    /* disabled by the procedure for a leaver */
+	uint8_t was_renamed; /* a rename has deleted this user and left the address as an alias */
+	uint8_t has_left;    /* disabled by `user leave` */
 	uint8_t is_locked;   /* disabled by the operator; from feature level 5 on */
 	/* From feature level 6 on. Each is set while an operation of several steps is unfinished.
 	 */
@@ -38,7 +38,8 @@ struct user {
 	struct slice renamed_from;  /* the old address, whose user row may still exist */
 	/* From feature level 6 on: when a rename gave the user this address, or 0. */
 	uint64_t renamed_us;
-	/* From feature level 8 on: the domains that it may send for, as send_as.c encodes them. */
+	/* From feature level 8 on: the domains that the user may send for, as send_as.c encodes
+	 * them. */
 	struct slice send_as;
 };
 
@@ -55,22 +56,23 @@ extern const struct table user_override_table;
 struct domain {
 	uint32_t revision;
 	uint8_t state;
-	uint64_t quota_bytes; /* of each account in it; 0: not set here */
+	uint64_t quota_bytes; /* the quota of each account in the domain; 0: not set here */
 	uint64_t quota_count;
 	uint64_t created_us;
-	uint64_t salt_key; /* secret: see domain_salt_key(); 0: the domain is from before there were
-			      any */
+	/* Secret: see domain_salt_key(); 0: the domain is older than salt keys. */
+	uint64_t salt_key;
 	struct uuid srs_key;      /* secret; nil until the first forward */
 	struct slice alias_of;    /* a domain, or empty */
 	struct slice patterns;    /* length-prefixed pairs of a regular expression and a target */
-	uint8_t may_have_aliases; /* another domain has been made an alias of it */
+	uint8_t may_have_aliases; /* another domain has been made an alias of this one */
 	uint8_t is_on_old_server; /* new users and unknown addresses are on the old server */
 	/* From feature level 5 on. */
-	struct slice tenant;  /* empty: it is the operator's. A deleted domain keeps it. */
-	uint8_t is_elsewhere; /* our own mail to it follows its MX records */
+	struct slice tenant;  /* empty: the operator's domain. Kept after deletion. */
+	uint8_t is_elsewhere; /* mail that we send to the domain follows its MX records */
 	/* From feature level 6 on. */
-	uint8_t is_leaving; /* it is being removed, and takes no new user or alias */
-	/* From feature level 8 on: the revision at which it was last created or changed tenant. */
+	uint8_t is_leaving; /* the domain is being removed, and takes no new user or alias */
+	/* From feature level 8 on: the revision at which the domain was last created or changed
+	 * tenant. */
 	uint32_t owned_since;
 };
 
@@ -101,15 +103,16 @@ struct tenant {
 	uint64_t max_users, daily_recipients; /* 0: unlimited */
 	uint8_t is_suspended;
 	/* From feature level 6 on. */
-	uint64_t cap_bytes, cap_count; /* on the quotas that it grants; 0: none */
-	struct slice route;            /* of its mail to other servers; empty: the routes decide */
-	struct slice administrators;   /* account ids, 16 bytes each */
+	uint64_t cap_bytes, cap_count; /* limits on the quotas that the tenant grants; 0: none */
+	struct slice route; /* the route for its outgoing mail; empty: the usual routes decide */
+	struct slice administrators; /* account ids, 16 bytes each */
 };
 
 extern const struct table tenant_table;
 extern const struct row_type tenant_row;
 
-/* Names for listing: a projection of the four above. Partition: kind, shard; key: the name. */
+/* Names for listing: a projection of domains, users, aliases and tenants. Partition: kind, shard;
+ * key: the name. */
 enum directory_kind {
 	DIRECTORY_DOMAIN = 1,
 	DIRECTORY_USER = 2,

@@ -10,11 +10,12 @@ struct dkim_key_set {
 
 enum dkim_algorithm { DKIM_RSA = 0, DKIM_ED25519 = 1 };
 
-/* Only an active key signs. The records of all three belong in DNS. */
+/* Only an active key signs. Keys in all three states belong in DNS. */
 enum dkim_key_state { DKIM_KEY_PENDING = 0, DKIM_KEY_ACTIVE = 1, DKIM_KEY_RETIRED = 2 };
 
 struct dkim_key {
-	/* created_us of the domain that owns the key. A later domain of that name has another. */
+	/* The created_us of the domain that owns the key. It tells that domain from a later one
+	 * with the same name. */
 	uint64_t domain_created_us;
 	uint8_t algorithm; /* enum dkim_algorithm */
 	uint8_t state;     /* enum dkim_key_state */

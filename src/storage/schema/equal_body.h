@@ -1,13 +1,15 @@
 #pragma once
 
-/* The tables of deduplication. No message needs either of them to be read or collected. */
+/* The tables for deduplicating message bodies. Reading a message and garbage collection work
+ * without them. */
 
 #include "storage/schema/keys.h"
 
 /* The blob that holds a body. Partition: a keyed digest of the domain and the body. */
 struct equal_body {
 	struct uuid blob_id;
-	uint32_t joins; /* approximate: appends at the same moment count as one */
+	/* How many messages have reused the blob; concurrent appends count as one. */
+	uint32_t joins;
 };
 
 /* The bytes that one run of a node did not have to store. All rows are in shard 0. */

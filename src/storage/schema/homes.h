@@ -1,7 +1,7 @@
 #pragma once
 
-/* Where an account's commits are decided, its copy for other data centres, and what a merge has
- * taken. docs/design/data-centres.md explains the terms. */
+/* The rows that record an account's home data centre, the copy of its head for other data centres,
+ * and the messages that a merge has taken over. docs/design/data-centres.md explains the terms. */
 
 #include "storage/schema/keys.h"
 
@@ -15,7 +15,8 @@ struct home_epoch {
 
 enum generation_stage {
 	STAGE_OPEN = 1,
-	/* Its home was removed, so only what the other replicas had was merged. */
+	/* The generation's home data centre was removed, so only the data on the other replicas was
+	 * merged. */
 	STAGE_SALVAGED = 2,
 	STAGE_SALVAGE_DELETED = 3,
 	STAGE_MERGED = 4,
@@ -30,7 +31,7 @@ struct home_stage {
 	/* STAGE_OPEN: what the first pass read. */
 	uint32_t source;
 	uint64_t source_modseq;
-	/* STAGE_REPORTED */
+	/* These counts are set with STAGE_REPORTED. */
 	uint64_t messages;
 	uint64_t dropped_changes;
 };
@@ -41,10 +42,10 @@ extern const struct row_type home_epoch_row, home_stage_row;
 
 enum copy_row_kind { COPY_ROOT = 0, COPY_PIECE = 1 };
 
-/* The root has the image's first bytes. Its further pieces are written before it. */
+/* The root piece has the first bytes of the image. The other pieces are written before the root. */
 struct copy_piece {
 	struct slice bytes;
-	uint32_t more; /* of the root: the number of further pieces */
+	uint32_t more; /* in the root piece: the number of other pieces */
 	struct uuid image;
 };
 extern const struct table account_copy_table;
@@ -58,14 +59,15 @@ struct taken {
 extern const struct table taken_table;
 extern const struct row_type taken_row;
 
-/* A generation is a number and the site that began it. The first is 0. */
+/* A generation is an account's history between two failovers. Its id combines a sequence number
+ * with the data centre that began it. The first generation is 0. */
 static inline uint32_t generation_after(uint32_t generation, unsigned site)
 {
 	return ((generation >> 8) + 1) << 8 | site;
 }
 
-/* A generation issues only UIDVALIDITYs with this remainder. It differs between the sites that may
- * begin one at the same time, and between the last 16 failovers. */
+/* A generation issues only UIDVALIDITYs with this remainder. The remainder differs between the data
+ * centres that may begin a generation at the same time, and between the last 16 failovers. */
 #define GENERATION_RESIDUES 256
 static inline uint32_t generation_residue(uint32_t generation)
 {

@@ -13,7 +13,7 @@ struct imported_source {
 	struct slice host;
 	struct slice user;      /* the user at the source */
 	struct slice mailbox;   /* the name at the source, in UTF-8 */
-	uint32_t uidvalidity;   /* of the source */
+	uint32_t uidvalidity;   /* the UIDVALIDITY at the source */
 	struct uuid mailbox_id; /* the destination mailbox */
 	/* From feature level 7: the source's ACL as it was last applied, with the source's names.
 	 */
@@ -38,7 +38,7 @@ struct imported_message {
 enum import_progress_row_kind { IMPORT_PROGRESS_STATE = 0, IMPORT_PROGRESS_FINDING = 1 };
 
 struct import_progress {
-	struct uuid run;       /* of the import; nil: the user is part of none */
+	struct uuid run;       /* the id of the import; nil: the user is in no import */
 	struct slice old_name; /* the user at the source */
 	uint8_t state;         /* enum user_import_state */
 	uint64_t total;        /* messages at the source */
@@ -50,11 +50,11 @@ struct import_progress {
 	struct slice trouble;
 	uint8_t is_throttled;
 	uint64_t troubled_since_us, retry_us;
-	struct slice host;  /* where old_name applies */
+	struct slice host;  /* the source server on which old_name is valid */
 	uint8_t is_partial; /* the patterns chose only some of the folders */
 };
 
-/* Key: its number, from 0. The columns are those of struct import_finding. */
+/* Key: the finding's number, from 0. The columns are those of struct import_finding. */
 struct import_progress_finding {
 	uint8_t what;
 	struct slice folder;

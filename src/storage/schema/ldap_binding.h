@@ -7,7 +7,7 @@
 /* Partition: the account. */
 struct ldap_binding {
 	struct slice entry_id; /* the value of ldap.id_attribute */
-	struct slice address;  /* of the account when the row was written */
+	struct slice address;  /* the account's address when the row was written */
 };
 
 extern const struct table ldap_binding_table;

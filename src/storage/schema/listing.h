@@ -4,7 +4,7 @@
 
 #include "storage/schema/keys.h"
 
-/* The row of both tables. */
+/* The row type of both tables below. */
 struct thread_pointer {
 	struct uuid thread_id;
 };

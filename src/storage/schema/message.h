@@ -42,14 +42,15 @@ extern const struct row_type mailbox_map_row;
 /* ---- message: its immutable data and its locations ---- */
 
 enum message_row_kind {
-	MESSAGE_HOLD = 0, /* under the id of content that belongs to no message */
+	MESSAGE_HOLD = 0, /* a hold on content that belongs to no message, under the content's id */
 	MESSAGE_SUMMARY = 1,
 	MESSAGE_LOCATION = 2,
 	MESSAGE_DELETION = 3,
-	/* It sorts after the kinds above, so that a scan of those can stop before the content. */
+	/* This kind sorts after the kinds above, so that a scan of those can stop before the
+	 * content. */
 	MESSAGE_CONTENT = 4,
 	MESSAGE_SHARER = 5, /* a copy of a blob_ref row, in the partition of the blob's id */
-	MESSAGE_BLOCKS = 6, /* also under a blob's id */
+	MESSAGE_BLOCKS = 6, /* block checksums, in the partition of the blob's id */
 };
 
 struct message_summary_columns {
@@ -60,10 +61,10 @@ struct message_summary_columns {
 	struct slice envelope;
 	struct slice body;
 	struct slice bodystructure;
-	uint64_t sent_at; /* seconds since 1970, of the Date field; 0: none */
+	uint64_t sent_at; /* the Date field, in seconds since 1970; 0: none */
 	struct slice sha256;
 	struct slice smtp_envelope; /* mta/envelope/smtp_envelope.h; empty: it came by APPEND */
-	uint16_t format;            /* SUMMARY_FORMAT when written; 0: older than that */
+	uint16_t format;            /* SUMMARY_FORMAT when written; 0: older than this column */
 	uint64_t name_hash;         /* hash of the Message-ID, for message_name; 0: none */
 	uint8_t has_attachment;
 	struct slice details;  /* preview, references and list fields; encrypted like content */
@@ -71,7 +72,7 @@ struct message_summary_columns {
 };
 
 struct content_hold {
-	uint64_t until_us; /* 0: until it is released */
+	uint64_t until_us; /* when the hold expires; 0: it lasts until it is released */
 	/* The checksum of the content. After a restore it is that of the content's bytes as stored.
 	 * It is empty below feature level 8. */
 	struct slice sha256;
@@ -90,14 +91,14 @@ enum gone_state { GONE_KEPT = 0, GONE_RESTORED = 1, GONE_PURGED = 2 };
  * locations. */
 
 struct message_deletion {
-	uint64_t modseq; /* of the expunge */
+	uint64_t modseq; /* the MODSEQ of the expunge */
 	struct uuid account_id;
 	struct uuid blob_id;
 	struct uuid mailbox_id;
 	struct slice path; /* the mailbox's name at the time */
 	uint64_t internal_date_us;
 	uint16_t flags;
-	uint8_t in_vault;      /* the vault was on */
+	uint8_t in_vault;      /* the vault was enabled at the time */
 	uint8_t state;         /* enum gone_state */
 	uint64_t known_modseq; /* if purged: the account's MODSEQ when no location was left */
 	struct slice keywords; /* varint-counted names; empty: none */
@@ -105,8 +106,8 @@ struct message_deletion {
 };
 
 /* A MODSEQ is a time, unless a wrong clock has put the account's MODSEQ into the future. From
- * feature level 7, a deletion then stores its time. That decides only its age and its candidate's
- * day. */
+ * feature level 7, a deletion then stores its time. That time decides only the deletion's age and
+ * the day of its garbage collection candidate. */
 static inline uint64_t deletion_time(uint64_t modseq, uint64_t deleted_us)
 {
 	return deleted_us ? deleted_us : modseq;
@@ -119,7 +120,7 @@ static inline uint64_t deleted_at(const struct message_deletion *gone)
 
 /* The inline content of a small message; see blob/blob_inline.h. */
 struct message_content {
-	struct slice sha256; /* of the bytes as stored here */
+	struct slice sha256; /* the checksum of the bytes as stored here */
 	struct slice bytes;
 };
 

@@ -14,19 +14,20 @@ enum queue_mail_flag {
 	QUEUE_IS_UTF8 = 1,
 	QUEUE_IS_BINARY = 2,
 	QUEUE_REQUIRES_TLS = 4,
-	QUEUE_MAY_SIGN = 8, /* it comes from a user, a trusted network or the server itself */
+	QUEUE_MAY_SIGN = 8, /* the mail comes from a user, a trusted network or the server */
 	QUEUE_IS_JUNK = 16,
-	/* From names one of our domains or their subdomains, and does not pass DMARC. */
+	/* The From field names one of our domains or their subdomains, and does not pass DMARC. */
 	QUEUE_HAS_FORGED_AUTHOR = 32,
 	/* SPF fails, and no DKIM signature that is aligned with the envelope sender passes. */
 	QUEUE_HAS_FORGED_SENDER = 64,
-	QUEUE_IS_RELEASED = 128, /* from a repository, so the send stage does not store it */
+	/* Released from a repository, so the send stage does not store it again. */
+	QUEUE_IS_RELEASED = 128,
 };
 
-/* Never changes. The mail is in the queue from the moment that this row exists. */
+/* The envelope never changes. The mail is in the queue from the moment that this row exists. */
 struct queue_envelope {
 	struct slice sender;     /* empty for <> */
-	struct slice parameters; /* of MAIL, as given */
+	struct slice parameters; /* the parameters of the MAIL command, as given */
 	uint8_t flags;
 	uint8_t priority; /* MT-PRIORITY plus QUEUE_PRIORITY_NORMAL */
 	uint64_t accepted_us;
@@ -37,12 +38,12 @@ struct queue_envelope {
 	uint32_t shard;
 	struct slice datacenter;
 	uint8_t spam_level, virus_level; /* as in struct delivery_mail */
-	struct uuid submission; /* the record that follows it (mta/tracking/records.h); nil: none */
+	struct uuid submission; /* the mail's tracking record (mta/tracking/records.h); nil: none */
 	struct uuid submitter;  /* who submitted it, or whose script sent it; nil: nobody */
 	struct slice login;     /* the address of the user who submitted it; from feature level 2 */
 	uint8_t is_user_priority;       /* that user chose `priority`; from feature level 5 */
 	struct tenant_ref login_tenant; /* from feature level 6 */
-	struct uuid sender_tenant;      /* the same; nil outside this server */
+	struct uuid sender_tenant;      /* also from feature level 6; nil: the sender is not ours */
 };
 
 #define QUEUE_PRIORITY_NORMAL 9
@@ -59,7 +60,7 @@ enum queue_doubt {
 	DOUBT_LOST_REPLY,
 	DOUBT_UNRECORDED, /* the node stopped or stalled before it recorded the reply */
 	DOUBT_RESTORE,
-	DOUBT_FAILOVER, /* it was taken over from the queue of a lost data centre */
+	DOUBT_FAILOVER, /* the mail was taken over from the queue of a lost data centre */
 	DOUBT_COUNT,
 };
 
@@ -71,9 +72,9 @@ enum queue_pending_work { PENDING_RULES = 1, PENDING_EVENT = 2 };
 struct queue_recipient {
 	struct slice address;
 	struct slice original;   /* as given in RCPT, before rewriting */
-	struct slice parameters; /* of RCPT, as given */
+	struct slice parameters; /* the parameters of the RCPT command, as given */
 	struct uuid account;     /* nil: the recipient is not local */
-	struct slice once_key;   /* of a local recipient */
+	struct slice once_key;   /* the idempotency key, for a local recipient */
 	uint8_t state;           /* enum queue_state */
 	uint8_t owes_report;     /* the sender has not yet been notified of `state` */
 	uint8_t was_warned;
@@ -85,27 +86,28 @@ struct queue_recipient {
 	uint8_t is_peer_reply;
 	uint8_t peer_takes_dsn;
 	struct slice folder; /* as in struct delivery_recipient */
-	struct slice flags;  /* the same; from feature level 4 */
+	struct slice flags;  /* as in struct delivery_recipient; from feature level 4 */
 	uint8_t debts;       /* enum queue_pending_work; from feature level 4 */
 	/* The tenants of `original` and `address`; nil outside this server. From feature level 6.
 	 */
 	struct uuid original_tenant, tenant;
-	struct address_owner owner; /* of `address`; not stored */
+	struct address_owner owner; /* the owner of `address`; not stored */
 };
 
-/* Recipients that share their attempts. Only the shard's owner writes it. */
+/* A group of recipients whose delivery is attempted together. Only the node that owns the shard
+ * writes the row. */
 struct queue_group {
-	struct slice sender; /* on the wire; a forward rewrites it */
+	struct slice sender; /* the sender used in MAIL FROM; a forward rewrites it */
 	struct slice header; /* fields to put before the content */
 	struct slice recipients;
-	uint64_t due_us;     /* shard time; the index has an entry with this time */
-	uint64_t attempt_us; /* the same in wall-clock time, for display */
+	uint64_t due_us; /* when delivery is due, in shard time; the index entry has this time */
+	uint64_t attempt_us; /* due_us in wall-clock time, for display */
 	uint32_t attempts;
 	uint32_t events;
-	uint64_t control_version; /* of the last control row that was acted on */
+	uint64_t control_version; /* the version of the last control row that was acted on */
 	uint8_t is_sending;       /* the end of the data may have been sent */
 	struct slice route;       /* chosen by a rule; empty: none */
-	uint64_t epoch;           /* of the shard's owner that wrote the row */
+	uint64_t epoch;           /* the lease epoch of the shard owner that wrote the row */
 	/* The number of times that a node crashed while it worked on this group. It is raised
 	 * before a retry begins. */
 	uint8_t crashes;
@@ -114,9 +116,9 @@ struct queue_group {
 	struct slice forwarder_address;
 	/* From feature level 5 on. */
 	struct slice via; /* the alias, forward or script's owner that passes the mail on, if any */
-	struct slice flow;              /* its name in the round-robin; empty: the sender */
-	uint8_t is_suspended;           /* it is held, because its tenant is suspended */
-	struct tenant_ref owner_tenant; /* of queue_item_owner(); from feature level 6 */
+	struct slice flow;    /* the group's key for round-robin scheduling; empty: the sender */
+	uint8_t is_suspended; /* the mail is held because its tenant is suspended */
+	struct tenant_ref owner_tenant; /* the tenant of queue_item_owner(); from feature level 6 */
 };
 
 enum queue_order { ORDER_NONE, ORDER_HOLD, ORDER_DELETE, ORDER_BOUNCE };
@@ -131,9 +133,8 @@ struct queue_control {
 	uint8_t is_restored; /* 0, or enum queue_restored */
 	/* Recipients with another order: for each, the address as a slice and one byte. */
 	struct slice exceptions;
-	uint8_t is_for_login; /* it is held only because its submitter is disabled */
-	struct uuid held_by;  /* the tenant whose hold it is, and which may end it; from feature
-				 level 6 */
+	uint8_t is_for_login; /* the mail is held only because its submitter is disabled */
+	struct uuid held_by; /* the tenant that set the hold and may end it; from feature level 6 */
 };
 
 extern const struct table queue_mail_table;
@@ -144,15 +145,15 @@ extern const struct row_type queue_envelope_row, queue_content_row, queue_group_
 
 #define QUEUE_SLOT_US (60 * UINT64_C(1000000))
 
-/* Key: due time, mail, group. It is never changed, and goes with its whole slot. The columns are
- * what the scheduler needs before it reads the mail. */
+/* Key: due time, mail, group. An entry is never changed, and is deleted only with its whole slot.
+ * The columns are what the scheduler needs before it reads the mail. */
 struct queue_entry {
 	struct slice sender;
-	struct slice recipient; /* any of the group; empty if they are local */
+	struct slice recipient; /* any one recipient of the group; empty if they are local */
 	uint8_t priority;
 	uint64_t started_in; /* the lease epoch in which delivery began without a scan; 0: none */
 	uint64_t written_us; /* shard time of the rescheduling that wrote it; 0: none */
-	struct slice route;  /* of the group */
+	struct slice route;  /* the group's route */
 	struct slice flow;
 	uint8_t is_user_priority;
 };
@@ -172,8 +173,8 @@ struct queue_shard {
 	uint64_t wall_us;      /* wall-clock time at that write */
 	uint32_t low;          /* no unfinished entry is in an earlier slot */
 	uint32_t dropped;      /* earlier slots are deleted */
-	uint8_t is_empty;      /* released with nothing in it */
-	struct slice commands; /* for the owner, from administrators */
+	uint8_t is_empty;      /* the shard was empty when its owner released it */
+	struct slice commands; /* administrators' commands for the shard's owner */
 };
 
 extern const struct table queue_shard_table;
@@ -189,7 +190,7 @@ struct queue_event {
 	uint32_t attempt;
 	struct slice tls;
 	struct slice recipients;
-	struct slice login; /* of the envelope */
+	struct slice login; /* the envelope's `login` */
 };
 
 struct queue_link {

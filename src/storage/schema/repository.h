@@ -19,18 +19,19 @@ extern const struct row_type repository_day_row;
 /* A list of these is stored in the envelope. */
 struct repository_recipient {
 	struct slice address;    /* as given in RCPT, unless `original` is set */
-	struct slice parameters; /* of RCPT, as given */
-	uint8_t is_relayed;      /* it was accepted as an address in another domain */
+	struct slice parameters; /* the parameters of the RCPT command, as given */
+	uint8_t is_relayed;      /* the recipient was accepted as an address in another domain */
 	struct slice route;      /* as in struct delivery_recipient */
-	/* Not empty: this was given in RCPT, and `address` is one of its final targets. A node that
-	 * does not know the column expands `address` again, so it needs no feature level. */
+	/* If set, this address was given in RCPT, and `address` is one of its final targets. A node
+	 * that does not know the column expands `address` again, so the column needs no feature
+	 * level. */
 	struct slice original;
-	struct uuid tenant; /* of `address`, as in tenant_ref.h; from feature level 6 */
+	struct uuid tenant; /* the tenant of `address` (tenant_ref.h); from feature level 6 */
 };
 
 struct repository_envelope {
 	struct slice sender;     /* empty for <> */
-	struct slice parameters; /* of MAIL, as given */
+	struct slice parameters; /* the parameters of the MAIL command, as given */
 	uint8_t flags;           /* enum queue_mail_flag */
 	uint8_t spam_level;      /* as in struct delivery_mail */
 	uint8_t virus_level;

@@ -13,7 +13,7 @@ struct rule_list_head {
 
 enum dlp_target { DLP_SENDER = 1, DLP_RECIPIENTS = 2, DLP_CONTENT = 4 };
 
-/* An entry of a drop list has only the time. */
+/* An entry of a drop list uses only the time field. */
 struct rule_list_item {
 	uint64_t changed_us;
 	struct slice expression;
@@ -28,7 +28,7 @@ extern const struct row_type rule_list_head_row, rule_list_item_row;
 
 struct greylisting {
 	uint64_t first_us;  /* the first attempt */
-	uint64_t passed_us; /* a recent accepted one; 0: none */
+	uint64_t passed_us; /* the time of a recent accepted attempt; 0: none */
 };
 
 extern const struct table greylist_table;

@@ -1,14 +1,14 @@
 #pragma once
 
-/* What sending keeps apart from the queue. All of it requires feature level 2. */
+/* The tables for outgoing mail, other than the queue. All of them require feature level 2. */
 
 #include "storage/schema/keys.h"
 
 /* ---- mta_sts_policy. Partition: the recipient domain. One row. ---- */
 
 struct stored_sts_policy {
-	struct slice policy_id; /* of the TXT record */
-	struct slice body;      /* as fetched */
+	struct slice policy_id; /* the id in the domain's TXT record */
+	struct slice body;      /* the policy text as it was fetched */
 	uint64_t fetched_us;
 };
 

@@ -4,11 +4,12 @@
 
 #include "storage/schema/keys.h"
 
-/* One static row, decided by all data centres. */
+/* The names of the data centres: one static row, whose CAS all data centres decide together. */
 struct site_names {
 	uint64_t revision;
 	struct slice names; /* varint-counted; the position of a name is its number, for ever */
-	/* A bit for each site that was added later. Older releases follow its order instead. */
+	/* A bit for each data centre that was added later. Older releases use its site_order row
+	 * instead. */
 	uint32_t added;
 };
 extern const struct table site_table;
@@ -22,12 +23,13 @@ enum site_order_kind {
 	ORDER_DRAIN = 5,
 };
 
-/* Insert-only rows of one partition. The key says everything that decides a state. */
+/* An administrator's order about a data centre. The rows are insert-only, and share one partition.
+ * The key holds all that determines the data centre's state. */
 struct site_order {
-	uint64_t stamp; /* orders about one site take effect in this order */
+	uint64_t stamp; /* orders about one data centre take effect by ascending stamp */
 	uint8_t site;
 	uint8_t kind;
-	uint8_t heir; /* of a failover, removal or drain */
+	uint8_t heir; /* the data centre that takes over in a failover, removal or drain */
 	uint64_t at_us;
 };
 extern const struct table site_order_table;

@@ -22,6 +22,6 @@ const struct table sort_block_ref_table = {
 	.partition = {{"account_id", KEY_UUID}},
 	.row_key = {{{"block_id", KEY_UUID}, {"lowest_id", KEY_UUID}, {"highest_id", KEY_UUID}}},
 	.rows = {&sort_block_ref_row},
-	.ttl_s = 31 * 86400, /* it must outlast its block */
+	.ttl_s = 31 * 86400, /* a reference must outlast its block */
 	.has_many_deletes = true,
 };

@@ -5,7 +5,7 @@
 
 #include "storage/schema/keys.h"
 
-/* Partition: a digest of what the block is of. One row. */
+/* Partition: a digest that identifies the block's input. One row. */
 struct sort_block {
 	struct slice entries;
 };

@@ -52,8 +52,8 @@ struct table {
 	/* Rows are deleted soon after they are written, and one that reappears is harmless. So
 	 * tombstones are kept only briefly. */
 	bool short_lived;
-	/* It has no home, and its changes must reach every data centre: engine/unsent.h. A CAS
-	 * table may then have only static rows. */
+	/* The table has no home data centre, and its changes must reach every data centre:
+	 * engine/unsent.h. A CAS table may then have only static rows. */
 	bool is_global;
 	/* A scan may cross any number of deleted rows. Cassandra then stores a delete as an
 	 * expiring row, which does not count towards its tombstone limit. Plain tables only. */

@@ -16,13 +16,14 @@ enum table_owner {
 	/* The rows belong to a user, but their partition is not the account's id. jobs/lifecycle
 	 * has a step for each such table. */
 	OWNER_USER_BY_STEP,
-	/* Some rows are as OWNER_USER_BY_STEP, and some as OWNER_DOMAIN. */
+	/* Some rows are handled as for OWNER_USER_BY_STEP, and some as for OWNER_DOMAIN. */
 	OWNER_USER_OR_DOMAIN,
-	/* The rows go with their message or folder. */
+	/* The rows are deleted with their message or folder. */
 	OWNER_MAIL,
-	/* They outlast their user until they expire. */
+	/* The rows outlast their user, until they expire. */
 	OWNER_EXPIRY,
-	/* They outlast their owner, so that a late write or merge cannot bring it back. */
+	/* The rows outlast their owner, so that a late write or merge cannot bring the owner
+	 * back. */
 	OWNER_TOMBSTONE,
 };
 
@@ -39,5 +40,6 @@ struct table_policy {
 	enum table_backup backup;
 };
 
-/* Zeroed for a table that declares none, which table_policy_test.c does not let pass. */
+/* Returns the table's policy, or zeroes if it declares none. table_policy_test.c fails for such a
+ * table. */
 struct table_policy table_policy_of(const struct table *table);

@@ -12,7 +12,7 @@ struct totp_key {
 };
 
 struct totp_use {
-	uint64_t step;     /* of the last code that was accepted */
+	uint64_t step;     /* the time step of the last accepted code */
 	uint32_t failures; /* wrong codes since then, each soon after the one before */
 	uint64_t failed_us;
 };
