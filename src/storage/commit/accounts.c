@@ -14,14 +14,15 @@
 METRIC_GAUGE(cached_accounts, "cached_accounts", "Accounts whose head is cached in memory");
 METRIC_GAUGE(cached_bytes, "cached_account_bytes", "Bytes of the heads that are cached in memory");
 
-/* One eviction passes over at most this many accounts with sessions. That leaves an eighth of the
- * cache to the others, whose deliveries and background work would otherwise load them repeatedly.
- */
+/* One eviction skips at most this many accounts that have sessions. That leaves an eighth of the
+ * cache to accounts without sessions, whose deliveries and background work would otherwise load
+ * them repeatedly. */
 #define EVICTION_SKIPS_MAX 7
 /* The approximate number of bytes that the allocator and a hash map add to a row. */
 #define ROW_OVERHEAD 96
 #define LOG_ROW_OVERHEAD 16
-/* Measuring an account's size is spread out, so that it costs about this many rows per commit. */
+/* An account's rows are measured only once in several commits, so that measuring costs about this
+ * many rows per commit. */
 #define ROWS_MEASURED_PER_TURN 16
 
 uint64_t commit_cache_bytes = MIB(1024);
@@ -173,7 +174,7 @@ static size_t measure_rows(const struct head *head)
 }
 
 /* Updates the account's size in the cache. Only the leader changes the head, so this is called
- * after each of its turns. */
+ * whenever a thread ends its leadership. */
 static void measure(struct commit_account *account)
 {
 	const struct head *head = &account->head;
@@ -215,7 +216,8 @@ static void reset_marks(struct commit_account *account, struct epoch epoch)
 	account->confirmed = 0;
 }
 
-/* Takes ownership of `fresh`. The time is when its read began, or 0 if it is not loaded. */
+/* Takes ownership of `fresh`. The time argument is when the read of `fresh` began, or 0 if `fresh`
+ * is not loaded. */
 static void replace_head(
 	struct commit_account *account, struct head *fresh, uint64_t current_as_of_ns)
 {
@@ -271,7 +273,7 @@ struct error *account_reload_copy(
 	}
 	if (*ret_has_copy) {
 		/* The cached head is newer than the stored copy, and this node's sessions have seen
-		 * it. So it serves as the copy. */
+		 * it. So the cached head is kept, and marked as a copy. */
 		AUTO_LOCK(&account->lock);
 		account->head.is_copy = true;
 		account->head.epoch = copy.epoch;
@@ -366,7 +368,7 @@ static struct commit_account **get_all(struct account_shard *shard, size_t *ret_
 	return all;
 }
 
-/* A leader may need the shard's lock, so that is not held while waiting for leadership. */
+/* A leader may need the shard's lock, so that lock is not held while waiting for leadership. */
 void commit_forget_heads(struct commit *commit)
 {
 	for (size_t shard = 0; shard < ACCOUNT_SHARDS; shard++) {

@@ -65,7 +65,7 @@ HEALTH_SIGNAL(apply_health, HEALTH_PROJECTIONS, 1,
 /* A log row may describe a thousand messages, so a page also ends with the row that brings it to
  * this many changes of projection rows. */
 #define PAGE_CHANGES BATCH_LIMIT(2048)
-/* The rows of one write, which bounds the requests in flight. */
+/* The maximum number of rows in one write, which bounds the requests in flight. */
 #define WRITE_ROWS ((size_t)512)
 
 static int compare_partitions(const struct mutation *a, const struct mutation *b)
@@ -156,18 +156,18 @@ uint64_t find_allowed_lag(const struct engine *engine, const struct head *head)
 	return is_recent && rows <= LAG_ROWS_MAX && bytes <= LAG_BYTES_MAX ? first : 0;
 }
 
-/* One pass of the applier over one account. */
+/* A turn is one pass of the applier over one account. */
 struct turn {
 	struct commit_account *account;
 	struct unapplied log;
 	size_t editing; /* the number of its log rows that edit a stored row */
 	struct span {
 		size_t first, count;
-	} sent, written;         /* where its log rows and its projections are in the batch */
-	bool is_cut_short;       /* it has read more log rows than fit into a page */
-	bool wants_checkpoint;   /* even if the account is not quiet */
+	} sent, written;       /* the ranges of the turn's log rows and projections in the batch */
+	bool is_cut_short;     /* the turn has read more log rows than fit into a page */
+	bool wants_checkpoint; /* write a checkpoint even if the account is not quiet */
 	struct slice checkpoint; /* the image to be written; empty: none */
-	uint64_t checkpointed;   /* as it was before this turn */
+	uint64_t checkpointed;   /* the MODSEQ of the last checkpoint before this turn */
 	const struct commit *commit;
 	struct error *err;
 	bool is_clean;     /* no work is left */
@@ -175,7 +175,8 @@ struct turn {
 	uint64_t again_ns; /* when the next turn is due */
 };
 
-/* What the turns of several accounts write together. The log goes first. */
+/* The rows that the turns of several accounts write together. The log rows are written before the
+ * projections. */
 struct batch {
 	struct mutations log, projections;
 };
@@ -314,7 +315,7 @@ static struct error *record_applied(struct op *op, struct commit *commit, struct
 /* The commits of an account that have not been sent to every data centre. */
 struct backlog {
 	uint64_t oldest;  /* the first one; 0: there is none */
-	size_t arrivals;  /* their messages */
+	size_t arrivals;  /* the number of messages that these commits added */
 	uint64_t counted; /* the log has been counted up to here */
 };
 
@@ -324,7 +325,7 @@ struct applier_entry {
 	struct account_id account;
 	uint64_t due_ns;
 	uint64_t not_before_ns; /* new commits do not bring the turn before this time */
-	unsigned failures;      /* since the last success */
+	unsigned failures;      /* failed turns since the last success */
 	struct backlog backlog;
 	bool is_taken;       /* a thread is working on it */
 	bool is_rescheduled; /* scheduled again since the turn began */
@@ -393,7 +394,8 @@ static bool claim_account(struct commit *commit, struct account_id account)
 	return true;
 }
 
-/* With pending_lock held. The finding stays until no account keeps failing. */
+/* Updates the account's count of failures. The health finding stays until no account keeps failing.
+ * The caller holds pending_lock. */
 static void count_failure(struct op *op, struct commit *commit, struct applier_entry *scheduled,
 	const struct error *err)
 {
@@ -603,9 +605,9 @@ static void end_turns(struct op *op, struct commit *commit, struct turn *turns, 
 	}
 }
 
-/* How many of these rows the next write takes. It ends inside a message's partition only if that
- * fills it alone, so that a crash cannot separate the removal of the old location from the new one
- * (consistency/README.md, invariant 8). */
+/* Returns how many of these rows the next write takes. A write ends inside a message's partition
+ * only if that partition alone fills the write, so that a crash cannot separate the removal of the
+ * old location from the new one (consistency/README.md, invariant 8). */
 static size_t rows_of_next_write(const struct mutation *rows, size_t count)
 {
 	size_t taken = 0;

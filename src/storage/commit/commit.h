@@ -53,7 +53,7 @@ struct commit_rules {
 	/* Cleans up after a ledger entry was resolved as not applied. `detail` is the change's
 	 * `ledger_detail`. */
 	struct error *(*undo)(struct op *op, struct engine *engine, struct slice detail);
-	/* The rest is needed only with several data centres. */
+	/* The remaining callbacks are needed only with several data centres. */
 	/* Advances the rows of an account by the log rows that follow them. The result has no log
 	 * rows, and its static row is the first. ERR_INVALID: the log lacks the information. */
 	struct error *(*replay)(struct op *op, struct engine_rows *inout_rows,
@@ -99,10 +99,11 @@ void commit_listen(struct commit *commit,
 void commit_follow(struct commit *commit,
 	bool (*is_behind)(void *context, struct account_id account), void *context);
 
-/* Works on all intents of an account. One that is not due yet may stay without an error. */
+/* A callback that works on all intents of an account. It may leave an intent that is not due yet,
+ * without returning an error. */
 typedef struct error *(*intent_finisher)(struct op *op, void *context, struct account_id account);
 
-/* Set it before the first commit_finish_pending(). */
+/* Sets the callback that finishes intents. Call this before the first commit_finish_pending(). */
 void commit_set_finisher(struct commit *commit, intent_finisher finish, void *context);
 
 struct ledger *commit_ledger(struct commit *commit);
@@ -153,8 +154,8 @@ MUST_CHECK struct error *commit_log_since(struct op *op, struct commit *commit,
 
 /* Reads the log backwards. Start with `next` at the newest MODSEQ wanted and the rest zeroed. */
 struct log_rewind {
-	uint64_t next;          /* of the row to read next; 0: the log has no more */
-	uint32_t segments_done; /* counted from the newest */
+	uint64_t next;          /* the MODSEQ of the row to read next; 0: the log has no more */
+	uint32_t segments_done; /* the number of segments already read, from the newest */
 };
 
 /* Reads up to `most` rows, the newest first. It returns no rows at the beginning of the log or at a
@@ -169,7 +170,8 @@ struct log_taker {
 	size_t page_rows;
 	struct error *(*take)(struct op *op, void *context, const struct log_walk *page);
 	void *context;
-	/* Fail rather than read a copy, whose log may have gaps and lack its newest rows. */
+	/* Fail rather than read from a copy of the head, whose log may have gaps and lack its
+	 * newest rows. */
 	bool needs_home;
 };
 MUST_CHECK struct error *commit_log_each(struct op *op, struct commit *commit,
@@ -205,7 +207,7 @@ struct commit_change {
 	 * engine the no-op then waits for a CAS. A read is not enough: even a serial read can miss
 	 * an earlier CAS that few replicas have accepted and that takes effect later. */
 	bool commits_if_noop;
-	bool is_resolving; /* runs even if the ledger is full, and never enters it */
+	bool is_resolving; /* the change runs even if the ledger is full, and never enters it */
 	struct slice once_key;
 	struct slice ledger_detail; /* for commit_rules.undo */
 	const struct mutations
@@ -215,7 +217,7 @@ struct commit_change {
 	/* Results. */
 	uint64_t modseq; /* 0 for a no-op */
 
-	/* Private to the commit point. README.md describes the states. */
+	/* The remaining fields are private to the commit point. README.md describes the states. */
 	struct operation_id operation;
 	struct op *op;
 	struct error *err;
@@ -285,7 +287,8 @@ void plan_annotate(
 	struct commit_plan *plan, struct mailbox_id mailbox, struct slice name, struct slice value);
 void plan_remove_annotation(struct commit_plan *plan, struct mailbox_id mailbox, struct slice name);
 
-/* Empty if there is none. It lasts as long as the plan. */
+/* Reads an annotation as planned so far. The value is empty if there is none, and lasts as long as
+ * the plan. */
 MUST_CHECK struct error *plan_annotation(struct commit_plan *plan, struct mailbox_id mailbox,
 	struct slice name, struct slice *ret_value);
 
@@ -368,7 +371,7 @@ MUST_CHECK struct error *commit_apply_now(
 	struct op *op, struct commit *commit, struct account_id account);
 
 /* The commits that this node has failed to send to every data centre, or has not sent to a data
- * centre because that was out (SITE_OUT). */
+ * centre that was out of service (SITE_OUT). */
 struct replication_backlog {
 	uint64_t lag_us;   /* the age of the oldest such commit; 0: there is none */
 	uint64_t messages; /* messages added by those commits */
@@ -378,8 +381,8 @@ struct replication_backlog commit_backlog(struct commit *commit);
 /* Reads the dirty markers to find accounts that a crash left with unapplied log rows or intents,
  * and hands them to the applier. See sweep.c. */
 MUST_CHECK struct error *commit_sweep(struct op *op, struct commit *commit);
-/* A sweep that is under way ends with ERR_CANCELLED, and so does each further one. Applying and
- * resolving stop too; the next start finds what they leave. */
+/* Makes the running sweep, and every later one, end with ERR_CANCELLED. Applying and resolving stop
+ * too; the next start finds the unfinished work. */
 void commit_stop_sweeping(struct commit *commit);
 
 /* Schedules an early update of mailbox_map, for a caller that is about to open many mailboxes. */

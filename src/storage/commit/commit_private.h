@@ -17,7 +17,7 @@
 struct log_index {
 	log_key_lister list_keys; /* NULL: unused */
 	struct account_id generation;
-	uint64_t from, to;    /* it covers the rows above `from` and up to `to` */
+	uint64_t from, to;    /* the index covers MODSEQs above `from` and up to `to` */
 	struct hash_map rows; /* key -> MODSEQ of the latest row that has it */
 };
 
@@ -27,8 +27,8 @@ struct commit_account {
 	struct account_id id;
 	struct account_id owner; /* equals `id`, unless this is a pin (pins.h) */
 	bool is_pinned;
-	bool is_frozen;      /* a pin whose head is never reloaded */
-	uint32_t generation; /* of a pin */
+	bool is_frozen;      /* the account is a pin whose head is never reloaded */
+	uint32_t generation; /* the generation that a pin stands for */
 	struct mutex lock;
 	struct condition leader_released; /* broadcast when is_led becomes false */
 	struct head head; /* the leader changes it under `lock`; others read it under `lock` */
@@ -41,19 +41,19 @@ struct commit_account {
 	struct epoch marked;
 	uint64_t head_copy_pending; /* account_copy is written up to here */
 	uint64_t applied_pending;   /* projections are written up to here; goes into the next CAS */
-	uint64_t mapped_pending;    /* likewise for mailbox_map */
+	uint64_t mapped_pending;    /* mailbox_map is written up to here; goes into the next CAS */
 	uint64_t unmapped;          /* changes committed here since mailbox_map was written */
 	uint64_t copied;            /* log rows up to here are in segment `copied_segment` */
 	uint32_t copied_segment;
 	/* The applier's reduced page size after a failure, or 0 for the default. */
 	_Atomic size_t page_rows;
 	uint64_t last_commit_ns;
-	/* The highest MODSEQ that the store has confirmed in the epoch `marked`; it outlasts the
-	 * head. The leader sets these three. */
+	/* The highest MODSEQ that the store has confirmed in the epoch `marked`; it is kept when
+	 * the head is discarded. The leader sets this field and the next two. */
 	uint64_t confirmed;
 	atomic_bool has_gone_back; /* the last serial read lacked a commit: gone_back.h */
 	bool has_forked;           /* other commits have replaced the missing one */
-	/* Only the leader uses these five. */
+	/* Only the leader uses the next five fields. */
 	uint64_t replicated; /* every data centre has the log up to here */
 	uint64_t next_takeover_ns;
 	uint64_t cas_latency_ns; /* latency of the last successful CAS */
@@ -72,11 +72,11 @@ struct commit_account {
 
 	/* The memory that the account takes. The leader sets these, under `lock`. */
 	_Atomic size_t bytes;
-	size_t row_bytes;        /* the part that is not log */
+	size_t row_bytes;        /* the part of `bytes` that is not log rows */
 	size_t turns_to_measure; /* turns as the leader until `row_bytes` is measured again */
 
 	/* The cache's bookkeeping, guarded by the shard's lock. */
-	size_t counted_bytes; /* its part of commit->cached_bytes */
+	size_t counted_bytes; /* this account's part of commit->cached_bytes */
 	size_t references;
 	struct commit_account *newer;
 	struct commit_account *older;
@@ -96,7 +96,7 @@ struct intent_queue {
 	intent_finisher finish;
 	void *context;
 	struct hash_map
-		accounts; /* account_id -> its entry; this and the rest under pending_lock */
+		accounts; /* account_id -> queue entry; pending_lock guards all these fields */
 	struct due_queue due;
 	size_t reported; /* the number of accounts reported in a health finding */
 };
@@ -124,11 +124,12 @@ struct commit {
 	struct sweep_state sweep;
 	struct intent_queue intents;
 	struct hash_map applier_entries; /* account_id -> pending projection work (apply.c) */
-	struct due_queue due;            /* those of them that no thread is working on */
-	size_t failing;                  /* those of them that keep failing */
-	size_t unreplicated;             /* those of them that have a backlog */
+	struct due_queue due;            /* the applier entries that no thread is working on */
+	size_t failing;                  /* the number of applier entries that keep failing */
+	size_t unreplicated; /* the number of applier entries with a replication backlog */
 	/* The time of the first commit, and the number of messages, that this node has applied
-	 * while a data centre was out. Both are reset once that data centre has rejoined. */
+	 * while a data centre was out of service. Both are reset once that data centre has
+	 * rejoined. */
 	uint64_t unsent_to_site_since_us, unsent_to_site_messages;
 	atomic_bool is_stopping;
 };
@@ -196,7 +197,7 @@ void home_route_end(const struct home_route *before);
 
 /* ---- head_copy.c ---- */
 
-/* The image of a head whose log is about to be applied. */
+/* Encodes a head for account_copy. The head's log is about to be applied. */
 struct slice head_copy_encode(struct arena *arena, const struct head *head);
 MUST_CHECK struct error *head_copy_write(struct op *op, struct engine *engine,
 	struct account_id generation, struct slice image, uint64_t modseq);
@@ -214,7 +215,8 @@ void pending_projections_free(struct commit *commit);
 void schedule_intents(struct commit *commit, struct account_id account);
 void pending_intents_free(struct commit *commit);
 
-/* For commits whose content is not at hand, because they were resolved later or made elsewhere. */
+/* Schedules projections and intents, for a commit whose changes are unknown here because it was
+ * resolved later or made on another node. */
 static inline void schedule_all_work(struct commit *commit, struct account_id account)
 {
 	schedule_projections(commit, account);
@@ -239,7 +241,7 @@ struct log_source {
 struct log_source log_source_of(
 	const struct commit *commit, struct account_id owner, const struct head *head);
 
-/* The rows of one segment above `from` and up to `to`. */
+/* Reads the log rows of one segment, above `from` and up to `to`. */
 MUST_CHECK struct error *log_read_segment(struct op *op, struct commit *commit,
 	const struct log_source *place, uint32_t segment, uint64_t from, uint64_t to,
 	struct log_walk *ret_walk);
@@ -255,24 +257,25 @@ MUST_CHECK struct error *log_read_page(struct op *op, struct commit *commit,
 	const struct log_source *place, const struct account_static *state, uint64_t after,
 	size_t most, struct log_walk *ret_walk);
 
-/* The oldest segment that has a trimmed row above `after`. */
+/* Finds the oldest segment that has a trimmed row above `after`. */
 MUST_CHECK struct error *log_find_segment(struct op *op, struct commit *commit,
 	const struct log_source *place, const struct account_static *state, uint64_t after,
 	uint32_t *ret_segment);
 
-/* The part of the log that has left the head. */
+/* The part of the log that has been moved from the head to account_log. */
 struct trimmed_log {
 	struct log_source place;
 	struct account_static state;
 	uint64_t after; /* earlier rows are of no interest */
 };
 
-/* log_index.c: for each key, the latest row that has it. Ascending. */
+/* log_index.c: finds the latest log row that has each key. The rows are in ascending order. */
 MUST_CHECK struct error *log_index_find(struct op *op, struct commit *commit,
 	struct commit_account *account, const struct trimmed_log *log, log_key_lister list_keys,
 	const struct slice *keys, size_t key_count, struct log_walk *ret_walk);
 
-/* The caller holds account->lock or the last reference. Does nothing while an index is in use. */
+/* Frees the account's log indexes. The caller holds account->lock or the last reference. The call
+ * does nothing while an index is in use. */
 void log_indexes_drop(struct commit_account *account);
 
 /* The log rows above `applied`, or their first page, with the state of the head that they were read
@@ -280,7 +283,7 @@ void log_indexes_drop(struct commit_account *account);
 struct unapplied {
 	struct epoch epoch;
 	struct log_source place;
-	struct account_static state; /* its numbers only */
+	struct account_static state; /* only the numeric fields are set */
 	uint64_t applied;
 	struct log_row *rows;
 	size_t count;
@@ -301,11 +304,11 @@ struct plan_mailbox {
 	struct account_mailbox row;
 	bool is_removed;
 	size_t index;               /* position in the plan; a mailbox's highest one is current */
-	struct plan_mailbox *older; /* in the same bucket */
+	struct plan_mailbox *older; /* the previous row in the same hash bucket */
 };
 
 struct commit_plan {
-	struct op *op; /* the leader's */
+	struct op *op; /* the leader's operation */
 	struct commit *commit;
 	struct commit_account *account;
 	const struct head *head;
@@ -324,7 +327,8 @@ struct commit_plan {
 	struct commit_change *current;
 	uint64_t modseq;
 	struct slice entry;
-	uint64_t trims_before; /* log rows below this leave the head although it has room */
+	/* Log rows below this MODSEQ are trimmed even if the tail has room. */
+	uint64_t trims_before;
 };
 
 /* Does a follower whose context is not `except` still need part of the log? It may read rows. */
@@ -345,8 +349,8 @@ void plan_mutations(struct commit_plan *plan, struct slice partition, struct mut
 
 /* ---- replicate.c ---- */
 
-/* For the leader. Writes the log rows of these operations to account_log at the write level, with
- * earlier ones that other data centres may lack. May be repeated. */
+/* Writes the log rows of these operations to account_log at the write level, with earlier ones that
+ * other data centres may lack. Only the leader calls this, and the call may be repeated. */
 MUST_CHECK struct error *replicate_log(struct op *op, struct commit *commit,
 	struct commit_account *account, const struct uuid *operations, size_t count);
 

@@ -42,8 +42,8 @@ static struct error *delete_old_rows(struct op *op, void *context, struct engine
 	return rows_delete(e->engine, op, &account_log_table, e->segment, page.rows, count);
 }
 
-/* The oldest first, so that an interruption leaves no gap. Two empty segments in a row are where
- * the log begins. */
+/* Deletes old log rows, oldest first, so that an interruption leaves no gap. Two consecutive empty
+ * segments mark the start of the log. */
 static struct error *delete_old_segments(struct op *op, struct expiring *e, struct account_id log)
 {
 	uint32_t first = e->state.segment;

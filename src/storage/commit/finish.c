@@ -31,8 +31,9 @@ struct unfinished {
 	struct due_entry entry; /* must be first: queue entries are cast to this type */
 	struct account_id account;
 	uint64_t since_ns;
-	unsigned turns; /* since the last commit that scheduled it */
-	/* A turn without an error does not reset this, because it may only have waited. */
+	unsigned turns; /* turns since the last commit that scheduled the account */
+	/* A turn without an error does not reset this count, because the turn may only have
+	 * waited. */
 	unsigned failures;
 	bool is_rescheduled; /* scheduled again since the turn began */
 	bool is_reported;
@@ -101,7 +102,8 @@ static struct error *finish_account(
 	return find_intents(op, commit, account, ret_has_more);
 }
 
-/* With pending_lock held. The finding stays until each account that it has named is finished. */
+/* Raises a health finding for the account. The finding stays until every reported account is
+ * finished. The caller holds pending_lock. */
 static void report(
 	struct op *op, struct commit *commit, struct unfinished *work, const struct error *err)
 {
@@ -130,7 +132,7 @@ static void end_turn(struct op *op, struct commit *commit, struct unfinished *wo
 	struct intent_queue *queue = &commit->intents;
 	AUTO_LOCK(&commit->pending_lock);
 	if (err && err->kind != ERR_CANCELLED && ++work->failures >= FAILURES_REPORTED &&
-		!sites_are_cut(commit->engine->sites)) /* that is reported separately */
+		!sites_are_cut(commit->engine->sites)) /* a partition has its own finding */
 		report(op, commit, work, err);
 
 	if (err || has_more) {

@@ -38,7 +38,7 @@ static bool deletes_any(const struct cas *cas, uint8_t kind)
 	return false;
 }
 
-/* The stored and the changed rows of one kind, sorted. */
+/* Lists the keys of the stored and the changed rows of one kind, sorted. */
 static size_t list_keys(struct arena *arena, const struct hash_map *stored, const struct cas *cas,
 	uint8_t kind, struct known_row **ret_keys)
 {
@@ -60,7 +60,8 @@ static size_t list_keys(struct arena *arena, const struct hash_map *stored, cons
 	return count;
 }
 
-/* Between two live rows; NULL stands for the start or the end of the kind. */
+/* Returns the key range between two live rows. NULL stands for the start or the end of the row
+ * kind. */
 static struct key_gap gap_between(struct arena *arena, uint8_t kind, const struct known_row *before,
 	const struct known_row *after)
 {
@@ -68,7 +69,7 @@ static struct key_gap gap_between(struct arena *arena, uint8_t kind, const struc
 	buf_u8(&from, kind);
 	if (before) {
 		buf_append(&from, before->id);
-		buf_u8(&from, 0); /* the lowest key above it */
+		buf_u8(&from, 0); /* gives the lowest key above `before` */
 	}
 	struct key_gap gap = {.from = buf_as_slice(&from)};
 	struct buf to = buf_in(arena);

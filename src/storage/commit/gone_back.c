@@ -9,7 +9,7 @@
 /* How a head relates to the confirmed commit. */
 enum descent { DESCENT_UNKNOWN, DESCENT_FOLLOWS, DESCENT_FORKS, DESCENT_REBUILT };
 
-/* Follows the chain back from `row`, as far as the rows above `floor` reach. */
+/* Follows the `previous` links back from `row`, through the rows above `floor`. */
 static const struct log_row *follow_back(
 	const struct log_row *row, const struct log_row *rows, size_t count, uint64_t floor)
 {
@@ -41,7 +41,8 @@ static struct error *find_descent(struct op *op, struct commit *commit,
 		first = follow_back(first, trimmed.rows, trimmed.count, confirmed);
 	}
 
-	/* A rebuilt log begins with an empty row, directly after one that never existed. */
+	/* A rebuilt log begins with an empty row, whose `previous` is one below its own MODSEQ and
+	 * never existed. */
 	if (first->row.previous > confirmed)
 		*ret_descent = first->row.previous == first->modseq - 1 && !first->row.entry.len
 				       ? DESCENT_REBUILT
@@ -54,8 +55,8 @@ static struct error *find_descent(struct op *op, struct commit *commit,
 struct error *account_check_progress(struct op *op, struct commit *commit,
 	struct commit_account *account, const struct head *fresh)
 {
-	/* Only Cassandra needs this check. PostgreSQL detects lost commits by its terms
-	 * (postgresql/terms.c). */
+	/* Only Cassandra needs this check. PostgreSQL detects lost commits by the primary's term
+	 * number (postgresql/terms.c). */
 	const uint64_t confirmed = account->confirmed;
 	enum descent descent = DESCENT_REBUILT;
 	if (commit->engine->sites && !account->is_pinned &&

@@ -58,7 +58,7 @@ struct commit_settings commit_settings = {
 
 /* The state of one group's commit, across all its attempts. */
 struct group_commit {
-	struct op *op; /* the leader's */
+	struct op *op; /* the leader's operation */
 	struct commit *commit;
 	struct commit_account *account;
 	struct commit_change *group;
@@ -66,11 +66,11 @@ struct group_commit {
 	struct mutations account_rows;
 	struct mutations plain; /* rows of other tables that go with the CAS on atomic engines */
 	struct cas cas;
-	struct epoch epoch; /* where the CAS goes */
+	struct epoch epoch; /* the epoch whose partition the CAS writes */
 	uint64_t expected_modseq;
 	uint32_t marked_bucket; /* bucket of the dirty marker in `plain`, or 0 */
 	bool head_is_behind;    /* a change must be replanned on a reloaded head */
-	bool head_is_fresh;     /* this leader has reloaded it for this group */
+	bool head_is_fresh;     /* this leader has reloaded the head for this group */
 	bool needs_reload;      /* we yielded to other nodes, so reload the head */
 	int pauses;
 	unsigned tries; /* CASes sent */
@@ -304,8 +304,8 @@ static struct error *build_cas(struct group_commit *s)
 			MAX_OF(s->plan.state.checkpoint, s->account->head_copy_pending);
 		mutex_unlock(&s->account->lock);
 	}
-	/* A move is refused while unapplied rows are trimmed. The next home needs every trimmed
-	 * row, and only the applied ones are sure to have reached it. */
+	/* A home move is refused while the trimmed log has unapplied rows. The next home needs
+	 * every trimmed row, and only the applied ones are sure to have reached it. */
 	if (s->plan.state.moved_to && s->plan.state.trimmed > s->plan.state.applied)
 		return op_fail(s->op, ERR_UNAVAILABLE, "the account is too busy to be moved now");
 	if (head->exists && !s->plan.state.moved_to)
@@ -345,7 +345,8 @@ static void finish_committed(struct group_commit *s)
 	int64_t count = 0;
 	for (struct commit_change *change = s->group; change; change = change->next)
 		if (!change->is_settled) {
-			/* An idle change keeps its result, which the commit has now confirmed. */
+			/* A no-op or refused change keeps its result, which the commit has now
+			 * confirmed. */
 			if (!change->is_idle)
 				change->err = NULL;
 			change->is_settled = true;
@@ -801,7 +802,8 @@ static void begin_change(struct op *op, struct commit_change *change)
 struct error *commit_run(
 	struct op *op, struct commit *commit, struct account_id id, struct commit_change *change)
 {
-	MEMORY_EXEMPT(); /* it may lead the changes of others, and resolve an uncertain commit */
+	/* This thread may commit others' changes, and resolve an uncertain commit. */
+	MEMORY_EXEMPT();
 	uint64_t begun = clock_monotonic_ns();
 	begin_change(op, change);
 	struct commit_account *account = account_get(commit, id);

@@ -167,7 +167,8 @@ static struct error *install_mailbox(
 		free_mailbox(mailbox);
 		return err;
 	}
-	/* In this order, a change that keeps the path moves nothing in `sorted`. */
+	/* The new path is added before the old one is removed, so that a change that keeps the path
+	 * moves nothing in `sorted`. */
 	if (!mailbox->row.deleted_modseq)
 		add_path(head, mailbox);
 	if (old)

@@ -17,7 +17,7 @@ struct head_mailbox {
 
 struct log_row {
 	uint64_t modseq;
-	struct account_log row; /* slices as in head_mailbox */
+	struct account_log row; /* its slices point into `bytes` */
 	char *bytes;
 	size_t size;
 };
@@ -98,7 +98,7 @@ void head_init(struct head *head);
 void head_done(struct head *head);
 
 /* Reads the partition in one scan and replaces what the head held. ERR_CORRUPT when the log has a
- * hole or rows do not decode. */
+ * gap or rows do not decode. */
 MUST_CHECK struct error *head_load(struct op *op, struct engine *engine, struct slice partition,
 	enum read_level level, struct head *head);
 
@@ -106,7 +106,7 @@ MUST_CHECK struct error *head_load(struct op *op, struct engine *engine, struct 
 MUST_CHECK struct error *head_build(
 	struct op *op, const struct engine_rows *rows, struct head *head);
 
-/* The head's rows, in the arena, with this static row first. */
+/* Returns the head's rows in the arena, with the given static row first. */
 struct engine_rows head_rows(
 	struct arena *arena, const struct head *head, const struct account_static *state);
 

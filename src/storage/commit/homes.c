@@ -26,7 +26,7 @@ static struct generation *add_generation(struct account_homes *homes, uint32_t i
 		return &homes->items[at];
 	memmove(homes->items + at + 1, homes->items + at,
 		(homes->count++ - at) * sizeof(*homes->items));
-	/* A generation's first home is the site that began it. */
+	/* A generation's first home is the data centre that began it. */
 	homes->items[at] =
 		(struct generation){.last = {.generation = id, .site = id & 0xff}, .is_open = !id};
 	return &homes->items[at];

@@ -8,9 +8,9 @@
 
 struct generation {
 	struct epoch last;      /* the last epoch that is recorded */
-	unsigned previous_site; /* of the epoch before it, if there is one */
+	unsigned previous_site; /* the data centre of the epoch before `last`, if there is one */
 	bool is_open, is_reported;
-	enum generation_stage stage; /* the highest; 0: none */
+	enum generation_stage stage; /* the highest stage recorded; 0: none */
 	struct home_stage opening;
 };
 
@@ -41,14 +41,14 @@ bool homes_are_settled(struct sites *sites, const struct account_homes *homes);
 MUST_CHECK struct error *homes_record_epoch(struct op *op, struct engine *engine,
 	struct account_id account, struct epoch epoch, enum engine_durability durability);
 
-/* Both write with DURABLE_EVERYWHERE. */
+/* These two functions write with DURABLE_EVERYWHERE. */
 MUST_CHECK struct error *homes_record_stage(struct op *op, struct engine *engine,
 	struct account_id account, uint32_t generation, enum generation_stage stage,
 	const struct home_stage *details);
 MUST_CHECK struct error *homes_resend(struct op *op, struct engine *engine,
 	struct account_id account, const struct account_homes *homes);
 
-/* Gives an account that is about to be created its home. */
+/* Chooses and records the home data centre of an account that is about to be created. */
 MUST_CHECK struct error *homes_choose_first(
 	struct op *op, struct engine *engine, struct account_id account);
 

@@ -66,7 +66,8 @@ static struct error *load_epoch(struct op *op, struct engine *engine, struct acc
 	return err;
 }
 
-/* Creates the epoch that follows a closed one, as its image. Any number of nodes may try. */
+/* Creates the epoch that follows a closed one, as a copy of the closed epoch's rows. Any number of
+ * nodes may try at once. */
 static struct error *open_successor(struct op *op, struct engine *engine, struct account_id account,
 	const struct generation *generation, struct head *scratch)
 {

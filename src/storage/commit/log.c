@@ -269,7 +269,7 @@ struct paging {
 	const struct log_taker *taker;
 	uint32_t segment;
 	uint64_t after;
-	size_t rows; /* of the next page */
+	size_t rows; /* the number of rows to read for the next page */
 };
 
 struct error *log_find_segment(struct op *op, struct commit *commit, const struct log_source *place,
@@ -432,7 +432,7 @@ struct rewinding {
 	size_t most;
 };
 
-/* Takes the row if it continues the chain. */
+/* Adds the row to the result if it is the next one in the chain of `previous` links. */
 static void take_previous(struct op *op, struct rewinding *r, const struct log_row *row)
 {
 	if (r->tail.count == r->most || row->modseq != r->rewind->next)

@@ -1,8 +1,8 @@
 /* Indexes the trimmed log by key, in memory.
  *
- * A delivery looks for its idempotency key and its thread keys in the log that is not applied. In a
- * cut that log keeps growing, so each of its rows is read only once, and its keys are remembered.
- */
+ * A delivery looks for its idempotency key and its thread keys in the log that is not applied.
+ * During a network partition that log keeps growing, so each of its rows is read only once, and its
+ * keys are remembered. */
 
 #include "storage/commit/commit_private.h"
 

@@ -11,13 +11,13 @@ struct log_visit {
 		struct op *scratch, struct log_visit *visit, const struct log_row *row);
 	void *context;
 	bool is_done; /* `take` sets it to stop */
-	/* These describe the rows visited so far, including the current one. */
+	/* These fields describe the rows visited so far, including the current one. */
 	size_t count;
 	uint64_t first_previous, last;
-	bool is_complete; /* they reach back to the start, without a gap */
+	bool is_complete; /* the rows reach back to the start, without a gap */
 	bool has_damage;
 };
 
-/* The rows after `modseq`, up to the head as it is at the start. */
+/* Visits the log rows after `modseq`, up to the head as it is when the call begins. */
 MUST_CHECK struct error *commit_log_visit(struct op *op, struct commit *commit,
 	struct account_id account, uint64_t modseq, struct log_visit *visit);

@@ -4,7 +4,7 @@
 
 struct account_id commit_pin(struct commit *commit, struct account_id account, uint32_t generation)
 {
-	/* The reference keeps it in the cache until it is unpinned. */
+	/* This reference keeps the pin in the cache until it is unpinned. */
 	struct commit_account *pin = account_get(commit, (struct account_id){uuid_random()});
 	pin->owner = account;
 	pin->is_pinned = true;

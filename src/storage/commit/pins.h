@@ -24,8 +24,9 @@ MUST_CHECK struct error *commit_read_copy(struct op *op, struct commit *commit,
 	struct account_id account, uint32_t generation, struct engine_rows *ret_rows,
 	bool *ret_has_copy);
 
-/* The rows of account_log above `after` that this data centre has, from `segment` on: ascending,
- * each once, perhaps with holes. Segments up to `last_segment` are read even if one is empty. */
+/* Reads the rows of account_log above `after` that this data centre has, from `segment` on:
+ * ascending, each once, perhaps with gaps. Segments up to `last_segment` are read even if one is
+ * empty. */
 MUST_CHECK struct error *commit_read_local_log(struct op *op, struct commit *commit,
 	struct account_id generation, uint32_t segment, uint32_t last_segment, uint64_t after,
 	struct log_walk *ret_walk);

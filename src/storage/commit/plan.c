@@ -82,7 +82,7 @@ static void begin_change(struct commit_plan *plan, struct commit_change *change)
 	change->modseq = 0;
 }
 
-/* The latest row of a mailbox among the plan's first `count`. */
+/* Returns a mailbox's latest row among the plan's first `count` rows. */
 static struct plan_mailbox *find_among(
 	const struct commit_plan *plan, struct mailbox_id id, size_t count)
 {
@@ -103,7 +103,7 @@ static bool is_live(struct commit_plan *plan, const struct plan_mailbox *planned
 	       find_planned(plan, planned->id) == planned;
 }
 
-/* The row as it was before the current step. */
+/* Returns the mailbox's row as it was before the current step. */
 static const struct account_mailbox *mailbox_before(
 	const struct commit_plan *plan, struct mailbox_id id)
 {

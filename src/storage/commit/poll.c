@@ -2,10 +2,10 @@
 
 #include "storage/commit/commit_private.h"
 
-/* Where a poll of an account goes. */
+/* The epoch in which an account is polled. */
 struct target {
 	struct epoch epoch;
-	bool is_direct; /* false: its head has to be read */
+	bool is_direct; /* false: a poll is not enough, and the head must be read */
 };
 
 static struct error *find_target(

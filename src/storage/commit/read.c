@@ -219,7 +219,7 @@ static struct error *read_head(struct op *op, struct commit *commit, struct comm
 		TRY(refresh_head(op, commit, account, accepts_cached));
 		AUTO_LOCK(&account->lock);
 		if (!account->head.is_loaded)
-			continue; /* discarded meanwhile, as after an uncertain commit */
+			continue; /* the head was discarded, as after an uncertain commit */
 		if (!account->head.exists)
 			return op_fail(op, ERR_NOT_FOUND, "no such account");
 		if (op->refuses_copies && account->head.is_copy && !account->is_pinned &&

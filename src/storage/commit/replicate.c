@@ -86,8 +86,8 @@ struct error *plan_replicate(
 	return err;
 }
 
-/* Each row goes to the segment that has it in the home, so that no segment stays empty elsewhere.
- */
+/* Replicates the trimmed, unapplied log rows. Each row goes to the same segment as in the account's
+ * home, so that no segment stays empty elsewhere. */
 static struct error *replicate_trimmed(
 	struct op *op, struct commit *commit, const struct unapplied *log)
 {
@@ -111,7 +111,8 @@ static struct error *replicate_trimmed(
 struct error *replicate_unapplied(struct op *op, struct commit *commit, struct account_id owner,
 	const struct unapplied *log, struct mutations *out)
 {
-	/* Content first, so that a data centre that takes over finds what its log names. */
+	/* Content is sent first, so that a data centre that takes over has all the content that its
+	 * log refers to. */
 	struct arena_mark mark = arena_mark(&op->arena);
 	if (!is_planted(BUG_CONTENT_UNSENT))
 		TRY(op_release(op, mark,

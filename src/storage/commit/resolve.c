@@ -181,7 +181,7 @@ struct error *commit_resolve(
 
 struct round {
 	struct commit *commit;
-	size_t failures; /* consecutive */
+	size_t failures; /* the number of consecutive failures */
 	struct error *first;
 };
 
@@ -268,7 +268,8 @@ static int by_account_and_age(const void *one, const void *other)
 
 static bool belongs_to_part(const struct ledger_entry *entry, unsigned part, unsigned parts)
 {
-	/* Split by account, because two threads in one account would wait for each other. */
+	/* The ledger is split by account, because two threads in one account would wait for each
+	 * other. */
 	return entry->account.uuid.bytes[15] % parts == part;
 }
 

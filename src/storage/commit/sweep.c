@@ -48,7 +48,8 @@ HEALTH_SIGNAL(sweep_health, HEALTH_PROJECTIONS, 3,
 #define UNREADABLE_RUN_MAX 8
 #define BATCH 256
 
-/* The shards of accounts that may have unfinished work; the others exist only for followers. */
+/* The shards of accounts that may have unfinished work; the other shards exist only for the
+ * followers of the logs. */
 #define WORK_SHARDS ((UINT64_C(1) << DIRTY_SHARDS) - 1)
 
 static const struct bucket_list dirty_list = {&dirty_table, DIRTY_FOLLOWED + DIRTY_SHARDS, 0};
@@ -58,14 +59,14 @@ struct sweep {
 	struct commit *commit;
 	uint64_t now_us;
 	uint64_t shards;
-	struct unreadable_accounts unread; /* consecutive ones */
+	struct unreadable_accounts unread; /* the accounts whose reads failed in a row */
 	struct hash_map checked,
-		visited;         /* the accounts of recent buckets that have had their turn */
+		visited;         /* accounts in recent buckets whose followers have been notified */
 	struct hash_map decided; /* caches the action for old dirty markers: (shard, account) ->
 				    enum marker_action + 1 */
 	bool is_partial;
-	bool node_may_have_died;             /* so the open buckets are checked too */
-	char trouble[HEALTH_DETAIL_MAX + 4]; /* of the last account that could not be read */
+	bool node_may_have_died;             /* if so, the open buckets are checked too */
+	char trouble[HEALTH_DETAIL_MAX + 4]; /* the error of the last unreadable account */
 };
 
 static uint32_t bucket_at(uint64_t us)
@@ -108,7 +109,7 @@ enum finding {
 	FOUND_CLEAN, /* the account has no pending work, or does not exist */
 	FOUND_UNFINISHED,
 	FOUND_LAGGING,   /* `applied` waits for the account's next commit */
-	FOUND_ELSEWHERE, /* applied, and its home data centre does the rest */
+	FOUND_ELSEWHERE, /* the log is applied, and the account's home does the rest */
 	FOUND_UNREADABLE,
 	FOUND_DAMAGED,
 };
@@ -188,7 +189,7 @@ static struct error *inspect_last(
 	return inspect(s, account, ret_found);
 }
 
-/* Returns the error only if the sweep is to end. */
+/* Records that an account could not be read. Returns the error only if the sweep must end. */
 static struct error *skip_unreadable(struct sweep *s, struct account_id account, struct error *err)
 {
 	struct op *op = s->op;
@@ -437,10 +438,10 @@ static enum marker_action ask_followers(
 	return MARKER_WAIT;
 }
 
-/* Decides about all the old markers of an account. If only a follower or a damaged account needs
- * them, they move to the current bucket, so that the old ones can go. With unfinished work they
- * stay, and those of a lagging account move to the bucket of its first unapplied change;
- * commit_applied_before relies on both. */
+/* Decides what to do with all the old dirty markers of an account. If only a follower or a damaged
+ * account needs them, they move to the current bucket, so that the old buckets can be dropped. With
+ * unfinished work they stay, and those of a lagging account move to the bucket of its first
+ * unapplied change; commit_applied_before relies on both. */
 static struct error *decide(struct sweep *s, struct bucket_id id, const struct engine_row *marker,
 	bool is_absent, struct mutations *moved, enum marker_action *ret_fate)
 {
@@ -477,9 +478,10 @@ static struct error *decide(struct sweep *s, struct bucket_id id, const struct e
 	return NULL;
 }
 
-/* Gives a receipt to each marker that is not needed in its bucket any more. All were old when the
- * sweep began, so one check of an account serves its markers in later buckets too. A move is
- * durable before any of their receipts, because a failure ends the sweep. */
+/* Writes a receipt, which marks a marker as finished, for each marker that is no longer needed in
+ * its bucket. All these markers were old when the sweep began, so one check of an account also
+ * covers its markers in later buckets. A moved marker is durable before any receipt is written,
+ * because a failure ends the sweep. */
 static struct error *finish_markers(struct sweep *s, struct bucket_id id, struct slice partition,
 	const struct engine_row *markers, size_t count)
 {
@@ -617,7 +619,8 @@ struct error *commit_sweep(struct op *op, struct commit *commit)
 		.commit = commit,
 		.now_us = clock_realtime_us(),
 		.shards = take_share(commit)};
-	USE_DISK_RESERVE(op); /* garbage collection waits for the receipts */
+	/* Garbage collection waits until the sweep has finished the markers. */
+	USE_DISK_RESERVE(op);
 	struct error *err = check_running(&s);
 	if (!err)
 		err = check_recent(&s);

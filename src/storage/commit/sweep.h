@@ -9,8 +9,9 @@
 
 /* The part of the dirty shards that this node sweeps. */
 struct sweep_share {
-	unsigned index, count; /* among the live nodes; count 0: unknown, so the node sweeps all */
-	uint64_t roster;       /* changes when a node starts or falls silent */
+	/* This node's position among the live nodes; count 0: unknown, so it sweeps all shards. */
+	unsigned index, count;
+	uint64_t roster;       /* changes when a node starts or stops responding */
 	uint64_t clock_lag_us; /* how far the slowest node's clock is behind this one */
 	bool followers_differ; /* a live node has other followers than this one */
 	bool keeps_markers;    /* another node has a follower that this one lacks, or may have */
@@ -21,7 +22,7 @@ struct sweep_state {
 	struct sweep_share wanted; /* under pending_lock; the rest belongs to the sweeping thread */
 	struct sweep_share share;
 	uint64_t changed_ns;        /* when `share` last changed */
-	uint64_t begun_ns;          /* of the last sweep */
+	uint64_t begun_ns;          /* when the last sweep began */
 	uint32_t next_bucket;       /* earlier buckets have been checked; 0: none has */
 	uint64_t retired_us;        /* when old buckets were last retired */
 	struct hash_map unfinished; /* account_id -> non-NULL: checked in every sweep */
@@ -32,7 +33,7 @@ struct sweep_state {
 
 enum visit_reason {
 	VISIT_ROUTINE,  /* a notification may have been lost without notice */
-	VISIT_RECOVERY, /* a node has started or died, and its queues are lost */
+	VISIT_RECOVERY, /* a node has started or died, and its in-memory queues are lost */
 	VISIT_LAST,     /* the markers are old enough to be removed */
 };
 
@@ -47,7 +48,7 @@ struct sweep_visit {
 enum marker_action {
 	MARKER_REMOVE,
 	MARKER_WAIT, /* work was queued; ten minutes later, `is_behind` decides */
-	MARKER_MOVE, /* to the current bucket */
+	MARKER_MOVE, /* move the markers to the current bucket */
 };
 
 /* Queues whatever the follower may have missed. It may read rows, but must use no other service. */
@@ -56,7 +57,8 @@ typedef enum marker_action (*sweep_visitor)(
 
 /* Makes the sweep call `visit` for the follower that commit_follow() has registered with this
  * context. Routine visits happen when a time bucket closes. *interval_ms is the follower's setting
- * for them, and makes them more frequent only if it is above 0 and shorter than a bucket. */
+ * for routine visits. It makes them more frequent only if it is above 0 and shorter than a
+ * bucket. */
 void commit_visit_follower(struct commit *commit, const void *context, sweep_visitor visit,
 	const uint64_t *interval_ms);
 
@@ -67,11 +69,11 @@ bool commit_is_followed_locally(struct commit *commit);
 /* Sets the part of the dirty shards that this node sweeps. Thread-safe. */
 void commit_share_sweep(struct commit *commit, struct sweep_share share);
 
-/* True if the share has changed since the last sweep began, or a follower's interval has passed.
- * For the sweeping thread. */
+/* Returns true if this node's set of shards has changed since the last sweep began, or a follower's
+ * interval has passed. Only the sweeping thread calls this. */
 bool commit_sweep_is_urgent(struct commit *commit);
 
-/* Every account that has a dirty marker, sorted and without duplicates, in the arena. */
+/* Lists every account that has a dirty marker, sorted and without duplicates, in the arena. */
 MUST_CHECK struct error *commit_list_dirty(
 	struct op *op, struct commit *commit, struct account_id **ret_accounts, size_t *ret_count);
 
@@ -83,6 +85,7 @@ MUST_CHECK struct error *commit_list_changed(struct op *op, struct commit *commi
  * a caller that depends on the stored mark. */
 MUST_CHECK struct error *commit_end_lag(struct op *op, struct commit *commit, struct account_id id);
 
-/* The projections of all commits before *ret_us have been written. 0: unknown. */
+/* Finds a time before which all commits have their projections written. *ret_us is 0 if that time
+ * is unknown. */
 MUST_CHECK struct error *commit_applied_before(
 	struct op *op, struct commit *commit, uint64_t *ret_us);

@@ -13,13 +13,13 @@ METRIC_COUNTER(
 	map_failures, "map_write_failures_total", "mailbox_map rows that could not be written");
 
 #define SEGMENT_ENTRIES 4096
-/* A busy account's map is written after this many changes. It bounds the log that opening a mailbox
- * must read. */
+/* A busy account's map is written after this many changes. This bounds the log that opening a
+ * mailbox must read. */
 #define UNMAPPED_MAX 2048
 /* Beyond these limits, a commit fails if its trim fails. */
 #define TAIL_ENTRIES_HARD 512
 #define TAIL_BYTES_HARD KIB(256)
-/* On a shared engine, rows of this age leave a tail that is not full. */
+/* On a shared engine, log rows of this age are trimmed even if the tail is not full. */
 #define AGED_US (60 * US_PER_S)
 
 struct head_finder {
@@ -91,7 +91,8 @@ static struct epoch marked_epoch(struct commit_account *account)
 	return account->marked;
 }
 
-/* A map may show only commits whose log every data centre has. */
+/* Returns how many of these log rows may go into the map. A map may show only commits whose log
+ * rows every data centre has. */
 static size_t count_mappable(const struct commit *commit, struct commit_account *account,
 	const struct log_row *rows, size_t count)
 {
@@ -288,9 +289,9 @@ static struct error *move_rows(struct op *op, struct commit *commit, struct comm
 	return NULL;
 }
 
-/* Returns how many rows leave for their age. A node reads the whole head after each change by
- * another, so a quiet account keeps only a few rows. A busy one keeps a long tail, which spreads
- * the cost of the trim and the map over more changes. */
+/* Returns how many log rows to trim because of their age. A node reads the whole head after each
+ * change by another node, so a quiet account keeps only a few rows. A busy account keeps a long
+ * tail, which spreads the cost of the trim and the map over more changes. */
 static size_t count_aged(const struct commit *commit, const struct head *head)
 {
 	const size_t least = MAX_OF(commit_settings.tail_entries / 12, (uint64_t)2);

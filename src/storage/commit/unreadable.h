@@ -7,7 +7,7 @@
 
 #define UNREADABLE_ACCOUNTS_MAX 16
 
-/* Starts zeroed. */
+/* The caller must zero this struct before use. */
 struct unreadable_accounts {
 	struct account_id accounts[UNREADABLE_ACCOUNTS_MAX];
 	size_t count; /* total added; may exceed the array's size */
