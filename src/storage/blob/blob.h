@@ -10,7 +10,7 @@
 struct blob_store;
 struct blob_owner;
 
-/* One of several reads. */
+/* One read in a call of blob_read_many(). */
 struct blob_part {
 	struct blob_id id;
 	uint64_t offset;
@@ -97,8 +97,8 @@ static inline bool blob_is_outside_engine(const struct blob_store *store, struct
 	return store->is_outside_engine && !blob_is_inline(id);
 }
 
-/* Stores content. If `staged` is given, a store may add small content to it instead; that becomes
- * durable when the caller writes those mutations. Otherwise it is durable on success.
+/* Stores content. If `staged` is given, a store may add small content to it instead; the content
+ * then becomes durable when the caller writes those mutations. Otherwise it is durable on success.
  * ERR_UNAVAILABLE: nothing was written. ERR_UNCERTAIN: some or all of it may be stored, and must be
  * left to garbage collection. */
 MUST_CHECK static inline struct error *blob_put(struct blob_store *store, struct op *op,
@@ -115,7 +115,7 @@ MUST_CHECK static inline struct error *blob_read(struct blob_store *store, struc
 	return store->ops->read(store, op, id, offset, length, ret_bytes);
 }
 
-/* Several reads, at the same time where the store can; each has its own error. */
+/* Performs several reads, concurrently if the store can. Each read has its own error. */
 static inline void blob_read_many(
 	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
 {
@@ -176,7 +176,8 @@ static inline void blob_store_close(struct blob_store *store)
 		store->ops->close(store);
 }
 
-/* Content in the engine's own `blob` table (on RocksDB: in its blob files). */
+/* Creates a store that keeps content in the engine's own `blob` table (on RocksDB: in its blob
+ * files). */
 struct blob_store *blob_engine_new(struct engine *engine);
 
 /* Stores content as files under `folder`, which is created if missing, in two levels of 256

@@ -15,5 +15,5 @@
 struct blob_store *blob_by_size_new(
 	struct blob_store *rows, struct blob_store *files, uint64_t large);
 
-/* Returns its store of files, or NULL if `store` is of another kind. */
+/* Returns the underlying file store, or NULL if `store` is of another kind. */
 struct blob_store *blob_by_size_files(struct blob_store *store);

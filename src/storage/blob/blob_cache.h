@@ -6,7 +6,8 @@
 
 #include "storage/blob/blob.h"
 
-/* Of larger content, only the start is cached, and blocks that were read ahead. */
+/* For content above this size, the cache holds only the start and any blocks that were read
+ * ahead. */
 #define BLOB_CACHE_ENTRY_MAX KIB(256)
 #define BLOB_CACHE_START KIB(64)
 
@@ -18,10 +19,10 @@ static inline bool blob_cache_start_covers(uint64_t offset, uint64_t length)
 /* Caches up to `max_bytes`, evicting the least recently used. Takes ownership of `below`. */
 struct blob_store *blob_cache_new(struct blob_store *below, uint64_t max_bytes);
 
-/* Drops content that has turned out to be wrong. Does nothing if the store is no cache. */
+/* Drops content that has turned out to be wrong. Does nothing if the store is not a cache. */
 void blob_cache_forget(struct blob_store *store, struct blob_id id);
 
-/* ---- For reading ahead. A store that is no cache counts as one of size 0. ---- */
+/* ---- For reading ahead. A store that is not a cache counts as one of size 0. ---- */
 
 uint64_t blob_cache_size(struct blob_store *store);
 struct blob_store *blob_cache_below(struct blob_store *store);

@@ -256,7 +256,8 @@ static struct error *engine_blob_remove_many(
 			&infos, &blob_table, partition, key_kind_row(arena, BLOB_INFO), now_us);
 	}
 	TRY(engine_write(engine, op, chunks.items, chunks.count, DURABLE));
-	/* The info rows go last, so that an interrupted removal can be found and repeated. */
+	/* The info rows are deleted last, so that an interrupted removal can be found and
+	 * repeated. */
 	return engine_write(engine, op, infos.items, infos.count, DURABLE);
 }
 

@@ -43,7 +43,8 @@ static void read_missing(
 			parts[i] = *missing++;
 }
 
-/* A move may have left a damaged copy, which must not hide the sound original. */
+/* Reads the part from the fallback store instead. A move between the stores may have left a damaged
+ * copy, which must not hide the intact original. */
 static void read_original(struct blob_store *fallback, struct op *op, struct blob_part *part)
 {
 	struct blob_part original = *part;

@@ -302,7 +302,7 @@ static int compare_ids(const void *left, const void *right)
 	return compare_by_folder(*(const struct blob_id *)left, *(const struct blob_id *)right);
 }
 
-/* Waiting does not cure a lack of permission. */
+/* A lack of permission is not reported as a temporary error, because a retry would not help. */
 static struct error *fail_listing(struct op *op, const char *path)
 {
 	return fail_io(op, errno == EACCES ? ERR_DENIED : ERR_UNAVAILABLE, "list", path);

@@ -1,7 +1,7 @@
 #pragma once
 
-/* Tells lost content files from a folder that is not the right one, such as the mount point of a
- * volume that is not mounted. blob_file_open() is in blob.h. */
+/* Distinguishes lost content files from a wrong content folder, such as the mount point of a volume
+ * that is not mounted. blob_file_open() is in blob.h. */
 
 #include "storage/blob/blob.h"
 

@@ -32,7 +32,8 @@ struct blob_sealed {
 	struct seal_keys keys; /* on the heap */
 	bool compress, compression_is_set;
 	bool accept_plain;
-	struct byte_cache *headers; /* for partial reads; an empty entry: the blob is not sealed */
+	/* Headers cached for partial reads; empty: the blob is not sealed. */
+	struct byte_cache *headers;
 };
 
 static struct blob_sealed *self(struct blob_store *store)

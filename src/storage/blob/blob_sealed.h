@@ -7,10 +7,11 @@
 enum blob_compression { BLOB_PLAIN, BLOB_ZSTD };
 
 struct blob_sealed_config {
-	int compression;         /* enum blob_compression, for new content */
-	bool compression_is_set; /* by the operator, so it does not wait for feature level 3 */
-	const char *key_file;    /* NULL: content is not encrypted */
-	bool accept_plain;       /* with keys, also serve unencrypted content */
+	int compression; /* enum blob_compression, for new content */
+	/* The operator chose it, so it applies below feature level 3 too. */
+	bool compression_is_set;
+	const char *key_file; /* NULL: content is not encrypted */
+	bool accept_plain;    /* with keys, also serve unencrypted content */
 };
 
 extern struct blob_sealed_config blob_sealed_config;
@@ -18,7 +19,7 @@ extern struct blob_sealed_config blob_sealed_config;
 /* Returns true if compression or encryption is configured. */
 bool blob_sealed_is_wanted(const struct blob_sealed_config *config);
 
-/* ERR_INVALID: the keys cannot be used. */
+/* Checks the configuration. ERR_INVALID: the keys cannot be used. */
 MUST_CHECK struct error *blob_sealed_check(struct op *op, const struct blob_sealed_config *config);
 
 /* On success, the new store owns `below`. If `below` is NULL, the store serves only
@@ -30,8 +31,8 @@ MUST_CHECK struct error *blob_sealed_open(struct op *op, const struct blob_seale
  * Without keys the value stays as it is. */
 MUST_CHECK struct error *blob_encrypt_value(struct blob_store *store, struct op *op,
 	struct blob_id id, struct slice value, struct slice *ret_stored);
-/* It fails as a read of content would: for damage, a missing key, or a plain value without
- * content.accept_plain. */
+/* Reverses blob_encrypt_value(). Like a read of content, it fails for damage, a missing key, or a
+ * plain value without content.accept_plain. */
 MUST_CHECK struct error *blob_decrypt_value(struct blob_store *store, struct op *op,
 	struct blob_id id, struct slice stored, struct slice *ret_value);
 

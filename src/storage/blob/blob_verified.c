@@ -101,7 +101,7 @@ static struct blob_part widened(const struct blob_part *part)
 		.accepts_xxh3 = part->accepts_xxh3};
 }
 
-/* *ret_row is empty if there is none, as for small content. */
+/* Finds the row of block checksums. *ret_row is empty if there is none, as for small content. */
 static struct error *find_sums(
 	struct blob_store *store, struct op *op, struct blob_id id, struct slice *ret_row)
 {

@@ -25,8 +25,8 @@ static bool has_checksum(struct slice first, struct slice second, struct slice s
 	return slice_equal(slice_of(digest, sizeof(digest)), sha256);
 }
 
-/* Verifies shared content against a sharer's checksum, which covers that message's own part
- * followed by the shared content. */
+/* Verifies shared content against the checksum of a message that shares it. The checksum covers
+ * that message's own part followed by the shared content. */
 static struct error *matches_sharer(struct op *op, struct engine *engine, struct blob_id id,
 	struct slice bytes, bool *ret_matches)
 {

@@ -4,7 +4,7 @@
 
 #include "storage/blob/blob.h"
 
-/* `bytes` is the whole object as stored. ERR_CORRUPT: it differs, or no checksum is known and it is
- * not held content. */
+/* Verifies `bytes`, the whole object as stored. ERR_CORRUPT: the checksum differs, or none is known
+ * and the content has no content hold. */
 MUST_CHECK struct error *row_checksum_verify(
 	struct op *op, struct engine *engine, struct blob_id id, struct slice bytes);

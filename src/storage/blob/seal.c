@@ -111,7 +111,7 @@ static void *keep_idle(void *_Atomic *slots, void *context)
 struct cipher {
 	EVP_CIPHER_CTX *context;
 	uint8_t key[SEAL_KEY_BYTES]; /* derived for this blob */
-	struct slice header;         /* its fixed part, without the frame lengths */
+	struct slice header;         /* the header's fixed part, without the frame lengths */
 };
 
 static void cipher_done(struct cipher *cipher)

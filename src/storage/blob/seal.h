@@ -33,7 +33,7 @@ struct seal_keys {
 MUST_CHECK struct error *seal_keys_parse(
 	struct op *op, struct slice text, struct seal_keys *ret_keys);
 
-/* Seals content. Without keys it is not encrypted. */
+/* Compresses and encrypts content. Without keys, the content is not encrypted. */
 MUST_CHECK struct error *seal(struct op *op, const struct seal_keys *keys, bool compress,
 	struct blob_id id, struct slice content, struct slice sha256, struct slice *ret_sealed);
 
@@ -43,7 +43,7 @@ struct seal_header {
 	struct slice key_id;
 	uint32_t frame_bytes; /* content bytes in each frame but the last */
 	uint32_t frame_count;
-	uint64_t size; /* of the content */
+	uint64_t size; /* the size of the original content */
 	struct slice sha256;
 	struct slice lengths; /* the stored length of each frame, 4 bytes each */
 };
@@ -56,10 +56,10 @@ bool seal_has_magic(struct slice bytes);
 MUST_CHECK struct error *seal_read_header(
 	struct op *op, struct slice bytes, struct seal_header *ret_header, size_t *ret_missing);
 
-/* Frames that hold `length` bytes from `offset`, which must be within the content. */
+/* The frames that hold `length` bytes from `offset`, which must be within the content. */
 struct seal_span {
 	uint32_t first, count;
-	uint64_t from, to; /* their byte range in the sealed content */
+	uint64_t from, to; /* the frames' byte range in the sealed content */
 };
 struct seal_span seal_span_of(const struct seal_header *header, uint64_t offset, uint64_t length);
 
