@@ -15,8 +15,8 @@ extern bool clone_state_stops_backups_on_copy; /* backup.stop_on_copy */
 MUST_CHECK struct error *clone_state_get(
 	struct op *op, struct engine *engine, struct clone_state *ret_state);
 
-/* Applies `edit` to the result of a serial read, and stores what it has changed. It may be called
- * several times. `ret_standing` may be NULL. */
+/* Applies `edit` to the result of a serial read, and stores what it has changed. `edit` may be
+ * called several times. `ret_state` may be NULL. */
 typedef void (*clone_state_edit)(
 	struct arena *arena, struct clone_state *state, const void *context);
 MUST_CHECK struct error *clone_state_change(struct op *op, struct engine *engine,
@@ -40,15 +40,16 @@ const char *clone_state_renewal_advice(bool was_renewed);
 
 /* ---- Changes ---- */
 
-/* A clone_state_edit calls this. A name that differs from the last one makes the store a copy. */
+/* Records the server's name, within a clone_state_edit callback. A name that differs from the last
+ * one makes the store a copy. */
 void clone_state_set_name(struct arena *arena, struct clone_state *state, struct slice name);
 
 MUST_CHECK struct error *clone_state_mark_adopted(struct op *op, struct engine *engine);
 MUST_CHECK struct error *clone_state_mark_imported(
 	struct op *op, struct engine *engine, bool shares_bucket);
 
-/* The caller requests a jump when the rows may lack this store's own last tokens, as after a
- * failover. Until the jump, no token counts as foreign. */
+/* Requests a counter jump. It is needed when the rows may lack this store's own last tokens, as
+ * after a failover. Until the jump, no token counts as foreign. */
 MUST_CHECK struct error *clone_state_request_counter_jump(struct op *op, struct engine *engine);
 
 /* Records that every account has a new UIDVALIDITY. A cluster needs feature level 8 for that. */

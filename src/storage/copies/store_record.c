@@ -24,7 +24,7 @@ static struct slice partition_of(
 	return key_of(op, kind, is_per_data_centre(kind) ? engine->datacenter : SLICE_NONE);
 }
 
-/* `row` NULL deletes. */
+/* Replaces a row, or deletes it if `row` is NULL. */
 static struct error *replace(struct op *op, struct engine *engine, enum store_row_kind kind,
 	struct slice name, const void *row)
 {

@@ -1,7 +1,8 @@
 #pragma once
 
-/* The store's record of itself: what is needed to read its mail, and whether it may serve. Only
- * the released stores are backed up and copied. It requires feature level 5. Any thread. */
+/* The store's record of itself: what is needed to read its mail, and whether it may serve. Of this
+ * record, only the list of released content stores is backed up and copied. The record requires
+ * feature level 5. Any thread. */
 
 #include "storage/engine/engine.h"
 #include "storage/schema/feature_level.h"
@@ -9,10 +10,11 @@
 
 #define FEATURE_RELEASED_STORES FEATURE_LEVEL_6
 
-/* A need is a content store or a key that mail may have been written with, as text. */
+/* A need is the name of a content store or an encryption key that is required to read the stored
+ * mail. */
 #define NEED_ROWS "the database" /* with the embedded engine, also the files beside it */
-#define NEED_BUCKET "bucket "    /* followed by its name and the prefix */
-#define NEED_KEY "key "          /* followed by its name and fingerprint */
+#define NEED_BUCKET "bucket "    /* followed by the bucket's name and the prefix */
+#define NEED_KEY "key "          /* followed by the key's name and fingerprint */
 #define NEED_PLAIN "no key"
 
 struct store_needs {
@@ -23,15 +25,15 @@ struct store_needs {
 bool store_need_is_content_store(struct slice need);
 bool store_needs_have(struct store_needs needs, struct slice need);
 
-/* Each data centre has its own needs. None: they have not been recorded yet. */
+/* Reads this data centre's needs. An empty list means that they have not been recorded yet. */
 MUST_CHECK struct error *store_needs_get(
 	struct op *op, struct engine *engine, struct store_needs *ret_needs);
 MUST_CHECK struct error *store_need_set(
 	struct op *op, struct engine *engine, struct slice need, bool is_needed);
 MUST_CHECK struct error *store_needs_forget(struct op *op, struct engine *engine);
 
-/* Drops the need for a content store that another has replaced, and remembers that it was given up.
- * That has no effect while the store is a need again. */
+/* Drops the need for a content store that another has replaced, and records that store as released.
+ * The record has no effect while the store is needed again. */
 MUST_CHECK struct error *store_place_release(
 	struct op *op, struct engine *engine, struct slice place);
 MUST_CHECK struct error *store_place_was_released(
@@ -45,13 +47,14 @@ MUST_CHECK struct error *store_state_get(
 MUST_CHECK struct error *store_state_set(
 	struct op *op, struct engine *engine, const struct store_state *state);
 
-/* Records in a live store which copy has filled it. That becomes the id of its state. */
+/* Records in a live store which copy has filled it. The copy's id becomes the id of the store's
+ * state. */
 MUST_CHECK struct error *store_set_origin(struct op *op, struct engine *engine, struct uuid copy);
 
-/* ERR_INVALID says why a store in this state does not serve. */
+/* Fails with ERR_INVALID and the reason if a store in this state must not serve mail. */
 MUST_CHECK struct error *store_require_live(struct op *op, const struct store_state *state);
 
-/* The mark of an incomplete restore or copy. NULL removes it. */
+/* Read and write the mark of an incomplete restore or copy. Setting NULL removes the mark. */
 MUST_CHECK struct error *restore_mark_get(
 	struct op *op, struct engine *engine, bool *ret_found, struct restore_mark *ret_mark);
 MUST_CHECK struct error *restore_mark_set(

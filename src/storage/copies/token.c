@@ -7,7 +7,8 @@
 #include "storage/copies/installation.h"
 #include "storage/engine/sites.h"
 
-/* Stores have no common error for a quota, so the finding names both causes. */
+/* Object stores have no common error code for an exceeded quota, so the finding names both
+ * causes. */
 HEALTH_SIGNAL(token_is_refused, HEALTH_STORAGE, 3,
 	"the bucket refuses the store's token, so nothing is removed from it; raise the bucket's "
 	"quota, or check the permissions of s3.access_key. To make room instead, stop every other "
@@ -110,8 +111,8 @@ static struct error *remove_outdated(
 
 /* ---- Evidence ---- */
 
-/* Returns when this data centre's state last changed. One that was out of service may have got its
- * rows back from another, without its last tokens. */
+/* Returns when this data centre's state last changed. A data centre that was out of service may
+ * have got its rows back from another one, without its last tokens. */
 static uint64_t site_changed_us(const struct marker_listing *listing)
 {
 	struct sites *sites = listing->token->engine->sites;
@@ -196,7 +197,7 @@ static void record_evidence(struct arena *arena, struct clone_state *state, cons
 
 struct advance {
 	const struct marker_listing *listing;
-	uint64_t revision; /* of the record that the listing was compared with */
+	uint64_t revision; /* the revision of the clone state that the listing was compared with */
 };
 
 static void advance(struct arena *arena, struct clone_state *state, const void *context)
@@ -234,8 +235,8 @@ static struct error *publish_token(
 static struct error *end_period(struct op *op, struct token *token,
 	const struct marker_listing *listing, struct clone_state state)
 {
-	/* The old token is in the buckets before the next exists, so that a store whose writes fail
-	 * cannot overtake its clone unseen. */
+	/* The old token is written to the buckets before the next one is created, so that a store
+	 * whose writes fail cannot overtake its clone unseen. */
 	if (state.count && !must_jump(listing, &state))
 		TRY(publish_token(op, listing, &state));
 	TRY(remove_outdated(op, listing, &state));

@@ -29,11 +29,11 @@ struct token {
 
 	/* Private; zero at the start. */
 	uint64_t last_count;        /* the counter after this node's last period */
-	_Atomic uint64_t last_jump; /* the counter jump since which periods_waited counts */
+	_Atomic uint64_t last_jump; /* the counter jump from which periods_waited is counted */
 	_Atomic unsigned periods_waited;
 };
 
-/* Compares the buckets with the record, and writes nothing. Any thread. */
+/* Compares the buckets with the clone state, and writes nothing. Any thread. */
 MUST_CHECK struct error *token_find_evidence(
 	struct op *op, const struct token *token, enum clone_evidence *ret_evidence);
 
