@@ -9,9 +9,10 @@
 #include "base/world.h"
 
 #define SHARDS_MAX 64
-/* Beyond this many buckets per shard, enumerating the partitions is cheaper than trying each. */
+/* Beyond this many buckets per shard, enumerating the partitions is cheaper than reading each
+ * bucket. */
 #define ADDRESSED_MAX 1024
-/* Small, because Cassandra counts the tombstones of a whole page against its limit. */
+/* The page is small, because Cassandra counts the tombstones of a whole page against its limit. */
 #define PARTITIONS_PAGE BATCH_LIMIT(16)
 
 struct marks {
@@ -143,7 +144,7 @@ static bool is_receipt(const struct engine_row *row)
 	return row->key.len && AT(row->key, 0) == BUCKET_RECEIPT;
 }
 
-/* A damaged receipt finishes nothing: the work is done again. */
+/* A damaged receipt does not mark its entry as finished, so the work is done again. */
 static bool receipt_covers_entry(const struct engine_row *receipt, const struct engine_row *entry)
 {
 	return !receipt->is_damaged && receipt->version >= entry->version;
@@ -213,7 +214,7 @@ static struct error *read_page(struct op *op, const struct paging *p, struct eng
 			       : SLICE_NONE;
 	struct engine_rows rows, receipts;
 	*ret_page = (struct bucket){.partition = p->partition};
-	/* A small bucket takes only this request. */
+	/* A small bucket needs only this one request. */
 	TRY(engine_scan(p->engine, op, p->table, p->partition, from, SLICE_NONE,
 		BATCH_LIMIT(BUCKET_PAGE_ROWS) + 1, false, p->level, &rows));
 	size_t entries = 0;
@@ -272,7 +273,7 @@ void bucket_put_receipt(struct mutations *out, const struct table *table, struct
 		version);
 }
 
-/* Only up to the versions that were read, so that a later entry survives. */
+/* Deletes the rows only up to the versions that were read, so that a later entry survives. */
 static struct error *delete_rows(
 	struct op *op, const struct paging *p, const struct engine_rows *rows)
 {

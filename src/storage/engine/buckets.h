@@ -3,10 +3,11 @@
 /* Work lists in time buckets, which never make a read scan tombstones.
  *
  * A list is a plain table whose partition key is (shard, bucket number). An entry is a row of kind
- * BUCKET_ENTRY. Finishing it writes a receipt instead of deleting it, and a bucket in which every
- * entry has a receipt is dropped whole. Each shard has a stored low-water mark, so readers address
- * the buckets from the mark on directly. A writer must not add entries to a bucket that may have
- * been retired: the caller of buckets_retire chooses a limit that guarantees this. */
+ * BUCKET_ENTRY. Finishing it writes a second row, called a receipt, instead of deleting it, and a
+ * bucket in which every entry has a receipt is dropped whole. Each shard has a stored low-water
+ * mark, so readers address the buckets from the mark on directly. A writer must not add entries to
+ * a bucket that may have been retired: the caller of buckets_retire chooses a limit that guarantees
+ * this. */
 
 #include "storage/engine/engine.h"
 #include "storage/schema/bucket.h"
@@ -57,7 +58,7 @@ MUST_CHECK struct error *bucket_read(struct op *op, struct engine *engine,
 
 /* A position in a bucket. All zero is its beginning. */
 struct bucket_cursor {
-	char key[256]; /* of the next entry */
+	char key[256]; /* the key of the next entry */
 	size_t len;
 	bool is_at_end;
 };
@@ -68,11 +69,12 @@ MUST_CHECK struct error *bucket_read_page(struct op *op, struct engine *engine,
 	const struct table *table, struct bucket_id id, struct bucket_cursor *inout_cursor,
 	struct bucket *ret_page);
 
-/* Whether the entry exists and has no receipt. */
+/* Checks whether the entry exists and is unfinished, which means that it has no receipt. */
 MUST_CHECK struct error *bucket_is_pending(struct op *op, struct engine *engine,
 	const struct table *table, struct slice partition, struct slice key, bool *ret_is_pending);
 
-/* Adds the receipt for an entry. The entry is pending again if it is written above `version`. */
+/* Adds the receipt that marks an entry as finished. The entry is pending again if it is rewritten
+ * with a version above `version`. */
 void bucket_put_receipt(struct mutations *out, const struct table *table, struct slice partition,
 	struct slice key, uint64_t version);
 
@@ -87,6 +89,6 @@ MUST_CHECK struct error *bucket_drop_finished(struct op *op, struct engine *engi
 MUST_CHECK struct error *buckets_retire(struct op *op, struct engine *engine,
 	const struct bucket_list *list, const struct bucket_range *range);
 
-/* The lowest mark of these shards; 0 if one of them has none. */
+/* Finds the lowest low-water mark of these shards, or 0 if one of them has none. */
 MUST_CHECK struct error *buckets_low_water(struct op *op, struct engine *engine,
 	const struct bucket_list *list, uint64_t shards, uint32_t *ret_number);

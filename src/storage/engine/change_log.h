@@ -8,14 +8,14 @@
 
 struct change_log;
 
-/* rocksdb.change_log_max */
+/* The setting rocksdb.change_log_max. */
 extern uint64_t change_log_max;
 
 /* Returns NULL unless the engine is the embedded one. */
 struct change_log *change_log_of(struct engine *engine);
 
 struct change_log_state {
-	struct uuid id; /* of the copy; nil: nothing is logged */
+	struct uuid id; /* the id of the copy; nil: nothing is logged */
 	uint64_t round; /* counts the calls of change_log_sync, which reveals a rollback */
 	uint64_t length;
 };

@@ -101,14 +101,15 @@ struct cas {
 enum engine_durability {
 	DURABLE, /* on disk (or at the write level) before the call returns */
 	RELAXED, /* may be lost by a crash before the next durable write; never torn or reordered */
-	/* With one data centre, these two are DURABLE. */
-	DURABLE_EVERYWHERE, /* at a quorum of each data centre that is not out, without fallback */
+	/* With one data centre, the next two are the same as DURABLE. */
+	DURABLE_EVERYWHERE, /* at a quorum of each data centre in service, without fallback */
 	DURABLE_HERE,       /* at a quorum of the coordinator's data centre */
 };
 
 struct engine_compaction {
 	bool is_full; /* remove every deleted byte, however much has to be rewritten for it */
-	bool (*goes_on)(void *context); /* asked between steps; NULL: run to the end */
+	/* Called between steps; false stops the compaction. May be NULL. */
+	bool (*goes_on)(void *context);
 	void *context;
 };
 
@@ -137,7 +138,8 @@ struct engine_ops {
 	/* NULL: the store compacts by itself. */
 	struct error *(*compact)(
 		struct engine *engine, struct op *op, const struct engine_compaction *request);
-	/* When the replicas were last repaired in full; 0: never. NULL: it has no replicas. */
+	/* Finds when the replicas were last repaired in full, or 0 for never. NULL if the engine
+	 * has no replicas. */
 	struct error *(*last_repair)(struct engine *engine, struct op *op, uint64_t *ret_us);
 	void (*close)(struct engine *engine);
 };
@@ -209,8 +211,9 @@ MUST_CHECK struct error *engine_partitions(struct engine *engine, struct op *op,
 MUST_CHECK struct error *engine_checkpoint(
 	struct engine *engine, struct op *op, const char *folder);
 
-/* Returns the disk space of deleted rows to the file system. ERR_CANCELLED: `goes_on` said no.
- * ERR_UNAVAILABLE: the disk has no room to work in. ERR_INVALID: this engine cannot. */
+/* Returns the disk space of deleted rows to the file system. ERR_CANCELLED: `goes_on` returned
+ * false. ERR_UNAVAILABLE: the disk has no room to work in. ERR_INVALID: this engine does not
+ * support compaction. */
 MUST_CHECK struct error *engine_compact(
 	struct engine *engine, struct op *op, const struct engine_compaction *request);
 
@@ -222,7 +225,8 @@ static inline bool engine_may_read_relaxed(const struct op *op, const struct err
 	       (err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT) && op_time_left_ns(op);
 }
 
-/* engine_get and engine_scan at READ_NORMAL, then at READ_RELAXED if that may be tried. */
+/* Like engine_get() and engine_scan() at READ_NORMAL, but a failed read is retried at READ_RELAXED
+ * if engine_may_read_relaxed() allows it. */
 MUST_CHECK struct error *engine_get_for_display(struct engine *engine, struct op *op,
 	const struct table *table, struct slice partition, struct slice key, bool *ret_found,
 	struct engine_row *ret_row);

@@ -11,7 +11,7 @@ enum failure_code {
 	FAILURE_NONE,
 	/* The request was rejected before it ran. A CAS has exceptions: see failure_outcome(). */
 	FAILURE_NO_HOST,     /* no host was reachable, so nothing was sent */
-	FAILURE_BUSY,        /* the client's limit on requests in flight */
+	FAILURE_BUSY,        /* the client has reached its limit on requests in flight */
 	FAILURE_UNAVAILABLE, /* too few replicas alive for the level that the error names */
 	FAILURE_OVERLOADED,
 	FAILURE_BOOTSTRAPPING,

@@ -23,7 +23,7 @@ enum level {
 /* What a level is used for. */
 enum level_use { LEVEL_FOR_READS, LEVEL_FOR_WRITES, LEVEL_FOR_SERIAL };
 
-/* "local_quorum"; never NULL. */
+/* Returns a name such as "local_quorum", never NULL. */
 const char *level_name(enum level level);
 
 /* Parses a level's name, ignoring case and accepting - for _. Returns false if it is unknown. */

@@ -5,7 +5,7 @@
 
 #include "base/op.h"
 
-/* Both last until the end of the enclosing block. */
+/* Both macros apply until the end of the enclosing block. */
 #define USE_DISK_RESERVE_IF(op, condition) \
 	OP_MODE(op, may_use_reserve, (op)->may_use_reserve || (condition))
 #define USE_DISK_RESERVE(op) OP_MODE(op, may_use_reserve, true)

@@ -81,7 +81,7 @@ struct error *rows_each_page(struct engine *engine, struct op *op, const struct 
 		if (page.count) {
 			from.len = 0;
 			buf_append(&from, page.rows[page.count - 1].key);
-			buf_u8(&from, 0); /* the lowest key above it */
+			buf_u8(&from, 0); /* gives the lowest key above the last one */
 			TRY(visit(op, context, page));
 		}
 		arena_release(&op->arena, mark);

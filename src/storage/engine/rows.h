@@ -9,8 +9,8 @@ MUST_CHECK struct error *rows_get(struct engine *engine, struct op *op, const st
 	struct slice partition, struct slice key, const struct row_type *type, bool *ret_found,
 	void *ret_row);
 
-/* The same for a row that the caller can do without. A row that cannot be decoded is logged and
- * reported as not found, and `ret_row` is then invalid. A failed read is still an error. */
+/* Like rows_get(), for a row that the caller can do without. A row that cannot be decoded is logged
+ * and reported as not found, and `ret_row` is then invalid. A failed read is still an error. */
 MUST_CHECK struct error *rows_get_unless_damaged(struct engine *engine, struct op *op,
 	const struct table *table, struct slice partition, struct slice key,
 	const struct row_type *type, bool *ret_found, void *ret_row);
@@ -47,6 +47,6 @@ typedef struct error *(*rows_page_visitor)(struct op *op, void *context, struct 
 MUST_CHECK struct error *rows_each_page(struct engine *engine, struct op *op,
 	const struct table *table, struct slice partition, rows_page_visitor visit, void *context);
 
-/* rows_delete for a whole partition. */
+/* Like rows_delete(), for all rows of a partition. */
 MUST_CHECK struct error *rows_clear(
 	struct engine *engine, struct op *op, const struct table *table, struct slice partition);

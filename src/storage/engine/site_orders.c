@@ -27,7 +27,7 @@ static struct error *take_names(struct op *op, struct sites *sites, struct slice
 	return NULL;
 }
 
-/* *ret_stored: the row as a CAS expects it. */
+/* *ret_stored is the stored row, in the form that a CAS expects. */
 static struct error *read_names(struct op *op, struct engine *engine, enum read_level level,
 	struct site_names *ret_names, struct slice *ret_stored)
 {
@@ -88,11 +88,11 @@ static struct error *append_names(struct op *op, struct engine *engine, struct s
 		.mutation_count = 1};
 	ROUTE_VIA(op, NULL);
 	struct error *err = engine_cas(engine, op, &cas, &current);
-	/* The next serial read shows whether it was applied. */
+	/* The next serial read shows whether the CAS was applied. */
 	return err && (err->kind == ERR_CONFLICT || err->kind == ERR_UNCERTAIN) ? NULL : err;
 }
 
-/* *ret_is_new: this call may have added a name. */
+/* *ret_is_new is set if this call may have added a name. */
 static struct error *register_names(struct op *op, struct engine *engine, const struct slice *names,
 	size_t count, bool *ret_is_new)
 {
@@ -154,7 +154,7 @@ static struct error *scan_orders(
 	return err;
 }
 
-/* Follows the orders that one data centre holds. *ret_count: how many those are. */
+/* Reads and applies the orders that one data centre has stored. *ret_count is their number. */
 static struct error *read_orders(
 	struct op *op, struct engine *engine, unsigned number, size_t *ret_count)
 {
@@ -176,7 +176,7 @@ static struct error *read_orders(
 	return NULL;
 }
 
-/* Stores here the orders that this node has learnt elsewhere. */
+/* Stores in the local data centre the orders that this node has read from others. */
 static struct error *copy_orders_here(struct op *op, struct engine *engine, size_t stored)
 {
 	struct sites *sites = engine->sites;
@@ -241,7 +241,8 @@ static struct error *note_return(
 	return site.state == from && site.is_configured ? store_order(op, engine, &order) : NULL;
 }
 
-/* A new data centre lacks rows as a returned one does, so that is its first order. */
+/* A new data centre lacks rows, just like one that has returned from an outage. So its first order
+ * marks it as returned. */
 static struct error *note_addition(struct op *op, struct engine *engine, unsigned number)
 {
 	const bool has_orders = next_stamp(engine->sites, ORDER_RETURNED, number) > 1;

@@ -6,14 +6,14 @@
 #include "storage/engine/sites.h"
 #include "storage/schema/sites.h"
 
-/* Gives the engine its sites, its `datacenter` and `has_remote_datacenters`. `names` must be the
- * keyspace's data centres: a new one is registered, and one that has left is recorded as removed.
- */
+/* Sets the engine's `sites`, `datacenter` and `has_remote_datacenters`. `names` must be the
+ * keyspace's data centres: a new one is registered, and one that has left is recorded as
+ * removed. */
 MUST_CHECK struct error *sites_open(struct op *op, struct engine *engine, struct slice local,
 	const struct slice *names, size_t count);
 
-/* Reads the orders from every data centre, notes which of them answer, and records the return of
- * one that was out. To be called about once a second. */
+/* Reads the orders from every data centre, records which of them respond, and records the return of
+ * one that was out of service. Call it about once a second. */
 MUST_CHECK struct error *sites_refresh(struct op *op, struct engine *engine);
 
 /* Probes a data centre once more after a request to it has failed. Returns false if it does not

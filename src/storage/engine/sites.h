@@ -15,15 +15,15 @@ enum site_state { SITE_IN, SITE_OUT, SITE_RETURNED, SITE_REMOVED };
 struct sites;
 
 struct site {
-	const char *name; /* lives as long as the sites */
+	const char *name; /* valid as long as struct sites is */
 	enum site_state state;
-	bool is_configured; /* it is in this node's cassandra.replication */
+	bool is_configured; /* the data centre is in this node's cassandra.replication */
 	bool answers;
 	bool is_draining;
-	/* The data centre that takes over this one's accounts while this one is out, removed or
-	 * draining. */
+	/* The data centre that takes over this one's accounts while this one is out of service,
+	 * removed or draining. */
 	unsigned heir;
-	uint64_t since_us; /* of the state; 0: from the beginning */
+	uint64_t since_us; /* when the current state began; 0: it has never changed */
 };
 
 void sites_free(struct sites *sites);
@@ -40,20 +40,21 @@ static inline bool sites_are_several(struct sites *sites)
 	return sites_count(sites) > 1;
 }
 
-/* Returns true if the data centre is out or removed, so that its accounts must be taken over. It is
- * always false for the node's own data centre. */
+/* Returns true if the data centre is out of service or removed, so that its accounts must be taken
+ * over. It is always false for the node's own data centre. */
 bool sites_is_lost(struct sites *sites, unsigned number);
 
 /* Returns the data centre that takes over the accounts of `number` if that is lost or draining, and
  * otherwise `number` itself. */
 unsigned sites_heir(struct sites *sites, unsigned number);
 
-/* The data centres that a DURABLE_EVERYWHERE write needs, the local one first. Returns how many. */
+/* Lists the data centres that a DURABLE_EVERYWHERE write must reach, the local one first, and
+ * returns their number. */
 size_t sites_required(struct sites *sites, const char *ret_names[static SITES_MAX]);
 
 bool sites_any_is_out(struct sites *sites);
 
-/* Is every data centre in, or removed? */
+/* Is every data centre either in service or removed? */
 bool sites_are_settled(struct sites *sites);
 
 /* Returns true if a data centre that DURABLE_EVERYWHERE writes need is known to be unreachable. */
@@ -63,13 +64,16 @@ bool sites_are_cut(struct sites *sites);
  * reads go through *ret_via, or, if that is NULL, to a quorum of every data centre. */
 bool sites_lack_local_rows(struct sites *sites, const char **ret_via);
 
-/* Changes with every order; 0 while there is none. */
+/* Returns a digest of the known orders. It changes with every order, and is 0 while there is
+ * none. */
 uint64_t sites_digest(struct sites *sites);
 
-/* The same, but it also changes when a data centre joins this node's configuration. */
+/* Like sites_digest(), but the result also changes when a data centre is added to this node's
+ * configuration. */
 uint64_t sites_work_digest(struct sites *sites);
 
-/* A write has succeeded without reaching every data centre. Times are by clock_boottime_ns(). */
+/* Records that a write has succeeded without reaching every data centre. Times are by
+ * clock_boottime_ns(). */
 void sites_note_local_write(struct sites *sites);
 bool sites_wrote_locally_since(struct sites *sites, uint64_t since_ns);
 

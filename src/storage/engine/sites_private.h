@@ -1,6 +1,6 @@
 #pragma once
 
-/* The state that sites.c answers from and site_orders.c keeps current. */
+/* The state that sites.c reads and site_orders.c keeps current. */
 
 #include <stdatomic.h>
 
@@ -11,7 +11,7 @@
 #define DIGESTS_KEPT 64
 
 struct sites {
-	struct mutex lock; /* of all that is not atomic */
+	struct mutex lock; /* guards all fields that are not atomic */
 	unsigned local;
 	atomic_uint count;
 	atomic_uint added; /* as in struct site_names */
@@ -28,7 +28,7 @@ struct sites {
 	_Atomic uint64_t unsent_messages;
 };
 
-/* So many probes in a row must fail before a data centre counts as not answering. */
+/* This many probes in a row must fail before a data centre counts as not responding. */
 #define SILENCES_MAX 2
 
 /* Applies an order. The caller holds the lock. Returns false if the order was already known. */

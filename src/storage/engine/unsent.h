@@ -1,6 +1,6 @@
 #pragma once
 
-/* Brings rows that no account's log covers to every data centre.
+/* Replicates the rows that are in no account's log to every data centre.
  *
  * A read at EACH_QUORUM copies the newest version of a row, or its delete, to a quorum of each
  * data centre. Every change of a global table is followed by such a read. If that fails, the rows
@@ -16,7 +16,7 @@
 MUST_CHECK struct error *unsent_send(
 	struct op *op, struct engine *engine, const struct mutation *rows, size_t count);
 
-/* Lists the rows for later, from feature level 2 on. */
+/* Records the rows in the table `unsent`, to be sent later. It requires feature level 2. */
 MUST_CHECK struct error *unsent_add(struct op *op, struct engine *engine, enum unsent_list list,
 	const struct mutation *rows, size_t count);
 

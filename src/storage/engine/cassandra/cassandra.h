@@ -13,12 +13,13 @@
 struct cassandra_options {
 	struct cql_options cql; /* cql.keyspace is not used */
 	const char *keyspace;
-	const char *replication;   /* "dc1=3, dc2=3": replicas by data centre */
-	bool is_pop3_only;         /* recorded with the tables, which are refused if it differs */
-	const char *absences_file; /* for health: cassandra_absences.h; may be NULL */
+	const char *replication; /* "dc1=3, dc2=3": replicas by data centre */
+	bool is_pop3_only;       /* recorded with the tables, which are refused if it differs */
+	/* The record of host downtime (cassandra_absences.h); may be NULL. */
+	const char *absences_file;
 };
 
-/* What the configuration file says; the strings live as long as the process. */
+/* The cassandra.* settings. Their strings live as long as the process. */
 extern const struct setting cassandra_settings[];
 extern const size_t cassandra_setting_count;
 
@@ -33,7 +34,7 @@ struct replicated *cassandra_store_new(
 
 /* ---- schema (also holdfastctl schema) ---- */
 
-/* Sentences in the arena. */
+/* A list of sentences, allocated in the arena. */
 struct cassandra_sentences {
 	struct slice *items;
 	size_t count;

@@ -9,8 +9,8 @@
 
 struct absence {
 	struct uuid host;
-	uint64_t since_s; /* when it was first found down; 0: it is up */
-	bool is_outdated; /* it was away for longer than gc_grace_seconds */
+	uint64_t since_s; /* when the host was first found down; 0: it is up */
+	bool is_outdated; /* the host was down for longer than gc_grace_seconds */
 };
 
 struct absences {
@@ -34,10 +34,10 @@ struct absences absences_observe(
 bool absences_report(const struct absences *absences, const struct ring_view *view,
 	struct health_report *report);
 
-/* What to do about the local hosts that are down. NULL: none is. */
+/* Returns advice about the local hosts that are down, or NULL if none is. */
 const char *absences_advise_on_outage(
 	struct arena *arena, const struct cql_host *hosts, size_t count);
 
-/* A line with repair_after_s, then one for each host. */
+/* Formats the record: a line with repair_after_s, then one line for each host. */
 const char *absences_format(struct arena *arena, const struct absences *absences);
 bool absences_parse(struct arena *arena, struct slice text, struct absences *ret_absences);

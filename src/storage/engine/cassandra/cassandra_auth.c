@@ -48,7 +48,8 @@ const char *auth_replication_finding(struct arena *arena, struct slice stored, c
 		const uint32_t size = count_in(hosts, count, name),
 			       wanted = MIN_OF(size, ENOUGH_COPIES);
 
-		/* With several data centres, SimpleStrategy promises no copy to any of them. */
+		/* With several data centres, SimpleStrategy does not guarantee a replica in any
+		 * particular one. */
 		uint32_t copies = stored_factor(stored, name);
 		if (!copies && size == count)
 			copies = stored_factor(stored, "replication_factor");

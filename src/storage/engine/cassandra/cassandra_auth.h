@@ -1,6 +1,6 @@
 #pragma once
 
-/* Judges the replication of system_auth. Cassandra keeps one copy of each role by default, and
+/* Checks the replication of system_auth. Cassandra keeps one copy of each role by default, and
  * refuses every request of a role whose copy is down. Pure. */
 
 #include "wire/cql/cql.h"

@@ -186,7 +186,7 @@ static struct error *read_limits(struct health *health)
 	return NULL;
 }
 
-/* After an error too, health->ring has the hosts. */
+/* health->ring lists the hosts even after an error. */
 static struct error *read_absences(struct health *health)
 {
 	struct op *op = health->op;
@@ -264,7 +264,7 @@ static struct error *check_auth(struct health *health)
 }
 
 struct history {
-	struct repair_run *runs; /* the successful ones */
+	struct repair_run *runs; /* the successful repair runs */
 	size_t count;
 };
 
@@ -378,7 +378,7 @@ static void add_differences(
 				    consequence));
 }
 
-/* The other checks report an outage. */
+/* An outage is not reported here, because the other checks report it. */
 static struct error *check_schema(struct health *health)
 {
 	struct cassandra_differences found;

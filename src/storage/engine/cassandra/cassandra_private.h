@@ -11,13 +11,13 @@ enum scan_bound { SCAN_FROM = 1, SCAN_TO = 2, SCAN_BACKWARDS = 4, SCAN_VARIANTS 
 struct table_statements {
 	const struct table *table;
 	struct cql_statement *get;
-	struct cql_statement *get_several; /* of one partition */
+	struct cql_statement *get_several; /* reads several rows of one partition */
 	struct cql_statement *get_state;
 	struct cql_statement *scan[SCAN_VARIANTS];
 	struct cql_statement *put;
 	struct cql_statement *remove;
-	struct cql_statement *mark;   /* a delete marker; NULL: the table has none */
-	struct cql_statement *drop;   /* a whole partition */
+	struct cql_statement *mark;   /* writes a delete marker; NULL: the table has none */
+	struct cql_statement *drop;   /* deletes a whole partition */
 	struct cql_statement *create; /* a CAS that requires that no static row exists */
 	struct cql_statement *update; /* the CAS on the condition columns */
 	struct cql_statement *remove_range;

@@ -119,7 +119,7 @@ static bool can_share_request(const struct engine_read *a, const struct engine_r
 struct read_group {
 	const struct engine_read *first;
 	uint32_t count;
-	struct buf keys; /* as the elements of a list */
+	struct buf keys; /* the keys, encoded as the elements of a CQL list */
 };
 
 /* Adds the read to a matching request or a new one, and returns that request's index. */

@@ -94,7 +94,7 @@ static void add_run(struct spans *spans, const struct repair_run *run)
 	while (next_element(&reader, &text)) {
 		if (!parse_range(text, &span))
 			continue;
-		if (span.left >= span.right) { /* it wraps around the end of the ring */
+		if (span.left >= span.right) { /* the range wraps around the end of the ring */
 			struct span last = span;
 			last.right = INT64_MAX;
 			*ARENA_PUSH(spans->arena, spans->items, spans->count) = last;
@@ -121,7 +121,8 @@ static bool covers_table(const struct spans *spans, size_t table, int64_t since_
 	return reached == INT64_MAX;
 }
 
-/* The latest time up to `high_ms` since which the table is covered, by bisection. */
+/* Finds by bisection the latest time, up to `high_ms`, since which repairs have covered the
+ * table. */
 static int64_t covered_since(const struct spans *spans, size_t table, int64_t high_ms)
 {
 	int64_t low_ms = covers_table(spans, table, high_ms) ? high_ms : 0;

@@ -14,9 +14,9 @@ struct repair_run {
 	struct slice options; /* map<text, text> */
 };
 
-/* The latest time since which runs have covered every token of every table on all replicas; 0 if
- * they never have. `only_datacenter`: the one that has all replicas, or NULL if there are several.
- * What cannot be parsed covers nothing. */
+/* Returns the latest time since which runs have covered every token of every table on all replicas;
+ * 0 if they never have. `only_datacenter` is the data centre that has all replicas, or NULL if
+ * there are several. A run that cannot be parsed covers nothing. */
 int64_t repairs_complete_since(struct arena *arena, const struct repair_run *runs, size_t count,
 	const char *only_datacenter);
 

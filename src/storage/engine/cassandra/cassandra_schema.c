@@ -13,17 +13,16 @@
 #include "base/digest.h"
 #include "storage/schema/cluster.h"
 
-/* Part of each table's comment. A higher one stands for tables that this program does not know.
- * 2: rows have checksums (engine/checksum.h). 4: log entries of format 2, thread ids, the date
- * listing.
- */
+/* The format number, which is part of each table's comment. A higher number stands for tables that
+ * this program does not know. 2: rows have checksums (engine/checksum.h). 4: log entries of format
+ * 2, thread ids, the date listing. */
 #define SCHEMA_FORMAT 4
 #define COMMENT "Holdfast format "
-/* Ends the comments of a keyspace whose accounts are maildrops. */
+/* This suffix ends the table comments in a keyspace whose accounts are maildrops. */
 #define POP3_ONLY ", pop3-multi-dc"
 
-/* A fixed delay. With MIN(99p,50ms), a host that has not read the table since it started waits 2.5
- * s. */
+/* Speculative retries use a fixed delay. With MIN(99p,50ms), a host that has not read the table
+ * since it started waits 2.5 s. */
 #define SPECULATIVE_RETRY "50ms"
 
 /* The options of a Cassandra table. docs/design/data-model.md gives the reasons. */
@@ -173,7 +172,7 @@ static const char *replication_text(struct arena *arena, struct replication repl
 	return arena_cstr(arena, buf_as_slice(&out));
 }
 
-/* 0: the data centre has no replicas. */
+/* Returns 0 if the data centre has no replicas. */
 static uint64_t factor_in(struct replication replication, struct slice name)
 {
 	for (size_t i = 0; i < replication.count; i++)
@@ -582,7 +581,8 @@ static struct error *change_replication(struct op *op, const struct schema *sche
 	return await_agreement(op, schema);
 }
 
-/* An operator lengthens the grace while a repair is overdue, so that deleted rows stay deleted. */
+/* gc_grace_seconds is never shortened, because an operator lengthens it while a repair is overdue,
+ * so that deleted rows stay deleted. */
 static struct error *alter_table(struct op *op, const struct schema *schema,
 	const struct stored_schema *stored, const struct table *table)
 {

@@ -1,4 +1,4 @@
-/* What the node asks of the database besides rows. */
+/* The node's requests to PostgreSQL other than reading and writing rows. */
 
 #include "base/random.h"
 #include "storage/engine/postgresql/pool.h"
@@ -47,7 +47,8 @@ struct error *postgresql_check_durability(struct op *op, struct engine *engine)
 	return NULL;
 }
 
-/* A constraint binds the nodes of every release, and costs nothing while it does not exist. */
+/* Writes are fenced with a constraint, because that stops the nodes of every release, and costs
+ * nothing while it does not exist. */
 #define DROP_FENCE "ALTER TABLE holdfast.records DROP CONSTRAINT IF EXISTS the_store_is_given_up"
 
 static struct error *alter_records(struct op *op, struct pool *pool, const char *statement)

@@ -11,10 +11,10 @@
 
 struct connection {
 	struct pg_link *link;
-	/* The node's timeline when the connection was opened. If the node's is now later, another
-	 * server has become the primary. */
+	/* The node's timeline when the connection was opened. If the node's timeline is now later,
+	 * another server has become the primary. */
 	uint64_t timeline;
-	uint64_t since_ns; /* when it became idle or was abandoned */
+	uint64_t since_ns; /* when the connection became idle or was abandoned */
 	unsigned cancels;
 };
 
@@ -27,19 +27,19 @@ struct pool {
 	const struct postgresql_options *options;
 	struct postgresql_owner owner;
 	struct watch *watch;
-	_Atomic size_t host;    /* where the next connection is tried first, modulo their number */
+	_Atomic size_t host;    /* the host to try first, modulo the number of hosts */
 	_Atomic size_t primary; /* the host that last accepted the node */
 	_Atomic bool is_reachable;
 	_Atomic bool is_outdated;
 	_Atomic uint64_t xid; /* the latest transaction that was confirmed to this node */
 
-	struct mutex term_lock; /* for changes of these */
+	struct mutex term_lock; /* guards changes of the term and the fields that go with it */
 	_Atomic uint64_t term, timeline;
 	_Atomic uint64_t alone_term; /* the last term without a synchronous standby */
 	struct postgresql_memory stored;
 	bool is_open;
 
-	struct mutex lock; /* for the rest */
+	struct mutex lock; /* guards the remaining fields */
 	struct condition released, writer_left;
 	/* Each connection is idle, in use, being opened, or abandoned while its statement runs. */
 	struct connection *idle, *abandoned;
@@ -69,7 +69,7 @@ enum pool_effect {
 	POOL_READ,
 	POOL_READ_WITH_MODE, /* changes nothing, but gets the mode parameter (see below) */
 	POOL_CONFIRM,        /* like POOL_READ_WITH_MODE, and waits for a synchronous standby */
-	POOL_WRITE,          /* writes, and waits like POOL_CONFIRM; only it can be ERR_UNCERTAIN */
+	POOL_WRITE, /* writes, and waits like POOL_CONFIRM; only this can end in ERR_UNCERTAIN */
 };
 
 struct pool_request {
@@ -88,7 +88,7 @@ struct pool_request {
 
 MUST_CHECK struct error *pool_run(struct op *op, struct pool *pool, struct pool_request *request);
 
-/* Opens a connection of the caller's own, which brings the term up to date. */
+/* Opens a connection that the caller owns. Connecting also brings the node's term up to date. */
 MUST_CHECK struct error *pool_connect(struct op *op, struct pool *pool, struct pg_link **ret_link);
 
 /* Closes connections that have not been used for a while, so that other nodes can have them. */

@@ -27,24 +27,25 @@ struct postgresql_options {
 extern const struct setting postgresql_settings[];
 extern const size_t postgresql_setting_count;
 
-/* In the operation's arena. ERR_INVALID: *ret_setting is wrong. */
+/* Reads the settings into the operation's arena. After ERR_INVALID, *ret_setting names the invalid
+ * one. */
 MUST_CHECK struct error *postgresql_read_settings(
 	struct op *op, struct postgresql_options *ret_options, const char **ret_setting);
 
 /* What a node keeps across restarts. */
 struct postgresql_memory {
-	uint64_t term;        /* 0: it has not connected yet */
-	bool was_synchronous; /* or managed */
+	uint64_t term;        /* 0: the node has not connected yet */
+	bool was_synchronous; /* replication was synchronous or managed */
 	uint64_t timeline;
-	uint64_t xid; /* of a recent commit; a database that lacks it was restored */
+	uint64_t xid; /* a recent commit's transaction id; a database that lacks it was restored */
 };
 
 struct postgresql_owner {
 	/* Stores `memory` durably. The engine uses a new term only after this call has
 	 * succeeded. */
 	struct error *(*remember)(struct op *op, void *context, struct postgresql_memory memory);
-	/* A failover may have lost commits that the node has cached. The engine refuses every
-	 * further request, and the process must restart. Called once. */
+	/* Called when a failover may have lost commits that the node has cached. The engine refuses
+	 * every further request, and the process must restart. It is called only once. */
 	void (*must_restart)(void *context, const char *reason);
 	void *context;
 };
@@ -76,8 +77,8 @@ MUST_CHECK struct error *postgresql_end_recovery_step(
 /* Fails if a write would be refused, or would not be confirmed. */
 MUST_CHECK struct error *postgresql_check_durability(struct op *op, struct engine *engine);
 
-/* A health finding if the primary runs alone, or a standby has been missing or lagging for
- * `patience_ns`. Otherwise NULL. */
+/* Returns a health finding if the primary runs alone, or a standby has been missing or lagging for
+ * `patience_ns`. Otherwise returns NULL. */
 const char *postgresql_find_standby_fault(
 	struct arena *arena, struct engine *engine, uint64_t patience_ns);
 
@@ -87,7 +88,7 @@ const char *postgresql_find_standby_fault(
 MUST_CHECK struct error *postgresql_listen(
 	struct op *op, struct engine *engine, struct pg_link **ret_link, bool *ret_hears);
 
-/* At most 3,999 bytes. After an error, close the link. */
+/* Sends a notification of at most 3,999 bytes. After an error, the caller must close the link. */
 MUST_CHECK struct error *postgresql_notify(
 	struct op *op, struct engine *engine, struct pg_link *link, struct slice payload);
 
@@ -96,11 +97,12 @@ MUST_CHECK struct error *postgresql_notify(
 enum postgresql_command {
 	POSTGRESQL_CHECK,
 	POSTGRESQL_CREATE,
-	POSTGRESQL_UPGRADE,      /* also accepts the timeline that pg_upgrade has reset */
-	POSTGRESQL_ADOPT,        /* accepts a restored database, and requests both recovery steps */
-	POSTGRESQL_ADOPT_COPY,   /* accepts a copy of the database that has lost nothing */
-	POSTGRESQL_SWITCHOVER,   /* pauses writes, so that a promotion provably loses nothing */
-	POSTGRESQL_BEGIN_IMPORT, /* creates, and discards an earlier release's unfinished import */
+	POSTGRESQL_UPGRADE,    /* also accepts the timeline that pg_upgrade has reset */
+	POSTGRESQL_ADOPT,      /* accepts a restored database, and requests both recovery steps */
+	POSTGRESQL_ADOPT_COPY, /* accepts a copy of the database that has lost nothing */
+	POSTGRESQL_SWITCHOVER, /* pauses writes, so that a promotion provably loses nothing */
+	/* Creates the schema, and discards an earlier release's unfinished import. */
+	POSTGRESQL_BEGIN_IMPORT,
 };
 
 /* Runs the command on the primary with the highest timeline, and checks the schema. ERR_NOT_FOUND:

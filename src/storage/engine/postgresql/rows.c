@@ -6,7 +6,7 @@
 #include "storage/engine/postgresql/pool.h"
 #include "storage/engine/stored_key.h"
 
-/* No write with a lower version can still be under way after this long. */
+/* Tombstones are kept this long. By then, no write with a lower version can still be under way. */
 #define TOMBSTONE_S (7 * 24 * 3600)
 #define SHORT_TOMBSTONE_S 3600
 #define EXPIRED_PER_STEP 2000
@@ -26,7 +26,7 @@ struct range {
 	struct slice lock; /* set for a serial read */
 };
 
-/* The rows have their stored keys. */
+/* The rows are returned with their keys in stored form. */
 static struct error *read_range(
 	struct op *op, struct pool *pool, const struct range *range, struct engine_rows *ret_rows)
 {
@@ -161,7 +161,7 @@ static void add_changes(
 			(struct change){stored_key(arena, m->table, m->partition, m->key), m};
 }
 
-/* By key. Among the changes of one row, the winner comes last. */
+/* Sorts by key. Among the changes of one row, the winner comes last. */
 static int compare_changes(const void *left, const void *right)
 {
 	const struct change *a = left, *b = right;
@@ -182,7 +182,7 @@ static bool removes_row(const struct mutation *mutation)
 	return mutation->is_delete && mutation->table->kind == TABLE_CAS;
 }
 
-/* Keeps the winner of each row, and returns how many of those remove it. */
+/* Keeps only the winning change of each row, and returns how many of these changes are deletes. */
 static size_t sort_changes(struct changes *changes)
 {
 	size_t kept = 0, removals = 0;
@@ -234,7 +234,7 @@ enum write_parameter {
 
 enum write_cell { OWN_XID, IS_CONFLICT, STATIC_ROW };
 
-/* Sets all but the parameters of a compare-and-set, and sends the request. */
+/* Sets all parameters except those specific to a compare-and-set, and sends the request. */
 static struct error *send_changes(
 	struct op *op, struct pool *pool, struct changes *changes, struct pool_request *request)
 {
@@ -352,7 +352,7 @@ struct error *postgresql_engine_open(struct op *op, const struct postgresql_opti
 	return NULL;
 }
 
-/* In steps, so that no statement reaches its timeout. */
+/* Deletes in steps, so that no statement reaches its timeout. */
 struct error *postgresql_truncate(struct op *op, struct engine *engine, const struct table *table)
 {
 	for (struct slice from = slice_of(&table->id, 1);;) {

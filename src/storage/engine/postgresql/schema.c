@@ -101,7 +101,7 @@ static struct error *connect_latest(
 		       : op_fail(op, ERR_UNAVAILABLE, SLICE_FMT, SLICE_ARG(buf_as_slice(&reasons)));
 }
 
-/* *ret_exists false: the schema has not been created. */
+/* *ret_exists is false if the schema has not been created. */
 static struct error *check_format(struct op *op, struct pg_link *link, bool *ret_exists)
 {
 	struct pg_request table = {"SELECT true WHERE to_regclass('holdfast.state') IS NOT NULL"};

@@ -14,7 +14,7 @@ struct error *term_outdated(struct op *op)
 		"PostgreSQL has failed over and may have lost commits, so the node restarts");
 }
 
-/* With the term's lock held. */
+/* The caller holds term_lock. */
 static struct error *store(
 	struct op *op, struct pool *pool, uint64_t term, uint64_t timeline, uint64_t xid)
 {
@@ -41,7 +41,7 @@ void term_note_xid(struct pool *pool, uint64_t xid)
 		;
 }
 
-/* With the term's lock held. */
+/* The caller holds term_lock. */
 static struct error *take_state(
 	struct op *op, struct pool *pool, size_t host, const struct slice *cells)
 {
@@ -65,7 +65,7 @@ static struct error *take_state(
 		pool->owner.must_restart(pool->owner.context, err->message);
 		return err;
 	}
-	/* After a loss or an adopted copy, the database uses transaction ids again. */
+	/* After a loss or an adopted copy, the database reuses transaction ids. */
 	const bool has_new_ids =
 		has_lost || (term > pool->term && pool->xid >= pg_read_bigint(cells[NEXT_XID]));
 	if (term > pool->term)
@@ -106,8 +106,8 @@ static struct error *ask_state(struct op *op, struct pool *pool, struct pg_link 
 	return err;
 }
 
-/* A running node would have seen a failover first. One transaction begins the term and asks for the
- * hold, so that neither a crash nor another node can come between them. */
+/* A running node would have seen a failover first. One transaction begins the term and requests the
+ * queue hold, so that neither a crash nor another node can come between them. */
 static struct error *hold_if_recovered(
 	struct op *op, struct pool *pool, struct pg_link *link, uint64_t until_ns)
 {

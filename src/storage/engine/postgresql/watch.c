@@ -1,5 +1,5 @@
-/* Watches the hosts that the pool does not use. A node follows one that has been promoted although
- * the old primary still answers, and reports one that is not fit to be promoted. */
+/* Watches the hosts that the pool does not use. A node switches to a host that has been promoted,
+ * even if the old primary still responds. It reports a host that is not fit to be promoted. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,14 +11,15 @@
 
 #define ROUND_NS NS_PER_S
 #define REMEMBER_EVERY_NS (10 * NS_PER_S)
-/* An open connection would hide that a standby refuses new ones. */
+/* The connection is reopened regularly, because an open one would hide that a standby refuses new
+ * connections. */
 #define RECONNECT_EVERY_NS (60 * NS_PER_S)
 #define REQUEST_TIMEOUT_MS 3000
 
 /* A fault of a host or of the replication slots, and how long it has lasted. */
 struct trouble {
 	uint64_t since_ns, for_ns;
-	char text[HEALTH_DETAIL_MAX]; /* empty: nothing */
+	char text[HEALTH_DETAIL_MAX]; /* empty: no fault */
 };
 
 struct other_host {
@@ -32,13 +33,13 @@ struct watch {
 	struct pool *pool;
 	struct periodic job;
 	uint64_t remembered_ns;
-	uint64_t position, timeline; /* of the primary */
-	struct mutex lock;           /* for the troubles */
+	uint64_t position, timeline; /* the primary's WAL position and timeline */
+	struct mutex lock;           /* guards the struct trouble members */
 	struct other_host hosts[PG_HOSTS_MAX];
 	struct trouble slots;
 };
 
-/* NULL: all is well. */
+/* Records a fault, or clears it if the text is NULL. */
 static void record(struct watch *watch, struct trouble *trouble, const char *text)
 {
 	AUTO_LOCK(&watch->lock);
@@ -49,7 +50,7 @@ static void record(struct watch *watch, struct trouble *trouble, const char *tex
 	snprintf(trouble->text, sizeof(trouble->text), "%s", text ? text : "");
 }
 
-/* *ret_text: NULL if the host keeps up, or is a primary that the node may use. */
+/* *ret_text is NULL if the host keeps up, or is a primary that the node may use. */
 static struct error *ask_host(
 	struct op *op, struct watch *watch, size_t index, const char **ret_text)
 {

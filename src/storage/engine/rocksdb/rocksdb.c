@@ -114,7 +114,7 @@ static struct error *stop_compacting(struct rocksdb_engine *rocks, struct op *op
 	return rocksdb_status(op, status, false, "turn compactions off");
 }
 
-/* As rocksdb_status, for an open store. */
+/* Like rocksdb_status(), for a store that is open. */
 static struct error *take_status(
 	struct rocksdb_engine *rocks, struct op *op, char *status, bool is_write, const char *what)
 {
@@ -499,7 +499,8 @@ static int compare_keys(const void *a, const void *b)
 		     : (left->mutation > right->mutation) - (left->mutation < right->mutation);
 }
 
-/* In the order of the keys, because the memtable then finds each place from the one before. */
+/* Adds the mutations in key order, because the memtable then starts each search from the previous
+ * position. */
 static struct error *add_mutations(struct rocksdb_engine *rocks, struct op *op,
 	rocksdb_writebatch_t *batch, const struct mutation *mutations, size_t count,
 	bool is_with_cas)
@@ -626,7 +627,8 @@ static struct error *rocks_compact(
 
 /* ---- opening and closing ---- */
 
-/* After a clean stop no data depends on the WAL. If this fails, the WAL still has all of it. */
+/* Flushes the memtables, so that no data depends on the WAL after a clean stop. If the flush fails,
+ * the WAL still has all the data. */
 static void flush_at_close(struct rocksdb_engine *rocks)
 {
 	AUTO_OP(op, "close the store");
@@ -685,8 +687,8 @@ struct error *rocksdb_truncate(struct op *op, struct engine *engine, const struc
 	return err;
 }
 
-/* Few shards, because a shard cannot cache a block larger than itself, and files from older
- * releases have blocks of several MiB. */
+/* The block cache has few shards, because a shard cannot cache a block larger than itself, and
+ * files from older releases have blocks of several MiB. */
 #define CACHE_SHARD_BITS 3
 
 static rocksdb_cache_t *cache_new(uint64_t bytes)
@@ -756,11 +758,11 @@ static rocksdb_options_t *family_options(
 		rocksdb_options_set_compaction_filter(options, rocks->filter);
 		rocksdb_options_set_merge_operator(options, rocksdb_version_merge());
 		/* Bounds the writes of one row that a read must merge. Merging at a write costs a
-		 * read, so it is not done at each. */
+		 * read, so it is not done at every write. */
 		rocksdb_options_set_max_successive_merges(options, 16);
 		/* Every flush spans all tables, so a compaction of level 0 rewrites all of level 1.
-		 * Keep that about as small as what comes into it. Dynamic level sizes would leave
-		 * an existing store with more levels than it needs. */
+		 * Level 1 is therefore kept about as small as its input from level 0. Dynamic level
+		 * sizes would leave an existing store with more levels than it needs. */
 		rocksdb_options_set_level0_file_num_compaction_trigger(options, 8);
 		rocksdb_options_set_max_bytes_for_level_base(
 			options, limits->write_buffer_bytes * 2);

@@ -12,7 +12,7 @@ struct rocksdb_compactor {
 	const char *directory;
 	rocksdb_column_family_handle_t *rows;
 	rocksdb_column_family_handle_t *large; /* its values are in blob files */
-	_Atomic uint64_t deleted_rows;         /* in `rows`, since it was last compacted */
+	_Atomic uint64_t deleted_rows; /* rows deleted in `rows` since its last compaction */
 	atomic_bool skips_expiry;
 	atomic_bool is_running;
 };

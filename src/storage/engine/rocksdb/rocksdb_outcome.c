@@ -5,7 +5,7 @@ static const struct {
 	struct slice prefix;
 	enum error_kind read;
 	enum error_kind write;
-	bool is_fatal; /* if a write returns it */
+	bool is_fatal; /* the status is fatal if a write returns it */
 } outcomes[] = {
 	{SLICE_INIT("Corruption: "), ERR_CORRUPT, ERR_UNCERTAIN, true},
 	{SLICE_INIT("IO error: "), ERR_UNAVAILABLE, ERR_UNCERTAIN, true},

@@ -12,7 +12,7 @@
 
 static struct mutex lock = MUTEX_INIT;
 static struct place {
-	uint64_t hash; /* of the status, which has the file and the offset */
+	uint64_t hash; /* a hash of the status text, which has the file and the offset */
 	uint64_t first_ns, failures;
 } places[256];
 

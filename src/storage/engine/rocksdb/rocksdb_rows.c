@@ -10,7 +10,7 @@
 
 /* A tombstone is kept until no write with an older version can still be in progress. */
 #define TOMBSTONE_GRACE_US (7 * 24 * 3600 * US_PER_S)
-/* For tables whose deleted rows may safely reappear. */
+/* The shorter time for tables whose deleted rows may safely reappear. */
 #define SHORT_TOMBSTONE_GRACE_US (3600 * US_PER_S)
 
 /* These numbers are stored on disk, and must never change. */
@@ -107,7 +107,7 @@ bool rocksdb_value_read(struct slice bytes, struct stored_value *ret_value)
 	return !reader.failed && (kind == VALUE_ROW || kind == VALUE_TOMBSTONE);
 }
 
-/* A total order, so that the outcome does not depend on the order of arrival. */
+/* This is a total order, so that the outcome does not depend on the order of arrival. */
 bool rocksdb_value_wins(const struct stored_value *first, const struct stored_value *second)
 {
 	if (first->version != second->version)

@@ -6,8 +6,8 @@
 
 struct rocksdb_wal_report {
 	bool is_corrupt; /* a torn tail is not corruption */
-	/* If it is corrupt: the damaged file and all later ones, and how much of the first is good.
-	 */
+	/* If the WAL is corrupt, these fields give the damaged file and all later ones, and how
+	 * much of the damaged file is intact. */
 	struct rocksdb_files files;
 	uint64_t good_bytes;
 };

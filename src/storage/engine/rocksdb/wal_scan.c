@@ -6,7 +6,8 @@
 #include <pthread.h>
 
 #define HEADER_SIZE 7
-/* A sequence number and a count of zero. The library writes one after each recovery. */
+/* The size of an empty write: a sequence number and a count of zero. The library writes one after
+ * each recovery. */
 #define EMPTY_WRITE_SIZE 12
 #define CRC_POLYNOMIAL UINT32_C(0x82f63b78)
 #define CRC_MASK_DELTA UINT32_C(0xa282ead8)
@@ -122,7 +123,8 @@ void wal_scan_block(struct wal_scan *scan, struct slice block)
 		/* The length may be what is damaged, so the next record may begin at any byte. */
 		at++;
 	}
-	/* Less than a header is padding at the end of a block, and a cut record anywhere else. */
+	/* A remainder shorter than a header is padding at the end of a block, and a truncated
+	 * record anywhere else. */
 	scan->is_damaged |= at < block.len && at + HEADER_SIZE <= WAL_BLOCK_SIZE;
 	scan->offset += block.len;
 }
