@@ -32,10 +32,10 @@ HEALTH_SIGNAL(mixed_store, HEALTH_STORAGE, 2,
 struct blob_owner {
 	struct blob_store *s3;
 	struct engine *engine;
-	bool is_exclusive;       /* at the last claim */
-	bool is_unverified;      /* at the last claim */
+	bool is_exclusive;       /* as found by the last claim */
+	bool is_unverified;      /* as found by the last claim */
 	struct uuid verified_to; /* our rows refer to every object up to this one; nil: the start */
-	struct uuid copy_of;     /* at the last claim */
+	struct uuid copy_of;     /* the source in the "copy-of-ID" marker at the last claim */
 };
 
 struct markers {
@@ -43,7 +43,7 @@ struct markers {
 	bool has_ours;
 	bool has_unverified;
 	struct slice other;  /* the name of another installation's marker; empty: none */
-	struct uuid copy_of; /* nil: there is no such marker */
+	struct uuid copy_of; /* the id in the "copy-of-ID" marker; nil: there is none */
 };
 
 struct blob_owner *blob_owner_new(struct blob_store *s3, struct engine *engine)

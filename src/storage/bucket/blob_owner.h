@@ -21,8 +21,8 @@ void blob_owner_free(struct blob_owner *owner);
 MUST_CHECK struct error *blob_owner_claim(
 	struct op *op, struct blob_owner *owner, const _Atomic bool *is_stopping);
 
-/* False if the next claim may end a finding, or has other work to do. Only the thread that
- * claims may call it. */
+/* Returns false if the next claim may clear a health finding, or has other work to do. Only the
+ * thread that claims may call it. */
 bool blob_owner_is_settled(const struct blob_owner *owner);
 
 /* As blob_owner_claim(), for the target of a copy from the installation `source`. It also takes the
@@ -30,16 +30,17 @@ bool blob_owner_is_settled(const struct blob_owner *owner);
 MUST_CHECK struct error *blob_owner_claim_for_copy(
 	struct op *op, struct blob_owner *owner, struct uuid source);
 
-/* After a successful claim by a node that serves, in the same thread. */
+/* Removes the "copy-of-ID" marker. A node that serves mail calls this after a successful claim, in
+ * the same thread. */
 MUST_CHECK struct error *blob_owner_end_copy(struct op *op, struct blob_owner *owner);
 
-/* After a successful claim: verifies the next page of an adopted store against the rows, and
- * removes the marker "unverified" after the last one. *ret_more: call again without waiting. The
- * same thread as blob_owner_claim. */
+/* After a successful claim, verifies the next page of an adopted store against the rows, and
+ * removes the marker "unverified" after the last one. If *ret_more is set, call again without
+ * waiting. Use the same thread as for blob_owner_claim(). */
 MUST_CHECK struct error *blob_owner_verify(struct op *op, struct blob_owner *owner, bool *ret_more);
 
-/* The operator states that an adopted store holds no other installation's objects. NULL is
- * allowed. Any thread. */
+/* Records the operator's statement that an adopted store holds no other installation's objects.
+ * NULL is allowed. Any thread. */
 MUST_CHECK struct error *blob_owner_trust(struct op *op, struct blob_owner *owner);
 
 /* Has this installation claimed the store? Any thread. */

@@ -8,9 +8,10 @@
 
 struct blob_s3_config {
 	struct s3_config client;
-	const char *prefix;     /* of every key; NULL: none */
-	bool allows_versioning; /* a versioned bucket is no health finding */
-	/* Verifies objects without checksum metadata, and may forbid removals. NULL: none. */
+	const char *prefix;     /* the prefix of every key; NULL: none */
+	bool allows_versioning; /* a versioned bucket raises no health finding */
+	/* The row store, or NULL. Its rows are used to verify objects without checksum metadata,
+	 * and its clone state may forbid removals. */
 	struct engine *rows;
 };
 
@@ -30,16 +31,17 @@ MUST_CHECK struct error *blob_s3_check(struct op *op, struct blob_store *store);
 /* Raises or clears the health finding about a versioned bucket. One thread at a time. */
 MUST_CHECK struct error *blob_s3_check_versioning(struct op *op, struct blob_store *store);
 
-/* ---- The right to remove. These also take a store that is no bucket. ---- */
+/* ---- Permission to remove objects. These functions also accept a store that is not a bucket.
+ * ---- */
 
 struct token;
 
-/* Adds the bucket to the token's, and makes its removals wait for the token. Before any removal.
- * `store` may be NULL. */
+/* Adds the bucket to those that the clone detection token (copies/token.h) covers, so that removals
+ * wait for the token's checks. Call it before any removal. `store` may be NULL. */
 void blob_s3_use_token(struct blob_store *store, struct token *token);
 
-/* Fails as a removal would. ERR_INVALID: removals are paused until a take-over. ERR_CONFLICT: they
- * wait for the token. `store` may be NULL. */
+/* Checks whether removals are allowed now. ERR_INVALID: removals are paused until a take-over.
+ * ERR_CONFLICT: removals wait for the clone detection token. `store` may be NULL. */
 MUST_CHECK struct error *blob_s3_check_removal(struct op *op, struct blob_store *store);
 
 static inline bool blob_s3_removal_is_deferred(const struct error *err)
@@ -47,7 +49,8 @@ static inline bool blob_s3_removal_is_deferred(const struct error *err)
 	return err && (err->kind == ERR_INVALID || err->kind == ERR_CONFLICT);
 }
 
-/* For an object that this process has just written, and that no row names. It needs no right. */
+/* Removes an object that this process has just written, and that no row refers to. This needs no
+ * permission to remove. */
 MUST_CHECK struct error *blob_s3_remove_probe(
 	struct op *op, struct blob_store *store, struct blob_id id);
 

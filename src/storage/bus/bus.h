@@ -58,7 +58,7 @@ struct bus_status {
 	bool is_live;         /* this node's pings to itself return in time */
 	uint64_t for_ms;      /* time since is_connected last changed */
 	const char *where;    /* the current or last tried broker, or NULL */
-	const char *trouble;  /* why it is not connected, or NULL */
+	const char *trouble;  /* why the bus is not connected, or NULL */
 	uint64_t waiting;     /* notifications not yet sent to the broker */
 	uint64_t unconfirmed; /* sent, but not yet confirmed */
 };
@@ -78,11 +78,12 @@ struct bus_ops {
 struct bus {
 	const struct bus_ops *ops;
 	struct bus_watcher watcher;
-	/* Notified of every account, watched or not, by a bus that broadcasts to all nodes. */
+	/* This watcher is notified of every account, watched or not, by a bus that broadcasts to
+	 * all nodes. */
 	struct bus_watcher follower;
 	struct bus_worker workers[BUS_WORKERS_MAX];
 	size_t worker_count;
-	bool reaches_others; /* it connects nodes in different processes */
+	bool reaches_others; /* the bus connects nodes in different processes */
 	enum feature_level
 		level_for_skipping_groups; /* 0: the bus does not support `skips_groups` */
 	bool is_stopped;
@@ -98,12 +99,12 @@ void bus_set_watcher(struct bus *bus, struct bus_watcher watcher);
 void bus_set_follower(struct bus *bus, struct bus_watcher follower);
 void bus_join(struct bus *bus, struct bus_worker worker);
 
-/* Never fails. If the broker is unreachable, the bus keeps trying, and calls `missed` once it
- * connects. */
+/* Starts the bus, and never fails. If the broker is unreachable, the bus keeps trying, and calls
+ * `missed` once it connects. */
 void bus_start(struct bus *bus);
 
-/* Never blocks or fails. If the queue is full, the notification is dropped and counted. Queued
- * notifications for the same account are merged. */
+/* Publishes a notification, and never blocks or fails. If the queue is full, the notification is
+ * dropped and counted. Queued notifications for the same account are merged. */
 void bus_publish(struct bus *bus, const struct bus_notification *hint);
 
 /* Each bus_watch needs one bus_unwatch. If notifications may have been lost before the subscription

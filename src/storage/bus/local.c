@@ -28,7 +28,7 @@ struct local_work {
 struct local_group {
 	const char *name;
 	struct outbox waiting;
-	size_t turn; /* round-robin position among its nodes */
+	size_t turn; /* the round-robin position among the group's nodes */
 	struct local_group *next;
 };
 
@@ -38,7 +38,7 @@ struct local_bus {
 	uint64_t id;
 	struct slots slots;
 	struct local_group *groups[BUS_WORKERS_MAX];
-	struct local_work work[BUS_WORKERS_MAX][WORK_MAX]; /* under way */
+	struct local_work work[BUS_WORKERS_MAX][WORK_MAX]; /* delivered, not acknowledged */
 	size_t work_count[BUS_WORKERS_MAX];
 	bool is_started;
 	struct local_bus *next;
@@ -47,7 +47,7 @@ struct local_bus {
 struct local_hub {
 	struct mutex lock; /* guards the fields below, and the nodes' work */
 	struct condition wake;
-	struct condition called; /* `busy` has changed */
+	struct condition called; /* signalled when `busy` changes */
 	struct local_bus *nodes;
 	size_t references; /* nodes not yet freed, including stopped ones */
 	struct local_group *groups;

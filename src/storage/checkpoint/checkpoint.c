@@ -36,7 +36,7 @@ struct checkpoints {
 	char *data; /* absolute */
 	struct mutex lock;
 	struct condition changed;
-	struct held held[CHECKPOINTS_MAX]; /* the first `count` */
+	struct held held[CHECKPOINTS_MAX]; /* only the first `count` are in use */
 	size_t count;
 	bool is_removing;
 };

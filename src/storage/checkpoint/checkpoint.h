@@ -6,7 +6,7 @@
 
 #include "storage/engine/engine.h"
 
-/* In the data directory. Every start empties it. */
+/* A folder in the data directory. Every start of the server empties it. */
 #define CHECKPOINTS_FOLDER "checkpoints"
 
 struct checkpoints;
@@ -14,11 +14,11 @@ struct checkpoints;
 struct checkpoints_options {
 	struct engine *engine; /* borrowed */
 	const char *data;      /* the data directory */
-	const char *rows;      /* the name of the engine's folder in it */
+	const char *rows;      /* the name of the engine's folder in `data` */
 	/* A NULL-terminated list of files to copy before the rows' snapshot. Missing ones are
 	 * skipped. */
 	const char *const *files;
-	const char *content; /* the content folder in it; NULL: content is not in files */
+	const char *content; /* the content folder in `data`; NULL: content is not in files */
 	const char *content_store;
 };
 
@@ -33,7 +33,7 @@ struct checkpoint {
 	const char *content; /* absolute; NULL if content is not in files */
 	const char *content_store;
 	uint64_t taken_us;
-	uint64_t held_until_us; /* unless it is renewed */
+	uint64_t held_until_us; /* when the checkpoint expires, unless it is renewed */
 };
 
 /* Takes a checkpoint that has everything acknowledged before the call. ERR_EXISTS: too many are

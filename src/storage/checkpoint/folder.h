@@ -39,7 +39,7 @@ const char *backup_folder_temporary(struct arena *arena, const struct backup_fol
 
 /* ---- Taking, verifying, restoring and removing backups ---- */
 
-/* One tree that is copied. */
+/* A directory tree that a backup copies. */
 struct backup_tree {
 	const char *folder;
 	const char *prefix; /* prepended to its files' paths in the backup; may be "" */
@@ -54,7 +54,7 @@ MUST_CHECK struct error *backup_take(struct op *op, const struct backup_folder *
 
 struct backup_verdict {
 	uint64_t backups;
-	uint64_t files; /* each once */
+	uint64_t files; /* the number of distinct files */
 	uint64_t bytes;
 	uint64_t damaged; /* including damaged manifests */
 	uint64_t missing;
@@ -67,8 +67,8 @@ MUST_CHECK struct error *backup_verify(struct op *op, const struct backup_folder
 
 /* Restores a backup into a missing or empty folder, and verifies each file's SHA-256. The file
  * `last` is restored last. Until then it has a placeholder instead of a format number, so the
- * server refuses an incomplete restore. The watch's `confirm` runs just before it is replaced.
- * ERR_EXISTS: the folder is not empty. ERR_CORRUPT: the backup is damaged. */
+ * server refuses an incomplete restore. The watch's `confirm` runs just before the placeholder is
+ * replaced. ERR_EXISTS: the folder is not empty. ERR_CORRUPT: the backup is damaged. */
 MUST_CHECK struct error *backup_restore(struct op *op, const struct backup_folder *folder,
 	const struct backup_manifest *manifest, const char *target, const char *last,
 	const struct file_watch *watch);

@@ -7,5 +7,5 @@
 
 MUST_CHECK struct error *last_backup_record(struct op *op, const char *data, uint64_t taken_us);
 
-/* 0: no backup is recorded, or its time is in the future. */
+/* Returns 0 if no backup is recorded, or if its time is in the future. */
 uint64_t last_backup_us(struct op *op, const char *data);

@@ -8,7 +8,7 @@
 #include "base/op.h"
 
 struct backup_file {
-	struct slice path; /* in the data directory */
+	struct slice path; /* relative to the data directory */
 	uint64_t size;
 	uint64_t mtime_ns; /* with size and inode, identifies an unchanged file */
 	uint64_t inode;
@@ -18,7 +18,7 @@ struct backup_file {
 struct backup_manifest {
 	const char *id; /* the UTC time of the backup, so ids sort by age */
 	uint64_t taken_us;
-	const char *version;       /* of the program that took it */
+	const char *version;       /* the version of the program that took the backup */
 	const char *content_store; /* as content.store names it */
 	struct backup_file *files;
 	size_t count;

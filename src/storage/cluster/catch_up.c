@@ -14,7 +14,7 @@
 #define PAGE 200
 #define ROUND_NS NS_PER_S
 
-/* The account whose credentials the row may have ended; nil: none. */
+/* Finds the account whose credentials the row may have revoked, or nil if there is none. */
 static struct error *find_account(
 	struct op *op, struct engine *engine, const struct mutation *row, struct uuid *ret_account)
 {

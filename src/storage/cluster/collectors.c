@@ -1,5 +1,5 @@
 /* Rendezvous hashing: a node leaves a shard only to a node with a higher rank for it, so the node
- * with the highest rank takes it, whatever the others believe. */
+ * with the highest rank takes it, whatever node lists the others have. */
 
 #include "storage/cluster/collectors.h"
 
@@ -7,7 +7,8 @@
 
 #include "base/clock.h"
 
-/* Six missed heartbeats. A node whose clock differs by more only causes duplicate work. */
+/* A node counts as dead after six missed heartbeats. A node whose clock differs by more only causes
+ * duplicate work. */
 #define SILENT_US (30 * US_PER_S)
 
 bool node_is_collector(const struct node_info *node, struct slice datacenter)

@@ -1,4 +1,4 @@
-/* Checks and gives an administrator's orders about data centres. */
+/* Checks and stores an administrator's orders about data centres. */
 
 #include "storage/cluster/data_centres.h"
 
@@ -43,7 +43,8 @@ bool data_centres_have_majority(struct op *op, struct engine *engine)
 	return can_read_register(op, engine, READ_SERIAL);
 }
 
-/* Can this data centre's replicas reach a quorum of every other's? One slow answer is not a cut. */
+/* Can this data centre's replicas reach a quorum of every other's? One slow response does not count
+ * as a network partition. */
 static bool reaches_all_quorums(struct op *op, struct engine *engine)
 {
 	for (int attempt = 0; attempt < 2; attempt++)
@@ -52,7 +53,7 @@ static bool reaches_all_quorums(struct op *op, struct engine *engine)
 	return false;
 }
 
-/* The name of a data centre that does not answer; NULL if all do. */
+/* Returns the name of a data centre that does not respond, or NULL if all do. */
 static const char *find_silent(struct op *op, struct engine *engine)
 {
 	for (unsigned i = 0; i < sites_count(engine->sites); i++)
@@ -218,7 +219,7 @@ const struct setting data_centre_settings[] = {
 const size_t data_centre_setting_count = ARRAY_SIZE(data_centre_settings);
 /* clang-format on */
 
-/* Until it is repaired, the data centre lacks whatever was written while it was out. */
+/* Until it is repaired, the data centre lacks whatever was written while it was out of service. */
 static struct error *require_repair(struct op *op, struct engine *engine, struct site site,
 	bool force, const char **ret_warning)
 {

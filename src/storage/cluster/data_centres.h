@@ -1,17 +1,18 @@
 #pragma once
 
-/* An administrator's commands about data centres: checks that each is safe, gives its order and
- * logs it. A refusal is ERR_INVALID, and says what to do instead. Any thread. */
+/* An administrator's commands about data centres: checks that each is safe, stores it as an order
+ * and logs it. A refusal is ERR_INVALID, and says what to do instead. Any thread. */
 
 #include "base/setting.h"
 #include "storage/engine/engine.h"
 
-/* The number of a data centre of the keyspace. Refused if the keyspace has only one. */
+/* Finds the number of one of the keyspace's data centres. The call is refused if the keyspace has
+ * only one. */
 MUST_CHECK struct error *data_centre_find(
 	struct op *op, struct engine *engine, struct slice name, unsigned *ret_number);
 
-/* Orders the data centre `heir` to take every account of `name` by planned moves. If `heir` is
- * empty, it is the only other data centre in the state SITE_IN. A repeated drain also moves the
+/* Orders the data centre `heir` to take over every account of `name` by planned moves. An empty
+ * `heir` means the only other data centre in the state SITE_IN. A repeated drain also moves the
  * accounts that were created since. */
 MUST_CHECK struct error *data_centre_drain(
 	struct op *op, struct engine *engine, struct slice name, struct slice heir);

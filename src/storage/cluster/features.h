@@ -7,7 +7,7 @@
 #include "storage/engine/engine.h"
 #include "storage/schema/feature_level.h"
 
-/* A node that has not registered for this long no longer holds a level back. */
+/* A node that has not registered for this long no longer prevents enabling a higher level. */
 #define FEATURE_NODE_EXPIRY_US (86400 * UINT64_C(1000000))
 
 /* Registers the node, enables the highest level that all registered nodes support, and returns the

@@ -9,30 +9,31 @@
 
 #define FEATURE_SIGN_OFF FEATURE_LEVEL_6
 
-/* What must be the same on the nodes. */
+/* The settings that must be the same on all nodes. */
 struct node_settings {
 	struct slice backup, shared_name, sts_id, replication, content;
 };
 
 struct node_info {
-	struct uuid id; /* of its data directory */
+	struct uuid id; /* the id of the node's data directory */
 	struct slice name;
 	struct slice host;       /* the system's host name; empty from older releases */
 	struct slice datacenter; /* empty: the engine has none */
 	struct slice version;
-	uint64_t started_us; /* by its own clock, as is seen_us */
+	uint64_t started_us; /* by the node's own clock, as is seen_us */
 	uint64_t seen_us;
-	uint64_t replication_lag_us; /* its struct replication_backlog */
+	uint64_t replication_lag_us; /* as in the node's struct replication_backlog */
 	uint64_t unreplicated_messages;
 	struct node_settings settings;
-	/* The interval of its garbage collection. 0: others must not rely on it, because it is a
-	 * front node, is failing, or has a release that does not divide the work. */
+	/* The interval of the node's garbage collection. It is 0 if other nodes must not rely on
+	 * this one, because it is a front node, is failing, or has a release that does not divide
+	 * the work. */
 	uint64_t collect_ms;
 	/* The names of the node's log followers, separated by spaces. Older releases leave it
 	 * empty. */
 	struct slice followers;
-	bool lacks_bus;   /* its change notifications do not reach the others */
-	bool has_stopped; /* it has signed off since its last announcement */
+	bool lacks_bus;   /* the node's change notifications do not reach the others */
+	bool has_stopped; /* the node has signed off since its last announcement */
 };
 
 /* A node that has not announced itself for this long drops out of the list. */
@@ -52,7 +53,8 @@ MUST_CHECK struct error *node_list(
 struct ended_account {
 	struct uuid account;
 	uint64_t at_us;
-	/* Instead, forget the user's wrong passwords. Requires feature level 4. */
+	/* If set, the request is instead to forget the user's failed logins. It requires feature
+	 * level 4. */
 	bool is_unlock;
 	struct slice client; /* as in struct node_unlocked */
 };

@@ -1,7 +1,8 @@
 #pragma once
 
-/* Lets the nodes agree on which of them tells the operator of a finding that several have. The last
- * claim that is written wins, so a race costs at worst a second mail. Thread-safe. */
+/* Lets the nodes agree on which of them notifies the operator of a health finding that several of
+ * them have. The last claim that is written wins, so a race costs at worst a second mail.
+ * Thread-safe. */
 
 #include "storage/engine/engine.h"
 

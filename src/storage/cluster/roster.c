@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 
-/* Three missed heartbeats. */
+/* A node counts as dead after three missed heartbeats. */
 #define SILENT_NS (15 * NS_PER_S)
 
 struct roster_entry {

@@ -7,12 +7,12 @@
 
 struct roster_entry;
 
-/* All zero is a roster that has seen no node. */
+/* A zeroed roster has seen no node. */
 struct roster {
-	unsigned live;        /* this node included */
-	unsigned index;       /* of this node among them, by id */
-	uint64_t fingerprint; /* changes when a node starts, falls silent or returns */
-	uint64_t read_ns;     /* of the last update */
+	unsigned live;        /* the number of live nodes, including this one */
+	unsigned index;       /* this node's position among the live nodes, by id */
+	uint64_t fingerprint; /* changes when a node starts, stops responding or returns */
+	uint64_t read_ns;     /* the time of the last update */
 	struct roster_entry *entries;
 	size_t count;
 };
@@ -21,7 +21,8 @@ struct roster {
 void roster_update(struct roster *roster, const struct node_info *self,
 	const struct node_info *nodes, size_t count, uint64_t now_ns);
 
-/* Is this other node alive? Then *ret_clock_lag_us is how far its clock is at least behind ours. */
+/* Is this other node alive? If so, *ret_clock_lag_us is a lower bound on how far its clock is
+ * behind ours. */
 bool roster_is_live(const struct roster *roster, struct uuid node, uint64_t *ret_clock_lag_us);
 
 void roster_done(struct roster *roster);

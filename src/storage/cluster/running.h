@@ -4,7 +4,8 @@
 
 #include "storage/cluster/nodes.h"
 
-/* In node_settings.content, between the store that a node writes to and its fallback. */
+/* In node_settings.content, this separates the store that a node writes to from its fallback
+ * store. */
 #define CONTENT_FALLBACK_SEPARATOR ", then "
 
 /* Does each of two nodes with these node_settings.content read what the other writes? */

@@ -37,7 +37,8 @@ static struct slice text_or_none(const char *text)
 	return text ? slice_from_cstr(text) : SLICE_NONE;
 }
 
-/* These go in a separate column, so that older releases can still parse the events. */
+/* The consistency levels go in a separate column, so that older releases can still parse the
+ * events. */
 static void put_sent(struct buf *out, const struct op_sent *sent)
 {
 	buf_slice(out, text_or_none(sent->kind));

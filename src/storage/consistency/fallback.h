@@ -25,7 +25,7 @@ struct fallback {
 	uint64_t turn;          /* counts the changes of level */
 	uint64_t since_ns;      /* when the current level took effect */
 	uint64_t next_probe_ns; /* valid while is_down */
-	uint64_t back_off_ns;   /* between the end of a failed probe and the next */
+	uint64_t back_off_ns;   /* the pause between a failed probe and the next */
 	uint64_t failures;      /* total of switches to the fallback and failed probes */
 	/* Warnings are limited to one a minute. */
 	bool has_warned;

@@ -41,7 +41,7 @@ struct ledger {
 	int descriptor; /* -1: in memory */
 	char *path;
 	struct open_entry *first;
-	atomic_size_t count; /* changed under `lock`; every commit reads it without */
+	atomic_size_t count; /* changed under `lock`; every commit reads it without the lock */
 	size_t settled_since_compaction;
 	bool is_broken; /* the file ends in a torn record, so rewrite it before appending */
 };

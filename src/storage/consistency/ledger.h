@@ -30,12 +30,12 @@ void ledger_close(struct ledger *ledger);
 MUST_CHECK struct error *ledger_record(
 	struct op *op, struct ledger *ledger, const struct ledger_entry *entries, size_t count);
 
-/* Removes an entry. The removal is not synced until the next record, since resolving an entry twice
- * is harmless. */
+/* Removes an entry. The removal is not synced until the next entry is recorded, since resolving an
+ * entry twice is harmless. */
 MUST_CHECK struct error *ledger_settle(
 	struct op *op, struct ledger *ledger, struct operation_id operation, const char *verdict);
 
-/* All open entries, oldest first, copied into the arena. */
+/* Lists all open entries, oldest first, copied into the arena. */
 void ledger_list(
 	struct op *op, struct ledger *ledger, struct ledger_entry **ret_entries, size_t *ret_count);
 

@@ -153,7 +153,7 @@ struct request {
 	bool backwards;
 	const struct mutation *mutations;
 	size_t count;
-	struct engine_read *reads; /* `count` of them */
+	struct engine_read *reads; /* an array of `count` reads */
 	/* Results; which are set depends on `send`. */
 	bool *ret_found;
 	struct engine_row *ret_row;

@@ -41,8 +41,8 @@ struct pending {
 	uint64_t begun;
 	bool is_changed;
 	bool is_unreadable;
-	struct pending *next; /* in order of first appearance */
-	/* Repair: */
+	struct pending *next; /* the next row, in order of first appearance */
+	/* The remaining fields are used only by repair. */
 	bool is_known;  /* the changes alone determine its value */
 	bool is_stored; /* the table has a row with this key */
 	struct pending *next_differing;

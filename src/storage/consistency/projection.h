@@ -20,9 +20,9 @@ struct row_change {
 	const struct table *table;
 	struct slice partition;
 	struct slice key;
-	uint64_t modseq; /* the commit's, and the version of the resulting row */
+	uint64_t modseq; /* the commit's MODSEQ, which is the version of the resulting row */
 	enum row_change_kind kind;
-	struct slice value; /* ROW_PUT */
+	struct slice value; /* the new value, for ROW_PUT */
 	/* For ROW_EDIT: a pure function that returns the new value in the arena. */
 	struct error *(*edit)(struct op *op, const struct row_change *change, struct slice old,
 		struct slice *ret_value);
@@ -54,9 +54,9 @@ MUST_CHECK struct error *projection_overlay(struct op *op, const struct row_chan
 /* The result of comparing stored rows with the rows that the log produces. */
 struct repair_report {
 	uint64_t checked;
-	uint64_t missing;  /* should exist, but was not stored */
-	uint64_t stale;    /* was stored with another value */
-	uint64_t orphaned; /* was stored, but should not exist */
+	uint64_t missing;  /* rows that should exist, but were not stored */
+	uint64_t stale;    /* rows that were stored with another value */
+	uint64_t orphaned; /* rows that were stored, but should not exist */
 	uint64_t fixed;
 };
 
@@ -74,8 +74,9 @@ struct repair_bounds {
 	uint64_t applied; /* rows changed above this are still pending, and are skipped */
 	uint64_t newest;  /* the changes end here; newer stored rows are skipped */
 	/* The version at which repairs are written: the MODSEQ of a commit that was made for this
-	 * repair and that the changes reach. It beats the damaged row, and every later commit beats
-	 * it. With 0, rows are only compared, and the comparison may stop at the first damage. */
+	 * repair and that the changes include. It is above the damaged row's version, and below
+	 * that of every later commit. With 0, rows are only compared, and the comparison may stop
+	 * at the first damage. */
 	uint64_t version;
 	/* Optional. Returns false if some of the row's changes may be missing, in which case the
 	 * row is skipped. */

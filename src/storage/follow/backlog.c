@@ -121,7 +121,7 @@ static void schedule(struct backlog *backlog, struct waiting *waiting, uint64_t 
 	condition_signal(&backlog->wake);
 }
 
-/* NULL: there is no room. */
+/* Returns NULL if the backlog is full. */
 static struct waiting *put(struct backlog *backlog, struct account_id account,
 	struct commit_range commits, uint64_t delay_ns)
 {
@@ -243,7 +243,8 @@ bool backlog_take(struct backlog *backlog, struct account_id *ret_account, uint6
 		}
 		struct due_entry *first = backlog->due.count ? backlog->due.heap[1] : NULL;
 		struct waiting *waiting = (struct waiting *)first;
-		/* An account that has not failed waits only so that further changes can join it. */
+		/* An account that has not failed waits only so that further changes can be
+		 * processed in the same turn. */
 		const bool is_gathering = waiting && !waiting->failures && !waiting->is_retrying;
 		if (first && (first->at <= now_ns || (is_gathering && background_is_awaited()))) {
 			begin_turn(backlog, waiting);

@@ -13,7 +13,7 @@
 struct held_notification {
 	struct bus_work name;
 	_Atomic size_t references;
-	_Atomic bool is_abandoned; /* not acknowledged, so the bus gives it to another node */
+	_Atomic bool is_abandoned; /* never acknowledged, so the bus gives it to another node */
 	struct bus *bus;
 };
 
@@ -31,15 +31,16 @@ enum turn_end {
 
 struct turn {
 	enum turn_end end;
-	uint64_t until_us; /* of TURN_RETRIES, on the realtime clock */
+	/* For TURN_RETRIES: the time of the next attempt, on the realtime clock. */
+	uint64_t until_us;
 };
 
 struct backlog_options {
 	/* The maximum number of notifications that are held unacknowledged. Further ones are
 	 * acknowledged at once, and only the dirty markers then record their work. */
 	size_t held_max;
-	unsigned doublings; /* of the pause after a failed turn, from 100 ms */
-	/* Each may be NULL. */
+	unsigned doublings; /* how often the pause after a failed turn may double, from 100 ms */
+	/* Each metric may be NULL. */
 	struct metric *waiting, *retrying, *forgotten, *lag;
 };
 
@@ -52,9 +53,9 @@ struct commit_range {
 struct waiting {
 	struct due_entry entry; /* must be first; it is in the queue except during a turn */
 	struct account_id account;
-	uint64_t since_ns;   /* it has been behind since then */
-	uint64_t renewed_ns; /* when it changed again after its turn began; 0: it has not */
-	unsigned failures;   /* consecutive */
+	uint64_t since_ns;   /* since when the follower has been behind on this account */
+	uint64_t renewed_ns; /* when the account changed again during its turn; 0: it has not */
+	unsigned failures;   /* the number of consecutive failed turns */
 	unsigned faults;     /* those failures that the account itself caused */
 	unsigned marks;      /* bits that the follower defines */
 	struct commit_range commits, commits_of_turn;
@@ -73,7 +74,7 @@ struct backlog {
 	/* `forgotten` counts the times that accounts may have been dropped from the backlog.
 	 * `remembered` is the count that the last read of the dirty markers has covered. */
 	uint64_t forgotten, remembered;
-	uint64_t rescan_ns; /* the markers are not read before then */
+	uint64_t rescan_ns; /* the dirty markers are not read before this time */
 	bool is_stopping;
 };
 
@@ -87,17 +88,18 @@ bool backlog_is_stopping(struct backlog *backlog);
 /* Waits until `until_ns`, or until the backlog is stopped. */
 void backlog_pause(struct backlog *backlog, uint64_t until_ns);
 
-/* Adds the account; one that is waiting already keeps its time. Takes a reference to `hint`, if
- * there is one and it is to be held. False: there is no room. */
+/* Adds the account. An account that is already waiting keeps its due time. Takes a reference to
+ * `hint`, if there is one and it is to be held. Returns false if the backlog is full. */
 bool backlog_put(struct backlog *backlog, struct account_id account, uint64_t delay_ns,
 	struct held_notification *hint);
-/* The same, if the commits are known. */
+/* Like backlog_put(), for a caller that knows the commits. */
 bool backlog_put_commits(struct backlog *backlog, struct account_id account,
 	struct commit_range commits, uint64_t delay_ns, struct held_notification *hint);
 /* Like backlog_put, but an account that is already waiting becomes due within `delay_ns`, unless
  * its last turn has failed. */
 void backlog_put_by(struct backlog *backlog, struct account_id account, uint64_t delay_ns);
-/* Makes the account due at once, even after a failure, and sets these marks. False: no room. */
+/* Makes the account due at once, even after a failure, and sets these marks. Returns false if the
+ * backlog is full. */
 bool backlog_hurry(struct backlog *backlog, struct account_id account, unsigned marks);
 
 /* Changes the marks of a waiting account, and returns the earlier ones; 0 if it is not waiting. */
@@ -111,14 +113,15 @@ unsigned backlog_mark(
 bool backlog_take(struct backlog *backlog, struct account_id *ret_account, uint64_t *ret_forgotten);
 void backlog_end_turn(struct backlog *backlog, struct account_id account, const struct turn *turn);
 
-/* The commits that the turn under way is for. */
+/* Returns the range of commits that the running turn must process. */
 struct commit_range backlog_commits(struct backlog *backlog, struct account_id account);
 
 /* Records that the account itself has caused the current turn to fail. Returns the number of such
  * failures since its last success. */
 unsigned backlog_count_fault(struct backlog *backlog, struct account_id account);
 
-/* Accounts may have been lost, so backlog_take asks for the dirty markers to be read. */
+/* Records that accounts may have been lost, so that backlog_take() asks for the dirty markers to be
+ * read. */
 void backlog_forget(struct backlog *backlog);
 void backlog_remember(struct backlog *backlog, uint64_t forgotten);
 /* Call this if the dirty markers could not be read. They are read again at `at_ns`, and the waiting
@@ -128,6 +131,7 @@ void backlog_remember_later(struct backlog *backlog, uint64_t at_ns);
 /* True if the account is waiting, or may have been forgotten. */
 bool backlog_has(struct backlog *backlog, struct account_id account);
 
-/* *ret_oldest_ns: since when the oldest account waits, on the monotonic clock; 0: none does. */
+/* *ret_oldest_ns is when the oldest account began to wait, on the monotonic clock, or 0 if none
+ * waits. */
 void backlog_status(struct backlog *backlog, size_t *ret_waiting, size_t *ret_retrying,
 	uint64_t *ret_oldest_ns);

@@ -97,7 +97,7 @@ static struct error *connect_to(struct op *op, struct exchange *exchange, const 
 	return rabbitmq_check_reply(op, amqp_get_rpc_reply(connection), "asking for confirmations");
 }
 
-/* Every other answer ends the connection, so an acknowledgement is always for this message. */
+/* Any other response ends the connection, so an acknowledgement is always for this message. */
 static struct error *await_confirmation(struct op *op, const struct exchange *exchange)
 {
 	uint64_t ms = exchange->options.timeout_ms;

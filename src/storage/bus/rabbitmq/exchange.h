@@ -19,7 +19,8 @@ bool exchange_parse_url(
 
 struct exchange;
 
-/* The URL must be valid. `ca_file` NULL: the system's CAs. It connects when it is first used. */
+/* The URL must be valid. If `ca_file` is NULL, the system's CAs are used. The connection is opened
+ * on first use. */
 struct exchange *exchange_new(struct slice url, const char *ca_file, uint64_t timeout_ms);
 void exchange_free(struct exchange *exchange); /* NULL is fine */
 
@@ -29,6 +30,7 @@ struct exchange_message {
 	struct slice body; /* JSON */
 };
 
-/* `login` is "user:password". It also fails if the exchange routes the message to no queue. */
+/* Publishes a message. `login` is "user:password". The call also fails if the exchange routes the
+ * message to no queue. */
 MUST_CHECK struct error *exchange_publish(struct op *op, struct exchange *exchange,
 	const char *login, const struct exchange_message *message);

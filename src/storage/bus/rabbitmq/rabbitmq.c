@@ -33,8 +33,8 @@ static void rabbitmq_publish(struct bus *bus, const struct bus_notification *hin
 		rabbitmq_wake(rabbitmq);
 }
 
-/* While disconnected, the account need not be remembered as fresh, because reconnecting calls
- * `missed`. */
+/* While disconnected, the account need not be remembered as newly watched, because reconnecting
+ * calls `missed`. */
 static void rabbitmq_watch(struct bus *bus, struct account_id account, bool is_watched)
 {
 	struct rabbitmq *rabbitmq = rabbitmq_of(bus);

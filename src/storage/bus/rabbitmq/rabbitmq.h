@@ -22,17 +22,17 @@ struct rabbitmq_options {
 	const char *password;
 	const char *password_file; /* its last secret replaces `password`: base/secret_file.h */
 	const char *vhost;
-	const char *prefix; /* of the names of exchange and queues */
+	const char *prefix; /* the prefix of the exchange and queue names */
 	bool tls;
-	const char *tls_ca;          /* NULL: the system's */
+	const char *tls_ca;          /* NULL: the system's CAs */
 	const char *tls_certificate; /* NULL: none */
 	const char *tls_key;
 	uint64_t waiting;      /* maximum notifications waiting to be sent */
 	uint64_t prefetch;     /* maximum unacknowledged notifications per work group */
 	uint64_t timeout_ms;   /* for connecting, and for each request */
-	uint64_t heartbeat_ms; /* whole seconds */
+	uint64_t heartbeat_ms; /* rounded to whole seconds */
 	uint64_t reconnect_max_ms;
-	uint64_t closing_ms; /* for the last notifications, and again for the close */
+	uint64_t closing_ms; /* time to send the last notifications, and again to close */
 };
 
 extern const struct setting rabbitmq_settings[];

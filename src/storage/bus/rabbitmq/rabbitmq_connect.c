@@ -109,8 +109,8 @@ struct opening {
 	struct error *err; /* the result of connecting by host name */
 };
 
-/* The library sends the name for SNI only if it resolves the name itself, so that comes first. Then
- * OpenSSL still verifies the name that expect_host() has set. */
+/* The library sends the name for SNI only if it resolves the name itself, so connecting by name is
+ * tried first. With an address, OpenSSL still verifies the name that expect_host() has set. */
 static struct error *open_address(struct op *op, void *context, const char *address, size_t left)
 {
 	struct opening *opening = context;

@@ -1,4 +1,5 @@
-/* Keeps the last valid pair of bus.tls_certificate and bus.tls_key. A process has only one. */
+/* Keeps the last valid pair of bus.tls_certificate and bus.tls_key. A process has only one such
+ * pair. */
 
 #include "storage/bus/rabbitmq/rabbitmq_private.h"
 

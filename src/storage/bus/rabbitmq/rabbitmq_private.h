@@ -30,7 +30,7 @@ struct published {
 	struct queued_notification entry;
 	enum notification_kind kind;
 	bool is_confirmed;
-	bool is_refused; /* ignore later confirmations; it will be sent again */
+	bool is_refused; /* ignore later confirmations; the notification will be sent again */
 };
 
 /* A message that is being received. Its frames arrive in order on its channel. */
@@ -45,14 +45,14 @@ struct rabbitmq_link {
 	amqp_connection_state_t connection;
 	char queue[256]; /* the broker's name for this node's own queue */
 	struct incoming incoming[CHANNELS];
-	uint64_t watch_tag; /* last one received and not acknowledged; 0: none */
+	uint64_t watch_tag; /* the last delivery tag that is not acknowledged; 0: none */
 	size_t watch_unacknowledged;
 	amqp_channel_t publishing;
 	uint64_t renew_ns; /* when to switch to the other channel; 0: no need */
 	/* A ring of unconfirmed notifications, from first_tag up to next_tag. */
 	struct published window[WINDOW];
 	uint64_t first_tag, next_tag;
-	uint64_t ping_ns; /* when the next is due */
+	uint64_t ping_ns; /* when the next ping is due */
 	bool has_ping_reply;
 };
 
@@ -77,7 +77,7 @@ struct rabbitmq {
 	bool is_bound[SLOT_COUNT]; /* the broker confirmed the binding on this connection */
 	struct account_id *fresh;  /* accounts first watched while their slot was unbound */
 	size_t fresh_count;
-	struct bus_work *done; /* to be acknowledged */
+	struct bus_work *done; /* finished work that is still to be acknowledged */
 	size_t done_count;
 	bool is_connected;
 	uint64_t since_ns;
@@ -156,6 +156,7 @@ void *rabbitmq_run(void *argument);
 
 void rabbitmq_wake(struct rabbitmq *rabbitmq);
 
-/* Gives a TLS socket the client certificate: that of the files, or else the last valid one. */
+/* Sets a TLS socket's client certificate from the configured files, or to the last valid one if the
+ * files are invalid. */
 MUST_CHECK struct error *rabbitmq_use_identity(
 	struct op *op, const struct rabbitmq_options *options, amqp_socket_t *socket);

@@ -77,7 +77,7 @@ struct error *rabbitmq_publish_waiting(struct op *op, struct rabbitmq *rabbitmq)
 			struct error *err = publish(op, rabbitmq, &published);
 			if (!err)
 				continue;
-			/* The failed one is in the window. Requeue the rest. */
+			/* The failed notification is already in the window. Requeue the rest. */
 			while (++i < count)
 				outbox_put(&rabbitmq->outbox, &entries[i]);
 			return err;

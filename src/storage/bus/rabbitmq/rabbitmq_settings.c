@@ -64,7 +64,7 @@ bool rabbitmq_is_configured(void)
 	return config.hosts != NULL;
 }
 
-/* "name", "name:port", "[address]" or "[address]:port" */
+/* Parses "name", "name:port", "[address]" or "[address]:port". */
 static struct error *read_host(struct op *op, struct slice text, struct rabbitmq_host *ret_host)
 {
 	uint16_t port = config.tls ? TLS_PORT : PORT;

@@ -12,7 +12,7 @@
 #define BACKOFF_FIRST_MS 100
 /* The thread wakes at least this often, for pings, heartbeats and unbinding slots. */
 #define ROUND_MS 500
-/* A shorter connection may be flapping, so it does not reset the backoff. */
+/* A connection that lasts less than this may be flapping, so it does not reset the backoff. */
 #define STABLE_CONNECTION_NS (10 * NS_PER_S)
 #define WARN_EVERY_NS (60 * NS_PER_S)
 
