@@ -20,9 +20,9 @@
 /* Verifies stored content against the rows that refer to it. This finds orphans: content on no work
  * list, such as that left by a node that crashed between storing and committing.
  *
- * An audit only reports. It then also walks the messages, to find those whose content is missing.
- * Orphan collection (tidy) files old orphans as candidates for reclaim.c, which checks them again
- * after another grace period. README.md gives the order of the checks. */
+ * An audit only reports orphans, and then walks the messages, to find those whose content is
+ * missing. Orphan collection (the tidy task) files old orphans as candidates for reclaim.c, which
+ * checks them again after another grace period. README.md gives the order of the checks. */
 
 #define PAGE BATCH_LIMIT(512)
 #define MESSAGES_PAGE 64 /* each message costs a request to the content store */
@@ -44,7 +44,7 @@ struct audit {
 	bool knows_candidates;      /* `candidates` was reloaded during this page */
 	uint64_t collect_before_us; /* collect orphans stored before this time; 0: only report */
 	bool is_forced;
-	bool is_collecting; /* in the second pass of tidy */
+	bool is_collecting; /* orphan collection is in its second pass */
 	struct unreadable_accounts unread;
 
 	/* The state of the current page. */
@@ -94,8 +94,8 @@ struct search_for_mailbox {
 	bool has_gone;
 };
 
-/* A mailbox counts as gone only if the remaining ones add up to the account's message count.
- * Otherwise its row may just be lost. */
+/* A mailbox counts as gone only if the message counts of the remaining mailboxes add up to the
+ * account's. Otherwise the mailbox's row may just be lost. */
 static struct error *check_mailbox_gone(struct op *op, const struct head *head, void *context)
 {
 	struct search_for_mailbox *search = context;
@@ -110,7 +110,8 @@ static struct error *check_mailbox_gone(struct op *op, const struct head *head, 
 	return NULL;
 }
 
-/* Is the account damaged? It must then wait for the operator, and must not hold up the walk. */
+/* Is the account damaged? Such an account needs the operator's repair, and must not hold up the
+ * audit. */
 static bool needs_repair(struct audit *a, struct account_id account, const struct error *err)
 {
 	return err && (err->kind == ERR_CORRUPT || commit_has_gone_back(a->store->commit, account));
@@ -280,7 +281,8 @@ static struct error *check_orphan(struct op *op, struct audit *a, struct blob_id
 	return NULL;
 }
 
-/* A blob is an orphan only if neither the message with its id nor any sharer may have an owner. */
+/* A blob is an orphan only if neither the message with its id nor any message that shares it may
+ * belong to an account. */
 static struct error *find_orphans(
 	struct op *op, struct audit *a, struct blob_id blob, const struct sharers *refs)
 {
@@ -435,7 +437,7 @@ static struct error *audit_blob(struct op *op, struct audit *a, struct blob_id b
 {
 	struct sharers refs = {0};
 	bool is_live;
-	/* A deduplicated body is not an orphan while a new message may still share it. */
+	/* A deduplicated body is not an orphan while a new message may still come to share it. */
 	bool is_waiting = blob_may_gain_sharers(blob);
 	TRY(has_location(op, a, ID_SLICE(blob), &is_live));
 	if (!is_live)
@@ -484,7 +486,8 @@ static struct error *content_page(
 	return NULL;
 }
 
-/* Between the two passes of tidy. Sets `is_collecting`, or the reason for a refusal. */
+/* Decides, between the two passes of orphan collection, whether to collect. Sets `is_collecting`,
+ * or the reason for a refusal. */
 static struct error *decide_collection(
 	struct op *op, struct audit *a, const struct audit_report *counted)
 {
@@ -539,8 +542,8 @@ static bool is_missing_or_damaged(const struct blob_part *part)
 	return part->err && (part->err->kind == ERR_NOT_FOUND || part->err->kind == ERR_CORRUPT);
 }
 
-/* Is this content held, and really lost? Content that is missing here may be stored in another data
- * centre, or its hold may have been released there. */
+/* Does this content have a hold, and is it really lost? Content that is missing here may be stored
+ * in another data centre, or its hold may have been released there. */
 static struct error *is_held_and_lost(
 	struct op *op, struct audit *a, struct blob_id blob, bool *ret_is)
 {

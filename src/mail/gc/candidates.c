@@ -9,7 +9,7 @@
 #include "storage/schema/dirty.h"
 
 #define DAY_US (86400 * US_PER_S)
-/* Covers a slow write and the difference between clocks. */
+/* A day's bucket stays open this much longer, to allow for slow writes and clock skew. */
 #define DAY_CLOSE_DELAY_US (3600 * US_PER_S)
 #define ALL_SHARDS ((UINT64_C(1) << DIRTY_SHARDS) - 1)
 
@@ -52,8 +52,8 @@ struct error *candidates_list(struct op *op, struct mail_store *store, uint64_t 
 	return NULL;
 }
 
-/* A candidate is a projection and is filed under the day of its commit, however late it is
- * written. So a day stays until all of its commits are applied. */
+/* A candidate is a projection and is filed under the day of its commit, however late it is written.
+ * So a day's bucket is retired only when all commits of that day are applied. */
 static struct error *retire(
 	struct op *op, struct mail_store *store, uint64_t shards, uint64_t before_us)
 {

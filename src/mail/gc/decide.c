@@ -40,9 +40,9 @@ struct error *blob_is_shared_anywhere(
 	return NULL;
 }
 
-/* Takes the blob id from the summary, because a candidate that tidy filed for a message's own part
- * does not name the shared blob. If the summary is damaged, the name hash is unknown, and the
- * message's Message-ID index row stays behind. */
+/* Takes the blob id from the summary, because a candidate that orphan collection filed for a
+ * message's own part does not name the shared blob. If the summary is damaged, the name hash is
+ * unknown, and the message's Message-ID index row stays behind. */
 static struct error *read_summary(struct op *op, const struct engine_row *row, struct candidate *c)
 {
 	struct message_summary_columns summary;
@@ -174,7 +174,7 @@ static struct error *count_in_row(struct op *op, struct log_visit *visit, const 
 static struct error *is_alive_by_log(
 	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_lives)
 {
-	/* The location that the candidate's commit removed. */
+	/* The count starts at 1, for the location that the candidate's commit removed. */
 	struct location_count count = {c, .given = 1};
 	struct log_visit log = {count_in_row, &count};
 	*ret_lives = false;
@@ -209,7 +209,8 @@ static struct error *is_unclaimed_everywhere(
 	bool is_shared = false;
 	TRY(engine_scan(engine, op, &message_table, key_id(&op->arena, c->message.uuid), SLICE_NONE,
 		key_kind_row(&op->arena, MESSAGE_DELETION + 1), 1, false, READ_EVERYWHERE, &rows));
-	/* A sharer must not wait for its own reference; find_references looks for the others. */
+	/* A message that shares a blob must not be kept by its own reference. find_references()
+	 * looks for the other references. */
 	if (ID_EQUAL(c->message, c->blob))
 		TRY(blob_is_shared_anywhere(op, engine, c->blob, &is_shared));
 	*ret_is = !rows.count && !is_shared;
@@ -221,8 +222,8 @@ static bool sites_are_stable(const struct engine *engine)
 	return sites_are_settled(engine->sites) && !sites_are_cut(engine->sites);
 }
 
-/* With several data centres, only an account's home collects, and only while no other generation of
- * it can still bring the content back. */
+/* With several data centres, only an account's home collects its content, and only while no other
+ * generation of the account can still bring the content back. */
 static struct error *may_collect(struct op *op, struct mail_store *store, const struct candidate *c,
 	size_t *ret_home_rows, bool *ret_may)
 {
@@ -260,8 +261,8 @@ static void wait_unless(struct candidate *c, bool may_go_on)
 		c->state = CANDIDATE_WAITS;
 }
 
-/* An open candidate of the same account that is earlier in the batch, and so has just passed the
- * current step. NULL: there is none. */
+/* Returns an open candidate of the same account that is earlier in the batch, and so has just
+ * passed the current step, or NULL if there is none. */
 static const struct candidate *find_sibling(const struct batch *batch, const struct candidate *c)
 {
 	for (const struct candidate *other = batch->items; other < c; other++)
@@ -291,7 +292,7 @@ static struct error *check_unowned(struct op *op, struct mail_store *store, stru
 	return NULL;
 }
 
-/* Step 2. */
+/* Step 2: checks that this node may collect the candidate. */
 static struct error *check_authority(struct op *op, struct batch *batch, struct candidate *c)
 {
 	const struct candidate *sibling = find_sibling(batch, c);
@@ -331,7 +332,7 @@ static struct error *read_purges(
 	return NULL;
 }
 
-/* Step 3. */
+/* Step 3: checks that the projections include the candidate's commit. */
 static struct error *check_applied(struct op *op, struct batch *batch, struct candidate *c)
 {
 	bool is;
@@ -360,7 +361,7 @@ static struct error *keep_if_alive(struct op *op, struct mail_store *store, stru
 			   : repair_by_log(op, store, c->account, &scope, &report);
 }
 
-/* Steps 4 to 6. */
+/* Steps 4 to 6: checks the message's rows. */
 static struct error *check_rows(struct op *op, struct batch *batch, struct candidate *c)
 {
 	TRY(read_message_rows(op, batch->store, c));
@@ -435,7 +436,8 @@ struct error *candidates_are_on_hold(struct op *op, struct mail_store *store,
 	return accounts_are_on_hold(op, store, accounts, count, ret_is_held);
 }
 
-/* Step 8. Held mail becomes a candidate of today, so that its old bucket can be retired. */
+/* Step 8. Mail on legal hold is filed again as a candidate of today, so that its old bucket can be
+ * retired. */
 static struct error *postpone_held(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
 {
@@ -464,7 +466,8 @@ static struct error *postpone_held(
 	return NULL;
 }
 
-/* Step 9. A failover or a merge may have begun, or ended, while the rows were read. */
+/* Step 9 repeats step 2, because a failover or a merge may have begun, or ended, while the rows
+ * were read. */
 static struct error *check_authority_again(struct op *op, struct batch *batch, struct candidate *c)
 {
 	const struct candidate *sibling = find_sibling(batch, c);

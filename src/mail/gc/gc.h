@@ -8,9 +8,9 @@
 /* Counts of stored content objects, by state. */
 struct audit_report {
 	uint64_t blobs;
-	uint64_t live;     /* referred to by a message with a location, or held */
+	uint64_t live;     /* content of a message with a location, or with a hold */
 	uint64_t waiting;  /* not live, and a collection candidate */
-	uint64_t orphaned; /* neither, as after a crash between storing and committing */
+	uint64_t orphaned; /* neither live nor waiting, as after a crash before the commit */
 	uint64_t left;     /* orphans that were filed as collection candidates */
 	uint64_t suspect;  /* messages in use whose content is missing; audit only */
 	/* A static text that says why orphan collection was refused, or NULL if it was not. */
@@ -26,15 +26,15 @@ struct audit;
 struct audit *audit_begin(struct mail_store *store, uint64_t grace_us);
 void audit_end(struct audit *audit);
 
-/* Collects orphans however many there are, also in an adopted store that is not verified. A store
- * with another installation's marker is still refused. */
+/* Makes the audit collect orphans however many there are, also in an adopted store that is not
+ * verified. A store with another installation's marker is still refused. */
 void audit_force(struct audit *audit);
 
-/* Zero it to start from the beginning. */
+/* Where an audit continues. Zero it to start from the beginning. */
 struct audit_position {
 	struct uuid last;
-	/* The second pass has begun. An audit then checks the messages. Tidy, which only counts in
-	 * its first pass, then walks the content again and collects. */
+	/* The second pass has begun. An audit then checks the messages. Orphan collection, which
+	 * only counts in its first pass, then walks the content again and collects. */
 	bool is_at_messages;
 };
 

@@ -5,7 +5,7 @@
 
 #include "storage/engine/engine.h"
 
-/* Takes the counts of a complete walk, and raises or clears the alarm. */
+/* Raises or clears the alarm, from the counts of a complete walk of the content store. */
 MUST_CHECK struct error *orphan_guard_judge(struct op *op, struct engine *engine, uint64_t objects,
 	uint64_t orphaned, bool *ret_is_safe);
 

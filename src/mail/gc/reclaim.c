@@ -26,12 +26,15 @@ struct round {
 	struct batch batch;
 	const struct gc_request *request;
 	uint64_t before_us;
-	uint64_t mail_before_us; /* for content of an account, which the vault may keep longer */
+	/* The cut-off for accounts' content, which the vault may keep longer. */
+	uint64_t mail_before_us;
 	size_t left;
-	size_t deciding_outages[STEPS_MAX], removing_outages[STEPS_MAX]; /* consecutive, by step */
-	struct unreadable_accounts unread; /* their other candidates are deferred without a read */
-	struct op *errors;                 /* holds `first` */
-	struct error *first;               /* the error of the first deferred candidate */
+	/* Outages in a row, by step. */
+	size_t deciding_outages[STEPS_MAX], removing_outages[STEPS_MAX];
+	/* These accounts' other candidates are deferred without a read. */
+	struct unreadable_accounts unread;
+	struct op *errors;   /* the operation whose arena holds `first` */
+	struct error *first; /* the error of the first deferred candidate */
 };
 
 /* Defers a candidate to the next round, so that an outage, an unreadable account or a damaged row
@@ -54,7 +57,7 @@ static struct error *check_cancelled(struct op *op, const struct round *round)
 	return NULL;
 }
 
-/* Returns an error only if the round must end. */
+/* Runs one step for one candidate. Returns an error only if the round must end. */
 static struct error *run_step_for_one(struct op *op, struct round *round, const struct step *step,
 	struct candidate *c, size_t *inout_outages)
 {
@@ -144,7 +147,7 @@ static struct error *decode_candidate(
 	return NULL;
 }
 
-/* Step 1. */
+/* Step 1: adds the candidate to the batch if it is due. */
 static void add_if_due(
 	struct op *op, struct round *round, struct bucket_id id, const struct engine_row *stored)
 {

@@ -47,7 +47,8 @@ static struct engine_read read_of_summary(struct arena *arena, struct uuid messa
 }
 
 /* A committed message keeps its blob reference for as long as it has a summary. If the reference is
- * missing, other sharers may have lost theirs too, so sharers_protect_blob() protects the blob. */
+ * missing, other messages that share the blob may have lost theirs too, so sharers_protect_blob()
+ * protects the blob. */
 static struct error *keep_if_reference_is_lost(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
 {
@@ -146,7 +147,8 @@ static struct error *delete_messages(
 	struct arena *arena = &op->arena;
 	struct mutations first, rest;
 	/* This version is taken before sharers_protect_blob() writes a reference. So the protective
-	 * reference survives the deletes for a candidate that tidy filed for the same blob. */
+	 * reference survives the deletes for a candidate that orphan collection filed for the same
+	 * blob. */
 	const uint64_t now_us = clock_realtime_us();
 	TRY(keep_if_reference_is_lost(op, batch, list, count));
 	mutations_init(&first, arena);
@@ -198,7 +200,8 @@ static struct error *find_summaries(
 	return NULL;
 }
 
-/* Checks the second half of invariant 9: a blob is still in use while any sharer is recorded. */
+/* Checks the second half of invariant 9: a blob is still in use while a reference from any message
+ * is recorded. */
 static struct error *find_references(struct op *op, struct batch *batch, struct candidate *c)
 {
 	struct engine *engine = batch->store->engine;
@@ -208,17 +211,17 @@ static struct error *find_references(struct op *op, struct batch *batch, struct 
 	c->blob_is_young = blob_may_gain_sharers(c->blob);
 	TRY(sharers_list(op, engine, c->blob, 1, &sharers));
 	bool is_shared = sharers.count != 0;
-	/* The delivery's other recipients may be at home elsewhere, and their references need not
-	 * have arrived here. */
+	/* The delivery's other recipients may have their home in another data centre, and their
+	 * references need not have arrived here. */
 	if (!is_shared && is_sharer(c) && engine->has_remote_datacenters)
 		TRY(blob_is_shared_anywhere(op, engine, c->blob, &is_shared));
 	c->is_unreferenced = !is_shared;
 	return NULL;
 }
 
-/* Invariant 3: a deduplicated body outlasts its last message while an append may join it. It gets a
- * candidate that is due when that time is over. The candidate names a message that never existed,
- * so that it meets no row or receipt of the removed one. */
+/* Invariant 3: a deduplicated body outlasts its last message for as long as an append may still
+ * reuse it. The blob gets a new candidate that is due after that time. The candidate has an unused
+ * message id, so that the removed message's rows and its finished candidate do not apply to it. */
 static struct error *postpone_young_blob(struct op *op, struct batch *batch, struct candidate *c)
 {
 	if (!c->is_unreferenced || !c->blob_is_young)
@@ -245,7 +248,7 @@ static struct error *remove_blobs(
 	size_t blob_count = 0;
 	for (size_t i = 0; i < count; i++) {
 		bool is_wanted = list[i]->is_unreferenced;
-		/* Each blob is listed once, although several of its last sharers may be in the
+		/* Each blob is listed once, although several messages that shared it may be in the
 		 * batch. */
 		for (size_t j = 0; j < blob_count && is_wanted; j++)
 			is_wanted = !ID_EQUAL(blobs[j], list[i]->blob);
@@ -265,10 +268,10 @@ static uint64_t tombstone_version(const struct candidate *c)
 	return c->state == CANDIDATE_OPEN ? rows_version_above(c->deletion_version) : c->version;
 }
 
-/* An account's vault list is read whole, so it must not collect a tombstone per message. Every
- * entry up to a candidate is past its grace period, and one partition delete removes them all.
- * An entry that a repair rewrote later is deleted by itself. So is every entry under a legal hold,
- * which keeps the others. */
+/* An account's vault list is read whole, so it must not accumulate a tombstone per message. Every
+ * entry up to a candidate is past its grace period, and one partition delete removes them all. An
+ * entry that a repair rewrote later is deleted by itself. So is every entry under a legal hold,
+ * because the hold keeps the other entries. */
 static struct error *drop_vault_entries(struct op *op, struct mail_store *store,
 	struct candidate *const *list, size_t count, struct mutations *out)
 {
