@@ -6,7 +6,7 @@
 #include "mail/store/store.h"
 #include "storage/commit/commit.h"
 
-/* Changes that were made together are announced by their last MODSEQ only. */
+/* Changes that were committed together are announced by their last MODSEQ only. */
 #define TOGETHER_US UINT64_C(100000)
 
 struct summarising {

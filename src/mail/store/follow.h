@@ -18,7 +18,7 @@ struct account_changes {
 	 * the log does not reach back that far. The caller must then rebuild its data. */
 	bool is_complete;
 	size_t log_rows;               /* the number of log rows read */
-	struct account_location *gone; /* locations vacated after `since` */
+	struct account_location *gone; /* the message locations removed after `since` */
 	size_t gone_count;
 	struct mailbox_list
 		mailboxes; /* the account's mailboxes; the list may be newer than `modseq` */
@@ -39,9 +39,9 @@ struct account_status {
 	struct slice address;
 	uint64_t used_bytes;
 	uint64_t used_count;
-	bool is_here;      /* this node is in the account's home, and the head is no copy */
-	bool is_read_only; /* its home does not answer, and a copy is shown */
-	const char *home;  /* the data centre; NULL: the engine knows none */
+	bool is_here;      /* this node is in the account's home, and the head is not a copy */
+	bool is_read_only; /* the home does not respond, so a copy of the head is shown */
+	const char *home;  /* the home data centre; NULL: the engine knows none */
 };
 
 /* ERR_NOT_FOUND: no such account. */
@@ -75,7 +75,7 @@ MUST_CHECK struct error *account_log_since(struct op *op, struct mail_store *sto
 MUST_CHECK struct error *mail_store_dirty_accounts(struct op *op, struct mail_store *store,
 	struct account_id **ret_accounts, size_t *ret_count);
 
-/* Every account, in the arena. */
+/* Lists every account, in the arena. */
 MUST_CHECK struct error *mail_store_all_accounts(struct op *op, struct mail_store *store,
 	struct account_id **ret_accounts, size_t *ret_count);
 

@@ -9,9 +9,9 @@
 #include "base/random.h"
 #include "mail/store/messages/recent.h"
 
-/* Deleted mailboxes that one commit forgets. */
+/* The maximum number of deleted mailboxes whose rows one commit removes. */
 #define FORGET_BATCH 100
-/* After so many consecutive store failures, the remaining intents would only add load. */
+/* After this many consecutive store failures, the remaining intents would only add load. */
 #define UNANSWERED_MAX 4
 
 struct open_intent {
@@ -30,7 +30,7 @@ struct intent_run {
 	struct account_id account;
 	struct open_intent *intents;
 	size_t count;
-	struct removal emptied[FORGET_BATCH]; /* waiting for the commit that forgets them */
+	struct removal emptied[FORGET_BATCH]; /* waiting for the commit that removes their rows */
 	size_t emptied_count;
 	struct error *worst;
 };
@@ -128,8 +128,8 @@ static struct error *empty_removed(struct op *op, struct intent_run *d, struct r
 
 /* ---- All intents of an account ---- */
 
-/* Copies the head's open intents. A node outside the account's home runs them too, because a node
- * in its own data centre may have left them. */
+/* Copies the head's open intents. A node outside the account's home runs them too, because another
+ * node of the same data centre may have left them unfinished. */
 static struct error *copy_intents(struct op *op, const struct head *head, void *context)
 {
 	struct intent_run *d = context;
@@ -198,7 +198,8 @@ struct error *drive_intents(struct op *op, struct mail_store *store, struct acco
 	 * log since the last map. */
 	if (d.count >= BATCH_LIMIT(FORGET_BATCH))
 		commit_request_map_write(store->commit, account);
-	/* From a random start, so that intents that keep failing do not block the same others. */
+	/* Begin at a random intent, so that intents that keep failing do not always block the same
+	 * ones. */
 	size_t first = d.count ? random_below(d.count) : 0, unanswered = 0;
 	for (size_t i = 0; i < d.count && unanswered < UNANSWERED_MAX; i++) {
 		if (store->is_stopping)

@@ -29,7 +29,7 @@ struct mail_helper {
 	struct mail_store *store;
 	unsigned part, parts;
 	uint64_t next_resolve_ns;
-	unsigned resolve_failures; /* consecutive rounds */
+	unsigned resolve_failures; /* the number of consecutive rounds that failed */
 };
 
 /* A mailbox or account in which read repair recently found nothing that it could repair. */
@@ -39,8 +39,8 @@ struct repair_backoff {
 	uint64_t until_ns; /* no new attempt before this time */
 };
 
-/* How the store reaches mail/repair, which lies above it. *ret_repaired: something was repaired, so
- * the operation that failed should be retried. */
+/* The callbacks by which the store calls mail/repair, a higher layer. *ret_repaired is set if
+ * something was repaired, so the operation that failed should be retried. */
 struct repair_hook {
 	struct error *(*messages)(struct op *op, struct mail_store *store,
 		struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
@@ -61,9 +61,9 @@ struct mail_store {
 	struct commit *commit;
 	struct blob_store *blobs;
 	struct byte_cache *summaries; /* summary rows read for clients, by message_id */
-	struct byte_cache *places;    /* mailbox_message rows */
+	struct byte_cache *places;    /* a cache of mailbox_message rows */
 	struct recent_markers *recent;
-	uint64_t next_recent_ns; /* when the markers are stored next */
+	uint64_t next_recent_ns; /* when the \Recent markers are next stored */
 	quota_lookup quota;
 	void *quota_context;
 	/* Set by mail/maildrop. With `is_for_limit`, an account without limits is not counted. */
@@ -75,7 +75,7 @@ struct mail_store {
 	struct mutex outbox_lock; /* held while the finisher runs */
 	outbox_finisher finish_outbox;
 	void *outbox_context;
-	uint64_t opened_ns;      /* boot time */
+	uint64_t opened_ns;      /* when the store was opened, by the boot time clock */
 	struct uuid instance;    /* identifies this process in the intents that it writes */
 	struct mutex lock;       /* guards the members below */
 	struct hash_map copying; /* account_id -> number of COPYs in progress */
@@ -114,10 +114,11 @@ MUST_CHECK struct error *summary_to_columns(struct op *op, struct mail_store *st
 	const struct message *message, const struct message_summary *summary, struct slice content,
 	struct message_summary_columns *inout_columns);
 
-/* *ret_map is empty if the summary has none. */
+/* Reads the message's part map. *ret_map is empty if the summary has none. */
 MUST_CHECK struct error *summary_find_part_map(struct op *op, struct mail_store *store,
 	const struct message *message, struct slice *ret_map);
-/* A failure is logged; the next reader makes the map again. */
+/* Adds a part map to the summary. A failure is only logged, because the next reader builds the map
+ * again. */
 void summary_add_part_map(
 	struct op *op, struct mail_store *store, const struct message *message, struct slice map);
 
@@ -147,8 +148,8 @@ MUST_CHECK struct error *sharer_is_recorded(struct op *op, struct engine *engine
 	struct blob_id blob, struct message_id message, bool *ret_is);
 
 /* Protects shared content after one of its references was found missing, since others may be
- * missing too. It writes a reference under the content's own id, which only orphan collection gives
- * up, once it has checked all messages and found no owner. */
+ * missing too. It writes a reference under the content's own id, which only orphan collection
+ * removes, once it has checked all messages and found no owner. */
 MUST_CHECK struct error *sharers_protect_blob(
 	struct op *op, struct engine *engine, struct blob_id blob, struct account_id account);
 
@@ -333,7 +334,7 @@ MUST_CHECK struct error *drive_intents(
 	struct op *op, struct mail_store *store, struct account_id account);
 
 /* Removes the map and the \Recent marker of a mailbox whose messages are all gone. `marker_version`
- * 0: it never had a marker. */
+ * is 0 if the mailbox never had a marker. */
 MUST_CHECK struct error *remove_map(struct op *op, struct mail_store *store,
 	struct mailbox_id mailbox, uint64_t marker_version);
 
@@ -341,8 +342,8 @@ MUST_CHECK struct error *remove_map(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *expunge_removed(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox);
 
-/* Takes back or keeps the messages that an unfinished COPY has put into `target`. `rest` is the
- * part of the intent's detail after the target. Does nothing if the COPY may still be running. */
+/* Expunges or keeps the messages that an unfinished COPY has put into `target`. `rest` is the part
+ * of the intent's detail after the target. Does nothing if the COPY may still be running. */
 MUST_CHECK struct error *undo_copy(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid intent, struct mailbox_id target,
 	struct reader *rest);

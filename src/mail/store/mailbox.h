@@ -72,7 +72,8 @@ MUST_CHECK struct error *mailbox_create(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, uint32_t special_use,
 	struct mailbox_id *ret_id);
 
-/* The same for a folder whose ACL the caller copies from elsewhere: it inherits none. */
+/* Like mailbox_create(), but the folder inherits no ACL. It is for a caller that copies the ACL
+ * from elsewhere. */
 MUST_CHECK struct error *mailbox_create_unshared(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, uint32_t special_use,
 	struct mailbox_id *ret_id);
@@ -88,7 +89,8 @@ MUST_CHECK struct error *mailbox_create_subscribed(struct op *op, struct mail_st
 MUST_CHECK struct error *mailbox_delete(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, const struct mailbox_id *expected);
 
-/* The same, but ERR_EXISTS if it has a message that is not marked \Deleted. */
+/* Like mailbox_delete(), but fails with ERR_EXISTS if the mailbox has a message that is not marked
+ * \Deleted. */
 MUST_CHECK struct error *mailbox_delete_empty(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, const struct mailbox_id *expected);
 
@@ -124,9 +126,10 @@ MUST_CHECK struct error *mailbox_has_room(struct op *op, struct mail_store *stor
 #define METADATA_NAME_MAX 255
 
 struct metadata_limits {
-	uint64_t value_bytes;   /* per value */
-	uint64_t entries;       /* per mailbox, and for the account itself */
-	uint64_t account_bytes; /* in total, with names; all metadata is loaded with the head */
+	uint64_t value_bytes; /* per value */
+	uint64_t entries;     /* per mailbox, and for the account itself */
+	/* The account's total, with names; all metadata is loaded with the head. */
+	uint64_t account_bytes;
 };
 extern struct metadata_limits metadata_limits;
 
@@ -274,14 +277,15 @@ struct append_request {
 	const struct slice *keywords;
 	size_t keyword_count;
 	uint64_t internal_date_us; /* 0: now */
-	/* IDEMPOTENCY_KEY_SIZE bytes; if empty, a retry appends a duplicate */
+	/* The idempotency key, of IDEMPOTENCY_KEY_SIZE bytes. If it is empty, a retry appends a
+	 * duplicate. */
 	struct slice once_key;
 	struct slice smtp_envelope; /* stored with the message: mta/envelope/smtp_envelope.h */
-	struct message_id origin;   /* of a restored message: messages/origin.h. Else nil */
+	struct message_id origin; /* a restored message's original id (messages/origin.h), or nil */
 	/* Shares the content after the first `own_length` bytes. NULL: nothing is shared. */
 	struct shared_content *shared;
 	size_t own_length;
-	bool ignores_quota;           /* it is counted, but never refused */
+	bool ignores_quota; /* the message counts towards the quota, but is never refused */
 	struct document_guard *guard; /* documents.h; NULL: none */
 	/* If the mailbox keeps another server's UIDs, this is the message's UID on that server. 0
 	 * assigns the next UID. If the mailbox's UIDNEXT is already higher, the mailbox gets a new
@@ -293,7 +297,7 @@ struct append_result {
 	struct mailbox_id mailbox;
 	struct message_id message;
 	struct blob_id blob;
-	struct uuid thread_id; /* nil if it was done before */
+	struct uuid thread_id; /* nil if `was_done_before` is set */
 	uint32_t uidvalidity;
 	uint32_t uid;
 	uint64_t modseq;
@@ -330,7 +334,7 @@ MUST_CHECK struct error *mailbox_release_idempotency_key(
 struct flag_result {
 	struct uid_set changed;  /* messages that got a new MODSEQ */
 	struct uid_set modified; /* skipped because their MODSEQ is above UNCHANGEDSINCE */
-	uint64_t modseq;         /* of the change; 0: nothing changed */
+	uint64_t modseq;         /* the MODSEQ of the change; 0: nothing changed */
 };
 
 /* Skips UIDs that no longer exist. If the keyword list is full, returns ERR_LIMIT and changes
@@ -352,12 +356,12 @@ MUST_CHECK struct error *mailbox_expunge(struct op *op, struct mail_store *store
 	bool only_deleted, struct expunge_result *ret_result);
 
 struct copy_result {
-	uint32_t uidvalidity; /* of the target */
+	uint32_t uidvalidity; /* the target mailbox's UIDVALIDITY */
 	/* UID from[n] was copied to UID to[n]. Both arrays are ascending. */
 	uint32_t *from;
 	uint32_t *to;
 	size_t count;
-	uint64_t modseq; /* of the last commit; 0: nothing was there to copy */
+	uint64_t modseq; /* the MODSEQ of the last commit; 0: there was nothing to copy */
 	bool is_refused; /* all messages were required, and some no longer exist */
 };
 

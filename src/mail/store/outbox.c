@@ -103,7 +103,8 @@ static struct error *plan_entries_removed(struct op *op, struct commit_plan *pla
 	return NULL;
 }
 
-/* The content goes first: it stays readable for the grace period, and a crash leaks no hold. */
+/* The content is released before the entry is removed, so that a crash leaks no hold. It stays
+ * readable for the grace period. */
 struct error *outbox_remove(struct op *op, struct mail_store *store, struct account_id account,
 	const struct outbox_entry *entries, size_t count)
 {

@@ -13,7 +13,8 @@
 struct outbox_entry {
 	struct uuid id;
 	struct blob_id content; /* held content, which the store does not interpret */
-	struct uuid queue_id;   /* of the latest claim; it contains the time of that claim */
+	/* The queue id of the latest claim, which contains the claim's time. */
+	struct uuid queue_id;
 };
 
 typedef struct error *(*outbox_finisher)(

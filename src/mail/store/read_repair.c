@@ -48,8 +48,8 @@ struct error *commit_with_repair(struct op *op, struct mail_store *store, struct
 {
 	bool is_repaired;
 	struct error *err = commit_run(op, store->commit, account, change);
-	/* On a shared engine, a plan blames rows that disagree with the head on another node's
-	 * commit. Damaged rows therefore end in ERR_CONFLICT when the retries run out. */
+	/* On a shared engine, a plan attributes a mismatch between the rows and the head to another
+	 * node's commit. Damaged rows therefore end in ERR_CONFLICT when the retries run out. */
 	bool may_be_rows = err && err->kind == ERR_CONFLICT && *rows_are_behind;
 	if (!err || (err->kind != ERR_CORRUPT && !may_be_rows))
 		return err;

@@ -10,7 +10,7 @@
 #define BATCHED_UIDS_MAX 4096
 
 struct cached_snapshot {
-	struct snapshot *snapshot; /* one reference */
+	struct snapshot *snapshot; /* the cache owns one reference */
 	struct cached_snapshot *newer;
 	struct cached_snapshot *older;
 	size_t bytes;
@@ -105,9 +105,8 @@ static void keep(struct mail_store *store, struct snapshot *snapshot)
 		drop_cached(shard, shard->oldest);
 }
 
-/* Of many callers that need the same snapshot, one builds it. Returns true to that one, which must
- * call end_build. The others return false when that build has ended, and look in the cache again.
- */
+/* If several callers need the same snapshot, only one builds it. That caller gets true, and must
+ * call end_build(). The others get false when the build has ended, and look in the cache again. */
 static bool begin_build(struct op *op, struct mail_store *store, struct mailbox_id mailbox)
 {
 	struct snapshot_shard *shard = shard_of(store, mailbox);
@@ -136,7 +135,7 @@ static void end_build(struct mail_store *store, struct mailbox_id mailbox)
 struct mailbox_numbers {
 	struct mailbox_id mailbox;
 	struct account_mailbox row;
-	uint64_t modseq; /* of the account */
+	uint64_t modseq; /* the account's MODSEQ */
 	uint64_t mapped;
 	uint64_t trimmed;
 	struct engine_read *map; /* the only chunk, read after these numbers; NULL: not read */
@@ -270,8 +269,8 @@ static struct error *build(struct op *op, struct mail_store *store, struct accou
 	uint64_t as_of = 0;
 	bool done = false;
 	struct error *err = NULL;
-	/* A cached snapshot does not move while only other mailboxes change, so the log above it
-	 * can be of any length. The log above the map is bounded. */
+	/* A cached snapshot's MODSEQ does not advance while only other mailboxes change, so the log
+	 * above it can be of any length. The log above the map is bounded. */
 	if (base && base->as_of < MIN_OF(numbers->mapped, numbers->trimmed))
 		base = NULL;
 	builder_begin(&builder, base);
@@ -310,8 +309,9 @@ static bool is_consistent(const struct snapshot *built, const struct mailbox_num
 	       built->count == numbers->row.messages;
 }
 
-/* `ret_builds`: the caller must call end_build. NULL: the caller must not wait for another's build,
- * as a plan must not, since that build may need to lead the account. */
+/* If *ret_builds is set, the caller must call end_build(). If `ret_builds` is NULL, the call does
+ * not wait for another thread's build. A plan must not wait, because that build may need to become
+ * the account's leader. */
 static struct error *snapshot_now(struct op *op, struct mail_store *store,
 	struct account_id account, struct commit_plan *plan, struct mailbox_id mailbox,
 	bool *ret_builds, struct snapshot **ret_snapshot)

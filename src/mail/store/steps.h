@@ -26,12 +26,12 @@ MUST_CHECK struct error *plan_folder_step(
 void plan_send_step(
 	struct op *op, struct mail_store *store, struct commit_plan *plan, struct mail_step *step);
 
-/* A commit with new messages whose plan is the caller's. append.c stores their content, checks the
- * idempotency key, and cleans up after a failure. */
+/* A commit that appends messages, with a plan function that the caller supplies. append.c stores
+ * their content, checks the idempotency key, and cleans up after a failure. */
 struct append;
 struct append_plan {
 	const struct append_request
-		*requests; /* the first has the account and the key, even if unused */
+		*requests; /* the first has the account and the idempotency key, even if unused */
 	size_t count;
 	struct error *(*plan)(
 		struct op *op, struct commit_plan *plan, struct append *append, void *context);

@@ -14,7 +14,8 @@ struct mail_settings {
 	uint64_t purge_after_ms; /* minimum age of purged content before it is removed */
 	/* Minimum size for sharing content between recipients; 0: never. */
 	uint64_t share_min_bytes;
-	/* This many recipients also share smaller content, unless it is inline; 0: never. */
+	/* With at least this many recipients, smaller content is shared too, unless it is inline;
+	 * 0: never. */
 	uint64_t share_recipients;
 	bool keeps_vault;             /* expunged mail can be listed and restored */
 	uint64_t watch_rate;          /* rows per second that the scrub verifies; 0: none */
@@ -41,7 +42,8 @@ struct mail_store *mail_store_new(
 void mail_store_free(struct mail_store *store);
 void mail_store_set_quota(struct mail_store *store, quota_lookup lookup, void *context);
 
-/* mail/maildrop/maildrop.h. NULL unless accounts are maildrops, which have no head. */
+/* Returns the maildrops (mail/maildrop/maildrop.h), or NULL unless accounts are maildrops, which
+ * have no head. */
 struct maildrops *mail_store_maildrops(struct mail_store *store);
 
 /* Does new content of this size go into the row store, by content.inline_max? */
@@ -59,8 +61,8 @@ MUST_CHECK struct error *mail_store_make_account(
 MUST_CHECK struct error *mail_store_empty_account(
 	struct op *op, struct mail_store *store, struct account_id account);
 
-/* Does one round of background work: sweeps for unfinished work, drives open intents, and does the
- * helpers' work if there are none. Call it every 100 ms. */
+/* Does one round of background work: sweeps for unfinished work, completes open intents, and does
+ * the helper threads' work if there are no helpers. Call it every 100 ms. */
 void mail_store_work(struct op *op, struct mail_store *store);
 /* Makes running background work stop soon. The next start does the rest. */
 void mail_store_stop_work(struct mail_store *store);

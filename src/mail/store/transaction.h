@@ -24,7 +24,7 @@ struct mail_step {
 	enum mail_step_kind kind;
 	struct append_request append; /* MAIL_APPEND; its account and key are ignored */
 
-	/* The other kinds work on these messages. UIDs that are gone are skipped. */
+	/* The other kinds of step work on these messages. UIDs that are gone are skipped. */
 	struct mailbox_id mailbox;
 	const struct uid_set *uids;
 	/* If set, this replaces `mailbox` and `uids`: the step works on the message that the
@@ -48,17 +48,19 @@ struct mail_step {
 
 struct mail_transaction {
 	struct account_id account;
-	struct slice once_key; /* IDEMPOTENCY_KEY_SIZE bytes, or empty; used up only if something
-				  changes */
+	/* The idempotency key, of IDEMPOTENCY_KEY_SIZE bytes, or empty. It is used up only if
+	 * something changes. */
+	struct slice once_key;
 	struct mail_step *steps;
 	size_t count;
 	struct document_guard *guard; /* NULL: none */
-	uint64_t if_modseq;           /* not 0: it fails unless the account is at this MODSEQ */
+	/* If not 0, the transaction fails unless the account is at this MODSEQ. */
+	uint64_t if_modseq;
 	bool is_stale;        /* result: `if_modseq` or a MAIL_REQUIRE step caused ERR_NOT_FOUND */
 	bool was_done_before; /* result: the key was seen, and nothing was changed now */
 };
 
-/* Fails as the single operations do. ERR_LIMIT also means that it is too large for one commit: the
- * steps may work on 1,000 messages in all. */
+/* Fails as the single operations do. ERR_LIMIT also means that the transaction is too large for one
+ * commit: the steps may work on 1,000 messages in all. */
 MUST_CHECK struct error *mailbox_transact(
 	struct op *op, struct mail_store *store, struct mail_transaction *transaction);

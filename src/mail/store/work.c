@@ -16,7 +16,7 @@
 
 METRIC_COUNTER(work_failures, "background_failures_total", "Steps of background work that failed");
 
-/* Consecutive failed rounds of one step that make a health finding. */
+/* This many consecutive failed rounds of one step raise a health finding. */
 #define FAILURES_REPORTED 5
 
 HEALTH_SIGNAL(resolve_health, HEALTH_UNCERTAIN, 1,
@@ -28,7 +28,7 @@ HEALTH_SIGNAL(undo_health, HEALTH_STORAGE, FAILURES_REPORTED,
 
 #define PENDING_CANDIDATES_MAX 100000
 #define SWEEP_EVERY_NS (30 * NS_PER_S)
-#define SWEEP_AGAIN_NS (2 * NS_PER_S) /* after a failed sweep */
+#define SWEEP_AGAIN_NS (2 * NS_PER_S) /* the delay after a failed sweep */
 #define RECENT_EVERY_NS NS_PER_S
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
 #define RETRY_MAX_NS (5 * NS_PER_S)
@@ -50,7 +50,7 @@ void report_step(struct op *op, const char *step, struct error *err)
 			FIELD_ERROR(op, err));
 }
 
-/* When to try a step again after so many consecutive failures. */
+/* Returns when to retry a step after this many consecutive failures. */
 static uint64_t retry_at_ns(unsigned failures)
 {
 	if (!failures)

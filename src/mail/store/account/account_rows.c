@@ -4,8 +4,9 @@
 
 #include "mail/store/internal.h"
 
-/* What an item implies for the counters; `row` may be NULL. The writer logs the difference between
- * this and the real rows, so these rules are part of entry format 2 and must never change. */
+/* Applies the changes that a log item implies to the counters. `row` may be NULL. The writer logs
+ * the difference between this and the real rows, so these rules are part of entry format 2 and must
+ * never change. */
 static void imply(const struct log_item *item, uint64_t modseq, struct account_static *state,
 	struct account_mailbox *row)
 {
@@ -176,7 +177,7 @@ static struct error *apply_patch(
 	return NULL;
 }
 
-/* A patch of a mailbox row, or an item that implies counters. */
+/* Applies a patch of a mailbox row, or a log item that implies changes to its counters. */
 static struct error *edit_mailbox(struct op *op, struct account_rows *copy, struct slice key,
 	const struct log_item *item, uint64_t modseq)
 {

@@ -5,8 +5,8 @@
 
 #include "storage/commit/commit.h"
 
-/* commit_rules.describe. It logs only what the entry's other items do not imply, so an ordinary
- * append or flag change gets no further item. */
+/* Implements commit_rules.describe. It logs only what the entry's other items do not imply, so an
+ * ordinary append or flag change gets no further item. */
 MUST_CHECK struct error *account_rows_describe(
 	struct op *op, const struct account_diff *diff, struct slice *inout_entry);
 
@@ -26,6 +26,6 @@ MUST_CHECK struct error *account_rows_add(
 MUST_CHECK struct error *account_rows_replay(
 	struct op *op, struct account_rows *copy, const struct log_row *row);
 
-/* commit_rules.replay */
+/* Implements commit_rules.replay. */
 MUST_CHECK struct error *account_rows_advance(
 	struct op *op, struct engine_rows *inout_rows, const struct log_row *log, size_t count);

@@ -5,7 +5,7 @@
 #include "base/setting.h"
 #include "storage/commit/commit.h"
 
-/* journal.* */
+/* The journal.* settings. */
 extern const struct setting attribution_settings[];
 extern const size_t attribution_setting_count;
 

@@ -15,18 +15,18 @@ struct expiry_rules {
 	size_t count;
 };
 
-/* ERR_CORRUPT: a rule is damaged, and might have been an exemption. */
+/* ERR_CORRUPT: a rule is damaged. It is not skipped, because it might have been an exemption. */
 MUST_CHECK struct error *expiry_rules_get(
 	struct op *op, struct engine *engine, struct slice scope, struct expiry_rules *ret_rules);
 
-/* ERR_LIMIT: the scope has too many. */
+/* ERR_LIMIT: the scope has too many rules. */
 MUST_CHECK struct error *expiry_rule_set(
 	struct op *op, struct engine *engine, struct slice scope, struct folder_expiry rule);
 
-/* An empty folder removes all rules of the scope. Its legal hold stays. */
+/* If the folder is empty, this removes all rules of the scope. The scope's legal hold stays. */
 MUST_CHECK struct error *expiry_rules_remove(
 	struct op *op, struct engine *engine, struct slice scope, struct slice folder);
 
-/* False only if no scope has a rule. */
+/* The result is false only if no scope has a rule. */
 MUST_CHECK struct error *expiry_rules_may_exist(
 	struct op *op, struct engine *engine, bool *ret_may);

@@ -22,7 +22,7 @@ static struct mutex lock = MUTEX_INIT;
 static struct arena memory;
 static struct entry *entries;
 static size_t entry_count;
-static uint64_t changes; /* so that a refresh does not overwrite a later change */
+static uint64_t changes; /* counts the changes, so that a refresh does not overwrite a later one */
 
 /* The caller holds the lock. */
 static struct entry *find_entry(struct account_id account)
@@ -100,7 +100,8 @@ static struct error *write_kinds(struct op *op, struct engine *engine, struct ac
 	return engine_write(engine, op, rows.items, rows.count, DURABLE);
 }
 
-/* The engine reports a damaged block itself, and the copy in memory stands in for the table. */
+/* Ignores damage in the table. The engine reports a damaged block itself, and the copy in memory
+ * stands in for the table. */
 static struct error *ignore_damage(struct error *err)
 {
 	return err && err->kind == ERR_CORRUPT ? NULL : err;

@@ -11,7 +11,7 @@
 enum damage_kind {
 	DAMAGE_ROWS = 1,
 	DAMAGE_CONTENT = 2,
-	DAMAGE_BLOCKS_BACKUP = 4, /* damaged rows keep its new mail out of backups */
+	DAMAGE_BLOCKS_BACKUP = 4, /* damaged rows keep the account's new mail out of backups */
 	DAMAGE_RISK_ACCEPTED = 8, /* the operator has chosen to accept new mail anyway */
 };
 
@@ -19,11 +19,12 @@ enum damage_kind {
  * tables or the list of accounts. */
 #define DAMAGE_ALL_ACCOUNTS ((struct account_id){0})
 
-/* Adds the kinds in `found`, and removes the others in `checked`. */
+/* Records the damage kinds in `found`, and clears the other kinds in `checked`. */
 MUST_CHECK struct error *known_damage_record(struct op *op, struct engine *engine,
 	struct account_id account, unsigned checked, unsigned found);
 
-/* The same for the result of a backup. A success also ends the acceptance of the risk. */
+/* Like known_damage_record(), for the result of a backup. A successful backup also clears
+ * DAMAGE_RISK_ACCEPTED. */
 MUST_CHECK struct error *known_damage_record_backup(
 	struct op *op, struct engine *engine, struct account_id account, bool is_blocked);
 
@@ -37,7 +38,7 @@ MUST_CHECK struct error *known_damage_admit(struct op *op, struct account_id acc
 
 bool known_damage_defers_mail(void);
 
-/* Ends the current deferrals. */
+/* Makes the accounts whose mail is now deferred for damage accept mail again. */
 MUST_CHECK struct error *known_damage_accept_risk(struct op *op, struct engine *engine);
 
 void known_damage_find_faults(

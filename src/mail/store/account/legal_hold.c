@@ -58,7 +58,7 @@ struct error *legal_hold_find(struct op *op, struct engine *engine, const struct
 }
 
 struct hold_reads {
-	bool exists; /* the account */
+	bool exists; /* the account exists */
 	size_t reads[RETENTION_SCOPES];
 };
 

@@ -1,7 +1,7 @@
 #pragma once
 
-/* While the server, an account's domain or the account itself is on legal hold, nothing of the
- * account leaves the vault. A scope is a partition key of schema/retention.h. */
+/* While the server, an account's domain or the account itself is on legal hold, none of the
+ * account's mail leaves the vault. A scope is a partition key of schema/retention.h. */
 
 #include "mail/store/store.h"
 #include "storage/schema/retention.h"
@@ -12,7 +12,7 @@
 void retention_scopes(struct arena *arena, struct account_id account, struct slice address,
 	struct slice ret_scopes[static RETENTION_SCOPES]);
 
-/* It fails unless every data centre has the change. */
+/* The call fails unless every data centre has stored the change. */
 MUST_CHECK struct error *legal_hold_set(
 	struct op *op, struct engine *engine, struct slice scope, bool is_held);
 
@@ -24,6 +24,6 @@ MUST_CHECK struct error *legal_hold_find(struct op *op, struct engine *engine,
 MUST_CHECK struct error *account_is_on_hold(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_is_held);
 
-/* The same for several accounts, whose holds are read together. */
+/* Like account_is_on_hold(), for several accounts whose holds are read together. */
 MUST_CHECK struct error *accounts_are_on_hold(struct op *op, struct mail_store *store,
 	const struct account_id *accounts, size_t count, bool *ret_is_held);

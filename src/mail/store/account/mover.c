@@ -77,7 +77,8 @@ struct error *plan_check_writable(struct op *op, struct commit_plan *plan)
 					 "another command has taken over the move");
 	if (uuid_is_nil(mover))
 		return NULL;
-	/* A task would retry until the switch, and then change mail that it was not meant for. */
+	/* A task gets a permanent error. Otherwise it would retry until the move is complete, and
+	 * then change mail that it was not meant for. */
 	bool is_task = op->actor.kind == ACTOR_TASK || op->actor.kind == ACTOR_UNDO;
 	return op_fail(op, is_task ? ERR_DENIED : ERR_UNAVAILABLE,
 		"the user still lives on the old server");

@@ -66,7 +66,8 @@ struct error *read_content(struct op *op, struct mail_store *store, struct messa
 	struct error *err = read_parts(op, store, message, blob, offset, length, ret_bytes);
 	if (!is_absence(err) || !store->engine->has_remote_datacenters)
 		return err;
-	/* It may have been acknowledged at the fallback level, and not have been sent here yet. */
+	/* The message may have been acknowledged at the fallback level, and its content may not
+	 * have been replicated here yet. */
 	bool may_come = blob_is_outside_engine(store->blobs, blob) && err->kind == ERR_NOT_FOUND &&
 			clock_realtime_us() < blob_put_us(blob) + OBJECT_LAG_US;
 	for (unsigned i = 0; i < sites_count(sites); i++) {

@@ -7,11 +7,11 @@
 METRIC_GAUGE(running_count, "downloads_running", "Large messages that are being sent in pieces");
 
 #define PIECE KIB(256)
-#define REMOTE_PIECE MIB(1) /* each costs a round trip */
+#define REMOTE_PIECE MIB(1) /* each piece costs a round trip */
 
 static struct mutex lock = MUTEX_INIT;
 static struct download *running;
-static struct hash_map damaged; /* by the id of the content */
+static struct hash_map damaged; /* content on which a download failed, by blob id */
 
 struct download download_of_range(
 	struct mail_store *store, const struct message *message, uint64_t from, uint64_t to)

@@ -10,9 +10,9 @@ struct download {
 	uint64_t at, end; /* what is left: offsets in the message, or else in the decoded part */
 	/* Set only for an encoded part. */
 	enum transfer_encoding encoding;
-	struct slice segments; /* borrowed from the map */
+	struct slice segments; /* borrowed from the part map */
 	uint64_t body_start;
-	/* Between download_hold() and download_release(). */
+	/* Links the download into a list between download_hold() and download_release(). */
 	struct download *next, **link;
 };
 
@@ -21,7 +21,7 @@ struct download download_of_range(
 struct download download_of_part(
 	struct mail_store *store, const struct message *message, const struct mapped_part *part);
 
-/* Narrows it to at most `length` bytes from `offset`. */
+/* Narrows the download to at most `length` bytes from `offset`. */
 void download_clip(struct download *download, uint64_t offset, uint64_t length);
 
 static inline uint64_t download_left(const struct download *download)
@@ -39,7 +39,7 @@ MUST_CHECK struct error *download_first(
 MUST_CHECK struct error *download_next(
 	struct op *op, struct download *download, struct slice *ret_piece);
 
-/* All that is left, as one piece. */
+/* Reads all that is left, as one piece. */
 MUST_CHECK struct error *download_rest(
 	struct op *op, struct download *download, struct slice *ret_bytes);
 

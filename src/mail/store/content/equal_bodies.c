@@ -1,5 +1,5 @@
 /* The equal_body table maps a keyed digest of a body and its domain to a blob. The row is only a
- * pointer to a candidate: an append compares the stored bytes with its own before it joins the
+ * pointer to a candidate: an append compares the stored bytes with its own before it reuses the
  * blob, unless the same delivery has just done so. So the rows need no CAS and no durable write.
  * Lookups and comparisons get only a part of the operation's time, and when one fails, the body is
  * simply stored again. */
@@ -33,7 +33,8 @@ bool deduplicates_bodies;
 
 /* ---- Optional steps, whose failure costs only another copy ---- */
 
-/* Leaves most of the operation's time to the append. Returns the deadline for step_end(). */
+/* Begins an optional step, with a short deadline that leaves most of the operation's time to the
+ * append. Returns the deadline to pass to step_end(). */
 static uint64_t step_begin(struct op *op, uint64_t timeout_ns)
 {
 	const uint64_t deadline_ns = op->deadline_ns;
@@ -117,9 +118,9 @@ struct body *body_of_request(struct op *op, struct mail_store *store,
 	return step_end(op, op->deadline_ns, err) ? body : NULL;
 }
 
-/* ---- Joining and publishing ---- */
+/* ---- Reusing and publishing blobs ---- */
 
-/* A row of equal_body. All zero: there is none. */
+/* A row of equal_body. All fields are zero if there is no row. */
 struct entry {
 	struct equal_body row;
 	uint64_t version;
@@ -172,8 +173,8 @@ static struct error *verify(
 	const struct arena_mark mark = arena_mark(&op->arena);
 	struct slice stored;
 	struct error *err = blob_read(store->blobs, op, blob, 0, UINT64_MAX, &stored);
-	/* Other messages have this body, so health must report it. Another data centre may just not
-	 * have sent all of it yet. */
+	/* Other messages have this body, so the damage must become a health finding. Another data
+	 * centre may just not have sent all of it yet. */
 	if (err && err->kind == ERR_CORRUPT && !store->engine->has_remote_datacenters)
 		content_damage_found_us = clock_realtime_us();
 	if (!err && !slice_equal(stored, body->bytes))
@@ -185,7 +186,8 @@ static struct error *verify(
 static bool try_join(
 	struct op *op, struct mail_store *store, const struct body *body, const struct entry *entry)
 {
-	/* Count the join before the slow read, so that few appends see the same count. */
+	/* Count this use of the blob before the slow read, so that few appends see the same
+	 * count. */
 	const struct blob_id blob = {entry->row.blob_id};
 	const struct entry counted = {{blob.uuid, entry->row.joins + 1}, entry->version + 1};
 	if (!is_open(&entry->row) || !write_entry(op, store->engine, body, &counted))
@@ -213,8 +215,8 @@ static struct error *put_and_publish(
 	if (sites_wrote_locally_since(store->engine->sites, begun_ns))
 		return NULL;
 
-	/* Each join raises the row's version, so this one must exceed any that the earlier blob can
-	 * reach. */
+	/* Each reuse of a blob raises the row's version, so the new version must exceed any that
+	 * the earlier blob's row can reach. */
 	const struct entry entry = {{.blob_id = body->blob.uuid},
 		MAX_OF(clock_realtime_us(), earlier->version + BODY_JOINS_MAX + 1)};
 	write_entry(op, store->engine, body, &entry);
@@ -265,13 +267,14 @@ struct error *bodies_store(
 	return count ? store_body(op, store, *bodies) : NULL;
 }
 
-/* ---- The saving ---- */
+/* ---- Bytes saved by deduplication ---- */
 
 void body_saving_add(struct op *op, struct mail_store *store, uint64_t bytes)
 {
 	metric_add(&saved_bytes, (int64_t)bytes);
 
-	/* The total is its own version, so the highest wins and makes up for lost writes. */
+	/* The total also serves as the row's version, so the highest total wins and makes up for
+	 * lost writes. */
 	const struct body_saving total = {(uint64_t)metric_value(&saved_bytes)};
 	const struct mutation row = {.table = &body_saving_table,
 		.partition = SAVING_PARTITION,

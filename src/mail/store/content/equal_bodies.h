@@ -1,8 +1,8 @@
 #pragma once
 
 /* Deduplication: the messages of a domain that have the same large body share one blob. An append
- * joins such a blob only while it is young, and garbage collection removes it only when it is old,
- * so the two never meet. See docs/design/deduplication.md. Any thread. */
+ * reuses (joins) such a blob only while the blob is young, and garbage collection removes it only
+ * when it is old, so the two cannot race. See docs/design/deduplication.md. Any thread. */
 
 #include "base/clock.h"
 #include "storage/blob/blob.h"
@@ -10,14 +10,15 @@
 
 extern bool deduplicates_bodies;
 
-/* These are part of the stored format, because all nodes must agree on them. The two days between
- * the ages cover the hour that a commit may take, and the difference between the nodes' clocks. */
+/* These two ages are part of the stored format, because all nodes must agree on them. The two days
+ * between the ages cover the hour that a commit may take, and the difference between the nodes'
+ * clocks. */
 #define BODY_JOINED_US (US_PER_S * 86400 * 7)
 #define BODY_KEPT_US (US_PER_S * 86400 * 9)
 #define BODY_UUID_VERSION 9
 
 /* A blob's references are in one partition, which must stay far below Cassandra's tombstone limit.
- * After this many joins the body is stored again. */
+ * After this many messages have reused a blob, the body is stored again. */
 #define BODY_JOINS_MAX 1000
 
 static inline bool blob_is_body(struct blob_id id)
@@ -25,7 +26,7 @@ static inline bool blob_is_body(struct blob_id id)
 	return uuid_version(id.uuid) == BODY_UUID_VERSION;
 }
 
-/* Could an append still add a reference? Ask this before reading the references. */
+/* Could an append still add a reference to this blob? Ask this before reading the references. */
 static inline bool blob_may_gain_sharers(struct blob_id id)
 {
 	return blob_is_body(id) && clock_realtime_us() < blob_put_us(id) + BODY_KEPT_US;
@@ -36,7 +37,8 @@ struct body {
 	struct slice bytes;
 	uint8_t sha256[SHA256_SIZE];
 	uint8_t key[SHA256_SIZE]; /* its key in the equal_body table */
-	struct blob_id verified;  /* the same delivery has just read or written it; may be nil */
+	/* A blob that this delivery has just read or written; may be nil. */
+	struct blob_id verified;
 
 	/* Results of bodies_store(). */
 	struct blob_id blob; /* nil: the message is not deduplicated after all */

@@ -57,7 +57,7 @@ struct error *held_content_put(struct op *op, struct mail_store *store, struct s
 	return NULL;
 }
 
-/* A hold that is missing or damaged has neither an end nor a checksum. */
+/* A hold that is missing or damaged has neither an expiry time nor a checksum. */
 static struct error *get_hold(struct op *op, struct engine *engine, struct blob_id id,
 	enum read_level level, bool *ret_found, struct content_hold *ret_hold)
 {

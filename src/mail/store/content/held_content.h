@@ -19,7 +19,8 @@ MUST_CHECK struct error *held_content_release(
 MUST_CHECK struct error *held_contents_release(
 	struct op *op, struct mail_store *store, const struct blob_id *ids, size_t count);
 
-/* The same for content that an account's head names. Only the account's home collects it. */
+/* Like held_content_release(), for content that an account's head names. Only the account's home
+ * collects it. */
 MUST_CHECK struct error *held_contents_release_for(struct op *op, struct mail_store *store,
 	struct account_id account, const struct blob_id *ids, size_t count);
 
@@ -27,7 +28,8 @@ MUST_CHECK struct error *held_contents_release_for(struct op *op, struct mail_st
 MUST_CHECK struct error *held_content_keep(
 	struct op *op, struct mail_store *store, struct blob_id id, uint64_t released_us);
 
-/* For the health check: a read has found held content missing or damaged, within the last hour. */
+/* Records that a read has found held content missing or damaged. The health check reports that for
+ * an hour. */
 void held_content_note_lost(void);
 bool held_content_was_lost_lately(void);
 
@@ -35,7 +37,8 @@ bool held_content_was_lost_lately(void);
 MUST_CHECK struct error *content_is_held(
 	struct op *op, struct engine *engine, struct blob_id id, bool *ret_is_held);
 
-/* The same, but it asks every data centre: a hold written during a cut may be in only one. */
+/* Like content_is_held(), but asks every data centre, because a hold that was written during a
+ * network partition may be in only one. */
 MUST_CHECK struct error *content_is_held_anywhere(
 	struct op *op, struct engine *engine, struct blob_id id, bool *ret_is_held);
 

@@ -15,6 +15,6 @@ MUST_CHECK struct error *message_part_map(struct op *op, struct mail_store *stor
 MUST_CHECK struct error *message_abridged(struct op *op, struct mail_store *store,
 	const struct message *message, enum part_use least, struct abridged *ret_abridged);
 
-/* Exactly these bytes. ERR_CORRUPT: the content ends before them. */
+/* Reads exactly this range of the message. ERR_CORRUPT: the content is too short. */
 MUST_CHECK struct error *message_range(struct op *op, struct mail_store *store,
 	const struct message *message, uint64_t from, uint64_t to, struct slice *ret_bytes);

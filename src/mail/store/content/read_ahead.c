@@ -1,8 +1,8 @@
 /* A read finds the cursor through a thread-local pointer, so the code between the loop and the read
  * needs no parameter for it. When a read goes past the current window, the next window of messages
  * is fetched concurrently. A window is bounded by a count, by a shared memory budget and, if it
- * goes into the cache, by a share of that. Reading ahead never fails a read: after an error, the
- * ordinary read runs and reports its own result. */
+ * goes into the cache, by a fraction of the cache's size. Reading ahead never fails a read: after
+ * an error, the ordinary read runs and reports its own result. */
 
 #include "mail/store/content/read_ahead.h"
 
@@ -120,7 +120,7 @@ static void choose_items(struct op *op, struct window *window)
 	}
 }
 
-/* Missing or damaged content is no failure here, because the ordinary read judges it. */
+/* Missing or damaged content is no failure here, because the ordinary read handles it. */
 static struct error *keep(
 	const struct read_ahead *ahead, struct ahead_item *item, const struct blob_part *part)
 {
@@ -143,8 +143,8 @@ static struct error *read_start(struct op *op, void *context, size_t index)
 	return keep(window->ahead, window->starts[index], &part);
 }
 
-/* The stores read whole content side by side themselves. Verifying a start takes several dependent
- * steps, so each needs a thread. */
+/* The stores themselves read whole blobs concurrently. Verifying the start of a blob takes several
+ * dependent steps, so each such read needs a thread. */
 static struct error *read_window(struct op *op, struct window *window)
 {
 	struct blob_store *blobs = window->ahead->store->blobs;
@@ -318,7 +318,8 @@ void reading_run_follow(struct op *op, struct mail_store *store, struct reading_
 void reading_run_note_piece(struct reading_run *run, struct read_ahead *ahead,
 	const struct message *message, uint64_t offset, uint64_t length)
 {
-	/* A command that had to wait for the store is repeated, and notes its piece again. */
+	/* A command that had to wait for the store is repeated, and records the same piece
+	 * again. */
 	if (message->uid != run->piece_uid ||
 		(offset != run->piece_end && offset + length != run->piece_end)) {
 		run->piece_count = 0;

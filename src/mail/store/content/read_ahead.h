@@ -7,9 +7,9 @@
 #include "mail/store/mailbox.h"
 
 enum ahead_mode {
-	/* Small messages come whole, into the content cache. */
+	/* Small messages are read whole, into the content cache. */
 	AHEAD_SMALL_MESSAGES = 0,
-	/* Of large messages, the header and the first parts are wanted. */
+	/* For large messages, the header and the first parts are read too. */
 	AHEAD_STARTS = 1,
 	/* The bytes stay in the cursor, so that a job does not evict what clients read. */
 	AHEAD_FOR_JOB = 2,
@@ -24,7 +24,7 @@ struct read_ahead {
 	struct ahead_item *items;
 	size_t count;
 	size_t from, to;    /* the window: the items that were read last */
-	uint64_t reserved;  /* of the shared memory, for the window */
+	uint64_t reserved;  /* the window's reservation in the shared memory budget */
 	bool is_from_store; /* the window was read with op->bypasses_cache */
 	/* This is NULL unless the client is fetching one message in consecutive pieces. It is
 	 * borrowed. */
@@ -49,9 +49,9 @@ MUST_CHECK struct error *read_ahead_read(struct op *op, struct mail_store *store
 
 /* ---- A client that reads one message with each command ---- */
 
-/* Starts as {0}. */
+/* The messages that a client has read in order. Initialise it to {0}. */
 struct reading_run {
-	uint32_t position; /* in the mailbox, of the last message */
+	uint32_t position; /* the last message's position in the mailbox */
 	uint32_t length;
 	uint32_t last_uid; /* as in struct read_ahead */
 	/* The consecutive pieces that the client has read of one message. */
@@ -60,18 +60,18 @@ struct reading_run {
 	bool has_failed_window;
 };
 
-/* Notes that the client reads this message. Returns how many messages, from this one on, to pass to
- * reading_run_fetch(): usually none, and never more than the client has read in order. */
+/* Records that the client reads this message. Returns how many messages, from this one on, to pass
+ * to reading_run_fetch(): usually none, and never more than the client has read in order. */
 size_t reading_run_note(const struct op *op, const struct mail_store *store,
 	struct reading_run *run, uint32_t position, uint32_t uid);
 void reading_run_fetch(struct op *op, struct mail_store *store, struct reading_run *run,
 	const struct message *messages, size_t count, unsigned mode);
 
-/* Both steps, for a message of a snapshot. */
+/* Combines reading_run_note() and reading_run_fetch(), for a message of a snapshot. */
 void reading_run_follow(struct op *op, struct mail_store *store, struct reading_run *run,
 	struct account_id account, const struct snapshot *snapshot, uint32_t uid, unsigned mode);
 
-/* Notes that the client reads this piece of a message or of one of its parts. From the third
+/* Records that the client reads this piece of a message or of one of its parts. From the third
  * consecutive piece on, the cursor reads the following bytes too. */
 void reading_run_note_piece(struct reading_run *run, struct read_ahead *ahead,
 	const struct message *message, uint64_t offset, uint64_t length);

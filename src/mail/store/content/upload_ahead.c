@@ -6,7 +6,8 @@
 #include "mail/store/internal.h"
 
 #define KEPT_NS (300 * NS_PER_S)
-/* The limits on unused uploads. The account's also bounds the waste of a job that keeps failing. */
+/* The limits on unused uploads. The limit per account also bounds the waste of a job that keeps
+ * failing. */
 #define UPLOADS_MAX 4096
 #define ACCOUNT_UPLOADS_MAX (3 * AHEAD_BATCH)
 
@@ -16,7 +17,7 @@ struct early_upload {
 	uint64_t size;
 	uint8_t sha256[SHA256_SIZE];
 	uint64_t begun_ns;
-	bool is_durable; /* false: it has failed, but may be stored */
+	bool is_durable; /* false: the upload failed, but may have stored something */
 };
 
 struct batch {
@@ -38,7 +39,8 @@ static bool is_young(const struct early_upload *upload)
 	return clock_boottime_ns() - upload->begun_ns < KEPT_NS;
 }
 
-/* With the lock held. Without a digest, the size alone is compared. */
+/* Finds a matching upload. Without a digest, only the size is compared. The caller holds the
+ * lock. */
 static struct early_upload *find_upload(
 	struct mail_store *store, struct account_id account, uint64_t size, const uint8_t *sha256)
 {
@@ -79,7 +81,7 @@ static struct error *upload_one(struct op *op, void *context, size_t index)
 	return err;
 }
 
-/* Must uploads for this account pause? They also do after a failure, because the link may be too
+/* Must uploads for this account pause? They also pause after a failure, because the link may be too
  * slow for so many at once. */
 static bool must_pause(struct mail_store *store, struct account_id account)
 {

@@ -1,4 +1,4 @@
-/* Stores a collection, and repeats an edit if another writer was faster. */
+/* Stores a collection, and repeats an edit if another writer has committed first. */
 
 #include "mail/store/documents/collection.h"
 

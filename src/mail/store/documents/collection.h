@@ -17,7 +17,7 @@ struct collection {
 	struct collection_item *items; /* in the order of their addition */
 	size_t count;
 	struct journal journal;
-	bool is_rows;                /* it is stored as rows of the head */
+	bool is_rows;                /* the collection is stored as rows of the head */
 	uint64_t first_entry;        /* with `is_rows`: the number of the journal's first entry */
 	struct collection_row *rows; /* with `is_rows`: the rows as they were read */
 	size_t row_count;
@@ -40,11 +40,12 @@ MUST_CHECK struct error *collection_read(struct op *op, struct collection_name n
 typedef struct error *(*collection_editor)(
 	struct op *op, struct collection *collection, void *context);
 
-/* Needs the account's home. Writes nothing if the editor fails or changes nothing. */
+/* Runs the editor and commits its result. The account's home must be reachable. Nothing is written
+ * if the editor fails or changes nothing. */
 MUST_CHECK struct error *collection_edit(
 	struct op *op, struct collection_name name, collection_editor edit, void *context);
 
-/* NULL if there is none. */
+/* Returns the item with this id, or NULL. */
 struct collection_item *collection_find(const struct collection *collection, struct uuid id);
 
 /* Adds the item, or replaces the one with its id. Both functions invalidate pointers to items. */
@@ -52,6 +53,6 @@ void collection_put(
 	struct arena *arena, struct collection *collection, struct collection_item item);
 void collection_remove(struct collection *collection, struct uuid id);
 
-/* The result borrows from `bytes`. ERR_CORRUPT. */
+/* The result borrows from `bytes`. ERR_CORRUPT: the bytes cannot be decoded. */
 MUST_CHECK struct error *collection_decode(
 	struct op *op, struct slice bytes, struct collection *ret_collection);

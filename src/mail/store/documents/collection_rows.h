@@ -10,7 +10,7 @@
 MUST_CHECK struct error *collection_rows_read(struct op *op, struct collection_name name,
 	enum document_view view, struct collection *ret_collection);
 
-/* `before` may still be a document, which is then converted. */
+/* Writes the collection as rows. If `before` is still stored as a document, it is converted. */
 MUST_CHECK struct error *collection_rows_write(struct op *op, struct collection_name name,
 	struct document_guard *guard, const struct collection *before,
 	const struct collection *after);

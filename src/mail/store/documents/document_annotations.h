@@ -6,7 +6,7 @@
 #include "mail/model/log_entry.h"
 #include "mail/store/documents/documents.h"
 
-/* The value is the id of the document's content. */
+/* The value of an annotation under this id is the id of the document's content. */
 extern const struct mailbox_id document_namespace;
 /* Collections that are kept as rows: collection_rows.c. The value under a collection's own name
  * starts with its version. */
@@ -17,7 +17,7 @@ struct document_ref {
 	struct blob_id version;
 };
 
-/* Empty if there is none. It borrows from the head. */
+/* Returns the annotation's value, borrowed from the head, or an empty slice if there is none. */
 struct slice document_annotation_find(
 	struct op *op, const struct head *head, struct mailbox_id namespace_id, struct slice name);
 struct blob_id document_annotation_version(struct slice value);
@@ -27,7 +27,7 @@ struct blob_id document_annotation_version(struct slice value);
 MUST_CHECK struct error *document_in_log(
 	struct op *op, const struct log_item *item, struct document_ref *ret_document);
 
-/* The documents whose content is in the content store. */
+/* Lists the documents whose content is in the content store. */
 MUST_CHECK struct error *documents_list(struct op *op, struct mail_store *store,
 	struct account_id account, struct document_ref **ret_documents, size_t *ret_count);
 

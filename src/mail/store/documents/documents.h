@@ -10,25 +10,26 @@
 struct document_guard {
 	struct slice name;
 	struct blob_id version; /* nil: there is no such document */
-	bool is_stale;          /* result */
+	bool is_stale;          /* result: the document has another version */
 };
 
 enum document_view {
 	DOCUMENT_KNOWN,   /* from this node's cached head, which may be stale */
-	DOCUMENT_CURRENT, /* from the current head; during a cut, from the local copy */
+	DOCUMENT_CURRENT, /* from the current head; in a network partition, from the local copy */
 	DOCUMENT_CERTAIN, /* ERR_UNAVAILABLE unless the account's home answers */
 };
 
-/* *ret_version is nil if there is none. */
+/* Finds the document's version. *ret_version is nil if there is no such document. */
 MUST_CHECK struct error *document_find(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice name, enum document_view view,
 	struct blob_id *ret_version);
 
-/* Changes when the account fails over to another data centre. */
+/* Reads the account's generation, which changes when the account fails over to another data
+ * centre. */
 MUST_CHECK struct error *document_generation(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t *ret_generation);
 
-/* ERR_CORRUPT: it is damaged or missing. */
+/* ERR_CORRUPT: the document's content is damaged or missing. */
 MUST_CHECK struct error *document_read(
 	struct op *op, struct mail_store *store, struct blob_id version, struct slice *ret_content);
 

@@ -118,7 +118,7 @@ static struct journal_position position_of(const struct journal *journal, size_t
 	return position;
 }
 
-/* False if there is no room for it. */
+/* Adds a change to the list. Returns false if the list has no room for it. */
 static bool merge(struct journal_changes *changes, const struct journal_entry *entry, uint64_t max)
 {
 	for (size_t i = 0; i < changes->count; i++) {

@@ -43,10 +43,10 @@ void journal_record(struct arena *arena, struct journal *journal, struct blob_id
 	struct journal_objects old, struct journal_objects new);
 
 void journal_encode(struct buf *out, const struct journal *journal);
-/* Sets reader->failed if it is damaged. */
+/* Sets reader->failed if the journal is damaged. */
 struct journal journal_decode(struct arena *arena, struct reader *reader);
 
-/* Nil if the reader fails. */
+/* Returns the nil id if the read fails. */
 struct uuid document_read_uuid(struct reader *reader);
 
 /* A position in the journal: a version, plus the first `offset` of the changes that lead to the
@@ -56,7 +56,7 @@ struct journal_position {
 	uint32_t offset;
 };
 
-/* Each id appears once. What was both created and destroyed is left out. */
+/* Each id appears once. An object that was both created and destroyed is left out. */
 struct journal_changes {
 	struct journal_entry *items;
 	size_t count;
@@ -64,7 +64,8 @@ struct journal_changes {
 	bool has_more;
 };
 
-/* At most `max` changes, which must be 1 or more. False: the position is unknown. */
+/* Lists at most `max` changes, where `max` is at least 1. Returns false if the position is
+ * unknown. */
 bool journal_changes_since(struct arena *arena, const struct journal *journal,
 	struct blob_id current, struct journal_position since, uint64_t max,
 	struct journal_changes *ret_changes);

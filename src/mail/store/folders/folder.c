@@ -167,12 +167,12 @@ struct creation {
 	uint32_t special_use;
 	struct mailbox_id id;
 	const struct metadata_list *metadata; /* initial metadata; NULL: none */
-	bool is_unshared;                     /* it inherits no ACL */
+	bool is_unshared;                     /* the new mailbox inherits no ACL */
 	bool is_subscribed;
 };
 
-/* The entries of INBOX that are for the whole account. A list that cannot be read grants nothing.
- */
+/* Returns the ACL entries of INBOX that apply to the whole account. An unreadable ACL grants
+ * nothing. */
 static struct slice account_wide_acl(struct op *op, struct commit_plan *plan)
 {
 	struct mailbox_id id;
@@ -249,7 +249,8 @@ static bool is_in_hierarchy(struct op *op, struct commit_plan *plan, struct slic
 	return plan_find_path(plan, path, &id) || has_descendants(op, plan, path);
 }
 
-/* The length of the nearest ancestor that is in the hierarchy; 0 if there is none. */
+/* Returns the path length of the nearest ancestor that is in the hierarchy, or 0 if there is
+ * none. */
 static size_t known_ancestor(struct op *op, struct commit_plan *plan, struct slice path)
 {
 	for (size_t at = path.len; at-- > 0;)
@@ -428,7 +429,7 @@ static struct error *rename_one(struct op *op, struct commit_plan *plan, struct 
 	row->path = buf_as_slice(&path);
 	log_entry_mailbox(entry, id);
 	/* A client may have cached another mailbox under the new name and the same UIDVALIDITY, so
-	 * a shared value is renewed. */
+	 * a UIDVALIDITY that another folder also had is renewed. */
 	if (row->is_uidvalidity_shared)
 		plan_renew_mailbox(op, plan, entry, id);
 	return check_path(op, row->path);

@@ -5,5 +5,5 @@
 
 #include "base/slice.h"
 
-/* SPECIAL_JUNK, SPECIAL_TRASH or 0. Any level of the path counts. */
+/* Returns SPECIAL_JUNK, SPECIAL_TRASH or 0. A match at any level of the path counts. */
 uint32_t folder_role(struct slice path, uint32_t special_use);

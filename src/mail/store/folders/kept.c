@@ -137,7 +137,7 @@ bool modseq_can_be_kept(uint64_t highest_modseq)
 struct keeping {
 	struct uid_keeping *request;
 	struct metadata_list metadata;
-	struct mailbox_id id; /* result */
+	struct mailbox_id id; /* result: the folder's id */
 };
 
 /* A folder that has already assigned UIDs is replaced by a new one, because its rows, maps and
@@ -234,7 +234,7 @@ struct mirroring {
 	struct mirrored_folder *folders;
 	size_t count;
 	bool *is_new;
-	struct hash_map wanted; /* by id */
+	struct hash_map wanted; /* the folders that must exist, by id */
 };
 
 static struct error *continue_folder(struct op *op, struct commit_plan *plan, struct buf *entry,

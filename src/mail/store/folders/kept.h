@@ -1,27 +1,27 @@
 #pragma once
 
-/* Folders that keep another server's UIDVALIDITY and UIDs. A kept UID never names another message
- * than it did there: a folder that cannot promise this gets a new UIDVALIDITY. Messages get their
+/* Folders that keep another server's UIDVALIDITY and UIDs. A kept UID always names the same message
+ * as on that server: a folder that cannot promise this gets a new UIDVALIDITY. Messages get their
  * UIDs through append_request.uid. */
 
 #include "mail/store/store.h"
 
-/* What the other server says of a folder. */
+/* A folder's UIDVALIDITY and counters, as the other server reports them. */
 struct source_numbers {
 	uint32_t uidvalidity, uidnext;
-	uint64_t highest_modseq; /* 0: it has none */
+	uint64_t highest_modseq; /* 0: the other server reports none */
 };
 
 struct uid_keeping {
 	struct mailbox_id mailbox; /* may change: an empty folder that has had mail is replaced */
 	struct source_numbers source;
 	bool may_begin;   /* an empty folder takes the source's UIDVALIDITY */
-	bool is_complete; /* its messages are all here, so UIDNEXT becomes the source's */
-	bool is_kept;     /* result; if not, the folder's UIDVALIDITY differs from the source's */
+	bool is_complete; /* all messages are imported, so UIDNEXT becomes the source's */
+	bool is_kept;     /* result; if false, the folder's UIDVALIDITY differs from the source's */
 };
 
-/* Call it before the first message, so that other mail gets UIDs above the source's, and again
- * after the last one. */
+/* Makes a folder keep the source's UIDs. Call it before the first message is imported, so that
+ * other mail gets UIDs above the source's, and again after the last one. */
 MUST_CHECK struct error *folder_keep_uids(struct op *op, struct mail_store *store,
 	struct account_id account, struct uid_keeping *keeping);
 
@@ -32,7 +32,7 @@ bool modseq_can_be_kept(uint64_t highest_modseq);
 struct mirrored_folder {
 	struct mailbox_id id; /* nil: a new, empty folder, whose id is filled in */
 	struct slice path;
-	uint32_t uidvalidity; /* of a new one */
+	uint32_t uidvalidity; /* the UIDVALIDITY for a new folder */
 	uint32_t special_use;
 };
 
@@ -42,7 +42,7 @@ struct mirrored_folder {
 MUST_CHECK struct error *folders_mirror(struct op *op, struct mail_store *store,
 	struct account_id account, struct mirrored_folder *folders, size_t count);
 
-/* ERR_INVALID: no folder can have the path. Otherwise it is put into its stored form. */
+/* Converts the path to its stored form. ERR_INVALID: no folder can have this path. */
 MUST_CHECK struct error *folder_check_path(struct op *op, struct slice *inout_path);
 
 /* ---- For plan functions ---- */

@@ -135,7 +135,7 @@ static struct error *plan_metadata(struct op *op, struct commit_plan *plan, void
 	TRY(plan_check_writable(op, plan));
 	if (!uuid_is_nil(change->mailbox.uuid) && !change->is_elsewhere) {
 		TRY(plan_live_mailbox(op, plan, change->mailbox, &row));
-		/* RFC 7162 3.2 */
+		/* A metadata change raises the mailbox's HIGHESTMODSEQ (RFC 7162 3.2). */
 		plan_change_mailbox(plan, change->mailbox)->highest_modseq = plan_modseq(plan);
 	}
 	for (size_t i = 0; i < change->count; i++) {

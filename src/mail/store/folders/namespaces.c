@@ -26,8 +26,9 @@ struct naming_config naming_config;
 
 #define PREFIX SLICE("INBOX/")
 
-/* With dots as separators, each of these is shown as the next one, and the last as the first. So a
- * dot in a path becomes U+FF0E, and U+2215, which imports put for a slash, is a slash again. */
+/* With dots as separators, each of these characters is shown as the next one, and the last as the
+ * first. So a dot in a path becomes U+FF0E, and U+2215, which imports put for a slash, is a slash
+ * again. */
 static const struct slice cycle[] = {
 	SLICE_INIT("/"), SLICE_INIT("."), SLICE_INIT("\uff0e"), SLICE_INIT("\u2215")};
 

@@ -39,8 +39,8 @@ static inline char name_separator(void)
 	return naming_config.separator == SEPARATOR_DOT ? '.' : '/';
 }
 
-/* Convert between a path and its name. Every path comes back from its name unchanged. A name that
- * lacks the prefix is accepted too. */
+/* These functions convert between a stored path and the name that clients see. Converting a path to
+ * its name and back never changes it. A name that lacks the prefix is accepted too. */
 struct slice path_to_name(struct arena *arena, struct slice path);
 struct slice name_to_path(struct arena *arena, struct slice name);
 

@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 
-/* These continue enum special_use. */
+/* These values extend enum special_use. */
 enum {
 	SPECIAL_IMPORTANT = 1 << 7, /* RFC 8457 */
 	SPECIAL_MEMOS = 1 << 8,

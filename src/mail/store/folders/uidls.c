@@ -1,4 +1,4 @@
-/* The stored form is a format byte, then for each message its place as u64 and its UIDL. */
+/* The stored form is a format byte, then for each message its `place` as a u64 and its UIDL. */
 
 #include "mail/store/folders/uidls.h"
 

@@ -17,7 +17,7 @@ struct kept_uidls {
 	struct blob_id version;
 };
 
-/* The place of a message that was not copied or moved to its folder. */
+/* Returns the key (`place`) of a message that was not copied or moved to its folder. */
 static inline uint64_t place_of_arrival(struct uidvalidity_history history, uint32_t uid)
 {
 	return (uint64_t)uidvalidity_at_arrival(history, uid) << 32 | uid;
@@ -33,10 +33,10 @@ static inline uint64_t first_place(
 MUST_CHECK struct error *kept_uidls_read(struct op *op, struct mail_store *store,
 	struct account_id account, struct kept_uidls *ret_uidls);
 
-/* NULL if there is none. */
+/* Returns the item with this key, or NULL. */
 struct kept_uidl *kept_uidls_find(const struct kept_uidls *uidls, uint64_t place);
 
-/* Stores the items, in any order, in place of the version that was read. Of those with the same
- * place or the same UIDL, the first counts. Those with an empty UIDL are left out. */
+/* Stores the items, in any order, in place of the version that was read. If several items have the
+ * same `place` or the same UIDL, only the first is kept. Items with an empty UIDL are left out. */
 MUST_CHECK struct error *kept_uidls_write(struct op *op, struct mail_store *store,
 	struct account_id account, const struct kept_uidls *uidls);

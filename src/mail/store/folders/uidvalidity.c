@@ -74,9 +74,10 @@ bool uidvalidity_is_valid_for_uid(
 	return uidvalidity == history.current;
 }
 
-/* The counter may be ahead of the clock, so max(now, last + 1) would give the same values each time
- * one backup is restored. Instead it keeps its lead and advances by the seconds since the account's
- * last commit. A clock that is behind that commit tells nothing, and a random step replaces it. */
+/* The UIDVALIDITY counter may be ahead of the clock, so max(now, last + 1) would give the same
+ * values each time one backup is restored. Instead it keeps its lead and advances by the seconds
+ * since the account's last commit. If the clock is behind that commit, a random step is used
+ * instead. */
 static uint64_t advanced_counter(const struct account_static *state)
 {
 	uint64_t now = clock_realtime_us() / US_PER_S;

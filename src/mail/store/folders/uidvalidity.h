@@ -16,7 +16,7 @@ struct uidvalidity_history {
 	uint32_t uidl_validity;
 };
 
-/* Borrows from the row. */
+/* The result borrows from the mailbox row. */
 struct uidvalidity_history uidvalidity_history_of(const struct account_mailbox *row);
 
 /* ERR_NOT_FOUND: no such mailbox. */
@@ -24,11 +24,12 @@ MUST_CHECK struct error *uidvalidity_history_get(struct op *op, struct mail_stor
 	struct account_id account, struct mailbox_id mailbox,
 	struct uidvalidity_history *ret_history);
 
-/* The UIDVALIDITY that the mailbox had when it assigned this UID, or its `uidl_validity`. With
- * the UID, it is unique in the account. */
+/* Returns the UIDVALIDITY that the mailbox had when it assigned this UID, or its `uidl_validity`.
+ * With the UID, it is unique in the account. */
 uint32_t uidvalidity_at_arrival(struct uidvalidity_history history, uint32_t uid);
 
-/* Does this pair, recorded at some earlier time, name the message that has the UID now? */
+/* Does this pair of UIDVALIDITY and UID, recorded at some earlier time, name the message that has
+ * the UID now? */
 bool uidvalidity_is_valid_for_uid(
 	struct uidvalidity_history history, uint32_t uidvalidity, uint32_t uid);
 
@@ -36,14 +37,14 @@ bool uidvalidity_is_valid_for_uid(
 void plan_renew_mailbox(
 	struct op *op, struct commit_plan *plan, struct buf *entry, struct mailbox_id id);
 
-/* Raises UIDNEXT past what a lost history may have assigned in the `idle_us` since the last known
- * commit. */
+/* Raises UIDNEXT past the UIDs that lost commits may have assigned in the `idle_us` since the last
+ * known commit. */
 void uidvalidity_skip_lost_uids(struct arena *arena, struct account_mailbox *row, uint64_t idle_us);
 
 enum renewal_outcome {
 	RENEWAL_DONE,
-	RENEWAL_ELSEWHERE, /* its home is another data centre, where it must be renewed */
-	RENEWAL_DAMAGED,   /* it cannot be read or changed, so it assigns no UIDs either */
+	RENEWAL_ELSEWHERE, /* the account must be renewed in its home data centre */
+	RENEWAL_DAMAGED,   /* the account cannot be read or changed, so it assigns no UIDs either */
 };
 
 struct renewal {
@@ -62,7 +63,8 @@ MUST_CHECK struct error *uidvalidity_renew(struct op *op, struct mail_store *sto
 MUST_CHECK struct error *uidvalidity_renew_uidls(
 	struct op *op, struct mail_store *store, struct account_id account);
 
-/* Renews the account that follows `after` (nil: the first). *ret_found false: there is none. */
+/* Renews the account that follows `after` (nil: the first). *ret_found is false if no account
+ * follows. */
 MUST_CHECK struct error *uidvalidity_renew_next(struct op *op, struct mail_store *store,
 	struct account_id after, bool *ret_found, struct renewal *ret_renewal);
 

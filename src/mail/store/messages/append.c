@@ -36,10 +36,10 @@ struct part {
 	const struct append_request *request;
 	const struct message_summary *summary;
 	struct message message;
-	struct body *body;   /* NULL: it is not deduplicated */
+	struct body *body;   /* NULL: the message is not deduplicated */
 	struct op_sent sent; /* how the content's rows were sent, for the trace */
-	bool is_uploaded;    /* its content is durable already */
-	bool is_put;         /* some of it may be stored, even if the commit fails */
+	bool is_uploaded;    /* the message's content is already durable */
+	bool is_put;         /* some of the content may be stored, even if the commit fails */
 };
 
 struct append {
@@ -48,13 +48,14 @@ struct append {
 	struct append_result *result;         /* one per part */
 	struct part *parts;
 	size_t part_count;
-	uint64_t begun_ns;             /* by clock_boottime_ns(), before any content is stored */
-	const struct append_plan *own; /* NULL: all go to one mailbox */
+	uint64_t begun_ns;             /* clock_boottime_ns() before any content is stored */
+	const struct append_plan *own; /* NULL: all messages go to one mailbox */
 	struct append_batch *batch;    /* NULL: not a batch */
 	struct once once;              /* the idempotency row, as read before the commit */
 	bool has_once;
 	struct thread_lookup threads; /* one candidate for each part */
-	/* `applied` when `once` was read; the row covers the log up to here */
+	/* The account's `applied` mark when `once` was read. The row covers the log up to this
+	 * MODSEQ. */
 	uint64_t once_applied;
 };
 
@@ -87,8 +88,9 @@ static struct error *find_earlier_append(struct op *op, struct append *append,
 	if (*ret_row && is_released &&
 		uuid_equal((*ret_row)->row.operation_id, append->once.operation_id))
 		*ret_row = NULL;
-	/* A row that is written with its commit can be read before a standby has either, and a
-	 * failover then loses both. Above the head that was known, only the log is proof. */
+	/* An idempotency row that is written with its commit can be read before a standby has
+	 * either, and a failover then loses both. So for a MODSEQ above the known head, only the
+	 * log proves the delivery. */
 	bool may_be_lost = engine_is_atomic(append->store->engine) &&
 			   append->once.modseq > append->once_applied;
 	*ret_is_done = *ret_row || (append->has_once && !is_released && !may_be_lost);
@@ -229,7 +231,7 @@ static struct keyword_names all_keywords(struct op *op, const struct part *parts
 	return all;
 }
 
-/* `count` messages from `first` on go to the mailbox that the first one names. */
+/* Plans `count` messages from `first` on, which all go to the mailbox that the first one names. */
 static struct error *plan_parts(
 	struct op *op, struct commit_plan *plan, struct append *append, size_t first, size_t count)
 {
@@ -280,7 +282,8 @@ static struct error *plan_append(struct op *op, struct commit_plan *plan, void *
 			   : plan_parts(op, plan, append, 0, append->part_count);
 }
 
-/* Reads the once row together with the `count` rows of `reads`, which has room for one more. */
+/* Reads the idempotency row together with the `count` rows of `reads`, which has room for one
+ * more. */
 static struct error *read_idempotency_row_with(
 	struct op *op, struct append *append, struct engine_read *reads, size_t count)
 {
@@ -360,7 +363,7 @@ static struct slice digest_of(struct op *op, struct slice bytes)
 
 /* Stores the message's own part under its own id, and a reference to the shared blob.
  *
- * No commit is sent more than an hour after its blob was stored or joined. Garbage collection waits
+ * No commit is sent more than an hour after its blob was stored or reused. Garbage collection waits
  * for longer, so it cannot have removed the blob: see invariant 3 in mail/gc/README.md. */
 static struct error *stage_own_part(struct op *op, const struct append *append,
 	const struct part *part, struct mutations *staged)
@@ -523,7 +526,8 @@ static struct error *store_content(
 	return err;
 }
 
-/* Does what needs no commit: on an atomic engine the upload, and otherwise the rows too. */
+/* Stores what needs no commit. On an atomic engine that is only the content, and on others the rows
+ * too. */
 static struct error *store_early(struct op *op, void *context, size_t index)
 {
 	struct append *append = context;
@@ -629,9 +633,9 @@ uint64_t content_left_behind_count(void)
 	return (uint64_t)metric_value(&left_behind);
 }
 
-/* Finds the latest delivery with the key. An unapplied one in the log is newer than the idempotency
- * row, and a release must outrank the row that it will produce. `applied` is read before the row,
- * so that no delivery falls between the two. */
+/* Finds the latest delivery with the key. An unapplied delivery in the log is newer than the
+ * idempotency row, and releasing the key needs a higher version than the row that it will produce.
+ * `applied` is read before the row, so that no delivery falls between the two. */
 static struct error *find_latest(struct op *op, struct append *append)
 {
 	struct commit *commit = append->store->commit;
@@ -728,7 +732,8 @@ static struct error *begin_part(struct op *op, const struct mail_store *store,
 	return NULL;
 }
 
-/* Turns the part into one whose header is its own, and whose shared content is stored already. */
+/* Makes the message store only its header, and refer to the shared body, which is already
+ * stored. */
 static void use_body(struct op *op, struct part *part)
 {
 	struct append_request *request = ARENA_NEW(&op->arena, struct append_request);
@@ -743,7 +748,7 @@ static void use_body(struct op *op, struct part *part)
 	part->is_put = part->body->is_put;
 }
 
-/* Stores or joins the bodies that are deduplicated, which changes the ids of their messages. */
+/* Stores each deduplicated body, or reuses an equal one. That changes the ids of their messages. */
 static struct error *share_bodies(struct op *op, struct append *append)
 {
 	const struct part *end = append->parts + append->part_count;
@@ -820,7 +825,8 @@ static struct error *refuse_copy(struct op *op, const struct head *head, void *c
 static struct error *append_messages(struct op *op, struct append *append)
 {
 	const struct append_request *request = append->request;
-	/* Mail that is being restored or recovered is not new, and may be what ends the damage. */
+	/* Mail that is being restored or recovered is not new, and is accepted because it may
+	 * repair the damage. */
 	if (append->part_count && !request->ignores_quota && ID_IS_NIL(request->origin))
 		TRY(known_damage_admit(op, request->account));
 	__attribute__((cleanup(append_guard_leave))) struct suspect_guard guard = {0};

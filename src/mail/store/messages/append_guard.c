@@ -9,8 +9,8 @@ struct error *append_guard_enter(struct op *op, const struct append_request *req
 	if (!count || suspect_is_guarded())
 		return NULL;
 
-	/* A retry may have other header fields, so a message is known by its account and its body.
-	 */
+	/* A retry may have other header fields, so a message is identified by its account and its
+	 * body. */
 	struct uuid id = requests->account.uuid;
 	for (size_t i = 0; i < count; i++) {
 		const struct slice content = requests[i].content;

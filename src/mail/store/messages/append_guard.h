@@ -1,6 +1,7 @@
 #pragma once
 
-/* Applies base/suspects.h to an append, whichever protocol or task has brought its messages. */
+/* Applies the crash guard of base/suspects.h to an append, whichever protocol or task has brought
+ * its messages. */
 
 #include "base/suspects.h"
 #include "mail/store/mailbox.h"

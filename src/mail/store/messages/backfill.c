@@ -29,7 +29,7 @@ static struct error *plan_page(struct op *op, struct commit_plan *plan, void *co
 	f->assigned = 0;
 	TRY(plan_live_mailbox(op, plan, f->mailbox, &mailbox));
 	TRY(read_messages(op, f->store, f->account, plan, f->mailbox, &f->uids, &messages, &count));
-	/* If a message was expunged or assigned meanwhile, the next pass does the rest. */
+	/* If a message was expunged or given a thread id meanwhile, the next pass does the rest. */
 	for (size_t i = 0; i < count; i++)
 		at += uuid_is_nil(messages[i].thread_id);
 	if (at != f->threads.count)
@@ -72,7 +72,7 @@ static struct error *find_keys(struct op *op, const struct filling *f,
 	return NULL;
 }
 
-/* Sets *inout_is_done to false if it has left a message without an id. */
+/* Sets *inout_is_done to false if a message is left without a thread id. */
 static struct error *fill_page(struct op *op, struct filling *f, const struct snapshot *snapshot,
 	uint32_t position, bool *inout_is_done)
 {

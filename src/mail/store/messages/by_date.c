@@ -35,7 +35,7 @@ struct error *plan_date_period(struct op *op, struct commit_plan *plan, uint64_t
 struct version {
 	struct slice key;
 	struct slice value; /* empty: deleted or damaged */
-	uint64_t modseq;    /* of the log change; 0 for a stored row */
+	uint64_t modseq;    /* the MODSEQ of the log change; 0 for a stored row */
 };
 
 /* Reads up to query->limit stored rows, and merges the log into that range of keys. */
@@ -130,7 +130,8 @@ static struct error *add_unapplied(struct op *op, struct round *r)
 	return NULL;
 }
 
-/* By key, and the deciding version of a key first: the latest, and a deletion before a put. */
+/* Sorts by key. Among the versions of one key, the winner comes first: the latest, and a deletion
+ * before a put. */
 static int compare_versions(const void *left, const void *right, void *context)
 {
 	const struct version *a = left, *b = right;

@@ -29,7 +29,7 @@ struct date_page {
 MUST_CHECK struct error *messages_by_date(struct op *op, struct mail_store *store,
 	struct account_id account, const struct date_query *query, struct date_page *ret_page);
 
-/* For plans that list a message. The account's static row holds the set of periods in use, so that
- * readers need not probe for partitions. */
+/* For plans that add a message to the date listing. The account's static row holds the set of
+ * periods in use, so that readers need not probe for partitions. */
 MUST_CHECK struct error *plan_date_period(
 	struct op *op, struct commit_plan *plan, uint64_t date_us);

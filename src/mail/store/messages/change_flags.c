@@ -173,7 +173,8 @@ static struct error *log_former_flags(struct op *op, const struct flagging *f,
 	return NULL;
 }
 
-/* The bits of the keywords that the change names. Removing an unknown keyword takes no slot. */
+/* Finds the bits of the keywords that the change names. Removing an unknown keyword does not
+ * allocate a slot. */
 static struct error *plan_wanted(struct op *op, const struct flagging *f, struct commit_plan *plan,
 	struct keyword_set *ret_wanted)
 {
@@ -263,7 +264,7 @@ static void join(struct uid_set *all, const struct uid_set *part)
 		uid_set_add_range(all, part->ranges[i].first, part->ranges[i].last);
 }
 
-/* Also releases what the commit has taken from the arena. */
+/* Adds the commit's changes to the result, and frees what the commit has allocated in the arena. */
 static void add_result(
 	struct op *op, const struct flagging *f, struct arena_mark mark, struct flag_result *result)
 {

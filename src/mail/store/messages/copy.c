@@ -10,7 +10,7 @@
 #include "mail/store/folders/kept.h"
 
 /* COPY and MOVE within an account, with one commit for each 1,000 messages. Each chunk of a MOVE is
- * atomic. A COPY that fails after some of its commits is taken back by copy_undo.c. */
+ * atomic. A COPY that fails after some of its commits is undone by copy_undo.c. */
 
 struct copying {
 	struct mail_store *store;
@@ -27,7 +27,7 @@ struct copying {
 	/* The state of the commit being planned. */
 	struct message *messages;
 	size_t count;
-	struct copy_originals originals; /* including these messages */
+	struct copy_originals originals; /* the originals copied so far, including these messages */
 	uint32_t first_uid;
 	uint64_t modseq;
 	uint32_t uidvalidity;
@@ -58,7 +58,7 @@ static struct error *choose(struct op *op, struct copying *c, struct commit_plan
 	uint64_t count = 0;
 	uid_set_init(&chosen, &op->arena);
 	TRY(plan_snapshot(op, c->store, plan, c->from, &snapshot));
-	/* The first chunk checks all messages. Later ones check at least their own. */
+	/* The first chunk checks all messages. Later chunks check at least their own messages. */
 	struct uid_set checked = c->wanted;
 	if (c->result->count)
 		checked.count = MIN_OF(checked.count, BATCH_LIMIT(CHUNK_OF_MESSAGES) + 1);

@@ -1,7 +1,8 @@
-/* Takes back a COPY that failed after some of its commits.
+/* Undoes a COPY that failed after some of its commits.
  *
- * The copies are visible meanwhile, and a user may come to rely on them. So they are taken back
- * only at once, and only while every original is there. Otherwise they stay for good.
+ * The copies are visible meanwhile, and a user may come to rely on them. So they are expunged only
+ * right after the failure, and only while every original still exists. Otherwise they stay
+ * permanently.
  *
  * The failing command does that itself. On the embedded engine it first stores an intent
  * row, so that the next start can do it after a crash. A shared engine gets no such row:
@@ -91,7 +92,7 @@ void pieces_committed(
 		pieces->intent = operation;
 }
 
-/* False for the intents of earlier versions, which do not name the originals. */
+/* Returns false for the intents of earlier releases, which do not name the originals. */
 static bool read_originals(struct reader *rest, struct copy_originals *ret)
 {
 	bool has_ids =
@@ -128,7 +129,7 @@ static struct error *remove_copies(struct op *op, struct mail_store *store,
 {
 	USE_DISK_RESERVE(op);
 	uint64_t deadline_ns = op->deadline_ns;
-	/* The command may have failed because its own time was up. */
+	/* The undo gets a new deadline, because the command may have failed by reaching its own. */
 	op->deadline_ns = clock_monotonic_ns() + UNDO_WITHIN_NS;
 	struct error *err = expunge_copies(op, store, account, pieces);
 	if (!err)
@@ -166,7 +167,7 @@ struct error *undo_copy(struct op *op, struct mail_store *store, struct account_
 	if (is_ours ? is_copying(store, account)
 		    : is_shared && now_us < written_us + OLD_COMMAND_MAX_US)
 		return NULL;
-	/* A clock that has gone back makes the difference wrap, and the copies stay. */
+	/* If the clock has gone back, the difference wraps around, and the copies stay. */
 	bool is_fresh = is_ours ? now_us - written_us < UNDO_WITHIN_NS / 1000
 				: clock_boottime_ns() - store->opened_ns < UNDO_WITHIN_NS;
 	if (is_fresh && !is_shared && read_originals(rest, &pieces.originals)) {

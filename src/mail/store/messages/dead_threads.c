@@ -18,8 +18,8 @@ struct removal {
 	struct mail_store *store;
 	struct account_id account;
 	uint64_t up_to, rows;
-	/* A bit for the hash of each thread that has a message. A collision keeps a dead thread,
-	 * and the next call has another seed. */
+	/* A bitmap, with a bit set for the hash of each thread that has a message. A collision
+	 * keeps a dead thread until a later call, which uses another seed. */
 	uint8_t *live;
 	uint64_t seed;
 	bool is_complete;

@@ -4,8 +4,8 @@
 
 #include "mail/store/mailbox.h"
 
-/* The result serves message_content(). ERR_NOT_FOUND unless the account expunged a copy of the
- * message at or after `since_us`, and it has not been purged. */
+/* The result can be passed to message_content(). ERR_NOT_FOUND unless the account expunged a copy
+ * of the message at or after `since_us`, and it has not been purged. */
 MUST_CHECK struct error *message_find_departed(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, uint64_t since_us,
 	struct message *ret_message);

@@ -19,7 +19,7 @@ struct expunging {
 	bool of_removed_mailbox; /* the mailbox is deleted, and its counters are already zero */
 	/* In a deleted mailbox, also expunge messages whose rows are lost. */
 	bool without_lost_rows;
-	const struct copy_pieces *undone; /* the COPY that is taken back, or NULL */
+	const struct copy_pieces *undone; /* the COPY that is being undone, or NULL */
 	uint32_t done_uid;   /* earlier commits have examined the messages up to this one */
 	struct uid_set gone; /* the UIDs that this commit expunges */
 	uint64_t modseq;
@@ -199,7 +199,7 @@ struct error *plan_expunge_step(
 	return err;
 }
 
-/* Also releases what the commit has taken from the arena. */
+/* Adds the expunged UIDs to the result, and frees what the commit has allocated in the arena. */
 static void add_result(
 	struct op *op, struct expunging *e, struct arena_mark mark, struct expunge_result *result)
 {

@@ -22,7 +22,7 @@ struct keyword_set snapshot_used_keywords(const struct snapshot *snapshot)
 	return used;
 }
 
-/* KEYWORDS_MAX if there is none. */
+/* Returns the first unused slot, or KEYWORDS_MAX if there is none. */
 static unsigned first_unused(const struct keyword_set *used)
 {
 	unsigned bit = 0;

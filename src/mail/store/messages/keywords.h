@@ -9,11 +9,13 @@
 #include "mail/model/keywords.h"
 #include "storage/schema/account.h"
 
-/* The slots that at least one message uses. Reads every message of the snapshot. */
+/* Returns the keyword slots that at least one message uses. It reads every message of the
+ * snapshot. */
 struct keyword_set snapshot_used_keywords(const struct snapshot *snapshot);
 bool snapshot_takes_new_keyword(const struct snapshot *snapshot);
 
-/* The keywords that a message has in this snapshot, borrowed from it; none if it is not there. */
+/* Returns the keywords that a message has in this snapshot, or none if the snapshot lacks the
+ * message. The names are borrowed from the snapshot. */
 struct keyword_names message_keywords(
 	struct arena *arena, const struct snapshot *snapshot, const struct message *message);
 
@@ -22,9 +24,10 @@ struct keyword_names message_keywords(
 MUST_CHECK struct error *mailbox_keyword_slots(
 	struct op *op, const struct account_mailbox *row, struct keyword_names *ret_slots);
 
-/* The mailbox's slots with one for each valid name in `wanted`; empty if nothing is wanted. Call it
- * once for all names of a change, before the change touches the mailbox row, and write the result
- * with keyword_slots_store(). ERR_LIMIT: all slots are in use. */
+/* Returns the mailbox's keyword slots, with a slot assigned to each valid name in `wanted`. The
+ * result is empty if `wanted` is. Call it once for all names of a change, before the change touches
+ * the mailbox row, and write the result with keyword_slots_store(). ERR_LIMIT: all slots are in
+ * use. */
 MUST_CHECK struct error *plan_keyword_slots(struct op *op, struct mail_store *store,
 	struct commit_plan *plan, struct mailbox_id mailbox, const struct keyword_names *wanted,
 	struct keyword_names *ret_slots);

@@ -19,8 +19,9 @@ struct message_rows {
 	uint64_t modseq; /* the account's MODSEQ that these rows reflect */
 	bool has_summary;
 	struct message_summary_columns summary;
-	struct buf places;            /* a mailbox id and a UID for each location */
-	struct engine_row *locations; /* their rows, including those of older generations */
+	struct buf places; /* a mailbox id and a UID for each location */
+	/* The locations' rows, including those of older generations. */
+	struct engine_row *locations;
 	size_t location_count;
 	bool has_gone;
 	uint64_t deletion_version;

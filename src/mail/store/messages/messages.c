@@ -290,7 +290,7 @@ struct error *walk_messages(struct op *op, struct mail_store *store, struct acco
 
 struct behind {
 	struct uid_set uids;
-	uint64_t missing; /* how many have no row; the others have a stale one */
+	uint64_t missing; /* the number of messages without a row; the others have a stale row */
 };
 
 /* Finds the snapshot's messages in `uids` whose rows are missing or older than the snapshot. */
@@ -402,8 +402,8 @@ struct error *mailbox_messages(struct op *op, struct mail_store *store, struct a
 	/* Read repair: the log may still hold what the rows should say. */
 	struct error *err =
 		read_repair_messages(op, store, account, mailbox, &behind.uids, &is_repaired);
-	/* Too few replicas respond for a repair, which also explains a stale row. Only its flags
-	 * can be out of date, and the snapshot has those. */
+	/* Too few replicas respond to make a repair, and that also explains a stale row. Only the
+	 * row's flags can be out of date, and the snapshot has those. */
 	if (err && op->allows_stale_read && !behind.missing &&
 		(err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT))
 		return NULL;

@@ -8,7 +8,7 @@
 struct named_message {
 	struct account_id account;
 	struct message_id id;
-	struct uuid operation; /* the operation that stored it; nil: unknown */
+	struct uuid operation; /* the operation that stored the message; nil: unknown */
 };
 
 /* Returns up to `most` messages, newest first within each account, with one read. Some may be

@@ -8,7 +8,7 @@
 /* Holds the account's unapplied log, so that many messages share one read of it. */
 struct past_locations;
 
-/* The result is in the operation's arena, and must be closed before that is released. */
+/* The result is in the operation's arena, and must be closed before the arena is released. */
 MUST_CHECK struct error *past_locations_open(struct op *op, struct mail_store *store,
 	struct account_id account, struct past_locations **ret_past);
 /* Accepts NULL. */

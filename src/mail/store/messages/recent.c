@@ -8,7 +8,7 @@
 #include "mail/store/internal.h"
 #include "storage/schema/recent.h"
 
-/* Beyond this many cached markers, those that are stored already are dropped. */
+/* Beyond this many cached markers, those that are already stored are evicted. */
 #define CACHED_MAX BATCH_LIMIT(100000)
 #define FLUSH_BATCH BATCH_LIMIT(256)
 
@@ -21,7 +21,7 @@ struct marker {
 struct recent_markers {
 	struct mutex lock;
 	struct hash_map cached;  /* mailbox_id -> struct marker, owned */
-	struct hash_map pending; /* the same, for those that are not stored yet; borrowed */
+	struct hash_map pending; /* like `cached`, for markers not stored yet; borrowed */
 };
 
 struct recent_markers *recent_markers_new(void)
@@ -68,7 +68,7 @@ static struct marker *marker_of(struct recent_markers *markers, struct mailbox_i
 	return marker;
 }
 
-/* 0: not cached. */
+/* Returns the cached marker's UID, or 0 if it is not cached. */
 static uint32_t cached_uid(struct recent_markers *markers, struct mailbox_id mailbox)
 {
 	AUTO_LOCK(&markers->lock);
@@ -93,7 +93,7 @@ static struct error *current_uid(struct op *op, struct mail_store *store, struct
 	if (uidnext > 1)
 		TRY(engine_get(store->engine, op, &recent_table, key_id(&op->arena, mailbox.uuid),
 			key_kind_row(&op->arena, 0), READ_RELAXED, &found, &row));
-	/* A damaged marker counts as none, and the next claim replaces it. */
+	/* A damaged marker counts as missing, and the next claim replaces it. */
 	if (found && !row.is_damaged)
 		TRY(row_decode(op, &recent_marker_row, row.value, &stored));
 	AUTO_LOCK(&store->recent->lock);

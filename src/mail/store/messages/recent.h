@@ -1,8 +1,9 @@
 #pragma once
 
 /* Keeps each mailbox's \Recent marker (RFC 3501 2.3.2): the lowest UID that no session has claimed.
- * A claim changes only memory, and the background work stores it. One node gives a message to one
- * session. After a crash, or on another node, a message may be recent a second time. Any thread. */
+ * A claim changes only memory, and the background work stores it. On one node, a message is recent
+ * to only one session. After a crash, or on another node, a message may be recent a second time.
+ * Any thread. */
 
 #include "mail/store/store.h"
 
@@ -11,8 +12,8 @@
 MUST_CHECK struct error *recent_marker_load(
 	struct op *op, struct mail_store *store, struct mailbox_id mailbox, uint32_t uidnext);
 
-/* Returns the lowest UID that is still recent, by the node's copy; 1 if there is no copy. With
- * `claims`, the snapshot's messages are recent to nobody else from now on. */
+/* Returns the lowest UID that is still recent, according to the node's cached marker, or 1 if none
+ * is cached. With `claims`, the snapshot's messages are recent to nobody else from now on. */
 uint32_t recent_marker_take(struct mail_store *store, const struct snapshot *snapshot, bool claims);
 
 /* Claims the messages below this UID. */

@@ -7,10 +7,12 @@
 #include "storage/schema/feature_level.h"
 #include "storage/schema/sort_block.h"
 
-/* An older node would collect a message and leave its subject. */
+/* The blocks need a feature level, because an older node would collect a message and leave its
+ * subject behind. */
 #define FEATURE_SUBJECT_BLOCKS FEATURE_LEVEL_6
 
-/* The collector in one data centre could miss a reference that was written in another. */
+/* The blocks are not stored with several data centres, because garbage collection in one could miss
+ * a reference that was written in another. */
 bool subject_blocks_are_stored(const struct mail_store *store)
 {
 	return features_allow(FEATURE_SUBJECT_BLOCKS) && !store->engine->has_remote_datacenters;
@@ -57,8 +59,9 @@ static struct error *are_all_present(
 	return NULL;
 }
 
-/* A message that is present after the reference is written is collected later still. Its collector
- * then sees the reference, and deletes the block at a higher version than this write has. */
+/* If the message still exists after the reference is written, it can only be collected after that
+ * write. Garbage collection then sees the reference, and deletes the block at a higher version than
+ * this write has. */
 struct error *subject_block_put(
 	struct op *op, struct mail_store *store, const struct subject_block *block)
 {
@@ -103,7 +106,7 @@ static bool has_id_between(const struct erasure *erasure, struct slice lowest, s
 	return false;
 }
 
-/* It reads only the keys, so a reference with a damaged value still works. */
+/* This function reads only the keys, so a reference with a damaged value still works. */
 static struct error *erase_page(struct op *op, void *context, struct engine_rows page)
 {
 	const struct erasure *erasure = context;

@@ -9,7 +9,8 @@ struct subject_block {
 	struct uuid id;
 	struct account_id account;
 	struct mailbox_id mailbox;
-	const struct message *messages; /* all whose subjects are in `entries`; at least one */
+	/* The messages whose subjects are in `entries`; at least one. */
+	const struct message *messages;
 	size_t count;
 	struct slice entries;
 };
@@ -24,6 +25,6 @@ MUST_CHECK struct error *subject_block_decrypt(struct op *op, struct mail_store 
 	struct uuid id, struct slice stored, struct slice *ret_entries);
 
 /* Deletes each block that may hold the subject of one of these messages, which must be in no
- * mailbox. It also defeats a subject_block_put() that is still under way. */
+ * mailbox. The deletes also win over a subject_block_put() that is still running. */
 MUST_CHECK struct error *subject_blocks_erase(struct op *op, struct mail_store *store,
 	struct account_id account, const struct message_id *messages, size_t count);

@@ -17,7 +17,7 @@
 METRIC_COUNTER(summaries_hit, "summary_cache_hits_total", "Summary cache hits");
 METRIC_COUNTER(summaries_missed, "summary_cache_misses_total", "Summary cache misses");
 
-/* The first byte of the details. It also tells them from an encrypted value. */
+/* The first byte of the details. It also distinguishes them from an encrypted value. */
 #define DETAILS_FORMAT 1
 
 static struct error *read_summary_row(struct op *op, struct mail_store *store,
@@ -86,7 +86,7 @@ struct error *message_measure(
 	}
 	struct error *err = message_content(op, store, inout_message, 0, SIZE_MAX, &content);
 	if (err && err->kind == ERR_NOT_FOUND)
-		return NULL; /* purged; reading the content reports that */
+		return NULL; /* the message was purged, which the read of its content reports */
 	TRY(err);
 	inout_message->size = content.len;
 	inout_message->header_length = (uint32_t)header_length(content);
@@ -386,7 +386,8 @@ static struct error *write_if_missing(struct op *op, struct mail_store *store,
 	bool found;
 	struct message_summary_columns stored = {0};
 	struct slice row;
-	/* After a cut the original may still be on its way, and only it has the SMTP envelope. */
+	/* After a network partition the original summary may not have been replicated here yet, and
+	 * only the original has the SMTP envelope. */
 	enum read_level level =
 		store->engine->has_remote_datacenters ? READ_EVERYWHERE : READ_NORMAL;
 	TRY(read_summary_row(op, store, message, level, &found, &stored, &row));

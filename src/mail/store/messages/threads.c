@@ -12,8 +12,8 @@
 #define LABEL_BYTES_MAX 24
 #define LABELS_MAX 16
 
-/* The length of a leading "AW:", "Automatic reply:", "(EXT)" or "***SPAM***"; 0 if there is none.
- */
+/* Returns the length of a leading "AW:", "Automatic reply:", "(EXT)" or "***SPAM***"; 0 if there is
+ * none. */
 static size_t leading_label(struct slice subject)
 {
 	static const struct slice wide_colon = SLICE_INIT("\xef\xbc\x9a");
@@ -33,12 +33,13 @@ static size_t leading_label(struct slice subject)
 	if (end < slice_find_char(start, ':'))
 		return end + wide_colon.len;
 	end = slice_find_char(start, ':');
-	/* Not the colon of a time of day. */
+	/* A colon in a time of day does not end a label. */
 	return end && end < start.len && !ascii_is_digit(AT(start, end - 1)) ? end + 1 : 0;
 }
 
-/* RFC 5256 knows only English prefixes. Messages join only if they also share an id, so any short
- * label may go. A base subject is returned unchanged if it has none, or nothing else. */
+/* Removes a leading label, because RFC 5256 knows only English prefixes. Messages join a thread
+ * only if they also share a msg-id, so any short label may be removed. A subject is returned
+ * unchanged if it has no label, or nothing but a label. */
 static struct slice without_label(struct arena *arena, struct slice base)
 {
 	bool is_reply;
@@ -52,7 +53,8 @@ static struct slice without_label(struct arena *arena, struct slice base)
 	return rest.len ? rest : base;
 }
 
-/* Keys are stored: neither hash may ever change. White space and ASCII case are ignored. */
+/* Thread keys are stored, so neither this hash nor the msg-id hash may ever change. White space and
+ * ASCII case are ignored. */
 static uint64_t subject_hash(struct arena *arena, struct slice base)
 {
 	char *folded = arena_alloc(arena, base.len + 1);
@@ -127,14 +129,15 @@ struct error *thread_lookup_begin(struct op *op, struct commit *commit, struct a
 					.partition = key_thread_shard(
 						arena, account, candidates[i].keys[k]),
 					.key = key_u64_row(arena, candidates[i].keys[k])};
-	/* Read before the rows are, so that no commit falls between the rows and the log. */
+	/* `applied` is read before the rows, so that no commit falls between the rows and the
+	 * log. */
 	return keys ? commit_read_cached(op, commit, account, copy_applied, &ret_lookup->applied)
 		    : NULL;
 }
 
 /* A thread key and the thread that it leads to. There is one for each row that is read. */
 struct known_key {
-	struct slice key;      /* as the log has it */
+	struct slice key;      /* in the log's encoding */
 	struct uuid thread_id; /* nil: none */
 };
 

@@ -8,7 +8,8 @@
 #include "format/summary.h"
 #include "mail/model/message.h"
 
-/* The message's own id, then its parent, the thread's root and further references. */
+/* The limit on a message's thread keys. They come from its own Message-ID, then its parent's, the
+ * thread root's and further references. */
 #define THREAD_KEYS_MAX 8
 
 struct thread_candidate {
@@ -17,7 +18,7 @@ struct thread_candidate {
 	size_t key_count;
 	/* Results of plan_threads(). */
 	struct uuid thread_id;
-	struct slice new_keys; /* for the log item */
+	struct slice new_keys; /* the keys to record in the log item */
 };
 
 void thread_candidate_init(struct arena *arena, struct message_id message,
