@@ -89,7 +89,7 @@ static struct catalog *acquire(struct catalogs *catalogs, struct catalog_key key
 	return catalog;
 }
 
-/* The newest one stays even if it alone exceeds the limit. */
+/* The most recently used catalog stays cached even if it alone exceeds the limit. */
 void catalog_close(struct catalog **pointer)
 {
 	struct catalog *catalog = *pointer;

@@ -11,18 +11,19 @@ struct catalog_counts {
 
 struct catalog_folder {
 	struct mailbox_id id;
-	uint64_t deleted_modseq; /* 0: it exists. Its copies stay until they are expunged */
+	/* 0: the folder exists. A deleted one keeps its copies until they are expunged. */
+	uint64_t deleted_modseq;
 	struct keyword_names slots;
 	struct catalog_counts counts;
-	struct catalog_copy **copies; /* by UID, with some that are gone */
+	struct catalog_copy **copies; /* sorted by UID; includes some expunged copies */
 	size_t copy_count, copy_capacity;
-	uint64_t message_mark, thread_mark; /* while counting */
+	uint64_t message_mark, thread_mark; /* used while the folder's counts are updated */
 };
 
 struct catalog_copy {
 	struct catalog_message *message;
 	struct catalog_folder *folder;
-	struct catalog_copy *next;          /* of the same message */
+	struct catalog_copy *next;          /* the next copy of the same message */
 	const struct keyword_set *keywords; /* bits of the folder's slots; NULL: none */
 	uint32_t uid;
 	uint16_t flags;
@@ -37,14 +38,14 @@ struct catalog_message {
 	uint32_t header_length;
 	struct catalog_copy *copies;
 	struct catalog_thread *thread;
-	struct catalog_message *next; /* of the same thread, in no order */
+	struct catalog_message *next; /* the next message of the same thread, in no order */
 };
 
 struct catalog_thread {
 	struct uuid id;
 	struct catalog_message *messages;
 	uint64_t mark; /* the caller may set it: see catalog_new_mark() */
-	uint32_t size; /* of that list */
+	uint32_t size; /* the number of messages in the thread */
 	bool is_uncounted;
 };
 
@@ -71,14 +72,14 @@ void catalog_close(struct catalog **pointer);
 
 #define AUTO_CATALOG __attribute__((cleanup(catalog_close))) struct catalog
 
-/* The current state, without a catalog. */
+/* Reads the current state without opening a catalog. */
 MUST_CHECK struct error *catalog_read_state(struct op *op, struct mail_store *store,
 	struct account_id owner, struct acl_user reader, struct catalog_state *ret_state);
 
 struct catalog_state catalog_state(const struct catalog *catalog);
 uint64_t catalog_account_modseq(const struct catalog *catalog);
 
-/* These return NULL for an unknown id, and also return objects that are not visible. */
+/* These functions return NULL for an unknown id, and also return objects that are not visible. */
 const struct catalog_folder *catalog_folder(const struct catalog *catalog, struct mailbox_id id);
 const struct catalog_message *catalog_message(const struct catalog *catalog, struct message_id id);
 const struct catalog_thread *catalog_thread(const struct catalog *catalog, struct uuid id);
@@ -90,7 +91,7 @@ const struct catalog_message *const *catalog_messages(
 /* Compares pointers to messages by date and then id, for qsort(). */
 int catalog_compare_dates(const void *left, const void *right);
 
-/* A value that no thread's mark has yet. */
+/* Returns a value that no thread's `mark` has yet. */
 uint64_t catalog_new_mark(struct catalog *catalog);
 
 /* A copy that is marked \Deleted is not visible (RFC 8621 section 4.1.1). */
@@ -99,7 +100,8 @@ static inline bool catalog_copy_is_visible(const struct catalog_copy *copy)
 	return !copy->is_gone && !copy->folder->deleted_modseq && !(copy->flags & FLAG_DELETED);
 }
 
-/* The first visible copy from this one on. A message is visible if it has one. */
+/* Returns the first visible copy, starting at this one. A message is visible if it has a visible
+ * copy. */
 static inline const struct catalog_copy *catalog_visible(const struct catalog_copy *copy)
 {
 	while (copy && !catalog_copy_is_visible(copy))

@@ -21,8 +21,8 @@ struct kept_changes {
 	struct arena arena;
 };
 
-/* Objects live in the arena and are never freed one by one. A catalog with too many that are gone
- * is loaded again. */
+/* Objects live in the arena and are never freed one by one. A catalog with too many dead objects is
+ * loaded again. */
 struct catalog_contents {
 	struct arena arena;
 	struct arena slot_names; /* replaced with each update */
@@ -30,7 +30,8 @@ struct catalog_contents {
 	struct hash_map keyword_sets;
 	struct catalog_message **by_date;
 	size_t by_date_capacity, sorted_count;
-	struct buf uncounted; /* pointers to threads */
+	/* Pointers to the threads that are missing from the folders' counts. */
+	struct buf uncounted;
 	size_t copy_count, gone_count;
 	uint64_t last_mark;
 	struct kept_changes kept[KEPT_CHANGES_MAX]; /* the oldest first */
@@ -53,7 +54,7 @@ struct catalog {
 	uint64_t account_modseq;
 	struct catalog_state state;
 	struct catalog_contents contents;
-	/* Under the lock of `catalogs`. */
+	/* The lock of `catalogs` guards the remaining fields. */
 	struct catalog *newer, *older;
 	size_t users, bytes;
 };
@@ -72,19 +73,22 @@ struct catalog_head {
 	size_t folder_count;
 };
 
-/* The folders are left out if the account is at `known_modseq`, or if that is UINT64_MAX. */
+/* Reads the account's head. The folders are left out if the account is at `known_modseq`, or if
+ * `known_modseq` is UINT64_MAX. */
 MUST_CHECK struct error *catalog_head_read(struct op *op, struct mail_store *store,
 	struct account_id owner, struct acl_user reader, uint64_t known_modseq,
 	struct catalog_head *ret_head);
 
-/* Reads the rows. They may be newer than the head, so the caller must follow the log afterwards. */
+/* Reads the message rows. They may be newer than the head, so the caller must follow the log
+ * afterwards. */
 MUST_CHECK struct error *catalog_load(
 	struct op *op, struct catalog *catalog, const struct catalog_head *head);
 
 /* Reads the log above `after`, up to and including `until`, a page at a time. */
 struct catalog_log_walk {
 	uint64_t after, until;
-	/* What it puts into the operation's arena does not last. */
+	/* Called for each log row. What it allocates in the operation's arena is freed during the
+	 * walk. */
 	struct error *(*take)(
 		struct op *op, struct catalog_log_walk *walk, const struct log_row *row);
 	void *context;
@@ -113,10 +117,10 @@ MUST_CHECK struct error *contents_set_folders(
 struct catalog_folder *contents_folder(
 	const struct catalog_contents *contents, struct mailbox_id id);
 
-/* NULL if it is unknown or gone. */
+/* Returns the folder's copy with this UID, or NULL if it is unknown or expunged. */
 struct catalog_copy *contents_copy(const struct catalog_folder *folder, uint32_t uid);
 
-/* Does nothing if the folder has the UID. */
+/* Adds a message to the folder, unless the folder already has its UID. */
 void contents_add(struct catalog_contents *contents, struct catalog_folder *folder,
 	const struct message *row);
 void contents_set_flags(struct catalog_contents *contents, struct catalog_copy *copy,
@@ -124,7 +128,8 @@ void contents_set_flags(struct catalog_contents *contents, struct catalog_copy *
 void contents_remove(struct catalog_contents *contents, struct catalog_copy *copy);
 void contents_settle(struct catalog_contents *contents);
 
-/* A message from before thread ids is a thread of its own until the upgrade task reaches it. */
+/* A message that was stored without a thread id is a thread of its own until the upgrade task
+ * reaches it. */
 static inline struct uuid thread_or_own(struct uuid thread_id, struct message_id id)
 {
 	return uuid_is_nil(thread_id) ? id.uuid : thread_id;

@@ -22,8 +22,10 @@ struct subject {
 	struct uuid id;
 	bool exists[MOMENTS];
 	bool is_changed;
-	bool is_affected;          /* a thread or folder with a changed message */
-	uint64_t created, deleted; /* a folder's MODSEQs; 0: before the window, or not deleted */
+	bool is_affected; /* a thread or folder with a changed message */
+	/* A folder's MODSEQs; created is 0 if before the window, deleted is 0 if the folder
+	 * exists. */
+	uint64_t created, deleted;
 };
 
 struct copy_history {
@@ -237,8 +239,8 @@ static void take_deleted_folders(struct reading *r)
 	}
 }
 
-/* Adds the other copies of the changed messages and threads. Whether those exist also depends on
- * copies that the log does not mention. */
+/* Adds the other copies of the changed messages and threads. Whether a message or thread exists
+ * also depends on copies that the log does not mention. */
 static void take_related_copies(struct reading *r)
 {
 	for (size_t i = 0, count = r->copies.count; i < count && r->is_known; i++) {

@@ -123,7 +123,8 @@ static void count_thread(struct catalog_contents *c, const struct catalog_thread
 	}
 }
 
-/* Call it before anything changes that the thread's counts depend on. */
+/* Removes a thread from its folders' counts. Call it before changing anything that those counts
+ * depend on. */
 static void uncount(struct catalog_contents *contents, struct catalog_thread *thread)
 {
 	if (thread->is_uncounted)
@@ -287,7 +288,8 @@ int catalog_compare_dates(const void *left, const void *right)
 	return uuid_compare(a->id.uuid, b->id.uuid);
 }
 
-/* Merges from the end, so recent mail moves nothing. */
+/* Merges the new messages into the sorted list from the end, so that recent mail moves no other
+ * entry. */
 static void sort_new_messages(struct catalog_contents *c)
 {
 	size_t old = c->sorted_count, added = c->messages.count - old;

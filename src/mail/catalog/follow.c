@@ -1,5 +1,5 @@
-/* Applies the account's log to a catalog. An item that the catalog already reflects does no harm,
- * as long as all later items follow it. */
+/* Applies the account's log to a catalog. Applying an item that the catalog already reflects does
+ * no harm, as long as all later items are applied after it. */
 
 #include "mail/catalog/catalog_private.h"
 #include "mail/model/log_entry.h"

@@ -13,8 +13,8 @@
 
 #define PAGE_UIDS 4096
 #define BATCH_FOLDERS 256
-/* Further loads read their folders in turn, which bounds the threads and the memory when all
- * clients return after a restart. */
+/* The limit on loads that read their folders in parallel. Further loads read one folder at a time,
+ * which bounds the threads and the memory when all clients return after a restart. */
 #define PARALLEL_LOADS_MAX 2
 
 METRIC_COUNTER(loads, "catalog_loads_total", "Times that JMAP read all message rows of an account");
@@ -89,7 +89,7 @@ struct error *catalog_read_state(struct op *op, struct mail_store *store, struct
 struct loading {
 	struct catalog *catalog;
 	const struct folder_row *folders;
-	struct mutex lock; /* for adding to the catalog */
+	struct mutex lock; /* held while adding to the catalog */
 };
 
 /* mailbox_messages() notices missing rows, but does not read a deleted folder. */

@@ -7,7 +7,7 @@
 
 enum image_content_kind {
 	IMAGE_MESSAGE,  /* a message's own content, stored under the message's id */
-	IMAGE_SHARED,   /* other messages, also of other accounts, may have it too */
+	IMAGE_SHARED,   /* content that other messages, also of other accounts, may share */
 	IMAGE_HELD,     /* mail outside the folders, such as that in the outbox */
 	IMAGE_DOCUMENT, /* scripts, identities and the like */
 };
@@ -22,17 +22,19 @@ struct account_image {
 	uint64_t modseq;
 	bool is_removed;
 	uint64_t messages;
-	uint64_t expires_us;   /* when the first of its deleted mail leaves the vault; 0: never */
-	const char **problems; /* what is damaged and left out */
+	uint64_t expires_us;   /* when the first deleted message leaves the vault; 0: never */
+	const char **problems; /* descriptions of the damaged data that was left out */
 	size_t problem_count;
 };
 
-/* Takes an image piece by piece. What it is given is valid only during the call. */
+/* Receives an image piece by piece. The arguments of each callback are valid only during the
+ * call. */
 struct image_sink {
 	/* Receives the rows that image_writer_add() needs, in the order in which it needs them. The
 	 * writer derives all other rows. */
 	struct error *(*add_row)(struct op *op, void *context, const struct mutation *row);
-	/* Content comes before the rows that name it, and may come repeatedly. */
+	/* Receives content before the rows that refer to it. The same content may be passed more
+	 * than once. */
 	struct error *(*add_contents)(
 		struct op *op, void *context, const struct image_content *contents, size_t count);
 	bool (*has_content)(void *context, struct uuid id);

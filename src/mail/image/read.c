@@ -1,5 +1,5 @@
 /* Reads an image while the account changes. The rows are spooled first, then the head, and then the
- * log from before the first row up to that head is laid over them, a page at a time. */
+ * log from before the first row up to that head is applied to them, a page at a time. */
 
 #include <stdlib.h>
 
@@ -39,7 +39,7 @@ struct head_copy {
 	size_t folder_count;
 };
 
-/* The log's changes of one row, the oldest first. */
+/* The log's changes to one row, the oldest first. */
 struct changed_row {
 	const struct row_change **changes;
 	size_t count;
@@ -54,13 +54,13 @@ struct reading {
 	struct head_copy head;
 	bool is_on_hold;
 	bool has_earlier_rows; /* the sink has supplied older rows in place of unreadable ones */
-	const char *home;      /* for op->via */
+	const char *home;      /* the account's home data centre, for op->via */
 	const struct image_sink *sink;
 	struct row_spool projections, vault;
 	struct row_changes changes;
 	struct hash_map changed; /* row_name -> struct changed_row */
 	struct arena problems;
-	/* The page for the sink. */
+	/* The page of rows that is being collected for the sink. */
 	struct mutations rows;
 	struct image_content *contents;
 	size_t content_count;
@@ -306,7 +306,7 @@ static void add_row(struct reading *r, const struct mutation *row)
 	mutations_put(&r->rows, row->table, row->partition, row->key, row->value, row->version);
 }
 
-/* Hands the page to the sink, and frees all since the mark. */
+/* Hands the page to the sink, and frees everything allocated since the arena mark. */
 static struct error *end_page(struct reading *r, struct arena_mark mark)
 {
 	TRY(r->sink->add_contents(r->op, r->sink->context, r->contents, r->content_count));
@@ -421,7 +421,7 @@ static struct error *read_deletions(struct reading *r, struct engine_read *reads
 	return NULL;
 }
 
-/* A message that is in a folder too is not in the vault. */
+/* A message that is still in some folder is not in the vault. */
 static struct error *add_vault(struct reading *r, struct mutations page)
 {
 	struct engine_read *reads = NULL;
@@ -444,7 +444,7 @@ static struct error *add_vault(struct reading *r, struct mutations page)
 	return NULL;
 }
 
-/* Adds the rows of the spool, and then those of its tables that only the log has. */
+/* Adds the rows of the spool, and then the rows of the same tables that exist only in the log. */
 static struct error *add_spooled(struct reading *r, struct row_spool *spool,
 	struct error *(*add)(struct reading *r, struct mutations page))
 {
@@ -506,7 +506,7 @@ static struct error *add_trimmed_log(struct reading *r)
 	for (uint32_t segment = state->segment; state->trimmed; segment--) {
 		bool is_empty = false;
 		struct error *err = add_log_segment(r, segment, &is_empty);
-		/* These entries are applied, so a gap among them costs no mail. */
+		/* These log entries are already applied, so a gap among them loses no mail. */
 		if (!is_damage(err))
 			TRY(err);
 		if (!segment || (is_empty && segment != state->segment))
@@ -515,7 +515,7 @@ static struct error *add_trimmed_log(struct reading *r)
 	return NULL;
 }
 
-/* The content that a row of the head names; nil: none. */
+/* Returns the id of the content that a row of the head refers to, or nil. */
 static struct uuid held_content_of(struct op *op, const struct engine_row *row)
 {
 	struct account_annotation annotation;
@@ -612,7 +612,7 @@ struct error *account_image_read(struct op *op, struct mail_store *store, struct
 	return err;
 }
 
-/* An account that cannot be read is reported when its turn comes. */
+/* An account that cannot be read is skipped here, and reported when its image is read. */
 static bool has_outbox(struct op *op, struct mail_store *store, struct account_id account)
 {
 	struct arena_mark mark = arena_mark(&op->arena);

@@ -19,6 +19,7 @@ struct row_spool {
 void row_spool_done(struct row_spool *spool);
 void row_spool_add(struct op *op, struct row_spool *spool, const struct mutations *page);
 
-/* After the last row_spool_add. The page is in the arena, and is empty at the end. */
+/* Reads the next page, once all rows have been added. The page is in the arena, and is empty at the
+ * end. */
 MUST_CHECK struct error *row_spool_next(
 	struct op *op, struct row_spool *spool, struct mutations *ret_page);

@@ -32,7 +32,7 @@ struct image_writer {
 	struct mail_store *store;
 	struct account_id account;
 	struct arena arena;
-	struct hash_map folders; /* those that have messages */
+	struct hash_map folders; /* the folders that have messages */
 	struct mutations head;
 };
 

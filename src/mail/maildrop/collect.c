@@ -19,7 +19,7 @@ METRIC_COUNTER(released, "maildrop_deletes_replicated_total",
 static const struct bucket_list deleted_list = {
 	&maildrop_deleted_table, MAILDROP_DELETED_SHARDS, 0};
 
-/* The delete outranks the insert whatever this node's clock says. */
+/* The delete's version is above the insert's, whatever this node's clock says. */
 static void delete_row(struct mutations *out, struct account_id account, struct message_id id)
 {
 	mutations_delete(out, &maildrop_message_table,

@@ -54,7 +54,8 @@ static void abandon(struct op *op, struct maildrops *drops, struct message_id id
 			FIELD_ERROR(op, err));
 }
 
-/* Before the message row is sent, no failure can make the message appear. */
+/* Until the message row is sent, no failure can make the message appear, so the error is reported
+ * as certain. */
 static struct error *as_refusal(struct error *err)
 {
 	if (err->kind == ERR_UNCERTAIN)
@@ -135,7 +136,7 @@ struct error *maildrop_deliver(struct op *op, struct maildrops *drops,
 	ret_result->message = item.id;
 	ret_result->blob.uuid = item.id.uuid;
 
-	/* See maildrop_remove(). */
+	/* The account may have been removed meanwhile: see maildrop_remove(). */
 	struct error *err = maildrop_address(op, drops, request->account, &address);
 	if (err && err->kind == ERR_NOT_FOUND) {
 		TRY(maildrop_delete(op, drops, request->account, &item, 1));

@@ -13,12 +13,13 @@
 struct maildrops {
 	struct mail_store *store;
 	struct engine *engine;
-	struct uuid writer; /* of this process's week rows */
+	struct uuid writer; /* identifies this process in its week rows */
 	bool records_usage;
-	struct mutex lock;          /* of what follows */
-	struct hash_map known;      /* account_id -> struct known_usage */
-	struct hash_map changed;    /* account_id -> non-NULL: its usage row is out of date */
-	struct hash_map incomplete; /* like `changed`, for usage that was counted during a cut */
+	struct mutex lock;       /* guards the members below */
+	struct hash_map known;   /* account_id -> struct known_usage */
+	struct hash_map changed; /* account_id -> non-NULL: its usage row is out of date */
+	/* Like `changed`, for usage counted during a network partition. */
+	struct hash_map incomplete;
 };
 
 static inline uint32_t week_of(struct message_id id)

@@ -18,7 +18,7 @@ METRIC_COUNTER(local_listings, "maildrop_local_listings_total",
 struct lister {
 	struct maildrops *drops;
 	struct account_id account;
-	enum listing_reach reach; /* drops to LIST_HERE at the first failure, if it may */
+	enum listing_reach reach; /* falls back to LIST_HERE at the first failure, if allowed */
 	struct buf items;
 	struct mutations empty_weeks;
 };
@@ -67,7 +67,7 @@ static struct error *read_rows(struct op *op, struct lister *lister, const struc
 	return NULL;
 }
 
-/* The size is all that a damaged row loses, and the content has it too. */
+/* A damaged row loses only the message's size, which can be read from the content. */
 static struct error *read_item(struct op *op, struct lister *lister, const struct engine_row *row,
 	struct maildrop_item *ret_item)
 {
@@ -138,7 +138,8 @@ struct error *list_messages(struct op *op, struct maildrops *drops, struct accou
 	metric_add(&local_listings, ret_listing->is_local);
 	if (!lister.empty_weeks.count)
 		return NULL;
-	/* A row that stays costs the next listing one read, and that listing tries again. */
+	/* A failed delete is harmless: the row costs the next listing one read, and that listing
+	 * deletes it again. */
 	struct error *err = engine_write(
 		drops->engine, op, lister.empty_weeks.items, lister.empty_weeks.count, DURABLE);
 	if (err)

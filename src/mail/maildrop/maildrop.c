@@ -62,8 +62,8 @@ struct error *maildrop_address(struct op *op, struct maildrops *drops, struct ac
 	return NULL;
 }
 
-/* The owner row goes first. A delivery reads it again after writing its message, so either the
- * listing here finds that message or the delivery deletes it. */
+/* The owner row is deleted first. A delivery reads it again after writing its message, so either
+ * the listing here finds that message or the delivery deletes it. */
 struct error *maildrop_remove(
 	struct op *op, struct maildrops *drops, struct account_id account, struct slice address)
 {
@@ -78,7 +78,8 @@ struct error *maildrop_remove(
 	TRY(list_messages(op, drops, account, LIST_EVERYWHERE, &listing));
 	TRY(maildrop_delete(op, drops, account, listing.items, listing.count));
 
-	/* An account id is never used again, so these deletes may outrank any clock. */
+	/* An account id is never used again, so these deletes may have a version above any clock's
+	 * time. */
 	struct engine_rows weeks;
 	TRY(engine_scan(drops->engine, op, &maildrop_table, ID_SLICE(account), SLICE_NONE,
 		SLICE_NONE, SIZE_MAX, false, READ_EVERYWHERE, &weeks));

@@ -2,7 +2,8 @@
 
 /* The mail store of the pop3-multi-dc preset: one flat list of messages per account, in plain rows.
  * An account has no head and no home, so nothing here uses a lightweight transaction, and every
- * data centre can do everything during a cut. Any thread. Results live in the operation's arena. */
+ * data centre can do everything during a network partition. Any thread. Results live in the
+ * operation's arena. */
 
 #include "mail/store/store.h"
 
@@ -50,7 +51,7 @@ struct maildrop_listing {
 MUST_CHECK struct error *maildrop_list(struct op *op, struct maildrops *drops,
 	struct account_id account, struct maildrop_listing *ret_listing);
 
-/* The argument for message_content(). */
+/* Returns the item as a struct message, to pass to message_content(). */
 struct message maildrop_message_of(struct maildrop_item item);
 
 /* After an error, any of the messages may be deleted, now or later. It can be repeated. */
@@ -60,8 +61,8 @@ MUST_CHECK struct error *maildrop_delete(struct op *op, struct maildrops *drops,
 /* ---- Background work ---- */
 
 /* Repeats recent deletes in every data centre, then leaves their content to garbage collection,
- * which waits for the grace period. It does nothing during a cut. `goes_on` may be NULL; if it
- * returns false, the result is ERR_CANCELLED. */
+ * which waits for the grace period. It does nothing during a network partition. `goes_on` may be
+ * NULL; if it returns false, the result is ERR_CANCELLED. */
 MUST_CHECK struct error *maildrops_collect(
 	struct op *op, struct maildrops *drops, bool (*goes_on)(void *context), void *context);
 

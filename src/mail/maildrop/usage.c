@@ -95,7 +95,8 @@ struct error *maildrop_quota(struct op *op, struct mail_store *store, struct acc
 		return NULL;
 	if (may_be_cached && cache_find(drops, account, ret_quota))
 		return NULL;
-	/* Before a delivery is refused, deletes in other data centres must count. */
+	/* Before a delivery is refused, the messages are listed again, so that deletes in other
+	 * data centres count. */
 	TRY(list_messages(op, drops, account,
 		may_be_cached ? LIST_HERE : LIST_EVERYWHERE_IF_POSSIBLE, &listing));
 	ret_quota->used_bytes = total_size(&listing);

@@ -15,14 +15,15 @@ struct source_folder {
 	struct account_mailbox row;
 };
 
-/* An older generation, as it is read. */
+/* The source of a merge: an older generation of the account, which is its history before a
+ * failover. */
 struct source {
 	struct account_id pin;
 	uint32_t generation;
 	struct account_static state;
-	struct source_folder *folders; /* ascending by id; deleted ones too */
+	struct source_folder *folders; /* ascending by id; includes deleted folders */
 	size_t folder_count;
-	struct head_intent *outbox; /* the mail that it has promised to send */
+	struct head_intent *outbox; /* the outgoing mail that is not queued yet */
 	size_t outbox_count;
 };
 
@@ -30,24 +31,26 @@ struct source {
 MUST_CHECK struct error *source_read(
 	struct op *op, struct mail_store *store, struct source *source);
 
-/* The messages of a folder from `*inout_uid` on, some hundreds at most, and perhaps none although
- * more follow. `*inout_uid` moves past them; the folder ends at its UIDNEXT. */
+/* Reads the messages of a folder from `*inout_uid` on. A page has a few hundred at most, and may be
+ * empty although more follow. `*inout_uid` advances past the page, and the folder ends at its
+ * UIDNEXT. */
 MUST_CHECK struct error *source_page(struct op *op, struct mail_store *store,
 	const struct source *source, const struct source_folder *folder, uint32_t *inout_uid,
 	struct message **ret_messages, size_t *ret_count);
 
-/* Stored, so the values never change. */
+/* These values are stored, so they must not change. */
 enum pass_kind { PASS_FIRST = 1, PASS_SALVAGE = 2, PASS_CLOSED = 3 };
 
 struct pass {
 	enum pass_kind kind;
 	const struct source *source;
-	struct account_id target;    /* a pin */
-	struct account_id target_id; /* generation_id() */
-	uint64_t until_ns;           /* then it stops with ERR_TIMEOUT; 0: never */
+	/* A pin (commit/pins.h) of the generation that receives the messages. */
+	struct account_id target;
+	struct account_id target_id; /* the target's generation_id() */
+	uint64_t until_ns;           /* when the pass stops with ERR_TIMEOUT; 0: never */
 	/* Results. They include the work that other nodes have done on this pass. */
 	uint64_t seen, taken;
-	bool has_committed; /* in this call */
+	bool has_committed; /* this call has made a commit */
 };
 
 /* Runs the pass to its end. On success, the projections of the target's log are written. */
@@ -68,7 +71,7 @@ MUST_CHECK struct error *source_pin_local(struct op *op, struct mail_store *stor
 
 /* ---- takeover.c ---- */
 
-/* The site that is to take the account over, or to finish doing so. */
+/* Finds the data centre that must take the account over, or finish doing so. */
 MUST_CHECK struct error *takeover_find_heir(struct op *op, struct engine *engine,
 	struct account_id account, const struct account_homes *homes, bool *ret_is_needed,
 	unsigned *ret_heir);
@@ -85,8 +88,8 @@ struct dropped {
 	uint64_t revoked; /* ACL entries that lost rights in the live generation */
 };
 
-/* Deals with what the source changed after `modseq`, apart from its new mail. It can be repeated.
- */
+/* Handles the changes that the source generation made after `modseq`, other than new mail. The call
+ * can be repeated. */
 MUST_CHECK struct error *late_changes_merge(struct op *op, struct mail_store *store,
 	struct account_id account, const struct account_homes *homes, const struct source *source,
 	uint64_t modseq, struct dropped *ret_dropped);

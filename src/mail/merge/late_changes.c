@@ -1,5 +1,6 @@
-/* What an old home changed after the failover, apart from new mail. Revoked rights and the outbox
- * are carried over. The rest is dropped and counted, and logged if the user may want to redo it. */
+/* Handles the changes that an account's old home made after the failover, other than new mail.
+ * Revoked rights and the outbox are carried over. The rest is dropped and counted, and logged if
+ * the user may want to redo it. */
 
 #include "mail/merge/internal.h"
 
@@ -92,7 +93,7 @@ static struct error *take_page(struct op *op, void *context, const struct log_wa
 
 struct live_folder {
 	struct mailbox_id id;
-	struct slice path; /* for a folder that the merge has created */
+	struct slice path; /* the path, for a folder that the merge has created */
 	struct slice acl;
 };
 
@@ -136,7 +137,8 @@ static struct error *revoke_rights(struct op *op, struct late *late,
 	return mailbox_change_acl(op, late->store, late->account, &change);
 }
 
-/* Where the old home has changed an entry, the grantee keeps only what both sides allow. */
+/* Where the old home has changed an ACL entry, the grantee keeps only the rights that both
+ * generations grant. */
 static struct error *revoke_in_folder(
 	struct op *op, struct late *late, const struct source_folder *folder)
 {

@@ -1,7 +1,7 @@
 /* Deletes the rows of a generation that has been merged.
  *
  * Such a generation takes no commits, so the rows are derived from a log entry that is never
- * stored. It says that the messages have moved away, which keeps them out of the vault. */
+ * stored. That entry says that the messages have moved away, which keeps them out of the vault. */
 
 #include "mail/merge/internal.h"
 

@@ -17,17 +17,17 @@ MUST_CHECK struct error *account_move(
 	struct op *op, struct mail_store *store, struct account_id account, unsigned site);
 
 struct reconcile_report {
-	bool is_ours; /* this data centre is, or is to be, its home */
+	bool is_ours; /* this data centre is, or will become, the account's home */
 	bool was_taken_over;
 	bool was_moved;
-	bool is_waiting; /* for a data centre that is not in yet */
+	bool is_waiting; /* the work waits for a data centre that is not in service yet */
 	uint64_t merged_messages;
 	uint64_t dropped_changes;
-	uint64_t unreadable_messages; /* of an old generation: their rows are damaged */
+	uint64_t unreadable_messages; /* messages of an old generation whose rows are damaged */
 };
 
-/* Does the work on the account that the states of the data centres require of the local one. It
- * takes the account over, merges older generations, moves it here from a draining data centre, and
- * updates its account_copy. */
+/* Does this data centre's work on the account after a data centre has changed state. It takes the
+ * account over, merges older generations, moves it here from a draining data centre, and updates
+ * its account_copy. */
 MUST_CHECK struct error *account_reconcile(struct op *op, struct mail_store *store,
 	struct account_id account, struct reconcile_report *ret_report);

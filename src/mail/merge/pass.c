@@ -1,8 +1,8 @@
 /* Appends the messages of an older generation to a newer one, folder by folder.
  *
- * Each commit stores how far the pass has come, and is planned only on the position that its
- * messages were chosen at. So a pass can be resumed, and nodes that run it together add nothing
- * twice. */
+ * Each commit stores how far the pass has come, and succeeds only if the stored position is still
+ * the one at which its messages were chosen. So a pass can be resumed, and nodes that run it
+ * together add nothing twice. */
 
 #include "mail/merge/internal.h"
 
@@ -87,9 +87,9 @@ struct position {
 	uint32_t source;
 	uint8_t kind;
 	uint8_t is_done;
-	uint64_t pass; /* the MODSEQ of its first commit; 0: it has none yet */
+	uint64_t pass; /* the MODSEQ of the pass's first commit; 0: none yet */
 	struct uuid folder;
-	uint32_t uid; /* the next one in that folder */
+	uint32_t uid; /* the next UID in that folder */
 	uint64_t seen, taken;
 };
 
@@ -110,7 +110,7 @@ static const struct row_type position_row = ROW_TYPE(position, position_columns)
 struct step {
 	struct mail_store *store;
 	const struct pass *pass;
-	struct slice stored; /* the position that it starts from */
+	struct slice stored; /* the stored position that this step starts from */
 	struct position next;
 	const struct source_folder *folder; /* NULL: the pass ends */
 	struct message *messages;
@@ -213,7 +213,8 @@ static struct mailbox_id plan_target(
 	return id;
 }
 
-/* If the folder has no room for new keywords, the messages keep those that it has. */
+/* If the folder has no room for new keywords, the messages keep only the keywords that the folder
+ * already has. */
 static struct error *plan_slots(struct op *op, struct commit_plan *plan, const struct step *step,
 	struct mailbox_id to, struct keyword_names *ret_from, struct keyword_names *ret_to)
 {
@@ -301,7 +302,7 @@ static struct error *plan_step(struct op *op, struct commit_plan *plan, void *co
 	struct account_static *state = plan_state(plan);
 	struct position next = step->next;
 	struct mailbox_id inbox;
-	/* Another node was faster. */
+	/* Another node has already advanced the pass. */
 	if (!slice_equal(state->merge, step->stored))
 		return NULL;
 	next.pass = next.pass ? next.pass : plan_modseq(plan);

@@ -20,12 +20,12 @@ struct merge {
 	const struct account_homes *homes;
 	const struct generation *old;
 	struct source source;
-	bool is_salvage; /* its home has been removed */
+	bool is_salvage; /* the old generation's home data centre has been removed */
 	bool is_settled; /* every data centre was in service before the pass began */
 	struct reconcile_report *report;
 };
 
-/* The MODSEQ up to which a later generation has taken over this one's state. */
+/* Returns the MODSEQ up to which a later generation has taken over this generation's state. */
 static uint64_t taken_up_to(const struct merge *m)
 {
 	uint64_t modseq = 0;
@@ -95,7 +95,7 @@ static struct error *merge_messages(struct op *op, struct merge *m)
 		       : NULL;
 }
 
-/* `has_source` false: the generation was recorded, but never created. */
+/* `has_source` is false if the generation was recorded, but never created. */
 static struct error *merge_and_delete(struct op *op, struct merge *m, bool has_source)
 {
 	static const struct home_stage nothing;
@@ -105,8 +105,8 @@ static struct error *merge_and_delete(struct op *op, struct merge *m, bool has_s
 	bool needs_pass = has_source && m->old->stage < merged && m->old < m->homes->live;
 	if (needs_pass)
 		TRY(merge_messages(op, m));
-	/* The old generation is not deleted yet. Until a returned data centre is repaired, it has
-	 * no other copy of the account. */
+	/* The old generation is not deleted yet. Until a data centre that has come back is
+	 * repaired, it has no other copy of the account. */
 	if (!m->is_settled) {
 		m->report->is_waiting = true;
 		return NULL;
@@ -115,7 +115,7 @@ static struct error *merge_and_delete(struct op *op, struct merge *m, bool has_s
 		TRY(record(op, m, merged, nothing));
 	if (has_source)
 		TRY(delete_leftovers(op, m->store, m->account, &m->source));
-	/* Its data centre may have been removed after a complete merge. */
+	/* The old generation's data centre may have been removed after a complete merge. */
 	bool is_complete = !m->is_salvage || m->old->stage >= STAGE_MERGED;
 	return record(op, m, is_complete ? STAGE_DELETED : STAGE_SALVAGE_DELETED, nothing);
 }
@@ -127,13 +127,13 @@ static struct error *plan_closing(struct op *op, struct commit_plan *plan, void 
 	return NULL;
 }
 
-/* Ends the old generation's commits, and applies those that it has. */
+/* Closes the old generation to further commits, and applies its remaining log. */
 static struct error *close_generation(struct op *op, struct merge *m)
 {
 	struct commit *commit = m->store->commit;
 	struct commit_change change = {.plan = plan_closing};
-	/* The homes are sent again first, so that a node that finds this generation closed also
-	 * finds the live one. */
+	/* The account_home rows are replicated again first, so that a node that finds this
+	 * generation closed also finds the live one. */
 	TRY(homes_resend(op, m->store->engine, m->account, m->homes));
 	TRY(source_read(op, m->store, &m->source));
 	if (!m->source.state.is_closed)
@@ -181,7 +181,8 @@ static struct error *merge_all(struct op *op, struct mail_store *store, struct a
 			.is_salvage = sites_get(sites, keeper).state == SITE_REMOVED,
 			.is_settled = sites_are_settled(sites),
 			.report = report};
-		/* A takeover elsewhere may still open, and then merges this generation. */
+		/* A takeover in another data centre may still complete, and then merges this
+		 * generation itself. */
 		bool may_open = old > homes->live && !merge.is_salvage;
 		if (may_open || (sites_is_lost(sites, keeper) && !merge.is_salvage)) {
 			report->is_waiting = true;

@@ -1,10 +1,9 @@
 /* Reads a generation from this data centre's replicas alone.
  *
- * The copy and the unbroken log above it are a state that the account has had. When the home is
- * gone for good, or there is no copy, everything else is used as well: the local replica of
- * `account`, and log rows beyond a hole. That is no true state, but it names every message that is
- * known here.
- */
+ * The head's copy and the unbroken log after it are a state that the account has had. When the home
+ * is gone for good, or there is no copy, everything else is used as well: the local replica of
+ * `account`, and log rows beyond a gap. The result is not a state that the account ever had, but it
+ * names every message that is known here. */
 
 #include "mail/merge/internal.h"
 
@@ -38,7 +37,7 @@ static struct error *state_of(
 			   : NULL;
 }
 
-/* Takes the folders that are new, or newer than those taken before. */
+/* Adds the folder rows that are new, or newer than those added before. */
 static struct error *merge_folder_rows(struct salvage *s, const struct engine_rows *rows)
 {
 	for (size_t i = 1; i < rows->count; i++) {
@@ -88,7 +87,8 @@ static struct error *update_folders_from_log(struct salvage *s, const struct log
 	return reader.err;
 }
 
-/* Links the rows across their holes. They must come in ascending order. */
+/* Adds a log row, and links it to the previous one across any gap. The rows must come in ascending
+ * order. */
 static struct error *take_log_row(struct salvage *s, struct log_row row)
 {
 	struct arena *arena = &s->op->arena;

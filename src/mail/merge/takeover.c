@@ -13,7 +13,7 @@ METRIC_COUNTER(taken_over, "accounts_taken_over_total",
 struct takeover {
 	struct mail_store *store;
 	struct account_id account;
-	struct epoch epoch; /* the new one */
+	struct epoch epoch; /* the new generation's first epoch */
 	struct source source;
 	struct metadata_list metadata;
 	struct slice *subscriptions;

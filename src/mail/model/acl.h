@@ -14,12 +14,12 @@ enum right {
 	RIGHT_INSERT = 1 << 4,      /* i */
 	RIGHT_POST = 1 << 5,        /* p */
 	RIGHT_CREATE = 1 << 6,      /* k */
-	RIGHT_DELETE = 1 << 7,      /* x: the mailbox */
+	RIGHT_DELETE = 1 << 7,      /* x: delete the mailbox */
 	RIGHT_DELETE_MAIL = 1 << 8, /* t: \\Deleted */
 	RIGHT_EXPUNGE = 1 << 9,     /* e */
 	RIGHT_ADMIN = 1 << 10,      /* a */
-	/* These two have no letter, so no IMAP or JMAP client can grant them. From feature level 3
-	   on. */
+	/* The next two rights have no IMAP letter, so no IMAP or JMAP client can grant them. From
+	 * feature level 3 on. */
 	RIGHT_WHOLE_ACCOUNT =
 		1 << 11, /* the folder is subscribed; on INBOX, new folders inherit the entry */
 	RIGHT_SEND_AS = 1 << 12, /* on INBOX: may send with the owner's addresses */
@@ -35,7 +35,7 @@ enum right {
 #define ACL_BYTES_MAX KIB(8)
 
 struct acl_entry {
-	struct account_id account; /* nil: anyone. It may be a group's id */
+	struct account_id account; /* an account or a group; nil: anyone */
 	struct slice name;         /* the name when the entry was written */
 	bool is_negative;          /* these rights are denied */
 	unsigned rights;
@@ -59,7 +59,7 @@ struct acl_groups {
 struct acl_user {
 	struct account_id account;
 	struct acl_groups groups;
-	bool is_barred; /* no entry applies, not even that of anyone */
+	bool is_barred; /* no entry applies to the user, not even the one for "anyone" */
 };
 
 struct slice acl_encode(struct arena *arena, const struct acl *acl);

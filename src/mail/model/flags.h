@@ -30,7 +30,8 @@ bool keyword_is_valid(struct slice name);
 #define KEYWORDS_MAX 256
 #define KEYWORD_LENGTH_MAX 128
 
-/* Bit n: the n-th keyword of the mailbox. See mail/store/messages/keywords.h. */
+/* A set of keywords, in which bit n stands for the mailbox's n-th keyword. See
+ * mail/store/messages/keywords.h. */
 struct keyword_set {
 	uint64_t bits[KEYWORDS_MAX / 64];
 };
@@ -55,7 +56,7 @@ static inline bool keyword_set_equal(const struct keyword_set *a, const struct k
 	return memcmp(a, b, sizeof(*a)) == 0;
 }
 
-/* Little-endian bytes without trailing zeros. */
+/* Encodes the set as little-endian bytes without trailing zeros. */
 struct slice keyword_set_encode(struct arena *arena, const struct keyword_set *set);
 bool keyword_set_decode(struct slice bytes, struct keyword_set *ret_set);
 
@@ -67,7 +68,8 @@ struct keyword_names {
 struct slice keyword_names_encode(struct arena *arena, const struct keyword_names *names);
 bool keyword_names_decode(struct arena *arena, struct slice bytes, struct keyword_names *ret_names);
 
-/* Compared without regard to ASCII case (RFC 9051 2.3.2); -1 when absent. */
+/* Returns the keyword's index, or -1 if it is absent. Names are compared without regard to ASCII
+ * case (RFC 9051 2.3.2). */
 int keyword_names_find(const struct keyword_names *names, struct slice name);
 
 /* A flag change that a client requests. */

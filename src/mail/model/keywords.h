@@ -4,7 +4,8 @@
 
 #include "mail/model/flags.h"
 
-/* From bits to names, which are borrowed from `slots`, and back. Unknown names are left out. */
+/* These functions convert keyword bits to names, which are borrowed from `slots`, and back. Unknown
+ * names are left out. */
 struct keyword_names keyword_names_in(
 	struct arena *arena, const struct keyword_names *slots, const struct keyword_set *set);
 struct keyword_set keyword_set_of(

@@ -100,7 +100,8 @@ void log_entry_expunge(struct buf *entry, struct mailbox_id mailbox,
 	end_item(entry, start);
 }
 
-/* The slots up to the last one that these messages use; the others have empty names. */
+/* Encodes the keyword slots up to the last one that these messages use. Unused slots get empty
+ * names. */
 static struct slice used_slots(struct arena *arena, const struct keyword_names *slots,
 	const struct expunged_message *expunged, size_t count)
 {
@@ -361,8 +362,8 @@ static void read_item(struct log_reader *log, unsigned kind, struct log_item *re
 	}
 }
 
-/* False: the item was skipped. Bytes after the known fields of an item are ignored, so that a later
- * version can add optional fields. */
+/* Returns false if the item was skipped. Bytes after the known fields of an item are ignored, so
+ * that a later version can add optional fields. */
 static bool read_framed_item(struct log_reader *log, struct log_item *ret_item)
 {
 	unsigned stored = reader_u8(&log->reader);

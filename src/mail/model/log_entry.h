@@ -1,8 +1,8 @@
 #pragma once
 
-/* What one commit did, as its log row says it: a list of items. It is the change feed, the
- * overlay's source and the write-ahead log of every projection, so an item holds all that they
- * need. docs/design/log-format.md describes the stored formats. */
+/* A log entry records what one commit did, as a list of items. The log is the change feed, the
+ * source for reads of lagging projections, and their write-ahead log, so an item holds all that
+ * these uses need. docs/design/log-format.md describes the stored formats. */
 
 #include "base/op.h"
 #include "mail/model/flags.h"
@@ -17,17 +17,18 @@ enum log_item_kind {
 	LOG_FLAGS = 2,   /* flags of some messages have changed */
 	LOG_EXPUNGE = 3, /* messages were expunged or moved out */
 	LOG_MAILBOX = 4, /* a mailbox was created, renamed, deleted or subscribed to */
-	/* Appears only in stored entries. Readers return it as LOG_EXPUNGE with `is_deletion`
-	 * set. */
+	/* This kind appears only in stored entries. Readers return it as LOG_EXPUNGE with
+	 * `is_deletion` set. */
 	LOG_DELETION = 5,
 	LOG_METADATA = 6, /* annotations of a mailbox, or (nil id) of the account, have changed */
 	LOG_GRANTS = 7,   /* users have gained or lost access to a mailbox */
-	LOG_THREAD = 8,   /* a message from before thread ids has been given one */
+	LOG_THREAD = 8,   /* a message that was stored without a thread id has been given one */
 	/* A row of the account's partition has changed. Returned only to readers that ask for it.
 	 */
 	LOG_ACCOUNT_ROW = 9,
-	/* The appends that follow it come from an older generation. Its mailbox is the id of the
-	 * generation that takes them. Returned only to readers that ask for it. */
+	/* The appends that follow this item were merged from an older generation. The item's
+	 * mailbox field holds the id of the generation that receives them. Returned only to readers
+	 * that ask for it. */
 	LOG_TAKEN = 10,
 	/* Describes the change for webhooks. Returned only to readers that ask for it. */
 	LOG_NOTICE = 11,
@@ -45,12 +46,12 @@ enum log_row_action { LOG_ROW_PUT, LOG_ROW_PATCH, LOG_ROW_DELETE };
 struct log_account_row {
 	enum log_row_action action;
 	struct slice key;
-	uint64_t columns;   /* of a patch: bit n is set if column n has changed */
+	uint64_t columns;   /* in a patch: bit n is set if column n has changed */
 	struct slice value; /* an encoded row; in a patch, the other columns are zero */
 };
 
 enum log_notice_kind {
-	NOTICE_CREATED = 1, /* a mailbox at `path` */
+	NOTICE_CREATED = 1, /* a mailbox was created at `path` */
 	NOTICE_RENAMED,     /* `detail` is the former path */
 	NOTICE_DELETED,
 	NOTICE_ACL,  /* `detail` is the mailbox's new ACL */
@@ -78,7 +79,7 @@ struct expunged_message {
 	struct blob_id blob;
 	struct uuid thread_id;     /* nil in format 1 */
 	uint64_t internal_date_us; /* 0 for a move in format 1 */
-	/* Set only for a deletion. */
+	/* The remaining fields are set only for a deletion. */
 	uint16_t flags;
 	struct keyword_set keywords; /* bits of the item's slots */
 };
@@ -107,7 +108,7 @@ struct log_item {
 	bool is_deletion; /* expunged, not moved; the next four members apply only then */
 	bool in_vault;
 	uint64_t deleted_us;        /* see deletion_time() */
-	struct slice path;          /* of the mailbox */
+	struct slice path;          /* the mailbox's path */
 	struct keyword_names slots; /* the names of the keyword slots that the messages use */
 
 	/* LOG_METADATA */
@@ -156,8 +157,8 @@ void log_entry_taken(struct buf *entry, struct account_id generation, uint64_t p
 void log_entry_notice(struct buf *entry, struct mailbox_id mailbox, struct log_notice notice);
 void log_entry_journal(struct buf *entry, struct mailbox_id mailbox, struct slice fields);
 
-/* Walks an entry: false at its end. Slices borrow from it. `err` is ERR_CORRUPT for damage, and
- * ERR_UNAVAILABLE for a required item that only a newer version knows. */
+/* Iterates over the items of an entry. Their slices borrow from the entry. `err` is ERR_CORRUPT for
+ * damage, and ERR_UNAVAILABLE for a required item that only a newer version knows. */
 struct log_reader {
 	struct reader reader;
 	struct op *op;

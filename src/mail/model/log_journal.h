@@ -17,7 +17,7 @@ struct flag_state {
 	struct keyword_set keywords;
 };
 
-/* Messages whose flags were alike before a change. */
+/* A group of messages that had the same flags before a change. */
 struct flag_transition {
 	struct flag_state before, after;
 	struct uid_set uids;
@@ -55,6 +55,6 @@ void log_journal_origin(
 	struct buf *entry, struct mailbox_id mailbox, uint32_t uid, struct message_id origin);
 void log_journal_setting(struct buf *entry, struct slice sentence);
 
-/* The result borrows from `fields`. ERR_CORRUPT. */
+/* The result borrows from `fields`. ERR_CORRUPT: the fields cannot be decoded. */
 MUST_CHECK struct error *log_journal_read(
 	struct op *op, struct slice fields, struct log_journal *ret_journal);

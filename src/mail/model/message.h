@@ -14,7 +14,7 @@ struct message {
 	uint64_t modseq;
 	uint16_t flags;
 	struct keyword_set keywords;
-	struct message_id id; /* OBJECTID: copies share it */
+	struct message_id id; /* the OBJECTID, which all copies of the message share */
 	struct blob_id blob_id;
 	/* THREADID: copies share it. Nil until the upgrade task has reached an old message. It may
 	 * have the bytes of a message id, so print it with a prefix of its own. */
@@ -26,7 +26,7 @@ struct message {
 	/* With first_uid, the original location of a copied or moved message; else 0. */
 	uint32_t first_uidvalidity;
 	uint32_t first_uid;
-	bool is_expunged; /* of mailbox_expunged_messages */
+	bool is_expunged; /* set by mailbox_expunged_messages() */
 };
 
 struct slice message_row_encode(struct arena *arena, const struct message *message);

@@ -64,7 +64,7 @@ static struct error *edit_thread(
 	return NULL;
 }
 
-/* A copy is in the date listing from the moment that it has a thread id. */
+/* A copy of a message is in the date listing from the moment that it has a thread id. */
 static void derive_listings(struct op *op, struct account_id account, const struct log_item *item,
 	uint64_t modseq, struct row_changes *out)
 {

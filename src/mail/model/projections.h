@@ -1,6 +1,7 @@
 #pragma once
 
-/* What a log entry means in the tables that are derived from the log. */
+/* Derives from a log entry the changes to the projections, which are the tables built from the
+ * log. */
 
 #include "storage/commit/head.h"
 #include "storage/consistency/projection.h"

@@ -3,7 +3,7 @@
 #include "mail/model/uid_gaps.h"
 
 #define GAP_MIN 65536
-/* The list is written with every change of its mailbox. */
+/* The number of gaps is limited, because the list is written with every change of its mailbox. */
 #define GAPS_MAX 256
 #define GAP_BYTES 8
 

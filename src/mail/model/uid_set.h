@@ -39,5 +39,5 @@ void uid_set_print(const struct uid_set *set, struct buf *out);
 /* Writes the encoding that stored rows use. */
 void uid_set_encode(const struct uid_set *set, struct buf *out);
 
-/* False when the bytes are not ascending ranges. */
+/* Returns false if the bytes do not encode ascending ranges. */
 bool uid_set_decode(struct arena *arena, struct reader *reader, struct uid_set *ret_set);

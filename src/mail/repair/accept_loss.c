@@ -110,8 +110,9 @@ static struct error *rebuild_mail(struct op *op, struct rebuild *r)
 	struct repair_scope scope = *r->pace;
 	struct account_repair_report solved = {0};
 	struct renewal renewal;
-	/* Cassandra's head may have gone back. It then agrees with its own counts, although later
-	 * messages are stored, and this node may never have seen those. */
+	/* On Cassandra, the head may have reverted to an older state. It then agrees with its own
+	 * counts, although later messages are stored, and this node may never have seen those
+	 * messages. */
 	const bool may_go_back = r->store->engine->sites != NULL;
 	r->may_have_strays = may_go_back;
 	TRY(rebuild_head(op, r));

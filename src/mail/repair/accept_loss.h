@@ -7,9 +7,9 @@
 #include "mail/repair/repair.h"
 
 struct loss_report {
-	uint64_t messages;        /* found in its folders */
-	uint64_t missing;         /* counted by its folders, and not found in them */
-	uint64_t recovered;       /* found without a folder */
+	uint64_t messages;        /* messages found in the account's folders */
+	uint64_t missing;         /* messages that the folders counted but did not have */
+	uint64_t recovered;       /* messages found without a folder */
 	uint64_t without_content; /* messages whose content is lost; they stay listed */
 	uint64_t documents_reset;
 	const char **findings; /* in the arena */
@@ -32,8 +32,9 @@ struct rebuild {
 	struct account_id account;
 	const struct repair_scope *pace;
 	struct loss_report *report;
-	struct hash_map messages; /* result: message_id -> non-NULL, of those in its folders */
-	bool may_have_strays;     /* result: the folders had other messages than they counted */
+	/* Result: message_id -> non-NULL, for the messages in the folders. */
+	struct hash_map messages;
+	bool may_have_strays; /* result: the folders' messages did not match their counters */
 };
 
 /* Applies all that is left of the log, counts the folders by their rows, and starts the log again.

@@ -33,7 +33,7 @@ MUST_CHECK struct error *map_matches_counts(struct op *op, struct mail_store *st
 	struct account_id account, const struct mailbox_status *mailbox, bool *ret_fits);
 /* Deletions before this MODSEQ are not verified against the log. */
 uint64_t vault_verified_from(void);
-/* As repair_by_log, of the vault's rows alone and from this MODSEQ on. */
+/* Like repair_by_log(), but only for the vault's rows, and from this MODSEQ on. */
 MUST_CHECK struct error *repair_vault_by_log(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t from, struct account_repair_report *inout_report);
 /* Used while the log is read. vault_expect_marks() adds an entry to `marks` for the deletion that
@@ -41,8 +41,8 @@ MUST_CHECK struct error *repair_vault_by_log(struct op *op, struct mail_store *s
 void vault_expect_marks(
 	struct op *op, struct hash_map *marks, struct arena *arena, const struct row_change *vault);
 void vault_record_mark(const struct hash_map *marks, const struct log_row *row);
-/* Adds an idempotency key to a list, as eight bytes that are the same for all marks of a deletion.
- */
+/* Adds an idempotency key to a list, as eight bytes that are the same for every restore or purge of
+ * one deletion. */
 void vault_add_key(struct buf *keys, struct slice key);
 /* Do two such lists have a key in common? Sorts the first. */
 bool vault_keys_overlap(struct buf *keys, const struct buf *others);
@@ -61,7 +61,7 @@ struct vault_bounds {
 MUST_CHECK struct error *repair_vault(struct op *op, struct mail_store *store,
 	struct account_id account, const struct row_changes *changes,
 	const struct vault_bounds *bounds, struct repair_report *inout_report);
-/* Verifies idempotency rows against the same changes. */
+/* Verifies idempotency rows against the changes derived from the log. */
 MUST_CHECK struct error *repair_idempotency_keys(struct op *op, struct engine *engine,
 	const struct row_changes *changes, const struct repair_bounds *bounds,
 	struct repair_report *inout_report);

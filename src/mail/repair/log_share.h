@@ -15,7 +15,8 @@ struct log_selection {
 	bool is_vault;  /* select only the rows that the vault depends on */
 	uint64_t after; /* the log up to this MODSEQ is skipped */
 	uint32_t share;
-	uint32_t shares; /* 0: keep all changes, or only count them if there are too many */
+	/* The number of shares; 0: keep all changes, or only count them if there are too many. */
+	uint32_t shares;
 	const struct repair_scope *scope; /* paces the read and may stop it; may be NULL */
 	/* Optional. It is called whenever the share is full, and the share is then emptied. The log
 	 * is thus read only once, but the changes to one row may be spread over several calls. */
@@ -30,7 +31,7 @@ struct log_share {
 	struct row_changes rows; /* changes to message rows, locations, grants and thread keys */
 	/* Changes to deletion records, vault rows and idempotency keys. */
 	struct row_changes others;
-	struct hash_map marks; /* for repair_vault */
+	struct hash_map marks; /* the restores and purges in the log, for repair_vault() */
 	bool was_full;
 	struct buf
 		later_keys; /* vault_add_key() of each log row since take_full was first called */

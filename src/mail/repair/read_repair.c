@@ -68,8 +68,8 @@ static struct error *repair_messages(struct op *op, struct mail_store *store,
 		mail_repair_note_damage(store, account);
 		return NULL;
 	}
-	/* The rows may be sound after all: another repair was faster, or an expunge had removed
-	 * them before our head showed it. The head is current now, so check again. */
+	/* The rows may be intact after all: another repair has fixed them, or an expunge had
+	 * removed them before our head showed it. The head is current now, so check again. */
 	TRY(messages_have_rows(op, store, account, mailbox, uids, ret_repaired));
 	if (*ret_repaired)
 		return NULL;

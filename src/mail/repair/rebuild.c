@@ -23,9 +23,9 @@ struct work {
 	struct engine_rows rows; /* the head's rows, merged from all replicas */
 	struct account_static state;
 	struct uid_set periods; /* the date listing's periods, in an arena of their own */
-	struct hash_map paths;  /* of the live folders so far */
+	struct hash_map paths;  /* the paths of the live folders processed so far */
 	struct mutations changes;
-	uint64_t modseq; /* the new one */
+	uint64_t modseq; /* the MODSEQ of the rebuilt head */
 };
 
 /* ---- The log ---- */
@@ -50,8 +50,8 @@ static struct error *save_tail(struct op *op, struct work *w)
 	return engine_write(w->engine, op, copies.items, copies.count, DURABLE_EVERYWHERE);
 }
 
-/* Of what was applied before, only message rows are written again: the counts depend on them, and
- * the ordinary repair restores the rest. */
+/* For log rows that were applied before, only the message rows are written again. The counts depend
+ * on them, and the ordinary repair restores the rest. */
 static struct error *apply_page(
 	struct op *op, struct work *w, const struct log_row *log, size_t count)
 {
@@ -204,8 +204,9 @@ static struct error *rewrite_rows(struct op *op, struct work *w)
 
 /* ---- The head ---- */
 
-/* The new log follows a row that never existed. So everything that was derived from the old one,
- * such as a cached mailbox, a search index or a JMAP state, finds a gap and starts again. */
+/* The first row of the new log links to a previous row that never existed. So everything that was
+ * derived from the old log, such as a cached mailbox, a search index or a JMAP state, finds a gap
+ * and starts again. */
 static struct error *replace_head(struct op *op, struct work *w, struct slice expected)
 {
 	struct arena *arena = &op->arena;

@@ -14,7 +14,8 @@
  * against the log, as far back as it is kept. For older messages, the message rows are
  * authoritative. The map and the counters are verified against the rows. */
 
-/* The log is read once per share, so beyond this number the shares grow instead. */
+/* The log is read once for each share of the rows (log_share.h). At this number of shares, they
+ * grow larger instead of more numerous. */
 #define SHARES_MAX 32
 
 /* A map takes one request, so for pacing this many of its messages count as one row. */
@@ -83,8 +84,8 @@ static void forget_known(struct gap_context *gap_context)
 }
 
 /* Does the log determine this row despite the gap? It does if the row was created after the gap.
- * For older message rows and locations, a deletion is final. One that exists is certain if the map
- * has the message and, for a message row, shows no change after the log's last one. */
+ * For older message rows and locations, a deletion is final. A row that exists is certain if the
+ * map has the message and, for a message row, shows no change after the log's last one. */
 static bool is_certain(void *context, const struct made_row *row)
 {
 	struct gap_context *gap_context = context;
@@ -246,8 +247,9 @@ static struct error *screen_share(struct op *op, void *context, const struct log
 	return verify_share(op, &s->vault, share, &s->reach, &s->unmarked, &s->found);
 }
 
-/* Verifies the vault in one pass over the log, however long that is. It finds all that a repair
- * would, but sees a deletion without the later ones, so only a repair can say what to write. */
+/* Verifies the vault in one pass over the log, however long that is. This finds every fault that a
+ * repair would. But it sees each deletion without the later ones, so only a full repair can decide
+ * what to write. */
 static struct error *screen_vault(struct op *op, const struct repairing *vault, bool *ret_is_sound)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
@@ -317,7 +319,7 @@ static struct error *verify_deleted(
 	if (!vault_content_is_lost(message, err))
 		return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 
-	/* It may have been purged since it was listed. */
+	/* The message may have been purged since it was listed. */
 	TRY(message_rows_now(op, r->store, r->account, message->id, &rows));
 	if (!rows.has_gone || rows.gone.state != GONE_KEPT)
 		return NULL;
@@ -341,7 +343,7 @@ struct error *mail_store_repair_parts(struct op *op, struct mail_store *store,
 	struct mailbox_list list;
 	struct repairing all = {store, account, {.scope = scope}, inout_report, 0};
 	if (scope->parts & REPAIR_ROWS) {
-		/* Rows of changes that are not applied yet cannot be judged, and another node may
+		/* Rows of changes that are not applied yet cannot be verified, and another node may
 		 * take half a minute to record that it has applied them. */
 		if (!scope->leaves_pending)
 			TRY(commit_apply_now(op, store->commit, account));

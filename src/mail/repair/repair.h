@@ -17,7 +17,7 @@ struct account_repair_report {
 	uint64_t log_damaged;  /* log rows that exist but cannot be read */
 	uint64_t rows_lost;    /* messages that exist but whose row cannot be rebuilt */
 	uint64_t content_lost; /* missing or damaged content; only with REPAIR_CONTENT */
-	uint64_t set_aside;    /* not read, because the server has crashed on them */
+	uint64_t set_aside;    /* messages not read, because the server has crashed on them */
 	uint64_t deleted_read; /* messages of the vault whose content was checked */
 };
 
@@ -52,9 +52,9 @@ MUST_CHECK struct error *mail_store_repair_parts(struct op *op, struct mail_stor
 struct fill_report {
 	uint64_t mailboxes;
 	uint64_t checked;
-	uint64_t missing;    /* or damaged */
-	uint64_t old;        /* in an older format */
-	uint64_t unreadable; /* the content cannot be read either */
+	uint64_t missing;    /* summaries that were missing or damaged */
+	uint64_t old;        /* summaries in an older format */
+	uint64_t unreadable; /* messages whose content cannot be read either */
 	uint64_t fixed;
 };
 MUST_CHECK struct error *mail_store_fill_summaries(struct op *op, struct mail_store *store,
@@ -77,7 +77,7 @@ MUST_CHECK struct error *mail_store_scrub_maps(struct op *op, struct mail_store 
  * scrub covers what it forgets. Does nothing while content.watch_rate is 0. */
 void mail_repair_note_damage(struct mail_store *store, struct account_id account);
 
-/* Removes one account from that set. False: the set is empty. */
+/* Removes one account from the set of damaged accounts. Returns false if the set is empty. */
 bool mail_repair_take_damaged(struct mail_store *store, struct account_id *ret_account);
 
 /* Lets reads and commits repair the damage that they find. Call it once, before the first

@@ -1,4 +1,5 @@
-/* Repairs the date listing. The folders are its truth, so the age of a message does not matter. */
+/* Repairs the date listing. The folders are authoritative, so the age of a message does not
+ * matter. */
 
 #include "mail/repair/repair_dates.h"
 
@@ -14,7 +15,7 @@ struct date_repair {
 	const struct repair_scope *scope;
 	struct repair_report *report;
 	struct mailbox_id mailbox;
-	uint64_t applied; /* read before the folder's rows */
+	uint64_t applied; /* the account's `applied` mark, read before the folder's rows */
 };
 
 /* Keeps only the rows that the log after `applied` does not write or delete. */
@@ -38,7 +39,8 @@ static struct error *drop_pending(
 	return NULL;
 }
 
-/* Writes at the MODSEQ of a new commit, which wins over the damage and loses to later changes. */
+/* Writes the repairs with the MODSEQ of a new commit as their version, which wins over the damaged
+ * rows and loses to later changes. */
 static struct error *write_repairs(
 	struct op *op, const struct date_repair *s, struct mutations *rows, uint64_t *inout_found)
 {

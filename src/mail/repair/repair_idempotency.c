@@ -14,7 +14,7 @@
 struct page {
 	bool writes;
 	struct engine_read reads[PAGE];
-	uint64_t modseqs[PAGE]; /* of the last delivery with each key */
+	uint64_t modseqs[PAGE]; /* the MODSEQ of the last delivery with each key */
 	size_t count;
 };
 

@@ -69,8 +69,8 @@ static struct error *check_content(
 	return NULL;
 }
 
-/* Work that nothing paces, such as a restore, reads small messages from a remote store in parallel.
- */
+/* Work without a rate limit, such as a restore, reads small messages from a remote store in
+ * parallel. */
 static bool is_read_in_parallel(const struct mailbox_repair *s, const struct message *message)
 {
 	return !s->scope->pace && s->store->blobs->is_outside_engine && message->size <= MIB(1);

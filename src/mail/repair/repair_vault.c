@@ -25,7 +25,7 @@ struct deletion {
 	const struct row_change *vault; /* NULL: the vault was off */
 	struct message_id id;
 	enum gone_state state;
-	uint64_t marked; /* the MODSEQ that logged its purge */
+	uint64_t marked; /* the MODSEQ of the log row that records the message's purge */
 	bool lacks_gone, lacks_vault, lacks_mark;
 	bool has_rows, is_unmarked;
 	struct deletion *next;
@@ -76,7 +76,7 @@ static void find_deletions(struct vault_repair *r, const struct row_changes *cha
 /* The MODSEQs at which a deleted message was restored to its own account, restored to another, or
  * purged. Their idempotency keys differ only in the first byte, so the rest is the map key. */
 struct marks {
-	uint8_t first_byte; /* of vault_idempotency_key */
+	uint8_t first_byte; /* the first byte of vault_idempotency_key */
 	uint64_t restored_here, restored_elsewhere, purged;
 };
 

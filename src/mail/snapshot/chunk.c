@@ -50,7 +50,7 @@ size_t chunk_parts(const struct chunk *chunk, const struct chunk_part **ret_part
 
 /* ---- Runs ---- */
 
-/* Each run is stored as the gap before it and its length. */
+/* Decodes a list of runs. Each run is stored as the gap before it, followed by its length. */
 static struct run_list read_runs(struct arena *arena, struct reader *reader)
 {
 	struct run_list list = {0};

@@ -12,7 +12,7 @@
 
 /* The messages of one block. */
 struct chunk_part {
-	uint32_t first; /* UIDs */
+	uint32_t first; /* the block's first UID */
 	uint32_t last;
 	uint32_t count;
 	bool is_seen;     /* every message has \Seen */

@@ -25,12 +25,12 @@ struct block {
 	uint16_t *keyword_sets;
 	uint8_t *flags;
 	bool has_deleted; /* a message has \Deleted; valid only in a finished snapshot */
-	/* For blocks that were loaded from a map. */
+	/* The remaining fields are for blocks that were loaded from a map. */
 	bool is_packed;
 	bool is_seen; /* every message has \Seen */
 	uint32_t last_uid;
 	struct mutex opening;
-	struct chunk *chunk; /* NULL once it is open */
+	struct chunk *chunk; /* NULL once the block is unpacked */
 	size_t part;
 };
 
@@ -63,7 +63,7 @@ struct snapshot {
 	uint32_t uidnext;
 	uint64_t highest_modseq;
 	uint64_t foreign_modseq;
-	uint64_t as_of; /* the account's MODSEQ up to which it is complete */
+	uint64_t as_of; /* the snapshot has all changes up to this MODSEQ of the account */
 	bool is_deleted;
 	struct keyword_names keyword_names;
 	char *keyword_bytes; /* the storage for `keyword_names` */
@@ -100,12 +100,13 @@ void builder_add_chunk(struct snapshot_builder *builder, struct chunk *chunk);
 /* Returns the index of a keyword set in the new snapshot, and adds the set if necessary. */
 uint16_t builder_keyword_set(struct snapshot_builder *builder, const struct keyword_set *keywords);
 
-/* False when absent. */
+/* Returns false if no message has this UID. */
 bool builder_get(const struct snapshot_builder *builder, uint32_t uid, uint16_t *ret_flags,
 	struct keyword_set *ret_keywords);
 
 /* Selects what builder_apply() takes from a log row: one mailbox and a range of UIDs. A change is
- * skipped if its MODSEQ is at or below as_of[] for the UID's chunk. If `as_of` is NULL, none is. */
+ * skipped if its MODSEQ is at or below as_of[] for the UID's chunk. If `as_of` is NULL, no change
+ * is skipped. */
 struct builder_scope {
 	struct mailbox_id mailbox;
 	const uint64_t *as_of;
@@ -122,8 +123,8 @@ MUST_CHECK struct error *builder_finish(struct op *op, struct snapshot_builder *
 	struct mailbox_id mailbox, const struct account_mailbox *row, uint64_t as_of,
 	struct snapshot **ret_snapshot);
 
-/* The first position at or after `from` with \Deleted; count if there is none. Blocks without that
- * flag are skipped. */
+/* Returns the first position at or after `from` with \Deleted, or the message count if there is
+ * none. Blocks without that flag are skipped. */
 uint32_t snapshot_next_deleted(const struct snapshot *snapshot, uint32_t from);
 
 struct snapshot_message message_in(struct block *block, uint32_t at);

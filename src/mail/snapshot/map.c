@@ -13,7 +13,7 @@ struct run_writer {
 	uint64_t count;
 	uint32_t written; /* the end of the last run in `runs`, exclusive */
 	uint32_t first;   /* the start of the open run */
-	uint32_t end;     /* its end, exclusive */
+	uint32_t end;     /* the end of the open run, exclusive */
 };
 
 static void end_run(struct run_writer *writer)

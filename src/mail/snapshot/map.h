@@ -10,11 +10,11 @@
 MUST_CHECK struct error *map_load(struct op *op, struct engine *engine, struct mailbox_id mailbox,
 	struct snapshot_builder *builder, uint64_t **ret_as_of, size_t *ret_chunk_count);
 
-/* The same for rows that the caller has read. */
+/* Like map_load(), for rows that the caller has already read. */
 MUST_CHECK struct error *map_decode(struct op *op, struct engine_rows rows,
 	struct snapshot_builder *builder, uint64_t **ret_as_of, size_t *ret_chunk_count);
 
-/* commit_rules.map */
+/* Implements commit_rules.map. */
 MUST_CHECK struct error *map_refresh(struct op *op, struct engine *engine,
 	const struct mailbox_finder *finder, const struct log_row *rows, size_t count,
 	struct mutations *out);

@@ -143,7 +143,8 @@ void builder_drop(struct snapshot_builder *builder)
 	*builder = (struct snapshot_builder){0};
 }
 
-/* The block that holds `uid`, or would: the first whose last UID is not below it. */
+/* Finds the block that holds `uid` or would hold it: the first block whose last UID is not below
+ * `uid`. */
 static size_t find_block(const struct snapshot_builder *builder, uint32_t uid)
 {
 	size_t low = 0;
@@ -311,7 +312,7 @@ static struct block *make_room(
 		split_block(builder, &at, inout_position);
 	block = builder->blocks[at];
 	if (!builder->is_own[at] || block->count == block->capacity) {
-		/* Room for more: a builder that adds one message often adds others. */
+		/* Leave spare capacity, because a builder that adds one message often adds more. */
 		uint32_t capacity = MIN_OF(BLOCK_MESSAGES, block->count + block->count / 2 + 8);
 		struct block *larger = block_new(block->count, capacity);
 		block_copy(larger, 0, block, 0, block->count);
@@ -474,7 +475,8 @@ struct error *builder_apply(struct op *op, struct snapshot_builder *builder,
 			apply_flags(builder, scope, &item, row->modseq);
 			break;
 		case LOG_EXPUNGE:
-			/* The highest UID goes first, so that only the messages that stay move. */
+			/* Messages are removed from the highest UID down, so that only those that
+			 * stay are moved in memory. */
 			for (size_t i = item.expunged_count; i--;)
 				if (is_in_scope(scope, item.expunged[i].uid, row->modseq))
 					builder_remove(builder, item.expunged[i].uid);

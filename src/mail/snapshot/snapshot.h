@@ -13,7 +13,7 @@ struct snapshot;
 struct snapshot_message {
 	uint32_t uid;
 	uint16_t flags;
-	uint16_t keyword_set; /* for snapshot_keywords() */
+	uint16_t keyword_set; /* an index to pass to snapshot_keywords() */
 	uint64_t modseq;
 };
 
@@ -35,10 +35,11 @@ uint64_t snapshot_own_modseq(const struct snapshot *snapshot, uint64_t modseq);
 /* Had the mailbox been deleted when the snapshot was made? */
 bool snapshot_is_deleted(const struct snapshot *snapshot);
 
-/* The message at `position` < count. */
+/* Returns the message at `position`, which must be below the message count. */
 struct snapshot_message snapshot_at(const struct snapshot *snapshot, uint32_t position);
 
-/* The first position whose UID is not below `uid`; count if there is none. */
+/* Returns the first position whose UID is not below `uid`, or the message count if there is
+ * none. */
 uint32_t snapshot_lower_bound(const struct snapshot *snapshot, uint32_t uid);
 
 /* The sum of the UIDs of the first `count` messages. */
@@ -54,10 +55,11 @@ const struct keyword_set *snapshot_keywords(
 /* The mailbox's keywords, by bit. Borrowed from the snapshot. */
 const struct keyword_names *snapshot_keyword_names(const struct snapshot *snapshot);
 
-/* Messages that have all bits of `with` and none of `without`. */
+/* Counts the messages that have all flags of `with` and none of `without`. */
 uint32_t snapshot_count_flags(const struct snapshot *snapshot, uint16_t with, uint16_t without);
 
-/* Position of the first message without \Seen; count if there is none. */
+/* Returns the position of the first message without \Seen, or the message count if there is
+ * none. */
 uint32_t snapshot_first_unseen(const struct snapshot *snapshot);
 
 /* The differences between two snapshots of one mailbox, as UID sets in the arena. Blocks that both

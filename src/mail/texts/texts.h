@@ -1,7 +1,7 @@
 #pragma once
 
-/* The site's own wording for the mail that the server writes: docs/guides/templates.md. Any thread.
- */
+/* The operator's own wording for the mail that the server writes: docs/guides/templates.md. Any
+ * thread. */
 
 #include "base/setting.h"
 #include "format/template.h"
@@ -31,7 +31,7 @@ enum quota_variable {
 	QUOTA_TEXT_VARIABLE_COUNT,
 };
 
-/* UTF-8. Where one is empty, the built-in wording applies. */
+/* The texts are UTF-8. For an empty one, the built-in wording applies. */
 struct site_text {
 	struct slice subject, text;
 };
@@ -47,13 +47,13 @@ struct site_texts;
 extern const struct setting site_text_settings[];
 extern const size_t site_text_setting_count;
 
-/* ERR_INVALID: "line N: ...". */
+/* ERR_INVALID: the templates have an error, which is reported as "line N: ...". */
 MUST_CHECK struct error *site_texts_parse(
 	struct op *op, struct slice text, struct site_texts **ret_texts);
 
-/* Reads templates.file. *ret_texts is NULL without one. */
+/* Reads templates.file. *ret_texts is NULL if no file is configured. */
 MUST_CHECK struct error *site_texts_read(struct op *op, struct site_texts **ret_texts);
 
-/* Both take ownership, and accept NULL. */
+/* Both functions take ownership, and accept NULL. */
 void site_texts_install(struct site_texts *texts);
 void site_texts_free(struct site_texts *texts);

@@ -6,15 +6,16 @@
 #include "base/actor.h"
 #include "base/arena.h"
 
-/* By enum actor_kind; ends with NULL. */
+/* The names, indexed by enum actor_kind. The list ends with NULL. */
 extern const char *const actor_kind_names[];
 
-/* Is the text its kind, name, credential, protocol or address? ASCII case is ignored. An empty text
- * matches every actor. */
+/* Is the text the actor's kind, name, credential, protocol or address? ASCII case is ignored. An
+ * empty text matches every actor. */
 bool actor_matches(const struct actor *actor, struct slice text);
 
-/* "alice@example.org with "phone" (imap from 192.0.2.1)" */
+/* Returns a text such as: alice@example.org with "phone" (imap from 192.0.2.1) */
 const char *actor_text(struct arena *arena, const struct actor *actor);
 
-/* What the owner of an account is shown: another person's credential and address are left out. */
+/* Returns the actor as the account's owner may see it. Another person's credential and address are
+ * left out. */
 struct actor actor_as_seen_by(const struct actor *actor, struct slice viewer);

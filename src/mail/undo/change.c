@@ -1,4 +1,4 @@
-/* Decodes log rows, and the small things that the journal and undo both show. */
+/* Decodes log rows, and formats the details that the journal and undo both show. */
 
 #include "mail/undo/change.h"
 

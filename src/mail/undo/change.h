@@ -17,8 +17,9 @@ struct change {
 	struct actor actor;
 	struct log_item *appends;
 	size_t append_count;
-	const struct log_item *move;     /* the source of the appends, in their order; or NULL */
-	const struct log_item *deletion; /* or NULL */
+	/* For a move: the appends' sources, in the same order; or NULL. */
+	const struct log_item *move;
+	const struct log_item *deletion; /* the item that deletes messages, or NULL */
 	const struct log_item *flags;    /* the first flag change, or NULL */
 	bool changes_folder, is_merge;
 	struct journal_item *journal;
@@ -29,7 +30,8 @@ struct change {
 MUST_CHECK struct error *change_decode(
 	struct op *op, const struct log_row *row, struct change *ret_change);
 
-/* Nil unless the change appends a restored message at this UID. */
+/* Returns the original id of the restored message that the change appends at this UID, or nil if
+ * there is none. */
 struct message_id change_origin(const struct change *change, uint32_t uid);
 
 /* The system flags and keywords that `to` has and `from` lacks, by name. */
@@ -37,17 +39,17 @@ struct keyword_names flags_gained(struct arena *arena, const struct keyword_name
 	const struct flag_state *from, const struct flag_state *to);
 
 struct acl_difference {
-	struct acl_entry entry; /* with the rights before */
-	unsigned rights;        /* afterwards */
+	struct acl_entry entry; /* the entry with its rights before the change */
+	unsigned rights;        /* the rights after the change */
 };
 
 MUST_CHECK struct error *acl_differences(struct op *op, struct slice before, struct slice after,
 	struct acl_difference **ret_differences, size_t *ret_count);
 
-/* "bob@example.org: lrs", or "…: none". */
+/* Returns a text such as "bob@example.org: lrs", or "…: none". */
 const char *acl_entry_text(struct arena *arena, const struct acl_entry *entry, unsigned rights);
 
-/* Is it this folder, or one below it? */
+/* Is the path that of this folder, or of one below it? */
 bool path_is_within(struct slice path, struct slice folder);
 
 struct message_title {
@@ -57,10 +59,10 @@ struct message_title {
 MUST_CHECK struct error *message_title_get(struct op *op, struct mail_store *store,
 	struct message_id id, struct message_title *ret_title);
 
-/* Nil if the mailbox no longer has the UID. */
+/* Finds the id of the message with this UID. It is nil if the mailbox no longer has the UID. */
 MUST_CHECK struct error *message_id_at(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, uint32_t uid,
 	struct message_id *ret_id);
 
-/* "1 message", "2 messages". */
+/* Returns a text such as "1 message" or "2 messages". */
 const char *count_text(struct arena *arena, uint64_t count, const char *noun);

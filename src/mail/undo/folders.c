@@ -1,4 +1,4 @@
-/* Takes back renames and deletions of folders, one folder in each commit. */
+/* Undoes renames and deletions of folders, one folder in each commit. */
 
 #include "base/clock.h"
 #include "mail/store/account/mover.h"
@@ -54,7 +54,7 @@ static struct error *plan_rename(
 	return NULL;
 }
 
-/* It inherits no ACL, and takes no special use that another folder has by now. */
+/* The recreated folder inherits no ACL, and gets no special use that another folder now has. */
 static struct error *plan_creation(
 	struct op *op, struct commit_plan *plan, const struct naming *naming, struct buf *entry)
 {
@@ -99,7 +99,7 @@ static struct error *plan_naming(struct op *op, struct commit_plan *plan, void *
 	return NULL;
 }
 
-/* *ret_is_done false: the name is taken, or the folder has just been changed. */
+/* *ret_is_done is false if the name is taken, or the folder has just been changed. */
 static struct error *set_folder_path(struct op *op, struct undoing *u, const struct folder *folder,
 	struct slice path, struct slice note, bool *ret_is_done)
 {

@@ -1,9 +1,8 @@
 #pragma once
 
 /* The history that undo works on. Each folder and each copy of a message has stacks of the steps
- * that have changed it, the latest on top. A commit of an undo pops the steps that it takes back,
- * and every other commit pushes. So what is to be undone is always the run of selected steps on
- * top. */
+ * that have changed it, the latest on top. A commit of an undo pops the steps that it reverts, and
+ * every other commit pushes. So what is to be undone is always the run of selected steps on top. */
 
 #include "base/hash_map.h"
 #include "mail/undo/change.h"
@@ -16,7 +15,7 @@
 struct author {
 	uint64_t modseq;
 	struct actor actor;
-	bool is_selected; /* by the request's times and actor */
+	bool is_selected; /* the change matches the request's period and actor */
 };
 
 /* A rename or a deletion. */
@@ -33,7 +32,7 @@ struct rights_step {
 };
 
 struct grantee {
-	struct acl_entry entry; /* with the rights that it has now */
+	struct acl_entry entry; /* the ACL entry, with its current rights */
 	struct rights_step *steps;
 	struct grantee *next;
 };
@@ -41,7 +40,7 @@ struct grantee {
 /* A deleted folder and the folder that is created in its place count as the same folder. */
 struct folder {
 	struct mailbox_id id;
-	struct slice path; /* empty while it is deleted */
+	struct slice path; /* empty while the folder is deleted */
 	struct slice last_path;
 	uint32_t special_use;
 	bool is_in_scope; /* one of its names is within the request's folder */
@@ -64,7 +63,7 @@ struct flag_step {
 	struct flag_step *below;
 };
 
-/* The messages with one origin. */
+/* A family is a message and all messages that were restored from it. */
 struct family {
 	struct message_id *members; /* the newest last */
 	size_t member_count;
@@ -75,7 +74,7 @@ struct copy {
 	struct folder *folder;
 	struct mailbox_id mailbox;
 	uint32_t uid;
-	struct message_id message; /* nil while only its flags have changed */
+	struct message_id message; /* nil while the log has shown only flag changes of this copy */
 	bool is_deleted;
 	struct location_step *places;
 	struct flag_step *flags;
@@ -87,7 +86,7 @@ struct copy {
 	struct copy *replaced_by;
 	struct family *family;
 	struct copy *next_in_family;
-	/* As it was deleted. */
+	/* The copy's state when it was deleted. */
 	uint16_t system_flags;
 	struct keyword_names keywords;
 };
@@ -98,7 +97,7 @@ struct history {
 	const struct undo_request *request;
 	struct arena arena;
 	uint64_t modseq;           /* the log has been replayed up to here */
-	uint64_t known_from;       /* it has no gap from here on */
+	uint64_t known_from;       /* the log has no gap from this MODSEQ on */
 	uint64_t unrecorded;       /* changes in the period that lack what undo needs */
 	struct hash_map live;      /* mailbox id -> struct slice: its path at the start */
 	struct hash_map mailboxes; /* mailbox id -> struct mailbox_history */
@@ -112,15 +111,15 @@ struct history {
 
 /* ---- replay.c ---- */
 
-/* Call history_done also after an error. */
+/* The caller must call history_done(), even after an error. */
 MUST_CHECK struct error *history_load(struct op *op, struct mail_store *store,
 	struct account_id account, const struct undo_request *request, struct history *history);
 void history_done(struct history *history);
 
-/* Replays what has been committed since, by this undo or by others. */
+/* Replays the commits since the last replay, made by this undo or by others. */
 MUST_CHECK struct error *history_catch_up(struct op *op, struct history *history);
 
-/* NULL if the history does not touch it. */
+/* Returns NULL if the history has no change of this folder. */
 struct folder *history_find_folder(const struct history *history, struct mailbox_id id);
 
 static inline bool is_selected(const struct history *history, const struct author *author)
@@ -139,7 +138,7 @@ struct undoing {
 void undo_add_line(struct undoing *u, enum undo_line_kind kind, const char *format, ...)
 	PRINTF_LIKE(3, 4);
 
-/* Counts and lists something that stays because of a later change. */
+/* Counts and lists a change that is not undone because of a later change. */
 void undo_add_kept(struct op *op, struct undoing *u, const char *what, const struct author *later);
 
 /* Calls the request's `pace` callback. Then, except in a preview, it replays the commits that are
@@ -148,14 +147,15 @@ MUST_CHECK struct error *undo_go_on(struct op *op, struct undoing *u, size_t row
 
 /* ---- folders.c ---- */
 
-/* The path that the folder is to have; empty: it stays deleted. */
+/* Returns the path that the folder should have after the undo, or an empty one if it stays
+ * deleted. */
 struct slice undo_wanted_path(const struct history *history, const struct folder *folder);
 
 MUST_CHECK struct error *undo_folders(struct op *op, struct undoing *u);
 
 /* ---- rights.c ---- */
 
-/* Rights are taken away before any mail returns, and given after it. */
+/* Rights are revoked before any mail is restored, and granted afterwards. */
 MUST_CHECK struct error *undo_revoke_rights(struct op *op, struct undoing *u);
 const char *undo_grant_code(struct op *op, const struct undoing *u);
 MUST_CHECK struct error *undo_grant_rights(struct op *op, struct undoing *u, bool is_confirmed);

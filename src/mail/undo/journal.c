@@ -1,4 +1,4 @@
-/* Walks the log backwards, and keeps track of what each folder was called at the time. */
+/* Walks the log backwards, and keeps track of each folder's name at the time of each change. */
 
 #include "mail/undo/journal.h"
 
@@ -35,7 +35,7 @@ struct folder {
 };
 
 struct walk {
-	struct op *op; /* for one page of the log */
+	struct op *op; /* its arena holds one page of the log */
 	struct arena *kept;
 	struct mail_store *store;
 	struct account_id account;
@@ -43,12 +43,13 @@ struct walk {
 	struct slice words; /* filter->subject, folded */
 	struct journal_page *page;
 	struct hash_map folders;
-	struct hash_map gone; /* mailbox and UID -> the message that has left it since */
+	struct hash_map gone; /* mailbox and UID -> the message, if it has left the mailbox since */
 	const struct change *change;
 	struct actor actor;
 };
 
-/* What an event is about: these messages, or those with these UIDs in its folder. */
+/* The messages that an event is about, given either by their ids or by their UIDs in the event's
+ * folder. */
 struct subjects {
 	const struct message_id *ids;
 	size_t count;

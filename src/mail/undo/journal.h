@@ -10,11 +10,12 @@
 
 struct journal_filter {
 	uint64_t since_us, until_us; /* since_us <= time < until_us; 0: no limit */
-	struct slice by;             /* for actor_matches */
-	struct slice folder;         /* this one or one below it, under its name at the time */
-	struct slice subject;        /* a message must have these words in its subject or sender */
-	struct slice viewer;         /* for actor_as_seen_by */
-	/* Not NULL: only what this other user has done, in folders that the user may still read. */
+	struct slice by;             /* only changes by this actor: see actor_matches() */
+	struct slice folder;  /* only this folder and those below it, by its name at the time */
+	struct slice subject; /* a message must have these words in its subject or sender */
+	struct slice viewer;  /* who reads the journal: see actor_as_seen_by() */
+	/* If not NULL, only this other user's changes are listed, in folders that the user may
+	 * still read. */
 	const struct acl_user *guest;
 	struct slice guest_login;
 	/* If not NULL, only the changes that added or removed a message whose id is a key of this
@@ -23,7 +24,7 @@ struct journal_filter {
 	size_t limit; /* a change is never split, so there may be a few more */
 };
 
-/* Ends with NULL. */
+/* The list ends with NULL. */
 extern const char *const journal_action_names[];
 
 struct journal_event {
@@ -34,7 +35,7 @@ struct journal_event {
 	uint64_t message_count;
 	struct message_title titles[JOURNAL_TITLES_MAX];
 	size_t title_count;
-	struct message_id *ids; /* those in filter->messages, instead of the titles */
+	struct message_id *ids; /* the ids that are in filter->messages, instead of the titles */
 	size_t id_count;
 	const char *text; /* what the actor did: "deleted 2 messages from INBOX" */
 };
@@ -43,7 +44,8 @@ struct journal_page {
 	struct journal_event *events; /* the newest first */
 	size_t count;
 	bool has_more;
-	uint64_t begins_us; /* not 0: the log was read to its end, and has nothing from before */
+	/* If not 0, the log was read to its end, and has nothing before this time. */
+	uint64_t begins_us;
 };
 
 MUST_CHECK struct error *account_journal(struct op *op, struct mail_store *store,

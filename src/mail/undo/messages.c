@@ -1,5 +1,5 @@
-/* Takes back deletions, moves and flag changes. A commit acts on a UID, or on a MODSEQ that the
- * history has seen, so it cannot overrule a change that another client makes meanwhile. */
+/* Undoes deletions, moves and flag changes. A commit acts on a UID, or on a MODSEQ that the history
+ * has seen, so it cannot overrule a change that another client makes meanwhile. */
 
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/internal.h"
@@ -53,7 +53,8 @@ static bool is_flag_to_undo(
 	return is_to_undo;
 }
 
-/* The later change that keeps a selected move or deletion from being taken back; or NULL. */
+/* Returns the author of the later change that prevents undoing a selected move or deletion, or
+ * NULL. */
 static const struct author *find_later_location_change(
 	const struct history *history, const struct copy *copy)
 {
@@ -89,7 +90,8 @@ static const struct author *find_later_flag_change(
 	return NULL;
 }
 
-/* Reads nothing for a line that the report has no room for. */
+/* Describes a copy for the report. The message is not read if the report has no room for its
+ * line. */
 static struct error *name_copy(struct op *op, const struct undoing *u, const struct copy *copy,
 	enum undo_line_kind kind, const char **ret_name)
 {
@@ -127,11 +129,12 @@ static struct error *report_overruled(struct op *op, struct undoing *u, const st
 struct source {
 	struct message_id message;
 	struct message_rows rows;
-	struct mailbox_id mailbox; /* of a copy that still exists; nil: there is none */
+	struct mailbox_id mailbox; /* the mailbox of a copy that still exists; nil: there is none */
 	uint32_t uid;
 };
 
-/* Without a copy in a folder, the source is the family's newest message. */
+/* Finds the message to restore from. If no folder has a copy, that is the newest message with the
+ * same origin. */
 static struct error *find_source(struct op *op, const struct history *history,
 	const struct family *family, struct source *ret_source)
 {
@@ -223,8 +226,8 @@ static struct error *try_to_restore(struct op *op, struct undoing *u, const stru
 	return NULL;
 }
 
-/* Its source or its folder may be changed meanwhile, so a failed commit is tried again. *ret_folder
- * is where it has been restored to, or NULL. */
+/* Restores a copy. Its source or its folder may change meanwhile, so a failed commit is retried.
+ * *ret_folder is the folder that it was restored to, or NULL. */
 static struct error *restore_copy(
 	struct op *op, struct undoing *u, const struct copy *copy, const struct folder **ret_folder)
 {
@@ -253,7 +256,7 @@ static struct error *restore_copy(
 struct group {
 	const struct folder *from, *to; /* a move's folders; restored copies have only `to` */
 	struct slice flag;
-	bool is_set; /* as the flag is now */
+	bool is_set; /* the flag's current state */
 	const struct copy **copies;
 	size_t count;
 };
@@ -385,7 +388,7 @@ static struct error *take_copy(
 	return NULL;
 }
 
-/* The flags come last, because a group names the folder that its copies end up in. */
+/* Flags are changed last, because a group names the folder that its copies end up in. */
 static struct error *run_groups(struct op *op, struct undoing *u, struct groups *groups)
 {
 	struct arena_mark mark = arena_mark(&op->arena);

@@ -124,7 +124,8 @@ static void change_rights(
 		}
 }
 
-/* The deleted folder that a new one replaces, or NULL. An undo names it. */
+/* Returns the deleted folder that a new one replaces, or NULL. A commit of an undo names that
+ * folder. */
 static struct folder *find_predecessor(const struct replay *r, struct slice path)
 {
 	struct mailbox_id named;
@@ -240,7 +241,8 @@ static bool pop_location_steps(struct copy *copy, const struct folder *folder)
 	return is_reached;
 }
 
-/* The family's deleted copy that was last in this folder, or else, unless `is_exact`, any. */
+/* Returns the family's deleted copy that was last in this folder. If there is none and `is_exact`
+ * is false, returns any deleted copy. */
 static struct copy *find_deleted(
 	const struct family *family, const struct folder *folder, bool is_exact)
 {

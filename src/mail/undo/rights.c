@@ -1,4 +1,4 @@
-/* Takes back changes of ACLs. */
+/* Undoes changes of ACLs. */
 
 #include "base/digest.h"
 #include "mail/store/folders/acl.h"
@@ -24,8 +24,8 @@ static unsigned wanted_rights(const struct history *history, const struct folder
 	return rights;
 }
 
-/* The part of the change that only takes access away. A negative entry does so by gaining rights.
- */
+/* Returns the rights after applying only the part of the change that takes access away. A negative
+ * entry takes access away by gaining rights. */
 static unsigned narrowed(const struct acl_entry *entry, unsigned wanted)
 {
 	return entry->is_negative ? entry->rights | wanted : entry->rights & wanted;

@@ -1,4 +1,4 @@
-/* The order of an undo, and its report. */
+/* Runs the steps of an undo in order, and builds its report. */
 
 #include "mail/undo/undo.h"
 

@@ -30,11 +30,13 @@ bool vault_keeps(const struct message_deletion *gone, bool is_on_hold);
 uint64_t vault_scan_start_us(struct account_id account, bool is_on_hold);
 
 struct message_rows;
-/* The two halves of vault_restore. The request has no mailbox yet. */
+/* These two functions are the steps of vault_restore() before and after the append. The request has
+ * no mailbox yet. */
 MUST_CHECK struct error *vault_request(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, const struct message_rows *rows,
 	struct append_request *ret_request);
-/* `is_logged`: the account's own log has the append, with the request's idempotency key. */
+/* `is_logged` means that the account's own log has the append, with the request's idempotency
+ * key. */
 MUST_CHECK struct error *vault_mark_restored(struct op *op, struct mail_store *store,
 	struct message_id id, const struct message_rows *rows, bool is_logged);
 

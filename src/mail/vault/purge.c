@@ -1,5 +1,6 @@
 /* Purges deleted mail. A purge is final once its intent is committed. The request then logs and
- * marks each message, and removes the intent. If the request fails first, the applier does that. */
+ * marks each message, and removes the intent. If the request fails first, the applier finishes the
+ * purge. */
 
 #include "mail/vault/purge.h"
 
@@ -16,10 +17,11 @@
 METRIC_COUNTER(
 	purged, "vault_purged_total", "Deleted messages purged before the grace period ended");
 
-/* Older nodes take an intent of this kind for damage. Without it, repair finishes a purge from the
- * log when the vault is next read. */
+/* Older nodes treat an intent of this kind as damage. Without the intent, repair finishes a purge
+ * from the log when the vault is next read. */
 #define FEATURE_PURGE_INTENT FEATURE_LEVEL_6
-/* The applier leaves a purge to its request for this long, so that the work is done once. */
+/* The applier leaves a purge to the request that began it for this long, so that the work is done
+ * only once. */
 #define REQUEST_LASTS_US (5 * US_PER_S)
 
 void put_purged(struct mutations *out, struct message_id id, const struct message_deletion *gone)
@@ -45,7 +47,7 @@ static struct error *refuse_if_held(
 /* The writes of one purge. */
 struct purging {
 	struct account_id account;
-	struct uuid intent; /* nil: it has none */
+	struct uuid intent; /* nil: the purge has no intent */
 	struct buf ids;
 	struct mutations marked;
 	struct commit_change *logged; /* one for each message and each original */
@@ -77,7 +79,7 @@ static void add_marks(struct op *op, struct purging *purging, struct message_id 
 		.once_key = vault_mark_key(op, id, rows->gone.modseq, GONE_PURGED)};
 }
 
-/* False: the message is not in the vault. */
+/* Returns false if the message is not in the vault. */
 static bool add_purge(
 	struct op *op, struct purging *purging, struct message_id id, struct message_rows *rows)
 {
@@ -93,8 +95,8 @@ static bool add_purge(
 	return true;
 }
 
-/* A restore makes a copy. The vault then no longer lists the original, so no purge could name it.
- */
+/* Also purges the original of a restored message. A restore makes a copy, and the vault then no
+ * longer lists the original, so no purge could name it. */
 static struct error *add_original(struct op *op, struct mail_store *store, struct purging *purging,
 	const struct message_rows *copy)
 {
@@ -136,8 +138,9 @@ static struct error *plan_end(struct op *op, struct commit_plan *plan, void *con
 	return NULL;
 }
 
-/* The log comes before the marks, because repair rebuilds a mark from it. The last commit advances
- * the MODSEQ, without which backups would keep an image that was read before the marks. */
+/* The purges are logged before the deletion records are marked, because repair rebuilds a mark from
+ * the log. The last commit advances the MODSEQ, without which backups would keep an image that was
+ * read before the marks. */
 static struct error *write_purges(struct op *op, struct mail_store *store, struct purging *purging)
 {
 	struct commit_change end = {.plan = plan_end, .context = purging};

@@ -4,8 +4,8 @@
 
 #include "mail/vault/vault.h"
 
-/* As vault_purge() for listed messages. It skips those that have left the vault, and counts the
- * others. After an error the same call can be repeated. */
+/* Like vault_purge(), for a list of messages. It skips those that have left the vault, and counts
+ * the others. After an error the same call can be repeated. */
 MUST_CHECK struct error *vault_purge_many(struct op *op, struct mail_store *store,
 	struct account_id account, const struct message_id *ids, size_t count, size_t *ret_purged);
 

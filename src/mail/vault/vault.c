@@ -291,7 +291,7 @@ static struct error *add_stored_entries(struct op *op, void *listing, struct eng
 	return NULL;
 }
 
-/* `modseq` is the account's, which a wrong clock may have put into the future. */
+/* `modseq` is the account's MODSEQ, which a wrong clock may have put into the future. */
 static struct error *find_entries(struct op *op, struct listing *l, uint64_t modseq)
 {
 	uint64_t until_us = MAX_OF(clock_realtime_us(), modseq);
@@ -365,7 +365,7 @@ static struct error *examine_entry(struct op *op, struct listing *l, const struc
 	l->has_more = l->message_count == l->filter->limit;
 	if (l->has_more)
 		return NULL;
-	/* Of the rows, only these few texts are kept. */
+	/* Only these few texts are kept from the rows. */
 	struct arena kept = {0};
 	copy_texts(&kept, &message);
 	arena_release(&op->arena, before);
@@ -426,7 +426,8 @@ static struct error *examine_batch(
 	return NULL;
 }
 
-/* Examines the entries, the newest first, until the page is full. Empties the list of them. */
+/* Examines the entries, the newest first, until the page is full. Then empties the list of
+ * entries. */
 static struct error *examine_entries(struct op *op, struct listing *l)
 {
 	struct entry *entries = (void *)l->entries.ptr;
@@ -447,8 +448,8 @@ static struct error *add_logged_entries(struct op *op, struct listing *l, const 
 	return add_changed_entries(op, l, &changes);
 }
 
-/* Takes up to *inout_rows rows of the log, and stops once their entries could fill the page.
- * *ret_oldest: the MODSEQ of the last one taken; 0: there was none. */
+/* Reads up to *inout_rows rows of the log, and stops once their entries could fill the page.
+ * *ret_oldest is the MODSEQ of the last row read, or 0 if none was read. */
 static struct error *find_logged_entries(struct op *op, struct listing *l,
 	struct log_rewind *rewind, size_t *inout_rows, uint64_t *ret_oldest)
 {
@@ -466,7 +467,7 @@ static struct error *find_logged_entries(struct op *op, struct listing *l,
 }
 
 /* The vault's rows are ordered by message id, so only the log can supply the latest deletions
- * without a scan of all. */
+ * without a scan of the whole vault. */
 static struct error *list_from_log(struct op *op, struct listing *l)
 {
 	uint64_t now_us = clock_realtime_us();
@@ -633,7 +634,8 @@ static struct error *make_mailbox(
 	return err && err->kind == ERR_EXISTS ? NULL : err;
 }
 
-/* The log comes first, because repair rebuilds the mark from it. */
+/* The restore is logged before the deletion record is marked, because repair rebuilds the mark from
+ * the log. */
 struct error *vault_mark_restored(struct op *op, struct mail_store *store, struct message_id id,
 	const struct message_rows *rows, bool is_logged)
 {
