@@ -1,4 +1,4 @@
-/* Objects as files. A file gets its name only when it is durable. */
+/* Stores a backup's objects as files. A file gets its final name only when it is durable. */
 
 #include "jobs/backup/directory.h"
 
@@ -38,7 +38,8 @@ static struct error *prepare_folders(struct mount_call *call)
 	return is_new ? file_sync_all(op, root) : file_sync(op, root);
 }
 
-/* Waiting cures neither a full disk nor missing permissions. */
+/* A full disk and missing permissions are not reported as temporary errors, because a retry would
+ * not help. */
 static struct error *classify(struct error *err, int cause)
 {
 	if (cause == ENOSPC || cause == EDQUOT)
@@ -82,7 +83,8 @@ static struct error *rename_no_replace(struct op *op, const char *from, const ch
 			       : fail_to_write(op, "create", to);
 }
 
-/* A temporary file begins with the run's number, so pruning removes one that a crash has left. */
+/* A temporary file's name begins with the run's number, so pruning removes one that a crash has
+ * left. */
 static struct error *put_file(struct mount_call *call)
 {
 	struct op *op = &call->op;

@@ -10,9 +10,9 @@ MUST_CHECK struct error *backup_directory_put(
 	struct op *op, const char *root, const char *name, struct slice bytes);
 MUST_CHECK struct error *backup_directory_get(struct op *op, const char *root, const char *name,
 	uint64_t offset, uint64_t length, struct slice *ret_bytes);
-/* Appends to `names`, in no order. */
+/* Appends the objects with this prefix to `names`, unsorted. */
 MUST_CHECK struct error *backup_directory_list(
 	struct op *op, const char *root, const char *prefix, struct backup_names *names);
 MUST_CHECK struct error *backup_directory_remove(struct op *op, const char *root, const char *name);
-/* False if the directory does not respond. */
+/* Is the directory on the same disk as the data directory? Returns false if it does not respond. */
 bool backup_directory_is_on_data_disk(struct op *op, const char *root);

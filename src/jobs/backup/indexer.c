@@ -259,8 +259,8 @@ static bool store_responds(struct op *op, struct blob_store *store)
 		blob_read(store, op, (struct blob_id){uuid_v7()}, 0, 1, &bytes));
 }
 
-/* An error that persists while the store responds, as from a bad sector or a wrong owner, is damage
- * for this run. */
+/* Repeats a failed read. An error that persists while the store responds, as from a bad sector or a
+ * wrong file owner, counts as damage for this run. */
 static struct error *read_again(struct op *op, struct part_output *output, struct blob_part *part)
 {
 	struct blob_store *store = output->source.stored;
@@ -298,7 +298,8 @@ static struct error *read_from_earlier_pack(struct op *op, struct indexer *index
 	return NULL;
 }
 
-/* A summary that is missing or damaged is made again from the content when it is needed. */
+/* Encodes a blob, and its message's summary. A missing or damaged summary is left out, because it
+ * is rebuilt from the content when it is needed. */
 static struct slice encode_content(struct arena *arena, const struct image_content *content,
 	struct slice bytes, const struct engine_read *summary)
 {

@@ -1,36 +1,38 @@
 #pragma once
 
-/* Builds one entry: cuts its rows into chunks, copies its content, and lists all of them in an
- * index. A chunk that the entry had in the last run is reused. */
+/* Builds one entry of a backup run, which is an account or the server's tables. It cuts its rows
+ * into chunks, copies its content, and lists all of them in an index. A chunk that the entry had in
+ * the last run is reused. */
 
 #include "jobs/backup/pack.h"
 #include "base/hash_map.h"
 #include "mail/image/image.h"
 
-/* What a run reads from. */
+/* The stores that a backup run reads from. */
 struct backup_source {
 	struct mail_store *mails;
-	struct blob_store *stored; /* content below compression and encryption */
+	struct blob_store *stored; /* the content as stored, still compressed and encrypted */
 	/* Paces the run, and may sleep. If it returns false, the run stops with ERR_CANCELLED. */
 	bool (*pace)(void *context, size_t rows);
 	void *pace_context;
-	struct account_id only; /* not nil: just what a restore of this account needs */
+	struct account_id only; /* if not nil, copy only what a restore of this account needs */
 };
 
 MUST_CHECK struct error *backup_keep_pace(
 	struct op *op, const struct backup_source *source, size_t rows);
 
-/* What the entries of one part have in common. */
+/* The output state that all entries of one part of a run share. */
 struct part_output {
 	struct backup_source source;
 	struct pack_writer writer;
 	struct arena arena;
 	struct hash_map outdated; /* the ids of the packs that this run replaces */
 	struct hash_map shared;   /* shared content that this part has written -> its chunk */
-	uint64_t waited_ns;       /* for the server's stores, in the current segment */
+	uint64_t waited_ns;       /* time spent waiting for the server's stores in this segment */
 };
 
-/* Pauses before a read is repeated. False: the segment has waited for long enough. */
+/* Pauses before a read is repeated. Returns false if the current segment has already waited for the
+ * maximum time. */
 bool part_output_wait(struct part_output *output);
 
 struct indexer {
@@ -41,8 +43,8 @@ struct indexer {
 	struct buf elsewhere;     /* like `known`, the chunks from indexer_leave_out() */
 	struct hash_map pack_use; /* pack id -> uint64_t */
 	struct buf index, rows, partition;
-	size_t partition_start;             /* in `rows` */
-	const struct backup_entry *earlier; /* of indexer_sink() */
+	size_t partition_start; /* the offset in `rows` at which the current partition starts */
+	const struct backup_entry *earlier; /* the earlier entry given to indexer_sink() */
 	const char **problems;
 	size_t problem_count;
 };
@@ -69,12 +71,13 @@ MUST_CHECK struct error *indexer_add_row(
 /* Ends the current chunk of rows. */
 MUST_CHECK struct error *indexer_cut(struct op *op, struct indexer *indexer);
 
-/* Adds the contents to the entry, each only once. Content that is missing, damaged or persistently
+/* Adds these blobs to the entry, each only once. Content that is missing, damaged or persistently
  * unreadable is recorded as a problem. */
 MUST_CHECK struct error *indexer_add_contents(
 	struct op *op, struct indexer *indexer, const struct image_content *contents, size_t count);
 
-/* For account_image_read. `earlier` is the account in the last run, or NULL. */
+/* Returns the sink for account_image_read(). `earlier` is the account's entry in the last run, or
+ * NULL. */
 struct image_sink indexer_sink(struct indexer *indexer, const struct backup_entry *earlier);
 
 void indexer_add_problem(struct indexer *indexer, const char *text);

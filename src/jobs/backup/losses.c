@@ -8,8 +8,8 @@ struct losses {
 	const struct run_read_options *reading;
 	const struct backup_entry *entry;
 	const char *title;
-	bool lacks_rows; /* its rows are damaged, so the lost messages are unknown */
-	const struct message **messages; /* not yet found in an older run */
+	bool lacks_rows; /* the account's rows are damaged, so the lost messages are unknown */
+	const struct message **messages; /* the lost messages not yet found in an older run */
 	size_t count;
 };
 
@@ -49,8 +49,8 @@ static struct error *list_lost(struct op *op, struct losses *losses, struct save
 	return backup_error_is_damage(err) ? NULL : err;
 }
 
-/* Drops the messages that the older run can restore. Their content is read to be sure, because that
- * run may use the same damaged pack. */
+/* Removes from the list the messages that the older run can restore. Their content is read to be
+ * sure, because that run may use the same damaged pack. */
 static struct error *drop_found(
 	struct op *op, struct losses *losses, const struct saved_account *older)
 {

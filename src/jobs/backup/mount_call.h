@@ -1,14 +1,14 @@
 #pragma once
 
 /* Runs file operations on a thread of their own. A system call on a hung mount cannot be
- * interrupted, so the caller leaves it behind. Any thread. */
+ * interrupted, so the caller abandons that thread. Any thread. */
 
 #include "base/op.h"
 
 /* One file operation. The struct owns everything that the operation uses, because the operation may
  * outlive its caller. */
 struct mount_call {
-	struct op op; /* for the arguments and results */
+	struct op op; /* its arena holds the arguments and results */
 	const char *root, *name;
 	struct slice bytes;
 	uint64_t offset, length;
@@ -29,7 +29,7 @@ struct mount_call *mount_call_new(const char *root, const char *name);
 MUST_CHECK struct error *mount_call_run(struct op *op, struct mount_call *call,
 	struct error *(*run)(struct mount_call *call), uint64_t patience_ns);
 
-/* A call that hangs is freed when it returns. */
+/* Frees the call. A call that hangs is freed later, when its operation returns. */
 void mount_call_free(struct mount_call *call);
 
 /* From now on, no call waits for more than two seconds. For a process that is stopping. */

@@ -33,13 +33,13 @@ void pack_writer_done(struct pack_writer *writer);
 const char *pack_name(struct arena *arena, uint64_t id);
 bool pack_name_parse(const char *name, uint64_t *ret_id);
 
-/* For maps by pack id. It borrows the id. */
+/* Returns the hash map key for a pack id. The key borrows the id. */
 static inline struct slice pack_key(const uint64_t *id)
 {
 	return slice_of(id, sizeof(*id));
 }
 
-/* The key of a chunk that is not content. */
+/* Returns the key for a chunk of records other than content. */
 struct uuid chunk_key_of(struct slice records);
 
 /* Reads a chunk, and falls back on the pack's copy if there is one. The messages of ERR_NOT_FOUND
@@ -52,7 +52,7 @@ struct chunk_list {
 	size_t count;
 };
 
-/* The chunks of an entry, in their order. */
+/* Lists the chunks of an entry, in order. */
 MUST_CHECK struct error *chunks_of_entry(struct op *op, struct backup_store *store,
 	const struct backup_entry *entry, struct chunk_list *ret_chunks);
 
@@ -69,6 +69,6 @@ struct chunk_visitor {
 	enum pack_choice choice;
 };
 
-/* Reads adjacent chunks with one request. */
+/* Passes each chunk to the visitor. Adjacent chunks are read with one request. */
 MUST_CHECK struct error *chunks_visit(struct op *op, struct backup_store *store,
 	struct chunk_list chunks, const struct chunk_visitor *visitor);

@@ -35,10 +35,10 @@ struct backup_part {
 	bool has_future_base; /* the base run's clock was ahead, so it left out mail in the vault */
 	struct hash_map base; /* id -> struct backup_entry of the base run */
 	struct hash_map to_read; /* id -> struct backup_pack */
-	struct hash_map damaged; /* the ids of packs */
+	struct hash_map damaged; /* the ids of the damaged packs */
 	size_t segment_count;
 	struct buf cursor;
-	struct backup_totals totals; /* excluding the pack writer's counts */
+	struct backup_totals totals; /* the part's totals, without the pack writer's counts */
 	/* The state of the segment being made. */
 	struct buf records;
 	uint64_t accounts_before, begun_ns;
@@ -200,7 +200,8 @@ static const struct backup_entry *base_entry(const struct backup_part *part, str
 }
 
 /* Marks a damaged pack as outdated, so that its chunks are written again. Entries that were already
- * processed found their own chunks in it intact, and the next run moves those. */
+ * processed found their own chunks in it intact, and the next run copies those chunks to a new
+ * pack. */
 static struct error *note_damage(struct op *op, void *context, const struct backup_chunk *chunk,
 	struct slice records, const struct error *damage)
 {
@@ -277,7 +278,8 @@ static void keep_earlier(struct op *op, struct backup_part *part, struct uuid id
 		add_entry(part, &entry);
 }
 
-/* A part that stages one account reads a checkpoint, which says nothing about the server. */
+/* Records whether damage blocks the account's backup. A part that copies a single account records
+ * nothing, because it reads a checkpoint and not the live store. */
 static struct error *record_result(
 	struct op *op, const struct backup_part *part, struct account_id account, bool is_blocked)
 {
@@ -354,7 +356,8 @@ static struct error *copy_tables(struct op *op, struct backup_part *part)
 
 /* ---- Accounts ---- */
 
-/* ERR_CONFLICT, if `may_repeat`: content is missing, which may have been purged since the image. */
+/* Adds the account to its entry. With `may_repeat`, missing content gives ERR_CONFLICT, because it
+ * may have been purged since the image was read. */
 static struct error *index_account(struct op *op, struct backup_part *part, struct indexer *indexer,
 	struct account_id account, bool may_repeat)
 {

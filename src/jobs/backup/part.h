@@ -1,7 +1,7 @@
 #pragma once
 
-/* One part of a run. Part 0 has the tables, parts 1 to `account_parts` share the accounts by their
- * ids, and the last part has the queue and the repositories again.
+/* One part of a run. Part 0 has the tables, the accounts are divided among parts 1 to
+ * `account_parts` by their ids, and the last part has the queue and the repositories again.
  *
  * A part writes numbered segments, each after the packs that it names, and continues from the last
  * one at the destination. Two nodes that work on one part waste time, but do no harm: only one can
@@ -21,7 +21,7 @@ void backup_part_free(struct backup_part *part);
 MUST_CHECK struct error *backup_part_step(
 	struct op *op, struct backup_part *part, bool *ret_is_done);
 
-/* What the part has done so far, also within a step. */
+/* Returns the totals of the part's work so far. They are also valid during a step. */
 struct backup_totals backup_part_totals(const struct backup_part *part);
 
 MUST_CHECK struct error *backup_part_segments(struct op *op, struct backup_store *store,

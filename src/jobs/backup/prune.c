@@ -1,4 +1,5 @@
-/* Applies the retention rule. Manifests go first, so a run that is listed is always whole. */
+/* Applies the retention rule. Manifests are removed first, so a run that is listed is always
+ * complete. */
 
 #include "jobs/backup/prune.h"
 
@@ -10,12 +11,13 @@
 
 #define DAY_S 86400
 #define NUMBER_DIGITS 8
-/* After so many refusals in a row, the destination is taken to allow no removals. */
+/* After this many refused removals in a row, the destination is assumed to allow none. */
 #define REFUSALS_MAX 20
 
 enum period { BY_RUN, BY_DAY, BY_WEEK, BY_MONTH, PERIOD_COUNT };
 
-/* In UTC. Weeks begin on Monday. */
+/* Returns the retention period that the run falls in. Periods are in UTC, and weeks begin on
+ * Monday. */
 static uint64_t period_of(const struct run_name *run, enum period period)
 {
 	time_t seconds = (time_t)(uuid_made_at_us(run->id) / US_PER_S);
@@ -55,11 +57,11 @@ struct pruning {
 	const struct backup_source *source;
 	const struct backup_survey *survey;
 	struct prune_report *report;
-	uint32_t last;         /* the objects of later runs stay */
+	uint32_t last;         /* the objects of runs after this one are not removed */
 	uint32_t unreadable;   /* the last unreadable run; it may need any pack up to its number */
-	uint32_t archived;     /* the last run whose manifest must be thawed */
-	struct hash_map packs; /* the ids of those that a remaining run uses */
-	struct hash_map prefixes; /* of the remaining runs */
+	uint32_t archived;     /* the last run whose manifest is in archive storage */
+	struct hash_map packs; /* the ids of the packs that the remaining runs use */
+	struct hash_map prefixes; /* the name prefixes of the remaining runs */
 	unsigned refusals;
 };
 
@@ -94,7 +96,7 @@ static struct error *remove_manifest(
 	return remove_object(op, pruning, run->object, &pruning->report->runs);
 }
 
-/* Adds the ids of its packs to `packs`, unless that is NULL. */
+/* Reads a run, and adds the ids of its packs to `packs` unless that is NULL. */
 static struct error *read_run(struct op *op, struct pruning *pruning, const struct run_name *run,
 	struct hash_map *packs, bool *ret_is_readable)
 {

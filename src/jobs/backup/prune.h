@@ -14,10 +14,10 @@ struct prune_request {
 };
 
 struct prune_report {
-	uint64_t runs, objects; /* removed */
-	/* Each is NULL, or says what stays and why. */
+	uint64_t runs, objects; /* the numbers removed */
+	/* Each is NULL, or a text that says what was not removed and why. */
 	const char *refused, *unreadable, *foreign;
-	const char *advice; /* for health, if runs stay longer than the rule says; or NULL */
+	const char *advice; /* for a health finding, if runs outlast the rule; or NULL */
 };
 
 /* Prunes the destination. `survey->refusal` must be NULL. Without `removes_unfinished`, the call

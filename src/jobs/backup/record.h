@@ -34,7 +34,7 @@ struct backup_row {
 /* Content as the server stores it, so it stays compressed or encrypted if it was. */
 struct backup_content {
 	struct uuid id;
-	uint8_t is_held; /* it belongs to something other than a message in a mailbox */
+	uint8_t is_held; /* the content belongs to something other than a mailbox message */
 	struct slice bytes;
 };
 
@@ -43,7 +43,7 @@ enum backup_chunk_kind { CHUNK_ROWS, CHUNK_CONTENT, CHUNK_INDEX, CHUNK_KIND_COUN
 /* The location in a pack of some records that backup_store_seal() has encoded. */
 struct backup_chunk {
 	uint8_t kind;
-	struct uuid key; /* the id of the content; else the start of the records' SHA-256 */
+	struct uuid key; /* the content's id, or else the start of the records' SHA-256 */
 	uint64_t pack, offset, length;
 };
 
@@ -51,7 +51,7 @@ struct backup_chunk {
  * reads the entry again. */
 #define ENTRY_HAS_PROBLEMS 1
 
-/* An account, or the tables that belong to no account. */
+/* An entry of a run: one account, or the tables that belong to no account. */
 struct backup_entry {
 	struct uuid id;
 	struct slice address;
@@ -65,7 +65,7 @@ struct backup_entry {
 	uint64_t index_pack, index_offset, index_length;
 	struct slice
 		packs; /* for each pack that it uses: its id as a u64, and the bytes as a varint */
-	uint8_t has_copies; /* its index, rows and documents are in packs that have a copy */
+	uint8_t has_copies; /* the entry's index, rows and documents are in packs with a copy */
 };
 
 /* This value of backup_pack.weight marks a pack as damaged. The next run treats such a pack as
@@ -78,9 +78,9 @@ struct backup_pack {
 	/* `weight` is the pack's size, plus the length of a shared chunk for each further entry
 	 * that uses the chunk. */
 	uint64_t weight;
-	uint64_t used;    /* the same sum, over only the chunks that this run's entries use */
+	uint64_t used;    /* like `weight`, but only for the chunks that this run's entries use */
 	uint64_t size;    /* 0: not recorded */
-	uint64_t read_us; /* when it was last read back; 0: never */
+	uint64_t read_us; /* when the pack was last read back; 0: never */
 	uint8_t has_copy;
 };
 
@@ -107,7 +107,7 @@ struct backup_segment {
 /* The plan of a run, and the first record of its manifest. */
 struct backup_run {
 	uint32_t format;
-	struct uuid id; /* has the time at which the run was submitted */
+	struct uuid id; /* contains the time at which the run was submitted */
 	uint32_t number;
 	struct slice release;
 	struct uuid installation;
@@ -118,10 +118,10 @@ struct backup_run {
 	uint32_t account_parts;
 	uint64_t ended_us;
 	struct backup_totals totals;
-	struct slice foreign_runs; /* the ids of the earlier runs that are not its installation's */
+	struct slice foreign_runs;  /* the ids of the earlier runs by other installations */
 	struct slice packs_to_read; /* only in a plan: the ids of old packs, each a u64 */
 	uint64_t damaged_packs;     /* number of damaged packs found */
-	uint8_t has_copies;         /* of its manifest and segments */
+	uint8_t has_copies;         /* the run's manifest and segments have second copies */
 	uint8_t has_content_key;    /* content.key_file was set */
 };
 
@@ -140,14 +140,14 @@ struct backup_record {
 	};
 };
 
-/* `fields` is the struct of that kind. */
+/* Appends a record to `out`. `fields` points to the struct for `kind`. */
 void backup_record_put(struct buf *out, enum backup_record_kind kind, const void *fields);
 void backup_record_put_row(struct buf *out, const struct mutation *row);
 
 struct backup_records {
 	struct op *op;
 	struct reader reader;
-	struct error *err; /* ERR_CORRUPT */
+	struct error *err; /* ERR_CORRUPT after a damaged record */
 };
 
 static inline struct backup_records backup_records_of(struct op *op, struct slice bytes)
@@ -155,10 +155,11 @@ static inline struct backup_records backup_records_of(struct op *op, struct slic
 	return (struct backup_records){op, reader_of(bytes), NULL};
 }
 
-/* False at the end, or with `err`. Slices borrow from the bytes. Unknown kinds are skipped. */
+/* Reads the next record. Returns false at the end, or after setting `err`. Slices borrow from the
+ * bytes. Unknown kinds are skipped. */
 bool backup_record_next(struct backup_records *records, struct backup_record *ret_record);
 
-/* ERR_INVALID: this release does not have the table. */
+/* Converts a saved row to a mutation. ERR_INVALID: this release does not have the row's table. */
 MUST_CHECK struct error *backup_row_mutation(
 	struct op *op, const struct backup_row *row, struct mutation *ret_mutation);
 

@@ -44,7 +44,7 @@ bool restore_wait_to_retry(
 	return waited_ns < RETRY_FOR_NS;
 }
 
-/* ---- The mark ---- */
+/* ---- The mark of an incomplete restore ---- */
 
 /* An outage is no error here, because a node must be able to start while its cluster has no
  * quorum. */
@@ -109,14 +109,15 @@ struct unpacking {
 	const struct restore_target *target; /* NULL: the run is only verified */
 	struct restore_counts *counts;
 	const struct backup_entry *entry;
-	struct image_writer *account;   /* NULL: the entry has the tables */
+	/* NULL: the entry holds the server's tables, not an account. */
+	struct image_writer *account;
 	struct mutations rows;          /* in the operation's arena, until the next flush */
 	struct backup_content *objects; /* content for an object store, until the next flush */
 	size_t object_count;
 	struct arena arena;
-	struct mutations partition; /* of a CAS table, in `arena` */
-	struct hash_map damaged;    /* the keys of chunks */
-	uint64_t damaged_pack;      /* the last that was reported */
+	struct mutations partition; /* the rows of one CAS table partition, in `arena` */
+	struct hash_map damaged;    /* the keys of the damaged chunks */
+	uint64_t damaged_pack;      /* the last damaged pack that was reported */
 	uint64_t undecryptable;
 };
 
@@ -128,7 +129,8 @@ static void note_damage(struct op *op, const struct run_read_options *reading,
 		arena_printf(&op->arena, "%s: %s", title, error_chain(&op->arena, err)));
 }
 
-/* A partition that is there already is from an interrupted restore. */
+/* Writes a partition of a CAS table. If the partition exists already, an interrupted restore has
+ * written it. */
 static struct error *write_partition(struct op *op, struct unpacking *u)
 {
 	struct slice current;

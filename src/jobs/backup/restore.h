@@ -10,10 +10,10 @@
 struct restore_counts {
 	_Atomic uint64_t accounts, messages, bytes, damaged;
 	_Atomic uint64_t damaged_copies; /* one of two copies is damaged, which loses no data */
-	_Atomic uint64_t undecryptable;  /* contents that content.key_file does not open */
+	_Atomic uint64_t undecryptable;  /* blobs that content.key_file cannot decrypt */
 };
 
-/* The functions are called from several threads. */
+/* The callbacks in this struct are called from several threads. */
 struct run_read_options {
 	struct backup_store *store;
 	const struct run_manifest *manifest;
@@ -21,13 +21,13 @@ struct run_read_options {
 	void (*report_damage)(const char *text);
 	void (*progress)(void *context, const struct restore_counts *counts);
 	void *context;
-	struct blob_store *content_keys; /* for blob_decrypt_value */
+	struct blob_store *content_keys; /* the store whose keys blob_decrypt_value() uses */
 };
 
 /* Where a restore writes. */
 struct restore_target {
 	struct mail_store *mails;
-	struct blob_store *stored; /* content below compression and encryption */
+	struct blob_store *stored; /* takes content as stored, already compressed and encrypted */
 	/* Removes the store's existing rows. The restore has checked that they hold no mail. */
 	struct error *(*empty)(struct op *op, void *context);
 	/* Called for each account once it exists in the store, even if an earlier, interrupted
@@ -61,5 +61,5 @@ MUST_CHECK struct error *backup_restore_run(struct op *op, const struct run_read
 	const struct restore_target *target, struct restore_counts *counts);
 MUST_CHECK struct error *backup_restore_end(struct op *op, struct engine *engine);
 
-/* For a server that starts. ERR_INVALID: a restore into this store is incomplete. */
+/* A server calls this at startup. ERR_INVALID: a restore into this store is incomplete. */
 MUST_CHECK struct error *backup_refuse_incomplete_restore(struct op *op, struct engine *engine);

@@ -1,5 +1,5 @@
-/* Matches the messages of an account in a backup with those of a live account by their origins, and
- * appends the others. */
+/* Matches the messages of an account in a backup with those of a live account by their original
+ * message ids, and appends those that have no match. */
 
 #include "jobs/backup/restore_account.h"
 
@@ -39,7 +39,7 @@ struct live_copy {
 struct prepared {
 	struct prepared_message {
 		const struct saved_message *saved;
-		struct op op; /* holds the request */
+		struct op op; /* its arena holds the request */
 		struct append_request request;
 		bool is_read;
 	} items[AHEAD_BATCH];
@@ -207,7 +207,7 @@ static bool take_copy(
 
 /* ---- Restoring ---- */
 
-/* `ret_summary` is left as it is if the chunk has none. */
+/* Reads content from the run. `ret_summary` is left unchanged if the chunk has no summary. */
 static struct error *read_content(struct op *op, struct restoring *r,
 	const struct saved_account *account, struct uuid id, struct buf *content,
 	struct message_summary_columns *ret_summary)
@@ -389,7 +389,8 @@ static struct error *restore_message(
 		is_restored = true;
 		++*r->report->replaced;
 	}
-	/* The saved message may itself be a restored one, and have been restored again. */
+	/* The saved message may itself have come from a restore, and may have been restored again
+	 * since. */
 	if (!saved->is_present && !take_copy(r, request.origin, saved->folder) &&
 		!take_copy(r, request.origin, NULL)) {
 		TRY(mailbox_append(op, r->server->mails, &request, &result));
@@ -408,7 +409,7 @@ static void add_failure(
 }
 
 /* Restores the saved messages that the live account lacks. Live messages are first matched within
- * their saved folder. One that is then left over in another folder was moved there. */
+ * their saved folder. A live message that then matches in another folder has been moved there. */
 static struct error *restore_missing(struct op *op, struct restoring *r)
 {
 	const struct restoration_report *report = r->report;
@@ -440,7 +441,8 @@ static struct error *restore_missing(struct op *op, struct restoring *r)
 	return NULL;
 }
 
-/* A script that the user has, under any name, is left alone. None is overwritten. */
+/* Restores one Sieve script, unless the user already has it under any name. No existing script is
+ * overwritten. */
 static struct error *restore_script(
 	struct op *op, struct restoring *r, const struct user_script *script)
 {
@@ -461,7 +463,7 @@ static struct error *restore_script(
 	return NULL;
 }
 
-/* They stay inactive, because a script can send the user's mail elsewhere. */
+/* Restored scripts stay inactive, because a script can send the user's mail elsewhere. */
 static struct error *restore_scripts(struct op *op, struct restoring *r)
 {
 	struct buf document = buf_in(&op->arena);
@@ -578,7 +580,7 @@ static struct error *search_older(struct op *op, struct restoring *r, uint32_t n
 }
 
 /* Older runs nearly always have mail that was deleted on purpose, so they are searched only if the
- * command has visibly fallen short. */
+ * command has restored nothing, or has met failures or a damaged entry. */
 static struct error *name_older_run(
 	struct op *op, struct restoring *r, uint32_t number, const struct backup_entry *entry)
 {

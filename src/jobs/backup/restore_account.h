@@ -1,24 +1,24 @@
 #pragma once
 
-/* Copies the mail that a user no longer has from a run into a running server. Of the run, it reads
- * the catalog and that account. It deletes only damaged mail that it replaces, and can be repeated.
- */
+/* Restores the mail that a user no longer has, from a backup run into a running server. Of the run,
+ * it reads the catalog and that account. It deletes only damaged mail that it replaces, and can be
+ * repeated. */
 
 #include "jobs/backup/indexer.h"
 #include "jobs/backup/runs.h"
 #include "users/directory/account.h"
 
 struct account_restoration {
-	uint32_t run;           /* as the operator gave it; 0: the newest */
-	uint32_t chosen_run;    /* the one that is read */
-	struct slice account;   /* its address or id in the backup */
+	uint32_t run;           /* the run number that the operator gave; 0: the newest */
+	uint32_t chosen_run;    /* the number of the run that is read */
+	struct slice account;   /* the account's address or id in the backup */
 	struct slice to;        /* the address of the user who gets the mail */
-	struct slice folder;    /* only this one and those below it; empty: all */
+	struct slice folder;    /* restore only this folder and those below it; empty: all */
 	struct slice into;      /* the folders are created below this one; empty: at the top */
-	bool has_chosen_target; /* the operator has named `to`, so it may be another person */
+	bool has_chosen_target; /* the operator has named `to`, which may be another person */
 	bool wants_scripts;
 	bool allows_other_tenant; /* the mail may go to another tenant than it had in the run */
-	struct uuid staging;      /* not nil: the run is in this folder of staging.h */
+	struct uuid staging;      /* if not nil, the run is in this staging folder (staging.h) */
 };
 
 struct restoration_report {

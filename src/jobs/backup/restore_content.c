@@ -82,7 +82,7 @@ static struct error *read_deleted(
 											  : NULL;
 }
 
-/* A message with a shared body has two contents. Only one of them may need a repair, so it is no
+/* A message with a shared body has two blobs. Only one of them may need a repair, so it is no
  * failure if the run lacks the other. */
 static struct error *restore_deleted(
 	struct op *op, void *context, const struct vault_message *message)

@@ -9,7 +9,7 @@
  * the restore can be repeated. */
 #define PREDECESSOR SLICE("restored-from")
 
-/* *ret_account is nil if there is no such user. */
+/* Finds the account of the user with this address. *ret_account is nil if there is no such user. */
 static struct error *find_user(struct op *op, const struct target_lookup *t, struct slice address,
 	struct account_id *ret_account)
 {
@@ -118,7 +118,8 @@ static struct error *require_same_person(struct op *op, const struct target_look
 				 SLICE_ARG(t->request->to));
 }
 
-/* *ret_account is nil unless the saved account lives on under another address. */
+/* Finds the saved account if it still exists under another address. Otherwise *ret_account is
+ * nil. */
 static struct error *follow_rename(struct op *op, const struct target_lookup *t,
 	const struct backup_entry *entry, struct account_id *ret_account)
 {

@@ -1,7 +1,7 @@
 #pragma once
 
 /* Decides which account of a run an account restore reads, and who gets its mail. Addresses are
- * renamed and reused, so it goes by account ids. */
+ * renamed and reused, so accounts are identified by their ids. */
 
 #include "jobs/backup/restore_account.h"
 

@@ -5,13 +5,13 @@
 #include "jobs/backup/record.h"
 #include "jobs/backup/store.h"
 
-/* What a manifest's name tells. */
+/* The facts about a run that are encoded in its manifest's name. */
 struct run_name {
 	const char *object;
 	uint32_t number;
 	struct uuid id;
 	bool is_complete;
-	bool is_own; /* set by backup_survey */
+	bool is_own; /* this installation wrote the run; set by backup_survey() */
 };
 
 struct run_list {
@@ -22,7 +22,7 @@ struct run_list {
 MUST_CHECK struct error *runs_list(
 	struct op *op, struct backup_store *store, struct run_list *ret_runs);
 
-/* NULL: there is none. */
+/* Returns the last complete run, or NULL if there is none. */
 const struct run_name *runs_last_complete(struct run_list runs);
 
 const struct run_name *runs_find(struct run_list runs, struct uuid id);
@@ -32,7 +32,7 @@ bool run_ids_contain(struct slice ids, struct uuid id);
 
 const char *run_manifest_name(struct arena *arena, const struct backup_run *run);
 
-/* The names of the run's other objects begin with this. */
+/* Returns the prefix for the names of the run's objects other than its manifest. */
 const char *run_prefix(struct arena *arena, uint32_t number, struct uuid id);
 
 struct run_manifest {
@@ -43,7 +43,8 @@ struct run_manifest {
 	size_t segment_count, pack_count, problem_count;
 };
 
-/* ERR_INVALID: it has a newer format, or needs a key that is not there. */
+/* ERR_INVALID: the manifest has a newer format, or needs an encryption key that is not
+ * configured. */
 MUST_CHECK struct error *run_manifest_read(struct op *op, struct backup_store *store,
 	const char *object, struct run_manifest *ret_manifest);
 

@@ -179,7 +179,7 @@ struct error *saved_content_read(struct op *op, struct backup_store *store,
 struct user_search {
 	struct arena *arena;
 	struct uuid account;
-	struct slice scope; /* of its legal hold */
+	struct slice scope; /* the scope of the user's legal hold */
 	struct saved_user found;
 };
 

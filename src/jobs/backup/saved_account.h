@@ -1,6 +1,7 @@
 #pragma once
 
-/* An account as a run has it: its folders and messages, and where their content is. */
+/* One account as a backup run has saved it: its folders, its messages, and the location of their
+ * content. */
 
 #include "base/hash_map.h"
 #include "jobs/backup/pack.h"
@@ -22,26 +23,26 @@ struct saved_folder {
 	struct slice path;
 	struct keyword_names slots;
 	uint32_t special_use;
-	/* For a restore. */
+	/* The remaining fields are used by a restore. */
 	bool is_selected;
-	struct slice target; /* its path in the live account */
+	struct slice target; /* the folder's path in the live account */
 	struct mailbox_id target_id;
 };
 
 struct saved_message {
 	struct mailbox_id mailbox;
 	struct message message;
-	const struct saved_folder *folder; /* NULL: it was being deleted */
+	const struct saved_folder *folder; /* NULL: the folder was being deleted */
 	bool is_present;
 };
 
 struct saved_account {
-	struct op op;             /* its arena holds the rest */
+	struct op op;             /* its arena holds the other members' data */
 	struct hash_map folders;  /* id -> struct saved_folder */
 	struct hash_map contents; /* id -> struct backup_chunk */
 	struct saved_message *messages;
 	size_t message_count;
-	struct blob_id scripts;     /* nil: it has none */
+	struct blob_id scripts;     /* the blob of the Sieve scripts; nil: the account has none */
 	const struct error *damage; /* not NULL: some rows are missing */
 };
 
@@ -50,21 +51,21 @@ void saved_account_done(struct saved_account *account);
 MUST_CHECK struct error *saved_account_read(struct op *op, struct backup_store *store,
 	const struct backup_entry *entry, struct saved_account *account);
 
-/* The records of one content. ERR_CORRUPT or ERR_NOT_FOUND: the run lacks it. */
+/* Reads the records of one blob. ERR_CORRUPT or ERR_NOT_FOUND: the run lacks the blob. */
 MUST_CHECK struct error *saved_content_read(struct op *op, struct backup_store *store,
 	const struct saved_account *account, struct uuid id, struct slice *ret_records);
 
 /* What the server's tables say about an account. */
 struct saved_user {
-	struct user user; /* its password is empty if no such user was found */
+	struct user user; /* the password is empty if no such user was found */
 	bool is_on_hold;
 };
 
 MUST_CHECK struct error *saved_user_read(struct op *op, struct backup_store *store,
 	const struct run_manifest *manifest, struct uuid account, struct saved_user *ret_user);
 
-/* The id of the tenant that had the account in the run, or OPERATOR_TENANT_ID. Nil: the run does
- * not say. */
+/* Reads the id of the tenant that had the account in the run, or OPERATOR_TENANT_ID. The id is nil
+ * if the run does not record it. */
 MUST_CHECK struct error *saved_tenant_read(struct op *op, struct backup_store *store,
 	const struct run_manifest *manifest, const struct backup_entry *account,
 	struct uuid *ret_tenant);

@@ -6,8 +6,8 @@
 #include "node/clock_guard.h"
 #include "jobs/backup/settings.h"
 
-/* A verdict is stored in an object's name, because the server may be unable to read a file that
- * root has written. */
+/* The result of a verification is stored in an object's name, because the server may be unable to
+ * read a file that root has written. */
 static const char *verdict_prefix(struct arena *arena, uint32_t number, struct uuid id)
 {
 	return arena_printf(arena, "%sverified.", run_prefix(arena, number, id));
@@ -142,7 +142,7 @@ static bool uses_any(const struct backup_entry *entry, const struct hash_map *pa
 	return false;
 }
 
-/* Chunks are visited in batches, so that no list of all is needed. */
+/* Chunks are visited in batches, so that no list of all chunks is needed. */
 struct batch {
 	struct backup_chunk chunks[256];
 	size_t count;

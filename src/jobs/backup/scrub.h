@@ -10,7 +10,7 @@
 /* The last result of `holdfastctl backup verify` for a run. The command works without a server, so
  * it stores the result at the destination. */
 struct run_verdict {
-	uint64_t at_us; /* 0: there is none */
+	uint64_t at_us; /* when the run was verified; 0: there is no result */
 	bool is_damaged;
 };
 
@@ -28,8 +28,8 @@ MUST_CHECK struct error *scrub_choose_packs(struct op *op, struct backup_store *
 MUST_CHECK struct error *scrub_count_archived(struct op *op, struct backup_store *store,
 	const struct run_manifest *manifest, uint64_t *ret_count);
 
-/* Returns the time at which a sample last had damage, or 0 if every pack of the run has been read
- * since then. `before_us` is the result for the previous run. */
+/* Returns the time at which a sample of packs last showed damage, or 0 if every pack of the run has
+ * been read since then. `before_us` is the result for the previous run. */
 uint64_t scrub_unverified_since_us(const struct run_manifest *manifest, uint64_t before_us);
 
 /* Visits those chunks of the entry that are in `packs` (id -> struct backup_pack), in the pack and

@@ -25,6 +25,7 @@ bool backup_is_configured(void);
 /* Returns true if a backup destination is configured and this server may write to it. */
 bool backup_is_writable(void);
 
-/* `data` is the data directory. ERR_INVALID: *ret_setting is the one at fault. */
+/* Checks the backup settings. `data` is the data directory. After ERR_INVALID, *ret_setting names
+ * the invalid setting. */
 MUST_CHECK struct error *backup_config_check(
 	struct op *op, const char *data, const char **ret_setting);

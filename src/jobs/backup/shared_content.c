@@ -3,7 +3,7 @@
 struct search {
 	struct backup_store *store;
 	struct saved_account *account;
-	struct hash_map lacking; /* ids of blobs */
+	struct hash_map lacking; /* the ids of the blobs that the account's entry lacks */
 };
 
 static struct error *search_entry(struct op *op, struct search *s, const struct backup_entry *entry)

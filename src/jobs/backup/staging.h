@@ -9,6 +9,7 @@
 const char *backup_staging_path(struct arena *arena, struct uuid id);
 MUST_CHECK struct error *backup_staging_create(struct op *op, struct uuid id);
 
-/* `stored` is the content below compression and encryption. */
+/* Writes the account as a run into `path`. `stored` gives the content as stored, still compressed
+ * and encrypted. */
 MUST_CHECK struct error *backup_stage_account(struct op *op, struct mail_store *mails,
 	struct blob_store *stored, struct account_id account, const char *path);

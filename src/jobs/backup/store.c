@@ -1,4 +1,5 @@
-/* Objects in a directory or an S3 bucket, and their seals. */
+/* Stores a backup's objects in a directory or an S3 bucket, and compresses, checksums and encrypts
+ * them. */
 
 #include "jobs/backup/store.h"
 
@@ -21,14 +22,14 @@
 
 struct backup_store {
 	struct op op;  /* its arena holds the keys */
-	struct s3 *s3; /* NULL: `directory` */
+	struct s3 *s3; /* NULL: the destination is `directory` */
 	const char *directory;
 	bool is_writable, replaces_archived;
 	struct seal_keys keys;
 	struct s3_retention retention; /* read when it is first needed */
 	struct mutex lock;             /* guards the members below */
-	char *readable;                /* an object that has been read */
-	struct hash_map unreadable;    /* by name */
+	char *readable;                /* the name of an object that was read successfully */
+	struct hash_map unreadable;    /* the names of the objects whose reads kept failing */
 };
 
 struct backup_store *backup_store_new_directory(const char *path)
@@ -181,8 +182,9 @@ static void note_read(struct backup_store *store, const char *name, bool is_read
 		store->readable = heap_cstr(slice_from_cstr(name));
 }
 
-/* An outage must not pass for damage, which a restore skips, nor one bad object for an outage,
- * which it waits for. Another object tells which it is. That also shows an unmounted disk. */
+/* A restore skips damage but waits for an outage, so the two must not be confused. After a failed
+ * read, a read of another object that was readable before shows which it is. That read also detects
+ * an unmounted disk. */
 struct error *backup_store_get(struct op *op, struct backup_store *store, const char *name,
 	uint64_t offset, uint64_t length, struct slice *ret_bytes)
 {
@@ -313,7 +315,7 @@ struct error *backup_store_remove(struct op *op, struct backup_store *store, con
 			 : backup_directory_remove(op, store->directory, name);
 }
 
-/* ---- Seals ---- */
+/* ---- Compression, checksums and encryption ---- */
 
 struct error *backup_store_seal(struct op *op, const struct backup_store *store, struct uuid key,
 	struct slice plain, struct slice *ret_sealed)

@@ -1,6 +1,6 @@
 #pragma once
 
-/* The destination that the settings name: objects by name, which are never replaced. A name is
+/* The configured backup destination. It stores objects by name, and never replaces one. A name is
  * "manifests/…", "runs/…", "packs/…" or "copies/…". Any thread. */
 
 #include "base/op.h"
@@ -18,7 +18,7 @@ void backup_store_close(struct backup_store *store);
  * data again. */
 void backup_store_replace_archived(struct backup_store *store, bool replaces);
 
-/* The name of the key that encrypts; empty: there is none. */
+/* Returns the name of the encryption key, or an empty slice if there is none. */
 struct slice backup_store_key_name(const struct backup_store *store);
 
 /* Creates the folders of a destination that is a directory. A put never creates them, so puts fail
@@ -31,7 +31,7 @@ const char *backup_copy_name(struct arena *arena, const char *name);
 /* Reverses backup_copy_name(). Any other name is returned unchanged. */
 const char *backup_original_name(struct arena *arena, const char *name);
 
-/* Writes the copy, unless it is there. */
+/* Writes the object's second copy, unless that copy exists. */
 MUST_CHECK struct error *backup_store_copy(
 	struct op *op, struct backup_store *store, const char *name);
 
@@ -39,12 +39,14 @@ MUST_CHECK struct error *backup_store_copy(
 MUST_CHECK struct error *backup_store_lock(
 	struct op *op, struct backup_store *store, const char *name);
 
-/* The object is durable afterwards. ERR_EXISTS: another one has the name. ERR_LIMIT: no room. */
+/* Writes an object durably. ERR_EXISTS: another object has the name. ERR_LIMIT: the destination is
+ * full. */
 MUST_CHECK struct error *backup_store_put(
 	struct op *op, struct backup_store *store, const char *name, struct slice bytes);
 
-/* The range is clamped to the object. ERR_NOT_FOUND. ERR_CORRUPT: reading it keeps failing,
- * although other objects can be read. ERR_DENIED: it is archived, and must be thawed. */
+/* Reads a range, clamped to the object. ERR_NOT_FOUND: no such object. ERR_CORRUPT: reading the
+ * object keeps failing, although others can be read. ERR_DENIED: the object is in archive storage,
+ * and must be thawed first. */
 MUST_CHECK struct error *backup_store_get(struct op *op, struct backup_store *store,
 	const char *name, uint64_t offset, uint64_t length, struct slice *ret_bytes);
 
@@ -53,11 +55,11 @@ struct backup_names {
 		const char *name;
 		uint64_t size; /* UINT64_MAX: unknown */
 		bool is_archived;
-	} * items; /* ascending */
+	} * items; /* sorted by name */
 	size_t count;
 };
 
-/* NULL: it is not listed. */
+/* Returns the object with this name, or NULL if it is not listed. */
 const struct backup_object *backup_names_find(struct backup_names names, const char *name);
 
 /* Lists the objects whose names begin with `prefix`, which must include at least the first
@@ -65,11 +67,12 @@ const struct backup_object *backup_names_find(struct backup_names names, const c
 MUST_CHECK struct error *backup_store_list(struct op *op, struct backup_store *store,
 	const char *prefix, struct backup_names *ret_names);
 
-/* An object that is not there is no error. */
+/* Removing a missing object succeeds. */
 MUST_CHECK struct error *backup_store_remove(
 	struct op *op, struct backup_store *store, const char *name);
 
-/* Compresses, checksums and, if there is a key, encrypts. Encryption binds the result to `key`. */
+/* Compresses and checksums the bytes, and encrypts them if an encryption key is set. Encryption
+ * binds the result to `key`. */
 MUST_CHECK struct error *backup_store_seal(struct op *op, const struct backup_store *store,
 	struct uuid key, struct slice plain, struct slice *ret_sealed);
 
@@ -89,7 +92,8 @@ MUST_CHECK struct error *backup_store_load(
 MUST_CHECK struct error *backup_store_load_one(
 	struct op *op, struct backup_store *store, const char *name, struct slice *ret_plain);
 
-/* Does the destination withhold an object that it has? A reader must not go on without it. */
+/* Does the error mean that the destination refuses access to an existing object? A reader must not
+ * skip such an object. */
 static inline bool backup_error_is_refusal(const struct error *err)
 {
 	return err && err->kind == ERR_DENIED;

@@ -33,7 +33,7 @@ static bool is_on_own_disk(void)
 	return backup_config.directory && !disk_is_that_of_data(backup_config.directory);
 }
 
-/* A damaged row counts as none. */
+/* A damaged row counts as missing. */
 static struct error *read_state(struct op *op, struct engine *engine, struct slice partition,
 	struct backup_state *ret_state, uint64_t *ret_version)
 {
@@ -48,7 +48,7 @@ static struct error *read_state(struct op *op, struct engine *engine, struct sli
 	return NULL;
 }
 
-/* A damaged record of a disk counts as none. */
+/* A damaged record of a disk counts as missing. */
 static struct backup_disks disks_of(struct op *op, const struct backup_state *stored)
 {
 	struct backup_disks disks = {0};
@@ -125,10 +125,12 @@ struct error *backup_survey_save(
 
 /* ---- Other destinations ---- */
 
-/* What the records of all destinations say, because a backup may have been moved. */
+/* A summary of the records of all destinations. All are read, because a backup may have been moved
+ * from one destination to another. */
 struct records {
-	bool have_newest;           /* some record names the newest run at this destination */
-	struct uuid last_begun;     /* in this data centre; nil: no run is recorded */
+	bool have_newest; /* some record names the newest run at this destination */
+	/* The last run begun in this data centre; nil: no run is recorded. */
+	struct uuid last_begun;
 	struct backup_state latest; /* the record that names last_begun */
 	uint64_t latest_version;
 };
@@ -434,7 +436,7 @@ static struct error *explain_newest(struct op *op, struct backup_store *store,
 	struct records records;
 	TRY(read_records(op, engine, newest->id, &records));
 
-	/* A backup that was moved here keeps its record. */
+	/* A backup that was moved here from another destination keeps that destination's record. */
 	if (may_use_latest_record(survey, &records) &&
 		runs_find(survey->runs, records.latest.last_run))
 		use_latest_record(survey, &records);

@@ -1,4 +1,4 @@
-/* Copies the tables whose policy says so, as they are stored. */
+/* Copies the rows, as they are stored, of each table whose backup policy requires it. */
 
 #include "jobs/backup/tables.h"
 
@@ -22,7 +22,8 @@
 static const struct table *const with_mail[] = {
 	&repository_mail_table, &queue_mail_table, &maildrop_message_table};
 
-/* Replaces a damaged value in an index whose readers use only the keys. Empty for other tables. */
+/* Returns the replacement for a damaged value in an index whose readers use only the keys. The
+ * result is empty for other tables. */
 static struct slice blank_value(struct arena *arena, const struct table *table)
 {
 	if (table == &directory_table)
@@ -142,8 +143,8 @@ static struct error *copy_table(struct op *op, struct indexer *indexer, const st
 	return err ? op_wrap(op, err, "copy the table %s", table->name) : indexer_cut(op, indexer);
 }
 
-/* Copies the list of released stores. The rest of the store's record is left out, because it
- * applies only to this store and not to a restored one. */
+/* Copies the list of content stores that are no longer used. The rest of the store's record is left
+ * out, because it applies only to this store and not to a restored one. */
 static struct error *copy_released_stores(struct op *op, struct indexer *indexer)
 {
 	const struct slice partition =

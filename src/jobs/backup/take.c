@@ -1,4 +1,4 @@
-/* Plans a run, and joins its parts in a manifest. */
+/* Plans a run, and combines its parts into a manifest. */
 
 #include "jobs/backup/take.h"
 
@@ -28,7 +28,8 @@ struct error *backup_run_read_plan(struct op *op, struct backup_store *store, ui
 				 number);
 }
 
-/* The base is the last own run whose manifest can be read, which pruning always keeps. */
+/* Chooses the base run, whose chunks are reused: this installation's last run with a readable
+ * manifest. Pruning always keeps that run. */
 static struct error *choose_base(
 	struct op *op, struct backup_store *store, struct run_list own, struct backup_run *run)
 {
@@ -289,7 +290,8 @@ static struct error *write_manifest(struct op *op, struct joining *joining)
 			"another run has been written to the destination since this one began");
 	struct buf manifest = buf_in(&op->arena);
 	run->packs_to_read = SLICE_NONE;
-	/* Decided last, because the level may have been enabled during the run. */
+	/* The format is decided last, because a feature level may have been enabled during the
+	 * run. */
 	for (enum feature_level level = FEATURE_LEVEL_6; level <= FEATURE_LEVEL_LATEST; level++)
 		if (features_allow(level))
 			run->format = BACKUP_FORMAT_OF_LEVEL(level);
@@ -324,7 +326,8 @@ struct error *backup_run_extend_locks(struct op *op, struct backup_store *store,
 		struct error *err = backup_store_lock(op, store, name);
 		if (!err && pack->has_copy)
 			err = backup_store_lock(op, store, backup_copy_name(&op->arena, name));
-		/* A missing pack must not leave the others unlocked. A backup run replaces it. */
+		/* A missing pack is skipped, so that the other packs still get locked. A later
+		 * backup run replaces it. */
 		TRY(op_release(op, mark, backup_error_is_damage(err) ? NULL : err));
 		TRY(backup_keep_pace(op, source, 1));
 	}

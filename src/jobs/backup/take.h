@@ -1,6 +1,7 @@
 #pragma once
 
-/* The beginning and the end of a run. Both can be repeated. Its parts come in between: part.h. */
+/* Begins and ends a backup run. Both steps can be repeated. The run's parts are written in between:
+ * see part.h. */
 
 #include "jobs/backup/indexer.h"
 #include "jobs/backup/runs.h"
@@ -8,10 +9,10 @@
 struct backup_request {
 	struct uuid id;
 	uint32_t nodes;  /* number of nodes that can share the work */
-	bool is_full;    /* it reuses nothing */
+	bool is_full;    /* the run reuses nothing from earlier runs */
 	bool takes_over; /* proceed if the last run is another installation's, or is missing */
 	bool only_prunes;
-	uint32_t removed_run; /* with `only_prunes`; 0: none */
+	uint32_t removed_run; /* the run to remove, with `only_prunes`; 0: none */
 };
 
 /* Records the run and writes its plan, or reads the plan if it exists already. *ret_is_finished is

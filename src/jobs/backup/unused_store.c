@@ -89,7 +89,7 @@ static bool has_no_content(void *context, struct uuid id)
 	return false;
 }
 
-/* A store that has an account of the run is its source, or has been restored already. */
+/* A store that has an account of the run is the run's source, or has been restored already. */
 static struct error *require_unused(
 	struct op *op, const struct clearing *c, const struct table *table, struct slice partition)
 {
