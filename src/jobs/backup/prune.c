@@ -1,5 +1,5 @@
-/* Applies the retention rule. Manifests are removed first, so a run that is listed is always
- * complete. */
+/* Applies the retention rule. Manifests are removed first, so that a run is never listed after some
+ * of its objects have been removed. */
 
 #include "jobs/backup/prune.h"
 

@@ -118,7 +118,7 @@ struct backup_run {
 	uint32_t account_parts;
 	uint64_t ended_us;
 	struct backup_totals totals;
-	struct slice foreign_runs;  /* the ids of the earlier runs by other installations */
+	struct slice foreign_runs;  /* ids of earlier runs not recorded as this installation's */
 	struct slice packs_to_read; /* only in a plan: the ids of old packs, each a u64 */
 	uint64_t damaged_packs;     /* number of damaged packs found */
 	uint8_t has_copies;         /* the run's manifest and segments have second copies */

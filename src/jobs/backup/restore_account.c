@@ -579,8 +579,8 @@ static struct error *search_older(struct op *op, struct restoring *r, uint32_t n
 	return NULL;
 }
 
-/* Older runs nearly always have mail that was deleted on purpose, so they are searched only if the
- * command has restored nothing, or has met failures or a damaged entry. */
+/* Older runs nearly always have mail that was deleted on purpose, so they are searched only after a
+ * failure, if the entry has problems, or if nothing was restored and the operator named no run. */
 static struct error *name_older_run(
 	struct op *op, struct restoring *r, uint32_t number, const struct backup_entry *entry)
 {

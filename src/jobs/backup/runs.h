@@ -11,7 +11,7 @@ struct run_name {
 	uint32_t number;
 	struct uuid id;
 	bool is_complete;
-	bool is_own; /* this installation wrote the run; set by backup_survey() */
+	bool is_own; /* the run is recorded as this installation's; set by backup_survey() */
 };
 
 struct run_list {

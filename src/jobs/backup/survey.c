@@ -95,7 +95,8 @@ static struct error *write_state(struct op *op, struct engine *engine, struct sl
 
 struct error *backup_record_restored(struct op *op, struct engine *engine, struct uuid run)
 {
-	/* The restore has emptied the clone state, but has kept the installation id. */
+	/* The restored store has the same installation id, but not the clone detection tokens that
+	 * it wrote earlier. The counter jump keeps those from being taken for a clone's. */
 	TRY(clone_state_request_counter_jump(op, engine));
 	return write_state(op, engine, BACKUP_RESTORED, &(struct backup_state){.last_run = run},
 		rows_version_above(0));

@@ -23,8 +23,8 @@ struct subject {
 	bool exists[MOMENTS];
 	bool is_changed;
 	bool is_affected; /* a thread or folder with a changed message */
-	/* A folder's MODSEQs; created is 0 if before the window, deleted is 0 if the folder
-	 * exists. */
+	/* The MODSEQs at which a folder was created and deleted. Each is 0 if that happened before
+	 * the window, or has not happened. */
 	uint64_t created, deleted;
 };
 

@@ -436,8 +436,8 @@ struct error *candidates_are_on_hold(struct op *op, struct mail_store *store,
 	return accounts_are_on_hold(op, store, accounts, count, ret_is_held);
 }
 
-/* Step 8. Mail on legal hold is filed again as a candidate of today, so that its old bucket can be
- * retired. */
+/* Step 8 keeps deleted mail that is on legal hold. Its candidate moves to today's bucket, so that
+ * the old bucket can be retired. */
 static struct error *postpone_held(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
 {

@@ -159,8 +159,8 @@ static struct error *delete_messages(
 		 * crash would conclude that the reference was lost. */
 		delete_summary(is_sharer(c) ? &first : &rest, c, now_us);
 		TRY(delete_references(op, batch->store->engine, c, now_us, &rest));
-		/* The hold is deleted again, because a release during a network partition has not
-		 * reached every data centre. */
+		/* The content's hold row is deleted again. If the content was released during a
+		 * network partition, the first delete has not reached every data centre. */
 		if (!c->has_deletion && batch->store->engine->has_remote_datacenters)
 			mutations_delete(&rest, &message_table, key_id(arena, c->message.uuid),
 				key_kind_row(arena, MESSAGE_HOLD), now_us);

@@ -15,15 +15,15 @@ struct source_folder {
 	struct account_mailbox row;
 };
 
-/* The source of a merge: an older generation of the account, which is its history before a
- * failover. */
+/* The source of a merge: a generation of the account that a failover has replaced. It includes what
+ * the old home committed after the failover. */
 struct source {
 	struct account_id pin;
 	uint32_t generation;
 	struct account_static state;
 	struct source_folder *folders; /* ascending by id; includes deleted folders */
 	size_t folder_count;
-	struct head_intent *outbox; /* the outgoing mail that is not queued yet */
+	struct head_intent *outbox; /* the outbox entries: mail/store/outbox.h */
 	size_t outbox_count;
 };
 

@@ -83,8 +83,8 @@ static struct error *plan_generation(struct op *op, struct commit_plan *plan, vo
 	for (size_t i = 0; i < t->metadata.count; i++) {
 		const struct metadata_entry *one = &t->metadata.items[i];
 		struct mailbox_id own = successor_folder(id, one->mailbox);
-		/* An entry of the account itself, or of a folder that it does not own, keeps its
-		 * mailbox id. */
+		/* Annotations follow their folder to its new id. Those on the account itself, or on
+		 * another account's folder, keep their mailbox id. */
 		plan_annotate(
 			plan, plan_mailbox(plan, own) ? own : one->mailbox, one->name, one->value);
 	}

@@ -26,7 +26,7 @@ struct message {
 	/* With first_uid, the original location of a copied or moved message; else 0. */
 	uint32_t first_uidvalidity;
 	uint32_t first_uid;
-	bool is_expunged; /* set by mailbox_expunged_messages() */
+	bool is_expunged; /* the message was looked up after it had been expunged */
 };
 
 struct slice message_row_encode(struct arena *arena, const struct message *message);

@@ -34,7 +34,7 @@ struct rebuild {
 	struct loss_report *report;
 	/* Result: message_id -> non-NULL, for the messages in the folders. */
 	struct hash_map messages;
-	bool may_have_strays; /* result: the folders' messages did not match their counters */
+	bool may_have_strays; /* result: there may be stored messages that no folder lists */
 };
 
 /* Applies all that is left of the log, counts the folders by their rows, and starts the log again.

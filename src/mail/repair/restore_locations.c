@@ -61,7 +61,8 @@ static struct error *lacks_rows(struct op *op, const struct location_search *s, 
 	return NULL;
 }
 
-/* A message without a row could be any of the wanted ones, so all of them count as found. */
+/* Marks every wanted message as found. This is for a mailbox in which a message's row is lost: its
+ * id is then unknown, so it could be any of them. */
 static void find_all(struct op *op, const struct location_search *s)
 {
 	struct hash_cursor cursor = {0};

@@ -165,7 +165,8 @@ struct part_reading {
 	size_t bytes;
 };
 
-/* A page ends before a gap in the log, so that the next page begins at the gap. */
+/* A struct account_log_part ends before a gap in the log, so that the next one begins at the
+ * gap. */
 static struct error *add_to_part(struct op *op, struct log_visit *visit, const struct log_row *row)
 {
 	struct part_reading *r = visit->context;

@@ -128,8 +128,8 @@ static struct error *empty_removed(struct op *op, struct intent_run *d, struct r
 
 /* ---- All intents of an account ---- */
 
-/* Copies the head's open intents. A node outside the account's home runs them too, because another
- * node of the same data centre may have left them unfinished. */
+/* Copies the head's open intents. A node outside the account's home runs them too, because a node
+ * of the same data centre may have left them unfinished. */
 static struct error *copy_intents(struct op *op, const struct head *head, void *context)
 {
 	struct intent_run *d = context;

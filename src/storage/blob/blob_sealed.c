@@ -32,7 +32,7 @@ struct blob_sealed {
 	struct seal_keys keys; /* on the heap */
 	bool compress, compression_is_set;
 	bool accept_plain;
-	/* Headers cached for partial reads; empty: the blob is not sealed. */
+	/* Headers cached for partial reads. An empty entry means that the blob is not sealed. */
 	struct byte_cache *headers;
 };
 

@@ -33,7 +33,8 @@ struct seal_keys {
 MUST_CHECK struct error *seal_keys_parse(
 	struct op *op, struct slice text, struct seal_keys *ret_keys);
 
-/* Compresses and encrypts content. Without keys, the content is not encrypted. */
+/* Encodes content in the sealed format. It is compressed only with `compress`, and encrypted only
+ * if there are keys. */
 MUST_CHECK struct error *seal(struct op *op, const struct seal_keys *keys, bool compress,
 	struct blob_id id, struct slice content, struct slice sha256, struct slice *ret_sealed);
 

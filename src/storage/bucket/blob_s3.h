@@ -31,8 +31,7 @@ MUST_CHECK struct error *blob_s3_check(struct op *op, struct blob_store *store);
 /* Raises or clears the health finding about a versioned bucket. One thread at a time. */
 MUST_CHECK struct error *blob_s3_check_versioning(struct op *op, struct blob_store *store);
 
-/* ---- Permission to remove objects. These functions also accept a store that is not a bucket.
- * ---- */
+/* ---- Permission to remove objects. These also accept a store that is not a bucket. ---- */
 
 struct token;
 

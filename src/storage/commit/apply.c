@@ -582,8 +582,9 @@ static void end_turn(struct op *op, struct commit *commit, struct turn *turn)
 	release_account(op, commit, id, turn->is_clean || is_gone, err && !is_gone, turn);
 }
 
-/* Ends the turns. Those that need an empty commit come last, because it may be slow and the other
- * accounts should be free for their next turn meanwhile. */
+/* Records each account's progress and ends its turn. A quiet account needs an empty commit to store
+ * its `applied` mark. That may be slow, so such accounts come last and do not delay the others'
+ * next turn. */
 static void end_turns(struct op *op, struct commit *commit, struct turn *turns, size_t count)
 {
 	for (size_t i = 0; i < count; i++) {

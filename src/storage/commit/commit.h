@@ -209,7 +209,7 @@ struct commit_change {
 	bool commits_if_noop;
 	bool is_resolving; /* the change runs even if the ledger is full, and never enters it */
 	struct slice once_key;
-	struct slice ledger_detail; /* for commit_rules.undo */
+	struct slice ledger_detail; /* passed to commit_rules.undo if the commit was not applied */
 	const struct mutations
 		*content;        /* plain rows to write with the CAS (atomic engines only) */
 	uint64_t content_put_ns; /* clock_boottime_ns() when the content was stored, or 0 */

@@ -69,8 +69,8 @@ bool commit_is_followed_locally(struct commit *commit);
 /* Sets the part of the dirty shards that this node sweeps. Thread-safe. */
 void commit_share_sweep(struct commit *commit, struct sweep_share share);
 
-/* Returns true if this node's set of shards has changed since the last sweep began, or a follower's
- * interval has passed. Only the sweeping thread calls this. */
+/* Returns true if the set of live nodes or this node's position in it has changed since the last
+ * sweep began, or if a follower's interval has passed. Only the sweeping thread calls this. */
 bool commit_sweep_is_urgent(struct commit *commit);
 
 /* Lists every account that has a dirty marker, sorted and without duplicates, in the arena. */

@@ -15,8 +15,8 @@ struct levels_pair {
 
 struct levels_config {
 	struct levels_pair kinds[FALLBACK_KIND_COUNT];
-	/* The serial level for a CAS or serial read that one data centre decides. Other such
-	 * requests use LEVEL_SERIAL. It has no fallback. */
+	/* The serial level for a CAS or serial read that one data centre decides. Those that
+	 * several data centres decide use LEVEL_SERIAL. The serial level has no fallback. */
 	enum level serial;
 	/* Timeout of a probe, and of a first attempt that can be retried at the fallback level.
 	 * Such an attempt also gets at most half of the operation's remaining time. */

@@ -10,8 +10,8 @@
 
 #define FEATURE_RELEASED_STORES FEATURE_LEVEL_6
 
-/* A need is the name of a content store or an encryption key that is required to read the stored
- * mail. */
+/* A need is the name of a content store or an encryption key that mail may have been written with,
+ * and that may therefore be required to read it. */
 #define NEED_ROWS "the database" /* with the embedded engine, also the files beside it */
 #define NEED_BUCKET "bucket "    /* followed by the bucket's name and the prefix */
 #define NEED_KEY "key "          /* followed by the key's name and fingerprint */

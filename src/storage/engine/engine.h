@@ -102,7 +102,7 @@ enum engine_durability {
 	DURABLE, /* on disk (or at the write level) before the call returns */
 	RELAXED, /* may be lost by a crash before the next durable write; never torn or reordered */
 	/* With one data centre, the next two are the same as DURABLE. */
-	DURABLE_EVERYWHERE, /* at a quorum of each data centre in service, without fallback */
+	DURABLE_EVERYWHERE, /* at a quorum of each data centre in sites_required(); no fallback */
 	DURABLE_HERE,       /* at a quorum of the coordinator's data centre */
 };
 

@@ -25,8 +25,9 @@ bool sites_probe(struct op *op, struct engine *engine, unsigned number);
 MUST_CHECK struct error *sites_catch_up(
 	struct op *op, struct engine *engine, uint64_t digest, unsigned home);
 
-/* Returns the number of a data centre that a stored row names. If the name was never registered,
- * the data centre left the keyspace under an earlier release, and is now recorded as removed. */
+/* Looks up the number for a data centre name that was read from a row. An unregistered name belongs
+ * to a data centre that left the keyspace under an earlier release, so this call registers it and
+ * records it as removed. */
 MUST_CHECK struct error *sites_discover(
 	struct op *op, struct engine *engine, struct slice name, unsigned *ret_number);
 

@@ -54,7 +54,8 @@ size_t sites_required(struct sites *sites, const char *ret_names[static SITES_MA
 
 bool sites_any_is_out(struct sites *sites);
 
-/* Is every data centre either in service or removed? */
+/* Is every data centre either fully in service (SITE_IN) or removed? One that has returned, but has
+ * not rejoined yet, is neither. */
 bool sites_are_settled(struct sites *sites);
 
 /* Returns true if a data centre that DURABLE_EVERYWHERE writes need is known to be unreachable. */

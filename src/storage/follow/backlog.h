@@ -98,8 +98,8 @@ bool backlog_put_commits(struct backlog *backlog, struct account_id account,
 /* Like backlog_put, but an account that is already waiting becomes due within `delay_ns`, unless
  * its last turn has failed. */
 void backlog_put_by(struct backlog *backlog, struct account_id account, uint64_t delay_ns);
-/* Makes the account due at once, even after a failure, and sets these marks. Returns false if the
- * backlog is full. */
+/* Makes the account due at once, even after a failure, and adds the bits of `marks`, which the
+ * follower defines, to its entry. Returns false if the backlog is full. */
 bool backlog_hurry(struct backlog *backlog, struct account_id account, unsigned marks);
 
 /* Changes the marks of a waiting account, and returns the earlier ones; 0 if it is not waiting. */

@@ -13,7 +13,7 @@
 struct backup_state {
 	struct slice runs; /* ids of this installation's runs, each recorded before it is written */
 	struct uuid last_run;   /* the newest finished run, which must be at the destination */
-	struct uuid taken_over; /* the newest run at the time of the destination's take-over */
+	struct uuid taken_over; /* the newest run there when we adopted the destination */
 	uint64_t read_us;       /* when the backup was last read in full */
 	struct slice failure;   /* why the last run failed */
 	struct slice warning;   /* what the last run left for the operator */

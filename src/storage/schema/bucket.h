@@ -5,7 +5,8 @@
 
 #include "storage/schema/keys.h"
 
-/* A receipt has the key of its entry, except for this first byte. */
+/* The first byte of a row's key. A receipt, which marks an entry as finished, otherwise has the
+ * same key as that entry. */
 enum bucket_row_kind { BUCKET_ENTRY = 0, BUCKET_RECEIPT = 1 };
 
 /* A receipt marks its entry as finished, up to the receipt's version. */

@@ -35,9 +35,9 @@ struct node {
 	uint64_t seen_us;
 	uint64_t replication_lag_us; /* struct replication_backlog */
 	uint64_t unreplicated_messages;
-	struct slice backup, shared_name, sts_id, replication; /* struct node_settings */
+	struct slice backup, shared_name, sts_id, replication; /* as in struct node_settings */
 	struct slice host;
-	struct slice content; /* struct node_settings */
+	struct slice content; /* as in struct node_settings */
 	uint64_t collect_ms;  /* this field and the rest are as in struct node_info */
 	struct slice followers;
 	uint8_t lacks_bus;

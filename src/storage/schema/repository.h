@@ -41,7 +41,7 @@ struct repository_envelope {
 	struct slice login; /* empty: not authenticated */
 	struct slice reason;
 	struct uuid sender_tenant; /* as in tenant_ref.h; from feature level 6 */
-	/* repository_store() fills in the rest. */
+	/* The remaining fields are set by repository_store(), not by its caller. */
 	struct slice recipients;
 	struct slice subject;
 	uint64_t size;

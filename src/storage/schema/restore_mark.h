@@ -27,7 +27,7 @@ struct store_state {
 	uint32_t run_number; /* 0: `id` names a copy */
 };
 
-/* A need is a content store or key that is required to read the mail. It is the row's key, so it
+/* A need is a content store or key that mail may have been written with. It is the row's key, so it
  * survives damage to the value. */
 struct store_need {
 	uint64_t since_us;

@@ -23,8 +23,9 @@ enum site_order_kind {
 	ORDER_DRAIN = 5,
 };
 
-/* An administrator's order about a data centre. The rows are insert-only, and share one partition.
- * The key holds all that determines the data centre's state. */
+/* An order about a data centre, given by an administrator or recorded by a node. The rows are
+ * insert-only, and share one partition. The key holds all that determines the data centre's
+ * state. */
 struct site_order {
 	uint64_t stamp; /* orders about one data centre take effect by ascending stamp */
 	uint8_t site;

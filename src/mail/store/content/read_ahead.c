@@ -152,7 +152,8 @@ static struct error *read_window(struct op *op, struct window *window)
 	struct error *failure = NULL;
 	for (size_t i = 0; i < window->whole_count; i++)
 		parts[i] = (struct blob_part){.id = window->whole[i]->blob, .length = UINT64_MAX};
-	/* A bucket needs a connection for each request, whereas a database has its own limit. */
+	/* Concurrent requests are limited only for content outside the engine, because an object
+	 * store needs a connection for each. The database has its own limit. */
 	const size_t wanted =
 		blobs->is_outside_engine ? MIN_OF(window->whole_count, blobs->ahead_width) : 0;
 	const size_t taken = ahead_take_requests(wanted);

@@ -26,9 +26,9 @@ struct naming_config naming_config;
 
 #define PREFIX SLICE("INBOX/")
 
-/* With dots as separators, each of these characters is shown as the next one, and the last as the
- * first. So a dot in a path becomes U+FF0E, and U+2215, which imports put for a slash, is a slash
- * again. */
+/* If the hierarchy separator is a dot, each of these characters in a stored path is shown to
+ * clients as the next one, and the last as the first. So a slash is shown as a dot, and a literal
+ * dot as U+FF0E. U+2215, which an import stores for a literal slash, is shown as a slash. */
 static const struct slice cycle[] = {
 	SLICE_INIT("/"), SLICE_INIT("."), SLICE_INIT("\uff0e"), SLICE_INIT("\u2215")};
 

@@ -11,8 +11,8 @@ struct uidvalidity_history {
 	/* For each renewal, oldest first: UIDNEXT at the time and the replaced value, as two u32.
 	 */
 	struct slice former;
-	/* If not 0, this replaces the mailbox's first UIDVALIDITY in UIDLs, because other folders
-	 * may have that value too. */
+	/* If not 0, POP3 UIDLs use this value instead of the mailbox's first UIDVALIDITY, which was
+	 * kept from another server and may not be unique in the account. */
 	uint32_t uidl_validity;
 };
 

@@ -526,8 +526,8 @@ static struct error *store_content(
 	return err;
 }
 
-/* Stores what needs no commit. On an atomic engine that is only the content, and on others the rows
- * too. */
+/* Stores what needs no commit. On an atomic engine that is only content that is kept outside the
+ * engine. On other engines it is all content, and the rows too. */
 static struct error *store_early(struct op *op, void *context, size_t index)
 {
 	struct append *append = context;

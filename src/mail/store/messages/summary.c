@@ -369,8 +369,9 @@ struct error *write_summary(struct op *op, struct mail_store *store, struct acco
 	mutations_put(&out, &message_table, key_id(&op->arena, message->id.uuid),
 		key_kind_row(&op->arena, MESSAGE_SUMMARY),
 		row_encode_in(&op->arena, &message_summary_row, &columns), clock_realtime_us());
-	/* Use the message id's time as the version, so that the original index row wins if it
-	 * exists: it is newer, and it also names the operation. */
+	/* The Message-ID index row gets the timestamp in the message's id as its version. If the
+	 * original row still exists, it has a higher version and is kept. That is preferable,
+	 * because only the original records the operation that stored the message. */
 	put_message_name(&out, account, message->id, columns.name_hash, (struct uuid){0},
 		uuid_made_at_us(message->id.uuid));
 	TRY(engine_write(store->engine, op, out.items, out.count, DURABLE));

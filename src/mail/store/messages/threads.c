@@ -37,9 +37,9 @@ static size_t leading_label(struct slice subject)
 	return end && end < start.len && !ascii_is_digit(AT(start, end - 1)) ? end + 1 : 0;
 }
 
-/* Removes a leading label, because RFC 5256 knows only English prefixes. Messages join a thread
- * only if they also share a msg-id, so any short label may be removed. A subject is returned
- * unchanged if it has no label, or nothing but a label. */
+/* Removes a leading label or else a trailing "[tag]", because RFC 5256 knows only English prefixes.
+ * Messages join a thread only if they also share a msg-id, so any short label may be removed. A
+ * subject is returned unchanged if it has no label, or nothing but a label. */
 static struct slice without_label(struct arena *arena, struct slice base)
 {
 	bool is_reply;

@@ -30,7 +30,7 @@ struct rabbitmq_options {
 	uint64_t waiting;      /* maximum notifications waiting to be sent */
 	uint64_t prefetch;     /* maximum unacknowledged notifications per work group */
 	uint64_t timeout_ms;   /* for connecting, and for each request */
-	uint64_t heartbeat_ms; /* rounded to whole seconds */
+	uint64_t heartbeat_ms; /* rounded down to whole seconds */
 	uint64_t reconnect_max_ms;
 	uint64_t closing_ms; /* time to send the last notifications, and again to close */
 };

@@ -182,7 +182,8 @@ static bool removes_row(const struct mutation *mutation)
 	return mutation->is_delete && mutation->table->kind == TABLE_CAS;
 }
 
-/* Keeps only the winning change of each row, and returns how many of these changes are deletes. */
+/* Keeps only the winning change of each row, and returns how many of these changes remove a row.
+ * Only a delete in a CAS table does that. */
 static size_t sort_changes(struct changes *changes)
 {
 	size_t kept = 0, removals = 0;

@@ -10,8 +10,8 @@
 #define SMALL_BYTES MIB(64)
 /* Larger blob files are rewritten when one byte in this many is deleted. */
 #define GARBAGE_SHARE 10
-/* Larger tables of rows are compacted when one row in this many is deleted, up to a size that does
- * not hold up a shutdown. Above that size, the library's own compactions are frequent enough. */
+/* Above SMALL_BYTES, the rows are compacted once one row in this many is deleted. Above
+ * ROWS_MAX_BYTES that would delay a shutdown, and RocksDB's own compactions are frequent enough. */
 #define DELETED_ROWS_SHARE 4
 #define ROWS_MAX_BYTES MIB(1024)
 #define PASS_MAX_BYTES MIB(512)
