@@ -12,6 +12,9 @@ SETTINGS = {"usage.delay": "0 s", "quota_warning.delay": "0 s", "jmap.push_delay
 SETTINGS |= {"search.index": "none", "content.watch_rate": "0"}
 MAIL = "Received: by mx.example.net id {}; Fri, 2 Oct 2026 10:00:00 +0000\r\nSubject: one\r\n\r\ntext\r\n"
 USERS, ROUNDS = 12, 3
+# A consumer also looks at the commits of this time before the one that woke it (TOGETHER_US). So a flag change that
+# follows a delivery sooner would be charged with the delivery's work again.
+TOGETHER_SECONDS = 0.1
 
 
 class Counter:
@@ -55,6 +58,7 @@ class Counter:
         for _ in range(ROUNDS):
             for name, action, items in operations:
                 self.each(servers, lambda client: client.select(), clients)
+                time.sleep(TOGETHER_SECONDS)
                 rounds[name].append(self.each(servers, action, items))
         assert all(server.folders(user)["INBOX"]["messages"] == 1 for server, user in users)
         for (client,) in clients:
