@@ -1,6 +1,10 @@
 """An account's use is recorded when its size changes, and after a crash."""
 
+import time
+
 import pytest
+
+from support.request_counts import TOGETHER_SECONDS
 
 MAIL = "Subject: one\r\n\r\ntext\r\n"
 
@@ -17,6 +21,7 @@ def test_a_kill_loses_no_change_of_size_and_a_flag_is_none(server):
     server.start()
     assert counted(server) == 1
 
+    time.sleep(TOGETHER_SECONDS)
     before = server.metric("consumer_events_total")
     with server.imap("alice@example.org") as client:
         client.select("INBOX")
