@@ -184,28 +184,34 @@ static struct error *get_status(struct admin_request *request)
 /* The time budget of one request. The next request continues from the cursor. */
 #define AUDIT_NS (2 * NS_PER_S)
 
+/* Each route has its own number for its second pass. Otherwise a cursor from an audit would let a
+ * collection skip its first pass, which guards against removing too much. */
+enum audit_pass { PASS_FIRST, PASS_MESSAGES, PASS_COLLECTING };
+
 /* The cursor carries the running totals, so the last response has the whole result. */
 struct audit_cursor {
+	enum audit_pass second_pass;
 	struct audit_position at;
 	struct audit_report report;
 };
 
 static struct error *read_audit_cursor(
-	struct admin_request *request, struct audit_cursor *ret_cursor)
+	struct admin_request *request, enum audit_pass second_pass, struct audit_cursor *ret_cursor)
 {
 	struct slice rest = admin_argument(request, "after"), part;
 	struct audit_report *report = &ret_cursor->report;
-	uint64_t is_at_messages = 0;
+	uint64_t pass = PASS_FIRST;
 	uint64_t *const counts[] = {&report->blobs, &report->live, &report->waiting,
-		&report->orphaned, &report->left, &report->suspect, &is_at_messages};
-	*ret_cursor = (struct audit_cursor){0};
+		&report->orphaned, &report->left, &report->suspect, &pass};
+	*ret_cursor = (struct audit_cursor){.second_pass = second_pass};
 	if (!rest.len)
 		return NULL;
 	bool is_good = slice_split(&rest, '.', &part) && uuid_parse(part, &ret_cursor->at.last);
 	for (size_t i = 0; i < ARRAY_SIZE(counts) && is_good; i++)
 		is_good = slice_split(&rest, '.', &part) && slice_parse_u64(part, counts[i]);
-	ret_cursor->at.is_at_messages = is_at_messages != 0;
-	return is_good ? NULL
+	ret_cursor->at.is_at_messages = pass == second_pass;
+	return is_good && (pass == PASS_FIRST || pass == second_pass)
+		       ? NULL
 		       : op_fail(&request->op, ERR_INVALID,
 				 "`after` must be the `next` of the previous response");
 }
@@ -217,7 +223,8 @@ static json_t *audit_next(struct op *op, const struct audit_cursor *cursor)
 		uuid_text(&op->arena, cursor->at.last), (unsigned long long)report->blobs,
 		(unsigned long long)report->live, (unsigned long long)report->waiting,
 		(unsigned long long)report->orphaned, (unsigned long long)report->left,
-		(unsigned long long)report->suspect, cursor->at.is_at_messages));
+		(unsigned long long)report->suspect,
+		cursor->at.is_at_messages ? (int)cursor->second_pass : PASS_FIRST));
 }
 
 static struct error *walk(
@@ -243,11 +250,10 @@ static struct error *walk(
 }
 
 static struct error *walk_content(
-	struct admin_request *request, uint64_t grace_us, struct audit_cursor *ret_cursor)
+	struct admin_request *request, uint64_t grace_us, struct audit_cursor *cursor)
 {
-	TRY(read_audit_cursor(request, ret_cursor));
 	struct audit *audit = audit_begin(request->context->store, grace_us);
-	struct error *err = walk(request, audit, ret_cursor);
+	struct error *err = walk(request, audit, cursor);
 	audit_end(audit);
 	return err;
 }
@@ -255,6 +261,7 @@ static struct error *walk_content(
 static struct error *get_audit(struct admin_request *request)
 {
 	struct audit_cursor cursor;
+	TRY(read_audit_cursor(request, PASS_MESSAGES, &cursor));
 	TRY(walk_content(request, 0, &cursor));
 	json_object_set_new(
 		request->answer, "suspect", json_integer((json_int_t)cursor.report.suspect));
@@ -264,6 +271,7 @@ static struct error *get_audit(struct admin_request *request)
 static struct error *tidy(struct admin_request *request)
 {
 	struct audit_cursor cursor;
+	TRY(read_audit_cursor(request, PASS_COLLECTING, &cursor));
 	TRY(walk_content(request, mail_settings.grace_ms * 1000, &cursor));
 	json_object_set_new(request->answer, "left", json_integer((json_int_t)cursor.report.left));
 	if (cursor.report.refused)

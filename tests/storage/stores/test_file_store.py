@@ -1,10 +1,12 @@
 """The guard against collecting too many orphans, and the health of the file content store."""
 
 import hashlib
+import json
 import smtplib
 
 import pytest
 
+from support import control
 from support.findings import QUICK_PROBES, findings, old_blob_id, run_task, wait_for_finding, wait_until_healthy
 from support.server import Server
 
@@ -44,6 +46,19 @@ def test_more_orphans_are_kept_until_the_operator_forces_collection(filed):
     wait_for_finding(filed, "101 of 102 objects")
     assert run_task(filed, "tidy-force")["counts"]["left"] == 101
     wait_until_healthy(filed)
+
+
+def test_the_cursor_of_an_audit_does_not_lead_past_the_guard(filed):
+    given_orphans(filed, 101)
+    after = "?after=00000000-0000-7000-8000-000000000000.102.1.0.101.0.0"
+    assert control.get(filed.data, f"/v1/blobs{after}.1")["next"] is None
+    status, text = control.request(filed.data, "POST", f"/v1/blobs/tidy{after}.1")
+    assert status == 422 and "previous response" in text
+    assert filed.ctl_json("blobs", "audit")["waiting"] == 0
+
+    # The second pass of a collection continues from its own cursor, which an audit refuses.
+    assert control.request(filed.data, "GET", f"/v1/blobs{after}.2")[0] == 422
+    assert json.loads(control.succeed(filed.data, "POST", f"/v1/blobs/tidy{after}.2"))["left"] == 101
 
 
 @pytest.mark.full
