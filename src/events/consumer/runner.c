@@ -312,13 +312,15 @@ static struct error *run_sweeper(struct op *op, void *argument, uint64_t *ret_pa
 	*ret_pause_ns = AGAIN_NS;
 	if (!consumers->has_workers)
 		TRY(prepare(op, consumers));
-	start_followers(consumers);
-	if (atomic_exchange(&consumers->must_sweep, false))
-		err = sweep(op, consumers);
+	/* The first count precedes the workers, because it would overwrite their count of a new
+	 * dead letter. An event that has crashed the server becomes one right after the start. */
 	if (now_ns >= consumers->count_due_ns) {
 		count_letters(consumers);
 		consumers->count_due_ns = clock_monotonic_ns() + COUNT_LETTERS_EVERY_NS;
 	}
+	start_followers(consumers);
+	if (atomic_exchange(&consumers->must_sweep, false))
+		err = sweep(op, consumers);
 	*ret_pause_ns = consumers->count_due_ns - now_ns;
 	return err;
 }
