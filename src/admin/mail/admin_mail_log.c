@@ -111,11 +111,23 @@ static bool is_own(struct finding *f, uint64_t at_us, const struct mail_event *e
 	       admin_view_has(&f->view, recorded, address, at_us, has_account);
 }
 
+/* The sender's or an alias's domain sees a refusal, but must not learn who has blocked the sender.
+ */
+static bool names_foreign_drop_list(const struct finding *f, const struct mail_event *event)
+{
+	struct slice owner;
+	return mail_event_names_drop_list(event, &owner) &&
+	       !slice_equal(owner, SLICE(DROP_LIST_OF_SERVER)) &&
+	       !domain_set_has(f->view.domains, owner);
+}
+
 /* The sender does not count, because anyone can forge it. What becomes of the mail in another local
  * domain is that domain's affair. False: nothing of the event may be shown. */
 static bool confine(struct finding *f, uint64_t at_us, struct mail_event *event)
 {
 	const bool is_outside = uuid_is_nil(event->account);
+	if (names_foreign_drop_list(f, event))
+		event->place = SLICE("");
 	if (is_own(f, at_us, event, event->tenants.target, event->target, !is_outside))
 		return true;
 

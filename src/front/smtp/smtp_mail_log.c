@@ -41,19 +41,6 @@ static struct slice last_reply(const struct smtp *smtp)
 	return end ? slice_from(output, (size_t)(end - output.ptr) + 1) : output;
 }
 
-/* The sender's tenant can read the entry too, and must not learn of another tenant's drop lists. */
-static struct slice place_of(
-	struct op *op, const char *rule, const char *drop_list, const struct mail_event *event)
-{
-	const struct uuid of_sender = event->tenants.user;
-	if (!drop_list)
-		return slice_from_cstr(rule);
-	if (!uuid_is_nil(of_sender) && !uuid_equal(of_sender, event->tenants.recipient))
-		return SLICE_NONE;
-	return slice_from_cstr(
-		arena_printf(&op->arena, "%s (the sender is on %s)", rule, drop_list));
-}
-
 void smtp_log_refusal(
 	struct op *op, struct smtp *smtp, struct slice recipient, struct slice content)
 {
@@ -71,6 +58,8 @@ void smtp_log_refusal(
 		.reason = reply};
 	if (envelope && envelope->gateway_client.len)
 		event.client = envelope->gateway_client;
+	if (rule)
+		event.place = mail_log_name_rule(&op->arena, rule, smtp->drop_list_owner);
 	size_t count = recipient.len || !envelope ? 0 : envelope->recipient_count;
 	if (content.len)
 		mail_event_describe(&op->arena, content, &event);
@@ -80,8 +69,6 @@ void smtp_log_refusal(
 			count ? envelope->recipients[i].address : recipient;
 		event.tenants.recipient = event.tenants.target =
 			tenant_id_of(op, smtp, event.recipient, true);
-		if (rule)
-			event.place = place_of(op, rule, smtp->drop_list, &event);
 		mail_log_add(&op->arena, event);
 	}
 }

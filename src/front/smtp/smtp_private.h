@@ -42,7 +42,8 @@ struct smtp {
 	uint64_t errors;
 	/* These name the cause of the current command's refusal, until smtp_log_refusal() takes
 	 * them. */
-	const char *refusing_rule, *drop_list;
+	const char *refusing_rule;
+	struct slice drop_list_owner;
 };
 
 typedef enum step (*smtp_handler)(

@@ -120,7 +120,7 @@ struct slice smtp_ask_rules(struct op *op, struct smtp *smtp, enum rule_stage st
 	/* A refusal of HELO is not logged. */
 	if (decision.rule && stage != STAGE_HELO) {
 		smtp->refusing_rule = decision.rule;
-		smtp->drop_list = decision.drop_list;
+		smtp->drop_list_owner = decision.drop_list_owner;
 	}
 	return slice_from_cstr(arena_printf(&op->arena, SLICE_FMT " (%s)",
 		SLICE_ARG(decision.reply), uuid_text(&op->arena, op->id)));

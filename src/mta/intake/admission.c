@@ -25,7 +25,7 @@ struct rule_decision admission_ask_rules(struct op *op, struct rules *rules, enu
 	const struct rule_decision made = rules_decide(run, recipient ? &subject : NULL);
 	const struct rule_decision decision = {.verdict = made.verdict,
 		.rule = made.rule ? arena_printf(arena, "%s", made.rule) : NULL,
-		.drop_list = made.drop_list,
+		.drop_list_owner = made.drop_list_owner,
 		.reply = arena_dup(arena, made.reply),
 		.err = made.err,
 		.fired = made.fired};

@@ -1,16 +1,16 @@
 /* Conditions on the stored lists: drop lists and DLP patterns. */
 
+#include "storage/schema/activity.h"
 #include "mta/rules/lists.h"
 #include "mta/rules/rule.h"
 
 /* ---- Drop lists ---- */
 
-static const char *name_of_drop_list(struct list_owner owner)
+static struct slice name_of_owner(const struct rule_run *run, struct list_owner owner)
 {
 	if (!ID_IS_NIL(owner.account))
-		return "the recipient's drop list";
-	return owner.domain.len ? "the drop list of the recipient's domain"
-				: "the server's drop list";
+		return run->recipient->target->address;
+	return owner.domain.len ? owner.domain : SLICE(DROP_LIST_OF_SERVER);
 }
 
 static struct error *is_in_drop_list(struct rule_run *run, struct list_owner owner,
@@ -26,7 +26,7 @@ static struct error *is_in_drop_list(struct rule_run *run, struct list_owner own
 		run->match = sender->domain;
 	*inout_holds = run->match.len;
 	if (*inout_holds)
-		run->drop_list = name_of_drop_list(owner);
+		run->drop_list_owner = arena_dup(&run->op->arena, name_of_owner(run, owner));
 	rule_list_release(list);
 	return NULL;
 }

@@ -159,7 +159,7 @@ static struct error *run_rule(
 	const char *actions = NULL;
 	bool holds = true;
 	run->rule = rule;
-	run->drop_list = NULL;
+	run->drop_list_owner = SLICE_NONE;
 	run->match = SLICE("");
 	if (rule->condition.kind)
 		TRY(condition_test(run, &rule->condition, &holds));
@@ -174,7 +174,7 @@ static struct error *run_rule(
 			decision->rule = rule->name;
 	}
 	if (decision->rule)
-		decision->drop_list = run->drop_list;
+		decision->drop_list_owner = run->drop_list_owner;
 	record(run, rule, actions, decision);
 	return NULL;
 }

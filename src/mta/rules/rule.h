@@ -295,7 +295,7 @@ struct rule_run {
 	struct buf charges;             /* struct rate_charge: what was counted */
 
 	const struct rule *rule;
-	const char *drop_list; /* the list on which that rule has found the sender, or NULL */
+	struct slice drop_list_owner; /* as in struct rule_decision */
 	const struct rule_recipient *recipient;
 	const struct rule_decision *decision; /* so far, for this recipient */
 	const struct rule_tag *tags;          /* the same */

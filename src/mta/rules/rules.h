@@ -181,8 +181,9 @@ struct rule_notice {
 
 struct rule_decision {
 	enum rule_verdict verdict;
-	const char *rule;      /* the rule that gave the verdict, or NULL */
-	const char *drop_list; /* the list on which that rule has found the sender, or NULL */
+	const char *rule; /* the rule that gave the verdict, or NULL */
+	/* If that rule has found the sender on a drop list, this names the list's owner. */
+	struct slice drop_list_owner;
 	struct slice reply; /* reject, defer, bounce: one line of printable ASCII with its codes */
 	/* A rule could not be evaluated, and the verdict is VERDICT_DEFER. With ERR_LIMIT, it never
 	 * can be for this message. With ERR_NOT_FOUND, the DNS of the client's name fails. */

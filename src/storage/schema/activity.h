@@ -39,7 +39,7 @@ struct mail_event {
 	struct uuid message;    /* the message's id in that account; nil: unknown */
 	struct slice client;    /* an IP address */
 	struct slice user;      /* who submitted or redirected it */
-	struct slice place;     /* the folder, repository or host */
+	struct slice place;     /* the folder, repository, host or rule */
 	struct slice reason;
 	/* The spam scanner's results, if the mail was scanned. */
 	struct slice spam_score, spam_reasons;
@@ -47,6 +47,9 @@ struct mail_event {
 	uint8_t author_standing;     /* enum author_trust */
 	struct mail_tenants tenants; /* who may see the event; from feature level 6 */
 };
+
+/* A refusal's `place` names the owner of a drop list by its address, its domain or this text. */
+#define DROP_LIST_OF_SERVER "the server"
 
 /* The events of one process in one hour. Partition: the day; row key: the hour and the process. */
 struct mail_counts {

@@ -147,6 +147,31 @@ static bool count_event(struct arena *arena, uint32_t hour, const struct mail_ev
 	return has_room;
 }
 
+static const struct slice before_owner = SLICE_INIT(" (the sender is on the drop list of ");
+
+struct slice mail_log_name_rule(struct arena *arena, const char *rule, struct slice drop_list_owner)
+{
+	if (!drop_list_owner.len)
+		return slice_from_cstr(rule);
+	/* An older node would show the drop list to administrators who may not read it. */
+	if (!features_allow(FEATURE_LEVEL_8))
+		return SLICE_NONE;
+	return slice_from_cstr(arena_printf(arena, "%s" SLICE_FMT SLICE_FMT ")", rule,
+		SLICE_ARG(before_owner), SLICE_ARG(drop_list_owner)));
+}
+
+bool mail_event_names_drop_list(const struct mail_event *event, struct slice *ret_owner)
+{
+	const struct slice place = event->place;
+	const size_t at = slice_find(place, before_owner);
+	if (at == place.len)
+		return false;
+	*ret_owner = slice_ends_with(place, SLICE(")"))
+			     ? slice_range(place, at + before_owner.len, place.len - 1)
+			     : SLICE("");
+	return true;
+}
+
 void mail_log_add(struct arena *arena, struct mail_event event)
 {
 	if (!mail_log_is_on())

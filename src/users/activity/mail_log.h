@@ -10,6 +10,14 @@ bool mail_log_is_on(void);
 /* Sets the author, the subject and the Message-ID from the message. */
 void mail_event_describe(struct arena *arena, struct slice content, struct mail_event *event);
 
+/* Returns the `place` of a refusal by a rule. `drop_list_owner` is empty if no drop list matched.
+ */
+struct slice mail_log_name_rule(
+	struct arena *arena, const char *rule, struct slice drop_list_owner);
+
+/* Returns whether the event names a drop list. *ret_owner is empty if the text was shortened. */
+bool mail_event_names_drop_list(const struct mail_event *event, struct slice *ret_owner);
+
 /* It neither blocks nor fails. The texts may be any bytes, and are shortened. */
 void mail_log_add(struct arena *arena, struct mail_event event);
 

@@ -50,9 +50,9 @@ def test_each_outcome_has_its_words(site):
 @pytest.mark.settings({"compatibility_level": 8})
 def test_a_refusal_names_the_drop_list(server):
     lists = {
-        "the server's drop list": [],
-        "the drop list of the recipient's domain": ["example.org"],
-        "the recipient's drop list": ["alice@example.org"],
+        "the server": [],
+        "example.org": ["example.org"],
+        "alice@example.org": ["alice@example.org"],
     }
     for number, (name, owner) in enumerate(lists.items()):
         sender = f"blocked{number}@example.net"
@@ -63,7 +63,7 @@ def test_a_refusal_names_the_drop_list(server):
             assert [client.rcpt(one)[0] for one in ("alice@example.org", "nobody@example.org")] == [550, 550]
         until(lambda sender=sender: len(server.ctl_json("find-mail", "--sender", sender)["events"]) == 2)
         unknown, blocked = (one["text"] for one in server.ctl_json("find-mail", "--sender", sender)["events"])
-        assert blocked.startswith(f"Refused by the rule built-in-drop-lists (the sender is on {name}): 550")
+        assert blocked.startswith(f"Refused by the rule built-in-drop-lists (the sender is on the drop list of {name}): 550")
         assert unknown.startswith("Refused: 550")
 
 

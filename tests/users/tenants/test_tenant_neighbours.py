@@ -90,10 +90,29 @@ def test_a_neighbours_group_is_one_recipient(provider, shop, firm):
         assert shop.shown()["sent_today"] == sent
 
 
-def test_the_mail_log_does_not_name_a_neighbours_drop_list(provider, shop, firm):
-    provider.ctl("drop-list", "add", shop.clerk, firm.boss)
-    provider.ctl("drop-list", "add", shop.clerk, shop.boss)
-    for to, is_named in (firm.boss, False), (shop.boss, True):
+@pytest.mark.parametrize("is_of_domain", [False, True])
+def test_the_mail_log_names_a_drop_list_only_to_those_who_may_read_it(provider, shop, firm, is_of_domain):
+    def refusal(read, to):
+        [text] = until(lambda: [one["text"] for one in read()["events"] if one["recipient"] == to])
+        assert text.startswith("Refused")
+        return text
+
+    def as_operator(*words):
+        return lambda: provider.ctl_json("find-mail", "--sender", shop.clerk, *words)
+
+    def as_tenant(customer):
+        return lambda: customer.do("GET", "/v1/mail-log")
+
+    theirs, ours = (firm.domain, shop.domain) if is_of_domain else (firm.boss, shop.boss)
+    alias = shop.alias("partner", firm.boss)
+    provider.ctl("drop-list", "add", shop.clerk, theirs)
+    for to in firm.boss, alias:
         assert send(provider, shop.clerk, to)
-        [event] = until(lambda to=to: provider.ctl_json("find-mail", "--recipient", to)["events"])
-        assert event["text"].startswith("Refused") and ("drop list" in event["text"]) == is_named
+        assert f"drop list of {theirs})" in refusal(as_operator(), to)
+        assert "drop" not in refusal(as_tenant(shop), to)
+        assert "drop" not in refusal(as_operator("--domain", shop.domain), to)
+    assert f"drop list of {theirs})" in refusal(as_tenant(firm), firm.boss)
+
+    provider.ctl("drop-list", "add", shop.clerk, ours)
+    assert send(provider, shop.clerk, shop.boss)
+    assert f"drop list of {ours})" in refusal(as_tenant(shop), shop.boss)
