@@ -119,16 +119,31 @@ bool config_is_host_list(struct arena *arena, struct slice list)
 	return true;
 }
 
-/* Other programs take a login beside a server's address, in many forms. Where it stands in a value
- * that cannot be parsed is unknown. */
+static bool has_words_after_url(struct slice value)
+{
+	const struct slice mark = SLICE("://");
+	struct slice word;
+	if (!slice_split(&value, ' ', &word) || slice_find(word, mark) == word.len)
+		return false;
+	while (slice_split(&value, ' ', &word))
+		if (slice_find(word, mark) == word.len && word.len &&
+			!slice_equal(word, SLICE(",")))
+			return true;
+	return false;
+}
+
+/* Other programs take a login beside a server's address, in many forms. A malformed address may
+ * therefore hold a password anywhere, and is hidden whole. */
 static bool is_malformed_address(struct arena *arena, const char *name, const char *value)
 {
 	const struct slice host_lists = SLICE(
 		"outbound.relay redis.address bus.hosts cassandra.contact_points move.mail_host");
+	if (strcmp(name, "redis.address") == 0 && strchr(value, ','))
+		return true;
 	if (slice_has_word(host_lists, slice_from_cstr(name)))
 		return *value != '/' && !config_is_host_list(arena, slice_from_cstr(value));
 	if (strcmp(name, "postgresql.connection") != 0)
-		return false;
+		return has_words_after_url(slice_from_cstr(value));
 	PQconninfoOption *options = PQconninfoParse(value, NULL);
 	const bool is_parsed = options != NULL;
 	PQconninfoFree(options);
