@@ -44,9 +44,10 @@ Options may appear anywhere on the command line.
 A command refuses an option that it would not obey, and two different values for
 an option that takes one. Put *--* before an argument that starts with a dash.
 
-A TIME is a duration before now (*2h*, *3 days*), a local date (*2026-01-31*,
-*2026-01-31 23:30*, also with seconds or a *T*), or *@* and microseconds since
-1970, and *--older-than* takes the same. The AGE of a folder's expiry is a whole
+A TIME is a duration before now (*2h*, *3 days*), a local date (*yesterday*,
+*today*, *tomorrow*, *2026-01-31*, *2026-01-31 23:30*, also with seconds or a
+*T*), or *@* and microseconds since 1970, and *--older-than* takes the same. A
+day means its start, also with *--until*. The AGE of a folder's expiry is a whole
 number of days (*30*, *2w*). BYTES may have a unit (*2G*, *50 MB*), which counts
 in powers of 1,024.
 
@@ -612,7 +613,7 @@ or with *--json*, it prints all fields of the task instead.
 	Does the same for all that match. Without --limit, a task purges more than 100.
 
 *journal* ACCOUNT [--since TIME] [--until TIME] [--by ACTOR] [--folder PATH] [--subject WORDS] [--limit N]
-	Shows the latest changes of an account, and who made them. A TIME is a duration before now, such as 2h, or a date. An ACTOR is a login, the name of an app password or token, a protocol, an IP address, the kind or id of a task, or one of password, admin, script and rule.
+	Shows the latest changes of an account, and who made them. A TIME is a duration before now, such as 2h, or a date, such as yesterday. An ACTOR is a login, the name of an app password or token, a protocol, an IP address, the kind or id of a task, or one of password, admin, script and rule.
 
 *undo* ADDRESS --since TIME [--until TIME] [--by ACTOR] [--folder PATH] [--dry-run] [--grant CODE]
 	Takes back deletions, moves, flag changes, and deletions, renames and ACL changes of folders. New mail and later changes by other actors stay. It gives access again only after a confirmation, or with the CODE that it has shown.

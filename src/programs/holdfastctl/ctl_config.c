@@ -52,6 +52,7 @@ static bool is_wanted(const struct ctl *ctl, const json_t *setting, const char *
 		return help_matches(json_member_text(setting, "name"),
 			json_member_text(setting, "description"), ctl->arguments,
 			(size_t)ctl->argument_count);
+	/* The source "limits" means that the value is derived from memory.limit. */
 	return ctl_has(ctl, "--level") || has(setting, "pending") ||
 	       (strcmp(source, "default") != 0 && strcmp(source, "level") != 0 &&
 		       strcmp(source, "limits") != 0);

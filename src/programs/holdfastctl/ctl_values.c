@@ -36,11 +36,14 @@ static bool parse_date(const char *text, bool is_end, uint64_t *ret_us)
 {
 	static const char *const formats[] = {"%Y-%m-%d", "%Y-%m-%d %H:%M", "%Y-%m-%dT%H:%M",
 		"%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M:%S"};
+	static const char *const days[] = {"yesterday", "today", "tomorrow"};
 	if (text[0] == '@')
 		return slice_parse_u64(slice_from_cstr(text + 1), ret_us);
-	if (strcasecmp(text, "today") == 0 || strcasecmp(text, "yesterday") == 0) {
-		*ret_us = midnight_us(is_end - (ascii_lower(text[0]) == 'y'));
-		return true;
+	for (int day = -1; day <= 1; day++) {
+		if (strcasecmp(text, days[day + 1]) == 0) {
+			*ret_us = midnight_us(is_end ? day + 1 : day);
+			return true;
+		}
 	}
 	for (size_t i = 0; i < ARRAY_SIZE(formats); i++) {
 		struct tm parts = {.tm_isdst = -1};
@@ -69,12 +72,13 @@ static struct error *parse_time(
 	struct op *op, enum grammar grammar, const char *text, uint64_t unit_ms, uint64_t *ret_us)
 {
 	uint64_t ms, now_ms = clock_realtime_us() / 1000;
-	if (parse_date(text, grammar == END, ret_us))
+	const char *trimmed = arena_cstr(&op->arena, slice_trim(slice_from_cstr(text)));
+	if (parse_date(trimmed, grammar == END, ret_us))
 		return NULL;
 	if (quantity_parse_duration(op, slice_from_cstr(text), unit_ms, &ms) ||
 		(grammar != PAST && ms > INT64_MAX / 1000))
 		return op_fail(op, ERR_INVALID,
-			"\"%s\" is not a time; use 2h, yesterday, 2026-01-31 or 2026-01-31 23:30",
+			"\"%s\" is not a time; use 2h, today, 2026-01-31 or 2026-01-31 23:30",
 			text);
 	*ret_us = (grammar == PAST ? now_ms - MIN_OF(ms, now_ms) : now_ms + ms) * 1000;
 	return NULL;

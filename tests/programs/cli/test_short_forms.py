@@ -28,5 +28,5 @@ def test_today_and_yesterday_are_local_days(server, monkeypatch):
     monkeypatch.setenv("TZ", f"NOON{time.gmtime().tm_hour - 12:+}")
     server.deliver(incoming("Dated"))
     until(lambda: found("--since", "today"))
-    assert found("--since", "Yesterday")
+    assert found("--since", " Yesterday ", "--until", "tomorrow") and not found("--since", "tomorrow")
     assert not found("--until", "today") and not found("--since", "yesterday", "--until", "today")

@@ -69,7 +69,7 @@ const struct ctl_command ctl_address_commands[] = {
 		"example.org"},
 	{"domain", "add", "DOMAIN{name} [--elsewhere{elsewhere}]", {"POST /v1/domains"},
 		"Starts accepting mail for a domain. With dkim.key_for_new_domains, it also gets a DKIM key. --elsewhere marks it as hosted elsewhere.",
-		"example.org", .done = "Added the domain $1. `holdfastctl domain dns $1` shows the DNS records to publish."},
+		"example.org", .done = "Added the domain $1. `holdfastctl domain dns $1` shows the DNS records that bring its mail here."},
 	{"domain", "hosted", "DOMAIN here|elsewhere{hosted}", {"PUT /v1/domains/{domain}/hosted"},
 		"Says where a domain is hosted. If elsewhere, our users' mail to it follows its MX records, and nobody sends as it.",
 		"example.org here", .done = "The domain $1 is hosted $2."},

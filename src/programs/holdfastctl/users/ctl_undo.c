@@ -166,7 +166,7 @@ static int undo(struct ctl *ctl)
 const struct ctl_command ctl_undo_commands[] = {
 	{"journal", "", "ACCOUNT [--since TIME{since_us}] [--until TIME{until_us}] [--by ACTOR{by}] [--folder PATH{mailbox}] [--subject WORDS{subject}] [--limit N{limit}]",
 		{"GET /v1/users/{account}/journal"},
-		"Shows the latest changes of an account, and who made them. A TIME is a duration before now, such as 2h, or a date. An ACTOR is a login, the name of an app password or token, a protocol, an IP address, the kind or id of a task, or one of password, admin, script and rule.",
+		"Shows the latest changes of an account, and who made them. A TIME is a duration before now, such as 2h, or a date, such as yesterday. An ACTOR is a login, the name of an app password or token, a protocol, an IP address, the kind or id of a task, or one of password, admin, script and rule.",
 		"alice@example.org --since 2d --subject invoice", .run = show_journal},
 	{"undo", "", "ADDRESS --since TIME{since_us} [--until TIME{until_us}] [--by ACTOR{by}] [--folder PATH{mailbox}] [--dry-run] [--grant CODE]",
 		{"GET /v1/users/{address}/undo", "POST /v1/users/{address}/undo", "GET /v1/users/{address}/undo/{task}"},
