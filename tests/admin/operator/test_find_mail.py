@@ -63,7 +63,8 @@ def test_a_refusal_names_the_drop_list(server):
             assert [client.rcpt(one)[0] for one in ("alice@example.org", "nobody@example.org")] == [550, 550]
         until(lambda sender=sender: len(server.ctl_json("find-mail", "--sender", sender)["events"]) == 2)
         unknown, blocked = (one["text"] for one in server.ctl_json("find-mail", "--sender", sender)["events"])
-        assert blocked.startswith(f"Refused by the rule built-in-drop-lists (the sender is on the drop list of {name}): 550")
+        rule = f"built-in-drop-lists (the sender is on the drop list of {name})"
+        assert blocked.startswith(f"Refused by the rule {rule}: 550")
         assert unknown.startswith("Refused: 550")
 
 

@@ -85,7 +85,8 @@ def on_terminal(data, *words):
 
 def test_a_terminal_gets_sentences(shared_server):
     assert on_terminal(shared_server.data, "domain", "add", "said.example")[1].endswith(
-        "Added the domain said.example. `holdfastctl domain dns said.example` shows the DNS records that bring its mail here.\r\n"
+        "Added the domain said.example. `holdfastctl domain dns said.example` shows the DNS records "
+        "that bring its mail here.\r\n"
     )
     assert "Removed" not in on_terminal(shared_server.data, "domain", "remove", "said.example", "--json")[1]
     code, shown = on_terminal(shared_server.data, "check", "alice@example.org")
