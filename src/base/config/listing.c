@@ -119,17 +119,22 @@ bool config_is_host_list(struct arena *arena, struct slice list)
 	return true;
 }
 
-static bool has_words_after_url(struct slice value)
+static bool takes_urls(struct slice name)
 {
-	const struct slice mark = SLICE("://");
-	struct slice word;
-	if (!slice_split(&value, ' ', &word) || slice_find(word, mark) == word.len)
-		return false;
-	while (slice_split(&value, ' ', &word))
-		if (slice_find(word, mark) == word.len && word.len &&
-			!slice_equal(word, SLICE(",")))
-			return true;
-	return false;
+	return slice_ends_with(name, SLICE("url")) || slice_ends_with(name, SLICE("urls")) ||
+	       slice_ends_with(name, SLICE("endpoint")) ||
+	       slice_equal(name, SLICE("opensearch.hosts"));
+}
+
+/* A single word is not malformed in this sense, because a URL may lack its scheme. */
+static bool has_words_besides_urls(struct slice value)
+{
+	size_t words = 0, urls = 0;
+	for (struct slice word; slice_split(&value, ' ', &word);) {
+		words += word.len && !slice_equal(word, SLICE(","));
+		urls += slice_find(word, SLICE("://")) < word.len;
+	}
+	return words > 1 && urls < words;
 }
 
 /* Other programs take a login beside a server's address, in many forms. A malformed address may
@@ -143,7 +148,8 @@ static bool is_malformed_address(struct arena *arena, const char *name, const ch
 	if (slice_has_word(host_lists, slice_from_cstr(name)))
 		return *value != '/' && !config_is_host_list(arena, slice_from_cstr(value));
 	if (strcmp(name, "postgresql.connection") != 0)
-		return has_words_after_url(slice_from_cstr(value));
+		return takes_urls(slice_from_cstr(name)) &&
+		       has_words_besides_urls(slice_from_cstr(value));
 	PQconninfoOption *options = PQconninfoParse(value, NULL);
 	const bool is_parsed = options != NULL;
 	PQconninfoFree(options);
