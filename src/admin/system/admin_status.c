@@ -184,8 +184,9 @@ static struct error *get_status(struct admin_request *request)
 /* The time budget of one request. The next request continues from the cursor. */
 #define AUDIT_NS (2 * NS_PER_S)
 
-/* Each route has its own number for its second pass. Otherwise a cursor from an audit would let a
- * collection skip its first pass, which guards against removing too much. */
+/* A cursor names its pass. An audit checks the messages in its second pass, and `tidy` collects the
+ * orphans. These differ, so that an audit's cursor cannot make `tidy` skip its first pass, which
+ * guards against removing too much. */
 enum audit_pass { PASS_FIRST, PASS_MESSAGES, PASS_COLLECTING };
 
 /* The cursor carries the running totals, so the last response has the whole result. */

@@ -312,8 +312,8 @@ static struct error *run_sweeper(struct op *op, void *argument, uint64_t *ret_pa
 	*ret_pause_ns = AGAIN_NS;
 	if (!consumers->has_workers)
 		TRY(prepare(op, consumers));
-	/* The first count precedes the workers, because it would overwrite their count of a new
-	 * dead letter. An event that has crashed the server becomes one right after the start. */
+	/* Dead letters are counted before the workers start. A count replaces the total, and so
+	 * would miss a dead letter that a worker stores meanwhile. That is likely after a crash. */
 	if (now_ns >= consumers->count_due_ns) {
 		count_letters(consumers);
 		consumers->count_due_ns = clock_monotonic_ns() + COUNT_LETTERS_EVERY_NS;

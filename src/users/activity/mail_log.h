@@ -10,12 +10,13 @@ bool mail_log_is_on(void);
 /* Sets the author, the subject and the Message-ID from the message. */
 void mail_event_describe(struct arena *arena, struct slice content, struct mail_event *event);
 
-/* Returns the `place` of a refusal by a rule. `drop_list_owner` is empty if no drop list matched.
- */
+/* Returns the text for the field `place` of a refusal: the rule, and the owner of the drop list if
+ * one matched. Below feature level 8, a refusal by a drop list gets an empty text. */
 struct slice mail_log_name_rule(
 	struct arena *arena, const char *rule, struct slice drop_list_owner);
 
-/* Returns whether the event names a drop list. *ret_owner is empty if the text was shortened. */
+/* Returns whether the event's `place` names a drop list. *ret_owner is empty if that field was too
+ * long to be stored whole. */
 bool mail_event_names_drop_list(const struct mail_event *event, struct slice *ret_owner);
 
 /* It neither blocks nor fails. The texts may be any bytes, and are shortened. */
