@@ -173,7 +173,7 @@ def test_the_out_of_office_reply_runs_beside_the_script_between_its_dates(start,
     server.ctl("vacation", "remove", ALICE)
     receive(server, sender="late@example.net")
     assert counts(server) == {"Archive": 3} and server.metric("queue_accepted_total") == 1
-    assert server.ctl("vacation", "set", ALICE, "--until", "tomorrow", check=False).returncode == 64
+    assert server.ctl("vacation", "set", ALICE, "--until", "next week", check=False).returncode == 64
     refused = server.ctl("vacation", "set", ALICE, "--from", "2030-02-01", "--until", "2030-01-01", check=False)
     assert "the end must be after the start" in refused.stderr
 
