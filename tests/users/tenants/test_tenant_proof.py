@@ -201,11 +201,11 @@ class World:
                 )
 
     def bounce(self):
-        """Only a sender who is still with the same tenant may get the mail back."""
+        """Only a sender who is still with the same tenant may get the mail back, and redirect it."""
         for to, marker, sender, tenant in self.waiting:
             self.server.ctl("queue", "bounce", "--recipient", to, check=False)
             if self.owner_of(sender) is tenant:
-                self.held[sender].add(marker)
+                self.arrive(marker, sender)
         self.waiting.clear()
 
     def use_a_route(self):
