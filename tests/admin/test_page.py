@@ -10,7 +10,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from support.name_server import NameServer
-from support.page import TOKEN, browser, cards_without_action, confirm, picture, scheme, sign_in, text_of, until
+from support.page import TOKEN, browser, cards_without_action, confirm, open_signed_out, picture, scheme, sign_in, text_of, until
 from support.patience import deadline, until as wait_until
 from support.receiver import Receiver
 from support.server import Server
@@ -42,6 +42,7 @@ def watched(tmp_path_factory, receiver):
         made.add_domain("example.org")
         for name in ("alice", "bob"):
             made.add_user(f"{name}@example.org")
+        made.ctl("alias", "set", "postmaster@example.org", "bob@example.org")  # or health reports it after a while
         made.deliver("Subject: one\r\n\r\nhello\r\n")
         yield made
 
@@ -121,10 +122,8 @@ def test_it_signs_in_and_says_what_needs_attention(browser, watched):
 
 
 def test_a_wrong_token_is_told_and_not_kept(browser, watched):
-    browser.get(f"http://127.0.0.1:{watched.port('admin')}/")
-    browser.execute_script("sessionStorage.clear()")
-    browser.refresh()
-    until(browser, lambda: browser.switch_to.active_element.get_attribute("id") == "token")
+    open_signed_out(browser, watched)
+    assert focused(browser) == "token"
     browser.switch_to.active_element.send_keys("wrong", Keys.ENTER)
     until(browser, lambda: "token" in text_of(browser, ".problem"))
     assert browser.execute_script("return sessionStorage.length + localStorage.length + document.cookie.length") == 0

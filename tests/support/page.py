@@ -27,14 +27,20 @@ def text_of(browser, selector):
     return browser.execute_script("return document.querySelector(arguments[0])?.textContent ?? ''", selector)
 
 
-def sign_in(browser, server, tls=False, token=TOKEN):
+def open_signed_out(browser, server, tls=False):
     browser.execute_cdp_cmd("Storage.clearDataForOrigin", {"origin": "*", "storageTypes": "all"})
     scheme, port = ("https", server.port("admin_tls")) if tls else ("http", server.port("admin"))
     browser.get("about:blank")
     browser.get(f"{scheme}://127.0.0.1:{port}/")
+    # A console that is still signing in with its kept token would store that token again.
+    until(browser, lambda: text_of(browser, "main .heading, main .sign-in"))
     browser.execute_script("sessionStorage.clear()")
     browser.refresh()
     until(browser, lambda: browser.switch_to.active_element.get_attribute("id") in ("token", "login-address"))
+
+
+def sign_in(browser, server, tls=False, token=TOKEN):
+    open_signed_out(browser, server, tls)
     for summary in browser.find_elements(By.ID, "use-token"):
         summary.click()
         browser.find_element(By.ID, "token").click()
