@@ -73,6 +73,11 @@ def key_store(authority):
     return authority / "keys.p12"
 
 
+def token_at(place, of):
+    """Returns the token that lies `place` of `of` equal steps along the ring."""
+    return str((2**64 // of * place + 2**62) % 2**64 - 2**63)
+
+
 def inbox(server, user):
     """Its UIDVALIDITY and its UIDs."""
     with server.imap(user) as client:
@@ -245,7 +250,7 @@ class Ring:
         self.authority = certificates.make(folder / "authority", "db.example")
         self.trusted = shutil.copy(self.authority / "ca.pem", folder / "ca.pem")
         for place in range(size):
-            Host(self, auto_bootstrap=False, initial_token=str(2**64 // size * place - 2**62))
+            Host(self, auto_bootstrap=False, initial_token=token_at(place, of=size))
         Together(self.hosts).start()
 
         self.password_file = folder / "password"

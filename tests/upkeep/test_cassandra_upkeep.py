@@ -14,7 +14,7 @@ from support.backups import back_up, refusal_of_run
 from support.findings import wait_for_finding
 from support.patience import until
 from upkeep.guide import changing_the_ca, procedure, under_load
-from upkeep.ring import MAIL, Host, Ring, Together, inbox, is_deferred
+from upkeep.ring import MAIL, Host, Ring, Together, inbox, is_deferred, token_at
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600)]
 ASKS_FOR_REPAIR = "stop no host until then"
@@ -63,8 +63,9 @@ def repair_as_health_asks(ring, step):
     ring.update_contact_points()
 
 
-def add_host(ring):
-    others, new = ring.running, Host(ring)
+def add_host(ring, token):
+    """The tests choose tokens that leave each range at least a quarter of the ring; a random one can leave far less."""
+    others, new = ring.running, Host(ring, initial_token=token)
     with procedure("Adding a host") as step:
         step(new)
         step(*others)
@@ -107,7 +108,7 @@ def test_adding_a_host_and_decommissioning_the_contact_point(ring, tmp_path):
     server.restart()
 
     def work():
-        add_host(ring)
+        add_host(ring, token_at(1, of=6))
         with procedure("Decommissioning a host") as step:
             step(leaving)
             step(leaving)
@@ -120,7 +121,7 @@ def test_adding_a_host_and_decommissioning_the_contact_point(ring, tmp_path):
 
 def test_removing_a_dead_host(ring, tmp_path):
     def work():
-        add_host(ring)
+        add_host(ring, token_at(11, of=12))
         dead = ring.running[0]
         with procedure("Removing a dead host", {"HOST-ID": dead.id()}) as step:
             lose(ring, dead)
@@ -180,7 +181,8 @@ def test_replacing_a_dead_host(ring, tmp_path):
 
 def test_no_uid_is_reused_when_the_operator_skips_the_repairs(ring, tmp_path):
     """A replacement copies from a host that has missed writes, and these two then form the quorum."""
-    (dead, away, whole), server, users = ring.running, ring.servers[0], add_users(ring, 12)
+    # The replacement may copy only one range from that host, so each range must hold some of the accounts.
+    (dead, away, whole), server, users = ring.running, ring.servers[0], add_users(ring, 36)
     deliver_to_each(server, users)
     for host in dead, whole:
         host.type("nodetool disablehandoff")
