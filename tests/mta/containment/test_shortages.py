@@ -90,6 +90,12 @@ def test_children_keep_to_their_share_of_the_memory(newsletter, peer):
         peer.stalled.set()
 
     assert_all_arrives(newsletter, peer)
+    until(lambda: len(descendants(newsletter, TLS)) <= 32, 20)
+
+    # Attempts that end together can close more idle sessions than needed, so single attempts fill the whole share.
+    for reader in READERS[:33]:
+        submit(newsletter, [reader])
+        until(lambda: not queued(newsletter), every=0.02)
     until(lambda: len(descendants(newsletter, TLS)) == 32, 20)
 
 
