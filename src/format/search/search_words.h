@@ -11,7 +11,7 @@
  */
 #define SEARCH_WORDS_VERSION 1
 
-/* Longer words are truncated. */
+/* Longer words are truncated. A letter that is replaced by two, such as "ae", counts as one. */
 #define SEARCH_WORD_CHARACTERS_MAX 40
 
 /* The groups that are split into words. Other header fields are not prose. */

@@ -69,6 +69,24 @@ static void a_long_word_is_cut(void **state)
 	assert_true(words.len < SEARCH_WORD_CHARACTERS_MAX * 2);
 }
 
+static unsigned likeness_of(const char *query, const char *text)
+{
+	struct search_words wanted;
+	search_words_ask(&arena, fold(query), &wanted);
+	return search_words_likeness(&wanted, search_words_make(&arena, TEXT_BODY, fold(text)));
+}
+
+/* The two spellings are truncated at different letters, because a thorn counts as one. */
+static void a_long_word_is_found_in_either_spelling(void **state)
+{
+	const char *thorn = "nnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnn\xc3\x9e";
+	const char *plain = "nnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnnth";
+	assert_int_equal(likeness_of(thorn, thorn), WORD_IS_SAME);
+	assert_int_equal(likeness_of(plain, plain), WORD_IS_SAME);
+	assert_int_equal(likeness_of(plain, thorn), WORD_BEGINS);
+	assert_int_not_equal(likeness_of(thorn, plain), 0);
+}
+
 static void the_name_of_a_field_is_no_word_of_it(void **state)
 {
 	struct slice text = SLICE("subject: to whom\nwhom\nsubject: subject: again");
@@ -152,6 +170,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(texts_have_words, begin, end),
 		cmocka_unit_test_setup_teardown(a_long_word_is_cut, begin, end),
+		cmocka_unit_test_setup_teardown(
+			a_long_word_is_found_in_either_spelling, begin, end),
 		cmocka_unit_test_setup_teardown(the_name_of_a_field_is_no_word_of_it, begin, end),
 		cmocka_unit_test_setup_teardown(words_are_alike_or_not, begin, end),
 		cmocka_unit_test_setup_teardown(
