@@ -12,6 +12,7 @@
 #include "mail/merge/internal.h"
 #include "mail/repair/repair.h"
 #include "mail/catalog/changes.h"
+#include "mail/snapshot/map.h"
 #include "mail/store/documents/collection.h"
 #include "mail/store/folders/acl.h"
 #include "mail/store/follow.h"
@@ -309,6 +310,62 @@ static void a_planned_move_keeps_ids_and_the_log(void **state)
 	assert_int_equal(changes.messages.count, 21);
 	catalog_close(&catalog);
 	catalogs_free(catalogs);
+}
+
+static void write_map(struct mail_world *node)
+{
+	commit_request_map_write(node->store->commit, node->account);
+	commit_apply_pending(FOR_OP(node), node->store->commit, NULL);
+}
+
+static struct error *find_any_mailbox(
+	struct op *op, const struct mailbox_finder *finder, struct mailbox_id id, bool *ret_found)
+{
+	*ret_found = true;
+	return NULL;
+}
+
+/* Leaves what a timed-out write of the map can leave: only the node's data centre has the rows. */
+static void write_map_locally(struct world *w, struct mail_world *node)
+{
+	const struct mailbox_finder finder = {find_any_mailbox};
+	struct op *op = &node->op;
+	struct mutations out;
+	struct log_row *rows;
+	size_t count;
+	bool complete;
+	mutations_init(&out, &op->arena);
+	assert_null(
+		commit_log_since(op, node->store->commit, w->account, 0, &rows, &count, &complete));
+	assert_null(map_refresh(op, node->engine, &finder, rows, count, &out));
+	assert_int_equal(out.count, 1);
+
+	model_set_cut(w->model, true);
+	assert_null(engine_write(node->engine, op, out.items, out.count, DURABLE_HERE));
+	set_cut(w, false);
+}
+
+static void a_map_write_that_reached_one_data_centre_is_repeated(void **state)
+{
+	enum { MESSAGES = 6 };
+	struct world *w = *state;
+	struct mail_world *a = &w->nodes[A], *b = &w->nodes[B];
+	for (int i = 0; i < MESSAGES; i++)
+		deliver(a, "a");
+	write_map(a);
+	for (uint32_t uid = 1; uid <= MESSAGES; uid++)
+		mark(a, uid);
+	write_map_locally(w, a);
+	write_map(a);
+
+	assert_null(account_move(&a->op, a->store, w->account, B));
+	struct snapshot *inbox;
+	assert_null(mailbox_snapshot(
+		FOR_OP(b), b->store, w->account, status_of(b, "INBOX").id, &inbox));
+	assert_int_equal(inbox->count, MESSAGES);
+	for (uint32_t i = 0; i < MESSAGES; i++)
+		assert_int_equal(snapshot_at(inbox, i).flags & FLAG_SEEN, FLAG_SEEN);
+	snapshot_unref(inbox);
 }
 
 static void only_the_home_collects_and_not_during_a_cut(void **state)
@@ -1098,6 +1155,7 @@ int main(void)
 		TEST(log_rows_that_have_not_arrived_are_not_damage),
 		TEST(a_copy_is_not_checked_for_damage),
 		TEST(a_planned_move_keeps_ids_and_the_log),
+		TEST(a_map_write_that_reached_one_data_centre_is_repeated),
 		TEST(only_the_home_collects_and_not_during_a_cut),
 		TEST(the_content_of_sent_mail_is_collected),
 		TEST(mail_that_was_taken_for_an_orphan_leaves_the_list),

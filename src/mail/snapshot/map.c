@@ -232,6 +232,14 @@ static struct error *refresh_chunk(struct op *op, const struct changed_chunk *at
 		TRY(row_decode(op, &mailbox_map_row, stored->row.value, &map));
 		TRY(map_decode_chunk(op, map.chunk, at->chunk, builder));
 	}
+	/* The stored chunk is new enough, but may have reached only some replicas. It is written
+	 * again, because the caller then raises `mapped`, below which nobody reads the log. */
+	if (as_of <= map.as_of) {
+		mutations_put(out, &mailbox_map_table, stored->partition, stored->key,
+			stored->row.value, stored->row.version);
+		return NULL;
+	}
+
 	uint32_t first = at->chunk << MAILBOX_MAP_CHUNK_BITS;
 	struct builder_scope scope = {.mailbox = at->mailbox,
 		.first_uid = first,
@@ -239,8 +247,6 @@ static struct error *refresh_chunk(struct op *op, const struct changed_chunk *at
 	for (size_t i = 0; i < at->count; i++)
 		if (at->rows[i]->modseq > map.as_of)
 			TRY(builder_apply(op, builder, &scope, at->rows[i]));
-	if (as_of <= map.as_of)
-		return NULL;
 	map = (struct mailbox_map){
 		.as_of = as_of, .chunk = map_encode_chunk(op, builder, at->chunk)};
 	mutations_put(out, &mailbox_map_table, stored->partition, stored->key,
