@@ -65,8 +65,11 @@ def test_a_peer_that_hangs_is_told_from_a_child_that_does(client, peer):
 def test_idle_children_and_the_spawner_are_replaced(client, peer):
     for name in (TLS, DNS, SPAWNER):
         assert client.send()["tls"] == "opportunistic"
+        # The spawner's children end after it, and a lookup that reaches a dying child defers the mail.
+        dying = descendants(client, None if name == SPAWNER else name)
+        assert dying
         send_signal(client, name)
-        until(lambda name=name: not descendants(client, name))
+        until(lambda dying=dying: not any(map(is_alive, dying)))
     assert client.send()["tls"] == "opportunistic" and len(peer.mails) == 4
 
 
