@@ -3,6 +3,7 @@
 import base64
 import concurrent.futures
 import contextlib
+import math
 import random
 import shutil
 import smtplib
@@ -62,6 +63,14 @@ def fill_to(disk, free):
             ballast.write(bytes(min(excess, MIB)))
 
 
+def blob_file_bytes(server):
+    """The size of RocksDB's blob files, or infinity if a compaction replaced one during the count."""
+    try:
+        return sum(path.stat().st_size for path in list((server.data / "rows").glob("*.blob")))
+    except FileNotFoundError:
+        return math.inf
+
+
 @pytest.mark.parametrize("settings", [{}, {"content.inline_max": "16 KiB"}], ids=["blob-files", "inline"])
 def test_purged_mail_leaves_the_disk_and_new_backups(tmp_path, settings):
     mails = {uid: mail(uid, 9000) for uid in range(1, 21)}
@@ -93,12 +102,15 @@ def test_deleting_every_other_mail_cures_a_full_disk(tmp_path):
             for uid in range(1, 241):
                 client.sendmail("sender@example.net", [ALICE], mail(uid))
         server.restart()
+        stored = blob_file_bytes(server)
+        assert 240 * 120_000 < stored < 80 * MIB
         fill_to(disk, 8 * MIB)
         until(lambda: not is_accepted(server, mail(0, 10), to=BOB))
         with server.imap() as client:
             expunge(client, ",".join(map(str, range(1, 241, 2))))
         server.ctl("vault", "purge", ALICE, "--all")
-        until(lambda: shutil.disk_usage(disk).free > 24 * MIB)
+        # Free space would be an inexact measure, because RocksDB's preallocated log comes and goes.
+        until(lambda: blob_file_bytes(server) < 0.501 * stored, shows=lambda: (blob_file_bytes(server), stored))
         until(lambda: is_accepted(server, mail(0), to=BOB))
         with server.restart().imap() as client:
             kept = fetch_all(client)
