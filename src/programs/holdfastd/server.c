@@ -621,9 +621,6 @@ static struct error *begin_serving(struct op *op, struct server *server)
 		err = acme_server_start(op, server->acme, server->storage.engine);
 	server->mail_probe = mail_probe_start(&server->sending.delivery, server->storage.node);
 	server->ldap_watch = ldap_watch_start(logins_backend(server->logins));
-	net_start(server->net);
-	server->is_serving = true;
-	server->cut_off = cut_off_start(&server->storage, server->net);
 	if (app_config.role != ROLE_WORKER)
 		server->dns_watch =
 			dns_watch_start(&(struct dns_watch_options){.data = &server->data,
@@ -636,8 +633,15 @@ static struct error *begin_serving(struct op *op, struct server *server)
 				.mx_hosts = server->clients.mx_hosts});
 	server->health_notice = health_notice_start(&server->sending.delivery, &server->data,
 		server->storage.node, find_faults, server);
-	TRY(err);
-	return admin_start(op, server->admin);
+	server->is_serving = true;
+	if (!err)
+		err = admin_start(op, server->admin);
+
+	/* The listeners accept last, because a connection is closed if its HTTP server does not run
+	 * yet. Until then, clients wait in the backlog. */
+	net_start(server->net);
+	server->cut_off = cut_off_start(&server->storage, server->net);
+	return err;
 }
 
 struct error *server_start(struct op *op, const struct config *config,
