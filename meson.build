@@ -5,7 +5,8 @@ project(
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: [
-    'c_std=gnu17',
+    # gnu2x is C23. Debian 12's Meson and compilers do not know the name gnu23.
+    'c_std=gnu2x',
     'warning_level=2',
     'buildtype=debugoptimized',
     'b_ndebug=false',

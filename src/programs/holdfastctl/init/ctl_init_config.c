@@ -27,11 +27,11 @@
 
 const char *init_secret(struct arena *arena, size_t length)
 {
-	static const char alphabet[32] = "abcdefghijkmnpqrstuvwxyz23456789";
+	static const char alphabet[] = "abcdefghijkmnpqrstuvwxyz23456789";
 	char *text = arena_alloc(arena, length + 1);
 	random_bytes(text, length);
 	for (size_t i = 0; i < length; i++)
-		text[i] = alphabet[(unsigned char)text[i] % sizeof(alphabet)];
+		text[i] = alphabet[(unsigned char)text[i] % strlen(alphabet)];
 	text[length] = '\0';
 	return text;
 }

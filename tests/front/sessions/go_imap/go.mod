@@ -1,6 +1,6 @@
 module holdfast.test/go_imap
 
-go 1.24
+go 1.27
 
 require (
 	github.com/emersion/go-imap v1.2.1
