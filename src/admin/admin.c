@@ -32,7 +32,6 @@ static struct {
 	const char *listen, *listen_tls;
 	const char *self_service_listen, *self_service_listen_tls;
 	const char *token_file;
-	bool token_allows_hash;
 	uint64_t threads;
 	uint64_t failure_delay_ms;
 	uint64_t max_message_bytes;
@@ -50,8 +49,6 @@ const struct setting admin_settings[] = {
 		.help = "Addresses for the users' self-service page over HTTPS, separated by commas. They serve nothing else of the admin API, so they can be public."},
 	{"admin.token_file", SETTING_FILE, &admin_config.token_file, .default_value = "",
 		.help = "File with a token that has full access over HTTP, in addition to those from holdfastctl token. To rotate the token, replace the file and reload; an empty file revokes the token."},
-	{"admin.token_allows_hash", SETTING_BOOL, &admin_config.token_allows_hash, .default_value = "yes",
-		.help = "Accept a token that starts with #, if admin.token_file holds only that word. Otherwise it is a comment.", .level_default[7] = "no"},
 	{"admin.users", SETTING_LIST, &admin_users, .default_value = "", .reloadable = true,
 		.help = "Users who have full access over HTTP with their own password and a TOTP code, separated by commas."},
 	{"admin.cors_origins", SETTING_LIST, &admin_cors_origins, .default_value = "",
@@ -118,8 +115,7 @@ struct error *admin_read_token(struct op *op, struct admin *admin)
 	if (!admin_config.token_file)
 		return NULL;
 	struct slice token;
-	TRY(secret_file_read_token(
-		op, admin_config.token_file, admin_config.token_allows_hash, &token));
+	TRY(secret_file_read_token(op, admin_config.token_file, &token));
 	warn_of_odd_token(op, token);
 
 	AUTO_LOCK(&admin->lock);

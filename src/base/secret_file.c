@@ -73,17 +73,8 @@ struct error *secret_file_read(struct op *op, const char *path, const char **ret
 	return *ret_secret ? NULL : err;
 }
 
-static bool is_one_word(struct slice text)
+static struct slice without_comments(struct slice text)
 {
-	return slice_find_char(text, ' ') == text.len && slice_find_char(text, '\t') == text.len &&
-	       slice_find_char(text, '\n') == text.len;
-}
-
-static struct slice without_comments(struct slice text, bool allows_hash)
-{
-	if (allows_hash && text.len >= TOKEN_MIN && is_one_word(text))
-		return text;
-
 	struct slice rest = text, line, token = SLICE("");
 	while (slice_split(&rest, '\n', &line)) {
 		line = slice_trim(line);
@@ -96,11 +87,10 @@ static struct slice without_comments(struct slice text, bool allows_hash)
 	return token;
 }
 
-struct error *secret_file_read_token(
-	struct op *op, const char *path, bool allows_hash, struct slice *ret_token)
+struct error *secret_file_read_token(struct op *op, const char *path, struct slice *ret_token)
 {
 	TRY(text_file_read(op, path, FILE_MAX, ret_token));
-	*ret_token = without_comments(slice_trim(*ret_token), allows_hash);
+	*ret_token = without_comments(slice_trim(*ret_token));
 	if (ret_token->len && ret_token->len < TOKEN_MIN)
 		return op_fail(op, ERR_INVALID, "the token in %s is shorter than %d characters",
 			path, TOKEN_MIN);

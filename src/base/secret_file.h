@@ -17,6 +17,6 @@ const char *secret_file_last(struct arena *arena, const char *path, const char *
 
 /* The file without surrounding white space and comment lines, in the operation's arena.
  * ERR_INVALID: the file cannot be read, or the token is shorter than 16 characters. An empty file
- * gives no token. With `allows_hash`, a file of one long word is never a comment. */
+ * gives no token. */
 MUST_CHECK struct error *secret_file_read_token(
-	struct op *op, const char *path, bool allows_hash, struct slice *ret_token);
+	struct op *op, const char *path, struct slice *ret_token);

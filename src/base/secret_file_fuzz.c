@@ -16,11 +16,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	const bool is_written = write(fd, bytes, size) == (ssize_t)size;
 	assert(is_written);
 
-	const bool allows_hash = size % 2;
 	char path[32];
 	struct slice token;
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-	const struct error *err = secret_file_read_token(&op, path, allows_hash, &token);
+	const struct error *err = secret_file_read_token(&op, path, &token);
 	close(fd);
 	if (err) {
 		assert(err->kind == ERR_INVALID);
@@ -29,8 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 
 	/* Several tokens stay several lines, which no request can present. */
 	const bool is_usable = token.len && slice_find_char(token, '\n') == token.len;
-	assert(!is_usable || (token.len >= 16 && !slice_starts_with(token,
-							 allows_hash ? SLICE("# ") : SLICE("#"))));
+	assert(!is_usable || (token.len >= 16 && !slice_starts_with(token, SLICE("#"))));
 	assert(slice_equal(token, slice_trim(token)));
 	return 0;
 }

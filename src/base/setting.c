@@ -159,14 +159,6 @@ bool setting_is_file(const struct setting *setting)
 	return setting->type >= SETTING_FILE;
 }
 
-const char *setting_default(const struct setting *setting, uint64_t level)
-{
-	for (level = MIN_OF(level, COMPATIBILITY_LEVEL_LATEST); level > 1; level--)
-		if (setting->level_default[level])
-			return setting->level_default[level];
-	return setting->default_value;
-}
-
 struct error *setting_check_text(struct op *op, const struct setting *setting, struct slice value)
 {
 	if (!setting->check)

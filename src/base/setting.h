@@ -6,8 +6,6 @@
 
 #include "base/op.h"
 
-#define COMPATIBILITY_LEVEL_LATEST 8
-
 enum setting_type {
 	SETTING_BOOL,     /* bool: yes, no, true, false, on, off */
 	SETTING_NUMBER,   /* uint64_t */
@@ -35,8 +33,6 @@ struct setting {
 	const char *help;           /* one sentence */
 	/* Optional, for text. It refuses a value before anything is stored, also at a reload. */
 	struct error *(*check)(struct op *op, struct slice value);
-	/* An entry replaces the default from that compatibility level on. NULL changes nothing. */
-	const char *level_default[COMPATIBILITY_LEVEL_LATEST + 1];
 };
 
 struct setting_text {
@@ -49,9 +45,6 @@ struct setting_text setting_format(const struct setting *setting, uint64_t value
 /* Whether the target is a string. */
 bool setting_is_text(const struct setting *setting);
 bool setting_is_file(const struct setting *setting);
-
-/* The default at a compatibility level. */
-const char *setting_default(const struct setting *setting, uint64_t level);
 
 /* Runs the row's own check, if it has one, without storing the value. */
 MUST_CHECK struct error *setting_check_text(

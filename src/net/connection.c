@@ -522,12 +522,11 @@ struct net *connection_net(const struct connection *connection)
 
 void connection_set_logged_in(struct connection *connection, bool is_logged_in)
 {
-	bool is_exempt = is_logged_in && !net_config.counts_logins;
-	if (is_exempt == connection->is_exempt)
+	if (is_logged_in == connection->is_exempt)
 		return;
-	if (is_exempt)
+	if (is_logged_in)
 		peer_disconnect(&connection->origin.peer);
-	connection->is_exempt = is_exempt || !peer_connect(&connection->origin.peer, UINT64_MAX);
+	connection->is_exempt = is_logged_in || !peer_connect(&connection->origin.peer, UINT64_MAX);
 }
 
 const struct peer_address *connection_peer(const struct connection *connection)

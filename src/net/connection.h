@@ -19,7 +19,7 @@ struct reactor *connection_reactor(const struct connection *connection);
 struct net *connection_net(const struct connection *connection);
 const struct peer_address *connection_peer(const struct connection *connection);
 const struct peer_address *connection_local(const struct connection *connection);
-/* For net.count_logins_per_address. */
+/* A connection that has logged in does not count against net.max_connections_per_address. */
 void connection_set_logged_in(struct connection *connection, bool is_logged_in);
 
 /* Returns the input that has not been consumed, as contiguous bytes. */

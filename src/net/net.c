@@ -61,15 +61,11 @@ const struct setting net_settings[] = {
 	{"net.max_connections", SETTING_NUMBER, &net_config.max_connections, .default_value = "20000", .min = 1, .max = 10000000, .reloadable = true,
 		.help = "Maximum concurrent client connections over all protocols. The logins of one tenant get at most half of them."},
 	{"net.max_connections_per_address", SETTING_NUMBER, &net_config.max_connections_per_address, .default_value = "200", .min = 1, .max = 10000000, .reloadable = true,
-		.help = "Maximum concurrent connections from one address (for IPv6, one /64)."},
-	{"net.count_logins_per_address", SETTING_BOOL, &net_config.counts_logins, .default_value = "yes", .reloadable = true,
-		.help = "Count IMAP, POP3, SMTP and ManageSieve sessions against net.max_connections_per_address even after they have logged in. Otherwise only session.connections_per_account limits them.", .level_default[3] = "no"},
+		.help = "Maximum concurrent connections from one address (for IPv6, one /64). IMAP, POP3, SMTP and ManageSieve sessions count only until they have logged in."},
 	{"net.proxies", SETTING_LIST, &net_config.proxies, .default_value = "",
 		.help = "Addresses or networks of load balancers, separated by commas. Their connections must begin with a PROXY header (version 1 or 2), except on admin.listen and admin.listen_tls."},
 	{"net.web_servers", SETTING_LIST, &net_config.web_servers, .default_value = "",
 		.help = "Addresses or networks of reverse proxies and webmail servers, separated by commas. They may name their client, with X-Forwarded-For or with x-originating-ip in IMAP's ID, and must limit its connections themselves."},
-	{"net.require_web_ports", SETTING_BOOL, &net_config.requires_web_ports, .default_value = "yes",
-		.help = "Refuse to start if another program has the port of an HTTP listener. Otherwise mail is served, and health reports the port.", .level_default[3] = "no"},
 	{"net.handshake_timeout", SETTING_DURATION, &net_config.handshake_timeout_ms, .default_value = "30 s", .min = 100, .max = 600000, .reloadable = true,
 		.help = "TLS handshake timeout."},
 	{"net.slow_reader_timeout", SETTING_DURATION, &net_config.slow_reader_timeout_ms, .default_value = "2 min", .min = 100, .max = 3600000, .reloadable = true,
@@ -80,8 +76,8 @@ const struct setting net_settings[] = {
 		.help = "File with the certificate's private key (PEM)."},
 	{"tls.more_certificates", SETTING_LIST, &net_config.tls_more_certificates, .default_value = "", .reloadable = true,
 		.help = "Additional certificate:key file pairs, separated by commas, selected by SNI."},
-	{"tls.check_interval", SETTING_DURATION, &net_config.tls_check_ms, .default_value = "0", .max = 86400000, .reloadable = true,
-		.help = "How often the certificate, key, client CA and revocation files are checked for a change, and then loaded again. 0 loads them only at a reload.", .level_default[2] = "1 min"},
+	{"tls.check_interval", SETTING_DURATION, &net_config.tls_check_ms, .default_value = "1 min", .max = 86400000, .reloadable = true,
+		.help = "How often the certificate, key, client CA and revocation files are checked for a change, and then loaded again. 0 loads them only at a reload."},
 	{"tls.self_sign", SETTING_BOOL, &net_config.tls_self_sign, .default_value = "no",
 		.help = "Create a self-signed certificate if the file is missing."},
 	{"tls.min_version", SETTING_CHOICE, &net_config.tls_min_version, .default_value = "1.2", .choices = tls_versions, .reloadable = true,
@@ -442,8 +438,7 @@ static struct error *listen_on(
 	struct error *err = bind_endpoint(op, added, endpoint);
 	if (err) {
 		free(added);
-		if (!listener.events->is_web || net_config.requires_web_ports ||
-			endpoint_try(endpoint) != EADDRINUSE)
+		if (!listener.events->is_web || endpoint_try(endpoint) != EADDRINUSE)
 			return err;
 		log_warn(op, "web-port-taken", FIELD_ERROR(op, err));
 		buf_printf(&net->taken, "%s%s", net->taken.len ? ", " : "", endpoint->text);

@@ -21,7 +21,7 @@ struct net_events {
 	void (*tick)(struct connection *connection, uint64_t now_ns); /* about once a second */
 	void (*closed)(struct connection *connection);
 	struct slice say_busy;    /* sent to a client over a limit, unless it expects TLS */
-	bool is_web;              /* see net.require_web_ports */
+	bool is_web;              /* the server starts even if its port is taken */
 	bool is_asked_by_proxies; /* load balancers may connect without a PROXY header */
 };
 

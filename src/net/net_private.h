@@ -11,10 +11,8 @@
 struct net_config {
 	const char *server_name;
 	const char *proxies, *web_servers;
-	bool requires_web_ports;
 	uint64_t reactors;
 	uint64_t max_connections, max_connections_per_address;
-	bool counts_logins;
 	uint64_t handshake_timeout_ms, slow_reader_timeout_ms;
 
 	const char *tls_certificate, *tls_key, *tls_more_certificates;

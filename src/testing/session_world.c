@@ -32,7 +32,7 @@
 
 /* No delay or counter may carry over from one input to the next. */
 static const char *const settings[][2] = {
-	{"HOLDFAST__COMPATIBILITY_LEVEL", "7"},
+	{"HOLDFAST__IMAP__HIDDEN_CAPABILITIES", ""},
 	{"HOLDFAST__SERVER__NAME", HOST},
 	{"HOLDFAST__OUTBOUND__ENABLED", "yes"},
 	{"SSL_CERT_FILE", "/dev/null"}, /* parsing the system's would take most of the time */

@@ -5,8 +5,7 @@
 
 static struct config *shown;
 
-static const char *const sources[] = {
-	"default", "level", "limits", "file", "environment", "option", NULL};
+static const char *const sources[] = {"default", "limits", "file", "environment", "option", NULL};
 static const struct admin_field setting_fields[] = {
 	{"name", ADMIN_TEXT, "The section and the key"},
 	{"value", ADMIN_TEXT, "The value in force, without secrets"},
@@ -16,19 +15,12 @@ static const struct admin_field setting_fields[] = {
 	{"place", ADMIN_TEXT, "The file and line, or the variable", ADMIN_NULLABLE},
 	{"pending", ADMIN_TEXT, "Another value that the file has now", ADMIN_NULLABLE},
 	{"reloadable", ADMIN_BOOL, "Whether a reload takes that up; otherwise it needs a restart"},
-	{"at_level", ADMIN_TEXT, "Another value that it would have at the given level",
-		ADMIN_NULLABLE},
 	{"description", ADMIN_TEXT, "What it means"},
 	{0},
 };
 static const struct admin_field config_fields[] = {
 	{"settings", ADMIN_LIST, "All settings", .fields = setting_fields},
 	{"file_error", ADMIN_TEXT, "Why the file cannot be read now", ADMIN_NULLABLE},
-	{0},
-};
-static const struct admin_field query_fields[] = {
-	{"level", ADMIN_NUMBER, "A compatibility level to compare with", ADMIN_OPTIONAL, 1,
-		COMPATIBILITY_LEVEL_LATEST},
 	{0},
 };
 
@@ -39,14 +31,13 @@ void admin_config_use(struct config *config)
 
 static struct error *get_config(struct admin_request *request)
 {
-	request->answer =
-		config_listing(&request->op, shown, admin_number_argument(request, "level"));
+	request->answer = config_listing(&request->op, shown);
 	return NULL;
 }
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/config", ADMIN_ADMIN, ADMIN_SERVER, 200, get_config, "Lists this node's settings with their values and sources", query_fields, NULL, config_fields},
+	{"GET", "v1/config", ADMIN_ADMIN, ADMIN_SERVER, 200, get_config, "Lists this node's settings with their values and sources", NULL, NULL, config_fields},
 };
 /* clang-format on */
 const struct admin_routes admin_config_routes = ADMIN_ROUTES(routes);

@@ -65,7 +65,7 @@ static struct error *change(struct admin_request *request, bool enabled)
 	request->answer = json_pack("{s:b, s:I, s:O, s:s}", "enabled", enabled,
 		enabled ? "released_recipients" : "held_recipients", (json_int_t)recipients,
 		"outside_forwards", forwards, "forwards_and_redirects",
-		enabled || !forward_policy.disabling_stops_mail ? "active" : "suspended");
+		enabled ? "active" : "suspended");
 	if (returns)
 		request->warning = "the user had left; new mail goes to the mailbox again, but a "
 				   "colleague who was given access keeps it";

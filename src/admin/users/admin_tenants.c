@@ -359,14 +359,10 @@ static struct error *guard_take_over(struct admin_request *request, struct slice
 	for (struct slice domain; domain_set_next(&domains, &domain);) {
 		const char *reason;
 		TRY(find_take_over(request, domain, &reason));
-		if (reason && account_config.guards_take_over)
+		if (reason)
 			return op_fail(op, ERR_EXISTS,
 				SLICE_FMT
 				" %s; to give it to the tenant nevertheless, add --take-over",
-				SLICE_ARG(domain), reason);
-		if (reason)
-			request->warning = arena_printf(&op->arena,
-				"the tenant has taken over " SLICE_FMT ", which %s",
 				SLICE_ARG(domain), reason);
 	}
 	return NULL;
@@ -407,8 +403,7 @@ static struct error *give_domain(
 	TRY(tenant_add_domain(&request->op, accounts, tenant, domain));
 
 	/* Only a request that may take users over can be a transfer, or the repetition of one. */
-	const bool may_transfer = !account_config.guards_take_over ||
-				  json_is_true(json_object_get(request->body, "take_over"));
+	const bool may_transfer = json_is_true(json_object_get(request->body, "take_over"));
 	return may_transfer ? follow_transfer(request, domain) : NULL;
 }
 

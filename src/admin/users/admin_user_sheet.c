@@ -402,7 +402,7 @@ static struct error *warn_if_suspended(struct import *import, struct addition *a
 {
 	struct op *op = import->op;
 	const struct sheet_row *row = hash_map_find(&import->users, address);
-	bool is_suspended = row && row->is_disabled && forward_policy.disabling_stops_mail;
+	bool is_suspended = row && row->is_disabled;
 	struct user_info user;
 	struct error *err = user_get(op, import->accounts, address, &user);
 	if (err && err->kind != ERR_NOT_FOUND)

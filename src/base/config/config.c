@@ -14,6 +14,7 @@
 
 #include "base/config/config_file.h"
 #include "base/config/environment.h"
+#include "base/config/removed.h"
 #include "base/hash_map.h"
 #include "base/sync.h"
 #include "base/text_file.h"
@@ -33,13 +34,8 @@ struct entry {
 	bool is_from_environment;
 };
 
-static uint64_t level;
 /* Keeps config_each_state() apart from itself and from a reload. */
 static struct mutex lock = MUTEX_INIT;
-
-static const struct setting level_row = {"compatibility_level", SETTING_NUMBER, &level,
-	.default_value = "1", .min = 1, .max = COMPATIBILITY_LEVEL_LATEST,
-	.help = "Chooses the defaults of other settings. Level 1 has those of the first releases."};
 
 struct config {
 	struct entry *entries;
@@ -51,12 +47,10 @@ struct config {
 struct config *config_new(const struct setting_group *groups, size_t group_count)
 {
 	struct config *config = HEAP_NEW(struct config);
-	config->count = 1;
 	for (size_t i = 0; i < group_count; i++)
 		config->count += *groups[i].count;
 	config->entries = heap_alloc(config->count * sizeof(struct entry));
-	config->entries[0].row = &level_row;
-	size_t at = 1;
+	size_t at = 0;
 	for (size_t i = 0; i < group_count; i++)
 		for (size_t j = 0; j < *groups[i].count; j++)
 			config->entries[at++].row = &groups[i].rows[j];
@@ -138,6 +132,15 @@ static bool is_section(void *context, struct slice name)
 	return false;
 }
 
+static struct error *take_unknown(
+	struct op *op, struct slice name, const struct config_value *value)
+{
+	const struct removed_setting *removed = removed_setting_find(name);
+	if (removed)
+		return removed_setting_check(op, removed, value);
+	return op_fail(op, ERR_INVALID, "unknown setting \"" SLICE_FMT "\"", SLICE_ARG(name));
+}
+
 static struct error *take_value(
 	struct op *op, void *context, struct slice name, const struct config_value *value)
 {
@@ -150,8 +153,7 @@ static struct error *take_value(
 			"\" is a section; indent its settings below it as \"name: value\"",
 			SLICE_ARG(name));
 	if (!entry)
-		return op_fail(
-			op, ERR_INVALID, "unknown setting \"" SLICE_FMT "\"", SLICE_ARG(name));
+		return take_unknown(op, name, value);
 	if (entry->read_value)
 		return op_fail(op, ERR_INVALID, "\"" SLICE_FMT "\" is set twice", SLICE_ARG(name));
 	TRY(normalise_value(op, entry->row, value, &text));
@@ -163,11 +165,11 @@ static struct error *take_value(
 static struct error *take_variable(
 	struct op *op, void *context, struct slice name, struct slice text)
 {
+	const struct config_value value = {.text = text};
 	struct entry *entry = find_entry(op, context, name);
 	if (!entry)
-		return op_fail(
-			op, ERR_INVALID, "unknown setting \"" SLICE_FMT "\"", SLICE_ARG(name));
-	TRY(normalise_value(op, entry->row, &(struct config_value){.text = text}, &text));
+		return take_unknown(op, name, &value);
+	TRY(normalise_value(op, entry->row, &value, &text));
 	free(entry->read_value);
 	entry->read_value = heap_cstr(text);
 	entry->is_from_environment = true;
@@ -201,15 +203,9 @@ static struct error *read_values(struct op *op, struct config *config, const cha
 	return environment_read(op, take_variable, config);
 }
 
-/* The level is the first row, so it is stored before any other default is needed. */
-static const char *default_of(const struct setting *row)
-{
-	return setting_default(row, level);
-}
-
 static struct slice effective(const struct setting *row, const char *value)
 {
-	return slice_from_cstr(value ? value : default_of(row));
+	return slice_from_cstr(value ? value : row->default_value);
 }
 
 static void keep_value(struct entry *entry)
@@ -302,7 +298,7 @@ const char *config_value(const struct config *config, const char *setting_name)
 {
 	const struct entry *entry = hash_map_find(&config->by_name, slice_from_cstr(setting_name));
 	assert(entry);
-	return entry->value ? entry->value : default_of(entry->row);
+	return entry->value ? entry->value : entry->row->default_value;
 }
 
 bool config_is_set(const struct config *config, const char *setting_name)
@@ -334,7 +330,7 @@ struct error *config_each_state(struct op *op, struct config *config,
 	struct error *err = read_values(op, config, config->path);
 	for (size_t i = 0; i < config->count; i++) {
 		const struct entry *entry = &config->entries[i];
-		const char *now = entry->read_value ? entry->read_value : default_of(entry->row);
+		const char *now = entry->read_value ? entry->read_value : entry->row->default_value;
 		struct config_state state = {entry->row, config_value(config, entry->row->name),
 			.is_from_environment = entry->is_from_environment};
 		state.pending = err || strcmp(now, state.value) == 0 ? NULL : now;
@@ -349,20 +345,4 @@ struct error *config_each_state(struct op *op, struct config *config,
 		visit(context, &state);
 	}
 	return err;
-}
-
-void config_print_level_changes(const struct config *config, FILE *out)
-{
-	bool is_first = true;
-	for (size_t i = 0; i < config->count; i++) {
-		const struct setting *row = config->entries[i].row;
-		const char *latest = setting_default(row, COMPATIBILITY_LEVEL_LATEST);
-		if (config->entries[i].value || strcmp(default_of(row), latest) == 0)
-			continue;
-		if (is_first)
-			fprintf(out, "\"compatibility_level: %d\" would change these defaults:\n",
-				COMPATIBILITY_LEVEL_LATEST);
-		is_first = false;
-		fprintf(out, "  %s: \"%s\" to \"%s\"\n", row->name, default_of(row), latest);
-	}
 }

@@ -4,8 +4,6 @@
  * setting, whose row is all that is needed to reject unknown keys and bad values and to supply
  * defaults. Not thread-safe. */
 
-#include <stdio.h>
-
 #include "base/setting.h"
 
 struct setting_group {
@@ -15,7 +13,7 @@ struct setting_group {
 
 struct config;
 
-/* `groups` outlive the config. The setting compatibility_level is added to them. */
+/* `groups` outlive the config. */
 struct config *config_new(const struct setting_group *groups, size_t group_count);
 void config_free(struct config *config);
 
@@ -67,6 +65,3 @@ struct config_state {
  * functions, any thread may call it. */
 MUST_CHECK struct error *config_each_state(struct op *op, struct config *config,
 	void (*visit)(void *context, const struct config_state *state), void *context);
-
-/* Lists the settings whose value would change at the latest compatibility level. */
-void config_print_level_changes(const struct config *config, FILE *out);

@@ -196,7 +196,6 @@ static struct slice hide_bare_login(struct arena *arena, struct slice value)
 
 struct listing {
 	struct op *op;
-	uint64_t level;
 	json_t *settings;
 };
 
@@ -245,25 +244,19 @@ static void add_setting(void *context, const struct config_state *state)
 		source = setting_is_text(row) ? "option" : "limits";
 	else if (state->place)
 		source = state->is_from_environment ? "environment" : "file";
-	else if (strcmp(state->value, row->default_value) != 0)
-		source = "level";
 
-	const char *at_level = setting_default(row, listing->level);
-	if (!listing->level || state->place || state->pending ||
-		strcmp(at_level, state->value) == 0)
-		at_level = NULL;
 	json_array_append_new(listing->settings,
-		json_pack("{s:s, s:o, s:s, s:o?, s:o, s:b, s:s?, s:s}", "name", row->name, "value",
+		json_pack("{s:s, s:o, s:s, s:o?, s:o, s:b, s:s}", "name", row->name, "value",
 			value_json(arena, row, replaced ? replaced : state->value), "source",
 			source, "place",
 			state->place && !replaced ? text_json(slice_from_cstr(state->place)) : NULL,
 			"pending", value_json(arena, row, state->pending), "reloadable",
-			row->reloadable, "at_level", at_level, "description", row->help));
+			row->reloadable, "description", row->help));
 }
 
-json_t *config_listing(struct op *op, struct config *config, uint64_t level)
+json_t *config_listing(struct op *op, struct config *config)
 {
-	struct listing listing = {op, level, json_array()};
+	struct listing listing = {op, json_array()};
 	const struct error *err = config_each_state(op, config, add_setting, &listing);
 	return json_pack("{s:o, s:o?}", "settings", listing.settings, "file_error",
 		err ? text_json(config_hide_secrets(&op->arena, slice_from_cstr(err->message)))

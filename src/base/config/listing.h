@@ -6,8 +6,8 @@
 
 #include "base/config/config.h"
 
-/* The response of GET /v1/config. `level` is the compatibility level to compare with, or 0. */
-json_t *config_listing(struct op *op, struct config *config, uint64_t level);
+/* The response of GET /v1/config. */
+json_t *config_listing(struct op *op, struct config *config);
 
 /* Hides what URLs and connection strings may hold of passwords and tokens. In doubt, it hides more.
  */

@@ -4,5 +4,6 @@ sources += files(
   'environment.c',
   'listing.c',
   'reference.c',
+  'removed.c',
 )
 fuzz_targets += {'config_listing': files('listing_fuzz.c')}

@@ -79,11 +79,6 @@ static void print_default(FILE *out, const struct setting *row)
 	fputc('"', out);
 }
 
-static bool default_changes_at(const struct setting *row, unsigned level)
-{
-	return strcmp(setting_default(row, level - 1), setting_default(row, level)) != 0;
-}
-
 static void print_sample_row(void *context, const struct setting *row)
 {
 	struct printer *printer = context;
@@ -94,11 +89,6 @@ static void print_sample_row(void *context, const struct setting *row)
 	if (is_new && printer->section.len)
 		fprintf(printer->out, "\n" SLICE_FMT ":\n", SLICE_ARG(printer->section));
 	fprintf(printer->out, "%s# %s\n", indent, row->help);
-	for (unsigned level = 2; level <= COMPATIBILITY_LEVEL_LATEST; level++)
-		if (default_changes_at(row, level))
-			fprintf(printer->out,
-				"%s# From compatibility level %u on, the default is \"%s\".\n",
-				indent, level, setting_default(row, level));
 	fprintf(printer->out, "%s#%s: ", indent, key_of(row));
 	print_default(printer->out, row);
 	fputc('\n', printer->out);
@@ -176,13 +166,6 @@ static void print_manual_row(void *context, const struct setting *row)
 	print_limits(printer->out, row);
 	fputs("; default ", printer->out);
 	print_plain(printer->out, *row->default_value ? row->default_value : "empty");
-	for (unsigned level = 2; level <= COMPATIBILITY_LEVEL_LATEST; level++) {
-		const char *value = setting_default(row, level);
-		if (!default_changes_at(row, level))
-			continue;
-		fprintf(printer->out, "; at level %u ", level);
-		print_plain(printer->out, *value ? value : "empty");
-	}
 	fputs(row->reloadable ? "; reloaded)\n\t" : ")\n\t", printer->out);
 	print_plain(printer->out, row->help);
 	fputs("\n\n", printer->out);

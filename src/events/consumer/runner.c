@@ -38,8 +38,8 @@ const struct setting consumer_settings[] = {
 		.help = "Delay before the first retry of an event, reduced by up to half at random. It doubles after each further failure."},
 	{"consumer.retry_most", SETTING_DURATION, &consumer_config.retry_most_ms, .default_value = "60 s", .min = 1, .max = 86400000, .reloadable = true,
 		.help = "Maximum retry delay. This also limits a receiver's Retry-After."},
-	{"consumer.sweep_interval", SETTING_DURATION, &consumer_config.sweep_interval_ms, .default_value = "5 min", .max = 86400000, .reloadable = true,
-		.help = "Maximum interval of the sweep for events whose change notification was lost without notice. From 5 min on, it finds a change within seven minutes. 0 means 5 min.", .level_default[5] = "0"},
+	{"consumer.sweep_interval", SETTING_DURATION, &consumer_config.sweep_interval_ms, .default_value = "0", .max = 86400000, .reloadable = true,
+		.help = "Maximum interval of the sweep for events whose change notification was lost without notice. From 5 min on, it finds a change within seven minutes. 0 means 5 min."},
 };
 const size_t consumer_setting_count = ARRAY_SIZE(consumer_settings);
 /* clang-format on */

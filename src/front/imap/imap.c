@@ -32,7 +32,7 @@ METRIC_COUNTER(imap_failures, "imap_failures_total", "IMAP commands answered wit
 
 static uint64_t idle_timeout_ms;
 static uint64_t unknown_idle_timeout_ms;
-static bool allows_stale_copies = true, allows_skipped_messages = true;
+static bool allows_stale_copies = true;
 
 const struct setting imap_settings[] = {
 	{
@@ -46,30 +46,16 @@ const struct setting imap_settings[] = {
 		.help = "Maximum length of an IMAP command, excluding the message of an APPEND.",
 	},
 	{
-		.name = "imap.risk_skipped_messages",
-		.type = SETTING_BOOL,
-		.target = &allows_skipped_messages,
-		.default_value = "yes",
-		.reloadable = true,
-		.help = "Answer a FETCH with NO while the store is unavailable. Clients such as "
-			"mbsync "
-			"then never ask for that message again. With no, the server ends the "
-			"session "
-			"with BYE, and they resume where they were.",
-		.level_default[3] = "no",
-	},
-	{
 		.name = "imap.risk_stale_mailboxes",
 		.type = SETTING_BOOL,
 		.target = &allows_stale_copies,
-		.default_value = "yes",
+		.default_value = "no",
 		.reloadable = true,
 		.help = "Serve an account read-only from this data centre's copy while its home is "
 			"unreachable. The copy may be older than what a client has seen, and "
 			"clients "
 			"such as mbsync then delete their copies of the newer mail. With no, IMAP "
 			"answers [UNAVAILABLE].",
-		.level_default[2] = "no",
 	},
 	{
 		.name = "imap.max_message",
@@ -171,8 +157,7 @@ const struct setting imap_settings[] = {
 		.name = "imap.hidden_capabilities",
 		.type = SETTING_WORDS,
 		.target = &imap_hidden_capabilities,
-		.default_value = "",
-		.level_default[8] = "UIDONLY",
+		.default_value = "UIDONLY",
 		.reloadable = true,
 		.check = imap_check_hidden_capabilities,
 		.help = "Capabilities that CAPABILITY and ENABLE leave out, for clients that "
@@ -348,8 +333,7 @@ static struct error *finish(
 static void fail(struct op *op, struct imap_session *imap, const struct imap_command *row,
 	const struct imap_args *args, const struct error *err)
 {
-	if (row->handler == imap_fetch && !allows_skipped_messages && error_is_outage(err) &&
-		!memory_refusal(err)) {
+	if (row->handler == imap_fetch && error_is_outage(err) && !memory_refusal(err)) {
 		imap_write_outage(op, imap, err);
 		imap->next_step = STEP_CLOSE;
 	} else {

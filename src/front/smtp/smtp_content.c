@@ -84,8 +84,7 @@ struct error *smtp_prepare_mail(struct op *op, struct smtp *smtp, const struct r
 		.release_us = envelope->given.release_us};
 	if (mailauth_config.mx_checks && smtp->kind == SMTP_MX && !is_trusted)
 		return check_as_mx(op, smtp, client, ret_mail, ret_refusal);
-	bool is_checked = smtp->kind == SMTP_SUBMISSION && smtp_config.always_checks_header;
-	if (is_checked || (is_trusted && smtp_sends(smtp)))
+	if (smtp->kind == SMTP_SUBMISSION || (is_trusted && smtp_sends(smtp)))
 		TRY(submission_prepare(op, &smtp->service->delivery, smtp->account,
 			smtp->kind == SMTP_SUBMISSION, ret_mail));
 	if (mailauth_config.mx_checks && smtp->kind == SMTP_SUBMISSION)

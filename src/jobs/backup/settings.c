@@ -4,7 +4,6 @@
 
 #include "jobs/backup/store.h"
 #include "storage/bucket/blob_s3.h"
-#include "storage/copies/clone_state.h"
 #include "wire/s3/settings.h"
 
 struct backup_config backup_config;
@@ -12,7 +11,7 @@ struct backup_config backup_config;
 /* clang-format off */
 const struct setting backup_settings[] = {
 	{"backup.directory", SETTING_TEXT, &backup_config.directory, .default_value = "", .help = "Directory that scheduled backups are written to. In a cluster, every node must see the same one."},
-	{"backup.required", SETTING_BOOL, &backup_config.is_required, .default_value = "no", .reloadable = true, .help = "In a cluster, health reports it if no node has a backup destination. Turn it off if you back up the database by other means.", .level_default[3] = "yes"},
+	{"backup.required", SETTING_BOOL, &backup_config.is_required, .default_value = "yes", .reloadable = true, .help = "In a cluster, health reports it if no node has a backup destination. Turn it off if you back up the database by other means."},
 	{"backup.interval", SETTING_DURATION, &backup_config.interval_ms, .default_value = "1 d", .max = 31536000000, .reloadable = true, .help = "Time between backups. 0: only holdfastctl backup run starts one."},
 	{"backup.max_age", SETTING_DURATION, &backup_config.max_age_ms, .default_value = "0", .max = 31536000000, .reloadable = true, .help = "Health reports a complete backup that is older than this. 0 means twice backup.interval, or two days without a schedule."},
 	{"backup.keep_last", SETTING_NUMBER, &backup_config.keep_last, .default_value = "3", .min = 1, .max = 10000, .reloadable = true, .help = "Number of the latest runs that pruning keeps."},
@@ -20,9 +19,8 @@ const struct setting backup_settings[] = {
 	{"backup.keep_weekly", SETTING_NUMBER, &backup_config.keep_weekly, .default_value = "4", .max = 10000, .reloadable = true, .help = "Number of weeks for which pruning keeps the week's last run."},
 	{"backup.keep_monthly", SETTING_NUMBER, &backup_config.keep_monthly, .default_value = "0", .max = 10000, .reloadable = true, .help = "Number of months for which pruning keeps the month's last run."},
 	{"backup.repack_after", SETTING_DURATION, &backup_config.repack_ms, .default_value = "90 d", .max = 315360000000, .reloadable = true, .help = "A pack of this age is replaced if it holds anything that is no longer needed, such as purged mail."},
-	{"backup.verify_period", SETTING_DURATION, &backup_config.verify_ms, .default_value = "0", .max = 315360000000, .reloadable = true, .help = "Each run reads a share of the old packs, so that all are read within this time, and copies the mail of damaged ones again. 0: runs check only the sizes.", .level_default[3] = "30 d"},
+	{"backup.verify_period", SETTING_DURATION, &backup_config.verify_ms, .default_value = "30 d", .max = 315360000000, .reloadable = true, .help = "Each run reads a share of the old packs, so that all are read within this time, and copies the mail of damaged ones again. 0: runs check only the sizes."},
 	{"backup.read_only", SETTING_BOOL, &backup_config.is_read_only, .default_value = "no", .help = "Only verify and restore; never write to the destination or prune it. For a restore drill."},
-	{"backup.stop_on_copy", SETTING_BOOL, &clone_state_stops_backups_on_copy, .default_value = "no", .help = "A store that is adopted without --take-over, or an embedded one whose server.name changes, makes no backups to the original's destination until holdfastctl store take-over. With no, only pruning and removals from a bucket pause.", .level_default[7] = "yes"},
 	{"backup.pack_size", SETTING_BYTES, &backup_config.pack_bytes, .default_value = "32 MiB", .min = 4096, .max = 536870912, .reloadable = true, .help = "Size of the objects in which a backup collects messages."},
 	{"backup.key_file", SETTING_FILE, &backup_config.key_file, .default_value = "", .help = "File of keys that encrypt the backup, in the format of content.key_file. A new first key makes the next run copy everything."},
 	{"backup.s3_bucket", SETTING_TEXT, &backup_config.s3.bucket, .default_value = "", .help = "Bucket that backups are written to, instead of backup.directory. It must exist, and must not be s3.bucket."},

@@ -18,7 +18,6 @@
 #include "storage/engine/reserve.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/table_policy.h"
-#include "users/directory/addresses/forward_policy.h"
 #include "users/directory/addresses/leavers.h"
 #include "users/directory/addresses/memberships.h"
 #include "users/directory/rename.h"
@@ -78,7 +77,7 @@ struct error *lifecycle_set_enabled(
 		op, life->accounts, life->user.address, enabled, !life->caller_domains.len));
 	if (!enabled)
 		TRY(lifecycle_end_sessions(op, life->store, life->user.account));
-	if (!life->queue || (!enabled && !forward_policy.disabling_stops_mail))
+	if (!life->queue)
 		return NULL;
 	struct error *err = queued_mail_hold_for_login(op, life, !enabled, ret_recipients);
 	if (err)

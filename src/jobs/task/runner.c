@@ -78,8 +78,8 @@ const struct setting task_settings[] = {
 		.help = "Interval of the task that erases old journal entries and the remains of removed users. 0 turns it off."},
 	{"tasks.retention_interval", SETTING_DURATION, &task_intervals.retention_ms, .default_value = "1 d", .max = 31536000000, .reloadable = true,
 		.help = "How often the rules of holdfastctl retention are applied; 0: never."},
-	{"tasks.max_clock_jump", SETTING_DURATION, &clock_max_jump_ms, .default_value = "90 d", .max = 315360000000, .reloadable = true,
-		.help = "After a larger jump of the clock, or a longer downtime, the node pauses pruning, expiry and the erasure of deleted mail for three days. 0: never. Jumps of up to an hour are always accepted.", .level_default[3] = "3 d"},
+	{"tasks.max_clock_jump", SETTING_DURATION, &clock_max_jump_ms, .default_value = "3 d", .max = 315360000000, .reloadable = true,
+		.help = "After a larger jump of the clock, or a longer downtime, the node pauses pruning, expiry and the erasure of deleted mail for three days. 0: never. Jumps of up to an hour are always accepted."},
 	{"tasks.scrub_interval", SETTING_DURATION, &task_intervals.scrub_ms, .default_value = "7 d", .max = 31536000000, .reloadable = true,
 		.help = "How often the scrub task verifies and repairs all accounts; 0: never."},
 };

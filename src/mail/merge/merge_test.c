@@ -1095,10 +1095,8 @@ static void a_rejoin_requires_a_repair_since_the_return(void **state)
 	struct world *w = *state;
 	struct mail_world *b = &w->nodes[B];
 	const char *warning;
-	for (int round = 0; round < 4; round++) {
-		bool is_required = round > 0, is_forced = round == 2, is_repaired = round == 3;
-		assert_null(setting_store(
-			&b->op, data_centre_settings, is_required ? SLICE("yes") : SLICE("no")));
+	for (int round = 0; round < 3; round++) {
+		bool is_forced = round == 1, is_repaired = round == 2;
 		model_repair(w->model);
 		set_cut(w, true);
 		order(b, ORDER_FAILOVER, A, B);
@@ -1108,8 +1106,8 @@ static void a_rejoin_requires_a_repair_since_the_return(void **state)
 			model_repair(w->model);
 		struct error *err =
 			data_centre_rejoin(&b->op, b->engine, names[A], is_forced, &warning);
-		assert_int_equal(err != NULL, round == 1);
-		assert_int_equal(warning != NULL, round == 0 || is_forced);
+		assert_int_equal(err != NULL, round == 0);
+		assert_int_equal(warning != NULL, is_forced);
 		assert_int_equal(
 			sites_get(b->engine->sites, A).state, err ? SITE_RETURNED : SITE_IN);
 	}

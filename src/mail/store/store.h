@@ -11,6 +11,7 @@ struct blob_store;
 struct mail_settings {
 	uint64_t grace_ms;       /* how long unreferenced content is kept */
 	uint64_t vault_ms;       /* how long deleted mail can be restored; 0: grace_ms */
+	bool vault_is_set;       /* otherwise vault_ms is a default, which grace_ms may extend */
 	uint64_t purge_after_ms; /* minimum age of purged content before it is removed */
 	/* Minimum size for sharing content between recipients; 0: never. */
 	uint64_t share_min_bytes;

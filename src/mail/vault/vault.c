@@ -38,9 +38,18 @@ METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were res
 
 /* ---- One message ---- */
 
+/* Returns 0 if only garbage collection ends the retention. The default never hides mail that a long
+ * content.grace still keeps. */
+static uint64_t retention_ms(void)
+{
+	const bool grace_decides =
+		!mail_settings.vault_is_set && mail_settings.grace_ms > mail_settings.vault_ms;
+	return grace_decides ? 0 : mail_settings.vault_ms;
+}
+
 bool vault_keeps(const struct message_deletion *gone, bool is_on_hold)
 {
-	uint64_t retention_us = mail_settings.vault_ms * 1000;
+	const uint64_t retention_us = retention_ms() * 1000;
 	return gone->in_vault && gone->state == GONE_KEPT &&
 	       (is_on_hold || !retention_us ||
 		       deleted_at(gone) + retention_us >= clock_realtime_us());

@@ -7,7 +7,6 @@
 
 struct safeguards {
 	bool withholds_junk;
-	bool limits_backscatter;
 	uint64_t returned_bytes_max;
 };
 
@@ -24,5 +23,5 @@ static inline bool mail_may_be_forwarded(unsigned flags)
 /* May a report or an automatic reply go to the envelope sender? */
 static inline bool mail_may_be_answered(unsigned flags)
 {
-	return !safeguards.limits_backscatter || !(flags & QUEUE_HAS_FORGED_SENDER);
+	return !(flags & QUEUE_HAS_FORGED_SENDER);
 }

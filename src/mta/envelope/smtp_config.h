@@ -13,7 +13,6 @@ struct smtp_config {
 	uint64_t idle_timeout_ms;
 	uint64_t max_hold_ms;
 	uint64_t memory_budget; /* 0: none */
-	bool always_checks_header;
 	bool hides_client;
 	const char *networks, *gateways;
 	int bare_lf; /* enum smtp_bare_lf */

@@ -5,7 +5,6 @@
 #include "base/clock.h"
 #include "users/directory/addresses/srs.h"
 #include "users/directory/unknown.h"
-#include "mta/envelope/safeguards.h"
 #include "mta/envelope/smtp_config.h"
 #include "mta/limits/counter.h"
 #include "format/header.h"
@@ -145,8 +144,7 @@ struct error *admission_check_abuse(struct op *op, const struct delivery_service
 	*ret_refusal = SLICE_NONE;
 	if (!service->queue)
 		return NULL;
-	if (safeguards.limits_backscatter && sender.len && !recipient->is_relayed &&
-		srs_is_address(recipient->address))
+	if (sender.len && !recipient->is_relayed && srs_is_address(recipient->address))
 		*ret_refusal = SLICE("550 5.7.1 This address accepts only bounces");
 	else if (!ID_IS_NIL(login) && service->sent)
 		return sent_counter_check(op, service->sent, login, accepted + 1, ret_refusal);

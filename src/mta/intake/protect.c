@@ -191,7 +191,7 @@ void plan_protect(struct plan *plan)
 	for (struct addressee *one = plan->addressees; one < plan->addressees + plan->count;
 		one++) {
 		struct delivery_recipient *recipient = &one->recipient;
-		if (safeguards.limits_backscatter && (is_stranger || recipient->is_partial))
+		if (is_stranger || recipient->is_partial)
 			recipient->parameters = dsn_without_success(
 				&plan->op->arena, recipient->parameters, recipient->is_partial);
 		struct error *err = plan_check_crossing(plan, one);

@@ -16,10 +16,10 @@ static _Atomic uint64_t changes;
 
 /* clang-format off */
 const struct setting sending_limit_settings[] = {
-	{"outbound.daily_recipients", SETTING_NUMBER, &default_limit, .default_value = "0", .max = 1000000000, .reloadable = true,
-		.help = "Recipients that one login may send to in a day (UTC), unless the user or the domain has a limit of its own. 0: no limit.", .level_default[2] = "1000"},
-	{"outbound.forward_factor", SETTING_NUMBER, &sending_forward_factor, .default_value = "0", .max = 1000000, .reloadable = true,
-		.help = "A user's forward and Sieve redirects may send other people's mail to this many times the user's daily limit of recipients. Further mail stays in the mailbox. 0: no limit.", .level_default[3] = "10"},
+	{"outbound.daily_recipients", SETTING_NUMBER, &default_limit, .default_value = "1000", .max = 1000000000, .reloadable = true,
+		.help = "Recipients that one login may send to in a day (UTC), unless the user or the domain has a limit of its own. 0: no limit."},
+	{"outbound.forward_factor", SETTING_NUMBER, &sending_forward_factor, .default_value = "10", .max = 1000000, .reloadable = true,
+		.help = "A user's forward and Sieve redirects may send other people's mail to this many times the user's daily limit of recipients. Further mail stays in the mailbox. 0: no limit."},
 };
 const size_t sending_limit_setting_count = ARRAY_SIZE(sending_limit_settings);
 /* clang-format on */

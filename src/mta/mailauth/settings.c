@@ -13,8 +13,8 @@ static const char *const actions[] = {"accept", "junk", "reject", NULL};
 
 /* clang-format off */
 const struct setting mailauth_settings[] = {
-	{"smtp.mx_checks", SETTING_BOOL, &mailauth_config.mx_checks, .default_value = "no", .reloadable = true,
-		.help = "Verify SPF, DKIM, DMARC and ARC for mail from unauthenticated SMTP clients, add Authentication-Results, and apply the mailauth settings.", .level_default[2] = "yes"},
+	{"smtp.mx_checks", SETTING_BOOL, &mailauth_config.mx_checks, .default_value = "yes", .reloadable = true,
+		.help = "Verify SPF, DKIM, DMARC and ARC for mail from unauthenticated SMTP clients, add Authentication-Results, and apply the mailauth settings."},
 	{"mailauth.dmarc_reject", SETTING_CHOICE, &mailauth_config.dmarc_reject, .default_value = "reject", .choices = actions, .reloadable = true,
 		.help = "Action for mail that fails DMARC when its domain's policy is reject."},
 	{"mailauth.dmarc_quarantine", SETTING_CHOICE, &mailauth_config.dmarc_quarantine, .default_value = "junk", .choices = actions, .reloadable = true,
@@ -31,10 +31,10 @@ const struct setting mailauth_settings[] = {
 		.help = "Maximum total time for the DNS lookups of one message."},
 	{"mailauth.max_signatures", SETTING_NUMBER, &mailauth_config.max_signatures, .default_value = "10", .min = 1, .max = 50, .reloadable = true,
 		.help = "Maximum number of DKIM signatures verified per message. Signatures of the From domain come first."},
-	{"dkim.key_for_new_domains", SETTING_BOOL, &dkim_new_domains_get_key, .default_value = "no", .reloadable = true,
-		.help = "Generate a DKIM key for a domain that is added with holdfastctl, the console or the API.", .level_default[2] = "yes"},
-	{"dkim.sign_subdomains_and_lists", SETTING_BOOL, &mailauth_config.signs_subdomains_and_lists, .default_value = "no", .reloadable = true,
-		.help = "Sign mail from outbound.networks with the key of the nearest hosted domain above its From domain. If there is none, mail with a List-Id is signed for its envelope sender.", .level_default[8] = "yes"},
+	{"dkim.key_for_new_domains", SETTING_BOOL, &dkim_new_domains_get_key, .default_value = "yes", .reloadable = true,
+		.help = "Generate a DKIM key for a domain that is added with holdfastctl, the console or the API."},
+	{"dkim.sign_subdomains_and_lists", SETTING_BOOL, &mailauth_config.signs_subdomains_and_lists, .default_value = "yes", .reloadable = true,
+		.help = "Sign mail from outbound.networks with the key of the nearest hosted domain above its From domain. If there is none, mail with a List-Id is signed for its envelope sender."},
 	{"tests.dkim_bits", SETTING_NUMBER, &dkim_new_domain_bits, .default_value = "2048", .min = DKIM_RSA_BITS_MIN, .max = DKIM_RSA_BITS_MAX, .reloadable = true,
 		.help = "For tests: the size of a new domain's key."},
 };

@@ -18,8 +18,6 @@ HEALTH_SHARE(shunned, .concern = HEALTH_QUEUE, .subjects = 5, .percent = 50,
 	.problem = "one provider refuses all our mail to several domains",
 	.advice = "follow its reply, and check holdfastctl domain dns DOMAIN --check");
 
-bool blame_reports_remote_delays;
-
 /* Deferrals count from when greylisting is over, but not for all the days that a mail is tried. */
 #define DEFERRAL_FROM_MS UINT64_C(1800000)
 #define DEFERRAL_UNTIL_MS (8 * DEFERRAL_FROM_MS)

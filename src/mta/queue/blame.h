@@ -4,9 +4,6 @@
 
 #include "mta/queue/queue.h"
 
-/* queue.report_remote_delays */
-extern bool blame_reports_remote_delays;
-
 /* Counts the results of one attempt. `is_down`: no server of the destination has greeted. */
 void blame_count(struct op *op, struct queue *queue, const struct queue_item *item,
 	const struct queue_recipient *changed, size_t count, bool is_down);

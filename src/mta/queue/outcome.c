@@ -200,7 +200,7 @@ struct error *queue_find_faults(struct op *op, struct queue *queue, struct buf *
 	struct shard_row *rows;
 	uint32_t count;
 	mutex_lock(&queue->lock);
-	size_t overdue = count_overdue(queue, blame_reports_remote_delays);
+	size_t overdue = count_overdue(queue, false);
 	size_t left = queue->inheritance.reported_left;
 	size_t set_aside = queue->set_aside.count;
 	const char *blocks = schedule_find_blocks(&op->arena, queue);

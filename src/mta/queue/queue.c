@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 
-#include "mta/queue/blame.h"
 #include "mta/queue/internal.h"
 
 struct queue_config queue_config;
@@ -31,10 +30,6 @@ const struct setting queue_settings[] = {
 		.help = "Age at which an undelivered message is returned to its sender."},
 	{"queue.overdue_after", SETTING_DURATION, &queue_config.overdue_ms, .default_value = "1 d", .max = 100 * DAY_MS, .reloadable = true,
 		.help = "Age at which health reports a message that is still held or being retried. 0 disables this."},
-	{"queue.report_remote_delays", SETTING_BOOL, &blame_reports_remote_delays, .default_value = "yes", .reloadable = true,
-		.help = "Let health also report overdue mail that waits only for the recipient's own server. Its sender is told in either case.", .level_default[4] = "no"},
-	{"queue.confine_user_priority", SETTING_BOOL, &queue_config.confines_user_priority, .default_value = "no", .reloadable = true,
-		.help = "The MT-PRIORITY that a user asks for orders only the mail of that user, or of the user's tenant. A rule's priority orders all mail.", .level_default[5] = "yes"},
 	{"queue.lease", SETTING_DURATION, &queue_config.lease_ms, .default_value = "10 s", .min = 2000, .max = 600000,
 		.help = "In a cluster, how long a node may be silent before another takes over its queue. It must be the same on every node."},
 };

@@ -20,7 +20,6 @@ struct queue_config {
 	uint64_t destination_concurrency, host_concurrency;
 	uint64_t destination_rate; /* mails per minute; 0: no limit */
 	bool holds_outbound;
-	bool confines_user_priority;
 };
 
 extern struct queue_config queue_config;

@@ -172,11 +172,10 @@ static struct waiter waiter_of(const struct queue_entry *entry)
 	const struct slice flow = entry->flow.len ? entry->flow : entry->sender;
 	const uint8_t urgency = (uint8_t)(2 * QUEUE_PRIORITY_NORMAL -
 					  MIN_OF(entry->priority, 2 * QUEUE_PRIORITY_NORMAL));
-	const bool is_confined = entry->is_user_priority && queue_config.confines_user_priority;
 	return (struct waiter){.flow = XXH64(flow.ptr, flow.len, 0) | 1,
 		.tenant = tenant_of_flow(entry->flow),
 		.own_urgency = urgency,
-		.urgency = is_confined ? QUEUE_PRIORITY_NORMAL : urgency};
+		.urgency = entry->is_user_priority ? QUEUE_PRIORITY_NORMAL : urgency};
 }
 
 struct queue_job *job_new(struct queue *queue, struct lease *lease, struct position at,

@@ -276,8 +276,7 @@ static struct error *test_recipient_local(
 	const struct delivery_target *target = run->recipient->target;
 	*ret_holds = !run->recipient->is_relayed && (!target || target->kind != TARGET_OUTSIDE);
 	const struct rule_client *client = &run->facts->client;
-	if (!*ret_holds || !rules_config.local_ends_at_tenant ||
-		(!client->login.len && !client->is_trusted))
+	if (!*ret_holds || (!client->login.len && !client->is_trusted))
 		return NULL;
 
 	bool leaves;

@@ -56,14 +56,10 @@ static struct error *test_drop_list(
 struct error *rules_drop_lists_deny(struct op *op, struct rules *rules, struct slice sender,
 	const struct rule_recipient *recipient, bool *ret_denies)
 {
-	struct rule_set *set = rules_acquire(rules);
-	const bool are_used = set && set->tests_drop_lists;
-	rule_set_release(set);
-
 	const struct rule_facts facts = {.sender = sender};
 	struct rule_run run = {.op = op, .rules = rules, .facts = &facts, .recipient = recipient};
 	*ret_denies = false;
-	return are_used ? test_drop_list(&run, NULL, ret_denies) : NULL;
+	return test_drop_list(&run, NULL, ret_denies);
 }
 
 static struct error *parse_drop_list(

@@ -18,9 +18,9 @@ METRIC_COUNTER(failed_total, "rules_failed_total", "Rules that could not be eval
 struct rule_run *rules_begin(
 	struct op *op, struct rules *rules, enum rule_stage stage, const struct rule_facts *facts)
 {
-	struct rule_set *set = rules_exist(rules, stage) ? rules_acquire(rules) : NULL;
-	if (!set)
+	if (!rules_exist(rules, stage))
 		return NULL;
+	struct rule_set *set = rules_acquire(rules);
 	struct rule_run *run = ARENA_NEW(&op->arena, struct rule_run);
 	*run = (struct rule_run){.op = op,
 		.rules = rules,

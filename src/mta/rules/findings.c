@@ -33,7 +33,7 @@ static void find_unknown_groups(struct op *op, struct rules *rules, struct healt
 {
 	struct rule_set *set = rules_acquire(rules);
 	struct buf names = buf_in(&op->arena);
-	for (size_t i = 0; set && i < set->tested_group_count; i++) {
+	for (size_t i = 0; i < set->tested_group_count; i++) {
 		const struct slice name = set->tested_groups[i];
 		const struct error *err = find_group(op, rules->options.accounts, name);
 		if (err && error_is_outage(err))

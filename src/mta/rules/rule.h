@@ -164,7 +164,7 @@ struct rules {
 	struct rule_set *set;
 };
 
-/* NULL, or a reference for rule_set_release. */
+/* Returns a reference for rule_set_release. */
 struct rule_set *rules_acquire(struct rules *rules);
 
 /* ---- Parsing: parse.c and values.c. Results are in the set's arena. ---- */

@@ -35,14 +35,12 @@ static struct error *read_file(
 {
 	struct slice text = SLICE("");
 	*ret_set = NULL;
-	if (!rules_config.file && !rules_config.applies_drop_lists)
-		return NULL;
 	if (rules_config.file)
 		TRY(text_file_read(op, rules_config.file, RULES_FILE_MAX, &text));
 	struct error *err = rule_set_parse(op, text, environment, ret_set);
 	if (err)
 		return op_fail(op, err->kind, "%s: %s", rules_config.file, err->message);
-	if (rules_config.applies_drop_lists && !(*ret_set)->tests_drop_lists)
+	if (!(*ret_set)->tests_drop_lists)
 		err = rule_set_prepend(op, SLICE(DROP_LIST_RULE), environment, *ret_set);
 	if (err)
 		rule_set_release(*ret_set);
@@ -71,15 +69,14 @@ void rules_install(struct rules *rules, struct rule_set *set)
 	AUTO_LOCK(&rules->lock);
 	rule_set_release(rules->set);
 	rules->set = set;
-	rules->waiting_stages = set ? set->waiting_stages : 0;
-	rules->stages = set ? set->stages : 0;
+	rules->waiting_stages = set->waiting_stages;
+	rules->stages = set->stages;
 }
 
 struct rule_set *rules_acquire(struct rules *rules)
 {
 	AUTO_LOCK(&rules->lock);
-	if (rules->set)
-		rules->set->references++;
+	rules->set->references++;
 	return rules->set;
 }
 
@@ -136,7 +133,7 @@ bool rules_may_wait(const struct rules *rules, enum rule_stage stage)
 size_t rules_describe(struct arena *arena, struct rules *rules, struct rule_info **ret_rules)
 {
 	struct rule_set *set = rules_acquire(rules);
-	size_t count = set ? set->count : 0;
+	size_t count = set->count;
 	*ret_rules = ARENA_ARRAY(arena, struct rule_info, count + 1);
 	for (size_t i = 0; i < count; i++) {
 		const struct rule *rule = &set->rules[i];

@@ -53,7 +53,7 @@ MUST_CHECK struct error *rules_open(
 	struct op *op, const struct rules_options *options, struct rules **ret_rules);
 void rules_close(struct rules *rules); /* may be NULL */
 
-/* A reload has two steps, so that it can be abandoned. *ret_set is NULL without rules. */
+/* A reload has two steps, so that it can be abandoned. */
 MUST_CHECK struct error *rules_read(struct op *op, struct rules *rules, struct rule_set **ret_set);
 void rules_install(struct rules *rules, struct rule_set *set);
 void rule_set_release(struct rule_set *set); /* may be NULL */
@@ -220,7 +220,7 @@ void rules_end(struct rule_run *run, bool is_deferred);
 void rules_trace(struct uuid id, uint64_t name_hash, const struct rule_firing *firing,
 	struct slice recipient);
 
-/* Is the sender on a drop list that applies to the recipient? False if no rule uses those lists. */
+/* Is the sender on a drop list that applies to the recipient? */
 MUST_CHECK struct error *rules_drop_lists_deny(struct op *op, struct rules *rules,
 	struct slice sender, const struct rule_recipient *recipient, bool *ret_denies);
 

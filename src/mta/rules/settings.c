@@ -10,10 +10,6 @@ struct rules_config rules_config;
 const struct setting rules_settings[] = {
 	{"rules.file", SETTING_FILE, &rules_config.file, .default_value = "", .reloadable = true,
 		.help = "YAML file with the rules that accept, refuse, change and route mail. A reload reads it again."},
-	{"rules.drop_lists", SETTING_BOOL, &rules_config.applies_drop_lists, .default_value = "no",
-		.help = "Refuse senders on a drop list at RCPT, unless a rule in rules.file tests the drop lists itself.", .level_default[2] = "yes"},
-	{"rules.local_ends_at_tenant", SETTING_BOOL, &rules_config.local_ends_at_tenant, .default_value = "no",
-		.help = "For mail from a login or a trusted network, the condition recipient_local is false in another tenant.", .level_default[6] = "yes"},
 	{"lmtp.scan", SETTING_BOOL, &rules_config.scans_lmtp, .default_value = "no", .reloadable = true,
 		.help = "Also pass mail that arrives by LMTP to the spam and virus filters."},
 	{"redis.address", SETTING_TEXT, &rules_config.redis_address, .default_value = "",

@@ -6,7 +6,7 @@
 
 struct rules_config {
 	const char *file;
-	bool scans_lmtp, applies_drop_lists, local_ends_at_tenant;
+	bool scans_lmtp;
 	const char *redis_address, *redis_user, *redis_password_file, *redis_prefix;
 	uint64_t redis_timeout_ms;
 };

@@ -97,7 +97,7 @@ static bool shake_hands(struct opening *self)
 	struct slice *tlsa = ARENA_ARRAY(&self->op->arena, struct slice, policy->tlsa_count);
 	for (size_t i = 0; i < policy->tlsa_count; i++)
 		tlsa[i] = policy->tlsa[i].data;
-	const struct tunnel_peer peer = {.authorities.file = transport_config.ca_file,
+	const struct tunnel_peer peer = {.ca_file = transport_config.ca_file,
 		.names = policy->names,
 		.name_count = policy->name_count,
 		.uses_dane = policy->level == TLS_DANE,

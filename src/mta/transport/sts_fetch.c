@@ -45,7 +45,7 @@ struct error *sts_fetch(struct op *op, struct resolver *resolver, const atomic_b
 {
 	const char *name = arena_printf(&op->arena, "mta-sts." SLICE_FMT, SLICE_ARG(domain));
 	struct mail_host host = {slice_from_cstr(name), (uint16_t)transport_config.sts_port};
-	struct https_request request = {.authorities.file = transport_config.ca_file,
+	struct https_request request = {.ca_file = transport_config.ca_file,
 		.url = arena_printf(
 			&op->arena, "https://%s:%u/.well-known/mta-sts.txt", name, host.port),
 		.connect_ms = transport_config.connect_timeout_ms,

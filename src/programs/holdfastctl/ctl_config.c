@@ -33,7 +33,7 @@ static struct error *read_file(struct ctl *ctl, const struct error *why, json_t 
 	if (!err)
 		err = memory_plan_make(&ctl->op, config);
 	if (!err)
-		*ret_listing = config_listing(&ctl->op, config, ctl_number(ctl, "--level", 0));
+		*ret_listing = config_listing(&ctl->op, config);
 	config_free(config);
 	return err;
 }
@@ -46,16 +46,13 @@ static bool has(const json_t *setting, const char *field)
 static bool is_wanted(const struct ctl *ctl, const json_t *setting, const char *word)
 {
 	const char *source = json_member_text(setting, "source");
-	if (ctl_has(ctl, "--level") && !has(setting, "at_level"))
-		return false;
 	if (word)
 		return help_matches(json_member_text(setting, "name"),
 			json_member_text(setting, "description"), ctl->arguments,
 			(size_t)ctl->argument_count);
 	/* The source "limits" means that the value is derived from memory.limit. */
-	return ctl_has(ctl, "--level") || has(setting, "pending") ||
-	       (strcmp(source, "default") != 0 && strcmp(source, "level") != 0 &&
-		       strcmp(source, "limits") != 0);
+	return has(setting, "pending") ||
+	       (strcmp(source, "default") != 0 && strcmp(source, "limits") != 0);
 }
 
 /* A whole name selects only its setting, not those that mention it. */
@@ -76,21 +73,6 @@ static json_t *select_settings(const struct ctl *ctl, const json_t *all, const c
 	return wanted;
 }
 
-/* --level compares with the running server, which surprises an operator who has edited the file. */
-static void mention_pending_level(const json_t *all)
-{
-	for (size_t i = 0; i < json_array_size(all); i++) {
-		const json_t *setting = json_array_get(all, i);
-		if (strcmp(json_member_text(setting, "name"), "compatibility_level") == 0 &&
-			has(setting, "pending"))
-			fprintf(stderr,
-				"holdfastctl: this compares with the running level %s; the file's "
-				"level %s waits for a restart\n",
-				json_member_text(setting, "value"),
-				json_member_text(setting, "pending"));
-	}
-}
-
 /* Quoted, so that an empty value shows and none can make a line of its own. */
 static void print_value(const char *before, const json_t *setting, const char *field)
 {
@@ -107,8 +89,6 @@ static const char *source_of(const json_t *setting)
 		return strcmp(json_member_text(setting, "name"), "rocksdb.open_files") == 0
 			       ? "from the limit on files"
 			       : "from memory.limit";
-	if (strcmp(source, "level") == 0)
-		return "from compatibility_level";
 	return strcmp(source, "option") == 0 ? "from the command line" : source;
 }
 
@@ -116,10 +96,7 @@ static void print_setting(const json_t *setting, bool describes)
 {
 	fputs(json_member_text(setting, "name"), stdout);
 	print_value(": ", setting, "value");
-	if (has(setting, "at_level"))
-		print_value(" would become ", setting, "at_level");
-	else
-		printf("  # %s", source_of(setting));
+	printf("  # %s", source_of(setting));
 	if (has(setting, "pending")) {
 		print_value("; ", setting, "pending");
 		printf(" waits for a %s", json_is_true(json_object_get(setting, "reloadable"))
@@ -134,12 +111,6 @@ static void print_setting(const json_t *setting, bool describes)
 static int show_config(struct ctl *ctl)
 {
 	const char *word = ctl->argument_count ? ctl->arguments[0] : NULL;
-	const uint64_t level = ctl_number(ctl, "--level", 1);
-	if (!level || level > COMPATIBILITY_LEVEL_LATEST)
-		return ctl_refuse(
-			ctl, arena_printf(&ctl->op.arena, "--level must be between 1 and %d",
-				     COMPATIBILITY_LEVEL_LATEST));
-
 	AUTO_REPLY(reply);
 	struct error *err = ctl_request(
 		&ctl->op, ctl->socket_path, "GET", ctl_path(ctl, 0, NULL), NULL, &reply);
@@ -150,8 +121,6 @@ static int show_config(struct ctl *ctl)
 	if (err)
 		return ctl_complain(&ctl->op, err);
 
-	if (ctl_has(ctl, "--level"))
-		mention_pending_level(json_object_get(reply.json, "settings"));
 	json_t *settings = select_settings(ctl, json_object_get(reply.json, "settings"), word);
 	if (json_object_set_new(reply.json, "settings", settings) != 0)
 		return ctl_complain(&ctl->op,
@@ -159,7 +128,7 @@ static int show_config(struct ctl *ctl)
 	if (ctl->wants_json)
 		ctl_print(ctl, reply.json);
 	for (size_t i = 0; !ctl->wants_json && i < json_array_size(settings); i++)
-		print_setting(json_array_get(settings, i), word || ctl_has(ctl, "--level"));
+		print_setting(json_array_get(settings, i), word != NULL);
 
 	if (has(reply.json, "file_error"))
 		fprintf(stderr,
@@ -168,17 +137,14 @@ static int show_config(struct ctl *ctl)
 			json_member_text(reply.json, "file_error"));
 	if (json_array_size(settings))
 		return EXIT_SUCCESS;
-	if (word && ctl_has(ctl, "--level"))
-		fputs("holdfastctl: no matching setting would change\n", stderr);
-	else
-		fputs(word ? "holdfastctl: no setting matches\n" : "No setting differs.\n", stderr);
+	fputs(word ? "holdfastctl: no setting matches\n" : "No setting differs.\n", stderr);
 	return word ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
 /* clang-format off */
 const struct ctl_command ctl_config_commands[] = {
-	{"config", "", "[WORD...] [--level N{level}]", {"GET /v1/config"},
-		"Lists the settings that were changed, with their sources, and changes that wait for a reload or restart. With a name or words, it lists the matching settings with their descriptions. --level lists what that compatibility level would change. Secrets are hidden. If the server is stopped, it reads the file.",
+	{"config", "", "[WORD...]", {"GET /v1/config"},
+		"Lists the settings that were changed, with their sources, and changes that wait for a reload or restart. With a name or words, it lists the matching settings with their descriptions. Secrets are hidden. If the server is stopped, it reads the file.",
 		"quota", .run = show_config},
 	{0},
 };

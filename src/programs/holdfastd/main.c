@@ -302,7 +302,6 @@ static int run(struct op *op, struct config *config, const struct command_line *
 		if (unusable)
 			fprintf(stderr, "warning: %s\n", unusable);
 		advise(op, config, false);
-		config_print_level_changes(config, stdout);
 		return EXIT_SUCCESS;
 	}
 	app_apply_settings();

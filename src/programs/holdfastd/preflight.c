@@ -139,8 +139,8 @@ static struct error *check_files(struct op *op, const struct config *config)
 	TRY(file_settings_read(op, config));
 	if (!*token_file)
 		return NULL;
-	return blame(op, config, "admin.token_file",
-		secret_file_read_token(op, token_file, false, &token));
+	return blame(
+		op, config, "admin.token_file", secret_file_read_token(op, token_file, &token));
 }
 
 const char *preflight_as_user(struct op *op, const struct config *config, const char *path)

@@ -1,7 +1,7 @@
 #pragma once
 
-/* Tells which promises of docs/guides/health.md this node's settings switch off. Older
- * compatibility levels do that by default, and "well" must not be trusted for them. */
+/* Tells which promises of docs/guides/health.md this node's settings switch off. The status
+ * "well" says nothing about those. */
 
 #include "base/arena.h"
 

@@ -25,7 +25,6 @@
 #include "users/auth/settings.h"
 #include "storage/bucket/blob_s3.h"
 #include "storage/bus/rabbitmq/rabbitmq.h"
-#include "storage/cluster/data_centres.h"
 #include "storage/consistency/levels.h"
 #include "events/consumer/quota_warning.h"
 #include "events/consumer/usage.h"
@@ -62,13 +61,11 @@
 #include "mta/smime/smime.h"
 #include "mta/transport/transport.h"
 #include "wire/dns/resolver.h"
-#include "wire/http/curl_setup.h"
 
 static const struct setting_group groups[] = {
 	{app_settings, &app_setting_count},
 	{memory_settings, &memory_setting_count},
 	{net_settings, &net_setting_count},
-	{curl_settings, &curl_setting_count},
 	{session_settings, &session_setting_count},
 	{account_settings, &account_setting_count},
 	{forward_policy_settings, &forward_policy_setting_count},
@@ -123,7 +120,6 @@ static const struct setting_group groups[] = {
 	{webhook_settings, &webhook_setting_count},
 	{rocksdb_settings, &rocksdb_setting_count},
 	{levels_settings, &levels_setting_count},
-	{data_centre_settings, &data_centre_setting_count},
 	{postgresql_settings, &postgresql_setting_count},
 	{cassandra_settings, &cassandra_setting_count},
 	{blob_s3_settings, &blob_s3_setting_count},

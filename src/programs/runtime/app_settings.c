@@ -21,8 +21,8 @@ const struct setting app_settings[] = {
 		.help = "The store has been set up, so the server refuses to start if it is missing or empty, as with an unmounted volume. holdfastctl init sets it."},
 	{"domains", SETTING_LIST, &app_config.domains, .default_value = "", .reloadable = true,
 		.help = "Domains to create if they do not exist, separated by commas. None is ever removed by this setting."},
-	{"core_dumps", SETTING_BOOL, &app_config.dumps_core, .default_value = "yes",
-		.help = "Let the system write a core dump after a crash. A dump contains keys, passwords and mail.", .level_default[3] = "no"},
+	{"core_dumps", SETTING_BOOL, &app_config.dumps_core, .default_value = "no",
+		.help = "Let the system write a core dump after a crash. A dump contains keys, passwords and mail."},
 	{"log.level", SETTING_CHOICE, &app_config.log_level, .default_value = "info", .choices = log_levels, .reloadable = true,
 		.help = "Minimum level of logged events."},
 	{"log.format", SETTING_CHOICE, &app_config.log_format, .default_value = "text", .choices = log_formats, .reloadable = true,
@@ -41,14 +41,14 @@ const size_t app_setting_count = ARRAY_SIZE(app_settings);
 
 /* clang-format off */
 const struct setting node_settings[] = {
-	{"node.refuse_when_cut_off", SETTING_BOOL, &app_config.refuses_when_cut_off, .default_value = "no",
-		.help = "In a cluster: refuse connections for IMAP, POP3, JMAP, ManageSieve and submission while the node cannot read its database, so that mail programs try another address.", .level_default[4] = "yes"},
+	{"node.refuse_when_cut_off", SETTING_BOOL, &app_config.refuses_when_cut_off, .default_value = "yes",
+		.help = "In a cluster: refuse connections for IMAP, POP3, JMAP, ManageSieve and submission while the node cannot read its database, so that mail programs try another address."},
 	{"node.role", SETTING_CHOICE, &app_config.role, .default_value = "both", .choices = node_roles,
 		.help = "In a cluster: front serves the protocols and sends its own queue, worker does the shared background work and opens only the admin listeners, and both does all of it."},
 	{"node.poll_interval", SETTING_DURATION, &app_config.poll_ms, .default_value = "1 s", .min = 50, .max = 60000, .reloadable = true,
 		.help = "Polling interval for accounts with IDLE sessions while the event bus is unavailable."},
-	{"bus.poll_interval", SETTING_DURATION, &app_config.bus_poll_ms, .default_value = "15 s", .max = 3600000, .reloadable = true,
-		.help = "Polling interval while the event bus works. It catches lost notifications. 0 means 5 min, or 15 s with several data centres and while another node lacks the bus.", .level_default[4] = "0"},
+	{"bus.poll_interval", SETTING_DURATION, &app_config.bus_poll_ms, .default_value = "0", .max = 3600000, .reloadable = true,
+		.help = "Polling interval while the event bus works. It catches lost notifications. 0 means 5 min, or 15 s with several data centres and while another node lacks the bus."},
 };
 const size_t node_setting_count = ARRAY_SIZE(node_settings);
 /* clang-format on */

@@ -21,8 +21,8 @@ static uint64_t limit;
 
 /* clang-format off */
 const struct setting memory_settings[] = {
-	{"memory.limit", SETTING_TEXT, &limit_text, .default_value = "none",
-		.help = "The memory that the server may plan with: a size, auto (that of the machine or its cgroup) or none. Caches and budgets that are not set are reduced to a share of it.", .level_default[3] = "auto"},
+	{"memory.limit", SETTING_TEXT, &limit_text, .default_value = "auto",
+		.help = "The memory that the server may plan with: a size, auto (that of the machine or its cgroup) or none. Caches and budgets that are not set are reduced to a share of it."},
 	{"memory.per_operation", SETTING_BYTES, &memory_ceiling_bytes, .default_value = "0", .max = 1099511627776,
 		.help = "A command or background step that holds more than this gets a temporary failure at its next read. 0 means unlimited. If it is not set, memory.limit determines it."},
 	{"memory.mailbox_cache", SETTING_BYTES, &snapshot_cache_bytes, .default_value = "512 MiB", .min = MIB(1), .max = 1099511627776,

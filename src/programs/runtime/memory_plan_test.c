@@ -40,12 +40,12 @@ static void only_what_is_not_set_follows_the_limit(void **state)
 	assert_int_equal(memory_ceiling_bytes, MIB(400));
 }
 
-static void only_level_3_has_a_limit_by_default(void **state)
+static void there_is_a_limit_by_default(void **state)
 {
-	given_settings("compatibility_level: 2\n");
+	given_settings("memory:\n  limit: none\n");
 	assert_int_equal(smtp_config.memory_budget, MIB(1024));
 	assert_int_equal(memory_ceiling_bytes, 0);
-	given_settings("compatibility_level: 3\n");
+	given_settings("");
 	assert_true(memory_ceiling_bytes >= MIB(400));
 }
 
@@ -83,7 +83,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_what_is_not_set_follows_the_limit),
-		cmocka_unit_test(only_level_3_has_a_limit_by_default),
+		cmocka_unit_test(there_is_a_limit_by_default),
 		cmocka_unit_test(the_lowest_cgroup_limit_on_the_way_up_counts),
 		cmocka_unit_test(exempt_work_passes_the_ceiling),
 	};

@@ -84,8 +84,8 @@ const struct setting storage_settings[] = {
 		.help = "Where new message content is stored: in the row store (with RocksDB, in files from 256 KiB), in one file per message, or in S3. rocksdb means the row store with any engine, and so does the engine's own name."},
 	{"content.fallback_store", SETTING_CHOICE, &content_fallback, .default_value = "none", .choices = content_fallbacks,
 		.help = "A second store from which content is read while it moves: database (the row store and, with RocksDB, its files), or s3 (the section fallback_s3)."},
-	{"content.compression", SETTING_CHOICE, &blob_sealed_config.compression, .default_value = "none", .choices = content_compressions,
-		.help = "Compression of new content. Compressed content is read with either value. Unless this is set, nothing is compressed below feature level 3.", .level_default[8] = "zstd"},
+	{"content.compression", SETTING_CHOICE, &blob_sealed_config.compression, .default_value = "zstd", .choices = content_compressions,
+		.help = "Compression of new content. Compressed content is read with either value."},
 	{"content.key_file", SETTING_FILE, &blob_sealed_config.key_file, .default_value = "",
 		.help = "File of content encryption keys, one per line: a name and 64 hexadecimal digits. The first key encrypts; all keys decrypt."},
 	{"content.accept_plain", SETTING_BOOL, &blob_sealed_config.accept_plain, .default_value = "no",
@@ -98,14 +98,14 @@ const struct setting storage_settings[] = {
 		.help = "Store new messages up to this size in the row store instead of content.store. 0 disables this."},
 	{"content.share_min", SETTING_BYTES, &mail_settings.share_min_bytes, .default_value = "64 KiB", .max = 1099511627776, .reloadable = true,
 		.help = "Store a message of at least this size once for all recipients of a delivery. 0 disables this."},
-	{"content.share_recipients", SETTING_NUMBER, &config.share_recipients, .default_value = "0", .max = 1000000, .reloadable = true,
-		.help = "From this many recipients on, a delivery also stores a message below content.share_min once, if it goes to S3. 0 disables this, and so does setting content.share_min.", .level_default[7] = "10"},
+	{"content.share_recipients", SETTING_NUMBER, &config.share_recipients, .default_value = "10", .max = 1000000, .reloadable = true,
+		.help = "From this many recipients on, a delivery also stores a message below content.share_min once, if it goes to S3. 0 disables this, and so does setting content.share_min."},
 	{"content.deduplicate", SETTING_BOOL, &deduplicates_bodies, .default_value = "no", .reloadable = true,
 		.help = "Store equal bodies of at least content.share_min once, if they reach one domain within seven days. No such body is erased before it is nine days old, even after a purge."},
 	{"content.grace", SETTING_DURATION, &mail_settings.grace_ms, .default_value = "1 d", .min = 7200000, .max = 31536000000, .reloadable = true,
 		.help = "Minimum time for which unreferenced content is kept."},
-	{"content.vault_retention", SETTING_DURATION, &mail_settings.vault_ms, .default_value = "0", .max = 315360000000, .reloadable = true,
-		.help = "How long deleted mail can be restored from the vault. 0 uses content.grace.", .level_default[2] = "30 d"},
+	{"content.vault_retention", SETTING_DURATION, &mail_settings.vault_ms, .default_value = "30 d", .max = 315360000000, .reloadable = true,
+		.help = "How long deleted mail can be restored from the vault. 0 uses content.grace, and so does the default if content.grace is longer."},
 	{"content.purge_after", SETTING_DURATION, &mail_settings.purge_after_ms, .default_value = "2 h", .max = 86400000, .reloadable = true,
 		.help = "Minimum age of purged content before it is removed. With PostgreSQL or Cassandra it counts from the purge, so that downloads on other nodes can end. Content shared by several recipients is kept for at least two hours, because its delivery may still be running."},
 	{"content.vault", SETTING_BOOL, &mail_settings.keeps_vault, .default_value = "yes", .reloadable = true,
@@ -120,14 +120,14 @@ const struct setting storage_settings[] = {
 		.help = "A local user to whom the node regularly delivers a message, which it reads back and deletes. Empty disables this check."},
 	{"health.mail_interval", SETTING_DURATION, &mail_probe_interval_ms, .default_value = "1 min", .min = 100, .max = 86400000,
 		.help = "Interval of the checks for health.probe_address, health.notify_after and health.ping_url."},
-	{"health.notify_after", SETTING_DURATION, &health_notify_after_ms, .default_value = "0 s", .max = 604800000,
-		.help = "The operator (server.operator) gets one mail when a health finding has lasted this long, and one when it has been gone this long. 0: no mail.", .level_default[3] = "30 min"},
-	{"health.dns_interval", SETTING_DURATION, &health_dns_interval_ms, .default_value = "0 s", .max = 604800000,
-		.help = "How often the node checks the DNS records of its domains. One that was right and no longer is becomes a health finding. 0: never.", .level_default[4] = "1 d"},
+	{"health.notify_after", SETTING_DURATION, &health_notify_after_ms, .default_value = "30 min", .max = 604800000,
+		.help = "The operator (server.operator) gets one mail when a health finding has lasted this long, and one when it has been gone this long. 0: no mail."},
+	{"health.dns_interval", SETTING_DURATION, &health_dns_interval_ms, .default_value = "1 d", .max = 604800000,
+		.help = "How often the node checks the DNS records of its domains. One that was right and no longer is becomes a health finding. 0: never."},
 	{"health.ping_url", SETTING_TEXT, &health_ping_url, .default_value = "",
 		.help = "An http or https URL that the node requests regularly while it is healthy, so that an outside monitor notices silence."},
-	{"health.ping_despite_warnings", SETTING_BOOL, &health_pings_despite_warnings, .default_value = "no",
-		.help = "Stop the requests to health.ping_url only for an outage, in which mail or logins fail. With no, every finding stops them.", .level_default[4] = "yes"},
+	{"health.ping_despite_warnings", SETTING_BOOL, &health_pings_despite_warnings, .default_value = "yes",
+		.help = "Stop the requests to health.ping_url only for an outage, in which mail or logins fail. With no, every finding stops them."},
 	{"commit.group_changes", SETTING_NUMBER, &commit_settings.group_changes, .default_value = "128", .min = 1, .max = 1000, .reloadable = true,
 		.help = "Maximum changes to one account per commit."},
 	{"commit.waiting_changes", SETTING_NUMBER, &commit_settings.waiting_changes, .default_value = "1024", .min = 1, .max = 100000, .reloadable = true,
@@ -136,8 +136,8 @@ const struct setting storage_settings[] = {
 		.help = "How long a client waits while an uncertain commit is resolved."},
 	{"commit.projection_delay", SETTING_DURATION, &commit_settings.projection_delay_ms, .default_value = "50 ms", .max = 60000, .reloadable = true,
 		.help = "With Cassandra, delay before writing projections, so that several commits are batched. Unless it is 0, it grows to a second for accounts with hundreds of flag changes per second."},
-	{"commit.cached_accounts", SETTING_NUMBER, &commit_settings.cached_accounts, .default_value = "5000", .min = 16, .max = 10000000, .reloadable = true,
-		.help = "Number of accounts whose state is cached in memory.", .level_default[4] = "100000"},
+	{"commit.cached_accounts", SETTING_NUMBER, &commit_settings.cached_accounts, .default_value = "100000", .min = 16, .max = 10000000, .reloadable = true,
+		.help = "Number of accounts whose state is cached in memory."},
 	{"commit.cache_size", SETTING_BYTES, &commit_cache_bytes, .default_value = "1 GiB", .min = MIB(1), .max = 1099511627776, .reloadable = true,
 		.help = "Size of the cache for the state of accounts. Accounts with sessions stay longest."},
 };
@@ -351,7 +351,7 @@ struct error *storage_open_copy(struct op *op, const struct data_directory *data
 
 void storage_derive_settings(const struct config *file)
 {
-	blob_sealed_config.compression_is_set = config_is_set(file, "content.compression");
+	mail_settings.vault_is_set = config_is_set(file, "content.vault_retention");
 	const bool applies =
 		config.content_store == CONTENT_S3 && !config_is_set(file, "content.share_min");
 	mail_settings.share_recipients = applies ? config.share_recipients : 0;

@@ -14,7 +14,6 @@
 #include "storage/blob/blob_defaults.h"
 #include "storage/blob/seal.h"
 #include "base/byte_cache.h"
-#include "storage/schema/feature_level.h"
 
 /* A partial read fetches the header first, with a read of this size. That usually covers the whole
  * content, or at least the header. */
@@ -30,7 +29,7 @@ struct blob_sealed_config blob_sealed_config;
 struct blob_sealed {
 	struct blob_store store;
 	struct seal_keys keys; /* on the heap */
-	bool compress, compression_is_set;
+	bool compress;
 	bool accept_plain;
 	/* Headers cached for partial reads. An empty entry means that the blob is not sealed. */
 	struct byte_cache *headers;
@@ -41,23 +40,17 @@ static struct blob_sealed *self(struct blob_store *store)
 	return (struct blob_sealed *)store;
 }
 
-/* Below feature level 3, a node without the setting may not recognise compressed content. */
-static bool compresses(const struct blob_sealed *sealed)
-{
-	return sealed->compress && (sealed->compression_is_set || features_allow(FEATURE_LEVEL_3));
-}
-
 static struct error *sealed_put(struct blob_store *store, struct op *op, struct blob_id id,
 	struct slice content, struct slice sha256, struct mutations *staged)
 {
 	byte_cache_forget(self(store)->headers, id.uuid);
 	/* Content that happens to begin with the magic bytes is always sealed, so that a read does
 	 * not mistake it for sealed content. */
-	if (!compresses(self(store)) && !self(store)->keys.count && !seal_has_magic(content))
+	if (!self(store)->compress && !self(store)->keys.count && !seal_has_magic(content))
 		return blob_put(store->below, op, id, content, sha256, staged);
 	struct slice sealed;
 	uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
-	TRY(seal(op, &self(store)->keys, compresses(self(store)), id, content, sha256, &sealed));
+	TRY(seal(op, &self(store)->keys, self(store)->compress, id, content, sha256, &sealed));
 	sha256_of(sealed, digest);
 	return blob_put(store->below, op, id, sealed, slice_of(digest, SHA256_SIZE), staged);
 }
@@ -89,15 +82,15 @@ static struct error *check_whole(
 	return NULL;
 }
 
-/* Is this the start of sealed content? The magic bytes alone do not prove it: without compression
- * or keys, earlier releases stored content that began with them unchanged. */
-static bool is_sealed(struct op *op, const struct blob_sealed *sealed, struct slice start)
+/* Says whether `start` begins with a valid header. The magic bytes alone do not prove that content
+ * is sealed, because release 0.1 stored plain content that began with them unchanged. The settings
+ * must not decide either, because the content may be older than they are. */
+static bool is_sealed(struct op *op, struct slice start)
 {
 	struct seal_header header;
 	size_t missing;
-	return seal_has_magic(start) && (compresses(sealed) || sealed->keys.count ||
-						(!seal_read_header(op, start, &header, &missing) &&
-							(!missing || start.len >= FIRST_READ)));
+	return seal_has_magic(start) && !seal_read_header(op, start, &header, &missing) &&
+	       (!missing || start.len >= FIRST_READ);
 }
 
 /* Decrypts and decompresses a complete blob. An ordinary read does not verify the result's
@@ -107,7 +100,7 @@ static struct error *open_whole(struct op *op, const struct blob_sealed *sealed,
 {
 	struct seal_header header;
 	size_t missing;
-	if (!is_sealed(op, sealed, bytes)) {
+	if (!is_sealed(op, bytes)) {
 		*ret_content = bytes;
 		return check_plain(op, sealed, id);
 	}
@@ -161,7 +154,7 @@ static struct error *read_part(struct op *op, const struct blob_sealed *sealed, 
 		TRY(blob_read(sealed->store.below, op, id, 0, first, &start));
 	/* A read that bypasses the cache is not verified, so its header must not be cached. */
 	const bool keeps = !is_known && !op->bypasses_cache;
-	if (!is_sealed(op, sealed, start)) {
+	if (!is_sealed(op, start)) {
 		TRY(check_plain(op, sealed, id));
 		if (keeps)
 			byte_cache_put(sealed->headers, id.uuid, SLICE(""));
@@ -331,7 +324,6 @@ struct error *blob_sealed_open(struct op *op, const struct blob_sealed_config *c
 			.inline_max = below ? below->inline_max : 0},
 		.headers = byte_cache_new(HEADER_CACHE_BYTES, HEADER_CACHE_BYTES, &header_bytes),
 		.compress = config->compression == BLOB_ZSTD,
-		.compression_is_set = config->compression_is_set,
 		.accept_plain = config->accept_plain};
 	size_t size = keys.count * sizeof(struct seal_key);
 	sealed->keys.count = keys.count;

@@ -7,9 +7,7 @@
 enum blob_compression { BLOB_PLAIN, BLOB_ZSTD };
 
 struct blob_sealed_config {
-	int compression; /* enum blob_compression, for new content */
-	/* The operator chose it, so it applies below feature level 3 too. */
-	bool compression_is_set;
+	int compression;      /* enum blob_compression, for new content */
 	const char *key_file; /* NULL: content is not encrypted */
 	bool accept_plain;    /* with keys, also serve unencrypted content */
 };

@@ -46,8 +46,7 @@ static struct blob_store *sealed_in_files(struct op *op)
 	assert_non_null(file);
 	fputs("k 000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n", file);
 	fclose(file);
-	const struct blob_sealed_config config = {
-		.compression = BLOB_ZSTD, .compression_is_set = true, .key_file = keys};
+	const struct blob_sealed_config config = {.compression = BLOB_ZSTD, .key_file = keys};
 	assert_null(blob_sealed_open(op, &config, in_files(op), &blobs));
 	return blobs;
 }
@@ -55,8 +54,7 @@ static struct blob_store *sealed_in_files(struct op *op)
 static struct blob_store *packed_in_the_engine(struct op *op)
 {
 	struct blob_store *blobs;
-	const struct blob_sealed_config config = {
-		.compression = BLOB_ZSTD, .compression_is_set = true};
+	const struct blob_sealed_config config = {.compression = BLOB_ZSTD};
 	assert_null(blob_sealed_open(op, &config, in_the_engine(op), &blobs));
 	return blobs;
 }

@@ -40,8 +40,7 @@ static int set_up(void **state)
 	w->stored =
 		blob_by_size_new(blob_engine_new(w->engine), blob_engine_new(w->engine), KIB(1));
 	w->stored = blob_inline_new(blob_verified_new(w->stored, w->engine), w->engine, 0);
-	assert_null(blob_sealed_open(&w->op,
-		&(struct blob_sealed_config){.compression = BLOB_ZSTD, .compression_is_set = true},
+	assert_null(blob_sealed_open(&w->op, &(struct blob_sealed_config){.compression = BLOB_ZSTD},
 		w->stored, &w->blobs));
 	return 0;
 }

@@ -209,16 +209,6 @@ struct error *data_centre_failover(
 
 /* ---- Rejoin ---- */
 
-static bool rejoin_requires_repair;
-
-/* clang-format off */
-const struct setting data_centre_settings[] = {
-	{"consistency.rejoin_requires_repair", SETTING_BOOL, &rejoin_requires_repair, .default_value = "no", .reloadable = true,
-		.help = "Refuse `holdfastctl dc rejoin` without --force unless Cassandra has recorded a repair of the whole keyspace since the data centre returned. With no, the command only warns.", .level_default[2] = "yes"},
-};
-const size_t data_centre_setting_count = ARRAY_SIZE(data_centre_settings);
-/* clang-format on */
-
 /* Until it is repaired, the data centre lacks whatever was written while it was out of service. */
 static struct error *require_repair(struct op *op, struct engine *engine, struct site site,
 	bool force, const char **ret_warning)
@@ -235,7 +225,7 @@ static struct error *require_repair(struct op *op, struct engine *engine, struct
 		err ? "Cassandra's history cannot be read to confirm a repair"
 		    : "Cassandra has recorded no repair of the whole keyspace",
 		site.name);
-	if (rejoin_requires_repair && !force)
+	if (!force)
 		return op_fail(op, ERR_INVALID, "%s first, or add --force", risk);
 	*ret_warning = risk;
 	return NULL;

@@ -3,7 +3,6 @@
 /* An administrator's commands about data centres: checks that each is safe, stores it as an order
  * and logs it. A refusal is ERR_INVALID, and says what to do instead. Any thread. */
 
-#include "base/setting.h"
 #include "storage/engine/engine.h"
 
 /* Finds the number of one of the keyspace's data centres. The call is refused if the keyspace has
@@ -27,9 +26,6 @@ MUST_CHECK struct error *data_centre_failover(
  * the data centre was accepted without a recorded repair. */
 MUST_CHECK struct error *data_centre_rejoin(struct op *op, struct engine *engine, struct slice name,
 	bool force, const char **ret_warning);
-
-extern const struct setting data_centre_settings[];
-extern const size_t data_centre_setting_count;
 
 /* Does a majority of all replicas answer before the operation's deadline? */
 bool data_centres_have_majority(struct op *op, struct engine *engine);

@@ -36,10 +36,10 @@
  *   State          Entered by                   Removes and prunes  Backs up  Publishes
  *   current        a new store, or a take-over  yes                 yes       tokens
  *   contested      evidence                     no                  yes       conflict markers
- *   possible copy  adoption, a new server.name  no                  yes       nothing
- *                  or a damaged record
- *   known copy     adoption or a new name with  no                  no        nothing
- *                  backup.stop_on_copy; import
+ *   possible copy  a damaged record, or one     no                  yes       nothing
+ *                  that an older release wrote
+ *   known copy     adoption, a new server.name  no                  no        nothing
+ *                  or an import
  *
  * The table is about the original's bucket and destination. A copy writes and prunes at a
  * destination of its own, and an import that has filled its own bucket removes from that.
@@ -81,8 +81,6 @@
 #define ATTEMPTS 10
 #define CONFLICT_PAUSE_NS (50 * NS_PER_MS)
 #define BACKUP_TAKE_OVER "holdfastctl backup run --take-over"
-
-bool clone_state_stops_backups_on_copy;
 
 /* ---- The rows ---- */
 
@@ -284,8 +282,7 @@ static void disown_destinations(struct arena *arena, struct clone_state *state, 
 
 static void become_copy(struct arena *arena, struct clone_state *state, const void *reason)
 {
-	if (state->copy != COPY_KNOWN)
-		state->copy = clone_state_stops_backups_on_copy ? COPY_KNOWN : COPY_POSSIBLE;
+	state->copy = COPY_KNOWN;
 	state->reason = slice_from_cstr(reason);
 	disown_destinations(arena, state, NULL);
 }

@@ -10,8 +10,6 @@
 #define FEATURE_CLONE_STATE FEATURE_LEVEL_7
 #define STORE_TAKE_OVER "holdfastctl store take-over"
 
-extern bool clone_state_stops_backups_on_copy; /* backup.stop_on_copy */
-
 MUST_CHECK struct error *clone_state_get(
 	struct op *op, struct engine *engine, struct clone_state *ret_state);
 

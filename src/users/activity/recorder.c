@@ -26,12 +26,12 @@ struct activity_config activity_config;
 
 /* clang-format off */
 const struct setting activity_settings[] = {
-	{"activity.mail_log", SETTING_BOOL, &activity_config.logs_mail, .default_value = "no", .reloadable = true,
-		.help = "Keep the addresses, the subject and the outcome of every message for 30 days, for holdfastctl find-mail and the console.", .level_default[2] = "yes"},
-	{"activity.last_logins", SETTING_BOOL, &activity_config.logs_logins, .default_value = "no", .reloadable = true,
-		.help = "Keep the time and the client address of each user's last login with each protocol and app password for a year.", .level_default[2] = "yes"},
-	{"activity.reports", SETTING_BOOL, &activity_config.reads_reports, .default_value = "no", .reloadable = true,
-		.help = "Read the DMARC and TLS reports that arrive for a domain's postmaster, and keep their figures for 90 days.", .level_default[2] = "yes"},
+	{"activity.mail_log", SETTING_BOOL, &activity_config.logs_mail, .default_value = "yes", .reloadable = true,
+		.help = "Keep the addresses, the subject and the outcome of every message for 30 days, for holdfastctl find-mail and the console."},
+	{"activity.last_logins", SETTING_BOOL, &activity_config.logs_logins, .default_value = "yes", .reloadable = true,
+		.help = "Keep the time and the client address of each user's last login with each protocol and app password for a year."},
+	{"activity.reports", SETTING_BOOL, &activity_config.reads_reports, .default_value = "yes", .reloadable = true,
+		.help = "Read the DMARC and TLS reports that arrive for a domain's postmaster, and keep their figures for 90 days."},
 };
 const size_t activity_setting_count = ARRAY_SIZE(activity_settings);
 /* clang-format on */

@@ -36,8 +36,8 @@ static struct password_config {
 
 /* clang-format off */
 const struct setting password_settings[] = {
-	{"password.min_length", SETTING_NUMBER, &config.min_length, .default_value = "1", .min = 1, .max = 256, .reloadable = true,
-		.help = "Minimum number of characters in a new password. Existing passwords and imported hashes are exempt.", .level_default[2] = "8"},
+	{"password.min_length", SETTING_NUMBER, &config.min_length, .default_value = "8", .min = 1, .max = 256, .reloadable = true,
+		.help = "Minimum number of characters in a new password. Existing passwords and imported hashes are exempt."},
 	{"password.memory", SETTING_BYTES, &config.memory_bytes, .default_value = "19 MiB", .min = 8192, .max = 4294967296, .reloadable = true,
 		.help = "Memory used to hash a new password (argon2id)."},
 	{"password.rounds", SETTING_NUMBER, &config.rounds, .default_value = "2", .min = 1, .max = 1000, .reloadable = true,
@@ -46,8 +46,8 @@ const struct setting password_settings[] = {
 		.help = "Store SCRAM-SHA-256 keys with the hash of each new password."},
 	{"password.scram_iterations", SETTING_NUMBER, &config.scram_iterations, .default_value = "10000", .min = 4096, .max = 10000000, .reloadable = true,
 		.help = "Iteration count for new SCRAM keys. Clients repeat this work at every login."},
-	{"password.offer_scram", SETTING_BOOL, &config.offers_scram, .default_value = "yes", .reloadable = true,
-		.help = "Offer SCRAM-SHA-256. A user with an imported password hash must first log in once without it, so leave it off until most have. It is not offered while move.imap is set.", .level_default[3] = "no"},
+	{"password.offer_scram", SETTING_BOOL, &config.offers_scram, .default_value = "no", .reloadable = true,
+		.help = "Offer SCRAM-SHA-256. A user with an imported password hash must first log in once without it, so leave it off until most have. It is not offered while move.imap is set."},
 };
 const size_t password_setting_count = ARRAY_SIZE(password_settings);
 /* clang-format on */

@@ -19,12 +19,12 @@ const struct setting login_settings[] = {
 		.help = "How long IMAP, POP3, SMTP and ManageSieve accept a verified password without checking it again. 0 checks it at every login. With LDAP it is at most 1 h. JMAP has jmap.login_cache."},
 	{"auth.ldap_session_check", SETTING_DURATION, &login_config.ldap_session_check_ms, .default_value = "1 min", .max = 86400000,
 		.help = "How often a node looks up the LDAP users of its open sessions, and ends the sessions of those who are disabled or removed. 0: never."},
-	{"auth.failures_per_name", SETTING_NUMBER, &login_config.failures_per_name, .default_value = "0", .max = 1000000, .reloadable = true,
-		.help = "Wrong passwords that one client address (IPv6: one /64) may try for one login name within auth.failure_window. Further logins are refused without a check. An address from which the user has logged in lately gets ten times as many. 0: no limit.", .level_default[2] = "10"},
-	{"auth.failures_per_address", SETTING_NUMBER, &login_config.failures_per_address, .default_value = "0", .max = 1000000, .reloadable = true,
-		.help = "The same limit for all login names together. 0: no limit.", .level_default[2] = "100"},
-	{"auth.failures_per_user", SETTING_NUMBER, &login_config.failures_per_user, .default_value = "0", .max = 1000000, .reloadable = true,
-		.help = "The same limit for one login name from all addresses together, except those from which the user has logged in lately. 0: no limit.", .level_default[3] = "50"},
+	{"auth.failures_per_name", SETTING_NUMBER, &login_config.failures_per_name, .default_value = "10", .max = 1000000, .reloadable = true,
+		.help = "Wrong passwords that one client address (IPv6: one /64) may try for one login name within auth.failure_window. Further logins are refused without a check. An address from which the user has logged in lately gets ten times as many. 0: no limit."},
+	{"auth.failures_per_address", SETTING_NUMBER, &login_config.failures_per_address, .default_value = "100", .max = 1000000, .reloadable = true,
+		.help = "The same limit for all login names together. 0: no limit."},
+	{"auth.failures_per_user", SETTING_NUMBER, &login_config.failures_per_user, .default_value = "50", .max = 1000000, .reloadable = true,
+		.help = "The same limit for one login name from all addresses together, except those from which the user has logged in lately. 0: no limit."},
 	{"auth.failure_window", SETTING_DURATION, &login_config.failure_window_ms, .default_value = "15 min", .min = 1000, .max = 86400000, .reloadable = true,
 		.help = "Time in which a client that has reached a limit of wrong passwords gradually regains all its attempts."},
 	{"auth.webmail_hosts", SETTING_LIST, &login_config.webmail_hosts, .default_value = "127.0.0.1, ::1",
@@ -75,8 +75,6 @@ const struct setting oidc_settings[] = {
 		.help = "The aud claim of a token for the admin API must contain one of these values, separated by commas. Empty uses oidc.audience."},
 	{"oidc.admin_scope", SETTING_WORDS, &oidc_config.admin_scope, .default_value = "",
 		.help = "Scopes that a token needs for the admin API, separated by spaces. Empty requires none."},
-	{"oidc.separate_admin_tokens", SETTING_BOOL, &oidc_config.separates_admin, .default_value = "no",
-		.help = "Require an oidc.admin_audience or oidc.admin_scope with oidc.role_claim, so that an administrator's webmail token does not open the admin API.", .level_default[2] = "yes"},
 	{"oidc.admin_role", SETTING_TEXT, &oidc_config.admin_role, .default_value = "holdfast-admin",
 		.help = "The value of oidc.role_claim that grants the role admin."},
 	{"oidc.operate_role", SETTING_TEXT, &oidc_config.operate_role, .default_value = "holdfast-operate",
@@ -192,8 +190,7 @@ struct error *login_check_settings(struct op *op, const char **ret_setting)
 	if (!oidc_config.user_claim)
 		return op_fail(op, ERR_INVALID, "must not be empty");
 	*ret_setting = "oidc.role_claim";
-	if (oidc_config.role_claim && oidc_config.separates_admin && !has_own_admin_audience() &&
-		!has_own_admin_scope())
+	if (oidc_config.role_claim && !has_own_admin_audience() && !has_own_admin_scope())
 		return op_fail(op, ERR_INVALID,
 			"requires an oidc.admin_audience or oidc.admin_scope that differs from "
 			"those "

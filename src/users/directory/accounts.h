@@ -16,7 +16,6 @@ struct account_config {
 	const char *quota_admin;      /* recipients of this local part may set quotas; NULL: off */
 	bool former_address_logs_in;
 	bool delegate_sends_as_owner;
-	bool guards_take_over;
 };
 
 extern struct account_config account_config;

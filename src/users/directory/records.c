@@ -324,15 +324,13 @@ const struct setting account_settings[] = {
 	{.name = "accounts.former_address_logs_in",
 		.type = SETTING_BOOL,
 		.target = &account_config.former_address_logs_in,
-		.default_value = "no",
-		.level_default[3] = "yes",
+		.default_value = "yes",
 		.help = "A renamed user can still log in with the former address, while it leads "
 			"only to that user. This does not apply to LDAP and OpenID Connect."},
 	{.name = "accounts.delegate_sends_as_owner",
 		.type = SETTING_BOOL,
 		.target = &account_config.delegate_sends_as_owner,
-		.default_value = "no",
-		.level_default[3] = "yes",
+		.default_value = "yes",
 		.help = "A delegate may send with the owner's addresses from the delegate's own "
 			"login."},
 	{.name = "accounts.quota_size",
@@ -358,14 +356,6 @@ const struct setting account_settings[] = {
 		.help = "The user or alias that gets the mail for root, and for the postmaster of "
 			"a domain that has none. Empty gives root's mail to the postmaster of the "
 			"oldest domain."},
-	{.name = "accounts.guard_take_over",
-		.type = SETTING_BOOL,
-		.target = &account_config.guards_take_over,
-		.default_value = "no",
-		.level_default[6] = "yes",
-		.help = "holdfastctl tenant add needs --take-over for the server's name, the "
-			"domain of server.operator, and a domain that has users or aliases. "
-			"Otherwise it only warns."},
 	{.name = "accounts.quota_admin",
 		.type = SETTING_TEXT,
 		.target = &account_config.quota_admin,

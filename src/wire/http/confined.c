@@ -108,7 +108,7 @@ static struct error *ask_child(struct op *op, const struct https_request *reques
 	const uint64_t begun_ns = clock_monotonic_ns();
 	AUTO_CHILD child = {0};
 	const struct child_request start = {
-		&https_child, authorities_encode(&op->arena, request->authorities), {fd}, 1};
+		&https_child, authorities_encode(request->ca_file), {fd}, 1};
 	struct error *err = child_start(op, &start, &child);
 	close(fd);
 	TRY(err);

@@ -21,7 +21,7 @@ union https_address {
 struct https_request {
 	union https_address addresses[HTTPS_ADDRESSES_MAX]; /* tried in this order */
 	size_t address_count;
-	struct authorities authorities;
+	const char *ca_file; /* NULL: the system's authorities */
 
 	const char *url;
 	const char *const *headers; /* "name: value" */

@@ -6,16 +6,6 @@
 #include "base/ca_file.h"
 #include "base/tls_groups.h"
 
-static bool ca_replaces_system;
-
-/* clang-format off */
-const struct setting curl_settings[] = {
-	{"tls.ca_replaces_system", SETTING_BOOL, &ca_replaces_system, .default_value = "no",
-		.help = "An HTTP or S3 client with a CA file trusts only that file, as all other clients do. Otherwise it trusts the system's authorities too.", .level_default[3] = "yes"},
-};
-const size_t curl_setting_count = ARRAY_SIZE(curl_settings);
-/* clang-format on */
-
 static void init_library(void)
 {
 	if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
@@ -35,11 +25,6 @@ CURL *curl_handle_new(void)
 	if (!easy)
 		abort();
 	return easy;
-}
-
-bool curl_ca_replaces_system(void)
-{
-	return ca_replaces_system;
 }
 
 /* A CA file replaces only the default file. The default directory has the same authorities. */
@@ -64,10 +49,10 @@ void curl_handle_prepare(CURL *easy, const char *protocols, const char *ca_file)
 	curl_easy_setopt(easy, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
 	curl_easy_setopt(easy, CURLOPT_SSL_CTX_FUNCTION, prepare_tls);
 	curl_easy_setopt(easy, CURLOPT_USERAGENT, "holdfast/" HOLDFAST_VERSION);
-	if (ca_file)
+	if (ca_file) {
 		curl_easy_setopt(easy, CURLOPT_CAINFO, ca_file_current(ca_file));
-	if (ca_file && ca_replaces_system)
 		curl_handle_distrust_system(easy);
+	}
 }
 
 void curl_handle_isolate(CURL *easy)

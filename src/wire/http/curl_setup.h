@@ -4,11 +4,6 @@
 
 #include <curl/curl.h>
 
-#include "base/setting.h"
-
-extern const struct setting curl_settings[];
-extern const size_t curl_setting_count;
-
 /* Initialises libcurl once. Needed only before calls that take no easy handle. */
 void curl_start(void);
 
@@ -19,11 +14,8 @@ CURL *curl_handle_new(void);
  * later, and no proxy from the environment. A NULL `ca_file` trusts the system's authorities. */
 void curl_handle_prepare(CURL *easy, const char *protocols, const char *ca_file);
 
-/* Trusts only the given authorities, whatever tls.ca_replaces_system says. */
+/* Trusts only the given authorities. */
 void curl_handle_distrust_system(CURL *easy);
-
-/* The value of tls.ca_replaces_system. */
-bool curl_ca_replaces_system(void);
 
 /* For a probe: the request gets a connection of its own, with a full TLS handshake. */
 void curl_handle_isolate(CURL *easy);

@@ -50,18 +50,18 @@ static void add_system(struct arena *arena, SSL_CTX *context)
 	}
 }
 
-static SSL_CTX *load(struct arena *arena, struct authorities authorities)
+static SSL_CTX *load(struct arena *arena, const char *ca_file)
 {
 	SSL_CTX *context = SSL_CTX_new(TLS_client_method());
 	if (!context || SSL_CTX_dane_enable(context) <= 0 ||
 		!SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) ||
-		(authorities.file && !SSL_CTX_load_verify_file(context, authorities.file))) {
+		(ca_file && !SSL_CTX_load_verify_file(context, ca_file))) {
 		SSL_CTX_free(context);
 		ERR_clear_error();
 		return NULL;
 	}
 
-	if (!authorities.file || authorities.adds_system)
+	if (!ca_file)
 		add_system(arena, context);
 	ERR_clear_error();
 	tls_groups_offer(context);
@@ -79,25 +79,21 @@ static struct error *unreadable(struct op *op, const char *file)
 
 struct error *authorities_check_file(struct op *op, const char *file)
 {
-	SSL_CTX *context = load(&op->arena, (struct authorities){file});
+	SSL_CTX *context = load(&op->arena, file);
 	if (!context)
 		return unreadable(op, file);
 	SSL_CTX_free(context);
 	return NULL;
 }
 
-struct slice authorities_encode(struct arena *arena, struct authorities authorities)
+struct slice authorities_encode(const char *ca_file)
 {
-	struct buf setup = buf_in(arena);
-	buf_u8(&setup, authorities.adds_system);
-	buf_append(&setup, slice_range(slice_from_cstr(authorities.file), 0, PATH_MAX));
-	return buf_as_slice(&setup);
+	return slice_range(slice_from_cstr(ca_file ? ca_file : ""), 0, PATH_MAX);
 }
 
-static struct authorities decode(struct arena *arena, struct slice setup)
+static const char *ca_file_of(struct arena *arena, struct slice setup)
 {
-	return (struct authorities){
-		setup.len > 1 ? arena_cstr(arena, slice_from(setup, 1)) : NULL, AT(setup, 0)};
+	return setup.len ? arena_cstr(arena, setup) : NULL;
 }
 
 void authorities_warm_up(struct slice setup)
@@ -113,12 +109,12 @@ void authorities_warm_up(struct slice setup)
 	}
 	current = loaded;
 
-	const struct authorities authorities = decode(&op.arena, setup);
-	const uint64_t stamp = file_stamp(authorities.file) + file_stamp(system_file()) +
-			       file_stamp(system_folders());
+	const char *ca_file = ca_file_of(&op.arena, setup);
+	const uint64_t stamp =
+		file_stamp(ca_file) + file_stamp(system_file()) + file_stamp(system_folders());
 	/* While a file is being replaced, the earlier certificates stay. */
 	SSL_CTX *fresh =
-		loaded->context && loaded->stamp == stamp ? NULL : load(&op.arena, authorities);
+		loaded->context && loaded->stamp == stamp ? NULL : load(&op.arena, ca_file);
 	if (fresh) {
 		SSL_CTX_free(loaded->context);
 		*loaded = (struct loaded){fresh, stamp};
@@ -127,7 +123,7 @@ void authorities_warm_up(struct slice setup)
 
 struct error *authorities_prepare(struct op *op, struct slice setup)
 {
-	return current->context ? NULL : unreadable(op, decode(&op->arena, setup).file);
+	return current->context ? NULL : unreadable(op, ca_file_of(&op->arena, setup));
 }
 
 SSL_CTX *authorities_context(void)

@@ -7,16 +7,12 @@
 
 #include "base/op.h"
 
-struct authorities {
-	const char *file; /* NULL: the system's */
-	bool adds_system; /* trusts the system's beside the file's */
-};
-
 /* ERR_INVALID unless this is a readable file of PEM certificates. */
 MUST_CHECK struct error *authorities_check_file(struct op *op, const char *file);
 
-/* The setup of a child whose kind has the next two functions. */
-struct slice authorities_encode(struct arena *arena, struct authorities authorities);
+/* The setup of a child whose kind has the next two functions. A NULL `ca_file` selects the
+ * system's authorities. */
+struct slice authorities_encode(const char *ca_file);
 
 /* Loads them, unless they are loaded and their files have not changed. */
 void authorities_warm_up(struct slice setup);

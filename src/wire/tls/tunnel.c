@@ -44,8 +44,8 @@ struct error *tunnel_open(
 	if (!spare_socket_pair(SOCK_STREAM | SOCK_NONBLOCK, ends))
 		return op_fail(op, ERR_INTERNAL, "socketpair: %m");
 
-	const struct child_request request = {&tunnel_child,
-		authorities_encode(&op->arena, peer->authorities), {*socket, ends[1]}, 2};
+	const struct child_request request = {
+		&tunnel_child, authorities_encode(peer->ca_file), {*socket, ends[1]}, 2};
 	struct error *err = child_start(op, &request, &ret_tunnel->child);
 	close(ends[1]);
 	close(*socket);

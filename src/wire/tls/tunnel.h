@@ -10,7 +10,7 @@
 #include "wire/tls/authorities.h"
 
 struct tunnel_peer {
-	struct authorities authorities;
+	const char *ca_file;      /* NULL: the system's authorities */
 	const char *const *names; /* that the certificate may have; the first is sent in SNI */
 	size_t name_count;
 	bool uses_dane;

@@ -11,7 +11,7 @@ struct jmap_config {
 	const char *url;
 	const char *cors_origins;
 	uint64_t login_cache_ms;
-	uint64_t upload_status, upload_wait_ms;
+	uint64_t upload_wait_ms;
 	bool compresses, users_delegate;
 	int push; /* enum push_mode */
 	uint64_t push_delay_ms;

@@ -27,11 +27,12 @@ struct error *exchange_upload(struct op *op, struct exchange *exchange)
 		op, exchange->server->service, &exchange->user, account, content, &blob_id));
 	const char *type =
 		safe_media_type(&op->arena, http_header(exchange->connection, "Content-Type"));
-	exchange_reply(
-		exchange, (struct jmap_reply){(unsigned)jmap_config.upload_status,
-				  json_pack("{s:o, s:s, s:s, s:I}", "accountId",
-					  jmap_id_json(JMAP_ACCOUNT, account.uuid), "blobId",
-					  blob_id, "type", type, "size", (json_int_t)content.len)});
+	/* The client aerc accepts only 200, not 201. */
+	exchange_reply(exchange,
+		(struct jmap_reply){
+			200, json_pack("{s:o, s:s, s:s, s:I}", "accountId",
+				     jmap_id_json(JMAP_ACCOUNT, account.uuid), "blobId", blob_id,
+				     "type", type, "size", (json_int_t)content.len)});
 	return NULL;
 }
 

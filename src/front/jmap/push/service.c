@@ -6,7 +6,6 @@
 #include "front/jmap/http/fields.h"
 #include "front/jmap/http/settings.h"
 #include "mta/transport/names.h"
-#include "wire/http/curl_setup.h"
 
 #define CONNECT_MS 5000
 #define TIMEOUT_MS 10000
@@ -48,8 +47,7 @@ static struct error *find_addresses(struct op *op, struct https_request *request
 struct error *push_service_post(
 	struct op *op, struct https_request request, struct https_response *ret_response)
 {
-	request.authorities =
-		(struct authorities){jmap_config.push_ca_file, !curl_ca_replaces_system()};
+	request.ca_file = jmap_config.push_ca_file;
 	request.connect_ms = CONNECT_MS;
 	request.timeout_ms = TIMEOUT_MS;
 	TRY(find_addresses(op, &request));

@@ -240,7 +240,6 @@ static const char *config_text(struct op *op, const struct init_plan *plan, cons
 {
 	return arena_printf(&op->arena,
 		"# holdfast.conf(5) describes every setting.\n"
-		"compatibility_level: %d\n"
 		"user: %s\ndata: %s\n%s%s"
 		"server:\n  name: " SLICE_FMT "\n"
 		"  # Gets the mail for root, and for a domain's missing postmaster.\n"
@@ -260,10 +259,10 @@ static const char *config_text(struct op *op, const struct init_plan *plan, cons
 		"mta_sts:\n  mode: testing\n%s"
 		"admin:\n%s  self_service_listen_tls: \"*:8443\"\n"
 		"  token_file: %s",
-		COMPATIBILITY_LEVEL_LATEST, quoted(op, plan->user), quoted(op, plan->data),
-		database, backup_settings_of(op, plan), SLICE_ARG(plan->host),
-		SLICE_ARG(plan->domain), quoted(op, certificate), quoted(op, key),
-		plan->has_sendmail ? "" : "# ", rspamd_settings(plan), shared_settings(op, plan),
+		quoted(op, plan->user), quoted(op, plan->data), database,
+		backup_settings_of(op, plan), SLICE_ARG(plan->host), SLICE_ARG(plan->domain),
+		quoted(op, certificate), quoted(op, key), plan->has_sendmail ? "" : "# ",
+		rspamd_settings(plan), shared_settings(op, plan),
 		plan->is_in_container ? CONTAINER_CONSOLE : "  listen: 127.0.0.1:8080\n",
 		quoted(op, plan->token_path));
 }
@@ -351,9 +350,4 @@ struct error *init_record_store(struct op *op, const struct init_plan *plan)
 	return add_settings(op, plan,
 		"# The server does not start without its store, as when a volume is not mounted.\n"
 		"store_exists: yes\n");
-}
-
-struct error *init_turn_compression_on(struct op *op, const struct init_plan *plan)
-{
-	return add_to_section(op, plan, "content:", "compression: zstd");
 }

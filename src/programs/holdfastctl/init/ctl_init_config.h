@@ -12,7 +12,7 @@ struct init_plan {
 	const char *connection; /* to PostgreSQL; NULL: the embedded engine */
 	/* The file of --stores, and its text. NULL: there is none. */
 	const char *stores_path, *store_settings;
-	bool stores_set_anchor, stores_set_compression; /* init would set these a second time */
+	bool stores_set_anchor; /* init would set dns.trust_anchor a second time */
 	/* For a node of several; NULL: the setting's default. The names are normalised. */
 	const char *replication, *shared_name, *mx_hosts;
 	bool is_forced, wants_acme, is_in_container;
@@ -38,9 +38,8 @@ MUST_CHECK struct error *init_take_config_back(struct op *op, const struct init_
 /* Random letters and digits, none of which looks like another. */
 const char *init_secret(struct arena *arena, size_t length);
 
-/* These add dns.trust_anchor and content.compression to the configuration that was written. */
+/* Adds dns.trust_anchor to the configuration that was written. */
 MUST_CHECK struct error *init_turn_validation_off(struct op *op, const struct init_plan *plan);
-MUST_CHECK struct error *init_turn_compression_on(struct op *op, const struct init_plan *plan);
 
 /* Creates a file that the server's user can read. `text` gets a final line break. */
 MUST_CHECK struct error *init_write_file(struct op *op, const struct init_plan *plan,

@@ -45,7 +45,6 @@ static struct error *load(struct op *op, struct config *config, struct init_plan
 	struct path_search search = {config};
 	TRY(config_load(op, config, plan->stores_path));
 	plan->stores_set_anchor = config_is_set(config, "dns.trust_anchor");
-	plan->stores_set_compression = config_is_set(config, "content.compression");
 	config_each(config, find_relative_path, &search);
 	return search.relative ? config_fault(op, config, search.relative,
 					 "must be an absolute path, because the server runs in "

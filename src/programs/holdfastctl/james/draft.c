@@ -125,10 +125,8 @@ void draft_finish(struct draft *d)
 {
 	struct buf out = buf_in(&d->op->arena);
 	struct slice section = SLICE_NONE;
-	buf_printf(&out,
-		"# A draft from James's configuration. It has no settings of the stores.\n"
-		"compatibility_level: %d\nuser: holdfast\n",
-		COMPATIBILITY_LEVEL_LATEST);
+	buf_printf(&out, "# A draft from James's configuration. It has no settings of the stores.\n"
+			 "user: holdfast\n");
 	qsort(d->settings, d->setting_count, sizeof(*d->settings), compare_names);
 	for (size_t i = 0; i < d->setting_count; i++) {
 		const char *name = d->settings[i].name;

@@ -105,7 +105,7 @@ const struct ctl_command ctl_rule_commands[] = {
 		"example.org", .run = call_sender_list, .list = "senders", .columns = sender_columns},
 	{"drop-list", "add", "SENDER [DOMAIN|USER]",
 		{"PUT /v1/drop-list/{sender}", "PUT /v1/domains/{domain}/drop-list/{sender}", "PUT /v1/users/{address}/drop-list/{sender}"},
-		"Blocks an address or a domain as the envelope sender, for a domain or a user, or else for every recipient. If rules.drop_lists is off, it takes effect only through a rule with the condition drop_list.",
+		"Blocks an address or a domain as the envelope sender, for a domain or a user, or else for every recipient.",
 		"spam.example.net alice@example.org", .run = call_sender_list, .done = "Added $1 to the drop list."},
 	{"drop-list", "remove", "SENDER [DOMAIN|USER]",
 		{"DELETE /v1/drop-list/{sender}", "DELETE /v1/domains/{domain}/drop-list/{sender}", "DELETE /v1/users/{address}/drop-list/{sender}"},

@@ -60,6 +60,7 @@ struct error *offline_open(
 			directory);
 	TRY(data_directory_open_for_repair(op, directory, &ret_offline->data));
 	TRY(config_load(op, ret_offline->config, config_find(config_path)));
+	storage_derive_settings(ret_offline->config);
 	return act_as_server(op, ret_offline);
 }
 
@@ -85,6 +86,7 @@ struct error *offline_open_unchecked(struct op *op, const char *config_path, con
 	*ret_offline = (struct offline){.config = server_config_new(), .data.lock = -1};
 	log_set_level(LOG_LEVEL_WARNING);
 	TRY(config_load(op, ret_offline->config, config_find(config_path)));
+	storage_derive_settings(ret_offline->config);
 	struct error *err = storage_check(op, &setting);
 	if (err)
 		return config_fault(op, ret_offline->config, setting, err->message);

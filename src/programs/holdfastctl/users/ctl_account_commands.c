@@ -184,7 +184,7 @@ const struct ctl_command ctl_account_commands[] = {
 		"Allows a user to log in again, and undoes what disabling did to their mail.",
 		"alice@example.org", .done = "Enabled $1."},
 	{"user", "disable", "ADDRESS", {"POST /v1/users/{address}/disable"},
-		"Blocks logins and ends the user's sessions. Mail is still delivered. With accounts.disable_stops_mail, it also holds their queued mail and suspends their forwards and redirects to other domains.",
+		"Blocks logins and ends the user's sessions. Mail is still delivered. It also holds their queued mail and suspends their forwards and redirects to other domains.",
 		"alice@example.org", .done = "Disabled $1."},
 	{"user", "move", "ADDRESS DC{to}", {"POST /v1/users/{address}/move"},
 		"Moves an account's home to another data centre. Open sessions continue. Every data centre must be in and answer.",

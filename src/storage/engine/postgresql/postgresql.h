@@ -21,7 +21,6 @@ struct postgresql_options {
 	struct pg_hosts hosts;
 	enum postgresql_replication replication;
 	uint64_t connections, connect_timeout_ms, request_timeout_ms;
-	bool holds_after_recovery;
 };
 
 extern const struct setting postgresql_settings[];

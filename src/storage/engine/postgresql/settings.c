@@ -11,7 +11,6 @@ static const char *const replications[] = {[POSTGRESQL_ASYNCHRONOUS] = "asynchro
 static struct {
 	const char *connection, *password_file;
 	int replication;
-	bool holds_after_recovery;
 	uint64_t connections, connect_timeout_ms, request_timeout_ms;
 } config;
 
@@ -23,8 +22,6 @@ const struct setting postgresql_settings[] = {
 		.help = "File whose first line is the password. It is read for each new connection."},
 	{"postgresql.replication", SETTING_CHOICE, &config.replication, .default_value = "asynchronous", .choices = replications,
 		.help = "managed trusts a manager such as Patroni in synchronous_mode, which goes on without a standby and then promotes none. synchronous declares that only a synchronous standby is ever promoted, and defers mail without one. With asynchronous, a failover can lose mail, and renews UIDVALIDITY. It must be the same on every node."},
-	{"postgresql.hold_after_recovery", SETTING_BOOL, &config.holds_after_recovery, .default_value = "no",
-		.help = "Put the queued mail on hold if a starting node is the first to see a promotion, and a commit that it remembers is missing, as after a point-in-time recovery.", .level_default[7] = "yes"},
 	{"postgresql.connections", SETTING_NUMBER, &config.connections, .default_value = "16", .min = 1, .max = 1000,
 		.help = "Maximum connections for rows. Notifications use one more, and each other host has one."},
 	{"postgresql.connect_timeout", SETTING_DURATION, &config.connect_timeout_ms, .default_value = "5 s", .min = 50, .max = 60000,
@@ -42,7 +39,6 @@ struct error *postgresql_read_settings(
 	*ret_options = (struct postgresql_options){
 		.replication = (enum postgresql_replication)config.replication,
 		.connections = config.connections,
-		.holds_after_recovery = config.holds_after_recovery,
 		.connect_timeout_ms = config.connect_timeout_ms,
 		.request_timeout_ms = config.request_timeout_ms};
 	*ret_setting = "postgresql.password_file";

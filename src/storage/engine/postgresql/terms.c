@@ -134,7 +134,7 @@ struct error *term_enter(
 	struct op *op, struct pool *pool, size_t host, struct pg_link *link, uint64_t until_ns)
 {
 	const struct slice *cells;
-	if (!pool->is_open && pool->xid && pool->options->holds_after_recovery)
+	if (!pool->is_open && pool->xid)
 		TRY(hold_if_recovered(op, pool, link, until_ns));
 	TRY(ask_state(op, pool, link, until_ns, &cells));
 	/* A call that detects a restore records it and returns nothing. The second call then

@@ -6,10 +6,8 @@ struct forward_policy forward_policy;
 
 /* clang-format off */
 const struct setting forward_policy_settings[] = {
-	{"accounts.max_outside_forwards", SETTING_NUMBER, &forward_policy.outside_targets_max, .default_value = "0", .max = 1000, .reloadable = true,
-		.help = "Maximum addresses in other domains that one user's forward can be set to. 0: no limit.", .level_default[2] = "10"},
-	{"accounts.disable_stops_mail", SETTING_BOOL, &forward_policy.disabling_stops_mail, .default_value = "no", .reloadable = true,
-		.help = "Disabling a user holds the mail that they have queued, and suspends their forwards and Sieve redirects to other domains.", .level_default[2] = "yes"},
+	{"accounts.max_outside_forwards", SETTING_NUMBER, &forward_policy.outside_targets_max, .default_value = "10", .max = 1000, .reloadable = true,
+		.help = "Maximum addresses in other domains that one user's forward can be set to. 0: no limit."},
 };
 const size_t forward_policy_setting_count = ARRAY_SIZE(forward_policy_settings);
 /* clang-format on */
@@ -45,8 +43,7 @@ struct error *forwarding_is_suspended(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice address, bool *ret_is)
 {
 	bool may_send = true;
-	if (forward_policy.disabling_stops_mail)
-		TRY(resolve_has_member(op, accounts, address, account, &may_send));
+	TRY(resolve_has_member(op, accounts, address, account, &may_send));
 	*ret_is = !may_send;
 	return NULL;
 }

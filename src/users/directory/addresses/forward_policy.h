@@ -7,7 +7,6 @@
 
 struct forward_policy {
 	uint64_t outside_targets_max; /* 0: no limit */
-	bool disabling_stops_mail;
 };
 
 extern struct forward_policy forward_policy;

@@ -1,6 +1,5 @@
 /* Follows a recipient through users, forwards, aliases, LDAP, patterns and domain aliases. */
 
-#include "users/directory/addresses/forward_policy.h"
 #include "users/directory/ldap/ldap_search.h"
 #include "users/directory/addresses/leavers.h"
 #include "users/directory/addresses/own_address.h"
@@ -225,8 +224,7 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 		if (slice_equal(targets[i], name))
 			return NULL;
 	bool keeps_copy = !forwards || !count;
-	bool is_suspended = user->state == USER_DISABLED && forward_policy.disabling_stops_mail &&
-			    walk->purpose != FOR_LOOPS;
+	bool is_suspended = user->state == USER_DISABLED && walk->purpose != FOR_LOOPS;
 	if (forwards) {
 		walk->forwarder = ARENA_NEW(&op->arena, struct account_id);
 		walk->forwarder->uuid = user->account_id;
@@ -366,8 +364,7 @@ static struct error *follow_ldap_user(
 	} else if (walk->purpose != FOR_LOOPS) {
 		TRY(ldap_binding_verify(walk->op, walk->accounts, name, match, user));
 	}
-	if ((walk->purpose == FOR_SENDER && !walk->counts_disabled) ||
-		(user->may_forward && forward_policy.disabling_stops_mail))
+	if ((walk->purpose == FOR_SENDER && !walk->counts_disabled) || user->may_forward)
 		TRY(ldap_user_is_disabled(walk->op, walk->accounts, match->record, &is_disabled));
 	if (is_disabled && user->state == RECORD_LIVE)
 		user->state = USER_DISABLED;
