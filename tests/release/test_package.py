@@ -32,6 +32,11 @@ dpkg-deb --raw-extract /root/holdfast.deb /root/next
 sed -i 's/^Version: .*/&+next/' /root/next/DEBIAN/control
 dpkg-deb -Znone --build /root/next /root/next.deb
 """
+AS_RELEASE_0_9_0 = """
+dpkg-deb --raw-extract /root/holdfast.deb /root/old
+sed -i 's/^Version: .*/Version: 0.9.0/' /root/old/DEBIAN/control
+dpkg-deb -Znone --build /root/old /root/holdfast.deb
+"""
 AS_THE_UNIT = (
     "umask 077; exec setpriv --reuid holdfast --regid holdfast --init-groups --no-new-privs "
     "--inh-caps +net_bind_service --ambient-caps +net_bind_service /usr/sbin/holdfastd"
@@ -147,6 +152,7 @@ def renew_the_certificate(system):
 
 
 def test_install_send_read_renew_upgrade_and_remove(system):
+    system.run(NEXT_VERSION + AS_RELEASE_0_9_0)
     install(system)
     said = system.run("holdfastctl init example.org mail.example.org")
     assert "v=DKIM1" in said
@@ -155,7 +161,10 @@ def test_install_send_read_renew_upgrade_and_remove(system):
     assert_the_reply_is_there(system, password)
     renew_the_certificate(system)
 
-    system.run(NEXT_VERSION)
+    with running(system):
+        assert "compatibility_level: 8" in system.run("! dpkg --install /root/next.deb 2>&1")
+        assert system.run("holdfastctl ready >/dev/null; dpkg-query --show holdfast").endswith("\t0.9.0\n")
+    system.run("echo compatibility_level: 8 >>/etc/holdfast/holdfast.conf")
     assert requests_of(system, "install /root/next.deb") == ["try-restart"]
     assert system.run("dpkg-query --show holdfast").endswith("+next\n")
     assert_the_reply_is_there(system, password)
