@@ -4,8 +4,6 @@ image:
 tlsSecret: holdfast-tls
 existingSecret: holdfast-stores
 config:
-  # Tools that only render the chart need it, because they take every upgrade for a new installation.
-  compatibility_level: 8
   domains: [example.org]
   server:
     name: mail.example.org

@@ -11,7 +11,6 @@ roles:
 persistence:
   size: 20Gi
 config:
-  compatibility_level: 8
   domains: [example.org]
   server:
     name: mail.example.org

@@ -54,8 +54,12 @@ def test_run_gives_a_working_server_and_starts_again_without_building(tmp_path):
     assert "How are you?" in shown.stdout
     first.stop()
 
+    config = tmp_path / "var/holdfast.conf"
+    assert "compatibility_level" not in config.read_text()
+    config.write_text("compatibility_level: 8\n")
     again = Run(tmp_path / "var")
     again.wait_until_ready(60)
+    assert "\ncompatibility_level: 8\n" in config.read_text()
     assert "Compiling" not in again.log.read_text()
     token = (tmp_path / "var/admin-token").read_text()
     client = http.client.HTTPConnection("127.0.0.1", again.base + OFFSETS["admin"])

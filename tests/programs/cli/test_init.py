@@ -1,6 +1,7 @@
 """`holdfastctl init` sets up a server that works."""
 
 import getpass
+import pathlib
 import re
 import subprocess
 
@@ -11,6 +12,7 @@ from support.patience import until
 from support.server import HOLDFASTCTL, HOLDFASTD, OFFSETS, Server
 
 SAMPLE = subprocess.run([HOLDFASTD, "--sample"], capture_output=True, text=True, check=True).stdout
+RELEASED = sorted(pathlib.Path(__file__).with_name("released_init").glob("*.conf"))
 
 
 def init(server, *arguments, resolver="127.0.0.1:9"):
@@ -56,6 +58,39 @@ def test_the_postmaster_can_send_and_read_mail(tmp_path):
         assert re.findall("v=DKIM1.*", again.stdout) == re.findall("v=DKIM1.*", done.stdout)
         assert (tmp_path / "holdfast.conf.old").read_text() == written
         assert {(tmp_path / name).stat().st_mode & 0o777 for name in ("admin-token", "tls/privkey.pem")} == {0o640}
+
+
+@pytest.mark.parametrize("released", RELEASED, ids=lambda path: path.stem)
+def test_the_file_of_each_release_starts_or_says_what_to_do(tmp_path, released):
+    with Server(tmp_path) as server:
+        password = re.search(r"with the password (\S+)", init(server, "example.org", "mail.example.org").stdout)[1]
+        text = released.read_text().replace('"holdfast"', getpass.getuser()).replace("/etc/holdfast", str(tmp_path))
+        text = text.replace("/var/lib/holdfast", str(server.data)).replace("/var/backups/holdfast", f"{tmp_path}/runs")
+        server.config.write_text(text)
+
+        if older := re.search(r"compatibility_level: [1-7]", text):
+            with pytest.raises(RuntimeError, match=r"conf:2: compatibility_level .* set it to 8 and keep the line"):
+                start_on_loopback(server)
+            server.config.write_text(text.replace(older[0], "compatibility_level: 8"))
+
+        start_on_loopback(server)
+        postmaster = "postmaster@example.org"
+        with server.submission(postmaster, password) as client:
+            client.sendmail(postmaster, postmaster, "Subject: first\r\n\r\nHello\r\n")
+        with server.imap(postmaster, password, tls=True) as client:
+            assert client.select("INBOX")[1] == [b"1"]
+
+
+@pytest.mark.parametrize(
+    ("line", "levels"),
+    [("compatibility_level: 8", ["8"]), ("compatibility_level: 5", ["8"]), ("#compatibility_level: 1", [])],
+)
+def test_only_a_replaced_file_passes_a_level_on(tmp_path, line, levels):
+    with Server(tmp_path) as server:
+        server.config.write_text(f"{line}\ndomains: example.org\n")
+        done = init(server, "example.org", "mail.example.org", "--force")
+        assert done.returncode == 0, done.stderr
+        assert re.findall(r"compatibility_level: (.*)", server.config.read_text()) == levels
 
 
 @pytest.mark.parametrize("arguments", [["example.org"], ["a@example.org", "mail.example.org"], ["example.org", "a b"]])

@@ -277,13 +277,15 @@ def test_compose_has_no_default_passwords():
     assert done.returncode != 0 and "set it in deploy/.env" in done.stderr
 
 
-@pytest.mark.parametrize(("options", "level"), [([], ["8"]), (["--is-upgrade"], [])])
-def test_only_a_new_installation_gets_the_newest_level(options, level):
-    values = yaml.safe_load(CHART[2].read_text())
-    del values["config"]["compatibility_level"]
-    command = [TOOLS / "helm", "template", "mail", CHART[0], *options, "--values", "-"]
-    said = subprocess.check_output(command, input=json.dumps(values), text=True)
-    assert re.findall(r"compatibility_level: (.*)", said) == level
+@pytest.mark.parametrize(("config", "level"), [({}, None), ({"compatibility_level": 8}, 8)])
+def test_a_new_installation_has_a_level_only_if_the_values_have_one(config, level):
+    [text] = [found["data"]["holdfast.conf"] for found in of_kind(render({"config": config}), "ConfigMap")]
+    assert yaml.safe_load(text).get("compatibility_level") == level
+
+
+def test_an_older_level_in_the_values_is_refused():
+    done = helm("template", "mail", values={"config": {"compatibility_level": 7}})
+    assert done.returncode != 0 and "set config.compatibility_level to 8" in done.stderr
 
 
 @pytest.mark.parametrize(("preset", "warnings"), [("", {"thresholds": [80, 95]}), ("pop3-multi-dc", None)])

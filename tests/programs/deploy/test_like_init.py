@@ -10,14 +10,13 @@ from support import init_settings
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 MAY_DIFFER = {
-    "content.compression": "It is the default at this compatibility level.",
     "mta_sts.mode": "It needs a public name on port 443.",
     "server.name": "Each has its own.",
 }
 
 
 def of_run():
-    text = re.search(r"^compatibility_level: .*?(?=^END)", (ROOT / "run").read_text(), re.DOTALL | re.MULTILINE)[0]
+    text = re.search(r"^# Written by ./run .*?(?=^END)", (ROOT / "run").read_text(), re.DOTALL | re.MULTILINE)[0]
     return re.sub(r"(?m)^ *\$\w+$", "", text)
 
 
@@ -32,3 +31,7 @@ def test_it_has_the_settings_of_init(text):
 
     wanted = {name: value for name, value in init_settings.written_by().items() if name not in MAY_DIFFER}
     assert {name: value_of(name) for name in wanted} == wanted
+
+
+def test_compose_keeps_the_level_for_running_containers_of_the_last_release():
+    assert yaml.safe_load((ROOT / "deploy/compose.conf").read_text())["compatibility_level"] == 8

@@ -48,12 +48,15 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- define "holdfast.config" -}}
 {{- include "holdfast.checkValues" . }}
 {{- $defaults := dict "tls" (dict "check_interval" "1 min") "autoconfig" (dict "standard_ports" true) }}
-{{- /* A new installation gets the newest level. An upgrade keeps the one that it finds. */}}
-{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "holdfast.name" .) | dig "data" "holdfast.conf" "" | fromYaml }}
-{{- with ternary 8 (get $installed "compatibility_level") .Release.IsInstall }}
-{{- $_ := set $defaults "compatibility_level" . }}
+{{- $configMap := lookup "v1" "ConfigMap" .Release.Namespace (include "holdfast.name" .) }}
+{{- $installed := dig "data" "holdfast.conf" "" $configMap | fromYaml }}
+{{- /* Pods of release 0.9.0 read this ConfigMap too. Without the level, they would erase all but one day of the vault. */}}
+{{- $level := get .Values.config "compatibility_level" | default (get $installed "compatibility_level") }}
+{{- $requiresLevel := and $configMap (not (dig "metadata" "annotations" "holdfast/level-optional" "" $configMap)) }}
+{{- if and (or $level $requiresLevel) (ne (toString $level) "8") }}
+{{- fail "This release has only the defaults of compatibility level 8. Check what they change for this site (see the release notes), then set config.compatibility_level to 8 and keep it." }}
 {{- end }}
-{{- /* So it is with the quota warnings of `holdfastctl init`, which the preset pop3-multi-dc refuses. */}}
+{{- /* A new installation gets the quota warnings of `holdfastctl init`, which the preset pop3-multi-dc refuses. An upgrade keeps those that it finds. */}}
 {{- if ne (dig "consistency" "preset" "" .Values.config) "pop3-multi-dc" }}
 {{- with ternary (dict "thresholds" (list 80 95)) (get $installed "quota_warning") .Release.IsInstall }}
 {{- $_ := set $defaults "quota_warning" . }}
@@ -75,6 +78,9 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 {{- $config := mergeOverwrite $defaults (deepCopy .Values.config) (dict
       "tls" (dict "certificate" "/etc/holdfast/tls/fullchain.pem" "key" "/etc/holdfast/tls/privkey.pem")) }}
+{{- if $level }}
+{{- $_ := set $config "compatibility_level" 8 }}
+{{- end }}
 {{- if eq $config.engine.kind "postgresql" }}
 {{- $config = omit $config "cassandra" "consistency" }}
 {{- end }}

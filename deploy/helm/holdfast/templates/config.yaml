@@ -3,6 +3,9 @@ kind: ConfigMap
 metadata:
   name: {{ include "holdfast.name" . }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
+  annotations:
+    # The charts up to 0.9.0 lack this, and an upgrade from them requires compatibility_level 8.
+    holdfast/level-optional: "true"
 data:
   holdfast.conf: |
     {{- include "holdfast.config" . | nindent 4 }}

@@ -51,6 +51,16 @@ static bool has_settings(struct slice text)
 	return false;
 }
 
+static bool names_level(struct slice text)
+{
+	for (struct slice line; slice_split(&text, '\n', &line);) {
+		line = slice_range(line, 0, slice_find_char(line, '#'));
+		if (slice_find(line, SLICE("compatibility_level")) < line.len)
+			return true;
+	}
+	return false;
+}
+
 static struct error *make_way(struct op *op, struct init_plan *plan)
 {
 	struct slice text;
@@ -70,6 +80,9 @@ static struct error *make_way(struct op *op, struct init_plan *plan)
 			       ? op_fail(op, ERR_EXISTS, "%s exists; move it away first", old)
 			       : file_fail(op, "create", old);
 	plan->old_path = old;
+	/* Release 0.9.0 erases all but one day of the vault if the file loses this line. */
+	plan->keeps_level =
+		names_level(text) && !names_level(slice_from_cstr(plan->store_settings));
 	return NULL;
 }
 
@@ -240,7 +253,7 @@ static const char *config_text(struct op *op, const struct init_plan *plan, cons
 {
 	return arena_printf(&op->arena,
 		"# holdfast.conf(5) describes every setting.\n"
-		"user: %s\ndata: %s\n%s%s"
+		"%suser: %s\ndata: %s\n%s%s"
 		"server:\n  name: " SLICE_FMT "\n"
 		"  # Gets the mail for root, and for a domain's missing postmaster.\n"
 		"  operator: postmaster@" SLICE_FMT "\n"
@@ -259,10 +272,11 @@ static const char *config_text(struct op *op, const struct init_plan *plan, cons
 		"mta_sts:\n  mode: testing\n%s"
 		"admin:\n%s  self_service_listen_tls: \"*:8443\"\n"
 		"  token_file: %s",
-		quoted(op, plan->user), quoted(op, plan->data), database,
-		backup_settings_of(op, plan), SLICE_ARG(plan->host), SLICE_ARG(plan->domain),
-		quoted(op, certificate), quoted(op, key), plan->has_sendmail ? "" : "# ",
-		rspamd_settings(plan), shared_settings(op, plan),
+		plan->keeps_level ? "compatibility_level: 8\n" : "", quoted(op, plan->user),
+		quoted(op, plan->data), database, backup_settings_of(op, plan),
+		SLICE_ARG(plan->host), SLICE_ARG(plan->domain), quoted(op, certificate),
+		quoted(op, key), plan->has_sendmail ? "" : "# ", rspamd_settings(plan),
+		shared_settings(op, plan),
 		plan->is_in_container ? CONTAINER_CONSOLE : "  listen: 127.0.0.1:8080\n",
 		quoted(op, plan->token_path));
 }

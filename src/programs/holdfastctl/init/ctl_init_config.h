@@ -24,6 +24,7 @@ struct init_plan {
 	/* Set by init_write_config(). */
 	const char *token_path;
 	const char *old_path; /* where the replaced configuration is; NULL: there was none */
+	bool keeps_level;     /* the new file inherits compatibility_level from it */
 
 	const char *acme_path; /* NULL: the server gets no certificate by itself */
 };
