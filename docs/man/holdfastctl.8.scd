@@ -211,7 +211,7 @@ or with *--json*, it prints all fields of the task instead.
 	Allows a user to log in again, and undoes what disabling did to their mail.
 
 *user disable* ADDRESS
-	Blocks logins and ends the user's sessions. Mail is still delivered. With accounts.disable\_stops\_mail, it also holds their queued mail and suspends their forwards and redirects to other domains.
+	Blocks logins and ends the user's sessions. Mail is still delivered. It also holds their queued mail and suspends their forwards and redirects to other domains.
 
 *user move* ADDRESS DC
 	Moves an account's home to another data centre. Open sessions continue. Every data centre must be in and answer.
@@ -409,7 +409,7 @@ or with *--json*, it prints all fields of the task instead.
 	Lists the denied senders of a domain or a user, or else the global ones.
 
 *drop-list add* SENDER [DOMAIN|USER]
-	Blocks an address or a domain as the envelope sender, for a domain or a user, or else for every recipient. If rules.drop\_lists is off, it takes effect only through a rule with the condition drop\_list.
+	Blocks an address or a domain as the envelope sender, for a domain or a user, or else for every recipient.
 
 *drop-list remove* SENDER [DOMAIN|USER]
 	Unblocks a sender by removing it from a drop list.
@@ -659,8 +659,8 @@ or with *--json*, it prints all fields of the task instead.
 *health*
 	Lists problems that need attention. Exits with 1 if there are any.
 
-*config* [WORD...] [--level N]
-	Lists the settings that were changed, with their sources, and changes that wait for a reload or restart. With a name or words, it lists the matching settings with their descriptions. --level lists what that compatibility level would change. Secrets are hidden. If the server is stopped, it reads the file.
+*config* [WORD...]
+	Lists the settings that were changed, with their sources, and changes that wait for a reload or restart. With a name or words, it lists the matching settings with their descriptions. Secrets are hidden. If the server is stopped, it reads the file.
 
 *certificate*
 	Lists the names that clients and other servers use for this server, whether a certificate covers each, and whether its DNS record leads here.
