@@ -244,12 +244,6 @@ over_engine() {
 	prepare_server_tests && python_tests "$1" "$server_build" "not full" tests --ignore=tests/engines --engine "$1"
 }
 
-# The main suites with the defaults of a site that has never raised its compatibility level.
-part_level1() {
-	prepare_server_tests && HOLDFAST_TEST_LEVEL_1=1 python_tests level1 "$server_build" "not full" \
-		tests/{front,mail,mta/local,mta/sending,search,storage/crash,upgrade}
-}
-
 part_postgresql() { over_engine postgresql; }
 part_cassandra() { step engines install_engines && over_engine cassandra; }
 

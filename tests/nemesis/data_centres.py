@@ -11,7 +11,7 @@ from support.centres import eventually, home_of, status, wait_for_status
 from support.sending import queued
 
 CENTRES = ("dc1", "dc2")  # of nodes 1 and 2
-# Background repair would remove the evidence. Level 2 refuses stale IMAP mailboxes, which the checker verifies.
+# Background repair would remove the evidence. The server refuses stale IMAP mailboxes, which the checker verifies.
 SETTINGS = {"content__watch_rate": 0}
 
 

@@ -10,16 +10,15 @@ from support.server import Server
 
 
 @pytest.mark.parametrize(
-    ("level", "off"),
+    "off",
     [
-        (1, ["health.dns_interval", "tls.check_interval", "backup.verify_period", "health.notify_after"]),
-        (2, ["health.dns_interval", "backup.verify_period", "health.notify_after"]),
-        (3, ["health.dns_interval"]),
-        (4, []),
+        ["health.dns_interval", "tls.check_interval", "backup.verify_period", "health.notify_after"],
+        ["health.dns_interval"],
+        [],
     ],
 )
-def test_an_older_compatibility_level_switches_promises_off(tmp_path, level, off):
-    with Server(tmp_path, backing_up(tmp_path) | {"compatibility_level": level}) as server:
+def test_health_names_the_settings_that_switch_promises_off(tmp_path, off):
+    with Server(tmp_path, backing_up(tmp_path) | dict.fromkeys(off, 0)) as server:
         health = server.start().ctl_json("health")
         assert re.findall(r"\((.*?)\)", health.get("off", "")) == off
         assert ("off" in health) == bool(off)
@@ -27,6 +26,6 @@ def test_an_older_compatibility_level_switches_promises_off(tmp_path, level, off
 
 def test_a_cluster_that_requires_no_backup_is_told_so(tmp_path, postgresql):
     with postgresql.keyspace() as name, Server(tmp_path, postgresql.settings(name)) as server:
-        server.settings |= {"compatibility_level": 4, "backup.required": "no"}
+        server.settings |= {"backup.required": "no"}
         create_schema(postgresql.settings(name))
         assert server.start().ctl_json("health")["off"] == "the check for a backup (backup.required)"

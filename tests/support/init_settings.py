@@ -53,10 +53,5 @@ def written_by(holdfastctl=BUILD / "src/holdfastctl"):
     return {name: value for name, value in settings.items() if not re.fullmatch("|".join(LEFT_OUT), name)}
 
 
-def of_level_1():
-    """A configuration from before `init` and compatibility levels."""
-    return {"search.small_account": CHANGED["search.small_account"]}
-
-
 def for_tests():
-    return of_level_1() if os.environ.get("HOLDFAST_TEST_LEVEL_1") else written_by() | CHANGED | QUICK_KEYS
+    return written_by() | CHANGED | QUICK_KEYS

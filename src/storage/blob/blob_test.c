@@ -102,6 +102,26 @@ static void plain_content_is_read_where_it_is_accepted(void **state)
 	op_done(&op);
 }
 
+/* Release 0.1 stored such content unchanged, and compression is on by default. */
+static void plain_content_that_begins_with_the_magic_bytes_is_read(void **state)
+{
+	AUTO_OP(op, "test");
+	const struct slice contents[] = {SLICE("\x89HFSEAL\x01 is too short for a header"),
+		SLICE("\x89HFSEAL\x01 is followed by enough text to fill the fixed part of a "
+		      "header, but it is no header")};
+	struct blob_store *blobs = packed_in_the_engine(&op);
+	for (size_t i = 0; i < ARRAY_SIZE(contents); i++) {
+		const struct blob_id id = {uuid_v7()};
+		uint8_t digest[SHA256_SIZE];
+		sha256_of(contents[i], digest);
+		assert_null(blob_put(blobs->below, &op, id, contents[i],
+			slice_of(digest, sizeof(digest)), NULL));
+		then_content_is(&op, blobs, id, 0, contents[i]);
+		then_content_is(&op, blobs, id, 7, contents[i]);
+	}
+	blob_store_close(blobs);
+}
+
 /* Only a normal read may conclude that content is missing. */
 static void what_a_relaxed_read_does_not_see_is_not_taken_for_lost(void **state)
 {
@@ -252,6 +272,7 @@ int main(void)
 	failed += blob_contract_run("blob packed in the engine", packed_in_the_engine);
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(plain_content_is_read_where_it_is_accepted),
+		cmocka_unit_test(plain_content_that_begins_with_the_magic_bytes_is_read),
 		cmocka_unit_test(what_a_relaxed_read_does_not_see_is_not_taken_for_lost),
 		cmocka_unit_test(a_partly_written_content_is_uncertain),
 		cmocka_unit_test(content_is_found_whatever_the_limit_was),

@@ -36,8 +36,8 @@ def counts(server, address):
     return {path: folder["messages"] for path, folder in server.folders(address).items() if folder["messages"]}
 
 
-@pytest.mark.settings({"compatibility_level": 2, "auth.failure_delay": "0"})
-def test_a_former_address_does_not_log_in_at_level_2(server):
+@pytest.mark.settings({"accounts.former_address_logs_in": "no", "auth.failure_delay": "0"})
+def test_a_former_address_logs_in_only_if_the_setting_allows_it(server):
     server.ctl("user", "rename", "alice@example.org", "renamed@example.org")
     with pytest.raises(imaplib.IMAP4.error):
         server.imap("alice@example.org")

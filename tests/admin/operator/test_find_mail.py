@@ -47,7 +47,6 @@ def test_each_outcome_has_its_words(site):
     assert said[5].startswith("Refused by the rule no-virus: " + refusal[:9])
 
 
-@pytest.mark.settings({"compatibility_level": 8})
 def test_a_refusal_names_the_drop_list(server):
     lists = {
         "the server": [],
@@ -175,8 +174,8 @@ def test_strangers_cannot_fill_the_log(tmp_path):
         assert len(server.ctl_json("find-mail", "--sender", "guess")["events"]) >= 2500  # half of the hour's refusals
 
 
-@pytest.mark.settings({"compatibility_level": 1})
-def test_nothing_is_kept_at_level_1(server):
+@pytest.mark.settings({"activity.mail_log": "no"})
+def test_nothing_is_kept_without_the_mail_log(server):
     server.deliver(mail())
     server.restart()
     done = server.ctl("find-mail", as_json=True)

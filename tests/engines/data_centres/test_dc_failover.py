@@ -1,5 +1,6 @@
 """A data centre is failed over while it is cut off and still running. Later it returns, merges and rejoins."""
 
+import contextlib
 import imaplib
 import signal
 
@@ -147,7 +148,7 @@ def test_the_queue_of_a_lost_data_centre_is_taken_over(centres):
 
 
 def test_a_failover_to_a_returned_data_centre_needs_force(centres):
-    centres.start_both(imap__risk_skipped_messages="yes")  # the session must outlast a FETCH of unreachable content
+    centres.start_both()
     user = centres.add_user("dc1")
     send(centres.one, user, "first")
     centres.cut()
@@ -164,12 +165,18 @@ def test_a_failover_to_a_returned_data_centre_needs_force(centres):
     centres.one.ctl("dc", "failover", "dc2", "--to", "dc1", "--force")
     send(centres.one, user, "while dc2 was out")
 
+    def text_of(number):
+        """A FETCH of unreachable content ends the session, so each message gets its own."""
+        with contextlib.suppress(imaplib.IMAP4.abort), selected(centres.one, user) as client:
+            kind, data = client.fetch(number, "(BODY.PEEK[TEXT])")
+            return data[0][1].strip() if kind == "OK" else None
+        return None
+
     def reads_the_new_mail():
         """Older mail is listed, but its content may be in dc2 alone. A merge may append it after the new mail."""
         with selected(centres.one, user) as client:
             numbers = ok(client.search(None, "ALL"))[0].decode().split()
-            replies = [client.fetch(number, "(BODY.PEEK[TEXT])") for number in numbers]
-        assert b"while dc2 was out" in [data[0][1].strip() for kind, data in replies if kind == "OK"]
+        assert b"while dc2 was out" in map(text_of, numbers)
 
     eventually(reads_the_new_mail)
     centres.restore()

@@ -1,4 +1,4 @@
-"""Credentials, scripts, ACLs and stale copies in a cut and a failover, without hints, at compatibility level 2."""
+"""Credentials, scripts, ACLs and stale copies in a cut and a failover, without hints."""
 
 import imaplib
 import smtplib

@@ -13,7 +13,7 @@ from support.server import Server
 
 @pytest.fixture(scope="module")
 def jmap_server(tmp_path_factory):
-    settings = {"jmap.upload_status": 200, "jmap.max_objects_in_get": 20, "jmap.max_concurrent_uploads": 1}
+    settings = {"jmap.max_objects_in_get": 20, "jmap.max_concurrent_uploads": 1}
     with Server(tmp_path_factory.mktemp("habits"), settings) as running:
         running.start()
         running.add_domain("example.org")

@@ -31,7 +31,7 @@ ROW_PROPERTIES = ROW.split() + [
 
 @pytest.fixture(scope="module")
 def jmap_server(tmp_path_factory):
-    with Server(tmp_path_factory.mktemp("twake"), {"jmap.upload_status": 200, "jmap.users_delegate": "yes"}) as running:
+    with Server(tmp_path_factory.mktemp("twake"), {"jmap.users_delegate": "yes"}) as running:
         running.start()
         running.add_domain("example.org")
         yield running

@@ -14,10 +14,10 @@ def enabled(client, *names):
     return set(b" ".join(client.response("ENABLED")[1]).decode().split())
 
 
-def test_uidonly_is_hidden_from_level_8(server):
+def test_uidonly_is_hidden_by_default(server):
     with server.imap() as client:
         assert "UIDONLY" not in offered(client)
-    server.settings["compatibility_level"] = 7
+    server.settings["imap.hidden_capabilities"] = ""
     with server.restart().imap() as client:
         assert "UIDONLY" in offered(client)
 

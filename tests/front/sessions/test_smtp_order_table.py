@@ -37,13 +37,6 @@ ROWS = [
 ]
 
 
-@pytest.fixture(scope="module", autouse=True)
-def header_is_checked(shared_server):
-    """Level 1 checks it only if the server sends mail."""
-    with shared_server.reloaded({"submission.always_check_header": "yes"}):
-        yield
-
-
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row[0])
 def test_it_is_refused(shared_server, row):
     expected, *before, last = row

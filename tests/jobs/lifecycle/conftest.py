@@ -1,4 +1,4 @@
-"""One office at the latest compatibility level, whose relay never answers, so that outgoing mail stays queued."""
+"""One office whose relay never answers, so that outgoing mail stays queued."""
 
 import itertools
 

@@ -100,13 +100,3 @@ def test_disabling_holds_mail_and_suspends_forwards_until_enabling(site):
     expected = [*addresses(2), "innocent@far.test", "private@far.test", "secret@far.test"]
     until(lambda: site.remote.recipients() == expected and [row["id"] for row in queued(site)] == [suspect])
     site.ctl("queue", "delete", suspect)
-
-
-def test_at_level_1_disabling_names_the_forward_that_goes_on(tmp_path):
-    with Server(tmp_path, {"compatibility_level": 1, "outbound.enabled": "yes", "outbound.hold": "yes"}) as server:
-        server.start().add_domain("example.org")
-        server.add_user("alice@example.org")
-        server.ctl("forward", "set", "alice@example.org", "private@far.test")
-        said = server.ctl("user", "disable", "alice@example.org").stdout
-        server.deliver(message())
-        assert "private@far.test" in said and "active" in said and len(queued(server)) == 1

@@ -12,7 +12,7 @@ BODY = "A line of text.\r\n" * 400
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
-    settings = {"compatibility_level": 7, "content.inline_max": "4 KiB"}
+    settings = {"content.compression": "none", "content.inline_max": "4 KiB"}
     with server_with_bucket(tmp_path_factory.mktemp("many"), settings) as server:
         for user in USERS:
             server.add_user(user)
@@ -65,8 +65,8 @@ def test_a_script_edits_only_its_own_copy(site):
     put_script(site, "keep;\r\n", USERS[0])
 
 
-def test_an_older_level_does_not_share(tmp_path):
-    with server_with_bucket(tmp_path, {"compatibility_level": 6}) as server:
+def test_sharing_can_be_turned_off(tmp_path):
+    with server_with_bucket(tmp_path, {"content.share_recipients": 0}) as server:
         for user in USERS:
             server.add_user(user)
         assert uploads(server) == 10

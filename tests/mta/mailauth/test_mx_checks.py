@@ -92,8 +92,8 @@ def test_local_senders(mx, dkimpy, keys):
     assert folder == "INBOX" and b"\tarc=pass" in stored
 
 
-def test_nothing_changes_at_level_1(bare_server, names):
-    bare_server.settings = names.settings() | {"compatibility_level": 1}
+def test_nothing_changes_without_mx_checks(bare_server, names):
+    bare_server.settings = names.settings() | {"smtp.mx_checks": "no"}
     bare_server.start()
     bare_server.add_domain("example.org")
     bare_server.add_user("alice@example.org")

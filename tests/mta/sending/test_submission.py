@@ -17,13 +17,14 @@ def refusal(action, *arguments, **more):
     return f"{raised.value.smtp_code} {raised.value.smtp_error.decode()}"
 
 
-@pytest.mark.settings({"compatibility_level": 1, "outbound.enabled": "no"})
-def test_at_level_1_without_sending_nothing_changes(server):
+@pytest.mark.settings({"outbound.enabled": "no"})
+def test_without_sending_nothing_is_relayed_and_the_header_is_still_checked(server):
     assert "Relay access denied" in refusal(submit, server, "x@example.net")
     assert refusal(submit, server, "bob@example.org", options=["HOLDFOR=5"]).startswith("555")
-    submit(server, "bob@example.org", message(author="bob@example.org"))
+    assert "From header" in refusal(submit, server, "bob@example.org", message(author="bob@example.org"))
+    submit(server, "bob@example.org")
     [copy] = inbox(server, "bob@example.org")
-    assert copy["Date"] is None and copy["Message-ID"] is None
+    assert copy["Date"] and copy["Message-ID"]
     with server.submission() as client:
         assert not client.has_extn("dsn")
 

@@ -12,7 +12,7 @@ def lines(server, *words):
 
 def test_changed_settings_have_their_sources(bare_server):
     server = bare_server
-    server.settings |= {"memory.limit": "256 MiB", "smtp.max_hops": 7, "compatibility_level": 6}
+    server.settings |= {"memory.limit": "256 MiB", "smtp.max_hops": 7}
     server.start(prefix=["env", "HOLDFAST__SMTP__MAX_HOPS=9"])
     number = server.config.read_text().splitlines().index('  limit: "256 MiB"') + 1
     assert set(lines(server)) >= {
@@ -23,7 +23,7 @@ def test_changed_settings_have_their_sources(bare_server):
     assert not any(line.startswith(("smtp.mx_checks", "sieve.quota", "rocksdb.cache")) for line in lines(server))
     assert lines(server, "rocksdb.cache")[0] == 'rocksdb.cache: "16 MiB"  # from memory.limit'
     first, *description = lines(server, "smtp.mx_checks")
-    assert first == 'smtp.mx_checks: "yes"  # from compatibility_level' and all(line[0] == " " for line in description)
+    assert first == 'smtp.mx_checks: "yes"  # default' and all(line[0] == " " for line in description)
     assert 'sieve.quota: "1 MiB"  # default' in lines(server, "QUOTA")
     assert server.ctl("config", "hemlock", check=False).returncode == 1
 
@@ -46,26 +46,6 @@ def test_it_shows_what_waits(server):
     server.config.write_text("nonsense: 1\n")
     done = server.ctl("config")
     assert 'unknown setting "nonsense"' in done.stderr and 'sieve.quota: "2 MiB"' in done.stdout
-
-
-def test_a_level_that_waits_for_a_restart_is_named(bare_server):
-    bare_server.start().settings["compatibility_level"] = 2
-    bare_server.write_configuration()
-    assert "the file's level 2 waits for a restart" in bare_server.ctl("config", "--level", "7").stderr
-
-
-@pytest.mark.settings({"compatibility_level": 4, "search.batch": 2})
-def test_a_level_changes_only_what_is_not_set(server):
-    changes = {one["name"]: one["at_level"] for one in server.ctl_json("config", "--level", "5")["settings"]}
-    assert changes["queue.confine_user_priority"] == "yes"
-    assert not changes.keys() & {"search.batch", "accounts.guard_take_over", "smtp.mx_checks"}
-    assert lines(server, "--level", "4") == [] and server.ctl("config", "--level", "99", check=False).returncode == 64
-
-    # A value that is kept in the file counts before the reload.
-    server.settings["queue.confine_user_priority"] = "yes"
-    server.write_configuration()
-    done = server.ctl("config", "confine_user", "--level", "5", check=False)
-    assert not done.stdout and "no matching setting would change" in done.stderr
 
 
 def test_secrets_are_hidden(shared_server):

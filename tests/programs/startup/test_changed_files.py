@@ -81,8 +81,7 @@ def test_a_reload_applies_each_changed_file_or_reports_it(bare_server):
     assert "old content" not in str(findings(bare_server))
 
 
-@pytest.mark.parametrize("level", [6, 7])
-def test_the_admin_token_is_replaced_kept_and_revoked(bare_server, level):
+def test_the_admin_token_is_replaced_kept_and_revoked(bare_server):
     file, port, old, new = bare_server.folder / "token", free_port(), "o" * 20, "n" * 20
 
     def works(token):
@@ -92,7 +91,6 @@ def test_the_admin_token_is_replaced_kept_and_revoked(bare_server, level):
 
     file.write_text(old)
     bare_server.settings = {"admin.token_file": file, "admin.listen": f"127.0.0.1:{port}", "admin.failure_delay": 0}
-    bare_server.settings["compatibility_level"] = level
     bare_server.start()
     assert works(old)
     for content in (new, "short"):
@@ -105,7 +103,7 @@ def test_the_admin_token_is_replaced_kept_and_revoked(bare_server, level):
         (f"# {old}\n# {new}\n", []),
         (f"{old}\n{new}\n", []),
         (f"# {old}\n", []),
-        (f"#{old}\n", [f"#{old}"] if level < 7 else []),
+        (f"#{old}\n", []),
         ("#monitor\n", []),
         (f"# {old}\n{new}", [new]),
     ):

@@ -29,8 +29,7 @@ def test_a_missing_file_fails_the_check(tmp_path, name):
     assert done.returncode == 78 and name in done.stderr, done.stderr
 
 
-@pytest.mark.parametrize(("level", "trusts_system"), [(2, True), (3, False)])
-def test_a_ca_file_replaces_the_systems_authorities(bare_server, level, trusts_system):
+def test_a_ca_file_replaces_the_systems_authorities(bare_server):
     folder, key = bare_server.folder, b"a key that both know"
     own, system = (certificates.make(folder / name, "hooks.example") for name in ("own", "system"))
     hashed = subprocess.check_output(["openssl", "x509", "-noout", "-hash", "-in", system / "ca.pem"], text=True)
@@ -39,7 +38,6 @@ def test_a_ca_file_replaces_the_systems_authorities(bare_server, level, trusts_s
     (folder / "key").write_bytes(key)
     (folder / "hooks").write_text(f"a {private.url}/ {folder}/key delivered\nb {public.url}/ {folder}/key delivered\n")
     bare_server.settings = {
-        "compatibility_level": level,
         "domains": "example.org",
         "webhook.hooks": folder / "hooks",
         "webhook.ca_file": own / "ca.pem",
@@ -50,6 +48,6 @@ def test_a_ca_file_replaces_the_systems_authorities(bare_server, level, trusts_s
     bare_server.add_user("alice@example.org")
     bare_server.deliver("Subject: one\r\n\r\nhello\r\n")
     until(lambda: private.events and (public.events or bare_server.ctl_json("dead-letter", "list")["dead_letters"]))
-    assert bool(public.events) == trusts_system
+    assert not public.events
     private.close()
     public.close()

@@ -1,4 +1,4 @@
-"""Defaults of compatibility level 2, and the finding about an unchecked port 25."""
+"""The safe defaults, and the finding about an unchecked port 25."""
 
 import resource
 import smtplib
@@ -8,7 +8,6 @@ import pytest
 MAIL = b"Subject: Offer\r\n\r\ntext\r\n"
 
 
-@pytest.mark.settings({"compatibility_level": 2})
 def test_drop_lists_apply_unless_a_rule_tests_them(server, tmp_path):
     server.ctl("drop-list", "add", "spam.example", "alice@example.org")
     for rules in ("", "- {name: all, stage: rcpt, then: accept}"):
@@ -36,6 +35,5 @@ def test_health_reports_a_public_port_25_without_checks(bare_server):
         assert "port 25" not in server.ctl("health", check=False).stdout
 
 
-@pytest.mark.settings({"compatibility_level": 3})
 def test_no_core_dump_can_be_written(server):
     assert resource.prlimit(server.process.pid, resource.RLIMIT_CORE) in [(0, 0), (1, 1)]

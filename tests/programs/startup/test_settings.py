@@ -108,8 +108,7 @@ def test_a_check_that_finds_nothing_says_so(tmp_path):
     file = tmp_path / "holdfast.conf"
     file.write_text("user: root\n")
     done = subprocess.run([HOLDFASTD, "--config", file, "--check"], capture_output=True, text=True, timeout=30)
-    assert (done.returncode, done.stderr) == (0, "") and f"{file} is valid\n" in done.stdout
-    assert 'smtp.mx_checks: "no" to "yes"' in done.stdout
+    assert (done.returncode, done.stderr, done.stdout) == (0, "", f"{file} is valid\n")
 
 
 def test_a_fault_is_all_that_a_check_says(tmp_path):
@@ -143,7 +142,7 @@ def on_cassandra(consistency="", rest=""):
 
 
 REPLICATED = "cassandra:\n  replication: dc1=3, dc2=3\n"
-TWO_DATA_CENTRES = f"compatibility_level: 2\n{REPLICATED}"
+STALE = f"{REPLICATED}imap:\n  risk_stale_mailboxes: yes\n"
 
 
 @pytest.mark.parametrize(
@@ -152,8 +151,8 @@ TWO_DATA_CENTRES = f"compatibility_level: 2\n{REPLICATED}"
         on_cassandra("read_consistency: local-quorum, write_consistency: each-quorum, serial_consistency: local-serial"),
         on_cassandra("read_consistency: LOCAL_QUORUM, read_fallback_consistency: Local-One"),
         on_cassandra(rest="content:\n  store: cassandra\ncassandra:\n  remote_data_centres: yes\n"),
-        on_cassandra("preset: multi-dc", TWO_DATA_CENTRES),
-        on_cassandra("write_consistency: each-quorum", TWO_DATA_CENTRES),
+        on_cassandra("preset: multi-dc", REPLICATED),
+        on_cassandra("write_consistency: each-quorum", REPLICATED),
         on_cassandra("preset: pop3-multi-dc", REPLICATED),
     ],
 )
@@ -166,8 +165,8 @@ def test_the_spellings_of_dovecot_and_cassandra_are_accepted(tmp_path, text):
     [
         (on_cassandra("read_consistency: one"), 0, "read_consistency (one) and consistency.write_consistency (local_"),
         (on_cassandra("delete_fallback_consistency: one"), 0, "delete_fallback_consistency (one) do not overlap"),
-        (on_cassandra(rest=TWO_DATA_CENTRES), 0, "several data centres, but consistency.preset is single-dc"),
-        (on_cassandra("preset: multi-dc", REPLICATED), 0, "imap.risk_stale_mailboxes is on"),
+        (on_cassandra(rest=REPLICATED), 0, "several data centres, but consistency.preset is single-dc"),
+        (on_cassandra("preset: multi-dc", STALE), 0, "imap.risk_stale_mailboxes is on"),
         (on_cassandra(rest="cassandra:\n  replication: dc10=3\n"), 0, "is dc1, which cassandra.replication does not name"),
         (on_cassandra("data_centre: dc2"), EX_CONFIG, '"consistency.data_centre" is set twice'),
         ("user: root\ncontent:\n  store: cassandra\n", EX_CONFIG, "FILE:3: content.store: cassandra requires engine"),

@@ -70,15 +70,12 @@ def with_users_in(folder, settings):
     return with_users(folder / "original", settings)
 
 
-@pytest.mark.parametrize(
-    ("is_running", "level", "holds"),
-    [(False, 7, True), (True, 7, False), pytest.param(False, 6, False, marks=pytest.mark.full)],
-)
-def test_a_recovery_holds_the_queue_and_a_failover_does_not(tmp_path, is_running, level, holds):
+@pytest.mark.parametrize(("is_running", "holds"), [(False, True), (True, False)])
+def test_a_recovery_holds_the_queue_and_a_failover_does_not(tmp_path, is_running, holds):
     with Bucket(tmp_path) as bucket, PostgreSQL() as old, PostgreSQL() as new, old.keyspace() as name:
         new.stop()
         settings = bucket.settings | COLLECTS | SENDS | old.settings(name) | PATIENT_POSTGRESQL
-        settings |= {"postgresql.connection": connection_to(name, old, new), "compatibility_level": level}
+        settings |= {"postgresql.connection": connection_to(name, old, new)}
         with with_users_in(tmp_path, settings) as original:
             queue_mail(original)
             new.follow(old).stop()

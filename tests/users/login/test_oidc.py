@@ -247,12 +247,6 @@ def test_a_webmail_token_does_not_open_the_admin_api(tmp_path, provider, setting
         assert (attempt(node, console), admin_status(node, console)) == ("wrong", 200)
 
 
-def test_one_token_opens_mail_and_the_admin_api_at_level_1(tmp_path, provider):
-    with login_server(tmp_path, settings_for(provider) | {"compatibility_level": 1, "oidc.admin_audience": ""}) as node:
-        token = provider.token(fresh_user(node), {"access": {"roles": ["holdfast-admin"]}})
-        assert (attempt(node, token), admin_status(node, token)) == ("ok", 200)
-
-
 def test_health_names_the_reason_while_every_token_is_refused(node, provider):
     user = fresh_user(node)
     assert attempt(node, provider.token(user)) == "ok"

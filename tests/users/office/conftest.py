@@ -1,4 +1,4 @@
-"""One server at the latest compatibility level with small limits. Its relay never answers, so mail stays queued."""
+"""One server with small limits. Its relay never answers, so mail stays queued."""
 
 import pytest
 

@@ -46,11 +46,6 @@ def test_a_release_says_what_stays_in_force(provider, shop):
     assert "user lockdown" in said and "retention remove" in said
 
 
-@pytest.mark.settings({"compatibility_level": 5})
-def test_an_older_compatibility_level_only_warns(server):
-    assert "taken over example.org" in server.ctl("tenant", "add", "shop", "example.org").stderr
-
-
 def test_a_domain_that_leaves_loses_its_links_and_says_how_to_recreate_them(provider, shop, firm):
     sold, twin = f"sold.{shop.domain}", f"twin.{shop.domain}"
     provider.ctl("tenant", "add", shop.name, sold, twin)

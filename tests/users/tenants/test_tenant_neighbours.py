@@ -59,17 +59,6 @@ def test_the_manuals_dlp_rule_covers_neighbours(provider, shop, firm):
     assert [count(provider, user) for user in (firm.boss, firm.clerk, shop.clerk)] == [0, 0, 1]
 
 
-def test_a_neighbour_is_local_below_compatibility_level_6(bare_server, tmp_path):
-    (rules := tmp_path / "rules.yaml").write_text(
-        "- {name: no-relay, stage: rcpt, if: {authenticated: yes, recipient_local: no}, then: reject}\n"
-    )
-    bare_server.settings |= {"compatibility_level": 5, "rules.file": rules}
-    server = bare_server.start()
-    shop, firm = Customer(server, "shop").join(), Customer(server, "firm").join()
-    assert not send(server, shop.boss, firm.boss)
-    assert count(server, firm.boss) == 1
-
-
 @pytest.mark.parametrize("listed", ["the sender", "the forwarder"])
 @pytest.mark.parametrize("way", ["script", "group"])
 def test_what_a_neighbour_passes_on_meets_the_drop_lists(provider, shop, firm, listed, way):
