@@ -15,7 +15,6 @@
 #include "mail/store/store.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/directory.h"
-#include "storage/schema/feature_level.h"
 #include "admin/admin_view.h"
 
 static const struct {
@@ -283,7 +282,9 @@ static struct error *check_form(struct admin_request *request)
 	return err;
 }
 
-#define UNSENT "the change has not reached every data centre, so the old state still applies there"
+#define UNSENT                                                                                 \
+	"the change has not reached every data centre, so the old state still applies there; " \
+	"`holdfastctl health` reports this until it has"
 
 static struct actor actor_of(const struct admin_request *request)
 {
@@ -334,11 +335,7 @@ static struct error *run_route(struct admin_request *request)
 	request->op.may_have_written |= engine_possible_writes() != writes;
 	TRY(confirm_removal(request, err));
 	if (request->op.has_unsent_change)
-		request->warning = features_allow(FEATURE_LEVEL_2) ? UNSENT
-					   "; `holdfastctl health` reports this until it has"
-								   : UNSENT
-					   "; below feature level 2, only Cassandra's hints or "
-					   "`nodetool repair` deliver it";
+		request->warning = UNSENT;
 	return NULL;
 }
 

@@ -22,7 +22,6 @@
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
 #include "testing/resolver_memory.h"
-#include "storage/schema/feature_level.h"
 #include "users/auth/password.h"
 #include "users/directory/accounts.h"
 #include "users/directory/addresses/rewriting.h"
@@ -112,7 +111,6 @@ static void start_server(void)
 	server.config = server_config_new();
 	must(config_load(op, server.config, NULL));
 	log_set_level(LOG_LEVEL_ERROR);
-	features_use(FEATURE_LEVEL_LATEST);
 	must(password_make(op, SLICE("holdfast"), true, &server.password));
 
 	must(net_new(op, &server.net));

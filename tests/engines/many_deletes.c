@@ -8,7 +8,6 @@
 #include "base/clock.h"
 #include "storage/consistency/levels.h"
 #include "storage/engine/cassandra/cassandra.h"
-#include "storage/schema/feature_level.h"
 #include "storage/schema/keys.h"
 #include "testing/test.h"
 
@@ -58,7 +57,6 @@ static void the_table_stays_readable(void **state)
 	struct engine_rows rows;
 	struct engine_row row;
 	bool found;
-	features_use(FEATURE_LEVEL_2);
 	fill(table, partition);
 	uint64_t begun_ns = clock_monotonic_ns();
 	assert_null(engine_scan(engine, &op, table, partition, SLICE_NONE, SLICE_NONE, SIZE_MAX,
@@ -85,9 +83,9 @@ static void the_table_stays_readable(void **state)
 static void the_tombstone_limit_is_no_timeout(void **state)
 {
 	AUTO_OP(op, "read");
-	const struct table *table = table_named("repository_mail");
+	const struct table *table = table_named("delegated_to");
 	struct engine_rows rows;
-	features_use(FEATURE_LEVEL_BASE);
+	assert_false(table->has_many_deletes);
 	fill(table, SLICE("tombstones"));
 	struct error *err = engine_scan(engine, &op, table, SLICE("tombstones"), SLICE_NONE,
 		SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &rows);

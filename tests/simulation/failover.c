@@ -18,7 +18,6 @@
 #include "mail/gc/gc.h"
 #include "mail/merge/merge.h"
 #include "mail/repair/repair.h"
-#include "storage/schema/feature_level.h"
 #include "testing/maintenance.h"
 #include "simulation/belongings.h"
 #include "simulation/fibers.h"
@@ -543,7 +542,6 @@ void failover_scenario(struct sim_world *w, uint64_t seed, int bug)
 	sim.world = w;
 	sim.is_settled = true;
 	sim.running = CLIENTS + OWNERS + 2 * NODES;
-	features_use(FEATURE_LEVEL_2);
 	hash_map_init(&sim.uids);
 	commit_settings.tail_entries = 6 + sim_below(12);
 	commit_settings.content_age_ms = CONTENT_AGE_MS;

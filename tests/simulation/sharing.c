@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "storage/schema/feature_level.h"
 #include "mail/gc/gc.h"
 #include "mail/store/content/equal_bodies.h"
 #include "mail/vault/vault.h"
@@ -199,7 +198,6 @@ static void run_on_each_node(struct sim_world *w, void (*run)(void *w))
 static void prepare(struct sim_world *w, bool has_skew)
 {
 	AUTO_OP(op, "set-up");
-	features_use(FEATURE_LEVEL_5);
 	deduplicates_bodies = true;
 	mail_settings.share_min_bytes = 1;
 	slow_ops = usual_ops = *w->blobs[0]->ops;

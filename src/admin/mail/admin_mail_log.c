@@ -100,12 +100,11 @@ static bool has_tenant_ids(const struct mail_event *event)
 	       !uuid_is_nil(event->tenants.target);
 }
 
-/* Once tenant ids are recorded, an entry without any is the operator's. */
+/* An entry without any tenant id is the operator's. */
 static bool is_own(struct finding *f, uint64_t at_us, const struct mail_event *event,
 	struct uuid recorded, struct slice address, bool has_account)
 {
-	if (uuid_is_nil(recorded) &&
-		(has_tenant_ids(event) || (f->view.name.len && features_allow(FEATURE_TENANT_IDS))))
+	if (uuid_is_nil(recorded) && (has_tenant_ids(event) || f->view.name.len))
 		return false;
 	return slice_find_char(address, '@') < address.len &&
 	       admin_view_has(&f->view, recorded, address, at_us, has_account);

@@ -12,7 +12,6 @@
 #include "jobs/task/backup_kind.h"
 #include "jobs/task/task.h"
 #include "base/file.h"
-#include "storage/schema/feature_level.h"
 
 static const struct admin_field run_fields[] = {
 	{"run", ADMIN_NUMBER, "Its number"},
@@ -148,9 +147,6 @@ static struct error *start_prune(struct admin_request *request)
 	struct engine *engine = mail_store_engine(request->context->store);
 	const uint32_t removed_run = (uint32_t)admin_number_field(request, "remove");
 	TRY(admin_require_backup(request));
-	if (!features_allow(FEATURE_LEVEL_3))
-		return op_fail(
-			&request->op, ERR_INVALID, "this requires that every node is upgraded");
 	struct error *err = submit_prune(request, removed_run);
 	return err && err->kind == ERR_UNAVAILABLE && !engine->is_shared
 		       ? prune_at_once(&request->op, engine, removed_run)

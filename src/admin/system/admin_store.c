@@ -15,7 +15,6 @@
 #include "storage/copies/clone_state.h"
 #include "storage/copies/store_record.h"
 #include "storage/engine/change_log.h"
-#include "storage/schema/feature_level.h"
 #include "node/disk_room.h"
 #include "base/file.h"
 #include "mail/store/store.h"
@@ -95,9 +94,6 @@ static struct error *cancel_copy(struct admin_request *request)
 static struct error *stop_node(struct admin_request *request)
 {
 	TRY(require_socket(request));
-	if (!features_allow(FEATURE_LEVEL_5))
-		return op_fail(
-			&request->op, ERR_INVALID, "this requires that every node is upgraded");
 	kill(getpid(), SIGTERM);
 	return NULL;
 }

@@ -352,8 +352,6 @@ static struct error *submit(struct admin_request *request)
 	struct domain_submission submission = {.submit = submit_task, .context = request};
 	struct domain_info domain;
 	struct choice choice = {0}, skipped = {0};
-	if (!features_allow(FEATURE_DOMAIN_IMPORT))
-		return op_fail(op, ERR_INVALID, "importing a domain needs feature level 6");
 	if (!task_runner_takes_tasks(request->context->tasks))
 		return op_fail(op, ERR_INVALID,
 			"the import runs on the node that gets its credentials, and this one runs "
@@ -412,8 +410,6 @@ static struct error *add_users(
 	struct list_part part = {.domain = domain, .after = page->after, .limit = page->limit};
 	struct user_info *users;
 	size_t count;
-	if (!features_allow(FEATURE_DOMAIN_IMPORT))
-		return NULL;
 	TRY(user_list(op, request->context->accounts, &part, &users, &count));
 	for (size_t i = 0; i < count; i++) {
 		struct user_progress progress;
@@ -462,8 +458,7 @@ static struct error *add_findings(
 	if (page->after.len && !slice_parse_u32(page->after, &first))
 		return op_fail(
 			op, ERR_INVALID, "\"after\" must be the \"next\" of the previous page");
-	if (features_allow(FEATURE_DOMAIN_IMPORT))
-		TRY(user_progress_get(op, engine_of(request), account, &is_found, &progress));
+	TRY(user_progress_get(op, engine_of(request), account, &is_found, &progress));
 
 	const size_t left = progress.row.finding_count - MIN_OF(first, progress.row.finding_count);
 	const size_t count = MIN_OF(left, page->limit);

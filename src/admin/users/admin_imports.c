@@ -12,7 +12,6 @@
 #include "mail/store/folders/kept.h"
 #include "mail/store/folders/uidls.h"
 #include "wire/remote/parse.h"
-#include "storage/schema/feature_level.h"
 
 /* Routes that import mail from another server or export it to one, and list what was copied. */
 
@@ -139,8 +138,6 @@ static struct error *read_request(struct admin_request *request, struct import_r
 	if (!token.len == !import.password.len)
 		return op_fail(&request->op, ERR_INVALID,
 			"exactly one of \"password\" and \"access_token\" is required");
-	if (token.len && !features_allow(FEATURE_LEVEL_3))
-		return op_fail(&request->op, ERR_INVALID, "an access token needs feature level 3");
 	import.is_oauth = token.len > 0;
 	if (import.is_oauth)
 		import.password = token;
@@ -170,8 +167,6 @@ static struct error *submit(struct admin_request *request, bool goes_out)
 	if (import.keeps_uids ? goes_out : import.pop3_port != 0)
 		return op_fail(op, ERR_INVALID,
 			"\"keep_uids\" is for imports, and \"pop3_port\" requires it");
-	if (import.keeps_uids && !features_allow(FEATURE_LEVEL_2))
-		return op_fail(op, ERR_INVALID, "keeping UIDs needs feature level 2");
 	TRY(task_import_domain_refuse_beside(
 		op, mail_store_engine(request->context->store), user.address, user.account));
 	import.account = user.account;
@@ -286,8 +281,6 @@ static struct error *forget_records(struct admin_request *request)
 	struct mail_store *store = request->context->store;
 	struct user_info user;
 	TRY(admin_path_user(request, &user));
-	if (!features_allow(FEATURE_DOMAIN_IMPORT))
-		return import_forget(op, store, user.account, false);
 
 	TRY(task_import_domain_refuse_beside(
 		op, mail_store_engine(store), user.address, user.account));

@@ -4,7 +4,6 @@
 #include "base/clock.h"
 #include "mail/store/store.h"
 #include "storage/cluster/nodes.h"
-#include "storage/schema/feature_level.h"
 #include "users/auth/guess_limit.h"
 #include "users/auth/known_clients.h"
 
@@ -48,10 +47,6 @@ static struct error *unlock_elsewhere(
 		account.uuid, clock_realtime_us(), true, slice_from_cstr(client)};
 	if (!engine->is_shared)
 		return NULL;
-	if (!features_allow(FEATURE_LEVEL_4)) {
-		request->warning = "until every node is upgraded, this applies only to this node";
-		return NULL;
-	}
 	struct error *err = node_announce_ended(&request->op, engine, &unlocked);
 	return err ? op_fail(&request->op, ERR_UNCERTAIN,
 			     "the user is unlocked here, but perhaps not on other nodes: %s",

@@ -7,7 +7,6 @@
 #include "format/imap/imap_list_match.h"
 #include "mta/transport/routes.h"
 #include "mta/transport/settings.h"
-#include "storage/schema/feature_level.h"
 
 static const char *const states[] = {
 	"here", "old-server", "copying", "switching", "moved", "finished", NULL};
@@ -175,9 +174,6 @@ static struct error *run_move(struct admin_request *request)
 		return op_fail(&request->op, ERR_INVALID,
 			"only one of \"accept\", \"dry_run\" and \"copy_only\" can be given");
 	TRY(read_excluded(request, &order.excluded));
-	/* A node of an earlier release would copy everything, and switch. */
-	if ((is_dry || only_copies || order.excluded.len) && !features_allow(FEATURE_LEVEL_3))
-		return op_fail(&request->op, ERR_INVALID, "this option needs feature level 3");
 	return submit(request, order);
 }
 

@@ -2,7 +2,6 @@
 
 #include "admin/admin_private.h"
 #include "mail/store/store.h"
-#include "storage/schema/feature_level.h"
 #include "users/access/whole_account.h"
 
 static const char *const levels[] = {"read", "write", "full", NULL};
@@ -62,9 +61,6 @@ static struct error *grant(struct admin_request *request)
 {
 	struct slice level = admin_text_field(request, "access");
 	bool sends = json_is_true(json_object_get(request->body, "send_as"));
-	if (!features_allow(FEATURE_LEVEL_3))
-		return op_fail(&request->op, ERR_INVALID,
-			"sharing a whole mailbox requires that every node is upgraded");
 	return set_rights(request, access_level_rights(level.len ? level : SLICE("write")) |
 					   (sends ? RIGHT_SEND_AS : 0));
 }

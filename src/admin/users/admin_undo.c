@@ -2,7 +2,6 @@
 
 #include "admin/admin_private.h"
 #include "mail/store/follow.h"
-#include "storage/schema/feature_level.h"
 #include "jobs/task/task.h"
 #include "jobs/task/undo_kind.h"
 
@@ -41,9 +40,6 @@ static struct error *complete_request(
 	struct admin_request *request, struct undo_request *undo, struct user_info *ret_user)
 {
 	struct account_status facts;
-	if (!features_allow(FEATURE_LEVEL_2))
-		return op_fail(
-			&request->op, ERR_INVALID, "undo requires that every node is upgraded");
 	TRY(admin_path_user(request, ret_user));
 	TRY(account_status_get(&request->op, request->context->store, ret_user->account, &facts));
 	if (!undo->until_us || undo->until_us > facts.modseq)

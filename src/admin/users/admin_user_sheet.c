@@ -288,8 +288,7 @@ static struct error *plan_password(struct import *import, struct addition *add)
 		row->hash.len ? foreign_hash_parse(op, row->hash, &add->secret, &add->is_clear)
 			      : op_fail(op, ERR_INVALID, "the hash is missing");
 	if (!err)
-		return add->is_clear ? password_check_length(op, add->secret)
-				     : foreign_hash_may_store(op, add->secret);
+		return add->is_clear ? password_check_length(op, add->secret) : NULL;
 	/* The user's mail must arrive all the same. */
 	warn(import, arena_printf(&op->arena,
 			     "line %zu: " SLICE_FMT " cannot log in until you set a password: %s",

@@ -10,7 +10,6 @@
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/follow.h"
 #include "mail/store/store.h"
-#include "storage/schema/feature_level.h"
 #include "mail/vault/vault.h"
 #include "jobs/task/vault_kinds.h"
 #include "jobs/task/task.h"
@@ -281,8 +280,6 @@ static struct error *purge_all(struct admin_request *request)
 	struct vault_order all = {0};
 	struct account_status status;
 	bool is_on_hold;
-	if (!features_allow(FEATURE_LEVEL_4))
-		return op_fail(op, ERR_DENIED, "this requires feature level 4; upgrade every node");
 	TRY(read_task_filter(request, &all.filter));
 	TRY(find_account(request, &all.account));
 	TRY(account_is_on_hold(op, request->context->store, all.account, &is_on_hold));

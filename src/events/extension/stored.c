@@ -5,7 +5,6 @@
 #include "base/digest.h"
 #include "mail/store/content/parts.h"
 #include "mail/store/transaction.h"
-#include "storage/schema/feature_level.h"
 
 #define ACTOR_PROTOCOL "lua"
 
@@ -174,9 +173,6 @@ struct error *stored_message_commit(struct op *op, struct stored_message *stored
 	TRY(is_moving(op, stored, event->account, &moves));
 	if (!moves && !changes->flag_count)
 		return NULL;
-	/* An older node would pass the change to its listeners. */
-	if (!features_allow(FEATURE_LEVEL_4))
-		return op_fail(op, ERR_INVALID, "a listener's changes require feature level 4");
 	uid_set_add(&uids, stored->message.uid);
 	const struct actor before = op->actor, actor = {.kind = ACTOR_TASK,
 						       .name = slice_from_cstr(arena_printf(

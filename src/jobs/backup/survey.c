@@ -5,7 +5,6 @@
 #include "storage/copies/installation.h"
 #include "storage/engine/reserve.h"
 #include "storage/engine/rows.h"
-#include "storage/schema/feature_level.h"
 #include "node/disk_room.h"
 
 #define STATE_KEY SLICE("\0")
@@ -107,18 +106,14 @@ struct error *backup_survey_save(
 {
 	const struct run_list own = survey->own;
 	struct buf ids = buf_in(&op->arena);
-	if (!features_allow(FEATURE_LEVEL_3))
-		return NULL;
 	for (size_t i = 0; i < own.count; i++)
 		buf_append(&ids, uuid_as_slice(&own.items[i].id));
 	if (!uuid_is_nil(begun))
 		buf_append(&ids, uuid_as_slice(&begun));
 	survey->state.runs = buf_as_slice(&ids);
 	survey->state.last_run = own.count ? own.items[own.count - 1].id : (struct uuid){0};
-	if (features_allow(FEATURE_LEVEL_8)) {
-		survey->state.other_disks = encode_other_disks(&op->arena, survey);
-		survey->state.is_on_own_disk = is_on_own_disk();
-	}
+	survey->state.other_disks = encode_other_disks(&op->arena, survey);
+	survey->state.is_on_own_disk = is_on_own_disk();
 	survey->version = rows_version_above(survey->version);
 	return write_state(
 		op, engine, destination_key(&op->arena, engine), &survey->state, survey->version);
@@ -384,7 +379,7 @@ struct error *backup_survey_mark_conflict(struct op *op, struct backup_store *st
 	struct engine *engine, const struct backup_survey *survey)
 {
 	struct backup_names markers;
-	if (!survey->later_run || !features_allow(FEATURE_CLONE_STATE))
+	if (!survey->later_run)
 		return NULL;
 	TRY(clone_state_change(op, engine, record_later_run, survey, NULL));
 
@@ -509,7 +504,7 @@ struct error *backup_survey(struct op *op, struct backup_store *store, struct en
 	survey.state = *find_disk(&survey);
 
 	TRY(compare(op, store, engine, &survey));
-	if (survey.runs.count && features_allow(FEATURE_CLONE_STATE))
+	if (survey.runs.count)
 		TRY(find_conflict_marker(op, store, &survey));
 	apply_clone_state(&op->arena, key, &survey);
 

@@ -1,9 +1,8 @@
 #pragma once
 
 /* Compares the destination with the installation's record of its runs. Only recorded runs count as
- * its own, because a snapshot of the server has the same installation id. Below feature level 3,
- * nodes may write runs without recording them, so nothing is recorded and each survey adopts the
- * destination. */
+ * its own, because a snapshot of the server has the same installation id. Releases before feature
+ * level 3 recorded no runs, so the first survey adopts their destination. */
 
 #include "jobs/backup/runs.h"
 #include "storage/schema/backup.h"

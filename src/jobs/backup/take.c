@@ -225,10 +225,8 @@ static struct error *add_base_weights(struct op *op, struct joining *joining)
 			base.packs[i].read_us = MAX_OF(base.packs[i].read_us, verdict.at_us);
 		add_weight(joining, &base.packs[i]);
 	}
-	/* The packs that this run has read are intact at their present size. Below feature level 3
-	 * that is not recorded, because a node of an earlier release reads no packs. */
-	struct reader ids = reader_of(
-		features_allow(FEATURE_LEVEL_3) ? joining->run.packs_to_read : SLICE_NONE);
+	/* The packs that this run has read are intact at their present size. */
+	struct reader ids = reader_of(joining->run.packs_to_read);
 	for (uint64_t id = reader_u64(&ids); !ids.failed; id = reader_u64(&ids)) {
 		pack_of(joining, id)->read_us = uuid_made_at_us(joining->run.id);
 		pack_of(joining, id)->size = 0;
@@ -292,9 +290,7 @@ static struct error *write_manifest(struct op *op, struct joining *joining)
 	run->packs_to_read = SLICE_NONE;
 	/* The format is decided last, because a feature level may have been enabled during the
 	 * run. */
-	for (enum feature_level level = FEATURE_LEVEL_6; level <= FEATURE_LEVEL_LATEST; level++)
-		if (features_allow(level))
-			run->format = BACKUP_FORMAT_OF_LEVEL(level);
+	run->format = BACKUP_FORMAT_OF_LEVEL(features_in_use());
 	run->has_copies = true;
 	run->ended_us = clock_realtime_us();
 	backup_record_put(&manifest, RECORD_RUN, run);

@@ -66,7 +66,7 @@ struct error *store_freeze(
 
 	/* The fence comes after the wait, because a node that stops records its last deliveries. */
 	TRY(await_silence(op, engine, inout_freeze->self));
-	if (is_postgresql(engine) && features_allow(FEATURE_WRITE_FENCE))
+	if (is_postgresql(engine))
 		return fence(op, engine);
 
 	inout_freeze->relies_on_nodes = true;

@@ -5,9 +5,6 @@
 #include "storage/copies/store_record.h"
 #include "storage/cluster/nodes.h"
 
-/* PostgreSQL refuses the writes itself. An older release could not undo that. */
-#define FEATURE_WRITE_FENCE FEATURE_LEVEL_6
-
 struct store_freeze {
 	struct uuid self;       /* a node whose data directory the caller has locked; may be nil */
 	bool are_nodes_stopped; /* the operator vouches for the nodes that have not signed off */

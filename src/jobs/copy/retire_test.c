@@ -22,7 +22,6 @@ static int set_up(void **state)
 		.retired = {STORE_RETIRED, uuid_v7()}};
 	op_init(&w->op, "test");
 	w->engine->is_shared = true;
-	features_use(FEATURE_LEVEL_6);
 
 	struct arena *arena = &w->op.arena;
 	const struct node row = {.name = SLICE("mail2"), .seen_us = 1};

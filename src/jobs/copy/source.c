@@ -10,7 +10,6 @@
 #include "storage/engine/change_log.h"
 #include "storage/schema/cluster.h"
 #include "storage/schema/content.h"
-#include "storage/schema/feature_level.h"
 #include "storage/schema/sites.h"
 
 #define PAGE_RECORDS 2000
@@ -286,9 +285,9 @@ struct error *copy_source_answer(
 
 	const bool scans = message->step == COPY_SCAN || page.only_counts;
 	const bool is_logged = !scans || !uuid_is_nil(message->id);
-	if (is_logged && (!log || !features_allow(FEATURE_LEVEL_5)))
-		return op_fail(op, ERR_INVALID,
-			"a copy while serving requires the embedded engine and feature level 5");
+	if (is_logged && !log)
+		return op_fail(
+			op, ERR_INVALID, "a copy while serving requires the embedded engine");
 	if (message->step == COPY_BEGIN)
 		return change_log_reset(op, log, message->id);
 

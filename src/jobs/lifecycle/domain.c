@@ -15,7 +15,7 @@
 #include "storage/schema/retention.h"
 #include "storage/schema/rules.h"
 #include "storage/schema/sending.h"
-#include "users/activity/recorder.h"
+#include "storage/engine/rows.h"
 #include "users/auth/admin_token.h"
 #include "users/directory/domain_removal.h"
 #include "users/directory/quota/quota_policy.h"
@@ -44,7 +44,7 @@ static struct error *remove_keys(struct op *op, const struct domain_lifecycle *l
 
 static struct error *remove_reports(struct op *op, const struct domain_lifecycle *life)
 {
-	return recorder_forget(op, life->engine, &sender_report_table, life->name);
+	return rows_clear(life->engine, op, &sender_report_table, life->name);
 }
 
 /* The legal hold is in the same partition, and stays. */

@@ -93,7 +93,7 @@ struct error *lifecycle_find_skipping(struct op *op, const struct lifecycle *lif
 	struct slice **ret_addresses, size_t *ret_count)
 {
 	struct memberships all = {0};
-	if (life->user.has_left && leavers_are_skipped())
+	if (life->user.has_left)
 		TRY(memberships_find(op, life->accounts, &life->user, &all));
 	*ret_addresses = ARENA_ARRAY(&op->arena, struct slice, all.count + 1);
 	*ret_count = 0;

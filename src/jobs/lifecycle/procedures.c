@@ -7,7 +7,6 @@
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/store.h"
 #include "storage/engine/reserve.h"
-#include "storage/schema/feature_level.h"
 #include "users/access/whole_account.h"
 #include "users/auth/admin_token.h"
 #include "users/auth/server_rights.h"
@@ -175,14 +174,7 @@ static struct error *hand_over(struct op *op, const struct lifecycle *life,
 		folders.count, SLICE_ARG(prefix));
 	if (procedure->is_preview)
 		return NULL;
-	TRY(access_share_account(op, owner, colleague->address, access_level_rights(level)));
-	/* Older nodes do not know that such a grant subscribes. */
-	for (size_t i = 0; i < folders.count && !features_allow(FEATURE_LEVEL_3); i++)
-		TRY(mailbox_subscribe(op, life->store, colleague->account,
-			slice_from_cstr(arena_printf(&op->arena, SLICE_FMT SLICE_FMT,
-				SLICE_ARG(prefix), SLICE_ARG(folders.items[i].path))),
-			true));
-	return NULL;
+	return access_share_account(op, owner, colleague->address, access_level_rights(level));
 }
 
 /* Nothing is edited: the resolver skips the leaver. */
@@ -266,11 +258,8 @@ static struct error *let_leave(struct op *op, const struct lifecycle *life,
 			"and skip it in LDAP groups that have other members.");
 	if (!procedure->is_preview)
 		TRY(user_mark_as_left(op, life->accounts, life->user.address));
-	const bool skips = leavers_are_skipped();
-	TRY(ways_end(
-		op, life, ON_LEAVING, skips ? 1U << WAY_GROUP | 1U << WAY_ALIAS : 0, procedure));
-	if (skips)
-		TRY(name_groups(op, life, procedure));
+	TRY(ways_end(op, life, ON_LEAVING, 0, procedure));
+	TRY(name_groups(op, life, procedure));
 	TRY(route_new_mail(op, life, leaving, procedure));
 	if (colleague->address.len)
 		TRY(hand_over(op, life, colleague, leaving->access, procedure));

@@ -5,15 +5,11 @@
 #include "storage/engine/rows.h"
 #include "users/directory/tenants/tenants.h"
 
-#define FEATURE_REMOVED_USERS FEATURE_LEVEL_7
-
 struct error *removed_user_record(struct op *op, const struct lifecycle *life)
 {
 	const struct slice name = domain_of_name(life->user.address);
 	struct tenant tenant = {.id = OPERATOR_TENANT_ID};
 	struct domain_info domain;
-	if (!features_allow(FEATURE_REMOVED_USERS))
-		return NULL;
 
 	/* The cache of tenants is bypassed, because it may still name the former owner. */
 	struct error *err = domain_get(op, life->accounts, name, &domain);
@@ -32,10 +28,8 @@ struct error *removed_user_record(struct op *op, const struct lifecycle *life)
 struct error *removed_user_find(struct op *op, struct mail_store *store, struct accounts *accounts,
 	struct account_id account, bool *ret_found, struct removed_user *ret_row)
 {
-	*ret_found = false;
-	if (features_allow(FEATURE_REMOVED_USERS))
-		TRY(rows_get(mail_store_engine(store), op, &removed_user_table, ID_SLICE(account),
-			SLICE_NONE, &removed_user_row, ret_found, ret_row));
+	TRY(rows_get(mail_store_engine(store), op, &removed_user_table, ID_SLICE(account),
+		SLICE_NONE, &removed_user_row, ret_found, ret_row));
 	if (!*ret_found)
 		return NULL;
 
@@ -54,8 +48,5 @@ struct error *removed_user_find(struct op *op, struct mail_store *store, struct 
 struct error *removed_user_forget(
 	struct op *op, struct mail_store *store, struct account_id account)
 {
-	return features_allow(FEATURE_REMOVED_USERS)
-		       ? rows_clear(mail_store_engine(store), op, &removed_user_table,
-				 ID_SLICE(account))
-		       : NULL;
+	return rows_clear(mail_store_engine(store), op, &removed_user_table, ID_SLICE(account));
 }

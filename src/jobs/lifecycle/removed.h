@@ -1,7 +1,7 @@
 #pragma once
 
 /* Records a user's tenant at the removal. The mail in the vault stays that tenant's, whoever owns
- * the domain later. Below feature level 7 there are no records. Any thread. */
+ * the domain later. A user who was removed before feature level 7 has no record. Any thread. */
 
 #include "jobs/lifecycle/lifecycle.h"
 #include "storage/schema/removed_user.h"

@@ -35,7 +35,7 @@ struct way {
 	const char *text; /* for people: "the app password phone" */
 	/* What ending it needs, by kind. */
 	struct uuid id;
-	struct slice within, member; /* a folder's path; or an alias, and its target */
+	struct slice within; /* a folder's path */
 	struct acl_entry entry;
 };
 

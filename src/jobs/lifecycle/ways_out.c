@@ -190,18 +190,11 @@ struct error *way_find_aliases(
 		const struct membership *one = &all.items[i];
 		if (one->is_sole != (kind == WAY_ALIAS))
 			continue;
-		struct way *way = ways_add(op, ways, kind,
+		ways_add(op, ways, kind,
 			one->is_sole      ? "mail to"
 			: one->is_forward ? "the copies of mail to"
 					  : "the membership of",
 			ways_visible_name(life, one->address));
-		way->within = one->stored_name;
-		way->member = one->target;
 	}
 	return NULL;
-}
-
-struct error *way_end_membership(struct op *op, const struct lifecycle *life, const struct way *way)
-{
-	return membership_end(op, life->accounts, way->within, way->member);
 }

@@ -22,7 +22,6 @@
 #include "mail/store/messages/keywords.h"
 #include "base/file.h"
 #include "base/file_list.h"
-#include "storage/schema/feature_level.h"
 
 #define PAGE_MESSAGES 100
 
@@ -61,8 +60,6 @@ struct error *task_archive_check(struct op *op)
 {
 	if (!directory)
 		return op_fail(op, ERR_INVALID, "an export requires the setting export.directory");
-	if (!features_allow(FEATURE_LEVEL_7))
-		return op_fail(op, ERR_INVALID, "an export requires that every node is upgraded");
 	return NULL;
 }
 

@@ -15,7 +15,6 @@
 #include "storage/cluster/nodes.h"
 #include "jobs/task/backup_watch.h"
 #include "jobs/task/task_private.h"
-#include "storage/schema/feature_level.h"
 
 #define PART_KIND SLICE("backup-part")
 #define WAIT_NS (300 * NS_PER_MS)
@@ -172,7 +171,7 @@ static struct error *begin_run(struct op *op, struct task_run *task)
 	struct engine *engine = mail_store_engine(task->store);
 	struct backup_request request = request_of(task);
 	/* Once it has begun, a destination that vanishes must not be taken over again. */
-	request.takes_over &= !task->cursor.len || !features_allow(FEATURE_LEVEL_3);
+	request.takes_over &= !task->cursor.len;
 	TRY(open_work(op, task));
 	TRY(count_nodes(op, engine, &request.nodes));
 	struct backup_work *work = task->own;
@@ -331,11 +330,8 @@ static struct error *report_and_prune(struct op *op, struct backup_work *work)
 		TRY(known_damage_record_backup(op, engine, DAMAGE_ALL_ACCOUNTS, false));
 	survey.state.failure = SLICE_NONE;
 	survey.state.read_us = scrub_read_in_full_us(&manifest);
-	if (features_allow(FEATURE_LEVEL_8)) {
-		TRY(scrub_count_archived(op, work->store, &manifest, &survey.state.archived_packs));
-		survey.state.damage_us =
-			scrub_unverified_since_us(&manifest, survey.state.damage_us);
-	}
+	TRY(scrub_count_archived(op, work->store, &manifest, &survey.state.archived_packs));
+	survey.state.damage_us = scrub_unverified_since_us(&manifest, survey.state.damage_us);
 	TRY(backup_survey_save(op, engine, &survey, (struct uuid){0}));
 	TRY(prune(op, work, &survey, (struct prune_request){.applies_rule = true}));
 	TRY(backup_survey_save(op, engine, &survey, (struct uuid){0}));
@@ -442,9 +438,8 @@ static struct error *step_helper(struct op *op, struct task_run *task, bool *ret
 		struct backup_work *work = task->own;
 		/* A copy inherits the tasks of the original's run. */
 		struct backup_survey survey;
-		if (features_allow(FEATURE_LEVEL_7))
-			TRY(backup_survey_to_write(
-				op, work->store, mail_store_engine(task->store), false, &survey));
+		TRY(backup_survey_to_write(
+			op, work->store, mail_store_engine(task->store), false, &survey));
 		TRY(op_error_copy(op,
 			backup_run_read_plan(&work->op, work->store, run_number, id, &work->run)));
 	}

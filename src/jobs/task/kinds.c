@@ -29,7 +29,6 @@
 #include "jobs/task/sieve_kind.h"
 #include "jobs/task/undo_kind.h"
 #include "jobs/task/upgrade_kind.h"
-#include "storage/schema/feature_level.h"
 #include "jobs/task/move_content_kind.h"
 
 /* ---- Reports ---- */
@@ -311,9 +310,9 @@ static struct error *directory_step(struct op *op, struct task_run *run, bool *r
 		what = what & LISTED_NAMES ? (uint8_t)(kind + 1) : (uint8_t)(kind | LISTED_NAMES);
 		last = SLICE_NONE;
 	}
-	if (what == DIRECTORY_ALIAS + 1 && features_allow(FEATURE_LEVEL_5))
+	if (what == DIRECTORY_ALIAS + 1)
 		what = DIRECTORY_TENANT;
-	*ret_more = what != DIRECTORY_ALIAS + 1 && what != DIRECTORY_TENANT + 1;
+	*ret_more = what != DIRECTORY_TENANT + 1;
 	run->counts[LISTED_CHECKED] += report.checked;
 	run->counts[LISTED_MISSING] += report.missing;
 	run->counts[LISTED_STALE] += report.stale;

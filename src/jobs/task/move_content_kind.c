@@ -16,7 +16,6 @@
 #include "storage/copies/content_proof.h"
 #include "storage/copies/store_record.h"
 #include "storage/cluster/running.h"
-#include "storage/schema/feature_level.h"
 
 #define PAGE 256
 /* Objects below this size are copied 16 at a time, and larger ones alone. Each is in memory up to
@@ -211,8 +210,6 @@ static struct error *require_ready(struct op *op, const struct page *page)
 	if (!move.from)
 		return op_fail(op, ERR_INVALID,
 			"set content.fallback_store to the old store on every node first");
-	if (!features_allow(FEATURE_LEVEL_5))
-		return op_fail(op, ERR_INVALID, "this requires that every node is upgraded");
 
 	TRY(node_find_running(
 		op, page->engine, (struct uuid){0}, has_other_stores, page->engine, &other));

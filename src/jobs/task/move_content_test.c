@@ -82,7 +82,6 @@ static void odd_open(struct odd_store *odd)
 static int set_up(void **state)
 {
 	struct world *w = *state = HEAP_NEW(struct world);
-	features_use(FEATURE_LEVEL_6);
 	odd_open(&w->from);
 	odd_open(&w->to);
 	mail_world_open(&w->mail, memory_engine_new(true), &w->from.store, 0);

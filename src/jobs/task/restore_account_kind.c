@@ -26,8 +26,6 @@ void task_restore_account_set_content(struct blob_store *stored)
 	stored_content = stored;
 }
 
-/* An earlier release refuses the fields after `into`, so they are left out unless they are needed.
- */
 struct slice task_restore_account_input(
 	struct arena *arena, const struct account_restoration *request)
 {
@@ -36,18 +34,14 @@ struct slice task_restore_account_input(
 	buf_slice(&input, request->account);
 	buf_slice(&input, request->folder);
 	buf_slice(&input, request->into);
-	if (request->has_chosen_target == slice_equal(request->account, request->to) ||
-		request->wants_scripts || request->allows_other_tenant ||
-		!uuid_is_nil(request->staging)) {
-		buf_u8(&input, request->has_chosen_target);
-		buf_u8(&input, request->wants_scripts);
-		buf_append(&input, uuid_as_slice(&request->staging));
-	}
-	if (request->allows_other_tenant)
-		buf_u8(&input, true);
+	buf_u8(&input, request->has_chosen_target);
+	buf_u8(&input, request->wants_scripts);
+	buf_append(&input, uuid_as_slice(&request->staging));
+	buf_u8(&input, request->allows_other_tenant);
 	return buf_as_slice(&input);
 }
 
+/* A task of an earlier release may lack the fields after `into`. */
 static bool decode(const struct task *task, struct account_restoration *request)
 {
 	struct reader input = reader_of(task->input);

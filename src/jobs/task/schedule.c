@@ -7,7 +7,6 @@
 #include "node/clock_guard.h"
 #include "base/log.h"
 #include "mail/store/account/expiry_rules.h"
-#include "storage/schema/feature_level.h"
 #include "users/directory/moving/old_server.h"
 
 #define HOUR_MS UINT64_C(3600000)
@@ -27,7 +26,7 @@ static bool scrub_is_on(struct op *op, struct engine *engine, const struct searc
 
 static bool follow_is_on(struct op *op, struct engine *engine, const struct search *search)
 {
-	return old_server_is_set() && features_allow(FEATURE_LEVEL_2);
+	return old_server_is_set();
 }
 
 /* A list of rules that cannot be read is left to the task. */
@@ -35,11 +34,6 @@ static bool retention_is_on(struct op *op, struct engine *engine, const struct s
 {
 	bool may_have_rules = false;
 	return expiry_rules_may_exist(op, engine, &may_have_rules) || may_have_rules;
-}
-
-static bool erase_is_on(struct op *op, struct engine *engine, const struct search *search)
-{
-	return features_allow(FEATURE_LEVEL_3);
 }
 
 static const struct periodic_kind {
@@ -53,7 +47,7 @@ static const struct periodic_kind {
 	{"move-follow", "move.follow_interval", &old_server.follow_ms, follow_is_on},
 	{"retention", "tasks.retention_interval", &task_intervals.retention_ms, retention_is_on,
 		true},
-	{"erase", "tasks.erase_interval", &task_intervals.erase_ms, erase_is_on, true},
+	{"erase", "tasks.erase_interval", &task_intervals.erase_ms, NULL, true},
 };
 
 static bool is_of_kind(const struct task *task, const struct periodic_kind *kind)

@@ -9,7 +9,6 @@
 #include "base/clock.h"
 #include "base/random.h"
 #include "storage/cluster/collectors.h"
-#include "storage/schema/feature_level.h"
 
 #define PARTS_MAX 16
 /* The first byte of a cursor. That of an undivided scrub is the number of a phase. */
@@ -214,9 +213,7 @@ struct error *task_scrub_step(struct op *op, struct task_run *run, bool *ret_mor
 {
 	struct progress p;
 	bool part_has_more = true;
-	/* An older release would misread the cursor. */
-	if (run->task->subject.len || !mail_store_engine(run->store)->is_shared ||
-		!features_allow(FEATURE_LEVEL_4))
+	if (run->task->subject.len || !mail_store_engine(run->store)->is_shared)
 		return task_phases_step(op, run, ret_more);
 	if (!decode(buf_as_slice(&run->cursor), &p))
 		TRY(begin_round(op, run, &p));

@@ -5,7 +5,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "storage/cluster/nodes.h"
-#include "storage/schema/feature_level.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
 
@@ -73,7 +72,6 @@ static uint64_t scrub(struct mail_world *w)
 
 static void the_samples_cover_every_account_in_rotation(void **state)
 {
-	features_use(FEATURE_LEVEL_4);
 	uint64_t fixed = scrub(*state);
 	assert_true(fixed < ACCOUNTS);
 	for (int round = 1; round < 8; round++)
@@ -84,15 +82,8 @@ static void the_samples_cover_every_account_in_rotation(void **state)
 static void a_single_server_is_scrubbed_whole(void **state)
 {
 	struct mail_world *w = *state;
-	features_use(FEATURE_LEVEL_4);
 	w->engine->is_shared = false;
 	assert_int_equal(scrub(w), ACCOUNTS);
-}
-
-static void a_cluster_with_older_nodes_is_scrubbed_whole(void **state)
-{
-	features_use(FEATURE_LEVEL_3);
-	assert_int_equal(scrub(*state), ACCOUNTS);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -102,7 +93,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(the_samples_cover_every_account_in_rotation),
 		TEST(a_single_server_is_scrubbed_whole),
-		TEST(a_cluster_with_older_nodes_is_scrubbed_whole),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,7 +5,6 @@
 #include "base/clock.h"
 #include "mail/gc/gc.h"
 #include "storage/blob/row_checksum.h"
-#include "storage/schema/feature_level.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
 #include "testing/maintenance.h"
@@ -89,7 +88,6 @@ static void a_renewed_hold_has_the_checksum(void **state)
 {
 	struct mail_world w = {0};
 	struct slice content;
-	features_use(FEATURE_LEVEL_LATEST);
 	mail_world_open(&w, memory_engine_new(true), NULL, 0);
 	struct blob_id id = put(&w, 0, true);
 	assert_null(held_content_read(&w.op, w.store, id, UINT64_MAX, &content));
@@ -105,7 +103,6 @@ static void a_renewed_hold_has_the_checksum(void **state)
 		assert_null(blob_remove(mail_store_blobs(w.store), &w.op, id));
 	}
 	mail_world_close(&w);
-	features_use(FEATURE_LEVEL_BASE);
 }
 
 int main(void)

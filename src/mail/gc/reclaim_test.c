@@ -6,7 +6,6 @@
 #include "mail/store/messages/departed.h"
 #include "mail/vault/vault.h"
 #include "storage/engine/rows.h"
-#include "storage/schema/feature_level.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
@@ -127,7 +126,6 @@ static void only_references_that_exist_get_a_tombstone(void **state)
 static void a_hold_keeps_only_its_own_candidates_of_a_batch(void **state)
 {
 	struct world w;
-	features_use(FEATURE_LEVEL_LATEST);
 	open_world(&w);
 	for (size_t i = 0; i < 30; i++)
 		deliver(&w, i % ACCOUNTS, i % ACCOUNTS);
@@ -147,7 +145,6 @@ static void a_hold_of_the_domain_or_the_server_covers_each_account(void **state)
 {
 	const struct slice scopes[] = {SLICE("example.org"), RETENTION_SERVER};
 	struct world w;
-	features_use(FEATURE_LEVEL_LATEST);
 	open_world(&w);
 	for (size_t i = 0; i < ARRAY_SIZE(scopes); i++) {
 		deliver(&w, i, i);

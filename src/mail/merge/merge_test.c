@@ -21,7 +21,6 @@
 #include "mail/store/transaction.h"
 #include "mail/vault/vault.h"
 #include "storage/schema/content.h"
-#include "storage/schema/feature_level.h"
 #include "testing/engine_model.h"
 #include "testing/mail_world.h"
 #include "testing/maintenance.h"
@@ -69,7 +68,6 @@ static int set_up(void **state)
 {
 	struct world *w = HEAP_NEW(struct world);
 	commit_settings.tail_entries = 8;
-	features_use(FEATURE_LEVEL_2);
 	w->model = model_new(2, 3, 1);
 	open_node(w, A, false);
 	open_node(w, B, false);
@@ -820,7 +818,7 @@ static void a_collection_becomes_rows_and_keeps_its_journal_across_a_failover(vo
 {
 	struct world *w = *state;
 	struct mail_world *a = &w->nodes[A], *b = &w->nodes[B];
-	struct collection_name name = {a->store, w->account, SLICE("list"), .wants_rows = true};
+	struct collection_name name = {a->store, w->account, SLICE("list")};
 	struct collection all;
 	struct journal_changes changes;
 	struct blob_id versions[300];
@@ -828,7 +826,7 @@ static void a_collection_becomes_rows_and_keeps_its_journal_across_a_failover(vo
 	for (size_t i = 0; i < ARRAY_SIZE(versions); i++) {
 		AUTO_OP(op, "edit");
 		id = uuid_v7();
-		features_use(i == 100 ? FEATURE_LEVEL_2 : FEATURE_LEVEL_BASE);
+		name.wants_rows = i == 100;
 		assert_null(collection_edit(&op, name, add_item, &id));
 		assert_null(collection_read(&op, name, DOCUMENT_CURRENT, &all));
 		assert_int_equal(all.is_rows, i >= 100);

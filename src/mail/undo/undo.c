@@ -9,7 +9,6 @@
 #include "mail/store/account/mover.h"
 #include "mail/undo/actors.h"
 #include "mail/undo/internal.h"
-#include "storage/schema/feature_level.h"
 
 const char *const undo_count_names[] = {
 	"restored", "moved", "flags", "folders", "rights", "kept", "lost", "withheld", NULL};
@@ -80,8 +79,6 @@ static struct error *run(struct op *op, struct undoing *u)
 static struct error *load_and_run(struct op *op, struct mail_store *store,
 	struct account_id account, const struct undo_request *request, struct undoing *u)
 {
-	if (!features_allow(FEATURE_LEVEL_2))
-		return op_fail(op, ERR_INVALID, "undo requires that every node is upgraded");
 	TRY(account_require_unlocked(op, store, account));
 	struct error *err = history_load(op, store, account, request, &u->history);
 	if (!err)

@@ -12,14 +12,10 @@
 #include "storage/commit/several.h"
 #include "storage/engine/reserve.h"
 #include "storage/schema/content.h"
-#include "storage/schema/feature_level.h"
 
 METRIC_COUNTER(
 	purged, "vault_purged_total", "Deleted messages purged before the grace period ended");
 
-/* Older nodes treat an intent of this kind as damage. Without the intent, repair finishes a purge
- * from the log when the vault is next read. */
-#define FEATURE_PURGE_INTENT FEATURE_LEVEL_6
 /* The applier leaves a purge to the request that began it for this long, so that the work is done
  * only once. */
 #define REQUEST_LASTS_US (5 * US_PER_S)
@@ -155,18 +151,12 @@ static struct error *write_purges(struct op *op, struct mail_store *store, struc
 static struct error *commit_purges(struct op *op, struct mail_store *store, struct purging *purging)
 {
 	struct commit_change begin = {.plan = plan_intent, .context = purging};
-	const bool has_intent = features_allow(FEATURE_PURGE_INTENT);
-	if (has_intent) {
-		purging->intent = uuid_v7();
-		TRY(commit_run(op, store->commit, purging->account, &begin));
-	}
+	purging->intent = uuid_v7();
+	TRY(commit_run(op, store->commit, purging->account, &begin));
 
 	struct error *err = write_purges(op, store, purging);
-	bool is_committed = has_intent;
-	for (size_t i = 0; i < purging->count; i++)
-		is_committed |= purging->logged[i].is_done && !purging->logged[i].err;
-	if (!err || !is_committed)
-		return err;
+	if (!err)
+		return NULL;
 	return error_reclassify(
 		op_wrap(op, err, "the purge is committed, and will be finished"), ERR_UNCERTAIN);
 }

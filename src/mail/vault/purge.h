@@ -9,7 +9,7 @@
 MUST_CHECK struct error *vault_purge_many(struct op *op, struct mail_store *store,
 	struct account_id account, const struct message_id *ids, size_t count, size_t *ret_purged);
 
-/* Advances the account's MODSEQ. Call it after the last vault_purge_many(). Below feature level 6,
+/* Advances the account's MODSEQ. Call it after the last vault_purge_many(). Before feature level 6,
  * an interrupted purge may have marked messages without advancing the MODSEQ. Backups would then
  * keep an image of the account from before the purge. */
 MUST_CHECK struct error *vault_purge_finish(

@@ -5,7 +5,6 @@
 #include "base/clock.h"
 #include "mail/gc/gc.h"
 #include "mail/store/account/legal_hold.h"
-#include "storage/schema/feature_level.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
@@ -20,7 +19,6 @@ static int set_up(void **state)
 {
 	struct append_result result;
 	struct expunge_result expunged;
-	features_use(FEATURE_LEVEL_6);
 	mail_settings.purge_after_ms = 0;
 	mail_world_open(w, fault_engine_new(memory_engine_new(true), 1), NULL, 0);
 	mail_world_make_account(w, SLICE("alice@example.org"));
@@ -117,15 +115,6 @@ static void the_next_start_finishes_a_committed_purge(void **state)
 	assert_int_equal(count_kept(), 0);
 }
 
-static void older_nodes_meet_no_intent_and_the_outcome_is_still_unknown(void **state)
-{
-	features_use(FEATURE_LEVEL_5);
-	fault_on_call(w->engine, FAULT_WRITES, 1, FAULT_REFUSED);
-	struct error *err = purge(0, COUNT);
-	assert_true(err && err->kind == ERR_UNCERTAIN);
-	assert_int_equal(commit_finish_pending(&w->op, w->store->commit), 0);
-}
-
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -134,7 +123,6 @@ int main(void)
 		TEST(a_purge_whose_first_commit_is_refused_changes_nothing),
 		TEST(a_committed_purge_is_finished_even_under_a_later_hold),
 		TEST(the_next_start_finishes_a_committed_purge),
-		TEST(older_nodes_meet_no_intent_and_the_outcome_is_still_unknown),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -27,7 +27,6 @@
 #include "mail/store/messages/origin.h"
 #include "mail/vault/internal.h"
 #include "storage/engine/rows.h"
-#include "storage/schema/feature_level.h"
 
 METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were restored");
 
@@ -529,9 +528,7 @@ struct error *vault_filter_end_now(struct op *op, struct mail_store *store,
 	struct account_static state;
 	TRY(commit_read_state(op, store->commit, account, &state));
 	filter->until_us = MAX_OF(clock_realtime_us(), state.modseq + 1);
-	/* Below feature level 7, a deletion stores no time apart from its MODSEQ. */
-	if (features_allow(FEATURE_LEVEL_7))
-		filter->until_modseq = filter->until_us;
+	filter->until_modseq = filter->until_us;
 	return NULL;
 }
 

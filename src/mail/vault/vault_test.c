@@ -10,7 +10,6 @@
 #include "mail/repair/repair.h"
 #include "mail/gc/gc.h"
 #include "storage/schema/content.h"
-#include "storage/schema/feature_level.h"
 #include "testing/maintenance.h"
 
 static const char mail[] = "Subject: =?utf-8?q?Gr=C3=BC=C3=9Fe?=\r\n"
@@ -41,7 +40,6 @@ static int tear_down(void **state)
 	struct mail_world *w = *state;
 	mail_world_close(w);
 	free(w);
-	features_use(FEATURE_LEVEL_BASE);
 	return 0;
 }
 
@@ -1043,7 +1041,6 @@ static void a_listing_removes_a_purged_record_that_came_back(void **state)
 
 static struct message_id given_restored_and_deleted(struct mail_world *w, struct account_id target)
 {
-	features_use(FEATURE_LEVEL_LATEST);
 	struct append_result back;
 	assert_null(vault_restore(
 		&w->op, w->store, w->account, given_deleted(w), target, SLICE("Back"), &back));

@@ -11,7 +11,6 @@
 #include "mta/limits/limits.h"
 #include "mta/queue/internal.h"
 #include "mta/queue/manage.h"
-#include "storage/schema/feature_level.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
@@ -48,7 +47,6 @@ static int set_up(void **state)
 {
 	struct world *w = *state = HEAP_NEW(struct world);
 	struct op *op = &w->mail.op;
-	features_use(FEATURE_LEVEL_LATEST);
 	sending_is_enabled = true;
 	sending_forward_factor = 1;
 	queue_config = (struct queue_config){.lifetime_ms = 86400000,

@@ -9,7 +9,6 @@
 #include "format/header.h"
 #include "mta/intake/dsn_request.h"
 #include "mta/local/same_delivery.h"
-#include "storage/schema/feature_level.h"
 #include "users/directory/tenants/tenants.h"
 #include "mta/envelope/ownership.h"
 
@@ -194,16 +193,14 @@ static struct error *add_target(struct acceptance *a, const struct delivery_reci
 		.recipient = {.address = from->address,
 			.original = recipient->address,
 			.parameters = recipient->parameters}};
-	if (features_allow(FEATURE_LEVEL_5))
-		TRY(assign_flow(a, from->via, target));
+	TRY(assign_flow(a, from->via, target));
 	TRY(record_tenants(a, recipient, target));
 	switch (from->kind) {
 	case TARGET_ACCOUNT:
 		target->recipient.account = from->account.uuid;
 		target->recipient.once_key = idempotency_key_of(a->op, a->mail, recipient);
 		target->recipient.folder = recipient->folder;
-		if (features_allow(FEATURE_LEVEL_4))
-			target->recipient.flags = recipient->flags;
+		target->recipient.flags = recipient->flags;
 		if (from->is_away &&
 			has_passed(a->mail->content, SLICE(RELAYED_TO_FIELD), from->address))
 			fail(target, SLICE(LOOP_REPLY));
@@ -240,8 +237,7 @@ static struct error *write_mail(struct acceptance *a, struct uuid *ret_id)
 			.release_us = mail->release_us,
 			.submitter = ID_IS_NIL(mail->submitter) ? mail->script_owner.uuid
 								: mail->submitter.uuid,
-			.is_user_priority = mail->login.len && !mail->is_rule_priority &&
-					    features_allow(FEATURE_LEVEL_5),
+			.is_user_priority = mail->login.len && !mail->is_rule_priority,
 			.login = mail->login},
 		.content = buf_as_slice(&content),
 		.targets = a->queued,

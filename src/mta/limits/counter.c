@@ -10,7 +10,6 @@
 #include "base/metric.h"
 #include "base/sync.h"
 #include "storage/engine/rows.h"
-#include "storage/schema/feature_level.h"
 #include "users/directory/accounts.h"
 #include "mta/limits/limits.h"
 #include "storage/schema/sending.h"
@@ -107,13 +106,12 @@ static struct slice partition_of(struct arena *arena, struct account_id account,
 static struct error *count_others(struct op *op, struct sent_counter *counter,
 	struct account_id account, uint64_t ret_counts[static SENT_KIND_COUNT])
 {
-	struct engine_rows rows = {0};
+	struct engine_rows rows;
 	struct slice own = key_id_row(&op->arena, 0, counter->run);
 	memset(ret_counts, 0, SENT_KIND_COUNT * sizeof(*ret_counts));
-	if (features_allow(FEATURE_LEVEL_2))
-		TRY(engine_scan(counter->engine, op, &sent_count_table,
-			partition_of(&op->arena, account, today()), SLICE_NONE, SLICE_NONE,
-			RUNS_MAX, false, READ_NORMAL, &rows));
+	TRY(engine_scan(counter->engine, op, &sent_count_table,
+		partition_of(&op->arena, account, today()), SLICE_NONE, SLICE_NONE, RUNS_MAX, false,
+		READ_NORMAL, &rows));
 	for (size_t i = 0; i < rows.count; i++) {
 		struct sent_count count;
 		struct error *err = row_decode(op, &sent_count_row, rows.rows[i].value, &count);
@@ -205,9 +203,7 @@ static struct mutation row_of(
 /* The row has the whole count, so the next write makes up for one that fails. */
 static void store(struct op *op, struct sent_counter *counter, const struct mutation *row)
 {
-	struct error *err = row->table && features_allow(FEATURE_LEVEL_2)
-				    ? engine_write(counter->engine, op, row, 1, RELAXED)
-				    : NULL;
+	struct error *err = row->table ? engine_write(counter->engine, op, row, 1, RELAXED) : NULL;
 	if (err)
 		log_warn(op, "sent-count-not-stored", FIELD_ERROR(op, err));
 }

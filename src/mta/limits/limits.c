@@ -6,7 +6,6 @@
 
 #include "base/clock.h"
 #include "storage/engine/rows.h"
-#include "storage/schema/feature_level.h"
 #include "users/directory/accounts.h"
 #include "storage/schema/sending.h"
 
@@ -37,10 +36,9 @@ static struct error *read_limit(struct op *op, struct accounts *accounts, struct
 	struct stored_sending_limit stored = {0};
 	struct engine_row row;
 	bool found = false;
-	if (features_allow(FEATURE_LEVEL_2))
-		TRY(engine_get(mail_store_engine(accounts_store(accounts)), op,
-			&sending_limit_table, scope_of(&op->arena, owner),
-			key_kind_row(&op->arena, 0), READ_NORMAL, &found, &row));
+	TRY(engine_get(mail_store_engine(accounts_store(accounts)), op, &sending_limit_table,
+		scope_of(&op->arena, owner), key_kind_row(&op->arena, 0), READ_NORMAL, &found,
+		&row));
 	*ret_version = found ? row.version : 0;
 	if (found)
 		TRY(row_decode(op, &stored_sending_limit_row, row.value, &stored));
@@ -64,9 +62,6 @@ struct error *sending_limit_set(
 		return err;
 	if (!limit && !version && !err)
 		return NULL;
-	if (!features_allow(FEATURE_LEVEL_2))
-		return op_fail(
-			op, ERR_INVALID, "a sending limit requires that every node is upgraded");
 	const struct mutation write = {.table = &sending_limit_table,
 		.partition = scope_of(&op->arena, owner),
 		.key = key_kind_row(&op->arena, 0),

@@ -20,7 +20,7 @@ struct limit_owner {
 MUST_CHECK struct error *sending_limit_get(
 	struct op *op, struct accounts *accounts, struct limit_owner owner, uint64_t *ret_limit);
 
-/* 0 removes it. ERR_INVALID: a limit requires feature level 2. */
+/* A limit of 0 removes the stored one. */
 MUST_CHECK struct error *sending_limit_set(
 	struct op *op, struct accounts *accounts, struct limit_owner owner, uint64_t limit);
 

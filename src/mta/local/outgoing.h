@@ -14,7 +14,7 @@ struct outgoing {
 	struct slice content;
 	uint8_t flags, spam_level, virus_level;
 	struct uuid cause;
-	struct uuid sender_tenant; /* of a redirect; from FEATURE_TENANT_IDS */
+	struct uuid sender_tenant; /* of a redirect */
 	/* Not empty: it is sent only if Sieve does not remember this key, and then remembered. */
 	struct slice memory_key;
 	uint64_t memory_seconds;

@@ -7,7 +7,6 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "storage/blob/blob_sealed.h"
-#include "storage/schema/feature_level.h"
 #include "storage/engine/sites.h"
 #include "format/header.h"
 #include "mail/store/content/held_content.h"
@@ -235,9 +234,6 @@ struct error *queue_add(struct op *op, struct queue *queue, struct queue_request
 		return op_fail(op, ERR_INTERNAL, "a mail without recipients cannot be queued");
 	if (!request->envelope.accepted_us)
 		request->envelope.accepted_us = clock_realtime_us();
-	struct slice login = request->envelope.login;
-	if (!features_allow(FEATURE_LEVEL_2))
-		request->envelope.login = SLICE_NONE;
 	request->envelope.size = request->content.len;
 	request->envelope.datacenter = queue->engine->datacenter;
 	mutations_init(&rows, &op->arena);
@@ -255,7 +251,8 @@ struct error *queue_add(struct op *op, struct queue *queue, struct queue_request
 		return op_wrap(op, err, "add the message to the queue");
 	metric_add(&accepted, (int64_t)request->target_count);
 	log_info(op, "mail-queued", FIELD_ID("mail", op, request->id),
-		FIELD_SLICE("sender", request->envelope.sender), FIELD_SLICE("login", login),
+		FIELD_SLICE("sender", request->envelope.sender),
+		FIELD_SLICE("login", request->envelope.login),
 		FIELD_U64("recipients", request->target_count),
 		FIELD_U64("size", request->content.len));
 	return NULL;

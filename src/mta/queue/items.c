@@ -3,7 +3,6 @@
 #include "storage/blob/blob_sealed.h"
 #include "mail/store/content/held_content.h"
 #include "mta/queue/internal.h"
-#include "storage/schema/feature_level.h"
 
 /* Versions count up from the time in the mail's id, and the delete beats them all. */
 #define DELETE_VERSION_OFFSET (UINT64_C(1) << 32)
@@ -199,7 +198,7 @@ bool item_is_finished(const struct queue_item *item)
 void recipient_add_debts(const struct queue *queue, struct queue_recipient *recipient)
 {
 	const struct queue_carrier *carrier = &queue->carrier;
-	if (carrier->debts_for && features_allow(FEATURE_LEVEL_4))
+	if (carrier->debts_for)
 		recipient->debts |= (uint8_t)carrier->debts_for(carrier->context, recipient);
 }
 

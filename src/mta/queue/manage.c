@@ -7,7 +7,6 @@
 #include "storage/engine/reserve.h"
 #include "storage/engine/rows.h"
 #include "mta/queue/internal.h"
-#include "storage/schema/feature_level.h"
 #include "mta/queue/restore.h"
 
 #define PAGE_NS (2 * NS_PER_S)
@@ -411,17 +410,10 @@ static struct error *give_order(struct walk *walk, struct queue_item *item)
 	size_t applied = plan_control(walk, item, &control);
 	control.held_by = next_holder(walk, item, &control);
 	control.is_for_login = walk->is_for_login && walk->action == QUEUE_HOLD &&
-			       item->control.order != ORDER_HOLD && !item->control.exceptions.len &&
-			       features_allow(FEATURE_LEVEL_2);
+			       item->control.order != ORDER_HOLD && !item->control.exceptions.len;
 	walk->recipients += applied;
 	if (!applied || walk->action == QUEUE_FLUSH)
 		return NULL;
-	/* An older node would apply the group's order to all of them. */
-	if (control.exceptions.len && !walk->is_restore && !features_allow(FEATURE_LEVEL_2))
-		return op_fail(walk->op, ERR_INVALID,
-			"mail %s has other recipients in that domain; one of them can be changed "
-			"alone only when every node is upgraded",
-			uuid_text(&walk->op->arena, item->id));
 	mutations_put(&walk->orders, &queue_mail_table, key_id(arena, item->id),
 		key_queue_group(arena, QUEUE_CONTROL, item->number),
 		row_encode_in(arena, &queue_control_row, &control),

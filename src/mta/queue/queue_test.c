@@ -6,7 +6,6 @@
 
 #include "base/clock.h"
 #include "mta/queue/internal.h"
-#include "storage/schema/feature_level.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
@@ -160,17 +159,11 @@ static struct error *publish(struct op *op, void *context, struct queue_item *it
 					      : NULL;
 }
 
-static void an_event_waits_for_level_4_and_outlives_the_node(void **state)
+static void an_event_outlives_the_node(void **state)
 {
 	struct world *w = *state;
 	w->queue->carrier.debts_for = wants_event;
 	w->queue->carrier.settle = publish;
-	features_use(FEATURE_LEVEL_3);
-	assert_null(add(w, uuid_v7()));
-	run_until_idle(w);
-	assert_int_equal(w->events, 0);
-
-	features_use(FEATURE_LEVEL_4);
 	w->failing_events = 1;
 	assert_null(add(w, uuid_v7()));
 	assert_non_null(queue_work(&w->mail.op, w->queue, queue_take(w->queue, 0)));
@@ -179,9 +172,8 @@ static void an_event_waits_for_level_4_and_outlives_the_node(void **state)
 	start(w);
 	w->queue->carrier.settle = publish;
 	run_until_idle(w);
-	features_use(FEATURE_LEVEL_BASE);
 	assert_int_equal(w->events, 2);
-	assert_int_equal(w->sent, 2);
+	assert_int_equal(w->sent, 1);
 	assert_int_equal(count_partitions(w, &queue_mail_table), 0);
 }
 
@@ -655,7 +647,7 @@ int main(void)
 		TEST(mail_is_not_acknowledged_if_the_lease_ends_during_its_write),
 		TEST(mail_that_was_not_acknowledged_is_not_sent),
 		TEST(a_node_that_has_lost_its_shard_discards_nothing),
-		TEST(an_event_waits_for_level_4_and_outlives_the_node),
+		TEST(an_event_outlives_the_node),
 		TEST(mail_whose_owners_cannot_be_found_is_deferred),
 		TEST(a_lost_group_row_is_damage),
 		TEST(a_command_outlives_the_owner_that_took_it),

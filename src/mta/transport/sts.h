@@ -43,7 +43,7 @@ bool sts_allows_host(const struct sts_policy *policy, struct slice host);
 MUST_CHECK struct error *sts_fetch(struct op *op, struct resolver *resolver,
 	const atomic_bool *is_cancelled, struct slice domain, struct slice *ret_text);
 
-/* sts_store.c. Without an engine, or below feature level 2, nothing is stored. */
+/* sts_store.c. Without an engine, nothing is stored. */
 
 /* The body is empty if there is none. */
 MUST_CHECK struct error *sts_store_read(struct op *op, struct engine *engine, struct slice domain,

@@ -1,7 +1,6 @@
 /* Keeps MTA-STS policies in the row store, for restarts and for the other nodes. */
 
 #include "storage/engine/engine.h"
-#include "storage/schema/feature_level.h"
 #include "storage/engine/rows.h"
 #include "mta/transport/sts.h"
 #include "storage/schema/sending.h"
@@ -11,7 +10,7 @@ struct error *sts_store_read(struct op *op, struct engine *engine, struct slice 
 {
 	bool found = false;
 	*ret_row = (struct stored_sts_policy){0};
-	if (engine && features_allow(FEATURE_LEVEL_2))
+	if (engine)
 		TRY(rows_get(engine, op, &sts_policy_table, domain, key_kind_row(&op->arena, 0),
 			&stored_sts_policy_row, &found, ret_row));
 	return NULL;
@@ -20,7 +19,7 @@ struct error *sts_store_read(struct op *op, struct engine *engine, struct slice 
 struct error *sts_store_write(struct op *op, struct engine *engine, struct slice domain,
 	const struct stored_sts_policy *row)
 {
-	if (!engine || !features_allow(FEATURE_LEVEL_2))
+	if (!engine)
 		return NULL;
 	return rows_put(engine, op, &sts_policy_table, domain, key_kind_row(&op->arena, 0),
 		&stored_sts_policy_row, row, row->fetched_us);

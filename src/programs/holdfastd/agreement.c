@@ -158,11 +158,11 @@ static bool has_name(struct slice names, struct slice wanted)
 	return false;
 }
 
-/* Does `node` lack a follower that `other` has? An older release announces none. */
+/* Does `node` lack a follower that `other` has? */
 static bool lacks_follower(const struct node_info *node, const struct node_info *other)
 {
 	struct slice names = other->followers, name;
-	while (node->followers.len && names.len && slice_split(&names, ' ', &name))
+	while (names.len && slice_split(&names, ' ', &name))
 		if (!has_name(node->followers, name))
 			return true;
 	return false;

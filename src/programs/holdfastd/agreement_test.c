@@ -49,7 +49,6 @@ static void every_follower_has_a_node_that_sweeps_for_it(void **state)
 		bool is_silent, differs, keeps;
 	} cases[] = {
 		{"usage projections", "", 2},
-		{"", "", 2}, /* an older release */
 		{"projections", "", 1, .differs = true},
 		{"projections usage hook", "", 2, .differs = true, .keeps = true},
 		{"projections usage hook", "", 1, .is_silent = true, .keeps = true},

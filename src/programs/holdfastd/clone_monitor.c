@@ -107,7 +107,7 @@ static void record_evidence(struct arena *arena, struct clone_state *state, cons
 	if (found->behind_version)
 		state->behind_version = found->behind_version;
 
-	/* An original below FEATURE_CLONE_STATE has recorded no name and writes no conflict marker,
+	/* An original below feature level 7 has recorded no name and writes no conflict marker,
 	 * so only its former name can reveal a copy. */
 	if (!state->revision)
 		clone_state_set_name(arena, state, slice_from_cstr(found->former_name));
@@ -140,7 +140,7 @@ struct error *clone_monitor_open(struct op *op, struct clone_monitor *monitor,
 	monitor->token.engine = storage->engine;
 	blob_s3_use_token(storage->content.primary, &monitor->token);
 	blob_s3_use_token(storage->content.fallback, &monitor->token);
-	if (!storage->engine->is_shared && features_allow(FEATURE_CLONE_STATE)) {
+	if (!storage->engine->is_shared) {
 		monitor->name = slice_from_cstr(name);
 		TRY(check_embedded(op, monitor, storage));
 	}

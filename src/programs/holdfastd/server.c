@@ -303,7 +303,7 @@ static void account_changed(void *context, struct account_id account, uint64_t m
 	const struct bus_notification hint = {.account = account,
 		.modseq = modseq,
 		.skips_groups =
-			bus_can_skip_groups(server->bus) && app_config.role != ROLE_FRONT &&
+			server->bus->reaches_others && app_config.role != ROLE_FRONT &&
 			commit_is_followed_locally(mail_store_commit(server->storage.mails))};
 	imap_account_changed(NULL, account);
 	bus_publish(server->bus, &hint);

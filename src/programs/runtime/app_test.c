@@ -173,19 +173,19 @@ static void then_file_holds(struct world *w, const char *file, const char *text)
 	assert_string_equal(found, text);
 }
 
-/* An older release can open the directory until a feature that it lacks has been used. */
-static void the_format_is_raised_by_what_needs_it(void **state)
+/* An older release can still open a directory that this one has only locked. */
+static void the_format_is_raised_only_on_request(void **state)
 {
 	struct world *w = *state;
 	struct data_directory directory;
 	assert_null(data_directory_open(&w->op, w->directory, &directory));
-	then_file_holds(w, "FORMAT", "1\n");
-	assert_null(data_directory_need_format(&w->op, &directory, DATA_FORMAT_INLINE));
-	then_file_holds(w, "FORMAT", "2\n");
+	then_file_holds(w, "FORMAT", "6\n");
+	assert_null(data_directory_write_line(&w->op, &directory, DATA_FORMAT_FILE, "5"));
 	data_directory_close(&directory);
 	assert_null(data_directory_open(&w->op, w->directory, &directory));
-	assert_null(data_directory_need_format(&w->op, &directory, DATA_FORMAT_FIRST));
-	then_file_holds(w, "FORMAT", "2\n");
+	then_file_holds(w, "FORMAT", "5\n");
+	assert_null(data_directory_raise_format(&w->op, &directory));
+	then_file_holds(w, "FORMAT", "6\n");
 	data_directory_close(&directory);
 }
 
@@ -200,7 +200,7 @@ int main(void)
 		TEST(the_sample_is_a_file_of_defaults),
 		TEST(a_data_directory_is_held_by_one_at_a_time),
 		TEST(a_newer_or_unreadable_format_is_refused),
-		TEST(the_format_is_raised_by_what_needs_it),
+		TEST(the_format_is_raised_only_on_request),
 	};
 	return cmocka_run_group_tests_name("app", tests, NULL, NULL);
 }

@@ -26,7 +26,6 @@
 #include "storage/blob/seal.h"
 #include "storage/blob/blob_fallback.h"
 #include "storage/copies/store_record.h"
-#include "storage/schema/feature_level.h"
 
 HEALTH_SIGNAL(s3_fails, HEALTH_STORAGE, 2,
 	"the object store is unavailable or refuses access, so message content cannot be stored or "
@@ -44,7 +43,6 @@ HEALTH_SIGNAL(fallback_fails, HEALTH_STORAGE, 2,
 	"section fallback_s3",
 	.traits = HEALTH_IS_OUTAGE);
 
-#define KEY_SAMPLES 4
 #define PROBES_PER_VERSIONING_CHECK 60
 
 /* How long the start-up check waits for the object store. */
@@ -183,7 +181,6 @@ static struct error *open_local(struct op *op, uint64_t large, const struct data
 {
 	struct blob_store *files;
 	const char *folder = data_directory_file(&op->arena, data, DATA_CONTENT);
-	TRY(data_directory_need_format(op, data, DATA_FORMAT_BY_SIZE));
 	TRY(blob_file_open(op, folder, rocksdb_limits.min_free_bytes, &files));
 	source->folder = heap_cstr(slice_from_cstr(folder));
 	*ret_blobs = blob_by_size_new(blob_engine_new(engine), files, large);
@@ -225,45 +222,15 @@ static struct error *add_fallback(struct op *op, const struct data_directory *da
 	return NULL;
 }
 
-/* A node that joins an encrypted store without keys could read nothing, and the other nodes would
- * refuse what it writes. A store that cannot be asked now is reported by the probe. */
-static struct error *require_keys(struct op *op, struct blob_store *blobs)
-{
-	AUTO_OP(check, "content check");
-	struct blob_id *ids;
-	size_t count, missing;
-	check.deadline_ns = clock_monotonic_ns() + CHECK_NS;
-	if (blob_list(blobs, &check, SLICE_NONE, KEY_SAMPLES, &ids, &count))
-		return NULL;
-	for (size_t i = 0; i < count; i++) {
-		struct slice start;
-		struct seal_header header;
-		if (!blob_read(blobs, &check, ids[i], 0, BLOB_BLOCK, &start) &&
-			!seal_read_header(&check, start, &header, &missing) && !missing &&
-			header.is_encrypted)
-			return op_fail(op, ERR_INVALID,
-				"the store has encrypted content; set content.key_file as on the "
-				"other nodes");
-	}
-	return NULL;
-}
-
 struct error *content_open(struct op *op, enum content_store store,
 	const struct data_directory *data, struct engine *engine, struct content_source *source,
 	struct blob_store **ret_blobs)
 {
 	struct blob_store *blobs = NULL;
-	TRY(data_directory_need_format(op, data, DATA_FORMAT_THREADS));
-	/* An older release would take inline content for lost. */
-	if (content_inline_max)
-		TRY(data_directory_need_format(op, data, DATA_FORMAT_INLINE));
+	TRY(data_directory_raise_format(op, data));
 	TRY(open_store(op, store, data, engine, source, &blobs));
 	source->primary = blobs;
-	/* From feature level 5 on, the store's record names the keys. */
-	bool may_lack_keys = !features_allow(FEATURE_LEVEL_5) && engine->is_shared &&
-			     !blob_sealed_config.key_file && !source->was_unavailable;
-	struct error *err = may_lack_keys ? require_keys(op, blobs) : NULL;
-	err = err ? err : add_fallback(op, data, engine, source, &blobs);
+	struct error *err = add_fallback(op, data, engine, source, &blobs);
 	blobs = blob_verified_new(blobs, engine);
 	/* This layer is below compression and encryption, so those apply to inline content too. It
 	 * is always present, to read content that was stored under another limit. */

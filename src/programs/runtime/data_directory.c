@@ -52,11 +52,10 @@ struct error *data_directory_read_line(struct op *op, const struct data_director
 	return NULL;
 }
 
-static struct error *write_format(
-	struct op *op, const struct data_directory *directory, enum data_format format)
+static struct error *write_format(struct op *op, const struct data_directory *directory)
 {
 	return data_directory_write_line(
-		op, directory, DATA_FORMAT_FILE, arena_printf(&op->arena, "%d", (int)format));
+		op, directory, DATA_FORMAT_FILE, arena_printf(&op->arena, "%d", DATA_FORMAT));
 }
 
 /* *ret_format is 0 if the file does not exist yet. */
@@ -88,7 +87,7 @@ static struct error *check_format(struct op *op, const struct data_directory *di
 	uint32_t format;
 	TRY(read_format(op, directory, &format));
 	if (!format)
-		return write_format(op, directory, DATA_FORMAT_FIRST);
+		return write_format(op, directory);
 	return check_supported(op, directory->path, format);
 }
 
@@ -179,14 +178,11 @@ bool data_directory_needs_renewal(struct op *op, const char *path)
 	       errno != ENOENT;
 }
 
-struct error *data_directory_need_format(
-	struct op *op, const struct data_directory *directory, enum data_format format)
+struct error *data_directory_raise_format(struct op *op, const struct data_directory *directory)
 {
-	uint32_t now;
-	TRY(read_format(op, directory, &now));
-	if (now >= (uint32_t)format)
-		return NULL;
-	return write_format(op, directory, format);
+	uint32_t format;
+	TRY(read_format(op, directory, &format));
+	return format < DATA_FORMAT ? write_format(op, directory) : NULL;
 }
 
 void data_directory_close(struct data_directory *directory)

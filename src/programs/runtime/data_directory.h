@@ -6,19 +6,8 @@
 #include "base/op.h"
 #include "base/uuid.h"
 
-/* The highest format that this release reads. */
+/* The format that this release writes, and the highest that it reads. */
 #define DATA_FORMAT 6
-
-/* Using a feature raises the directory's format to its number, so that releases without the feature
- * refuse the directory. */
-enum data_format {
-	DATA_FORMAT_FIRST = 1,
-	DATA_FORMAT_INLINE = 2,
-	DATA_FORMAT_SEALED = 3,
-	DATA_FORMAT_BY_SIZE = 4, /* large content is in files, regardless of content.store */
-	DATA_FORMAT_SHARED = 5,  /* messages can share a part of their content */
-	DATA_FORMAT_THREADS = 6, /* log entries of format 2, thread ids, the date listing */
-};
 
 /* The directory's entries. */
 #define DATA_ROWS "rows"       /* the embedded engine */
@@ -62,10 +51,10 @@ MUST_CHECK struct error *data_directory_mark_queue(struct op *op, const char *pa
 MUST_CHECK struct error *data_directory_unmark_queue(struct op *op, const char *path);
 bool data_directory_queue_is_restored(struct op *op, const char *path);
 
-/* Raises the directory's format to at least `format`. Releases that do not read it then refuse the
+/* Raises the directory's format to DATA_FORMAT. Releases that do not read it then refuse the
  * directory. */
-MUST_CHECK struct error *data_directory_need_format(
-	struct op *op, const struct data_directory *directory, enum data_format format);
+MUST_CHECK struct error *data_directory_raise_format(
+	struct op *op, const struct data_directory *directory);
 void data_directory_close(struct data_directory *directory);
 
 /* "path/name", in the arena. */

@@ -8,7 +8,6 @@
 #include "mta/mailauth/signer_private.h"
 #include "mta/rules/lists.h"
 #include "mta/transport/sts.h"
-#include "storage/schema/feature_level.h"
 #include "storage/schema/sending.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
@@ -447,7 +446,6 @@ int main(void)
 	int failed = 0;
 	use_cheap_hashes();
 	world_hooks = &hooks;
-	features_use(FEATURE_LEVEL_LATEST);
 	for (const struct fact *fact = facts; fact < facts + ARRAY_SIZE(facts); fact++) {
 		const struct CMUnitTest tests[] = {
 			CASE(outlasts_a_restart_and_a_full_cache, fact),

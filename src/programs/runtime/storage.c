@@ -223,8 +223,6 @@ struct error *storage_check(struct op *op, const char **ret_setting)
 static struct error *open_rows(struct op *op, const struct data_directory *data,
 	struct rocksdb_owner owner, struct storage *storage)
 {
-	/* Rows are written with checksums, which older releases cannot read. */
-	TRY(data_directory_need_format(op, data, DATA_FORMAT_SEALED));
 	return rocksdb_engine_open(op, data_directory_file(&op->arena, data, DATA_ROWS),
 		&rocksdb_limits, owner, &storage->engine);
 }

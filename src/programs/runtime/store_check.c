@@ -10,7 +10,6 @@
 #include "storage/cluster/running.h"
 #include "storage/commit/commit.h"
 #include "storage/engine/change_log.h"
-#include "storage/schema/feature_level.h"
 #include "storage/schema/message.h"
 #include "storage/schema/queue.h"
 #include "storage/bucket/blob_s3.h"
@@ -297,8 +296,6 @@ static struct error *check(struct op *op, struct storage *storage, bool is_start
 	op->deadline_ns = clock_monotonic_ns() + RECORD_TIMEOUT_NS;
 	TRY(store_state_get(op, storage->engine, &state));
 	TRY(store_require_live(op, &state));
-	if (!features_allow(FEATURE_LEVEL_5))
-		return NULL;
 
 	/* Another node may have dropped a need of this one while no mail had it. */
 	TRY(store_needs_get(op, storage->engine, &recorded));

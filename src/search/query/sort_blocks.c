@@ -9,7 +9,6 @@
 #include "mail/store/store.h"
 #include "mail/model/uid_cursor.h"
 #include "storage/engine/engine.h"
-#include "storage/schema/feature_level.h"
 #include "storage/schema/sort_block.h"
 
 /* To be raised when keys are made or encoded differently. */
@@ -49,7 +48,7 @@ static struct uuid id_of(struct arena *arena, const struct block *block, uint32_
 static bool is_stored(const struct block *block)
 {
 	if (!sort_keys_hold_text(block->wanted))
-		return features_allow(FEATURE_LEVEL_3);
+		return true;
 	return !sort_keys_hold_text(block->wanted & ~SORT_KNOWS(SORT_SUBJECT)) &&
 	       subject_blocks_are_stored(block->scope->store);
 }

@@ -10,7 +10,6 @@
 #include "storage/schema/content.h"
 #include "storage/blob/blob_defaults.h"
 #include "storage/blob/blob_verified.h"
-#include "storage/schema/feature_level.h"
 
 #define CHUNK_SIZE MIB(1)
 #define BYTES_AT_ONCE MIB(4)
@@ -37,11 +36,11 @@ static void add_rows(struct op *op, struct blob_id id, struct slice content, str
 	struct arena *arena = &op->arena;
 	struct slice partition = key_id(arena, id.uuid);
 	uint64_t now_us = clock_realtime_us();
-	struct blob_info info = {.size = content.len, .sha256 = sha256};
-	if (features_allow(FEATURE_LEVEL_6))
-		info.xxh3 = XXH3_64bits(content.ptr, content.len);
+	struct blob_info info = {.size = content.len,
+		.sha256 = sha256,
+		.xxh3 = XXH3_64bits(content.ptr, content.len)};
 	/* Large content is read in blocks, so its chunks get the size of a block. */
-	if (content.len >= BLOB_BLOCKS_FROM && features_allow(FEATURE_LEVEL_3))
+	if (content.len >= BLOB_BLOCKS_FROM)
 		info.chunk_bytes = BLOB_BLOCK;
 	for (size_t from = 0; from < content.len; from += chunk_size(&info)) {
 		struct blob_chunk chunk = {

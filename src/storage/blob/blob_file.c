@@ -19,7 +19,6 @@
 #include "base/file.h"
 #include "base/health.h"
 #include "base/log.h"
-#include "storage/schema/feature_level.h"
 
 HEALTH_SIGNAL(reads_fail, HEALTH_STORAGE, 3,
 	"content files cannot be read; check the disk and the permissions of the data directory",
@@ -119,12 +118,10 @@ static struct error *refuse_when_full(struct op *op, const struct blob_file *fil
 
 static struct slice header_of(struct op *op, struct blob_id id, struct slice sha256)
 {
-	const bool is_named = features_allow(FEATURE_LEVEL_7);
 	struct buf header = buf_in(&op->arena);
-	buf_append(&header, is_named ? named_magic : magic);
+	buf_append(&header, named_magic);
 	buf_append(&header, sha256);
-	if (is_named)
-		buf_append(&header, ID_SLICE(id));
+	buf_append(&header, ID_SLICE(id));
 	return buf_as_slice(&header);
 }
 

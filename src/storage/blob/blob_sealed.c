@@ -14,7 +14,6 @@
 #include "storage/blob/blob_defaults.h"
 #include "storage/blob/seal.h"
 #include "base/byte_cache.h"
-#include "storage/schema/feature_level.h"
 
 /* A partial read fetches the header first, with a read of this size. That usually covers the whole
  * content, or at least the header. */
@@ -44,7 +43,7 @@ static struct blob_sealed *self(struct blob_store *store)
 /* Below feature level 3, a node without the setting may not recognise compressed content. */
 static bool compresses(const struct blob_sealed *sealed)
 {
-	return sealed->compress && (sealed->compression_is_set || features_allow(FEATURE_LEVEL_3));
+	return sealed->compress && (sealed->compression_is_set || true);
 }
 
 static struct error *sealed_put(struct blob_store *store, struct op *op, struct blob_id id,

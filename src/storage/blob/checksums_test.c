@@ -2,12 +2,13 @@
 
 #include "testing/test.h"
 
+#include "base/clock.h"
+#include "storage/engine/rows.h"
 #include "storage/blob/blob_by_size.h"
 #include "storage/blob/blob_inline.h"
 #include "storage/blob/blob_sealed.h"
 #include "storage/blob/blob_verified.h"
 #include "storage/schema/content.h"
-#include "storage/schema/feature_level.h"
 #include "testing/engine_memory.h"
 
 #define CONTENT SLICE("Subject: again and again and again and again and again and again\r\n\r\nEnd")
@@ -35,7 +36,6 @@ static int set_up(void **state)
 {
 	struct world *w = *state = HEAP_NEW(struct world);
 	op_init(&w->op, "test");
-	features_use(FEATURE_LEVEL_6);
 	w->engine = memory_engine_new(true);
 	w->stored =
 		blob_by_size_new(blob_engine_new(w->engine), blob_engine_new(w->engine), KIB(1));
@@ -117,9 +117,16 @@ static void only_ordinary_reads_skip_the_sha256(void **state)
 static void content_from_before_level_6_is_verified_by_its_sha256(void **state)
 {
 	struct world *w = *state;
-	features_use(FEATURE_LEVEL_5);
+	const struct slice key = key_kind_row(&w->op.arena, BLOB_INFO);
+	struct blob_info info;
+	bool found;
 	put(w, w->stored, CONTENT, SLICE("other"));
-	features_use(FEATURE_LEVEL_6);
+	assert_null(rows_get(w->engine, &w->op, &blob_table, ID_SLICE(w->id), key, &blob_info_row,
+		&found, &info));
+	assert_true(found);
+	info.xxh3 = 0;
+	assert_null(rows_put(w->engine, &w->op, &blob_table, ID_SLICE(w->id), key, &blob_info_row,
+		&info, clock_realtime_us() + 1));
 	assert_false(is_read(w, w->blobs));
 }
 

@@ -256,8 +256,7 @@ struct error *blob_owner_claim_for_copy(struct op *op, struct blob_owner *owner,
 
 	/* The copy marker is written first, so that an interruption never leaves our own marker
 	 * without it. */
-	if (features_allow(FEATURE_COPY_MARKER) && uuid_is_nil(markers.copy_of) &&
-		!markers.other.len && (markers.has_ours || !count)) {
+	if (uuid_is_nil(markers.copy_of) && !markers.other.len && (markers.has_ours || !count)) {
 		TRY(blob_s3_put_marker(op, owner->s3, copy_marker(op, source)));
 		markers.copy_of = source;
 	}

@@ -7,9 +7,6 @@
  * served from it yet. */
 
 #include "storage/blob/blob.h"
-#include "storage/schema/feature_level.h"
-
-#define FEATURE_COPY_MARKER FEATURE_LEVEL_6
 
 /* Borrows the engine and the store, which blob_s3_open returned. */
 struct blob_owner *blob_owner_new(struct blob_store *s3, struct engine *engine);

@@ -7,7 +7,6 @@
 #include "storage/blob/blob_defaults.h"
 #include "storage/blob/row_checksum.h"
 #include "storage/copies/token.h"
-#include "storage/schema/feature_level.h"
 
 HEALTH_SIGNAL(writes_fail, HEALTH_STORAGE, 3,
 	"writes to the object store fail, so new mail is refused; check the store, its quota and "
@@ -84,8 +83,7 @@ static void record_read(struct op *op, struct blob_store *store, const struct er
 static struct error *s3_blob_put(struct blob_store *store, struct op *op, struct blob_id id,
 	struct slice content, struct slice sha256, struct mutations *staged)
 {
-	const struct s3_metadata metadata = {
-		sha256, features_allow(FEATURE_LEVEL_7) ? uuid_text(&op->arena, id.uuid) : NULL};
+	const struct s3_metadata metadata = {sha256, uuid_text(&op->arena, id.uuid)};
 	struct error *err = s3_put(op, self(store)->s3, key_of(op, store, id), content, metadata);
 	record_write(op, store, err);
 	if (!err)

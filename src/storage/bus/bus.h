@@ -8,7 +8,6 @@
  * work group. Thread-safe. */
 
 #include "base/op.h"
-#include "storage/schema/feature_level.h"
 #include "storage/schema/ids.h"
 
 struct bus;
@@ -17,7 +16,7 @@ struct bus_notification {
 	struct account_id account;
 	uint64_t modseq; /* 0: not known */
 	/* The sender does the work groups' work for this change itself, so they need not be
-	 * notified. Set it only if bus_can_skip_groups() is true. */
+	 * notified. */
 	bool skips_groups;
 };
 
@@ -84,15 +83,8 @@ struct bus {
 	struct bus_worker workers[BUS_WORKERS_MAX];
 	size_t worker_count;
 	bool reaches_others; /* the bus connects nodes in different processes */
-	enum feature_level
-		level_for_skipping_groups; /* 0: the bus does not support `skips_groups` */
 	bool is_stopped;
 };
-
-static inline bool bus_can_skip_groups(const struct bus *bus)
-{
-	return bus->level_for_skipping_groups && features_allow(bus->level_for_skipping_groups);
-}
 
 /* Call these before bus_start. The contexts must stay valid until bus_close returns. */
 void bus_set_watcher(struct bus *bus, struct bus_watcher watcher);

@@ -4,7 +4,6 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "storage/schema/cluster.h"
-#include "storage/schema/feature_level.h"
 #include "storage/engine/rows.h"
 
 #define PART_MAX 255
@@ -29,8 +28,6 @@ struct error *challenge_put(struct op *op, struct engine *engine, struct slice r
 	if (!slice_split(&thumbprint, '.', &token) || !is_base64url(token) ||
 		!is_base64url(thumbprint))
 		return op_fail(op, ERR_INVALID, "the response must have the form TOKEN.THUMBPRINT");
-	if (!features_allow(FEATURE_LEVEL_3))
-		return op_fail(op, ERR_UNAVAILABLE, "upgrade every node first");
 	return rows_put(engine, op, &node_table, key_shard(arena, NODE_CHALLENGE, 0),
 		key_challenge(arena, token), &node_challenge_row,
 		&(struct node_challenge){response}, clock_realtime_us());

@@ -39,8 +39,8 @@ static void take_node(struct op *op, struct round *round, const struct engine_ro
 	} else if (is_damaged) {
 		/* A damaged registration is replaced by one at the base level. That blocks higher
 		 * levels until its node registers again or expires. */
-		put_node(op, round, row->key, FEATURE_LEVEL_BASE);
-		round->common = FEATURE_LEVEL_BASE;
+		put_node(op, round, row->key, FEATURE_LEVEL_OLDEST);
+		round->common = FEATURE_LEVEL_OLDEST;
 	} else if (round->now_us > node.seen_us + FEATURE_NODE_EXPIRY_US) {
 		mutations_delete(&round->changes, &task_table, round->partition, row->key, 0);
 	} else {
@@ -121,7 +121,7 @@ struct error *features_negotiate(struct op *op, struct engine *engine, struct uu
 			.own_key = key_id_row(&op->arena, FEATURE_NODE, node),
 			.supported = supported,
 			.now_us = clock_realtime_us(),
-			.enabled = FEATURE_LEVEL_BASE,
+			.enabled = FEATURE_LEVEL_OLDEST,
 			.common = supported};
 		mutations_init(&round.changes, &op->arena);
 		struct error *err = negotiate_once(

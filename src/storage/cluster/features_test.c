@@ -67,7 +67,7 @@ static void only_a_silent_node_expires(void **state)
 static void only_levels_in_use_are_allowed(void **state)
 {
 	const enum feature_level next = FEATURE_LEVEL_LATEST + 1;
-	assert_true(features_allow(FEATURE_LEVEL_BASE));
+	assert_true(features_allow(FEATURE_LEVEL_OLDEST));
 	assert_false(features_allow(next));
 	features_use(next);
 	assert_true(features_allow(next));

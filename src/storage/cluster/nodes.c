@@ -38,7 +38,7 @@ struct error *node_sign_off(struct op *op, struct engine *engine, struct uuid id
 	struct engine_row stored;
 	struct node row;
 	bool found = false;
-	if (engine->is_shared && features_allow(FEATURE_SIGN_OFF))
+	if (engine->is_shared)
 		TRY(engine_get(engine, op, &node_table, change.partition, change.key, READ_NORMAL,
 			&found, &stored));
 	if (!found)

@@ -5,9 +5,6 @@
  * to end an account's sessions. Thread-safe. */
 
 #include "storage/engine/engine.h"
-#include "storage/schema/feature_level.h"
-
-#define FEATURE_SIGN_OFF FEATURE_LEVEL_6
 
 /* The settings that must be the same on all nodes. */
 struct node_settings {
@@ -29,8 +26,7 @@ struct node_info {
 	 * this one, because it is a front node, is failing, or has a release that does not divide
 	 * the work. */
 	uint64_t collect_ms;
-	/* The names of the node's log followers, separated by spaces. Older releases leave it
-	 * empty. */
+	/* The names of the node's log followers, separated by spaces. */
 	struct slice followers;
 	bool lacks_bus;   /* the node's change notifications do not reach the others */
 	bool has_stopped; /* the node has signed off since its last announcement */
@@ -53,8 +49,7 @@ MUST_CHECK struct error *node_list(
 struct ended_account {
 	struct uuid account;
 	uint64_t at_us;
-	/* If set, the request is instead to forget the user's failed logins. It requires feature
-	 * level 4. */
+	/* If set, the request is instead to forget the user's failed logins. */
 	bool is_unlock;
 	struct slice client; /* as in struct node_unlocked */
 };

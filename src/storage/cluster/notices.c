@@ -2,14 +2,13 @@
 
 #include "base/clock.h"
 #include "storage/schema/cluster.h"
-#include "storage/schema/feature_level.h"
 
 struct error *notice_claim(struct op *op, struct engine *engine, struct uuid node,
 	struct slice finding, uint64_t lasts_us, enum notice_claim *ret_claim)
 {
 	struct arena *arena = &op->arena;
 	*ret_claim = CLAIM_OURS;
-	if (!engine->is_shared || !features_allow(FEATURE_LEVEL_4))
+	if (!engine->is_shared)
 		return NULL;
 	const struct slice partition = key_shard(arena, NODE_NOTICE, 0);
 	struct buf key = buf_in(arena);

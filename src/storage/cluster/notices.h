@@ -12,7 +12,7 @@ enum notice_claim {
 	CLAIM_THEIRS,
 };
 
-/* Makes or renews the node's claim, unless another node has done so within `lasts_us`. Before
- * feature level 4, and without other nodes, every claim is ours. */
+/* Makes or renews the node's claim, unless another node has done so within `lasts_us`. Without
+ * other nodes, every claim is ours. */
 MUST_CHECK struct error *notice_claim(struct op *op, struct engine *engine, struct uuid node,
 	struct slice finding, uint64_t lasts_us, enum notice_claim *ret_claim);

@@ -24,7 +24,6 @@
 #include "storage/engine/reserve.h"
 #include "storage/engine/site_orders.h"
 #include "storage/schema/dirty.h"
-#include "storage/schema/feature_level.h"
 
 METRIC_COUNTER(swept, "swept_accounts_total", "Accounts checked by the sweeper");
 
@@ -256,11 +255,10 @@ void commit_visit_follower(struct commit *commit, const void *context, sweep_vis
 }
 
 /* May this node notify its own followers instead of using the bus? Not with several data centres,
- * because consumers run only in an account's home. Nor with nodes of older releases, which expect
- * their work from the bus. */
+ * because consumers run only in an account's home. */
 bool commit_is_followed_locally(struct commit *commit)
 {
-	if (!features_allow(FEATURE_LEVEL_5) || !site_is_alone(commit->engine))
+	if (!site_is_alone(commit->engine))
 		return false;
 	AUTO_LOCK(&commit->pending_lock);
 	return !commit->sweep.wanted.followers_differ;

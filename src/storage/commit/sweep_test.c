@@ -4,7 +4,6 @@
 #include "base/log.h"
 #include "storage/commit/commit_private.h"
 #include "storage/schema/dirty.h"
-#include "storage/schema/feature_level.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/two_sites.h"
@@ -84,7 +83,6 @@ static uint64_t applied_before_us(void)
  * the account's shard. */
 static int open_world(bool is_atomic)
 {
-	features_use(FEATURE_LEVEL_5);
 	mail_world_open(&world, fault_engine_new(memory_engine_new(is_atomic), 1), NULL, 0);
 	world.engine->is_shared = true;
 	world.account.uuid = uuid_v7();

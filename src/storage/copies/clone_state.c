@@ -12,8 +12,7 @@
  *
  * Token: a counter and a random number, stored in the clone state and as the name of an empty
  * object in each bucket. The store advances it every five minutes, which is one period. A token in
- * a bucket is foreign if its counter is at least the store's and its random number differs. Tokens
- * require feature level 7; the invariants about them do not hold below it.
+ * a bucket is foreign if its counter is at least the store's and its random number differs.
  *
  * Conflict marker: an object that a store writes when it finds a foreign token, or a later backup
  * run that it has not recorded. It tells the other store that there are two.
@@ -212,10 +211,6 @@ static bool owns(const struct clone_state *state, struct slice destination)
 
 const char *clone_state_renewal_advice(bool was_renewed)
 {
-	if (!features_allow(FEATURE_LEVEL_8))
-		return ". After a rollback, also run holdfastctl uidvalidity renew, unless the "
-		       "server "
-		       "has done that at its start";
 	return was_renewed ? ". UIDVALIDITY has been renewed already"
 			   : ". UIDVALIDITY has not been renewed; after a rollback, also run "
 			     "holdfastctl uidvalidity renew";
@@ -334,9 +329,7 @@ static void request_counter_jump(
 
 struct error *clone_state_request_counter_jump(struct op *op, struct engine *engine)
 {
-	return features_allow(FEATURE_CLONE_STATE)
-		       ? clone_state_change(op, engine, request_counter_jump, NULL, NULL)
-		       : NULL;
+	return clone_state_change(op, engine, request_counter_jump, NULL, NULL);
 }
 
 /* Records a renewal of UIDVALIDITY, except in an embedded store that has no clone state yet. The
@@ -350,13 +343,9 @@ static void record_renewal(struct arena *arena, struct clone_state *state, const
 	state->renewed_count = state->count;
 }
 
-/* Only a shared engine requires the feature level. An embedded store has no other node that could
- * misread the record, and an offline command opens it without a level. Damage is ignored, so that a
- * damaged store can finish its renewal and start. */
+/* Damage is ignored, so that a damaged store can finish its renewal and start. */
 struct error *clone_state_record_renewal(struct op *op, struct engine *engine)
 {
-	if (engine->is_shared && !features_allow(FEATURE_LEVEL_8))
-		return NULL;
 	struct error *err = clone_state_change(op, engine, record_renewal, engine, NULL);
 	return engine_skip_damaged(op, &standing_table, err) ? NULL : err;
 }
@@ -414,7 +403,5 @@ struct error *clone_state_change_recovery_steps(
 	struct op *op, struct engine *engine, unsigned added, unsigned done)
 {
 	const struct steps_change change = {added, done};
-	return features_allow(FEATURE_CLONE_STATE)
-		       ? clone_state_change(op, engine, change_recovery_steps, &change, NULL)
-		       : NULL;
+	return clone_state_change(op, engine, change_recovery_steps, &change, NULL);
 }

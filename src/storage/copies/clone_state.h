@@ -5,9 +5,7 @@
 
 #include "storage/engine/engine.h"
 #include "storage/schema/clone_state.h"
-#include "storage/schema/feature_level.h"
 
-#define FEATURE_CLONE_STATE FEATURE_LEVEL_7
 #define STORE_TAKE_OVER "holdfastctl store take-over"
 
 extern bool clone_state_stops_backups_on_copy; /* backup.stop_on_copy */
@@ -52,7 +50,7 @@ MUST_CHECK struct error *clone_state_mark_imported(
  * after a failover. Until the jump, no token counts as foreign. */
 MUST_CHECK struct error *clone_state_request_counter_jump(struct op *op, struct engine *engine);
 
-/* Records that every account has a new UIDVALIDITY. A cluster needs feature level 8 for that. */
+/* Records that every account has a new UIDVALIDITY. */
 MUST_CHECK struct error *clone_state_record_renewal(struct op *op, struct engine *engine);
 
 MUST_CHECK struct error *clone_state_take_over(struct op *op, struct engine *engine);
@@ -62,7 +60,6 @@ MUST_CHECK struct error *clone_state_take_over(struct op *op, struct engine *eng
 MUST_CHECK struct error *clone_state_own_destination(
 	struct op *op, struct engine *engine, struct slice destination, bool takes_over);
 
-/* `added` and `done` are sets of enum recovery_step. Below FEATURE_CLONE_STATE, the call does
- * nothing. */
+/* `added` and `done` are sets of enum recovery_step. */
 MUST_CHECK struct error *clone_state_change_recovery_steps(
 	struct op *op, struct engine *engine, unsigned added, unsigned done);

@@ -99,8 +99,7 @@ struct error *store_needs_forget(struct op *op, struct engine *engine)
 struct error *store_place_release(struct op *op, struct engine *engine, struct slice place)
 {
 	const struct store_need row = {clock_realtime_us()};
-	if (features_allow(FEATURE_RELEASED_STORES))
-		TRY(replace(op, engine, STORE_RELEASED, place, &row));
+	TRY(replace(op, engine, STORE_RELEASED, place, &row));
 	return store_need_set(op, engine, place, false);
 }
 

@@ -1,14 +1,10 @@
 #pragma once
 
 /* The store's record of itself: what is needed to read its mail, and whether it may serve. Of this
- * record, only the list of released content stores is backed up and copied. The record requires
- * feature level 5. Any thread. */
+ * record, only the list of released content stores is backed up and copied. Any thread. */
 
 #include "storage/engine/engine.h"
-#include "storage/schema/feature_level.h"
 #include "storage/schema/restore_mark.h"
-
-#define FEATURE_RELEASED_STORES FEATURE_LEVEL_6
 
 /* A need is the name of a content store or an encryption key that mail may have been written with,
  * and that may therefore be required to read it. */

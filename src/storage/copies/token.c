@@ -150,7 +150,7 @@ static enum clone_evidence evidence_in(
 
 static bool is_in_use(const struct token *token)
 {
-	return token->bucket_count && features_allow(FEATURE_CLONE_STATE);
+	return token->bucket_count;
 }
 
 struct error *token_find_evidence(

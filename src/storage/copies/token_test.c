@@ -180,7 +180,6 @@ static void begin(unsigned seed)
 {
 	AUTO_OP(op, "test");
 	struct installation_ids ids;
-	features_use(FEATURE_CLONE_STATE);
 	w = (typeof(w)){seed, seed % 4 * 6, seed, .original = memory_engine_new(false),
 		.clone = memory_engine_new(false)};
 	assert_null(installation_ids_get(&op, w.original, &ids));

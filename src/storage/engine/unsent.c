@@ -4,7 +4,6 @@
 
 #include "base/clock.h"
 #include "storage/engine/sites.h"
-#include "storage/schema/feature_level.h"
 
 /* The timeout of each step after the change itself, which may have used up the caller's time. */
 #define STEP_NS (3 * NS_PER_S)
@@ -33,8 +32,6 @@ struct error *unsent_add(struct op *op, struct engine *engine, enum unsent_list 
 {
 	struct arena *arena = &op->arena;
 	struct buf names = buf_in(arena);
-	if (!features_allow(FEATURE_LEVEL_2))
-		return NULL;
 	for (size_t i = 0; i < count; i++) {
 		buf_u8(&names, rows[i].table->id);
 		buf_u8(&names, rows[i].is_delete);

@@ -16,8 +16,7 @@
 MUST_CHECK struct error *unsent_send(
 	struct op *op, struct engine *engine, const struct mutation *rows, size_t count);
 
-/* Records the rows in the table `unsent`, to be sent later. Below feature level 2 it does
- * nothing. */
+/* Records the rows in the table `unsent`, to be sent later. */
 MUST_CHECK struct error *unsent_add(struct op *op, struct engine *engine, enum unsent_list list,
 	const struct mutation *rows, size_t count);
 

@@ -1,6 +1,6 @@
 #pragma once
 
-/* What an installation knows about its backups. It requires feature level 3. */
+/* What an installation knows about its backups. */
 
 #include "storage/schema/keys.h"
 
@@ -18,7 +18,7 @@ struct backup_state {
 	struct slice failure;   /* why the last run failed */
 	struct slice warning;   /* what the last run left for the operator */
 
-	/* The remaining fields require feature level 8. */
+	/* The remaining fields exist from feature level 8 on. */
 	uint64_t archived_packs; /* the last run's packs in an archive storage class */
 	uint64_t damage_us;     /* when a sample check found damage; 0: all packs were read since */
 	uint8_t is_on_own_disk; /* the directory is not on the file system of the data directory */

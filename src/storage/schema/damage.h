@@ -1,6 +1,6 @@
 #pragma once
 
-/* The damage that is known in each account. It requires feature level 5. */
+/* The damage that is known in each account. */
 
 #include "storage/schema/keys.h"
 

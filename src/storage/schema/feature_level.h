@@ -5,21 +5,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* docs/reference/feature-levels.md lists what each level adds. A feature's own header gives its
- * level a name that says what it guards. */
+/* A cluster upgrades from the last release only, so code may ask only for the levels after that
+ * release's. The stored numbers 1 to 7 belong to earlier releases, whose data is still read. */
 enum feature_level {
-	FEATURE_LEVEL_BASE = 1, /* data directory 6, Cassandra schema 4; always enabled */
-	FEATURE_LEVEL_2 = 2,
-	FEATURE_LEVEL_3 = 3,
-	FEATURE_LEVEL_4 = 4,
-	FEATURE_LEVEL_5 = 5,
-	FEATURE_LEVEL_6 = 6,
-	FEATURE_LEVEL_7 = 7,
-	FEATURE_LEVEL_8 = 8,
+	FEATURE_LEVEL_OLDEST = 8, /* every process writes at least this level's formats */
 	FEATURE_LEVEL_9 = 9,
-	FEATURE_LEVEL_OLDEST = FEATURE_LEVEL_8,
 	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_9,
 };
 
 void features_use(uint32_t level);
+uint32_t features_in_use(void);
+
+/* May the process write what this level adds? No reader and no check of access may ask. */
 bool features_allow(enum feature_level level);

@@ -33,7 +33,7 @@ struct imported_message {
 };
 
 /* ---- import_progress. Partition: the account. The progress and the findings of the last import of
- * the account's domain, for this account. It requires feature level 6. ---- */
+ * the account's domain, for this account. ---- */
 
 enum import_progress_row_kind { IMPORT_PROGRESS_STATE = 0, IMPORT_PROGRESS_FINDING = 1 };
 

@@ -74,7 +74,7 @@ struct message_summary_columns {
 struct content_hold {
 	uint64_t until_us; /* when the hold expires; 0: it lasts until it is released */
 	/* The checksum of the content. After a restore it is that of the content's bytes as stored.
-	 * It is empty below feature level 8. */
+	 * It is empty in rows from before feature level 8. */
 	struct slice sha256;
 };
 

@@ -1,7 +1,6 @@
 #pragma once
 
-/* Records the tenant and the domain of a removed user until the user's mail is erased. It requires
- * feature level 7. */
+/* Records the tenant and the domain of a removed user until the user's mail is erased. */
 
 #include "storage/schema/keys.h"
 

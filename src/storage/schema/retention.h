@@ -1,6 +1,6 @@
 #pragma once
 
-/* Legal holds and expiry rules. They require feature level 2. */
+/* Legal holds and expiry rules. */
 
 #include "storage/schema/keys.h"
 

@@ -1,6 +1,6 @@
 #pragma once
 
-/* The tables for outgoing mail, other than the queue. All of them require feature level 2. */
+/* The tables for outgoing mail, other than the queue. */
 
 #include "storage/schema/keys.h"
 

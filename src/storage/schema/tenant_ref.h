@@ -4,15 +4,12 @@
  * hands and names are reused, so only the id decides. */
 
 #include "base/uuid.h"
-#include "storage/schema/feature_level.h"
-
-#define FEATURE_TENANT_IDS FEATURE_LEVEL_6
 
 /* The owner of the domains that have no tenant. No tenant has this id. */
 #define OPERATOR_TENANT_ID ((struct uuid){.bytes = {[15] = 1}})
 
 struct tenant_ref {
-	struct uuid id;    /* nil: none, or the record is from before FEATURE_TENANT_IDS */
+	struct uuid id;    /* nil: none, or the record is from before feature level 6 */
 	struct slice name; /* to find the tenant's own record; empty for the operator */
 };
 

@@ -11,7 +11,7 @@ struct upload {
 	struct uuid account_id; /* the account that it was uploaded to */
 	uint64_t size;
 	uint64_t until_us;   /* 0: the content has been removed */
-	struct slice sha256; /* empty below feature level 8 */
+	struct slice sha256; /* empty in rows from before feature level 8 */
 };
 
 extern const struct table upload_table;

@@ -4,7 +4,6 @@
 #include "testing/test.h"
 
 #include "mail/store/account/mover.h"
-#include "storage/schema/feature_level.h"
 #include "users/access/folders.h"
 #include "users/access/messages.h"
 #include "users/access/metadata.h"
@@ -352,7 +351,6 @@ static void a_move_writes_only_while_it_has_the_lock(void **state)
 		.path = SLICE("INBOX"),
 		.content = SLICE("Subject: x\r\n\r\n")};
 	struct append_result result;
-	features_use(FEATURE_LEVEL_LATEST);
 	earlier.is_mover = later.is_mover = true;
 	assert_null(account_lock(op, mail.store, bob.account));
 	assert_null(account_claim(&earlier, mail.store, bob.account));

@@ -5,7 +5,6 @@
 #include "mail/store/store.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/delegation.h"
-#include "storage/schema/feature_level.h"
 #include "users/directory/accounts.h"
 #include "users/directory/addresses/groups.h"
 #include "users/directory/addresses/own_address.h"
@@ -113,7 +112,7 @@ struct error *access_share_account(
 {
 	if (mail_store_maildrops(owner.store))
 		return op_fail(op, ERR_INVALID, "a maildrop cannot be shared");
-	if (rights && features_allow(FEATURE_LEVEL_3))
+	if (rights)
 		rights |= RIGHT_WHOLE_ACCOUNT;
 	struct slice name = grantee;
 	TRY(acl_name_of(op, owner, &name));

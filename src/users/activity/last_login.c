@@ -6,7 +6,6 @@
 
 #include "users/activity/recorder.h"
 #include "base/clock.h"
-#include "storage/schema/feature_level.h"
 
 #define RECENT_SLOTS 16384
 #define LOGINS_MAX 1000
@@ -41,9 +40,8 @@ struct error *last_login_list(struct op *op, struct engine *engine, struct accou
 	struct last_login **ret_logins, size_t *ret_count)
 {
 	struct engine_rows rows = {0};
-	if (features_allow(FEATURE_LEVEL_2))
-		TRY(engine_scan(engine, op, &last_login_table, ID_SLICE(account), SLICE_NONE,
-			SLICE_NONE, LOGINS_MAX, false, READ_NORMAL, &rows));
+	TRY(engine_scan(engine, op, &last_login_table, ID_SLICE(account), SLICE_NONE, SLICE_NONE,
+		LOGINS_MAX, false, READ_NORMAL, &rows));
 	struct last_login *logins = ARENA_ARRAY(&op->arena, struct last_login, rows.count + 1);
 	size_t count = 0;
 	for (size_t i = 0; i < rows.count; i++) {

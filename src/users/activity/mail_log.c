@@ -14,7 +14,6 @@
 #include "format/header.h"
 #include "format/text/encoded_word.h"
 #include "storage/schema/feature_level.h"
-#include "storage/schema/feature_level.h"
 #include "base/fair_share.h"
 
 #define US_PER_HOUR (3600 * US_PER_S)
@@ -80,16 +79,13 @@ static void begin_hour(uint32_t hour)
 static void add_counts(struct arena *arena, uint32_t hour, struct mail_counts more)
 {
 	begin_hour(hour);
-	if (features_allow(FEATURE_LEVEL_5))
-		tally.counts.unlogged += more.unlogged;
+	tally.counts.unlogged += more.unlogged;
 	tally.counts.received += more.received;
 	tally.counts.sent += more.sent;
 	tally.counts.spam += more.spam;
 	tally.counts.refused += more.refused;
-	if (features_allow(FEATURE_LEVEL_4)) {
-		tally.counts.bounced += more.bounced;
-		tally.counts.full += more.full;
-	}
+	tally.counts.bounced += more.bounced;
+	tally.counts.full += more.full;
 	struct buf key = buf_in(arena);
 	buf_append(&key, key_u32_row(arena, tally.hour));
 	buf_append(&key, uuid_as_slice(&tally.id));
@@ -153,9 +149,6 @@ struct slice mail_log_name_rule(struct arena *arena, const char *rule, struct sl
 {
 	if (!drop_list_owner.len)
 		return slice_from_cstr(rule);
-	/* An older node would show the drop list to administrators who may not read it. */
-	if (!features_allow(FEATURE_LEVEL_8))
-		return SLICE_NONE;
 	return slice_from_cstr(arena_printf(arena, "%s" SLICE_FMT SLICE_FMT ")", rule,
 		SLICE_ARG(before_owner), SLICE_ARG(drop_list_owner)));
 }
@@ -254,7 +247,7 @@ struct error *mail_log_search(struct op *op, struct engine *engine, struct mail_
 	size_t budget = SEARCH_ROWS_MAX;
 	if (uuid_is_nil(search->position) || uuid_compare(search->position, newest) > 0)
 		search->position = newest;
-	while (features_allow(FEATURE_LEVEL_2) && uuid_compare(search->position, oldest) > 0) {
+	while (uuid_compare(search->position, oldest) > 0) {
 		if (!budget || clock_monotonic_ns() > end_ns)
 			return NULL;
 		struct arena_mark mark = arena_mark(&op->arena);
@@ -309,7 +302,7 @@ struct error *mail_log_count_unlogged(
 		MAX_OF(search->since_us, now_us - US_PER_HOUR * 24 * MAIL_LOG_DAYS);
 	const uint64_t until_us = search->until_us ? MIN_OF(search->until_us, now_us) : now_us;
 	struct mail_counts counts = {0};
-	if (features_allow(FEATURE_LEVEL_5) && since_us <= until_us)
+	if (since_us <= until_us)
 		TRY(count_hours(op, engine, (uint32_t)(since_us / US_PER_HOUR),
 			(uint32_t)(until_us / US_PER_HOUR), &counts));
 	*ret_count = counts.unlogged;

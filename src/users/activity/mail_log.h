@@ -11,7 +11,7 @@ bool mail_log_is_on(void);
 void mail_event_describe(struct arena *arena, struct slice content, struct mail_event *event);
 
 /* Returns the text for the field `place` of a refusal: the rule, and the owner of the drop list if
- * one matched. Below feature level 8, a refusal by a drop list gets an empty text. */
+ * one matched. */
 struct slice mail_log_name_rule(
 	struct arena *arena, const char *rule, struct slice drop_list_owner);
 

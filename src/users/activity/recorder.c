@@ -11,7 +11,6 @@
 #include "base/metric.h"
 #include "base/sync.h"
 #include "format/text/charset.h"
-#include "storage/schema/feature_level.h"
 
 #define PENDING_MAX MIB(4)
 #define BATCH_ROWS 100
@@ -48,7 +47,7 @@ static struct {
 
 bool recorder_is_open(void)
 {
-	return recorder.is_open && features_allow(FEATURE_LEVEL_2);
+	return recorder.is_open;
 }
 
 void recorder_count_dropped(void)
@@ -138,12 +137,6 @@ void recorder_stop(void)
 	mutex_unlock(&recorder.lock);
 	thread_join(recorder.thread);
 	condition_done(&recorder.has_changed);
-}
-
-struct error *recorder_forget(
-	struct op *op, struct engine *engine, const struct table *table, struct slice partition)
-{
-	return features_allow(FEATURE_LEVEL_2) ? rows_clear(engine, op, table, partition) : NULL;
 }
 
 struct slice recorder_text(struct arena *arena, struct slice bytes, size_t max)

@@ -28,9 +28,5 @@ void recorder_put(
 /* Counts a row that the caller has left out. */
 void recorder_count_dropped(void);
 
-/* Deletes a partition, for an owner that is removed. */
-MUST_CHECK struct error *recorder_forget(
-	struct op *op, struct engine *engine, const struct table *table, struct slice partition);
-
 /* Valid UTF-8 of at most `max` bytes, without control characters. */
 struct slice recorder_text(struct arena *arena, struct slice bytes, size_t max);

@@ -11,7 +11,6 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "format/mime.h"
-#include "storage/schema/feature_level.h"
 
 #define ATTACHMENTS_MAX 3
 #define REPORTS_READ_MAX 2000
@@ -158,10 +157,9 @@ struct error *reports_summarise(struct op *op, struct engine *engine, struct sli
 	struct engine_rows rows = {0};
 	struct summing s = {op};
 	struct error *err = NULL;
-	if (features_allow(FEATURE_LEVEL_2))
-		TRY(engine_scan(engine, op, &sender_report_table, domain,
-			key_of(&op->arena, today() - days, uuid_as_slice(&lowest)), SLICE_NONE,
-			REPORTS_READ_MAX, true, READ_NORMAL, &rows));
+	TRY(engine_scan(engine, op, &sender_report_table, domain,
+		key_of(&op->arena, today() - days, uuid_as_slice(&lowest)), SLICE_NONE,
+		REPORTS_READ_MAX, true, READ_NORMAL, &rows));
 	for (size_t i = 0; i < rows.count && !err; i++) {
 		err = add_report(&s, rows.rows[i].value);
 		if (engine_skip_damaged(op, &sender_report_table, err))

@@ -10,7 +10,6 @@
 #include "storage/engine/site_orders.h"
 #include "storage/schema/delegation.h"
 #include "storage/schema/directory.h"
-#include "storage/schema/feature_level.h"
 #include "testing/two_sites.h"
 
 enum { A, B };
@@ -31,7 +30,6 @@ struct world {
 static int set_up(void **state)
 {
 	struct world *w = *state = HEAP_NEW(struct world);
-	features_use(FEATURE_LEVEL_2);
 	two_sites_open(&w->sites);
 	op_init(&w->op, "test");
 	for (int i = 0; i < 2; i++)

@@ -4,7 +4,6 @@
 #include "users/auth/delegation_index.h"
 
 #include "base/clock.h"
-#include "storage/schema/feature_level.h"
 #include "users/directory/accounts.h"
 #include "storage/schema/delegation.h"
 
@@ -20,8 +19,6 @@ static struct error *read_row(struct op *op, struct accounts *accounts, struct a
 {
 	const struct slice key = key_id_row(&op->arena, 0, owner.uuid);
 	*ret_found = false;
-	if (!features_allow(FEATURE_LEVEL_2))
-		return NULL;
 	struct error *err = engine_get(engine_of(accounts), op, &delegated_to_table,
 		ID_SLICE(delegate), key, READ_NORMAL, ret_found, ret_row);
 	if (engine_may_read_relaxed(op, err))
@@ -46,7 +43,7 @@ struct error *delegation_index_set(struct op *op, struct accounts *accounts,
 	struct mutations rows;
 	bool found;
 	TRY(read_row(op, accounts, owner, delegate, &found, &row));
-	if (found == is_listed || !features_allow(FEATURE_LEVEL_2))
+	if (found == is_listed)
 		return NULL;
 	mutations_init(&rows, &op->arena);
 	if (is_listed)
@@ -62,10 +59,8 @@ struct error *delegation_index_list(struct op *op, struct accounts *accounts,
 	struct account_id delegate, struct account_id **ret_owners, size_t *ret_count)
 {
 	struct engine_rows rows = {0};
-	struct error *err = NULL;
-	if (features_allow(FEATURE_LEVEL_2))
-		err = engine_scan(engine_of(accounts), op, &delegated_to_table, ID_SLICE(delegate),
-			SLICE_NONE, SLICE_NONE, OWNERS_MAX, false, READ_NORMAL, &rows);
+	struct error *err = engine_scan(engine_of(accounts), op, &delegated_to_table,
+		ID_SLICE(delegate), SLICE_NONE, SLICE_NONE, OWNERS_MAX, false, READ_NORMAL, &rows);
 	if (engine_may_read_relaxed(op, err))
 		err = engine_scan(engine_of(accounts), op, &delegated_to_table, ID_SLICE(delegate),
 			SLICE_NONE, SLICE_NONE, OWNERS_MAX, false, READ_RELAXED, &rows);

@@ -1,7 +1,7 @@
 #pragma once
 
 /* Lists the accounts that are delegated to a user. Only delegation_authorize() says whether one may
- * be used. Before feature level 2 nothing is listed. Any thread. */
+ * be used. Delegations from before feature level 2 are not listed. Any thread. */
 
 #include "users/directory/account.h"
 

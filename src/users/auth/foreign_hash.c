@@ -15,7 +15,6 @@
 #include "base/ascii.h"
 #include "base/hex.h"
 #include "format/text/encoding.h"
-#include "storage/schema/feature_level.h"
 #include "users/auth/argon.h"
 #include "users/auth/james_hash.h"
 
@@ -461,13 +460,6 @@ struct error *foreign_hash_parse(
 		fault = malformed;
 	return fault ? op_fail(op, ERR_INVALID, "the password hash cannot be used: %s", fault)
 		     : NULL;
-}
-
-struct error *foreign_hash_may_store(struct op *op, struct slice hash)
-{
-	if (slice_starts_with_nocase(hash, SLICE("{JAMES}")) && !features_allow(FEATURE_LEVEL_5))
-		return op_fail(op, ERR_INVALID, "{JAMES} requires that every node is upgraded");
-	return NULL;
 }
 
 struct error *foreign_hash_check(

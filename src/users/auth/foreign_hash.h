@@ -24,6 +24,3 @@ MUST_CHECK struct error *foreign_hash_parse(
 /* `hash` comes from foreign_hash_parse, and `password` contains no NUL. */
 MUST_CHECK struct error *foreign_hash_check(
 	struct op *op, struct slice hash, struct slice password, bool *ret_matches);
-
-/* ERR_INVALID if some node of the cluster could not check this hash. */
-MUST_CHECK struct error *foreign_hash_may_store(struct op *op, struct slice hash);

@@ -191,7 +191,6 @@ struct error *password_import(
 	TRY(foreign_hash_parse(op, hash, &text, &is_password));
 	if (is_password)
 		return password_adopt(op, text, with_scram, ret_record);
-	TRY(foreign_hash_may_store(op, text));
 	*ret_record = (struct password_record){.password = text};
 	return NULL;
 }

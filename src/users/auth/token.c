@@ -4,7 +4,6 @@
 
 #include "mail/store/account/setting_note.h"
 #include "storage/engine/rows.h"
-#include "storage/schema/feature_level.h"
 #include "users/auth/token.h"
 
 #include <openssl/crypto.h>
@@ -96,10 +95,6 @@ struct error *token_create(struct op *op, struct accounts *accounts, struct acco
 	struct user_token token, struct uuid *ret_id, struct slice *ret_secret)
 {
 	struct engine_rows rows;
-	if (token.protocols && !features_allow(FEATURE_LEVEL_4))
-		return op_fail(op, ERR_INVALID,
-			"limiting an app password to protocols requires that every node is "
-			"upgraded");
 	TRY(scan(op, accounts, account, &rows));
 	if (rows.count >= TOKENS_MAX)
 		return op_fail(op, ERR_LIMIT,

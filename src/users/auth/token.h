@@ -16,7 +16,7 @@ struct token_info {
 };
 
 /* *ret_secret cannot be read again. It fills in the hash and the creation time. ERR_LIMIT: the user
- * has too many. ERR_INVALID: `protocols` below feature level 4. */
+ * has too many. */
 MUST_CHECK struct error *token_create(struct op *op, struct accounts *accounts,
 	struct account_id account, struct user_token token, struct uuid *ret_id,
 	struct slice *ret_secret);

@@ -19,7 +19,6 @@
 #include "users/directory/accounts.h"
 #include "storage/engine/engine.h"
 #include "format/text/base64url.h"
-#include "storage/schema/feature_level.h"
 #include "storage/schema/totp.h"
 
 #define STEP_US (30 * US_PER_S)
@@ -109,9 +108,8 @@ static struct error *read_row(struct op *op, struct accounts *accounts, struct a
 	struct engine_row row;
 	void *const decoded[] = {&stored->key, &stored->use, &stored->recovery};
 	bool found = false;
-	if (features_allow(FEATURE_LEVEL_2))
-		TRY(engine_get_for_display(engine_of(accounts), op, &totp_table, ID_SLICE(account),
-			key_kind_row(&op->arena, (uint8_t)kind), &found, &row));
+	TRY(engine_get_for_display(engine_of(accounts), op, &totp_table, ID_SLICE(account),
+		key_kind_row(&op->arena, (uint8_t)kind), &found, &row));
 	if (!found)
 		return NULL;
 	stored->versions[kind] = row.version;
@@ -145,9 +143,6 @@ struct error *totp_enable(struct op *op, struct accounts *accounts, struct accou
 {
 	struct stored stored = {0};
 	const struct totp_use use = {step_of(&op->arena, key, code)};
-	if (!features_allow(FEATURE_LEVEL_2))
-		return op_fail(
-			op, ERR_INVALID, "two-step login requires that every node is upgraded");
 	if (!use.step)
 		return op_fail(op, ERR_INVALID, "the code is wrong; check the clock of the device");
 	TRY(read_row(op, accounts, account, TOTP_ROW_KEY, &stored));
@@ -165,8 +160,6 @@ struct error *totp_enable(struct op *op, struct accounts *accounts, struct accou
 struct error *totp_disable(struct op *op, struct accounts *accounts, struct account_id account)
 {
 	struct stored stored = {0};
-	if (!features_allow(FEATURE_LEVEL_2))
-		return NULL;
 	for (enum totp_row_kind kind = TOTP_ROW_KEY; kind <= TOTP_ROW_RECOVERY; kind++) {
 		struct engine_row row;
 		bool found;
@@ -205,9 +198,6 @@ struct error *totp_new_recovery_codes(struct op *op, struct accounts *accounts,
 	AUTO_LOCK(&code_lock);
 	struct stored stored = {0};
 	uint8_t random[RECOVERY_CODE_BYTES], hashes[TOTP_RECOVERY_CODES][SHA256_SIZE];
-	if (!features_allow(FEATURE_LEVEL_3))
-		return op_fail(
-			op, ERR_INVALID, "recovery codes require that every node is upgraded");
 	TRY(read_row(op, accounts, account, TOTP_ROW_KEY, &stored));
 	if (!stored.key.key.len)
 		return op_fail(op, ERR_INVALID, "turn on two-step login first");

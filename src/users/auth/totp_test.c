@@ -2,7 +2,6 @@
 
 #include "users/auth/totp.h"
 #include "users/directory/accounts.h"
-#include "storage/schema/feature_level.h"
 #include "storage/schema/totp.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
@@ -14,7 +13,6 @@ static void a_login_works_at_the_read_fallback_level(void **state)
 	struct op *op = &world.op;
 	const struct account_id with = {uuid_random()}, without = {uuid_random()};
 	bool is_enabled;
-	features_use(FEATURE_LEVEL_2);
 	mail_world_open(&world, fault_engine_new(memory_engine_new(true), 1), NULL, 0);
 	struct accounts *accounts = accounts_new(world.store);
 	const struct mutation key = {.table = &totp_table,

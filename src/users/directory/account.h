@@ -251,7 +251,7 @@ MUST_CHECK struct error *user_set_enabled(
 MUST_CHECK struct error *user_set_enabled_by(struct op *op, struct accounts *accounts,
 	struct slice address, bool enabled, bool is_operator);
 /* Marks a disabled user as a leaver (leavers.h) until enabled again. Succeeds without marking if
- * the user is not disabled, or below feature level 3. */
+ * the user is not disabled. */
 MUST_CHECK struct error *user_mark_as_left(
 	struct op *op, struct accounts *accounts, struct slice address);
 MUST_CHECK struct error *user_confirm_rights(

@@ -8,11 +8,6 @@
 #include "base/hash_map.h"
 #include "base/sync.h"
 #include "storage/schema/directory.h"
-#include "storage/schema/feature_level.h"
-
-/* A record says which removal, rename or replacement is unfinished. Older nodes would ignore that.
- */
-#define FEATURE_UNFINISHED_MARKS FEATURE_LEVEL_6
 
 enum record_state { RECORD_LIVE = 0, RECORD_DELETED = 1, USER_DISABLED = 2, USER_LEAVING = 3 };
 

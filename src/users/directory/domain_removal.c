@@ -36,23 +36,19 @@ static struct error *must_be_empty(struct op *op, struct accounts *accounts, str
 	return directory_each(op, accounts, DIRECTORY_ALIAS, &aliases, refuse_alias, NULL);
 }
 
-/* Older nodes take new users unless the record is deleted. */
 static struct error *close_domain(struct op *op, void *row, bool found, void *context)
 {
 	struct domain *domain = row;
 	if (!found || domain->state != RECORD_LIVE)
 		return op_fail(op, ERR_NOT_FOUND, "no such domain");
-	if (features_allow(FEATURE_UNFINISHED_MARKS))
-		domain->is_leaving = true;
-	else
-		domain->state = RECORD_DELETED;
+
+	domain->is_leaving = true;
 	return NULL;
 }
 
 static struct error *reopen_domain(struct op *op, void *row, bool found, void *context)
 {
 	struct domain *domain = row;
-	domain->state = RECORD_LIVE;
 	domain->is_leaving = false;
 	return NULL;
 }
@@ -69,7 +65,7 @@ struct error *domain_begin_removal(struct op *op, struct accounts *accounts, str
 
 	/* A user or an alias may have been added before the domain was closed. */
 	struct error *err = must_be_empty(op, accounts, domain);
-	if (err && (err->kind == ERR_INVALID || !row.is_leaving))
+	if (err && err->kind == ERR_INVALID)
 		TRY(domain_change(op, accounts, domain, reopen_domain, NULL, &row));
 	return err;
 }

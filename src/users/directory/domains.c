@@ -2,7 +2,6 @@
 
 #include "base/clock.h"
 #include "base/random.h"
-#include "storage/schema/feature_level.h"
 #include "users/directory/tenants/tenants.h"
 
 struct error *domain_must_exist(
@@ -89,8 +88,7 @@ struct error *domain_salt_key(
 
 void domain_change_hands(struct domain *domain)
 {
-	if (features_allow(FEATURE_LEVEL_8))
-		domain->owned_since = domain->revision;
+	domain->owned_since = domain->revision;
 }
 
 static struct error *make_domain(struct op *op, void *row, bool found, void *context)
@@ -109,14 +107,6 @@ static struct error *make_domain(struct op *op, void *row, bool found, void *con
 	return NULL;
 }
 
-static struct error *check_level(struct op *op, bool is_elsewhere)
-{
-	if (!is_elsewhere || features_allow(FEATURE_LEVEL_5))
-		return NULL;
-	return op_fail(op, ERR_INVALID,
-		"a domain that is hosted elsewhere requires feature level 5; upgrade every node");
-}
-
 static struct error *locate_domain(struct op *op, void *row, bool found, void *context)
 {
 	struct domain *domain = row;
@@ -129,7 +119,6 @@ static struct error *locate_domain(struct op *op, void *row, bool found, void *c
 struct error *domain_set_elsewhere(
 	struct op *op, struct accounts *accounts, struct slice domain, bool is_elsewhere)
 {
-	TRY(check_level(op, is_elsewhere));
 	TRY(domain_normalise(op, domain, &domain));
 	return domain_change(
 		op, accounts, domain, locate_domain, &is_elsewhere, &(struct domain){0});
@@ -145,7 +134,6 @@ struct error *domain_add(
 {
 	struct domain row;
 	struct slice domain;
-	TRY(check_level(op, is_elsewhere));
 	TRY(domain_normalise(op, name, &domain));
 	struct record_change change = {.table = &domain_table,
 		.name = domain,

@@ -5,7 +5,6 @@
 #include "base/clock.h"
 #include "storage/engine/rows.h"
 #include "storage/engine/sites.h"
-#include "storage/schema/feature_level.h"
 
 static uint64_t version_in(const struct user *user, enum override_kind kind)
 {
@@ -52,7 +51,7 @@ struct error *overrides_apply(
 
 bool overrides_are_allowed(const struct accounts *accounts)
 {
-	return features_allow(FEATURE_LEVEL_2) && sites_any_is_out(accounts->engine->sites);
+	return sites_any_is_out(accounts->engine->sites);
 }
 
 struct error *override_write(struct op *op, struct accounts *accounts, struct slice name,

@@ -2,7 +2,6 @@
  * first: a user hides an alias of the same name, so meanwhile it only marks the rename as begun. */
 
 #include "mail/store/account/legal_hold.h"
-#include "storage/schema/feature_level.h"
 #include "users/directory/ldap/ldap_search.h"
 #include "users/directory/addresses/leavers.h"
 #include "users/directory/overrides.h"
@@ -114,8 +113,8 @@ static struct error *copy_user(struct op *op, void *row, bool found, void *conte
 	user->quota_bytes = user->quota_bytes ? user->quota_bytes : r->quota.bytes;
 	user->quota_count = user->quota_count ? user->quota_count : r->quota.count;
 	user->may_forward = false;
-	user->renamed_from = features_allow(FEATURE_UNFINISHED_MARKS) ? r->from : SLICE_NONE;
-	user->renamed_us = features_allow(FEATURE_TENANT_IDS) ? clock_realtime_us() : 0;
+	user->renamed_from = r->from;
+	user->renamed_us = clock_realtime_us();
 	return NULL;
 }
 
@@ -132,7 +131,7 @@ static struct error *retire_user(struct op *op, void *row, bool found, void *con
 	if (!uuid_equal(user->account_id, r->account.uuid))
 		return NULL;
 	user_retire(user);
-	user->was_renamed = r->keeps_alias && features_allow(FEATURE_LEVEL_3);
+	user->was_renamed = r->keeps_alias;
 	return NULL;
 }
 

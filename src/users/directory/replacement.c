@@ -21,8 +21,7 @@ static struct error *change_over(struct op *op, void *row, bool found, void *con
 		return op_fail(op, ERR_CONFLICT, "the account has just been replaced");
 
 	user->account_id = replacing->successor.uuid;
-	if (features_allow(FEATURE_UNFINISHED_MARKS))
-		user->former_account = replacing->former.uuid;
+	user->former_account = replacing->former.uuid;
 	/* The removal may have ended the protections, such as two-step login. */
 	if (user->state == USER_LEAVING)
 		user->state = USER_DISABLED;

@@ -6,7 +6,6 @@
 
 #include "users/directory/account_private.h"
 #include "mail/store/account/setting_note.h"
-#include "storage/schema/feature_level.h"
 #include "users/directory/ldap/ldap_search.h"
 #include "users/directory/ldap/ldap_users.h"
 #include "users/directory/overrides.h"
@@ -137,7 +136,7 @@ void user_retire(struct user *user)
 void user_succeed(struct user *user, const struct user *before)
 {
 	bool is_same = uuid_equal(user->account_id, before->account_id);
-	bool has_predecessor = !uuid_is_nil(before->account_id) && features_allow(FEATURE_LEVEL_3);
+	bool has_predecessor = !uuid_is_nil(before->account_id);
 	user->revision = before->revision;
 	user->has_confirmed_rights = is_same && before->has_confirmed_rights;
 	user->send_as = is_same ? before->send_as : SLICE_NONE;
@@ -506,17 +505,15 @@ struct error *user_set_enabled_by(struct op *op, struct accounts *accounts, stru
 	struct slice tenant = SLICE_NONE;
 	if (!is_operator)
 		TRY(tenant_of(op, accounts, address, &tenant));
-	struct editing editing = {.enabled = &enabled,
-		.locks = is_operator && features_allow(FEATURE_LEVEL_5),
-		.is_by_tenant = tenant.len > 0};
+	struct editing editing = {
+		.enabled = &enabled, .locks = is_operator, .is_by_tenant = tenant.len > 0};
 	return change_user(op, accounts, address, &editing);
 }
 
 struct error *user_mark_as_left(struct op *op, struct accounts *accounts, struct slice address)
 {
 	struct editing editing = {.marks_as_left = true};
-	return features_allow(FEATURE_LEVEL_3) ? change_user(op, accounts, address, &editing)
-					       : NULL;
+	return change_user(op, accounts, address, &editing);
 }
 
 struct error *user_confirm_rights(struct op *op, struct accounts *accounts, struct slice address)

@@ -2,7 +2,6 @@
 
 #include "testing/test.h"
 
-#include "storage/schema/feature_level.h"
 #include "users/directory/account_private.h"
 #include "users/directory/accounts.h"
 #include "users/directory/rename.h"
@@ -150,7 +149,6 @@ static void a_name_without_a_user_does_not_count_towards_a_tenants_limit(void **
 {
 	struct world *w = *state;
 	struct op *op = &w->mail.op;
-	features_use(FEATURE_LEVEL_LATEST);
 	assert_null(tenant_create(op, w->accounts, SLICE("shop")));
 	assert_null(tenant_add_domain(op, w->accounts, SLICE("shop"), SLICE("example.org")));
 	assert_null(tenant_set_terms(op, w->accounts, SLICE("shop"),

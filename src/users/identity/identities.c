@@ -5,7 +5,6 @@
 #include "users/identity/identities.h"
 
 #include "base/log.h"
-#include "storage/schema/feature_level.h"
 #include "users/directory/tenants/tenants.h"
 
 /* The directory has no index from a user to the aliases, so finding them takes a read for each. */
@@ -39,9 +38,6 @@ static struct error *put(struct op *op, struct collection *all, const struct ide
 	buf_slice(&out, identity->text_signature);
 	buf_slice(&out, identity->html_signature);
 	if (identity->has_sort_order) {
-		if (!features_allow(FEATURE_LEVEL_2))
-			return op_fail(op, ERR_DENIED,
-				"a sort order cannot be stored until all nodes are upgraded");
 		buf_u32(&out, identity->sort_order);
 	}
 	if (out.len > IDENTITY_BYTES_MAX)

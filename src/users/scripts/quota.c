@@ -1,7 +1,6 @@
 #include "users/scripts/quota.h"
 
 #include "storage/engine/rows.h"
-#include "storage/schema/feature_level.h"
 #include "storage/schema/sieve.h"
 #include "users/scripts/settings.h"
 
@@ -11,9 +10,8 @@ static struct error *read_quota(struct op *op, struct mail_store *store, struct 
 	struct sieve_quota stored = {SIEVE_QUOTA_UNSET};
 	struct engine_row row;
 	bool found = false;
-	if (features_allow(FEATURE_LEVEL_7))
-		TRY(engine_get(mail_store_engine(store), op, &sieve_quota_table, ID_SLICE(account),
-			key_kind_row(&op->arena, 0), READ_NORMAL, &found, &row));
+	TRY(engine_get(mail_store_engine(store), op, &sieve_quota_table, ID_SLICE(account),
+		key_kind_row(&op->arena, 0), READ_NORMAL, &found, &row));
 	*ret_version = found ? row.version : 0;
 	if (found)
 		TRY(row_decode(op, &sieve_quota_row, row.value, &stored));
@@ -39,9 +37,6 @@ struct error *sieve_quota_set(
 		return err;
 	if (removes && before == SIEVE_QUOTA_UNSET)
 		return NULL;
-	if (!features_allow(FEATURE_LEVEL_7))
-		return op_fail(
-			op, ERR_INVALID, "a Sieve quota requires that every node is upgraded");
 
 	const struct mutation write = {.table = &sieve_quota_table,
 		.partition = ID_SLICE(account),

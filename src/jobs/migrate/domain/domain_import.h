@@ -5,10 +5,7 @@
  */
 
 #include "jobs/migrate/imap/import.h"
-#include "storage/schema/feature_level.h"
 #include "storage/schema/import.h"
-
-#define FEATURE_DOMAIN_IMPORT FEATURE_LEVEL_6
 
 #define DOMAIN_IMPORT_AT_ONCE_DEFAULT 8
 #define DOMAIN_IMPORT_AT_ONCE_MAX 32

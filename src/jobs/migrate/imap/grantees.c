@@ -89,9 +89,8 @@ static struct error *find_listed_name(
 	const struct naming *n, struct account_id account, struct slice *ret_name)
 {
 	struct user_progress last = {0};
-	if (features_allow(FEATURE_DOMAIN_IMPORT))
-		TRY(user_progress_get(n->op, mail_store_engine(n->config->store), account,
-			&(bool){false}, &last));
+	TRY(user_progress_get(
+		n->op, mail_store_engine(n->config->store), account, &(bool){false}, &last));
 	*ret_name = last.row.state != USER_SKIPPED &&
 				    slice_equal_nocase(last.row.host, n->request->host)
 			    ? last.row.old_name

@@ -8,9 +8,6 @@
 #include "base/digest.h"
 #include "jobs/migrate/imap/import_private.h"
 #include "storage/engine/rows.h"
-#include "storage/schema/feature_level.h"
-
-#define FEATURE_IMPORTED_RIGHTS FEATURE_LEVEL_7
 
 struct uuid record_id(const struct import_request *request, bool goes_out, struct slice raw)
 {
@@ -57,10 +54,6 @@ struct error *record_put_source(struct op *op, struct mail_store *store, struct 
 		TRY(record_find_source(op, store, account, id, &(bool){false}, &before));
 		row.has_rights = before.has_rights;
 		row.rights = before.rights;
-	}
-	if (!features_allow(FEATURE_IMPORTED_RIGHTS)) {
-		row.has_rights = false;
-		row.rights = SLICE_NONE;
 	}
 
 	struct mutations list;

@@ -12,11 +12,7 @@
 #include "format/date.h"
 #include "jobs/migrate/imap/import_private.h"
 #include "jobs/migrate/imap/nul_bytes.h"
-#include "storage/schema/feature_level.h"
 #include "jobs/migrate/flag_list.h"
-
-/* An older node that resumed at such a view's key would skip the views. */
-#define FEATURE_VIEWS_LAST FEATURE_LEVEL_6
 
 /* Far above any real user's account. */
 #define SOURCE_MAILBOXES_MAX 10000
@@ -134,7 +130,7 @@ static struct source_mailbox describe(
 		mailbox.view = VIEW_MARKED;
 
 	/* Views sort last, so that they can supply what the other folders turn out to lack. */
-	if (mailbox.view && !request->keeps_uids && features_allow(FEATURE_VIEWS_LAST))
+	if (mailbox.view && !request->keeps_uids)
 		mailbox.key = slice_from_cstr(arena_printf(
 			arena, "\xff%d" SLICE_FMT, (int)mailbox.view, SLICE_ARG(mailbox.raw)));
 	return mailbox;

@@ -1,5 +1,4 @@
-/* Reads and writes the account's document "move", and the input of tasks. Earlier releases stop
- * reading both before the fields that they do not know. */
+/* Reads and writes the account's document "move", and the input of tasks. */
 
 #include "mail/store/documents/documents.h"
 #include "jobs/migrate/move/private.h"

@@ -4,7 +4,6 @@
 
 #include "mail/model/log_journal.h"
 #include "mail/store/account/account_rows.h"
-#include "storage/schema/feature_level.h"
 
 static bool records_addresses = true;
 
@@ -26,7 +25,7 @@ struct error *attribution_describe(
 	struct op *op, const struct account_diff *diff, struct slice *inout_entry)
 {
 	TRY(account_rows_describe(op, diff, inout_entry));
-	if (!inout_entry->len || !features_allow(FEATURE_LEVEL_2))
+	if (!inout_entry->len)
 		return NULL;
 	struct actor actor = op->actor;
 	struct buf entry = buf_in(&op->arena);

@@ -9,7 +9,7 @@
 extern const struct setting attribution_settings[];
 extern const size_t attribution_setting_count;
 
-/* Implements commit_rules.describe. It calls account_rows_describe(), and from feature level 2 on
- * also adds the LOG_JOURNAL items. */
+/* Implements commit_rules.describe. It calls account_rows_describe(), and also adds the LOG_JOURNAL
+ * items. */
 MUST_CHECK struct error *attribution_describe(
 	struct op *op, const struct account_diff *diff, struct slice *inout_entry);

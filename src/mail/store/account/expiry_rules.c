@@ -3,7 +3,6 @@
 #include "mail/store/account/expiry_rules.h"
 
 #include "base/clock.h"
-#include "storage/schema/feature_level.h"
 #include "storage/schema/retention.h"
 
 #define RULES_MAX 100
@@ -49,9 +48,6 @@ struct error *expiry_rule_set(
 		clock_realtime_us(), false};
 	struct engine_rows rows;
 	size_t others = 0;
-	if (!features_allow(FEATURE_LEVEL_2))
-		return op_fail(
-			op, ERR_INVALID, "an expiry rule requires that every node is upgraded");
 	TRY(scan(op, engine, scope, &rows));
 	for (size_t i = 0; i < rows.count; i++) {
 		others += !slice_equal(rows.rows[i].key, row.key);

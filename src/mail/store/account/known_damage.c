@@ -6,7 +6,6 @@
 #include "storage/engine/reserve.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/damage.h"
-#include "storage/schema/feature_level.h"
 
 #define PAGE 256
 #define NAMED_MAX 5
@@ -110,16 +109,15 @@ static struct error *ignore_damage(struct error *err)
 struct error *known_damage_record(struct op *op, struct engine *engine, struct account_id account,
 	unsigned checked, unsigned found)
 {
-	const bool has_table = features_allow(FEATURE_LEVEL_5);
 	if (!checked && !found)
 		return NULL;
-	struct error *err = has_table ? write_kinds(op, engine, account, checked, found) : NULL;
+	struct error *err = write_kinds(op, engine, account, checked, found);
 	TRY(ignore_damage(err));
 
 	AUTO_LOCK(&lock);
 	const struct entry *known = find_entry(account);
 	const unsigned before = known ? known->kinds : 0, after = (before & ~checked) | found;
-	put_entry((struct entry){account, after, has_table && !err});
+	put_entry((struct entry){account, after, !err});
 	changes += before != after;
 	return NULL;
 }
@@ -156,8 +154,6 @@ struct error *known_damage_refresh(struct op *op, struct engine *engine)
 {
 	struct entry *stored = NULL;
 	size_t count = 0;
-	if (!features_allow(FEATURE_LEVEL_5))
-		return NULL;
 
 	mutex_lock(&lock);
 	const uint64_t changes_before = changes;

@@ -4,7 +4,6 @@
 
 #include "base/clock.h"
 #include "mail/store/follow.h"
-#include "storage/schema/feature_level.h"
 
 void retention_scopes(struct arena *arena, struct account_id account, struct slice address,
 	struct slice ret_scopes[static RETENTION_SCOPES])
@@ -25,9 +24,6 @@ struct error *legal_hold_set(struct op *op, struct engine *engine, struct slice 
 		.is_delete = !is_held};
 	struct engine_row before;
 	bool found;
-	if (!features_allow(FEATURE_LEVEL_2))
-		return op_fail(
-			op, ERR_INVALID, "a legal hold requires that every node is upgraded");
 	TRY(engine_get(engine, op, row.table, scope, row.key, READ_NORMAL, &found, &before));
 	if (found)
 		row.version = MAX_OF(row.version, before.version + 1);

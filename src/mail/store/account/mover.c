@@ -1,7 +1,6 @@
 #include "mail/store/account/mover.h"
 
 #include "mail/store/internal.h"
-#include "storage/schema/feature_level.h"
 
 enum lock_change { LOCK, CLAIM, UNLOCK };
 
@@ -27,8 +26,6 @@ static struct error *change_lock(
 	struct op *op, struct mail_store *store, struct account_id account, enum lock_change how)
 {
 	struct commit_change change = {.plan = plan_lock, .context = &how, .commits_if_noop = true};
-	if (!features_allow(FEATURE_LEVEL_2))
-		return op_fail(op, ERR_INVALID, "moving users needs feature level 2");
 	if (store->maildrops)
 		return op_fail(op, ERR_INVALID, "users cannot be moved into a POP3-only store");
 	return commit_run(op, store->commit, account, &change);

@@ -7,7 +7,6 @@
 #include "mail/model/log_journal.h"
 #include "mail/store/internal.h"
 #include "storage/engine/reserve.h"
-#include "storage/schema/feature_level.h"
 
 #define TIMEOUT_NS (5 * NS_PER_S)
 #define SENTENCE_MAX 4000
@@ -23,7 +22,7 @@ static struct error *plan_note(struct op *op, struct commit_plan *plan, void *se
 void account_note_setting(
 	struct op *op, struct mail_store *store, struct account_id account, const char *format, ...)
 {
-	if (!features_allow(FEATURE_LEVEL_3) || mail_store_maildrops(store))
+	if (mail_store_maildrops(store))
 		return;
 	AUTO_OP(noting, "journal");
 	USE_DISK_RESERVE(&noting);

@@ -11,7 +11,6 @@
 #include "base/metric.h"
 #include "base/parallel.h"
 #include "storage/schema/equal_body.h"
-#include "storage/schema/feature_level.h"
 #include "storage/engine/sites.h"
 #include "storage/blob/blob_inline.h"
 #include "storage/blob/blob_sealed.h"
@@ -98,7 +97,7 @@ struct body *body_of_request(struct op *op, struct mail_store *store,
 {
 	const struct slice bytes = slice_from(request->content, header_length);
 	const uint64_t min_bytes = mail_settings.share_min_bytes;
-	if (!deduplicates_bodies || !features_allow(FEATURE_LEVEL_5))
+	if (!deduplicates_bodies)
 		return NULL;
 	/* The header must be small enough to be stored as inline content. */
 	if (!min_bytes || bytes.len < min_bytes || !header_length ||

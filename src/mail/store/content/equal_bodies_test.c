@@ -4,7 +4,6 @@
 
 #include "testing/mail_world.h"
 
-#include "storage/schema/feature_level.h"
 #include "storage/blob/blob_fallback.h"
 #include "mail/gc/gc.h"
 #include "mail/vault/vault.h"
@@ -22,7 +21,6 @@ static int set_up(void **state)
 {
 	struct mail_world *w = HEAP_NEW(struct mail_world);
 	clock_set_skew_us(0);
-	features_use(FEATURE_LEVEL_5);
 	deduplicates_bodies = true;
 	mail_settings.share_min_bytes = strlen(BODY);
 	mail_world_open(w, fault_engine_new(memory_engine_new(true), 1), NULL, 0);
@@ -119,14 +117,11 @@ static void only_one_domain_shares(void **state)
 	assert_true(joins(*state, blob));
 }
 
-static void it_requires_the_setting_the_level_and_the_size(void **state)
+static void it_requires_the_setting_and_the_size(void **state)
 {
 	deduplicates_bodies = false;
 	assert_false(blob_is_body(append(*state).blob));
 	deduplicates_bodies = true;
-	features_use(FEATURE_LEVEL_4);
-	assert_false(blob_is_body(append(*state).blob));
-	features_use(FEATURE_LEVEL_5);
 	mail_settings.share_min_bytes++;
 	assert_false(blob_is_body(append(*state).blob));
 }
@@ -266,7 +261,7 @@ int main(void)
 		SCENARIO(a_body_is_joined_for_seven_days),
 		SCENARIO(a_body_from_the_future_is_replaced),
 		SCENARIO(only_one_domain_shares),
-		SCENARIO(it_requires_the_setting_the_level_and_the_size),
+		SCENARIO(it_requires_the_setting_and_the_size),
 		SCENARIO(a_missing_or_different_blob_is_not_joined),
 		SCENARIO(a_blob_has_a_limited_number_of_sharers),
 		SCENARIO(equal_bodies_of_one_batch_are_shared),

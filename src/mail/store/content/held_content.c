@@ -10,7 +10,6 @@
 #include "storage/engine/reserve.h"
 #include "mail/store/internal.h"
 #include "storage/schema/content.h"
-#include "storage/schema/feature_level.h"
 
 METRIC_COUNTER(lost_reads, "held_contents_missing_total",
 	"Reads that found Sieve scripts, identities, queued mail or other held content missing");
@@ -30,24 +29,18 @@ bool held_content_was_lost_lately(void)
 	return clock_monotonic_ns() < loss_reported_until_ns;
 }
 
-static struct slice checksum_of(struct arena *arena, struct slice bytes)
+struct slice held_content_checksum(struct arena *arena, struct slice bytes)
 {
 	uint8_t *digest = arena_alloc(arena, SHA256_SIZE);
 	sha256_of(bytes, digest);
 	return slice_of(digest, SHA256_SIZE);
 }
 
-struct slice held_content_checksum(struct arena *arena, struct slice bytes)
-{
-	return features_allow(FEATURE_LEVEL_8) ? checksum_of(arena, bytes) : SLICE_NONE;
-}
-
 struct error *held_content_put(struct op *op, struct mail_store *store, struct slice content,
 	uint64_t until_us, struct mutations *rows, struct blob_id *ret_id)
 {
-	const struct slice sha256 = checksum_of(&op->arena, content);
-	const struct content_hold hold = {
-		until_us, features_allow(FEATURE_LEVEL_8) ? sha256 : SLICE_NONE};
+	const struct slice sha256 = held_content_checksum(&op->arena, content);
+	const struct content_hold hold = {until_us, sha256};
 	const struct blob_id id = {uuid_v7()};
 	TRY(blob_put(store->blobs, op, id, content, sha256, NULL));
 	mutations_put(rows, &message_table, key_id(rows->arena, id.uuid),
@@ -163,7 +156,7 @@ struct error *held_content_read(struct op *op, struct mail_store *store, struct 
 struct error *held_content_verify(struct op *op, struct mail_store *store, struct blob_id id,
 	struct slice bytes, struct slice sha256)
 {
-	if (!sha256.len || slice_equal(checksum_of(&op->arena, bytes), sha256))
+	if (!sha256.len || slice_equal(held_content_checksum(&op->arena, bytes), sha256))
 		return NULL;
 
 	blob_cache_forget(store->blobs, id);

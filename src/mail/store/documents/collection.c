@@ -5,7 +5,6 @@
 #include "base/clock.h"
 #include "base/random.h"
 #include "mail/store/documents/collection_rows.h"
-#include "storage/schema/feature_level.h"
 
 #define FORMAT 1
 #define ATTEMPTS_MAX 30
@@ -132,7 +131,7 @@ static struct error *try_edit(struct op *op, struct collection_name name, collec
 	journal_record(arena, &after.journal, before.version, visible_objects(arena, &before),
 		visible_objects(arena, &after));
 	guard->version = before.version;
-	if (before.is_rows || (name.wants_rows && features_allow(FEATURE_LEVEL_2)))
+	if (before.is_rows || name.wants_rows)
 		return collection_rows_write(op, name, guard, &before, &after);
 	return document_replace(op, name.store, name.account, guard, encode(arena, &after));
 }

@@ -27,9 +27,8 @@ struct collection_name {
 	struct mail_store *store;
 	struct account_id account;
 	struct slice document;
-	/* Set this for a collection that changes often. From feature level 2 on, each of its items
-	 * and journal entries is then a row of the head, and the items are in the order of their
-	 * ids. */
+	/* Set this for a collection that changes often. Each of its items and journal entries is
+	 * then a row of the head, and the items are in the order of their ids. */
 	bool wants_rows;
 };
 

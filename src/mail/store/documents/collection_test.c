@@ -5,7 +5,6 @@
 #include "base/hash_map.h"
 #include "mail/store/documents/collection.h"
 #include "mail/store/documents/document_annotations.h"
-#include "storage/schema/feature_level.h"
 #include "testing/two_sites.h"
 
 #define EDITS 1000
@@ -53,7 +52,6 @@ static void the_keys_of_removed_rows_are_reused(void **state)
 	struct hash_map keys = {0};
 	struct step step;
 	struct blob_id recent = {0};
-	features_use(FEATURE_LEVEL_2);
 	commit_settings.tail_entries = 8;
 	two_sites_open(&sites);
 	mail_world_make_account(w, SLICE("a@example.org"));

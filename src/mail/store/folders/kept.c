@@ -12,7 +12,6 @@
 #include "mail/store/folders/namespaces.h"
 #include "mail/store/folders/uidvalidity.h"
 #include "mail/store/internal.h"
-#include "storage/schema/feature_level.h"
 
 /* How far a kept value may push the account's counters ahead of the clock. */
 #define LEAD_MAX_S 86400
@@ -209,8 +208,6 @@ struct error *folder_keep_uids(struct op *op, struct mail_store *store, struct a
 	struct keeping keeping = {.request = request};
 	struct commit_change change = {.plan = plan_keeping, .context = &keeping};
 	struct metadata_list all;
-	if (!features_allow(FEATURE_LEVEL_2))
-		return op_fail(op, ERR_INVALID, "keeping UIDs needs feature level 2");
 	if (request->may_begin) {
 		TRY(mailbox_metadata(op, store, account, &all));
 		keeping.metadata = metadata_of(&all, request->mailbox);

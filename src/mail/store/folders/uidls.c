@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "mail/store/documents/documents.h"
-#include "storage/schema/feature_level.h"
 
 #define DOCUMENT SLICE("uidls")
 #define FORMAT 1
@@ -67,8 +66,6 @@ struct error *kept_uidls_write(struct op *op, struct mail_store *store, struct a
 	struct kept_uidl *chosen = ARENA_ARRAY(&op->arena, struct kept_uidl, uidls->count + 1);
 	struct buf content = buf_in(&op->arena);
 	size_t count = choose_distinct(uidls, chosen);
-	if (!features_allow(FEATURE_LEVEL_2))
-		return op_fail(op, ERR_INVALID, "keeping UIDLs needs feature level 2");
 	qsort(chosen, count, sizeof(*chosen), compare_places);
 	if (count)
 		buf_u8(&content, FORMAT);

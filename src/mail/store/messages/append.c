@@ -23,7 +23,6 @@
 #include "storage/schema/content.h"
 #include "mail/store/steps.h"
 #include "mail/store/folders/kept.h"
-#include "storage/schema/feature_level.h"
 
 METRIC_COUNTER(appended, "messages_appended_total", "Messages added to a mailbox");
 METRIC_COUNTER(duplicates, "duplicates_absorbed_total", "Duplicate appends suppressed");
@@ -180,7 +179,7 @@ static struct error *plan_part(struct op *op, const struct append *append, struc
 	struct mailbox_message stored;
 	message_to_row(&op->arena, &message, &stored);
 	log_entry_append(entry, mailbox, message.uid, row->uidvalidity, &stored, thread->new_keys);
-	if (!ID_IS_NIL(request->origin) && features_allow(FEATURE_LEVEL_2))
+	if (!ID_IS_NIL(request->origin))
 		log_journal_origin(entry, mailbox, message.uid, request->origin);
 	append->result[index] = (struct append_result){.mailbox = mailbox,
 		.thread_id = message.thread_id,
@@ -341,9 +340,8 @@ static struct error *stage_rows(struct op *op, struct mail_store *store, const s
 	struct message_summary_columns columns = {.account_id = request->account.uuid,
 		.size = request->content.len,
 		.sha256 = sha256,
-		.smtp_envelope = request->smtp_envelope};
-	if (features_allow(FEATURE_LEVEL_2))
-		columns.origin_id = request->origin.uuid;
+		.smtp_envelope = request->smtp_envelope,
+		.origin_id = request->origin.uuid};
 	TRY(summary_to_columns(
 		op, store, &part->message, part->summary, request->content, &columns));
 	mutations_put(staged, &message_table, key_id(arena, part->message.id.uuid),

@@ -7,7 +7,6 @@
 #include "storage/engine/reserve.h"
 #include "mail/model/log_journal.h"
 #include "mail/store/steps.h"
-#include "storage/schema/feature_level.h"
 
 struct flagging {
 	struct mail_store *store;
@@ -228,8 +227,7 @@ static struct error *plan_on_snapshot(struct op *op, struct flagging *f, struct 
 	else
 		log_entry_flags(&entry, f->mailbox, f->change->mode, f->change->flags & FLAGS_ALL,
 			&wanted, &f->changed, toggled);
-	if (features_allow(FEATURE_LEVEL_2))
-		TRY(log_former_flags(op, f, snapshot, row, &wanted, &entry));
+	TRY(log_former_flags(op, f, snapshot, row, &wanted, &entry));
 	plan_log(plan, buf_as_slice(&entry));
 	return NULL;
 }

@@ -5,9 +5,8 @@
  * permanently.
  *
  * The failing command does that itself. On the embedded engine it first stores an intent
- * row, so that the next start can do it after a crash. A shared engine gets no such row:
- * other nodes show the copies before they can know
- * that the node has died, and nodes before feature level 4 would expunge them two hours later. */
+ * row, so that the next start can do it after a crash. A shared engine gets no such row, because
+ * other nodes show the copies before they can know that the node has died. */
 
 #include "mail/store/internal.h"
 

@@ -9,7 +9,6 @@
 #include "mail/store/messages/keywords.h"
 #include "mail/store/steps.h"
 #include "mail/store/account/mover.h"
-#include "storage/schema/feature_level.h"
 
 struct expunging {
 	struct mail_store *store;
@@ -89,8 +88,7 @@ static struct error *log_deletion(struct op *op, struct mail_store *store, struc
 	}
 	TRY(mailbox_keyword_slots(op, row, &slots));
 
-	const bool needs_time =
-		clock_is_in_future(plan_modseq(plan)) && features_allow(FEATURE_LEVEL_7);
+	const bool needs_time = clock_is_in_future(plan_modseq(plan));
 	log_entry_deletion(entry, mailbox, row->path, &slots, in_vault, expunged, count,
 		needs_time ? MIN_OF(clock_guarded_us(), plan_modseq(plan)) : 0);
 	return NULL;

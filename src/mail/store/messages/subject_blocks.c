@@ -4,18 +4,13 @@
 #include "mail/store/internal.h"
 #include "storage/blob/blob_sealed.h"
 #include "storage/engine/rows.h"
-#include "storage/schema/feature_level.h"
 #include "storage/schema/sort_block.h"
-
-/* The blocks need a feature level, because an older node would collect a message and leave its
- * subject behind. */
-#define FEATURE_SUBJECT_BLOCKS FEATURE_LEVEL_6
 
 /* The blocks are not stored with several data centres, because garbage collection in one could miss
  * a reference that was written in another. */
 bool subject_blocks_are_stored(const struct mail_store *store)
 {
-	return features_allow(FEATURE_SUBJECT_BLOCKS) && !store->engine->has_remote_datacenters;
+	return !store->engine->has_remote_datacenters;
 }
 
 /* ---- Storing ---- */
@@ -134,8 +129,6 @@ static struct error *erase_page(struct op *op, void *context, struct engine_rows
 	return engine_write(erasure->engine, op, references.items, references.count, DURABLE);
 }
 
-/* Erasing does not check the feature level, because another node may have learnt of a higher one
- * first and stored blocks. */
 struct error *subject_blocks_erase(struct op *op, struct mail_store *store,
 	struct account_id account, const struct message_id *messages, size_t count)
 {

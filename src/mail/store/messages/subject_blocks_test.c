@@ -3,7 +3,6 @@
 #include "mail/store/messages/subject_blocks.h"
 
 #include "base/clock.h"
-#include "storage/schema/feature_level.h"
 #include "storage/schema/sort_block.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
@@ -107,7 +106,6 @@ static void a_retry_finishes_a_failed_erasure(void **state)
 
 static void no_subject_is_stored_with_several_data_centres(void **state)
 {
-	features_use(FEATURE_LEVEL_LATEST);
 	assert_true(subject_blocks_are_stored(w->store));
 
 	w->engine->has_remote_datacenters = true;

@@ -12,7 +12,6 @@
 #include "storage/engine/sites.h"
 #include "mail/store/messages/details.h"
 #include "format/part_map.h"
-#include "storage/schema/feature_level.h"
 
 METRIC_COUNTER(summaries_hit, "summary_cache_hits_total", "Summary cache hits");
 METRIC_COUNTER(summaries_missed, "summary_cache_misses_total", "Summary cache misses");
@@ -281,7 +280,7 @@ static struct error *add_part_map(
 	byte_cache_forget(store->summaries, message->id.uuid);
 	byte_cache_put(store->summaries, message->id.uuid, put.value);
 	bool is_cut = store->engine->has_remote_datacenters && sites_are_cut(store->engine->sites);
-	if (message->is_expunged || is_cut || !features_allow(FEATURE_LEVEL_3))
+	if (message->is_expunged || is_cut)
 		return NULL;
 	return engine_write(store->engine, op, &put, 1, RELAXED);
 }
@@ -299,7 +298,7 @@ struct error *summary_to_columns(struct op *op, struct mail_store *store,
 	const struct message *message, const struct message_summary *summary, struct slice content,
 	struct message_summary_columns *inout_columns)
 {
-	const bool has_map = content.len >= PART_MAP_FROM && features_allow(FEATURE_LEVEL_3);
+	const bool has_map = content.len >= PART_MAP_FROM;
 	inout_columns->blob_id = message->blob_id.uuid;
 	inout_columns->header_length = summary->header_length;
 	inout_columns->envelope = summary->envelope;

@@ -19,7 +19,6 @@
 #include "programs/runtime/all_settings.h"
 #include "programs/runtime/discovery.h"
 #include "wire/dns/resolver.h"
-#include "storage/schema/feature_level.h"
 
 #define PASSWORD_LENGTH 24
 #define CONNECT_TIMEOUT_MS 10000
@@ -177,7 +176,7 @@ static struct error *set_up(struct op *op, struct offline *offline, struct init_
 	TRY(init_prepare_rspamd(op, plan));
 	init_explain_certificate(op, plan);
 	/* Below this level, another node may not recognise compressed content. */
-	if (features_allow(FEATURE_LEVEL_3) && !plan->stores_set_compression)
+	if (true && !plan->stores_set_compression)
 		TRY(init_turn_compression_on(op, plan));
 	TRY(fill(op, offline, plan));
 	TRY(init_record_store(op, plan));

@@ -187,10 +187,6 @@ static struct error *open_target(struct op *op, struct command *command)
 		return op_fail(op, ERR_INVALID,
 			"the target must have one data centre and no pop3-multi-dc preset; add "
 			"other data centres after the switch");
-	if (!features_allow(FEATURE_LEVEL_5))
-		return op_fail(op, ERR_INVALID,
-			"the target is not at feature level 5; repeat the command, or use a store "
-			"that no older node has opened");
 	if (target->content.was_unavailable)
 		return op_fail(op, ERR_UNAVAILABLE, "the new object store does not answer");
 	TRY(store_state_get(op, target->engine, &state));

@@ -159,8 +159,7 @@ struct error *offline_renew(struct op *op, struct offline *offline)
 	TRY(clone_state_record_renewal(op, offline->storage.engine));
 
 	/* In a cluster, another node may start first. */
-	const bool is_for_all =
-		offline->storage.engine->is_shared && features_allow(FEATURE_CLONE_STATE);
+	const bool is_for_all = offline->storage.engine->is_shared;
 	if (is_for_all)
 		TRY(clone_state_change_recovery_steps(
 			op, offline->storage.engine, RECOVERY_HOLD_QUEUE, 0));

@@ -21,7 +21,6 @@
 #include "programs/holdfastctl/storage/ctl_retire.h"
 #include "programs/runtime/store_check.h"
 #include "programs/runtime/storage_monitor.h"
-#include "storage/schema/feature_level.h"
 
 #define USER_PAGE 1000
 /* Each search reads whole catalogs. */
@@ -240,8 +239,6 @@ static struct error *record_needs(struct op *op, struct job *job)
 {
 	storage_monitor_stop(job->storage->monitor);
 	job->storage->monitor = NULL;
-	if (!features_allow(FEATURE_LEVEL_5))
-		return NULL;
 	return job->counts.undecryptable || (job->checked.content_lost && !job->counts.damaged &&
 						    !job->manifest.run.totals.problems)
 		       ? store_needs_forget(op, job->storage->engine)

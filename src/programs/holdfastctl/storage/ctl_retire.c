@@ -19,7 +19,6 @@
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/privileges.h"
 #include "storage/engine/change_log.h"
-#include "storage/schema/feature_level.h"
 
 #define STOP_TIMEOUT_NS (300 * NS_PER_S)
 
@@ -140,8 +139,6 @@ static struct error *retire(struct op *op, struct storage *storage, struct backu
 {
 	struct engine *engine = storage->engine;
 	struct store_freeze freeze = {storage->node, are_nodes_stopped};
-	if (!features_allow(FEATURE_LEVEL_5))
-		return op_fail(op, ERR_INVALID, "this requires that every node is upgraded");
 	TRY(store_state_get(op, engine, ret_state));
 
 	if (ret_state->stage != STORE_RETIRED) {

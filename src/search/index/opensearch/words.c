@@ -3,10 +3,6 @@
 #include "search/index/opensearch/opensearch_private.h"
 
 #include "base/random.h"
-#include "storage/schema/feature_level.h"
-
-/* An older node would take a generation without words for one in which no word matches. */
-#define FEATURE_OPTIONAL_WORDS FEATURE_LEVEL_6
 
 /* Set in a generation without words; older releases never set this bit. A field for it would
  * change the mapping, and so rebuild the index of every account. */
@@ -35,7 +31,7 @@ struct error *opensearch_new_generation(struct op *op, struct opensearch *shared
 	struct account_id account, uint64_t *ret_generation)
 {
 	*ret_generation = random_below(INT64_MAX) + 1;
-	if (!are_words_optional(shared) || !features_allow(FEATURE_OPTIONAL_WORDS))
+	if (!are_words_optional(shared))
 		return NULL;
 
 	struct opensearch_call call = {.method = "GET", .path = marker_path(op, shared, account)};

@@ -170,7 +170,6 @@ struct bus *bus_rabbitmq_new(const struct rabbitmq_options *options)
 	struct rabbitmq *rabbitmq = HEAP_NEW(struct rabbitmq);
 	rabbitmq->bus.ops = &ops;
 	rabbitmq->bus.reaches_others = true;
-	rabbitmq->bus.level_for_skipping_groups = FEATURE_LEVEL_5;
 	op_init(&rabbitmq->op, "bus");
 	copy_options(rabbitmq, options);
 	rabbitmq->origin = random_u64();

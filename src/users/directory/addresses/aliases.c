@@ -2,7 +2,6 @@
 
 #include "base/clock.h"
 #include "mail/store/account/setting_note.h"
-#include "storage/schema/feature_level.h"
 #include "users/directory/addresses/targets.h"
 
 static struct error *decode_targets(
@@ -191,9 +190,6 @@ struct error *alias_set_policy(
 {
 	struct address parsed;
 	struct alias row;
-	if (!features_allow(FEATURE_LEVEL_3))
-		return op_fail(
-			op, ERR_INVALID, "a group's policy requires that every node is upgraded");
 	TRY(address_normalise(op, accounts, address, &parsed));
 	const struct record_change change = {.table = &alias_table,
 		.name = parsed.text,

@@ -259,7 +259,7 @@ static void a_listing_among_many_names_comes_whole_in_parts(void **state)
 			(struct account_id){0}));
 	struct list_part part = {.limit = LIMIT, .contains = SLICE("USER"), .has_more = true};
 	size_t seen = 0;
-	for (int turn = 0; part.has_more; turn++) {
+	while (part.has_more) {
 		struct user_info *users;
 		size_t count;
 		assert_null(user_list(op, w->accounts, &part, &users, &count));

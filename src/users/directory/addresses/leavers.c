@@ -1,17 +1,11 @@
 #include "users/directory/addresses/leavers.h"
 
-#include "storage/schema/feature_level.h"
 #include "users/directory/account_private.h"
 #include "users/directory/addresses/rewriting.h"
 #include "users/directory/addresses/targets.h"
 
 /* It ends a stored loop. */
 #define SPELLINGS_MAX 8
-
-bool leavers_are_skipped(void)
-{
-	return features_allow(FEATURE_LEVEL_4);
-}
 
 /* *ret_next is empty if the name, which is no user's, is not a spelling of another. */
 static struct error *respell(struct op *op, struct accounts *accounts, struct slice name,

@@ -1,11 +1,9 @@
 #pragma once
 
-/* Whom an address names, and whether that user has left. From feature level 4 on, groups and
- * colleagues' forwards and redirects keep naming a leaver, and skip that name. Any thread. */
+/* Whom an address names, and whether that user has left. Groups and colleagues' forwards and
+ * redirects keep naming a leaver, and skip that name. Any thread. */
 
 #include "users/directory/account.h"
-
-bool leavers_are_skipped(void);
 
 /* Follows the other spellings of a user's address: domain aliases, and the address from before a
  * rename. Aliases and patterns are addresses of their own. `name` is a stored target. */

@@ -218,7 +218,7 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 		TRY(alias_find(op, accounts, join_texts(op, FORWARD_PREFIX, name), &targets, &count,
 			&forwards));
 	/* A leaver's mail goes on to the successor of a successor who has left too. */
-	if (forwards && leavers_are_skipped())
+	if (forwards)
 		TRY(skip_leavers(walk, name, user->has_left, targets, &count));
 	/* Mail that a user keeps has arrived, so two users may copy each other. */
 	for (size_t i = 0; forwards && walk->purpose == FOR_LOOPS && i < count; i++)
@@ -450,8 +450,7 @@ static struct error *follow_alias(struct walk *walk, struct slice name, struct a
 		add_step(walk, name, "policy",
 			alias->writers == WRITERS_USERS ? SLICE("only users may write")
 							: SLICE("only members may write"));
-	if (leavers_are_skipped())
-		TRY(skip_leavers(walk, name, true, alias->targets, &alias->target_count));
+	TRY(skip_leavers(walk, name, true, alias->targets, &alias->target_count));
 	walk->at.must_exist &= alias->target_count < 2;
 	for (size_t i = 0; i < alias->target_count; i++)
 		TRY(lead(walk, name, "alias", alias->targets[i]));
@@ -643,7 +642,7 @@ struct error *resolve_check_loop(
 	struct name_list targets = {0};
 	for (size_t i = 0; i < check->count; i++)
 		name_list_add(op, &targets, check->targets[i]);
-	if (!err && leavers_are_skipped())
+	if (!err)
 		err = skip_leavers(&walk, check->name, true, targets.items, &targets.count);
 	for (size_t i = 0; !err && i < targets.count; i++)
 		err = lead(&walk, check->name, "alias", targets.items[i]);

@@ -22,7 +22,6 @@ struct group_policy {
 	const bool *forbids_send_as;
 };
 
-/* ERR_INVALID below feature level 3. */
 MUST_CHECK struct error *alias_set_policy(
 	struct op *op, struct accounts *accounts, struct slice address, struct group_policy policy);
 

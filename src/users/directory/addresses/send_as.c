@@ -50,9 +50,6 @@ struct error *send_as_set(struct op *op, struct accounts *accounts, const struct
 {
 	struct grant grant = {user->account};
 	struct user row;
-	if (count && !features_allow(FEATURE_LEVEL_8))
-		return op_fail(op, ERR_INVALID,
-			"sending for a domain requires feature level 8; upgrade every node");
 	if (count)
 		TRY(encode_domains(
 			op, accounts, domain_of(user->address), domains, count, &grant.encoded));

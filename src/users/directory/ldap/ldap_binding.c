@@ -8,7 +8,6 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "storage/schema/feature_level.h"
 #include "users/directory/ldap/ldap_search.h"
 #include "users/directory/rename.h"
 
@@ -22,7 +21,7 @@ HEALTH_SIGNAL(changed_entry, HEALTH_LOGINS, 1,
 
 bool ldap_binds_accounts(const struct accounts *accounts)
 {
-	return accounts->ldap->layout.id_attribute && features_allow(FEATURE_LEVEL_2);
+	return accounts->ldap->layout.id_attribute;
 }
 
 static struct slice id_of(const struct accounts *accounts, struct ldap_record record)
@@ -120,9 +119,7 @@ struct error *ldap_binding_set(struct op *op, struct accounts *accounts, struct 
 struct error *ldap_binding_remove(
 	struct op *op, struct accounts *accounts, struct account_id account)
 {
-	return features_allow(FEATURE_LEVEL_2)
-		       ? write_binding(op, accounts, account.uuid, (struct ldap_binding){0})
-		       : NULL;
+	return write_binding(op, accounts, account.uuid, (struct ldap_binding){0});
 }
 
 /* An account without a binding may be that of any entry that has the address. */

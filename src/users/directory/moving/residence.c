@@ -5,7 +5,6 @@
 #include "base/clock.h"
 #include "base/digest.h"
 #include "users/directory/account_private.h"
-#include "storage/schema/feature_level.h"
 
 #define HOLD_US (300 * US_PER_S)
 /* Another node's clock may be this far ahead. */
@@ -191,8 +190,6 @@ struct error *residence_mark_domain(
 	struct op *op, struct accounts *accounts, struct slice name, bool is_marked)
 {
 	struct domain row;
-	if (!features_allow(FEATURE_LEVEL_2))
-		return op_fail(op, ERR_INVALID, "moving users needs feature level 2");
 	TRY(domain_change(op, accounts, name, mark_domain, &is_marked, &row));
 	return is_marked ? NULL : residence_forget_relayed(op, accounts, name);
 }

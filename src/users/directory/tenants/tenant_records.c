@@ -2,7 +2,6 @@
  * row names the tenant, and until it no longer does, so a crash can only leave a surplus name. */
 
 #include "base/clock.h"
-#include "storage/schema/feature_level.h"
 #include "users/directory/account_private.h"
 #include "users/directory/tenants/tenants.h"
 
@@ -196,9 +195,6 @@ static bool is_valid_name(struct slice name)
 
 struct error *tenant_create(struct op *op, struct accounts *accounts, struct slice tenant)
 {
-	if (!features_allow(FEATURE_LEVEL_5))
-		return op_fail(
-			op, ERR_INVALID, "tenants require feature level 5; upgrade every node");
 	if (!is_valid_name(tenant))
 		return op_fail(op, ERR_INVALID,
 			"a tenant's name must have 1 to %d letters from a to z, digits, dots, "
@@ -229,20 +225,10 @@ struct error *tenant_delete(struct op *op, struct accounts *accounts, struct sli
 	return err;
 }
 
-static struct error *require_terms(struct op *op)
-{
-	if (features_allow(FEATURE_TENANT_TERMS))
-		return NULL;
-	return op_fail(op, ERR_INVALID,
-		"a tenant's quota cap, route and administrators require feature level 6; upgrade "
-		"every node");
-}
-
 struct error *tenant_set_administrator(struct op *op, struct accounts *accounts,
 	struct slice tenant, const struct user_info *user, bool is_one)
 {
 	struct tenant row;
-	TRY(require_terms(op));
 	TRY(tenant_get(op, accounts, tenant, &row));
 	if (!domain_set_has(row.domains, user->address))
 		return op_fail(op, ERR_INVALID, SLICE_FMT " is not a user of the tenant",
@@ -255,8 +241,6 @@ struct error *tenant_set_administrator(struct op *op, struct accounts *accounts,
 struct error *tenant_set_terms(
 	struct op *op, struct accounts *accounts, struct slice tenant, struct tenant_terms terms)
 {
-	if (terms.cap_bytes || terms.cap_count || terms.route)
-		TRY(require_terms(op));
 	return change(op, accounts, (struct edit){tenant, .terms = terms});
 }
 

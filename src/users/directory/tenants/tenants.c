@@ -72,8 +72,6 @@ struct error *tenant_ref_of(
 	struct domain domain;
 	struct tenant row = {.id = OPERATOR_TENANT_ID};
 	*ret_ref = (struct tenant_ref){0};
-	if (!features_allow(FEATURE_TENANT_IDS))
-		return NULL;
 
 	TRY(read_domain(op, accounts, name, &domain));
 	if (domain.tenant.len)

@@ -11,9 +11,6 @@
 #include "users/directory/account.h"
 #include "storage/schema/tenant_ref.h"
 
-/* A tenant's quota cap, route and administrators. Older nodes would drop them from its record. */
-#define FEATURE_TENANT_TERMS FEATURE_LEVEL_6
-
 /* ---- Who belongs to whom ---- */
 
 /* Empty also for a name that is not ours. */
@@ -25,8 +22,8 @@ uint64_t tenant_share_key(struct op *op, struct accounts *accounts, struct slice
 /* The cached record of the tenant of `name`, without its domains. Zeroed if there is none. */
 MUST_CHECK struct error *tenant_terms_of(
 	struct op *op, struct accounts *accounts, struct slice name, struct tenant *ret_row);
-/* What a record stores about the present owner of `name`. It is zeroed for a name that is not ours,
- * and below FEATURE_TENANT_IDS. */
+/* What a record stores about the present owner of `name`. It is zeroed for a name that is not ours.
+ */
 MUST_CHECK struct error *tenant_ref_of(
 	struct op *op, struct accounts *accounts, struct slice name, struct tenant_ref *ret_ref);
 /* Whether `address` is a user's, and has been that user's since `since_us`. False for an alias,
@@ -69,7 +66,7 @@ MUST_CHECK struct error *domain_is_elsewhere(
 MUST_CHECK struct error *domain_is_hosted_here(
 	struct op *op, void *accounts, struct slice domain, bool *ret_is);
 
-/* ---- Administration. Changes fail with ERR_INVALID below feature level 5. ---- */
+/* ---- Administration ---- */
 
 /* The record as it is stored, which may list too many domains. ERR_NOT_FOUND. */
 MUST_CHECK struct error *tenant_read(
@@ -103,7 +100,6 @@ MUST_CHECK struct error *tenant_release_domain(
 struct tenant_terms {
 	const uint64_t *max_users, *daily_recipients;
 	const bool *is_suspended;
-	/* These need FEATURE_TENANT_TERMS. */
 	const uint64_t *cap_bytes, *cap_count;
 	const struct slice *route;
 };
