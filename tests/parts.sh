@@ -186,7 +186,7 @@ part_basic() {
 
 part_style() {
 	local name
-	for name in layers bytes format docs; do check "check-$name" "tools/check-$name"; done
+	for name in layers levels bytes format docs; do check "check-$name" "tools/check-$name"; done
 	check wrap-docs tools/wrap-docs --check
 }
 
