@@ -15,7 +15,7 @@ static const struct removed_setting removed_settings[] = {
 	{"compatibility_level", "8",
 		"Every server has the defaults of level 8. Check what they change for this site (see the release notes), then set it to 8 and keep the line."},
 	{"accounts.disable_stops_mail", "yes",
-		"Disabling a user always holds their queued mail and suspends their outside forwards. Use `holdfastctl user leave` for a user whose mail must go elsewhere, and set it to yes."},
+		"Disabling a user always holds their queued mail and suspends their outside forwards. Where such mail must go on, forward it to an alias for the outside address, and set it to yes."},
 	{"accounts.guard_take_over", "yes",
 		"Add --take-over where `holdfastctl tenant add` must take a domain that is in use, and set it to yes."},
 	{"admin.token_allows_hash", "no",
