@@ -78,24 +78,63 @@ static struct error *change(
 	return is_outgoing ? james_repeat(call, V1("POST", path, .body = filter), ret_sums) : NULL;
 }
 
+/* James deletes a mail that has this recipient for all of its recipients. */
+static struct error *remove_for_recipient(
+	struct james_call *call, struct slice recipient, json_t **ret_sums)
+{
+	struct james_list list = {
+		V1("GET", "queue/mails", .query = {{"recipient", recipient}}), "recipients"};
+	json_t *ids = james_keep(call, json_object()), *id;
+	json_int_t removed = 0;
+	const char *key;
+	bool is_outgoing;
+	TRY(find_queue(call, &is_outgoing));
+	while (is_outgoing && james_next(call, &list))
+		json_object_set(
+			ids, james_text(list.item, "id").ptr, json_object_get(list.item, "id"));
+	TRY(list.err);
+
+	json_object_foreach(ids, key, id)
+	{
+		json_t *sums;
+		/* The mail may have left the queue since it was listed. */
+		TRY(james_allow(call, 404,
+			change(call, "queue/delete", james_keep(call, json_pack("{s:O}", "id", id)),
+				&sums)));
+		removed += james_integer(sums, "recipients");
+	}
+	*ret_sums = james_keep(call, json_pack("{s:I}", "recipients", removed));
+	return NULL;
+}
+
+static struct error *remove_selected(struct james_call *call, json_t **ret_sums)
+{
+	const struct slice value = call->request->arguments[0].value;
+	const size_t at = slice_find_char(value, '@');
+	if (james_parameter(call, "name").ptr)
+		return change(call, "queue/delete",
+			james_keep(call, json_pack("{s:o}", "id", admin_json_text(value))),
+			ret_sums);
+	/* /v1 would take anything else for a domain, and delete all of its mail. */
+	if (!at || at + 1 >= value.len)
+		return james_fail(call, 400, "sender and recipient must be addresses");
+	if (james_parameter(call, "recipient").ptr)
+		return remove_for_recipient(call, value, ret_sums);
+	return change(call, "queue/delete",
+		james_keep(call, json_pack("{s:o}", "sender", admin_json_text(value))), ret_sums);
+}
+
 static struct error *remove_mails(struct james_call *call)
 {
-	const struct admin_request *request = call->request;
-	json_t *filter = james_keep(call, json_object()), *sums;
-	if (request->argument_count > 1)
+	const size_t filters = call->request->argument_count;
+	json_t *sums;
+	if (filters > 1)
 		return james_fail(call, 400, "give only one of sender, recipient and name");
-	if (!request->argument_count)
-		json_object_set_new(filter, "all", json_true());
-	else
-		json_object_set_new(filter,
-			james_parameter(call, "name").ptr
-				? "id"
-				: arena_cstr(&call->op->arena, request->arguments[0].name),
-			admin_json_text(request->arguments[0].value));
-	TRY(change(call, "queue/delete", filter, &sums));
+	TRY(filters ? remove_selected(call, &sums)
+		    : change(call, "queue/delete", james_keep(call, json_pack("{s:b}", "all", 1)),
+			      &sums));
 	return james_record_task(call,
-		request->argument_count ? "delete-mails-from-mail-queue" : "clear-mail-queue",
-		SLICE_NONE, sums);
+		filters ? "delete-mails-from-mail-queue" : "clear-mail-queue", SLICE_NONE, sums);
 }
 
 static struct error *flush(struct james_call *call)

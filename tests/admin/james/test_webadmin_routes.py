@@ -381,6 +381,8 @@ def test_await_ends_with_its_token_and_with_the_server(bare_server):
         ("DELETE", "/mailQueues/outgoing/mails?sender=", 400),
         ("DELETE", "/mailQueues/outgoing/mails?recipient=", 400),
         ("DELETE", "/mailQueues/outgoing/mails?name=", 400),
+        ("DELETE", "/mailQueues/outgoing/mails?sender=example.org", 400),
+        ("DELETE", "/mailQueues/outgoing/mails?recipient=@example.org", 400),
         ("DELETE", "/messages?olderThan=1s&user=", 404),
         ("DELETE", "/messages?olderThan=1s&user={user}&mailbox=", 400),
         ("DELETE", "/v1/users/{user}/messages?mailbox=", 400),
@@ -421,7 +423,8 @@ def test_queue(site, james, user):
     assert (double["sender"], len(james.get(f"{base}/mails?limit=2"))) == (user, 2)
     james.do("PATCH", f"{base}/mails?delayed=true", {"delayed": False})
     james.task("DELETE", "/mailQueues/spool/mails")
-    for query, left in ((f"?name={double['name']}", 2), ("?recipient=c@three.example", 1), ("", 0)):
+    [single] = [queued for queued in james.get(f"{base}/mails") if queued["recipients"] == ["c@three.example"]]
+    for query, left in (("?recipient=a@one.example", 2), (f"?name={single['name']}", 1), (f"?sender={user}", 0)):
         james.task("DELETE", f"{base}/mails{query}")
         until(lambda left=left: james.get(base)["size"] == left)
 
