@@ -8,6 +8,7 @@
 #include "mta/transport/names.h"
 #include "users/directory/addresses/own_address.h"
 #include "users/directory/addresses/leavers.h"
+#include "users/directory/operator.h"
 #include "users/directory/tenants/tenants.h"
 
 static const char *const listeners[] = {"smtp", "submission", "lmtp", NULL};
@@ -150,11 +151,31 @@ static struct error *test_sender(
 		run, &condition->patterns, sender.len ? sender : SLICE("<>"), ret_holds);
 }
 
+/* A client may write to "postmaster" without a domain (RFC 5321 4.5.1). That mail goes to the
+ * operator, so it has the operator's domain. */
+static struct error *with_domain(
+	struct rule_run *run, struct slice given, struct slice *ret_address)
+{
+	struct slice operator;
+	*ret_address = given;
+	if (!slice_equal_nocase(given, SLICE("postmaster")))
+		return NULL;
+	TRY(operator_resolve(run->op, run->rules->options.accounts,
+		&operator, &(struct delivery_target *){NULL}, &(size_t){0}));
+	*ret_address = slice_from_cstr(arena_printf(&run->op->arena, "postmaster" SLICE_FMT,
+		SLICE_ARG(slice_from(operator, slice_find_char(operator, '@')))));
+	return NULL;
+}
+
 static struct error *test_recipient(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
 	const struct rule_recipient *recipient = run->recipient;
+	struct slice complete;
+	TRY(with_domain(run, recipient->address, &complete));
 	TRY(match_address(run, &condition->patterns, recipient->address, ret_holds));
+	if (!*ret_holds && complete.len != recipient->address.len)
+		TRY(match_address(run, &condition->patterns, complete, ret_holds));
 	if (*ret_holds || !recipient->target ||
 		slice_equal(recipient->target->address, recipient->address))
 		return NULL;

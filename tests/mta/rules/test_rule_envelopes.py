@@ -79,3 +79,12 @@ def test_only_the_lines_of_the_body_count(site):
         "250",
         "550",
     ]
+
+
+def test_postmaster_without_a_domain_matches_in_the_domain_of_the_operator(site):
+    (user,) = site.users(1)
+    site.ctl("alias", "set", "postmaster@example.org", user)
+    site.use_one("rcpt", "recipient: postmaster@example.org", "{reject: By the rule}")
+    assert "By the rule" in site.send("Postmaster")
+    site.use_one("rcpt", "recipient: postmaster@example.net")
+    assert site.send("Postmaster").startswith("250 ")
