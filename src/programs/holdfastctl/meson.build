@@ -9,6 +9,8 @@ james_sources = [
     'james/mailets.c',
     'james/matchers.c',
     'james/pipeline.c',
+    'james/properties.c',
+    'james/rspamd.c',
     'james/servers.c',
     'james/users.c',
     'james/xml_tree.c',

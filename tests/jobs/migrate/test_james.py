@@ -1,7 +1,9 @@
 """Moves from a real Apache James."""
 
+import http.server
 import imaplib
 import json
+import threading
 
 import pytest
 
@@ -120,3 +122,24 @@ def test_a_webadmin_that_wants_a_token(tmp_path):
         command = ["user", "import-james", f"http://{source.settings['admin.listen']}"]
         assert "--token-file" in new.start().ctl(*command, check=False).stderr
         assert new.ctl_json(*command, "--token-file", tmp_path / "token")["users"] == 1
+
+
+def test_a_webadmin_that_wants_a_password(server, tmp_path):
+    """James 3.9 expects the password in the field Password, and the stand-in has no domains or users."""
+
+    class WebAdmin(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            body = {"/domains": b"[]", "/users": b"[]", "/mappings": b"{}"}.get(self.path)
+            self.send_response(401 if self.headers["Password"] != "the secret" else 200 if body else 404)
+            self.end_headers()
+            self.wfile.write(body or b"")
+
+    (tmp_path / "password").write_text("the secret\r\n")
+    with http.server.HTTPServer(("127.0.0.1", 0), WebAdmin) as james:
+        threading.Thread(target=james.serve_forever).start()
+        try:
+            command = ["user", "import-james", f"http://127.0.0.1:{james.server_port}"]
+            assert "--password-file" in server.ctl(*command, check=False).stderr
+            assert server.ctl_json(*command, "--password-file", tmp_path / "password")["left"] == []
+        finally:
+            james.shutdown()

@@ -2,13 +2,17 @@
 
 #include "programs/holdfastctl/james/convert.h"
 
+#define DELIMITER_KEY "james.mailbox.folder.delimiter"
+
 static void convert_listeners(struct draft *d, struct element *root)
 {
-	take_all(root, "executeGroupListeners");
+	pass_over(d, root, "executeGroupListeners");
 	EACH_CHILD(listener, root, "listener")
 	{
 		const char *class = james_class(take(d, listener, "class", ""));
 		mark_used(listener);
+		if (strcmp(class, "RspamdListener") == 0 && convert_rspamd_listener(d, listener))
+			continue;
 		draft_note(d, FINDING_LEFT, listener, "the listener %s is not translated%s", class,
 			equivalent_hint(d, class));
 	}
@@ -16,7 +20,9 @@ static void convert_listeners(struct draft *d, struct element *root)
 
 static void convert_dns(struct draft *d, struct element *root)
 {
-	take_all(root, "@class servers autodiscover authoritative maxcachesize singleIPperMX");
+	take_all(root, "@class servers");
+	pass_over(d, root,
+		"autodiscover authoritative maxcachesize negativeCacheTTL singleIPperMX verbose");
 	if (element_child(element_child(root, "servers"), "server"))
 		draft_note(d, FINDING_LEFT, root,
 			"the name servers are not copied; set dns.resolvers if they pass DNSSEC "
@@ -25,9 +31,32 @@ static void convert_dns(struct draft *d, struct element *root)
 
 static void convert_mappings(struct draft *d, struct element *root)
 {
-	take_all(root, "@class mappingLimit");
+	take_all(root, "@class");
+	pass_over(d, root, "mappingLimit");
 	if (!take_flag(d, root, "recursiveMapping", true))
 		draft_note(d, FINDING_LEFT, root, "mappings are always recursive here");
+}
+
+/* The other keys of jvm.properties mostly tune the JVM. Those of James itself are reported. */
+static void convert_separator(struct draft *d, struct element *jvm)
+{
+	const struct element *at = jvm ? jvm : &(struct element){"jvm.properties"};
+	const char *name = take(d, jvm, DELIMITER_KEY, "dot");
+	const bool is_dot = strcasecmp(name, "dot") == 0, is_slash = strcasecmp(name, "slash") == 0;
+	d->separator = is_dot ? '.' : is_slash ? '/' : '\0';
+	draft_set(d, at, "imap.separator", is_dot ? "dot" : "slash");
+	if (!d->separator)
+		draft_note(d, FINDING_LEFT, at,
+			DELIMITER_KEY " is neither dot nor slash, so clients and Sieve scripts get "
+				      "slashes in folder names");
+	else if (!element_child(jvm, DELIMITER_KEY))
+		draft_note(d, FINDING_NEXT, at,
+			"imap.separator is dot, as is James's default; change it if James's "
+			"command line sets " DELIMITER_KEY);
+
+	for (struct element *key = jvm ? jvm->children : NULL; key; key = key->next)
+		if (!key->is_used && strncmp(key->name, "james.", 6) == 0)
+			draft_note(d, FINDING_DIFFERS, key, "%s is not copied", key->name);
 }
 
 struct error *james_convert(struct draft *d, james_file_getter get, void *context)
@@ -43,13 +72,16 @@ struct error *james_convert(struct draft *d, james_file_getter get, void *contex
 		draft_set(d, container, "tls.key", draft_text(d, "%s/key.pem", d->folder));
 		draft_set(d, container, "tls.self_sign", "yes");
 	}
-	draft_set(d, container, "imap.separator", "dot");
+	convert_separator(d, get(context, "jvm"));
+	d->rspamd = get(context, "rspamd");
 	convert_users(d, get(context, "usersrepository"), get(context, "domainlist"));
 	convert_dns(d, get(context, "dnsservice"));
 	convert_listeners(d, get(context, "listeners"));
 	convert_mappings(d, get(context, "recipientrewritetable"));
 	TRY(convert_pipeline(d, container));
-	const char *names = JAMES_FILES;
+	take_all(d->rspamd, "rspamdPassword");
+	pass_over(d, d->rspamd, "perUserBayes");
+	const char *names = JAMES_FILES " rspamd";
 	for (const char *name; (name = next_word(d, &names, " "));)
 		if (get(context, name))
 			note_unused(d, get(context, name));

@@ -4,13 +4,15 @@
 
 #include "programs/holdfastctl/james/draft.h"
 
-/* Returns the tree of the file NAME.xml, or NULL if there is none. */
+/* Returns the tree of the file NAME.xml or NAME.properties, or NULL if there is none. */
 typedef struct element *(*james_file_getter)(void *context, const char *name);
 
 /* The files that james_convert() reads, without ".xml". */
 #define JAMES_FILES                                                                      \
 	"mailetcontainer smtpserver lmtpserver imapserver pop3server managesieveserver " \
 	"usersrepository domainlist dnsservice listeners recipientrewritetable"
+/* Likewise, without ".properties". */
+#define JAMES_PROPERTIES "jvm rspamd"
 
 /* ERR_INVALID: there is no processor "root", or the pipeline exceeds the limits of the rules. */
 MUST_CHECK struct error *james_convert(struct draft *d, james_file_getter get, void *context);
@@ -34,3 +36,6 @@ const char *translated_classes(struct draft *d);
 
 /* False: a parameter is not understood, and no rule was made. */
 bool convert_dkim_hook(struct draft *d, struct element *hook);
+/* These return false if rspamd's URL is not known. */
+bool convert_rspamd_scanner(struct draft *d, struct element *mailet);
+bool convert_rspamd_listener(struct draft *d, struct element *listener);

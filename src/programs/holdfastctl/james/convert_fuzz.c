@@ -4,6 +4,7 @@
 
 #include "mta/rules/rule.h"
 #include "programs/holdfastctl/james/convert.h"
+#include "programs/holdfastctl/james/properties.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 
@@ -18,6 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	AUTO_OP(op, "fuzz");
 	struct element *root = NULL;
 	struct draft d = {&op, "/nonexistent", "/draft"};
+	properties_parse(&op.arena, "fuzz.properties", slice_of(bytes, size));
 	if (xml_tree_parse(&op, "fuzz.xml", slice_of(bytes, size), &root) ||
 		!child_named(root, "mailetcontainer") || james_convert(&d, child_named, root))
 		return 0;

@@ -8,15 +8,17 @@
 #include <unistd.h>
 
 #include "base/file_list.h"
+#include "base/text_file.h"
 #include "programs/holdfastctl/ctl_run.h"
 #include "programs/holdfastctl/james/convert.h"
+#include "programs/holdfastctl/james/properties.h"
 
 /* The stores and the JVM. These files are never opened. */
 #define FOREIGN_FILES                                                                           \
 	"batchsizes blob blobstore cassandra elasticsearch opensearch search rabbitmq queue "   \
 	"redis "                                                                                \
 	"pulsar postgres james-database mailrepositorystore mailbox indexer events hbase-site " \
-	"sqlResources jetm-monitoring jmx jvm log4j log4j2 logback logback-cli"
+	"sqlResources jetm-monitoring jmx log4j log4j2 logback logback-cli"
 
 static const char *const kind_names[] = {"left", "differs", "next"};
 
@@ -54,6 +56,15 @@ static struct error *read_tree(struct op *op, const char *path, struct trees *tr
 	return err;
 }
 
+static struct error *read_properties(struct op *op, const char *path, struct trees *trees)
+{
+	struct slice text;
+	TRY(text_file_read(op, path, XML_TREE_BYTES_MAX, &text));
+	struct element *root = properties_parse(&op->arena, strrchr(path, '/') + 1, text);
+	*ARENA_PUSH(&op->arena, trees->roots, trees->count) = root;
+	return NULL;
+}
+
 static struct error *read_folder(struct draft *d, const char *folder, struct trees *trees)
 {
 	const char **paths, *foreign = NULL;
@@ -66,6 +77,8 @@ static struct error *read_folder(struct draft *d, const char *folder, struct tre
 		const char *stem = draft_text(d, "%.*s", (int)(dot - name), name);
 		if (strcmp(dot, ".xml") == 0 && is_one_of(stem, JAMES_FILES))
 			TRY(read_tree(d->op, paths[i], trees));
+		else if (strcmp(dot, ".properties") == 0 && is_one_of(stem, JAMES_PROPERTIES))
+			TRY(read_properties(d->op, paths[i], trees));
 		else if (is_one_of(stem, FOREIGN_FILES))
 			foreign = foreign ? draft_text(d, "%s, %s", foreign, name) : name;
 		else

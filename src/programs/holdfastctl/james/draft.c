@@ -211,6 +211,18 @@ void take_all(struct element *parent, const char *names)
 			mark_used(child);
 }
 
+void pass_over(struct draft *d, struct element *parent, const char *names)
+{
+	const char *present = NULL;
+	for (const char *rest = names, *name; (name = next_word(d, &rest, " "));)
+		if (element_child(parent, name))
+			present = present ? draft_text(d, "%s, %s", present, name) : name;
+	take_all(parent, names);
+	if (present)
+		draft_note(d, FINDING_DIFFERS, parent, "Holdfast keeps its own defaults for %s",
+			present);
+}
+
 const struct element *first_unused(const struct element *parent)
 {
 	const struct element *child = parent->children;

@@ -26,6 +26,8 @@ struct draft {
 	const char *james_folder; /* James's working directory, above conf */
 	const char *folder;       /* of the draft; absolute */
 	bool uses_environment;
+	char separator;         /* James's separator in folder paths */
+	struct element *rspamd; /* rspamd.properties; may be NULL */
 	bool refuses_smtp_passwords;
 	const char *hook_rules; /* YAML; may be NULL */
 	unsigned hook_count;
@@ -66,6 +68,8 @@ const char *take(struct draft *d, struct element *parent, const char *name, cons
 bool take_flag(struct draft *d, struct element *parent, const char *name, bool fallback);
 /* Marks the children with these names, which spaces separate, and all below them. */
 void take_all(struct element *parent, const char *names);
+/* As take_all, and one finding names those that are present as not copied. */
+void pass_over(struct draft *d, struct element *parent, const char *names);
 void mark_used(struct element *element);
 /* The first child that nothing has taken, or NULL. */
 const struct element *first_unused(const struct element *parent);

@@ -247,6 +247,49 @@ static struct effect remote_delivery(struct call *c)
 				: "the queue has its own retry schedule"};
 }
 
+static struct effect rate_limit(struct call *c)
+{
+	static const char *const limits[][2] = {
+		{"count", "messages"}, {"recipients", "recipients"}, {"size", "bytes"}};
+	const bool is_per_sender = strcmp(c->class, "PerSenderRateLimit") == 0;
+	const char *period = required(c, "duration"), *fields = NULL;
+	const char *per = is_per_sender                              ? "sender"
+			  : strcmp(c->class, "GlobalRateLimit") == 0 ? "server"
+								     : "recipient";
+	take_all(c->at, "keyPrefix precision rateLimiterTimeout totalSize");
+	if (element_child(c->at, "totalSize"))
+		draft_note(c->d, FINDING_LEFT, c->at,
+			"totalSize is left out; limit the recipients and the size instead");
+	for (size_t i = 0; i < ARRAY_SIZE(limits); i++) {
+		const char *value = take(c->d, c->at, limits[i][0], NULL);
+		if (value)
+			fields = also(c, fields,
+				draft_text(c->d, "%s: %s", limits[i][1], draft_quote(c->d, value)));
+	}
+	const char *processor = take(c->d, c->at, "exceededProcessor", "error");
+	if (!fields)
+		return (struct effect){EFFECT_BUILT_IN};
+
+	/* A duration without a unit is in seconds, and James does not limit the empty sender. */
+	if (!period[strspn(period, "0123456789")])
+		period = draft_text(c->d, "%s s", period);
+	return (struct effect){EFFECT_JUMP, .target = processor,
+		.counter = draft_text(c->d, "%s{rate_over: {per: %s, %s, period: %s}}",
+			is_per_sender ? "{not: {given_sender: \"<>\"}}, " : "", per, fields,
+			draft_quote(c->d, period)),
+		.difference = "a period starts with its first mail, and nodes share their counters "
+			      "only with redis.address"};
+}
+
+static struct effect rspamd_scanner(struct call *c)
+{
+	if (!convert_rspamd_scanner(c->d, c->at))
+		return unknown("rspamdUrl is missing, or is not a plain URL");
+	return (struct effect){
+		EFFECT_BUILT_IN, .difference = "rspamd scans all mail before the rules; its action "
+					       "reject refuses the mail, and spam goes to Junk"};
+}
+
 /* ---- Changes ---- */
 
 static struct effect add_header(struct call *c)
@@ -288,7 +331,9 @@ static struct effect footer(struct call *c)
 static const char *folder_path(struct call *c, const char *name)
 {
 	char *path = draft_text(c->d, "%s", name);
-	c->d->unreadable += strchr(path, '/') != NULL;
+	if (c->d->separator == '/')
+		return path;
+	c->d->unreadable += !c->d->separator || strchr(path, '/');
 	for (char *dot = path; (dot = strchr(dot, '.'));)
 		*dot = '/';
 	return path;
@@ -421,6 +466,8 @@ static const struct {
 	{"Forward", forward},
 	{"Redirect Resend", resend},
 	{"Bounce DSNBounce NotifySender NotifyPostmaster", notify},
+	{"PerSenderRateLimit PerRecipientRateLimit GlobalRateLimit", rate_limit},
+	{"RspamdScanner", rspamd_scanner},
 	{"SetMimeHeader", add_header},
 	{"RemoveMimeHeader", remove_header},
 	{"AddSubjectPrefix", prefix_subject},

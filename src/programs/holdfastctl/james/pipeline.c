@@ -164,8 +164,9 @@ static void jump(struct pipeline *p, const struct step *s, struct path path)
 			       : "the processor is missing");
 		return;
 	}
-	/* The processor may change the tags that the condition reads. */
-	if (s->condition.reads_tags || s->condition.problem) {
+	/* The processor may change the tags that the condition reads, and a counter must be tested
+	 * once. */
+	if (s->condition.reads_tags || s->effect.counter || s->condition.problem) {
 		const char *tag = draft_text(p->d, "jump-%zu", p->rule_count + 1);
 		write_rule(p, s, &path, text, draft_text(p->d, "{tag: %s}", tag),
 			s->condition.problem);
@@ -293,6 +294,10 @@ static void take_step(struct pipeline *p, struct step *s, struct path *path)
 	s->effect = translate_mailet(p, s->mailet, path);
 	if (s->effect.kind == EFFECT_EDIT && is_repeated(p, s, path))
 		return;
+	if (s->effect.counter) {
+		s->condition.text = both(p, s->condition.text, s->effect.counter);
+		s->condition.must = 0;
+	}
 	review(p, s, path);
 	note_step(p, s, path);
 	switch (s->effect.kind) {

@@ -72,6 +72,8 @@ struct effect {
 	} kind;
 	const char *actions; /* YAML, separated by commas */
 	const char *target;  /* a processor, a route, or the addresses of a copy */
+	const char
+		*counter; /* a condition that counts the mail, and must hold besides the matcher */
 	const char *problem, *difference;
 };
 

@@ -8,7 +8,9 @@
 
 /* These tune the JVM, or Holdfast has limits of its own for them. */
 #define TUNING                                                                                    \
-	"jmxName connectionBacklog ioWorkerCount bossWorkerCount maxExecutorCount useEpoll "      \
+	"jmxName connectBacklog connectionTimeout highWriteBufferWaterMark "                      \
+	"lowWriteBufferWaterMark connectionBacklog ioWorkerCount bossWorkerCount "                \
+	"maxExecutorCount useEpoll "                                                              \
 	"gracefulShutdown connectiontimeout timeout inMemorySizeLimit concurrentRequests "        \
 	"maxQueueSize ignoreIDLEUponProcessing idleTimeInterval idleTimeIntervalUnit enableIdle " \
 	"compress maxLineLength addressBracketsEnforcement heloEhloEnforcement"
@@ -85,6 +87,17 @@ static void convert_hooks(struct draft *d, struct element *chain)
 	}
 }
 
+/* Does verifyIdentity have one of these values? "true" is the older name of "strict". */
+static bool verifies_identity(struct draft *d, struct element *server, const char *values)
+{
+	char *value = draft_text(d, "%s", take(d, server, "verifyIdentity", "disabled"));
+	for (char *c = value; *c; c++)
+		*c = ascii_lower(*c);
+	if (!is_one_of(value, "true strict relaxed false disabled"))
+		draft_note(d, FINDING_LEFT, server, "the value of verifyIdentity is not known");
+	return is_one_of(value, values);
+}
+
 /* What James's pipeline gets from strangers, unless the listener has a setting against it. */
 static void note_absent_checks(struct draft *d, struct element *server)
 {
@@ -103,7 +116,12 @@ static void note_absent_checks(struct draft *d, struct element *server)
 			"an alias, or keep all such mail with `holdfastctl alias set '*@DOMAIN' "
 			"USER`");
 
-	if (!take_flag(d, server, "verifyIdentity", false))
+	if (verifies_identity(d, server, "relaxed"))
+		draft_note(d, FINDING_DIFFERS, server,
+			"with a relaxed verifyIdentity, James lets other servers send as a local "
+			"address; here they must be trusted or pass SPF or DKIM "
+			"(mailauth.local_sender)");
+	if (verifies_identity(d, server, "false disabled"))
 		draft_note(d, FINDING_DIFFERS, server,
 			"without verifyIdentity, James lets any client send as a local address; "
 			"here it "
@@ -234,7 +252,7 @@ static void convert_server(struct draft *d, struct element *server, const char *
 		convert_certificate(d, tls);
 	if (!is_lmtp && !take_flag(d, auth, "requireSSL", has_tls) && (has_login || !is_smtp))
 		draft_note(d, FINDING_DIFFERS, server, "logins require TLS, except on loopback");
-	if (is_smtp && (has_login || !receives) && !take_flag(d, server, "verifyIdentity", false))
+	if (is_smtp && (has_login || !receives) && verifies_identity(d, server, "false disabled"))
 		draft_note(d, FINDING_DIFFERS, server,
 			"users may send only as themselves, as with verifyIdentity");
 	if (receives)
@@ -256,7 +274,8 @@ static void convert_server(struct draft *d, struct element *server, const char *
 			draft_note(d, FINDING_LEFT, server, "%s: see the settings of net", name);
 	convert_hooks(d, element_child(server, "handlerchain"));
 	take_all(tls, "keystore keystoreType secret provider algorithm privateKey certificates");
-	take_all(server, TUNING " helloName smtpGreeting verifyIdentity plainAuthDisallowed");
+	pass_over(d, server, TUNING);
+	take_all(server, "helloName smtpGreeting verifyIdentity plainAuthDisallowed");
 	server->is_reached = receives;
 	if (!receives)
 		take_all(server, "authorizedAddresses");

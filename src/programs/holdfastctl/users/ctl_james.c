@@ -60,7 +60,8 @@ static struct error *get(
 		return NULL;
 	if (request.status != 200)
 		return op_fail(op, ERR_INVALID, "%s answers with the status %d%s", request.url,
-			request.status, request.status == 401 ? "; see --token-file" : "");
+			request.status,
+			request.status == 401 ? "; see --token-file and --password-file" : "");
 	json_auto_t *json = json_loadb(request.answer.ptr, request.answer.len, 0, NULL);
 	if (!json || json_typeof(json) != type)
 		return op_fail(op, ERR_INVALID, "%s does not answer as James does", request.url);
@@ -266,20 +267,25 @@ static void print_report(const struct copy *copy)
 static struct error *prepare(struct copy *copy)
 {
 	const char *token_file = ctl_option(copy->ctl, "--token-file");
-	struct slice url = slice_from_cstr(copy->ctl->arguments[0]), token;
+	const char *password_file = ctl_option(copy->ctl, "--password-file");
+	struct slice url = slice_from_cstr(copy->ctl->arguments[0]), secret;
 	if (!http_is_origin(url))
 		return op_fail(copy->op, ERR_INVALID,
 			"the URL must be like http://james.example.org:8000");
 	url.len -= slice_ends_with(url, SLICE("/"));
 	copy->url = arena_cstr(&copy->op->arena, url);
-	if (!token_file)
-		return NULL;
-	TRY(text_file_read(copy->op, token_file, KIB(64), &token));
-	token = slice_trim(token);
-	if (!token.len || slice_find_char(token, '\n') < token.len)
+	if (token_file && password_file)
 		return op_fail(
-			copy->op, ERR_INVALID, "%s must hold the token in one line", token_file);
-	copy->authorization = TEXT(copy, "Authorization: Bearer " SLICE_FMT, SLICE_ARG(token));
+			copy->op, ERR_INVALID, "give only one of --token-file and --password-file");
+	const char *path = token_file ? token_file : password_file;
+	if (!path)
+		return NULL;
+	TRY(text_file_read(copy->op, path, KIB(64), &secret));
+	secret = slice_trim(secret);
+	if (!secret.len || slice_find_char(secret, '\n') < secret.len)
+		return op_fail(copy->op, ERR_INVALID, "%s must have exactly one line", path);
+	copy->authorization = TEXT(copy, "%s" SLICE_FMT,
+		token_file ? "Authorization: Bearer " : "Password: ", SLICE_ARG(secret));
 	return NULL;
 }
 
@@ -312,8 +318,8 @@ static int import_james(struct ctl *ctl)
 
 /* clang-format off */
 const struct ctl_command ctl_james_commands[] = {
-	{"user", "import-james", "URL [--domain DOMAIN] [--token-file FILE] [--ca-file FILE]", {"POST /v1/user-records"},
-		"Copies domains, users, aliases, groups, forwards, quotas, vacation replies and delegates from the WebAdmin API of Apache James, and lists what it left. New users have no password. --domain applies to users without a domain; --token-file holds WebAdmin's JWT.",
+	{"user", "import-james", "URL [--domain DOMAIN] [--token-file FILE] [--password-file FILE] [--ca-file FILE]", {"POST /v1/user-records"},
+		"Copies domains, users, aliases, groups, forwards, quotas, vacation replies and delegates from the WebAdmin API of Apache James, and lists what it left. New users have no password. --domain applies to users without a domain; --token-file holds WebAdmin's JWT, and --password-file its password.",
 		"http://james.example.org:8000", .run = import_james},
 	{0},
 };
