@@ -44,7 +44,7 @@ struct imap_client {
 	bool was_refused; /* the last command got NO or BAD */
 	bool was_put_off; /* the last command got a temporary NO */
 	bool is_writing;  /* the last command was an APPEND */
-	bool avoids_kerberos;
+	bool forces_plain;
 	bool says_later; /* the server refused the login temporarily */
 	/* The wait that the server suggested after the last command; 0: none. */
 	uint64_t backoff_ms;
@@ -87,15 +87,21 @@ static bool has_lost_session(struct slice text)
 	return says(text, "authenticated but not connected") || says(text, "AccessTokenExpired");
 }
 
-/* libcurl prefers Kerberos, and when that fails it does not try the password. */
-static bool would_choose_kerberos(const struct imap_client *client, struct slice line)
+/* libcurl prefers these mechanisms to PLAIN and LOGIN, and tries no other when one fails. They fail
+ * with a right password if the server has only its hash, or the client has no Kerberos ticket. */
+static bool would_avoid_plain(const struct imap_client *client, struct slice line)
 {
+	static const char *const preferred[] = {"AUTH=GSSAPI", "AUTH=SCRAM-SHA-256",
+		"AUTH=SCRAM-SHA-1", "AUTH=DIGEST-MD5", "AUTH=CRAM-MD5", "AUTH=NTLM"};
 	const struct slice words = slice_trim(line);
-	return !client->avoids_kerberos && !client->config->is_oauth && !client->config->act_as &&
-	       slice_starts_with_nocase(line, SLICE("* CAPABILITY ")) &&
-	       imap_has_word(words, SLICE("AUTH=GSSAPI")) &&
-	       (imap_has_word(words, SLICE("AUTH=PLAIN")) ||
-		       imap_has_word(words, SLICE("AUTH=LOGIN")));
+	bool has_preferred = false;
+	if (client->forces_plain || client->config->is_oauth || client->config->act_as ||
+		!slice_starts_with_nocase(line, SLICE("* CAPABILITY ")))
+		return false;
+	for (size_t i = 0; i < ARRAY_SIZE(preferred); i++)
+		has_preferred |= imap_has_word(words, slice_from_cstr(preferred[i]));
+	return has_preferred && (imap_has_word(words, SLICE("AUTH=PLAIN")) ||
+					imap_has_word(words, SLICE("AUTH=LOGIN")));
 }
 
 /* Inspects the server's lines during login. libcurl does not distinguish a temporary refusal (BYE,
@@ -105,8 +111,8 @@ static size_t take_line(char *bytes, size_t size, size_t count, void *context)
 	struct imap_client *client = context;
 	struct slice line = slice_of(bytes, size * count);
 	struct slice answer = slice_from(line, slice_find_char(line, ' ') + 1);
-	if (would_choose_kerberos(client, line)) {
-		client->avoids_kerberos = true;
+	if (would_avoid_plain(client, line)) {
+		client->forces_plain = true;
 		return 0;
 	}
 
@@ -225,7 +231,7 @@ struct error *imap_client_open(
 	set_options(op, client);
 	CURLcode result = curl_easy_perform(client->easy);
 	/* Not from the start, because naming mechanisms rules out the LOGIN command. */
-	if (result != CURLE_OK && client->avoids_kerberos) {
+	if (result != CURLE_OK && client->forces_plain) {
 		curl_easy_setopt(client->easy, CURLOPT_LOGIN_OPTIONS, "AUTH=PLAIN;AUTH=LOGIN");
 		result = curl_easy_perform(client->easy);
 	}

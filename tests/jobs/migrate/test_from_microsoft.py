@@ -25,10 +25,12 @@ def test_each_local_proxy_address_takes_mail(server, separator):
 
 
 class OfferingKerberos(Link):
+    offer = b"AUTH=NTLM AUTH=GSSAPI"
+
     def pass_replies(self):
         with self.server.makefile("rb") as lines:
             for line in lines:
-                self.client.sendall(line.replace(b"AUTH=PLAIN", b"AUTH=PLAIN AUTH=NTLM AUTH=GSSAPI"))
+                self.client.sendall(line.replace(b"AUTH=PLAIN", b"AUTH=PLAIN " + self.offer))
 
 
 def test_an_import_uses_the_password_and_a_listener_can_leave_its_mail_alone(server, tmp_path):
@@ -42,3 +44,14 @@ def test_an_import_uses_the_password_and_a_listener_can_leave_its_mail_alone(ser
     server.deliver(b"Subject: New\r\n\r\n")
     folder = server.settle().folders(ALICE)["INBOX"]
     assert (folder["messages"], folder["unseen"]) == (3, 2)
+
+
+@pytest.mark.parametrize("mechanism", ["CRAM-MD5", "DIGEST-MD5", "NTLM"])
+def test_an_import_logs_in_beside_a_mechanism_that_the_server_cannot_check(server, mechanism):
+    class Offering(OfferingKerberos):
+        offer = f"AUTH={mechanism}".encode()
+
+    server.deliver(b"Subject: Old\r\n\r\n", to=BOB)
+    with Relay(("127.0.0.1", server.port("imap")), link=Offering) as relay:
+        assert importing.run(server, ALICE, relay.port, "--clear", name=BOB)["state"] == "done"
+    assert server.folders(ALICE)["INBOX"]["messages"] == 1
