@@ -46,6 +46,7 @@ actions {{
   reject = 20; rewrite_subject = 10; add_header = 6; greylist = 4; subject = "[SPAM] %s";
   quarantine {{ flags = ["no_threshold"]; }}
   discard {{ flags = ["no_threshold"]; }}
+  phishing {{ flags = ["no_threshold"]; }}
   soft_reject {{ flags = ["no_threshold"]; }}
 }}
 group "bayes" {{ symbols {{ BAYES_SPAM {{ weight = 9; }} BAYES_HAM {{ weight = -3; }} }} }}

@@ -23,6 +23,7 @@ struct filter {
 struct scan_config {
 	const char *url, *learn_url, *password_file, *ca_file, *virus_symbols;
 	const char *milters;
+	uint64_t max_message; /* the largest mail that rspamd takes */
 	bool reports_blocked_resolver;
 	struct filter rspamd, milter; /* `milter` has the defaults of each */
 };

@@ -3,7 +3,8 @@
 #include "mta/scan/internal.h"
 
 #define CONNECT_MS 5000
-#define RESPONSE_MAX MIB(1)
+/* The response may list every link of the mail. */
+#define RESPONSE_MAX MIB(32)
 
 struct http_client *rspamd_client_new(void)
 {
@@ -41,6 +42,17 @@ static const char *path_header(struct arena *arena, const char *name, struct sli
 		slice_from_cstr(arena_printf(arena, "<" SLICE_FMT ">", SLICE_ARG(address))));
 }
 
+/* rspamd is not failing, and a retry cannot succeed. So the mail is not deferred, and otherwise
+ * gets the outcome of rspamd.on_failure. */
+static void decide_too_large(struct scan *scan)
+{
+	if (scan->filter->on_failure == FAILURE_QUARANTINE)
+		scan_decide(scan, SCAN_QUARANTINE, SLICE("not scanned by rspamd: too large"));
+	else if (scan->filter->on_failure != FAILURE_ACCEPT)
+		scan_decide(scan, SCAN_REFUSE,
+			SLICE("552 5.3.4 The message is too large for the content filter"));
+}
+
 struct error *rspamd_scan(struct scan *scan, struct http_client *client)
 {
 	const struct scan_request *request = scan->request;
@@ -71,7 +83,13 @@ struct error *rspamd_scan(struct scan *scan, struct http_client *client)
 		.header_count = count,
 		.body = request->content.len ? request->content : SLICE("\r\n"),
 		.answer_max = RESPONSE_MAX};
-	http_send(scan->op, client, &http);
+	const bool is_sent = request->content.len <= scan_config.max_message;
+	if (is_sent)
+		http_send(scan->op, client, &http);
+	if (!is_sent || http.status == 413) {
+		decide_too_large(scan);
+		return NULL;
+	}
 	if (http.status != 200)
 		return op_fail(scan->op, ERR_UNAVAILABLE, "%s", rspamd_problem(arena, &http));
 	return rspamd_apply(scan, http.answer);

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/json_text.h"
+#include "format/text/charset.h"
 #include "mta/scan/internal.h"
 
 /* Not every message is looked up in every list, so one without a refusal does not end this. */
@@ -239,10 +240,13 @@ static struct error *apply(struct scan *scan, json_t *result)
 	       *milter = json_object_get(result, "milter");
 	json_t *removals = json_object_get(milter, "remove_headers");
 	json_t *additions = json_object_get(milter, "add_headers");
+	if (!json_is_string(name))
+		return op_fail(scan->op, ERR_UNAVAILABLE, "the response has no action");
+	/* An action that the operator has defined in rspamd accepts the mail, as in rspamd's
+	 * milter. */
 	const struct rspamd_action *action = action_named(json_string_value(name));
 	if (!action)
-		return op_fail(scan->op, ERR_UNAVAILABLE, "unknown action \"%s\"",
-			scan_printable(arena, json_slice(name)).ptr);
+		action = action_named("no action");
 	if (!are_valid_changes(removals) || !are_valid_changes(additions))
 		return op_fail(scan->op, ERR_UNAVAILABLE,
 			"an invalid field name, or more than %d header changes", CHANGES_MAX);
@@ -282,7 +286,9 @@ static struct error *apply(struct scan *scan, json_t *result)
 struct error *rspamd_apply(struct scan *scan, struct slice response)
 {
 	json_error_t error;
-	json_t *result = json_loadb(response.ptr ? response.ptr : "", response.len, 0, &error);
+	/* The response quotes the mail's links, which may have any bytes. */
+	const struct slice text = charset_decode(&scan->op->arena, SLICE("utf-8"), response);
+	json_t *result = json_loadb(text.ptr ? text.ptr : "", text.len, JSON_ALLOW_NUL, &error);
 	if (!result)
 		return op_fail(scan->op, ERR_UNAVAILABLE, "the response is not valid JSON: %s",
 			scan_printable(&scan->op->arena, slice_from_cstr(error.text)).ptr);

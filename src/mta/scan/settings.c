@@ -20,6 +20,8 @@ const struct setting scan_settings[] = {
 		.help = "Total timeout of one request."},
 	{"rspamd.on_failure", SETTING_CHOICE, &scan_config.rspamd.on_failure, .default_value = "defer", .choices = failures,
 		.help = "What happens to mail while rspamd is down or slow."},
+	{"rspamd.max_message", SETTING_BYTES, &scan_config.max_message, .default_value = "50 MiB", .min = 1, .max = UINT64_MAX,
+		.help = "rspamd's own max_message. Larger mail is not scanned. It is refused with 552, unless rspamd.on_failure is accept or quarantine."},
 	{"rspamd.virus_symbols", SETTING_LIST, &scan_config.virus_symbols, .default_value = "",
 		.help = "Symbols of rspamd's antivirus module, such as CLAM_VIRUS. They give the result of Sieve's virustest."},
 	{"rspamd.report_blocked_resolver", SETTING_BOOL, &scan_config.reports_blocked_resolver, .default_value = "yes",

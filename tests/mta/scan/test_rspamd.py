@@ -50,6 +50,7 @@ def test_a_user_is_named_and_keeps_their_own_fields(scanned):
         ("Test-Action: soft reject", "451 4.7.1 Told to soft reject", (0, 0), 0),
         ("Test-Action: quarantine", "250", (0, 0), 1),
         ("Test-Action: discard", "250", (0, 0), 0),
+        ("Test-Action: phishing", "250", (1, 0), 0),
     ],
 )
 def test_actions(scanned, fields, reply, counts, quarantined):
