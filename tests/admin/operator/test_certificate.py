@@ -79,7 +79,7 @@ def test_the_certificate_follows_dns(node, names):
         before = served(node)
         with socket.create_server(("", pebble.http_port), family=socket.AF_INET6, dualstack_ipv6=True):
             assert get("--timer").returncode == 1
-        assert "less than an hour ago" in get("--timer").stdout and served(node) == before
+        assert "less than 1 h ago" in get("--timer").stdout and served(node) == before
         assert get().returncode == 0
         until(lambda: trusted(node) == {HOST, "mta-sts.example.org", "autoconfig.second.test"})
 
@@ -170,3 +170,37 @@ def test_a_failed_renewal_keeps_the_shared_name_until_the_certificate_expires(no
         install_aged(node, [HOST, shared], -1)
         assert get().returncode == 1
         until(lambda: trusted(node) == {HOST})
+
+
+def test_a_renewal_can_be_forced_with_the_same_or_a_new_key(node, names):
+    names.add(f"{HOST}. A 127.0.0.1")
+    key = served_key(node)
+    with authority(node, names) as (_, get):
+        for options, keeps_key in ([], True), (["--force"], True), (["--new-key"], False):
+            before = served(node)
+            assert get(*options).returncode == 0
+            until(lambda before=before: served(node) != before)
+            assert (served_key(node) == key) == keeps_key and HOST in trusted(node)
+        assert get("--froce").returncode == 64
+
+
+def test_the_wait_after_a_failure_doubles_up_to_a_day(node, names):
+    names.add(f"{HOST}. A 127.0.0.1")
+    (node.folder / "certbot").write_text("#!/bin/sh\nexit 1\n")
+    (node.folder / "certbot").chmod(0o755)
+    for hours in 1, 2, 4, 8, 16, 24, 24:
+        assert run(node, "get-certificate", "--timer").returncode == 1
+        for margin in 300, -300:
+            failed_at = time.time() - hours * 3600 + margin
+            os.utime(node.folder / "acme/failures/holdfast", (failed_at, failed_at))
+            assert margin < 0 or f"less than {hours} h ago" in run(node, "get-certificate", "--timer").stdout
+
+
+def test_the_hook_knows_a_stopped_server_whose_certificate_has_no_common_name(node, tmp_path):
+    node.stop()
+    tls = node.folder / "tls"
+    request = ["openssl", "req", "-x509", "-key", tls / "privkey.pem", "-out", tls / "fullchain.pem", "-subj", "/O=x"]
+    subprocess.run([*request, "-addext", f"subjectAltName=DNS:{HOST}"], check=True)
+    before = (tls / "fullchain.pem").read_text()
+    done = run(node, "certbot-hook", RENEWED_LINEAGE=self_signed(tmp_path / "second", "autoconfig.example.org"))
+    assert done.returncode == 0 and (tls / "fullchain.pem").read_text() == before
