@@ -761,8 +761,10 @@ static rocksdb_options_t *family_options(
 		 * read, so it is not done at every write. */
 		rocksdb_options_set_max_successive_merges(options, 16);
 		/* Every flush spans all tables, so a compaction of level 0 rewrites all of level 1.
-		 * Level 1 is therefore kept about as small as its input from level 0. Dynamic level
-		 * sizes would leave an existing store with more levels than it needs. */
+		 * Level 1 is therefore kept about as small as its input from level 0.  Dynamic
+		 * level sizes would leave an existing store with more levels than it needs. They
+		 * are on by default from RocksDB 8.4, so they are turned off. */
+		rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 0);
 		rocksdb_options_set_level0_file_num_compaction_trigger(options, 8);
 		rocksdb_options_set_max_bytes_for_level_base(
 			options, limits->write_buffer_bytes * 2);
