@@ -56,7 +56,7 @@ struct error *backup_refuse_incomplete_restore(struct op *op, struct engine *eng
 	read.deadline_ns = clock_monotonic_ns() + MARK_TIMEOUT_NS;
 	struct error *err = restore_mark_get(&read, engine, &found, &mark);
 	if (err)
-		return error_is_outage(err) ? NULL : op_error_copy(op, err);
+		return op_error_copy(op, err);
 	if (found && !mark.run_number)
 		return op_fail(op, ERR_INVALID,
 			"a copy into this store is incomplete; finish it with `holdfastctl store "

@@ -55,14 +55,17 @@ static struct error *look(struct op *op, struct engine *engine)
 	return NULL;
 }
 
-/* During an outage a node starts all the same, and each refusal looks again. */
+/* A store that is damaged is not blank, and each refusal of mail looks again. */
 struct error *blank_store_check(struct op *op, struct engine *engine)
 {
 	if (!app_config.store_exists)
 		return NULL;
 	AUTO_OP(read, "store check");
 	read.deadline_ns = clock_monotonic_ns() + TIMEOUT_NS;
-	if (look(&read, engine) || is_in_use)
+	const struct error *err = look(&read, engine);
+	if (err && err->kind != ERR_CORRUPT)
+		return op_error_copy(op, err);
+	if (err || is_in_use)
 		return NULL;
 	return op_fail(op, ERR_INVALID,
 		"the store is empty, and would reject all mail. Mount its volume, correct the "

@@ -10,6 +10,7 @@
 #include "mta/queue/manage.h"
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/recovery_steps.h"
+#include "programs/runtime/start_step.h"
 #include "storage/bucket/blob_s3.h"
 #include "storage/cluster/nodes.h"
 
@@ -36,6 +37,15 @@ static void log_unchecked(struct op *op, const struct error *err)
 {
 	if (err)
 		log_warn(op, "standing-unchecked", FIELD_ERROR(op, err));
+}
+
+/* A node must start with a damaged file, for a last backup. */
+static struct error *skip_damage(struct op *op, struct error *err)
+{
+	if (!err || err->kind != ERR_CORRUPT)
+		return err;
+	log_unchecked(op, err);
+	return NULL;
 }
 
 /* The list of nodes forgets a name after a day, so the name in an older snapshot is taken from its
@@ -120,7 +130,7 @@ static struct error *check_embedded(
 	struct op *op, struct clone_monitor *monitor, const struct storage *storage)
 {
 	if (monitor->name.len && monitor->token.bucket_count)
-		log_unchecked(op, find_former_name(op, monitor));
+		TRY(skip_damage(op, find_former_name(op, monitor)));
 
 	const struct startup_evidence found = gather_evidence(monitor, storage);
 	struct error *err = clone_state_change(op, storage->engine, record_evidence, &found, NULL);
@@ -133,6 +143,33 @@ static struct error *check_embedded(
 	return NULL;
 }
 
+struct opening {
+	struct clone_monitor *monitor;
+	struct storage *storage;
+	const char *name;
+	bool (*is_told_to_stop)(void);
+};
+
+static struct error *read_clone_state(struct op *op, void *context)
+{
+	const struct opening *opening = context;
+	struct clone_monitor *monitor = opening->monitor;
+	struct storage *storage = opening->storage;
+	if (!storage->engine->is_shared) {
+		monitor->name = slice_from_cstr(opening->name);
+		TRY(check_embedded(op, monitor, storage));
+	}
+
+	struct clone_state state = {0};
+	TRY(skip_damage(op, clone_state_get(op, storage->engine, &state)));
+	const char *finding = clone_state_finding(&op->arena, &state);
+	if (finding)
+		log_warn(op, "store-not-current", FIELD_TEXT("problem", finding));
+	return state.duties & RECOVERY_RENEW_UIDVALIDITY
+		       ? recovery_renew_uidvalidity(op, storage, opening->is_told_to_stop)
+		       : NULL;
+}
+
 struct error *clone_monitor_open(struct op *op, struct clone_monitor *monitor,
 	struct storage *storage, const char *name, bool (*is_told_to_stop)(void))
 {
@@ -140,21 +177,8 @@ struct error *clone_monitor_open(struct op *op, struct clone_monitor *monitor,
 	monitor->token.engine = storage->engine;
 	blob_s3_use_token(storage->content.primary, &monitor->token);
 	blob_s3_use_token(storage->content.fallback, &monitor->token);
-	if (!storage->engine->is_shared) {
-		monitor->name = slice_from_cstr(name);
-		TRY(check_embedded(op, monitor, storage));
-	}
-
-	struct clone_state state = {0};
-	op->deadline_ns = storage->engine->is_shared ? clock_monotonic_ns() + NS_PER_S : 0;
-	log_unchecked(op, clone_state_get(op, storage->engine, &state));
-	op->deadline_ns = 0;
-	const char *finding = clone_state_finding(&op->arena, &state);
-	if (finding)
-		log_warn(op, "store-not-current", FIELD_TEXT("problem", finding));
-	return state.duties & RECOVERY_RENEW_UIDVALIDITY
-		       ? recovery_renew_uidvalidity(op, storage, is_told_to_stop)
-		       : NULL;
+	return start_step_run(op, "read the clone state", read_clone_state,
+		&(struct opening){monitor, storage, name, is_told_to_stop}, is_told_to_stop);
 }
 
 /* ---- The jobs ---- */
@@ -212,7 +236,7 @@ static struct error *report_held(struct op *op, void *context, uint64_t *ret_pau
 	bool found = false;
 	*ret_pause_ns = RETRY_NS;
 	TRY(clone_state_get(op, monitor->token.engine, &state));
-	/* This node was running already, or could not read the clone state at its start. */
+	/* This node was running already when the step became due. */
 	if (state.duties & RECOVERY_HOLD_QUEUE)
 		return recovery_hold_queue(op, monitor->storage, monitor->queue);
 

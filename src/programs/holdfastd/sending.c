@@ -5,7 +5,6 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "programs/holdfastd/blank_store.h"
-#include "programs/runtime/recovery_steps.h"
 #include "events/consumer/webhook.h"
 #include "jobs/task/move_kind.h"
 #include "users/directory/moving/old_server.h"
@@ -126,7 +125,7 @@ struct error *sending_open(struct op *op, const struct storage *storage, const c
 		outbox_set_finisher(storage->mails, outgoing_finish, &sending->delivery);
 	if (!sending_is_enabled && !storage->engine->is_shared)
 		health_record(&stranded_health, op, find_stranded(op, queue));
-	return recovery_hold_queue(op, storage, queue);
+	return NULL;
 }
 
 /* Held mail needs no lookup, and relays are found without validation. */

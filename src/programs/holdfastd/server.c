@@ -1,8 +1,8 @@
 /* Most of this file is about order. A start binds the listeners while it still has privileges,
- * drops those, opens the stores, and only then accepts mail clients. A stop ends the sessions first
- * and the background work next, and closes the stores after their users. A failed start calls
- * server_stop too, so every step of the stop must accept a component that was never created. The
- * file also gathers the components' faults into the health report. */
+ * drops those, opens the stores, reads the stored policies, and only then accepts mail clients. A
+ * stop ends the sessions first and the background work next, and closes the stores after their
+ * users. A failed start calls server_stop too, so every step of the stop must accept a component
+ * that was never created. The file also gathers the components' faults into the health report. */
 
 #include "programs/holdfastd/server.h"
 
@@ -43,7 +43,9 @@
 #include "programs/runtime/logins.h"
 #include "programs/holdfastd/neighbours.h"
 #include "programs/runtime/privileges.h"
+#include "programs/runtime/recovery_steps.h"
 #include "programs/runtime/search_index.h"
+#include "programs/runtime/start_step.h"
 #include "programs/holdfastd/service_probes.h"
 #include "programs/runtime/storage_postgresql.h"
 #include "programs/runtime/version.h"
@@ -79,11 +81,14 @@
 #include "programs/holdfastd/storage_work.h"
 #include "base/suspects.h"
 #include "base/log.h"
+#include "users/directory/quota/quota_policy.h"
 #include "users/directory/tenants/tenants.h"
 #include "jobs/task/gc_purged_kind.h"
 #include "jobs/task/import_domain_kind.h"
 #include "jobs/task/move_content_kind.h"
 #include "jobs/task/restore_account_kind.h"
+
+#define DAMAGE_REFRESH_NS (15 * NS_PER_S)
 
 struct server {
 	void (*fail)(const char *reason);
@@ -455,6 +460,24 @@ static void open_jmap(struct server *server)
 		host.len ? arena_cstr(&server->lifetime.arena, host) : net_server_name());
 }
 
+static struct error *refuse_blank_store(struct op *op, void *context)
+{
+	struct server *server = context;
+	return blank_store_check(op, server->storage.engine);
+}
+
+/* Loads what the node keeps in memory and refreshes in the background, and holds restored mail
+ * before the queue runs. Every other policy is read by the operation that needs it. */
+static struct error *load_policies(struct op *op, void *context)
+{
+	struct server *server = context;
+	struct storage *storage = &server->storage;
+	TRY(start_step_name_damage(op, "the default quota",
+		quota_default_load(op, storage->accounts, &(struct quota_limits){0})));
+	TRY(known_damage_refresh(op, storage->engine));
+	return recovery_hold_queue(op, storage, outbound_queue(server->sending.outbound));
+}
+
 /* The listeners are bound but not accepting yet, so clients that connect now wait in the
  * backlog. */
 static struct error *open_storage(struct op *op, struct server *server, const struct config *config)
@@ -473,7 +496,8 @@ static struct error *open_storage(struct op *op, struct server *server, const st
 		log_warn(op, "doubtful-setting", FIELD_TEXT("what", unusable));
 	TRY(storage_open(op, &server->data, owner, is_told_to_stop, &server->storage));
 	TRY(event_bus_open(op, server->storage.engine, &server->bus));
-	struct error *blank = blank_store_check(op, server->storage.engine);
+	struct error *blank = start_step_run(
+		op, "look for users and domains", refuse_blank_store, server, is_told_to_stop);
 	if (blank) {
 		storage_disown_postgresql(&server->storage);
 		return blank;
@@ -482,6 +506,7 @@ static struct error *open_storage(struct op *op, struct server *server, const st
 		arena_printf(&server->lifetime.arena, "%s", config_value(config, "server.name")),
 		is_told_to_stop));
 	TRY(sending_open(op, &server->storage, net_server_name(), &server->sending));
+	TRY(start_step_run(op, "read the stored policies", load_policies, server, is_told_to_stop));
 	struct queue *queue = outbound_queue(server->sending.outbound);
 	struct mail_store *mails = server->storage.mails;
 	struct accounts *accounts = server->storage.accounts;
@@ -589,24 +614,15 @@ static struct error *meet_neighbours(struct op *op, struct server *server)
 
 static struct error *refresh_damage(struct op *op, void *engine, uint64_t *ret_pause_ns)
 {
-	*ret_pause_ns = 15 * NS_PER_S;
+	*ret_pause_ns = DAMAGE_REFRESH_NS;
 	return known_damage_refresh(op, engine);
-}
-
-/* The first read precedes the first delivery. If it fails, the job repeats and reports it. */
-static void watch_damage(struct op *op, struct server *server)
-{
-	uint64_t pause_ns;
-	if (refresh_damage(op, server->storage.engine, &pause_ns))
-		pause_ns = 0;
-	periodic_start(&server->damage_watch, "damage-watch", pause_ns, refresh_damage,
-		server->storage.engine);
 }
 
 static struct error *begin_serving(struct op *op, struct server *server)
 {
 	TRY(meet_neighbours(op, server));
-	watch_damage(op, server);
+	periodic_start(&server->damage_watch, "damage-watch", DAMAGE_REFRESH_NS, refresh_damage,
+		server->storage.engine);
 	listed_domains_create(server->storage.accounts);
 	bus_start(server->bus);
 	server->ring_watch = ring_watch_start(&server->storage, &server->data);

@@ -19,17 +19,19 @@ struct error *feature_gate_pass(struct op *op, struct engine *engine, struct uui
 	uint32_t enabled;
 	uint32_t supported = app_config.feature_level ? (uint32_t)app_config.feature_level
 						      : FEATURE_LEVEL_LATEST;
+	if (supported < FEATURE_LEVEL_OLDEST)
+		return op_fail(op, ERR_INVALID, "tests.feature_level must be 0, or at least %d",
+			FEATURE_LEVEL_OLDEST);
 	metric_set(&level_supported, supported);
 	gate.deadline_ns = clock_monotonic_ns() + TIMEOUT_NS;
 	struct error *err = features_negotiate(&gate, engine, node, supported, &enabled);
 	health_record(&gate_fails, &gate, err);
-	if (err)
-		return NULL;
+	if (!enabled)
+		return op_error_copy(op, err);
 	if (enabled > supported)
 		return op_fail(op, ERR_INVALID,
 			"the data uses feature level %u, and this Holdfast supports up to %u: run "
-			"a "
-			"newer release",
+			"a newer release",
 			enabled, supported);
 	features_use(enabled);
 	metric_set(&level_enabled, enabled);

@@ -12,6 +12,7 @@ sources += files(
   'privileges.c',
   'recovery_steps.c',
   'search_index.c',
+  'start_step.c',
   'storage.c',
   'storage_cassandra.c',
   'storage_monitor.c',

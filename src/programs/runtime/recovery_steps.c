@@ -14,8 +14,8 @@ static enum postgresql_recovery_step in_database(enum recovery_step step)
 	return step == RECOVERY_RENEW_UIDVALIDITY ? POSTGRESQL_RENEW : POSTGRESQL_HOLD_QUEUE;
 }
 
-/* A node must start during an outage of Cassandra, and with a damaged file for a last backup. The
- * clone monitor checks again later. */
+/* A node must start with a damaged file, for a last backup. The clone monitor reports the damage.
+ */
 static struct error *is_due(
 	struct op *op, const struct storage *storage, enum recovery_step step, bool *ret_is)
 {
@@ -23,7 +23,7 @@ static struct error *is_due(
 	struct clone_state state = {0};
 	read.deadline_ns = storage->cluster ? clock_monotonic_ns() + READ_NS : 0;
 	const struct error *err = clone_state_get(&read, storage->engine, &state);
-	if (err && step == RECOVERY_RENEW_UIDVALIDITY)
+	if (err && (step == RECOVERY_RENEW_UIDVALIDITY || err->kind != ERR_CORRUPT))
 		return op_error_copy(op, err);
 	if (err)
 		log_warn(&read, "standing-unchecked", FIELD_ERROR(&read, err));

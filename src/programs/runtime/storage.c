@@ -1,8 +1,8 @@
 /* The storage settings, and the order in which the stores open. The row store comes first, because
  * the content layers and the mail store are built on it; a shared database that does not answer yet
- * is waited for. The settings are then checked against the store's record, before the consumers and
- * the search index open. Closing accepts parts that never opened, so it also cleans up after a
- * failed start. */
+ * is waited for. The node then reads its feature level and checks the settings against the store's
+ * record, before the consumers and the search index open. Closing accepts parts that never opened,
+ * so it also cleans up after a failed start. */
 
 #include "programs/runtime/storage.h"
 
@@ -12,6 +12,7 @@
 #include "programs/runtime/feature_gate.h"
 #include "programs/runtime/recovery_steps.h"
 #include "programs/runtime/search_index.h"
+#include "programs/runtime/start_step.h"
 #include "programs/runtime/storage_monitor.h"
 #include "users/identity/identities.h"
 #include "wire/http/http.h"
@@ -41,6 +42,7 @@
 #include "users/directory/rename.h"
 #include "programs/runtime/store_check.h"
 #include "storage/cluster/running.h"
+#include "storage/schema/admin.h"
 #include "jobs/backup/restore.h"
 
 /* The reason for waiting is logged again this often. */
@@ -299,7 +301,7 @@ static struct error *open_checkpoints(
 	return checkpoints_open(op, &options, &storage->checkpoints);
 }
 
-struct error *storage_open_unchecked(struct op *op, const struct data_directory *data,
+struct error *storage_open_rows(struct op *op, const struct data_directory *data,
 	bool (*is_told_to_stop)(void), struct storage *storage)
 {
 	storage->folder = data->path;
@@ -307,9 +309,41 @@ struct error *storage_open_unchecked(struct op *op, const struct data_directory 
 		TRY(open_rows(op, data, storage->owner, storage));
 	else
 		TRY(wait_for_database(op, data, storage, is_told_to_stop));
-	TRY(data_directory_node_id(op, data, &storage->node));
-	TRY(feature_gate_pass(op, storage->engine, storage->node));
+	return data_directory_node_id(op, data, &storage->node);
+}
+
+static struct error *pass_gate(struct op *op, void *context)
+{
+	const struct storage *storage = context;
+	return start_step_name_damage(
+		op, "the feature level", feature_gate_pass(op, storage->engine, storage->node));
+}
+
+struct error *storage_open_unchecked(struct op *op, const struct data_directory *data,
+	bool (*is_told_to_stop)(void), struct storage *storage)
+{
+	TRY(storage_open_rows(op, data, is_told_to_stop, storage));
+	TRY(start_step_run(op, "read the feature level", pass_gate, storage, is_told_to_stop));
 	return open_mail(op, data, storage);
+}
+
+struct checking {
+	struct storage *storage;
+	bool (*is_told_to_stop)(void);
+};
+
+static struct error *check_store(struct op *op, void *context)
+{
+	const struct checking *checking = context;
+	struct storage *storage = checking->storage;
+	/* Only a server has an owner. It must not claim a bucket for half of the rows. */
+	if (storage->owner.engine_failed)
+		TRY(start_step_name_damage(op, "the mark of an incomplete restore",
+			backup_refuse_incomplete_restore(op, storage->engine)));
+	TRY(store_check(op, storage));
+	return storage->postgresql
+		       ? recovery_renew_uidvalidity(op, storage, checking->is_told_to_stop)
+		       : NULL;
 }
 
 struct error *storage_open(struct op *op, const struct data_directory *data,
@@ -317,12 +351,8 @@ struct error *storage_open(struct op *op, const struct data_directory *data,
 {
 	storage->owner = owner;
 	TRY(storage_open_unchecked(op, data, is_told_to_stop, storage));
-	/* Only a server has an owner. It must not claim a bucket for half of the rows. */
-	if (owner.engine_failed)
-		TRY(backup_refuse_incomplete_restore(op, storage->engine));
-	TRY(store_check(op, storage));
-	if (storage->postgresql)
-		TRY(recovery_renew_uidvalidity(op, storage, is_told_to_stop));
+	TRY(start_step_run(op, "check the store", check_store,
+		&(struct checking){storage, is_told_to_stop}, is_told_to_stop));
 	if (levels_are_pop3_only())
 		storage->maildrops = maildrops_new(storage->mails, usage_is_wanted());
 	TRY(open_checkpoints(op, data, storage));
@@ -344,6 +374,12 @@ struct error *storage_open_copy(struct op *op, const struct data_directory *data
 	config.engine_kind = ENGINE_ROCKSDB;
 	config.content_store = store;
 	TRY(open_rows(op, data, (struct rocksdb_owner){0}, storage));
+
+	/* The caller may write, so older releases must refuse the store. Mail is also taken out of
+	 * a copy whose level is damaged, because no reader needs the level. */
+	struct error *err = feature_gate_pass(op, storage->engine, (struct uuid){0});
+	if (!engine_skip_damaged(op, &task_table, err))
+		TRY(err);
 	return open_mail(op, data, storage);
 }
 

@@ -71,6 +71,10 @@ MUST_CHECK struct error *storage_check(struct op *op, const char **ret_setting);
 MUST_CHECK struct error *storage_open(struct op *op, const struct data_directory *data,
 	struct rocksdb_owner owner, bool (*is_told_to_stop)(void), struct storage *storage);
 
+/* Opens only the row store, and does not pass the feature gate. It is for repairing the gate. */
+MUST_CHECK struct error *storage_open_rows(struct op *op, const struct data_directory *data,
+	bool (*is_told_to_stop)(void), struct storage *storage);
+
 /* Opens only the rows, the content and the mail store, whatever the store's record says. It neither
  * claims the content store nor starts any work. */
 MUST_CHECK struct error *storage_open_unchecked(struct op *op, const struct data_directory *data,

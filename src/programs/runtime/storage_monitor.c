@@ -48,12 +48,13 @@ struct storage_monitor {
 	struct prober probers[PROBE_KIND_COUNT];
 };
 
-/* A node that was away for so long that the others enabled a level beyond it must stop. */
+/* A node that was away for so long that the others enabled a level beyond it must stop. The gate
+ * reports a level that cannot be read. */
 static void check_feature_level(struct storage *storage)
 {
 	AUTO_OP(op, "rows probe");
 	struct error *err = feature_gate_pass(&op, storage->engine, storage->node);
-	if (!err)
+	if (!err || err->kind != ERR_INVALID)
 		return;
 	log_error(&op, "release-too-old", FIELD_ERROR(&op, err));
 	if (storage->owner.engine_failed)

@@ -5,6 +5,7 @@
 #include "base/parallel.h"
 #include "jobs/backup/restore.h"
 #include "mail/store/follow.h"
+#include "programs/runtime/start_step.h"
 #include "storage/bucket/blob_owner.h"
 #include "storage/blob/blob_sealed.h"
 #include "storage/cluster/running.h"
@@ -294,7 +295,10 @@ static struct error *check(struct op *op, struct storage *storage, bool is_start
 	struct store_state state;
 	size_t count;
 	op->deadline_ns = clock_monotonic_ns() + RECORD_TIMEOUT_NS;
-	TRY(store_state_get(op, storage->engine, &state));
+	struct error *err = store_state_get(op, storage->engine, &state);
+	TRY(is_starting ? start_step_name_damage(
+				  op, "the record of whether the store is retired", err)
+			: err);
 	TRY(store_require_live(op, &state));
 
 	/* Another node may have dropped a need of this one while no mail had it. */

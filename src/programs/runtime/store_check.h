@@ -13,8 +13,8 @@ struct store_needs store_check_provided(struct op *op, const struct storage *sto
 struct error *store_check_explain(struct op *op, struct slice need);
 
 /* ERR_INVALID: the store is retired, or the settings would make mail unreadable. Otherwise it
- * claims the content store and updates the record. A database that does not answer is no error,
- * because store_check_again catches up. */
+ * claims the content store and updates the record. Other failures are no error, because
+ * store_check_again catches up. Run it as a step (start_step.h), so that the record is read. */
 MUST_CHECK struct error *store_check(struct op *op, struct storage *storage);
 
 /* The same, but a check that cannot be made is an error. */

@@ -2,6 +2,9 @@
 
 #include "base/clock.h"
 #include "base/random.h"
+#include "storage/cluster/running.h"
+#include "storage/engine/overwrite.h"
+#include "storage/engine/reserve.h"
 #include "storage/schema/admin.h"
 #include "storage/schema/features.h"
 
@@ -11,16 +14,82 @@
 
 /* One read of the gate's partition, and the changes that follow from it. */
 struct round {
-	struct slice partition;
-	struct slice own_key;
+	struct uuid node; /* nil: the caller is no node */
 	uint32_t supported;
+	bool drops_older_nodes; /* the operator has confirmed that they are stopped */
+	struct slice partition;
 	uint64_t now_us;
 	struct slice expected; /* the static row; ptr NULL: none */
-	uint32_t enabled;
-	uint32_t common; /* the highest level that every node supports */
+	uint32_t enabled;      /* as stored; 0: no level is */
+	uint32_t common;       /* the highest level that every node supports */
 	bool is_registered;
 	struct mutations changes;
 };
+
+/* ---- The level ---- */
+
+static struct slice key_level(struct arena *arena, uint32_t level)
+{
+	struct buf key = buf_in(arena);
+	buf_u8(&key, FEATURE_ENABLED);
+	buf_u32(&key, level);
+	return buf_as_slice(&key);
+}
+
+static void put_level(struct op *op, struct mutations *changes, uint32_t level)
+{
+	const struct feature_enabled row = {.since_us = clock_realtime_us()};
+	mutations_put(changes, &task_table, key_features(&op->arena), key_level(&op->arena, level),
+		row_encode_in(&op->arena, &feature_enabled_row, &row), 0);
+}
+
+static bool is_of_kind(const struct engine_row *row, enum feature_row_kind kind)
+{
+	return row->key.len && (uint8_t)AT(row->key, 0) == kind;
+}
+
+/* Returns 0 if the key is damaged. The level is the key, so it survives damage to the value. But if
+ * the checksum fails and this release does not know the level, the key is the likelier victim. */
+static uint32_t level_of(const struct engine_row *row)
+{
+	struct reader key = reader_of(slice_from(row->key, 1));
+	const uint32_t level = reader_u32(&key);
+	return key.failed || key.rest.len || (row->is_damaged && level > FEATURE_LEVEL_LATEST)
+		       ? 0
+		       : level;
+}
+
+static struct error *scan_gate(
+	struct op *op, struct engine *engine, enum read_level level, struct engine_rows *ret_rows)
+{
+	return engine_scan(engine, op, &task_table, key_features(&op->arena), SLICE_NONE,
+		SLICE_NONE, SIZE_MAX, false, level, ret_rows);
+}
+
+static struct error *find_enabled(struct op *op, struct engine_rows rows, uint32_t *ret_enabled)
+{
+	*ret_enabled = 0;
+	for (const struct engine_row *row = rows.rows; row < rows.rows + rows.count; row++) {
+		if (!is_of_kind(row, FEATURE_ENABLED))
+			continue;
+		const uint32_t level = level_of(row);
+		if (!level)
+			return op_fail(op, ERR_CORRUPT, "a row of task has a damaged key");
+		*ret_enabled = MAX_OF(*ret_enabled, level);
+	}
+	return NULL;
+}
+
+/* A damaged block of the embedded store fails every scan of the partition. The row that
+ * features_repair() has written is in a newer file, where a read of its key finds it. */
+static struct error *find_latest_level(struct op *op, struct engine *engine, bool *ret_found)
+{
+	struct engine_row row;
+	return engine_get(engine, op, &task_table, key_features(&op->arena),
+		key_level(&op->arena, FEATURE_LEVEL_LATEST), READ_NORMAL, ret_found, &row);
+}
+
+/* ---- The registrations ---- */
 
 static void put_node(struct op *op, struct round *round, struct slice key, uint32_t supported)
 {
@@ -29,62 +98,37 @@ static void put_node(struct op *op, struct round *round, struct slice key, uint3
 		row_encode_in(&op->arena, &feature_node_row, &node), 0);
 }
 
-static void take_node(struct op *op, struct round *round, const struct engine_row *row)
+static void take_node(struct op *op, const struct engine *engine, struct round *round,
+	const struct engine_row *row)
 {
 	struct feature_node node;
-	bool is_damaged = row_decode(op, &feature_node_row, row->value, &node) != NULL;
-	if (slice_equal(row->key, round->own_key)) {
-		round->is_registered = !is_damaged && node.supported == round->supported &&
+	const bool is_damaged = row_decode(op, &feature_node_row, row->value, &node) != NULL;
+	if (is_damaged)
+		node = (struct feature_node){.seen_us = round->now_us};
+	const bool is_older = node.supported < FEATURE_LEVEL_OLDEST;
+
+	if (slice_equal(slice_from(row->key, 1), uuid_as_slice(&round->node))) {
+		round->is_registered = node.supported == round->supported &&
 				       round->now_us < node.seen_us + REGISTER_AGAIN_US;
-	} else if (is_damaged) {
-		/* A damaged registration is replaced by one at the base level. That blocks higher
-		 * levels until its node registers again or expires. */
-		put_node(op, round, row->key, FEATURE_LEVEL_OLDEST);
-		round->common = FEATURE_LEVEL_OLDEST;
-	} else if (round->now_us > node.seen_us + FEATURE_NODE_EXPIRY_US) {
+	} else if (!engine->is_shared || round->now_us > node.seen_us + FEATURE_NODE_EXPIRY_US ||
+		   (is_older && round->drops_older_nodes)) {
 		mutations_delete(&round->changes, &task_table, round->partition, row->key, 0);
+	} else if (is_damaged && round->enabled >= FEATURE_LEVEL_OLDEST) {
+		/* The node supports at least the enabled level. The replacement blocks higher
+		 * levels until that node registers again or expires. */
+		put_node(op, round, row->key, round->enabled);
+		round->common = MIN_OF(round->common, round->enabled);
 	} else {
 		round->common = MIN_OF(round->common, node.supported);
 	}
 }
 
-static struct error *read_gate(
-	struct op *op, struct engine *engine, enum read_level level, struct round *round)
-{
-	struct engine_rows rows;
-	TRY(engine_scan(engine, op, &task_table, round->partition, SLICE_NONE, SLICE_NONE, SIZE_MAX,
-		false, level, &rows));
-	for (size_t i = 0; i < rows.count; i++) {
-		const struct engine_row *row = &rows.rows[i];
-		if (!row->key.len) {
-			round->expected = row->value;
-		} else if (AT(row->key, 0) == FEATURE_NODE) {
-			take_node(op, round, row);
-		} else if (AT(row->key, 0) == FEATURE_ENABLED) {
-			if (row->key.len != 1 + sizeof(uint32_t))
-				return op_fail(op, ERR_CORRUPT, "the feature level is damaged");
-			struct reader key = reader_of(slice_from(row->key, 1));
-			uint32_t enabled = reader_u32(&key);
-			round->enabled = MAX_OF(round->enabled, enabled);
-		}
-	}
-	return NULL;
-}
-
-static void enable_common_level(struct op *op, struct round *round)
-{
-	const struct feature_enabled row = {.since_us = round->now_us};
-	struct buf key = buf_in(&op->arena);
-	buf_u8(&key, FEATURE_ENABLED);
-	buf_u32(&key, round->common);
-	mutations_put(&round->changes, &task_table, round->partition, buf_as_slice(&key),
-		row_encode_in(&op->arena, &feature_enabled_row, &row), 0);
-	round->enabled = round->common;
-}
+/* ---- Negotiating ---- */
 
 /* One CAS covers registrations and levels, so no node can register below a level being enabled. */
 static struct error *write_gate(struct op *op, struct engine *engine, struct round *round)
 {
+	USE_DISK_RESERVE(op);
 	struct task_list list = {0};
 	struct slice current;
 	if (round->expected.ptr)
@@ -100,39 +144,128 @@ static struct error *write_gate(struct op *op, struct engine *engine, struct rou
 	return engine_cas(engine, op, &cas, &current);
 }
 
-static struct error *negotiate_once(
-	struct op *op, struct engine *engine, enum read_level level, struct round *round)
+static struct error *refuse_older_cluster(struct op *op, uint32_t enabled)
 {
-	TRY(read_gate(op, engine, level, round));
-	if (round->enabled > round->supported)
+	return op_fail(op, ERR_INVALID,
+		"the cluster is at feature level %u and has nodes older than 0.9.0, which cannot "
+		"run "
+		"beside this release. Upgrade every node to 0.9.0 first, or stop every node and "
+		"run "
+		"`holdfastctl schema create --nodes-stopped`",
+		MAX_OF(enabled, UINT32_C(1)));
+}
+
+/* A failed read leaves *inout_enabled as an earlier attempt has set it. */
+static struct error *negotiate_once(struct op *op, struct engine *engine, enum read_level level,
+	struct round *round, uint32_t *inout_enabled)
+{
+	struct engine_rows rows;
+	bool is_latest = false;
+	struct error *err = scan_gate(op, engine, level, &rows);
+	if (err && err->kind == ERR_CORRUPT && !engine->is_shared)
+		TRY(find_latest_level(op, engine, &is_latest));
+	if (is_latest)
+		*inout_enabled = FEATURE_LEVEL_LATEST;
+	TRY(err);
+	TRY(find_enabled(op, rows, &round->enabled));
+
+	for (const struct engine_row *row = rows.rows; row < rows.rows + rows.count; row++) {
+		if (!row->key.len)
+			round->expected = row->is_damaged ? SLICE("") : row->value;
+		else if (is_of_kind(row, FEATURE_NODE))
+			take_node(op, engine, round, row);
+	}
+	if (MAX_OF(round->enabled, round->common) < FEATURE_LEVEL_OLDEST) {
+		*inout_enabled = 0;
+		return refuse_older_cluster(op, round->enabled);
+	}
+	*inout_enabled = MAX_OF(round->enabled, (uint32_t)FEATURE_LEVEL_OLDEST);
+
+	const bool is_node = !uuid_is_nil(round->node);
+	if (round->enabled > round->supported ||
+		(!is_node && round->enabled >= FEATURE_LEVEL_OLDEST))
 		return NULL;
-	if (!round->is_registered)
-		put_node(op, round, round->own_key, round->supported);
+	if (is_node && !round->is_registered)
+		put_node(op, round, key_id_row(&op->arena, FEATURE_NODE, round->node),
+			round->supported);
 	if (round->common > round->enabled)
-		enable_common_level(op, round);
-	return round->changes.count ? write_gate(op, engine, round) : NULL;
+		put_level(op, &round->changes, round->common);
+	if (round->changes.count)
+		TRY(write_gate(op, engine, round));
+	*inout_enabled = MAX_OF(round->enabled, round->common);
+	return NULL;
+}
+
+/* `request` has the first three members of a round. */
+static struct error *negotiate(
+	struct op *op, struct engine *engine, struct round request, uint32_t *ret_enabled)
+{
+	*ret_enabled = 0;
+	for (int attempt = 1;; attempt++) {
+		struct round round = request;
+		round.partition = key_features(&op->arena);
+		round.now_us = clock_realtime_us();
+		round.common = uuid_is_nil(round.node) ? FEATURE_LEVEL_OLDEST : round.supported;
+		mutations_init(&round.changes, &op->arena);
+		struct error *err = negotiate_once(
+			op, engine, attempt == 1 ? READ_NORMAL : READ_SERIAL, &round, ret_enabled);
+		if (!err || attempt == ATTEMPTS ||
+			(err->kind != ERR_CONFLICT && err->kind != ERR_UNCERTAIN))
+			return err;
+		clock_sleep_ns(random_below(CONFLICT_PAUSE_NS) + 1);
+	}
 }
 
 struct error *features_negotiate(struct op *op, struct engine *engine, struct uuid node,
 	uint32_t supported, uint32_t *ret_enabled)
 {
-	for (int attempt = 1;; attempt++) {
-		struct round round = {.partition = key_features(&op->arena),
-			.own_key = key_id_row(&op->arena, FEATURE_NODE, node),
-			.supported = supported,
-			.now_us = clock_realtime_us(),
-			.enabled = FEATURE_LEVEL_OLDEST,
-			.common = supported};
-		mutations_init(&round.changes, &op->arena);
-		struct error *err = negotiate_once(
-			op, engine, attempt == 1 ? READ_NORMAL : READ_SERIAL, &round);
-		if (!err) {
-			*ret_enabled = round.enabled;
-			return NULL;
-		}
-		if (attempt == ATTEMPTS ||
-			(err->kind != ERR_CONFLICT && err->kind != ERR_UNCERTAIN))
-			return op_wrap(op, err, "register the node's feature level");
-		clock_sleep_ns(random_below(CONFLICT_PAUSE_NS) + 1);
+	return negotiate(op, engine, (struct round){node, supported}, ret_enabled);
+}
+
+struct error *features_raise_stopped(struct op *op, struct engine *engine)
+{
+	struct engine_rows rows;
+	const struct node_info *running;
+	uint32_t enabled;
+	TRY(scan_gate(op, engine, READ_SERIAL, &rows));
+	TRY(find_enabled(op, rows, &enabled));
+	if (enabled >= FEATURE_LEVEL_OLDEST)
+		return NULL;
+
+	/* A registration outlives its node by a day, so only the heartbeat shows that it runs. */
+	TRY(node_find_running(op, engine, (struct uuid){0}, NULL, NULL, &running));
+	if (running)
+		return op_fail(op, ERR_EXISTS,
+			"the node " SLICE_FMT " is running; stop every node first",
+			SLICE_ARG(running->name));
+	return negotiate(op, engine,
+		(struct round){.supported = FEATURE_LEVEL_OLDEST, .drops_older_nodes = true},
+		&enabled);
+}
+
+/* ---- Repairing ---- */
+
+struct error *features_repair(struct op *op, struct engine *engine, bool *ret_was_damaged)
+{
+	const struct slice partition = key_features(&op->arena);
+	struct engine_rows rows = {0};
+	struct mutations changes;
+	struct error *err = scan_gate(op, engine, READ_NORMAL, &rows);
+	if (err && (err->kind != ERR_CORRUPT || engine->is_shared))
+		return err;
+
+	bool is_level_lost = err != NULL;
+	mutations_init(&changes, &op->arena);
+	for (size_t i = 0; !err && i < rows.count; i++) {
+		const struct engine_row *row = &rows.rows[i];
+		const bool has_lost_level = is_of_kind(row, FEATURE_ENABLED) && !level_of(row);
+		if (has_lost_level || (!row->key.len && row_decode(op, &task_list_row, row->value,
+								&(struct task_list){0})))
+			mutations_delete(&changes, &task_table, partition, row->key, 0);
+		is_level_lost |= has_lost_level;
 	}
+	if (is_level_lost)
+		put_level(op, &changes, FEATURE_LEVEL_LATEST);
+	*ret_was_damaged = changes.count != 0;
+	return changes.count ? engine_overwrite(engine, op, changes.items, changes.count) : NULL;
 }

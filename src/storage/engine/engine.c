@@ -7,9 +7,12 @@
 
 #include "base/background.h"
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "storage/engine/checksum.h"
+#include "storage/engine/failed_reads.h"
+#include "storage/engine/overwrite.h"
 #include "storage/engine/sites.h"
 #include "storage/engine/unsent.h"
 #include "base/memory.h"
@@ -55,13 +58,36 @@ bool engine_skip_damaged(struct op *op, const struct table *table, const struct 
 	return true;
 }
 
+static _Thread_local uint64_t failed_reads;
+static _Thread_local char last_read_failure[HEALTH_DETAIL_MAX];
+
+uint64_t engine_failed_reads(void)
+{
+	return failed_reads;
+}
+
+const char *engine_last_read_failure(void)
+{
+	return last_read_failure;
+}
+
+static struct error *count_read(struct op *op, enum read_level level, struct error *err)
+{
+	if (err && err->kind != ERR_CORRUPT && level == READ_NORMAL) {
+		failed_reads++;
+		health_copy_detail(last_read_failure, error_chain(&op->arena, err));
+	}
+	return err;
+}
+
 struct error *engine_get(struct engine *engine, struct op *op, const struct table *table,
 	struct slice partition, struct slice key, enum read_level level, bool *ret_found,
 	struct engine_row *ret_row)
 {
 	TRY(op_wait(op));
 	TRY(memory_check(op));
-	TRY(engine->ops->get(engine, op, table, partition, key, level, ret_found, ret_row));
+	TRY(count_read(op, level,
+		engine->ops->get(engine, op, table, partition, key, level, ret_found, ret_row)));
 	if (*ret_found)
 		verify_checksum(table, partition, ret_row);
 	return NULL;
@@ -78,7 +104,7 @@ struct error *engine_get_many(struct engine *engine, struct op *op, struct engin
 	}
 	TRY(op_wait(op));
 	TRY(memory_check(op));
-	TRY(engine->ops->get_many(engine, op, reads, count, level));
+	TRY(count_read(op, level, engine->ops->get_many(engine, op, reads, count, level)));
 	for (size_t i = 0; i < count; i++)
 		if (reads[i].found)
 			verify_checksum(reads[i].table, reads[i].partition, &reads[i].row);
@@ -108,8 +134,9 @@ struct error *engine_scan(struct engine *engine, struct op *op, const struct tab
 {
 	TRY(op_wait(op));
 	TRY(memory_check(op));
-	TRY(engine->ops->scan(
-		engine, op, table, partition, from, to, limit, backwards, level, ret_rows));
+	TRY(count_read(op, level,
+		engine->ops->scan(engine, op, table, partition, from, to, limit, backwards, level,
+			ret_rows)));
 	for (size_t i = 0; i < ret_rows->count; i++)
 		verify_checksum(table, partition, &ret_rows->rows[i]);
 	return NULL;
@@ -216,12 +243,31 @@ struct error *engine_cas(
 	return unsent_follow(op, engine, cas->mutations, cas->mutation_count, 0, err);
 }
 
+struct error *engine_overwrite(
+	struct engine *engine, struct op *op, const struct mutation *mutations, size_t count)
+{
+	assert(count && mutations->table->kind == TABLE_CAS);
+	if (engine->is_atomic)
+		return engine->ops->write(
+			engine, op, add_checksums(&op->arena, mutations, count), count, DURABLE);
+
+	struct buf hex = buf_in(&op->arena);
+	for (size_t i = 0; i < mutations->partition.len; i++)
+		buf_printf(&hex, "%02x", (uint8_t)AT(mutations->partition, i));
+	return op_fail(op, ERR_INVALID,
+		"run `nodetool repair --full` on every host. If the damage stays, run this in "
+		"cqlsh, in Holdfast's keyspace: DELETE FROM %s WHERE partition = 0x" SLICE_FMT ";",
+		mutations->table->name, SLICE_ARG(buf_as_slice(&hex)));
+}
+
 struct error *engine_partitions(struct engine *engine, struct op *op, const struct table *table,
 	struct slice after, size_t limit, struct slice **ret_partitions, size_t *ret_count)
 {
 	TRY(op_wait(op));
 	TRY(memory_check(op));
-	return engine->ops->partitions(engine, op, table, after, limit, ret_partitions, ret_count);
+	return count_read(op, READ_NORMAL,
+		engine->ops->partitions(
+			engine, op, table, after, limit, ret_partitions, ret_count));
 }
 
 void mutations_init(struct mutations *list, struct arena *arena)

@@ -79,7 +79,7 @@ struct error *offline_open_storage(
 		op, &offline->data, (struct rocksdb_owner){0}, does_not_wait, &offline->storage);
 }
 
-struct error *offline_open_unchecked(struct op *op, const char *config_path, const char *directory,
+static struct error *prepare_storage(struct op *op, const char *config_path, const char *directory,
 	bool creates_schema, struct offline *ret_offline)
 {
 	const char *setting;
@@ -102,7 +102,21 @@ struct error *offline_open_unchecked(struct op *op, const char *config_path, con
 		TRY(schema_create_for_copy(op));
 	op->deadline_ns = 0;
 	ret_offline->has_storage = true;
+	return NULL;
+}
+
+struct error *offline_open_unchecked(struct op *op, const char *config_path, const char *directory,
+	bool creates_schema, struct offline *ret_offline)
+{
+	TRY(prepare_storage(op, config_path, directory, creates_schema, ret_offline));
 	return storage_open_unchecked(op, &ret_offline->data, does_not_wait, &ret_offline->storage);
+}
+
+struct error *offline_open_rows(
+	struct op *op, const char *config_path, const char *directory, struct offline *ret_offline)
+{
+	TRY(prepare_storage(op, config_path, directory, false, ret_offline));
+	return storage_open_rows(op, &ret_offline->data, does_not_wait, &ret_offline->storage);
 }
 
 /* Deleting would leave tombstones, which hide the older rows that are to come. */

@@ -38,6 +38,10 @@ MUST_CHECK struct error *offline_close(struct op *op, struct offline *offline);
 MUST_CHECK struct error *offline_open_unchecked(struct op *op, const char *config_path,
 	const char *directory, bool creates_schema, struct offline *ret_offline);
 
+/* The same, but it opens only the row store, and does not pass the feature gate. */
+MUST_CHECK struct error *offline_open_rows(
+	struct op *op, const char *config_path, const char *directory, struct offline *ret_offline);
+
 /* Marks the store as incomplete, and removes all that a restore or a copy replaces. ERR_EXISTS: a
  * node is running. */
 MUST_CHECK struct error *offline_empty(struct op *op, struct storage *storage, uint32_t run_number);

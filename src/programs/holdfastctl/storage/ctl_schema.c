@@ -8,6 +8,7 @@
 #include "programs/runtime/all_settings.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "storage/cluster/features.h"
 #include "storage/copies/clone_state.h"
 #include "storage/consistency/levels.h"
 #include "storage/engine/cassandra/cassandra.h"
@@ -65,7 +66,7 @@ struct verb {
 		const struct cassandra_options *options);
 	enum postgresql_command on_postgresql;
 	const char *done;
-	bool takes_over;
+	bool takes_over, are_nodes_stopped;
 };
 
 static struct error *connect_cassandra(
@@ -196,12 +197,45 @@ struct error *schema_create_for_copy(struct op *op)
 		op, &(const struct verb){"create", create_or_join, POSTGRESQL_BEGIN_IMPORT});
 }
 
+/* Opens the rows of the shared engine that the settings name, without a data directory. */
+static struct error *open_shared_rows(struct op *op, struct engine **ret_engine)
+{
+	const char *setting;
+	if (strcmp(storage_engine_name(), "postgresql") == 0) {
+		struct postgresql_options *options =
+			ARENA_ARRAY(&op->arena, struct postgresql_options, 1);
+		TRY(postgresql_read_settings(op, options, &setting));
+		return schema_open_postgresql(op, options, ret_engine);
+	}
+
+	struct cassandra_options options;
+	struct levels_config levels;
+	struct cql_cluster *cluster;
+	TRY(levels_config_read(op, &levels, &setting));
+	TRY(connect_cassandra(op, &options, &cluster));
+	*ret_engine = levels_engine_new(cassandra_store_new(cluster, &options), &levels);
+	return NULL;
+}
+
+static struct error *raise_feature_level(struct op *op)
+{
+	struct engine *engine = NULL;
+	struct error *err = open_shared_rows(op, &engine);
+	err = err ? err : features_raise_stopped(op, engine);
+	engine_close(engine);
+	if (!err)
+		puts("nodes of this release can start now, and nodes older than 0.9.0 cannot");
+	return err;
+}
+
 static struct error *run(struct op *op, const char *config_path, const struct verb *verb)
 {
 	struct config *config = server_config_new();
 	struct error *err = config_load(op, config, config_path);
 	if (!err)
 		err = run_on_engine(op, verb);
+	if (!err && verb->are_nodes_stopped)
+		err = raise_feature_level(op);
 	config_free(config);
 	return err;
 }
@@ -211,6 +245,8 @@ static int run_verb(struct ctl *ctl)
 	static const struct verb adopt_copy = {
 		"adopt", NULL, POSTGRESQL_ADOPT_COPY, "the copy is adopted, and keeps UIDVALIDITY"};
 	struct verb verb = *(const struct verb *)ctl->command->context;
+	if (verb.on_postgresql == POSTGRESQL_CREATE)
+		verb.are_nodes_stopped = ctl_has(ctl, "--nodes-stopped");
 	if (verb.on_postgresql == POSTGRESQL_ADOPT) {
 		if (ctl_has(ctl, "--keep-uidvalidity"))
 			verb = adopt_copy;
@@ -229,8 +265,8 @@ static int run_verb(struct ctl *ctl)
 
 /* clang-format off */
 const struct ctl_command ctl_schema_commands[] = {
-	{"schema", "create", "", {0},
-		"Creates the missing tables, and with Cassandra the keyspace. It alters no option or replication factor, and is safe to repeat.",
+	{"schema", "create", "[--nodes-stopped]", {0},
+		"Creates the missing tables, and with Cassandra the keyspace. It alters no option or replication factor, and is safe to repeat. --nodes-stopped also upgrades a cluster that is older than 0.9.0, after which its former release cannot start. It refuses while a node is running.",
 		"--config /etc/holdfast/holdfast.conf",
 		.run = run_verb, .context = &(const struct verb){"create", create, POSTGRESQL_CREATE}},
 	{"schema", "check", "", {0},

@@ -8,6 +8,9 @@
 #include "programs/holdfastctl/storage/ctl_retire.h"
 #include "programs/runtime/store_check.h"
 #include "storage/blob/blob_file.h"
+#include "storage/cluster/features.h"
+#include "storage/engine/reserve.h"
+#include "users/directory/quota/quota_policy.h"
 
 static struct error *give_up_needs(struct ctl *ctl, struct storage *storage)
 {
@@ -44,6 +47,71 @@ static int accept_loss(struct ctl *ctl)
 	return err || closing ? ctl_complain(&ctl->op, err ? err : closing) : EXIT_SUCCESS;
 }
 
+/* ---- Repairing the rows that a start requires ---- */
+
+/* A store that has never been moved has no such row, so a damaged one counts as the stricter state.
+ */
+static struct error *repair_state(struct op *op, struct engine *engine, bool *ret_was_damaged)
+{
+	struct error *err = store_state_get(op, engine, &(struct store_state){0});
+	*ret_was_damaged = err && err->kind == ERR_CORRUPT;
+	return *ret_was_damaged ? store_state_set(op, engine, &(struct store_state){STORE_RETIRED})
+				: err;
+}
+
+/* The mark exists only during a restore or a copy. Without a run's id, the next one begins again.
+ */
+static struct error *repair_mark(struct op *op, struct engine *engine, bool *ret_was_damaged)
+{
+	bool found;
+	struct error *err = restore_mark_get(op, engine, &found, &(struct restore_mark){0});
+	*ret_was_damaged = err && err->kind == ERR_CORRUPT;
+	return *ret_was_damaged
+		       ? restore_mark_set(op, engine, &(struct restore_mark){.run_number = 1})
+		       : err;
+}
+
+static struct error *repair_rows(struct ctl *ctl, struct engine *engine)
+{
+	static const struct {
+		struct error *(*repair)(
+			struct op *op, struct engine *engine, bool *ret_was_damaged);
+		const char *row, *outcome;
+	} repairs[] = {
+		{features_repair, "feature_level", "repaired"},
+		{quota_default_repair, "default_quota",
+			"unlimited now; set it again with `holdfastctl quota default`"},
+		{repair_state, "store_state",
+			"retired now; if no other store has replaced this one, run `holdfastctl "
+			"store revive --never-served`"},
+		{repair_mark, "restore_mark", "incomplete; repeat the restore or the copy"},
+	};
+	struct op *op = &ctl->op;
+	USE_DISK_RESERVE(op);
+	json_auto_t *result = json_object();
+	struct error *err = NULL;
+	for (size_t i = 0; i < ARRAY_SIZE(repairs) && !err; i++) {
+		bool was_damaged = false;
+		err = repairs[i].repair(op, engine, &was_damaged);
+		if (err)
+			err = op_wrap(op, err, "repair %s", repairs[i].row);
+		else
+			json_object_set_new(result, repairs[i].row,
+				json_string(was_damaged ? repairs[i].outcome : "intact"));
+	}
+	ctl_print(ctl, result);
+	return err;
+}
+
+static int repair(struct ctl *ctl)
+{
+	struct offline offline;
+	struct error *err = offline_open_rows(&ctl->op, ctl->config_path, ctl->data, &offline);
+	err = err ? err : repair_rows(ctl, offline.storage.engine);
+	struct error *closing = offline_close(&ctl->op, &offline);
+	return err || closing ? ctl_complain(&ctl->op, err ? err : closing) : EXIT_SUCCESS;
+}
+
 /* clang-format off */
 const struct ctl_command ctl_store_commands[] = {
 	{"store", "status", "", {"GET /v1/store"},
@@ -72,6 +140,9 @@ const struct ctl_command ctl_store_commands[] = {
 	{"store", "accept-loss", "", {0},
 		"Lets the server start without a key or a content store that is lost. If none is, it lets a copy or a move go on without the files that the content folder lacks. It deletes nothing, but the mail that needs them stays unreadable.",
 		"", .run = accept_loss},
+	{"store", "repair", "", {0},
+		"Replaces the damaged rows that keep the server from starting: the feature level, the default quota, and the records of a retired store or an incomplete restore. It changes no intact row. Run it on a stopped node, with the newest release that has used the store.",
+		"", .run = repair},
 	{0},
 };
 /* clang-format on */

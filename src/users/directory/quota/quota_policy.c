@@ -3,6 +3,8 @@
 #include "users/directory/quota/quota_policy.h"
 
 #include "users/directory/account_private.h"
+#include "storage/engine/overwrite.h"
+#include "storage/engine/rows.h"
 #include "storage/schema/quota_policy.h"
 #include "users/directory/tenants/tenants.h"
 
@@ -68,6 +70,28 @@ struct error *quota_default_set(
 	TRY(quota_cap_set(op, accounts, SERVER, limits));
 	use_default(accounts, limits);
 	return NULL;
+}
+
+struct error *quota_default_repair(struct op *op, struct engine *engine, bool *ret_was_damaged)
+{
+	struct quota_policy row;
+	bool found;
+	struct error *err = rows_get(engine, op, &quota_policy_table, SERVER, SLICE_NONE,
+		&quota_policy_row, &found, &row);
+	*ret_was_damaged = err && err->kind == ERR_CORRUPT;
+	if (!*ret_was_damaged)
+		return err;
+
+	const struct mutation removal = {&quota_policy_table, SERVER, .is_delete = true};
+	TRY(engine_overwrite(engine, op, &removal, 1));
+	row = (struct quota_policy){
+		.revision = 1, .bytes = QUOTA_UNLIMITED, .count = QUOTA_UNLIMITED};
+	const struct mutation put = {&quota_policy_table, SERVER,
+		.value = row_encode_in(&op->arena, &quota_policy_row, &row)};
+	const struct cas cas = {
+		&quota_policy_table, SERVER, .mutations = &put, .mutation_count = 1};
+	struct slice current;
+	return engine_cas(engine, op, &cas, &current);
 }
 
 static struct quota_limits or_else(struct quota_limits limits, struct quota_limits other)

@@ -4,14 +4,21 @@
 
 #include "users/directory/account.h"
 
+struct engine;
+
 /* A limit that lifts an inherited one: the largest integer that every JSON reader keeps exact. */
 #define QUOTA_UNLIMITED ((UINT64_C(1) << 53) - 1)
 
-/* Reads the stored default and uses it from now on. Each node calls this regularly. */
+/* Reads the stored default and uses it from now on. Each node calls this before it serves, and then
+ * regularly. */
 MUST_CHECK struct error *quota_default_load(
 	struct op *op, struct accounts *accounts, struct quota_limits *ret_stored);
 MUST_CHECK struct error *quota_default_set(
 	struct op *op, struct accounts *accounts, struct quota_limits limits);
+/* Replaces a damaged default by QUOTA_UNLIMITED, so that no mail bounces until the operator has set
+ * it again. */
+MUST_CHECK struct error *quota_default_repair(
+	struct op *op, struct engine *engine, bool *ret_was_damaged);
 
 /* Fills each limit that is 0 from the domain's quota, the stored default or the settings. */
 struct quota_limits quota_inherit(
