@@ -6,7 +6,7 @@ import json
 import re
 
 from admin.interrupted.company import ALICE, NEW_DOMAIN, NEWCOMER, PLAIN_DOMAIN, mail
-from admin.interrupted.faults import Access, Fault, Kind, Request
+from admin.interrupted.faults import CLIENTS, TASKS, Access, Fault, Kind, Request
 from admin.interrupted.operations import Claim, await_tasks
 from admin.interrupted.views import USERS, Viewer, differences, logins
 from support.server import PASSWORD
@@ -76,7 +76,7 @@ class Check:
 
     def run(self, fault):
         with self.example.begin(self.server, self.company.ids) as run:
-            with self.server.failing(fault, bool(self.example.runs)):
+            with self.server.failing(fault, CLIENTS | TASKS * bool(self.example.runs)):
                 result = run()
             self.last_requests = self.server.requests() if fault.kind == Kind.NONE else None
         return result

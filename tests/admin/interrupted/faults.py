@@ -15,8 +15,8 @@ from support.on_demand import built
 from support.patience import deadline
 from support.server import Server
 
-FAULT, CALLER, COUNTDOWN, STAYS_DOWN, WATCHED, COUNT, WRITES, REQUESTS = range(8)
-CLIENTS, TASKS = 1, 2
+FAULT, CALLER, COUNTDOWN, STAYS_DOWN, WATCHED, HOLDS_BACKGROUND, COUNT, WRITES, REQUESTS = range(9)
+CLIENTS, TASKS, START = 1, 2, 4
 REQUESTS_MAX = 30000
 
 
@@ -27,6 +27,7 @@ class Kind(enum.IntEnum):
     UNCERTAIN_NOT_APPLIED = 4
     MISSING = 5
     DAMAGED = 6
+    DELAYED = 7
 
 
 class Access(enum.IntEnum):
@@ -79,13 +80,15 @@ class FaultyServer(Server):
         self.old = None  # the server that users move from
         self.use_clock()
 
-    def start(self):
+    def spawn(self):
         self.write_configuration()
         environment = os.environ | {"SSL_CERT_FILE": os.devnull, "HOLDFAST_FAULTS": str(self.control_file)}
         command = [built("tests/admin/interrupted/holdfastd-interrupted"), "--config", self.config, "--data", self.data]
         with self.log.open("wb") as log:
             self.process = subprocess.Popen([*self.clock_prefix(), *command], stdout=log, stderr=log, env=environment)
 
+    def start(self):
+        self.spawn()
         end = deadline(90)
         while not self.is_ready():
             assert self.is_running() and time.monotonic() < end, self.log_text()
@@ -151,20 +154,23 @@ class FaultyServer(Server):
         self.check_log()
         shutil.copytree(self.state, folder, ignore=shutil.ignore_patterns("control"))
 
-    def restore(self, folder):
+    def put_back(self, folder):
         if self.is_running():
             self.kill()
         self.check_log()
         shutil.rmtree(self.state)
         shutil.copytree(folder, self.state)
         self.clock.skip(-self.clock.skipped)
+
+    def restore(self, folder):
+        self.put_back(folder)
         return self.start()
 
     @contextlib.contextmanager
-    def failing(self, fault, with_tasks):
+    def failing(self, fault, threads):
         self.shared[CALLER], self.shared[COUNTDOWN] = fault.request.caller, fault.request.repetition
         self.shared[STAYS_DOWN] = fault.stays_down
-        self.shared[WATCHED] = CLIENTS | TASKS * with_tasks
+        self.shared[WATCHED] = threads
         self.shared[COUNT] = self.shared[WRITES] = 0
         self.shared[FAULT] = fault.kind
         try:

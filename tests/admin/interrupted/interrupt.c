@@ -1,5 +1,6 @@
-/* Linked into holdfastd-interrupted. It records the requests to the stores that serve a client or a
- * task, and fails one of them. faults.py controls it through the file that HOLDFAST_FAULTS names.
+/* Linked into holdfastd-interrupted. It records the requests to the stores that serve a client, a
+ * task or the start, and fails one of them. faults.py controls it through the file that
+ * HOLDFAST_FAULTS names.
  */
 
 #include <execinfo.h>
@@ -10,10 +11,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/background.h"
 #include "base/clock.h"
 #include "storage/blob/blob_defaults.h"
-#include "mail/store/store.h"
 #include "storage/blob/blob_verified.h"
+#include "storage/engine/rocksdb/rocksdb.h"
 
 #define REQUESTS_MAX 30000
 #define FRAMES_MAX 48
@@ -26,11 +28,12 @@ enum fault {
 	FAULT_UNCERTAIN_NOT_APPLIED,
 	FAULT_MISSING,
 	FAULT_DAMAGED,
+	FAULT_DELAYED, /* until the test ends the fault; the request has then timed out */
 };
 
 enum access { ROW_READ, ROW_WRITE, CONTENT_READ, CONTENT_WRITE };
 
-enum threads { THREADS_OF_CLIENTS = 1, THREADS_OF_TASKS = 2 };
+enum threads { THREADS_OF_CLIENTS = 1, THREADS_OF_TASKS = 2, THREAD_OF_START = 4 };
 
 /* All members are 64 bits wide, because faults.py reads this as an array. */
 static struct control {
@@ -39,6 +42,7 @@ static struct control {
 	_Atomic int64_t countdown;  /* that caller's requests, up to the one that fails */
 	_Atomic int64_t stays_down; /* later requests are refused, so no outcome can be resolved */
 	_Atomic int64_t watched;    /* enum threads */
+	_Atomic int64_t holds_background; /* no background thread begins its work */
 	_Atomic int64_t count;
 	_Atomic int64_t writes; /* that reached the engine */
 	struct {
@@ -56,6 +60,8 @@ static bool is_watched_thread(void)
 	static const char *const serving[] = {
 		"admin", "add-users", "quick", "store", "bulk", "deliver"};
 	char name[16] = "";
+	if (gettid() == getpid())
+		return control->watched & THREAD_OF_START;
 	pthread_getname_np(pthread_self(), name, sizeof(name));
 	for (size_t i = 0; i < ARRAY_SIZE(serving); i++)
 		if (slice_starts_with(slice_from_cstr(name), slice_from_cstr(serving[i])))
@@ -90,7 +96,8 @@ static enum fault next_fault(enum access access)
 	const bool has_failed = control->countdown <= 0;
 	const bool fails = !has_failed && caller == control->caller && !--control->countdown;
 	enum fault fault = fails ? planned : FAULT_NONE;
-	if ((fails && access == ROW_READ) || (has_failed && control->stays_down))
+	if ((fails && access == ROW_READ && planned != FAULT_DELAYED) ||
+		(has_failed && control->stays_down))
 		fault = FAULT_REFUSED;
 	control->writes +=
 		access == ROW_WRITE && (fault == FAULT_NONE || fault == FAULT_UNCERTAIN_APPLIED);
@@ -99,6 +106,10 @@ static enum fault next_fault(enum access access)
 
 static struct error *fail(struct op *op, enum fault fault)
 {
+	while (fault == FAULT_DELAYED && control->fault == FAULT_DELAYED)
+		clock_sleep_ns(NS_PER_MS);
+	if (fault == FAULT_DELAYED)
+		return op_fail(op, ERR_TIMEOUT, "injected delay");
 	if (fault == FAULT_MISSING)
 		return op_fail(op, ERR_NOT_FOUND, "injected absence");
 	if (fault == FAULT_DAMAGED)
@@ -187,11 +198,13 @@ static struct error *read_content(struct blob_store *store, struct op *op, struc
 }
 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker's option --wrap chooses these names. */
-__typeof__(mail_store_new) __real_mail_store_new, __wrap_mail_store_new;
+__typeof__(rocksdb_engine_open) __real_rocksdb_engine_open, __wrap_rocksdb_engine_open;
 
-struct mail_store *__wrap_mail_store_new(
-	struct engine *engine, struct ledger *ledger, struct blob_store *blobs)
+struct error *__wrap_rocksdb_engine_open(struct op *op, const char *directory,
+	const struct rocksdb_limits *limits, struct rocksdb_owner owner, struct engine **ret_engine)
 {
+	TRY(__real_rocksdb_engine_open(op, directory, limits, owner, ret_engine));
+	struct engine *engine = *ret_engine;
 	static struct engine_ops ops;
 	const char *path = getenv("HOLDFAST_FAULTS"); /* NOLINT(concurrency-mt-unsafe) */
 	assert(path);
@@ -213,7 +226,31 @@ struct mail_store *__wrap_mail_store_new(
 		ops.cas = compare_and_set;
 		engine->ops = &ops;
 	}
-	return __real_mail_store_new(engine, ledger, blobs);
+	return NULL;
+}
+
+struct held_thread {
+	void *(*run)(void *);
+	void *argument;
+};
+
+static void *run_when_released(void *argument)
+{
+	const struct held_thread thread = *(struct held_thread *)argument;
+	free(argument);
+	while (control && control->holds_background)
+		clock_sleep_ns(5 * NS_PER_MS);
+	return thread.run(thread.argument);
+}
+
+__typeof__(background_start) __real_background_start, __wrap_background_start;
+
+void __wrap_background_start(
+	pthread_t *ret_thread, const char *name, void *(*run)(void *), void *argument)
+{
+	struct held_thread *thread = HEAP_NEW(struct held_thread);
+	*thread = (struct held_thread){run, argument};
+	__real_background_start(ret_thread, name, run_when_released, thread);
 }
 
 __typeof__(blob_verified_new) __real_blob_verified_new, __wrap_blob_verified_new;

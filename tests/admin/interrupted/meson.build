@@ -5,6 +5,6 @@ executable(
   objects: holdfastd.extract_all_objects(recursive: false),
   include_directories: includes,
   link_with: holdfast,
-  link_args: '-Wl,--wrap=mail_store_new,--wrap=blob_verified_new,--wrap=clock_sleep_ns',
+  link_args: '-Wl,--wrap=rocksdb_engine_open,--wrap=background_start,--wrap=blob_verified_new,--wrap=clock_sleep_ns',
   dependencies: dependencies,
 )
