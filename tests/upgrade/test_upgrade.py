@@ -19,7 +19,7 @@ pytestmark = pytest.mark.embedded("the released data is RocksDB's")
 
 HERE = pathlib.Path(__file__).parent
 FORMATS = {"4fc7f98": 5}
-FORMATS |= dict.fromkeys(["17e84db", "0a08e81", "0c58ce2", "112732c", "21cd38b", "4ecd238", "7e707dd"], 6)
+FORMATS |= dict.fromkeys(["17e84db", "0a08e81", "0c58ce2", "112732c", "21cd38b", "4ecd238", "7e707dd", "b26c796b"], 6)
 of_each_release = pytest.mark.parametrize("release", FORMATS)
 
 
