@@ -22,7 +22,6 @@
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
 #include "testing/resolver_memory.h"
-#include "storage/schema/feature_level.h"
 #include "users/auth/password.h"
 #include "users/directory/accounts.h"
 #include "users/directory/addresses/rewriting.h"
@@ -32,7 +31,7 @@
 
 /* No delay or counter may carry over from one input to the next. */
 static const char *const settings[][2] = {
-	{"HOLDFAST__COMPATIBILITY_LEVEL", "7"},
+	{"HOLDFAST__IMAP__HIDDEN_CAPABILITIES", ""},
 	{"HOLDFAST__SERVER__NAME", HOST},
 	{"HOLDFAST__OUTBOUND__ENABLED", "yes"},
 	{"SSL_CERT_FILE", "/dev/null"}, /* parsing the system's would take most of the time */
@@ -112,7 +111,6 @@ static void start_server(void)
 	server.config = server_config_new();
 	must(config_load(op, server.config, NULL));
 	log_set_level(LOG_LEVEL_ERROR);
-	features_use(FEATURE_LEVEL_LATEST);
 	must(password_make(op, SLICE("holdfast"), true, &server.password));
 
 	must(net_new(op, &server.net));

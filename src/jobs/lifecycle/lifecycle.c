@@ -18,7 +18,6 @@
 #include "storage/engine/reserve.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/table_policy.h"
-#include "users/directory/addresses/forward_policy.h"
 #include "users/directory/addresses/leavers.h"
 #include "users/directory/addresses/memberships.h"
 #include "users/directory/rename.h"
@@ -78,7 +77,7 @@ struct error *lifecycle_set_enabled(
 		op, life->accounts, life->user.address, enabled, !life->caller_domains.len));
 	if (!enabled)
 		TRY(lifecycle_end_sessions(op, life->store, life->user.account));
-	if (!life->queue || (!enabled && !forward_policy.disabling_stops_mail))
+	if (!life->queue)
 		return NULL;
 	struct error *err = queued_mail_hold_for_login(op, life, !enabled, ret_recipients);
 	if (err)
@@ -93,7 +92,7 @@ struct error *lifecycle_find_skipping(struct op *op, const struct lifecycle *lif
 	struct slice **ret_addresses, size_t *ret_count)
 {
 	struct memberships all = {0};
-	if (life->user.has_left && leavers_are_skipped())
+	if (life->user.has_left)
 		TRY(memberships_find(op, life->accounts, &life->user, &all));
 	*ret_addresses = ARENA_ARRAY(&op->arena, struct slice, all.count + 1);
 	*ret_count = 0;

@@ -27,7 +27,6 @@
 #include "mail/store/messages/origin.h"
 #include "mail/vault/internal.h"
 #include "storage/engine/rows.h"
-#include "storage/schema/feature_level.h"
 
 METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were restored");
 
@@ -38,9 +37,18 @@ METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were res
 
 /* ---- One message ---- */
 
+/* Returns 0 if only garbage collection ends the retention. The default never hides mail that a long
+ * content.grace still keeps. */
+static uint64_t retention_ms(void)
+{
+	const bool grace_decides =
+		!mail_settings.vault_is_set && mail_settings.grace_ms > mail_settings.vault_ms;
+	return grace_decides ? 0 : mail_settings.vault_ms;
+}
+
 bool vault_keeps(const struct message_deletion *gone, bool is_on_hold)
 {
-	uint64_t retention_us = mail_settings.vault_ms * 1000;
+	const uint64_t retention_us = retention_ms() * 1000;
 	return gone->in_vault && gone->state == GONE_KEPT &&
 	       (is_on_hold || !retention_us ||
 		       deleted_at(gone) + retention_us >= clock_realtime_us());
@@ -529,9 +537,7 @@ struct error *vault_filter_end_now(struct op *op, struct mail_store *store,
 	struct account_static state;
 	TRY(commit_read_state(op, store->commit, account, &state));
 	filter->until_us = MAX_OF(clock_realtime_us(), state.modseq + 1);
-	/* Below feature level 7, a deletion stores no time apart from its MODSEQ. */
-	if (features_allow(FEATURE_LEVEL_7))
-		filter->until_modseq = filter->until_us;
+	filter->until_modseq = filter->until_us;
 	return NULL;
 }
 

@@ -11,7 +11,6 @@
 #include "base/metric.h"
 #include "base/sync.h"
 #include "format/text/charset.h"
-#include "storage/schema/feature_level.h"
 
 #define PENDING_MAX MIB(4)
 #define BATCH_ROWS 100
@@ -26,12 +25,12 @@ struct activity_config activity_config;
 
 /* clang-format off */
 const struct setting activity_settings[] = {
-	{"activity.mail_log", SETTING_BOOL, &activity_config.logs_mail, .default_value = "no", .reloadable = true,
-		.help = "Keep the addresses, the subject and the outcome of every message for 30 days, for holdfastctl find-mail and the console.", .level_default[2] = "yes"},
-	{"activity.last_logins", SETTING_BOOL, &activity_config.logs_logins, .default_value = "no", .reloadable = true,
-		.help = "Keep the time and the client address of each user's last login with each protocol and app password for a year.", .level_default[2] = "yes"},
-	{"activity.reports", SETTING_BOOL, &activity_config.reads_reports, .default_value = "no", .reloadable = true,
-		.help = "Read the DMARC and TLS reports that arrive for a domain's postmaster, and keep their figures for 90 days.", .level_default[2] = "yes"},
+	{"activity.mail_log", SETTING_BOOL, &activity_config.logs_mail, .default_value = "yes", .reloadable = true,
+		.help = "Keep the addresses, the subject and the outcome of every message for 30 days, for holdfastctl find-mail and the console."},
+	{"activity.last_logins", SETTING_BOOL, &activity_config.logs_logins, .default_value = "yes", .reloadable = true,
+		.help = "Keep the time and the client address of each user's last login with each protocol and app password for a year."},
+	{"activity.reports", SETTING_BOOL, &activity_config.reads_reports, .default_value = "yes", .reloadable = true,
+		.help = "Read the DMARC and TLS reports that arrive for a domain's postmaster, and keep their figures for 90 days."},
 };
 const size_t activity_setting_count = ARRAY_SIZE(activity_settings);
 /* clang-format on */
@@ -48,7 +47,7 @@ static struct {
 
 bool recorder_is_open(void)
 {
-	return recorder.is_open && features_allow(FEATURE_LEVEL_2);
+	return recorder.is_open;
 }
 
 void recorder_count_dropped(void)
@@ -138,12 +137,6 @@ void recorder_stop(void)
 	mutex_unlock(&recorder.lock);
 	thread_join(recorder.thread);
 	condition_done(&recorder.has_changed);
-}
-
-struct error *recorder_forget(
-	struct op *op, struct engine *engine, const struct table *table, struct slice partition)
-{
-	return features_allow(FEATURE_LEVEL_2) ? rows_clear(engine, op, table, partition) : NULL;
 }
 
 struct slice recorder_text(struct arena *arena, struct slice bytes, size_t max)
