@@ -159,9 +159,10 @@ def read(server):
 
 
 def assert_same(found, expected, ignored=(), path=""):
-    """A newer server may add fields to the admin API's objects. Everything else must be equal."""
+    """A newer server may add fields to the objects of the admin API and of JMAP. Everything else must be equal."""
     if isinstance(expected, dict):
-        assert set(found) >= set(expected) if path.startswith("/admin") else set(found) == set(expected), path
+        is_open = path.startswith(("/admin", "/jmap"))
+        assert set(found) >= set(expected) if is_open else set(found) == set(expected), path
         for key in expected.keys() - set(ignored):
             assert_same(found[key], expected[key], ignored, f"{path}/{key}")
     elif isinstance(expected, list):
