@@ -1,16 +1,14 @@
-"""Measures the size of a backup's runs, the rate of a restore into S3, and what the journal adds to a commit."""
+"""Measures the size of a backup's runs, and the rate of a restore into S3."""
 
 import argparse
 import contextlib
 import json
 import pathlib
 import resource
-import statistics
 import tempfile
 import time
 
 from mail_text import Text
-from rounds import settle
 from support import control
 from support.backups import ALICE, backing_up, new_server, offline, with_users
 from support.engines import S3
@@ -19,7 +17,6 @@ from support.server import Server
 from support.tasks import end_of
 
 QUIET = {"search.index": "none", "content.watch_rate": 0, "tasks.rate": 1000000, "log.level": "warning"}
-ROUNDS = 10
 S3_DELAY_S = 0.02
 
 
@@ -77,50 +74,15 @@ def measure_restore(folder: pathlib.Path, mails: int) -> None:
         )
 
 
-def cpu_ns(server: Server) -> int:
-    assert server.process
-    threads = pathlib.Path(f"/proc/{server.process.pid}/task").iterdir()
-    return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads)
-
-
-def measure_commits(folder: pathlib.Path, commits: int) -> None:
-    """Feature level 1 writes no journal. STORE is the cheapest commit, and gets the most items."""
-    with contextlib.ExitStack() as stack:
-        levels = [{"tests.feature_level": 1}, {}]
-        servers = [stack.enter_context(with_users(folder / f"level{n}", QUIET | more)) for n, more in enumerate(levels)]
-        clients = [server.imap() for server in servers]
-        costs: list[list[float]] = [[], []]
-        for client in clients:
-            client.append("INBOX", None, None, b"Subject: flagged\r\n\r\ntext\r\n")
-            client.select()
-        count = commits // ROUNDS // 2 * 2
-        for _ in range(ROUNDS):
-            for server, client, cost in zip(servers, clients, costs, strict=True):
-                before = cpu_ns(server)
-                for number in range(count):
-                    assert client.store("1", "+-"[number % 2] + "FLAGS.SILENT", "(\\Flagged)")[0] == "OK"
-                settle(server)
-                cost.append((cpu_ns(server) - before) / count / 1000)
-        ratios = sorted(after / before - 1 for before, after in zip(*costs, strict=True))
-        without, with_journal = map(statistics.median, costs)
-        print(f"STORE: {without:.0f} us of CPU without the journal, {with_journal:.0f} with it")
-        print(
-            f"difference: {statistics.median(ratios):+.1%} ({ratios[0]:+.1%} to {ratios[-1]:+.1%} in {ROUNDS} rounds)"
-        )
-
-
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--accounts", type=int, default=100_000)
     parser.add_argument("--mails", type=int, default=5)
-    parser.add_argument("--commits", type=int, default=20_000)
     parser.add_argument("--restored", type=int, default=5000, help="messages")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
         if options.accounts:
             measure_runs(pathlib.Path(folder), options.accounts, options.mails)
-        if options.commits:
-            measure_commits(pathlib.Path(folder), options.commits)
     if options.restored:
         with tempfile.TemporaryDirectory() as folder:
             measure_restore(pathlib.Path(folder), options.restored)

@@ -59,12 +59,16 @@ def test_words_come_with_the_first_fuzzy_search_and_go_with_the_account(node):
     until(lambda: count(node, "*:*") == of_other)
 
 
-def test_every_account_gets_words_while_an_older_node_may_read_them(node):
-    node.settings["tests.feature_level"] = 5
+def test_words_without_a_marker_are_used_until_a_rebuild(node):
+    """Below feature level 6, every account got words, and none had the marker that asks for them."""
     mailbox = filled(node.start(), "alice@example.org")
+    fuzzy_answers(mailbox)
+    wait_for_index(mailbox)
     assert count(node, WITH_WORDS) == 12
+    alias = f"{node.settings['opensearch.name']}-write"
+    [marker] = [hit for hit in request("GET", f"/{alias}/_search?size=100")["hits"]["hits"] if "words" in hit["_id"]]
+    request("DELETE", f"/{alias}/_doc/{marker['_id']}?routing={marker['_routing']}")
 
-    del node.settings["tests.feature_level"]
     node.restart()
     node.deliver(mail(13), to=mailbox.address)
     wait_for_index(mailbox)

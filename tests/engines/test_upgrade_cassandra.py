@@ -1,4 +1,4 @@
-"""A Cassandra keyspace that the released commit wrote reads back whole, also after a renewal of UIDVALIDITY."""
+"""Cassandra keyspaces of earlier releases read back whole: two frozen dumps, and the older tables of 4fc7f98."""
 
 import copy
 import json
@@ -9,12 +9,26 @@ import sys
 
 import pytest
 
-from support.nodes import cassandra_settings
+from support.nodes import PATIENT_CASSANDRA, cassandra_settings
 from support.server import Server, known_to_the_release
-from upgrade import backfill, sample_mail
+from support.smtp_peer import Remote
+from upgrade import backfill, dumps, frozen, sample_mail, sample_site
 
 ROOT = pathlib.Path(__file__).parents[2]
 RELEASE = os.environ.get("HOLDFAST_RELEASE", ROOT / "build-4fc7f98")
+
+
+@pytest.mark.parametrize("level", [1, 8])
+def test_a_frozen_keyspace_is_upgraded(cassandra_3, keyspace, tmp_path, level):
+    with Remote() as relay, Server(tmp_path, cassandra_settings(cassandra_3, keyspace) | PATIENT_CASSANDRA) as server:
+        recorded = frozen.unpack(server, f"cassandra-{level}")
+        dumps.load_cassandra(cassandra_3, keyspace, tmp_path)
+        server.settings |= sample_site.settings(server, relay)
+        server.write_configuration()
+        server.ctl("--config", server.config, "schema", "create", seconds=300)
+        if level < 8:
+            frozen.upgrade_stopped_cluster(server)
+        sample_site.assert_upgraded(server.start(), recorded, relay)
 
 
 def write_with_release(settings, tmp_path):
@@ -47,7 +61,7 @@ def test_the_backfill_of_a_released_keyspace_survives_kill_9(cassandra, keyspace
         backfill.run_with_kills(server, expected)
 
 
-@pytest.mark.full
+@pytest.mark.soak
 @pytest.mark.timeout(2400)
 def test_a_released_keyspace_reads_back_whole(cassandra, keyspace, tmp_path):
     settings = cassandra_settings(cassandra, keyspace)

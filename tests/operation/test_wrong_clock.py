@@ -14,6 +14,7 @@ from support.findings import run_task
 from support.patience import until
 from support.sending import message
 from support.server import Server
+from upgrade.frozen import thaw
 
 
 def test_mail_deleted_meanwhile_stays_in_the_vault_and_is_no_orphan(tmp_path):
@@ -72,12 +73,8 @@ def in_vault(server):
     return re.findall("mistake|evidence|secret", server.ctl("vault", "list", ALICE).stdout)
 
 
-@pytest.mark.parametrize("level", [6, 7])
-def test_the_vault_works_after_a_clock_was_ahead(tmp_path, level):
-    with (
-        Bucket(tmp_path) as bucket,
-        with_users(tmp_path / "site", bucket.settings | COLLECTS | {"tests.feature_level": level}) as server,
-    ):
+def test_the_vault_works_after_a_clock_was_ahead(tmp_path):
+    with Bucket(tmp_path) as bucket, with_users(tmp_path / "site", bucket.settings | COLLECTS) as server:
         with server.reloaded({"tests.clock_ahead": "365 d"}):
             server.ctl("folder", "add", ALICE, "Meanwhile")
         for subject in "mistake", "secret", "evidence":
@@ -96,8 +93,23 @@ def test_the_vault_works_after_a_clock_was_ahead(tmp_path, level):
 
         server.settings["tests.clock_ahead"] = "32 d"
         server.restart().ctl("clock", "accept")
-        assert in_vault(server) == ([] if level == 7 else ["evidence"])
-        until(lambda: len(bucket.content()) == (1 if level == 7 else 3))
+        assert in_vault(server) == []
+        until(lambda: len(bucket.content()) == 1)
+
+
+def test_a_deletion_without_its_time_stays_in_the_vault(tmp_path):
+    """Feature level 6 has made the deletions of the test above, and has dated them by the wrong MODSEQ."""
+    with Bucket(tmp_path) as bucket, Server(tmp_path, bucket.settings | COLLECTS) as server:
+        thaw(server, "deleted-after-a-wrong-clock", bucket)
+        assert "evidence" in server.start().ctl("vault", "export", ALICE, "-", "--all").stdout
+        assert in_vault(server) == ["evidence"]
+        assert_sound(server)
+
+        server.settings["tests.clock_ahead"] = "32 d"
+        server.restart().ctl("clock", "accept")
+        assert in_vault(server) == ["evidence"]
+        server.settle()
+        assert len(bucket.content()) == 3
 
 
 @pytest.mark.embedded("S3 refuses a wrong clock", also="postgresql")

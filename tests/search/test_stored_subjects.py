@@ -111,13 +111,6 @@ def test_subjects_are_encrypted_and_outlast_a_new_key(bare_server, tmp_path):
     assert subject(1) not in stored(server)
 
 
-def test_no_subject_is_stored_beside_a_node_that_would_not_erase_it(bare_server):
-    server = start(bare_server, {"tests.feature_level": 5})
-    append(server, range(1, 41))
-    sort(server, range(1, 41))
-    assert stored(server) == b""
-
-
 def test_a_block_of_very_long_subjects_is_sorted_but_not_stored(bare_server):
     server, padding = start(bare_server), b"\r\n " + b"x" * 900
     with Imap(server.port("imap"), ALICE) as client:

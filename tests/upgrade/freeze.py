@@ -273,7 +273,9 @@ def write_content_without_checksums_in_rows(server):
 
 
 def anonymous(entry):
-    entry.uid = entry.gid = entry.mtime = 0
+    """The server keeps some times as those of files, so the files have the store's date too."""
+    entry.uid = entry.gid = 0
+    entry.mtime = WRITTEN_AT
     entry.uname = entry.gname = ""
     return None if pathlib.Path(entry.name).name.startswith("LOG") else entry
 

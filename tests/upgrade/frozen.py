@@ -6,6 +6,7 @@ import tarfile
 import time
 
 from support.engine_limits import require_embedded
+from support.growing import refusal
 
 STORES = pathlib.Path(__file__).parent / "stores"
 # This is later than every heartbeat in a store, and earlier than every expiry.
@@ -32,3 +33,9 @@ def thaw(server, name, bucket=None):
     for key, (body, fields) in recorded.get("objects", {}).items():
         bucket.objects[key] = body.encode("latin-1"), fields
     return recorded
+
+
+def upgrade_stopped_cluster(server):
+    """The store is older than feature level 8, and the node that wrote it is still registered."""
+    assert "--nodes-stopped" in refusal(server)
+    server.ctl("--config", server.config, "schema", "create", "--nodes-stopped", seconds=300)

@@ -14,7 +14,7 @@ from support.sending import inbox, message, queued, submit
 from support.server import PASSWORD
 from support.sieve import put_script
 from support.tasks import run_task
-from support.vault import expunge
+from support.vault import expunge, listed
 from upgrade import sample_mail
 from upgrade.sample_mail import ALICE, BOB, mail
 
@@ -258,8 +258,14 @@ def try_second_factor(server, recorded):
 
 
 def try_legal_hold(server):
+    """It keeps deleted mail for longer than the vault does. This moves the server's clock."""
     assert "legal hold" in server.ctl("vault", "purge", HELD, "--all", check=False).stderr
+    assert listed(server, account=ALICE)
+    server.settings["tests.clock_ahead"] = "40 d"
+    server.reload()
+    server.ctl("clock", "accept")
     run_task(server, "gc")
+    assert not listed(server, account=ALICE)
     assert "Subject: evidence" in server.ctl("vault", "export", HELD, "-").stdout
 
 
@@ -302,18 +308,19 @@ def try_safeguards(server, recorded, relay):
     try_credentials(server, recorded)
     if recorded["level"] >= 2:
         try_second_factor(server, recorded)
-        try_legal_hold(server)
     if recorded["level"] >= 5:
         try_tenants(server, recorded)
     try_queue(server, relay)
     try_delivery(server)
+    if recorded["level"] >= 2:
+        try_legal_hold(server)
 
 
 def assert_upgraded(server, recorded, relay):
-    assert server.metric("feature_level_enabled") == server.metric("feature_level_supported")
+    assert server.metric("feature_level_enabled") >= 8
     # Level 1 counts sent recipients only in memory.
     sample_mail.assert_same(read(server), recorded["data"], ["sent_today"] * (recorded["level"] == 1))
     assert Jmap(server, ALICE).download(recorded["upload"]) == UPLOAD
-    try_safeguards(server, recorded, relay)
     sample_mail.assert_healthy_and_writable(server, recorded["data"])
+    try_safeguards(server, recorded, relay)
     assert_sound(server)

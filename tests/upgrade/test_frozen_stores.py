@@ -26,11 +26,13 @@ def test_an_embedded_store_upgrades_by_itself(bare_server, relay, level):
     recorded = frozen.thaw(bare_server, f"level-{level}")
     bare_server.settings |= sample_site.settings(bare_server, relay)
     sample_site.assert_upgraded(bare_server.start(), recorded, relay)
+    assert bare_server.metric("feature_level_enabled") == bare_server.metric("feature_level_supported")
     assert back_up(bare_server)["run"] == 2
     assert bare_server.alarms() == []
 
 
-@pytest.mark.parametrize("level", LEVELS)
+# Levels 1 to 5 write the same format.
+@pytest.mark.parametrize("level", [pytest.param(n, marks=pytest.mark.full) if 1 < n < 6 else n for n in LEVELS])
 def test_a_backup_run_is_restored(bare_server, relay, level):
     recorded = frozen.unpack(bare_server, f"level-{level}")
     bare_server.data.rename(bare_server.folder / "lost")
@@ -48,4 +50,6 @@ def test_a_postgresql_database_is_upgraded(postgresql, relay, tmp_path, level):
         recorded = frozen.unpack(server, f"postgresql-{level}")
         dumps.load_postgresql(postgresql, name, tmp_path)
         server.settings |= sample_site.settings(server, relay)
+        if level < 8:
+            frozen.upgrade_stopped_cluster(server)
         sample_site.assert_upgraded(server.start(), recorded, relay)

@@ -1,10 +1,11 @@
-"""Submission records become rows at feature level 2."""
+"""The submission records of feature level 1, which are one document, become rows."""
 
 from support.jmap import Jmap
-from support.jmap_sending import changes, draft, send, settled
+from support.jmap_sending import changes, send
 from support.server import Server
+from upgrade.frozen import thaw
 
-ALICE, BOB = "alice@example.org", "bob@example.org"
+ALICE = "alice@example.org"
 
 
 def content_bytes(server):
@@ -13,23 +14,10 @@ def content_bytes(server):
 
 def test_records_and_states_survive_and_a_send_stores_little(tmp_path):
     # Compression would hide a send that stores all records again.
-    with Server(tmp_path, {"content.store": "file", "content.compression": "none", "tests.feature_level": 1}) as server:
-        server.start().add_domain("example.org")
-        for address in (ALICE, BOB):
-            server.add_user(address)
-        user = Jmap(server, ALICE)
-        email = draft(user, BOB)
-        first = send(user, email)
-        settled(user, first)
-        early = user.call("EmailSubmission/get")["state"]
-        old = [send(user, email) for _ in range(20)]
-        for one in old:
-            settled(user, one)
-        before = user.call("EmailSubmission/get")
-
-        del server.settings["tests.feature_level"]
-        server.restart()
-        assert server.metric("feature_level_enabled") >= 2
+    with Server(tmp_path, {"content.store": "file", "content.compression": "none"}) as server:
+        recorded = thaw(server, "submission-document")
+        email, first, early, old, before = (recorded[key] for key in ("email", "first", "early", "old", "listed"))
+        server.start()
         user = Jmap(server, ALICE)
         assert user.call("EmailSubmission/get") == before
         stored = content_bytes(server)

@@ -2,7 +2,6 @@
 
 import shutil
 
-import pytest
 
 from jobs.backup import reader
 from support.backups import (
@@ -28,6 +27,7 @@ from support.patience import until
 from support.sending import message
 from support.tasks import end_of
 from support.vault import expunge, listed
+from upgrade.frozen import thaw
 
 
 def test_a_rebuilt_server_with_a_new_key_leaves_the_backup_alone(tmp_path):
@@ -99,15 +99,12 @@ def test_a_drill_touches_nothing_and_a_take_over_keeps_newer_runs(tmp_path):
             assert runs(drill) == [5] and verify(drill)["messages"] == 2
 
 
-@pytest.mark.full
-def test_runs_from_before_feature_level_3_are_adopted(tmp_path):
-    with with_users(tmp_path / "server", backing_up(tmp_path, **ONLY_LAST, tests__feature_level=2)) as server:
-        back_up(server)
-        back_up(server)
-        assert runs(server) == [2] and "upgraded" in server.ctl("backup", "prune", check=False).stderr
-        del server.settings["tests.feature_level"]
-        back_up(server.restart())
-        assert runs(server) == [3]
+def test_runs_from_before_feature_level_3_are_adopted(bare_server, tmp_path):
+    thaw(bare_server, "level-2")
+    bare_server.settings |= backing_up(tmp_path, **ONLY_LAST, content__key_file=tmp_path / "keys")
+    bare_server.settings["content.accept_plain"] = "yes"
+    back_up(bare_server.start())
+    assert runs(bare_server) == [2]
 
 
 def test_what_has_no_readable_manifest_is_not_pruned(tmp_path):

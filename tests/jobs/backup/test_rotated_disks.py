@@ -94,13 +94,6 @@ def test_old_runs_below_the_mount_point_do_not_hide_that_the_disk_is_missing(tmp
         assert runs(site) == [1, 2]
 
 
-def test_below_level_8_a_path_has_one_record(tmp_path):
-    with with_users(tmp_path / "site", backing_up(tmp_path, tests__feature_level=7)) as site:
-        use_both_disks(site, tmp_path)
-        swap(tmp_path)
-        assert "written by another" in refusal_of_run(site)
-
-
 @COPIES_DATA
 def test_a_copy_that_owns_the_path_leaves_the_disks_of_the_original_alone(tmp_path):
     with with_users(tmp_path / "site", backing_up(tmp_path, **ONLY_LAST)) as site:

@@ -168,7 +168,7 @@ def test_keys_and_the_documented_format(tmp_path):
         assert fetch_all(new.imap()) == mail["INBOX"]
 
 
-@pytest.mark.parametrize(("level", "expected"), [(5, 1), (6, 2), (7, 3), (8, 4)])
+@pytest.mark.parametrize(("level", "expected"), [(8, 4), (9, 5)])
 def test_a_run_has_a_format_that_releases_before_its_feature_level_refuse(tmp_path, level, expected):
     with with_users(tmp_path / "server", backing_up(tmp_path) | {"tests.feature_level": level}) as server:
         back_up(server)

@@ -2,7 +2,6 @@
 
 import pytest
 
-from support.ruled import Ruled
 from support.sending import message, queued
 from support.sieve import put_script
 
@@ -113,14 +112,3 @@ def test_a_grantee_sends_only_as_what_the_owner_may(office, alias):
     assert sends()
     office.ctl("alias", "policy", name, "--no-send-as")
     assert not sends()
-
-
-@pytest.mark.full
-def test_below_feature_level_4_groups_are_edited_and_app_passwords_have_no_limits(tmp_path):
-    with Ruled(tmp_path, {"tests.feature_level": 3}) as server:
-        leaver, director = server.begin().users(2)
-        refusal = server.ctl("app-password", "create", leaver, "scanner", "--only", "smtp", check=False)
-        assert "every node is upgraded" in refusal.stderr
-        server.ctl("alias", "set", "board@example.org", leaver, director)
-        server.ctl("user", "leave", leaver)
-        assert server.api("GET", "/v1/aliases/board@example.org")["targets"] == [director]

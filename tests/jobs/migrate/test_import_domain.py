@@ -366,14 +366,6 @@ def test_only_one_user_at_a_time_reads_a_large_message(target):
     assert not met
 
 
-@pytest.mark.embedded("a store keeps its feature level")
-def test_it_waits_for_its_feature_level(bare_server):
-    bare_server.settings["tests.feature_level"] = "5"
-    domain, _ = add_company(bare_server.start(), 1)
-    with Service({}) as source:
-        assert "needs feature level 6" in run(bare_server, domain, source, "--master", hosted.MASTER)[1]
-
-
 class Gate:
     """Holds back each user's second batch."""
 

@@ -8,6 +8,7 @@ from imported_company import add_company, report, run
 from support import importing, old_servers
 from support.everything import ok
 from support.server import Server
+from upgrade.frozen import thaw
 
 
 @pytest.fixture(scope="module")
@@ -25,9 +26,9 @@ def target(tmp_path_factory):
 class Company:
     """The owner keeps the name. The next two users have each other's, and the last is new."""
 
-    def __init__(self, server, old):
+    def __init__(self, server, old, existing=None):
         self.server, self.old = server, old
-        self.domain, self.users = add_company(server, 4)
+        self.domain, self.users = existing or add_company(server, 4)
         self.owner, first, second, _ = self.users
         self.file = server.folder / "names.csv"
         self.file.write_text(f"old,new\n{self.owner},{self.owner}\n{first},{second}\n{second},{first}\n")
@@ -134,15 +135,14 @@ def test_a_single_import_names_a_grantee_who_was_matched_by_name_alone(target, d
     assert company.rights() == {first: "lr", newcomer: "lr"}
 
 
-@pytest.mark.embedded("a store keeps its feature level")
 def test_rights_without_a_record_are_only_reported(bare_server, dovecot):
-    bare_server.settings["tests.feature_level"] = "6"
-    company = Company(bare_server.start(), dovecot)
-    _, first, second, _ = company.users
+    """Feature level 6 has imported these rights from a server whose folders had the UIDVALIDITY 1."""
+    recorded = thaw(bare_server, "imported-rights")
+    company = Company(bare_server.start(), dovecot, (recorded["domain"], recorded["users"]))
+    owner, first, second, _ = company.users
     company.share({first: "lr", second: "lr"})
-    assert company.run() == []
-    del bare_server.settings["tests.feature_level"]
-    bare_server.restart()
+    for user, folder in (owner, "Salaries"), *((user, "INBOX") for user in company.users):
+        dovecot.doveadm("mailbox", "update", "-u", user, "--uid-validity", "1", folder)
 
     company.revoke_here(second)
     company.share({second: ""})

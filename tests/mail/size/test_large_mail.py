@@ -15,6 +15,7 @@ from support.large_mail import Imap, in_base64, large_mail, multipart, part, rea
 from support.nodes import Nodes
 from support.patience import until
 from support.server import Server
+from upgrade.frozen import thaw
 
 FILE = random.Random(1).randbytes(3_000_001)
 TABLE = "".join(f"{n};Größe {n} \r\n" for n in range(40000)).encode() + b"grand total"
@@ -200,17 +201,18 @@ def test_each_recipient_of_shared_content_gets_the_right_part(node):
         assert whole.endswith(MAIL) and file == FILE
 
 
-@pytest.mark.settings(SETTINGS | {"tests.feature_level": 2, "content.compression": "zstd"})
-def test_older_mail_is_read_whole_once_and_needs_no_compression_setting(server):
-    user = user_with(server, MAIL)
+def test_older_mail_is_read_whole_once_and_needs_no_compression_setting(bare_server):
+    server, user = bare_server, "alice@example.org"
+    thaw(server, "no-part-map")
     server.settings = SETTINGS
-    for made in (1, 0):
-        server.restart()
+    for made, start in (1, server.start), (0, server.restart):
+        start()
         with selected(server, user) as client:
-            assert fetched(client, "BINARY[2]<5.5>") == [FILE[5:10]]
+            assert fetched(client, "BINARY[2]<5.5>") == [bytes(range(5, 10))]
         assert server.metric("part_maps_made_total") == made
     jmap, lookalike = Jmap(server, user), b"\x89HFSEAL\x01 is how this file begins"
     assert jmap.download(jmap.upload(lookalike)["blobId"]) == lookalike
+    assert server.alarms() == []
 
 
 def statements_except_sweeps(postgresql):

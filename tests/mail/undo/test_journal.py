@@ -2,7 +2,6 @@
 
 import concurrent.futures
 
-import pytest
 
 from support import control
 from support.everything import ok
@@ -11,6 +10,7 @@ from support.patience import until
 from support.sending import message
 from support.tasks import run_task
 from support.undoing import Account, act
+from upgrade.frozen import thaw
 
 
 def events(account, **query):
@@ -114,17 +114,11 @@ def test_a_setting_leaves_addresses_out(account):
     assert events(account) == [(f'{account.address} with "phone" (imap)', "created the folder Private")]
 
 
-@pytest.mark.settings({"tests.feature_level": "1"})
-def test_what_an_earlier_release_did_not_record_is_named(server):
-    client = server.imap()
-    for subject in ("flagged", "deleted"):
-        server.deliver(message(subject))
-    act(client, "INBOX", "flagged", "STORE", "+FLAGS", r"(\Flagged)")
-    act(client, "INBOX", "deleted", "DELETE")
-    client.logout()
-    assert "upgraded" in server.ctl("undo", "alice@example.org", "--since", "1h", check=False).stderr
-    del server.settings["tests.feature_level"]
-    server.restart().ctl("schema", "upgrade", check=False)
+def test_what_an_earlier_release_did_not_record_is_named(bare_server):
+    """Feature level 1 has flagged one message and deleted another."""
+    thaw(bare_server, "no-journal")
+    server = bare_server.start()
     assert "an earlier release did not record deleted 1 message" in server.ctl("journal", "alice@example.org").stdout
-    said = server.ctl("undo", "alice@example.org", "--since", "1h").stdout
+    said = server.ctl("undo", "alice@example.org", "--since", "2h").stdout
     assert "an earlier release made" in said and server.folders("alice@example.org")["INBOX"]["messages"] == 2
+    assert server.alarms() == []

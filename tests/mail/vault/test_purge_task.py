@@ -72,15 +72,6 @@ def test_a_hold_and_a_limit_apply_to_many_too(server):
     assert len(listed(server)) == 130 and purge_tasks(server) == []
 
 
-@pytest.mark.full
-@pytest.mark.alarms
-@pytest.mark.settings({"tests.feature_level": 3})
-def test_no_task_is_stored_before_feature_level_4(server):
-    delete_many(server, 150)
-    server.ctl("vault", "purge", ALICE, "--all")
-    assert listed(server) == [] and purge_tasks(server) == []
-
-
 @pytest.mark.alarms
 @pytest.mark.embedded("it removes a file of content")
 def test_a_search_purges_nothing_that_it_cannot_read(server):

@@ -144,11 +144,6 @@ def test_the_administrator_of_one_domain_cannot_take_the_login(provider):
     assert own.do("GET", f"/v1/users/{own.clerk}/send-as") == {"domains": [own.domain]}
 
 
-@pytest.mark.settings({"tests.feature_level": 7})
-def test_the_right_waits_for_feature_level_8(server):
-    assert "feature level 8" in server.ctl("user", "send-as", "alice@example.org", "example.org", check=False).stderr
-
-
 def content_for(server, recipient):
     return next(content for recipients, content in server.receiver.mails if recipient in recipients)
 
@@ -200,8 +195,8 @@ def test_mail_from_a_trusted_network_is_signed_for_the_right_domain(provider):
     assert signer(provider, stranger, stranger, True, to=f"forward@{site}", source="127.0.0.32") == ""
 
 
-def test_level_7_signs_only_for_the_from_domain(tmp_path):
-    with running_provider(tmp_path, {"outbound.networks": TRUSTED, "compatibility_level": 7}) as server:
+def test_a_setting_limits_signing_to_the_from_domain(tmp_path):
+    with running_provider(tmp_path, {"outbound.networks": TRUSTED, "dkim.sign_subdomains_and_lists": "no"}) as server:
         site = Customer(server, "site").domain
         server.ctl("dkim", "generate", site, "--algorithm", "ed25519")
         assert signer(server, f"www@{site}", f"www@{site}", False) == site

@@ -1,6 +1,5 @@
 """Accepted mail is always somewhere, and is there once."""
 
-import json
 
 import pytest
 
@@ -125,15 +124,6 @@ def test_an_order_affects_only_the_recipient_that_it_names(site):
     assert order(site, "release", late) == 1
     until(lambda: not queued(site))
     assert site.remote.recipients() == [boss, late] and site.counts(alice) == [1]
-
-
-def test_such_an_order_is_refused_while_a_node_would_apply_it_to_all(tmp_path):
-    with Server(tmp_path, {"outbound.enabled": "yes", "outbound.hold": "yes", "tests.feature_level": 1}) as server:
-        server.start().add_domain("example.org")
-        server.add_user("alice@example.org")
-        submit(server, ["a@partner.example", "b@partner.example"])
-        status, text = control.request(server.data, "POST", "/v1/queue/delete", {"recipient": "a@partner.example"})
-        assert status == 422 and "every node is upgraded" in json.dumps(text) and len(queued(server)) == 2
 
 
 # ---- Redirects ----

@@ -37,7 +37,7 @@ def add_small_account(server):
     server.ctl("user", "quota", ALICE, "0", "5")
 
 
-@pytest.mark.parametrize("level", [7, 8])
+@pytest.mark.parametrize("level", [8, 9])
 def test_idle_wakes_and_one_warning_arrives_at_each_feature_level(nodes, level):
     settings = PATIENT_POSTGRESQL | SETTINGS | {"tests.feature_level": level, "bus.poll_interval": "1 h"}
     one, other = nodes.start(**settings), nodes.start(**settings)

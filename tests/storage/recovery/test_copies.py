@@ -19,7 +19,6 @@ from support.backups import (
     with_users,
 )
 from support.bucket import Bucket
-from support.clock import Clock
 from support.copies import COLLECTS, SENDS, await_periods, is_held, purge_inbox, queue_mail, validity
 from support.damage import RocksRows
 from support.findings import findings, wait_for_finding, wait_until_healthy
@@ -27,6 +26,7 @@ from support.jmap import Jmap
 from support.patience import until
 from support.sending import message
 from support.tasks import end_of
+from upgrade.frozen import thaw
 
 COPIES_DATA = pytest.mark.embedded("it copies the data directory")
 STAGING = {"server.name": "staging.example.org"}
@@ -235,13 +235,11 @@ def test_a_renamed_copy_leaves_the_bucket_and_the_backup_alone(tmp_path, bucket)
 @COPIES_DATA
 @pytest.mark.parametrize("days_old", [0, 2])
 def test_a_renamed_copy_that_rehearses_the_upgrade_leaves_the_bucket_alone(tmp_path, bucket, days_old):
-    with with_users(tmp_path / "original", bucket.settings | COLLECTS | {"tests.feature_level": 6}) as original:
-        original.deliver(message())
-        original.ctl("check")
+    with new_server(tmp_path / "original", bucket.settings | COLLECTS) as original:
+        thaw(original, "bucket-without-ids", bucket)
         content = bucket.content()
-        del original.settings["tests.feature_level"]
-        with clone_of(original, STAGING) as copy:
-            copy.clock = Clock(tmp_path)
+        with new_server(tmp_path / "clone", original.settings | STAGING) as copy:
+            thaw(copy, "bucket-without-ids", bucket)
             copy.clock.skip(days_old * 86400)
             purge_inbox(copy.start())
             assert "server.name was mail.example.org" in str(findings(copy))
@@ -253,17 +251,12 @@ def test_a_renamed_copy_that_rehearses_the_upgrade_leaves_the_bucket_alone(tmp_p
 
 
 @pytest.mark.embedded("only an embedded store has one name")
-def test_below_level_7_a_new_name_only_pauses_pruning(tmp_path):
-    with with_users(tmp_path / "original", backing_up(tmp_path, **ONLY_LAST) | {"compatibility_level": 6}) as original:
+def test_another_spelling_of_the_name_does_not_make_a_copy(tmp_path):
+    with with_users(tmp_path / "original", backing_up(tmp_path, **ONLY_LAST)) as original:
         for name in "MAIL.example.org.", "", "mail.example.org":
             original.settings["server.name"] = name
             back_up(original.restart())
         assert runs(original) == [3]
-
-        original.settings |= STAGING
-        back_up(original.restart())
-        assert runs(original) == [3, 4]
-        wait_for_finding(original, "may be a copy")
 
 
 @COPIES_DATA

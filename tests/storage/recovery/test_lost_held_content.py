@@ -2,13 +2,13 @@
 
 from jobs.backup.reader import Backup
 from support.jmap import Jmap
-from support.jmap_sending import draft, identity_of, send
+from support.jmap_sending import send
 from support.probes import mail, view
-from support.ruled import Ruled
+from support.server import Server
 from support.sieve import put_script
+from upgrade.frozen import thaw
 
-ALICE, BOB = "alice@example.org", "bob@example.org"
-QUARANTINE = "- {name: hold, stage: data, if: {body: keepme}, then: {store: quarantine}}"
+ALICE = "alice@example.org"
 FILE_HEADER_BYTES = {b"holdblob": 40, b"holdblid": 56}
 
 
@@ -34,20 +34,12 @@ def damage(server, *subject):
 
 def test_the_loss_is_reported_and_only_accept_loss_resets_it(tmp_path):
     # At feature level 1, the submission records are a document too.
-    with Ruled(tmp_path, {"content.store": "file", "tests.feature_level": 1}, QUARANTINE) as server:
-        server.begin()
-        for address in (ALICE, BOB):
-            server.add_user(address)
-        put_script(server, 'require "fileinto"; fileinto "Archive";')
-        server.deliver(mail("keepme"), to=BOB)
-        user = Jmap(server, ALICE)
-        email = draft(user, BOB)
-        identity = identity_of(user)
-        send(user, email)
-        assert damage(server) == (0, 0)
+    with Server(tmp_path, {"content.store": "file"}) as server:
+        recorded = thaw(server, "documents-in-files")
+        identity, email = recorded["identity"], recorded["email"]
+        assert damage(server.start()) == (0, 0)
         record = b"".join(bytes.fromhex(id[1:].replace("-", "")) for id in (identity, email))
-        lose(server, b"fileinto", b"keepme", record)
-        del server.settings["tests.feature_level"]
+        lose(server, b"fileinto", b"doubtful", record)
         server.start()
 
         server.deliver(mail("unfiltered"))

@@ -15,6 +15,7 @@ from support.patience import until
 from support.sending import QUICK_RETRIES, inbox, message
 from support.sieve import put_script
 from support.smtp_peer import Peer
+from upgrade.frozen import thaw
 
 RULES = "- {name: hold, stage: data, if: {body: doubtful}, then: {store: quarantine}}"
 SCRIPT = 'require "fileinto"; fileinto "Archive"; # first'
@@ -24,18 +25,18 @@ SETTINGS = QUICK_PROBES | QUICK_RETRIES | {"content.cache": 0, "content.inline_m
 PLAIN = {"content.compression": "none"}
 
 
+def relaying_to(relay):
+    return {"outbound.relay": f"127.0.0.1:{relay.port}", "outbound.hold": "yes"}
+
+
 @contextlib.contextmanager
 def copied(folder, settings):
-    """It has one object of each kind, whose keys are in `keys`. It has been upgraded since they were stored."""
+    """It has one object of each kind, whose keys are in `keys`."""
     (folder / "rules.yaml").write_text(RULES)
     with Peer() as relay, LimitedBucket(folder) as bucket:
-        more = {
-            "rules.file": folder / "rules.yaml",
-            "outbound.relay": f"127.0.0.1:{relay.port}",
-            "outbound.hold": "yes",
-        }
+        more = relaying_to(relay) | {"rules.file": folder / "rules.yaml"}
         with with_users(folder / "site", bucket.settings | SETTINGS | more | settings) as site:
-            site.bucket, site.relay, site.keys = bucket, relay, types.SimpleNamespace()
+            site.bucket, site.relay, site.queued, site.keys = bucket, relay, QUEUED, types.SimpleNamespace()
 
             def note(kind):
                 site.settle()
@@ -57,8 +58,21 @@ def copied(folder, settings):
             site.keys.scripts = bucket.content() - set(vars(site.keys).values())
 
             bucket.drop_metadata()
-            site.settings.pop("tests.feature_level", None)
             yield site.start()
+
+
+@contextlib.contextmanager
+def older_copied(folder, settings):
+    """Feature level 7 has stored the same kinds of objects, and no checksums in their rows."""
+    with (
+        Peer() as relay,
+        LimitedBucket(folder) as bucket,
+        new_server(folder / "site", bucket.settings | SETTINGS | relaying_to(relay) | settings) as site,
+    ):
+        recorded = thaw(site, "no-checksums-in-rows", bucket)
+        site.bucket, site.relay, site.queued, site.upload = bucket, relay, recorded["queued"].encode(), recorded["upload"]
+        bucket.drop_metadata()
+        yield site.start()
 
 
 def script_is_read(site):
@@ -82,7 +96,7 @@ def queue_is_sent(site):
     site.settings["outbound.hold"] = "no"
     site.restart().ctl("queue", "release", "--all")
     until(lambda: site.relay.mails or "queue-content-unreadable" in site.log_text(), shows=site.log_text)
-    return QUEUED.splitlines()[-2].decode() in str(site.relay.mails)
+    return any(content.endswith(site.queued.partition(b"\r\n\r\n")[2]) for _, content in site.relay.mails)
 
 
 def message_is_read(site):
@@ -106,9 +120,11 @@ def flip_late_bit(body):
     return body[:at] + bytes([body[at] ^ 1]) + body[at + 1 :]
 
 
-@pytest.mark.parametrize("settings", [{}, PLAIN, PLAIN | {"tests.feature_level": 7}], ids=["zstd", "plain", "older"])
-def test_every_kind_of_content_is_served(tmp_path, settings):
-    with copied(tmp_path, settings) as site:
+@pytest.mark.parametrize(
+    ("copy", "settings"), [(copied, {}), (copied, PLAIN), (older_copied, PLAIN)], ids=["zstd", "plain", "older"]
+)
+def test_every_kind_of_content_is_served(tmp_path, copy, settings):
+    with copy(tmp_path, settings) as site:
         counts = site.ctl_json("check")["counts"]
         assert counts["content_lost"] == counts["suspect"] == 0
         assert [reader.__name__ for reader in READERS if not reader(site)] == []
@@ -125,7 +141,7 @@ def test_a_changed_bit_is_noticed_in_every_kind(tmp_path):
 
 @pytest.mark.parametrize("length", [0, -3], ids=["empty", "cut short"])
 def test_older_content_is_served_only_at_its_size(tmp_path, length):
-    with copied(tmp_path, PLAIN | {"tests.feature_level": 7}) as site:
+    with older_copied(tmp_path, PLAIN) as site:
         spoil(site, lambda body: body[:length])
         assert site.ctl("sieve", "list", ALICE, check=False).returncode
         assert [reader.__name__ for reader in READERS if reader(site)] == []
@@ -133,9 +149,9 @@ def test_older_content_is_served_only_at_its_size(tmp_path, length):
 
 
 @pytest.mark.embedded("it moves the content to the embedded store")
-@pytest.mark.parametrize("level", [7, pytest.param(8, marks=pytest.mark.full)])
-def test_a_move_takes_held_content_along(tmp_path, level):
-    with copied(tmp_path, PLAIN | {"tests.feature_level": level}) as site:
+@pytest.mark.parametrize("copy", [older_copied, pytest.param(copied, marks=pytest.mark.full)])
+def test_a_move_takes_held_content_along(tmp_path, copy):
+    with copy(tmp_path, PLAIN) as site:
         others = {name: value for name, value in site.settings.items() if name not in site.bucket.settings}
         site.settings = others | as_fallback(site.bucket.settings)
         assert site.restart().ctl_json("store", "move-content")["counts"]["failed"] == 0
@@ -167,15 +183,11 @@ def test_the_marker_ends_the_finding_of_an_outage(tmp_path):
         until(lambda: not findings(site), shows=lambda: findings(site))
 
 
-@pytest.mark.parametrize(
-    ("compatibility", "features", "is_compressed"), [(8, 3, True), (8, 2, False), (7, 8, False)], ids=str
-)
-def test_compression_is_the_default_where_every_node_reads_it(tmp_path, compatibility, features, is_compressed):
-    levels = {"compatibility_level": compatibility, "tests.feature_level": features}
-    with LimitedBucket(tmp_path) as bucket, new_server(tmp_path / "site", bucket.settings | levels) as site:
+def test_compression_is_the_default(tmp_path):
+    with LimitedBucket(tmp_path) as bucket, new_server(tmp_path / "site", bucket.settings) as site:
         written = site.configuration
         site.configuration = lambda: {name: value for name, value in written().items() if name != "content.compression"}
         site.start().add_domain("example.org")
         site.add_user(ALICE)
         site.deliver(message(body="the same line\r\n" * 10_000))
-        assert (bucket.size() < 10_000) == is_compressed
+        assert bucket.size() < 10_000

@@ -23,6 +23,10 @@ from support.smtp_peer import Peer
 from support.sources import callers_of
 from support.tasks import end_of, run_task
 from support.vault import expunge, listed
+from support.bucket import Bucket
+from support.server import Server
+from support.vault import fetch_all
+from upgrade.frozen import thaw
 
 pytestmark = pytest.mark.embedded("it has a content store of its own")
 
@@ -248,12 +252,20 @@ def test_an_encrypted_object_is_bound_to_its_name(tmp_path):
             assert fetch(site) is None
 
 
-@pytest.mark.parametrize("level", [6, 7])
-def test_objects_get_their_id_from_feature_level_7(tmp_path, level):
-    with running(tmp_path, {"tests.feature_level": level}) as site:
+def test_objects_name_their_id(tmp_path):
+    with running(tmp_path, {}) as site:
         key = site.keys[0]
-        assert site.bucket.objects[key][1].get("x-amz-meta-id") == (key[-36:] if level == 7 else None)
+        assert site.bucket.objects[key][1]["x-amz-meta-id"] == key[-36:]
         assert LINE in fetch(site)
+
+
+def test_an_object_without_an_id_is_served(tmp_path):
+    with Bucket(tmp_path) as bucket, Server(tmp_path, bucket.settings) as site:
+        thaw(site, "bucket-without-ids", bucket)
+        [key] = bucket.content()
+        assert "x-amz-meta-id" not in bucket.objects[key][1]
+        [mail] = fetch_all(site.start().imap()).values()
+        assert mail.endswith(b"How are you?\r\n")
 
 
 @pytest.mark.parametrize("fault", FAULTS)

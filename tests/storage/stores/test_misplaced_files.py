@@ -10,6 +10,8 @@ from support.backups import ALICE, BOB, backing_up, noise
 from support.jmap import Jmap
 from support.ruled import Ruled
 from support.tasks import run_task
+from support.vault import fetch_all
+from upgrade.frozen import thaw
 
 pytestmark = pytest.mark.embedded("it changes the store's files")
 
@@ -26,13 +28,13 @@ def files(server):
 
 
 @contextlib.contextmanager
-def misplaced(folder, subject, level):
+def misplaced(folder):
     """Bob's mail has replaced a message, a quarantined mail and an upload of Alice's. Yields the upload's id too."""
-    with Ruled(folder, backing_up(folder) | {"tests.feature_level": level}, QUARANTINE) as server:
+    with Ruled(folder, backing_up(folder), QUARANTINE) as server:
         server.begin()
         for address in ALICE, BOB:
             server.add_user(address)
-        server.deliver(large(subject), to=BOB)
+        server.deliver(large("bobs"), to=BOB)
         [secret] = files(server)
 
         server.deliver(large("mine"))
@@ -52,13 +54,17 @@ def assert_held_content_is_refused(server, upload):
     assert server.folders(ALICE)["INBOX"]["messages"] == 1
 
 
-def test_older_held_content_is_refused_by_its_size(tmp_path):
-    with misplaced(tmp_path, "a longer subject", 6) as (server, upload):
-        assert_held_content_is_refused(server, upload)
+def test_older_held_content_is_refused_by_its_size(bare_server):
+    recorded = thaw(bare_server, "files-without-ids")
+    paths = {kind: bare_server.data / name for kind, name in recorded["files"].items()}
+    for kind in "message", "quarantined", "upload":
+        shutil.copyfile(paths["secret"], paths[kind])
+    bare_server.settings["content.store"] = "file"
+    assert_held_content_is_refused(bare_server.start(), recorded["upload"])
 
 
 def test_nobody_gets_the_other_message(tmp_path):
-    with misplaced(tmp_path, "bobs", 7) as (server, upload):
+    with misplaced(tmp_path) as (server, upload):
         for item in "BODY.PEEK[]", "BODY.PEEK[]<0.300>", "BODY.PEEK[TEXT]<300000.300>":
             with server.imap() as client:
                 client.select()
@@ -71,15 +77,14 @@ def test_nobody_gets_the_other_message(tmp_path):
         assert run_task(server, "content", ALICE)["findings"]
 
 
-@pytest.mark.parametrize(("level", "magic"), [(6, b"holdblob"), (7, b"holdblid")])
-def test_files_get_their_id_from_feature_level_7(bare_server, level, magic):
-    bare_server.settings["tests.feature_level"] = level
-    bare_server.start().add_domain("example.org")
-    bare_server.add_user(ALICE)
+def test_files_without_an_id_are_served_and_new_files_have_one(bare_server):
+    recorded = thaw(bare_server, "files-without-ids")
+    bare_server.settings["content.store"] = "file"
+    old = files(bare_server.start())
     bare_server.deliver(mail := large("mine"))
-    assert [path.read_bytes()[:8] for path in files(bare_server)] == [magic]
+    assert {path.read_bytes()[:8] for path in old} == {b"holdblob"}
+    assert [path.read_bytes()[:8] for path in files(bare_server) - old] == [b"holdblid"]
 
-    del bare_server.settings["tests.feature_level"]
-    with bare_server.restart().imap() as client:
-        client.select()
-        assert client.fetch("1", "(BODY.PEEK[])")[1][0][1].endswith(mail)
+    first, second = fetch_all(bare_server.imap()).values()
+    assert first.endswith(recorded["message"].encode()) and second.endswith(mail)
+    assert Jmap(bare_server, ALICE).try_download(recorded["upload"]).status == 200

@@ -7,6 +7,7 @@ from support.growing import refusal, store
 from support.patience import until
 from support.sending import inbox, message, queued, sending_to, submit, until_attempted
 from support.smtp_peer import Remote
+from upgrade.frozen import thaw
 
 
 @pytest.mark.alarms
@@ -36,14 +37,10 @@ def test_keys_rotate_but_do_not_go_missing(server, tmp_path):
 
 
 def test_a_missing_record_is_derived_from_the_mail(tmp_path):
-    settings = {"content.key_file": key_file(tmp_path / "right")}
-    with with_users(tmp_path / "old", settings | {"tests.feature_level": 4}) as server:
-        server.deliver(message())
-        assert server.ctl_json("store", "status")["keys"] == []
-        server.stop()
-        server.settings = {"content.key_file": key_file(tmp_path / "wrong")}
+    with new_server(tmp_path / "old", {"content.key_file": key_file(tmp_path / "wrong")}) as server:
+        thaw(server, "no-store-record")
         assert "content.key_file" in refusal(server)
-        server.settings = settings
+        server.settings = {"content.key_file": server.folder / "keys"}
         assert len(server.start().ctl_json("store", "status")["keys"]) == 1
 
 

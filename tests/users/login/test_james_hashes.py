@@ -25,9 +25,3 @@ def test_a_damaged_hash_is_refused(server):
     for text in (line[:-40], line.rpartition("$")[0], *(line.replace("PBKDF2/plain", name) for name in wrong)):
         done = server.ctl("user", "import", "-", text=text + "\n", check=False)
         assert "cannot be used" in done.stdout + done.stderr, text
-
-
-@pytest.mark.settings({"tests.feature_level": 4})
-def test_they_wait_until_every_node_can_check_them(server):
-    done = server.ctl("user", "import", "-", text=HASHES, check=False)
-    assert "every node is upgraded" in done.stdout + done.stderr

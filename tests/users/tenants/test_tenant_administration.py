@@ -82,14 +82,6 @@ def test_the_guides_rule_admits_only_customers_from_outside(tmp_path):
         assert shop.ask("GET", "/v1/caller")[0] == 401
 
 
-@pytest.mark.settings({"tests.feature_level": 5})
-@pytest.mark.alarms
-def test_the_new_terms_wait_for_feature_level_6(server):
-    server.ctl("tenant", "add", "shop", "example.org", "--take-over")
-    for command in (("add-admin", "shop", "alice@example.org"), ("limit", "shop", "--quota-cap", "1G")):
-        assert "feature level 6" in server.ctl("tenant", *command, check=False).stderr
-
-
 def test_a_tenant_decides_on_the_mail_that_it_has_held_and_on_no_other(provider, shop, firm):
     good, spam, providers, taken_over, firms = (outsider() for _ in range(5))
     provider.receiver.script["RCPT"] = "450 4.2.0 Later"

@@ -60,14 +60,6 @@ def test_a_repeated_domain_is_written_once(server):
     assert server.ctl_json("tenant", "show", "shop")["domains"] == ["shop.test"]
 
 
-@pytest.mark.settings({"tests.feature_level": 4})
-@pytest.mark.alarms
-def test_tenants_wait_for_feature_level_5(server):
-    assert "feature level 5" in refusal(server, "tenant", "add", "shop", "example.org", "--take-over")
-    assert "feature level 5" in refusal(server, "domain", "hosted", "example.org", "elsewhere")
-    assert "feature level 5" in refusal(server, "domain", "add", "shop.test", "--elsewhere")
-
-
 def test_targets_in_a_tenant_that_leaves_stay(provider, shop, firm):
     desk = firm.alias("desk", firm.boss)
     aliases = [shop.alias("invoices", firm.boss), shop.alias("tax", shop.clerk, desk)]

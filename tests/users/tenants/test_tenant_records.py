@@ -7,6 +7,8 @@ from support.backups import back_up, backing_up
 from support.patience import until
 from support.provider import Customer, count, outsider, running_provider, send, send_as_stranger, until_received
 from support.server import PASSWORD
+from support.smtp_peer import Peer
+from upgrade.frozen import thaw
 
 RULES = "- {name: suspect, stage: data, if: {recipient: 'suspect*'}, then: {store: quarantine}}\n"
 RULES += "- {name: unsent, stage: result, if: {recipient: 'unsent*'}, then: {store: unsent}}\n"
@@ -21,17 +23,24 @@ def shared_provider(tmp_path_factory):
         yield server
 
 
-@pytest.fixture(scope="module")
-def level_5(tmp_path_factory):
-    with running_provider(tmp_path_factory.mktemp("level5"), {"tests.feature_level": 5}) as server:
-        yield server
+class FrozenCustomer(Customer):
+    def __init__(self, server, recorded):
+        vars(self).update(recorded, server=server)
 
 
-@pytest.fixture(params=["provider", "level_5"])
-def any_level(request):
-    server = request.getfixturevalue(request.param)
-    server.receiver.script.clear()
-    return server
+@pytest.fixture
+def upgraded(bare_server):
+    """Feature level 5 has logged and queued a mail of the tenants `suspended` and `active`, without their ids."""
+    server = bare_server
+    recorded = thaw(server, "no-tenant-ids")
+    (server.folder / "admin.token").write_text("0123456789abcdef" * 2)
+    with Peer() as server.receiver:
+        server.settings |= {"admin.listen": f"127.0.0.1:{server.port('admin')}", "outbound.hold": "no"}
+        server.settings |= {"admin.token_file": server.folder / "admin.token"}
+        server.settings |= {"outbound.relay": f"127.0.0.1:{server.receiver.port}"}
+        for kind in "suspended", "active":
+            setattr(server, kind, FrozenCustomer(server, recorded[kind]))
+        yield server.start()
 
 
 def log_of(customer):
@@ -54,8 +63,8 @@ def remove_domain(server, customer):
     server.ctl("domain", "remove", customer.domain)
 
 
-def test_naming_an_outside_domain_shows_nobody_elses_mail(any_level):
-    server = any_level
+def test_naming_an_outside_domain_shows_nobody_elses_mail(provider):
+    server = provider
     shop, nosy = Customer(server, "shop").join(), Customer(server, "nosy").join()
     far = outsider()
     assert not send(server, shop.boss, f"early{far}")
@@ -75,8 +84,8 @@ def test_naming_an_outside_domain_shows_nobody_elses_mail(any_level):
     until(lambda: [one["target"] for one in log_of(nosy)] == [far])
 
 
-def test_the_next_owner_of_a_removed_domain_sees_neither_log_nor_queue(any_level):
-    server = any_level
+def test_the_next_owner_of_a_removed_domain_sees_neither_log_nor_queue(provider):
+    server = provider
     shop, firm = Customer(server, "shop").join(), Customer(server, "firm").join()
     server.receiver.script["RCPT"] = "450 4.2.0 Later"
     assert not send(server, shop.boss, far := outsider())
@@ -282,22 +291,22 @@ def test_a_name_that_is_used_again_is_another_tenant(provider, shop):
     assert log_of(shop.join()) == []
 
 
-def test_entries_without_ids_become_the_operators(tmp_path):
-    with running_provider(tmp_path, {"tests.feature_level": 5}) as server:
-        shop = Customer(server, "shop").join()
-        server.receiver.script["RCPT"] = "450 4.2.0 Later"
-        assert not send(server, shop.boss, far := outsider())
-        until_logged(server, far, "delayed")
-        server.ctl("tenant", "suspend", shop.name)
-        assert log_of(shop)
+def test_entries_without_ids_become_the_operators(upgraded):
+    shop, far = upgraded.suspended, "suspended@example.net"
+    until_logged(upgraded, far, "delayed")
+    assert log_of(shop) == []
+    upgraded.skip_time(5 * 3600)
+    until(lambda: [row["state"] for row in shop.queued()] == ["held"])
+    upgraded.ctl("tenant", "resume", shop.name)
+    until_received(upgraded, far)
 
-        del server.settings["tests.feature_level"]
-        server.restart()
-        until(lambda: log_of(shop) == [])
-        until(lambda: [row["state"] for row in shop.queued()] == ["held"])
-        server.receiver.script.clear()
-        server.ctl("tenant", "resume", shop.name)
-        until_received(server, far)
+
+def test_the_next_owner_of_a_removed_domain_sees_no_records_without_ids(upgraded):
+    shop, firm = upgraded.active, Customer(upgraded, "firm").join()
+    assert shop.queued()
+    remove_domain(upgraded, shop)
+    upgraded.ctl("tenant", "add", firm.name, shop.domain)
+    assert log_of(firm) == [] and firm.queued() == []
 
 
 def test_a_restore_does_not_cross_tenants_unless_it_is_told_to(provider, shop, firm):
