@@ -172,14 +172,25 @@ def write_records_without_tenant_ids(server):
     """Two tenants have a deferred mail each, and the first is suspended."""
     with Remote() as relay:
         relay.replies["*"] = "450 4.2.0 Later"
-        begin(server, {"outbound.hold": "no", "outbound.relay": relay.address, "queue.retry_min": "4 h", "queue.retry_max": "4 h"})
+        begin(
+            server,
+            {
+                "outbound.hold": "no",
+                "outbound.relay": relay.address,
+                "queue.retry_min": "4 h",
+                "queue.retry_max": "4 h",
+            },
+        )
         tenants = {kind: Customer(server, kind).join() for kind in ("suspended", "active")}
         for kind, tenant in tenants.items():
             with server.submission(tenant.boss) as client:
                 client.sendmail(tenant.boss, f"{kind}@example.net", message(author=tenant.boss))
         until(lambda: [row["state"] for row in queued(server)] == ["deferred"] * 2)
         server.ctl("tenant", "suspend", tenants["suspended"].name)
-    return {kind: {key: getattr(one, key) for key in ("name", "domain", "boss", "clerk", "token")} for kind, one in tenants.items()}
+    return {
+        kind: {key: getattr(one, key) for key in ("name", "domain", "boss", "clerk", "token")}
+        for kind, one in tenants.items()
+    }
 
 
 @store("files-without-ids", 6)
@@ -189,7 +200,9 @@ def write_files_without_ids(server):
     files = {}
 
     def record(kind):
-        [files[kind]] = {str(path.relative_to(server.data)) for path in server.settle().data.glob("content/*/*/*")} - {*files.values()}
+        [files[kind]] = {str(path.relative_to(server.data)) for path in server.settle().data.glob("content/*/*/*")} - {
+            *files.values()
+        }
 
     server.deliver(long_mail("secret", 610_000), to=BOB)
     record("secret")
@@ -250,7 +263,10 @@ def write_imported_rights_without_a_record(server):
                 ok(client.setacl("Salaries", user, "lr"))
         for user, folder in (owner, "Salaries"), *((user, "INBOX") for user in users):
             old.doveadm("mailbox", "update", "-u", user, "--uid-validity", "1", folder)
-        source, options = types.SimpleNamespace(port=old.port("imap")), ("--master", old_servers.MASTER, "--users", names)
+        source, options = (
+            types.SimpleNamespace(port=old.port("imap")),
+            ("--master", old_servers.MASTER, "--users", names),
+        )
         status, said = run_import(server, domain, source, *options, secret=old_servers.MASTER_PASSWORD)
         assert status == 0, said
     return {"domain": domain, "users": users}

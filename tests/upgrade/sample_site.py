@@ -6,9 +6,9 @@ import json
 
 from support import control, totp
 from support.backups import assert_sound, back_up, key_file
+from support.console import call
 from support.jmap import Jmap, basic
 from support.jmap_sending import draft, send, settled
-from support.console import call
 from support.patience import until
 from support.sending import inbox, message, queued, submit
 from support.server import PASSWORD
@@ -118,7 +118,9 @@ def fill_level_3(server):
 def fill_level_4(server):
     server.ctl("alias", "set", "board@example.org", LEAVER, HELD)
     server.ctl("user", "leave", LEAVER)
-    return {"smtp_password": server.ctl_json("app-password", "create", FILTERED, "scanner", "--only", "smtp")["password"]}
+    return {
+        "smtp_password": server.ctl_json("app-password", "create", FILTERED, "scanner", "--only", "smtp")["password"]
+    }
 
 
 def fill_level_5(server):

@@ -2,7 +2,6 @@
 
 import shutil
 
-
 from jobs.backup import reader
 from support.backups import (
     ALICE,

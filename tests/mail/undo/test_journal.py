@@ -2,7 +2,6 @@
 
 import concurrent.futures
 
-
 from support import control
 from support.everything import ok
 from support.jmap import Jmap

@@ -70,7 +70,12 @@ def older_copied(folder, settings):
         new_server(folder / "site", bucket.settings | SETTINGS | relaying_to(relay) | settings) as site,
     ):
         recorded = thaw(site, "no-checksums-in-rows", bucket)
-        site.bucket, site.relay, site.queued, site.upload = bucket, relay, recorded["queued"].encode(), recorded["upload"]
+        site.bucket, site.relay, site.queued, site.upload = (
+            bucket,
+            relay,
+            recorded["queued"].encode(),
+            recorded["upload"],
+        )
         bucket.drop_metadata()
         yield site.start()
 

@@ -18,14 +18,11 @@ from support.bucket import Bucket
 from support.jmap import Jmap
 from support.patience import until
 from support.sending import QUICK_RETRIES
-from support.server import PASSWORD, QUICK_TOKEN
+from support.server import PASSWORD, QUICK_TOKEN, Server
 from support.smtp_peer import Peer
 from support.sources import callers_of
 from support.tasks import end_of, run_task
-from support.vault import expunge, listed
-from support.bucket import Bucket
-from support.server import Server
-from support.vault import fetch_all
+from support.vault import expunge, fetch_all, listed
 from upgrade.frozen import thaw
 
 pytestmark = pytest.mark.embedded("it has a content store of its own")
