@@ -4,6 +4,7 @@
 
 #include "admin/admin_login.h"
 #include "admin/admin_private.h"
+#include "format/address.h"
 #include "format/postfix_table.h"
 #include "format/text/encoding.h"
 #include "users/directory/addresses/inbound_route.h"
@@ -30,10 +31,17 @@ static const struct admin_field change_fields[] = {
 	{"targets", ADMIN_TEXTS, "The new targets, or those that a removed alias had"},
 	{0},
 };
+static const struct admin_field skipped_fields[] = {
+	{"line", ADMIN_NUMBER, "The line of the file"},
+	{"address", ADMIN_TEXT, "The address, which stays as it is"},
+	{"reason", ADMIN_TEXT, "Why the line was skipped"},
+	{0},
+};
 static const struct admin_field report_fields[] = {
 	{"changes", ADMIN_LIST, "In the order in which they are stored", .fields = change_fields},
 	{"unchanged", ADMIN_NUMBER, "Aliases that already agree with the file"},
 	{"kept", ADMIN_TEXTS, "Addresses that the command leaves alone, whatever the file says"},
+	{"skipped", ADMIN_LIST, "Lines that were not applied", .fields = skipped_fields},
 	{"needs_force", ADMIN_BOOL, "Whether the removals need `force`"},
 	{0},
 };
@@ -45,6 +53,8 @@ struct entry {
 	size_t target_count;
 	enum action action;
 	enum { UNVISITED, VISITING, VISITED } visit;
+	enum { REACH_UNKNOWN, REACHES_NOBODY, REACHES_SOMEONE } reach;
+	bool is_skipped;
 };
 
 struct sync {
@@ -57,7 +67,8 @@ struct sync {
 	struct hash_map by_address; /* of `wanted` */
 	const struct entry **changes;
 	size_t change_count;
-	json_t *kept;
+	json_t *kept, *skipped;
+	bool has_live_line; /* the targets of some line reach a mailbox or another server */
 };
 
 static bool has_target(const struct slice *targets, size_t count, struct slice target)
@@ -66,6 +77,17 @@ static bool has_target(const struct slice *targets, size_t count, struct slice t
 		if (slice_equal(targets[i], target))
 			return true;
 	return false;
+}
+
+/* The address stays as it is stored, so the entry is neither applied nor missing from the file. */
+static void skip(struct sync *sync, struct entry *entry, const char *reason)
+{
+	entry->is_skipped = true;
+	entry->action = ACTION_NONE;
+	entry->target_count = 0;
+	json_array_append_new(sync->skipped,
+		json_pack("{s:I, s:o, s:s}", "line", (json_int_t)entry->line, "address",
+			admin_json_text(entry->address), "reason", reason));
 }
 
 /* ---- Reading the file ---- */
@@ -116,7 +138,9 @@ static struct error *read_row(struct sync *sync, const struct sheet_row *row)
 {
 	struct op *op = sync->op;
 	struct address address;
-	TRY(row->err);
+	const bool discards = slice_equal(row->dropped, SLICE("/dev/null")) && !row->targets.len;
+	if (!discards)
+		TRY(row->err);
 	TRY(address_normalise(op, sync->accounts, qualify(sync, row->address), &address));
 	const bool has_inner_server = inbound_route_of(op, sync->accounts, address.text).len;
 	if (!slice_equal(address.domain, sync->domain))
@@ -127,7 +151,10 @@ static struct error *read_row(struct sync *sync, const struct sheet_row *row)
 		return op_fail(op, ERR_INVALID, "an alias cannot have a +detail");
 
 	struct entry entry = {.line = row->line, .address = address.text};
-	TRY(read_targets(sync, row, &entry));
+	if (discards)
+		skip(sync, &entry, "/dev/null is no target; discard the mail with a rule");
+	else
+		TRY(read_targets(sync, row, &entry));
 	/* Postfix's tables map each mailbox to itself. */
 	if (entry.target_count == 1 && slice_equal(entry.targets[0], entry.address))
 		return NULL;
@@ -218,8 +245,9 @@ static struct error *compare_with_stored(struct sync *sync)
 			struct entry *entry = hash_map_find(&sync->by_address, alias->address);
 			sync->stored_count++;
 			if (entry)
-				entry->action = has_same_targets(entry, alias) ? ACTION_NONE
-									       : ACTION_CHANGE;
+				entry->action = entry->is_skipped || has_same_targets(entry, alias)
+							? ACTION_NONE
+							: ACTION_CHANGE;
 			else
 				TRY(plan_missing(sync, alias));
 		}
@@ -227,13 +255,73 @@ static struct error *compare_with_stored(struct sync *sync)
 	return NULL;
 }
 
-static struct error *check_change(struct sync *sync, const struct entry *entry)
+static bool is_removed(const struct sync *sync, struct slice address)
 {
-	struct user user = {0};
-	TRY(user_read(sync->op, sync->accounts, entry->address, &user));
+	for (size_t i = 0; i < sync->removal_count; i++)
+		if (slice_equal(sync->removals[i].address, address))
+			return true;
+	return false;
+}
+
+/* Does mail to this local address reach anybody now? */
+static struct error *is_live(struct sync *sync, struct slice address, bool *ret_is)
+{
+	struct op *op = sync->op;
+	const struct arena_mark mark = arena_mark(&op->arena);
+	struct error *err = account_resolve(
+		op, sync->accounts, address, &(struct delivery_target *){NULL}, &(size_t){0});
+	*ret_is = !err || inbound_route_of(op, sync->accounts, address).len;
+	return op_release(op, mark, error_is_temporary(err) ? err : NULL);
+}
+
+static struct error *find_reach(struct sync *sync, struct entry *entry, size_t depth);
+
+/* Will mail to this stored target reach anybody after the changes? */
+static struct error *will_be_live(
+	struct sync *sync, struct slice target, size_t depth, bool *ret_will)
+{
+	struct entry *next = hash_map_find(&sync->by_address, target);
+	*ret_will = slice_starts_with(target, OUTSIDE_PREFIX);
+	if (*ret_will || is_removed(sync, target))
+		return NULL;
+	if (next) {
+		TRY(find_reach(sync, next, depth + 1));
+		*ret_will = next->reach == REACHES_SOMEONE;
+		return NULL;
+	}
+
+	/* A catch-all that the file removes would make every name look live. */
+	if (!is_removed(sync, join_texts(sync->op, SLICE("*@"), address_domain(target))))
+		return is_live(sync, target, ret_will);
+	struct error *err = user_get(sync->op, sync->accounts, target, &(struct user_info){0});
+	*ret_will = !err;
+	return error_is_temporary(err) ? err : NULL;
+}
+
+/* Skips a line that names a user, or that would break a working alias. A loop counts as reaching
+ * nobody here, and plan_in_order() refuses it. */
+static struct error *find_reach(struct sync *sync, struct entry *entry, size_t depth)
+{
+	struct user user = {.state = RECORD_DELETED};
+	bool reaches = false, works_now = false;
+	if (entry->reach != REACH_UNKNOWN || depth > CHAIN_MAX)
+		return NULL;
+	entry->reach = REACHES_NOBODY;
+	if (entry->action == ACTION_ADD)
+		TRY(user_read(sync->op, sync->accounts, entry->address, &user));
 	if (user.state != RECORD_DELETED)
-		return op_fail(sync->op, ERR_INVALID, "it is a user; use `forward set` instead");
-	return admin_may_change_user(sync->request, entry->address);
+		skip(sync, entry, "it is a user; use `forward set` instead");
+
+	for (size_t i = 0; i < entry->target_count && !reaches; i++)
+		TRY(will_be_live(sync, entry->targets[i], depth, &reaches));
+	sync->has_live_line |= reaches;
+	if (!reaches && (entry->action == ACTION_CHANGE || entry->is_skipped))
+		TRY(is_live(sync, entry->address, &works_now));
+	if (works_now && !entry->is_skipped)
+		skip(sync, entry, "none of its targets exists");
+	if (reaches || works_now)
+		entry->reach = REACHES_SOMEONE;
+	return NULL;
 }
 
 /* An alias is stored after those that it leads to. Otherwise their former targets could look like
@@ -250,7 +338,8 @@ static struct error *plan_in_order(struct sync *sync, struct entry *entry, size_
 			entry->line, entry->address);
 
 	if (entry->action != ACTION_NONE)
-		TRY(at_line(op, check_change(sync, entry), entry->line, entry->address));
+		TRY(at_line(op, admin_may_change_user(sync->request, entry->address), entry->line,
+			entry->address));
 	entry->visit = VISITING;
 	for (size_t i = 0; i < entry->target_count; i++) {
 		struct entry *next = hash_map_find(&sync->by_address, entry->targets[i]);
@@ -268,6 +357,12 @@ static struct error *plan(struct sync *sync)
 {
 	TRY(read_file(sync));
 	TRY(compare_with_stored(sync));
+	for (size_t i = 0; i < sync->wanted_count; i++)
+		TRY(find_reach(sync, &sync->wanted[i], 0));
+	if (!sync->has_live_line)
+		return op_fail(sync->op, ERR_INVALID,
+			"no line leads to a user or an outside address, so the file may be an "
+			"error message");
 	for (size_t i = 0; i < sync->wanted_count; i++)
 		TRY(plan_in_order(sync, &sync->wanted[i], 0));
 	for (size_t i = 0; i < sync->removal_count; i++) {
@@ -337,9 +432,10 @@ static json_t *report_of(const struct sync *sync)
 			json_pack("{s:o, s:s, s:o}", "address", admin_json_text(entry->address),
 				"action", actions[entry->action], "targets", targets));
 	}
-	return json_pack("{s:o, s:I, s:O, s:b}", "changes", changes, "unchanged",
-		(json_int_t)(sync->wanted_count + sync->removal_count - sync->change_count), "kept",
-		sync->kept, "needs_force", needs_force(sync));
+	return json_pack("{s:o, s:I, s:O, s:O, s:b}", "changes", changes, "unchanged",
+		(json_int_t)(sync->wanted_count + sync->removal_count - sync->change_count -
+			     json_array_size(sync->skipped)),
+		"kept", sync->kept, "skipped", sync->skipped, "needs_force", needs_force(sync));
 }
 
 static struct error *post_sync(struct admin_request *request)
@@ -348,8 +444,9 @@ static struct error *post_sync(struct admin_request *request)
 	struct domain_info domain;
 	TRY(domain_get(op, request->context->accounts, request->parts[2], &domain));
 
-	json_auto_t *kept = json_array();
-	struct sync sync = {request, op, request->context->accounts, domain.name, .kept = kept};
+	json_auto_t *kept = json_array(), *skipped = json_array();
+	struct sync sync = {request, op, request->context->accounts, domain.name, .kept = kept,
+		.skipped = skipped};
 	struct error *err = plan(&sync);
 	hash_map_done(&sync.by_address);
 	if (err)

@@ -80,7 +80,6 @@ def test_a_damaged_file_changes_nothing(club):
         ("a: clerk\nb+x: boss\n", "line 2"),
         ("a: clerk\nb@mistyped.test boss\n", "line 2"),
         (f"a: clerk\n{club.at('A')} boss\n", "line 1 has this name"),
-        ("a: clerk\nboss: clerk\n", "is a user"),
         ("a: clerk\nb: c\nc: boss, b\n", "leads back"),
         ("a: clerk\nb: " + ", ".join(f"m{number}" for number in range(1001)) + "\n", "more than 1000"),
     ]:
@@ -105,7 +104,7 @@ def test_the_postmasters_line_is_skipped_and_a_users_line_names_the_way(club):
     club.server.add_user(f"postmaster@{club.domain}")
     report = json.loads(sync(club, f"postmaster {club.boss}\nteam {club.boss}\n").stdout)
     assert f"postmaster@{club.domain}" in report["kept"] and len(report["changes"]) == 1
-    assert "forward set" in sync(club, f"{club.boss} {club.boss}, ann@far.test\n", check=False).stderr
+    assert "forward set" in sync(club, f"{club.boss} {club.boss}, ann@far.test\nteam boss\n", check=False).stderr
 
 
 def test_a_domain_with_an_inner_server_gets_no_catch_all(site):
@@ -115,3 +114,21 @@ def test_a_domain_with_an_inner_server_gets_no_catch_all(site):
     table = "desk operator\nann@lists.example.org bob@lists.example.org\n"
     assert preview(table).returncode == 0
     assert "inner server" in preview(table + "@example.org operator\n").stderr
+
+
+@pytest.mark.parametrize("table", ["info: boss\n", "info: boss\n@{} boss\n"])
+def test_an_error_message_changes_nothing(club, table):
+    sync(club, table.format(club.domain))
+    before = aliases(club)
+    assert "no line leads to" in sync(club, "Error: connection refused\n", check=False).stderr
+    assert aliases(club) == before
+
+
+def test_a_line_that_would_do_harm_is_skipped_and_reported(club):
+    sync(club, "typo: boss\nsql:  boss\ntrash: boss\nvia: boss\ngone: boss\n")
+    table = "typo: bsos\nsql:  NULL\ntrash: /dev/null\nvia: gone\nboss: clerk\nnew: clerk\nlater: nobody\n"
+    skipped = json.loads(sync(club, table).stdout)["skipped"]
+    assert sorted(one["line"] for one in skipped) == [1, 2, 3, 4, 5]
+    untouched = dict.fromkeys(["typo", "sql", "trash", "via"], [club.boss])
+    assert aliases(club) == untouched | {"new": [club.clerk], "later": [club.at("nobody")]}
+    assert "Line 1 is skipped" in sync(club, table, check=False).stderr

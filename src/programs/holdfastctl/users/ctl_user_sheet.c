@@ -81,6 +81,14 @@ int ctl_sync_aliases(struct ctl *ctl, struct slice text)
 		return EXIT_SUCCESS;
 	}
 
+	const json_t *skipped = json_object_get(reply.json, "skipped");
+	for (size_t i = 0; i < json_array_size(skipped); i++) {
+		json_t *one = json_array_get(skipped, i);
+		fprintf(stderr, "Line %lld is skipped, and %s stays as it is: %s.\n",
+			ctl_number_of(one, "line"), json_member_text(one, "address"),
+			json_member_text(one, "reason"));
+	}
+
 	json_t *changes = json_object_get(reply.json, "changes");
 	const bool is_dry_run = ctl_has(ctl, "--dry-run");
 	if (json_array_size(changes))
