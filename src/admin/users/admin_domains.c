@@ -151,8 +151,10 @@ static struct error *delete_domain(struct admin_request *request)
 
 static struct error *put_domain_quota(struct admin_request *request)
 {
-	return domain_set_quota(&request->op, request->context->accounts, NAME(request),
-		admin_quota_given(request));
+	TRY(domain_set_quota(&request->op, request->context->accounts, NAME(request),
+		admin_quota_given(request)));
+	admin_quota_changed(request, NAME(request));
+	return NULL;
 }
 
 static struct error *put_domain_hosted(struct admin_request *request)

@@ -5,6 +5,8 @@
 #include "events/consumer/usage.h"
 #include "users/directory/quota/quota_policy.h"
 #include "admin/admin_private.h"
+#include "jobs/task/quota_warning_kind.h"
+#include "jobs/task/runner.h"
 
 #define PAGE 1000
 #define RANKED_DEFAULT 100
@@ -69,10 +71,25 @@ static struct error *get_default(struct admin_request *request)
 	return NULL;
 }
 
+void admin_quota_changed(struct admin_request *request, struct slice domain)
+{
+	struct op *op = &request->op;
+	struct error *err = domain.len ? domain_normalise(op, domain, &domain) : NULL;
+	err = err ? err : task_quota_warning_submit(op, request->context->accounts, domain);
+	if (err)
+		request->warning = arena_printf(&op->arena,
+			"the quota is set, but its users are not warned yet (%s); run `holdfastctl "
+			"task submit quota-warnings`",
+			error_chain(&op->arena, err));
+	task_runner_wake(request->context->tasks);
+}
+
 static struct error *put_default(struct admin_request *request)
 {
-	return quota_default_set(
-		&request->op, request->context->accounts, admin_quota_given(request));
+	TRY(quota_default_set(
+		&request->op, request->context->accounts, admin_quota_given(request)));
+	admin_quota_changed(request, SLICE_NONE);
+	return NULL;
 }
 
 static struct error *get_cap(struct admin_request *request)

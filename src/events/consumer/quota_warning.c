@@ -266,11 +266,17 @@ static struct error *check_account(
 		&(struct quota_warning){found.wanted}, rows_version_above(found.version));
 }
 
+struct error *quota_warning_update(
+	struct op *op, struct mail_store *store, struct account_id account)
+{
+	return unless_removed(check_account(op, store, account));
+}
+
 static struct error *take(struct op *op, void *store, const struct consumer_event *event,
 	struct consumer_outcome *ret_outcome)
 {
 	*ret_outcome = (struct consumer_outcome){.delivery = DELIVERY_DONE};
-	return unless_removed(check_account(op, store, event->account));
+	return quota_warning_update(op, store, event->account);
 }
 
 void quota_warning_consumer(struct mail_store *store, struct consumer *ret_consumer)

@@ -14,3 +14,7 @@ bool quota_warning_is_wanted(void);
 
 /* Borrows the store. */
 void quota_warning_consumer(struct mail_store *store, struct consumer *ret_consumer);
+
+/* Warns the user if the account has reached a threshold since the last warning. */
+MUST_CHECK struct error *quota_warning_update(
+	struct op *op, struct mail_store *store, struct account_id account);

@@ -8,6 +8,7 @@
 
 #include <assert.h>
 
+#include "jobs/task/quota_warning_kind.h"
 #include "jobs/task/restore_account_kind.h"
 #include "jobs/task/erase_kind.h"
 #include "storage/commit/gone_back.h"
@@ -561,6 +562,12 @@ const struct task_kind task_kinds[] = {
 		.takes_account = true,
 		.counts = task_expire_counts,
 		.step = task_retention_step},
+	{.name = "quota-warnings",
+		.help = "Warns the users whom a changed domain or default quota has put near their "
+			"limit. It starts by itself.",
+		.has_options = true,
+		.counts = task_quota_warning_counts,
+		.step = task_quota_warning_step},
 	{.name = "erase",
 		.help = "Erases journal entries and the keys of empty threads after 60 days, and "
 			"what removed users left behind. "

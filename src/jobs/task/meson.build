@@ -18,6 +18,7 @@ sources += files(
   'reconcile_kind.c',
   'restore_account_kind.c',
   'vault_kinds.c',
+  'quota_warning_kind.c',
   'runner.c',
   'schedule.c',
   'scrub.c',
