@@ -113,6 +113,10 @@ void consumers_status(struct op *op, struct consumers *consumers,
  * configured here. */
 uint64_t consumers_letters(const struct consumers *consumers);
 
+/* Does any consumer follow the logs with a cursor? Two nodes that run it at once repeat its events.
+ */
+bool consumers_have_cursors(const struct consumers *consumers);
+
 /* ---- Dead letters ---- */
 
 struct letter {

@@ -183,6 +183,14 @@ static void put(struct consumers *consumers, struct account_id account, struct c
 		consumers_request_sweep(consumers);
 }
 
+bool consumers_have_cursors(const struct consumers *consumers)
+{
+	for (size_t i = 0; i < consumers->follower_count; i++)
+		if (!consumers->followers[i].consumer.is_current)
+			return true;
+	return false;
+}
+
 void consumers_committed(struct consumers *consumers, struct account_id account, uint64_t modseq)
 {
 	put(consumers, account, (struct commit_range){modseq, modseq}, NULL);

@@ -305,10 +305,14 @@ static struct error *bind_and_drop(struct op *op, struct server *server)
 static void account_changed(void *context, struct account_id account, uint64_t modseq)
 {
 	struct server *server = context;
+	/* PostgreSQL's bus gives each account to one node, which then sends each event once. */
+	const bool needs_one_node =
+		server->storage.postgresql && consumers_have_cursors(server->storage.consumers);
 	const struct bus_notification hint = {.account = account,
 		.modseq = modseq,
 		.skips_groups =
 			server->bus->reaches_others && app_config.role != ROLE_FRONT &&
+			!needs_one_node &&
 			commit_is_followed_locally(mail_store_commit(server->storage.mails))};
 	imap_account_changed(NULL, account);
 	bus_publish(server->bus, &hint);

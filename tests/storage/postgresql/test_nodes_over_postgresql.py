@@ -58,6 +58,17 @@ def test_large_content_is_in_the_database_and_each_node_searches_its_own_index(n
     assert other.ctl("check", user).returncode == 0
 
 
+def test_healthy_nodes_send_each_webhook_once(nodes, receiver):
+    user = new_user(nodes, "once")
+    for number in range(40):
+        nodes.servers[number % 2].deliver(MAIL.format("news", number), to=user)
+    until(lambda: len({body["id"] for body, *_ in receiver.of("/one", user)}) >= 40)
+    for server in nodes.servers:
+        server.settle()
+    ids = [body["id"] for body, *_ in receiver.of("/one", user)]
+    assert len(ids) == len(set(ids))
+
+
 def test_webhooks_report_each_change_though_a_node_is_killed(nodes, receiver):
     one, other = nodes.servers
     users = [new_user(nodes, f"told{number}") for number in range(6)]
