@@ -112,6 +112,17 @@ static bool read_hop(struct slice value, struct hop *ret_hop)
 	return !value.len && ret_hop->address.len && !ret_hop->is_ambiguous;
 }
 
+/* A filter on the gateway that hands mail back through sendmail adds a field without a client. */
+static bool lacks_from_clause(struct slice value)
+{
+	struct slice token;
+	bool has_tokens = false;
+	for (; value.len <= FIELD_MAX && next_token(&value, &token); has_tokens = true)
+		if (slice_starts_with_nocase(token, SLICE("from")))
+			return false;
+	return has_tokens && !value.len;
+}
+
 static struct slice checked_helo(struct slice helo)
 {
 	for (size_t i = 0; i < helo.len; i++)
@@ -129,13 +140,15 @@ struct gateway_client gateway_find_client(
 	for (size_t hops = 0; hops < HOPS_MAX && header_next(&header, &field);) {
 		if (!slice_equal_nocase(field.name, SLICE("Received")))
 			continue;
+		hops++;
+		if (lacks_from_clause(field.value))
+			continue;
 		if (!read_hop(field.value, &hop))
 			break;
 		const char *address = arena_cstr(arena, ip_address_text(arena, &hop.address));
 		if (!networks_contain(gateways, address) && !networks_contain(LOOPBACK, address))
 			return (struct gateway_client){
 				slice_from_cstr(address), checked_helo(hop.helo)};
-		hops++;
 	}
 	return (struct gateway_client){SLICE(GATEWAY_UNKNOWN_CLIENT), SLICE("")};
 }

@@ -196,9 +196,10 @@ static enum step answer_recipient(struct op *op, struct smtp *smtp, const struct
 		return STEP_DONE;
 	}
 	/* Unknown recipients count as errors, to limit address harvesting and the log lines that it
-	 * causes. */
+	 * causes. Those of a trusted client do not, because its list may have many former members.
+	 */
 	bool guessed = err->kind == ERR_NOT_FOUND || err->kind == ERR_DENIED;
-	smtp->errors += guessed && smtp_counts_refusals(smtp);
+	smtp->errors += guessed && smtp_counts_refusals(smtp) && !smtp_is_trusted(smtp);
 	if (smtp->errors > smtp_config.max_errors) {
 		smtp_reply(smtp, "421 4.7.0 Too many errors");
 		return STEP_CLOSE;

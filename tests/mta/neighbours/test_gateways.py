@@ -18,7 +18,7 @@ def test_only_what_the_gateway_wrote_counts(site):
     assert through(site, received_from(GATEWAY) + honest, user).startswith("250")
     assert f"smtp.remote-ip={STRANGER}" in site.last(user)["Authentication-Results"]
     assert through(site, honest, user, source=FORGER).startswith("550 5.7.26")
-    for top in (received_from(FORGER), received_from(FORGER, f"[{GATEWAY}]"), "Received: by gw.example.org\r\n"):
+    for top in (received_from(FORGER), received_from(FORGER, f"[{GATEWAY}]"), "Received: from gw by gw\r\n"):
         assert through(site, top + honest, user).startswith("550 5.7.26")
 
 
@@ -90,3 +90,10 @@ def test_filters_see_the_gateways_client(tmp_path):
         [user] = site.begin().users(1)
         assert through(site, received_from(STRANGER, "first.example.net"), user).startswith("250")
         assert STRANGER.encode() in milter.sent("C")[-1] and b"first.example.net" in milter.sent("H")[-1]
+
+
+@pytest.mark.parametrize("field", ["by gw.example.org (Postfix, from userid 115) id 9E", "(qmail 12 invoked by uid 8)"])
+def test_a_field_without_a_client_is_skipped(site, field):
+    [user] = site.users(1)
+    top = f"Received: {field}; 4 Jan 2027 10:00 +0000\r\n"
+    assert [through(site, top + received_from(client), user)[:3] for client in (STRANGER, FORGER)] == ["250", "550"]
