@@ -228,8 +228,8 @@ or with *--json*, it prints all fields of the task instead.
 *user export* [DOMAIN]
 	Prints users in passwd-file format, including password hashes.
 
-*user import-james* URL [--domain DOMAIN] [--token-file FILE] [--ca-file FILE]
-	Copies domains, users, aliases, groups, forwards, quotas, vacation replies and delegates from the WebAdmin API of Apache James, and lists what it left. New users have no password. --domain applies to users without a domain; --token-file holds WebAdmin's JWT.
+*user import-james* URL [--domain DOMAIN] [--token-file FILE] [--password-file FILE] [--ca-file FILE]
+	Copies domains, users, aliases, groups, forwards, quotas, vacation replies and delegates from the WebAdmin API of Apache James, and lists what it left. New users have no password. --domain applies to users without a domain; --token-file holds WebAdmin's JWT, and --password-file its password.
 
 *user-token list* ADDRESS
 	Lists a user's tokens.
@@ -893,8 +893,8 @@ or with *--json*, it prints all fields of the task instead.
 
 ## Clusters
 
-*schema create*
-	Creates the missing tables, and with Cassandra the keyspace. It alters no option or replication factor, and is safe to repeat.
+*schema create* [--nodes-stopped]
+	Creates the missing tables, and with Cassandra the keyspace. It alters no option or replication factor, and is safe to repeat. --nodes-stopped also upgrades a cluster that is older than 0.9.0, after which its former release cannot start. It refuses while a node is running.
 
 *schema check*
 	Compares the tables with what this release requires.
@@ -937,6 +937,9 @@ or with *--json*, it prints all fields of the task instead.
 
 *store accept-loss*
 	Lets the server start without a key or a content store that is lost. If none is, it lets a copy or a move go on without the files that the content folder lacks. It deletes nothing, but the mail that needs them stays unreadable.
+
+*store repair*
+	Replaces the damaged rows that keep the server from starting: the feature level, the default quota, and the records of a retired store or an incomplete restore. It changes no intact row. Run it on a stopped node, with the newest release that has used the store.
 
 *consistency status*
 	Shows the consistency levels in use for reads, writes and deletes.

@@ -2,6 +2,7 @@ sources += files(
   'dsn.c',
   'outbound.c',
   'probe.c',
+  'refused_forward.c',
   'results.c',
   'send_rules.c',
 )

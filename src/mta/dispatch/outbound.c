@@ -14,17 +14,21 @@
 #include "format/header.h"
 #include "mta/intake/dsn_request.h"
 #include "mta/intake/intake.h"
+#include "mta/intake/long_lines.h"
 #include "mta/intake/outbox.h"
 #include "mta/intake/own_mail.h"
+#include "mta/intake/submission_checks.h"
 #include "users/activity/mail_log.h"
 #include "users/directory/operator.h"
 #include "users/directory/addresses/inbound_route.h"
+#include "users/directory/addresses/targets.h"
 #include "users/directory/moving/old_server.h"
 #include "users/directory/moving/residence.h"
 #include "storage/engine/sites.h"
 #include "mail/store/follow.h"
 #include "mta/dispatch/dsn.h"
 #include "mta/dispatch/probe.h"
+#include "mta/dispatch/refused_forward.h"
 #include "mta/dispatch/results.h"
 #include "mta/dispatch/send_rules.h"
 #include "mta/envelope/safeguards.h"
@@ -286,6 +290,20 @@ static struct error *take_back(struct op *op, struct outbound *outbound,
 	return NULL;
 }
 
+/* We have accepted a stranger's overlong lines for an inner server, which may refuse them. Other
+ * mail stays as it is, to keep its signature. */
+static struct slice content_for(struct op *op, struct outbound *outbound,
+	const struct queue_item *item, const struct send_batch *batch)
+{
+	if (item->envelope.flags & QUEUE_IS_BINARY ||
+		!transport_route(op, outbound->transport, queue_item_origin(item),
+			batch->recipients[0]->address, batch->route)
+			 .is_inbound)
+		return batch->content;
+	return long_lines_repair(
+		&op->arena, submission_fix_line_ends(&op->arena, batch->content, false));
+}
+
 static void send_remote(
 	struct op *op, void *context, struct queue_attempt *attempt, const struct send_batch *batch)
 {
@@ -293,7 +311,7 @@ static void send_remote(
 	struct queue_item *item = attempt->item;
 	struct transport_attempt sending = attempt_of(item);
 	sending.route = batch->route;
-	sending.content = batch->content;
+	sending.content = content_for(op, outbound, item, batch);
 	sending.recipients = ARENA_ARRAY(&op->arena, struct transport_recipient, batch->count);
 	sending.recipient_count = batch->count;
 	sending.may_finish = attempt->may_finish;
@@ -522,10 +540,17 @@ static struct error *check_suspended(
 
 /* ---- Reports ---- */
 
-static bool wants_report(const struct queue_item *item, const struct queue_recipient *recipient)
+static bool sender_wants_report(
+	const struct queue_item *item, const struct queue_recipient *recipient)
 {
 	return dsn_is_wanted(item->envelope.sender, recipient) &&
 	       (recipient->state == QUEUE_FAILED || mail_may_be_answered(item->envelope.flags));
+}
+
+/* A failed forward needs its copy even if the sender wants no report. */
+static bool wants_report(const struct queue_item *item, const struct queue_recipient *recipient)
+{
+	return sender_wants_report(item, recipient) || forward_has_failed(item, recipient);
 }
 
 /* The same report, made again after a crash, reaches a local sender once. */
@@ -543,28 +568,10 @@ static struct slice report_name(struct arena *arena, const struct queue_item *it
 static struct error *keep_unreturnable(struct op *op, struct outbound *outbound,
 	const struct queue_item *item, struct slice content)
 {
-	struct repository_recipient *failed = NULL;
-	struct uuid sender_tenant;
-	TRY(ownership_to_record(op, outbound->options.accounts, item->sender_owner,
-		item->envelope.sender, &sender_tenant));
-	struct repository_mail mail = {.envelope = {.sender = item->envelope.sender,
-					       .parameters = item->envelope.parameters,
-					       .flags = item->envelope.flags,
-					       .protocol = SLICE("queue"),
-					       .sender_tenant = sender_tenant},
-		.received_by_us = item->group.header,
-		.content = content};
+	struct repository_mail mail;
 	bool is_kept = false;
-	for (size_t i = 0; i < item->recipient_count; i++) {
-		const struct queue_recipient *one = &item->recipients[i];
-		if (!one->owes_report || one->state != QUEUE_FAILED)
-			continue;
-		*ARENA_PUSH(&op->arena, failed, mail.recipient_count) =
-			queued_recipient_to_keep(one);
-		mail.envelope.reason = one->reply;
-	}
-	mail.recipients = failed;
-	if (content.len && failed)
+	TRY(failed_mail_describe(op, outbound->options.accounts, item, content, &mail));
+	if (content.len && mail.recipient_count)
 		TRY(repository_keep_undeliverable(op, outbound->options.store, &mail, &is_kept));
 	for (size_t i = 0; i < item->recipient_count; i++)
 		if (item->recipients[i].owes_report && item->recipients[i].state == QUEUE_FAILED)
@@ -617,10 +624,9 @@ static struct error *resolve_sender(struct op *op, struct outbound *outbound,
 	return error_is_temporary(err) ? err : intake_resolve_own(op, &outbound->delivery, sender);
 }
 
-static struct error *report(
-	struct op *op, void *context, const struct queue_item *item, struct slice content)
+static struct error *report_to_sender(struct op *op, struct outbound *outbound,
+	const struct queue_item *item, struct slice content)
 {
-	struct outbound *outbound = context;
 	struct delivery_recipient sender = {
 		.address = item->envelope.sender, .has_null_sender = true};
 	struct slice domain;
@@ -640,6 +646,25 @@ static struct error *report(
 	const struct intake_request request = {
 		.mail = &mail, .recipients = &sender, .recipient_count = 1, .must_report = true};
 	return intake_own(op, &outbound->delivery, &request);
+}
+
+static struct error *report(
+	struct op *op, void *context, const struct queue_item *item, struct slice content)
+{
+	struct outbound *outbound = context;
+	TRY(refused_forward_keep(op, &outbound->delivery, item, content));
+
+	struct queue_item wanted = *item;
+	bool has_any = false;
+	wanted.recipients = ARENA_ARRAY(&op->arena, struct queue_recipient, item->recipient_count);
+	for (size_t i = 0; i < item->recipient_count; i++) {
+		struct queue_recipient *one = &wanted.recipients[i];
+		*one = item->recipients[i];
+		if (forward_has_failed(item, one) && !sender_wants_report(item, one))
+			one->owes_report = false;
+		has_any |= one->owes_report;
+	}
+	return has_any ? report_to_sender(op, outbound, &wanted, content) : NULL;
 }
 
 /* ---- Results for rules and subscribers ---- */
@@ -738,6 +763,37 @@ struct prober *outbound_prober(struct outbound *outbound)
 bool outbound_has_inbound_route(const struct outbound *outbound)
 {
 	return transport_has_inbound(outbound->transport);
+}
+
+struct error *outbound_find_faults(struct op *op, struct outbound *outbound, struct buf *findings)
+{
+	struct arena *arena = &op->arena;
+	struct inbound_domain *domains;
+	const size_t count = transport_inbound_domains(arena, outbound->transport, &domains);
+	for (const struct inbound_domain *one = domains; one != domains + count; one++) {
+		const struct slice catch_all = join_texts(op, SLICE("*@"), one->name);
+		const char *text = NULL;
+		struct alias_info alias;
+		bool has_catch_all = false;
+		if (one->route == one->first_route)
+			TRY(alias_read(
+				op, outbound->options.accounts, catch_all, &alias, &has_catch_all));
+		else
+			text = arena_printf(arena,
+				"the inbound route %s never gets the mail of " SLICE_FMT
+				", because %s names that domain first; correct "
+				"outbound.routes_file",
+				one->route, SLICE_ARG(one->name), one->first_route);
+		if (has_catch_all)
+			text = arena_printf(arena,
+				"the catch-all " SLICE_FMT " takes the mail that is meant for the "
+				"inbound route %s; remove one of them",
+				SLICE_ARG(catch_all), one->route);
+		const struct slice finding = slice_from_cstr(text);
+		if (text)
+			buf_append(findings, slice_of(&finding, sizeof(finding)));
+	}
+	return queue_find_faults(op, outbound->delivery.queue, findings);
 }
 
 static void close_idle(void *transport)

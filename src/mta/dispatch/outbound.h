@@ -31,6 +31,9 @@ MUST_CHECK struct error *outbound_open(
 struct queue *outbound_queue(struct outbound *outbound);
 struct prober *outbound_prober(struct outbound *outbound);
 bool outbound_has_inbound_route(const struct outbound *outbound);
+/* Appends the health findings of the inbound routes and the queue, as slices. */
+MUST_CHECK struct error *outbound_find_faults(
+	struct op *op, struct outbound *outbound, struct buf *findings);
 void outbound_start(struct outbound *outbound);
 
 /* Ends the attempts in progress by cancelling the resolver too. Nothing may add mail any more.

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/digest.h"
 #include "users/directory/addresses/srs.h"
+#include "format/address.h"
 #include "format/header.h"
 #include "mta/intake/dsn_request.h"
 #include "mta/local/same_delivery.h"
@@ -13,6 +14,7 @@
 #include "mta/envelope/ownership.h"
 
 #define LOOP_REPLY "554 5.4.6 Mail forwarding loop"
+#define LOCAL_PART_MAX 64 /* RFC 5321 4.5.3.1.1 */
 #define ENQUEUE_MIN_NS (10 * NS_PER_S)
 
 struct acceptance {
@@ -69,6 +71,12 @@ static struct error *rewrite_sender(
 	TRY(address_normalise(a->op, accounts, address, &forwarder));
 	struct error *err =
 		srs_forward(a->op, accounts, a->mail->sender, forwarder.domain, &target->sender);
+	/* Strict servers refuse a longer local part. The user who forwards then stands in as the
+	 * sender, and gets any later bounce. */
+	const size_t local_len = target->sender.len - address_domain(target->sender).len - 1;
+	if (!err && srs_is_address(target->sender) && local_len > LOCAL_PART_MAX &&
+		target->forwarder_address.len)
+		target->sender = target->forwarder_address;
 	/* A sender that is no address, such as <root>, stays as it is. */
 	if (err && err->kind == ERR_INVALID)
 		target->sender = a->mail->sender;

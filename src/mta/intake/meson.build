@@ -7,6 +7,7 @@ sources += files(
   'enqueue.c',
   'follow_up.c',
   'hand_over.c',
+  'header_repair.c',
   'inner_server.c',
   'intake.c',
   'keep.c',

@@ -4,6 +4,7 @@
 #include "mta/intake/inner_server.h"
 #include "format/date.h"
 #include "format/header.h"
+#include "mta/intake/header_repair.h"
 #include "mta/intake/long_lines.h"
 
 static struct slice header_of(struct slice content)
@@ -122,6 +123,7 @@ struct error *submission_prepare(struct op *op, const struct delivery_service *s
 	if (header_find(mail->content, SLICE(UNTRUSTED_FIELD), &field))
 		return inner_server_check_return(op, service->accounts, mail);
 
+	mail->content = header_repair(&op->arena, mail->content);
 	buf_append(&added, mail->received_by_us);
 	buf_append(
 		&added, submission_missing_fields(op, mail->content, author, service->server_name));

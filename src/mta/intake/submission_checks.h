@@ -18,7 +18,7 @@ struct slice submission_remove_bcc(struct arena *arena, struct slice content);
  * DATA, which removes a doubled dot only after CRLF. The same slice if nothing changes. */
 struct slice submission_fix_line_ends(struct arena *arena, struct slice content, bool was_stuffed);
 
-/* Repairs line ends, checks the author if asked, removes Bcc, adds missing fields, and marks the
- * mail for signing. `account` is nil for a trusted network. */
+/* Repairs line ends, checks the author if asked, removes Bcc, repairs the header, adds missing
+ * fields, and marks the mail for signing. `account` is nil for a trusted network. */
 MUST_CHECK struct error *submission_prepare(struct op *op, const struct delivery_service *service,
 	struct account_id account, bool checks_author, struct delivery_mail *mail);

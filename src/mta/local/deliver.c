@@ -4,6 +4,8 @@
  * the recipient's own trace fields, so a large message can be stored once for all recipients. The
  * copy then goes to a maildrop, or through the user's filters into a folder. */
 
+#include <sys/utsname.h>
+
 #include "mta/local/deliver.h"
 
 #include "base/ascii.h"
@@ -52,7 +54,14 @@ static bool is_for_machine(const struct delivery_service *service,
 {
 	struct slice address = recipient->address;
 	struct slice domain = slice_from(address, slice_find_char(address, '@') + 1);
-	return slice_equal_nocase(domain, slice_from_cstr(service->server_name)) &&
+	struct utsname system = {0};
+	(void)uname(&system); /* fails only for a bad pointer */
+	/* No other server could deliver to these names either, but strangers may not use them. */
+	const bool is_local_name =
+		slice_has_word(SLICE("localhost localhost.localdomain"), domain) ||
+		slice_equal_nocase(domain, slice_from_cstr(system.nodename));
+	return (slice_equal_nocase(domain, slice_from_cstr(service->server_name)) ||
+		       (may_relay && is_local_name)) &&
 	       (recipient->has_null_sender ||
 		       slice_starts_with_nocase(address, SLICE("postmaster@")) ||
 		       (may_relay && slice_starts_with_nocase(address, SLICE("root@"))));

@@ -15,8 +15,13 @@ HEALTH_SHARE(refused, .concern = HEALTH_QUEUE, .subjects = 5, .percent = 50,
 		  "holdfastctl domain dns DOMAIN --check");
 
 HEALTH_SHARE(shunned, .concern = HEALTH_QUEUE, .subjects = 5, .percent = 50,
-	.problem = "one provider refuses all our mail to several domains",
+	.problem = "one provider refuses all our mail",
 	.advice = "follow its reply, and check holdfastctl domain dns DOMAIN --check");
+
+HEALTH_SHARE(empty_sender_refused, .concern = HEALTH_QUEUE, .subjects = 3, .percent = 90,
+	.problem = "a relay refuses bounces and automatic replies, which have the empty sender",
+	.advice = "set outbound.relay_bounce_domain, or the route's bounce_domain, to a domain "
+		  "that the relay accepts");
 
 /* Deferrals count from when greylisting is over, but not for all the days that a mail is tried. */
 #define DEFERRAL_FROM_MS UINT64_C(1800000)
@@ -143,7 +148,7 @@ static void count_for_provider(struct op *op, const struct queue_recipient *one)
 	static struct mutex lock = MUTEX_INIT;
 	static struct refusals {
 		uint64_t provider, first_domain, count;
-		bool has_several_domains;
+		bool is_general; /* several domains have refused, or a reply names a block list */
 	} all[PROVIDERS];
 	if (!one->peer.len)
 		return;
@@ -153,7 +158,7 @@ static void count_for_provider(struct op *op, const struct queue_recipient *one)
 
 	AUTO_LOCK(&lock);
 	if (one->state == QUEUE_DELIVERED) {
-		if (its->provider == provider && its->has_several_domains)
+		if (its->provider == provider && its->is_general)
 			health_share_record(&shunned, op, NULL);
 		its->count = its->provider == provider ? 0 : its->count;
 		return;
@@ -161,11 +166,26 @@ static void count_for_provider(struct op *op, const struct queue_recipient *one)
 
 	if (its->provider != provider || !its->count)
 		*its = (struct refusals){provider, domain};
-	its->has_several_domains |= domain != its->first_domain;
-	if (++its->count > REFUSALS_IN_A_ROW && its->has_several_domains)
+	its->is_general |= domain != its->first_domain || blame_is_block(op, one, false);
+	if (++its->count > REFUSALS_IN_A_ROW && its->is_general)
 		health_share_record(&shunned, op,
 			op_fail(op, ERR_UNAVAILABLE, SLICE_FMT ": " SLICE_FMT, SLICE_ARG(one->peer),
 				SLICE_ARG(one->reply)));
+}
+
+static void count_empty_sender(struct op *op, struct queue *queue, const struct queue_item *item,
+	const struct queue_recipient *one)
+{
+	const bool is_delivered = one->state == QUEUE_DELIVERED;
+	const struct slice relay = is_delivered || is_refused_for_sender(op, one)
+					   ? relay_of(op, queue, item, one)
+					   : SLICE_NONE;
+	if (relay.len)
+		health_share_record(&empty_sender_refused, op,
+			is_delivered
+				? NULL
+				: op_fail(op, ERR_UNAVAILABLE, "route " SLICE_FMT ": " SLICE_FMT,
+					  SLICE_ARG(relay), SLICE_ARG(one->reply)));
 }
 
 void blame_count(struct op *op, struct queue *queue, const struct queue_item *item,
@@ -177,6 +197,8 @@ void blame_count(struct op *op, struct queue *queue, const struct queue_item *it
 	for (size_t i = 0; i < count; i++)
 		if (changed[i].state == QUEUE_DELIVERED)
 			one = &changed[i];
+	if (!item->group.sender.len)
+		count_empty_sender(op, queue, item, one);
 	const bool may_be_relay = is_down || has_broken_session(one) ||
 				  (item->group.sender.len && is_turned_away_by_relay(op, one));
 	const struct slice relay = may_be_relay ? relay_of(op, queue, item, one) : SLICE_NONE;

@@ -249,22 +249,31 @@ struct error *repository_read_content(
 	return NULL;
 }
 
-void repositories_find_faults(struct op *op, struct mail_store *store, struct buf *findings)
+/* Returns false if the repository cannot be read. */
+static bool report_mails(struct op *op, struct mail_store *store, const char *name,
+	const char *problem, struct buf *findings)
 {
 	uint64_t deadline_ns = op->deadline_ns, left_ns = op_time_left_ns(op);
 	size_t count;
 	op->deadline_ns = clock_monotonic_ns() + MIN_OF(left_ns, HEALTH_DEADLINE_NS);
-	struct error *err = count_mails(op, store, SLICE(REPOSITORY_ERRORS), &count);
+	struct error *err = count_mails(op, store, slice_from_cstr(name), &count);
 	op->deadline_ns = deadline_ns;
 	if (!err && !count)
-		return;
+		return true;
 	struct slice finding = slice_from_cstr(
 		err ? arena_printf(&op->arena, "the mail repositories cannot be read: %s",
 			      error_chain(&op->arena, err))
 		    : arena_printf(&op->arena,
-			      "%zu%s accepted mail%s could not be processed; see holdfastctl "
-			      "repository list errors",
+			      "%zu%s accepted mail%s could not be %s; see holdfastctl repository "
+			      "list %s",
 			      count, count == REPOSITORY_COUNT_MAX ? " or more" : "",
-			      count == 1 ? "" : "s"));
+			      count == 1 ? "" : "s", problem, name));
 	buf_append(findings, slice_of(&finding, sizeof(finding)));
+	return !err;
+}
+
+void repositories_find_faults(struct op *op, struct mail_store *store, struct buf *findings)
+{
+	if (report_mails(op, store, REPOSITORY_ERRORS, "processed", findings))
+		report_mails(op, store, REPOSITORY_FORWARDS, "forwarded", findings);
 }

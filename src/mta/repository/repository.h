@@ -8,6 +8,7 @@
 
 #define REPOSITORY_QUARANTINE "quarantine"
 #define REPOSITORY_ERRORS "errors"
+#define REPOSITORY_FORWARDS "refused-forwards"
 #define REPOSITORY_NAME_MAX 64
 
 struct repository_mail {

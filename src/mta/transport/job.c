@@ -140,10 +140,22 @@ static void examine(struct job *job)
 			  slice_equal_nocase(slice_trim(field.value), SLICE("No"));
 }
 
+/* Responders do not answer MAILER-DAEMON (RFC 3834 2), and NOTIFY=NEVER asks for no bounce, so the
+ * mail starts no loop. */
+static void replace_empty_sender(struct job *job)
+{
+	job->sender = slice_from_cstr(
+		arena_printf(&job->op->arena, "MAILER-DAEMON@%s", job->route->bounce_domain));
+	for (size_t i = 0; i < job->count; i++)
+		job->recipients[i].result->notify = SLICE("NEVER");
+}
+
 void job_prepare(struct job *job)
 {
 	struct arena *arena = &job->op->arena;
 	job->sender = SLICE("");
+	if (!job->attempt->sender.len && job->route->relay_count && job->route->bounce_domain)
+		replace_empty_sender(job);
 	if (job->attempt->sender.len && !make_path(arena, job->attempt->sender, &job->sender)) {
 		struct setback bad =
 			setback_of(job->op, "5.1.7", "The sender address is not valid");

@@ -126,6 +126,10 @@ static struct error *load_fallback(struct op *op, struct route *route, const cha
 	*ret_setting = "outbound.source_address";
 	TRY(route_set_sources(op, route, slice_from_cstr(config->source_address)));
 	TRY(check_family(op, route));
+	*ret_setting = "outbound.relay_bounce_domain";
+	if (config->relay_bounce_domain)
+		TRY(route_set_bounce_domain(
+			op, route, slice_from_cstr(config->relay_bounce_domain)));
 	*ret_setting = "outbound.relay_user";
 	TRY(route_check(op, route));
 	*ret_setting = "outbound.relay_password_file";

@@ -42,6 +42,8 @@ struct route {
 	union smtp_socket_address source_v4, source_v6;
 	enum route_family family;
 	const char *helo; /* NULL: the host name */
+	/* The relay gets MAILER-DAEMON in this domain instead of the empty sender. May be NULL. */
+	const char *bounce_domain;
 	bool signs;
 	bool is_for_rules; /* it matches no mail by itself */
 	bool is_inbound;   /* it takes anyone's mail for `recipients` to an inner server */
@@ -79,4 +81,6 @@ bool route_allows_family(const struct route *route, int family);
 /* For routes_file.c. Lists are separated by commas. */
 MUST_CHECK struct error *route_set_relays(struct op *op, struct route *route, struct slice list);
 MUST_CHECK struct error *route_set_sources(struct op *op, struct route *route, struct slice list);
+MUST_CHECK struct error *route_set_bounce_domain(
+	struct op *op, struct route *route, struct slice text);
 MUST_CHECK struct error *route_check(struct op *op, const struct route *route);

@@ -121,9 +121,16 @@ static struct error *set_typed(
 	return op_fail(op, ERR_INVALID,
 		"unknown key \"" SLICE_FMT "\"; use name, senders, recipients, relay, tls, user, "
 		"password_file, oauth_url, oauth_client_id, oauth_scope, "
-		"insecure_auth, source_address, address_family, helo, sign, "
+		"insecure_auth, source_address, address_family, helo, bounce_domain, sign, "
 		"protocol, inbound, rules_only, concurrency or rate",
 		SLICE_ARG(key));
+}
+
+struct error *route_set_bounce_domain(struct op *op, struct route *route, struct slice text)
+{
+	TRY(parse_domain(op, text, &text));
+	route->bounce_domain = arena_cstr(&op->arena, text);
+	return NULL;
 }
 
 static struct error *set_key(
@@ -140,6 +147,8 @@ static struct error *set_key(
 			op, route, slice_equal(value, SLICE("mx")) ? SLICE_NONE : value);
 	if (slice_equal(key, SLICE("source_address")))
 		return route_set_sources(op, route, value);
+	if (slice_equal(key, SLICE("bounce_domain")))
+		return route_set_bounce_domain(op, route, value);
 	if (slice_equal(key, SLICE("helo"))) {
 		TRY(parse_domain(op, value, &value));
 		route->helo = arena_cstr(&op->arena, value);
@@ -199,7 +208,7 @@ static struct error *parse_route(
 	const bool names_relay = has_key(document, node, end, SLICE("relay"));
 	/* The default relay's password must not go to another host. */
 	if (names_relay) {
-		route->user = route->password_file = NULL;
+		route->user = route->password_file = route->bounce_domain = NULL;
 		route->oauth_url = route->oauth_client_id = route->oauth_scope = NULL;
 		route->allows_insecure_auth = false;
 		route->tls = ROUTE_TLS_AUTO;

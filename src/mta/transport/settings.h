@@ -5,7 +5,7 @@
 #include "base/macros.h"
 
 struct transport_config {
-	const char *relay, *relay_user, *relay_password_file;
+	const char *relay, *relay_user, *relay_bounce_domain, *relay_password_file;
 	const char *relay_oauth_url, *relay_oauth_client_id, *relay_oauth_scope;
 	int relay_tls; /* enum route_tls */
 	bool relay_insecure_auth;

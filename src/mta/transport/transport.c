@@ -139,6 +139,7 @@ struct transport_route transport_route(struct op *op, struct transport *transpor
 			arena_printf(&op->arena, SLICE_FMT " %s", SLICE_ARG(domain), route->name));
 	return (struct transport_route){.destination = domain.len ? domain : SLICE("invalid"),
 		.signs = route->signs,
+		.is_inbound = route->is_inbound,
 		.concurrency = route->concurrency,
 		.mails_per_minute = route->mails_per_minute};
 }
@@ -154,6 +155,24 @@ struct slice transport_inbound_route(
 bool transport_has_inbound(const struct transport *transport)
 {
 	return routes_have_inbound(&transport->routes);
+}
+
+size_t transport_inbound_domains(
+	struct arena *arena, const struct transport *transport, struct inbound_domain **ret_domains)
+{
+	const struct routes *routes = &transport->routes;
+	struct inbound_domain *domains = NULL;
+	size_t count = 0;
+	for (size_t i = 0; i < routes->count; i++) {
+		const struct route *route = &routes->items[i];
+		for (size_t k = 0; route->is_inbound && k < route->recipients.count; k++) {
+			const struct slice name = route->recipients.items[k];
+			*ARENA_PUSH(arena, domains, count) = (struct inbound_domain){
+				name, route->name, routes_find_inbound(routes, name)->name};
+		}
+	}
+	*ret_domains = domains;
+	return count;
 }
 
 static bool is_stopped(const struct walk *walk)

@@ -17,6 +17,7 @@ struct transport_route {
 	 * the route unless that is the default; or it names a relay. */
 	struct slice destination;
 	bool signs;                /* with DKIM */
+	bool is_inbound;           /* it leads to an inner server */
 	uint64_t concurrency;      /* 0: the default */
 	uint64_t mails_per_minute; /* 0: the default */
 };
@@ -100,6 +101,17 @@ struct transport_route transport_route(struct op *op, struct transport *transpor
 struct slice transport_inbound_route(
 	struct op *op, struct transport *transport, struct slice address);
 bool transport_has_inbound(const struct transport *transport);
+
+struct inbound_domain {
+	struct slice name;
+	const char *route;       /* the name of a route that lists the domain */
+	const char *first_route; /* the name of the route that gets its mail; the same pointer if
+				    that is `route` */
+};
+
+/* Lists the domains of each inbound route, and returns their number. */
+size_t transport_inbound_domains(struct arena *arena, const struct transport *transport,
+	struct inbound_domain **ret_domains);
 
 /* Every recipient has its result afterwards. */
 void transport_send(struct op *op, struct transport *transport, struct transport_attempt *attempt);

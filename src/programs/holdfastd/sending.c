@@ -203,7 +203,7 @@ void sending_find_faults(struct op *op, struct sending *sending, struct buf *fin
 	if (!sending_is_enabled && !sending->keeps_local_mail)
 		return;
 	op->deadline_ns = clock_monotonic_ns() + MIN_OF(op_time_left_ns(op), HEALTH_DEADLINE_NS);
-	struct error *err = queue_find_faults(op, outbound_queue(sending->outbound), findings);
+	struct error *err = outbound_find_faults(op, sending->outbound, findings);
 	op->deadline_ns = deadline_ns;
 	if (!err)
 		return;

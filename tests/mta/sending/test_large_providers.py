@@ -56,3 +56,11 @@ def test_health_tells_of_results_that_reach_no_listener(tmp_path):
             server.ctl("forward", "set", "postmaster@example.org", *targets)
             client.sendmail("printer@example.org", "x@d0.test", b"From: printer@example.org\r\n\r\n")
             assert ("no webhook or listener" in health(server.settle())) == (len(targets) == 1)
+
+
+@pytest.mark.parametrize(("reply", "is_reported"), [("Client host blocked", True), ("Not from you", False)])
+def test_health_tells_of_a_block_list_at_a_provider_with_one_domain(tmp_path, reply, is_reported):
+    with Peer(RCPT=f"550 5.7.1 {reply}") as peer, sending(tmp_path, peer.port) as server:
+        for number in range(18):
+            submit(server, f"x{number}@d0.test")
+        assert ("one provider refuses all our mail" in health(server.settle())) == is_reported

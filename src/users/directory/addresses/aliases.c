@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "mail/store/account/setting_note.h"
+#include "users/directory/addresses/inbound_route.h"
 #include "users/directory/addresses/targets.h"
 
 static struct error *decode_targets(
@@ -142,6 +143,9 @@ static struct error *change_alias(struct op *op, struct accounts *accounts, stru
 	TRY(record_read(op, accounts, &user_table, parsed.text, &user, &encoded, &found));
 	if (found && user.state != RECORD_DELETED)
 		return op_fail(op, ERR_EXISTS, "a user with this address already exists");
+	if (slice_starts_with(parsed.text, SLICE("*@")) &&
+		inbound_route_of(op, accounts, parsed.text).len)
+		return op_fail(op, ERR_INVALID, "a catch-all would take the inner server's mail");
 	TRY(store_targets(op, accounts, parsed.text, targets, edit, false));
 	/* The domain may have been removed meanwhile; see the same check in user_add. */
 	struct error *err = domain_must_take_names(op, accounts, parsed.domain, &domain);

@@ -1,0 +1,138 @@
+#include "mta/dispatch/refused_forward.h"
+
+#include "base/clock.h"
+#include "base/digest.h"
+#include "base/log.h"
+#include "format/address.h"
+#include "format/compose.h"
+#include "format/date.h"
+#include "mail/store/store.h"
+#include "mta/dispatch/send_rules.h"
+#include "mta/envelope/ownership.h"
+#include "mta/envelope/safeguards.h"
+
+#define US_PER_DAY (86400 * US_PER_S)
+
+/* A script also sends replies and notices. Those have the empty sender or the user's own, so the
+ * user either needs no copy or gets the bounce. */
+bool forward_has_failed(const struct queue_item *item, const struct queue_recipient *recipient)
+{
+	const struct slice sender = item->envelope.sender;
+	const bool is_redirect = !uuid_is_nil(item->group.forwarder) && sender.len &&
+				 !slice_equal_nocase(sender, item->group.forwarder_address);
+	return recipient->state == QUEUE_FAILED && !queue_item_is_local(item) &&
+	       (is_redirect || slice_starts_with(item->group.header, SLICE("Delivered-To:")));
+}
+
+struct error *failed_mail_describe(struct op *op, struct accounts *accounts,
+	const struct queue_item *item, struct slice content, struct repository_mail *ret_mail)
+{
+	struct repository_recipient *failed = NULL;
+	struct uuid sender_tenant;
+	TRY(ownership_to_record(
+		op, accounts, item->sender_owner, item->envelope.sender, &sender_tenant));
+	*ret_mail = (struct repository_mail){.envelope = {.sender = item->envelope.sender,
+						     .parameters = item->envelope.parameters,
+						     .flags = item->envelope.flags,
+						     .protocol = SLICE("queue"),
+						     .sender_tenant = sender_tenant},
+		.received_by_us = item->group.header,
+		.content = content};
+	for (size_t i = 0; i < item->recipient_count; i++) {
+		const struct queue_recipient *one = &item->recipients[i];
+		if (!one->owes_report || one->state != QUEUE_FAILED)
+			continue;
+		*ARENA_PUSH(&op->arena, failed, ret_mail->recipient_count) =
+			queued_recipient_to_keep(one);
+		ret_mail->envelope.reason = one->reply;
+	}
+	ret_mail->recipients = failed;
+	return NULL;
+}
+
+/* No script runs, because it would redirect the mail again. */
+static struct error *append_once(struct op *op, const struct delivery_service *service,
+	struct append_request request, const char *name)
+{
+	uint8_t key[IDEMPOTENCY_KEY_SIZE];
+	sha256_of(slice_from_cstr(name), key);
+	request.once_key = slice_of(key, sizeof(key));
+	return mailbox_append(op, service->store, &request, &(struct append_result){0});
+}
+
+static struct slice compose_notice(struct op *op, const struct delivery_service *service,
+	struct slice user, const struct queue_recipient *failed)
+{
+	struct arena *arena = &op->arena;
+	struct buf out = buf_in(arena);
+	const char *from =
+		arena_printf(arena, "postmaster@" SLICE_FMT, SLICE_ARG(address_domain(user)));
+	compose_mailbox(&out, "From", (struct mailbox){.address = slice_from_cstr(from)});
+	compose_mailbox(&out, "To", (struct mailbox){.address = user});
+	buf_printf(&out, "Subject: Mail could not be forwarded\r\nMessage-ID: <%s@%s>\r\nDate: ",
+		uuid_text(arena, uuid_random()), service->server_name);
+	date_print_rfc5322(
+		&out, (struct date){.seconds = (int64_t)(clock_realtime_us() / US_PER_S)});
+	buf_append(&out, SLICE("\r\nAuto-Submitted: auto-generated\r\nMIME-Version: 1.0\r\n"));
+	compose_text(&out, "text/plain",
+		slice_from_cstr(arena_printf(arena,
+			"A message could not be forwarded to " SLICE_FMT ":\r\n\r\n    " SLICE_FMT
+			"\r\n\r\n"
+			"It is in this mailbox instead, as is any other message that cannot be\r\n"
+			"forwarded. You get this notice at most once a day.\r\n",
+			SLICE_ARG(failed->address), SLICE_ARG(failed->reply))));
+	return buf_as_slice(&out);
+}
+
+/* The copy is made even if the forward keeps one, because the user may have changed the forward
+ * while the mail was queued. */
+static struct error *keep_in_mailbox(struct op *op, const struct delivery_service *service,
+	const struct queue_item *item, const struct queue_recipient *failed, struct slice content)
+{
+	struct arena *arena = &op->arena;
+	const struct account_id account = {item->group.forwarder};
+	struct slice user;
+	TRY(account_address(op, service->accounts, account, &user));
+
+	struct buf copy = buf_in(arena);
+	buf_printf(&copy, "Return-Path: <" SLICE_FMT ">\r\n", SLICE_ARG(item->envelope.sender));
+	buf_append(&copy, content);
+	TRY(append_once(op, service,
+		(struct append_request){
+			.account = account, .path = SLICE("INBOX"), .content = buf_as_slice(&copy)},
+		arena_printf(arena, "refused forward %s", uuid_text(arena, item->id))));
+	return append_once(op, service,
+		(struct append_request){.account = account,
+			.path = SLICE("INBOX"),
+			.content = compose_notice(op, service, user, failed),
+			.ignores_quota = true},
+		arena_printf(arena, "forward notice %llu",
+			(unsigned long long)(clock_realtime_us() / US_PER_DAY)));
+}
+
+struct error *refused_forward_keep(struct op *op, const struct delivery_service *service,
+	const struct queue_item *item, struct slice content)
+{
+	const struct queue_recipient *failed = NULL;
+	for (size_t i = 0; i < item->recipient_count; i++)
+		if (item->recipients[i].owes_report &&
+			forward_has_failed(item, &item->recipients[i]))
+			failed = &item->recipients[i];
+	if (!failed || !content.len)
+		return NULL;
+
+	if (!uuid_is_nil(item->group.forwarder) && !mail_store_maildrops(service->store)) {
+		struct error *err = keep_in_mailbox(op, service, item, failed, content);
+		if (!err || error_is_temporary(err))
+			return err;
+		log_warn(op, "forward-not-kept", FIELD_ID("mail", op, item->id),
+			FIELD_ERROR(op, err));
+	}
+
+	/* Mail that cannot be returned goes to the repository undeliverable, which is limited. */
+	if (!item->envelope.sender.len || !mail_may_be_answered(item->envelope.flags))
+		return NULL;
+	struct repository_mail mail;
+	TRY(failed_mail_describe(op, service->accounts, item, content, &mail));
+	return repository_store(op, service->store, SLICE(REPOSITORY_FORWARDS), &mail, NULL);
+}

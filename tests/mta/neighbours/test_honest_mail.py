@@ -1,0 +1,61 @@
+"""Honest mail passes between Holdfast and its neighbours, even if it is not quite right."""
+
+import pytest
+
+from support.backups import health
+from support.neighbours import CAROL, NETWORK, STRANGER, connect, new_site, parsed
+from support.patience import until
+from support.sending import message
+
+TEAM = "team@lists.example.org"
+
+
+@pytest.mark.parametrize(
+    ("field", "name", "is_trusted"),
+    [
+        ("From: Berg, Alice <{}>\r\n", "Berg, Alice", True),
+        ("From: =?utf-8?Q?B=C3=A4r,_Alice?= <{}>\r\n", "Bär, Alice", True),
+        ("", "", True),
+        ("From: boss, {}\r\n", None, False),
+    ],
+)
+def test_a_post_keeps_its_trust_if_its_author_cannot_be_rewritten(site, field, name, is_trusted):
+    [user] = site.users(1)
+    with site.submission(user) as client:
+        client.sendmail(user, [TEAM], f"{field.format(user)}Subject: Minutes\r\n\r\ntext\r\n")
+    until(lambda: site.inner.mails)
+    post = parsed(site.inner.mails[0])
+    assert ("X-Holdfast-Untrusted" not in post) == is_trusted
+    if is_trusted:
+        assert [(one.display_name, one.addr_spec) for one in post["From"].addresses] == [(name, user)]
+
+
+def test_a_strangers_long_lines_reach_an_inner_server_within_the_limit(site):
+    content = message(author=CAROL, fields=f"X-Long: {'word ' * 300}\r\n", body="x" * 3000 + "\r\n")
+    assert site.arrive(STRANGER, TEAM, content).startswith("250")
+    until(lambda: site.inner.mails)
+    [mail] = site.inner.mails
+    assert max(map(len, mail.content.split(b"\r\n"))) <= 998 and parsed(mail).get_content().strip() == "x" * 3000
+
+
+def test_a_list_with_many_former_members_reaches_the_others(site):
+    site.add_domain("members.test")
+    site.add_user("last@members.test")
+    members = [f"gone{number}@members.test" for number in range(25)] + ["last@members.test"]
+    with connect(site.port("smtp"), NETWORK) as client:
+        assert len(client.sendmail(TEAM, members, message(author=TEAM))) == 25
+    assert site.counts("last@members.test") == [1]
+
+
+def test_a_catch_all_or_a_second_route_that_would_misdirect_mail(tmp_path):
+    route = "- {{name: {}, inbound: yes, relay: '127.0.0.1:9', recipients: [example.org]}}\n"
+    with new_site(tmp_path) as site:
+        [user] = site.begin().users(1)
+        site.ctl("alias", "set", "*@example.org", user)
+        (tmp_path / "routes.yaml").write_text(route.format("first") + route.format("second"))
+        site.settings["outbound.routes_file"] = tmp_path / "routes.yaml"
+        findings = health(site.restart())
+        assert "catch-all *@example.org" in findings and "inbound route second never gets" in findings
+        site.ctl("alias", "remove", "*@example.org")
+        assert "inner server" in site.ctl("alias", "set", "*@example.org", user, check=False).stderr
+        assert "catch-all" not in health(site)

@@ -1,0 +1,118 @@
+"""When the other side refuses mail, the mail is kept and somebody is told."""
+
+import pytest
+
+from support.backups import health
+from support.patience import until
+from support.sending import inbox, incoming, message, send_with, submit
+
+ALICE, ANN, HOME = "alice@example.org", "ann@example.net", "alice@home.example"
+REDIRECT = f'redirect "{HOME}";'
+
+
+def receive(server, recipient, subject="Order", sender=ANN, **options):
+    with server.smtp() as client:
+        send_with(client, recipient, incoming(subject), sender=sender, **options)
+
+
+def subjects(server, user=ALICE):
+    return sorted(mail["Subject"] for mail in inbox(server.settle(), user))
+
+
+def kept(server):
+    return server.settle().ctl_json("repository", "list", "refused-forwards")["mails"]
+
+
+@pytest.mark.parametrize("way", ["forward", "redirect"])
+def test_a_refused_forward_is_kept_and_its_user_is_told_once_a_day(start, remote, way):
+    server = start()
+    remote.replies[HOME] = "550 5.7.26 The mail fails DMARC"
+    if way == "forward":
+        server.ctl("forward", "set", ALICE, HOME)
+    else:
+        server.ctl("sieve", "put", ALICE, "away", "-", text=REDIRECT)
+        server.ctl("sieve", "activate", ALICE, "away")
+    receive(server, ALICE, "First")
+    until(lambda: remote.recipients() == [ANN])
+    receive(server, ALICE, "Second", rcpt_options=["NOTIFY=NEVER"])
+    until(lambda: subjects(server) == ["First", "Mail could not be forwarded", "Second"])
+    assert "fails DMARC" in str(inbox(server)[1]) and inbox(server)[0]["Return-Path"] == f"<{ANN}>"
+    # A redirect is a new submission, which has no NOTIFY parameter.
+    assert remote.recipients() == [ANN] * (1 if way == "forward" else 2)
+    assert remote.asked[HOME] == 2 and not kept(server)
+
+
+@pytest.mark.parametrize("way", ["alias", "full mailbox"])
+def test_a_refused_forward_without_a_mailbox_is_kept_for_the_operator(start, remote, way):
+    server = start({"quota_warning.thresholds": ""})
+    remote.replies[HOME] = "550 5.7.26 The mail fails DMARC"
+    if way == "alias":
+        server.ctl("alias", "set", "desk@example.org", HOME)
+    else:
+        server.ctl("user", "quota", ALICE, "10", "0")
+        server.ctl("forward", "set", ALICE, HOME)
+    receive(server, "desk@example.org" if way == "alias" else ALICE)
+    until(lambda: kept(server))
+    assert "repository list refused-forwards" in health(server)
+
+    del remote.replies[HOME]
+    server.ctl("repository", "release", "refused-forwards", kept(server)[0]["id"])
+    until(lambda: HOME in remote.recipients())
+    assert "refused-forwards" not in health(server.settle())
+
+
+def test_the_sender_of_a_forward_fits_into_64_bytes(start, remote):
+    server = start()
+    server.ctl("forward", "set", ALICE, HOME)
+    for length in 35, 36:
+        receive(server, ALICE, sender="x" * length + "@example.net")
+        until(lambda length=length: len(remote.mails) == length - 34)
+    assert [mail.sender.index("@") for mail in remote.mails] == [64, len("alice")]
+
+
+@pytest.mark.parametrize("domain", ["", "example.org"])
+def test_a_relay_that_refuses_the_empty_sender(start, remote, domain):
+    remote.on_mail = lambda mail: remote.accept(mail) if mail.sender else "550 5.7.64 Relay access denied"
+    server = start({"outbound.relay_bounce_domain": domain})
+    server.ctl("vacation", "set", ALICE, "--text", "Back on Monday.")
+    for number in range(3):
+        sender = f"customer{number}@example.net"
+        server.smtp().sendmail(sender, [ALICE], message(author=sender, fields=f"To: {ALICE}\r\n"))
+    until(lambda: sum(remote.asked.values()) == 3)
+    assert [mail.sender for mail in remote.mails if server.settle()] == ["MAILER-DAEMON@example.org"] * len(
+        remote.mails
+    )
+    assert len(remote.mails) == 3 * bool(domain)
+    assert ("outbound.relay_bounce_domain" in health(server.settle())) == (not domain)
+
+
+def test_a_bounce_for_this_machine_reaches_the_operator_but_a_stranger_does_not(start, remote):
+    server = start({"outbound.networks": "127.0.0.1", "server.operator": ALICE, "server.name": "mail.example.org"})
+    remote.replies[ANN] = "550 5.1.1 Gone"
+    server.smtp().sendmail("root@localhost", [ANN], message(author="root@localhost"))
+    assert inbox(server, count=1)[0].get_content_type() == "multipart/report"
+    with server.reloaded({"outbound.networks": ""}), server.smtp() as client:
+        client.ehlo()
+        assert (client.mail("")[0], client.rcpt("root@localhost")[0]) == (250, 550)
+
+
+def test_submission_leaves_one_of_each_single_field(start, remote):
+    server = start()
+    fields = f"To: {ANN}\r\nMessage-ID: <1@example.org>\r\nTo:\r\nto: b@example.net\r\nMessage-ID: <2@example.org>\r\n"
+    submit(server, ANN, message(fields=fields + "Subject: Again\r\n", body="To: text\r\nTo: text\r\n"))
+    until(lambda: remote.mails)
+    end = (
+        f"Subject: Hello\r\nTo: {ANN},\r\n b@example.net\r\nMessage-ID: <1@example.org>\r\n\r\nTo: text\r\nTo: text\r\n"
+    )
+    assert remote.mails[0].content.endswith(end.encode())
+
+
+@pytest.mark.parametrize("command", [("domain", "quota", "example.org"), ("quota", "default")])
+def test_a_lowered_quota_warns_at_once(start, command):
+    server = start({"quota_warning.delay": "100 ms"})
+    for number in range(50):
+        server.add_user(f"a{number}@example.org")
+    server.deliver(incoming(body="a line\r\n" * 20000))
+    server.settle().ctl(*command, "100K", "0")
+    assert "full" in inbox(server, count=2)[1]["Subject"]
+    assert not inbox(server.settle(), "bob@example.org")
