@@ -84,9 +84,12 @@ static void given_settings(void)
 	for (size_t t = 0; t < ARRAY_SIZE(tables); t++)
 		for (size_t i = 0; i < tables[t].count; i++) {
 			const struct setting *row = &tables[t].rows[i];
-			bool is_costly = strcmp(row->name, "password.memory") == 0;
-			assert_null(setting_store(&op, row,
-				slice_from_cstr(is_costly ? "64 KiB" : row->default_value)));
+			const char *value = row->default_value;
+			if (strcmp(row->name, "password.memory") == 0)
+				value = "64 KiB";
+			else if (strcmp(row->name, "imap.risk_stale_mailboxes") == 0)
+				value = "yes";
+			assert_null(setting_store(&op, row, slice_from_cstr(value)));
 		}
 }
 
@@ -310,7 +313,8 @@ static void a_session_is_closed_rather_than_shown_an_older_copy(void **state)
 	then_answer_has(w, "SELECT INBOX", "* 2 EXISTS");
 	two_sites_cut(&w->sites, true);
 	commit_forget_heads(here->store->commit);
-	then_answer_has(w, "FETCH 1:* FLAGS", "* BYE [UNAVAILABLE] Only an older copy");
+	say(w, "a FETCH 1:* FLAGS\r\n");
+	hear(w, "* BYE [UNAVAILABLE] Only an older copy");
 	assert_null(strstr(w->heard, "EXPUNGE"));
 }
 

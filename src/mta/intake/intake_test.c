@@ -151,7 +151,7 @@ static void the_envelope_is_kept_with_its_dsn_parameters(void **state)
 		.sender_parameters = SLICE("RET=HDRS ENVID=QQ314159"),
 		.content = slice_from_cstr(plain)};
 	struct delivery_recipient recipient = {.address = SLICE("both@example.org"),
-		.parameters = SLICE("NOTIFY=SUCCESS ORCPT=rfc822;both@example.com")};
+		.parameters = SLICE("NOTIFY=NEVER ORCPT=rfc822;both@example.com")};
 	assert_null(when_taken_in(w, &mail, &recipient));
 
 	struct smtp_envelope envelope;

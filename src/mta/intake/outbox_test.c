@@ -66,11 +66,13 @@ static int set_up(void **state)
 		.concurrency = 4,
 		.destination_concurrency = 4};
 	mail_world_open(&w->mail, fault_engine_new(memory_engine_new(true), 1), NULL, 0);
-	mail_world_make_account(&w->mail, SLICE("alice@example.org"));
 	w->service = (struct delivery_service){.accounts = accounts_new(w->mail.store),
 		.store = w->mail.store,
 		.queue = queue_new(w->mail.store, "node", &carrier),
 		.server_name = "node"};
+	assert_null(domain_create(op, w->service.accounts, SLICE("example.org")));
+	assert_null(user_create(op, w->service.accounts, SLICE("alice@example.org"),
+		&(struct password_record){0}, &w->mail.account));
 	struct mail_transaction transaction = {
 		.account = w->mail.account, .steps = &step, .count = 1};
 	assert_null(queue_keep_leases(op, w->service.queue));

@@ -79,6 +79,8 @@ static int set_up(void **state)
 	for (size_t i = 0; i < password_setting_count; i++)
 		if (strcmp(password_settings[i].name, "password.memory") == 0)
 			assert_null(setting_store(&op, &password_settings[i], SLICE("64 KiB")));
+		else if (strcmp(password_settings[i].name, "password.offer_scram") == 0)
+			assert_null(setting_store(&op, &password_settings[i], SLICE("yes")));
 	assert_null(password_make(&op, SLICE("hold fast"), true, &stored));
 	return 0;
 }
