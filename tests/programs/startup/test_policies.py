@@ -2,11 +2,13 @@
 
 import contextlib
 import json
+import re
+import shutil
 
 import pytest
 
 from support import control, totp
-from support.backups import ALICE, BOB, back_up, backing_up, offline, with_users
+from support.backups import ALICE, BOB, back_up, backing_up, noise, offline, with_users
 from support.damage import RocksRows, Row
 from support.findings import QUICK_PROBES, findings, wait_for_finding
 from support.logins import log_in
@@ -227,3 +229,30 @@ def test_an_offline_renewal_refuses_a_newer_store(server):
     del server.settings["tests.feature_level"]
     refused = offline(server, "uidvalidity", "renew", "--offline", server.data, check=False)
     assert refused.returncode and "the data uses feature level 1000" in refused.stderr
+
+
+@EMBEDDED
+@pytest.mark.full
+def test_a_damaged_block_with_the_level_or_the_default_quota_is_repaired(tmp_path):
+    with with_users(tmp_path / "server", {}) as server:
+        server.ctl("quota", "default", "10G", "1000")
+        for number in range(60):
+            server.deliver(noise(str(number), 100))
+        server.ctl("compact")
+        server.stop()
+        shutil.copytree(server.data, tmp_path / "saved")
+        path = max((server.data / "rows").glob("*.sst"), key=lambda path: path.stat().st_size)
+        intact, named = path.read_bytes(), set()
+
+        for at in range(0, len(intact), 700):
+            shutil.rmtree(server.data)
+            shutil.copytree(tmp_path / "saved", server.data)
+            path.write_bytes(intact[:at] + bytes([intact[at] ^ 1]) + intact[at + 1 :])
+            server.log.unlink()
+            with contextlib.suppress(RuntimeError):
+                server.start().kill()
+            if row := re.search("(the feature level|the default quota) is damaged", server.log_text()):
+                named.add(row[1])
+                offline(server, "store", "repair")
+                server.start().kill()
+        assert named
