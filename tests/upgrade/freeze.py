@@ -27,6 +27,7 @@ from support.provider import Customer
 from support.sending import message, queued, submit
 from support.server import Server
 from support.sieve import put_script
+from support.slapd import Slapd
 from support.smtp_peer import Remote
 from support.undoing import act
 from upgrade import dumps, sample_site
@@ -149,6 +150,16 @@ def write_changes_without_a_journal(server):
     with server.imap() as client:
         act(client, "INBOX", "flagged", "STORE", "+FLAGS", r"(\Flagged)")
         act(client, "INBOX", "deleted", "DELETE")
+
+
+@store("no-ldap-binding", 1)
+def write_an_ldap_account_without_a_binding(server):
+    with Slapd(server.folder / "slapd") as slapd:
+        begin(server, slapd.settings())
+        address, _ = slapd.user()
+        server.deliver(message("private"), address)
+        server.settle().stop()
+    return {"address": address}
 
 
 @store("no-part-map", 2)

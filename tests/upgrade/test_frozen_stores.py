@@ -4,8 +4,9 @@ import pytest
 
 from support.backups import assert_sound, back_up, offline
 from support.postgresql import PATIENT_POSTGRESQL
-from support.sending import queued
+from support.sending import inbox, queued
 from support.server import Server
+from support.slapd import Slapd, login
 from support.smtp_peer import Remote
 from upgrade import dumps, frozen, sample_mail, sample_site
 
@@ -53,3 +54,16 @@ def test_a_postgresql_database_is_upgraded(postgresql, relay, tmp_path, level):
         if level < 8:
             frozen.upgrade_stopped_cluster(server)
         sample_site.assert_upgraded(server.start(), recorded, relay)
+
+
+def test_an_ldap_account_is_bound_at_its_first_login(bare_server, tmp_path):
+    address = frozen.thaw(bare_server, "no-ldap-binding")["address"]
+    with Slapd(tmp_path / "slapd") as slapd:
+        _, holder = slapd.user(mail=address)
+        bare_server.settings |= slapd.settings() | {"auth.failure_delay": "0"}
+        assert [one["Subject"] for one in inbox(bare_server.start(), address)] == ["private"]
+
+        slapd.delete(holder)
+        slapd.user(mail=address)
+        assert login(bare_server.restart(), address) != "OK"
+        assert "ldap-entry-changed" in bare_server.log_text()
