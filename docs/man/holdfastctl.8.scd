@@ -719,7 +719,7 @@ or with *--json*, it prints all fields of the task instead.
 ## Maintenance
 
 *check* [ADDRESS|all [ROWS-PER-SECOND]]
-	Looks for inconsistencies without changing anything, and waits for the result.
+	Looks for inconsistencies without changing anything, and waits for the result. Exits with 1 if mail is lost.
 
 *repair* [ADDRESS|all [ROWS-PER-SECOND]] [--accept-loss]
 	Repairs derived data, and waits for the result. With an address, --accept-loss also gives up what is lost (with Cassandra, try nodetool repair --full first): it rebuilds the account from what still exists, renews its UIDVALIDITYs, and resets lost Sieve scripts, identities and submission records.

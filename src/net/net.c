@@ -472,7 +472,7 @@ struct error *net_check_certificates(struct op *op, uint64_t *ret_end_us)
 
 struct error *net_check_proxies(struct op *op, const char *proxies)
 {
-	return networks_check(op, slice_from_cstr(proxies));
+	return networks_check_trusted(op, slice_from_cstr(proxies));
 }
 
 bool net_reaches_out(struct op *op, const char *addresses)

@@ -68,6 +68,33 @@ static bool contains(const struct network *network, const struct network *host)
 	       (!mask || !((network->bytes[whole] ^ host->bytes[whole]) & mask));
 }
 
+/* No organisation has more than an IPv4 /8 or an IPv6 /16. Only the private IPv6 ranges may be
+ * wider. */
+static bool is_too_wide(const struct network *network)
+{
+	static const struct network ipv4 = {{[10] = 0xff, [11] = 0xff}, IPV4_MAPPED_BITS};
+	static const struct network private[] = {{{0xfc}, 7}, {{0xfe, 0x80}, 10}};
+	for (size_t i = 0; i < ARRAY_SIZE(private); i++)
+		if (network->bits >= private[i].bits && contains(&private[i], network))
+			return false;
+	return network->bits < 16 || (contains(network, &ipv4) && network->bits <= ipv4.bits) ||
+	       (contains(&ipv4, network) && network->bits < ipv4.bits + 8);
+}
+
+struct error *networks_check_trusted(struct op *op, struct slice list)
+{
+	struct network network;
+	struct slice item;
+	TRY(networks_check(op, list));
+	while (next_item(&list, &item))
+		if (parse_network(item, &network) && is_too_wide(&network))
+			return op_fail(op, ERR_INVALID,
+				"\"" SLICE_FMT "\" would trust much of the Internet; list your own "
+				"addresses or networks, such as 192.0.2.1/32",
+				SLICE_ARG(item));
+	return NULL;
+}
+
 bool networks_contain(struct slice list, const char *address)
 {
 	struct network network, host;

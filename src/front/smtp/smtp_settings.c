@@ -52,9 +52,9 @@ struct error *smtp_check_settings(struct op *op, const char **ret_setting)
 	const struct slice networks = slice_from_cstr(smtp_config.networks);
 	const struct slice gateways = slice_from_cstr(smtp_config.gateways);
 	*ret_setting = "outbound.networks";
-	TRY(networks_check(op, networks));
+	TRY(networks_check_trusted(op, networks));
 	*ret_setting = "smtp.gateways";
-	TRY(networks_check(op, gateways));
+	TRY(networks_check_trusted(op, gateways));
 	const struct slice shared = networks_find_overlap(gateways, networks);
 	if (shared.len)
 		return op_fail(op, ERR_INVALID,

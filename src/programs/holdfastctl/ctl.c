@@ -132,11 +132,23 @@ static void print_done(const struct ctl *ctl)
 	putchar('\n');
 }
 
+/* An empty period would find nothing, which looks like an answer. */
+static bool has_empty_period(const struct ctl *ctl)
+{
+	const json_t *since = json_object_get(ctl->options, "--since");
+	const json_t *until = json_object_get(ctl->options, "--until");
+	return since && until && json_integer_value(since) >= json_integer_value(until);
+}
+
 static int run_command(struct ctl *ctl)
 {
 	const struct ctl_command *command = ctl->command;
 	if (!ctl->socket_path && !command->ignores_settings)
 		ctl->socket_path = find_socket(ctl);
+	if (has_empty_period(ctl))
+		return ctl_refuse(ctl,
+			"--until must be later than --since. A date means the start of that day, "
+			"so give the next day to include it, as in --since today --until tomorrow");
 	int code = command->prepare ? command->prepare(ctl) : EXIT_SUCCESS;
 	if (!code)
 		code = command->run ? command->run(ctl) : ctl_run_request(ctl);

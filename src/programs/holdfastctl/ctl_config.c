@@ -22,6 +22,10 @@ static const char *find_file(struct ctl *ctl)
 static struct error *read_file(struct ctl *ctl, const struct error *why, json_t **ret_listing)
 {
 	const char *path = find_file(ctl);
+	if (!path && ctl->data)
+		return op_fail(&ctl->op, ERR_NOT_FOUND,
+			"%s, and no configuration file was found; name it with --config",
+			why->message);
 	fprintf(stderr,
 		"holdfastctl: %s\nShowing %s instead. This command cannot see the service's "
 		"environment "

@@ -74,7 +74,10 @@ struct error *ctl_follow_task(struct ctl *ctl, const char *path, struct ctl_repl
 static bool has_succeeded(const json_t *task)
 {
 	const json_t *counts = json_object_get(task, "counts");
-	return is_in_state(task, "done") && !ctl_number_of(counts, "failed") &&
+	const bool has_found_loss =
+		strcmp(json_member_text(task, "kind"), "check") == 0 &&
+		(ctl_number_of(counts, "content_lost") || ctl_number_of(counts, "rows_lost"));
+	return is_in_state(task, "done") && !has_found_loss && !ctl_number_of(counts, "failed") &&
 	       !ctl_number_of(counts, "differences");
 }
 

@@ -177,7 +177,7 @@ struct error *login_check_settings(struct op *op, const char **ret_setting)
 	*ret_setting = "auth.administrators";
 	TRY(check_administrators(op));
 	*ret_setting = "auth.webmail_hosts";
-	TRY(networks_check(op, slice_from_cstr(login_config.webmail_hosts)));
+	TRY(networks_check_trusted(op, slice_from_cstr(login_config.webmail_hosts)));
 	*ret_setting = "oidc.audience";
 	if (!oidc_config.issuer)
 		return oidc_config.audience ? op_fail(op, ERR_INVALID, "requires oidc.issuer")

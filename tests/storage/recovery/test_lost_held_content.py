@@ -1,5 +1,7 @@
 """The content of Sieve scripts, submission records and quarantined mail is lost."""
 
+import json
+
 from jobs.backup.reader import Backup
 from support.jmap import Jmap
 from support.jmap_sending import send
@@ -28,7 +30,9 @@ def lose(server, *words):
 
 
 def damage(server, *subject):
-    counts = server.ctl_json("check", *subject)["counts"]
+    done = server.ctl("check", *subject, as_json=True, check=False)
+    counts = json.loads(done.stdout)["counts"]
+    assert done.returncode == bool(counts["content_lost"])
     return counts["content_lost"], counts["suspect"]
 
 

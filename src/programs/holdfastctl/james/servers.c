@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/host.h"
+#include "net/networks.h"
 #include "programs/holdfastctl/james/convert.h"
 
 /* These tune the JVM, or Holdfast has limits of its own for them. */
@@ -138,11 +139,12 @@ static void convert_networks(struct draft *d, struct element *root)
 		if (!server->is_reached)
 			continue;
 		const char *list = james_networks(d, take(d, server, "authorizedAddresses", ""));
-		const char *problem =
-			!list ? "has an item that is no network"
-			: strstr(draft_text(d, "%s,", list), "/0,") ? "makes an open relay"
-			: common && strcmp(common, list) != 0 ? "differs between the listeners"
-							      : NULL;
+		const char *problem = !list ? "has an item that is no network"
+				      : networks_check_trusted(d->op, slice_from_cstr(list))
+					      ? "makes an open relay"
+				      : common && strcmp(common, list) != 0
+					      ? "differs between the listeners"
+					      : NULL;
 		if (problem)
 			draft_note(d, FINDING_LEFT, server,
 				"authorizedAddresses %s, so outbound.networks is empty", problem);

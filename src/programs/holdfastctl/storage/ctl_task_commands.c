@@ -44,7 +44,7 @@ static const struct ctl_column move_columns[] = {{"USER", "address", CTL_TEXT},
 /* clang-format off */
 const struct ctl_command ctl_task_commands[] = {
 	{"check", "", "[ADDRESS|all{subject} [ROWS-PER-SECOND{rate}]]", {"POST /v1/tasks"},
-		"Looks for inconsistencies without changing anything, and waits for the result.",
+		"Looks for inconsistencies without changing anything, and waits for the result. Exits with 1 if mail is lost.",
 		"alice@example.org", .prepare = name_task, .starts_task = true},
 	{"repair", "", "[ADDRESS|all{subject} [ROWS-PER-SECOND{rate}]] [--accept-loss]", {"POST /v1/tasks"},
 		"Repairs derived data, and waits for the result. With an address, --accept-loss also gives up what is lost (with Cassandra, try nodetool repair --full first): it rebuilds the account from what still exists, renews its UIDVALIDITYs, and resets lost Sieve scripts, identities and submission records.",
