@@ -84,7 +84,8 @@ class Gate:
         return f"{self.keyspace}.task WHERE partition = 0x{GATE.hex()} AND key > 0x00"
 
     def read(self):
-        return self.run(f"SELECT key, value FROM {self.sql_rows} ORDER BY key", f"SELECT key, value FROM {self.cql_rows}")
+        select = "SELECT key, value FROM"
+        return self.run(f"{select} {self.sql_rows} ORDER BY key", f"{select} {self.cql_rows}")
 
     def make_older(self, node):
         """As a release before 0.9.0 leaves them: level 7, and that node's registration at level 7."""

@@ -21,6 +21,7 @@ TWO_HOURS_LATER = {"tests.clock_ahead": "2 h"}  # when a node renews its registr
 UNREGISTERED = "cannot register its feature level"
 WAITING = "does not serve until it has read"
 GATE = bytes([2, 0, 0, 0, 0])
+REGISTRATION = f"SELECT value FROM holdfast.records WHERE position('\\x130005{GATE.hex()}04' IN key) = 1"
 EMBEDDED = pytest.mark.embedded("it uses the store's disk")
 
 
@@ -81,15 +82,11 @@ def test_a_node_over_a_read_only_database_keeps_its_safeguards_and_registers_lat
         postgresql.sql(f"ALTER DATABASE {name} SET default_transaction_read_only = on")
         server.settings |= TWO_HOURS_LATER
         assert_guarded_and_read_only(server.start())
-        before = postgresql.sql(f"SELECT value FROM holdfast.records WHERE {registrations()}", name)
+        before = postgresql.sql(REGISTRATION, name)
 
         postgresql.sql(f"ALTER DATABASE {name} RESET default_transaction_read_only")
-        until(lambda: postgresql.sql(f"SELECT value FROM holdfast.records WHERE {registrations()}", name) != before)
+        until(lambda: postgresql.sql(REGISTRATION, name) != before)
         until(lambda: timed(server.deliver, MAIL)[0] == {})
-
-
-def registrations():
-    return f"get_byte(key, 0) = 19 AND position('\\x{GATE.hex()}04' IN key) > 0"
 
 
 @contextlib.contextmanager
@@ -98,7 +95,8 @@ def slow_reads(postgresql, name, table):
     scan = postgresql.sql("SELECT pg_get_functiondef('holdfast.scan'::regproc)", name)
     postgresql.sql("CREATE TABLE public.slow (); GRANT SELECT ON public.slow TO holdfast", name)
     postgresql.sql("INSERT INTO public.slow DEFAULT VALUES", name)
-    wait = f"WHILE get_byte(low, 0) = {table} AND EXISTS (SELECT FROM public.slow) LOOP PERFORM pg_sleep(0.02); END LOOP;"
+    is_slow = f"get_byte(low, 0) = {table} AND EXISTS (SELECT FROM public.slow)"
+    wait = f"WHILE {is_slow} LOOP PERFORM pg_sleep(0.02); END LOOP;"
     postgresql.sql(scan.replace("\nBEGIN\n", f"\nBEGIN\n{wait}\n", 1), name)
     yield
     postgresql.sql("DELETE FROM public.slow", name)
