@@ -1,5 +1,7 @@
 """Dumps a database into a folder, and loads it so that its rows expire as if no time had passed."""
 
+import itertools
+
 from support.postgresql import PORT, run
 
 
@@ -52,5 +54,10 @@ def load_cassandra(cluster, keyspace, folder):
     from cassandra import ConsistencyLevel  # noqa: PLC0415 - the driver is slow to import
 
     with cluster.session(keyspace=keyspace, level=ConsistencyLevel.ALL, timeout=120) as session:
-        for statement in (folder / "dump.cql").read_text().splitlines():
-            session.execute(statement)
+        statements = (folder / "dump.cql").read_text().splitlines()
+        for statement in statements:
+            if statement.startswith("CREATE"):
+                session.execute(statement)
+        for inserts in itertools.batched((one for one in statements if one.startswith("INSERT")), 100, strict=False):
+            for request in [session.execute_async(one) for one in inserts]:
+                request.result()

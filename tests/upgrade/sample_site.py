@@ -320,9 +320,15 @@ def try_safeguards(server, recorded, relay):
 
 def assert_upgraded(server, recorded, relay):
     assert server.metric("feature_level_enabled") >= 8
+    found, alice = read(server), Jmap(server, ALICE)
+    # On a shared store, a quiet account gets an empty commit, which gives these a new state without any change.
+    for name in "Mailbox", "Email":
+        state = found["jmap"][name]["state"] = recorded["data"]["jmap"][name]["state"]
+        changes = alice.call(f"{name}/changes", sinceState=state)
+        assert changes["created"] == changes["updated"] == changes["destroyed"] == [], changes
     # Level 1 counts sent recipients only in memory.
-    sample_mail.assert_same(read(server), recorded["data"], ["sent_today"] * (recorded["level"] == 1))
-    assert Jmap(server, ALICE).download(recorded["upload"]) == UPLOAD
+    sample_mail.assert_same(found, recorded["data"], ["sent_today"] * (recorded["level"] == 1))
+    assert alice.download(recorded["upload"]) == UPLOAD
     sample_mail.assert_healthy_and_writable(server, recorded["data"])
     try_safeguards(server, recorded, relay)
     assert_sound(server)
