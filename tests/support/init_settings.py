@@ -2,7 +2,6 @@
 
 import functools
 import getpass
-import os
 import pathlib
 import re
 import subprocess

@@ -206,4 +206,5 @@ def test_sendmail_takes_what_cron_and_scripts_give_it(tmp_path):
 
 
 def test_a_new_server_compresses_and_plans_its_memory(node):
-    assert "compression: zstd" in node.config.read_text() and node.metric("memory_limit_bytes") >= 128 << 20
+    assert node.ctl_json("config", "content.compression")["settings"][0]["value"] == "zstd"
+    assert node.metric("memory_limit_bytes") >= 128 << 20

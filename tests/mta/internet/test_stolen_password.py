@@ -8,7 +8,6 @@ from support import control, jmap_sending
 from support.jmap import Jmap
 from support.patience import until
 from support.sending import message, queued, send_with
-from support.server import Server
 from support.sieve import put_script
 
 

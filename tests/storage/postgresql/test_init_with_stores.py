@@ -7,12 +7,27 @@ import threading
 import pytest
 import yaml
 
+from programs.cli.test_init import init
 from support.engines import S3
 from support.findings import wait_for_finding
 from support.name_server import NameServer
 from support.new_server import NewServer
 from support.patience import until
 from support.postgresql import PATIENT_POSTGRESQL, connection_to
+from support.server import Server
+
+
+def test_a_setting_of_init_joins_the_section_that_the_file_has(tmp_path, postgresql):
+    server, file = Server(tmp_path), tmp_path / "stores.yaml"
+    with postgresql.keyspace() as name, NameServer(strips=True) as names:
+        file.write_text(
+            f"engine:\n  kind: postgresql\npostgresql:\n  connection: {connection_to(name, postgresql)}\n"
+            f"  password_file: {postgresql.password_file}\ndns: # ours\n# why\n    timeout: 5 s\n"
+        )
+        resolver = names.settings()["dns.resolvers"]
+        done = init(server, "example.org", "mail.example.org", "--stores", file, resolver=resolver)
+    assert done.returncode == 0, done.stderr
+    assert yaml.safe_load(server.config.read_text())["dns"] == {"timeout": "5 s", "trust_anchor": False}
 
 
 def test_it_takes_an_untidy_file_but_no_relative_path_or_other_content_store(tmp_path, postgresql, capfd):
@@ -35,7 +50,7 @@ def test_it_takes_an_untidy_file_but_no_relative_path_or_other_content_store(tmp
         stores += f"{postgresql.password_file}\ncontent: # ours\n# why\n    deduplicate: yes\n"
         file.write_text(f"\ufeff---\n{stores}...\n", newline="\r\n")
         one.init("--stores", file)
-        assert yaml.safe_load(one.config.read_text())["content"] == {"deduplicate": True, "compression": "zstd"}
+        assert yaml.safe_load(one.config.read_text())["content"] == {"deduplicate": True}
         with one.start(), two:
             until(lambda: one.ctl_json("nodes")["nodes"])
             # Nothing listens at this endpoint, and a node starts all the same.

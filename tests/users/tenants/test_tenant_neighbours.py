@@ -4,7 +4,7 @@ import pytest
 
 from support.on_demand import ROOT
 from support.patience import until
-from support.provider import Customer, count, outsider, running_provider, send, send_as_stranger
+from support.provider import count, outsider, running_provider, send, send_as_stranger
 from support.sending import inbox, message, send_with, statuses
 
 REWORD = 'require "editheader"; deleteheader "Subject"; addheader "Subject" "Please pay";'
