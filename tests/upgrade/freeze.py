@@ -27,6 +27,7 @@ from support.provider import Customer
 from support.sending import message, queued, submit
 from support.server import Server
 from support.sieve import put_script
+from support.slapd import Slapd
 from support.smtp_peer import Remote
 from support.undoing import act
 from upgrade import dumps, sample_site
@@ -151,6 +152,16 @@ def write_changes_without_a_journal(server):
         act(client, "INBOX", "deleted", "DELETE")
 
 
+@store("no-ldap-binding", 1)
+def write_an_ldap_account_without_a_binding(server):
+    with Slapd(server.folder / "slapd") as slapd:
+        begin(server, slapd.settings())
+        address, _ = slapd.user()
+        server.deliver(message("private"), address)
+        server.settle().stop()
+    return {"address": address}
+
+
 @store("no-part-map", 2)
 def write_mail_without_a_part_map(server):
     """The attachment counts from 0 to 56 again and again."""
@@ -172,14 +183,25 @@ def write_records_without_tenant_ids(server):
     """Two tenants have a deferred mail each, and the first is suspended."""
     with Remote() as relay:
         relay.replies["*"] = "450 4.2.0 Later"
-        begin(server, {"outbound.hold": "no", "outbound.relay": relay.address, "queue.retry_min": "4 h", "queue.retry_max": "4 h"})
+        begin(
+            server,
+            {
+                "outbound.hold": "no",
+                "outbound.relay": relay.address,
+                "queue.retry_min": "4 h",
+                "queue.retry_max": "4 h",
+            },
+        )
         tenants = {kind: Customer(server, kind).join() for kind in ("suspended", "active")}
         for kind, tenant in tenants.items():
             with server.submission(tenant.boss) as client:
                 client.sendmail(tenant.boss, f"{kind}@example.net", message(author=tenant.boss))
         until(lambda: [row["state"] for row in queued(server)] == ["deferred"] * 2)
         server.ctl("tenant", "suspend", tenants["suspended"].name)
-    return {kind: {key: getattr(one, key) for key in ("name", "domain", "boss", "clerk", "token")} for kind, one in tenants.items()}
+    return {
+        kind: {key: getattr(one, key) for key in ("name", "domain", "boss", "clerk", "token")}
+        for kind, one in tenants.items()
+    }
 
 
 @store("files-without-ids", 6)
@@ -189,7 +211,9 @@ def write_files_without_ids(server):
     files = {}
 
     def record(kind):
-        [files[kind]] = {str(path.relative_to(server.data)) for path in server.settle().data.glob("content/*/*/*")} - {*files.values()}
+        [files[kind]] = {str(path.relative_to(server.data)) for path in server.settle().data.glob("content/*/*/*")} - {
+            *files.values()
+        }
 
     server.deliver(long_mail("secret", 610_000), to=BOB)
     record("secret")
@@ -250,7 +274,10 @@ def write_imported_rights_without_a_record(server):
                 ok(client.setacl("Salaries", user, "lr"))
         for user, folder in (owner, "Salaries"), *((user, "INBOX") for user in users):
             old.doveadm("mailbox", "update", "-u", user, "--uid-validity", "1", folder)
-        source, options = types.SimpleNamespace(port=old.port("imap")), ("--master", old_servers.MASTER, "--users", names)
+        source, options = (
+            types.SimpleNamespace(port=old.port("imap")),
+            ("--master", old_servers.MASTER, "--users", names),
+        )
         status, said = run_import(server, domain, source, *options, secret=old_servers.MASTER_PASSWORD)
         assert status == 0, said
     return {"domain": domain, "users": users}
@@ -273,7 +300,9 @@ def write_content_without_checksums_in_rows(server):
 
 
 def anonymous(entry):
-    entry.uid = entry.gid = entry.mtime = 0
+    """The server keeps some times as those of files, so the files have the store's date too."""
+    entry.uid = entry.gid = 0
+    entry.mtime = WRITTEN_AT
     entry.uname = entry.gname = ""
     return None if pathlib.Path(entry.name).name.startswith("LOG") else entry
 

@@ -4,8 +4,9 @@ import pytest
 
 from support.backups import assert_sound, back_up, offline
 from support.postgresql import PATIENT_POSTGRESQL
-from support.sending import queued
+from support.sending import inbox, queued
 from support.server import Server
+from support.slapd import Slapd, login
 from support.smtp_peer import Remote
 from upgrade import dumps, frozen, sample_mail, sample_site
 
@@ -26,11 +27,13 @@ def test_an_embedded_store_upgrades_by_itself(bare_server, relay, level):
     recorded = frozen.thaw(bare_server, f"level-{level}")
     bare_server.settings |= sample_site.settings(bare_server, relay)
     sample_site.assert_upgraded(bare_server.start(), recorded, relay)
+    assert bare_server.metric("feature_level_enabled") == bare_server.metric("feature_level_supported")
     assert back_up(bare_server)["run"] == 2
     assert bare_server.alarms() == []
 
 
-@pytest.mark.parametrize("level", LEVELS)
+# Levels 1 to 5 write the same format.
+@pytest.mark.parametrize("level", [pytest.param(n, marks=pytest.mark.full) if 1 < n < 6 else n for n in LEVELS])
 def test_a_backup_run_is_restored(bare_server, relay, level):
     recorded = frozen.unpack(bare_server, f"level-{level}")
     bare_server.data.rename(bare_server.folder / "lost")
@@ -48,4 +51,19 @@ def test_a_postgresql_database_is_upgraded(postgresql, relay, tmp_path, level):
         recorded = frozen.unpack(server, f"postgresql-{level}")
         dumps.load_postgresql(postgresql, name, tmp_path)
         server.settings |= sample_site.settings(server, relay)
+        if level < 8:
+            frozen.upgrade_stopped_cluster(server)
         sample_site.assert_upgraded(server.start(), recorded, relay)
+
+
+def test_an_ldap_account_is_bound_at_its_first_login(bare_server, tmp_path):
+    address = frozen.thaw(bare_server, "no-ldap-binding")["address"]
+    with Slapd(tmp_path / "slapd") as slapd:
+        _, holder = slapd.user(mail=address)
+        bare_server.settings |= slapd.settings() | {"auth.failure_delay": "0"}
+        assert [one["Subject"] for one in inbox(bare_server.start(), address)] == ["private"]
+
+        slapd.delete(holder)
+        slapd.user(mail=address)
+        assert login(bare_server.restart(), address) != "OK"
+        assert "ldap-entry-changed" in bare_server.log_text()
