@@ -21,6 +21,7 @@ def test_a_setting_of_init_joins_the_section_that_the_file_has(tmp_path, postgre
     server, file = Server(tmp_path), tmp_path / "stores.yaml"
     with postgresql.keyspace() as name, NameServer(strips=True) as names:
         file.write_text(
+            "backup:\n  required: no\n"
             f"engine:\n  kind: postgresql\npostgresql:\n  connection: {connection_to(name, postgresql)}\n"
             f"  password_file: {postgresql.password_file}\ndns: # ours\n# why\n    timeout: 5 s\n"
         )
