@@ -98,7 +98,13 @@ def deliver_and_restore(old, folder):
 )
 def test_mail_that_is_accepted_after_a_flipped_bit_is_restored(old, tmp_path, percent):
     flip_bit(table_file(old), percent)
-    old.start().ctl("check", check=False)
+    try:
+        old.start()
+    except RuntimeError:  # the block has the feature level, beside the tasks
+        assert percent >= 70 and "run `holdfastctl store repair`" in old.log_text().splitlines()[-1]
+        offline(old, "store", "repair")
+        old.start()
+    old.ctl("check", check=False)
     accepted = deliver_and_restore(old.settle(), tmp_path)
     # The file begins with the head, and ends with the users and tasks. In between are message rows and content.
     assert accepted == 3 or (not 25 < percent < 70 and old.ctl_json("health")["outages"])
