@@ -326,8 +326,9 @@ def assert_upgraded(server, recorded, relay):
         state = found["jmap"][name]["state"] = recorded["data"]["jmap"][name]["state"]
         changes = alice.call(f"{name}/changes", sinceState=state)
         assert changes["created"] == changes["updated"] == changes["destroyed"] == [], changes
-    # Level 1 counts sent recipients only in memory.
-    sample_mail.assert_same(found, recorded["data"], ["sent_today"] * (recorded["level"] == 1))
+    # A page of the mail log ends after a time limit. Level 1 counts sent recipients only in memory.
+    ignored = ["next"] + ["sent_today"] * (recorded["level"] == 1)
+    sample_mail.assert_same(found, recorded["data"], ignored)
     assert alice.download(recorded["upload"]) == UPLOAD
     sample_mail.assert_healthy_and_writable(server, recorded["data"])
     try_safeguards(server, recorded, relay)
