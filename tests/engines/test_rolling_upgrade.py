@@ -22,7 +22,7 @@ from support.server import Server
 from support.sieve import put_script
 from support.tasks import run_task
 
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(2400)]
+pytestmark = [pytest.mark.full, pytest.mark.timeout(2400)]
 ROOT = pathlib.Path(__file__).parents[2]
 RELEASE, RELEASED_LEVEL, LATEST_LEVEL = "b26c796b", 8, 9
 ALICE, BOB, LOADED = "alice@example.org", "bob@example.org", "loaded@example.org"

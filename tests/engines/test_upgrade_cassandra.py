@@ -61,7 +61,7 @@ def test_the_backfill_of_a_released_keyspace_survives_kill_9(cassandra, keyspace
         backfill.run_with_kills(server, expected)
 
 
-@pytest.mark.soak
+@pytest.mark.full
 @pytest.mark.timeout(2400)
 def test_a_released_keyspace_reads_back_whole(cassandra, keyspace, tmp_path):
     settings = cassandra_settings(cassandra, keyspace)

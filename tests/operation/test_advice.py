@@ -95,7 +95,7 @@ FOLLOWED = [
 
 # The source file, words of the text, and why no test follows it.
 NOT_FOLLOWED = [
-    ("storage/copies/clone_state.c", "unless the server has done", "It is the older wording of the advice to renew."),
+    ("programs/runtime/start_step.c", "is damaged", "It is a refusal to start, so health never shows it."),
     ("storage/blob/blob_file.c", "no trace of it", "The command gives the mail up, so no data comes back."),
     ("storage/engine/rocksdb/rocksdb.c", "write-ahead log", "It is a refusal to start, so health never shows it."),
     ("users/auth/oidc.c", "another owner", "It is the reason for a refused login, so health never shows it."),
@@ -109,7 +109,9 @@ WITHOUT_FINDINGS = {
     "admin/system/admin_backup.c",
     "admin/users/admin_domain_imports.c",
     "admin/users/admin_domains.c",
+    "admin/users/admin_quotas.c",
     "admin/users/admin_tenants.c",
+    "base/config/removed.c",
     "jobs/backup/losses.c",
     "jobs/backup/restore.c",
     "jobs/backup/restore_content.c",
@@ -127,7 +129,6 @@ WITHOUT_FINDINGS = {
     "mail/store/account/mover.c",
     "programs/holdfastd/blank_store.c",
     "programs/runtime/data_directory.c",
-    "programs/runtime/start_step.c",
     "programs/runtime/store_check.c",
     "storage/cluster/data_centres.c",
     "storage/cluster/features.c",

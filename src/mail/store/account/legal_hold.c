@@ -42,7 +42,7 @@ struct error *legal_hold_set(struct op *op, struct engine *engine, struct slice 
 struct error *legal_hold_find(struct op *op, struct engine *engine, const struct slice *scopes,
 	size_t count, bool *ret_is_held)
 {
-	struct engine_read reads[RETENTION_SCOPES];
+	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, count);
 	for (size_t i = 0; i < count; i++)
 		reads[i] = (struct engine_read){
 			&retention_table, scopes[i], key_kind_row(&op->arena, RETENTION_HOLD)};

@@ -229,7 +229,7 @@ static void put_likes(struct buf *out, const struct index_word_query *query, str
 			buf_append_char(out, ',');
 			put_like(out, "prefix", field, "value", word, "", WORD_BEGINS);
 		}
-		for (unsigned near = 0; near < edits; near++) {
+		for (unsigned near = 0; near < MIN_OF(edits, ARRAY_SIZE(nearness)); near++) {
 			buf_append_char(out, ',');
 			put_like(out, "fuzzy", field, "value", word, nearness[near].more,
 				nearness[near].likeness);
