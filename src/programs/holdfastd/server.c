@@ -675,6 +675,8 @@ struct error *server_start(struct op *op, const struct config *config,
 	if (!err)
 		err = discovery_documents(&server->lifetime, &server->clients, &server->documents);
 	err = err ? op_error_copy(op, err) : bind_and_drop(op, server);
+	if (!err)
+		err = data_directory_make_room(op, &server->data);
 	if (!err) {
 		server->files = file_reload_new(config, server->admin);
 		err = open_storage(op, server, config);

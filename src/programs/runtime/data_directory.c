@@ -5,9 +5,15 @@
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/file.h"
+
+#define RESERVE_BYTES MIB(4)
+/* The reserve is made only if this much is free. */
+#define ROOMY_BYTES MIB(256)
+#define START_BYTES KIB(256)
 
 const char *data_directory_file(
 	struct arena *arena, const struct data_directory *directory, const char *name)
@@ -205,4 +211,45 @@ struct error *data_directory_node_id(
 			op, ERR_INVALID, "%s/NODE does not contain a node id", directory->path);
 	*ret_id = uuid_v7();
 	return data_directory_write_line(op, directory, DATA_NODE, uuid_text(&op->arena, *ret_id));
+}
+
+static struct error *free_bytes(struct op *op, const char *path, uint64_t *ret_bytes)
+{
+	struct statvfs disk;
+	if (statvfs(path, &disk) != 0)
+		return file_fail(op, "measure", path);
+	/* Some network file systems report no size. */
+	*ret_bytes = disk.f_blocks
+			     ? (uint64_t)(geteuid() ? disk.f_bavail : disk.f_bfree) * disk.f_frsize
+			     : ROOMY_BYTES - 1;
+	return NULL;
+}
+
+static struct error *make_reserve(struct op *op, const char *path)
+{
+	const int file = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+	if (file < 0)
+		return file_fail(op, "create", path);
+	errno = posix_fallocate(file, 0, RESERVE_BYTES);
+	struct error *err = errno ? file_fail(op, "allocate", path) : NULL;
+	close(file);
+	return err;
+}
+
+struct error *data_directory_make_room(struct op *op, const struct data_directory *directory)
+{
+	const char *reserve = data_directory_file(&op->arena, directory, DATA_RESERVE);
+	uint64_t room = 0;
+	TRY(free_bytes(op, directory->path, &room));
+	if (room >= RESERVE_BYTES)
+		return room >= ROOMY_BYTES ? make_reserve(op, reserve) : NULL;
+	if (unlink(reserve) == 0)
+		return file_sync(op, directory->path);
+	if (errno != ENOENT)
+		return file_fail(op, "remove", reserve);
+	return room >= START_BYTES ? NULL
+				   : op_fail(op, ERR_UNAVAILABLE,
+					     "the disk of %s is full, and its reserve is used up; "
+					     "free a few MiB",
+					     directory->path);
 }

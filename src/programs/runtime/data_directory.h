@@ -14,6 +14,7 @@
 #define DATA_LEDGER "ledger"   /* consistency/ledger.h */
 #define DATA_CONTENT "content" /* content files */
 #define DATA_NODE "NODE"
+#define DATA_RESERVE "RESERVE"
 #define DATA_COLLECTED "COLLECTED" /* node/last_run.h */
 #define DATA_MAILDROPS_COLLECTED "MAILDROPS_COLLECTED"
 #define DATA_FORMAT_FILE "FORMAT"
@@ -73,3 +74,8 @@ MUST_CHECK struct error *data_directory_read_line(struct op *op,
 /* Returns the node's id, which is created at the directory's first use and never changes. */
 MUST_CHECK struct error *data_directory_node_id(
 	struct op *op, const struct data_directory *directory, struct uuid *ret_id);
+
+/* A start writes a few files, even on a disk that another program has filled. This keeps disk space
+ * in DATA_RESERVE while there is room, and frees it when there is none. */
+MUST_CHECK struct error *data_directory_make_room(
+	struct op *op, const struct data_directory *directory);

@@ -2,11 +2,12 @@
 
 import concurrent.futures
 import os
+import shutil
 import smtplib
 
 import pytest
 
-from support.disks import small_disk
+from support.disks import resize, small_disk
 from support.findings import wait_for_finding
 from support.large_mail import large_mail
 from support.patience import until
@@ -91,3 +92,22 @@ def test_a_full_disk_refuses_for_the_time_being_and_loses_nothing(tmp_path):
         server.restart()
         assert subjects(server) == [*acknowledged, "n9999"]
         server.stop()
+
+
+@pytest.mark.alarms
+def test_a_server_starts_on_a_disk_that_another_program_has_filled(tmp_path):
+    with small_disk(tmp_path / "disk", 400) as disk, Server(tmp_path, SETTINGS) as server:
+        server.data = disk / "data"
+        server.start().add_domain("example.org")
+        server.add_user("alice@example.org")
+        server.deliver("Subject: stored\r\n\r\n")
+        server.stop()
+        resize(disk, shutil.disk_usage(disk).used)
+        assert subjects(server.start()) == ["stored"]
+        server.stop()
+
+        resize(disk, shutil.disk_usage(disk).used)
+        server.start(wait=False)
+        until(lambda: not server.is_running())
+        assert "reserve is used up" in server.log_text()
+        server.kill()
