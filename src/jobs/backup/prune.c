@@ -59,6 +59,7 @@ struct pruning {
 	struct prune_report *report;
 	uint32_t last;         /* the objects of runs after this one are not removed */
 	uint32_t unreadable;   /* the last unreadable run; it may need any pack up to its number */
+	uint32_t damaged;      /* the last unreadable run that no newer release has written */
 	uint32_t archived;     /* the last run whose manifest is in archive storage */
 	struct hash_map packs; /* the ids of the packs that the remaining runs use */
 	struct hash_map prefixes; /* the name prefixes of the remaining runs */
@@ -101,11 +102,13 @@ static struct error *read_run(struct op *op, struct pruning *pruning, const stru
 	struct hash_map *packs, bool *ret_is_readable)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
-	struct run_manifest manifest;
+	struct run_manifest manifest = {0};
 	struct error *err = run_manifest_read(op, pruning->store, run->object, &manifest);
 	*ret_is_readable = !err;
 	if (backup_error_is_refusal(err))
 		pruning->archived = run->number;
+	if (err && manifest.run.format <= BACKUP_FORMAT_LATEST)
+		pruning->damaged = run->number;
 	for (size_t i = 0; !err && packs && i < manifest.pack_count; i++)
 		hash_map_put(packs, pack_key(&manifest.packs[i].id), pruning);
 	return op_release(op, mark, err && error_is_outage(err) ? err : NULL);
@@ -163,12 +166,19 @@ static void report_unreadable(struct arena *arena, const struct pruning *pruning
 			"bucket's lifecycle rule, thaw the backup's objects, and run holdfastctl "
 			"backup prune",
 			pruning->archived);
-	else if (pruning->unreadable)
+	else if (pruning->damaged)
 		pruning->report->unreadable = arena_printf(arena,
 			"run %u cannot be read, so it and all packs up to it stay; correct "
 			"backup.key_file and make a run or, if backup verify cannot read it "
 			"either, give it up with holdfastctl backup prune --remove %u",
-			pruning->unreadable, pruning->unreadable);
+			pruning->damaged, pruning->damaged);
+	else if (pruning->unreadable)
+		pruning->report->unreadable = arena_printf(arena,
+			"run %u is from a newer release, so it and all packs up to it stay; keep "
+			"it, "
+			"because it may have mail that this store lacks, and give the backup a new "
+			"destination",
+			pruning->unreadable);
 }
 
 /* Returns advice that lists other installations' runs except those in `is_skipped`, or NULL. */
@@ -200,7 +210,7 @@ static struct error *note_remaining(struct op *op, struct pruning *pruning)
 	if (before.count && !runs_find(runs, before.items[before.count - 1].id))
 		return op_fail(op, ERR_UNAVAILABLE, "the destination does not list its last run");
 
-	pruning->archived = 0;
+	pruning->archived = pruning->damaged = 0;
 	for (const struct run_name *run = runs.items; run != runs.items + runs.count; run++) {
 		bool is_readable;
 		TRY(read_run(op, pruning, run, &pruning->packs, &is_readable));

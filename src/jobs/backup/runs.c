@@ -98,9 +98,11 @@ struct error *run_manifest_read(struct op *op, struct backup_store *store, const
 		else if (record.kind == RECORD_PROBLEM)
 			*ARENA_PUSH(arena, manifest.problems, manifest.problem_count) =
 				record.problem.text;
-	if (manifest.run.format > BACKUP_FORMAT_LATEST)
+	if (manifest.run.format > BACKUP_FORMAT_LATEST) {
+		ret_manifest->run.format = manifest.run.format;
 		return op_fail(op, ERR_INVALID, "%s has format %u, which requires a newer release",
 			object, manifest.run.format);
+	}
 	TRY(records.err);
 	if (strcmp(run_manifest_name(arena, &manifest.run), object) != 0)
 		return op_fail(op, ERR_CORRUPT, "%s is not the manifest of that run", object);

@@ -43,8 +43,8 @@ struct run_manifest {
 	size_t segment_count, pack_count, problem_count;
 };
 
-/* ERR_INVALID: the manifest has a newer format, or needs an encryption key that is not
- * configured. */
+/* ERR_INVALID: the manifest needs an encryption key that is not configured, or has a newer format,
+ * which is then in ret_manifest->run.format. */
 MUST_CHECK struct error *run_manifest_read(struct op *op, struct backup_store *store,
 	const char *object, struct run_manifest *ret_manifest);
 

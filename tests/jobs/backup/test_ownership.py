@@ -1,5 +1,6 @@
 """A server never destroys a backup, and says when it can no longer add to it."""
 
+import hashlib
 import shutil
 
 from jobs.backup import reader
@@ -46,6 +47,28 @@ def test_a_rebuilt_server_with_a_new_key_leaves_the_backup_alone(tmp_path):
         new.ctl("backup", "prune", "--remove", "1")
         assert not saved.keys() & files_of(tmp_path).keys() and verify(new)["run"] == 3
         until_health(new, "backup", has=False)
+
+
+def raise_format(path):
+    sealed = path.read_bytes()
+    *start, size, _, chunk = reader.HEADER.unpack_from(sealed)
+    frame = sealed[reader.HEADER.size + 4 :]
+    plain = bytearray(frame if len(frame) == size else reader.decompress(frame, size))
+    assert plain[0] == reader.RUN
+    plain[4 if plain[1] & 128 else 3] += 1
+    header = reader.HEADER.pack(*start, size, hashlib.sha256(plain).digest(), chunk)
+    path.write_bytes(header + size.to_bytes(4, "big") + plain)
+
+
+def test_health_does_not_advise_removing_the_run_of_a_newer_release(tmp_path):
+    with with_users(tmp_path / "server", backing_up(tmp_path, **ONLY_LAST)) as server:
+        back_up(server)
+        [manifest] = (tmp_path / "backup/manifests").iterdir()
+        for path in tmp_path.glob(f"backup/*/*{manifest.name}"):
+            raise_format(path)
+        back_up(server, take_over=True, full=True)
+        until_health(server, "run 1 is from a newer release")
+        assert "--remove" not in health(server) and manifest.exists()
 
 
 def test_a_copy_of_the_server_and_an_unmounted_disk_stop_the_runs(tmp_path):
