@@ -213,19 +213,42 @@ static void add_result(
 			statuses[record.status], "explanation", record.explanation));
 }
 
+static struct error *add_nodes(struct admin_request *request, struct domain_dns *dns)
+{
+	struct op *op = &request->op;
+	struct node_info *nodes;
+	size_t count;
+	TRY(node_list(op, mail_store_engine(request->context->store), &nodes, &count));
+	struct slice *names = ARENA_ARRAY(&op->arena, struct slice, count + 1);
+	for (size_t i = 0; i < count; i++)
+		if (!domain_normalise(op, nodes[i].name, &names[dns->node_count]))
+			dns->node_count++;
+	dns->nodes = names;
+	return NULL;
+}
+
+struct error *admin_domain_may_be_elsewhere(
+	struct admin_request *request, struct slice domain, const char **ret_reason)
+{
+	struct domain_dns dns = {.domain = domain,
+		.host = slice_from_cstr(net_server_name()),
+		.mx_hosts = request->context->clients->mx_hosts,
+		.records = {{.purpose = RECORD_MX, .name = domain}},
+		.count = 1};
+	TRY(add_nodes(request, &dns));
+	domain_dns_check(&request->op, request->context->resolver, &dns);
+	const enum record_status status = dns.records[0].status;
+	*ret_reason =
+		status == RECORD_OK || status == RECORD_MISSING ? NULL : dns.records[0].explanation;
+	return NULL;
+}
+
 static struct error *check_records(struct admin_request *request)
 {
 	struct op *op = &request->op;
 	struct domain_dns dns = {0};
-	struct node_info *nodes;
-	size_t count;
 	TRY(plan(request, &dns));
-	TRY(node_list(op, mail_store_engine(request->context->store), &nodes, &count));
-	struct slice *names = ARENA_ARRAY(&op->arena, struct slice, count + 1);
-	for (size_t i = 0; i < count; i++)
-		if (!domain_normalise(op, nodes[i].name, &names[dns.node_count]))
-			dns.node_count++;
-	dns.nodes = names;
+	TRY(add_nodes(request, &dns));
 	dns.is_for_customer = request->caller.domains.len != 0;
 	domain_dns_check(op, request->context->resolver, &dns);
 	answer(request, &dns, true);

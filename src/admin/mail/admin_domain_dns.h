@@ -6,9 +6,15 @@
 #include "mta/transport/routes.h"
 
 struct accounts;
+struct admin_request;
 struct net;
 
 /* Adds the origins of the domain's mail and the certificates to `dns`, which has its domain and
  * host. */
 MUST_CHECK struct error *admin_domain_dns_describe(struct op *op, struct accounts *accounts,
 	const struct routes *routes, struct net *net, struct domain_dns *dns);
+
+/* Might the domain's MX records lead to another server? That includes a failed lookup. The result
+ * explains why, and is NULL if the domain has no MX record, or if they lead here. */
+MUST_CHECK struct error *admin_domain_may_be_elsewhere(
+	struct admin_request *request, struct slice domain, const char **ret_reason);

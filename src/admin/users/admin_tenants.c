@@ -1,5 +1,6 @@
 /* The routes for tenants: their domains, limits, suspension, use and problems. */
 
+#include "admin/mail/admin_domain_dns.h"
 #include "admin/users/admin_user_tokens.h"
 #include "events/consumer/usage.h"
 #include "mta/limits/counter.h"
@@ -384,10 +385,22 @@ static struct error *give_domain(
 {
 	struct accounts *accounts = request->context->accounts;
 	const bool is_elsewhere = json_is_true(json_object_get(request->body, "elsewhere"));
+	/* Otherwise the tenant would get what other tenants send to a domain that it only claims.
+	 */
+	const char *doubt = NULL;
+	if (!is_elsewhere)
+		TRY(admin_domain_may_be_elsewhere(request, domain, &doubt));
 	struct error *err =
-		admin_add_domain(request, domain, is_elsewhere, &(struct domain_info){0});
+		admin_add_domain(request, domain, is_elsewhere || doubt, &(struct domain_info){0});
 	if (err && err->kind != ERR_EXISTS)
 		return err;
+	if (!err && doubt)
+		request->warning = arena_printf(&request->op.arena,
+			"%s%s" SLICE_FMT
+			" is marked as hosted elsewhere. %s Once its mail arrives here, run "
+			"`holdfastctl domain hosted " SLICE_FMT " here`.",
+			request->warning ? request->warning : "", request->warning ? " " : "",
+			SLICE_ARG(domain), doubt, SLICE_ARG(domain));
 	if (!err)
 		return tenant_add_domain(&request->op, accounts, tenant, domain);
 
@@ -548,7 +561,7 @@ static struct error *set_administrator(struct admin_request *request)
 static const struct admin_route routes[] = {
 	{"GET", "v1/sign-in", ADMIN_OPEN, ADMIN_SCOPE_IS_OWN, 200, get_sign_in, "Says which way to sign in the console offers first", NULL, NULL, sign_in_fields},
 	{"GET", "v1/tenants", ADMIN_READ, ADMIN_TENANT, 200, list_tenants, "Lists the tenants with their use and their problems", list_query, NULL, tenants_fields, NULL, true},
-	{"POST", "v1/tenants", ADMIN_ADMIN, ADMIN_SERVER, 204, post_tenant, "Adds a tenant, or gives further domains to one", NULL, new_tenant_fields},
+	{"POST", "v1/tenants", ADMIN_ADMIN, ADMIN_SERVER, 204, post_tenant, "Adds a tenant, or gives further domains to one", NULL, new_tenant_fields, .waits_for_dns = true},
 	{"GET", "v1/tenants/{tenant}", ADMIN_READ, ADMIN_TENANT, 200, get_tenant, "Shows a tenant", NULL, NULL, tenant_fields},
 	{"DELETE", "v1/tenants/{tenant}", ADMIN_ADMIN, ADMIN_SERVER, 204, delete_tenant, "Removes a tenant that has no domains, and its tokens"},
 	{"DELETE", "v1/tenants/{tenant}/domains/{domain}", ADMIN_ADMIN, ADMIN_SERVER, 204, release_domain, "Gives a domain back to the operator, revokes the domain's tokens, and ends its links with the tenant", NULL, NULL, admin_ended_links_fields},

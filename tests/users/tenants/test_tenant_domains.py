@@ -115,6 +115,19 @@ def test_a_tenant_is_told_when_its_mx_has_come_to_lead_here(tmp_path):
         until(lambda: not problems())
 
 
+def test_a_claimed_domain_takes_no_mail_of_other_tenants(provider, shop, firm):
+    claimed, bank = "claimed.test", "bank@claimed.test"
+    provider.names.add("claimed.test. MX 10 other.example.net.", "other.example.net. A 127.0.0.9")
+    said = provider.ctl("tenant", "add", shop.name, claimed, "new.home.test", "unused.test").stderr
+    assert f"domain hosted {claimed} here" in said and "other.example.net" in said and "home.test" not in said
+    for domain in "new.home.test", "unused.test":
+        assert "elsewhere" not in provider.ctl_json("domain", "show", domain)
+    provider.ctl("alias", "set", f"*@{claimed}", shop.boss)
+    assert not send(provider, firm.boss, bank)
+    until(lambda: bank in provider.ctl("queue", "list").stdout)
+    assert count(provider, shop.boss) == 0
+
+
 def test_a_tenant_leaves_with_all_that_it_has(provider, shop, firm):
     provider.ctl("tenant", "add", shop.name, second := f"a.{shop.domain}", third := f"z.{shop.domain}")
     provider.ctl("domain-alias", "set", third, shop.domain)
