@@ -373,10 +373,12 @@ static struct error *plan(struct sync *sync)
 	return NULL;
 }
 
+/* A file that has none of the aliases may be an error message with an address in it. */
 static bool needs_force(const struct sync *sync)
 {
-	return sync->removal_count > REMOVALS_WITHOUT_FORCE &&
-	       sync->removal_count * 10 > sync->stored_count;
+	return (sync->removal_count > REMOVALS_WITHOUT_FORCE &&
+		       sync->removal_count * 10 > sync->stored_count) ||
+	       (sync->removal_count > 1 && sync->removal_count == sync->stored_count);
 }
 
 /* ---- Storing ---- */
@@ -385,7 +387,7 @@ static struct error *store_change(struct sync *sync, const struct entry *entry)
 {
 	struct op *op = sync->op;
 	if (entry->action == ACTION_REMOVE)
-		return alias_delete(op, sync->accounts, entry->address);
+		return alias_empty(op, sync->accounts, entry->address);
 
 	/* The members are indexed first, because a second run after a failure skips a stored alias.
 	 */

@@ -70,6 +70,9 @@ struct delivery_target {
 	struct slice via;
 	/* The first name on the way that is outside the recipient's tenant; empty: none is. */
 	struct slice exit;
+	/* The users who forward the recipient's mail without keeping a copy, as an array of struct
+	 * account_id. Only the first target of a recipient has it. */
+	struct slice forwarders;
 };
 
 /* Resolves a recipient through any levels of aliases, to each account once. The result may include
@@ -266,6 +269,9 @@ MUST_CHECK struct error *user_erase_remains(
 MUST_CHECK struct error *alias_set(struct op *op, struct accounts *accounts, struct slice address,
 	const struct slice *targets, size_t target_count);
 MUST_CHECK struct error *alias_delete(
+	struct op *op, struct accounts *accounts, struct slice address);
+/* Like alias_delete(), but the group's policy applies again when the address gets new targets. */
+MUST_CHECK struct error *alias_empty(
 	struct op *op, struct accounts *accounts, struct slice address);
 MUST_CHECK struct error *alias_get(struct op *op, struct accounts *accounts, struct slice address,
 	struct alias_info *ret_alias);

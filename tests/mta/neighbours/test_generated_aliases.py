@@ -100,6 +100,12 @@ def test_many_removals_need_force(club, total, removed, needs_force):
     assert len(aliases(club)) == total - removed
 
 
+def test_an_error_message_with_an_address_removes_nothing(club):
+    sync(club, "a: boss\nb: boss\n")
+    done = sync(club, "Unavailable please contact admin@corp.example\n", check=False)
+    assert done.returncode and "--force" in done.stderr and len(aliases(club)) == 2
+
+
 def test_the_postmasters_line_is_skipped_and_a_users_line_names_the_way(club):
     club.server.add_user(f"postmaster@{club.domain}")
     report = json.loads(sync(club, f"postmaster {club.boss}\nteam {club.boss}\n").stdout)

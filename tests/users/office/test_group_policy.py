@@ -62,3 +62,20 @@ def test_a_leavers_mail_is_not_forwarded_to_a_group_that_would_refuse_it(office)
     group = group_of(office, member, policy=["--writers", "users"])
     assert "refuses mail from outside" in office.ctl("user", "leave", leaver, "--forward", group, check=False).stderr
     assert office.send(leaver)[:3] == "250"
+
+
+@pytest.mark.parametrize("way", ["member leaves", "member is removed", "file lacks it"])
+def test_an_emptied_group_stays_closed(office, way):
+    member, successor = office.users(2)
+    office.add_domain(domain := f"{way.replace(' ', '-')}.test")
+    office.ctl("alias", "set", group := f"staff@{domain}", member)
+    office.ctl("alias", "policy", group, "--writers", "users")
+    if way == "member leaves":
+        office.ctl("alias", "remove-member", group, member)
+    elif way == "member is removed":
+        office.ctl("user", "remove", member)
+    else:
+        office.ctl("alias", "sync", domain, "-", text=f"info {member}\n")
+    assert office.ctl("alias", "show", group, check=False).returncode
+    office.ctl("alias", "add-member", group, successor)
+    assert office.send(group).startswith("550 5.7.2")

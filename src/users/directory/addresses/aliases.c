@@ -207,22 +207,26 @@ struct error *alias_set_policy(
 static struct error *remove_alias(struct op *op, void *row, bool found, void *context)
 {
 	struct alias *alias = row;
+	const bool *keeps_policy = context;
 	if (!found || alias->state != RECORD_LIVE)
 		return op_fail(op, ERR_NOT_FOUND, "no such alias");
 	alias->state = RECORD_DELETED;
-	alias->writers = alias->forbids_send_as = 0;
+	if (!*keeps_policy)
+		alias->writers = alias->forbids_send_as = 0;
 	alias->targets = SLICE("\0");
 	return NULL;
 }
 
-static struct error *delete_name(struct op *op, struct accounts *accounts, struct slice name)
+static struct error *delete_name(
+	struct op *op, struct accounts *accounts, struct slice name, bool keeps_policy)
 {
 	struct alias row;
 	struct record_change change = {.table = &alias_table,
 		.name = name,
 		.row = &row,
 		.revision = &row.revision,
-		.change = remove_alias};
+		.change = remove_alias,
+		.context = &keeps_policy};
 	const uint64_t before_us = clock_realtime_us();
 	TRY(record_change(op, accounts, &change));
 	recent_forget(&accounts->groups);
@@ -233,7 +237,14 @@ struct error *alias_delete(struct op *op, struct accounts *accounts, struct slic
 {
 	struct address parsed;
 	TRY(address_normalise(op, accounts, address, &parsed));
-	return delete_name(op, accounts, parsed.text);
+	return delete_name(op, accounts, parsed.text, false);
+}
+
+struct error *alias_empty(struct op *op, struct accounts *accounts, struct slice address)
+{
+	struct address parsed;
+	TRY(address_normalise(op, accounts, address, &parsed));
+	return delete_name(op, accounts, parsed.text, true);
 }
 
 static struct error *without_target(struct op *op, void *row, bool found, void *context)
@@ -255,9 +266,8 @@ static struct error *without_target(struct op *op, void *row, bool found, void *
 	for (size_t i = 0; i < kept; i++)
 		buf_slice(&out, targets[i]);
 	alias->targets = buf_as_slice(&out);
+	/* The policy stays, so that a group does not open when its only member is replaced. */
 	alias->state = kept ? RECORD_LIVE : RECORD_DELETED;
-	if (!kept)
-		alias->writers = alias->forbids_send_as = 0;
 	return NULL;
 }
 
@@ -365,7 +375,8 @@ struct error *forward_delete(struct op *op, struct accounts *accounts, struct sl
 	TRY(address_normalise(op, accounts, user, &parsed));
 	struct user row;
 	TRY(user_read(op, accounts, parsed.text, &row));
-	struct error *err = delete_name(op, accounts, join_texts(op, FORWARD_PREFIX, parsed.text));
+	struct error *err =
+		delete_name(op, accounts, join_texts(op, FORWARD_PREFIX, parsed.text), false);
 	if (!err && row.state != RECORD_DELETED)
 		account_note_setting(op, accounts->store, (struct account_id){row.account_id},
 			"removed the forward of " SLICE_FMT, SLICE_ARG(parsed.text));

@@ -25,7 +25,7 @@ static struct error *leave_groups(struct op *op, struct accounts *accounts,
 		const struct membership *one = &all.items[i];
 		struct error *err =
 			one->is_sole && !one->is_forward
-				? alias_delete(op, accounts, one->address)
+				? alias_empty(op, accounts, one->address)
 				: membership_end(op, accounts, one->stored_name, one->target);
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
