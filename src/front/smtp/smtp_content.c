@@ -26,6 +26,7 @@ static struct error *mark_forged_author(struct op *op, struct accounts *accounts
 			TRY(hosted_domain_of(op, accounts, dmarc->domain, &hosted));
 		bool is_elsewhere;
 		TRY(domain_is_elsewhere(op, accounts, hosted, &is_elsewhere));
+		mail->has_unproven_author |= hosted.len != 0;
 		if (hosted.len && !is_elsewhere)
 			mail->flags |= QUEUE_HAS_FORGED_AUTHOR;
 	}

@@ -667,6 +667,12 @@ static struct error *report(
 	return has_any ? report_to_sender(op, outbound, &wanted, content) : NULL;
 }
 
+static struct error *keep_forward(
+	struct op *op, void *context, const struct queue_item *item, struct slice content)
+{
+	return deleted_forward_keep(op, &((struct outbound *)context)->delivery, item, content);
+}
+
 /* ---- Results for rules and subscribers ---- */
 
 static unsigned debts_for(void *context, const struct queue_recipient *recipient)
@@ -729,7 +735,7 @@ struct error *outbound_open(
 	struct outbound *outbound = HEAP_NEW(struct outbound);
 	const struct queue_carrier carrier = {route, send_group, wants_report, report, outbound,
 		options->is_local_only, check_cancelled, track, debts_for, settle, check_suspended,
-		find_owners};
+		find_owners, keep_forward};
 	*outbound = (struct outbound){.options = *options,
 		.delivery = {.accounts = options->accounts,
 			.store = options->store,

@@ -13,15 +13,28 @@
 
 #define US_PER_DAY (86400 * US_PER_S)
 
-/* A script also sends replies and notices. Those have the empty sender or the user's own, so the
- * user either needs no copy or gets the bounce. */
+/* Has a forward or an alias passed the mail on? Mail that is addressed to an inner server itself
+ * has only been relayed. */
+static bool is_passed_on(const struct queue_item *item, const struct queue_recipient *recipient)
+{
+	return slice_starts_with(item->group.header, SLICE("Delivered-To:")) ||
+	       (slice_starts_with(item->group.header, SLICE(RELAYED_TO_FIELD)) &&
+		       !slice_equal_nocase(recipient->address, recipient->original));
+}
+
+/* A script also sends replies and notices, which only the content tells from a redirect. */
+static bool is_forwarded(const struct queue_item *item, const struct queue_recipient *recipient,
+	struct slice content)
+{
+	return is_passed_on(item, recipient) ||
+	       (!uuid_is_nil(item->group.forwarder) &&
+		       slice_starts_with(content, SLICE(SIEVE_REDIRECTED_FIELD)));
+}
+
 bool forward_has_failed(const struct queue_item *item, const struct queue_recipient *recipient)
 {
-	const struct slice sender = item->envelope.sender;
-	const bool is_redirect = !uuid_is_nil(item->group.forwarder) && sender.len &&
-				 !slice_equal_nocase(sender, item->group.forwarder_address);
 	return recipient->state == QUEUE_FAILED && !queue_item_is_local(item) &&
-	       (is_redirect || slice_starts_with(item->group.header, SLICE("Delivered-To:")));
+	       (!uuid_is_nil(item->group.forwarder) || is_passed_on(item, recipient));
 }
 
 struct error *failed_mail_describe(struct op *op, struct accounts *accounts,
@@ -78,14 +91,27 @@ static struct slice compose_notice(struct op *op, const struct delivery_service 
 		slice_from_cstr(arena_printf(arena,
 			"A message could not be forwarded to " SLICE_FMT ":\r\n\r\n    " SLICE_FMT
 			"\r\n\r\n"
-			"It is in this mailbox instead, as is any other message that cannot be\r\n"
+			"It is in this mailbox, as is any other message that cannot be\r\n"
 			"forwarded. You get this notice at most once a day.\r\n",
 			SLICE_ARG(failed->address), SLICE_ARG(failed->reply))));
 	return buf_as_slice(&out);
 }
 
-/* The copy is made even if the forward keeps one, because the user may have changed the forward
- * while the mail was queued. */
+static struct error *append_copy(struct op *op, const struct delivery_service *service,
+	const struct queue_item *item, struct slice content, bool ignores_quota)
+{
+	struct arena *arena = &op->arena;
+	struct buf copy = buf_in(arena);
+	buf_printf(&copy, "Return-Path: <" SLICE_FMT ">\r\n", SLICE_ARG(item->envelope.sender));
+	buf_append(&copy, content);
+	return append_once(op, service,
+		(struct append_request){.account = {item->group.forwarder},
+			.path = SLICE("INBOX"),
+			.content = buf_as_slice(&copy),
+			.ignores_quota = ignores_quota},
+		arena_printf(arena, "refused forward %s", uuid_text(arena, item->id)));
+}
+
 static struct error *keep_in_mailbox(struct op *op, const struct delivery_service *service,
 	const struct queue_item *item, const struct queue_recipient *failed, struct slice content)
 {
@@ -93,14 +119,8 @@ static struct error *keep_in_mailbox(struct op *op, const struct delivery_servic
 	const struct account_id account = {item->group.forwarder};
 	struct slice user;
 	TRY(account_address(op, service->accounts, account, &user));
-
-	struct buf copy = buf_in(arena);
-	buf_printf(&copy, "Return-Path: <" SLICE_FMT ">\r\n", SLICE_ARG(item->envelope.sender));
-	buf_append(&copy, content);
-	TRY(append_once(op, service,
-		(struct append_request){
-			.account = account, .path = SLICE("INBOX"), .content = buf_as_slice(&copy)},
-		arena_printf(arena, "refused forward %s", uuid_text(arena, item->id))));
+	if (!failed->forwarder_has_copy)
+		TRY(append_copy(op, service, item, content, false));
 	return append_once(op, service,
 		(struct append_request){.account = account,
 			.path = SLICE("INBOX"),
@@ -116,7 +136,8 @@ struct error *refused_forward_keep(struct op *op, const struct delivery_service 
 	const struct queue_recipient *failed = NULL;
 	for (size_t i = 0; i < item->recipient_count; i++)
 		if (item->recipients[i].owes_report &&
-			forward_has_failed(item, &item->recipients[i]))
+			forward_has_failed(item, &item->recipients[i]) &&
+			is_forwarded(item, &item->recipients[i], content))
 			failed = &item->recipients[i];
 	if (!failed || !content.len)
 		return NULL;
@@ -134,5 +155,31 @@ struct error *refused_forward_keep(struct op *op, const struct delivery_service 
 		return NULL;
 	struct repository_mail mail;
 	TRY(failed_mail_describe(op, service->accounts, item, content, &mail));
+
+	/* A release passes the mail through the alias or forward again, which adds its own fields.
+	 */
+	struct repository_recipient *kept =
+		ARENA_ARRAY(&op->arena, struct repository_recipient, mail.recipient_count);
+	for (size_t i = 0; i < mail.recipient_count; i++) {
+		kept[i] = mail.recipients[i];
+		kept[i].original = item->group.via.len ? item->group.via : failed->original;
+		kept[i].tenant =
+			item->group.via.len ? item->group.owner_tenant.id : failed->original_tenant;
+	}
+	mail.recipients = kept;
+	mail.received_by_us = SLICE_NONE;
 	return repository_store(op, service->store, SLICE(REPOSITORY_FORWARDS), &mail, NULL);
+}
+
+struct error *deleted_forward_keep(struct op *op, const struct delivery_service *service,
+	const struct queue_item *item, struct slice content)
+{
+	if (!is_forwarded(item, item->recipients, content) ||
+		item->recipients->forwarder_has_copy || mail_store_maildrops(service->store))
+		return NULL;
+	struct error *err = append_copy(op, service, item, content, true);
+	if (!err || error_is_temporary(err))
+		return err;
+	log_warn(op, "forward-not-kept", FIELD_ID("mail", op, item->id), FIELD_ERROR(op, err));
+	return NULL;
 }

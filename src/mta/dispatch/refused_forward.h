@@ -7,13 +7,19 @@
 #include "mta/queue/queue.h"
 #include "mta/repository/repository.h"
 
-/* Did a forward, a redirect or an alias pass the mail to this recipient, and has that failed? */
+/* Has mail failed that a forward, a script or an alias has sent to this recipient? */
 bool forward_has_failed(const struct queue_item *item, const struct queue_recipient *recipient);
 
-/* Stores the mail in the mailbox of the user who forwards it, and notifies that user at most once a
- * day. If there is no such mailbox, or it is full, the mail goes to REPOSITORY_FORWARDS. It does
- * nothing unless a recipient with `owes_report` has failed in that way, and may be repeated. */
+/* Stores the mail in the mailbox of the user who forwards it, unless it is there, and notifies that
+ * user at most once a day. If there is no such mailbox, or it is full, the mail goes to
+ * REPOSITORY_FORWARDS. It does nothing unless a recipient with `owes_report` has failed in that
+ * way, and may be repeated. */
 MUST_CHECK struct error *refused_forward_keep(struct op *op, const struct delivery_service *service,
+	const struct queue_item *item, struct slice content);
+
+/* Stores mail that an administrator deletes from the queue in the mailbox of the user who forwards
+ * it, even if that is full. It does nothing for other mail, and may be repeated. */
+MUST_CHECK struct error *deleted_forward_keep(struct op *op, const struct delivery_service *service,
 	const struct queue_item *item, struct slice content);
 
 /* Describes the mail and its failed recipients that have `owes_report`, for a repository. */

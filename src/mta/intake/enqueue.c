@@ -10,6 +10,7 @@
 #include "format/header.h"
 #include "mta/intake/dsn_request.h"
 #include "mta/local/same_delivery.h"
+#include "storage/schema/feature_level.h"
 #include "users/directory/tenants/tenants.h"
 #include "mta/envelope/ownership.h"
 
@@ -72,10 +73,10 @@ static struct error *rewrite_sender(
 	struct error *err =
 		srs_forward(a->op, accounts, a->mail->sender, forwarder.domain, &target->sender);
 	/* Strict servers refuse a longer local part. The user who forwards then stands in as the
-	 * sender, and gets any later bounce. */
+	 * sender, and gets any later bounce. A script would redirect that bounce too. */
 	const size_t local_len = target->sender.len - address_domain(target->sender).len - 1;
 	if (!err && srs_is_address(target->sender) && local_len > LOCAL_PART_MAX &&
-		target->forwarder_address.len)
+		target->forwarder_address.len && !a->mail->forwarder.len)
 		target->sender = target->forwarder_address;
 	/* A sender that is no address, such as <root>, stays as it is. */
 	if (err && err->kind == ERR_INVALID)
@@ -183,6 +184,8 @@ static struct error *prepare_outside(struct acceptance *a,
 {
 	const struct delivery_target *from = recipient->targets;
 	const struct slice inbound_route = delivery_inbound_route(a->op, a->service, from);
+	target->recipient.forwarder_has_copy =
+		recipient->forwarder_has_copy && features_allow(FEATURE_LEVEL_9);
 	TRY(attribute(a, ID_IS_NIL(from->account) ? a->mail->script_owner : from->account, target));
 	if (inbound_route.len)
 		return prepare_inbound(a, inbound_route, target);

@@ -69,7 +69,10 @@ struct slice header_repair(struct arena *arena, struct slice content)
 		while (i < ARRAY_SIZE(single_fields) && !is_named(&field, single_fields[i].name))
 			i++;
 		const bool is_single = i < ARRAY_SIZE(single_fields);
-		if (is_single && is_seen[i])
+		/* An empty field gives way to a later one of its name. */
+		if (is_single && (is_seen[i] || (!slice_trim(field.value).len &&
+							header_find(rest, field.name,
+								&(struct header_field){0}))))
 			continue;
 		if (is_single)
 			is_seen[i] = true;

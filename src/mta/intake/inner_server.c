@@ -51,11 +51,12 @@ struct error *inner_server_needs_field(
 	if (is_trusted && ID_IS_NIL(mail->submitter))
 		return NULL;
 
-	/* Submission adds a missing From field to our own fields. */
+	/* Submission puts a missing From field into `received_by_us`, and not into the content. */
 	struct buf header = buf_in(&op->arena);
 	buf_append(&header, mail->received_by_us);
 	buf_append(&header, slice_range(mail->content, 0, header_length(mail->content)));
-	*ret_needs = author_could_change(&op->arena, buf_as_slice(&header)) ||
+	*ret_needs = mail->has_unproven_author ||
+		     author_could_change(&op->arena, buf_as_slice(&header)) ||
 		     header_find(mail->content, SLICE(SIEVE_EDITED_FIELD), &field);
 	if (*ret_needs || is_trusted || !header_find(mail->content, SLICE("List-Id"), &field))
 		return NULL;

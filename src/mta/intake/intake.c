@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/hash_map.h"
 #include "base/log.h"
 #include "mail/store/account/known_damage.h"
 #include "mta/intake/keep.h"
@@ -162,6 +163,46 @@ static void keep_all(struct processing *p, bool is_extra)
 			keep_group(p, i, is_extra, is_done);
 }
 
+/* ---- Legal holds ---- */
+
+/* `done` has the users who were dealt with. */
+static struct error *keep_for_forwarders(
+	struct plan *plan, const struct delivery_recipient *recipient, struct hash_map *done)
+{
+	const struct slice all = recipient->targets->forwarders;
+	for (size_t at = 0; at < all.len; at += sizeof(struct account_id)) {
+		struct account_id account;
+		const struct slice id = slice_range(all, at, at + sizeof(account));
+		if (hash_map_find(done, id))
+			continue;
+		memcpy(&account, id.ptr, sizeof(account));
+		TRY(deliver_to_legal_hold(
+			plan->op, plan->service, plan->request->mail, recipient, account));
+		hash_map_put(done, id, plan);
+	}
+	return NULL;
+}
+
+/* A forward must not evade a legal hold. The addressee differs from the given recipient if a rule
+ * has added it. */
+static void keep_for_holds(struct processing *p)
+{
+	struct plan *plan = &p->plan;
+	struct hash_map done = {0};
+	for (struct addressee *one = plan->addressees; one < plan->addressees + plan->count;
+		one++) {
+		if (!is_open(one) || !(is_delivered(one) || one->decision.verdict == VERDICT_STORE))
+			continue;
+		struct error *err = keep_for_forwarders(
+			plan, &plan->request->recipients[one->outcome.given], &done);
+		if (!err)
+			err = keep_for_forwarders(plan, &one->recipient, &done);
+		if (err)
+			defer_after(p, one, err, "keep the message for a legal hold");
+	}
+	hash_map_done(&done);
+}
+
 /* ---- Delivery ---- */
 
 static struct error *edited_mail(
@@ -194,9 +235,12 @@ static void deliver_group(
 		return;
 	}
 	for (size_t i = 0; i < count && is_rejected(group[i]); i++) {
+		const struct delivery_target *target = group[i]->recipient.targets;
 		struct delivery_target *failure = ARENA_NEW(&op->arena, struct delivery_target);
+		/* The bounce and the mail log must not name a member of another tenant's group. */
+		const bool has_crossed = target->kind == TARGET_ACCOUNT && target->exit.len;
 		*failure = (struct delivery_target){.kind = TARGET_ERROR,
-			.address = group[i]->recipient.targets->address,
+			.address = has_crossed ? target->exit : target->address,
 			.reply = group[i]->decision.reply};
 		group[i]->recipient.targets = failure;
 	}
@@ -377,6 +421,7 @@ static struct intake_result process(
 	for (struct addressee *one = plan->addressees; one < plan->addressees + plan->count; one++)
 		if (is_open(one) && one->decision.verdict == VERDICT_DEFER)
 			defer_reply(&p, one, NULL, one->decision.reply);
+	keep_for_holds(&p);
 	keep_all(&p, true);
 	keep_all(&p, false);
 	for (size_t i = 0; i < reply_count; i++)

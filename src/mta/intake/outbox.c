@@ -33,8 +33,10 @@ static struct error *add_to_queue(struct op *op, const struct delivery_service *
 	TRY(ownership_decide(op, service->accounts, outgoing->sender_tenant,
 		uuid_made_at_us(entry->queue_id), outgoing->sender, &mail.sender_owner));
 	for (size_t i = 0; i < outgoing->recipient_count; i++) {
-		recipients[i] = (struct delivery_recipient){
-			.address = outgoing->recipients[i], .writer = {WRITER_USER, account}};
+		recipients[i] = (struct delivery_recipient){.address = outgoing->recipients[i],
+			.writer = {WRITER_USER, account},
+			/* A redirect has a memory key only if the script also stores the mail. */
+			.forwarder_has_copy = outgoing->forwarder.len && outgoing->memory_key.len};
 		TRY(intake_resolve_own(op, service, &recipients[i]));
 	}
 	/* The second half of the claim is for the write, and for clocks that differ. */

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/metric.h"
+#include "format/header.h"
 #include "mta/envelope/safeguards.h"
 #include "mta/intake/dsn_request.h"
 #include "mta/intake/plan.h"
@@ -151,6 +152,29 @@ static void withhold_forward(struct plan *plan, struct addressee *one)
 	one->decision.stored = (struct rule_storing){SLICE(REPOSITORY_QUARANTINE), reason};
 }
 
+/* A bounce of mail that a user has forwarded would go to the target that has just refused that
+ * mail, and end there. It is recognised by the Delivered-To field in the header that it returns. */
+static void keep_bounce_of_forward(struct plan *plan, struct addressee *one)
+{
+	const struct delivery_mail *mail = plan->request->mail;
+	const struct delivery_target *target = one->recipient.targets;
+	if (mail->sender.len || target->kind != TARGET_OUTSIDE || ID_IS_NIL(target->account) ||
+		one->decision.verdict != VERDICT_ACCEPT)
+		return;
+	const struct slice body = slice_from(mail->content, header_length(mail->content));
+	if (slice_find(body, SLICE("\nDelivered-To: ")) < body.len)
+		keep_in_mailbox(plan, one, "bounce of forwarded mail");
+}
+
+static void note_copy(struct plan *plan, struct addressee *one)
+{
+	const struct delivery_target *target = one->recipient.targets;
+	if (target->kind != TARGET_OUTSIDE || ID_IS_NIL(target->account))
+		return;
+	const struct addressee *mailbox = find_mailbox(plan, one);
+	one->recipient.forwarder_has_copy = mailbox && mailbox->decision.verdict == VERDICT_ACCEPT;
+}
+
 static enum sent_kind kind_of_forward(const struct plan *plan, const struct addressee *one)
 {
 	return ID_EQUAL(one->recipient.targets->account, plan->request->mail->submitter)
@@ -198,6 +222,9 @@ void plan_protect(struct plan *plan)
 		if (err)
 			defer(plan, one, err);
 		withhold_forward(plan, one);
+		keep_bounce_of_forward(plan, one);
+		note_copy(plan, one);
+
 		charge_forward(plan, one);
 	}
 }

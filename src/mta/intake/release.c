@@ -77,6 +77,36 @@ static struct error *require_same_neighbours(struct op *op, const struct deliver
 	return NULL;
 }
 
+/* The operator may have corrected the alias or forward whose target has refused the mail. If it
+ * leads to several targets, the others have had the mail, and *ret_is_replaced stays false. */
+static struct error *find_new_target(struct op *op, const struct delivery_service *service,
+	const struct repository_mail *stored, const struct repository_recipient *kept,
+	struct delivery_recipient *inout_recipient, bool *ret_is_replaced)
+{
+	const uint64_t stored_us = uuid_made_at_us(stored->id);
+	struct delivery_recipient now = {.address = kept->original};
+	struct address_owner owner;
+	bool is_same = true;
+	TRY(ownership_decide(
+		op, service->accounts, kept->tenant, stored_us, kept->original, &owner));
+	TRY(require_same_tenant(op, owner, kept->original));
+	struct error *err = delivery_resolve(op, service, false, &now);
+	if (err)
+		return op_wrap(op, err, "resolve " SLICE_FMT, SLICE_ARG(kept->original));
+	if (now.target_count > 1)
+		return NULL;
+	if (now.targets->kind == TARGET_ACCOUNT)
+		TRY(user_has_had_address(
+			op, service->accounts, now.targets->address, stored_us, &is_same));
+	if (!is_same && slice_equal(now.targets->address, kept->original))
+		return op_fail(op, ERR_EXISTS,
+			SLICE_FMT " has passed to another user since the mail was stored",
+			SLICE_ARG(kept->original));
+	*inout_recipient = now;
+	*ret_is_replaced = true;
+	return NULL;
+}
+
 /* A final target is not expanded again, unless its address has stopped being one. An address that
  * was local stays so, even if its domain has been removed since. */
 static struct error *resolve(struct op *op, const struct delivery_service *service,
@@ -93,6 +123,11 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 	/* Another server would send its reports to the sender's next owner. */
 	if (kept->is_relayed)
 		TRY(require_same_tenant(op, owners->sender, stored->envelope.sender));
+	bool is_replaced = false;
+	if (kept->original.len && slice_equal(stored->envelope.protocol, SLICE("queue")))
+		TRY(find_new_target(op, service, stored, kept, recipient, &is_replaced));
+	if (is_replaced)
+		return NULL;
 	struct error *err = delivery_resolve(op, service, kept->is_relayed, recipient);
 	if (err)
 		return op_wrap(op, err, "resolve " SLICE_FMT, SLICE_ARG(kept->address));

@@ -18,6 +18,7 @@
 #include "mta/local/same_delivery.h"
 #include "mta/envelope/smtp_envelope.h"
 #include "mail/maildrop/maildrop.h"
+#include "mail/store/account/legal_hold.h"
 #include "mail/store/follow.h"
 #include "mail/store/store.h"
 #include "users/activity/mail_log.h"
@@ -56,7 +57,7 @@ static bool is_for_machine(const struct delivery_service *service,
 	struct slice domain = slice_from(address, slice_find_char(address, '@') + 1);
 	struct utsname system = {0};
 	(void)uname(&system); /* fails only for a bad pointer */
-	/* No other server could deliver to these names either, but strangers may not use them. */
+	/* These names mean this machine only in mail from a trusted client. */
 	const bool is_local_name =
 		slice_has_word(SLICE("localhost localhost.localdomain"), domain) ||
 		slice_equal_nocase(domain, slice_from_cstr(system.nodename));
@@ -290,4 +291,16 @@ struct error *deliver_to_account(struct op *op, const struct delivery_service *s
 	if (!err && op->deadline_ns)
 		op->deadline_ns += clock_monotonic_ns() - began_ns;
 	return err;
+}
+
+struct error *deliver_to_legal_hold(struct op *op, const struct delivery_service *service,
+	const struct delivery_mail *mail, const struct delivery_recipient *recipient,
+	struct account_id account)
+{
+	if (mail_store_maildrops(service->store))
+		return NULL;
+	const struct arena_mark mark = arena_mark(&op->arena);
+	const struct slice content =
+		with_trace(op, mail, &(struct delivery_target){.address = recipient->address});
+	return op_release(op, mark, legal_hold_keep(op, service->store, account, content));
 }

@@ -46,6 +46,9 @@ struct delivery_service {
  * loop. */
 #define RELAYED_TO_FIELD "X-Holdfast-Relayed-To"
 
+/* Is the first field of mail that a script redirects. */
+#define SIEVE_REDIRECTED_FIELD "X-Sieve-Redirected-From"
+
 /* Marks a redirected copy that a script has edited. It stays on through further redirects, because
  * a script that deletes it has edited the copy too. */
 #define SIEVE_EDITED_FIELD "X-Sieve-Edited-By"
@@ -67,6 +70,7 @@ struct delivery_mail {
 	struct account_id submitter;    /* nil unless a user who has logged in sends it */
 	struct slice login;             /* that user's address */
 	struct address_owner sender_owner;
+	bool has_unproven_author; /* From names a domain here, which DMARC does not confirm */
 	/* What spam and virus filters have found, for Sieve. */
 	uint8_t spam_level;  /* 0: not tested; else 1 plus the percentage */
 	uint8_t virus_level; /* 0 (not tested) to 5 */
@@ -103,10 +107,11 @@ struct delivery_recipient {
 	/* Where mail goes that no script files elsewhere; created if missing. Empty: INBOX or Junk.
 	 */
 	struct slice folder;
-	struct slice flags;   /* IMAP flags and keywords for each copy, separated by spaces */
-	struct slice route;   /* for other servers; empty: chosen by the domains */
-	struct writer writer; /* for delivery_resolve */
-	bool has_null_sender; /* of the mail, for delivery_resolve */
+	struct slice flags;      /* IMAP flags and keywords for each copy, separated by spaces */
+	struct slice route;      /* for other servers; empty: chosen by the domains */
+	struct writer writer;    /* for delivery_resolve */
+	bool forwarder_has_copy; /* the user who forwards or redirects the mail also stores it */
+	bool has_null_sender;    /* of the mail, for delivery_resolve */
 };
 
 /* The address as given, unless it is on another server. */
@@ -147,3 +152,8 @@ struct delivery_result {
 MUST_CHECK struct error *deliver_to_account(struct op *op, const struct delivery_service *service,
 	struct delivery_mail *mail, const struct delivery_recipient *recipient,
 	struct slice once_key, struct delivery_result *ret_result);
+
+/* Puts mail that the user forwards without a copy into the vault, if the user is on legal hold. */
+MUST_CHECK struct error *deliver_to_legal_hold(struct op *op,
+	const struct delivery_service *service, const struct delivery_mail *mail,
+	const struct delivery_recipient *recipient, struct account_id account);

@@ -14,6 +14,7 @@
 #include "users/scripts/script_set.h"
 #include "users/scripts/steps.h"
 #include "mail/model/flags.h"
+#include "mail/store/account/legal_hold.h"
 #include "mail/store/content/held_content.h"
 #include "mail/store/folders/folder_role.h"
 
@@ -336,6 +337,18 @@ static struct error *commit_and_send(struct work *w, const struct outgoing *mail
 	return err || !count ? err : empty_outbox(w, sends, mails, count);
 }
 
+/* A script must not evade a legal hold by discarding, redirecting or editing the message. */
+static struct error *keep_for_hold(struct work *w)
+{
+	const struct slice content = w->filing->request.content;
+	for (size_t i = 0; i < w->transaction.count; i++) {
+		const struct mail_step *step = &w->transaction.steps[i];
+		if (step->kind == MAIL_APPEND && step->append.content.ptr == content.ptr)
+			return NULL;
+	}
+	return legal_hold_keep(w->op, w->store, w->account, content);
+}
+
 static struct error *carry_out(struct work *w, const struct sieve_result *actions)
 {
 	struct buf mails = buf_in(&w->op->arena);
@@ -347,6 +360,7 @@ static struct error *carry_out(struct work *w, const struct sieve_result *action
 	for (size_t i = 0; i < actions->count; i++)
 		if (actions->actions[i].kind == SIEVE_STORE)
 			TRY(plan_store(w, &actions->actions[i]));
+	TRY(keep_for_hold(w));
 	if (!w->transaction.count && !mails.len)
 		return confirm_scripts(w);
 	return commit_and_send(

@@ -36,7 +36,7 @@ static struct slice redirected_content(
 	if (header_next(&rest, &first) && slice_equal_nocase(first.name, SLICE("Return-Path")))
 		content = rest;
 	buf_reserve(&out, content.len + 2 * filing->target->address.len + 64);
-	buf_printf(&out, "X-Sieve-Redirected-From: " SLICE_FMT "\r\n",
+	buf_printf(&out, SIEVE_REDIRECTED_FIELD ": " SLICE_FMT "\r\n",
 		SLICE_ARG(filing->target->address));
 	if (is_edited)
 		buf_printf(&out, SIEVE_EDITED_FIELD ": " SLICE_FMT "\r\n",

@@ -148,7 +148,8 @@ static void count_for_provider(struct op *op, const struct queue_recipient *one)
 	static struct mutex lock = MUTEX_INIT;
 	static struct refusals {
 		uint64_t provider, first_domain, count;
-		bool is_general; /* several domains have refused, or a reply names a block list */
+		bool concerns_all_mail; /* several domains have refused, or a reply names a block
+					   list */
 	} all[PROVIDERS];
 	if (!one->peer.len)
 		return;
@@ -158,7 +159,7 @@ static void count_for_provider(struct op *op, const struct queue_recipient *one)
 
 	AUTO_LOCK(&lock);
 	if (one->state == QUEUE_DELIVERED) {
-		if (its->provider == provider && its->is_general)
+		if (its->provider == provider && its->concerns_all_mail)
 			health_share_record(&shunned, op, NULL);
 		its->count = its->provider == provider ? 0 : its->count;
 		return;
@@ -166,8 +167,8 @@ static void count_for_provider(struct op *op, const struct queue_recipient *one)
 
 	if (its->provider != provider || !its->count)
 		*its = (struct refusals){provider, domain};
-	its->is_general |= domain != its->first_domain || blame_is_block(op, one, false);
-	if (++its->count > REFUSALS_IN_A_ROW && its->is_general)
+	its->concerns_all_mail |= domain != its->first_domain || blame_is_block(op, one, false);
+	if (++its->count > REFUSALS_IN_A_ROW && its->concerns_all_mail)
 		health_share_record(&shunned, op,
 			op_fail(op, ERR_UNAVAILABLE, SLICE_FMT ": " SLICE_FMT, SLICE_ARG(one->peer),
 				SLICE_ARG(one->reply)));

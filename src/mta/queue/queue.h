@@ -156,6 +156,10 @@ struct queue_carrier {
 	/* Sets the owners of the sender and the recipients, before each call of `send`, `report`
 	 * and `settle`. An error defers that call. May be NULL. */
 	struct error *(*find_owners)(struct op *op, void *context, struct queue_item *item);
+	/* Durably gives a user the mail that they forward, before an administrator's order deletes
+	 * it. It may be repeated, and may be NULL. */
+	struct error *(*keep_forward)(
+		struct op *op, void *context, const struct queue_item *item, struct slice content);
 };
 
 /* Borrows the store. Nothing runs until the steps of mta/queue/steps.h are called. */

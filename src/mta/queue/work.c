@@ -564,6 +564,34 @@ static struct error *check_suspended(struct work *w)
 	return err;
 }
 
+/* Forwarded mail may be the only copy of what somebody else has sent to the user. Content that is
+ * damaged or has crashed the server must not prevent its own deletion. */
+static struct error *keep_deleted_forward(struct work *w)
+{
+	const struct queue_carrier *carrier = &w->queue->carrier;
+	struct queue_item *item = &w->item;
+	bool is_deleted = false;
+	for (size_t i = 0; i < item->recipient_count; i++)
+		is_deleted |= item->recipients[i].state == QUEUE_PENDING &&
+			      recipient_order(item, &item->recipients[i]) == ORDER_DELETE;
+	if (!is_deleted || !carrier->keep_forward || uuid_is_nil(item->group.forwarder) ||
+		item->group.crashes >= SUSPECT_CRASHES_MAX - 1)
+		return NULL;
+	if (!reserve_memory(w))
+		return op_fail(
+			w->op, ERR_UNAVAILABLE, "smtp.memory_budget leaves no room for a copy");
+
+	struct error *err =
+		w->content.ptr ? NULL : item_content(w->op, w->queue, item, &w->content);
+	if (!err)
+		return carrier->keep_forward(w->op, carrier->context, item, w->content);
+	if (error_is_outage(err))
+		return err;
+	log_warn(w->op, "forward-not-kept", FIELD_ID("mail", w->op, item->id),
+		FIELD_ERROR(w->op, err));
+	return NULL;
+}
+
 /* Returns whether any recipient was deleted, cancelled or bounced. */
 static bool end_stopped(struct work *w, bool is_cancelled)
 {
@@ -640,6 +668,7 @@ static struct error *advance(struct work *w, bool *ret_is_deleted)
 	if (unchecked)
 		log_warn(w->op, "submission-not-updated", FIELD_ID("mail", w->op, item->id),
 			FIELD_ERROR(w->op, unchecked));
+	TRY(keep_deleted_forward(w));
 	bool has_ended = end_stopped(w, is_cancelled);
 	w->wait_ms = wait_ms(w->queue, item);
 	if (w->wait_ms && has_ended)

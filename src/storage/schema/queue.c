@@ -47,7 +47,8 @@ ROW(queue_recipient_row, queue_recipient,
 	COLUMN(queue_recipient, flags, COLUMN_BYTES),
 	COLUMN(queue_recipient, debts, COLUMN_U8),
 	COLUMN(queue_recipient, original_tenant, COLUMN_UUID),
-	COLUMN(queue_recipient, tenant, COLUMN_UUID));
+	COLUMN(queue_recipient, tenant, COLUMN_UUID),
+	OPTIONAL_COLUMN(queue_recipient, forwarder_has_copy));
 
 ROW(queue_group_row, queue_group,
 	COLUMN(queue_group, sender, COLUMN_BYTES),

@@ -91,6 +91,8 @@ struct queue_recipient {
 	/* The tenants of `original` and `address`; nil outside this server. From feature level 6.
 	 */
 	struct uuid original_tenant, tenant;
+	/* The user who forwards the mail also gets a copy of it; from feature level 9. */
+	uint64_t forwarder_has_copy;
 	struct address_owner owner; /* the owner of `address`; not stored */
 };
 

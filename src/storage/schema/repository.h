@@ -26,7 +26,9 @@ struct repository_recipient {
 	 * that does not know the column expands `address` again, so the column needs no feature
 	 * level. */
 	struct slice original;
-	struct uuid tenant; /* the tenant of `address` (tenant_ref.h); from feature level 6 */
+	/* The tenant of `address` (tenant_ref.h), or of `original` for a refused forward; from
+	 * feature level 6. */
+	struct uuid tenant;
 };
 
 struct repository_envelope {

@@ -30,6 +30,25 @@ def test_a_post_keeps_its_trust_if_its_author_cannot_be_rewritten(site, field, n
         assert [(one.display_name, one.addr_spec) for one in post["From"].addresses] == [(name, user)]
 
 
+def test_a_forged_author_of_a_domain_hosted_elsewhere_is_not_signed_on_its_return(site):
+    site.ctl("tenant", "add", "shop", "shop.test", "--elsewhere")
+    assert site.arrive(STRANGER, TEAM, message(author="ceo@shop.test")).startswith("250")
+    until(lambda: site.inner.mails)
+    assert site.arrive(NETWORK, "dave@far.test", site.inner.mails[0].content).startswith("250")
+    site.drain()
+    assert not site.outside.mails and site.kept()
+
+
+def test_mail_that_an_inner_server_refuses_is_kept_if_an_alias_has_led_there(site, monkeypatch):
+    site.ctl("alias", "set", "crew@example.org", TEAM)
+    monkeypatch.setattr(site.inner, "on_mail", lambda _: "554 5.7.1 Not wanted")
+    assert site.arrive(STRANGER, TEAM).startswith("250")
+    assert site.arrive(STRANGER, "crew@example.org").startswith("250")
+    site.drain()
+    [mail] = site.kept("refused-forwards")
+    site.ctl("repository", "delete", "refused-forwards", mail["id"])
+
+
 def test_a_strangers_long_lines_reach_an_inner_server_within_the_limit(site):
     content = message(author=CAROL, fields=f"X-Long: {'word ' * 300}\r\n", body="x" * 3000 + "\r\n")
     assert site.arrive(STRANGER, TEAM, content).startswith("250")

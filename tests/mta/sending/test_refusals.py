@@ -6,7 +6,7 @@ from support.backups import health
 from support.patience import until
 from support.sending import inbox, incoming, message, send_with, submit
 
-ALICE, ANN, HOME = "alice@example.org", "ann@example.net", "alice@home.example"
+ALICE, BOB, ANN, HOME = "alice@example.org", "bob@example.org", "ann@example.net", "alice@home.example"
 REDIRECT = f'redirect "{HOME}";'
 
 
@@ -55,10 +55,73 @@ def test_a_refused_forward_without_a_mailbox_is_kept_for_the_operator(start, rem
     until(lambda: kept(server))
     assert "repository list refused-forwards" in health(server)
 
+    [first] = kept(server)
+    server.ctl("repository", "release", "refused-forwards", first["id"])
+    until(lambda: remote.asked[HOME] == 2 and kept(server))
+
     del remote.replies[HOME]
     server.ctl("repository", "release", "refused-forwards", kept(server)[0]["id"])
     until(lambda: HOME in remote.recipients())
+    assert remote.mails[-1].sender.startswith("SRS0=") and remote.mails[-1].content.count(b"Delivered-To") == 1
     assert "refused-forwards" not in health(server.settle())
+
+
+@pytest.mark.parametrize("change", ["corrected", "group", "next owner"])
+def test_a_release_follows_the_corrected_address(start, remote, change):
+    server = start({"quota_warning.thresholds": ""})
+    remote.replies[HOME] = "550 5.1.1 No such user"
+    if change == "group":
+        server.ctl("alias", "set", to := "desk@example.org", HOME, BOB)
+    else:
+        server.ctl("user", "quota", to := ALICE, "10", "0")
+        server.ctl("forward", "set", ALICE, HOME)
+    receive(server, to)
+    [mail] = until(lambda: kept(server))
+    del remote.replies[HOME]
+    if change == "corrected":
+        server.ctl("user", "quota", ALICE, "1G", "0")
+        server.ctl("forward", "remove", ALICE)
+    elif change == "next owner":
+        server.ctl("user", "remove", ALICE)
+        server.add_user(ALICE)
+    done = server.ctl("repository", "release", "refused-forwards", mail["id"], check=False)
+    assert bool(done.returncode) == bool(kept(server)) == (change == "next owner")
+    until(lambda: (HOME in remote.recipients()) == (change == "group"))
+    assert [subjects(server), subjects(server, BOB)] == [["Order"] * (change == one) for one in ("corrected", "group")]
+
+
+@pytest.mark.parametrize("way", ["forward", "redirect"])
+def test_a_refused_forward_that_has_a_copy_is_not_stored_again(start, remote, way):
+    server = start()
+    remote.replies[HOME] = "550 5.7.26 The mail fails DMARC"
+    script = 'require ["fileinto", "mailbox"]; fileinto :create "Private";' + REDIRECT * (way == "redirect")
+    server.ctl("sieve", "put", ALICE, "away", "-", "--activate", text=script)
+    if way == "forward":
+        server.ctl("forward", "copy", ALICE, HOME)
+    receive(server, ALICE)
+    until(lambda: remote.recipients() == [ANN])
+    assert subjects(server) == ["Mail could not be forwarded"] and len(inbox(server, folder="Private", count=1)) == 1
+
+
+@pytest.mark.parametrize("sender", ["", ALICE])
+def test_a_refused_redirect_is_kept_whoever_has_sent_it(start, remote, sender):
+    server = start()
+    remote.replies[HOME] = "550 5.7.26 The mail fails DMARC"
+    server.ctl("sieve", "put", ALICE, "away", "-", "--activate", text=REDIRECT)
+    server.deliver(incoming("Note"), sender=sender)
+    until(lambda: "Note" in subjects(server))
+
+
+def test_a_late_bounce_of_forwarded_mail_is_not_forwarded(start, remote):
+    server = start()
+    server.ctl("forward", "set", ALICE, HOME)
+    receive(server, ALICE)
+    [forwarded] = until(lambda: remote.mails)
+    with server.smtp() as client:
+        client.sendmail("", [ALICE], b"Subject: Undeliverable\r\n\r\nIt said:\r\n\r\n" + forwarded.content)
+    until(lambda: subjects(server) == ["Undeliverable"])
+    receive(server, ALICE, "Away", sender="")
+    until(lambda: len(remote.mails) == 2)
 
 
 def test_the_sender_of_a_forward_fits_into_64_bytes(start, remote):

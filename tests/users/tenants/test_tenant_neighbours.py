@@ -105,3 +105,12 @@ def test_the_mail_log_names_a_drop_list_only_to_those_who_may_read_it(provider, 
     provider.ctl("drop-list", "add", shop.clerk, ours)
     assert send(provider, shop.clerk, shop.boss)
     assert f"drop list of {ours})" in refusal(as_tenant(shop), shop.boss)
+
+
+def test_a_bounce_names_no_member_of_a_neighbours_group(provider, shop, firm):
+    board = firm.alias("board", firm.boss, firm.clerk)
+    provider.ctl("drop-list", "add", shop.clerk, firm.boss)
+    assert not send(provider, shop.clerk, shop.alias("partners", board, shop.boss))
+    [report] = inbox(provider, shop.clerk, 1)
+    assert list(statuses(report)) == [board] and firm.boss not in str(report)
+    assert firm.boss not in str(provider.settle() and shop.do("GET", "/v1/mail-log"))

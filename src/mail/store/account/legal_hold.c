@@ -1,5 +1,6 @@
 /* Reads and writes legal holds. */
 
+#include "mail/store/transaction.h"
 #include "mail/store/account/legal_hold.h"
 
 #include "base/clock.h"
@@ -105,4 +106,21 @@ struct error *account_is_on_hold(
 {
 	*ret_is_held = false;
 	return accounts_are_on_hold(op, store, &account, 1, ret_is_held);
+}
+
+struct error *legal_hold_keep(
+	struct op *op, struct mail_store *store, struct account_id account, struct slice content)
+{
+	bool is_held;
+	TRY(account_is_on_hold(op, store, account, &is_held));
+	if (!is_held)
+		return NULL;
+	/* Both steps are in one commit, so no client sees the message in the folder. */
+	struct mail_step steps[] = {{MAIL_APPEND, .append = {.path = SLICE("INBOX"),
+							  .content = content,
+							  .ignores_quota = true}},
+		{MAIL_EXPUNGE, .of_append = steps}};
+	return mailbox_transact(op, store,
+		&(struct mail_transaction){
+			.account = account, .steps = steps, .count = ARRAY_SIZE(steps)});
 }

@@ -27,3 +27,8 @@ MUST_CHECK struct error *account_is_on_hold(
 /* Like account_is_on_hold(), for several accounts whose holds are read together. */
 MUST_CHECK struct error *accounts_are_on_hold(struct op *op, struct mail_store *store,
 	const struct account_id *accounts, size_t count, bool *ret_is_held);
+
+/* If the account is on hold, this puts mail that it receives but does not store into its vault. A
+ * repeated call makes another copy. */
+MUST_CHECK struct error *legal_hold_keep(
+	struct op *op, struct mail_store *store, struct account_id account, struct slice content);

@@ -1,0 +1,76 @@
+"""Mail that a user passes on or discards is kept where a legal hold or a deletion from the queue requires it."""
+
+import pytest
+
+from support.patience import until
+from support.sending import inbox, incoming, queued, send_with, submit
+from support.vault import listed
+
+ALICE, BOB, ANN, HOME = "alice@example.org", "bob@example.org", "ann@example.net", "alice@home.example"
+
+
+def receive(server, recipient, subject):
+    with server.smtp() as client:
+        send_with(client, recipient, incoming(subject), sender=ANN)
+    server.settle()
+
+
+def use(server, way):
+    if isinstance(way, str):
+        server.ctl("sieve", "put", ALICE, "main", "-", "--activate", text=way)
+    else:
+        server.ctl(*way)
+
+
+def in_vault(server, user=ALICE):
+    return [one["subject"] for one in listed(server, account=user)]
+
+
+@pytest.mark.parametrize(
+    "way",
+    [
+        ("forward", "set", ALICE, HOME),
+        ("forward", "set", ALICE, BOB),
+        ("user", "leave", ALICE, "--forward", BOB),
+        "discard;",
+        f'redirect "{HOME}";',
+        'require "editheader"; deleteheader "Subject"; keep;',
+    ],
+    ids=str,
+)
+def test_a_legal_hold_keeps_what_a_user_does_not_store(start, way):
+    server = start({"content.vault": "no", "quota_warning.thresholds": ""})
+    server.ctl("alias", "set", "all@example.org", BOB, ALICE)
+    use(server, way)
+    receive(server, ALICE, "Before")
+    server.ctl("retention", "hold", ALICE)
+    stored = server.ctl_json("user", "show", ALICE)["used"]["count"]
+    if not stored:
+        server.ctl("user", "quota", ALICE, "10", "0")
+    receive(server, ALICE, "Direct")
+    receive(server, "all@example.org", "To the group")
+    # A leaver gets no mail through a group.
+    until(lambda: sorted(in_vault(server)) == ["Direct", "To the group"][: 1 if "leave" in way else 2])
+    assert server.ctl_json("user", "show", ALICE)["used"]["count"] == 3 * stored and not in_vault(server, BOB)
+
+    server.ctl("vault", "restore", ALICE, listed(server)[0]["id"], "--to", BOB)
+    assert server.restart().ctl("check").returncode == 0
+
+
+@pytest.mark.parametrize("way", [("forward", "set", ALICE, HOME), f'redirect "{HOME}";'], ids=str)
+def test_the_clean_up_after_a_stolen_password_keeps_other_peoples_mail(start, remote, way):
+    server = start()
+    remote.replies[HOME] = "451 4.3.0 Later"
+    use(server, way)
+    receive(server, ALICE, "Contract")
+    submit(server, HOME, incoming("Spam").replace(ANN.encode(), ALICE.encode()))
+    until(lambda: remote.asked[HOME] >= 2)
+    server.ctl("user", "lockdown", ALICE)
+    server.ctl("queue", "delete", "--login", ALICE)
+    until(lambda: not queued(server))
+    until(lambda: server.ctl_json("user", "show", ALICE)["used"]["count"])
+    server.ctl("user", "password", ALICE, text="another password\n")
+    server.ctl("user", "enable", ALICE)
+    with server.settle().imap(ALICE, "another password") as client:
+        assert client.select()[1] == [b"1"] and client.search(None, "SUBJECT", "Contract")[1] == [b"1"]
+    assert not remote.mails and not inbox(server, BOB)
