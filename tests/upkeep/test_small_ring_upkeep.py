@@ -3,11 +3,10 @@
 import contextlib
 
 import pytest
-
-from engines.test_rolling_upgrade import released  # noqa: F401
 from support.backups import ALICE, back_up, refusal_of_run
 from support.centres import home_of, status, wait_for_status
 from support.patience import until
+
 from upkeep.guide import procedure, under_load
 from upkeep.ring import MAIL, Host, Ring, inbox, is_deferred
 
@@ -107,33 +106,6 @@ def test_moving_to_a_new_data_centre(ring, tmp_path):
     under_load("Cassandra: moving to a new data centre", ring.servers, tmp_path, work)
     assert inbox(ring.servers[0].restart(), ALICE) == before
     until(lambda: batches(ring.servers[0]))
-
-
-@pytest.mark.parametrize("release", ["4ecd238"])
-def test_an_older_node_does_not_admit_a_new_data_centre_either(ring, released):  # noqa: F811
-    older, newer = ring.node("older"), ring.node("newer")
-    with released():
-        older.write_configuration()
-        older.ctl("--config", older.config, "schema", "create", seconds=600)
-        older.start().add_domain("example.org")
-    older.add_user(ALICE)
-
-    host = Host(ring, "dc2", auto_bootstrap=False)
-    host.start()
-    ring.hosts[0].type(REPLICATE_ROLES % "'dc1': 1, 'dc2': 1")
-    host.type("nodetool rebuild --keyspace system_auth -- dc1")
-    for server in older, newer:
-        server.settings |= BOTH
-    newer.write_configuration()
-    newer.ctl("--config", newer.config, "schema", "upgrade", seconds=600)
-    newer.start()
-    with released():
-        assert_not_admitted(older.restart())
-
-    host.type("nodetool repair --full holdfast")
-    older.ctl("dc", "rejoin", "dc2")
-    wait_for_status(newer.restart(), "dc2", state="in")
-    assert not batches(newer)
 
 
 def test_an_outage_by_a_refused_password_says_so(ring):

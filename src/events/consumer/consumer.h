@@ -113,7 +113,8 @@ void consumers_status(struct op *op, struct consumers *consumers,
  * configured here. */
 uint64_t consumers_letters(const struct consumers *consumers);
 
-/* Does any consumer follow the logs with a cursor? Two nodes that run it at once repeat its events.
+/* Does any consumer, such as a webhook, store its position in the account logs? Two nodes that run
+ * such a consumer at once send its events twice.
  */
 bool consumers_have_cursors(const struct consumers *consumers);
 

@@ -55,7 +55,8 @@ static struct error *look(struct op *op, struct engine *engine)
 	return NULL;
 }
 
-/* A store that is damaged is not blank, and each refusal of mail looks again. */
+/* A damaged store does not count as blank. That is safe, because the store is checked again before
+ * any mail is refused as unknown. */
 struct error *blank_store_check(struct op *op, struct engine *engine)
 {
 	if (!app_config.store_exists)

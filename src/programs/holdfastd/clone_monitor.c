@@ -143,6 +143,7 @@ static struct error *check_embedded(
 	return NULL;
 }
 
+/* The arguments of the start step that opens the monitor. */
 struct opening {
 	struct clone_monitor *monitor;
 	struct storage *storage;

@@ -48,8 +48,8 @@ struct storage_monitor {
 	struct prober probers[PROBE_KIND_COUNT];
 };
 
-/* A node that was away for so long that the others enabled a level beyond it must stop. The gate
- * reports a level that cannot be read. */
+/* A node that was away for so long that the others enabled a level beyond it must stop. Other
+ * errors are ignored here, because feature_gate_pass() reports them to health. */
 static void check_feature_level(struct storage *storage)
 {
 	AUTO_OP(op, "rows probe");

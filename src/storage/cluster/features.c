@@ -49,7 +49,8 @@ static bool is_of_kind(const struct engine_row *row, enum feature_row_kind kind)
 }
 
 /* Returns 0 if the key is damaged. The level is the key, so it survives damage to the value. But if
- * the checksum fails and this release does not know the level, the key is the likelier victim. */
+ * the checksum fails and this release does not know the level, the damage is probably in the key.
+ */
 static uint32_t level_of(const struct engine_row *row)
 {
 	struct reader key = reader_of(slice_from(row->key, 1));
@@ -196,7 +197,7 @@ static struct error *negotiate_once(struct op *op, struct engine *engine, enum r
 	return NULL;
 }
 
-/* `request` has the first three members of a round. */
+/* The caller sets only `node`, `supported` and `drops_older_nodes` in `request`. */
 static struct error *negotiate(
 	struct op *op, struct engine *engine, struct round request, uint32_t *ret_enabled)
 {

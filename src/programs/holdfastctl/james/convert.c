@@ -6,7 +6,7 @@
 
 static void convert_listeners(struct draft *d, struct element *root)
 {
-	pass_over(d, root, "executeGroupListeners");
+	report_as_not_copied(d, root, "executeGroupListeners");
 	EACH_CHILD(listener, root, "listener")
 	{
 		const char *class = james_class(take(d, listener, "class", ""));
@@ -21,7 +21,7 @@ static void convert_listeners(struct draft *d, struct element *root)
 static void convert_dns(struct draft *d, struct element *root)
 {
 	take_all(root, "@class servers");
-	pass_over(d, root,
+	report_as_not_copied(d, root,
 		"autodiscover authoritative maxcachesize negativeCacheTTL singleIPperMX verbose");
 	if (element_child(element_child(root, "servers"), "server"))
 		draft_note(d, FINDING_LEFT, root,
@@ -32,7 +32,7 @@ static void convert_dns(struct draft *d, struct element *root)
 static void convert_mappings(struct draft *d, struct element *root)
 {
 	take_all(root, "@class");
-	pass_over(d, root, "mappingLimit");
+	report_as_not_copied(d, root, "mappingLimit");
 	if (!take_flag(d, root, "recursiveMapping", true))
 		draft_note(d, FINDING_LEFT, root, "mappings are always recursive here");
 }
@@ -80,7 +80,7 @@ struct error *james_convert(struct draft *d, james_file_getter get, void *contex
 	convert_mappings(d, get(context, "recipientrewritetable"));
 	TRY(convert_pipeline(d, container));
 	take_all(d->rspamd, "rspamdPassword");
-	pass_over(d, d->rspamd, "perUserBayes");
+	report_as_not_copied(d, d->rspamd, "perUserBayes");
 	const char *names = JAMES_FILES " rspamd";
 	for (const char *name; (name = next_word(d, &names, " "));)
 		if (get(context, name))

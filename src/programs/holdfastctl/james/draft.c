@@ -211,7 +211,7 @@ void take_all(struct element *parent, const char *names)
 			mark_used(child);
 }
 
-void pass_over(struct draft *d, struct element *parent, const char *names)
+void report_as_not_copied(struct draft *d, struct element *parent, const char *names)
 {
 	const char *present = NULL;
 	for (const char *rest = names, *name; (name = next_word(d, &rest, " "));)

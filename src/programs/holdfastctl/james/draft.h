@@ -69,7 +69,7 @@ bool take_flag(struct draft *d, struct element *parent, const char *name, bool f
 /* Marks the children with these names, which spaces separate, and all below them. */
 void take_all(struct element *parent, const char *names);
 /* As take_all, and one finding names those that are present as not copied. */
-void pass_over(struct draft *d, struct element *parent, const char *names);
+void report_as_not_copied(struct draft *d, struct element *parent, const char *names);
 void mark_used(struct element *element);
 /* The first child that nothing has taken, or NULL. */
 const struct element *first_unused(const struct element *parent);

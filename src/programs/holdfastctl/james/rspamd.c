@@ -21,8 +21,7 @@ bool convert_rspamd_scanner(struct draft *d, struct element *mailet)
 	const char *timeout =
 		take(d, mailet, "rspamdTimeout", take(d, d->rspamd, "rspamdTimeout", NULL));
 	uint32_t seconds;
-	take_all(mailet, "rspamdPassword rewriteSubject virusProcessor rejectSpamProcessor "
-			 "perUserBayes");
+	take_all(mailet, "rspamdPassword rewriteSubject rejectSpamProcessor perUserBayes");
 	if (!url)
 		return false;
 
@@ -30,6 +29,10 @@ bool convert_rspamd_scanner(struct draft *d, struct element *mailet)
 		port ? draft_text(d, "%.*s" WORKER_PORT, (int)(port - url), url) : url);
 	draft_note(d, FINDING_NEXT, mailet,
 		"check that rspamd.url names rspamd's normal worker, and not its controller");
+	if (take(d, mailet, "virusProcessor", NULL))
+		draft_note(d, FINDING_NEXT, mailet,
+			"virusProcessor is not copied; set action = \"reject\" in rspamd's "
+			"antivirus module");
 	if (timeout && slice_parse_u32(slice_from_cstr(timeout), &seconds) && seconds)
 		draft_set(
 			d, mailet, "rspamd.timeout", draft_text(d, "%u s", MIN_OF(seconds, 240U)));

@@ -276,7 +276,7 @@ static void convert_server(struct draft *d, struct element *server, const char *
 			draft_note(d, FINDING_LEFT, server, "%s: see the settings of net", name);
 	convert_hooks(d, element_child(server, "handlerchain"));
 	take_all(tls, "keystore keystoreType secret provider algorithm privateKey certificates");
-	pass_over(d, server, TUNING);
+	report_as_not_copied(d, server, TUNING);
 	take_all(server, "helloName smtpGreeting verifyIdentity plainAuthDisallowed");
 	server->is_reached = receives;
 	if (!receives)

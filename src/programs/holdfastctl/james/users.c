@@ -67,7 +67,7 @@ static void convert_ldap(struct draft *d, struct element *at, bool has_domains)
 	draft_note(d, FINDING_NEXT, at,
 		"LDAP groups are off, as in James; set ldap.group_filter before a rule tests one");
 	draft_note(d, FINDING_NEXT, at, "for Active Directory, set ldap.preset");
-	pass_over(d, at,
+	report_as_not_copied(d, at,
 		"@useConnectionPool @poolSize @maxWaitTime @connectionTimeout @readTimeout "
 		"@maxRetries @retryStartInterval @retryMaxInterval @retryIntervalScale");
 }
@@ -85,7 +85,7 @@ void convert_users(struct draft *d, struct element *repository, struct element *
 {
 	const char *domain = take(d, domains, "defaultDomain", NULL);
 	take_all(domains, "@class");
-	pass_over(d, domains,
+	report_as_not_copied(d, domains,
 		"autodetect autodetectIP domainnames read.cache.enable read.cache.expiracy");
 	if (domain)
 		draft_note(d, FINDING_DIFFERS, domains,
@@ -105,7 +105,8 @@ void convert_users(struct draft *d, struct element *repository, struct element *
 	has_domains |= take_flag(d, at, "supportsVirtualHosting", false);
 	has_domains |= take_flag(d, at, "@supportsVirtualHosting", false);
 	take_all(at, "@name @class");
-	pass_over(d, at, "algorithm hashingMode enableForwarding destination verifyFailureDelay");
+	report_as_not_copied(
+		d, at, "algorithm hashingMode enableForwarding destination verifyFailureDelay");
 	if (!has_domains) {
 		draft_set(d, at, "auth.default_domain", domain);
 		draft_note(d, FINDING_DIFFERS, at,

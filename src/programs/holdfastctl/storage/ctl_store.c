@@ -49,7 +49,7 @@ static int accept_loss(struct ctl *ctl)
 
 /* ---- Repairing the rows that a start requires ---- */
 
-/* A store that has never been moved has no such row, so a damaged one counts as the stricter state.
+/* A store that has never been moved has no such row, so a damaged one counts as retired.
  */
 static struct error *repair_state(struct op *op, struct engine *engine, bool *ret_was_damaged)
 {
@@ -59,7 +59,8 @@ static struct error *repair_state(struct op *op, struct engine *engine, bool *re
 				: err;
 }
 
-/* The mark exists only during a restore or a copy. Without a run's id, the next one begins again.
+/* The mark exists only during a restore or a copy. The new mark has a run number but no run id, so
+ * it matches no run, and the next restore begins again.
  */
 static struct error *repair_mark(struct op *op, struct engine *engine, bool *ret_was_damaged)
 {
