@@ -3,10 +3,10 @@
 import contextlib
 
 import pytest
+
 from support.backups import ALICE, back_up, refusal_of_run
 from support.centres import home_of, status, wait_for_status
 from support.patience import until
-
 from upkeep.guide import procedure, under_load
 from upkeep.ring import MAIL, Host, Ring, inbox, is_deferred
 

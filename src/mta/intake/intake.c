@@ -175,7 +175,7 @@ static struct error *keep_for_forwarders(
 		const struct slice id = slice_range(all, at, at + sizeof(account));
 		if (hash_map_find(done, id))
 			continue;
-		memcpy(&account, id.ptr, sizeof(account));
+		LOAD(&account, id, 0);
 		TRY(deliver_to_legal_hold(
 			plan->op, plan->service, plan->request->mail, recipient, account));
 		hash_map_put(done, id, plan);
