@@ -313,7 +313,7 @@ or with *--json*, it prints all fields of the task instead.
 	Creates aliases, forwards, catch-alls and domain aliases from Postfix's virtual or aliases file. Import the users first. --domain applies to names without a domain; --domains creates missing domains.
 
 *alias sync* DOMAIN FILE|- [--dry-run] [--force]
-	Makes a domain's aliases equal to those in a generated file, which has the format of Postfix's virtual or aliases. A file that is empty, has a bad line or lacks its final newline changes nothing. Removing all of several aliases, or more than five and more than a tenth, needs --force.
+	Makes a domain's aliases equal to those in a generated file, which has the format of Postfix's virtual or aliases. A file that is empty, has a bad line or lacks its final newline changes nothing. Removing more than five aliases and more than a tenth needs --force, as does any removal if every line has an unknown target.
 
 *dkim list* DOMAIN
 	Lists a domain's DKIM keys and their states.

@@ -238,8 +238,14 @@ struct error *admin_domain_may_be_elsewhere(
 	TRY(add_nodes(request, &dns));
 	domain_dns_check(&request->op, request->context->resolver, &dns);
 	const enum record_status status = dns.records[0].status;
-	*ret_reason =
-		status == RECORD_OK || status == RECORD_MISSING ? NULL : dns.records[0].explanation;
+	/* Without an MX record, mail goes to the domain's own address (RFC 5321 5.1). */
+	enum record_status address = RECORD_MISSING;
+	if (status == RECORD_MISSING)
+		TRY(host_names_check(
+			&request->op, request->context->resolver, &domain, 1, 1, &address));
+	*ret_reason = status == RECORD_OK || (status == RECORD_MISSING && address == RECORD_MISSING)
+			      ? NULL
+			      : dns.records[0].explanation;
 	return NULL;
 }
 

@@ -15,6 +15,6 @@ MUST_CHECK struct error *admin_domain_dns_describe(struct op *op, struct account
 	const struct routes *routes, struct net *net, struct domain_dns *dns);
 
 /* Might the domain's MX records lead to another server? That includes a failed lookup. The result
- * explains why, and is NULL if the domain has no MX record, or if they lead here. */
+ * explains why, and is NULL if they lead here, or if the domain has neither them nor an address. */
 MUST_CHECK struct error *admin_domain_may_be_elsewhere(
 	struct admin_request *request, struct slice domain, const char **ret_reason);

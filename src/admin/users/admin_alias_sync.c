@@ -68,7 +68,8 @@ struct sync {
 	const struct entry **changes;
 	size_t change_count;
 	json_t *kept, *skipped;
-	bool has_live_line; /* the targets of some line reach a mailbox or another server */
+	bool has_live_line;  /* the targets of some line reach a mailbox or another server */
+	bool has_sound_line; /* every target of some line does */
 };
 
 static bool has_target(const struct slice *targets, size_t count, struct slice target)
@@ -312,8 +313,14 @@ static struct error *find_reach(struct sync *sync, struct entry *entry, size_t d
 	if (user.state != RECORD_DELETED)
 		skip(sync, entry, "it is a user; use `forward set` instead");
 
-	for (size_t i = 0; i < entry->target_count && !reaches; i++)
-		TRY(will_be_live(sync, entry->targets[i], depth, &reaches));
+	bool is_sound = !sync->has_sound_line;
+	for (size_t i = 0; i < entry->target_count && (!reaches || is_sound); i++) {
+		bool is_target_live = false;
+		TRY(will_be_live(sync, entry->targets[i], depth, &is_target_live));
+		reaches |= is_target_live;
+		is_sound &= is_target_live;
+	}
+	sync->has_sound_line |= is_sound && reaches;
 	sync->has_live_line |= reaches;
 	if (!reaches && (entry->action == ACTION_CHANGE || entry->is_skipped))
 		TRY(is_live(sync, entry->address, &works_now));
@@ -373,12 +380,12 @@ static struct error *plan(struct sync *sync)
 	return NULL;
 }
 
-/* A file that has none of the aliases may be an error message with an address in it. */
+/* A file whose every line has an unknown target may be an error message with an address in it. */
 static bool needs_force(const struct sync *sync)
 {
 	return (sync->removal_count > REMOVALS_WITHOUT_FORCE &&
 		       sync->removal_count * 10 > sync->stored_count) ||
-	       (sync->removal_count > 1 && sync->removal_count == sync->stored_count);
+	       (sync->removal_count && !sync->has_sound_line);
 }
 
 /* ---- Storing ---- */

@@ -409,10 +409,11 @@ static struct error *give_domain(
 	TRY(domain_get(&request->op, accounts, domain, &before));
 	if (is_elsewhere && !before.tenant.len)
 		TRY(domain_set_elsewhere(&request->op, accounts, domain, true));
-	else if (is_elsewhere && !before.is_elsewhere)
+	else if (!before.is_elsewhere && (is_elsewhere || (doubt && !before.tenant.len)))
 		request->warning = arena_printf(&request->op.arena,
-			SLICE_FMT " stays hosted here; `holdfastctl domain hosted` changes that",
-			SLICE_ARG(domain));
+			"%s%s" SLICE_FMT
+			" stays hosted here; `holdfastctl domain hosted` changes that",
+			doubt ? doubt : "", doubt ? " " : "", SLICE_ARG(domain));
 	TRY(tenant_add_domain(&request->op, accounts, tenant, domain));
 
 	/* Only a request that may take users over can be a transfer, or the repetition of one. */

@@ -158,10 +158,16 @@ struct error *refused_forward_keep(struct op *op, const struct delivery_service 
 
 	/* A release passes the mail through the alias or forward again, which adds its own fields.
 	 */
+	const bool is_users =
+		!uuid_is_nil(item->group.forwarder) &&
+		(!item->group.forwarder_address.len ||
+			slice_equal(item->group.forwarder_address,
+				item->group.via.len ? item->group.via : failed->original));
 	struct repository_recipient *kept =
 		ARENA_ARRAY(&op->arena, struct repository_recipient, mail.recipient_count);
 	for (size_t i = 0; i < mail.recipient_count; i++) {
 		kept[i] = mail.recipients[i];
+		kept[i].user_at_us = is_users ? item->envelope.accepted_us : 0;
 		kept[i].original = item->group.via.len ? item->group.via : failed->original;
 		kept[i].tenant =
 			item->group.via.len ? item->group.owner_tenant.id : failed->original_tenant;

@@ -7,7 +7,8 @@
 #include "mta/queue/queue.h"
 #include "mta/repository/repository.h"
 
-/* Has mail failed that a forward, a script or an alias has sent to this recipient? */
+/* Returns true if the delivery has failed, and a forward, a script or an alias had sent the mail.
+ */
 bool forward_has_failed(const struct queue_item *item, const struct queue_recipient *recipient);
 
 /* Stores the mail in the mailbox of the user who forwards it, unless it is there, and notifies that

@@ -73,7 +73,8 @@ static struct error *rewrite_sender(
 	struct error *err =
 		srs_forward(a->op, accounts, a->mail->sender, forwarder.domain, &target->sender);
 	/* Strict servers refuse a longer local part. The user who forwards then stands in as the
-	 * sender, and gets any later bounce. A script would redirect that bounce too. */
+	 * sender, and gets any later bounce. A redirect keeps the long address, because the script
+	 * would redirect that bounce to the same target. */
 	const size_t local_len = target->sender.len - address_domain(target->sender).len - 1;
 	if (!err && srs_is_address(target->sender) && local_len > LOCAL_PART_MAX &&
 		target->forwarder_address.len && !a->mail->forwarder.len)

@@ -176,15 +176,18 @@ static struct error *keep_for_forwarders(
 		if (hash_map_find(done, id))
 			continue;
 		LOAD(&account, id, 0);
-		TRY(deliver_to_legal_hold(
-			plan->op, plan->service, plan->request->mail, recipient, account));
+		bool has_copy;
+		TRY(plan_has_copy(plan, account, &has_copy));
+		if (!has_copy)
+			TRY(deliver_to_legal_hold(
+				plan->op, plan->service, plan->request->mail, recipient, account));
 		hash_map_put(done, id, plan);
 	}
 	return NULL;
 }
 
-/* A forward must not evade a legal hold. The addressee differs from the given recipient if a rule
- * has added it. */
+/* A forward must not evade a legal hold. The forwarders of the address in RCPT are checked, and
+ * those of an address that a rule has added. */
 static void keep_for_holds(struct processing *p)
 {
 	struct plan *plan = &p->plan;

@@ -35,7 +35,8 @@ static struct error *add_to_queue(struct op *op, const struct delivery_service *
 	for (size_t i = 0; i < outgoing->recipient_count; i++) {
 		recipients[i] = (struct delivery_recipient){.address = outgoing->recipients[i],
 			.writer = {WRITER_USER, account},
-			/* A redirect has a memory key only if the script also stores the mail. */
+			/* plan_redirect() sets `memory_key` only if the script also stores the
+			   mail. */
 			.forwarder_has_copy = outgoing->forwarder.len && outgoing->memory_key.len};
 		TRY(intake_resolve_own(op, service, &recipients[i]));
 	}

@@ -48,6 +48,9 @@ struct slice plan_charge(struct plan *plan);
 void plan_refund(const struct plan *plan);
 void plan_protect(struct plan *plan);
 void plan_refund_forwards(const struct plan *plan);
+/* Does the plan deliver the mail to this account, and has the account room for it? */
+MUST_CHECK struct error *plan_has_copy(
+	const struct plan *plan, struct account_id account, bool *ret_has);
 
 /* crossing.c: refuses the addressee, or marks it as junk, if an alias, a forward or a script leads
  * into another tenant that would not take this mail from outside. */

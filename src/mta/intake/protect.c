@@ -166,13 +166,28 @@ static void keep_bounce_of_forward(struct plan *plan, struct addressee *one)
 		keep_in_mailbox(plan, one, "bounce of forwarded mail");
 }
 
-static void note_copy(struct plan *plan, struct addressee *one)
+struct error *plan_has_copy(const struct plan *plan, struct account_id account, bool *ret_has)
+{
+	*ret_has = false;
+	for (const struct addressee *one = plan->addressees; one < plan->addressees + plan->count;
+		one++)
+		if (one->decision.verdict == VERDICT_ACCEPT &&
+			one->recipient.targets->kind == TARGET_ACCOUNT &&
+			ID_EQUAL(one->recipient.targets->account, account))
+			return delivery_has_room(plan->op, plan->service, account,
+				plan->request->mail->content.len, ret_has);
+	return NULL;
+}
+
+/* After an error the copy counts as missing, which at worst stores a refused forward twice. */
+static void predict_copy(struct plan *plan, struct addressee *one)
 {
 	const struct delivery_target *target = one->recipient.targets;
-	if (target->kind != TARGET_OUTSIDE || ID_IS_NIL(target->account))
-		return;
-	const struct addressee *mailbox = find_mailbox(plan, one);
-	one->recipient.forwarder_has_copy = mailbox && mailbox->decision.verdict == VERDICT_ACCEPT;
+	bool has_copy;
+	if (target->kind == TARGET_OUTSIDE && !ID_IS_NIL(target->account) &&
+		!plan->facts.is_dry_run)
+		one->recipient.forwarder_has_copy =
+			!plan_has_copy(plan, target->account, &has_copy) && has_copy;
 }
 
 static enum sent_kind kind_of_forward(const struct plan *plan, const struct addressee *one)
@@ -223,7 +238,7 @@ void plan_protect(struct plan *plan)
 			defer(plan, one, err);
 		withhold_forward(plan, one);
 		keep_bounce_of_forward(plan, one);
-		note_copy(plan, one);
+		predict_copy(plan, one);
 
 		charge_forward(plan, one);
 	}

@@ -77,34 +77,45 @@ static struct error *require_same_neighbours(struct op *op, const struct deliver
 	return NULL;
 }
 
-/* The operator may have corrected the alias or forward whose target has refused the mail. If it
- * leads to several targets, the others have had the mail, and *ret_is_replaced stays false. */
-static struct error *find_new_target(struct op *op, const struct delivery_service *service,
+/* Only a refused forward comes from the queue with the address that had led to its target. */
+static bool is_refused_forward(
+	const struct repository_mail *stored, const struct repository_recipient *kept)
+{
+	return kept->original.len && slice_equal(stored->envelope.protocol, SLICE("queue"));
+}
+
+/* If the alias or forward still has the target that refused the mail, only that one gets it.
+ * Otherwise the operator has corrected it, and all present targets do. */
+static struct error *resolve_forward(struct op *op, const struct delivery_service *service,
 	const struct repository_mail *stored, const struct repository_recipient *kept,
-	struct delivery_recipient *inout_recipient, bool *ret_is_replaced)
+	struct delivery_recipient *ret_recipient)
 {
 	const uint64_t stored_us = uuid_made_at_us(stored->id);
-	struct delivery_recipient now = {.address = kept->original};
+	struct delivery_recipient now = {.address = kept->original, .is_partial = true};
 	struct address_owner owner;
-	bool is_same = true;
+	bool is_user, is_same;
 	TRY(ownership_decide(
 		op, service->accounts, kept->tenant, stored_us, kept->original, &owner));
 	TRY(require_same_tenant(op, owner, kept->original));
+	TRY(user_has_had_address(op, service->accounts, kept->original, UINT64_MAX, &is_user));
+	TRY(user_has_had_address(op, service->accounts, kept->original,
+		kept->user_at_us ? kept->user_at_us : stored_us, &is_same));
+	if ((is_user || kept->user_at_us) && !is_same)
+		return op_fail(op, ERR_EXISTS,
+			SLICE_FMT " no longer has the same owner, so the mail can only be "
+				  "downloaded or deleted",
+			SLICE_ARG(kept->original));
+
 	struct error *err = delivery_resolve(op, service, false, &now);
 	if (err)
 		return op_wrap(op, err, "resolve " SLICE_FMT, SLICE_ARG(kept->original));
-	if (now.target_count > 1)
-		return NULL;
-	if (now.targets->kind == TARGET_ACCOUNT)
-		TRY(user_has_had_address(
-			op, service->accounts, now.targets->address, stored_us, &is_same));
-	if (!is_same && slice_equal(now.targets->address, kept->original))
-		return op_fail(op, ERR_EXISTS,
-			SLICE_FMT " has passed to another user since the mail was stored",
-			SLICE_ARG(kept->original));
-	*inout_recipient = now;
-	*ret_is_replaced = true;
-	return NULL;
+	for (size_t i = 0; i < now.target_count; i++)
+		if (slice_equal(now.targets[i].address, kept->address)) {
+			now.targets += i;
+			now.target_count = 1;
+		}
+	*ret_recipient = now;
+	return require_same_neighbours(op, service, stored, &now);
 }
 
 /* A final target is not expanded again, unless its address has stopped being one. An address that
@@ -123,11 +134,8 @@ static struct error *resolve(struct op *op, const struct delivery_service *servi
 	/* Another server would send its reports to the sender's next owner. */
 	if (kept->is_relayed)
 		TRY(require_same_tenant(op, owners->sender, stored->envelope.sender));
-	bool is_replaced = false;
-	if (kept->original.len && slice_equal(stored->envelope.protocol, SLICE("queue")))
-		TRY(find_new_target(op, service, stored, kept, recipient, &is_replaced));
-	if (is_replaced)
-		return NULL;
+	if (is_refused_forward(stored, kept))
+		return resolve_forward(op, service, stored, kept, recipient);
 	struct error *err = delivery_resolve(op, service, kept->is_relayed, recipient);
 	if (err)
 		return op_wrap(op, err, "resolve " SLICE_FMT, SLICE_ARG(kept->address));

@@ -218,7 +218,8 @@ static struct error *free_bytes(struct op *op, const char *path, uint64_t *ret_b
 	struct statvfs disk;
 	if (statvfs(path, &disk) != 0)
 		return file_fail(op, "measure", path);
-	/* Some network file systems report no size. */
+	/* Some network file systems report no size. They count as having room for a start, but not
+	 * for the reserve. */
 	*ret_bytes = disk.f_blocks
 			     ? (uint64_t)(geteuid() ? disk.f_bavail : disk.f_bfree) * disk.f_frsize
 			     : ROOMY_BYTES - 1;

@@ -29,6 +29,9 @@ struct repository_recipient {
 	/* The tenant of `address` (tenant_ref.h), or of `original` for a refused forward; from
 	 * feature level 6. */
 	struct uuid tenant;
+	/* For a refused forward: the time when `original` was a user's address; 0: it was an alias.
+	 */
+	uint64_t user_at_us;
 };
 
 struct repository_envelope {

@@ -70,7 +70,7 @@ struct delivery_target {
 	struct slice via;
 	/* The first name on the way that is outside the recipient's tenant; empty: none is. */
 	struct slice exit;
-	/* The users who forward the recipient's mail without keeping a copy, as an array of struct
+	/* The users whose forwards the recipient's mail passes, as an array of struct
 	 * account_id. Only the first target of a recipient has it. */
 	struct slice forwarders;
 };

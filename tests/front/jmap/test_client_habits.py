@@ -66,7 +66,8 @@ def test_every_registered_role_can_be_given(both):
     for role in ("important", "memos", "scheduled", "snoozed", "flagged", "outbox"):
         made = both.create_mailbox(role, role=role)
         assert both.call("Mailbox/query", filter={"role": role})["ids"] == [made]
-    listed = b"\n".join(ok(both.imap.list('(SPECIAL-USE) ""')))
+    ok(both.imap.xatom("LIST", '(SPECIAL-USE) "" *'))
+    listed = b"\n".join(both.imap.response("LIST")[1])
     assert b"\\Important" in listed and b"outbox" not in listed
 
 

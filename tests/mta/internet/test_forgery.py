@@ -100,7 +100,8 @@ def test_a_forged_sender_gets_no_failure_report(site, fields):
     site.remote.replies["gone@far.test"] = "550 5.1.1 Unknown"
     as_stranger(site, user, message(author=sender, fields=f"To: {user}\r\n{fields.format(user)}"), sender)
     until(lambda: kept(site, "undeliverable", sender))
-    assert (sent(site), site.counts(user)) == ([], [1])
+    # The user has the copy, and is told if the target has refused the mail.
+    assert (sent(site), site.counts(user)) == ([], [1 if fields else 2])
 
 
 def test_a_report_is_signed_and_returns_little(site):

@@ -101,7 +101,7 @@ def test_many_removals_need_force(club, total, removed, needs_force):
 
 
 def test_an_error_message_with_an_address_removes_nothing(club):
-    sync(club, "a: boss\nb: boss\n")
+    sync(club, "a: boss\nabuse: boss\n")
     done = sync(club, "Unavailable please contact admin@corp.example\n", check=False)
     assert done.returncode and "--force" in done.stderr and len(aliases(club)) == 2
 

@@ -31,8 +31,8 @@ def test_a_post_keeps_its_trust_if_its_author_cannot_be_rewritten(site, field, n
 
 
 def test_a_forged_author_of_a_domain_hosted_elsewhere_is_not_signed_on_its_return(site):
-    site.ctl("tenant", "add", "shop", "shop.test", "--elsewhere")
-    assert site.arrive(STRANGER, TEAM, message(author="ceo@shop.test")).startswith("250")
+    site.ctl("tenant", "add", "store", "store.test", "--elsewhere")
+    assert site.arrive(STRANGER, TEAM, message(author="ceo@store.test")).startswith("250")
     until(lambda: site.inner.mails)
     assert site.arrive(NETWORK, "dave@far.test", site.inner.mails[0].content).startswith("250")
     site.drain()

@@ -57,6 +57,17 @@ def test_a_legal_hold_keeps_what_a_user_does_not_store(start, way):
     assert server.restart().ctl("check").returncode == 0
 
 
+def test_a_legal_hold_keeps_the_copy_that_a_full_mailbox_refuses(start):
+    server = start({"quota_warning.thresholds": ""})
+    server.ctl("forward", "copy", ALICE, HOME)
+    server.ctl("retention", "hold", ALICE)
+    receive(server, ALICE, "Stored")
+    inbox(server, count=1)
+    server.ctl("user", "quota", ALICE, "10", "0")
+    receive(server, ALICE, "Only forwarded")
+    until(lambda: in_vault(server) == ["Only forwarded"])
+
+
 @pytest.mark.parametrize("way", [("forward", "set", ALICE, HOME), f'redirect "{HOME}";'], ids=str)
 def test_the_clean_up_after_a_stolen_password_keeps_other_peoples_mail(start, remote, way):
     server = start()

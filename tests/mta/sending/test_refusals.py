@@ -42,7 +42,7 @@ def test_a_refused_forward_is_kept_and_its_user_is_told_once_a_day(start, remote
     assert remote.asked[HOME] == 2 and not kept(server)
 
 
-@pytest.mark.parametrize("way", ["alias", "full mailbox"])
+@pytest.mark.parametrize("way", ["alias", "set", "copy"])
 def test_a_refused_forward_without_a_mailbox_is_kept_for_the_operator(start, remote, way):
     server = start({"quota_warning.thresholds": ""})
     remote.replies[HOME] = "550 5.7.26 The mail fails DMARC"
@@ -50,7 +50,7 @@ def test_a_refused_forward_without_a_mailbox_is_kept_for_the_operator(start, rem
         server.ctl("alias", "set", "desk@example.org", HOME)
     else:
         server.ctl("user", "quota", ALICE, "10", "0")
-        server.ctl("forward", "set", ALICE, HOME)
+        server.ctl("forward", way, ALICE, HOME)
     receive(server, "desk@example.org" if way == "alias" else ALICE)
     until(lambda: kept(server))
     assert "repository list refused-forwards" in health(server)
@@ -66,11 +66,11 @@ def test_a_refused_forward_without_a_mailbox_is_kept_for_the_operator(start, rem
     assert "refused-forwards" not in health(server.settle())
 
 
-@pytest.mark.parametrize("change", ["corrected", "group", "next owner"])
+@pytest.mark.parametrize("change", ["corrected", "group", "member replaced", "next owner"])
 def test_a_release_follows_the_corrected_address(start, remote, change):
     server = start({"quota_warning.thresholds": ""})
     remote.replies[HOME] = "550 5.1.1 No such user"
-    if change == "group":
+    if change in ("group", "member replaced"):
         server.ctl("alias", "set", to := "desk@example.org", HOME, BOB)
     else:
         server.ctl("user", "quota", to := ALICE, "10", "0")
@@ -84,10 +84,14 @@ def test_a_release_follows_the_corrected_address(start, remote, change):
     elif change == "next owner":
         server.ctl("user", "remove", ALICE)
         server.add_user(ALICE)
+        server.ctl("forward", "copy", ALICE, HOME)
+    elif change == "member replaced":
+        server.ctl("alias", "set", to, ALICE, BOB)
     done = server.ctl("repository", "release", "refused-forwards", mail["id"], check=False)
     assert bool(done.returncode) == bool(kept(server)) == (change == "next owner")
     until(lambda: (HOME in remote.recipients()) == (change == "group"))
-    assert [subjects(server), subjects(server, BOB)] == [["Order"] * (change == one) for one in ("corrected", "group")]
+    copies = {"corrected": [1, 0], "group": [0, 1], "member replaced": [1, 2], "next owner": [0, 0]}[change]
+    until(lambda: [subjects(server, user).count("Order") for user in (ALICE, BOB)] == copies)
 
 
 @pytest.mark.parametrize("way", ["forward", "redirect"])

@@ -122,6 +122,10 @@ def test_a_claimed_domain_takes_no_mail_of_other_tenants(provider, shop, firm):
     assert f"domain hosted {claimed} here" in said and "other.example.net" in said and "home.test" not in said
     for domain in "new.home.test", "unused.test":
         assert "elsewhere" not in provider.ctl_json("domain", "show", domain)
+    provider.names.add("site.test. A 127.0.0.9", "known.test. MX 10 other.example.net.")
+    provider.add_domain("known.test")
+    assert "domain hosted site.test here" in provider.ctl("tenant", "add", shop.name, "site.test").stderr
+    assert "known.test stays hosted here" in provider.ctl("tenant", "add", shop.name, "known.test").stderr
     provider.ctl("alias", "set", f"*@{claimed}", shop.boss)
     assert not send(provider, firm.boss, bank)
     until(lambda: bank in provider.ctl("queue", "list").stdout)

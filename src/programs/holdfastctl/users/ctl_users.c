@@ -376,7 +376,7 @@ const struct ctl_command ctl_user_file_commands[] = {
 		"Creates aliases, forwards, catch-alls and domain aliases from Postfix's virtual or aliases file. Import the users first. --domain applies to names without a domain; --domains creates missing domains.",
 		"/etc/postfix/virtual --domains", .run = import_aliases, .allows_empty = true},
 	{"alias", "sync", "DOMAIN FILE|- [--dry-run{dry_run}] [--force{force}]", {"POST /v1/domains/{domain}/alias-sync"},
-		"Makes a domain's aliases equal to those in a generated file, which has the format of Postfix's virtual or aliases. A file that is empty, has a bad line or lacks its final newline changes nothing. Removing all of several aliases, or more than five and more than a tenth, needs --force.",
+		"Makes a domain's aliases equal to those in a generated file, which has the format of Postfix's virtual or aliases. A file that is empty, has a bad line or lacks its final newline changes nothing. Removing more than five aliases and more than a tenth needs --force, as does any removal if every line has an unknown target.",
 		"example.org /etc/postfix/virtual --dry-run", .run = sync_aliases},
 	{"user", "export", "[DOMAIN{domain}]", {"GET /v1/user-records"},
 		"Prints users in passwd-file format, including password hashes.",

@@ -37,9 +37,9 @@ struct walk {
 	/* Each name is followed once, so a stored loop ends. The value is the account whose forward
 	 * led to it, or the walk. */
 	struct hash_map seen;
-	struct account_id *forwarder;    /* while a forward is followed */
-	struct account_id *without_copy; /* the users who forward the mail and keep no copy */
-	size_t without_copy_count;
+	struct account_id *forwarder;  /* while a forward is followed */
+	struct account_id *forwarders; /* all users whose forwards were followed */
+	size_t forwarder_count;
 	struct slice *names;
 	struct arrival *arrivals; /* of each name */
 	size_t name_count;
@@ -247,10 +247,10 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 	}
 	walk->forwarder = NULL;
 	struct account_id account = {.uuid = user->account_id};
-	if (!keeps_copy) {
-		*ARENA_PUSH(&op->arena, walk->without_copy, walk->without_copy_count) = account;
+	if (forwards)
+		*ARENA_PUSH(&op->arena, walk->forwarders, walk->forwarder_count) = account;
+	if (!keeps_copy)
 		return NULL;
-	}
 	bool is_away = lives_on_old_server(user->move_state);
 	add_step(walk, name, is_away ? "old server" : "user", SLICE(""));
 	add_target(walk,
@@ -525,7 +525,7 @@ static struct error *resolve(struct walk *walk, struct slice recipient)
 		err = follow_all(walk, 0);
 	if (walk->count)
 		walk->targets->forwarders = slice_of(
-			walk->without_copy, walk->without_copy_count * sizeof(struct account_id));
+			walk->forwarders, walk->forwarder_count * sizeof(struct account_id));
 	hash_map_done(&walk->seen);
 	return err;
 }
