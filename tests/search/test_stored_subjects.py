@@ -40,7 +40,7 @@ def sort(server, uids):
     with server.imap() as client:
         client.select()
         before = server.settle().metric("summary_cache_misses_total")
-        assert client.uid("SORT", "(SUBJECT) UTF-8 ALL")[1][0].split() == [b"%d" % uid for uid in reversed(uids)]
+        assert client.uid("SORT", "(SUBJECT)", "UTF-8", "ALL")[1][0].split() == [b"%d" % uid for uid in reversed(uids)]
     return server.metric("summary_cache_misses_total") - before
 
 

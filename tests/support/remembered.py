@@ -61,7 +61,10 @@ def uidls(pop3):
 
 def resync(client, box, uidvalidity, modseq):
     """SELECT with QRESYNC: (HIGHESTMODSEQ, {UID: flags}, vanished ranges). The client has enabled it."""
-    ok(client.select(f"{box} (QRESYNC ({uidvalidity} {modseq}))"))
+    client.untagged_responses.clear()
+    # imaplib's select() would quote the parameters as a part of the name.
+    ok(client.xatom("SELECT", f"{box} (QRESYNC ({uidvalidity} {modseq}))"))
+    client.state = "SELECTED"
     changed = {
         int(re.search(rb"UID (\d+)", line)[1]): set(re.search(rb"FLAGS \(([^)]*)\)", line)[1].decode().split())
         - {r"\Recent"}

@@ -46,9 +46,9 @@ def test_sort_keys_outlast_a_restart_and_follow_changes(node):
     def check(uids):
         with node.imap() as client:
             client.select()
-            assert client.uid("SORT", "(DATE) UTF-8 ALL")[1][0].split() == [b"%d" % n for n in reversed(uids)]
+            assert client.uid("SORT", "(DATE)", "UTF-8", "ALL")[1][0].split() == [b"%d" % n for n in reversed(uids)]
             threads = b"".join(b"(%d %d)" % (n, n + 1) for n in reversed(uids[::2]))
-            assert client.uid("THREAD", "REFERENCES UTF-8 ALL")[1] == [threads]
+            assert client.uid("THREAD", "REFERENCES", "UTF-8", "ALL")[1] == [threads]
 
     check(range(1, COUNT + 1))
     with Imap(node.port("imap"), ALICE, "INBOX") as client:
