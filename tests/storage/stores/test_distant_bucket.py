@@ -124,7 +124,7 @@ def test_a_check_neither_fills_nor_trusts_the_cache(loads):
     assert loads.contents(user) == loads.letters[:5]
     key = sorted(loads.bucket.content() - before)[2]
     lost = loads.bucket.objects.pop(key)
-    loads.server.ctl("check", user)
+    assert loads.server.ctl("check", user, check=False).returncode == 1
     loads.bucket.objects[key] = lost
     assert loads.server.log_text().count(" content-lost ") == 1
 
