@@ -40,8 +40,11 @@ static const struct {
 	{"Received: from a ([203.0.113.66]) by b ( (unknown [198.51.100.1])" BY, NOBODY},
 	{"Received: from [198.51.100.1] (helo=a) ([203.0.113.66])" BY_EXIM, NOBODY},
 
-	/* Nothing below a field without an address is believed. */
-	{"Received: by gw.example.org (Postfix, from userid 33) id 1\r\n", NOBODY},
+	/* A field without a from clause is skipped, because sendmail adds one after a filter. */
+	{"Received: by gw.example.org (Postfix, from userid 33) id 1\r\nReceived: from a (a [198.51.100.1])" BY, "198.51.100.1", "a"},
+
+	/* Nothing below an unreadable field is believed. */
+	{"Received: by gw.example.org (Postfix, from userid 33 id 1\r\n", NOBODY},
 	{"Received: from a (unknown [198.51.100.256])" BY, NOBODY},
 	{"Received: from a (unknown [198.51.100.1)" BY, NOBODY},
 	{"Received: from a (unknown [198.51.100.1])\r\n", NOBODY},
