@@ -350,7 +350,7 @@ part_release() {
 part_interrupted() {
 	local markers="not full"
 	! is_deep || markers="not soak"
-	step "release build" build_release tests/admin/interrupted/holdfastd-interrupted &&
+	step "release build" build_release tests/admin/interrupted/holdfastd-interrupted tests/storage/damage/rocksdb_rows &&
 		in_shards $((cores < 8 ? cores + 1 : 8)) interrupted build "$markers" tests/admin/interrupted
 }
 
