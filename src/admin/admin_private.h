@@ -290,7 +290,8 @@ struct admin_page {
 extern const struct admin_field admin_quota_fields[];
 json_t *admin_quota_json(struct quota_limits quota);
 struct quota_limits admin_quota_given(struct admin_request *request);
-/* Starts the warnings after a quota has changed for `domain`, or for all domains if it is empty. */
+/* Starts the task that warns the users whom a changed quota puts near their limit. An empty
+ * `domain` stands for the default quota. */
 void admin_quota_changed(struct admin_request *request, struct slice domain);
 
 /* For a failure after the item was created. It becomes ERR_UNCERTAIN, so that the client is not

@@ -13,7 +13,7 @@ struct setting_group {
 
 struct config;
 
-/* `groups` outlive the config. */
+/* The config keeps a pointer to `groups`, so they must stay valid until config_free(). */
 struct config *config_new(const struct setting_group *groups, size_t group_count);
 void config_free(struct config *config);
 

@@ -564,7 +564,7 @@ static struct error *check_suspended(struct work *w)
 	return err;
 }
 
-/* Forwarded mail may be the only copy of what somebody else has sent to the user. Content that is
+/* Forwarded mail may be the only copy of what another sender has sent to the user. Content that is
  * damaged or has crashed the server must not prevent its own deletion. */
 static struct error *keep_deleted_forward(struct work *w)
 {

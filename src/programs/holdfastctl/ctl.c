@@ -132,7 +132,8 @@ static void print_done(const struct ctl *ctl)
 	putchar('\n');
 }
 
-/* An empty period would find nothing, which looks like an answer. */
+/* A search from --since to an --until that is not later finds nothing, which would look like a true
+ * answer. */
 static bool has_empty_period(const struct ctl *ctl)
 {
 	const json_t *since = json_object_get(ctl->options, "--since");

@@ -327,7 +327,7 @@ struct error *storage_open_unchecked(struct op *op, const struct data_directory 
 	return open_mail(op, data, storage);
 }
 
-/* The arguments of check_store(). */
+/* The start step check_store() gets these as its context, because a step takes only one pointer. */
 struct checking {
 	struct storage *storage;
 	bool (*is_told_to_stop)(void);

@@ -340,7 +340,8 @@ static void record_renewal(struct arena *arena, struct clone_state *state, const
 	state->renewed_count = state->count;
 }
 
-/* Damage is ignored, so that a damaged store can finish its renewal and start. */
+/* A damaged clone state is ignored here, so that the store can finish renewing UIDVALIDITY and
+ * start. */
 struct error *clone_state_record_renewal(struct op *op, struct engine *engine)
 {
 	struct error *err = clone_state_change(op, engine, record_renewal, engine, NULL);

@@ -1,4 +1,4 @@
-"""When the other side refuses mail, the mail is kept and somebody is told."""
+"""When the other side refuses mail, the mail is kept, and its user or the operator is told."""
 
 import pytest
 

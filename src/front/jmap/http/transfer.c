@@ -27,7 +27,7 @@ struct error *exchange_upload(struct op *op, struct exchange *exchange)
 		op, exchange->server->service, &exchange->user, account, content, &blob_id));
 	const char *type =
 		safe_media_type(&op->arena, http_header(exchange->connection, "Content-Type"));
-	/* The client aerc accepts only 200, not 201. */
+	/* An upload gets status 200, because the mail client aerc does not accept 201. */
 	exchange_reply(exchange,
 		(struct jmap_reply){
 			200, json_pack("{s:o, s:s, s:s, s:I}", "accountId",

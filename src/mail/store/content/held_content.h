@@ -48,7 +48,7 @@ MUST_CHECK struct error *content_is_held_anywhere(
 MUST_CHECK struct error *held_content_read(struct op *op, struct mail_store *store,
 	struct blob_id id, uint64_t size, struct slice *ret_bytes);
 
-/* Returns the checksum to record in a row. */
+/* Returns the content's checksum, which its owner stores in its own row. */
 struct slice held_content_checksum(struct arena *arena, struct slice bytes);
 
 /* Verifies `bytes` against `sha256`, for an owner that has no hold and records the checksum itself.
