@@ -148,8 +148,9 @@ static struct signature_result check_body(struct arena *arena, const struct tag_
 	if ((length.ptr && limit > hash.length) ||
 		!slice_equal(expected, slice_of(hash.digest, sizeof(hash.digest))))
 		return result_of(AUTH_FAIL, "the body hash does not match");
-	return result_of(
-		AUTH_PASS, limit < hash.length ? "the end of the body is not signed" : NULL);
+	/* Anybody can append text to such a message (RFC 6376 8.2). */
+	return limit < hash.length ? result_of(AUTH_FAIL, "the end of the body is not signed")
+				   : result_of(AUTH_PASS, NULL);
 }
 
 struct signature_result signature_verify_message(struct op *op, struct resolver *resolver,

@@ -91,7 +91,7 @@ def test_only_relaxed_tolerates_changed_white_space(check, dkimpy, keys):
 def test_body_length(check, dkimpy, keys):
     signed, published = dkimpy.sign(PLAIN, keys["rsa"], "example.net", length=True), {NAME: keys["rsa"].record}
     assert "dkim=pass header" in check(signed, published).field
-    assert 'dkim=pass reason="the end of the body is not signed"' in check(signed + b"Footer\r\n", published).field
+    assert 'dkim=fail reason="the end of the body is not signed"' in check(signed + b"Footer\r\n", published).field
     assert check(signed.replace(b"A line.", b"A"), published).dkim == "fail"
 
 
