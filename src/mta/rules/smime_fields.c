@@ -55,7 +55,8 @@ struct smime_verdict smime_fields_renew(
 		smime_result_names[verdict.result], SLICE_ARG(verdict.detail));
 	/* They come first, because white space at the start of the content continues our last. */
 	struct buf fields = field_of(arena, SLICE(DETAILS_FIELD), slice_from_cstr(details));
-	buf_printf(&fields, "\r\n" STATUS_FIELD ": %s\r\n", statuses[verdict.result]);
+	buf_printf(&fields, "\r\n" STATUS_FIELD ": %s\r\n",
+		verdict.lacks_crl ? "Revocation not checked" : statuses[verdict.result]);
 	buf_append(&fields, *inout_our_fields);
 	*inout_our_fields = buf_as_slice(&fields);
 	return verdict;

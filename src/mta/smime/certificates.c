@@ -33,6 +33,20 @@ STACK_OF(X509) * certificates_read(struct slice pem)
 	return all;
 }
 
+STACK_OF(X509_CRL) * crls_read(struct slice pem)
+{
+	STACK_OF(X509_CRL) *all = sk_X509_CRL_new_null();
+	BIO *bio = bio_of(pem);
+	char no_password[] = "";
+	for (X509_CRL *one;
+		all && bio && (one = PEM_read_bio_X509_CRL(bio, NULL, NULL, no_password));)
+		if (!sk_X509_CRL_push(all, one))
+			X509_CRL_free(one);
+	BIO_free(bio);
+	ERR_clear_error();
+	return all;
+}
+
 bool certificate_has_address(X509 *certificate, struct slice address)
 {
 	STACK_OF(OPENSSL_STRING) *addresses = X509_get1_email(certificate);

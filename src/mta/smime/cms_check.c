@@ -19,6 +19,7 @@ struct checking {
 	int64_t now_s;
 	CMS_ContentInfo *cms;
 	STACK_OF(X509) * carried, *trusted, *signers;
+	STACK_OF(X509_CRL) * crls;
 };
 
 static struct smime_verdict verdict_of(enum smime_result result, const char *detail)
@@ -69,8 +70,27 @@ static const char *signature_problem(const struct checking *c)
 	return status == 1 ? NULL : openssl_reason();
 }
 
-static const char *trust_problem(const struct checking *c, X509 *signer)
+/* Lets a chain pass that only lacks a current revocation list, and notes that for a certificate
+ * which names a source of such lists or an OCSP responder. A trusted certificate needs none. */
+static int tolerate_missing_crl(int is_valid, X509_STORE_CTX *context)
 {
+	const int error = X509_STORE_CTX_get_error(context);
+	if (is_valid ||
+		(error != X509_V_ERR_UNABLE_TO_GET_CRL && error != X509_V_ERR_CRL_HAS_EXPIRED))
+		return is_valid;
+	const X509 *certificate = X509_STORE_CTX_get_current_cert(context);
+	bool *lacks_crl = X509_STORE_CTX_get_app_data(context);
+	if (X509_STORE_CTX_get_error_depth(context) < X509_STORE_CTX_get_num_untrusted(context))
+		*lacks_crl |=
+			error == X509_V_ERR_CRL_HAS_EXPIRED ||
+			X509_get_ext_by_NID(certificate, NID_crl_distribution_points, -1) >= 0 ||
+			X509_get_ext_by_NID(certificate, NID_info_access, -1) >= 0;
+	return 1;
+}
+
+static const char *trust_problem(const struct checking *c, X509 *signer, bool *ret_lacks_crl)
+{
+	*ret_lacks_crl = false;
 	X509_STORE_CTX *context = X509_STORE_CTX_new();
 	const char *problem = "the certificate cannot be checked";
 	if (context && X509_STORE_CTX_init(context, NULL, signer, c->carried) &&
@@ -81,7 +101,12 @@ static const char *trust_problem(const struct checking *c, X509 *signer)
 		X509_VERIFY_PARAM_set_depth(parameters, CHAIN_DEPTH_MAX);
 		X509_VERIFY_PARAM_set_auth_level(parameters, SECURITY_LEVEL);
 		/* The file may name an intermediate authority, or a single correspondent. */
-		X509_VERIFY_PARAM_set_flags(parameters, X509_V_FLAG_PARTIAL_CHAIN);
+		X509_VERIFY_PARAM_set_flags(parameters, X509_V_FLAG_PARTIAL_CHAIN |
+								X509_V_FLAG_CRL_CHECK |
+								X509_V_FLAG_CRL_CHECK_ALL);
+		X509_STORE_CTX_set0_crls(context, c->crls);
+		X509_STORE_CTX_set_app_data(context, ret_lacks_crl);
+		X509_STORE_CTX_set_verify_cb(context, tolerate_missing_crl);
 		problem =
 			X509_verify_cert(context) == 1
 				? NULL
@@ -92,7 +117,7 @@ static const char *trust_problem(const struct checking *c, X509 *signer)
 }
 
 /* A subject is never cut short, because its start might match a rule that the whole does not. */
-static struct smime_verdict pass(const struct checking *c, const X509 *signer)
+static struct smime_verdict pass(const struct checking *c, const X509 *signer, bool lacks_crl)
 {
 	struct smime_verdict verdict =
 		verdict_of(SMIME_FAIL, "the subject is malformed or too long");
@@ -103,7 +128,7 @@ static struct smime_verdict pass(const struct checking *c, const X509 *signer)
 		size_t length = (size_t)BIO_get_mem_data(out, &text);
 		if (length <= SMIME_DETAIL_MAX)
 			verdict = (struct smime_verdict){
-				SMIME_PASS, arena_dup(c->arena, slice_of(text, length))};
+				SMIME_PASS, arena_dup(c->arena, slice_of(text, length)), lacks_crl};
 	}
 	BIO_free(out);
 	return verdict;
@@ -125,9 +150,10 @@ static struct smime_verdict check(struct checking *c)
 	c->signers = CMS_get0_signers(c->cms);
 	for (int i = 0; i < sk_X509_num(c->signers); i++) {
 		X509 *signer = sk_X509_value(c->signers, i);
-		problem = trust_problem(c, signer);
+		bool lacks_crl;
+		problem = trust_problem(c, signer, &lacks_crl);
 		if (!problem && certificate_has_address(signer, c->message->author))
-			return pass(c, signer);
+			return pass(c, signer, lacks_crl);
 		if (problem)
 			verdict = verdict_of(SMIME_UNTRUSTED, problem);
 		else
@@ -148,6 +174,7 @@ struct smime_verdict cms_check(struct arena *arena, const struct signed_message 
 	if (c.cms && OBJ_obj2nid(CMS_get0_type(c.cms)) == NID_pkcs7_signed) {
 		c.carried = CMS_get1_certs(c.cms);
 		c.trusted = certificates_read(authorities);
+		c.crls = crls_read(authorities);
 		verdict = sk_X509_num(c.trusted) > 0
 				  ? check(&c)
 				  : verdict_of(SMIME_TEMPERROR, "smime.ca_file has no certificate");
@@ -155,6 +182,7 @@ struct smime_verdict cms_check(struct arena *arena, const struct signed_message 
 		verdict = verdict_of(SMIME_NONE, ""); /* encrypted or compressed */
 	}
 	sk_X509_free(c.signers);
+	sk_X509_CRL_pop_free(c.crls, X509_CRL_free);
 	sk_X509_pop_free(c.trusted, X509_free);
 	sk_X509_pop_free(c.carried, X509_free);
 	CMS_ContentInfo_free(c.cms);

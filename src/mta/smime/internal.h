@@ -23,8 +23,9 @@ struct smime_verdict signed_message_find(
 struct smime_verdict cms_check(struct arena *arena, const struct signed_message *message,
 	struct slice authorities, int64_t now_s);
 
-/* certificates.c. The caller frees the stack and its members. */
+/* certificates.c. The caller frees each stack and its members. */
 STACK_OF(X509) * certificates_read(struct slice pem);
+STACK_OF(X509_CRL) * crls_read(struct slice pem);
 bool certificate_has_address(X509 *certificate, struct slice address);
 BIO *bio_of(struct slice bytes);
 /* Empties the thread's queue of OpenSSL errors, and returns the reason of the last. */

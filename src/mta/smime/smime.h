@@ -32,6 +32,9 @@ struct smime_verdict {
 	/* With SMIME_PASS the certificate's subject (RFC 4514), else the reason. UTF-8 without
 	 * control characters. */
 	struct slice detail;
+	/* With SMIME_PASS: the certificate could be revoked, and smime.ca_file has no list for it.
+	 */
+	bool lacks_crl;
 };
 
 /* Requires smime.ca_file. It may wait for a child process. */

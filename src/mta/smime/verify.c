@@ -137,6 +137,7 @@ static struct error *check_input(struct op *op, struct slice input, struct slice
 		return op_fail(op, ERR_INTERNAL, "cannot begin the check");
 	struct smime_verdict verdict = cms_check(&op->arena, &message, authorities, now_s);
 	buf_u8(&out, (uint8_t)verdict.result);
+	buf_u8(&out, verdict.lacks_crl);
 	buf_append(&out, verdict.detail);
 	*ret_output = buf_as_slice(&out);
 	return NULL;
@@ -205,11 +206,12 @@ static struct error *ask_child(
 		return op_fail(op, ERR_UNAVAILABLE, "the child process cannot begin the check");
 	struct reader reader = reader_of(result.bytes);
 	uint8_t number = reader_u8(&reader);
+	const bool lacks_crl = reader_u8(&reader);
 	if (reader.failed || number > SMIME_TEMPERROR || !is_printable(reader.rest))
 		return op_fail(op, ERR_INVALID, "the result of the check is malformed");
 	if (number == SMIME_TEMPERROR)
 		return op_fail(op, ERR_UNAVAILABLE, SLICE_FMT, SLICE_ARG(reader.rest));
-	*ret_verdict = (struct smime_verdict){(enum smime_result)number, reader.rest};
+	*ret_verdict = (struct smime_verdict){(enum smime_result)number, reader.rest, lacks_crl};
 	return NULL;
 }
 
@@ -223,7 +225,7 @@ struct smime_verdict smime_verify(struct op *op, struct slice message)
 		verdict.result == SMIME_UNCHECKED ? ask_child(&work, &found, &verdict) : NULL;
 	if (!err)
 		return (struct smime_verdict){
-			verdict.result, arena_dup(&op->arena, verdict.detail)};
+			verdict.result, arena_dup(&op->arena, verdict.detail), verdict.lacks_crl};
 	log_warn(op, "smime-not-checked", FIELD_ERROR(op, err));
 	return err->kind == ERR_INVALID ? failure("the signature cannot be parsed")
 					: (struct smime_verdict){SMIME_TEMPERROR,

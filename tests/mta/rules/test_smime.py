@@ -297,3 +297,26 @@ def test_the_rules_of_the_guide(server, authority):
     for subject, code in {"/C=GB/O=Example Ltd/CN=Rita": "250", "/CN=Eve,O=Example Ltd": "550"}.items():
         authority.issue("signer", subject=subject)
         assert server.send(BOB, authority.sign(name="signer")).startswith(code)
+
+
+def test_a_revoked_signer_is_never_good(server, authority):
+    server.use("")
+    for name in "current", "revoked":
+        authority.issue(name, extension=f"{FOR_MAIL}\ncrlDistributionPoints=URI:http://ca.example/middle.crl")
+    (authority.folder / "index").touch()
+    (authority.folder / "ca.conf").write_text("[ca]\ndefault_ca=own\n[own]\ndatabase=index\ndefault_md=sha256\n")
+    as_middle = ["ca", "-config", "ca.conf", "-cert", "middle.crt", "-keyfile", "middle.key"]
+    authority.openssl(*as_middle, "-revoke", "revoked.crt")
+
+    def statuses():
+        return [status_of(server, authority.sign(name=name))[0] for name in ("current", "revoked")]
+
+    assert statuses() == ["Revocation not checked"] * 2
+    trusted = server.folder / "root.crt"
+    root = trusted.read_bytes()
+    try:
+        trusted.write_bytes(root + authority.openssl(*as_middle, "-gencrl", "-crldays", "1"))
+        assert statuses() == ["Good signature", "Bad signature"]
+        assert server.last(BOB)["X-SMIME-Details"] == "untrusted; certificate revoked"
+    finally:
+        trusted.write_bytes(root)
