@@ -13,7 +13,7 @@ const struct setting smtp_settings[] = {
 		.help = "Addresses for submission with STARTTLS, such as 0.0.0.0:587."},
 	{"submission.listen_tls", SETTING_LIST, &smtp_addresses.submission_tls, .default_value = "",
 		.help = "Addresses for submission with implicit TLS, such as 0.0.0.0:465."},
-	{"submission.hide_client", SETTING_BOOL, &smtp_config.hides_client, .default_value = "no", .reloadable = true,
+	{"submission.hide_client", SETTING_BOOL, &smtp_config.hides_client, .default_value = "yes", .reloadable = true,
 		.help = "Leave the IP address and the machine name of a user who has logged in out of the Received field, also with JMAP. The mail log still has the address."},
 	{"lmtp.listen", SETTING_LIST, &smtp_addresses.lmtp, .default_value = "",
 		.help = "Addresses for LMTP, such as 127.0.0.1:24 or unix:/var/spool/postfix/holdfast/lmtp. LMTP has no authentication, so any client that can connect may deliver."},

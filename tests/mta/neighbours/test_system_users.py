@@ -24,9 +24,9 @@ def test_a_users_address_and_machine_can_be_left_out_of_received(site):
         return sorted(parsed(mail)["Received"].split("by ")[0].strip() for mail in site.outside.mails)
 
     network = f"from mx.example.net ([{NETWORK}])"
-    assert received_fields() == ["from laptop.home ([127.0.0.1])", network, "from unknown ([127.0.0.1])"]
-    with site.reloaded({"submission.hide_client": "yes"}):
-        assert received_fields() == [network, "from unknown", "from unknown"]
+    with site.reloaded({"submission.hide_client": "no"}):
+        assert received_fields() == ["from laptop.home ([127.0.0.1])", network, "from unknown ([127.0.0.1])"]
+    assert received_fields() == [network, "from unknown", "from unknown"]
     assert not any(b"laptop" in mail.content or b"127.0.0.1]" in mail.content for mail in site.outside.mails)
 
 
