@@ -7,6 +7,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "node/clock_guard.h"
 #include "storage/engine/reserve.h"
 #include "storage/engine/sites.h"
 #include "mail/store/content/held_content.h"
@@ -375,7 +376,7 @@ static void apply_age(
 			  !recipient_waits_for_home(recipient);
 	uint64_t age_ms = item_age_ms(&w->item);
 	bool was_tried = (!w->excuse || w->is_down) && !is_stopping(w) && owns_shard(w);
-	if (age_ms >= queue_config.lifetime_ms && was_tried && may_expire) {
+	if (age_ms >= queue_config.lifetime_ms && was_tried && may_expire && clock_is_trusted()) {
 		recipient->state = QUEUE_FAILED;
 		recipient->status = SLICE("4.4.7");
 	} else {

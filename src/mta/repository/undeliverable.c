@@ -5,11 +5,17 @@
 
 #include <stdatomic.h>
 
+#include "base/health.h"
 #include "mta/repository/internal.h"
 
 /* Every mail counts as at least this, which limits their number too. */
 #define CHARGE_MIN KIB(64)
 #define FULL_FOR_NS (60 * NS_PER_S)
+
+HEALTH_SIGNAL(dropping, HEALTH_REPOSITORIES, 1,
+	"mail that can be neither delivered nor returned was dropped in the last day; raise "
+	"repository.undeliverable_per_day, unless it is junk",
+	.lasts_ns = 86400 * NS_PER_S);
 
 uint64_t undeliverable_retention_ms;
 static uint64_t bytes_per_day;
@@ -40,7 +46,7 @@ static struct error *measure_today(struct op *op, struct mail_store *store, uint
 	return NULL;
 }
 
-struct error *repository_keep_undeliverable(struct op *op, struct mail_store *store,
+static struct error *keep(struct op *op, struct mail_store *store,
 	const struct repository_mail *mail, bool *ret_is_kept)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
@@ -55,4 +61,13 @@ struct error *repository_keep_undeliverable(struct op *op, struct mail_store *st
 	return *ret_is_kept
 		       ? repository_store(op, store, SLICE(REPOSITORY_UNDELIVERABLE), mail, NULL)
 		       : NULL;
+}
+
+struct error *repository_keep_undeliverable(struct op *op, struct mail_store *store,
+	const struct repository_mail *mail, bool *ret_is_kept)
+{
+	TRY(keep(op, store, mail, ret_is_kept));
+	if (!*ret_is_kept && bytes_per_day)
+		health_raise(&dropping, "the log has the event queue-unreturnable for each");
+	return NULL;
 }

@@ -1,7 +1,7 @@
 #pragma once
 
 /* The repository for failed mail that cannot be returned. Strangers can fill it, so it is limited
- * in age and size, and health does not report it. Any thread. */
+ * in age and size, and health reports only mail that does not fit. Any thread. */
 
 #include "base/setting.h"
 #include "mta/repository/repository.h"

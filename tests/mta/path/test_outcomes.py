@@ -91,6 +91,7 @@ def test_undeliverable_mail_is_limited_in_size_and_age(tmp_path):
             until(lambda number=number: server.log_text().count("queue-unreturnable") == number)
         # Two a day, and midnight may have passed.
         assert 2 <= count() == server.log_text().count("kept=1") <= 4
+        assert "neither delivered nor returned was dropped" in server.ctl("health", check=False).stdout
         with server.reloaded({"tests.clock_ahead": "9 d"}):
             until(lambda: count() == 0)
 
