@@ -292,13 +292,13 @@ or with *--json*, it prints all fields of the task instead.
 	Creates an alias or replaces its targets. The address \*@DOMAIN makes a catch-all (catchall).
 
 *alias policy* ADDRESS
-	Shows who may write to a group, and whether its members may send as it.
+	Shows who may write to an alias or an LDAP group, and whether its members may send as it.
 
 *alias policy* ADDRESS [--writers WHO] [--send-as|--no-send-as]
 	Changes that policy. WHO is anyone, users or members.
 
 *alias remove* ADDRESS
-	Deletes an alias.
+	Deletes an alias, and takes its address out of other aliases, forwards, patterns and ACLs.
 
 *alias add-member* ADDRESS TARGET
 	Adds one target to an alias, and creates the alias if needed.

@@ -107,6 +107,19 @@ class Mailbox:
             uid for uid, since in self.there.items() if since < begin and self.maybe_gone.get(uid, math.inf) > end
         ]
 
+    def redeliveries(self, end):
+        """How many retries until `end` may have been stored again, because a copy may have been removed before."""
+        first_removal = {}
+        for uid, begin in self.maybe_gone.items():
+            token = self.token_of.get(uid)
+            first_removal[token] = min(begin, first_removal.get(token, math.inf))
+        tried, count = set(), 0
+        for put in self.puts:
+            if put.operation.do == "deliver" and put.operation.begin < end:
+                count += put.token in tried and first_removal.get(put.token, math.inf) < put.operation.end
+                tried.add(put.token)
+        return count
+
     def unseen_deliveries(self):
         """Acknowledged deliveries of which no look ever showed a UID."""
         return [put for put in self.puts if put.uid is None and put.operation.is_ok and put.operation.do == "deliver"]
@@ -516,6 +529,7 @@ def i7_counts_are_what_is_listed(facts):
             puts = [put for put in mailbox.puts if put.operation.begin < status.end]
             delivered = {put.token for put in puts if put.operation.do == "deliver"}
             most = len(delivered) + sum(put.operation.do != "deliver" for put in puts)
+            most += mailbox.redeliveries(status.end)
             most -= sum(o.end < status.begin for o in mailbox.gone.values())
             if status.result["messages"] > most:
                 yield f"STATUS of {account} {name} tells more than the {most} that can be there", [status]

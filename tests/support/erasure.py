@@ -26,7 +26,7 @@ def plant(server, user):
         assert client.append(f"{PLANTED}-folder", f"({PLANTED})", None, mail.encode())[0] == "OK"
     put_script(server, f"keep; # {PLANTED}-script\r\n", user)
     server.ctl("app-password", "create", user, f"{PLANTED}-phone")
-    server.ctl("forward", "copy", user, f"{PLANTED}@example.org")
+    server.ctl("forward", "set", user, f"error:550 5.1.6 {PLANTED}")
     [line] = [line for line in server.ctl("user", "export").stdout.splitlines() if line.startswith(user)]
     return [text.encode() for text in (PLANTED, CLIENT, line.split(":")[1].rpartition("$")[2])]
 

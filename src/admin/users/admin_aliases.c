@@ -164,7 +164,13 @@ static struct error *put_alias(struct admin_request *request)
 
 static struct error *delete_alias(struct admin_request *request)
 {
-	return alias_delete(&request->op, request->context->accounts, NAME(request));
+	struct user_references removed;
+	TRY(alias_remove(&request->op, request->context->accounts, NAME(request), &removed));
+	if (removed.group_count || removed.forwarder_count)
+		request->warning = arena_printf(&request->op.arena,
+			"the address was also taken out of other aliases (%zu) and forwards (%zu)",
+			removed.group_count, removed.forwarder_count);
+	return NULL;
 }
 
 static const struct admin_field target_fields[] = {
@@ -202,7 +208,7 @@ static const struct admin_field policy_fields[] = {
 static struct error *get_policy(struct admin_request *request)
 {
 	struct alias_info alias;
-	TRY(alias_get(&request->op, request->context->accounts, NAME(request), &alias));
+	TRY(alias_get_policy(&request->op, request->context->accounts, NAME(request), &alias));
 	request->answer = json_pack("{s:s, s:b}", "writers", writer_names[alias.writers], "send_as",
 		!alias.forbids_send_as);
 	return NULL;
@@ -268,6 +274,8 @@ static struct error *put_forward(struct admin_request *request)
 	if (json_is_true(json_object_get(request->body, "keep_copy")))
 		targets[count++] = NAME(request);
 	TRY(forward_check_targets(&request->op, request->context->accounts, targets, count));
+	TRY(forward_check_reachable(
+		&request->op, request->context->accounts, NAME(request), targets, count));
 	TRY(forward_set(&request->op, request->context->accounts, NAME(request), targets, count));
 	warn_of_closed_group(request);
 	return NULL;

@@ -84,8 +84,7 @@ static struct error *rename_user(struct admin_request *request)
 		op, request->context->accounts, admin_text_field(request, "to"), &to));
 	TRY(admin_may_see(request, to.text));
 	TRY(admin_may_change_user(request, to.text));
-	if (to.detail.len)
-		return op_fail(op, ERR_INVALID, "a user's address must not contain +detail");
+	TRY(address_must_suit_user(op, &to));
 
 	struct error *err = admin_path_user(request, &user);
 	struct error *unended = err && err->kind == ERR_NOT_FOUND

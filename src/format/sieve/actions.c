@@ -17,6 +17,7 @@ struct sieve_action *action_add(struct run *run, enum sieve_action_kind kind)
 	if (run->frame) {
 		action->script = run->frame->name;
 		action->line = run->node->place.line;
+		action->program = run->frame->program;
 	}
 	return action;
 }

@@ -89,6 +89,7 @@ struct sieve_action {
 	enum sieve_action_kind kind;
 	struct slice script; /* where the action stands */
 	unsigned line;
+	const struct sieve_program *program; /* of `script`; only for comparison after the run */
 
 	/* SIEVE_STORE and SIEVE_REDIRECT: the message after editheader; without a change, the very
 	 * slice of the input. Otherwise a complete new message. */
@@ -106,6 +107,8 @@ struct sieve_action {
 	struct slice sender; /* envelope; a redirect has the input's */
 	const struct slice *recipients;
 	size_t recipient_count;
+	/* The caller may set this to the time since which the script names each recipient. */
+	const uint64_t *named_us;
 
 	struct slice reason;
 	bool is_ereject;

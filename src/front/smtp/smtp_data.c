@@ -66,6 +66,26 @@ static struct error *describe_origin(
 	return NULL;
 }
 
+/* At RCPT the trusted client counted as the writer, and only the header shows that it is not. */
+static struct error *resolve_for_stranger(
+	struct op *op, const struct smtp *smtp, const struct delivery_recipient **ret_recipients)
+{
+	const struct envelope *envelope = smtp->envelope;
+	struct delivery_recipient *all =
+		ARENA_ARRAY(&op->arena, struct delivery_recipient, envelope->recipient_count);
+	for (size_t i = 0; i < envelope->recipient_count; i++) {
+		all[i] = envelope->recipients[i];
+		all[i].writer = (struct writer){WRITER_STRANGER};
+		/* If the address has gone since RCPT, the client's retry finds that out. */
+		if (!all[i].is_relayed)
+			TRY(error_reclassify(admission_resolve(op, &smtp->service->delivery,
+						     envelope->sender, true, &all[i]),
+				ERR_UNAVAILABLE));
+	}
+	*ret_recipients = all;
+	return NULL;
+}
+
 /* Without an error, the replies have been sent. */
 static struct error *take_in(
 	struct op *op, struct smtp *smtp, struct spool *spool, bool has_bare_ends)
@@ -96,6 +116,8 @@ static struct error *take_in(
 		smtp_log_refusal(op, smtp, SLICE_NONE, content);
 		return NULL;
 	}
+	if (mail.is_strangers)
+		TRY(resolve_for_stranger(op, smtp, &request.recipients));
 	request.auth = envelope->auth;
 	request.signed_content = content;
 	smtp_trace_firings(op, smtp);

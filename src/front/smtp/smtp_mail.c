@@ -146,14 +146,13 @@ static struct error *rcpt_resolve(struct op *op, struct smtp *smtp, const struct
 	struct envelope *envelope = smtp->envelope;
 	struct delivery_recipient recipient = {.address = path->address,
 		.parameters = path->parameters,
-		.writer = {smtp_is_trusted(smtp) ? WRITER_USER : WRITER_STRANGER, smtp->account},
-		.has_null_sender = !envelope->sender.len};
+		.writer = {smtp_is_trusted(smtp) ? WRITER_USER : WRITER_STRANGER, smtp->account}};
 	bool is_alone;
 	*ret_waits = false;
 	*ret_refusal = SLICE_NONE;
 	if (is_named_already(smtp, path))
 		return NULL;
-	TRY(admission_check_recipient(op, &smtp->service->delivery,
+	TRY(admission_check_recipient(op, &smtp->service->delivery, envelope->sender,
 		smtp_sends(smtp) && smtp_is_trusted(smtp), &recipient, ret_refusal));
 	if (!ret_refusal->len)
 		TRY(admission_check_abuse(op, &smtp->service->delivery, smtp->account,

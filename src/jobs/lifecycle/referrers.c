@@ -148,17 +148,22 @@ static void search_pages(const struct search *search, const char *what,
 	} while (part.has_more);
 }
 
+static void search_settings(const struct search *search)
+{
+	bool is_operator;
+	struct error *err = is_wanted(
+		search->op, search, slice_from_cstr(account_config.operator_address), &is_operator);
+	if (err || is_operator)
+		add(search, err ? "perhaps the setting server.operator"
+				: "the setting server.operator");
+	search_pages(search, "patterns", search_domains);
+}
+
 void referrers_find(struct op *op, const struct lifecycle *life, const struct slice *aliases,
 	size_t alias_count, struct referrers *found)
 {
 	const struct search search = {op, life, aliases, alias_count, found};
-	bool is_operator;
-	struct error *err = is_wanted(
-		op, &search, slice_from_cstr(account_config.operator_address), &is_operator);
-	if (err || is_operator)
-		add(&search, err ? "perhaps the setting server.operator"
-				 : "the setting server.operator");
-	search_pages(&search, "patterns", search_domains);
+	search_settings(&search);
 	if (!mail_store_maildrops(life->store))
 		search_pages(&search, "Sieve scripts", search_users);
 }
@@ -177,7 +182,7 @@ const char *referrers_of_predecessor(struct op *op, const struct lifecycle *life
 		add(&search, arena_printf(&op->arena, "the %s " SLICE_FMT,
 				     all.items[i].is_forward ? "forward of" : "alias",
 				     SLICE_ARG(ways_visible_name(life, all.items[i].address))));
-	referrers_find(op, life, NULL, 0, &found);
+	search_settings(&search);
 	for (size_t i = 0; i < MIN_OF(found.count, NAMED_MAX); i++)
 		buf_printf(&text, "%s%s",
 			i ? "; "

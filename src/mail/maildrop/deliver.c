@@ -129,7 +129,7 @@ struct error *maildrop_deliver(struct op *op, struct maildrops *drops,
 	if (ret_result->was_done_before)
 		return NULL;
 	TRY(mailbox_has_room(op, drops->store, request->account, item.size, &has_room));
-	if (!has_room)
+	if (!has_room && !request->ignores_quota)
 		return op_fail(op, ERR_LIMIT, "over quota: the message does not fit");
 	TRY(store_message(op, drops, request, &item.id));
 	usage_add(drops, request->account, item.size);
@@ -148,5 +148,17 @@ struct error *maildrop_deliver(struct op *op, struct maildrops *drops,
 	if (err)
 		log_warn(op, "maildrop-key-not-written", FIELD_ID("message", op, item.id.uuid),
 			FIELD_ERROR(op, err));
+	return NULL;
+}
+
+struct error *maildrop_lacks(struct op *op, struct maildrops *drops, struct account_id account,
+	struct message_id id, bool *ret_lacks)
+{
+	bool found;
+	TRY(rows_get(drops->engine, op, &maildrop_message_table,
+		key_maildrop_messages(&op->arena, account, week_of(id)),
+		key_id_row(&op->arena, 0, id.uuid), &maildrop_message_row, &found,
+		&(struct maildrop_message){0}));
+	*ret_lacks = !found;
 	return NULL;
 }

@@ -35,6 +35,10 @@ MUST_CHECK struct error *maildrop_address(struct op *op, struct maildrops *drops
 MUST_CHECK struct error *maildrop_deliver(struct op *op, struct maildrops *drops,
 	const struct append_request *request, struct append_result *ret_result);
 
+/* Has this delivered message been deleted, or is it unknown in this data centre? */
+MUST_CHECK struct error *maildrop_lacks(struct op *op, struct maildrops *drops,
+	struct account_id account, struct message_id id, bool *ret_lacks);
+
 struct maildrop_item {
 	struct message_id id; /* also the id of its content, and its UIDL */
 	uint64_t size;

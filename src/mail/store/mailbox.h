@@ -327,6 +327,10 @@ struct append_batch {
 MUST_CHECK struct error *mailbox_append_batch(struct op *op, struct mail_store *store,
 	struct append_batch *batch, struct append_result *ret_results);
 
+/* Finds the first message that was appended with this key. The id is nil if there is none. */
+MUST_CHECK struct error *mailbox_find_appended(struct op *op, struct mail_store *store,
+	struct account_id account, struct slice once_key, struct message_id *ret_message);
+
 /* Forgets an idempotency key, for `import forget`. Deliveries never release theirs. */
 MUST_CHECK struct error *mailbox_release_idempotency_key(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice once_key);

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "format/header.h"
 #include "mta/intake/dsn_request.h"
+#include "mta/intake/inner_server.h"
 #include "mta/intake/intake.h"
 #include "mta/intake/long_lines.h"
 #include "mta/intake/outbox.h"
@@ -391,9 +392,11 @@ static void relay_to_old_server(struct op *op, struct outbound *outbound,
 	struct transport_attempt sending = attempt_of(item);
 	sending.sender = envelope->sender;
 	sending.route = SLICE(OLD_SERVER_ROUTE);
-	sending.added_header =
-		slice_from_cstr(arena_printf(&op->arena, RELAYED_TO_FIELD ": " SLICE_FMT "\r\n%s",
-			SLICE_ARG(recipient->address), junk_field(envelope, content)));
+	sending.added_header = slice_from_cstr(arena_printf(&op->arena,
+		RELAYED_TO_FIELD ": " SLICE_FMT "\r\n%s%s", SLICE_ARG(recipient->address),
+		inner_server_stranger_field(
+			op, envelope->flags, envelope->login_tenant.name.len, content),
+		junk_field(envelope, content)));
 	sending.content = content;
 	sending.recipients = &to;
 	sending.recipient_count = 1;
@@ -489,6 +492,7 @@ static void send_local(struct op *op, struct outbound *outbound, struct queue_at
 		.virus_level = item->envelope.virus_level,
 		.login = item->envelope.login,
 		.cannot_be_refused = outbound->options.is_local_only,
+		.queued_us = item->envelope.accepted_us,
 		.protocol = "queue",
 		.peer = ""};
 	delivery_prepare(&mail, item->recipient_count);

@@ -106,11 +106,38 @@ static struct error *ask_inner_server(struct op *op, const struct delivery_servi
 	return err;
 }
 
+struct blocking {
+	struct rules *rules;
+	struct slice sender;
+};
+
+static struct error *is_blocked(
+	struct op *op, const void *context, struct account_id user, bool *ret_is)
+{
+	const struct blocking *blocking = context;
+	return rules_user_blocks(op, blocking->rules, user, blocking->sender, ret_is);
+}
+
+struct error *admission_resolve(struct op *op, const struct delivery_service *service,
+	struct slice sender, bool may_relay, struct delivery_recipient *recipient)
+{
+	const struct blocking blocking = {service->rules, sender};
+	const struct writer writer = recipient->writer;
+	if (rules_apply_drop_lists(service->rules))
+		recipient->writer =
+			(struct writer){writer.kind, writer.account, is_blocked, &blocking};
+	recipient->has_null_sender = !sender.len;
+	struct error *err = delivery_resolve(op, service, may_relay, recipient);
+	recipient->writer = writer;
+	return err;
+}
+
 struct error *admission_check_recipient(struct op *op, const struct delivery_service *service,
-	bool may_relay, struct delivery_recipient *recipient, struct slice *ret_refusal)
+	struct slice sender, bool may_relay, struct delivery_recipient *recipient,
+	struct slice *ret_refusal)
 {
 	*ret_refusal = SLICE_NONE;
-	struct error *err = delivery_resolve(op, service, may_relay, recipient);
+	struct error *err = admission_resolve(op, service, sender, may_relay, recipient);
 	if (err && (err->kind == ERR_DENIED || err->kind == ERR_NOT_FOUND) &&
 		service->confirm_refusal)
 		TRY(service->confirm_refusal(op, mail_store_engine(service->store)));

@@ -11,10 +11,14 @@
 struct rule_decision admission_ask_rules(struct op *op, struct rules *rules, enum rule_stage stage,
 	const struct rule_facts *facts, const struct delivery_recipient *recipient);
 
+/* As delivery_resolve(), but it follows no forward of a user whose drop list has the sender. */
+MUST_CHECK struct error *admission_resolve(struct op *op, const struct delivery_service *service,
+	struct slice sender, bool may_relay, struct delivery_recipient *recipient);
+
 /* Resolves a recipient, and checks that one of its targets has room. A permanent error has words
  * for the client. *ret_refusal is the reply of an error mapping, or empty. */
 MUST_CHECK struct error *admission_check_recipient(struct op *op,
-	const struct delivery_service *service, bool may_relay,
+	const struct delivery_service *service, struct slice sender, bool may_relay,
 	struct delivery_recipient *recipient, struct slice *ret_refusal);
 
 /* For a resolved recipient after `accepted` others: the daily limit of `login`, which may be nil,

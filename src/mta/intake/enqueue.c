@@ -168,13 +168,16 @@ static struct error *prepare_inbound(
 	struct acceptance *a, struct slice route, struct queue_target *target)
 {
 	const struct slice address = target->recipient.address;
+	struct slice tenant;
 	bool is_untrusted;
 	TRY(inner_server_needs_field(a->op, a->service->accounts, a->mail, &is_untrusted));
+	TRY(tenant_of(a->op, a->service->accounts, a->mail->login, &tenant));
 	if (!target->route.len)
 		target->route = route;
-	target->header = slice_from_cstr(
-		arena_printf(&a->op->arena, RELAYED_TO_FIELD ": " SLICE_FMT "\r\n%s",
-			SLICE_ARG(address), is_untrusted ? UNTRUSTED_FIELD ": yes\r\n" : ""));
+	target->header = slice_from_cstr(arena_printf(&a->op->arena,
+		RELAYED_TO_FIELD ": " SLICE_FMT "\r\n%s%s", SLICE_ARG(address),
+		inner_server_stranger_field(a->op, a->mail->flags, tenant.len, a->mail->content),
+		is_untrusted ? UNTRUSTED_FIELD ": yes\r\n" : ""));
 	if (has_passed(a->mail->content, SLICE(RELAYED_TO_FIELD), address))
 		fail(target, SLICE(LOOP_REPLY));
 	return NULL;

@@ -1,4 +1,5 @@
-/* What the rules want done once a mail is accepted. */
+/* What follows the acceptance of a mail: the rules' notices, the copy for the sender, and the
+ * out-of-office replies of users who keep no copy. */
 
 #include "base/digest.h"
 #include "base/log.h"
@@ -68,17 +69,52 @@ static struct error *file_for_sender(const struct plan *plan, struct slice path)
 	return mailbox_transact(op, plan->service->store, &transaction);
 }
 
+static bool has_mailbox(const struct plan *plan, struct account_id account)
+{
+	for (size_t i = 0; i < plan->count; i++) {
+		const struct delivery_target *target = plan->addressees[i].recipient.targets;
+		if (target->kind == TARGET_ACCOUNT && ID_EQUAL(target->account, account))
+			return true;
+	}
+	return false;
+}
+
+/* A user who keeps a copy replies when that is delivered. */
+static void reply_for_forwarders(const struct plan *plan, const struct delivery_recipient *given)
+{
+	struct op *op = plan->op;
+	const struct slice all = given->targets->forwarders;
+	for (size_t at = 0; at < all.len; at += sizeof(struct account_id)) {
+		struct account_id user;
+		LOAD(&user, all, at);
+		if (has_mailbox(plan, user))
+			continue;
+		const struct arena_mark mark = arena_mark(&op->arena);
+		const struct error *err = op_release(op, mark,
+			deliver_out_of_office(op, plan->service, plan->request->mail, given, user));
+		if (err)
+			log_warn(op, "vacation-reply-lost", FIELD_ID("account", op, user.uuid),
+				FIELD_ERROR(op, err));
+	}
+}
+
 void plan_follow_up(const struct plan *plan, const struct intake_reply *replies)
 {
 	struct op *op = plan->op;
 	const struct delivery_mail *mail = plan->request->mail;
 	const struct rule_decision *filing = NULL;
+	size_t next_to_reply = 0;
 	struct notifier notifier = {
 		plan->service, mail->sender, mail->received_by_us, mail->content, op->id};
 	for (const struct addressee *one = plan->addressees; one < plan->addressees + plan->count;
 		one++) {
 		if (!intake_is_accepted(&replies[plan_reply_of(plan, one)]))
 			continue;
+		if (one->outcome.given >= next_to_reply && mail->sender.len &&
+			one->decision.verdict == VERDICT_ACCEPT && !one->decision.is_junk) {
+			reply_for_forwarders(plan, &plan->request->recipients[one->outcome.given]);
+			next_to_reply = one->outcome.given + 1;
+		}
 		if (!filing && one->decision.files_for_sender)
 			filing = &one->decision;
 		/* The addressees that a rule has added repeat the notices of the original one. */

@@ -71,6 +71,16 @@ void hand_over(struct op *op, const struct delivery_service *service, struct del
 		if (err && (waits || service->queue))
 			failed[failed_count++] = group[i];
 	}
+	/* Without sending, no bounce can report a full mailbox, and a refusal would be wrong for
+	 * the recipients who have the mail. Mail from a repository stays there instead. */
+	const bool overfills = is_accepted && !service->queue && uuid_is_nil(mail->stored_id);
+	for (size_t i = 0; overfills && i < count; i++) {
+		if (!group[i]->outcome.err || group[i]->outcome.err->kind != ERR_LIMIT)
+			continue;
+		mail->ignores_quota = true;
+		deliver_directly(op, service, mail, group[i], may_queue || mail->has_received_id);
+		mail->ignores_quota = false;
+	}
 	if (failed_count && is_accepted)
 		enqueue(op, service, mail, failed, failed_count, true);
 }

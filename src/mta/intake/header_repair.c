@@ -1,5 +1,6 @@
 #include "mta/intake/header_repair.h"
 
+#include "base/lexer.h"
 #include "format/compose.h"
 #include "format/header.h"
 #include "format/text/encoded_word.h"
@@ -37,16 +38,42 @@ static void put_joined(struct buf *out, const struct header_field *first, struct
 	buf_append(out, SLICE("\r\n"));
 }
 
-/* Only "NAME <ADDRESS>" is repaired, and only if the name cannot be read as another address. */
+static bool has_char(struct slice text, char c)
+{
+	return slice_find_char(text, c) < text.len;
+}
+
+/* Returns false if a quoted string is left open, because it may then hide the real address. */
+static bool remove_quotes(struct arena *arena, struct slice *inout_name)
+{
+	struct buf plain = buf_in(arena);
+	bool is_open = false;
+	if (has_char(*inout_name, '"') && has_char(*inout_name, '\\'))
+		return false;
+	for (size_t i = 0; i < inout_name->len; i++)
+		if (AT(*inout_name, i) == '"')
+			is_open = !is_open;
+		else
+			buf_append_char(&plain, AT(*inout_name, i));
+	*inout_name = buf_as_slice(&plain);
+	return !is_open;
+}
+
+/* Only "NAME <ADDRESS>" is repaired, with or without a comment after it, and only if nothing else
+ * in it can be read as another address. */
 static void put_author(struct buf *out, const struct header_field *field)
 {
 	struct arena *arena = out->arena;
 	const struct slice value = slice_trim(header_unfold(arena, field->value));
-	const size_t bracket = slice_find_char(value, '<');
-	const struct slice name = slice_trim(slice_range(value, 0, bracket));
-	const struct slice path = slice_from(value, bracket);
-	if (authors_are_qualified(arena, value) || slice_find_char(name, '@') < name.len ||
-		slice_find_char(name, '"') < name.len || slice_find_char(path, ',') < path.len ||
+	const size_t start = slice_find_char(value, '<');
+	const size_t end = start + slice_find_char(slice_from(value, start), '>') + 1;
+	struct slice name = slice_trim(slice_range(value, 0, start));
+	struct slice after = slice_from(value, end);
+	const struct slice path = slice_range(value, start, MIN_OF(end, value.len));
+	const bool has_other_address = has_char(name, '@') || has_char(after, '@');
+	lex_skip_cfws_leniently(&after);
+	if (authors_are_qualified(arena, value) || has_other_address || after.len ||
+		!remove_quotes(arena, &name) || has_char(path, ',') ||
 		!slice_ends_with(path, SLICE(">")) || !authors_are_qualified(arena, path))
 		buf_append(out, field->raw);
 	else

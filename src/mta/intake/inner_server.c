@@ -69,12 +69,59 @@ struct error *inner_server_needs_field(
 	return NULL;
 }
 
-struct error *inner_server_check_return(
-	struct op *op, struct accounts *accounts, struct delivery_mail *mail)
+#define NO_DOMAIN SLICE("-")
+
+/* The result is NO_DOMAIN unless From has exactly one domain. */
+static struct slice author_domain(struct op *op, struct slice content)
 {
-	bool is_forged;
-	TRY(has_local_author(op, accounts, mail->content, &is_forged));
+	const struct split_message message = message_split(&op->arena, content);
+	const struct authors authors = authors_find(op, &message);
+	return authors.count == 1 && !authors.is_incomplete ? authors.domains[0] : NO_DOMAIN;
+}
+
+const char *inner_server_stranger_field(
+	struct op *op, unsigned flags, bool is_tenants, struct slice content)
+{
+	struct header_field field;
+	if (flags & QUEUE_MAY_SIGN && !is_tenants &&
+		!header_find(content, SLICE(STRANGER_FIELD), &field))
+		return "";
+	return arena_printf(&op->arena, STRANGER_FIELD ": " SLICE_FMT "\r\n",
+		SLICE_ARG(author_domain(op, content)));
+}
+
+/* A list manager may replace the author by the list's address, so that the post passes DMARC. */
+static bool is_author_replaced(struct op *op, struct slice content, struct slice domain_before)
+{
+	struct header_field list, from;
+	struct address_list authors = {0};
+	const struct slice domain = author_domain(op, content);
+	if (slice_equal(domain, NO_DOMAIN))
+		return true;
+	if (slice_equal(domain, domain_before))
+		return false;
+	if (header_find(content, SLICE(RELAYED_TO_FIELD), &list) &&
+		header_find(content, SLICE("From"), &from))
+		address_list_parse(&op->arena, from.value, &authors);
+	return authors.count != 1 ||
+	       !slice_equal_nocase(slice_trim(list.value),
+		       slice_from_cstr(arena_printf(&op->arena, SLICE_FMT "@" SLICE_FMT,
+			       SLICE_ARG(authors.items->local), SLICE_ARG(authors.items->host))));
+}
+
+struct error *inner_server_check_return(
+	struct op *op, struct accounts *accounts, struct delivery_mail *mail, bool *ret_may_sign)
+{
+	struct header_field field;
+	bool is_forged = false;
+	const bool is_untrusted = header_find(mail->content, SLICE(UNTRUSTED_FIELD), &field);
+	mail->is_strangers = ID_IS_NIL(mail->submitter) &&
+			     header_find(mail->content, SLICE(STRANGER_FIELD), &field);
+	if (is_untrusted || (mail->is_strangers &&
+				    is_author_replaced(op, mail->content, slice_trim(field.value))))
+		TRY(has_local_author(op, accounts, mail->content, &is_forged));
 	if (is_forged)
 		mail->flags |= QUEUE_IS_JUNK | QUEUE_HAS_FORGED_AUTHOR;
+	*ret_may_sign = !is_untrusted && !is_forged;
 	return NULL;
 }

@@ -1,17 +1,26 @@
 #pragma once
 
-/* An inner server may rewrite a mail and send it back from outbound.networks, where it would be
- * trusted and signed. So a mail that could gain a local author or a signature in that way gets a
- * header field on its way in, and is not trusted when it returns with that field. Any thread. */
+/* An inner server, a list manager or the old server may send a mail back from outbound.networks,
+ * where it would be trusted. So the mail gets header fields on its way there, which take that trust
+ * away when it returns. A stranger who adds such a field only loses by it. Any thread.
+ *
+ * STRANGER_FIELD: no user wrote the mail. Closed groups refuse it, and it is not signed for a
+ * local author that the other server has put in, except the address that it was sent to.
+ * UNTRUSTED_FIELD: the mail could gain a local author or a signature, and is never signed. */
 
 #include "mta/local/deliver.h"
 
 #define UNTRUSTED_FIELD "X-Holdfast-Untrusted"
 
+/* Returns STRANGER_FIELD with its line break, or "" if the mail does not need it. `flags` are
+ * those of enum queue_mail_flag. */
+const char *inner_server_stranger_field(
+	struct op *op, unsigned flags, bool is_tenants, struct slice content);
+
 MUST_CHECK struct error *inner_server_needs_field(struct op *op, struct accounts *accounts,
 	const struct delivery_mail *mail, bool *ret_needs);
 
-/* For a trusted client's mail that has the field. If it names a local author now, this marks it as
- * junk and as forged. */
+/* Reads both fields in a trusted client's mail. It sets `is_strangers`, and marks the mail as junk
+ * and as forged if it has a local author that it must not have. */
 MUST_CHECK struct error *inner_server_check_return(
-	struct op *op, struct accounts *accounts, struct delivery_mail *mail);
+	struct op *op, struct accounts *accounts, struct delivery_mail *mail, bool *ret_may_sign);

@@ -208,6 +208,18 @@ static void keep_for_holds(struct processing *p)
 
 /* ---- Delivery ---- */
 
+static void keep_late_bounces(struct processing *p)
+{
+	for (size_t i = 0; i < p->plan.count; i++) {
+		struct addressee *one = &p->plan.addressees[i];
+		struct error *err = is_open(one) && one->decision.verdict == VERDICT_ACCEPT
+					    ? plan_keep_late_bounce(&p->plan, one)
+					    : NULL;
+		if (err)
+			defer_after(p, one, err, "keep the bounce of forwarded mail");
+	}
+}
+
 static struct error *edited_mail(
 	struct processing *p, const struct edits *edits, struct delivery_mail **ret_mail)
 {
@@ -425,6 +437,7 @@ static struct intake_result process(
 		if (is_open(one) && one->decision.verdict == VERDICT_DEFER)
 			defer_reply(&p, one, NULL, one->decision.reply);
 	keep_for_holds(&p);
+	keep_late_bounces(&p);
 	keep_all(&p, true);
 	keep_all(&p, false);
 	for (size_t i = 0; i < reply_count; i++)

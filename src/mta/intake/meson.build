@@ -11,6 +11,7 @@ sources += files(
   'inner_server.c',
   'intake.c',
   'keep.c',
+  'late_bounce.c',
   'long_lines.c',
   'mail_guard.c',
   'outbox.c',

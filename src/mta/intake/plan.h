@@ -56,6 +56,11 @@ MUST_CHECK struct error *plan_has_copy(
  * into another tenant that would not take this mail from outside. */
 MUST_CHECK struct error *plan_check_crossing(struct plan *plan, struct addressee *one);
 
+/* late_bounce.c: if the addressee is an SRS address and the mail reports a failure, stores a copy
+ * for the user who has forwarded the failed mail, or else for the operator. */
+MUST_CHECK struct error *plan_keep_late_bounce(
+	const struct plan *plan, const struct addressee *one);
+
 /* allowed.c. The first sets the plan's fields about the author, and may set facts.auth. */
 void plan_find_allowed_author(struct plan *plan);
 bool plan_allows_author(struct plan *plan, const struct delivery_recipient *recipient);
@@ -65,7 +70,7 @@ bool plan_author_is_unproven(const struct plan *plan);
 /* record.c: adds the outcomes to the mail log, and reads the reports in mail for a postmaster. */
 void plan_record(const struct plan *plan);
 
-/* follow_up.c: what the rules want done once the mail is accepted. A failure is only logged,
+/* follow_up.c: what is done once the mail is accepted. A failure is only logged,
  * because the client's retry would send the mail twice. */
 void plan_follow_up(const struct plan *plan, const struct intake_reply *replies);
 

@@ -152,6 +152,26 @@ static void withhold_forward(struct plan *plan, struct addressee *one)
 	one->decision.stored = (struct rule_storing){SLICE(REPOSITORY_QUARANTINE), reason};
 }
 
+/* The check at RCPT sees no single user behind an address with several targets. The other targets
+ * get the mail, so it cannot be refused, and a bounce would show who is in the group. */
+static void apply_drop_lists(struct plan *plan, struct addressee *one)
+{
+	const struct rule_recipient recipient = {one->recipient.address, one->recipient.targets};
+	bool is_dropped;
+	if (!one->recipient.is_partial || one->decision.verdict != VERDICT_ACCEPT ||
+		recipient.target->kind != TARGET_ACCOUNT ||
+		!rules_apply_drop_lists(plan->request->rules))
+		return;
+	struct error *err = rules_drop_lists_deny(plan->op, plan->request->rules,
+		plan->request->mail->sender, &recipient, &is_dropped);
+	if (err) {
+		defer(plan, one, err);
+	} else if (is_dropped) {
+		one->decision.verdict = VERDICT_DISCARD;
+		one->decision.rule = RULE_OF_DROP_LISTS;
+	}
+}
+
 /* A bounce of mail that a user has forwarded would go to the target that has just refused that
  * mail, and end there. It is recognised by the Delivered-To field in the header that it returns. */
 static void keep_bounce_of_forward(struct plan *plan, struct addressee *one)
@@ -236,6 +256,7 @@ void plan_protect(struct plan *plan)
 		struct error *err = plan_check_crossing(plan, one);
 		if (err)
 			defer(plan, one, err);
+		apply_drop_lists(plan, one);
 		withhold_forward(plan, one);
 		keep_bounce_of_forward(plan, one);
 		predict_copy(plan, one);

@@ -119,9 +119,10 @@ struct error *submission_prepare(struct op *op, const struct delivery_service *s
 	mail->content = submission_remove_bcc(&op->arena, mail->content);
 	mail->submitter = account;
 
-	struct header_field field;
-	if (header_find(mail->content, SLICE(UNTRUSTED_FIELD), &field))
-		return inner_server_check_return(op, service->accounts, mail);
+	bool may_sign;
+	TRY(inner_server_check_return(op, service->accounts, mail, &may_sign));
+	if (!may_sign)
+		return NULL;
 
 	mail->content = header_repair(&op->arena, mail->content);
 	buf_append(&added, mail->received_by_us);

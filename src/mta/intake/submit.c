@@ -130,8 +130,8 @@ static struct error *resolve(struct submitting *s, struct delivery_recipient *re
 	struct slice refusal;
 	if (!recipient->address.len || !take_address(s, recipient->address))
 		return op_fail(op, ERR_INVALID, "Invalid address");
-	struct error *err =
-		admission_check_recipient(op, s->service->delivery, true, recipient, &refusal);
+	struct error *err = admission_check_recipient(op, s->service->delivery,
+		s->request->record.sender.address, true, recipient, &refusal);
 	if (err && err->kind == ERR_DENIED)
 		return op_fail(op, ERR_DENIED, "This server does not send mail to other domains");
 	return refusal.len ? op_fail(op, ERR_DENIED, SLICE_FMT, SLICE_ARG(refusal)) : err;

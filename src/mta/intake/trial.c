@@ -83,8 +83,8 @@ static bool try_recipient(struct trying *t, struct delivery_recipient *recipient
 	recipient->writer =
 		(struct writer){client->is_trusted ? WRITER_USER : WRITER_STRANGER, user.account};
 	if (!error_is_temporary(err))
-		err = admission_check_recipient(
-			t->op, t->delivery, client->is_trusted, recipient, &refusal);
+		err = admission_check_recipient(t->op, t->delivery, t->request->sender,
+			client->is_trusted, recipient, &refusal);
 	if (!err && !refusal.len)
 		return try_envelope(t, STAGE_RCPT, recipient, count + 1);
 	add_outcome(t, recipient->address, STAGE_RCPT, error_is_temporary(err) ? "defer" : "reject",

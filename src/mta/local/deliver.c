@@ -14,12 +14,14 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "node/steps.h"
+#include "format/header.h"
 #include "mta/local/filing.h"
 #include "mta/local/same_delivery.h"
 #include "mta/envelope/smtp_envelope.h"
 #include "mail/maildrop/maildrop.h"
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/follow.h"
+#include "mail/store/messages/named.h"
 #include "mail/store/store.h"
 #include "users/activity/mail_log.h"
 #include "users/directory/operator.h"
@@ -224,6 +226,60 @@ static void log_delivered(struct op *op, const struct delivery_mail *mail,
 		FIELD_U64("repeated", result->was_done_before), FIELD_SLICE("login", mail->login));
 }
 
+/* Has the user deleted the copy that an earlier delivery stored under this key? A copy that the
+ * queue has stored for this very mail does not count. */
+static struct error *find_deleted_copy(
+	struct op *op, const struct filing *filing, bool *ret_found, struct message_id *inout_copy)
+{
+	struct mail_store *store = filing->service->store;
+	struct maildrops *drops = mail_store_maildrops(store);
+	const struct account_id account = filing->target->account;
+	const uint64_t queued_us = filing->mail->queued_us;
+	size_t count;
+	*ret_found = false;
+	if (ID_IS_NIL(*inout_copy))
+		TRY(mailbox_find_appended(
+			op, store, account, filing->request.once_key, inout_copy));
+	if (ID_IS_NIL(*inout_copy) ||
+		(queued_us && uuid_made_at_us(inout_copy->uuid) / 1000 >= queued_us / 1000))
+		return NULL;
+
+	if (drops)
+		return maildrop_lacks(op, drops, account, *inout_copy, ret_found);
+	TRY(message_locations(
+		op, store, account, *inout_copy, 1, &(struct located_message *){0}, &count));
+	*ret_found = !count;
+	return NULL;
+}
+
+/* Of one mail within the life of its idempotency key. */
+#define REDELIVERIES_MAX 100
+
+/* A mail that arrives again after its deletion is stored again, because it may have been sent on
+ * purpose. The key of that delivery is derived from the deleted copy, so its retries are recognised
+ * too. */
+static struct error *file_or_repeat(struct op *op, struct filing filing,
+	struct append_result *ret_result, struct delivery_result *ret_outcome)
+{
+	struct maildrops *drops = mail_store_maildrops(filing.service->store);
+	for (unsigned round = 1;; round++) {
+		bool is_deleted = false;
+		TRY(drops ? maildrop_deliver(op, drops, &filing.request, ret_result)
+			  : filing_run(op, &filing, ret_result, ret_outcome));
+		struct message_id copy = ret_result->message;
+		if (ret_result->was_done_before && !filing.mail->name.len)
+			TRY(find_deleted_copy(op, &filing, &is_deleted, &copy));
+		if (!is_deleted)
+			return NULL;
+
+		uint8_t *key = arena_alloc(&op->arena, IDEMPOTENCY_KEY_SIZE);
+		sha256_of(ID_SLICE(copy), key);
+		filing.request.once_key =
+			round < REDELIVERIES_MAX ? slice_of(key, IDEMPOTENCY_KEY_SIZE) : SLICE_NONE;
+		*ret_outcome = (struct delivery_result){0};
+	}
+}
+
 static struct error *put_into_mailbox(struct op *op, const struct delivery_service *service,
 	struct delivery_mail *mail, const struct delivery_recipient *recipient,
 	struct slice once_key, struct delivery_result *ret_result)
@@ -244,6 +300,7 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 		.shared = is_shared ? &mail->shared : NULL,
 		.own_length = content.len - mail->content.len,
 		.smtp_envelope = smtp_envelope_encode(&op->arena, &envelope),
+		.ignores_quota = mail->ignores_quota,
 		.once_key = once_key};
 	struct append_result result;
 	*ret_result = (struct delivery_result){0};
@@ -253,8 +310,7 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 				: SLICE(""));
 	struct maildrops *drops = mail_store_maildrops(service->store);
 	const struct filing filing = {service, mail, recipient, target, request};
-	struct error *err = drops ? maildrop_deliver(op, drops, &request, &result)
-				  : filing_run(op, &filing, &result, ret_result);
+	struct error *err = file_or_repeat(op, filing, &result, ret_result);
 	/* The sender is to read the script's own words. */
 	if (err && err->kind == ERR_DENIED)
 		return err;
@@ -291,6 +347,22 @@ struct error *deliver_to_account(struct op *op, const struct delivery_service *s
 	if (!err && op->deadline_ns)
 		op->deadline_ns += clock_monotonic_ns() - began_ns;
 	return err;
+}
+
+struct error *deliver_out_of_office(struct op *op, const struct delivery_service *service,
+	const struct delivery_mail *mail, const struct delivery_recipient *recipient,
+	struct account_id account)
+{
+	if (!service->filters || !service->queue)
+		return NULL;
+	/* The reply needs only the header. */
+	struct delivery_mail header = *mail;
+	struct delivery_target user = {.account = account};
+	header.content = slice_range(mail->content, 0, header_length(mail->content));
+	TRY(account_address(op, service->accounts, account, &user.address));
+	const struct append_request request = {
+		.account = account, .content = with_trace(op, &header, &user)};
+	return filing_reply(op, &(struct filing){service, &header, recipient, &user, request});
 }
 
 struct error *deliver_to_legal_hold(struct op *op, const struct delivery_service *service,

@@ -46,6 +46,10 @@ struct delivery_service {
  * loop. */
 #define RELAYED_TO_FIELD "X-Holdfast-Relayed-To"
 
+/* Marks mail for the old server or an inner one that no user here has written. Its value is the
+ * domain in From. See mta/intake/inner_server.h. */
+#define STRANGER_FIELD "X-Holdfast-Stranger"
+
 /* Is the first field of mail that a script redirects. */
 #define SIEVE_REDIRECTED_FIELD "X-Sieve-Redirected-From"
 
@@ -70,6 +74,7 @@ struct delivery_mail {
 	struct account_id submitter;    /* nil unless a user who has logged in sends it */
 	struct slice login;             /* that user's address */
 	struct address_owner sender_owner;
+	bool is_strangers;        /* a neighbour passes on what a stranger wrote (inner_server.h) */
 	bool has_unproven_author; /* From names a domain here, which DMARC does not confirm */
 	/* What spam and virus filters have found, for Sieve. */
 	uint8_t spam_level;  /* 0: not tested; else 1 plus the percentage */
@@ -87,6 +92,8 @@ struct delivery_mail {
 	bool cannot_be_refused;           /* nobody could be told, so a script's reject keeps it */
 	struct delivery_tracker *tracker; /* may be NULL */
 
+	bool ignores_quota;    /* no full mailbox refuses it */
+	uint64_t queued_us;    /* when the queue accepted it; 0: it does not come from there */
 	struct uuid stored_id; /* of mail from a repository: it stands in for a Received id */
 
 	/* By delivery_prepare(). */
@@ -152,6 +159,11 @@ struct delivery_result {
 MUST_CHECK struct error *deliver_to_account(struct op *op, const struct delivery_service *service,
 	struct delivery_mail *mail, const struct delivery_recipient *recipient,
 	struct slice once_key, struct delivery_result *ret_result);
+
+/* Sends the out-of-office reply of a user who forwards the mail without a copy, if one is due. */
+MUST_CHECK struct error *deliver_out_of_office(struct op *op,
+	const struct delivery_service *service, const struct delivery_mail *mail,
+	const struct delivery_recipient *recipient, struct account_id account);
 
 /* Puts mail that the user forwards without a copy into the vault, if the user is on legal hold. */
 MUST_CHECK struct error *deliver_to_legal_hold(struct op *op,

@@ -395,12 +395,11 @@ static void conclude(struct work *w, const struct sieve_result *actions)
 		FIELD_SLICE("script", actions->final_script));
 }
 
-static struct error *run_scripts(struct work *w)
+static struct filter_run describe_run(const struct work *w)
 {
 	const struct filing *filing = w->filing;
 	const struct delivery_mail *mail = filing->mail;
-	struct sieve_result actions;
-	const struct filter_run run = {.account = w->account,
+	return (struct filter_run){.account = w->account,
 		.version = w->guard.version,
 		.is_junk = mail->flags & QUEUE_IS_JUNK ||
 			   folder_role(filing->recipient->folder, 0) == SPECIAL_JUNK,
@@ -414,6 +413,13 @@ static struct error *run_scripts(struct work *w)
 			.spam_percent = mail->spam_level ? mail->spam_level - 1U : 0,
 			.virus_level = mail->virus_level,
 			.may_send = filing->service->queue}};
+}
+
+static struct error *run_scripts(struct work *w)
+{
+	const struct filing *filing = w->filing;
+	const struct filter_run run = describe_run(w);
+	struct sieve_result actions;
 	TRY(filters_run(w->op, filing->service->filters, &run, &actions));
 	metric_add(&runs, 1);
 	TRY(sieve_sending_admit(w->op, filing, &actions, &w->sending));
@@ -464,6 +470,32 @@ static struct error *file_message(struct op *op, const struct filing *filing,
 			return err;
 	}
 	return op_fail(op, ERR_UNAVAILABLE, "the user's Sieve scripts keep changing");
+}
+
+struct error *filing_reply(struct op *op, const struct filing *filing)
+{
+	struct append_result result = {0};
+	struct work w = {.op = op,
+		.filing = filing,
+		.store = filing->service->store,
+		.account = filing->target->account,
+		.guard = {.name = SCRIPT_SET_DOCUMENT},
+		.result = &result};
+	struct buf mails = buf_in(&op->arena);
+	struct sieve_result actions;
+	TRY(document_find(
+		op, w.store, w.account, w.guard.name, DOCUMENT_CURRENT, &w.guard.version));
+	if (ID_IS_NIL(w.guard.version))
+		return NULL;
+
+	struct filter_run run = describe_run(&w);
+	run.only_replies = true;
+	TRY(filters_run(op, filing->service->filters, &run, &actions));
+	TRY(sieve_sending_plan(op, filing, &actions, &mails));
+	begin(&w, actions.count);
+	return mails.len ? commit_and_send(&w, (const struct outgoing *)(void *)mails.ptr,
+				   mails.len / sizeof(struct outgoing))
+			 : NULL;
 }
 
 struct error *filing_run(struct op *op, const struct filing *filing,

@@ -12,6 +12,9 @@ struct filing {
 	struct append_request request; /* of the message with our trace fields, without a folder */
 };
 
+/* Sends the user's out-of-office reply, if one is due, and stores nothing. */
+MUST_CHECK struct error *filing_reply(struct op *op, const struct filing *filing);
+
 /* ERR_DENIED: a script has rejected the message, and the error has its reason. ERR_NOT_FOUND: the
  * account is gone. The result is that of the first copy; its UID is 0 if there is none. */
 MUST_CHECK struct error *filing_run(struct op *op, const struct filing *filing,

@@ -320,8 +320,9 @@ static struct error *admit_recipients(struct op *op, const struct filing *filing
 		TRY(tenants_differ(op, filing->service->accounts, filing->target->address,
 			recipient.address, &is_foreign));
 		if (!is_foreign)
-			TRY(address_is_of_former_user(
-				op, filing->service->accounts, recipient.address, &is_gone));
+			TRY(address_is_of_former_user(op, filing->service->accounts,
+				recipient.address,
+				action->named_us ? action->named_us[i] : UINT64_MAX, &is_gone));
 		if (is_gone) {
 			note_skipped(op, filing, "the recipient has left");
 			continue;

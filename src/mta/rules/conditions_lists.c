@@ -62,6 +62,18 @@ struct error *rules_drop_lists_deny(struct op *op, struct rules *rules, struct s
 	return test_drop_list(&run, NULL, ret_denies);
 }
 
+struct error *rules_user_blocks(struct op *op, struct rules *rules, struct account_id user,
+	struct slice sender, bool *ret_blocks)
+{
+	const struct rule_recipient recipient = {.target = &(struct delivery_target){user}};
+	struct rule_run run = {.op = op, .rules = rules, .recipient = &recipient};
+	const struct address parsed = run_address(&run, sender);
+	*ret_blocks = false;
+	return parsed.domain.len ? is_in_drop_list(&run, (struct list_owner){.account = user},
+					   &parsed, ret_blocks)
+				 : NULL;
+}
+
 static struct error *parse_drop_list(
 	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition)
 {

@@ -133,6 +133,7 @@ struct rule_set {
 	size_t count, condition_count;
 	unsigned stages, waiting_stages;
 	bool tests_drop_lists;
+	bool applies_drop_lists;     /* it has the built-in rule */
 	struct slice *groups;        /* the groups that its login rules name */
 	struct slice *tested_groups; /* those of all stages */
 	size_t group_count, tested_group_count;
@@ -160,6 +161,7 @@ struct rules {
 	struct rule_lists *lists;
 	struct limiter *limiter;
 	atomic_uint stages, waiting_stages; /* of `set` */
+	atomic_bool applies_drop_lists;     /* of `set` */
 	struct mutex lock;
 	struct rule_set *set;
 };

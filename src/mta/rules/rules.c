@@ -12,7 +12,7 @@
 
 #define RULES_FILE_MAX MIB(1)
 #define DROP_LIST_RULE \
-	"- {name: built-in-drop-lists, stage: rcpt, if: {drop_list: yes}, then: reject}"
+	"- {name: " RULE_OF_DROP_LISTS ", stage: rcpt, if: {drop_list: yes}, then: reject}"
 
 const char *const rule_stage_names[] = {
 	"login", "connect", "helo", "auth", "mail", "rcpt", "data", "send", "result", NULL};
@@ -40,7 +40,8 @@ static struct error *read_file(
 	struct error *err = rule_set_parse(op, text, environment, ret_set);
 	if (err)
 		return op_fail(op, err->kind, "%s: %s", rules_config.file, err->message);
-	if (!(*ret_set)->tests_drop_lists)
+	(*ret_set)->applies_drop_lists = !(*ret_set)->tests_drop_lists;
+	if ((*ret_set)->applies_drop_lists)
 		err = rule_set_prepend(op, SLICE(DROP_LIST_RULE), environment, *ret_set);
 	if (err)
 		rule_set_release(*ret_set);
@@ -71,6 +72,7 @@ void rules_install(struct rules *rules, struct rule_set *set)
 	rules->set = set;
 	rules->waiting_stages = set->waiting_stages;
 	rules->stages = set->stages;
+	rules->applies_drop_lists = set->applies_drop_lists;
 }
 
 struct rule_set *rules_acquire(struct rules *rules)
@@ -123,6 +125,11 @@ struct rule_lists *rules_lists(struct rules *rules)
 bool rules_exist(const struct rules *rules, enum rule_stage stage)
 {
 	return rules && rules->stages & AT_STAGE(stage);
+}
+
+bool rules_apply_drop_lists(const struct rules *rules)
+{
+	return rules && rules->applies_drop_lists;
 }
 
 bool rules_may_wait(const struct rules *rules, enum rule_stage stage)

@@ -224,6 +224,15 @@ void rules_trace(struct uuid id, uint64_t name_hash, const struct rule_firing *f
 MUST_CHECK struct error *rules_drop_lists_deny(struct op *op, struct rules *rules,
 	struct slice sender, const struct rule_recipient *recipient, bool *ret_denies);
 
+/* Is the sender on the user's own drop list? */
+MUST_CHECK struct error *rules_user_blocks(struct op *op, struct rules *rules,
+	struct account_id user, struct slice sender, bool *ret_blocks);
+
+#define RULE_OF_DROP_LISTS "built-in-drop-lists"
+
+/* Does the server apply the drop lists itself? It does unless a rule tests them. */
+bool rules_apply_drop_lists(const struct rules *rules);
+
 /* Sets facts->auth for a complete message, unless it is known. */
 MUST_CHECK struct error *rules_authenticate(
 	struct op *op, struct rules *rules, struct rule_facts *facts);

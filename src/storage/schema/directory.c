@@ -55,7 +55,8 @@ ROW(alias_row, alias,
 	COLUMN(alias, targets, COLUMN_BYTES),
 	COLUMN(alias, is_group, COLUMN_U8),
 	COLUMN(alias, writers, COLUMN_U8),
-	COLUMN(alias, forbids_send_as, COLUMN_U8));
+	COLUMN(alias, forbids_send_as, COLUMN_U8),
+	OPTIONAL_COLUMN(alias, successor_since_us));
 
 ROW(tenant_row, tenant,
 	COLUMN(tenant, revision, COLUMN_U32),

@@ -22,6 +22,9 @@ MUST_CHECK struct error *domain_normalise(
 MUST_CHECK struct error *address_normalise(
 	struct op *op, struct accounts *accounts, struct slice text, struct address *ret_address);
 
+/* ERR_INVALID: no user can have this address. */
+MUST_CHECK struct error *address_must_suit_user(struct op *op, const struct address *address);
+
 /* ---- For logins ---- */
 
 struct login {
@@ -87,6 +90,11 @@ MUST_CHECK struct error *account_resolve(struct op *op, struct accounts *account
 struct writer {
 	enum { WRITER_SERVER, WRITER_STRANGER, WRITER_USER } kind;
 	struct account_id account; /* nil for a user on a trusted network */
+	/* Reports whether a user blocks the sender. That user's forward is then not followed, so
+	 * the mail is addressed to the mailbox, where the drop list applies. It may be NULL. */
+	struct error *(*is_blocked)(
+		struct op *op, const void *context, struct account_id user, bool *ret_is);
+	const void *context;
 };
 
 /* The message of the error for too many targets. */
@@ -219,7 +227,7 @@ MUST_CHECK struct error *user_leave(
 MUST_CHECK struct error *user_delete(
 	struct op *op, struct accounts *accounts, struct slice address, struct account_id account);
 
-/* What others had that named a removed user. */
+/* What others had that named a removed user or alias. */
 struct user_references {
 	struct slice *groups; /* aliases that lost the user as a target */
 	bool *was_last;       /* the alias had no other target, and was removed too */
@@ -268,9 +276,14 @@ MUST_CHECK struct error *user_erase_remains(
  * outside target while sending is off. */
 MUST_CHECK struct error *alias_set(struct op *op, struct accounts *accounts, struct slice address,
 	const struct slice *targets, size_t target_count);
+/* Also ends the group's policy and its ACL entries. */
 MUST_CHECK struct error *alias_delete(
 	struct op *op, struct accounts *accounts, struct slice address);
-/* Like alias_delete(), but the group's policy applies again when the address gets new targets. */
+/* Like alias_delete(), but first takes the alias out of other aliases, forwards and patterns. */
+MUST_CHECK struct error *alias_remove(struct op *op, struct accounts *accounts,
+	struct slice address, struct user_references *ret_removed);
+/* Removes all targets. The policy and the ACL entries apply again when the address gets new ones.
+ */
 MUST_CHECK struct error *alias_empty(
 	struct op *op, struct accounts *accounts, struct slice address);
 MUST_CHECK struct error *alias_get(struct op *op, struct accounts *accounts, struct slice address,

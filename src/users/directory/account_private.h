@@ -51,6 +51,21 @@ MUST_CHECK struct error *user_remove_account(
 MUST_CHECK struct error *groups_index_targets(struct op *op, struct accounts *accounts,
 	struct slice alias, const struct slice *targets, size_t count);
 
+/* Has an ACL named the alias, or a group that contains it? */
+MUST_CHECK struct error *groups_are_shared_with(
+	struct op *op, struct accounts *accounts, struct slice alias, bool *ret_are);
+/* Removes the ACL entries that name the alias. */
+MUST_CHECK struct error *groups_end_shares(
+	struct op *op, struct accounts *accounts, struct slice alias);
+/* Removes the ACL entries of an account or a group, and counts them in `removed`. */
+MUST_CHECK struct error *acls_remove_grantee(struct op *op, struct mail_store *store,
+	struct account_id grantee, struct user_references *removed);
+
+/* Ends what an alias without targets has kept: its policy, its ACL entries and its listing. It does
+ * nothing to an alias with targets. `name` is normalised. */
+MUST_CHECK struct error *alias_end_emptied(
+	struct op *op, struct accounts *accounts, struct slice name);
+
 /* Reads a record, which is the static row of a CAS table. *ret_encoded is the `expected` of a later
  * record_write. */
 MUST_CHECK struct error *record_read(struct op *op, struct accounts *accounts,
@@ -84,6 +99,8 @@ MUST_CHECK struct error *directory_list_name(struct op *op, struct accounts *acc
  * had a new record since. */
 MUST_CHECK struct error *directory_unlist_name(struct op *op, struct accounts *accounts,
 	enum directory_kind kind, struct slice name, uint64_t as_of_us);
+MUST_CHECK struct error *directory_has_name(struct op *op, struct accounts *accounts,
+	enum directory_kind kind, struct slice name, bool *ret_has);
 /* If the record is live and its name is missing from the listing or listed wrongly, repairs the
  * listing. Adds to the report. */
 MUST_CHECK struct error *directory_repair_name(struct op *op, struct accounts *accounts,

@@ -80,9 +80,17 @@ static struct error *delete_domain(struct op *op, void *row, bool found, void *c
 	return NULL;
 }
 
+static struct error *end_emptied_alias(
+	struct op *op, struct accounts *accounts, struct slice name, void *context, bool *ret_taken)
+{
+	return alias_end_emptied(op, accounts, name);
+}
+
 struct error *domain_end_removal(struct op *op, struct accounts *accounts, struct slice domain)
 {
 	struct domain row;
+	TRY(directory_each(op, accounts, DIRECTORY_ALIAS,
+		&(struct list_part){.domain = domain, .limit = 1}, end_emptied_alias, NULL));
 	const uint64_t before_us = clock_realtime_us();
 	TRY(domain_change(op, accounts, domain, delete_domain, NULL, &row));
 

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/random.h"
 #include "base/sort.h"
+#include "storage/engine/rows.h"
 #include "users/directory/overrides.h"
 #include "users/directory/tenants/tenants.h"
 
@@ -163,6 +164,14 @@ struct error *directory_unlist_name(struct op *op, struct accounts *accounts,
 	enum directory_kind kind, struct slice name, uint64_t as_of_us)
 {
 	return write_listing(op, accounts, kind, name, NULL, as_of_us);
+}
+
+struct error *directory_has_name(struct op *op, struct accounts *accounts, enum directory_kind kind,
+	struct slice name, bool *ret_has)
+{
+	return rows_get(accounts->engine, op, &directory_table,
+		key_directory(&op->arena, kind, name), key_text_row(&op->arena, name),
+		&directory_row, ret_has, &(struct directory){0});
 }
 
 /* `part` must be in lower case, as names are. */

@@ -170,6 +170,16 @@ static struct error *must_be_free(struct op *op, struct accounts *accounts, stru
 	TRY(record_read(op, accounts, &alias_table, name, &alias, &encoded, &found));
 	if (found && alias.state == RECORD_LIVE)
 		return op_fail(op, ERR_EXISTS, "an alias with this address already exists");
+	return found ? alias_end_emptied(op, accounts, name) : NULL;
+}
+
+struct error *address_must_suit_user(struct op *op, const struct address *address)
+{
+	if (address->detail.len)
+		return op_fail(op, ERR_INVALID, "a user's address must not contain +detail");
+	if (slice_equal(address->local, SLICE("*")))
+		return op_fail(op, ERR_INVALID,
+			"* is the catch-all, and cannot be a user; make it an alias instead");
 	return NULL;
 }
 
@@ -222,8 +232,7 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 		.account.uuid = ID_IS_NIL(user->account) ? uuid_v7() : user->account.uuid,
 		.user = user};
 	TRY(address_normalise(op, accounts, user->address, &parsed));
-	if (parsed.detail.len)
-		return op_fail(op, ERR_INVALID, "a user's address must not contain +detail");
+	TRY(address_must_suit_user(op, &parsed));
 	TRY(domain_must_take_names(op, accounts, parsed.domain, &domain));
 	TRY(must_be_free(op, accounts, parsed.text));
 	struct slice encoded;

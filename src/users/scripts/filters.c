@@ -72,6 +72,10 @@ static struct compiled *compile_set(struct op *op, const struct script_set *set)
 		if (one->is_active)
 			compiled->active = script;
 	}
+	for (size_t i = 0; i < set->targets.count; i++)
+		*ARENA_PUSH(arena, compiled->targets.items, compiled->targets.count) =
+			(struct script_target){arena_dup(arena, set->targets.items[i].text),
+				set->targets.items[i].named_us};
 	if (!away->is_enabled)
 		return compiled;
 	compiled->dates = (struct out_of_office){

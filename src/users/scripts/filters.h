@@ -27,6 +27,7 @@ struct filter_run {
 	struct blob_id version; /* of the user's scripts; nil: none */
 	/* Not NULL: only this runs, on mail that was delivered earlier and so is no duplicate. */
 	const struct sieve_program *only;
+	bool only_replies;         /* only the out-of-office reply runs */
 	bool is_junk;              /* it gets no automatic reply */
 	struct accounts *accounts; /* NULL: the envelope recipient counts as the user's own */
 	struct sieve_input input; /* the scripts, the host, the time and the limits are filled in */

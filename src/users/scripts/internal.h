@@ -30,6 +30,7 @@ struct compiled {
 	const struct compiled_script *active;
 	struct compiled_list out_of_office; /* none or one */
 	struct out_of_office dates;         /* without its texts */
+	struct script_targets targets;
 };
 
 struct compiled *compiled_new(void);

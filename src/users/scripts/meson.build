@@ -7,6 +7,7 @@ sources += files(
   'run.c',
   'script_edits.c',
   'script_set.c',
+  'script_targets.c',
   'settings.c',
   'site_scripts.c',
   'steps.c',

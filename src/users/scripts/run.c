@@ -6,6 +6,7 @@
 #include "users/scripts/internal.h"
 #include "users/scripts/memory.h"
 #include "users/scripts/out_of_office.h"
+#include "users/scripts/script_targets.h"
 #include "users/scripts/settings.h"
 #include "mail/store/folders/special_use.h"
 #include "mail/store/folders/namespaces.h"
@@ -130,7 +131,7 @@ static void choose_scripts(struct op *op, const struct asking *asking, const str
 	if (run->only) {
 		const struct sieve_script only = {.name = SLICE("script"), .program = run->only};
 		buf_append(&scripts, slice_of(&only, sizeof(only)));
-	} else {
+	} else if (!run->only_replies) {
 		add_scripts(op, &scripts, site->before.items, site->before.count, false, failure);
 		input->leading_count = scripts.len / sizeof(struct sieve_script);
 		if (user)
@@ -138,11 +139,35 @@ static void choose_scripts(struct op *op, const struct asking *asking, const str
 		if (!failure->problem.text)
 			add_scripts(
 				op, &scripts, site->after.items, site->after.count, false, failure);
-		if (user && input->may_send && out_of_office_applies(&user->dates, input->now_us))
-			add_scripts(op, &scripts, user->out_of_office.items, 1, true, failure);
 	}
+	if (!run->only && user && input->may_send &&
+		out_of_office_applies(&user->dates, input->now_us))
+		add_scripts(op, &scripts, user->out_of_office.items, 1, true, failure);
 	input->scripts = (const struct sieve_script *)(void *)scripts.ptr;
 	input->script_count = scripts.len / sizeof(struct sieve_script);
+}
+
+static bool has_program(const struct compiled *scripts, const struct sieve_program *program)
+{
+	for (size_t i = 0; scripts && i < scripts->includes.count; i++)
+		if (scripts->includes.items[i].program == program)
+			return true;
+	return false;
+}
+
+/* Sets `named_us` in the actions of the user's own scripts. */
+static void date_recipients(struct op *op, const struct asking *asking, struct sieve_result *result)
+{
+	for (size_t i = 0; i < result->count; i++) {
+		struct sieve_action *action = &result->actions[i];
+		if (!action->recipient_count || !has_program(asking->user, action->program))
+			continue;
+		uint64_t *named_us = ARENA_ARRAY(&op->arena, uint64_t, action->recipient_count);
+		for (size_t k = 0; k < action->recipient_count; k++)
+			named_us[k] = script_targets_named_us(
+				asking->user->targets, asking->run->version, action->recipients[k]);
+		action->named_us = named_us;
+	}
 }
 
 struct error *filters_run(struct op *op, struct filters *filters, const struct filter_run *run,
@@ -170,6 +195,8 @@ struct error *filters_run(struct op *op, struct filters *filters, const struct f
 	err = sieve_run(op, &input, ret_result);
 	if (!err)
 		err = withhold_reply_to_junk(op, &asking, ret_result);
+	if (!err)
+		date_recipients(op, &asking, ret_result);
 	compiled_unref(site);
 	compiled_unref(user);
 	if (!err && failure.problem.text && !ret_result->problem.text) {

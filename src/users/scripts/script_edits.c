@@ -7,7 +7,9 @@
 #include "users/scripts/settings.h"
 #include "mail/store/documents/documents.h"
 #include "format/sieve/sieve.h"
+#include "storage/schema/feature_level.h"
 #include "users/scripts/quota.h"
+#include "users/scripts/script_targets.h"
 
 #define ATTEMPTS_MAX 10
 
@@ -265,13 +267,15 @@ struct error *scripts_edit(struct op *op, struct mail_store *store, struct accou
 		const struct journal_objects before = objects_of(&op->arena, &set);
 		const struct user_script *active = script_set_active(&set);
 		edit->was_active = active ? active->id : (struct uuid){0};
-		struct script_set unedited = {
-			ARENA_ARRAY(&op->arena, struct user_script, set.count + 1), set.count};
+		struct script_set unedited = set;
+		unedited.scripts = ARENA_ARRAY(&op->arena, struct user_script, set.count + 1);
 		for (size_t i = 0; i < set.count; i++)
 			unedited.scripts[i] = set.scripts[i];
 		TRY(apply(op, &set, edit));
 		if (edit->kind == SCRIPT_FITS)
 			return NULL;
+		if (features_allow(FEATURE_LEVEL_9))
+			set.targets = script_targets_renew(op, &unedited, &set);
 		journal_record(&op->arena, &set.journal, set.version, before,
 			objects_of(&op->arena, &set));
 		struct error *err = document_replace(

@@ -6,6 +6,7 @@
 #include "format/text/charset.h"
 
 #define FORMAT 1
+#define FORMAT_WITH_TARGETS 2
 
 struct slice script_set_encode(struct arena *arena, const struct script_set *set)
 {
@@ -14,7 +15,13 @@ struct slice script_set_encode(struct arena *arena, const struct script_set *set
 	if (!set->count && !set->journal.count && !away->is_enabled && !away->from_us &&
 		!away->to_us && !away->subject.len && !away->text.len && !away->html.len)
 		return SLICE_NONE;
-	buf_u8(&out, FORMAT);
+	buf_u8(&out, set->targets.count ? FORMAT_WITH_TARGETS : FORMAT);
+	if (set->targets.count)
+		buf_varint(&out, set->targets.count);
+	for (size_t i = 0; i < set->targets.count; i++) {
+		buf_slice(&out, set->targets.items[i].text);
+		buf_varint(&out, set->targets.items[i].named_us);
+	}
 	buf_u8(&out, away->is_enabled);
 	buf_varint(&out, away->from_us);
 	buf_varint(&out, away->to_us);
@@ -36,8 +43,17 @@ struct slice script_set_encode(struct arena *arena, const struct script_set *set
 static bool read_set(struct op *op, struct reader *reader, struct script_set *set)
 {
 	struct out_of_office *away = &set->out_of_office;
-	if (reader_u8(reader) != FORMAT)
+	const uint8_t format = reader_u8(reader);
+	if (format != FORMAT && format != FORMAT_WITH_TARGETS)
 		return false;
+	const uint64_t target_count = format == FORMAT ? 0 : reader_varint(reader);
+	if (target_count > SCRIPT_SET_TARGETS_MAX)
+		return false;
+	for (uint64_t i = 0; i < target_count; i++) {
+		const struct slice text = reader_slice(reader);
+		*ARENA_PUSH(&op->arena, set->targets.items, set->targets.count) =
+			(struct script_target){text, reader_varint(reader)};
+	}
 	away->is_enabled = reader_u8(reader);
 	away->from_us = reader_varint(reader);
 	away->to_us = reader_varint(reader);

@@ -5,6 +5,7 @@
 #include "mail/store/documents/journal.h"
 
 #define SCRIPTS_MAX 1000
+#define SCRIPT_SET_TARGETS_MAX 1000
 #define SCRIPT_NAME_MAX 512 /* octets: 128 characters must fit (RFC 5804 1.6) */
 #define SCRIPT_SET_DOCUMENT SLICE("sieve")
 
@@ -22,11 +23,24 @@ struct out_of_office {
 	struct slice text, html;
 };
 
+/* An address that the scripts redirect to or notify. */
+struct script_target {
+	struct slice text; /* the command's argument, as it stands in a script */
+	uint64_t named_us; /* since when some script has named it without a break */
+};
+
+struct script_targets {
+	struct script_target *items;
+	size_t count;
+};
+
 struct script_set {
 	struct user_script *scripts; /* with room for one more */
 	size_t count;
 	struct out_of_office out_of_office;
 	struct journal journal; /* of the scripts */
+	/* It is empty in a set that was stored below feature level 9; see script_targets.h. */
+	struct script_targets targets;
 	struct blob_id version; /* of the document; set by scripts_read */
 };
 

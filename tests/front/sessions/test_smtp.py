@@ -450,10 +450,9 @@ def test_who_is_full_behind_an_alias_keeps_nobody_from_the_mail(server, kind):
 
     # Over SMTP who has no answer of his own has a mail of his own.
     answers = send([other.address, team]) if kind == "lmtp" else send([other.address]) + send([team])
-    assert answers[-1] == f"552 5.2.2 <{team}> Delivered to some recipients; another recipient's mailbox is full"
-    # The sender tries again where he was refused.
-    assert send([team]) == answers[-1:]
-    assert (mailbox.count(), other.count(), full.count()) == (1, 1, 1)
+    # No bounce could report the full member, who therefore gets the mail too.
+    assert [answer[:3] for answer in answers + send([team])] == ["250"] * 3
+    assert (mailbox.count(), other.count(), full.count()) == (1, 1, 2)
 
     server.ctl("user", "quota", mailbox.address, "0", "1")
     with raw(server) as client:

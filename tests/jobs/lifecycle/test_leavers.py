@@ -63,7 +63,9 @@ def test_a_redirect_to_a_former_user_keeps_the_mail_and_is_named(office, other_d
     assert office.send(colleague).startswith("250") and office.counts(colleague) == [1]
 
     added = office.ctl("user", "add", leaver, text="another password\n").stderr
-    assert all(name in said for name in names for said in (preview, removal, added))
+    assert all(name in said for name in names for said in (preview, removal))
+    assert [name in added for name in names] == [False, True]
+    assert office.send(colleague).startswith("250") and office.counts(colleague, leaver) == [2, 0]
 
 
 @pytest.mark.parametrize("command", ["leave", "remove"])

@@ -12,7 +12,7 @@ ROUTES = """
 - name: inner
   inbound: yes
   relay: {}
-  recipients: [example.org, lists.example.org, shop.test, lists.shop.test, club.test, lists.club.test]
+  recipients: [example.org, lists.example.org, shop.test, lists.shop.test, club.test, lists.club.test, guild.test]
 """
 
 

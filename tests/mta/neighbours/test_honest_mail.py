@@ -15,6 +15,7 @@ TEAM = "team@lists.example.org"
     [
         ("From: Berg, Alice <{}>\r\n", "Berg, Alice", True),
         ("From: =?utf-8?Q?B=C3=A4r,_Alice?= <{}>\r\n", "Bär, Alice", True),
+        ('From: Berg, Alice "Ali" <{}> (Sales)\r\n', "Berg, Alice Ali", True),
         ("", "", True),
         ("From: boss, {}\r\n", None, False),
     ],
@@ -78,3 +79,43 @@ def test_a_catch_all_or_a_second_route_that_would_misdirect_mail(tmp_path):
         site.ctl("alias", "remove", "*@example.org")
         assert "inner server" in site.ctl("alias", "set", "*@example.org", user, check=False).stderr
         assert "catch-all" not in health(site)
+
+
+def sent_back(site, to, replaced=b"", by=b""):
+    """The inner server returns its last mail, as an alias or a list there would."""
+    until(lambda: site.inner.mails)
+    reply = site.arrive(NETWORK, to, site.inner.mails.pop().content.replace(replaced, by))
+    site.drain()
+    return reply[:3]
+
+
+def test_an_inner_server_opens_no_closed_group(site):
+    member, colleague, other = site.users(3)
+    site.ctl("alias", "set", staff := f"staff.{member}", member)
+    site.ctl("alias", "policy", staff, "--writers", "users")
+    assert site.arrive(STRANGER, TEAM).startswith("250") and sent_back(site, staff) == "550"
+    assert site.arrive(STRANGER, TEAM).startswith("250") and sent_back(site, [staff, other]) == "250"
+    assert site.counts(member, other) == [0, 1]
+
+    assert site.send(TEAM, sender=colleague, client=site.submission(colleague)).startswith("250")
+    assert sent_back(site, staff) == "250" and site.counts(member) == [1]
+
+
+@pytest.mark.parametrize(("author", "is_sent"), [("ceo@example.org", False), (f"Carol via Team <{TEAM}>", True)])
+def test_an_author_that_an_inner_server_has_put_in_is_signed_only_if_it_is_the_list(site, author, is_sent):
+    assert site.arrive(STRANGER, TEAM).startswith("250")
+    assert sent_back(site, "dave@far.test", f"From: {CAROL}".encode(), f"From: {author}".encode()) == "250"
+    assert [b"d=example.org" in mail.content for mail in site.outside.mails] == [True] * is_sent
+
+
+def test_a_domain_alias_leaves_the_inner_server_its_addresses(site):
+    site.add_domain("main.test")
+    site.add_domain("guild.test")
+    site.add_user("here@main.test")
+    site.ctl("domain-alias", "set", "guild.test", "main.test")
+    try:
+        assert site.arrive(STRANGER, ["here@guild.test", "there@guild.test"]).startswith("250")
+        site.drain()
+        assert site.counts("here@main.test") == [1] and site.inner.recipients() == ["there@guild.test"]
+    finally:
+        site.ctl("domain-alias", "remove", "guild.test")

@@ -85,3 +85,33 @@ def test_the_clean_up_after_a_stolen_password_keeps_other_peoples_mail(start, re
     with server.settle().imap(ALICE, "another password") as client:
         assert client.select()[1] == [b"1"] and client.search(None, "SUBJECT", "Contract")[1] == [b"1"]
     assert not remote.mails and not inbox(server, BOB)
+
+
+@pytest.mark.parametrize("target", [HOME, BOB])
+def test_a_user_who_forwards_without_a_copy_sends_the_vacation_reply(start, remote, target):
+    server = start()
+    server.ctl("forward", "set", ALICE, target)
+    server.ctl("vacation", "set", ALICE, "--text", "Back on Monday.")
+    use(server, "discard;")
+    with server.smtp() as client:
+        send_with(client, ALICE, incoming(fields=f"To: {ALICE}\r\nPrecedence: bulk\r\n"), sender="list@example.net")
+        for _ in range(2):
+            send_with(client, ALICE, incoming(fields=f"To: {ALICE}\r\n"), sender=ANN)
+    until(lambda: not queued(server.settle()))
+    [reply] = [mail for mail in remote.mails if b"Back on Monday." in mail.content]
+    assert list(reply.recipients) == [ANN] and not inbox(server)
+    assert len(remote.mails) + len(inbox(server, BOB)) == 4
+
+
+def test_a_jump_of_the_clock_returns_no_queued_mail(start, remote):
+    server = start()
+    remote.replies[HOME] = "451 4.3.0 Later"
+    submit(server, HOME)
+    until(lambda: remote.asked[HOME])
+    with server.reloaded({"tests.clock_ahead": "30 d"}):
+        server.ctl("queue", "flush", "--all")
+        until(lambda: remote.asked[HOME] > 1)
+        assert queued(server.settle())
+        server.ctl("clock", "accept")
+        server.ctl("queue", "flush", "--all")
+        until(lambda: not queued(server))

@@ -128,6 +128,26 @@ def test_a_late_bounce_of_forwarded_mail_is_not_forwarded(start, remote):
     until(lambda: len(remote.mails) == 2)
 
 
+@pytest.mark.parametrize("way", ["set", "copy", "redirect", "alias"])
+def test_the_bounce_of_a_relay_that_had_accepted_forwarded_mail_is_kept(start, remote, way):
+    server = start()
+    if way == "alias":
+        server.ctl("alias", "set", "desk@example.org", HOME)
+    elif way == "redirect":
+        server.ctl("sieve", "put", ALICE, "away", "-", "--activate", text=REDIRECT)
+    else:
+        server.ctl("forward", way, ALICE, HOME)
+    receive(server, "desk@example.org" if way == "alias" else ALICE)
+    [forwarded] = until(lambda: remote.mails)
+    with server.smtp() as client:
+        for action in b"delayed", b"failed":
+            report = b"Subject: %s\r\n\r\nStatus: 5.7.26\r\nAction: %s\r\n\r\n" % (action, action)
+            client.sendmail("", [forwarded.sender], report + forwarded.content)
+    until(lambda: remote.recipients() == [HOME, ANN, ANN])
+    assert subjects(server) == {"copy": ["Order"], "alias": []}.get(way, ["failed"])
+    assert [mail["subject"] for mail in kept(server)] == ["failed"] * (way == "alias")
+
+
 def test_the_sender_of_a_forward_fits_into_64_bytes(start, remote):
     server = start()
     server.ctl("forward", "set", ALICE, HOME)
@@ -183,3 +203,13 @@ def test_a_lowered_quota_warns_at_once(start, command):
     server.settle().ctl(*command, "100K", "0")
     assert "full" in inbox(server, count=2)[1]["Subject"]
     assert not inbox(server.settle(), "bob@example.org")
+
+
+def test_each_member_keeps_a_group_mail_that_their_common_target_refuses(start, remote):
+    server = start()
+    remote.replies[HOME] = "550 5.7.26 The mail fails DMARC"
+    server.ctl("alias", "set", "all@example.org", ALICE, BOB)
+    for user in ALICE, BOB:
+        server.ctl("forward", "set", user, HOME)
+    receive(server, "all@example.org")
+    until(lambda: subjects(server) == subjects(server, BOB) == ["Mail could not be forwarded", "Order"])

@@ -86,7 +86,8 @@ def test_concurrent_member_edits_are_all_kept(server):
 
 def test_removal_leaves_nothing_for_the_next_user(server):
     server.ctl("forward", "set", ALICE, BOB)
-    server.ctl("forward", "set", BOB, "carol@example.org")
+    server.add_user("dora@example.org")
+    server.ctl("forward", "set", BOB, "dora@example.org")
     server.ctl("pattern", "set", "example.org", "rob.*", BOB)
     assert server.ctl_json("alias", "list")["aliases"] == []
     server.ctl("user", "remove", BOB)

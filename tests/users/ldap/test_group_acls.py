@@ -96,7 +96,7 @@ def test_a_member_may_create_and_administer(mail):
     assert rights_of(mail, guest, owner) == "lr"
 
 
-def test_a_deleted_group_grants_nothing_and_its_entry_can_be_removed(mail):
+def test_a_deleted_group_grants_nothing_and_loses_its_entry(mail):
     owner, member = local_users(mail, 2)
     team = set_alias(mail, [member])
     grant(mail, owner, f"${team}")
@@ -107,7 +107,6 @@ def test_a_deleted_group_grants_nothing_and_its_entry_can_be_removed(mail):
             imap.noop()
         imap.logout = imap.shutdown
     with mail.imap(owner) as imap:
-        assert imap.deleteacl("INBOX", f"${team}")[0] == "OK"
         assert b"$" not in imap.getacl("INBOX")[1][0]
 
 
@@ -128,6 +127,25 @@ def test_ldap_groups_by_address_by_name_and_inside_an_alias(mail, slapd):
     assert [rights_of(mail, user, owner) for user in (member, stranger) for owner in owners] == ["lr"] * 3 + [""] * 3
     slapd.replace(inner, member=stranger_dn)
     assert [rights_of(mail, user, owner) for user in (member, stranger) for owner in owners] == [""] * 3 + ["lr"] * 3
+
+
+def test_an_ldap_group_can_be_closed(mail, slapd):
+    [colleague] = local_users(mail, 1)
+    member, dn = slapd.user()
+    group, _ = slapd.group([dn])
+
+    def replies():
+        with mail.smtp() as stranger, mail.submission(colleague) as user, mail.submission(member) as inside:
+            for client, sender in (stranger, "ann@example.net"), (user, colleague), (inside, member):
+                client.ehlo()
+                client.mail(sender)
+                yield client.rcpt(group)[0]
+
+    for writers, expected in ("users", [550, 250, 250]), ("members", [550, 550, 250]), ("anyone", [250] * 3):
+        assert mail.ctl_json("alias", "policy", group, "--writers", writers) == {"writers": writers, "send_as": False}
+        assert list(replies()) == expected
+    assert group not in mail.ctl("alias", "list").stdout and mail.ctl("check").returncode == 0
+    assert mail.ctl("alias", "policy", "no-group@example.org", "--writers", "users", check=False).returncode
 
 
 def test_a_new_ldap_group_with_an_old_name_inherits_nothing(mail, slapd):

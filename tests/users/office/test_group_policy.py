@@ -36,7 +36,7 @@ def test_jmap_a_script_and_a_forward_open_no_closed_group(office):
     office.api("PUT", f"/v1/users/{colleague}/sieve/main", {"source": f'redirect "{group}";', "activate": True})
     assert office.send(colleague).startswith("250") and office.counts(colleague) == [1]
     assert "refuses mail from outside" in office.ctl("forward", "set", colleague, group).stderr
-    assert write(office, colleague, colleague) == "550"
+    assert write(office, colleague, colleague) == "250" and office.counts(colleague) == [2]
     client = Jmap(office, colleague)
     email = store(client, message(author=colleague))
     route = {"mailFrom": {"email": colleague}, "rcptTo": [{"email": group}]}

@@ -237,7 +237,7 @@ struct error *mailbox_sharers(struct op *op, struct mail_store *store, struct ac
 {
 	struct buf bytes = buf_in(&op->arena);
 	bool is_given_nothing = false;
-	if (heads_record_grants(store))
+	if (heads_record_grants(store) && !acl_is_group(who.account))
 		TRY(commit_read(
 			op, store->commit, who.account, read_is_given_nothing, &is_given_nothing));
 	if (!is_given_nothing)

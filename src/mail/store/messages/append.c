@@ -647,7 +647,12 @@ static struct error *find_latest(struct op *op, struct append *append)
 		return read_idempotency_row(op, append);
 	append->has_once = true;
 	append->once = (struct once){.operation_id = row->row.operation_id, .modseq = row->modseq};
-	return NULL;
+	struct log_reader log = log_entry_read(op, row->row.entry);
+	for (struct log_item item;
+		uuid_is_nil(append->once.message_id) && log_reader_next(&log, &item);)
+		if (item.kind == LOG_APPEND)
+			append->once.message_id = item.row.message_id;
+	return log.err;
 }
 
 /* Refuses a large message that exceeds the quota before it is stored, so that a sender that keeps
@@ -928,6 +933,16 @@ struct error *append_with_plan(struct op *op, struct mail_store *store,
 	trace_append(op, &append, err);
 	*ret_was_done_before = !err && append.result->was_done_before;
 	return err;
+}
+
+struct error *mailbox_find_appended(struct op *op, struct mail_store *store,
+	struct account_id account, struct slice once_key, struct message_id *ret_message)
+{
+	struct append_request request = {.account = account, .once_key = once_key};
+	struct append append = {.store = store, .request = &request};
+	TRY(find_latest(op, &append));
+	ret_message->uuid = append.has_once ? append.once.message_id : (struct uuid){0};
+	return NULL;
 }
 
 struct error *mailbox_release_idempotency_key(

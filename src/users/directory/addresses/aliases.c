@@ -1,9 +1,15 @@
-/* Stores aliases, and users' forwards, which are aliases under a prefixed name. */
+/* Stores aliases, and users' forwards, which are aliases under a prefixed name.
+ *
+ * An alias that loses its last target is deleted, but its name stays listed if it has a policy or
+ * ACL entries. Those then apply again when it gets new targets. An unlisted name keeps nothing. The
+ * policy of an LDAP group is stored in the same way. */
 
 #include "base/clock.h"
 #include "mail/store/account/setting_note.h"
+#include "storage/schema/feature_level.h"
 #include "users/directory/addresses/inbound_route.h"
 #include "users/directory/addresses/targets.h"
+#include "users/directory/ldap/ldap_search.h"
 
 static struct error *decode_targets(
 	struct op *op, struct slice bytes, struct slice **ret_targets, size_t *ret_count)
@@ -21,11 +27,16 @@ static struct error *decode_targets(
 	return NULL;
 }
 
+static enum group_writers writers_of(const struct alias *alias)
+{
+	return (enum group_writers)MIN_OF(alias->writers, WRITERS_MEMBERS);
+}
+
 static struct error *describe(
 	struct op *op, const struct alias *alias, struct alias_info *ret_alias)
 {
 	ret_alias->is_group = alias->is_group;
-	ret_alias->writers = (enum group_writers)MIN_OF(alias->writers, WRITERS_MEMBERS);
+	ret_alias->writers = writers_of(alias);
 	ret_alias->forbids_send_as = alias->forbids_send_as;
 	return decode_targets(op, alias->targets, &ret_alias->targets, &ret_alias->target_count);
 }
@@ -37,6 +48,7 @@ struct error *alias_read(struct op *op, struct accounts *accounts, struct slice 
 	struct slice encoded;
 	TRY(record_read(op, accounts, &alias_table, name, &alias, &encoded, ret_found));
 	*ret_found = *ret_found && alias.state == RECORD_LIVE;
+	ret_alias->writers = writers_of(&alias);
 	return *ret_found ? describe(op, &alias, ret_alias) : NULL;
 }
 
@@ -57,6 +69,7 @@ struct alias_edit {
 	size_t count;
 	bool adds; /* to the present targets */
 	bool makes_group;
+	bool is_successor; /* the address has been a user's or a removed alias's */
 };
 
 static struct error *put_alias(struct op *op, void *row, bool found, void *context)
@@ -84,6 +97,8 @@ static struct error *put_alias(struct op *op, void *row, bool found, void *conte
 			return op_fail(op, ERR_INVALID, "an error must be the only target");
 		buf_slice(&out, target);
 	}
+	if (!is_live && edit->is_successor && features_allow(FEATURE_LEVEL_9))
+		alias->successor_since_us = clock_realtime_us();
 	alias->state = RECORD_LIVE;
 	alias->targets = buf_as_slice(&out);
 	return NULL;
@@ -99,10 +114,18 @@ static struct error *store_targets(struct op *op, struct accounts *accounts, str
 	edit.targets = ARENA_ARRAY(&op->arena, struct slice, edit.count);
 	struct slice *onward = ARENA_ARRAY(&op->arena, struct slice, edit.count);
 	struct loop_check check = {.name = address, .targets = onward};
-	for (size_t i = 0; i < edit.count; i++) {
-		TRY(target_encode(op, accounts, targets[i], &edit.targets[i]));
-		if (!is_forward || !slice_equal(edit.targets[i], address))
-			onward[check.count++] = edit.targets[i];
+	const size_t given = edit.count;
+	edit.count = 0;
+	for (size_t i = 0, first; i < given; i++) {
+		struct slice target;
+		TRY(target_encode(op, accounts, targets[i], &target));
+		for (first = 0; first < edit.count && !slice_equal(edit.targets[first], target);)
+			first++;
+		if (first < edit.count)
+			continue;
+		edit.targets[edit.count++] = target;
+		if (!is_forward || !slice_equal(target, address))
+			onward[check.count++] = target;
 	}
 	TRY(resolve_check_loop(op, accounts, &check));
 	struct alias row;
@@ -130,6 +153,21 @@ static struct error *store_targets(struct op *op, struct accounts *accounts, str
 	return NULL;
 }
 
+/* Finds out whether a new alias follows a removed one. A release before 0.10.0 has left the ACL
+ * entries of such an alias in place, so they are ended here. */
+static struct error *succeed_alias(
+	struct op *op, struct accounts *accounts, struct slice name, struct alias_edit *edit)
+{
+	struct alias alias;
+	bool found, is_emptied;
+	TRY(record_read(op, accounts, &alias_table, name, &alias, &(struct slice){0}, &found));
+	if (!found || alias.state == RECORD_LIVE)
+		return NULL;
+	TRY(directory_has_name(op, accounts, DIRECTORY_ALIAS, name, &is_emptied));
+	edit->is_successor = !is_emptied;
+	return is_emptied ? NULL : groups_end_shares(op, accounts, name);
+}
+
 static struct error *change_alias(struct op *op, struct accounts *accounts, struct slice address,
 	const struct slice *targets, struct alias_edit edit)
 {
@@ -146,6 +184,8 @@ static struct error *change_alias(struct op *op, struct accounts *accounts, stru
 	if (slice_starts_with(parsed.text, SLICE("*@")) &&
 		inbound_route_of(op, accounts, parsed.text).len)
 		return op_fail(op, ERR_INVALID, "a catch-all would take the inner server's mail");
+	edit.is_successor = found;
+	TRY(succeed_alias(op, accounts, parsed.text, &edit));
 	TRY(store_targets(op, accounts, parsed.text, targets, edit, false));
 	/* The domain may have been removed meanwhile; see the same check in user_add. */
 	struct error *err = domain_must_take_names(op, accounts, parsed.domain, &domain);
@@ -176,75 +216,139 @@ struct error *alias_add_group_member(
 		(struct alias_edit){.count = 1, .adds = true, .makes_group = true});
 }
 
+/* ERR_NOT_FOUND unless the name is an alias or an LDAP group. */
+static struct error *find_group(struct op *op, struct accounts *accounts, struct slice name,
+	struct alias_info *ret_group, bool *ret_is_in_ldap)
+{
+	bool found;
+	*ret_is_in_ldap = false;
+	TRY(alias_read(op, accounts, name, ret_group, &found));
+	if (!found && ldap_base_of(accounts, domain_of(name)))
+		TRY(ldap_group_members(op, accounts, name, &(struct name_list){0}, ret_is_in_ldap));
+	if (*ret_is_in_ldap)
+		ret_group->forbids_send_as = true;
+	return found || *ret_is_in_ldap
+		       ? NULL
+		       : op_fail(op, ERR_NOT_FOUND, "no alias " SLICE_FMT, SLICE_ARG(name));
+}
+
+struct error *alias_get_policy(struct op *op, struct accounts *accounts, struct slice address,
+	struct alias_info *ret_group)
+{
+	struct address parsed;
+	TRY(address_normalise(op, accounts, address, &parsed));
+	return find_group(op, accounts, parsed.text, ret_group, &(bool){false});
+}
+
+struct policy_edit {
+	struct group_policy policy;
+	bool is_in_ldap;
+};
+
 static struct error *put_policy(struct op *op, void *row, bool found, void *context)
 {
-	const struct group_policy *policy = context;
+	const struct policy_edit *edit = context;
 	struct alias *alias = row;
-	if (!found || alias->state != RECORD_LIVE)
+	if (!edit->is_in_ldap && (!found || alias->state != RECORD_LIVE))
 		return op_fail(op, ERR_NOT_FOUND, "no such alias");
-	if (policy->writers)
-		alias->writers = (uint8_t)*policy->writers;
-	if (policy->forbids_send_as)
-		alias->forbids_send_as = *policy->forbids_send_as;
+	if (!found)
+		alias->state = RECORD_DELETED;
+	if (edit->policy.writers)
+		alias->writers = (uint8_t)*edit->policy.writers;
+	if (edit->policy.forbids_send_as && !edit->is_in_ldap)
+		alias->forbids_send_as = *edit->policy.forbids_send_as;
 	return NULL;
 }
 
 struct error *alias_set_policy(
 	struct op *op, struct accounts *accounts, struct slice address, struct group_policy policy)
 {
+	struct policy_edit edit = {policy};
 	struct address parsed;
 	struct alias row;
 	TRY(address_normalise(op, accounts, address, &parsed));
-	const struct record_change change = {.table = &alias_table,
-		.name = parsed.text,
-		.row = &row,
-		.revision = &row.revision,
-		.change = put_policy,
-		.context = &policy};
-	return record_change(op, accounts, &change);
+	TRY(find_group(op, accounts, parsed.text, &(struct alias_info){0}, &edit.is_in_ldap));
+	if (edit.is_in_ldap && policy.forbids_send_as && !*policy.forbids_send_as)
+		return op_fail(op, ERR_INVALID, "nobody can send as an LDAP group");
+	if (edit.is_in_ldap && !features_allow(FEATURE_LEVEL_9))
+		return op_fail(op, ERR_INVALID,
+			"a policy for an LDAP group requires feature level 9; upgrade all nodes");
+	if (edit.is_in_ldap)
+		TRY(directory_list_name(
+			op, accounts, DIRECTORY_ALIAS, parsed.text, (struct account_id){0}));
+	return record_change(op, accounts,
+		&(struct record_change){
+			&alias_table, parsed.text, &row, &row.revision, put_policy, &edit});
 }
+
+enum removal { REMOVE_TARGETS, REMOVE_ALL, REMOVE_REMAINS };
 
 static struct error *remove_alias(struct op *op, void *row, bool found, void *context)
 {
 	struct alias *alias = row;
-	const bool *keeps_policy = context;
-	if (!found || alias->state != RECORD_LIVE)
+	const enum removal *removal = context;
+	if (!found || (alias->state == RECORD_LIVE) == (*removal == REMOVE_REMAINS))
 		return op_fail(op, ERR_NOT_FOUND, "no such alias");
 	alias->state = RECORD_DELETED;
-	if (!*keeps_policy)
+	if (*removal != REMOVE_TARGETS)
 		alias->writers = alias->forbids_send_as = 0;
 	alias->targets = SLICE("\0");
 	return NULL;
 }
 
+/* `row` has just lost its last target, at some time after `before_us`. */
+static struct error *unlist_unless_kept(struct op *op, struct accounts *accounts, struct slice name,
+	const struct alias *row, uint64_t before_us)
+{
+	bool is_kept = row->writers || row->forbids_send_as;
+	if (!is_kept)
+		TRY(groups_are_shared_with(op, accounts, name, &is_kept));
+	return is_kept ? NULL
+		       : directory_unlist_name(op, accounts, DIRECTORY_ALIAS, name, before_us);
+}
+
 static struct error *delete_name(
-	struct op *op, struct accounts *accounts, struct slice name, bool keeps_policy)
+	struct op *op, struct accounts *accounts, struct slice name, enum removal removal)
 {
 	struct alias row;
-	struct record_change change = {.table = &alias_table,
-		.name = name,
-		.row = &row,
-		.revision = &row.revision,
-		.change = remove_alias,
-		.context = &keeps_policy};
 	const uint64_t before_us = clock_realtime_us();
-	TRY(record_change(op, accounts, &change));
+	TRY(record_change(op, accounts,
+		&(struct record_change){
+			&alias_table, name, &row, &row.revision, remove_alias, &removal}));
 	recent_forget(&accounts->groups);
-	return directory_unlist_name(op, accounts, DIRECTORY_ALIAS, name, before_us);
+	return removal == REMOVE_TARGETS
+		       ? unlist_unless_kept(op, accounts, name, &row, before_us)
+		       : directory_unlist_name(op, accounts, DIRECTORY_ALIAS, name, before_us);
+}
+
+struct error *alias_end_emptied(struct op *op, struct accounts *accounts, struct slice name)
+{
+	struct alias alias;
+	bool found;
+	TRY(record_read(op, accounts, &alias_table, name, &alias, &(struct slice){0}, &found));
+	if (!found || alias.state == RECORD_LIVE)
+		return NULL;
+	TRY(groups_end_shares(op, accounts, name));
+	struct error *err = delete_name(op, accounts, name, REMOVE_REMAINS);
+	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
 
 struct error *alias_delete(struct op *op, struct accounts *accounts, struct slice address)
 {
 	struct address parsed;
 	TRY(address_normalise(op, accounts, address, &parsed));
-	return delete_name(op, accounts, parsed.text, false);
+	TRY(groups_end_shares(op, accounts, parsed.text));
+	struct error *err = delete_name(op, accounts, parsed.text, REMOVE_ALL);
+	if (err && err->kind == ERR_NOT_FOUND)
+		TRY(alias_end_emptied(op, accounts, parsed.text));
+	return err;
 }
 
 struct error *alias_empty(struct op *op, struct accounts *accounts, struct slice address)
 {
 	struct address parsed;
 	TRY(address_normalise(op, accounts, address, &parsed));
-	return delete_name(op, accounts, parsed.text, true);
+	return delete_name(op, accounts, parsed.text, REMOVE_TARGETS);
 }
 
 static struct error *without_target(struct op *op, void *row, bool found, void *context)
@@ -285,9 +389,7 @@ struct error *alias_remove_target(struct op *op, struct accounts *accounts, stru
 	TRY(record_change(op, accounts, &change));
 	recent_forget(&accounts->groups);
 	*ret_was_last = row.state == RECORD_DELETED;
-	if (!*ret_was_last)
-		return NULL;
-	return directory_unlist_name(op, accounts, DIRECTORY_ALIAS, name, before_us);
+	return *ret_was_last ? unlist_unless_kept(op, accounts, name, &row, before_us) : NULL;
 }
 
 struct error *alias_remove_member(
@@ -376,7 +478,7 @@ struct error *forward_delete(struct op *op, struct accounts *accounts, struct sl
 	struct user row;
 	TRY(user_read(op, accounts, parsed.text, &row));
 	struct error *err =
-		delete_name(op, accounts, join_texts(op, FORWARD_PREFIX, parsed.text), false);
+		delete_name(op, accounts, join_texts(op, FORWARD_PREFIX, parsed.text), REMOVE_ALL);
 	if (!err && row.state != RECORD_DELETED)
 		account_note_setting(op, accounts->store, (struct account_id){row.account_id},
 			"removed the forward of " SLICE_FMT, SLICE_ARG(parsed.text));

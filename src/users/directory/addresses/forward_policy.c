@@ -1,6 +1,7 @@
 #include "users/directory/addresses/forward_policy.h"
 
 #include "users/directory/addresses/targets.h"
+#include "users/directory/tenants/tenants.h"
 
 struct forward_policy forward_policy;
 
@@ -36,6 +37,42 @@ struct error *forward_check_targets(
 			"a forward may have at most %llu addresses in other domains "
 			"(accounts.max_outside_forwards), and this one has %zu",
 			(unsigned long long)limit, outside);
+	return NULL;
+}
+
+static bool has_target(const struct alias_info *forward, struct slice target)
+{
+	for (size_t i = 0; i < forward->target_count; i++)
+		if (slice_equal(forward->targets[i], target))
+			return true;
+	return false;
+}
+
+struct error *forward_check_reachable(struct op *op, struct accounts *accounts, struct slice user,
+	const struct slice *targets, size_t count)
+{
+	struct user_info owner;
+	struct alias_info present = {0};
+	TRY(user_get(op, accounts, user, &owner));
+	struct error *err = forward_get(op, accounts, user, &present);
+	if (err && err->kind != ERR_NOT_FOUND)
+		return err;
+	for (size_t i = 0; i < count; i++) {
+		struct slice stored;
+		bool is_foreign, reaches;
+		TRY(target_encode(op, accounts, targets[i], &stored));
+		if (slice_starts_with(stored, OUTSIDE_PREFIX) ||
+			slice_starts_with(stored, ERROR_PREFIX) || has_target(&present, stored))
+			continue;
+		TRY(tenants_differ(op, accounts, owner.address, stored, &is_foreign));
+		if (is_foreign)
+			continue;
+		TRY(resolve_reaches_anybody(op, accounts, owner.address, stored, &reaches));
+		if (!reaches)
+			return op_fail(op, ERR_INVALID,
+				"mail to " SLICE_FMT " reaches nobody; check the address",
+				SLICE_ARG(stored));
+	}
 	return NULL;
 }
 

@@ -21,6 +21,10 @@ MUST_CHECK struct error *forward_count_outside(struct op *op, struct accounts *a
 MUST_CHECK struct error *forward_check_targets(
 	struct op *op, struct accounts *accounts, const struct slice *targets, size_t count);
 
+/* ERR_INVALID names a new target in the user's own tenant at which mail would reach nobody. */
+MUST_CHECK struct error *forward_check_reachable(struct op *op, struct accounts *accounts,
+	struct slice user, const struct slice *targets, size_t count);
+
 /* Is the user disabled, here or in LDAP, and does that stop their mail to other servers? */
 MUST_CHECK struct error *forwarding_is_suspended(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice address, bool *ret_is);

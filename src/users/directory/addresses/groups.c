@@ -127,6 +127,21 @@ struct error *groups_index_targets(struct op *op, struct accounts *accounts, str
 	return err;
 }
 
+struct error *groups_are_shared_with(
+	struct op *op, struct accounts *accounts, struct slice alias, bool *ret_are)
+{
+	return is_indexed(op, accounts, alias, ret_are);
+}
+
+struct error *groups_end_shares(struct op *op, struct accounts *accounts, struct slice alias)
+{
+	bool is_shared;
+	TRY(is_indexed(op, accounts, alias, &is_shared));
+	return is_shared ? acls_remove_grantee(op, accounts->store, make_id("alias ", alias),
+				   &(struct user_references){0})
+			 : NULL;
+}
+
 struct error *group_register(struct op *op, struct accounts *accounts, const struct group *group)
 {
 	struct mutations rows;

@@ -72,12 +72,47 @@ struct error *address_names_leaver(
 	return NULL;
 }
 
-struct error *address_is_of_former_user(
-	struct op *op, struct accounts *accounts, struct slice address, bool *ret_is)
+/* The history of an address. */
+struct succession {
+	bool is_vacant;    /* it has had a user or an alias, and has none now */
+	uint64_t since_us; /* when its present owner followed another one, or 0 */
+};
+
+/* A name in a domain alias that has no record of its own has the history of the name behind it. */
+static struct error *find_succession(
+	struct op *op, struct accounts *accounts, struct slice name, struct succession *ret)
+{
+	*ret = (struct succession){0};
+	for (size_t i = 0; name.len && i < SPELLINGS_MAX; i++) {
+		struct user user;
+		struct alias alias;
+		bool had_alias;
+		TRY(user_read(op, accounts, name, &user));
+		TRY(record_read(
+			op, accounts, &alias_table, name, &alias, &(struct slice){0}, &had_alias));
+		if (user.state != RECORD_DELETED && user.state != USER_LEAVING) {
+			ret->since_us =
+				MAX_OF(user.successor_since_us, had_alias ? user.created_us : 0);
+			ret->is_vacant = false;
+			return NULL;
+		}
+		if (had_alias && alias.state == RECORD_LIVE) {
+			ret->since_us = MAX_OF(user.successor_since_us, alias.successor_since_us);
+			ret->is_vacant = false;
+			return NULL;
+		}
+		ret->is_vacant |= had_alias || !uuid_is_nil(user.account_id);
+		TRY(respell(op, accounts, name, false, &name));
+	}
+	return NULL;
+}
+
+struct error *address_is_of_former_user(struct op *op, struct accounts *accounts,
+	struct slice address, uint64_t named_us, bool *ret_is)
 {
 	struct address parsed;
+	struct succession succession;
 	struct resolve_step *steps;
-	struct user user = {0};
 	size_t count;
 	bool is_ours = false;
 	*ret_is = false;
@@ -85,12 +120,16 @@ struct error *address_is_of_former_user(
 		TRY(domain_is_ours(op, accounts, parsed.domain, &is_ours));
 	if (!is_ours)
 		return NULL;
-	TRY(find_named(op, accounts, &parsed.text, &user));
-	*ret_is = is_leaver(&user);
-	if ((user.state != RECORD_DELETED && user.state != USER_LEAVING) ||
-		uuid_is_nil(user.account_id))
+
+	TRY(address_names_leaver(op, accounts, parsed.text, ret_is));
+	TRY(find_succession(op, accounts, parsed.text, &succession));
+	*ret_is |= succession.since_us > named_us;
+	if (*ret_is || !succession.is_vacant)
 		return NULL;
 	TRY(account_explain(op, accounts, parsed.text, &steps, &count));
+	/* The steps that only respell the address come first. */
+	while (count && strcmp(steps->rule, "domain alias") == 0)
+		steps++, count--;
 	*ret_is = count &&
 		  (strcmp(steps->rule, "unknown") == 0 || strcmp(steps->rule, "catch-all") == 0);
 	return NULL;

@@ -34,6 +34,16 @@ static bool is_known(const struct finding *f, struct slice address, bool *ret_is
 	return false;
 }
 
+static struct error *is_other_spelling(
+	struct op *op, const struct finding *f, struct slice target, bool *ret_is)
+{
+	if (!ID_IS_NIL(f->user->account))
+		return account_owns_address(op, f->accounts, f->user->account, target, ret_is);
+	TRY(address_follow_spelling(op, f->accounts, target, &target));
+	*ret_is = is_known(f, target, &(bool){false});
+	return NULL;
+}
+
 static struct error *examine(struct op *op, struct finding *f, const struct alias_info *alias)
 {
 	bool is_forward = slice_starts_with(alias->address, FORWARD_PREFIX), is_alike;
@@ -45,8 +55,7 @@ static struct error *examine(struct op *op, struct finding *f, const struct alia
 		bool is_own = is_known(f, target, &is_alike);
 		/* Its domain may be an alias of the user's. */
 		if (!is_own && is_alike)
-			TRY(account_owns_address(
-				op, f->accounts, f->user->account, target, &is_own));
+			TRY(is_other_spelling(op, f, target, &is_own));
 		if (!is_own)
 			continue;
 		struct slice name = arena_dup(f->kept, alias->address);

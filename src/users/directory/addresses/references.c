@@ -1,4 +1,4 @@
-/* Takes a user who is being removed out of aliases, forwards, patterns and other users' ACLs. */
+/* Takes a user or an alias that is being removed out of aliases, forwards, patterns and ACLs. */
 
 #include "users/directory/addresses/memberships.h"
 #include "users/directory/addresses/targets.h"
@@ -65,8 +65,8 @@ static struct error *leave_acls_of(struct op *op, struct mail_store *store, stru
 
 /* Another account's damage must not block a removal for good. An outage fails it, because only then
  * can a repetition finish the work. */
-static struct error *leave_acls(struct op *op, struct mail_store *store, struct account_id account,
-	struct user_references *removed)
+struct error *acls_remove_grantee(struct op *op, struct mail_store *store,
+	struct account_id account, struct user_references *removed)
 {
 	struct account_id *owners;
 	size_t count = 0;
@@ -100,5 +100,23 @@ struct error *user_remove_references(struct op *op, struct accounts *accounts, s
 	TRY(address_normalise(op, accounts, address, &parsed));
 	TRY(leave_groups(op, accounts, &(struct user_info){parsed.text, account}, ret_removed));
 	TRY(patterns_remove_target(op, accounts, parsed.text));
-	return leave_acls(op, accounts->store, account, ret_removed);
+	return acls_remove_grantee(op, accounts->store, account, ret_removed);
+}
+
+struct error *alias_remove(struct op *op, struct accounts *accounts, struct slice address,
+	struct user_references *ret_removed)
+{
+	struct address parsed;
+	struct user user;
+	bool found;
+	*ret_removed = (struct user_references){0};
+	TRY(address_normalise(op, accounts, address, &parsed));
+	TRY(alias_read(op, accounts, parsed.text, &(struct alias_info){0}, &found));
+	TRY(user_read(op, accounts, parsed.text, &user));
+	/* During a rename, the address is still a user's. */
+	if (found && user.state == RECORD_DELETED) {
+		TRY(leave_groups(op, accounts, &(struct user_info){parsed.text}, ret_removed));
+		TRY(patterns_remove_target(op, accounts, parsed.text));
+	}
+	return alias_delete(op, accounts, parsed.text);
 }

@@ -14,8 +14,9 @@ enum purpose { FOR_MAIL, FOR_SENDER, FOR_EXPLAINING, FOR_LOOPS };
 
 /* How the walk came to a name. */
 struct arrival {
-	struct slice via, exit; /* as in struct delivery_target */
-	bool must_exist;        /* another tenant has named it, so its absence is reported */
+	struct slice via, exit;      /* as in struct delivery_target */
+	bool must_exist;             /* another tenant has named it, so its absence is reported */
+	struct account_id forwarder; /* whose forward names it; nil: none does */
 };
 
 struct walk {
@@ -33,11 +34,11 @@ struct walk {
 	bool is_for_members;  /* FOR_SENDER enters LDAP groups too */
 	struct writer writer;
 	struct absent_names absent;
+	/* A probe ends at the first mailbox or other server, and follows only leavers' forwards. */
+	bool is_probe, has_reached_anybody;
 
-	/* Each name is followed once, so a stored loop ends. The value is the account whose forward
-	 * led to it, or the walk. */
-	struct hash_map seen;
-	struct account_id *forwarder;  /* while a forward is followed */
+	struct hash_map seen;          /* each name is followed once, so a stored loop ends */
+	struct account_id forwarder;   /* while a forward is followed */
 	struct account_id *forwarders; /* all users whose forwards were followed */
 	size_t forwarder_count;
 	struct slice *names;
@@ -63,17 +64,24 @@ static void add_target(struct walk *walk, struct delivery_target target)
 {
 	target.via = walk->at.via;
 	target.exit = walk->at.exit;
+	walk->has_reached_anybody |= target.kind != TARGET_ERROR;
 	*ARENA_PUSH(&walk->op->arena, walk->targets, walk->count) = target;
 }
 
 static struct error *add_name(struct walk *walk, struct slice name, struct arrival arrival)
 {
-	if (hash_map_find(&walk->seen, name))
+	/* Each user's forward to another server is a mail of its own, because a refusal leaves it
+	 * with that user. */
+	arrival.forwarder = walk->forwarder;
+	const struct slice key = slice_starts_with(name, OUTSIDE_PREFIX)
+					 ? join_texts(walk->op, name, ID_SLICE(arrival.forwarder))
+					 : name;
+	if (hash_map_find(&walk->seen, key))
 		return NULL;
 	/* Delivering to a part of them would be reported to the sender as delivery to all. */
 	if (walk->name_count == RESOLVED_MAX)
 		return op_fail(walk->op, ERR_UNAVAILABLE, GROUP_TOO_LARGE);
-	hash_map_put(&walk->seen, name, walk->forwarder ? (void *)walk->forwarder : walk);
+	hash_map_put(&walk->seen, key, walk);
 	walk->names =
 		arena_make_room(&walk->op->arena, walk->names, walk->name_count, sizeof(name));
 	walk->arrivals = arena_make_room(
@@ -148,17 +156,13 @@ static struct error *lead(struct walk *walk, struct slice from, const char *rule
 static struct error *follow_outside(struct walk *walk, struct slice name)
 {
 	struct slice address = target_text(name);
-	const void *origin = hash_map_find(&walk->seen, name);
 	struct op *op = walk->op;
 	if (!sending_is_enabled && walk->purpose == FOR_MAIL)
 		return op_fail(op, ERR_UNAVAILABLE,
 			"the address is forwarded to another server, but outbound.enabled is off");
 	add_step(walk, address, "outside",
 		sending_is_enabled ? SLICE("") : SLICE("deferred: outbound.enabled is off"));
-	struct delivery_target target = {.kind = TARGET_OUTSIDE, .address = address};
-	if (origin != walk)
-		target.account = *(const struct account_id *)origin;
-	add_target(walk, target);
+	add_target(walk, (struct delivery_target){walk->at.forwarder, address, TARGET_OUTSIDE});
 	return NULL;
 }
 
@@ -200,6 +204,46 @@ static void end_nowhere(struct walk *walk, struct slice name, struct slice why)
 				 .reply = SLICE("550 5.1.1 Unknown recipient")});
 }
 
+static struct error *follow_all(struct walk *walk, size_t first);
+
+static struct error *probe(struct walk *walk, struct slice from, struct slice to, bool *ret_reaches)
+{
+	struct walk probe = {.op = walk->op,
+		.accounts = walk->accounts,
+		.purpose = walk->purpose,
+		.writer = walk->writer,
+		.absent = walk->absent,
+		.is_probe = true};
+	struct error *err = lead(&probe, from, "probe", to);
+	if (!err)
+		err = follow_all(&probe, 0);
+	hash_map_done(&probe.seen);
+	*ret_reaches = probe.has_reached_anybody;
+	walk->has_dead_end |= !*ret_reaches;
+	return err;
+}
+
+/* Sets *ret_obstacle if the user gets the mail instead of this target of their forward. */
+static struct error *find_obstacle(struct walk *walk, struct slice name, const struct user *user,
+	struct slice target, const char **ret_obstacle)
+{
+	struct slice stored = target;
+	bool leaves, reaches = true;
+	*ret_obstacle = NULL;
+	if (walk->purpose == FOR_LOOPS || slice_starts_with(target, ERROR_PREFIX))
+		return NULL;
+	TRY(classify(walk, name, &stored, &leaves));
+	/* Nobody reads a leaver's mailbox. A refusal by another tenant is reported like one by
+	 * another server. */
+	if (!leaves && !user->has_left)
+		TRY(probe(walk, name, target, &reaches));
+	if (leaves && user->state == USER_DISABLED)
+		*ret_obstacle = "suspended forward";
+	else if (!reaches)
+		*ret_obstacle = "failed forward";
+	return NULL;
+}
+
 static struct error *follow_user(struct walk *walk, struct slice name, const struct user *user)
 {
 	struct op *op = walk->op;
@@ -214,8 +258,13 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 	struct slice *targets = NULL;
 	size_t count = 0;
 	bool forwards = false;
+	const struct account_id account = {.uuid = user->account_id};
 	walk->at.must_exist = false;
-	if (user->may_forward && walk->purpose != FOR_SENDER)
+	bool is_forward_skipped = user->may_forward && walk->is_probe && !user->has_left;
+	if (user->may_forward && !is_forward_skipped && walk->writer.is_blocked)
+		TRY(walk->writer.is_blocked(
+			op, walk->writer.context, account, &is_forward_skipped));
+	if (user->may_forward && !is_forward_skipped && walk->purpose != FOR_SENDER)
 		TRY(alias_find(op, accounts, join_texts(op, FORWARD_PREFIX, name), &targets, &count,
 			&forwards));
 	/* A leaver's mail goes on to the successor of a successor who has left too. */
@@ -226,27 +275,19 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 		if (slice_equal(targets[i], name))
 			return NULL;
 	bool keeps_copy = !forwards || !count;
-	bool is_suspended = user->state == USER_DISABLED && walk->purpose != FOR_LOOPS;
-	if (forwards) {
-		walk->forwarder = ARENA_NEW(&op->arena, struct account_id);
-		walk->forwarder->uuid = user->account_id;
-	}
+	walk->forwarder = account;
 	for (size_t i = 0; forwards && i < count; i++) {
-		struct slice target = targets[i];
-		bool is_stopped = false;
-		if (is_suspended)
-			TRY(classify(walk, name, &target, &is_stopped));
-		if (slice_equal(targets[i], name)) {
-			keeps_copy = true;
-		} else if (is_stopped) {
-			add_step(walk, name, "suspended forward", target_text(targets[i]));
-			keeps_copy = true;
-		} else {
+		const char *obstacle = NULL;
+		const bool is_own = slice_equal(targets[i], name);
+		if (!is_own)
+			TRY(find_obstacle(walk, name, user, targets[i], &obstacle));
+		keeps_copy |= is_own || obstacle;
+		if (obstacle)
+			add_step(walk, name, obstacle, target_text(targets[i]));
+		else if (!is_own)
 			TRY(lead(walk, name, "forward", targets[i]));
-		}
 	}
-	walk->forwarder = NULL;
-	struct account_id account = {.uuid = user->account_id};
+	walk->forwarder = (struct account_id){0};
 	if (forwards)
 		*ARENA_PUSH(&op->arena, walk->forwarders, walk->forwarder_count) = account;
 	if (!keeps_copy)
@@ -256,7 +297,7 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 	add_target(walk,
 		(struct delivery_target){.account = account, .address = name, .is_away = is_away});
 	bool may_cache = walk->purpose == FOR_MAIL
-				 ? !forwards
+				 ? !forwards && !is_forward_skipped
 				 : walk->purpose == FOR_SENDER && !user->may_forward;
 	if (may_cache && !user->has_left && !is_away && !user_is_from_ldap(user))
 		recent_keep(&accounts->recipients, name, &account);
@@ -304,9 +345,18 @@ static struct error *follow_unknown(struct walk *walk, struct slice name)
 	TRY(patterns_apply(op, walk->rules.patterns, local, &target));
 	if (target.len)
 		return walk->purpose == FOR_SENDER ? NULL : lead(walk, name, "pattern", target);
-	if (walk->rules.alias_of.len)
-		return lead(walk, name, "domain alias",
-			join_texts(op, slice_range(name, 0, at + 1), walk->rules.alias_of));
+	/* An inner server gets the names that the domain behind a domain alias lacks. */
+	const struct slice route = inbound_route_of(op, walk->accounts, name);
+	bool is_aliased = walk->rules.alias_of.len;
+	if (is_aliased)
+		target = join_texts(op, slice_range(name, 0, at + 1), walk->rules.alias_of);
+	if (is_aliased && route.len && !walk->is_probe && walk->purpose != FOR_SENDER &&
+		walk->purpose != FOR_LOOPS)
+		TRY(probe(walk, name, target, &is_aliased));
+	if (is_aliased) {
+		walk->has_reached_anybody |= route.len > 0;
+		return lead(walk, name, "domain alias", target);
+	}
 	struct residence residence = {0};
 	if (walk->rules.is_on_old_server && walk->purpose != FOR_SENDER && !is_absent(walk, name))
 		TRY(residence_get(op, walk->accounts, name, &residence));
@@ -319,7 +369,6 @@ static struct error *follow_unknown(struct walk *walk, struct slice name)
 	}
 	/* Delimiters other than + also occur in names, so the whole name was tried first. An inner
 	 * server may have the whole name too. */
-	const struct slice route = inbound_route_of(op, walk->accounts, name);
 	const char *delimiters = account_config.deliver_detail ? account_config.delimiters : NULL;
 	for (size_t i = 1; delimiters && !route.len && i < local.len; i++)
 		if (strchr(delimiters, AT(local, i)))
@@ -364,6 +413,7 @@ static struct error *follow_ldap_user(
 		TRY(ldap_user_store(walk->op, walk->accounts, name, match, user));
 	} else if (user->state == RECORD_DELETED) {
 		add_step(walk, name, "ldap user", SLICE(""));
+		walk->has_reached_anybody = true;
 		return NULL;
 	} else if (walk->purpose != FOR_LOOPS) {
 		TRY(ldap_binding_verify(walk->op, walk->accounts, name, match, user));
@@ -373,28 +423,6 @@ static struct error *follow_ldap_user(
 	if (is_disabled && user->state == RECORD_LIVE)
 		user->state = USER_DISABLED;
 	return follow_user(walk, name, user);
-}
-
-/* For a name that is no local user or alias. A user who has left LDAP keeps the account, but not
- * the address. A group's members may not send as the group. */
-static struct error *follow_ldap(struct walk *walk, struct slice name, struct user *user)
-{
-	struct ldap_match match;
-	TRY(ldap_match_address(walk->op, walk->accounts, name, &match));
-	if (match.is_user)
-		return follow_ldap_user(walk, name, &match, user);
-	bool is_alias = match.owners.count > 0, is_group = false;
-	if (!is_alias && (walk->purpose != FOR_SENDER || walk->is_for_members))
-		TRY(ldap_group_members(walk->op, walk->accounts, name, &match.owners, &is_group));
-	if (!is_alias && !is_group && walk->purpose != FOR_SENDER)
-		TRY(ldap_contact_targets(walk->op, walk->accounts, name, &match.owners));
-	const char *rule = is_alias ? "ldap alias" : is_group ? "ldap group" : "ldap contact";
-	walk->at.must_exist &= match.owners.count < 2;
-	if (is_group)
-		TRY(skip_leavers(walk, name, true, match.owners.items, &match.owners.count));
-	for (size_t i = 0; i < match.owners.count; i++)
-		TRY(lead(walk, name, rule, match.owners.items[i]));
-	return is_group || match.owners.count ? NULL : follow_unknown(walk, name);
 }
 
 static struct error *resolve(struct walk *walk, struct slice recipient);
@@ -438,15 +466,16 @@ static struct error *may_write(
 	return resolve_has_member(walk->op, walk->accounts, group, writer->account, ret_may);
 }
 
-static struct error *follow_alias(struct walk *walk, struct slice name, struct alias_info *alias)
+static struct error *follow_group(
+	struct walk *walk, struct slice name, const char *rule, struct alias_info *alias)
 {
 	bool may;
 	if (walk->is_for_send_as && alias->forbids_send_as)
 		return NULL;
 	TRY(may_write(walk, name, alias->writers, &may));
 	if (!may)
-		return lead(walk, name, "alias",
-			join_texts(walk->op, ERROR_PREFIX, CLOSED_GROUP_REPLY));
+		return lead(
+			walk, name, rule, join_texts(walk->op, ERROR_PREFIX, CLOSED_GROUP_REPLY));
 	if (alias->writers != WRITERS_ANYONE)
 		add_step(walk, name, "policy",
 			alias->writers == WRITERS_USERS ? SLICE("only users may write")
@@ -454,8 +483,34 @@ static struct error *follow_alias(struct walk *walk, struct slice name, struct a
 	TRY(skip_leavers(walk, name, true, alias->targets, &alias->target_count));
 	walk->at.must_exist &= alias->target_count < 2;
 	for (size_t i = 0; i < alias->target_count; i++)
-		TRY(lead(walk, name, "alias", alias->targets[i]));
+		TRY(lead(walk, name, rule, alias->targets[i]));
 	return NULL;
+}
+
+/* For a name that is no local user or alias. A user who has left LDAP keeps the account, but not
+ * the address. A group's members may not send as the group. */
+static struct error *follow_ldap(
+	struct walk *walk, struct slice name, struct user *user, enum group_writers writers)
+{
+	struct ldap_match match;
+	TRY(ldap_match_address(walk->op, walk->accounts, name, &match));
+	if (match.is_user)
+		return follow_ldap_user(walk, name, &match, user);
+	bool is_alias = match.owners.count > 0, is_group = false;
+	if (!is_alias && (walk->purpose != FOR_SENDER || walk->is_for_members))
+		TRY(ldap_group_members(walk->op, walk->accounts, name, &match.owners, &is_group));
+	if (!is_alias && !is_group && walk->purpose != FOR_SENDER)
+		TRY(ldap_contact_targets(walk->op, walk->accounts, name, &match.owners));
+	if (is_group)
+		return follow_group(walk, name, "ldap group",
+			&(struct alias_info){.targets = match.owners.items,
+				.target_count = match.owners.count,
+				.writers = writers});
+	walk->at.must_exist &= match.owners.count < 2;
+	for (size_t i = 0; i < match.owners.count; i++)
+		TRY(lead(walk, name, is_alias ? "ldap alias" : "ldap contact",
+			match.owners.items[i]));
+	return match.owners.count ? NULL : follow_unknown(walk, name);
 }
 
 static struct error *follow(struct walk *walk, struct slice name)
@@ -473,22 +528,25 @@ static struct error *follow(struct walk *walk, struct slice name)
 	bool has_ldap = ldap_base_of(accounts, domain_of(name)) != NULL;
 	TRY(user_read(op, accounts, name, &user));
 	if (has_ldap && user_is_from_ldap(&user))
-		return follow_ldap(walk, name, &user);
+		return follow_ldap(walk, name, &user, WRITERS_ANYONE);
 	if (user.state != RECORD_DELETED && user.state != USER_LEAVING)
 		return follow_user(walk, name, &user);
 	struct alias_info alias;
 	bool found;
 	TRY(alias_read(op, accounts, name, &alias, &found));
 	if (found)
-		return follow_alias(walk, name, &alias);
+		return follow_group(walk, name, "alias", &alias);
 	if (user.state == USER_LEAVING)
 		return follow_user(walk, name, &user);
-	return has_ldap ? follow_ldap(walk, name, &user) : follow_unknown(walk, name);
+	return has_ldap ? follow_ldap(walk, name, &user, alias.writers)
+			: follow_unknown(walk, name);
 }
 
 static struct error *follow_all(struct walk *walk, size_t first)
 {
 	for (size_t i = first; i < walk->name_count && !walk->has_looped; i++) {
+		if (walk->is_probe && walk->has_reached_anybody)
+			break;
 		walk->at = walk->arrivals[i];
 		TRY(follow(walk, walk->names[i]));
 	}
@@ -636,6 +694,13 @@ struct error *account_explain(struct op *op, struct accounts *accounts, struct s
 	*ret_steps = walk.steps;
 	*ret_count = walk.step_count;
 	return NULL;
+}
+
+struct error *resolve_reaches_anybody(struct op *op, struct accounts *accounts, struct slice from,
+	struct slice target, bool *ret_reaches)
+{
+	struct walk walk = {.op = op, .accounts = accounts, .purpose = FOR_EXPLAINING};
+	return probe(&walk, from, target, ret_reaches);
 }
 
 struct error *resolve_check_loop(

@@ -22,6 +22,9 @@ struct group_policy {
 	const bool *forbids_send_as;
 };
 
+/* Both also take the address of an LDAP group. The first sets only the fields of the policy. */
+MUST_CHECK struct error *alias_get_policy(struct op *op, struct accounts *accounts,
+	struct slice address, struct alias_info *ret_group);
 MUST_CHECK struct error *alias_set_policy(
 	struct op *op, struct accounts *accounts, struct slice address, struct group_policy policy);
 

@@ -20,7 +20,8 @@ MUST_CHECK struct error *target_encode(
 	struct op *op, struct accounts *accounts, struct slice text, struct slice *ret_stored);
 struct slice target_text(struct slice stored);
 
-/* aliases.c: these return stored targets, and include forwards. */
+/* aliases.c: these return stored targets, and include forwards. alias_read() sets `writers` even if
+ * it finds no alias, because that may be the policy of an LDAP group. */
 MUST_CHECK struct error *alias_read(struct op *op, struct accounts *accounts, struct slice name,
 	struct alias_info *ret_alias, bool *ret_found);
 MUST_CHECK struct error *alias_find(struct op *op, struct accounts *accounts, struct slice name,
@@ -51,6 +52,11 @@ struct loop_check {
 };
 MUST_CHECK struct error *resolve_check_loop(
 	struct op *op, struct accounts *accounts, const struct loop_check *check);
+
+/* resolve.c: would mail that `from` passes to this stored target reach a mailbox or another server?
+ */
+MUST_CHECK struct error *resolve_reaches_anybody(struct op *op, struct accounts *accounts,
+	struct slice from, struct slice target, bool *ret_reaches);
 
 /* resolve.c: does the group lead to this enabled user, not counting forwards? */
 MUST_CHECK struct error *resolve_has_member(struct op *op, struct accounts *accounts,

@@ -1,0 +1,77 @@
+#include "users/scripts/script_targets.h"
+
+#include "base/clock.h"
+#include "format/sieve/redirects.h"
+
+static const struct script_target *find(struct script_targets targets, struct slice text)
+{
+	for (size_t i = 0; i < targets.count; i++)
+		if (slice_equal_nocase(targets.items[i].text, text))
+			return &targets.items[i];
+	return NULL;
+}
+
+static void add_all(struct op *op, const struct slice *texts, size_t count, uint64_t named_us,
+	struct script_targets *targets)
+{
+	for (size_t i = 0; i < count && targets->count < SCRIPT_SET_TARGETS_MAX; i++)
+		if (!find(*targets, texts[i]))
+			*ARENA_PUSH(&op->arena, targets->items, targets->count) =
+				(struct script_target){texts[i], named_us};
+}
+
+static struct script_targets list(struct op *op, const struct script_set *set, uint64_t named_us)
+{
+	struct script_targets targets = {0};
+	for (size_t i = 0; i < set->count; i++) {
+		struct sieve_program *program =
+			sieve_compile(op, set->scripts[i].source, &(struct sieve_problem){0});
+		struct slice *texts;
+		if (!program)
+			continue;
+		size_t count = sieve_list_redirects(&op->arena, program, &texts);
+		add_all(op, texts, count, named_us, &targets);
+		count = sieve_list_notified(&op->arena, program, &texts);
+		add_all(op, texts, count, named_us, &targets);
+		sieve_program_unref(program);
+	}
+	return targets;
+}
+
+struct script_targets script_targets_renew(
+	struct op *op, const struct script_set *stored, const struct script_set *edited)
+{
+	const struct script_targets targets = list(op, edited, clock_realtime_us());
+	const struct script_targets before =
+		stored->targets.count || !targets.count
+			? stored->targets
+			: list(op, stored, uuid_made_at_us(stored->version.uuid));
+	for (size_t i = 0; i < targets.count; i++) {
+		const struct script_target *known = find(before, targets.items[i].text);
+		if (known)
+			targets.items[i].named_us = known->named_us;
+	}
+	return targets;
+}
+
+/* The text may be "NAME <ADDRESS>" or "mailto:ADDRESS,ADDRESS?FIELDS". */
+static bool names(struct slice text, struct slice address)
+{
+	for (size_t start = 0, end; start < text.len; start = end + 1) {
+		for (end = start; end < text.len && !strchr("<>:,? ", AT(text, end));)
+			end++;
+		if (slice_equal_nocase(slice_range(text, start, end), address))
+			return true;
+	}
+	return false;
+}
+
+uint64_t script_targets_named_us(
+	struct script_targets targets, struct blob_id version, struct slice address)
+{
+	uint64_t latest_us = 0;
+	for (size_t i = 0; i < targets.count; i++)
+		if (names(targets.items[i].text, address))
+			latest_us = MAX_OF(latest_us, targets.items[i].named_us);
+	return latest_us ? latest_us : uuid_made_at_us(version.uuid);
+}
