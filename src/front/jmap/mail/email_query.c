@@ -18,6 +18,8 @@ struct email_query {
 	bool collapses;
 	struct buf found; /* pointers to messages */
 	size_t wanted;    /* the query may stop when it has so many */
+	/* A query by date may also stop after this message's position. It may be NULL. */
+	const struct catalog_message *last;
 };
 
 static void query_done(struct email_query *q)
@@ -102,6 +104,13 @@ static struct error *finish_page(struct email_query *q, struct page *page)
 	return NULL;
 }
 
+static bool is_after(const struct catalog_message *message, const struct catalog_message *other,
+	bool is_ascending)
+{
+	const int order = catalog_compare_dates(&message, &other);
+	return is_ascending ? order > 0 : order < 0;
+}
+
 static struct error *collect_once(
 	struct email_query *q, bool is_ascending, bool collapses, size_t wanted)
 {
@@ -110,6 +119,8 @@ static struct error *collect_once(
 	struct page page = {.collapses = collapses, .mark = catalog_new_mark(q->catalog)};
 	for (size_t i = 0; i < count && found_count(q) < wanted; i++) {
 		const struct catalog_message *message = messages[is_ascending ? i : count - 1 - i];
+		if (q->last && is_after(message, q->last, is_ascending))
+			break;
 		if (message == previous || !catalog_visible(message->copies) ||
 			is_collapsed(&page, message))
 			continue;
@@ -227,6 +238,27 @@ static void add_thread_members(const struct email_query *q, const struct catalog
 	}
 }
 
+/* The response gives the positions of changed Emails only, so the results after the last of them
+ * need not be found. */
+static void stop_after_changes(struct email_query *q, const struct jmap_changes *changes)
+{
+	const json_t *const lists[] = {changes->created, changes->updated};
+	for (size_t k = 0; k < ARRAY_SIZE(lists); k++)
+		for (size_t i = 0; i < json_array_size(lists[k]); i++) {
+			struct message_id id;
+			const struct catalog_message *message =
+				jmap_id_parse(json_string_value(json_array_get(lists[k], i)),
+					JMAP_EMAIL, &id.uuid)
+					? catalog_message(q->catalog, id)
+					: NULL;
+			if (message &&
+				(!q->last || is_after(message, q->last, q->sort.is_ascending)))
+				q->last = message;
+		}
+	if (!q->last)
+		q->wanted = 0;
+}
+
 struct error *jmap_email_query_changes(struct jmap_call *call)
 {
 	AUTO_QUERY q = {.call = call, .wanted = SIZE_MAX};
@@ -242,6 +274,10 @@ struct error *jmap_email_query_changes(struct jmap_call *call)
 	jmap_changes_add(&changes, JMAP_EMAIL, delta.found.messages);
 	if (q.collapses || q.filter.looks_at_threads || q.sort.looks_at_threads)
 		add_thread_members(&q, &delta.found, &changes);
+	bool wants_total = false;
+	TRY(jmap_argument_bool(call, "calculateTotal", &wants_total));
+	if (q.sort.is_by_date && (!wants_total || has_known_total(&q)))
+		stop_after_changes(&q, &changes);
 	TRY(query_run(&q, &results));
 	jmap_put(call->result, "collapseThreads", json_boolean(q.collapses));
 	return jmap_query_changes_reply(call, &changes, &results);
