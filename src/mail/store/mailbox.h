@@ -63,6 +63,18 @@ const struct mailbox_status *mailbox_list_find(
 
 MUST_CHECK struct error *mailbox_list(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_list *ret_list);
+
+/* Selects the part of an account's mailboxes that a request needs. Zeroed, it selects all. */
+struct mailbox_choice {
+	struct slice prefix; /* only those whose path starts with these bytes */
+	/* Only `subject` with its subtree, `other`, the ancestors of both, INBOX and those with a
+	 * special use. Either id may be nil. */
+	bool is_near;
+	struct mailbox_id subject, other;
+};
+
+MUST_CHECK struct error *mailbox_list_chosen(struct op *op, struct mail_store *store,
+	struct account_id account, struct mailbox_choice choice, struct mailbox_list *ret_list);
 MUST_CHECK struct error *mailbox_find(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, struct mailbox_status *ret_status);
 

@@ -1,5 +1,6 @@
 #include "net/session/watch.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include "base/hash_map.h"
@@ -13,6 +14,7 @@ struct watch {
 	struct watch_key *key;
 	struct watch *next_of_key, **link_of_key; /* under the shard's lock */
 	struct watch *next_of_session;            /* owned by the session's running step */
+	atomic_bool is_woken;
 };
 
 struct watch_key {
@@ -116,6 +118,16 @@ void session_unwatch_all(struct session *session)
 		session_unwatch(session, session->watches->key->bytes);
 }
 
+size_t session_take_woken(struct arena *arena, struct session *session, struct slice **ret_keys)
+{
+	size_t count = 0;
+	*ret_keys = NULL;
+	for (struct watch *watch = session->watches; watch; watch = watch->next_of_session)
+		if (atomic_exchange(&watch->is_woken, false))
+			*ARENA_PUSH(arena, *ret_keys, count) = watch->key->bytes;
+	return count;
+}
+
 void watch_keys(struct arena *arena, struct slice **ret_keys, size_t *ret_count)
 {
 	*ret_keys = NULL;
@@ -135,6 +147,8 @@ void watch_wake(struct slice key)
 	AUTO_LOCK(&shard->lock);
 	const struct watch_key *watched = hash_map_find(&shard->keys, key);
 	for (struct watch *watch = watched ? watched->first : NULL; watch;
-		watch = watch->next_of_key)
+		watch = watch->next_of_key) {
+		watch->is_woken = true;
 		session_wake(watch->session);
+	}
 }

@@ -10,6 +10,10 @@
 void session_watch(struct session *session, struct slice key);
 void session_unwatch(struct session *session, struct slice key);
 
+/* Returns the keys that have been woken since the last call. They are valid until the session
+ * unsubscribes. Call it from the session's own steps, before they read the state. */
+size_t session_take_woken(struct arena *arena, struct session *session, struct slice **ret_keys);
+
 /* `listener` is called when a key gets its first subscriber and when it loses its last, in that
  * order for each key. It runs under a shard's lock, so it must be quick and must not call into this
  * module. Set it before any session exists. It may be NULL. */

@@ -123,6 +123,18 @@ struct head_range head_descendants(const struct head *head, struct slice path)
 	return (struct head_range){count ? head->sorted + first : NULL, count};
 }
 
+struct head_range head_with_prefix(const struct head *head, struct slice prefix)
+{
+	size_t first = 0, count = 0;
+	if (prefix.len)
+		first = count_before(head, slice_range(prefix, 0, prefix.len - 1),
+			(unsigned char)AT(prefix, prefix.len - 1));
+	while (first + count < head->paths.count &&
+		slice_starts_with(head->sorted[first + count]->row.path, prefix))
+		count++;
+	return (struct head_range){count ? head->sorted + first : NULL, count};
+}
+
 static void forget_path(struct head *head, const struct head_mailbox *mailbox)
 {
 	if (hash_map_find(&head->paths, mailbox->row.path) != mailbox)

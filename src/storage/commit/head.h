@@ -132,6 +132,8 @@ struct head_range {
 	size_t count;
 };
 struct head_range head_descendants(const struct head *head, struct slice path);
+/* The same for all mailboxes whose path starts with these bytes. */
+struct head_range head_with_prefix(const struct head *head, struct slice prefix);
 
 static inline bool path_is_below(struct slice path, struct slice parent)
 {

@@ -229,12 +229,19 @@ static void mark_parent(const struct mailbox_list *list)
 struct error *access_list(struct op *op, struct principal who, struct account_id owner,
 	struct mailbox_list *ret_list, struct access_mailbox **ret_access)
 {
+	return access_list_chosen(op, who, owner, (struct mailbox_choice){0}, ret_list, ret_access);
+}
+
+struct error *access_list_chosen(struct op *op, struct principal who, struct account_id owner,
+	struct mailbox_choice choice, struct mailbox_list *ret_list,
+	struct access_mailbox **ret_access)
+{
 	bool is_own = principal_owns(who, owner);
 	struct mailbox_list all;
 	struct acl_user user;
 	*ret_list = (struct mailbox_list){0};
 	TRY(access_acl_user(op, who, owner, &user));
-	struct error *err = mailbox_list(op, who.store, owner, &all);
+	struct error *err = mailbox_list_chosen(op, who.store, owner, choice, &all);
 	if (err && !is_own && (err->kind == ERR_NOT_FOUND || err->kind == ERR_CORRUPT))
 		return NULL;
 	TRY(err);

@@ -111,3 +111,7 @@ MUST_CHECK struct error *access_find_id(
  * NULL). Another user's account that is gone or damaged has none. */
 MUST_CHECK struct error *access_list(struct op *op, struct principal who, struct account_id owner,
 	struct mailbox_list *ret_list, struct access_mailbox **ret_access);
+/* The same for a part of them. In another user's account, `has_children` then covers that part. */
+MUST_CHECK struct error *access_list_chosen(struct op *op, struct principal who,
+	struct account_id owner, struct mailbox_choice choice, struct mailbox_list *ret_list,
+	struct access_mailbox **ret_access);

@@ -69,14 +69,12 @@ static struct error *unless_skipped(struct op *op, struct error *err)
 	return NULL;
 }
 
-struct error *access_subscriptions(
-	struct op *op, struct principal who, struct slice **ret_names, size_t *ret_count)
+static struct error *list_subscriptions(struct op *op, struct principal who,
+	const struct account_id *owners, size_t owner_count, struct slice **ret_names,
+	size_t *ret_count)
 {
 	struct listing listing = {who};
-	struct account_id *owners;
-	size_t owner_count = 0;
 	TRY(mailbox_subscriptions(op, who.store, who.account, ret_names, ret_count));
-	TRY(unless_skipped(op, access_sharers(op, who, &owners, &owner_count)));
 	for (size_t i = 0; i < owner_count; i++)
 		TRY(unless_skipped(op, add_folders_of(op, &listing, owners[i])));
 	if (!listing.count)
@@ -90,6 +88,21 @@ struct error *access_subscriptions(
 		if (!slice_equal(listing.names[i], listing.names[*ret_count - 1]))
 			listing.names[(*ret_count)++] = listing.names[i];
 	return NULL;
+}
+
+struct error *access_subscriptions(
+	struct op *op, struct principal who, struct slice **ret_names, size_t *ret_count)
+{
+	struct account_id *owners = NULL;
+	size_t owner_count = 0;
+	TRY(unless_skipped(op, access_sharers(op, who, &owners, &owner_count)));
+	return list_subscriptions(op, who, owners, owner_count, ret_names, ret_count);
+}
+
+struct error *access_subscriptions_in(struct op *op, struct principal who, struct account_id owner,
+	struct slice **ret_names, size_t *ret_count)
+{
+	return list_subscriptions(op, who, &owner, 1, ret_names, ret_count);
 }
 
 static struct error *record_exception(

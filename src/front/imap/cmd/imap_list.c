@@ -1,4 +1,4 @@
-/* LIST and LSUB first collect every candidate name: the user's mailboxes, the shared ones, the
+/* LIST and LSUB first collect the candidate names: the user's mailboxes, the shared ones, the
  * levels of the hierarchy above them and, if asked for, subscribed names without a mailbox. They
  * then match each name against the patterns and the selection options, mark the ancestors of the
  * selected names, and only then write. The passes are needed because the response for a parent
@@ -380,12 +380,36 @@ static struct error *add_lost_subscriptions(struct op *op, struct collecting *c)
 	return NULL;
 }
 
+/* Returns bytes with which every matching path of the user's own starts. With a prefix for all
+ * names, a path is not the name that the patterns match. */
+static struct slice common_prefix(const struct list_request *request)
+{
+	if (naming_config.has_inbox_prefix || !request->pattern_count)
+		return SLICE_NONE;
+	struct slice prefix = request->patterns[0];
+	for (size_t i = 0; i < request->pattern_count; i++) {
+		const struct slice pattern = request->patterns[i];
+		size_t len = 0;
+		while (len < MIN_OF(prefix.len, pattern.len) &&
+			AT(pattern, len) == AT(prefix, len) && AT(pattern, len) != '*' &&
+			AT(pattern, len) != '%')
+			len++;
+		prefix.len = len;
+	}
+	return prefix;
+}
+
 /* The listing is still of use if hidden folders cannot be renamed now. */
-static struct error *list_own(struct op *op, struct principal who, struct mailbox_list *ret_list,
-	struct access_mailbox **ret_access)
+static struct error *list_own(struct op *op, struct principal who, struct slice prefix,
+	struct mailbox_list *ret_list, struct access_mailbox **ret_access)
 {
 	bool has_renamed;
-	TRY(access_list(op, who, who.account, ret_list, ret_access));
+	TRY(access_list_chosen(
+		op, who, who.account, (struct mailbox_choice){prefix}, ret_list, ret_access));
+	/* A hidden folder is renamed with its whole tree, which needs the whole list. */
+	for (size_t i = 0; prefix.len && i < ret_list->count; i++)
+		if (path_is_reserved(ret_list->items[i].path))
+			return list_own(op, who, SLICE_NONE, ret_list, ret_access);
 	struct error *err = access_reveal_hidden(op, who, ret_list, &has_renamed);
 	if (err)
 		log_warn(op, "hidden-folder-not-renamed", FIELD_ID("account", op, who.account.uuid),
@@ -398,7 +422,7 @@ static struct error *collect_all(struct op *op, struct collecting *c)
 	struct imap_session *session = c->session;
 	struct mailbox_list list;
 	struct access_mailbox *access;
-	TRY(list_own(op, imap_principal(session), &list, &access));
+	TRY(list_own(op, imap_principal(session), common_prefix(c->request), &list, &access));
 	if (c->request->options & LIST_RETURN_METADATA)
 		TRY(access_metadata_read(op, imap_principal(session), &c->request->metadata));
 	for (size_t i = 0; i < list.count; i++) {

@@ -40,11 +40,22 @@ static bool is_changed(const struct edit *e, const char *name)
 	return before != after && !json_equal(before, after);
 }
 
-static struct error *read_list(struct edit *e)
+/* The result is nil if the text is no Mailbox's id. */
+static struct mailbox_id id_of(const char *text)
 {
-	AUTO_CATALOG *catalog = NULL;
-	struct catalog_state state;
-	return jmap_mailboxes_open(e->call, &catalog, &e->list, &state);
+	struct mailbox_id id;
+	return jmap_id_parse(text, JMAP_MAILBOX, &id.uuid) ? id : (struct mailbox_id){0};
+}
+
+/* Reads only the Mailboxes that an edit of `subject` can concern. `asked` may name a new parent. */
+static struct error *read_list(struct edit *e, struct mailbox_id subject, const json_t *asked)
+{
+	const char *parent =
+		jmap_resolve_id(e->call, json_string_value(json_object_get(asked, "parentId")));
+	return jmap_mailboxes_read_chosen(e->call,
+		(struct mailbox_choice){
+			.is_near = true, .subject = subject, .other = id_of(parent)},
+		&e->list);
 }
 
 /* ---- Checking ---- */
@@ -147,12 +158,16 @@ static struct error *explain_name(struct edit *e, struct error *err)
 {
 	if (!err || (err->kind != ERR_EXISTS && err->kind != ERR_INVALID))
 		return err;
-	for (size_t i = 0; err->kind == ERR_EXISTS && i < e->list.count; i++)
-		if (slice_equal(e->list.items[i].status.path, e->path)) {
+	struct mailbox_list siblings = {0};
+	if (err->kind == ERR_EXISTS)
+		TRY(access_list_chosen(e->call->op, e->call->user->who, e->call->account,
+			(struct mailbox_choice){e->path}, &siblings, NULL));
+	for (size_t i = 0; i < siblings.count; i++)
+		if (slice_equal(siblings.items[i].path, e->path)) {
 			err = jmap_fail(
 				e->call, "alreadyExists", "A sibling Mailbox has this name");
 			jmap_put(e->call->failure_json, "existingId",
-				jmap_id_json(JMAP_MAILBOX, e->list.items[i].status.id.uuid));
+				jmap_id_json(JMAP_MAILBOX, siblings.items[i].id.uuid));
 			return err;
 		}
 	return jmap_fail_property(e->call, "name", "%s", err->message);
@@ -207,7 +222,7 @@ static struct error *finish(struct edit *e, struct mailbox_id id, json_t *report
 {
 	const char *name;
 	json_t *value;
-	struct error *err = read_list(e);
+	struct error *err = read_list(e, id, NULL);
 	if (err)
 		return committed(e, err);
 	const struct jmap_mailbox *now =
@@ -247,7 +262,7 @@ static struct error *create_one(
 	AUTO_EDIT e = {call, .after = object};
 	struct mailbox_id id;
 	bool use_is_denied;
-	TRY(read_list(&e));
+	TRY(read_list(&e, (struct mailbox_id){0}, object));
 	TRY(james_rights_take(call, NULL, object, &e.rights));
 	TRY(read_properties(&e));
 	const struct access_name name = {
@@ -257,9 +272,9 @@ static struct error *create_one(
 	return finish(&e, id, report);
 }
 
-static struct error *find(struct edit *e, const char *id)
+static struct error *find(struct edit *e, const char *id, const json_t *patch)
 {
-	TRY(read_list(e));
+	TRY(read_list(e, id_of(id), patch));
 	e->old = jmap_mailbox_find(&e->list, id);
 	if (!e->old)
 		return jmap_fail(e->call, "notFound", "No such Mailbox");
@@ -271,7 +286,7 @@ static struct error *update_one(
 	struct jmap_call *call, void *context, const char *id, json_t *patch, json_t *report)
 {
 	AUTO_EDIT e = {call};
-	TRY(find(&e, id));
+	TRY(find(&e, id, patch));
 	TRY(james_rights_take(call, e.old, patch, &e.rights));
 	TRY(jmap_patch(call, e.before, patch, &e.after));
 	TRY(read_properties(&e));
@@ -292,7 +307,7 @@ static struct error *destroy_one(struct jmap_call *call, void *context, const ch
 {
 	const bool *removes_emails = context;
 	AUTO_EDIT e = {call};
-	TRY(find(&e, id));
+	TRY(find(&e, id, NULL));
 	if (e.old->access.is_inbox)
 		return jmap_fail(call, "forbidden", "The inbox cannot be destroyed");
 	TRY(access_check(call->op, &e.old->access, ACCESS_DELETE));

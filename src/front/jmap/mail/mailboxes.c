@@ -140,7 +140,7 @@ static struct error *read_subscriptions(struct jmap_call *call, struct jmap_mail
 	struct hash_map subscribed = {0};
 	size_t count;
 	TRY(access_name_prefix(op, call->user->who, call->account, &list->prefix));
-	TRY(access_subscriptions(op, call->user->who, &names, &count));
+	TRY(access_subscriptions_in(op, call->user->who, call->account, &names, &count));
 	for (size_t i = 0; i < count; i++)
 		hash_map_put(&subscribed, names[i], list);
 	for (size_t i = 0; i < list->count; i++)
@@ -155,14 +155,15 @@ void jmap_mailboxes_done(struct jmap_mailboxes *list)
 	json_decref(list->objects);
 }
 
-struct error *jmap_mailboxes_read(struct jmap_call *call, struct jmap_mailboxes *ret_list)
+static struct error *read_list(
+	struct jmap_call *call, struct mailbox_choice choice, struct jmap_mailboxes *ret_list)
 {
 	struct op *op = call->op;
 	const bool is_own = principal_owns(call->user->who, call->account);
 	struct mailbox_list folders;
 	struct access_mailbox *access;
 	struct access_metadata metadata;
-	TRY(access_list(op, call->user->who, call->account, &folders, &access));
+	TRY(access_list_chosen(op, call->user->who, call->account, choice, &folders, &access));
 	TRY(access_metadata_read(op, call->user->who, &metadata));
 	jmap_mailboxes_done(ret_list);
 	*ret_list = (struct jmap_mailboxes){
@@ -186,6 +187,11 @@ struct error *jmap_mailboxes_read(struct jmap_call *call, struct jmap_mailboxes 
 		jmap_add(ret_list->objects, m->object);
 	}
 	return NULL;
+}
+
+struct error *jmap_mailboxes_read(struct jmap_call *call, struct jmap_mailboxes *ret_list)
+{
+	return read_list(call, (struct mailbox_choice){0}, ret_list);
 }
 
 static int add_to_digest(const char *text, size_t size, void *digest)
@@ -216,23 +222,40 @@ struct error *jmap_mailbox_state(struct jmap_call *call, void *context, const ch
 	return NULL;
 }
 
+static void add_counts(const struct catalog *catalog, const struct jmap_mailboxes *list)
+{
+	for (size_t i = 0; i < list->count; i++) {
+		const struct catalog_folder *folder =
+			catalog_folder(catalog, list->items[i].status.id);
+		const struct catalog_counts counts =
+			folder ? folder->counts : (struct catalog_counts){0};
+		json_t *object = list->items[i].object;
+		jmap_put(object, "totalEmails", json_integer(counts.messages));
+		jmap_put(object, "unreadEmails", json_integer(counts.unread_messages));
+		jmap_put(object, "totalThreads", json_integer(counts.threads));
+		jmap_put(object, "unreadThreads", json_integer(counts.unread_threads));
+	}
+}
+
 struct error *jmap_mailboxes_open(struct jmap_call *call, struct catalog **ret_catalog,
 	struct jmap_mailboxes *ret_list, struct catalog_state *ret_state)
 {
 	TRY(jmap_catalog_open(call, call->account, ret_catalog));
 	TRY(jmap_mailboxes_read(call, ret_list));
 	*ret_state = state_of(call, ret_list, catalog_state(*ret_catalog));
-	for (size_t i = 0; i < ret_list->count; i++) {
-		const struct catalog_folder *folder =
-			catalog_folder(*ret_catalog, ret_list->items[i].status.id);
-		const struct catalog_counts counts =
-			folder ? folder->counts : (struct catalog_counts){0};
-		json_t *object = ret_list->items[i].object;
-		jmap_put(object, "totalEmails", json_integer(counts.messages));
-		jmap_put(object, "unreadEmails", json_integer(counts.unread_messages));
-		jmap_put(object, "totalThreads", json_integer(counts.threads));
-		jmap_put(object, "unreadThreads", json_integer(counts.unread_threads));
-	}
+	add_counts(*ret_catalog, ret_list);
+	return NULL;
+}
+
+struct error *jmap_mailboxes_read_chosen(
+	struct jmap_call *call, struct mailbox_choice choice, struct jmap_mailboxes *ret_list)
+{
+	AUTO_CATALOG *catalog = NULL;
+	if (!ID_IS_NIL(choice.subject))
+		TRY(jmap_catalog_open(call, call->account, &catalog));
+	TRY(read_list(call, choice, ret_list));
+	if (catalog)
+		add_counts(catalog, ret_list);
 	return NULL;
 }
 

@@ -42,6 +42,10 @@ const struct jmap_mailbox *jmap_mailbox_find(const struct jmap_mailboxes *list, 
 MUST_CHECK struct error *jmap_mailboxes_open(struct jmap_call *call, struct catalog **ret_catalog,
 	struct jmap_mailboxes *ret_list, struct catalog_state *ret_state);
 
+/* Reads only the chosen Mailboxes. They have their counts if the choice has a subject. */
+MUST_CHECK struct error *jmap_mailboxes_read_chosen(
+	struct jmap_call *call, struct mailbox_choice choice, struct jmap_mailboxes *ret_list);
+
 /* Was it created after the state? A client must not see it yet: if it is deleted soon, the changes
  * since that state do not mention it. */
 bool jmap_mailbox_is_newer(const struct jmap_call *call, const struct jmap_mailbox *mailbox,

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "format/text/base64url.h"
+#include "front/jmap/core/json.h"
 #include "front/jmap/push/delivery.h"
 #include "front/jmap/push/states.h"
 #include "net/connection.h"
@@ -19,6 +20,9 @@ METRIC_COUNTER(events, "jmap_push_events_total", "State changes sent to push con
 
 #define RETRY_NS (5 * NS_PER_S)
 #define STATE_BYTES 15
+/* No commit announces a change of a group or a tenant, so a busy connection reads all states at
+ * least this often. */
+#define READ_ALL_NS (30 * NS_PER_S)
 
 /* Keepalives count as activity, so this is never reached. */
 const uint64_t push_idle_timeout_ms = 3600000;
@@ -144,6 +148,41 @@ static struct error *read_states(
 	return NULL;
 }
 
+static bool has_same_states(const json_t *before, json_t *now)
+{
+	const char *type;
+	json_t *state;
+	json_object_foreach (now, type, state)
+		if (strcmp(type, EMAIL_DELIVERY) != 0 &&
+			!json_equal(state, json_object_get(before, type)))
+			return false;
+	return before && now;
+}
+
+/* Most commits of a colleague's account concern folders that are not shared. If only such accounts
+ * have woken the connection, and their states are unchanged, the others need not be read. */
+static struct error *is_unchanged(struct op *op, struct session *session, bool *ret_is)
+{
+	const struct push_stream *stream = session_context(session);
+	struct slice *keys;
+	const size_t count = session_take_woken(&op->arena, session, &keys);
+	*ret_is = count && stream->known && !stream->has_failed &&
+		  clock_monotonic_ns() - stream->read_ns < READ_ALL_NS;
+	op_require_fresh_reads(op);
+	for (size_t i = 0; i < count && *ret_is; i++) {
+		json_auto_t *now = NULL;
+		struct account_id account;
+		LOAD(&account, keys[i], 0);
+		const struct jmap_id id = jmap_id_of(JMAP_ACCOUNT, account.uuid);
+		if (!principal_owns(stream->user.who, account))
+			TRY(push_read_states(
+				op, stream->service, &stream->user, &account, 1, &now));
+		*ret_is = has_same_states(
+			json_object_get(stream->known, id.text), json_object_get(now, id.text));
+	}
+	return NULL;
+}
+
 /* A client that resumes from any other push state than the current one gets all states. So does one
  * whose first look failed, since it may have missed a change meanwhile. */
 static bool starts_from(const struct push_stream *stream, const char *state)
@@ -156,8 +195,13 @@ static bool starts_from(const struct push_stream *stream, const char *state)
 json_t *push_stream_poll(struct op *op, struct session *session, const char **ret_state)
 {
 	struct push_stream *stream = session_context(session);
-	json_t *now;
-	struct error *err = read_states(op, session, &now, ret_state);
+	json_t *now = NULL;
+	bool is_same;
+	struct error *err = is_unchanged(op, session, &is_same);
+	if (!err && is_same)
+		return NULL;
+	if (!err)
+		err = read_states(op, session, &now, ret_state);
 	if (err) {
 		if (!stream->has_failed)
 			log_info(op, "jmap-push-delayed", FIELD_ERROR(op, err));
@@ -168,6 +212,7 @@ json_t *push_stream_poll(struct op *op, struct session *session, const char **re
 		starts_from(stream, *ret_state) ? now : stream->known, now, stream->types);
 	json_decref(stream->known);
 	stream->known = now;
+	stream->read_ns = clock_monotonic_ns();
 	stream->has_failed = false;
 	if (!json_object_size(changed))
 		return NULL;

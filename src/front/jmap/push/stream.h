@@ -25,6 +25,7 @@ struct push_stream {
 	char *resumed; /* the push state that the client gave; NULL: none */
 	struct account_id *watched;
 	size_t watched_count;
+	uint64_t read_ns; /* when the states of all accounts were last read */
 	bool has_failed;  /* the last look at the states failed */
 	uint64_t sent_ns; /* when the last event or keepalive was written */
 

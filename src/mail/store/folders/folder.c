@@ -72,6 +72,7 @@ static struct error *check_new_path(struct op *op, struct slice path)
 
 struct listing {
 	struct mailbox_list *list;
+	struct mailbox_choice choice;
 	struct slice path;
 	struct mailbox_status *status;
 };
@@ -114,33 +115,58 @@ static int compare_paths(const void *left, const void *right)
 	return a->path.len < b->path.len ? -1 : a->path.len > b->path.len;
 }
 
-static struct error *list_all(struct op *op, const struct head *head, void *context)
+static struct slice path_of(const struct head *head, struct mailbox_id id)
 {
-	struct mailbox_list *list = context;
-	list->items = ARENA_ARRAY(
-		&op->arena, struct mailbox_status, head->paths.count ? head->paths.count : 1);
-	list->count = 0;
-	void *value;
-	struct hash_cursor cursor = {0};
-	while (hash_map_next(&head->paths, &cursor, NULL, &value))
-		fill_status(op, head, value, &list->items[list->count++]);
+	const struct head_mailbox *mailbox = hash_map_find(&head->mailboxes, ID_SLICE(id));
+	return mailbox ? mailbox->row.path : SLICE_NONE;
+}
+
+static bool is_at_or_above(struct slice path, struct slice below)
+{
+	return slice_equal(path, below) || path_is_below(below, path);
+}
+
+static struct error *list_chosen(struct op *op, const struct head *head, void *context)
+{
+	const struct listing *listing = context;
+	const struct head_range range = head_with_prefix(head, listing->choice.prefix);
+	const struct slice subject = path_of(head, listing->choice.subject);
+	const struct slice other = path_of(head, listing->choice.other);
+	struct mailbox_list *list = listing->list;
+	size_t room = listing->choice.is_near ? 1 : range.count + 1;
+	*list = (struct mailbox_list){ARENA_ARRAY(&op->arena, struct mailbox_status, room)};
+	for (size_t i = 0; i < range.count; i++) {
+		const struct head_mailbox *mailbox = range.items[i];
+		const struct slice path = mailbox->row.path;
+		if (listing->choice.is_near && !mailbox->row.special_use && !is_inbox(path) &&
+			!is_at_or_above(path, subject) && !is_at_or_above(path, other) &&
+			!(subject.len && path_is_below(path, subject)))
+			continue;
+		struct mailbox_status *status =
+			ARENA_PUSH_SIZED(&op->arena, list->items, list->count, room);
+		fill_status(op, head, mailbox, status);
+		/* A descendant starts with the path, so the next mailbox does too if there is one.
+		 */
+		status->has_children = i + 1 < range.count &&
+				       slice_starts_with(range.items[i + 1]->row.path, path) &&
+				       head_descendants(head, path).count;
+	}
+	return NULL;
+}
+
+struct error *mailbox_list_chosen(struct op *op, struct mail_store *store,
+	struct account_id account, struct mailbox_choice choice, struct mailbox_list *ret_list)
+{
+	struct listing listing = {.list = ret_list, .choice = choice};
+	TRY(commit_read(op, store->commit, account, list_chosen, &listing));
+	qsort(ret_list->items, ret_list->count, sizeof(*ret_list->items), compare_paths);
 	return NULL;
 }
 
 struct error *mailbox_list(struct op *op, struct mail_store *store, struct account_id account,
 	struct mailbox_list *ret_list)
 {
-	TRY(commit_read(op, store->commit, account, list_all, ret_list));
-	qsort(ret_list->items, ret_list->count, sizeof(*ret_list->items), compare_paths);
-	for (size_t i = 0; i + 1 < ret_list->count; i++)
-		ret_list->items[i].has_children =
-			path_is_below(ret_list->items[i + 1].path, ret_list->items[i].path);
-	/* INBOX sorts first, so its children need not follow it directly. */
-	for (size_t i = 1; i < ret_list->count; i++)
-		if (is_inbox(ret_list->items[0].path))
-			ret_list->items[0].has_children |=
-				path_is_below(ret_list->items[i].path, ret_list->items[0].path);
-	return NULL;
+	return mailbox_list_chosen(op, store, account, (struct mailbox_choice){0}, ret_list);
 }
 
 static struct error *find_one(struct op *op, const struct head *head, void *context)
