@@ -12,6 +12,7 @@
 #include "jobs/task/backup_watch.h"
 #include "jobs/task/runner.h"
 #include "jobs/task/task.h"
+#include "mta/queue/restore.h"
 #include "storage/copies/clone_state.h"
 #include "storage/copies/store_record.h"
 #include "storage/engine/change_log.h"
@@ -121,9 +122,13 @@ static struct error *take_over(struct admin_request *request)
 {
 	struct engine *engine = mail_store_engine(request->context->store);
 	TRY(clone_state_take_over(&request->op, engine));
-	struct error *err = backup_is_writable() ? continue_backup(request, engine) : NULL;
+	struct queue *queue = request->context->queue;
+	struct error *err = queue ? queue_release_inherited(&request->op, queue) : NULL;
+	if (!err && backup_is_writable())
+		err = continue_backup(request, engine);
 	return err ? error_reclassify(op_wrap(&request->op, err,
-					      "the store has taken over, but not yet its backup"),
+					      "the store has taken over, but not yet its backup or "
+					      "its queue"),
 			     ERR_UNCERTAIN)
 		   : NULL;
 }

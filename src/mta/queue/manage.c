@@ -405,6 +405,8 @@ static struct error *give_order(struct walk *walk, struct queue_item *item)
 	if (walk->action == QUEUE_RELEASE && item->control.is_restored == RESTORED_AND_HELD &&
 		selects_everything(walk->filter))
 		return NULL;
+	if (walk->action == QUEUE_RELEASE && walk->is_restore && !item->control.is_restored)
+		return NULL;
 	if (!is_for_acting_tenant(walk, item))
 		return NULL;
 	size_t applied = plan_control(walk, item, &control);
@@ -509,13 +511,14 @@ struct error *queue_reconsider(
 	return wake_owners(op, queue, QUEUE_FLUSH, &filter);
 }
 
-struct error *queue_hold_restored(struct op *op, struct queue *queue, uint64_t *ret_recipients)
+static struct error *order_restored(
+	struct op *op, struct queue *queue, enum queue_action action, uint64_t *ret_recipients)
 {
 	const struct queue_filter everything = {0};
 	struct walk walk = {.op = op,
 		.queue = queue,
 		.filter = &everything,
-		.action = QUEUE_HOLD,
+		.action = action,
 		.is_restore = true};
 	struct queue_page page = {.limit = 10000};
 	do {
@@ -524,4 +527,16 @@ struct error *queue_hold_restored(struct op *op, struct queue *queue, uint64_t *
 	} while (page.next.len);
 	*ret_recipients = walk.recipients;
 	return NULL;
+}
+
+struct error *queue_hold_restored(struct op *op, struct queue *queue, uint64_t *ret_recipients)
+{
+	return order_restored(op, queue, QUEUE_HOLD, ret_recipients);
+}
+
+struct error *queue_release_restored(struct op *op, struct queue *queue)
+{
+	uint64_t recipients;
+	TRY(order_restored(op, queue, QUEUE_RELEASE, &recipients));
+	return wake_owners(op, queue, QUEUE_RELEASE, &(struct queue_filter){0});
 }

@@ -83,6 +83,8 @@ MUST_CHECK struct error *queue_reconsider(
 /* Puts everything on hold and marks it as possibly delivered. Call it before any work starts. */
 MUST_CHECK struct error *queue_hold_restored(
 	struct op *op, struct queue *queue, uint64_t *ret_recipients);
+/* Releases the mail that is on hold only because of queue_hold_restored(). */
+MUST_CHECK struct error *queue_release_restored(struct op *op, struct queue *queue);
 
 /* What an operator should know, one sentence each, appended to `findings` as slices. */
 MUST_CHECK struct error *queue_find_faults(

@@ -1,9 +1,10 @@
-/* Rebuilds the queue's index for restored mail. */
+/* Rebuilds the queue's index for restored mail, and releases a copy's mail after its take-over. */
 
 #include "mta/queue/restore.h"
 
 #include "base/clock.h"
 #include "mta/queue/internal.h"
+#include "mta/queue/manage.h"
 #include "storage/copies/clone_state.h"
 
 #define PAGE 256
@@ -127,4 +128,15 @@ uint8_t queue_restored_mark(const struct queue_item *item)
 		if (recipient_order(item, &item->recipients[i]) == ORDER_HOLD)
 			return RESTORED_AND_HELD;
 	return RESTORED;
+}
+
+struct error *queue_release_inherited(struct op *op, struct queue *queue)
+{
+	struct clone_state state;
+	TRY(clone_state_get(op, queue->engine, &state));
+	if (state.copy || state.duties & RECOVERY_HOLD_QUEUE ||
+		!(state.duties & RECOVERY_RELEASE_INHERITED))
+		return NULL;
+	TRY(queue_release_restored(op, queue));
+	return clone_state_change_recovery_steps(op, queue->engine, 0, RECOVERY_RELEASE_INHERITED);
 }

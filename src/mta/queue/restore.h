@@ -13,3 +13,8 @@ struct queue_item;
 
 /* The enum queue_restored that a restore gives the group. */
 uint8_t queue_restored_mark(const struct queue_item *item);
+
+/* If a known copy has taken over, this releases the mail that it had inherited. Otherwise it does
+ * nothing. */
+struct queue;
+MUST_CHECK struct error *queue_release_inherited(struct op *op, struct queue *queue);

@@ -8,6 +8,7 @@
 #include "jobs/backup/survey.h"
 #include "jobs/task/task.h"
 #include "mta/queue/manage.h"
+#include "mta/queue/restore.h"
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/recovery_steps.h"
 #include "programs/runtime/start_step.h"
@@ -238,8 +239,11 @@ static struct error *report_held(struct op *op, void *context, uint64_t *ret_pau
 	*ret_pause_ns = RETRY_NS;
 	TRY(clone_state_get(op, monitor->token.engine, &state));
 	/* This node was running already when the step became due. */
-	if (state.duties & RECOVERY_HOLD_QUEUE)
+	if (state.duties & (RECOVERY_HOLD_QUEUE | RECOVERY_HOLD_INHERITED))
 		return recovery_hold_queue(op, monitor->storage, monitor->queue);
+	/* The take-over was made offline, or was interrupted. */
+	if (state.duties & RECOVERY_RELEASE_INHERITED)
+		TRY(queue_release_inherited(op, monitor->queue));
 
 	if (state.duties & RECOVERY_REPORT_HELD) {
 		TRY(find_held(op, monitor, &found));

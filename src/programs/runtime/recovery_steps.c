@@ -29,7 +29,7 @@ static struct error *is_due(
 		log_warn(&read, "standing-unchecked", FIELD_ERROR(&read, err));
 
 	*ret_is = state.duties & step;
-	return *ret_is || !storage->postgresql
+	return *ret_is || !storage->postgresql || step == RECOVERY_HOLD_INHERITED
 		       ? NULL
 		       : postgresql_recovery_step_is_due(
 				 op, storage->engine, in_database(step), ret_is);
@@ -71,6 +71,18 @@ struct error *recovery_renew_uidvalidity(
 	return end_step(op, storage, RECOVERY_RENEW_UIDVALIDITY, 0);
 }
 
+static struct error *hold_inherited(
+	struct op *op, const struct storage *storage, struct queue *queue)
+{
+	bool is_needed = false;
+	uint64_t recipients;
+	TRY(is_due(op, storage, RECOVERY_HOLD_INHERITED, &is_needed));
+	if (!is_needed)
+		return NULL;
+	TRY(queue_hold_restored(op, queue, &recipients));
+	return clone_state_change_recovery_steps(op, storage->engine, 0, RECOVERY_HOLD_INHERITED);
+}
+
 struct error *recovery_hold_queue(struct op *op, const struct storage *storage, struct queue *queue)
 {
 	const bool is_marked = data_directory_queue_is_restored(op, storage->folder);
@@ -78,8 +90,10 @@ struct error *recovery_hold_queue(struct op *op, const struct storage *storage, 
 	uint64_t recipients;
 	TRY(is_due(op, storage, RECOVERY_HOLD_QUEUE, &is_needed));
 	if (!is_needed && !is_marked)
-		return NULL;
+		return hold_inherited(op, storage, queue);
 
+	TRY(clone_state_change_recovery_steps(
+		op, storage->engine, 0, RECOVERY_HOLD_INHERITED | RECOVERY_RELEASE_INHERITED));
 	TRY(queue_hold_restored(op, queue, &recipients));
 	if (recipients)
 		log_warn(op, "queue-restored", FIELD_U64("recipients", recipients),

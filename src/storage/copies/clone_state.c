@@ -41,7 +41,8 @@
  *                  or an import
  *
  * The table is about the original's bucket and destination. A copy writes and prunes at a
- * destination of its own, and an import that has filled its own bucket removes from that.
+ * destination of its own, and an import that has filled its own bucket removes from that. A known
+ * copy also holds the queued mail that it has inherited, because the original sends that.
  *
  * INVARIANTS
  *
@@ -67,7 +68,8 @@
  * (7) Recovery steps are stored in the same write as the evidence of the rollback, and each is
  *     cleared only after it is done. So a crash repeats a step, and never skips it.
  *
- * (8) No state refuses a client. A false alarm pauses removals and backups, and loses no mail. */
+ * (8) No state refuses a client. A false alarm pauses removals, backups and inherited mail, and
+ * loses none. */
 
 #include "storage/copies/clone_state.h"
 
@@ -232,7 +234,8 @@ const char *clone_state_stops_removals(struct arena *arena, const struct clone_s
 			"never serve again, run " STORE_TAKE_OVER,
 			state->copy == COPY_KNOWN ? "counts as" : "may be",
 			SLICE_ARG(state->reason),
-			state->copy == COPY_KNOWN ? "makes no backups to the original's destination"
+			state->copy == COPY_KNOWN ? "holds the queued mail that it has inherited, "
+						    "makes no backups to the original's destination"
 						  : "does not prune the original's backup");
 	if (!state->sign)
 		return NULL;
@@ -275,10 +278,14 @@ static void disown_destinations(struct arena *arena, struct clone_state *state, 
 	state->destinations = SLICE_NONE;
 }
 
+/* Mail that is on hold after a restore may have been sent already, so no take-over releases it. */
 static void become_copy(struct arena *arena, struct clone_state *state, const void *reason)
 {
 	state->copy = COPY_KNOWN;
 	state->reason = slice_from_cstr(reason);
+	state->duties |= RECOVERY_HOLD_INHERITED;
+	if (!(state->duties & RECOVERY_REPORT_HELD))
+		state->duties |= RECOVERY_RELEASE_INHERITED;
 	disown_destinations(arena, state, NULL);
 }
 
@@ -351,6 +358,7 @@ struct error *clone_state_record_renewal(struct op *op, struct engine *engine)
 static void become_current(struct arena *arena, struct clone_state *state, const void *context)
 {
 	state->copy = COPY_NONE;
+	state->duties &= (uint8_t)~RECOVERY_HOLD_INHERITED;
 	state->reason = state->destinations = SLICE_NONE;
 	state->sign = EVIDENCE_NONE;
 	state->leap = JUMP_AFTER_TAKE_OVER;

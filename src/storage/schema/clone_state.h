@@ -14,6 +14,9 @@ enum recovery_step {
 	RECOVERY_RENEW_UIDVALIDITY = 1, /* done before a node serves */
 	RECOVERY_HOLD_QUEUE = 2,        /* done before a node serves */
 	RECOVERY_REPORT_HELD = 4,       /* pending until the held mail is released */
+	RECOVERY_HOLD_INHERITED = 8, /* a known copy holds the original's queue before it serves */
+	RECOVERY_RELEASE_INHERITED =
+		16, /* due after the take-over, unless a restore has held it too */
 };
 
 struct clone_state {

@@ -1,5 +1,6 @@
 """A clone removes nothing that the original needs, and a rollback reuses no UID and sends nothing twice."""
 
+import operator
 import shutil
 
 import pytest
@@ -248,6 +249,25 @@ def test_a_renamed_copy_that_rehearses_the_upgrade_leaves_the_bucket_alone(tmp_p
 
         wait_until_healthy(original.start())
         assert "uidvalidity-renewed" not in original.log_text()
+
+
+@COPIES_DATA
+def test_a_renamed_copy_holds_the_inherited_mail_until_it_takes_over(tmp_path):
+    def held(server):
+        by_id = operator.itemgetter("id")
+        return [one["state"] == "held" for one in sorted(server.ctl_json("queue", "list")["recipients"], key=by_id)]
+
+    with with_users(tmp_path / "original", SENDS) as original:
+        queue_mail(original)
+        original.ctl("queue", "hold", "--all")
+        queue_mail(original)
+        with clone_of(original, STAGING) as copy:
+            assert held(original.start()) == [True, False]
+            queue_mail(copy.start())
+            assert held(copy.restart()) == [True, True, False]
+            copy.ctl("queue", "hold", "--all")
+            copy.ctl("store", "take-over")
+            assert held(copy) == held(copy.restart()) == [True, False, True]
 
 
 @pytest.mark.embedded("only an embedded store has one name")

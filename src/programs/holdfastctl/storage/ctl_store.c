@@ -127,7 +127,7 @@ const struct ctl_command ctl_store_commands[] = {
 		"Gives up a copy, so that the server stops logging changes for it.",
 		"", .done = "Cancelled the copy."},
 	{"store", "take-over", "", {"POST /v1/store/take-over"},
-		"Makes this store the current one after a rename, a restore, a rollback or a clone. It then removes from the bucket, and continues and prunes the original's backup. Stop every other copy for good first. Held mail stays on hold.",
+		"Makes this store the current one after a rename, a restore, a rollback or a clone. It then removes from the bucket, and continues and prunes the original's backup. Stop every other copy for good first. It releases the queued mail that a copy has inherited; other held mail stays on hold.",
 		"", .done = "This store is now the current one."},
 	{"store", "revive", "[--never-served]", {0},
 		"Lets a retired or frozen store serve again. For a retired one, --never-served confirms that the store that replaced it has never served.",
