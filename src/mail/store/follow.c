@@ -43,6 +43,7 @@ static struct error *log_from(struct op *op, struct mail_store *store, struct ac
 
 struct locations {
 	struct op *op;
+	bool has_purge;
 	struct account_location *items;
 	size_t count;
 };
@@ -56,14 +57,17 @@ static void add_locations(struct locations *locations, const struct log_item *it
 
 static struct error *collect_gone(struct op *op, struct log_visit *visit, const struct log_row *row)
 {
+	struct locations *locations = visit->context;
 	struct log_item item;
 	visit->is_done = !visit->is_complete;
+	/* Only the marks of the vault are empty commits with an idempotency key. */
+	locations->has_purge |= !row->row.entry.len && row->row.once_key.len;
 	if (!row->row.entry.len || visit->is_done)
 		return NULL;
 	struct log_reader log = log_entry_read(op, row->row.entry);
 	while (log_reader_next(&log, &item))
 		if (item.kind == LOG_EXPUNGE)
-			add_locations(visit->context, &item);
+			add_locations(locations, &item);
 	return log.err;
 }
 
@@ -83,6 +87,7 @@ struct error *account_changes_since(struct op *op, struct mail_store *store,
 		return NULL;
 	ret_news->modseq = visit.last;
 	ret_news->log_rows = visit.count;
+	ret_news->has_purge = locations.has_purge;
 	ret_news->gone = locations.items;
 	ret_news->gone_count = locations.count;
 	return mailbox_list(op, store, account, &ret_news->mailboxes);

@@ -16,7 +16,8 @@ METRIC_COUNTER(documents, "index_documents_total", "Messages whose text was inde
 METRIC_COUNTER(places, "index_places_total", "Message locations added to an index");
 METRIC_COUNTER(removals, "index_removals_total", "Message locations removed from an index");
 METRIC_COUNTER(rebuilds, "index_rebuilds_total",
-	"Indexes rebuilt because they were unusable or held too many deleted documents");
+	"Indexes rebuilt because they were unusable, or held purged mail or too many deleted "
+	"documents");
 
 /* The limits of one index transaction. */
 #define PAGE_MESSAGES 100
@@ -430,6 +431,12 @@ static struct error *run_turn(struct op *op, struct catch_up *work, bool *ret_mo
 	if (!news.is_complete)
 		return discard_index(
 			op, work, "the log does not continue from the index cursor", ret_more);
+	/* A file keeps the words of its dead documents. Its cursor stays before the purge, so that
+	 * a restart does not forget the rebuild. */
+	work->is_worn = news.has_purge && !work->index->ops->is_shared;
+	if (work->is_worn)
+		return work->is_staging ? discard_index(op, work, "mail was purged", ret_more)
+					: NULL;
 	work->is_needless = !since && (!has_had_messages(&news) ||
 					      (work->spares_small && is_small(work->index, &news)));
 	if (work->is_needless)
@@ -478,8 +485,9 @@ struct error *catch_up_is_due(struct op *op, struct mail_store *store, struct in
 struct error *rebuild_begin(struct op *op, const struct catch_up *work)
 {
 	log_info(op, "index-rebuilt", FIELD_ID("account", op, work->account.uuid),
-		FIELD_TEXT("because", work->is_worn ? "it holds too many deleted documents"
-						    : "a rebuild was requested"));
+		FIELD_TEXT("because",
+			work->is_worn ? "it holds purged mail, or too many deleted documents"
+				      : "a rebuild was requested"));
 	metric_add(&rebuilds, 1);
 	return index_drop(index_beside(work->index), op, work->account);
 }
@@ -489,6 +497,7 @@ struct error *rebuild_run(struct op *op, const struct catch_up *work, bool *ret_
 	struct catch_up beside = *work;
 	beside.index = index_beside(work->index);
 	beside.spares_small = false;
+	beside.is_staging = true;
 	TRY(catch_up_run(op, &beside, ret_more));
 	if (*ret_more || beside.is_needless)
 		return NULL;

@@ -143,7 +143,8 @@ struct catch_up {
 	bool (*pace)(void *context, size_t messages); /* as in struct search_pace */
 	void *pace_context;
 	uint64_t came_before_us;            /* mail saved later may be skipped; 0: no limit */
-	bool is_worn;                       /* out: many documents are dead, so rebuild the index */
+	bool is_staging;                    /* `index` is that of a rebuild */
+	bool is_worn;                       /* out: rebuild the index, to drop its dead documents */
 	bool was_due;                       /* out: the index was behind */
 	bool is_time_up;                    /* start no further page */
 	bool spares_small;                  /* a small account gets no index */
