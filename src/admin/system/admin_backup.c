@@ -42,6 +42,7 @@ static const struct admin_field restore_fields[] = {
 	{"into", ADMIN_TEXT, "Create the folders below this one", ADMIN_OPTIONAL, 1, 1000},
 	{"to", ADMIN_TEXT, "The user who gets the mail; default: the same", ADMIN_OPTIONAL, 1, 320},
 	{"scripts", ADMIN_BOOL, "Also restore the Sieve scripts, inactive", ADMIN_OPTIONAL},
+	{"with_purged", ADMIN_BOOL, "Also restore mail that has been purged", ADMIN_OPTIONAL},
 	{"other_tenant", ADMIN_BOOL,
 		"Restore even if the mail was, or may have been, another tenant's", ADMIN_OPTIONAL},
 	{"staging", ADMIN_UUID, "Read this staging folder instead of the destination",
@@ -200,6 +201,7 @@ static struct error *restore_account(struct admin_request *request)
 		.folder = admin_text_field(request, "mailbox"),
 		.into = admin_text_field(request, "into"),
 		.allows_other_tenant = json_is_true(json_object_get(request->body, "other_tenant")),
+		.wants_purged = json_is_true(json_object_get(request->body, "with_purged")),
 		.wants_scripts = json_is_true(json_object_get(request->body, "scripts"))};
 	struct uuid id;
 	restoration.has_chosen_target = restoration.to.len != 0;

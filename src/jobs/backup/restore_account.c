@@ -11,7 +11,7 @@
 #include "jobs/backup/shared_content.h"
 #include "mail/store/content/room.h"
 #include "mail/store/messages/keywords.h"
-#include "mail/vault/vault.h"
+#include "mail/vault/purge.h"
 #include "storage/blob/blob_sealed.h"
 #include "mail/model/keywords.h"
 #include "mail/store/account/mover.h"
@@ -41,7 +41,7 @@ struct prepared {
 		const struct saved_message *saved;
 		struct op op; /* its arena holds the request */
 		struct append_request request;
-		bool is_read;
+		bool is_read, is_purged;
 	} items[AHEAD_BATCH];
 	size_t count;
 	uint64_t reserved;
@@ -52,7 +52,7 @@ struct restoring {
 	const struct backup_source *server;
 	const struct account_restoration *request;
 	const struct restoration_report *report;
-	struct account_id target;
+	struct account_id source, target;
 	struct arena arena;
 	struct saved_account saved;
 	struct hash_map selected; /* the ids of the saved messages in the selected folders */
@@ -302,6 +302,18 @@ static struct error *read_message(struct op *op, struct restoring *r,
 	return NULL;
 }
 
+/* `request` is the result of read_message(). */
+static struct error *check_purged(struct op *op, const struct restoring *r,
+	const struct saved_message *saved, const struct append_request *request,
+	bool *ret_is_left_out)
+{
+	*ret_is_left_out = false;
+	return r->request->wants_purged
+		       ? NULL
+		       : vault_was_purged(op, r->server->mails, r->source, saved->message.id,
+				 request->origin, ret_is_left_out);
+}
+
 static void prepared_clear(struct prepared *prepared)
 {
 	while (prepared->count)
@@ -316,6 +328,8 @@ static struct error *read_early(struct op *op, void *context, size_t index)
 	struct prepared_message *item = &r->prepared.items[index];
 	const struct error *err =
 		read_message(&item->op, r, &r->saved, item->saved, &item->request);
+	if (!err)
+		err = check_purged(&item->op, r, item->saved, &item->request, &item->is_purged);
 	item->is_read = !err;
 	return backup_error_is_damage(err) ? NULL : op_error_copy(op, err);
 }
@@ -350,7 +364,7 @@ static void prepare_from(struct op *op, struct restoring *r, const struct saved_
 	struct slice contents[AHEAD_BATCH];
 	size_t count = 0;
 	for (size_t i = 0; i < prepared->count; i++)
-		if (prepared->items[i].is_read &&
+		if (prepared->items[i].is_read && !prepared->items[i].is_purged &&
 			lacks_sound_copy(r, prepared->items[i].request.origin))
 			contents[count++] = prepared->items[i].request.content;
 	upload_ahead(op, r->server->mails, r->target, contents, count, true);
@@ -379,7 +393,7 @@ static struct error *restore_message(
 {
 	struct append_request request;
 	struct append_result result;
-	bool is_restored = false;
+	bool is_restored = false, is_purged = false;
 	TRY(read_next(op, r, saved, &request));
 	TRY(mail_store_require_room(op, r->server->mails, request.content.len));
 	for (struct live_copy *copy; (copy = find_damaged(r, saved->message.id)) ||
@@ -393,10 +407,12 @@ static struct error *restore_message(
 	 * since. */
 	if (!saved->is_present && !take_copy(r, request.origin, saved->folder) &&
 		!take_copy(r, request.origin, NULL)) {
-		TRY(mailbox_append(op, r->server->mails, &request, &result));
-		is_restored = true;
+		TRY(check_purged(op, r, saved, &request, &is_purged));
+		if (!is_purged)
+			TRY(mailbox_append(op, r->server->mails, &request, &result));
+		is_restored |= !is_purged;
 	}
-	++*(is_restored ? r->report->restored : r->report->present);
+	++*(is_restored ? r->report->restored : is_purged ? r->report->purged : r->report->present);
 	return NULL;
 }
 
@@ -438,6 +454,9 @@ static struct error *restore_missing(struct op *op, struct restoring *r)
 		arena_release(&op->arena, mark);
 		TRY(backup_keep_pace(op, r->server, 1));
 	}
+	if (*report->purged)
+		report->add_finding(
+			report->context, "purged mail was left out; --with-purged restores it too");
 	return NULL;
 }
 
@@ -538,12 +557,15 @@ static struct error *search_run(struct op *op, struct restoring *r, const struct
 		if (!saved->folder || (folder.len && !is_within(saved->folder->path, folder)) ||
 			hash_map_find(&r->sound, ID_SLICE(saved->message.id)))
 			continue;
+		bool is_purged = false;
 		struct error *err = read_message(op, r, older, saved, &message);
-		if (!err && !hash_map_find(&r->sound, ID_SLICE(message.origin)))
+		if (!err)
+			err = check_purged(op, r, saved, &message, &is_purged);
+		if (!err && !is_purged && !hash_map_find(&r->sound, ID_SLICE(message.origin)))
 			*ret_advice = arena_printf(&r->arena,
 				"run %u has mail that the user still lacks, such as " SLICE_FMT
 				", UID %u; repeat the command with --run %u, but that also "
-				"brings back mail that was deleted or purged since",
+				"brings back mail that was deleted since",
 				run->number, SLICE_ARG(saved->folder->path), saved->message.uid,
 				run->number);
 		TRY(op_release(op, mark, backup_error_is_damage(err) ? NULL : err));
@@ -608,6 +630,7 @@ static struct error *restore(struct op *op, struct restoring *r, struct accounts
 	TRY(mail_store_require_room(op, r->server->mails, 0));
 	TRY(run_manifest_choose(op, r->store, r->request->chosen_run, &manifest));
 	TRY(restore_find_source(op, &target, &entry));
+	r->source.uuid = entry.id;
 	TRY(saved_account_read(op, r->store, &entry, &r->saved));
 	TRY(saved_account_add_shared(op, r->store, &manifest, &r->saved));
 	TRY(restore_find_target(op, &target, &entry, &r->target));

@@ -16,13 +16,13 @@ struct account_restoration {
 	struct slice folder;    /* restore only this folder and those below it; empty: all */
 	struct slice into;      /* the folders are created below this one; empty: at the top */
 	bool has_chosen_target; /* the operator has named `to`, which may be another person */
-	bool wants_scripts;
+	bool wants_scripts, wants_purged;
 	bool allows_other_tenant; /* the mail may go to another tenant than it had in the run */
 	struct uuid staging;      /* if not nil, the run is in this staging folder (staging.h) */
 };
 
 struct restoration_report {
-	uint64_t *total, *restored, *present, *failed, *replaced, *scripts;
+	uint64_t *total, *restored, *present, *failed, *replaced, *scripts, *purged;
 	void (*add_finding)(void *context, const char *text);
 	void *context;
 };

@@ -11,6 +11,7 @@
 #include "jobs/task/quota_warning_kind.h"
 #include "jobs/task/restore_account_kind.h"
 #include "jobs/task/erase_kind.h"
+#include "jobs/task/erase_purged_kind.h"
 #include "storage/commit/gone_back.h"
 #include "storage/commit/homes.h"
 #include "storage/engine/sites.h"
@@ -336,12 +337,14 @@ enum {
 	AUDITED_WAITING,
 	AUDITED_ORPHANED,
 	AUDITED_LEFT,
-	AUDITED_SUSPECT
+	AUDITED_SUSPECT,
+	AUDITED_REFUSED = AUDITED_SUSPECT /* in the counts of tidy, which finds no suspects */
 };
 
 static const char *const audited_counts[] = {
 	"blobs", "live", "waiting", "orphaned", "left", "suspect", NULL};
-static const char *const tidied_counts[] = {"blobs", "live", "waiting", "orphaned", "left", NULL};
+static const char *const tidied_counts[] = {
+	"blobs", "live", "waiting", "orphaned", "left", "refused", NULL};
 
 enum { AUDIT_REPORTS, AUDIT_COLLECTS, AUDIT_FORCES };
 
@@ -384,6 +387,7 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 	counts[AUDITED_ORPHANED] = report.orphaned;
 	counts[AUDITED_LEFT] = report.left;
 	counts[AUDITED_SUSPECT] = report.suspect;
+	counts[AUDITED_REFUSED] += report.refused != NULL;
 	if (orphaned)
 		task_add_finding(run,
 			slice_from_cstr(arena_printf(&op->arena,
@@ -574,6 +578,11 @@ const struct task_kind task_kinds[] = {
 			"It starts by itself.",
 		.counts = task_erase_counts,
 		.step = task_erase_step},
+	{.name = "erase-purged",
+		.help = "Erases the subjects of purged mail from the mail log. It starts by "
+			"itself.",
+		.counts = task_erase_purged_counts,
+		.step = task_erase_purged_step},
 	{.name = "undo",
 		.help = "Takes back changes of an account. Start it with holdfastctl undo.",
 		.takes_account = true,

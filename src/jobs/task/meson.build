@@ -5,6 +5,7 @@ sources += files(
   'backup_watch.c',
   'damage.c',
   'erase_kind.c',
+  'erase_purged_kind.c',
   'expire_kind.c',
   'gc_purged_kind.c',
   'import_domain_kind.c',

@@ -15,9 +15,9 @@
 /* So long do other nodes leave a staged account to the node that has it. */
 #define STAGED_WAIT_US (600 * US_PER_S)
 
-enum { TOTAL, RESTORED, PRESENT, FAILED, REPLACED, SCRIPTS };
+enum { TOTAL, RESTORED, PRESENT, FAILED, REPLACED, SCRIPTS, PURGED };
 const char *const task_restore_account_counts[] = {
-	"total", "restored", "present", "failed", "replaced", "scripts", NULL};
+	"total", "restored", "present", "failed", "replaced", "scripts", "purged", NULL};
 
 static struct blob_store *stored_content;
 
@@ -38,6 +38,9 @@ struct slice task_restore_account_input(
 	buf_u8(&input, request->wants_scripts);
 	buf_append(&input, uuid_as_slice(&request->staging));
 	buf_u8(&input, request->allows_other_tenant);
+	/* A node of 0.9.0 refuses an input with this byte. */
+	if (request->wants_purged)
+		buf_u8(&input, true);
 	return buf_as_slice(&input);
 }
 
@@ -56,6 +59,7 @@ static bool decode(const struct task *task, struct account_restoration *request)
 		uuid_from_slice(reader_bytes(&input, sizeof(struct uuid)), &request->staging);
 	}
 	request->allows_other_tenant = input.rest.len && reader_u8(&input);
+	request->wants_purged = input.rest.len && reader_u8(&input);
 	return reader_is_complete(&input);
 }
 
@@ -110,8 +114,8 @@ struct error *task_restore_account_step(struct op *op, struct task_run *run, boo
 		run->store, stored_content, run->pace, run->pace_context};
 	uint64_t *counts = run->counts;
 	const struct restoration_report report = {&counts[TOTAL], &counts[RESTORED],
-		&counts[PRESENT], &counts[FAILED], &counts[REPLACED], &counts[SCRIPTS], add_finding,
-		run};
+		&counts[PRESENT], &counts[FAILED], &counts[REPLACED], &counts[SCRIPTS],
+		&counts[PURGED], add_finding, run};
 	const char *staging = staging_of(op, run->task);
 	struct account_restoration request;
 	*ret_more = false;

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "node/clock_guard.h"
 #include "base/log.h"
+#include "jobs/task/erase_purged_kind.h"
 #include "mail/store/account/expiry_rules.h"
 #include "users/directory/moving/old_server.h"
 
@@ -48,6 +49,8 @@ static const struct periodic_kind {
 	{"retention", "tasks.retention_interval", &task_intervals.retention_ms, retention_is_on,
 		true},
 	{"erase", "tasks.erase_interval", &task_intervals.erase_ms, NULL, true},
+	{"erase-purged", "tasks.erase_purged_interval", &task_intervals.erase_purged_ms,
+		task_erase_purged_has_work},
 };
 
 static bool is_of_kind(const struct task *task, const struct periodic_kind *kind)

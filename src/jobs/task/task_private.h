@@ -200,10 +200,10 @@ const char *task_find_damage(const struct task_entry *tasks, size_t count);
 
 /* ---- schedule.c ---- */
 
-#define TASK_PERIODIC_KINDS 5
+#define TASK_PERIODIC_KINDS 6
 
 struct task_intervals {
-	uint64_t tidy_ms, scrub_ms, retention_ms, erase_ms;
+	uint64_t tidy_ms, scrub_ms, retention_ms, erase_ms, erase_purged_ms;
 };
 extern struct task_intervals task_intervals;
 

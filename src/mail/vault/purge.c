@@ -1,6 +1,6 @@
-/* Purges deleted mail. A purge is final once its intent is committed. The request then logs and
- * marks each message, and removes the intent. If the request fails first, the applier finishes the
- * purge. */
+/* Purges deleted mail. The request commits an intent, logs and marks each message, and removes the
+ * intent. If the request fails first, the applier finishes the purge, unless a legal hold has been
+ * set meanwhile. */
 
 #include "mail/vault/purge.h"
 
@@ -8,10 +8,14 @@
 #include "base/metric.h"
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/messages/message_rows.h"
+#include "mail/store/messages/origin.h"
 #include "mail/vault/internal.h"
 #include "storage/commit/several.h"
 #include "storage/engine/reserve.h"
+#include "storage/engine/rows.h"
 #include "storage/schema/content.h"
+#include "storage/schema/feature_level.h"
+#include "storage/schema/purged.h"
 
 METRIC_COUNTER(
 	purged, "vault_purged_total", "Deleted messages purged before the grace period ended");
@@ -40,22 +44,29 @@ static struct error *refuse_if_held(
 			  : NULL;
 }
 
+/* A purged message that was restored, and the message that it first was. */
+struct restored {
+	struct message_id copy, origin;
+};
+
 /* The writes of one purge. */
 struct purging {
 	struct account_id account;
 	struct uuid intent; /* nil: the purge has no intent */
+	bool is_on_hold;    /* only messages that are marked already are added */
 	struct buf ids;
 	struct mutations marked;
-	struct commit_change *logged; /* one for each message and each original */
+	struct commit_change *logged; /* one for each message and each earlier copy */
 	size_t count;
-	size_t originals; /* the originals of restored messages, purged with them */
-	size_t repeated;  /* messages that were marked already */
+	struct restored *restored;
+	size_t restored_count;
+	size_t earlier;  /* the earlier copies of restored messages, purged with them */
+	size_t repeated; /* messages that were marked already */
 };
 
-static struct purging purging_of(struct op *op, struct account_id account, size_t most)
+static struct purging purging_of(struct op *op, struct account_id account)
 {
-	struct purging purging = {account, .ids = buf_in(&op->arena),
-		.logged = ARENA_ARRAY(&op->arena, struct commit_change, 2 * most + 1)};
+	struct purging purging = {account, .ids = buf_in(&op->arena)};
 	mutations_init(&purging.marked, &op->arena);
 	return purging;
 }
@@ -66,13 +77,48 @@ static struct error *plan_mark(struct op *op, struct commit_plan *plan, void *co
 	return NULL;
 }
 
+static struct message_id origin_of(struct message_id id, const struct message_rows *rows)
+{
+	const bool is_restored = rows->has_summary && !uuid_is_nil(rows->summary.origin_id);
+	return is_restored ? (struct message_id){rows->summary.origin_id} : id;
+}
+
+static void add_records(struct op *op, struct purging *purging, struct message_id id,
+	const struct message_rows *rows)
+{
+	struct arena *arena = &op->arena;
+	const struct purged_pending pending = {purging->account.uuid, origin_of(id, rows).uuid,
+		rows->has_summary ? rows->summary.name_hash : 0};
+	mutations_put(&purging->marked, &purged_table, key_id(arena, pending.account),
+		key_id_row(arena, PURGED_ORIGIN, pending.origin),
+		row_encode_in(arena, &purged_origin_row, &(struct purged_origin){id.uuid}),
+		MAX_OF(uuid_made_at_us(id.uuid), UINT64_C(1)));
+	mutations_put(&purging->marked, &purged_table, key_purged_pending(arena),
+		key_id_row(arena, PURGED_PENDING, id.uuid),
+		row_encode_in(arena, &purged_pending_row, &pending), clock_realtime_us());
+}
+
+struct error *vault_was_purged(struct op *op, struct mail_store *store, struct account_id account,
+	struct message_id id, struct message_id origin, bool *ret_was)
+{
+	struct purged_origin newest = {0};
+	TRY(rows_get_unless_damaged(store->engine, op, &purged_table, ID_SLICE(account),
+		key_id_row(&op->arena, PURGED_ORIGIN, origin.uuid), &purged_origin_row, ret_was,
+		&newest));
+	*ret_was = *ret_was && (ID_EQUAL(id, origin) || uuid_compare(id.uuid, newest.message) <= 0);
+	return NULL;
+}
+
 static void add_marks(struct op *op, struct purging *purging, struct message_id id,
 	const struct message_rows *rows)
 {
 	vault_put_mark(op, id, rows, GONE_PURGED, &purging->marked);
 	put_purged(&purging->marked, id, &rows->gone);
-	purging->logged[purging->count++] = (struct commit_change){.plan = plan_mark,
-		.once_key = vault_mark_key(op, id, rows->gone.modseq, GONE_PURGED)};
+	if (features_allow(FEATURE_LEVEL_9))
+		add_records(op, purging, id, rows);
+	*ARENA_PUSH(&op->arena, purging->logged, purging->count) =
+		(struct commit_change){.plan = plan_mark,
+			.once_key = vault_mark_key(op, id, rows->gone.modseq, GONE_PURGED)};
 }
 
 /* Returns false if the message is not in the vault. */
@@ -83,22 +129,21 @@ static bool add_purge(
 	bool was_purged = rows->gone.state == GONE_PURGED;
 	if (was_purged)
 		rows->gone.state = GONE_KEPT;
-	if (!vault_has(rows, purging->account, false))
+	if (!vault_has(rows, purging->account, false) || (purging->is_on_hold && !was_purged))
 		return false;
 	add_marks(op, purging, id, rows);
 	buf_append(&purging->ids, ID_SLICE(id));
 	purging->repeated += was_purged;
+	const struct message_id origin = origin_of(id, rows);
+	if (!ID_EQUAL(origin, id) && !purging->is_on_hold)
+		*ARENA_PUSH(&op->arena, purging->restored, purging->restored_count) =
+			(struct restored){id, origin};
 	return true;
 }
 
-/* Also purges the original of a restored message. A restore makes a copy, and the vault then no
- * longer lists the original, so no purge could name it. */
-static struct error *add_original(struct op *op, struct mail_store *store, struct purging *purging,
-	const struct message_rows *copy)
+static struct error *add_if_restored(
+	struct op *op, struct mail_store *store, struct purging *purging, struct message_id id)
 {
-	if (!copy->has_summary || uuid_is_nil(copy->summary.origin_id))
-		return NULL;
-	const struct message_id id = {copy->summary.origin_id};
 	struct message_rows rows;
 	TRY(message_rows_now(op, store, purging->account, id, &rows));
 	if (!rows.has_gone || rows.gone.state == GONE_KEPT)
@@ -107,7 +152,30 @@ static struct error *add_original(struct op *op, struct mail_store *store, struc
 	rows.gone.state = GONE_KEPT;
 	if (vault_has(&rows, purging->account, false)) {
 		add_marks(op, purging, id, &rows);
-		purging->originals++;
+		purging->earlier++;
+	}
+	return NULL;
+}
+
+/* Also purges the earlier copies of restored messages. A restore makes a copy, and the vault then
+ * no longer lists the message that it was made from, so no purge could name that. */
+static struct error *add_earlier_copies(struct op *op, struct mail_store *store,
+	struct purging *purging, const struct restored *restored, size_t restored_count)
+{
+	struct message_id *deleted;
+	size_t count;
+	if (!restored_count)
+		return NULL;
+	TRY(vault_list_unexpired(op, store, purging->account, &deleted, &count));
+	struct message_id *origins = ARENA_ARRAY(&op->arena, struct message_id, count + 1);
+	TRY(message_origins(op, store, deleted, count, origins));
+	for (const struct restored *one = restored; one != restored + restored_count; one++) {
+		TRY(add_if_restored(op, store, purging, one->origin));
+		for (size_t i = 0; i < count; i++)
+			if (ID_EQUAL(origins[i], one->origin) &&
+				!ID_EQUAL(deleted[i], one->origin) &&
+				!ID_EQUAL(deleted[i], one->copy))
+				TRY(add_if_restored(op, store, purging, deleted[i]));
 	}
 	return NULL;
 }
@@ -144,8 +212,35 @@ static struct error *write_purges(struct op *op, struct mail_store *store, struc
 		TRY(commit_run_several(
 			op, store->commit, purging->account, purging->logged, purging->count));
 	TRY(engine_write(store->engine, op, purging->marked.items, purging->marked.count, DURABLE));
-	metric_add(&purged, (int64_t)(purging->count - purging->originals - purging->repeated));
+	metric_add(&purged, (int64_t)(purging->count - purging->earlier - purging->repeated));
 	return commit_run(op, store->commit, purging->account, &end);
+}
+
+/* Purges the original that `vault restore --to` has left in another account. */
+static struct error *purge_original_elsewhere(struct op *op, struct mail_store *store,
+	struct account_id account, struct restored restored)
+{
+	struct message_deletion gone = {0};
+	bool found, is_on_hold;
+	TRY(rows_get_unless_damaged(store->engine, op, &message_table, ID_SLICE(restored.origin),
+		key_kind_row(&op->arena, MESSAGE_DELETION), &message_deletion_row, &found, &gone));
+	if (!found || gone.state == GONE_KEPT || uuid_equal(gone.account_id, account.uuid))
+		return NULL;
+
+	struct purging other = purging_of(op, (struct account_id){gone.account_id});
+	TRY(account_is_on_hold(op, store, other.account, &is_on_hold));
+	struct error *err = is_on_hold ? NULL : add_earlier_copies(op, store, &other, &restored, 1);
+	if (!err && other.count)
+		err = write_purges(op, store, &other);
+	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
+}
+
+static struct error *write_all_purges(
+	struct op *op, struct mail_store *store, struct purging *purging)
+{
+	for (size_t i = 0; i < purging->restored_count; i++)
+		TRY(purge_original_elsewhere(op, store, purging->account, purging->restored[i]));
+	return write_purges(op, store, purging);
 }
 
 static struct error *commit_purges(struct op *op, struct mail_store *store, struct purging *purging)
@@ -154,11 +249,13 @@ static struct error *commit_purges(struct op *op, struct mail_store *store, stru
 	purging->intent = uuid_v7();
 	TRY(commit_run(op, store->commit, purging->account, &begin));
 
-	struct error *err = write_purges(op, store, purging);
+	struct error *err = write_all_purges(op, store, purging);
 	if (!err)
 		return NULL;
-	return error_reclassify(
-		op_wrap(op, err, "the purge is committed, and will be finished"), ERR_UNCERTAIN);
+	return error_reclassify(op_wrap(op, err,
+					"the purge is committed, and will be finished unless a "
+					"legal hold comes first"),
+		ERR_UNCERTAIN);
 }
 
 struct error *vault_purge_finish(struct op *op, struct mail_store *store, struct account_id account)
@@ -173,12 +270,12 @@ struct error *vault_purge(
 {
 	USE_DISK_RESERVE(op);
 	struct message_rows rows;
-	struct purging purging = purging_of(op, account, 1);
+	struct purging purging = purging_of(op, account);
 	TRY(vault_read_rows(op, store, account, id, &rows));
 	TRY(refuse_if_held(op, store, account));
 	if (!add_purge(op, &purging, id, &rows))
 		return vault_lacks(op, id);
-	TRY(add_original(op, store, &purging, &rows));
+	TRY(add_earlier_copies(op, store, &purging, purging.restored, purging.restored_count));
 	return commit_purges(op, store, &purging);
 }
 
@@ -192,10 +289,9 @@ static struct error *read_purges(struct op *op, struct mail_store *store, struct
 		struct message_rows rows;
 		TRY(message_rows_read(op, store, pending, ids[i], &rows));
 		rows.modseq = pending->modseq;
-		if (add_purge(op, purging, ids[i], &rows))
-			TRY(add_original(op, store, purging, &rows));
+		add_purge(op, purging, ids[i], &rows);
 	}
-	return NULL;
+	return add_earlier_copies(op, store, purging, purging->restored, purging->restored_count);
 }
 
 /* Adds those of the messages that are still in the vault. */
@@ -212,18 +308,18 @@ struct error *vault_purge_many(struct op *op, struct mail_store *store, struct a
 	const struct message_id *ids, size_t count, size_t *ret_purged)
 {
 	USE_DISK_RESERVE(op);
-	struct purging purging = purging_of(op, account, count);
+	struct purging purging = purging_of(op, account);
 	TRY(add_purges(op, store, &purging, ids, count));
 
 	/* The legal hold is read again now, because reading the messages may have taken a while. */
 	op_require_fresh_reads(op);
 	TRY(refuse_if_held(op, store, account));
-	*ret_purged = purging.count - purging.originals;
+	*ret_purged = purging.count - purging.earlier;
 	return purging.count ? commit_purges(op, store, &purging) : NULL;
 }
 
-/* Finishes a purge from its intent. A legal hold does not stop it, because there was none when the
- * intent was committed. */
+/* Finishes a purge from its intent. Under a legal hold, it finishes only the messages whose purge
+ * is logged already, because those have left the vault. */
 struct error *vault_finish_purge(struct op *op, struct mail_store *store, struct account_id account,
 	struct uuid intent, struct slice detail)
 {
@@ -240,8 +336,12 @@ struct error *vault_finish_purge(struct op *op, struct mail_store *store, struct
 	if (!reader_is_complete(&reader))
 		return op_fail(op, ERR_CORRUPT, "the intent of a purge is damaged");
 
-	struct purging purging = purging_of(op, account, count);
+	struct purging purging = purging_of(op, account);
 	purging.intent = intent;
+	op_require_fresh_reads(op);
+	TRY(account_is_on_hold(op, store, account, &purging.is_on_hold));
+	if (purging.is_on_hold)
+		read_repair_vault(op, store, account, 0);
 	TRY(add_purges(op, store, &purging, ids, count));
-	return write_purges(op, store, &purging);
+	return write_all_purges(op, store, &purging);
 }

@@ -9,6 +9,11 @@
 MUST_CHECK struct error *vault_purge_many(struct op *op, struct mail_store *store,
 	struct account_id account, const struct message_id *ids, size_t count, size_t *ret_purged);
 
+/* Was this message of the account purged, or a later copy with the same origin? Purges from before
+ * feature level 9 are not known. */
+MUST_CHECK struct error *vault_was_purged(struct op *op, struct mail_store *store,
+	struct account_id account, struct message_id id, struct message_id origin, bool *ret_was);
+
 /* Advances the account's MODSEQ. Call it after the last vault_purge_many(). Before feature level 6,
  * an interrupted purge may have marked messages without advancing the MODSEQ. Backups would then
  * keep an image of the account from before the purge. */

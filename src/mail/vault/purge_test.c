@@ -89,9 +89,29 @@ static void a_purge_whose_first_commit_is_refused_changes_nothing(void **state)
 	assert_int_equal(count_kept(), COUNT);
 }
 
-static void a_committed_purge_is_finished_even_under_a_later_hold(void **state)
+static size_t collect(void)
 {
 	size_t removed;
+	assert_null(mail_store_collect_garbage(
+		&w->op, w->store, 86400 * US_PER_S, NULL, NULL, &removed));
+	return removed;
+}
+
+static void a_later_hold_stops_an_uncertain_purge(void **state)
+{
+	fault_on_call(w->engine, FAULT_CAS, 2, FAULT_REFUSED);
+	struct error *err = purge(0, COUNT);
+	assert_true(err && err->kind == ERR_UNCERTAIN);
+
+	set_hold();
+	let_the_applier_take_over();
+	assert_int_equal(count_kept(), COUNT);
+	assert_int_equal(collect(), 0);
+}
+
+/* No listing shows such mail any more, so it has left the vault before the hold. */
+static void a_logged_purge_is_finished_under_a_later_hold(void **state)
+{
 	fault_on_call(w->engine, FAULT_WRITES, 1, FAULT_REFUSED);
 	struct error *err = purge(0, COUNT);
 	assert_true(err && err->kind == ERR_UNCERTAIN);
@@ -100,9 +120,7 @@ static void a_committed_purge_is_finished_even_under_a_later_hold(void **state)
 	set_hold();
 	let_the_applier_take_over();
 	assert_int_equal(count_kept(), 0);
-	assert_null(mail_store_collect_garbage(
-		&w->op, w->store, 86400 * US_PER_S, NULL, NULL, &removed));
-	assert_int_equal(removed, COUNT);
+	assert_int_equal(collect(), COUNT);
 }
 
 static void the_next_start_finishes_a_committed_purge(void **state)
@@ -121,7 +139,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_hold_stops_a_purge_between_its_batches),
 		TEST(a_purge_whose_first_commit_is_refused_changes_nothing),
-		TEST(a_committed_purge_is_finished_even_under_a_later_hold),
+		TEST(a_later_hold_stops_an_uncertain_purge),
+		TEST(a_logged_purge_is_finished_under_a_later_hold),
 		TEST(the_next_start_finishes_a_committed_purge),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -110,6 +110,7 @@ MUST_CHECK struct error *vault_restore(struct op *op, struct mail_store *store,
 
 /* Lets garbage collection remove the message without waiting for the grace period;
  * content.purge_after still applies. ERR_NOT_FOUND: as for vault_get(). ERR_DENIED: the account is
- * on legal hold. ERR_UNCERTAIN: the purge may be committed; if so, it will be finished. */
+ * on legal hold. ERR_UNCERTAIN: the purge may be committed; if so, it will be finished unless a
+ * legal hold comes first. */
 MUST_CHECK struct error *vault_purge(
 	struct op *op, struct mail_store *store, struct account_id account, struct message_id id);

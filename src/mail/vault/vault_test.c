@@ -4,6 +4,7 @@
 #include "storage/blob/blob.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
+#include "mail/store/account/legal_hold.h"
 #include "mail/store/messages/named.h"
 #include "mail/vault/purge.h"
 #include "mail/vault/vault.h"
@@ -1065,13 +1066,15 @@ static void the_purge_of_a_restored_message_takes_its_original_too(void **state)
 	assert_int_equal(contents(w), 0);
 }
 
-/* That account may be on legal hold. */
-static void a_purge_leaves_the_original_in_another_account(void **state)
+static void a_purge_leaves_the_original_in_a_held_account(void **state)
 {
 	struct mail_world *w = *state;
 	const struct account_id other = {uuid_v7()};
 	assert_null(mail_store_make_account(&w->op, w->store, other, SLICE("bob@example.org")));
-	assert_null(vault_purge(&w->op, w->store, other, given_restored_and_deleted(w, other)));
+	const struct message_id id = given_restored_and_deleted(w, other);
+	assert_null(legal_hold_set(&w->op, w->engine,
+		slice_from_cstr(uuid_text(&w->op.arena, w->account.uuid)), true));
+	assert_null(vault_purge(&w->op, w->store, other, id));
 
 	when_something_else_happens(w);
 	w->account = other;
@@ -1119,7 +1122,7 @@ int main(void)
 		SCENARIO(a_purge_holds_though_the_row_from_before_comes_back),
 		SCENARIO(a_listing_removes_a_purged_record_that_came_back),
 		SCENARIO(the_purge_of_a_restored_message_takes_its_original_too),
-		SCENARIO(a_purge_leaves_the_original_in_another_account),
+		SCENARIO(a_purge_leaves_the_original_in_a_held_account),
 	};
 	int failed = cmocka_run_group_tests_name("atomic", tests, NULL, NULL);
 

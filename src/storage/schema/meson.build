@@ -22,6 +22,7 @@ sources += files(
   'listing.c',
   'maildrop.c',
   'message.c',
+  'purged.c',
   'push.c',
   'queue.c',
   'quota_policy.c',

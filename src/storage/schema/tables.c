@@ -21,6 +21,7 @@
 #include "storage/schema/listing.h"
 #include "storage/schema/maildrop.h"
 #include "storage/schema/message.h"
+#include "storage/schema/purged.h"
 #include "storage/schema/push.h"
 #include "storage/schema/queue.h"
 #include "storage/schema/quota_policy.h"
@@ -64,6 +65,7 @@
 	X(probe,               SERVER,        LEFT_OUT) \
 	X(node,                SERVER,        LEFT_OUT) \
 	X(vault,               MAIL,          IN_IMAGE) \
+	X(purged,              TOMBSTONE,     COPIED) \
 	X(task,                SERVER,        LEFT_OUT) \
 	X(admin_token,         USER_OR_DOMAIN, COPIED) \
 	X(user_token,          USER,          COPIED) \

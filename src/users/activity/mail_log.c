@@ -211,6 +211,8 @@ static struct error *search_page(struct op *op, struct engine *engine, struct ma
 	struct arena *arena = &op->arena;
 	uint64_t hour = hour_before(search->position);
 	struct engine_rows rows;
+	struct mutations erased;
+	mutations_init(&erased, arena);
 	TRY(engine_scan(engine, op, &mail_log_table, partition_of(arena, hour),
 		key_id_row(arena, 0, oldest), key_id_row(arena, 0, search->position), SCAN_PAGE,
 		true, READ_NORMAL, &rows));
@@ -224,7 +226,14 @@ static struct error *search_page(struct op *op, struct engine *engine, struct ma
 		if (engine_skip_damaged(op, &mail_log_table, err))
 			continue;
 		TRY(err);
-		if (event.outcome < MAIL_OUTCOME_COUNT &&
+		if (search->erases && event.subject.len &&
+			search->erases(search->context, &event)) {
+			event.subject = SLICE("");
+			mutations_put(&erased, &mail_log_table, partition_of(arena, hour),
+				rows.rows[i].key, row_encode_in(arena, &mail_event_row, &event),
+				rows.rows[i].version + 1);
+		}
+		if (search->visit && event.outcome < MAIL_OUTCOME_COUNT &&
 			!search->visit(
 				search->context, uuid_made_at_us(search->position), &event)) {
 			*inout_budget = 0;
@@ -233,7 +242,7 @@ static struct error *search_page(struct op *op, struct engine *engine, struct ma
 	}
 	if (rows.count < SCAN_PAGE)
 		search->position = position_at(hour * US_PER_HOUR);
-	return NULL;
+	return erased.count ? engine_write(engine, op, erased.items, erased.count, DURABLE) : NULL;
 }
 
 struct error *mail_log_search(struct op *op, struct engine *engine, struct mail_search *search)

@@ -66,7 +66,7 @@ def test_restore_account_names_the_run_from_before_the_loss(tmp_path):
         for options in ([], ["--folder", "Clients"]):
             done = server.ctl("restore-account", ALICE, *options, check=False)
             assert done.returncode == 1 and "repeat the command with --run 1" in done.stdout + done.stderr
-            assert "brings back mail that was deleted or purged since" in done.stdout + done.stderr
+            assert "brings back mail that was deleted since" in done.stdout + done.stderr
         assert server.ctl_json("restore-account", ALICE, "--run", "1")["counts"]["restored"] == 2
         back_up(server)
         assert not server.ctl_json("restore-account", ALICE)["findings"]

@@ -114,6 +114,8 @@ static int await_counts(struct ctl *ctl, const char *id)
 	json_auto_t *report = json_pack("{s:I, s:I, s:I}", "restored",
 		ctl_number_of(counts, "restored"), "present", ctl_number_of(counts, "present"),
 		"failed", ctl_number_of(counts, "failed"));
+	if (ctl_number_of(counts, "purged"))
+		json_object_set(report, "purged", json_object_get(counts, "purged"));
 	ctl_print(ctl, report);
 	return ctl_number_of(counts, "failed") ? EXIT_FAILURE : EXIT_SUCCESS;
 }
@@ -139,7 +141,7 @@ static int restore_account(struct ctl *ctl)
 
 /* clang-format off */
 const struct ctl_command ctl_restore_account_commands[] = {
-	{"restore-account", "", "FOLDER ADDRESS{account} [BACKUP] [--folder PATH{mailbox}] [--to ADDRESS{to}] [--into PATH{into}] [--scripts{scripts}] [--other-tenant{other_tenant}] [--scratch DIRECTORY]",
+	{"restore-account", "", "FOLDER ADDRESS{account} [BACKUP] [--folder PATH{mailbox}] [--to ADDRESS{to}] [--into PATH{into}] [--scripts{scripts}] [--with-purged{with_purged}] [--other-tenant{other_tenant}] [--scratch DIRECTORY]",
 		{"POST /v1/backup/restore-account", "POST /v1/backup/staging", "DELETE /v1/backup/staging/{id}"},
 		"Does the same with a checkpoint backup, which it first unpacks below --scratch (/var/tmp).",
 		"/srv/backup/holdfast alice@example.org", .allows_empty = true, .run = restore_account},
