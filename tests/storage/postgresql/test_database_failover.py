@@ -62,6 +62,19 @@ def asynchronous(tmp_path_factory):
         yield made
 
 
+def test_health_reports_a_standby_until_a_mode_is_chosen(asynchronous):
+    def is_reported():
+        return "PostgreSQL has a standby" in server.ctl("health", check=False).stdout
+
+    server = asynchronous[1].servers[0]
+    mode = server.settings.pop("postgresql.replication")
+    server.restart()
+    until(is_reported)
+    server.settings["postgresql.replication"] = mode
+    server.restart().settle()
+    assert not is_reported()
+
+
 def test_a_commit_whose_reply_is_lost_is_resolved_and_not_repeated(synchronous):
     pair, nodes = synchronous
     one, other = nodes.servers

@@ -32,9 +32,13 @@ static uint64_t length_s(const struct absence *absence, const struct ring_view *
 struct absences absences_observe(
 	struct arena *arena, const struct absences *before, const struct ring_view *view)
 {
-	struct absences now = {
-		ARENA_ARRAY(arena, struct absence, view->count + 1), 0, before->repair_after_s};
+	struct absences now = {ARENA_ARRAY(arena, struct absence, view->count + 1), 0,
+		before->repair_after_s, view->factor ? view->factor : before->factor};
 	bool is_any_up = false;
+	/* Cassandra moves no rows when the replication factor changes. */
+	if (before->factor && now.factor != before->factor)
+		now.repair_after_s = view->now_s;
+
 	for (const struct cql_host *host = view->hosts; host < view->hosts + view->count; host++) {
 		if (!host->is_local || uuid_is_nil(host->id))
 			continue;
@@ -143,6 +147,8 @@ const char *absences_format(struct arena *arena, const struct absences *absences
 {
 	struct buf text = buf_in(arena);
 	buf_printf(&text, "%llu", (unsigned long long)absences->repair_after_s);
+	if (absences->factor)
+		buf_printf(&text, " %u", absences->factor);
 	for (size_t i = 0; i < absences->count; i++) {
 		const struct absence *absence = &absences->items[i];
 		buf_printf(&text, "\n%s %llu%s", uuid_text(arena, absence->host),
@@ -157,7 +163,9 @@ bool absences_parse(struct arena *arena, struct slice text, struct absences *ret
 	struct absences found = {0};
 	struct slice line, host, since;
 	text = slice_trim(text);
-	if (!slice_split(&text, '\n', &line) || !slice_parse_u64(line, &found.repair_after_s))
+	if (!slice_split(&text, '\n', &line) || !slice_split(&line, ' ', &since) ||
+		!slice_parse_u64(since, &found.repair_after_s) ||
+		(line.len && !slice_parse_u32(line, &found.factor)))
 		return false;
 
 	while (slice_split(&text, '\n', &line)) {

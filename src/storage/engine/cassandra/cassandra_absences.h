@@ -17,12 +17,14 @@ struct absences {
 	struct absence *items; /* one for each host */
 	size_t count;
 	uint64_t repair_after_s; /* replicas may differ until a repair that ends after this time */
+	uint32_t factor;         /* the local replication factor at the last look; 0: unknown */
 };
 
 struct ring_view {
 	const struct cql_host *hosts;
 	size_t count;
 	uint64_t now_s, hint_window_s, grace_s;
+	uint32_t factor; /* the keyspace's replication factor in this data centre; 0: unknown */
 };
 
 /* Returns the records in `before`, updated with the host states in `view`, in the arena. */
@@ -38,6 +40,6 @@ bool absences_report(const struct absences *absences, const struct ring_view *vi
 const char *absences_advise_on_outage(
 	struct arena *arena, const struct cql_host *hosts, size_t count);
 
-/* Formats the record: a line with repair_after_s, then one line for each host. */
+/* Formats the record: a line with repair_after_s and any factor, then one line for each host. */
 const char *absences_format(struct arena *arena, const struct absences *absences);
 bool absences_parse(struct arena *arena, struct slice text, struct absences *ret_absences);

@@ -53,6 +53,20 @@ static int tear_down(void **state)
 	return 0;
 }
 
+static void a_changed_replication_factor_needs_a_repair(void **state)
+{
+	static const uint32_t same[] = {2, 0, 2};
+	for (size_t i = 0; i < ARRAY_SIZE(same); i++) {
+		view.factor = same[i];
+		after(HOUR);
+		assert_int_equal(absences.repair_after_s, 0);
+	}
+	view.factor = 3;
+	after(HOUR);
+	after(HOUR);
+	assert_int_equal(absences.repair_after_s, view.now_s - HOUR);
+}
+
 static void only_an_absence_beyond_the_hint_window_needs_a_repair(void **state)
 {
 	when_first_is_up(false);
@@ -126,6 +140,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
 		TEST(only_an_absence_beyond_the_hint_window_needs_a_repair),
+		TEST(a_changed_replication_factor_needs_a_repair),
 		TEST(an_outdated_host_is_reported_until_it_is_replaced),
 		TEST(a_node_that_was_stopped_or_cut_off_calls_no_host_outdated),
 		TEST(a_host_that_refuses_the_password_is_not_absent),

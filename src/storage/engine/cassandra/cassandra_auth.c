@@ -4,7 +4,7 @@
 
 #define ENOUGH_COPIES 3U
 
-static uint32_t stored_factor(struct slice map, const char *key)
+uint32_t replication_factor_in(struct slice map, const char *key)
 {
 	struct reader reader = reader_of(map);
 	for (uint32_t left = reader_u32(&reader), factor; left && !reader.failed; left--) {
@@ -50,9 +50,9 @@ const char *auth_replication_finding(struct arena *arena, struct slice stored, c
 
 		/* With several data centres, SimpleStrategy does not guarantee a replica in any
 		 * particular one. */
-		uint32_t copies = stored_factor(stored, name);
+		uint32_t copies = replication_factor_in(stored, name);
 		if (!copies && size == count)
-			copies = stored_factor(stored, "replication_factor");
+			copies = replication_factor_in(stored, "replication_factor");
 		has_too_few |= copies < wanted && copies < our_factor(ours, name);
 
 		/* The advice names every data centre, because logins would fail in one that it left

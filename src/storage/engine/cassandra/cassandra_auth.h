@@ -5,6 +5,9 @@
 
 #include "wire/cql/cql.h"
 
+/* Returns the number for `key` in a keyspace's replication map as on the wire, or 0. */
+uint32_t replication_factor_in(struct slice map, const char *key);
+
 /* Returns a finding with the statement that corrects it, or NULL. `stored` is the keyspace's
  * replication map as on the wire, and `ours` is cassandra.replication. */
 const char *auth_replication_finding(struct arena *arena, struct slice stored, const char *ours,

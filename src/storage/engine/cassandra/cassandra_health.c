@@ -17,6 +17,7 @@
 #include "storage/engine/cassandra/cassandra_absences.h"
 #include "storage/engine/cassandra/cassandra_auth.h"
 #include "storage/engine/cassandra/cassandra_repairs.h"
+#include "storage/schema/feature_level.h"
 
 METRIC_GAUGE_OPTIONAL(repaired, "cassandra_repaired_microseconds",
 	"When the last successful full repair of the keyspace ended; 0 if none was seen");
@@ -213,6 +214,32 @@ static struct error *read_absences(struct health *health)
 	return err && error_is_outage(err) ? err : NULL;
 }
 
+static struct error *read_replication(
+	struct health *health, const char *keyspace, struct slice *ret_map)
+{
+	struct cql_result result;
+	TRY(ask(health, NULL,
+		arena_printf(&health->op->arena,
+			"SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = "
+			"'%s'",
+			keyspace),
+		&result));
+	*ret_map = result.row_count ? cql_to_bytes(cql_at(&result, 0, 0)) : SLICE_NONE;
+	return NULL;
+}
+
+/* The factor stays unknown if the read fails, so that an outage does not hide the absent hosts. */
+static void observe_factor(struct health *health)
+{
+	struct slice map;
+	if (read_replication(health, health->options->keyspace, &map) || !map.len)
+		return;
+	for (size_t i = 0; i < health->ring.count; i++)
+		if (health->ring.hosts[i].is_local)
+			health->ring.factor =
+				replication_factor_in(map, health->ring.hosts[i].datacenter);
+}
+
 struct error *cassandra_observe_hosts(struct op *op, struct cql_cluster *cluster,
 	const struct cassandra_options *options, const char **ret_text)
 {
@@ -221,6 +248,9 @@ struct error *cassandra_observe_hosts(struct op *op, struct cql_cluster *cluster
 	if (has_one_copy(&health))
 		return NULL;
 	TRY(read_absences(&health));
+	/* 0.9.0 would take a record with a factor for damaged. */
+	if (features_allow(FEATURE_LEVEL_9))
+		observe_factor(&health);
 
 	const struct absences now = absences_observe(&op->arena, &health.absences, &health.ring);
 	const char *text = absences_format(&op->arena, &now);
@@ -245,19 +275,15 @@ static void check_hosts(struct health *health)
 
 static struct error *check_auth(struct health *health)
 {
-	struct cql_result result;
+	struct slice map;
 	if (!health->options->cql.user)
 		return NULL;
-	TRY(ask(health, NULL,
-		"SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = "
-		"'system_auth'",
-		&result));
-	if (!result.row_count)
+	TRY(read_replication(health, "system_auth", &map));
+	if (!map.len)
 		return NULL;
 
-	const char *finding =
-		auth_replication_finding(&health->op->arena, cql_to_bytes(cql_at(&result, 0, 0)),
-			health->options->replication, health->ring.hosts, health->ring.count);
+	const char *finding = auth_replication_finding(&health->op->arena, map,
+		health->options->replication, health->ring.hosts, health->ring.count);
 	if (finding)
 		add(health, finding);
 	return NULL;
@@ -342,7 +368,8 @@ static struct error *check_repair(struct health *health)
 		add(health,
 			arena_printf(arena,
 				"a host was replaced, removed, or away for longer than the hint "
-				"window, so some replicas may lack mail; run `nodetool repair "
+				"window, or the replication factor has changed, so some replicas "
+				"may lack mail; run `nodetool repair "
 				"--full %s` on every Cassandra host, and stop no host until then. "
 				"But first replace any host that was away for more than 10 days",
 				keyspace));

@@ -14,6 +14,8 @@ static struct {
 	uint64_t connections, connect_timeout_ms, request_timeout_ms;
 } config;
 
+_Atomic bool postgresql_mode_is_chosen;
+
 /* clang-format off */
 const struct setting postgresql_settings[] = {
 	{"postgresql.connection", SETTING_TEXT, &config.connection, .default_value = "",
@@ -21,7 +23,7 @@ const struct setting postgresql_settings[] = {
 	{"postgresql.password_file", SETTING_SECRET_FILE, &config.password_file, .default_value = "",
 		.help = "File whose first line is the password. It is read for each new connection."},
 	{"postgresql.replication", SETTING_CHOICE, &config.replication, .default_value = "asynchronous", .choices = replications,
-		.help = "managed trusts a manager such as Patroni in synchronous_mode, which goes on without a standby and then promotes none. synchronous declares that only a synchronous standby is ever promoted, and defers mail without one. With asynchronous, a failover can lose mail, and renews UIDVALIDITY. It must be the same on every node."},
+		.help = "managed trusts a manager such as Patroni in synchronous_mode, which goes on without a standby and then promotes none. synchronous declares that only a synchronous standby is ever promoted, and defers mail without one. With asynchronous, a failover can lose mail, and renews UIDVALIDITY. It must be the same on every node. Health reports a standby until this is set."},
 	{"postgresql.connections", SETTING_NUMBER, &config.connections, .default_value = "16", .min = 1, .max = 1000,
 		.help = "Maximum connections for rows. Notifications use one more, and each other host has one."},
 	{"postgresql.connect_timeout", SETTING_DURATION, &config.connect_timeout_ms, .default_value = "5 s", .min = 50, .max = 60000,

@@ -37,6 +37,7 @@ struct watch {
 	struct mutex lock;           /* guards the struct trouble members */
 	struct other_host hosts[PG_HOSTS_MAX];
 	struct trouble slots;
+	_Atomic bool has_standby;
 };
 
 /* Records a fault, or clears it if the text is NULL. */
@@ -100,6 +101,10 @@ static struct error *watch_primary(struct op *op, struct watch *watch)
 		"  trim(current_setting('synchronous_standby_names')) <> '',"
 		"  (SELECT 'nothing follows the replication slot ' || min(slot_name)"
 		"    FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT active),"
+		"  EXISTS (SELECT FROM pg_stat_replication r WHERE application_name NOT IN"
+		"    ('pg_basebackup', 'pg_receivewal') AND NOT EXISTS (SELECT FROM "
+		"pg_replication_slots"
+		"    WHERE active_pid = r.pid AND slot_type = 'logical')),"
 		"  holdfast.check_state($1)",
 		.parameter_count = 1, .name = "holdfast.watch"};
 	op->deadline_ns = deadline_of(op, REQUEST_TIMEOUT_MS);
@@ -111,6 +116,7 @@ static struct error *watch_primary(struct op *op, struct watch *watch)
 		watch->hosts[i].awaited = 0;
 	watch->timeline = pool->timeline;
 	watch->position = pg_read_bigint(request.cells[0]);
+	watch->has_standby = pg_read_boolean(request.cells[3]);
 	record(watch, &watch->slots,
 		request.cells[2].ptr ? arena_cstr(&op->arena, request.cells[2]) : NULL);
 	/* The standby is back. Until a new term says so, its promotion would count as a loss. */
@@ -202,7 +208,13 @@ const char *postgresql_find_standby_fault(
 			"or copy it again if it cannot catch up (patronictl reinit)%s%s",
 			trouble->text[0] ? ": " : "", trouble->text);
 	if (!trouble->text[0] || trouble->for_ns < patience_ns)
-		return NULL;
+		return watch->has_standby && !postgresql_mode_is_chosen
+			       ? "PostgreSQL has a standby, whose promotion can lose acknowledged "
+				 "mail; "
+				 "set postgresql.replication on every node to managed or "
+				 "synchronous, "
+				 "or to asynchronous if you accept that"
+			       : NULL;
 	return arena_printf(arena,
 		"a PostgreSQL standby has not been following the primary for %llu s; repair it, or "
 		"remove it and its replication slot: %s",
