@@ -40,7 +40,7 @@ def test_a_locked_backup_survives_deletes_and_overwrites(s3, tmp_path):
     bucket = copy.copy(s3)
     bucket.BUCKET = f"locked-{uuid.uuid4().hex}"
     bucket.request("PUT", "", headers=["x-amz-bucket-object-lock-enabled: true"])
-    settings = in_bucket(tmp_path, bucket=bucket.BUCKET, extend_locks="yes")
+    settings = in_bucket(tmp_path, bucket=bucket.BUCKET)
     with with_users(tmp_path / "old", settings) as old:
         set_default_retention(bucket, 1)
         old.deliver(noise("contract", 50_000))

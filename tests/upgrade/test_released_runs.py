@@ -28,7 +28,9 @@ def test_they_are_restored_and_continued(tmp_path, settings):
     assert_restores(tmp_path / "before", settings)
     require_embedded("the released data is RocksDB's")
     with Server(tmp_path, settings) as upgraded:
-        assert back_up(upgraded.start())["run"] == 3 and runs(upgraded) == [3]
+        upgraded.use_clock().set_error(31 * 86400)  # a younger run 2 would stay as the way back
+        upgraded.start().ctl("clock", "accept")
+        assert back_up(upgraded)["run"] == 3 and runs(upgraded) == [3]
     # The mail is reused. Everything else now has a copy.
     packs = sorted((tmp_path / "backup/packs").iterdir())
     assert [path.name[:8] for path in packs if path.stat().st_size > 10_000] == ["00000001", "00000002"]

@@ -11,6 +11,8 @@
 
 #define DAY_S 86400
 #define NUMBER_DIGITS 8
+/* The run that leads back to the former release is kept until it is this old. */
+#define WAY_BACK_US (UINT64_C(30) * DAY_S * US_PER_S)
 /* After this many refused removals in a row, the destination is assumed to allow none. */
 #define REFUSALS_MAX 20
 
@@ -50,6 +52,16 @@ static bool *choose_kept(struct arena *arena, struct run_list runs)
 	if (complete)
 		is_kept[complete - runs.items] = true;
 	return is_kept;
+}
+
+/* An older release refuses the runs of a newer format, so it can restore only these. */
+static void keep_way_back(struct run_list former, bool *is_kept)
+{
+	const struct run_name *ways[] = {
+		former.count ? &former.items[former.count - 1] : NULL, runs_last_complete(former)};
+	for (size_t i = 0; i < ARRAY_SIZE(ways); i++)
+		if (ways[i] && uuid_made_at_us(ways[i]->id) + WAY_BACK_US > clock_realtime_us())
+			is_kept[ways[i] - former.items] = true;
 }
 
 struct pruning {
@@ -97,14 +109,15 @@ static struct error *remove_manifest(
 	return remove_object(op, pruning, run->object, &pruning->report->runs);
 }
 
-/* Reads a run, and adds the ids of its packs to `packs` unless that is NULL. */
+/* Reads a run, and adds the ids of its packs to `packs` unless that is NULL. *ret_format is 0 if
+ * the run is unreadable. */
 static struct error *read_run(struct op *op, struct pruning *pruning, const struct run_name *run,
-	struct hash_map *packs, bool *ret_is_readable)
+	struct hash_map *packs, uint32_t *ret_format)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
 	struct run_manifest manifest = {0};
 	struct error *err = run_manifest_read(op, pruning->store, run->object, &manifest);
-	*ret_is_readable = !err;
+	*ret_format = err ? 0 : manifest.run.format;
 	if (backup_error_is_refusal(err))
 		pruning->archived = run->number;
 	if (err && manifest.run.format <= BACKUP_FORMAT_LATEST)
@@ -118,17 +131,24 @@ static struct error *apply_rule(struct op *op, struct pruning *pruning)
 {
 	const struct run_list own = pruning->survey->own;
 	struct run_list readable = {ARENA_ARRAY(&op->arena, struct run_name, own.count + 1), 0};
+	struct run_list former = readable; /* those before the first run of the newest format */
+	uint32_t newest_format = 0;
 	if (!clock_is_trusted()) {
 		pruning->report->refused = "the clock has jumped; see holdfastctl health";
 		return NULL;
 	}
 	for (size_t i = 0; i < own.count; i++) {
-		bool is_readable;
-		TRY(read_run(op, pruning, &own.items[i], NULL, &is_readable));
-		if (is_readable)
-			readable.items[readable.count++] = own.items[i];
+		uint32_t format;
+		TRY(read_run(op, pruning, &own.items[i], NULL, &format));
+		if (!format)
+			continue;
+		if (format > newest_format)
+			former.count = readable.count;
+		newest_format = MAX_OF(newest_format, format);
+		readable.items[readable.count++] = own.items[i];
 	}
-	const bool *is_kept = choose_kept(&op->arena, readable);
+	bool *is_kept = choose_kept(&op->arena, readable);
+	keep_way_back(former, is_kept);
 	for (size_t i = 0; i < readable.count; i++)
 		if (!is_kept[i])
 			TRY(remove_manifest(op, pruning, &readable.items[i]));
@@ -212,11 +232,11 @@ static struct error *note_remaining(struct op *op, struct pruning *pruning)
 
 	pruning->archived = pruning->damaged = 0;
 	for (const struct run_name *run = runs.items; run != runs.items + runs.count; run++) {
-		bool is_readable;
-		TRY(read_run(op, pruning, run, &pruning->packs, &is_readable));
+		uint32_t format;
+		TRY(read_run(op, pruning, run, &pruning->packs, &format));
 		hash_map_put(&pruning->prefixes,
 			slice_from_cstr(run_prefix(&op->arena, run->number, run->id)), pruning);
-		if (!is_readable)
+		if (!format)
 			pruning->unreadable = run->number;
 	}
 

@@ -26,7 +26,7 @@ const struct setting backup_settings[] = {
 	{"backup.s3_bucket", SETTING_TEXT, &backup_config.s3.bucket, .default_value = "", .help = "Bucket that backups are written to, instead of backup.directory. It must exist, and must not be s3.bucket."},
 	{"backup.s3_prefix", SETTING_TEXT, &backup_config.s3_prefix, .default_value = "backup/", .help = "As s3.prefix, for the backup."},
 	S3_BUCKET_SETTINGS("backup.s3_", backup_config.s3),
-	{"backup.s3_extend_locks", SETTING_BOOL, &backup_config.extends_locks, .default_value = "no", .help = "With Object Lock: each run locks the older packs that it uses again, for the bucket's default retention."},
+	{"backup.s3_extend_locks", SETTING_BOOL, &backup_config.extends_locks, .default_value = "yes", .help = "If the bucket has Object Lock with a default retention, each run locks the older packs that it uses again. An explicit yes also fails the run if no such retention can be read."},
 	{"backup.s3_read_versions", SETTING_BOOL, &backup_config.reads_versions, .default_value = "no", .help = "Read the oldest version of each object, to restore from a versioned bucket whose objects were deleted or overwritten. It implies backup.read_only."},
 };
 const size_t backup_setting_count = ARRAY_SIZE(backup_settings);

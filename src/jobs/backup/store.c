@@ -293,13 +293,15 @@ struct error *backup_store_copy(struct op *op, struct backup_store *store, const
 	return err && err->kind == ERR_EXISTS ? NULL : err;
 }
 
+struct error *backup_store_read_retention(struct op *op, struct backup_store *store)
+{
+	return store->s3 ? s3_default_retention(op, store->s3, &store->retention)
+			 : op_fail(op, ERR_NOT_FOUND, "only a bucket has locks");
+}
+
 struct error *backup_store_lock(struct op *op, struct backup_store *store, const char *name)
 {
 	TRY(require_writable(op, store));
-	if (!store->s3)
-		return op_fail(op, ERR_INVALID, "only a bucket has locks");
-	if (!store->retention.days)
-		TRY(s3_default_retention(op, store->s3, &store->retention));
 	return s3_extend_retention(op, store->s3, key_of(op, name), store->retention);
 }
 

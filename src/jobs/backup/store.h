@@ -35,7 +35,10 @@ const char *backup_original_name(struct arena *arena, const char *name);
 MUST_CHECK struct error *backup_store_copy(
 	struct op *op, struct backup_store *store, const char *name);
 
-/* Locks the object for the bucket's default retention, from now. One thread at a time. */
+/* Reads the bucket's default retention, and fails as s3_default_retention() does. */
+MUST_CHECK struct error *backup_store_read_retention(struct op *op, struct backup_store *store);
+
+/* Locks the object for the retention that has been read, from now. One thread at a time. */
 MUST_CHECK struct error *backup_store_lock(
 	struct op *op, struct backup_store *store, const char *name);
 

@@ -31,6 +31,6 @@ MUST_CHECK struct error *backup_run_finish(
 	struct op *op, struct backup_store *store, const struct backup_run *run);
 
 /* Extends the object locks of the older packs that a finished run uses, so that they last as long
- * as those of the run's new objects. */
+ * as those of the run's new objects. Call backup_store_read_retention() first. */
 MUST_CHECK struct error *backup_run_extend_locks(struct op *op, struct backup_store *store,
 	const struct backup_source *source, const struct run_manifest *manifest);

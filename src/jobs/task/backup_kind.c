@@ -31,10 +31,12 @@ enum {
 	FAILED,
 	PRUNED_RUNS,
 	PRUNED_OBJECTS,
-	DAMAGED_PACKS
+	DAMAGED_PACKS,
+	REFUSED
 };
 const char *const task_backup_counts[] = {"run", "accounts", "changed", "messages", "written_bytes",
-	"written_objects", "failed", "pruned_runs", "pruned_objects", "damaged_packs", NULL};
+	"written_objects", "failed", "pruned_runs", "pruned_objects", "damaged_packs", "refused",
+	NULL};
 
 enum { OPTION_FULL = 1, OPTION_TAKE_OVER = 2, OPTION_PRUNE = 4 };
 
@@ -289,6 +291,8 @@ static struct error *prune(struct op *op, struct backup_work *work, struct backu
 
 	task->counts[PRUNED_RUNS] = pruned.runs;
 	task->counts[PRUNED_OBJECTS] = pruned.objects;
+	/* A run has succeeded even if the pruning after it was refused. */
+	task->counts[REFUSED] = pruned.refused && request_of(task).only_prunes;
 	const char *const lines[] = {pruned.refused, pruned.unreadable, pruned.foreign};
 	for (size_t i = 0; i < ARRAY_SIZE(lines); i++)
 		if (lines[i])
@@ -309,6 +313,24 @@ static struct error *step_prune(struct op *op, struct task_run *task)
 	TRY(prune(op, work, &survey,
 		(struct prune_request){true, request_of(task).removed_run, true}));
 	return backup_survey_save(op, engine, &survey, (struct uuid){0});
+}
+
+/* Credentials that may not read the retention are usual for a bucket without Object Lock. */
+static struct error *extend_locks(
+	struct op *op, struct backup_work *work, const struct run_manifest *manifest)
+{
+	struct error *err = backup_store_read_retention(op, work->store);
+	if (!err)
+		return backup_run_extend_locks(op, work->store, &work->source, manifest);
+	if (backup_config.is_extension_set ||
+		(err->kind != ERR_NOT_FOUND && err->kind != ERR_DENIED))
+		return err;
+	if (err->kind == ERR_DENIED)
+		task_add_finding(work->task,
+			SLICE("no locks were extended; if the bucket has Object Lock, allow "
+			      "s3:GetBucketObjectLockConfiguration, and otherwise set "
+			      "backup.s3_extend_locks to no"));
+	return NULL;
 }
 
 /* The record names the new run before pruning can remove the one that it named. */
@@ -342,9 +364,7 @@ static struct error *report_and_prune(struct op *op, struct backup_work *work)
 			FIELD_SLICE("problem", manifest.problems[i]));
 		task_add_finding(task, manifest.problems[i]);
 	}
-	struct error *err = backup_config.extends_locks ? backup_run_extend_locks(op, work->store,
-								  &work->source, &manifest)
-							: NULL;
+	struct error *err = backup_config.extends_locks ? extend_locks(op, work, &manifest) : NULL;
 	return err && err->kind != ERR_CANCELLED
 		       ? op_fail(op, ERR_INVALID,
 				 "run %u is written, but its older packs were not locked again: %s",

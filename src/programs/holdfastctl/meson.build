@@ -63,6 +63,7 @@ holdfastctl_sources = james_sources + files(
   'storage/ctl_restore.c',
   'storage/ctl_restore_account.c',
   'storage/ctl_restore_run.c',
+  'storage/ctl_review.c',
   'storage/ctl_salvage.c',
   'storage/ctl_schema.c',
   'storage/ctl_task_commands.c',

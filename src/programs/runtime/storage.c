@@ -8,6 +8,7 @@
 
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/content.h"
+#include "jobs/backup/settings.h"
 #include "mail/maildrop/maildrop.h"
 #include "programs/runtime/feature_gate.h"
 #include "programs/runtime/recovery_steps.h"
@@ -387,6 +388,8 @@ struct error *storage_open_copy(struct op *op, const struct data_directory *data
 void storage_derive_settings(const struct config *file)
 {
 	mail_settings.vault_is_set = config_is_set(file, "content.vault_retention");
+	backup_config.is_extension_set = config_is_set(file, "backup.s3_extend_locks");
+	postgresql_mode_is_chosen = config_is_set(file, "postgresql.replication");
 	const bool applies =
 		config.content_store == CONTENT_S3 && !config_is_set(file, "content.share_min");
 	mail_settings.share_recipients = applies ? config.share_recipients : 0;

@@ -123,7 +123,8 @@ struct s3_retention {
 	uint64_t days;
 };
 
-/* Reads the bucket's default retention, and fails if it has none. */
+/* Reads the bucket's default retention. ERR_NOT_FOUND: it has none, or the store has no Object
+ * Lock. ERR_DENIED: the credentials may not read it. */
 MUST_CHECK struct error *s3_default_retention(
 	struct op *op, struct s3 *s3, struct s3_retention *ret_retention);
 

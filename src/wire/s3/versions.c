@@ -109,11 +109,16 @@ struct error *s3_default_retention(struct op *op, struct s3 *s3, struct s3_reten
 			&(struct s3_parameter){"object-lock", SLICE("")}, 1),
 		.answer_max = S3_ERROR_BODY_MAX};
 	s3_perform(op, s3, &request, 1);
+	if (request.status == 403)
+		return error_reclassify(s3_fail(op, &request, false), ERR_DENIED);
+	if (request.status == 400 || request.status == 404 || request.status == 405 ||
+		request.status == 501)
+		return error_reclassify(s3_fail(op, &request, false), ERR_NOT_FOUND);
 	if (!s3_is_good(&request))
 		return s3_fail(op, &request, false);
 	return s3_parse_default_retention(&op->arena, request.answer, ret_retention)
 		       ? NULL
-		       : op_fail(op, ERR_INVALID, "the bucket has no default retention");
+		       : op_fail(op, ERR_NOT_FOUND, "the bucket has no default retention");
 }
 
 struct error *s3_extend_retention(

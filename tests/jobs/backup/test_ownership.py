@@ -126,6 +126,9 @@ def test_runs_from_before_feature_level_3_are_adopted(bare_server, tmp_path):
     bare_server.settings |= backing_up(tmp_path, **ONLY_LAST, content__key_file=tmp_path / "keys")
     bare_server.settings["content.accept_plain"] = "yes"
     back_up(bare_server.start())
+    bare_server.skip_time(31 * 86400)  # until then, run 1 is the way back to the former release
+    bare_server.ctl("clock", "accept")
+    bare_server.ctl("backup", "prune")
     assert runs(bare_server) == [2]
 
 

@@ -316,3 +316,35 @@ def test_kills_during_backup_pruning_and_restore(tmp_path):
         offline(new, "restore")
         assert fetch_all(new.start().imap()) == mail
         assert_sound(new)
+
+
+def test_the_run_that_leads_back_to_the_former_release_is_kept_for_a_month(tmp_path):
+    with with_users(tmp_path / "server", backing_up(tmp_path, **ONLY_LAST) | {"tests.feature_level": 8}) as server:
+        back_up(server)
+        back_up(server)
+        del server.settings["tests.feature_level"]
+        server.use_clock()
+        back_up(server.restart())
+        back_up(server)
+        assert runs(server) == [2, 4]
+        server.skip_time(31 * 86400)
+        server.ctl("clock", "accept")
+        back_up(server)
+        assert runs(server) == [5]
+
+
+@pytest.mark.embedded("a cluster's mail is not in the data directory")
+def test_health_notes_a_backup_on_the_disk_of_the_mail(tmp_path):
+    with with_users(tmp_path / "server", backing_up(tmp_path)) as server:
+        back_up(server)
+        report = server.restart().settle().ctl_json("health")
+        assert report["status"] == "well" and "same disk" in report["backup"]
+
+
+def test_a_restore_lists_the_access_that_it_brings_back(tmp_path):
+    with with_users(tmp_path / "old", backing_up(tmp_path)) as old:
+        old.ctl("delegate", "grant", ALICE, BOB)
+        back_up(old)
+    with new_server(tmp_path / "new", old.settings) as new:
+        review = json.loads(offline(new, "restore").stdout)["repeat_later_changes_of"]
+    assert "passwords" in review[0] and "delegates" in review and "app passwords" not in review

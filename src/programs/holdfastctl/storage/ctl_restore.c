@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "programs/holdfastctl/storage/ctl_offline.h"
+#include "programs/holdfastctl/storage/ctl_review.h"
 #include "base/log.h"
 #include "mail/repair/repair.h"
 
@@ -149,6 +150,9 @@ struct error *ctl_restore(struct op *op, const struct restore_request *request,
 	TRY(backup_folder_manifest(op, request->folder, request->id, &manifest));
 	TRY(backup_restore(op, request->folder, &manifest, directory, DATA_FORMAT_FILE, &copying));
 	struct error *err = finish(op, request, &manifest, &offline, &check);
+	json_auto_t *review = json_array();
+	if (!err)
+		err = ctl_list_access(op, offline.storage.engine, review);
 	TRY(offline_close(op, &offline));
 	if (err && data_directory_needs_renewal(op, directory))
 		return op_wrap(op, err,
@@ -160,6 +164,7 @@ struct error *ctl_restore(struct op *op, const struct restore_request *request,
 	*ret_told = check_json(&manifest, &check);
 	json_object_set_new(
 		*ret_told, "accounts_renewed", json_integer((json_int_t)offline.renewed));
+	json_object_set(*ret_told, REVIEW_FIELD, review);
 	if (is_whole(&check))
 		return NULL;
 	return op_fail(op, ERR_CORRUPT, "%s was restored, but some messages failed verification",

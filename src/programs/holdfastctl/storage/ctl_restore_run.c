@@ -19,6 +19,7 @@
 #include "mta/queue/restore.h"
 #include "storage/blob/blob_sealed.h"
 #include "programs/holdfastctl/storage/ctl_retire.h"
+#include "programs/holdfastctl/storage/ctl_review.h"
 #include "programs/runtime/store_check.h"
 #include "programs/runtime/storage_monitor.h"
 
@@ -37,6 +38,7 @@ struct job {
 	struct ctl_progress line;
 	struct account_repair_report checked;
 	uint64_t created, queued;
+	json_t *review;
 };
 
 static void report_damage(const char *text)
@@ -266,6 +268,7 @@ static struct error *restore_into(struct op *op, struct job *job, struct offline
 	if (has_losses(job))
 		RESTORE_WITH_RETRIES(reading,
 			backup_record_restored(op, job->storage->engine, (struct uuid){0}));
+	RESTORE_WITH_RETRIES(reading, ctl_list_access(op, job->storage->engine, job->review));
 	RESTORE_WITH_RETRIES(reading, record_needs(op, job));
 	offline_wait_for_next_second();
 	RESTORE_WITH_RETRIES(reading, backup_restore_end(op, job->storage->engine));
@@ -303,7 +306,8 @@ static struct error *open_and_restore(struct op *op, struct job *job)
 
 struct error *ctl_restore_run(struct op *op, const struct run_request *request, json_t *result)
 {
-	struct job job = {.request = request, .lock = MUTEX_INIT};
+	json_auto_t *review = json_array();
+	struct job job = {.request = request, .lock = MUTEX_INIT, .review = review};
 	TRY(begin(op, &job));
 	if (job.manifest.run.foreign_runs.len && !request->run)
 		report_damage("the backup also has runs of an earlier installation, which may have "
@@ -317,6 +321,9 @@ struct error *ctl_restore_run(struct op *op, const struct run_request *request, 
 	put_count(result, "content_lost", job.checked.content_lost);
 	put_count(result, "rows_lost", job.checked.rows_lost);
 	put_count(result, "counts_wrong", job.checked.counts_wrong);
+	/* Nothing has changed since a final run. */
+	if (!job.is_final)
+		json_object_set(result, REVIEW_FIELD, review);
 	if (job.counts.undecryptable)
 		return op_fail(op, ERR_CORRUPT,
 			"run %u was restored, but its mail requires another content.key_file; "
