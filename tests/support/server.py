@@ -319,9 +319,9 @@ class Server:
         assert not check or done.returncode == 0, done.stderr + done.stdout
         return done
 
-    def ctl_json(self, *arguments, seconds=60):
+    def ctl_json(self, *arguments, check=True, seconds=60):
         finds = arguments == ("health",)  # its exit code is 1 when it finds anything
-        return json.loads(self.ctl(*arguments, as_json=True, check=not finds, seconds=seconds).stdout)
+        return json.loads(self.ctl(*arguments, as_json=True, check=check and not finds, seconds=seconds).stdout)
 
     def metric_lines(self):
         return control.succeed(self.data, "GET", "/metrics").splitlines()

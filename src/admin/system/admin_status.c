@@ -8,10 +8,12 @@
 
 #include "base/clock.h"
 #include "base/background.h"
+#include "base/digest.h"
 #include "base/metric.h"
 #include "storage/bus/bus.h"
 #include "admin/admin_private.h"
 #include "base/health.h"
+#include "jobs/task/backup_watch.h"
 #include "mail/store/store.h"
 #include "mail/store/content/equal_bodies.h"
 #include "mail/gc/gc.h"
@@ -33,6 +35,8 @@ static const struct admin_field health_fields[] = {
 	{"crash", ADMIN_TEXT, "Present for a day after the node has started from an unclean end",
 		ADMIN_OPTIONAL},
 	{"durability", ADMIN_TEXT, "With PostgreSQL, the replication mode and what it risks",
+		ADMIN_OPTIONAL},
+	{"backup", ADMIN_TEXT, "Present if the backup is on the data directory's disk",
 		ADMIN_OPTIONAL},
 	{"off", ADMIN_TEXT, "The checks and notices that the settings switch off", ADMIN_OPTIONAL},
 	{0},
@@ -97,6 +101,17 @@ static const char *recent_crash(struct arena *arena)
 		(unsigned)minutes);
 }
 
+/* It is no finding, because the operator may copy the backup to another machine. A cluster's mail
+ * is not in the data directory. */
+static const char *describe_backup(const struct admin_context *context)
+{
+	return backup_is_on_data_disk() && !mail_store_engine(context->store)->is_shared
+		       ? "it is on the same disk as the mail, and is lost with that disk unless "
+			 "you "
+			 "copy it elsewhere"
+		       : NULL;
+}
+
 /* Reports the findings that need an operator's attention. */
 static struct error *get_faults(struct admin_request *request)
 {
@@ -107,10 +122,11 @@ static struct error *get_faults(struct admin_request *request)
 	json_t *list = json_array();
 	for (size_t i = 0; i < report.count; i++)
 		json_array_append_new(list, admin_json_text(report.items[i].text));
-	request->answer = json_pack("{s:s, s:o, s:o*, s:s*, s:s*, s:s*}", "status",
+	request->answer = json_pack("{s:s, s:o, s:o*, s:s*, s:s*, s:s*, s:s*}", "status",
 		report.count ? "ailing" : "well", "findings", list, "outages",
 		outages ? json_integer((json_int_t)outages) : NULL, "crash",
-		recent_crash(&request->op.arena), "durability", context->durability, "off",
+		recent_crash(&request->op.arena), "durability", context->durability, "backup",
+		describe_backup(context), "off",
 		context->promises_off ? context->promises_off(&request->op.arena) : NULL);
 	return NULL;
 }
@@ -196,10 +212,36 @@ struct audit_cursor {
 	struct audit_report report;
 };
 
+/* The totals and the pass decide what is collected, so a cursor must be one that the server has
+ * made lately. An older one may describe rows that have been lost or restored since. */
+#define CURSOR_PERIOD_US (600 * US_PER_S)
+
+static const char *cursor_checksum(struct arena *arena, struct slice fields, uint64_t period)
+{
+	struct buf text = buf_in(arena);
+	struct uuid sum;
+	uint8_t digest[SHA256_SIZE];
+	buf_u64(&text, period);
+	buf_append(&text, fields);
+	sha256_of(buf_as_slice(&text), digest);
+	uuid_from_slice(slice_of(digest, sizeof(sum)), &sum);
+	return uuid_text(arena, sum);
+}
+
+static bool has_checksum(struct arena *arena, struct slice fields, struct slice checksum)
+{
+	const uint64_t now = clock_realtime_us() / CURSOR_PERIOD_US;
+	for (uint64_t period = now - 1; period <= now + 1; period++)
+		if (slice_equal(checksum, slice_from_cstr(cursor_checksum(arena, fields, period))))
+			return true;
+	return false;
+}
+
 static struct error *read_audit_cursor(
 	struct admin_request *request, enum audit_pass second_pass, struct audit_cursor *ret_cursor)
 {
-	struct slice rest = admin_argument(request, "after"), part;
+	const struct slice after = admin_argument(request, "after");
+	struct slice rest = after, part;
 	struct audit_report *report = &ret_cursor->report;
 	uint64_t pass = PASS_FIRST;
 	uint64_t *const counts[] = {&report->blobs, &report->live, &report->waiting,
@@ -210,22 +252,28 @@ static struct error *read_audit_cursor(
 	bool is_good = slice_split(&rest, '.', &part) && uuid_parse(part, &ret_cursor->at.last);
 	for (size_t i = 0; i < ARRAY_SIZE(counts) && is_good; i++)
 		is_good = slice_split(&rest, '.', &part) && slice_parse_u64(part, counts[i]);
+	is_good = is_good && has_checksum(&request->op.arena,
+				     slice_range(after, 0, after.len - rest.len), rest);
 	ret_cursor->at.is_at_messages = pass == second_pass;
 	return is_good && (pass == PASS_FIRST || pass == second_pass)
 		       ? NULL
 		       : op_fail(&request->op, ERR_INVALID,
-				 "`after` must be the `next` of the previous response");
+				 "`after` must be the `next` of the previous response, and at most "
+				 "ten minutes old");
 }
 
 static json_t *audit_next(struct op *op, const struct audit_cursor *cursor)
 {
 	const struct audit_report *report = &cursor->report;
-	return json_string(arena_printf(&op->arena, "%s.%llu.%llu.%llu.%llu.%llu.%llu.%d",
+	const char *fields = arena_printf(&op->arena, "%s.%llu.%llu.%llu.%llu.%llu.%llu.%d.",
 		uuid_text(&op->arena, cursor->at.last), (unsigned long long)report->blobs,
 		(unsigned long long)report->live, (unsigned long long)report->waiting,
 		(unsigned long long)report->orphaned, (unsigned long long)report->left,
 		(unsigned long long)report->suspect,
-		cursor->at.is_at_messages ? (int)cursor->second_pass : PASS_FIRST));
+		cursor->at.is_at_messages ? (int)cursor->second_pass : PASS_FIRST);
+	return json_string(arena_printf(&op->arena, "%s%s", fields,
+		cursor_checksum(&op->arena, slice_from_cstr(fields),
+			clock_realtime_us() / CURSOR_PERIOD_US)));
 }
 
 static struct error *walk(

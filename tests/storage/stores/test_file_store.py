@@ -3,6 +3,8 @@
 import hashlib
 import json
 import smtplib
+import time
+import uuid
 
 import pytest
 
@@ -38,7 +40,8 @@ def test_up_to_a_hundred_orphans_are_collected(filed):
 
 def test_more_orphans_are_kept_until_the_operator_forces_collection(filed):
     given_orphans(filed, 101)
-    report = filed.ctl_json("blobs", "tidy")
+    assert filed.ctl("blobs", "tidy", check=False).returncode == filed.ctl("gc", check=False).returncode == 1
+    report = filed.ctl_json("blobs", "tidy", check=False)
     assert (report["orphaned"], report["left"]) == (101, 0) and "10%" in report["refused"]
     task = run_task(filed, "tidy")
     assert task["counts"]["left"] == 0 and "no orphans were collected" in task["findings"][-1]
@@ -48,17 +51,24 @@ def test_more_orphans_are_kept_until_the_operator_forces_collection(filed):
     wait_until_healthy(filed)
 
 
-def test_the_cursor_of_an_audit_does_not_lead_past_the_guard(filed):
+def cursor(phase, age_s=0):
+    """The cursor that the server would have made for this phase."""
+    fields = f"00000000-0000-7000-8000-000000000000.102.1.0.101.0.0.{phase}."
+    period = int((time.time() - age_s) // 600).to_bytes(8, "big")
+    return f"?after={fields}{uuid.UUID(bytes=hashlib.sha256(period + fields.encode()).digest()[:16])}"
+
+
+def test_only_a_fresh_cursor_of_a_collection_leads_past_the_guard(filed):
     given_orphans(filed, 101)
-    after = "?after=00000000-0000-7000-8000-000000000000.102.1.0.101.0.0"
-    assert control.get(filed.data, f"/v1/blobs{after}.1")["next"] is None
-    status, text = control.request(filed.data, "POST", f"/v1/blobs/tidy{after}.1")
-    assert status == 422 and "previous response" in text
+    assert control.get(filed.data, f"/v1/blobs{cursor(1)}")["next"] is None
+    for after in cursor(1), cursor(1).replace(".0.0.1.", ".0.0.2."), cursor(2)[:-37], cursor(2, age_s=1800):
+        status, text = control.request(filed.data, "POST", f"/v1/blobs/tidy{after}")
+        assert status == 422 and "previous response" in text
     assert filed.ctl_json("blobs", "audit")["waiting"] == 0
 
     # The second pass of a collection continues from its own cursor, which an audit refuses.
-    assert control.request(filed.data, "GET", f"/v1/blobs{after}.2")[0] == 422
-    assert json.loads(control.succeed(filed.data, "POST", f"/v1/blobs/tidy{after}.2"))["left"] == 101
+    assert control.request(filed.data, "GET", f"/v1/blobs{cursor(2)}")[0] == 422
+    assert json.loads(control.succeed(filed.data, "POST", f"/v1/blobs/tidy{cursor(2)}"))["left"] == 101
 
 
 @pytest.mark.full
