@@ -66,8 +66,11 @@ static struct error *get_default(struct admin_request *request)
 	struct accounts *accounts = request->context->accounts;
 	struct quota_limits stored;
 	TRY(quota_default_load(&request->op, accounts, &stored));
-	request->answer = json_pack("{s:o, s:o}", "quota", admin_quota_json(stored), "limit",
-		admin_quota_json(quota_inherit(accounts, stored, stored)));
+	const struct quota_limits limit = quota_in_force(accounts, stored, stored);
+	const struct quota_limits shown = {
+		stored.bytes ? limit.bytes : 0, stored.count ? limit.count : 0};
+	request->answer = json_pack(
+		"{s:o, s:o}", "quota", admin_quota_json(shown), "limit", admin_quota_json(limit));
 	return NULL;
 }
 

@@ -160,6 +160,7 @@ def test_a_damaged_default_quota_is_named_and_repaired(request, tmp_path, engine
 
         assert "unlimited now" in repair(server, "the default quota")
         assert server.start().deliver(MAIL) == {}
+        assert list(server.ctl_json("quota", "show").values()) == [{"bytes": 0, "count": 0}] * 2
         server.ctl("quota", "default", "10G", "4")
         assert code_of(timed(server.deliver, MAIL)[0]) == 552
         server.stop()
