@@ -39,7 +39,7 @@ class World:
         return self.one.ctl_json("task", "submit", *task)["id"]
 
     def end_of(self, task, server=None):
-        ended = (server or self.one).ctl_json("task", "await", task)
+        ended = (server or self.one).ctl_json("task", "await", task, check=False)
         assert ended["state"] == "done", ended
         return ended
 

@@ -62,7 +62,9 @@ def asked(server):
 
 def audit(mailbox):
     task = mailbox.server.ctl_json("task", "submit", "index-audit", mailbox.address)["id"]
-    return mailbox.server.ctl_json("task", "await", task)["counts"]
+    ended = mailbox.server.ctl_json("task", "await", task, check=False)
+    assert ended["state"] == "done", ended
+    return ended["counts"]
 
 
 def then_whole(mailbox, messages):

@@ -202,7 +202,7 @@ def test_content_that_is_gone_takes_nothing_with_it(stored, s3):
     stored.deliver(mail(2))
     assert stored.ctl_json("blobs", "audit")["suspect"] == 0
     s3.remove(first[0])
-    assert stored.ctl_json("blobs", "audit")["suspect"] == 1
+    assert stored.ctl_json("blobs", "audit", check=False)["suspect"] == 1
     stored.ctl("blobs", "tidy")
     with inbox(stored) as client:
         kind, data = client.fetch("1", "(BODY.PEEK[])")

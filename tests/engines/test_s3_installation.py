@@ -83,7 +83,7 @@ def test_an_adopted_store_with_unknown_objects_is_not_collected(s3, prefix, inst
     given_orphan(s3, prefix)
     server.start()
     wait_for_finding(server, "may hold another installation's mail")
-    assert server.ctl_json("blobs", "tidy")["left"] == 0
+    assert server.ctl_json("blobs", "tidy", check=False)["left"] == 0
     assert run_task(server, "tidy-force")["counts"]["left"] == 1
     wait_until_healthy(server)
 
@@ -95,7 +95,7 @@ def test_another_marker_stops_all_collection(s3, prefix, install):
     given_orphan(s3, prefix)
     server.restart()
     wait_for_finding(server, other)
-    assert server.ctl_json("blobs", "tidy")["left"] == 0
+    assert server.ctl_json("blobs", "tidy", check=False)["left"] == 0
     assert run_task(server, "tidy-force")["counts"]["left"] == 0
     s3.remove(other)
     wait_until_healthy(server)
@@ -110,7 +110,7 @@ def test_an_installation_that_starts_during_an_outage_is_checked_later(s3, prefi
     wait_for_finding(second, "object store is unavailable")
     s3.start()
     wait_for_finding(second, "belong to another installation")
-    assert second.ctl_json("blobs", "tidy")["left"] == 0
+    assert second.ctl_json("blobs", "tidy", check=False)["left"] == 0
     assert len(markers(s3, prefix)) == 1
 
 

@@ -203,7 +203,7 @@ def test_what_makes_tika_fail_is_given_up_and_holds_nobody_up(tmp_path):
         assert search(mailbox, 'FUZZY TEXT "ostrich"') == ("9", 0)
         assert fake.asked["please crash"] == 3
         task = server.ctl_json("task", "submit", "index-audit", mailbox.address)["id"]
-        assert server.ctl_json("task", "await", task)["counts"]["unreadable"] == 5
+        assert server.ctl_json("task", "await", task, check=False)["counts"]["unreadable"] == 5
         fake.is_mended = True
         task = server.ctl_json("task", "submit", "reindex-failed", mailbox.address)["id"]
         assert server.ctl_json("task", "await", task)["counts"]["fixed"] == 5

@@ -28,4 +28,7 @@ def old_blob_id():
 
 
 def run_task(server, *arguments):
-    return server.ctl_json("task", "await", server.ctl_json("task", "submit", *arguments)["id"])
+    """The task, which may report a loss or a refusal, but no failure."""
+    task = server.ctl_json("task", "await", server.ctl_json("task", "submit", *arguments)["id"], check=False)
+    assert task["state"] == "done" and not task["counts"].get("failed"), task
+    return task

@@ -191,6 +191,11 @@ int main(int argc, char **argv)
 	op_init(&ctl.op, "holdfastctl");
 	int count = take_options(&ctl, argc - 1, argv + 1);
 	int code = start(&ctl, count, argv + 1);
+	/* A list that a full disk has cut off must not look complete. */
+	if (!code && (fflush(stdout) != 0 || ferror(stdout))) {
+		fputs("holdfastctl: the output cannot be written\n", stderr);
+		code = EXIT_FAILURE;
+	}
 	ctl_parse_done(&ctl);
 	op_done(&ctl.op);
 	return code;

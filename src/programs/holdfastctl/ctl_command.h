@@ -46,7 +46,9 @@ struct ctl_command {
 	int (*prepare)(struct ctl *ctl); /* adds to the request what the syntax cannot express */
 	int (*run)(struct ctl *ctl);     /* NULL: ctl_run_request */
 	const void *context;             /* for a `run` that serves several rows */
-	bool starts_task;                /* and waits for it */
+	/* Without `run`: returns the loss or unfinished work that a response reports, or NULL. */
+	const char *(*find_problem)(const json_t *answer);
+	bool starts_task; /* and waits for it */
 
 	/* Without these, the fields of the response are printed. */
 	const char *list; /* the field that holds the rows for `columns` */

@@ -182,13 +182,22 @@ int ctl_add_up(struct ctl *ctl, const char *item, json_t *totals)
 struct reading {
 	struct ctl *ctl;
 	struct ctl_reply *reply; /* the merged pages, less the rows already printed */
+	const char *problem;
 };
+
+static void judge_page(struct reading *reading, const json_t *page)
+{
+	const struct ctl_command *command = reading->ctl->command;
+	if (command->find_problem && !reading->problem)
+		reading->problem = command->find_problem(page);
+}
 
 static struct error *merge_page(struct op *op, json_t *page, void *context)
 {
 	struct reading *reading = context;
 	const char *name = reading->ctl->command->list;
 	json_t *list = name ? json_object_get(reading->reply->json, name) : NULL;
+	judge_page(reading, page);
 	/* The fields beside the list are those of the last page. */
 	if (list) {
 		json_array_extend(list, json_object_get(page, name));
@@ -205,8 +214,10 @@ int ctl_run_request(struct ctl *ctl)
 	struct error *err = ctl_request(&ctl->op, ctl->socket_path, method_of(ctl, 0),
 		ctl_path(ctl, 0, NULL), ctl->body, &reply);
 	const char *next = json_string_value(json_object_get(reply.json, "next"));
+	struct reading reading = {ctl, &reply};
+	judge_page(&reading, reply.json);
 	if (!err && next)
-		err = visit_from(ctl, next, merge_page, &(struct reading){ctl, &reply});
+		err = visit_from(ctl, next, merge_page, &reading);
 	if (err)
 		return ctl_complain(&ctl->op, err);
 	if (!ctl->command->list)
@@ -220,6 +231,8 @@ int ctl_run_request(struct ctl *ctl)
 		ctl_print(ctl, reply.json);
 	else
 		printf(SLICE_FMT, SLICE_ARG(reply.text));
+	if (!fault && reading.problem)
+		fprintf(stderr, "holdfastctl: %s\n", reading.problem);
 	bool is_ailing = strcmp(json_member_text(reply.json, "status"), "ailing") == 0;
-	return reply.status < 300 && !is_ailing ? EXIT_SUCCESS : EXIT_FAILURE;
+	return reply.status < 300 && !is_ailing && !reading.problem ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -70,15 +70,18 @@ struct error *ctl_follow_task(struct ctl *ctl, const char *path, struct ctl_repl
 	}
 }
 
-/* An import or export is done when it has tried everything, whatever it has left behind. */
+/* A task is done when it has tried everything, whatever it has found lost or left undone. */
 static bool has_succeeded(const json_t *task)
 {
+	static const char *const problems[] = {"failed", "differences", "content_lost", "rows_lost",
+		"suspect", "counts_wrong", "lost", "busy", "refused"};
 	const json_t *counts = json_object_get(task, "counts");
-	const bool has_found_loss =
-		strcmp(json_member_text(task, "kind"), "check") == 0 &&
-		(ctl_number_of(counts, "content_lost") || ctl_number_of(counts, "rows_lost"));
-	return is_in_state(task, "done") && !has_found_loss && !ctl_number_of(counts, "failed") &&
-	       !ctl_number_of(counts, "differences");
+	for (size_t i = 0; i < ARRAY_SIZE(problems); i++)
+		if (ctl_number_of(counts, problems[i]))
+			return false;
+	/* In `check` and `repair`, this count includes attachments that Tika can never read. */
+	const bool verifies_rows = json_object_get(counts, "rows_lost");
+	return is_in_state(task, "done") && (verifies_rows || !ctl_number_of(counts, "unreadable"));
 }
 
 static void print_summary(struct arena *arena, const json_t *task)

@@ -391,6 +391,7 @@ backup = functools.partial(route, settings=with_backup)
 OF_ALL = "check repair gc scrub solve solve-rows solve-maps recount directory content audit tidy tidy-force summaries"
 MAINTENANCE = [
     task("gc-only-copy"),
+    task("erase-purged", prepare=lambda server, ids: server.do("DELETE", f"users/{ALICE}/vault/{ids['deleted']}")),
     task("quota-warnings"),
     *(task(kind) for kind in f"{OF_ALL} upgrade erase usage index-audit reindex-stale reindex-failed".split()),
     task("reindex", loss_shows="injected"),  # in a dead letter

@@ -118,6 +118,7 @@ def test_what_an_earlier_release_did_not_record_is_named(bare_server):
     thaw(bare_server, "no-journal")
     server = bare_server.start()
     assert "an earlier release did not record deleted 1 message" in server.ctl("journal", "alice@example.org").stdout
-    said = server.ctl("undo", "alice@example.org", "--since", "2h").stdout
-    assert "an earlier release made" in said and server.folders("alice@example.org")["INBOX"]["messages"] == 2
+    done = server.ctl("undo", "alice@example.org", "--since", "2h", check=False)
+    assert done.returncode == 1 and "an earlier release made" in done.stdout
+    assert server.folders("alice@example.org")["INBOX"]["messages"] == 2
     assert server.alarms() == []

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from support.server import HOLDFASTD
+from support.server import HOLDFASTCTL, HOLDFASTD
 
 ALICE = "alice@example.org"
 
@@ -27,6 +27,16 @@ def test_check_fails_when_mail_is_lost(server):
         path.unlink()
     done = server.restart().ctl("check", check=False)
     assert done.returncode == 1 and "content lost 1" in done.stdout
+    assert server.ctl("blobs", "audit", check=False).returncode == 1
+    for kind in "content", "audit":
+        assert server.ctl("task", "await", server.ctl_json("task", "submit", kind)["id"], check=False).returncode == 1
+
+
+def test_a_list_that_cannot_be_written_fails(shared_server):
+    with open("/dev/full", "w") as full:
+        command = [HOLDFASTCTL, "--data", shared_server.data, "user", "list"]
+        done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True, timeout=60)
+    assert done.returncode == 1 and "cannot be written" in done.stderr
 
 
 def test_config_invents_no_values(bare_server):

@@ -32,7 +32,7 @@ def lose(server, *words):
 def damage(server, *subject):
     done = server.ctl("check", *subject, as_json=True, check=False)
     counts = json.loads(done.stdout)["counts"]
-    assert done.returncode == bool(counts["content_lost"])
+    assert done.returncode == bool(counts["content_lost"] or counts["suspect"])
     return counts["content_lost"], counts["suspect"]
 
 
@@ -49,7 +49,7 @@ def test_the_loss_is_reported_and_only_accept_loss_resets_it(tmp_path):
         server.deliver(mail("unfiltered"))
         assert "was found missing" in str(server.ctl_json("health"))
         assert damage(server) == (2, 3)
-        assert server.ctl_json("blobs", "audit")["suspect"] == 3
+        assert server.ctl_json("blobs", "audit", check=False)["suspect"] == 3
         server.ctl("repair", ALICE)
         assert damage(server, ALICE) == (2, 0)
 

@@ -15,6 +15,13 @@ static int set_alias(struct ctl *ctl)
 	return code;
 }
 
+static const char *find_cut(const json_t *trace)
+{
+	return json_is_false(json_object_get(trace, "complete"))
+		       ? "a limit has ended the search early, so steps may be missing"
+		       : NULL;
+}
+
 static int set_policy(struct ctl *ctl)
 {
 	if (!ctl->body)
@@ -166,7 +173,7 @@ const struct ctl_command ctl_address_commands[] = {
 		.unit_ms = CTL_MINUTE_MS, .allows_empty = true, .list = "events", .columns = event_columns},
 	{"trace", "", "MESSAGE-ID [ADDRESS{address}]", {"GET /v1/trace/{id}"},
 		"Shows each step taken for a message. Give its Message-ID or the id in the SMTP reply; add the recipient if the id alone finds nothing.",
-		"'<1234@example.net>' alice@example.org", .list = "steps", .columns = step_columns},
+		"'<1234@example.net>' alice@example.org", .list = "steps", .columns = step_columns, .find_problem = find_cut},
 	{0},
 };
 /* clang-format on */

@@ -25,6 +25,35 @@ static int await_task(struct ctl *ctl)
 	return ctl_await_task(ctl, ctl->arguments[0]);
 }
 
+static const char *find_suspects(const json_t *audit)
+{
+	return ctl_number_of(audit, "suspect") ? "content is missing; run holdfastctl check" : NULL;
+}
+
+static const char *find_refusal(const json_t *collection)
+{
+	return json_object_get(collection, "refused") ? "no orphans were collected" : NULL;
+}
+
+static const char *find_not_renewed(const json_t *account)
+{
+	return strcmp(json_member_text(account, "outcome"), "renewed") != 0
+		       ? "the account was not renewed"
+		       : NULL;
+}
+
+/* The accounts of another data centre are renewed by the same command there. */
+static const char *find_damaged(const json_t *page)
+{
+	const json_t *accounts = json_object_get(page, "accounts");
+	for (size_t i = 0; i < json_array_size(accounts); i++)
+		if (strcmp(json_member_text(json_array_get(accounts, i), "outcome"), "damaged") ==
+			0)
+			return "the damaged accounts were not renewed; repeat this after their "
+			       "repair";
+	return NULL;
+}
+
 static const struct ctl_column kind_columns[] = {{"KIND", "kind", CTL_TEXT},
 	{"PER ACCOUNT", "account", CTL_TEXT}, {"DESCRIPTION", "help", CTL_TEXT}, {0}};
 static const struct ctl_column task_columns[] = {{"TASK", "id", CTL_TEXT},
@@ -44,7 +73,7 @@ static const struct ctl_column move_columns[] = {{"USER", "address", CTL_TEXT},
 /* clang-format off */
 const struct ctl_command ctl_task_commands[] = {
 	{"check", "", "[ADDRESS|all{subject} [ROWS-PER-SECOND{rate}]]", {"POST /v1/tasks"},
-		"Looks for inconsistencies without changing anything, and waits for the result. Exits with 1 if mail is lost.",
+		"Looks for inconsistencies without changing anything, and waits for the result. Exits with 1 if mail is lost, or if something could not be checked.",
 		"alice@example.org", .prepare = name_task, .starts_task = true},
 	{"repair", "", "[ADDRESS|all{subject} [ROWS-PER-SECOND{rate}]] [--accept-loss]", {"POST /v1/tasks"},
 		"Repairs derived data, and waits for the result. With an address, --accept-loss also gives up what is lost (with Cassandra, try nodetool repair --full first): it rebuilds the account from what still exists, renews its UIDVALIDITYs, and resets lost Sieve scripts, identities and submission records.",
@@ -81,12 +110,12 @@ const struct ctl_command ctl_task_commands[] = {
 		"Rebuilds a user's search index in the background. Unlike `reindex`, it does not resume after a restart.",
 		"alice@example.org", .done = "Started to rebuild the index of $1."},
 	{"blobs", "audit", "", {"GET /v1/blobs"},
-		"Counts live, deleted and orphaned content, and checks that each message's content exists. It changes nothing.",
-		""},
-	{"audit", "", "", {"GET /v1/blobs"}},
+		"Counts live, deleted and orphaned content, and checks that each message's content exists. It changes nothing, and exits with 1 if content is missing.",
+		"", .find_problem = find_suspects},
+	{"audit", "", "", {"GET /v1/blobs"}, .find_problem = find_suspects},
 	{"blobs", "tidy", "", {"POST /v1/blobs/tidy"},
-		"Schedules orphaned content for removal after content.grace.",
-		""},
+		"Schedules orphaned content for removal after content.grace. Exits with 1 if that is refused.",
+		"", .find_problem = find_refusal},
 	{"compact", "", "", {"POST /v1/compact"},
 		"Rewrites the RocksDB files so that they no longer contain removed mail.",
 		""},
@@ -101,10 +130,10 @@ const struct ctl_command ctl_task_commands[] = {
 		"CHECKPOINT", .done = "Deleted the checkpoint."},
 	{"uidvalidity", "renew", "", {"POST /v1/uidvalidity/renew"},
 		"Assigns a new UIDVALIDITY to every mailbox.",
-		"", .list = "accounts", .columns = renewal_columns},
+		"", .list = "accounts", .columns = renewal_columns, .find_problem = find_damaged},
 	{"uidvalidity", "renew", "ADDRESS", {"POST /v1/users/{address}/uidvalidity/renew"},
 		"Does the same for one user.",
-		"alice@example.org", .done = "Renewed the UIDVALIDITY values of $1."},
+		"alice@example.org", .done = "Renewed the UIDVALIDITY values of $1.", .find_problem = find_not_renewed},
 	{"move", "", "ADDRESS|DOMAIN [--accept{accept}|--dry-run{dry_run}|--copy-only{copy_only}] [--exclude PATTERN{exclude}]...", {"POST /v1/moves/{who}/run"},
 		"Copies a user, or each marked user of a domain, from the old server and switches them over. --accept tolerates the differences that the last attempt listed. --dry-run only reports what would stop the move, also before the users are marked. --copy-only leaves the switch for later. --exclude leaves folders out.",
 		"alice@example.org", .defaults = CTL_JSON({"accept": false}), .needs_whole_options = true, .starts_task = true},
