@@ -128,3 +128,11 @@ def test_an_object_that_always_fails_is_damage(s3, relay, tmp_path):
     relay.refuse = lambda request: request.path.endswith(pack) and 500
     said = offline(new_server(tmp_path / "new", settings), "restore", check=False).stderr
     assert pack in said and "run 1 was restored, but not all" in said
+
+
+def test_a_retention_that_may_not_be_read_fails_a_run_only_if_locks_are_required(relay, tmp_path):
+    relay.refuse = lambda request: "object-lock" in request.path and 403
+    with with_users(tmp_path / "server", in_bucket(tmp_path, endpoint=relay.url)) as server:
+        assert "no locks were extended" in server.ctl("backup", "run").stdout
+        server.settings["backup.s3_extend_locks"] = "yes"
+        assert "were not locked again" in refusal_of_run(server.restart())

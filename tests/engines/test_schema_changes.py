@@ -57,6 +57,7 @@ def test_only_upgrade_alters_a_keyspace_and_no_quorum_is_empty(cassandra_3, keys
                     for node in (1, 2, 3):
                         cassandra_3.repair(keyspace, node)
             assert done.stdout.count("note: ") == 1
+            until(lambda: "the replication factor has changed" in server.ctl("health", check=False).stdout)
             assert session.execute(GRACE.format(keyspace)).one().gc_grace_seconds == 1728000
 
             server.stop()

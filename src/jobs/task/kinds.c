@@ -77,13 +77,14 @@ enum {
 	REPAIRED_BUSY,
 	REPAIRED_LOG_HOLES,
 	REPAIRED_LOG_DAMAGED,
+	REPAIRED_SET_ASIDE,
 	REPAIRED_COUNT
 };
 static_assert(REPAIRED_COUNT <= TASK_COUNTS_MAX, "a task has room for its counts");
 
 static const char *const solved_counts[] = {"accounts", "failed", "mailboxes", "checked", "missing",
 	"stale", "orphaned", "fixed", "maps_fixed", "counts_wrong", "rows_lost", "content_lost",
-	"busy", "log_holes", "log_damaged", NULL};
+	"busy", "log_holes", "log_damaged", "set_aside", NULL};
 
 static struct error *find_next(
 	struct op *op, struct task_run *run, struct slice after, struct task_account *next)
@@ -182,6 +183,7 @@ static void count_repairs(struct task_run *run, const struct account_repair_repo
 	counts[REPAIRED_BUSY] += report->busy;
 	counts[REPAIRED_LOG_HOLES] += report->log_holes;
 	counts[REPAIRED_LOG_DAMAGED] += report->log_damaged;
+	counts[REPAIRED_SET_ASIDE] += report->set_aside;
 }
 
 static bool has_solved(const struct account_repair_report *report)
@@ -431,7 +433,7 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 
 static const char *const check_counts[] = {"accounts", "failed", "checked", "missing", "stale",
 	"orphaned", "unreadable", "counts_wrong", "rows_lost", "content_lost", "suspect", "busy",
-	NULL};
+	"set_aside", NULL};
 static const char *const repair_counts[] = {"accounts", "failed", "checked", "missing", "stale",
 	"orphaned", "unreadable", "fixed", "maps_fixed", "counts_wrong", "rows_lost", "busy",
 	"log_holes", "log_damaged", NULL};

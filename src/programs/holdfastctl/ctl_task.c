@@ -74,7 +74,7 @@ struct error *ctl_follow_task(struct ctl *ctl, const char *path, struct ctl_repl
 static bool has_succeeded(const json_t *task)
 {
 	static const char *const problems[] = {"failed", "differences", "content_lost", "rows_lost",
-		"suspect", "counts_wrong", "lost", "busy", "refused"};
+		"suspect", "counts_wrong", "lost", "busy", "set_aside", "refused"};
 	const json_t *counts = json_object_get(task, "counts");
 	for (size_t i = 0; i < ARRAY_SIZE(problems); i++)
 		if (ctl_number_of(counts, problems[i]))

@@ -122,7 +122,9 @@ def test_a_stored_message_gives_an_error_after_three_crashes_by_any_protocol(tmp
 
         # The fault stands for one in a parser, and check also reads bytes that it never parses.
         fault.clear()
-        said = server.ctl("check", check=False).stdout
+        done = server.ctl("check", check=False)
+        said = done.stdout
+        assert done.returncode == 1
         assert "set aside and not checked 1" in said and "content lost" not in said
         assert re.search(r"unreadable +1", said), "the index has parsed it"
         assert b"is set aside" in fetch(server)[1][0]

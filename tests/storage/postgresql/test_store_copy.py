@@ -119,7 +119,8 @@ def test_an_unmounted_content_folder_blocks_until_the_loss_is_accepted(old, new,
 
     old.stop()
     store(old, "accept-loss")
-    assert "the copy lacks 1 content" in store(old, "switch", new.config).stderr
+    done = store(old, "switch", new.config, check=False)
+    assert done.returncode == 1 and "the copy lacks 1 content" in done.stderr and "is retired" in done.stderr
 
 
 @pytest.mark.full
@@ -195,5 +196,5 @@ def test_a_switch_names_what_the_old_store_lacks_or_has_damaged(old, new):
     old.stop()
     largest_file(old.data / "content").unlink()
     flip_bit(largest_file(old.data / "content"))
-    said = store(old, "switch", new.config).stderr
+    said = store(old, "switch", new.config, check=False).stderr
     assert "the copy lacks 2" in said and "is missing in the old" in said and "is damaged in the old" in said

@@ -131,7 +131,7 @@ def test_what_the_old_store_has_lost_is_named_and_does_not_block(site):
         late.unlink()
         command.send_signal(signal.SIGCONT)
         said = b"".join(iter(lambda: messages.read(1 << 16), b"")).decode()
-        assert command.wait() == 0 and f"{late.name} is missing" in said, said
+        assert command.wait() == 1 and f"{late.name} is missing" in said and "is retired" in said, said
 
 
 def test_a_key_that_the_record_lacks_is_missed_all_the_same(tmp_path, postgresql, database):
@@ -143,7 +143,7 @@ def test_a_key_that_the_record_lacks_is_missed_all_the_same(tmp_path, postgresql
         old.settings["content.key_file"] = second
         store(old, "accept-loss")
         new = successor(old, postgresql.settings(database) | PATIENT_POSTGRESQL)
-        assert "is damaged in the old store" in store(old, "copy", new.config).stderr
+        assert "is damaged in the old store" in store(old, "copy", new.config, check=False).stderr
 
         old.settings["content.key_file"] = tmp_path / "both"
         old.start().write_configuration()

@@ -342,14 +342,19 @@ static struct error *run(struct op *op, struct command *command)
 	return privileges_give_to(op, owner, command->new_directory);
 }
 
-static void report_losses(struct command *command)
+static struct error *fail_if_lost(const struct command *command)
 {
-	if (command->copy.lost)
-		report(command,
-			arena_printf(&command->ctl->op.arena,
-				"warning: the copy lacks %llu content objects that mail needs, "
-				"because the old store cannot serve them; they are named above",
-				(unsigned long long)command->copy.lost));
+	const struct copy *copy = &command->copy;
+	return copy->lost ? op_fail(&command->ctl->op, ERR_CORRUPT,
+				    "the copy lacks %llu content objects that mail needs, because "
+				    "the old store cannot serve them; they are named above. The "
+				    "rest is copied%s",
+				    (unsigned long long)copy->lost,
+				    copy->goal == COPY_SWITCH
+					    ? ", and the old store is retired, so start the server "
+					      "with the new settings now"
+					    : "")
+			  : NULL;
 }
 
 struct error *ctl_import_store(struct ctl *ctl)
@@ -372,8 +377,7 @@ struct error *ctl_import_store(struct ctl *ctl)
 			"the copy shares the old store's bucket, and removes nothing from it until "
 			"that take-over. Never take over while the old store may serve: the copy "
 			"would delete its mail");
-	report_losses(&command);
-	return NULL;
+	return fail_if_lost(&command);
 }
 
 int ctl_copy_store(struct ctl *ctl)
@@ -407,8 +411,11 @@ int ctl_copy_store(struct ctl *ctl)
 			"verified_objects", (json_int_t)copy->verified.contents, "changed_rows",
 			(json_int_t)copy->changed.rows, "lost_objects", (json_int_t)copy->lost);
 	ctl_print(ctl, result);
-	report_losses(&command);
-	if (copy->goal == COPY_CATCH_UP && !copy->lost && ctl_is_interactive(ctl))
+	if (copy->lost) {
+		ctl_complain(&ctl->op, fail_if_lost(&command));
+		return EXIT_FAILURE;
+	}
+	if (copy->goal == COPY_CATCH_UP && ctl_is_interactive(ctl))
 		puts("The copy is verified.");
 	return EXIT_SUCCESS;
 }
