@@ -11,6 +11,7 @@
 #include "jobs/task/quota_warning_kind.h"
 #include "jobs/task/restore_account_kind.h"
 #include "jobs/task/erase_kind.h"
+#include "jobs/task/erase_purged_kind.h"
 #include "storage/commit/gone_back.h"
 #include "storage/commit/homes.h"
 #include "storage/engine/sites.h"
@@ -76,13 +77,14 @@ enum {
 	REPAIRED_BUSY,
 	REPAIRED_LOG_HOLES,
 	REPAIRED_LOG_DAMAGED,
+	REPAIRED_SET_ASIDE,
 	REPAIRED_COUNT
 };
 static_assert(REPAIRED_COUNT <= TASK_COUNTS_MAX, "a task has room for its counts");
 
 static const char *const solved_counts[] = {"accounts", "failed", "mailboxes", "checked", "missing",
 	"stale", "orphaned", "fixed", "maps_fixed", "counts_wrong", "rows_lost", "content_lost",
-	"busy", "log_holes", "log_damaged", NULL};
+	"busy", "log_holes", "log_damaged", "set_aside", NULL};
 
 static struct error *find_next(
 	struct op *op, struct task_run *run, struct slice after, struct task_account *next)
@@ -181,6 +183,7 @@ static void count_repairs(struct task_run *run, const struct account_repair_repo
 	counts[REPAIRED_BUSY] += report->busy;
 	counts[REPAIRED_LOG_HOLES] += report->log_holes;
 	counts[REPAIRED_LOG_DAMAGED] += report->log_damaged;
+	counts[REPAIRED_SET_ASIDE] += report->set_aside;
 }
 
 static bool has_solved(const struct account_repair_report *report)
@@ -336,12 +339,14 @@ enum {
 	AUDITED_WAITING,
 	AUDITED_ORPHANED,
 	AUDITED_LEFT,
-	AUDITED_SUSPECT
+	AUDITED_SUSPECT,
+	AUDITED_REFUSED = AUDITED_SUSPECT /* in the counts of tidy, which finds no suspects */
 };
 
 static const char *const audited_counts[] = {
 	"blobs", "live", "waiting", "orphaned", "left", "suspect", NULL};
-static const char *const tidied_counts[] = {"blobs", "live", "waiting", "orphaned", "left", NULL};
+static const char *const tidied_counts[] = {
+	"blobs", "live", "waiting", "orphaned", "left", "refused", NULL};
 
 enum { AUDIT_REPORTS, AUDIT_COLLECTS, AUDIT_FORCES };
 
@@ -384,6 +389,7 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 	counts[AUDITED_ORPHANED] = report.orphaned;
 	counts[AUDITED_LEFT] = report.left;
 	counts[AUDITED_SUSPECT] = report.suspect;
+	counts[AUDITED_REFUSED] += report.refused != NULL;
 	if (orphaned)
 		task_add_finding(run,
 			slice_from_cstr(arena_printf(&op->arena,
@@ -427,7 +433,7 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 
 static const char *const check_counts[] = {"accounts", "failed", "checked", "missing", "stale",
 	"orphaned", "unreadable", "counts_wrong", "rows_lost", "content_lost", "suspect", "busy",
-	NULL};
+	"set_aside", NULL};
 static const char *const repair_counts[] = {"accounts", "failed", "checked", "missing", "stale",
 	"orphaned", "unreadable", "fixed", "maps_fixed", "counts_wrong", "rows_lost", "busy",
 	"log_holes", "log_damaged", NULL};
@@ -574,6 +580,11 @@ const struct task_kind task_kinds[] = {
 			"It starts by itself.",
 		.counts = task_erase_counts,
 		.step = task_erase_step},
+	{.name = "erase-purged",
+		.help = "Erases the subjects of purged mail from the mail log. It starts by "
+			"itself.",
+		.counts = task_erase_purged_counts,
+		.step = task_erase_purged_step},
 	{.name = "undo",
 		.help = "Takes back changes of an account. Start it with holdfastctl undo.",
 		.takes_account = true,
