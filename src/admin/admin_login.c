@@ -225,6 +225,16 @@ static struct error *find_console_right(struct admin_request *request,
 	return NULL;
 }
 
+struct error *admin_has_console_right(
+	struct admin_request *request, const struct user_info *user, bool *ret_has)
+{
+	const struct auth_identity identity = {.account = user->account, .address = user->address};
+	struct admin_caller caller;
+	TRY(find_console_right(request, &identity, &caller));
+	*ret_has = caller.role == ADMIN_ADMIN;
+	return NULL;
+}
+
 /* On the admin listeners, it also sets *ret_caller. */
 static struct error *log_in(struct admin_request *request, struct auth_identity *ret_identity,
 	struct admin_caller *ret_caller)
@@ -274,7 +284,7 @@ struct error *admin_log_in_administrator(struct admin_request *request)
 {
 	struct auth_identity user = {0};
 	struct admin_caller caller = {0};
-	bool is_taken, has_right = true;
+	bool is_taken, is_confirmed, has_right = true;
 	TRY(takes_password(request, &is_taken));
 	if (!is_taken)
 		return NULL;
@@ -287,6 +297,15 @@ struct error *admin_log_in_administrator(struct admin_request *request)
 		return op_fail(&request->op, ERR_DENIED,
 			"this address had another owner; an administrator must run holdfastctl "
 			"user confirm-rights");
+
+	/* Anyone who knows the mail password can enrol an authenticator. */
+	TRY(totp_is_confirmed(
+		&request->op, request->context->accounts, user.account, &is_confirmed));
+	if (!is_confirmed)
+		return op_fail(&request->op, ERR_DENIED,
+			"your authenticator is not confirmed yet; give the server's administrator "
+			"a "
+			"code for holdfastctl totp confirm");
 	request->caller = caller;
 	return NULL;
 }

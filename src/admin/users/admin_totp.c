@@ -4,13 +4,21 @@
 #include "users/auth/totp.h"
 #include "base/random.h"
 #include "format/text/base64url.h"
+#include "storage/schema/feature_level.h"
+#include "admin/admin_login.h"
 #include "admin/admin_qr_code.h"
 #include "admin/users/admin_user_tokens.h"
 
 static const struct admin_field state_fields[] = {
 	{"enabled", ADMIN_BOOL,
 		"Whether the web pages ask for a code, and mail programs need app passwords"},
-	{"recovery_codes_left", ADMIN_NUMBER, "The number of unused recovery codes"}, {0}};
+	{"recovery_codes_left", ADMIN_NUMBER, "The number of unused recovery codes"},
+	{"confirmed", ADMIN_BOOL,
+		"Whether an administrator of the server has set it up or confirmed it, which the "
+		"console requires"},
+	{0}};
+static const struct admin_field confirm_fields[] = {
+	{"code", ADMIN_TEXT, "The current code, from the user", 0, 6, 6}, {0}};
 static const struct admin_field recovery_fields[] = {
 	{"codes", ADMIN_TEXTS,
 		"Each stands in once for a code of the app; they are shown only once"},
@@ -32,14 +40,16 @@ static const struct admin_field enable_fields[] = {
 static struct error *show(struct admin_request *request)
 {
 	struct user_info user;
-	bool is_enabled;
+	bool is_enabled, is_confirmed;
 	TRY(admin_path_user(request, &user));
 	TRY(totp_is_enabled(&request->op, request->context->accounts, user.account, &is_enabled));
+	TRY(totp_is_confirmed(
+		&request->op, request->context->accounts, user.account, &is_confirmed));
 	size_t left;
 	TRY(totp_count_recovery_codes(
 		&request->op, request->context->accounts, user.account, &left));
-	request->answer = json_pack(
-		"{s:b, s:I}", "enabled", is_enabled, "recovery_codes_left", (json_int_t)left);
+	request->answer = json_pack("{s:b, s:I, s:b}", "enabled", is_enabled, "recovery_codes_left",
+		(json_int_t)left, "confirmed", is_confirmed);
 	return NULL;
 }
 
@@ -62,6 +72,19 @@ static struct error *offer(struct admin_request *request)
 	return NULL;
 }
 
+/* Below feature level 9, every stored key counts as confirmed. */
+static struct error *refuse_for_administrator(
+	struct admin_request *request, const struct user_info *user)
+{
+	bool has_right;
+	TRY(admin_has_console_right(request, user, &has_right));
+	if (!has_right)
+		return NULL;
+	return op_fail(&request->op, ERR_DENIED,
+		"until all nodes are upgraded, only the server's administrator can set up two-step "
+		"login for an administrator");
+}
+
 static struct error *enable(struct admin_request *request)
 {
 	struct op *op = &request->op;
@@ -72,11 +95,25 @@ static struct error *enable(struct admin_request *request)
 	if (!base64url_decode(&op->arena, admin_text_field(request, "key"), &key) ||
 		key.len != TOTP_KEY_SIZE)
 		return op_fail(op, ERR_INVALID, "\"key\" must be one that this server has offered");
+
+	/* The self-service listener restricts its caller to a domain too. */
+	const bool is_by_operator = !request->caller.domains.len;
+	const bool can_record = features_allow(FEATURE_LEVEL_9);
+	if (!is_by_operator && !can_record)
+		TRY(refuse_for_administrator(request, &user));
 	TRY(totp_enable(op, request->context->accounts, user.account, key,
-		admin_text_field(request, "code"), &pass));
+		admin_text_field(request, "code"), is_by_operator || !can_record, &pass));
 	if (slice_equal(request->caller.name, user.address))
 		request->pass = pass;
 	return admin_end_sessions(request, user.account);
+}
+
+static struct error *confirm(struct admin_request *request)
+{
+	struct user_info user;
+	TRY(admin_path_user(request, &user));
+	return totp_confirm(&request->op, request->context->accounts, user.account,
+		admin_text_field(request, "code"));
 }
 
 static struct error *disable(struct admin_request *request)
@@ -105,6 +142,7 @@ static const struct admin_route routes[] = {
 	{"POST", "v1/users/{address}/totp", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, offer, "Offers a new TOTP key, and changes nothing", NULL, NULL, offer_fields},
 	{"PUT", "v1/users/{address}/totp", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, enable, "Turns two-step login on, and closes the user's sessions", NULL, enable_fields},
 	{"DELETE", "v1/users/{address}/totp", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, disable, "Turns two-step login off"},
+	{"POST", "v1/users/{address}/totp/confirm", ADMIN_ADMIN, ADMIN_SERVER, 204, confirm, "Confirms that an authenticator is the user's, so that it can open the console", NULL, confirm_fields},
 	{"POST", "v1/users/{address}/totp/recovery-codes", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, new_recovery_codes, "Replaces a user's recovery codes", NULL, NULL, recovery_fields},
 };
 /* clang-format on */

@@ -4,7 +4,8 @@
 
 /* clang-format off */
 ROW(totp_key_row, totp_key,
-	COLUMN(totp_key, key, COLUMN_BYTES));
+	COLUMN(totp_key, key, COLUMN_BYTES),
+	OPTIONAL_COLUMN(totp_key, is_unconfirmed));
 
 ROW(totp_use_row, totp_use,
 	COLUMN(totp_use, step, COLUMN_U64),

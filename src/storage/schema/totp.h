@@ -9,6 +9,9 @@ enum totp_row_kind { TOTP_ROW_KEY, TOTP_ROW_USE, TOTP_ROW_RECOVERY };
 
 struct totp_key {
 	struct slice key;
+	/* From feature level 9 on: no administrator of the server has set the key up or confirmed
+	 * it, so it does not open the console. */
+	uint64_t is_unconfirmed;
 };
 
 struct totp_use {

@@ -138,8 +138,17 @@ struct error *totp_is_enabled(
 	return NULL;
 }
 
+struct error *totp_is_confirmed(
+	struct op *op, struct accounts *accounts, struct account_id account, bool *ret_is_confirmed)
+{
+	struct stored stored = {0};
+	TRY(read_row(op, accounts, account, TOTP_ROW_KEY, &stored));
+	*ret_is_confirmed = stored.key.key.len && !stored.key.is_unconfirmed;
+	return NULL;
+}
+
 struct error *totp_enable(struct op *op, struct accounts *accounts, struct account_id account,
-	struct slice key, struct slice code, const char **ret_pass)
+	struct slice key, struct slice code, bool is_confirmed, const char **ret_pass)
 {
 	struct stored stored = {0};
 	const struct totp_use use = {step_of(&op->arena, key, code)};
@@ -151,7 +160,8 @@ struct error *totp_enable(struct op *op, struct accounts *accounts, struct accou
 	if (stored.versions[TOTP_ROW_RECOVERY])
 		TRY(write_row(op, accounts, account, TOTP_ROW_RECOVERY, &stored, NULL));
 	TRY(write_row(op, accounts, account, TOTP_ROW_USE, &stored, &use));
-	TRY(write_row(op, accounts, account, TOTP_ROW_KEY, &stored, &(struct totp_key){key}));
+	TRY(write_row(op, accounts, account, TOTP_ROW_KEY, &stored,
+		&(struct totp_key){key, !is_confirmed}));
 	account_note_setting(op, accounts_store(accounts), account, "turned on two-step login");
 	*ret_pass = pass_until(&op->arena, key, clock_realtime_us() + PASS_LIFETIME_US);
 	return NULL;
@@ -288,6 +298,26 @@ struct error *totp_verify(struct op *op, struct accounts *accounts, struct accou
 			*ret_pass =
 				pass_until(&op->arena, key, clock_realtime_us() + PASS_LIFETIME_US);
 	}
+	return NULL;
+}
+
+struct error *totp_confirm(
+	struct op *op, struct accounts *accounts, struct account_id account, struct slice code)
+{
+	struct stored stored = {0};
+	TRY(read_row(op, accounts, account, TOTP_ROW_KEY, &stored));
+	if (!stored.key.key.len)
+		return op_fail(op, ERR_INVALID, "the user must turn on two-step login first");
+	if (!step_of(&op->arena, stored.key.key, code))
+		return op_fail(op, ERR_INVALID, "the code is wrong, or too old");
+	if (!stored.key.is_unconfirmed)
+		return NULL;
+
+	/* The version is the lowest possible, so that a concurrent removal of the key wins. */
+	TRY(rows_put(engine_of(accounts), op, &totp_table, ID_SLICE(account),
+		key_kind_row(&op->arena, TOTP_ROW_KEY), &totp_key_row,
+		&(struct totp_key){stored.key.key}, stored.versions[TOTP_ROW_KEY] + 1));
+	account_note_setting(op, accounts_store(accounts), account, "confirmed two-step login");
 	return NULL;
 }
 

@@ -16,9 +16,19 @@ const char *totp_key_base32(struct arena *arena, struct slice key);
 MUST_CHECK struct error *totp_is_enabled(
 	struct op *op, struct accounts *accounts, struct account_id account, bool *ret_is_enabled);
 
+/* Has the user a key that an administrator of the server has set up or confirmed? */
+MUST_CHECK struct error *totp_is_confirmed(struct op *op, struct accounts *accounts,
+	struct account_id account, bool *ret_is_confirmed);
+
 /* ERR_INVALID: the code is not that of this key. The caller ends the user's sessions. */
 MUST_CHECK struct error *totp_enable(struct op *op, struct accounts *accounts,
-	struct account_id account, struct slice key, struct slice code, const char **ret_pass);
+	struct account_id account, struct slice key, struct slice code, bool is_confirmed,
+	const char **ret_pass);
+
+/* The current code shows that the key is the user's and not a thief's. It is not used up.
+ * ERR_INVALID: it is wrong, or there is no key. */
+MUST_CHECK struct error *totp_confirm(
+	struct op *op, struct accounts *accounts, struct account_id account, struct slice code);
 
 /* It can be repeated. */
 MUST_CHECK struct error *totp_disable(

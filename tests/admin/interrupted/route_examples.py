@@ -18,6 +18,7 @@ from admin.interrupted.company import (
 )
 from admin.interrupted.operations import await_tasks, route, task
 from support import totp
+from support.console import call
 from support.old_servers import MASTER, MASTER_PASSWORD
 from support.patience import until
 from support.server import PASSWORD
@@ -88,6 +89,16 @@ SHEET = f"address,password,name\n{NEWCOMER},{PASSWORD},New Comer\nboss@{NEW_DOMA
 def turn_on_totp(server, ids):
     offer_totp(server, ids)
     server.do("PUT", f"users/{ALICE}/totp", totp_body(ids))
+
+
+def with_console(server):
+    return {"admin.listen": f"127.0.0.1:{server.port('admin')}"}
+
+
+def enrol_unconfirmed(server, ids):
+    token = server.do("POST", "tokens", {"name": "desk", "role": "admin", "domain": "example.org"})["token"]
+    offer_totp(server, ids)
+    assert call(server.port("admin"), f"Bearer {token}", "PUT", f"/v1/users/{ALICE}/totp", totp_body(ids))[0] == 204
 
 
 def offer_totp(server, ids):
@@ -201,6 +212,12 @@ ACCESS = [
     route("POST users/{address}/totp"),
     route("PUT users/{address}/totp", totp_body, prepare=offer_totp),
     route("DELETE users/{address}/totp", prepare=turn_on_totp),
+    route(
+        "POST users/{address}/totp/confirm",
+        lambda ids: {"code": totp_body(ids)["code"]},
+        prepare=enrol_unconfirmed,
+        settings=with_console,
+    ),
     route("POST users/{address}/totp/recovery-codes", prepare=turn_on_totp),
     route("PUT users/{address}/delegates/{delegate}", at={"delegate": CAROL}),
     route("DELETE users/{address}/delegates/{delegate}", at={"delegate": BOB}),

@@ -109,11 +109,24 @@ def test_only_a_listed_user_with_totp_enters_the_console(site):
     site.add_user(boss)
     assert ask(port, basic(boss), "")[0] == 403
     assert ask(port, basic(user), enrol(site, user)[2])[0] == 401
-    secret, _, _ = enrol(site, boss)
+    secret, _, given = enrol(site, boss)
     assert ask(port, basic(boss), "")[0] == 401
-    status, given, caller = ask(port, basic(boss), totp.code(secret, 1))
+
+    # The password was enough to enrol, so the key counts only once an administrator has seen one of its codes.
+    status, _, problem = ask(port, basic(boss), given)
+    assert status == 403 and "not confirmed" in problem["detail"]
+    path, fresh = f"/v1/users/{boss}/totp/confirm", {"code": totp.code(secret, 1)}
+    assert ask(site.port("self_service"), basic(boss), given, "POST", path, fresh)[0] == 404
+    assert "code is wrong" in site.ctl("totp", "confirm", boss, totp.code(secret, 9), check=False).stderr
+    assert not site.ctl_json("totp", "show", boss)["confirmed"]
+    site.ctl("totp", "confirm", boss, fresh["code"])
+
+    status, given, caller = ask(port, basic(boss), fresh["code"])
     assert (status, caller["name"], caller["role"]) == (200, boss, "admin")
     assert ask(port, basic(boss), given, path="/v1/tokens")[0] == 200
+    site.ctl("totp", "disable", boss)
+    given = enrol(site, boss)[2]
+    assert ask(port, basic(boss), given)[0] == 403
     site.ctl("user", "disable", boss)
     assert ask(port, basic(boss), given)[0] == 401
     site.api("DELETE", f"/v1/users/{boss}")
@@ -135,3 +148,25 @@ def test_a_domains_administrator_cannot_become_the_servers(site):
     assert status("PUT", "/CHIEF@example.org/password", password) == status("DELETE", "/chief@example.org/totp") == 403
     assert status("PUT", "/chief+x@example.org/password", password) in (403, 404)
     assert (status("GET", "/chief@example.org"), status("PUT", f"/{user}/password", password)) == (200, 204)
+
+
+def test_keys_from_before_the_upgrade_count_and_an_administrator_cannot_enrol_during_it(bare_server):
+    listed, promoted = "ann@example.org", "bob@example.org"
+    port, page = bare_server.port("admin"), bare_server.port("self_service")
+    bare_server.settings |= {"tests.feature_level": 8, "admin.users": listed}
+    bare_server.settings |= {"admin.listen": f"127.0.0.1:{port}", "admin.self_service_listen": f"127.0.0.1:{page}"}
+    bare_server.start().add_domain("example.org")
+    bare_server.add_user(listed)
+    bare_server.add_user(promoted)
+
+    path = f"/v1/users/{listed}/totp"
+    offer = ask(page, basic(listed), "", "POST", path)[2]
+    body = {"key": offer["key"], "code": totp.code(offer["secret"])}
+    status, _, problem = ask(page, basic(listed), "", "PUT", path, body)
+    assert status == 403 and "until all nodes are upgraded" in problem["detail"]
+
+    given = enrol(bare_server, promoted)[2]
+    del bare_server.settings["tests.feature_level"]
+    bare_server.settings["admin.users"] = promoted
+    bare_server.restart()
+    assert ask(port, basic(promoted), given)[0] == 200

@@ -38,6 +38,7 @@ def console_login(server, user):
     offer = ask(server, basic(user), "POST", path, port="self_service")[1]
     body = {"key": offer["key"], "code": totp.code(offer["secret"])}
     assert ask(server, basic(user), "PUT", path, body, "self_service")[0] < 300
+    server.ctl("totp", "confirm", user, body["code"])
     return basic(user) | {"Holdfast-Code": totp.code(offer["secret"], 1)}
 
 
