@@ -52,7 +52,7 @@ HEALTH_SIGNAL(ended_health, HEALTH_NODES, 10,
 #define RARE_POLL_MS UINT64_C(300000)
 /* For changes that no notification may announce. */
 #define WARY_POLL_MS UINT64_C(15000)
-/* A revocation may become visible this long after its timestamp, so each read goes back that
+/* A dated revocation may become visible this long after its timestamp, so each read goes back that
  * far. */
 #define REVOCATION_LATE_US (10 * US_PER_S)
 
@@ -65,9 +65,10 @@ struct neighbours {
 	struct hash_map seen; /* account -> struct seen */
 	struct roster roster;
 	uint64_t announce_ns, polled_ns, ended_ns;
-	uint64_t published;    /* the trace events published so far */
-	uint64_t ended_us;     /* revocations have been read up to this time */
-	struct hash_map ended; /* kind and account -> time of the last one applied */
+	uint64_t published;      /* the trace events published so far */
+	struct hash_map cursors; /* of node_take_ended() */
+	uint64_t ended_us;       /* dated revocations have been read up to this time */
+	struct hash_map ended;   /* kind and account -> time of the last one applied */
 	struct periodic job;
 	bool has_unheard;       /* another live node lacks the bus */
 	bool has_unpolled;      /* the last round could not read an account */
@@ -263,47 +264,84 @@ static struct error *unlock(
 	return NULL;
 }
 
+/* The sessions that began before `before_ns` end. Returns false if an unlock has failed. */
+static bool apply_request(struct op *op, const struct neighbours *neighbours,
+	const struct ended_account *request, uint64_t before_ns)
+{
+	struct error *err = request->is_unlock ? unlock(op, neighbours->auth, request) : NULL;
+	if (err)
+		log_debug(op, "ended-unknown", FIELD_ERROR(op, err));
+	if (!request->is_unlock)
+		(void)session_disconnect_account(request->account, before_ns);
+	return !err;
+}
+
+/* The revocation was made before it was read, so every session that it must end began before now,
+ * whatever the other node's clock says. */
+static struct error *apply_numbered(struct op *op, struct neighbours *neighbours)
+{
+	struct ended_account *ended;
+	size_t count;
+	TRY(node_take_ended(
+		op, mail_store_engine(neighbours->store), &neighbours->cursors, &ended, &count));
+	const uint64_t now_ns = clock_monotonic_ns();
+	for (size_t i = 0; i < count; i++)
+		(void)apply_request(op, neighbours, &ended[i], now_ns);
+	return NULL;
+}
+
+/* Nodes write dated requests below feature level 9. */
+static struct error *apply_dated(struct op *op, struct neighbours *neighbours)
+{
+	const uint64_t now_us = clock_realtime_us(), now_ns = clock_monotonic_ns();
+	struct ended_account *ended;
+	size_t count;
+	TRY(node_find_ended(op, mail_store_engine(neighbours->store),
+		neighbours->ended_us - REVOCATION_LATE_US, &ended, &count));
+	neighbours->ended_us = now_us;
+	for (size_t i = 0; i < count; i++) {
+		struct slice key = key_id_row(&op->arena, ended[i].is_unlock, ended[i].account);
+		void *applied = (void *)(uintptr_t)ended[i].at_us;
+		const uint64_t age_ns = (now_us - MIN_OF(ended[i].at_us, now_us)) * 1000;
+		/* Apply each revocation only once. If its node's clock is ahead, even sessions that
+		 * begin now would look older than it. */
+		if (hash_map_find(&neighbours->ended, key) != applied &&
+			apply_request(op, neighbours, &ended[i], now_ns - MIN_OF(age_ns, now_ns)))
+			hash_map_put(&neighbours->ended, key, applied);
+	}
+	return NULL;
+}
+
 /* Ends the sessions of users whom another node has disabled, removed or given a new password, and
  * follows its unlocks. */
 static void end_sessions(struct neighbours *neighbours)
 {
 	AUTO_OP(op, "ended");
-	struct engine *engine = mail_store_engine(neighbours->store);
-	struct ended_account *ended;
-	size_t count;
-	if (!engine->is_shared)
+	if (!mail_store_engine(neighbours->store)->is_shared)
 		return;
-	const uint64_t now_us = clock_realtime_us(), now_ns = clock_monotonic_ns();
-	/* After a long outage of the store there is more to read, so allow more time. */
-	bool is_behind = now_us > neighbours->ended_us + NODE_ENDED_PERIOD_US;
+	/* After an outage of the store there is more to read, so allow more time. */
+	const bool is_behind = clock_realtime_us() > neighbours->ended_us + NODE_ENDED_PERIOD_US;
 	op.deadline_ns = clock_monotonic_ns() + (is_behind ? 10 : 1) * POLL_TIMEOUT_NS;
-	struct error *err = node_find_ended(
-		&op, engine, neighbours->ended_us - REVOCATION_LATE_US, &ended, &count);
+	struct error *err = apply_numbered(&op, neighbours);
+	if (!err)
+		err = apply_dated(&op, neighbours);
 	neighbours->ended_ns = clock_monotonic_ns();
 	health_record(&ended_health, &op, err);
-	if (err) {
+	if (err)
 		log_debug(&op, "ended-unknown", FIELD_ERROR(&op, err));
-		return;
-	}
-	neighbours->ended_us = now_us;
-	for (size_t i = 0; i < count; i++) {
-		struct slice key = key_id_row(&op.arena, ended[i].is_unlock, ended[i].account);
-		void *applied = (void *)(uintptr_t)ended[i].at_us;
-		/* Apply each revocation only once. If its node's clock is ahead, even sessions that
-		 * begin now would look older than it. */
-		if (hash_map_find(&neighbours->ended, key) == applied)
-			continue;
-		err = ended[i].is_unlock ? unlock(&op, neighbours->auth, &ended[i]) : NULL;
-		if (err) {
-			log_debug(&op, "ended-unknown", FIELD_ERROR(&op, err));
-			continue;
-		}
-		hash_map_put(&neighbours->ended, key, applied);
-		const uint64_t age_ns = (now_us - MIN_OF(ended[i].at_us, now_us)) * 1000;
-		if (!ended[i].is_unlock)
-			(void)session_disconnect_account(
-				ended[i].account, now_ns - MIN_OF(age_ns, now_ns));
-	}
+}
+
+/* A node that starts has no sessions for the earlier revocations to end. After a failure, the first
+ * poll applies them all, which only makes some clients reconnect. */
+static void skip_earlier_revocations(struct neighbours *neighbours)
+{
+	AUTO_OP(op, "ended");
+	struct engine *engine = mail_store_engine(neighbours->store);
+	op.deadline_ns = clock_monotonic_ns() + POLL_TIMEOUT_NS;
+	struct error *err =
+		engine->is_shared ? node_skip_ended(&op, engine, &neighbours->cursors) : NULL;
+	if (err)
+		log_debug(&op, "ended-unknown", FIELD_ERROR(&op, err));
 }
 
 /* ---- Callbacks of the bus ---- */
@@ -394,6 +432,7 @@ struct neighbours *neighbours_start(struct mail_store *store, struct bus *bus,
 	commit_share_sweep(mail_store_commit(store),
 		(struct sweep_share){.keeps_markers = mail_store_engine(store)->is_shared});
 	neighbours->ended_us = node->started_us;
+	skip_earlier_revocations(neighbours);
 	mutex_init(&neighbours->lock);
 	bus_set_watcher(bus, (struct bus_watcher){on_notification, on_gap, neighbours});
 	watch_listen(subscribe_on_bus, neighbours);
@@ -410,6 +449,7 @@ void neighbours_stop(struct neighbours *neighbours)
 	watch_listen(NULL, NULL);
 	hash_map_free_values(&neighbours->seen, free);
 	hash_map_done(&neighbours->ended);
+	hash_map_done(&neighbours->cursors);
 	roster_done(&neighbours->roster);
 	mutex_done(&neighbours->lock);
 	op_done(&neighbours->node_op);

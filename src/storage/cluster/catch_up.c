@@ -34,7 +34,7 @@ static struct error *find_account(
  * have accepted the old credentials until now. */
 static struct error *end_sessions(struct op *op, struct engine *engine, const struct mutation *row)
 {
-	struct ended_account ended = {.at_us = clock_realtime_us()};
+	struct ended_account ended = {.at_us = clock_realtime_us(), .includes_sender = true};
 	TRY(find_account(op, engine, row, &ended.account));
 	return uuid_is_nil(ended.account) ? NULL : node_announce_ended(op, engine, &ended);
 }

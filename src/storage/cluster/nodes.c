@@ -1,7 +1,9 @@
 #include "storage/cluster/nodes.h"
 
 #include "base/clock.h"
+#include "base/sync.h"
 #include "storage/schema/cluster.h"
+#include "storage/schema/feature_level.h"
 
 #define NODES_MAX 10000
 
@@ -88,14 +90,14 @@ struct error *node_list(
 	return NULL;
 }
 
-/* ---- Sessions that are to end ---- */
+/* ---- Sessions that are to end: dated requests, as 0.9.0 writes and reads them ---- */
 
 static struct slice key_ended(struct arena *arena, uint64_t period)
 {
 	return key_shard(arena, 2, (uint32_t)period);
 }
 
-struct error *node_announce_ended(
+static struct error *announce_dated(
 	struct op *op, struct engine *engine, const struct ended_account *ended)
 {
 	struct arena *arena = &op->arena;
@@ -151,5 +153,139 @@ struct error *node_find_ended(struct op *op, struct engine *engine, uint64_t sin
 	*ret_count = found.len / sizeof(**ret_ended);
 	*ret_ended = ARENA_ARRAY(&op->arena, struct ended_account, *ret_count + 1);
 	COPY_BYTES(*ret_ended, (*ret_count + 1) * sizeof(**ret_ended), buf_as_slice(&found));
+	return NULL;
+}
+
+/* ---- Sessions that are to end: numbered requests ---- */
+
+/* A reader passes every number below the last one that it has seen, so the lock keeps this
+ * process's writes in order. */
+static struct mutex sending_lock = MUTEX_INIT;
+static uint64_t sent_count, sent_version; /* under sending_lock */
+
+static struct uuid own_process(void)
+{
+	static struct mutex lock = MUTEX_INIT;
+	static struct uuid id;
+	AUTO_LOCK(&lock);
+	if (uuid_is_nil(id))
+		id = uuid_random();
+	return id;
+}
+
+static struct slice key_requests(struct arena *arena, bool of_latest)
+{
+	return key_shard(arena, NODE_REQUEST_SHARD, of_latest);
+}
+
+struct error *node_announce_ended(
+	struct op *op, struct engine *engine, const struct ended_account *ended)
+{
+	if (!features_allow(FEATURE_LEVEL_9))
+		return announce_dated(op, engine, ended);
+
+	struct arena *arena = &op->arena;
+	const struct uuid process = own_process();
+	AUTO_LOCK(&sending_lock);
+	const struct node_request row = {++sent_count, ended->account, ended->is_unlock,
+		ended->includes_sender, ended->client};
+	const struct slice value = row_encode_in(arena, &node_request_row, &row);
+	sent_version = MAX_OF(clock_realtime_us(), sent_version + 1);
+
+	struct mutations rows;
+	mutations_init(&rows, arena);
+	mutations_put(&rows, &node_table, key_requests(arena, false),
+		key_node_request(arena, process, row.number), value, sent_version);
+	mutations_put(&rows, &node_table, key_requests(arena, true),
+		key_node_request(arena, process, 0), value, sent_version);
+	return engine_write(engine, op, rows.items, rows.count, DURABLE);
+}
+
+struct position {
+	struct uuid process;
+	uint64_t number;
+};
+
+/* If a process's row is damaged, its number is UINT64_MAX, so that its requests are still read. */
+static struct error *read_latest(
+	struct op *op, struct engine *engine, struct position **ret_latest, size_t *ret_count)
+{
+	struct engine_rows rows;
+	TRY(engine_scan(engine, op, &node_table, key_requests(&op->arena, true), SLICE_NONE,
+		SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &rows));
+	struct position *latest = ARENA_ARRAY(&op->arena, struct position, rows.count + 1);
+	for (size_t i = 0; i < rows.count; i++) {
+		const struct slice key = slice_from(rows.rows[i].key, 1);
+		struct node_request row;
+		struct error *err = row_decode(op, &node_request_row, rows.rows[i].value, &row);
+		latest[i].number =
+			engine_skip_damaged(op, &node_table, err) ? UINT64_MAX : row.number;
+		if (!uuid_from_slice(slice_range(key, 0, sizeof(struct uuid)), &latest[i].process))
+			return op_fail(op, ERR_CORRUPT, "a row of node has a key of %zu bytes",
+				rows.rows[i].key.len);
+	}
+	*ret_latest = latest;
+	*ret_count = rows.count;
+	return NULL;
+}
+
+static void set_cursors(struct hash_map *cursors, const struct position *positions, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		if (positions[i].number && positions[i].number != UINT64_MAX)
+			hash_map_put(cursors, uuid_as_slice(&positions[i].process),
+				(void *)(uintptr_t)positions[i].number);
+}
+
+struct error *node_skip_ended(struct op *op, struct engine *engine, struct hash_map *cursors)
+{
+	struct position *latest;
+	size_t count;
+	TRY(read_latest(op, engine, &latest, &count));
+	set_cursors(cursors, latest, count);
+	return NULL;
+}
+
+/* Appends the requests after the position, and advances it to the last one that has arrived. */
+static struct error *read_requests(struct op *op, struct engine *engine, struct position *position,
+	struct ended_account **inout_ended, size_t *inout_count)
+{
+	struct arena *arena = &op->arena;
+	const bool is_own = uuid_equal(position->process, own_process());
+	struct engine_rows rows;
+	TRY(engine_scan(engine, op, &node_table, key_requests(arena, false),
+		key_node_request(arena, position->process, position->number + 1),
+		key_node_request(arena, position->process, UINT64_MAX), SIZE_MAX, false,
+		READ_NORMAL, &rows));
+	for (size_t i = 0; i < rows.count; i++) {
+		struct node_request row;
+		struct error *err = row_decode(op, &node_request_row, rows.rows[i].value, &row);
+		if (engine_skip_damaged(op, &node_table, err))
+			continue;
+		TRY(err);
+		position->number = row.number;
+		if (!is_own || row.includes_sender)
+			*ARENA_PUSH(arena, *inout_ended, *inout_count) = (struct ended_account){
+				row.account, .is_unlock = row.is_unlock, .client = row.client};
+	}
+	return NULL;
+}
+
+struct error *node_take_ended(struct op *op, struct engine *engine, struct hash_map *cursors,
+	struct ended_account **ret_ended, size_t *ret_count)
+{
+	struct ended_account *ended = NULL;
+	struct position *positions;
+	size_t processes, count = 0;
+	TRY(read_latest(op, engine, &positions, &processes));
+	for (struct position *one = positions; one < positions + processes; one++) {
+		const uint64_t latest = one->number;
+		one->number = (uintptr_t)hash_map_find(cursors, uuid_as_slice(&one->process));
+		if (one->number < latest)
+			TRY(read_requests(op, engine, one, &ended, &count));
+	}
+	set_cursors(cursors, positions, processes);
+	*ret_ended = ended;
+	*ret_count = count;
 	return NULL;
 }

@@ -4,6 +4,7 @@
  * shown to administrators, and used to divide background work. Nodes also use it to ask all others
  * to end an account's sessions. Thread-safe. */
 
+#include "base/hash_map.h"
 #include "storage/engine/engine.h"
 
 /* The settings that must be the same on all nodes. */
@@ -45,18 +46,28 @@ MUST_CHECK struct error *node_sign_off(struct op *op, struct engine *engine, str
 MUST_CHECK struct error *node_list(
 	struct op *op, struct engine *engine, struct node_info **ret_nodes, size_t *ret_count);
 
-/* A request that every node end the account's sessions that began before `at_us`. */
+/* A request that every node end the account's sessions. */
 struct ended_account {
 	struct uuid account;
-	uint64_t at_us;
+	uint64_t at_us; /* below feature level 9, sessions that began later may stay */
 	/* If set, the request is instead to forget the user's failed logins. */
 	bool is_unlock;
-	struct slice client; /* as in struct node_unlocked */
+	struct slice client;  /* as in struct node_unlocked */
+	bool includes_sender; /* the process that makes the request has not applied it itself */
 };
 
 MUST_CHECK struct error *node_announce_ended(
 	struct op *op, struct engine *engine, const struct ended_account *ended);
 
-/* Lists the requests made since `since_us`, going back at most a day. */
+/* Lists the requests that `cursors` has not passed, and advances it unless it fails. The map is
+ * empty at first. No clock is involved. */
+MUST_CHECK struct error *node_take_ended(struct op *op, struct engine *engine,
+	struct hash_map *cursors, struct ended_account **ret_ended, size_t *ret_count);
+
+/* Advances `cursors` past all requests so far, without reading them. */
+MUST_CHECK struct error *node_skip_ended(
+	struct op *op, struct engine *engine, struct hash_map *cursors);
+
+/* Lists the requests made below feature level 9 since `since_us`, going back at most a day. */
 MUST_CHECK struct error *node_find_ended(struct op *op, struct engine *engine, uint64_t since_us,
 	struct ended_account **ret_ended, size_t *ret_count);

@@ -39,6 +39,13 @@ ROW(node_unlocked_row, node_unlocked,
 	COLUMN(node_unlocked, at_us, COLUMN_U64),
 	COLUMN(node_unlocked, client, COLUMN_TEXT));
 
+ROW(node_request_row, node_request,
+	COLUMN(node_request, number, COLUMN_U64),
+	COLUMN(node_request, account, COLUMN_UUID),
+	COLUMN(node_request, is_unlock, COLUMN_U8),
+	COLUMN(node_request, includes_sender, COLUMN_U8),
+	COLUMN(node_request, client, COLUMN_TEXT));
+
 ROW(node_challenge_row, node_challenge,
 	COLUMN(node_challenge, response, COLUMN_TEXT));
 
@@ -64,12 +71,14 @@ const struct table node_table = {
 	.row_key = {[NODE_SEEN] = {{"node_id", KEY_UUID}},
 		[NODE_STEPS] = {{"node_id", KEY_UUID}, {"told_us", KEY_U64}},
 		[NODE_ENDED] = {{"account_id", KEY_UUID}},
+		[NODE_REQUEST] = {{"process_id", KEY_UUID}, {"number", KEY_U64}},
 		[NODE_CHALLENGE] = {{"token", KEY_BYTES}},
 		[NODE_UNLOCKED] = {{"account_id", KEY_UUID}},
 		[NODE_NOTICE] = {{"finding", KEY_BYTES}}},
 	.rows = {[NODE_SEEN] = &node_row,
 		[NODE_STEPS] = &node_steps_row,
 		[NODE_ENDED] = &node_ended_row,
+		[NODE_REQUEST] = &node_request_row,
 		[NODE_CHALLENGE] = &node_challenge_row,
 		[NODE_UNLOCKED] = &node_unlocked_row,
 		[NODE_NOTICE] = &node_notice_row},
@@ -77,11 +86,22 @@ const struct table node_table = {
 	.short_lived = true,
 };
 
-struct slice key_node_steps(struct arena *arena, struct uuid node, uint64_t us)
+static struct slice key_numbered(
+	struct arena *arena, enum node_row_kind kind, struct uuid id, uint64_t number)
 {
 	struct buf key = buf_in(arena);
-	buf_u8(&key, NODE_STEPS);
-	buf_append(&key, uuid_as_slice(&node));
-	buf_u64(&key, us);
+	buf_u8(&key, (uint8_t)kind);
+	buf_append(&key, uuid_as_slice(&id));
+	buf_u64(&key, number);
 	return buf_as_slice(&key);
+}
+
+struct slice key_node_steps(struct arena *arena, struct uuid node, uint64_t us)
+{
+	return key_numbered(arena, NODE_STEPS, node, us);
+}
+
+struct slice key_node_request(struct arena *arena, struct uuid process, uint64_t number)
+{
+	return key_numbered(arena, NODE_REQUEST, process, number);
 }

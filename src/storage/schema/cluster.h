@@ -14,17 +14,20 @@ extern const struct row_type probe_row;
 
 /* The node table has these partitions. (0, 0) lists the nodes that serve from these tables. (1,
  * minute) has their trace events of the operations that began in that minute. (2, period) has the
- * requests, made in that period, that every node end an account's sessions. Kind 3 is retired:
- * earlier releases wrote scrub claims there, which expire. (4, 0) has certificate challenges, and
- * (6, 0) has claims on notices. */
+ * requests, made in that period below feature level 9, that every node end an account's sessions.
+ * (4, 0) has certificate challenges, and (6, 0) has claims on notices. From level 9 on, (7, 0) has
+ * those requests by process and number, and (7, 1) a copy of each process's latest one, under the
+ * number 0. */
 enum node_row_kind {
 	NODE_SEEN = 0,
 	NODE_STEPS = 1,
 	NODE_ENDED = 2,
+	NODE_REQUEST = 3,
 	NODE_CHALLENGE = 4,
 	NODE_UNLOCKED = 5,
 	NODE_NOTICE = 6
 };
+#define NODE_REQUEST_SHARD 7
 #define NODE_ENDED_PERIOD_US (600 * UINT64_C(1000000))
 
 struct node {
@@ -62,6 +65,14 @@ struct node_unlocked {
 	struct slice client; /* an IP address that now counts as known for the user; may be empty */
 };
 
+struct node_request {
+	uint64_t number; /* counts the requests of one process, from 1 */
+	struct uuid account;
+	uint8_t is_unlock; /* this field and the rest are as in struct ended_account */
+	uint8_t includes_sender;
+	struct slice client;
+};
+
 struct node_challenge {
 	struct slice response;
 };
@@ -76,8 +87,10 @@ extern const struct row_type node_row;
 extern const struct row_type node_steps_row;
 extern const struct row_type node_ended_row;
 extern const struct row_type node_unlocked_row;
+extern const struct row_type node_request_row;
 extern const struct row_type node_challenge_row;
 extern const struct row_type node_notice_row;
 
 /* Keys, each in the arena. */
 struct slice key_node_steps(struct arena *arena, struct uuid node, uint64_t us);
+struct slice key_node_request(struct arena *arena, struct uuid process, uint64_t number);

@@ -6,6 +6,7 @@
 #include "users/auth/token.h"
 #include "storage/cluster/catch_up.h"
 #include "storage/cluster/nodes.h"
+#include "storage/schema/feature_level.h"
 #include "users/directory/accounts.h"
 #include "storage/engine/site_orders.h"
 #include "storage/schema/delegation.h"
@@ -90,6 +91,7 @@ static void revocations_in_a_cut_converge_and_end_sessions(void **state)
 	struct slice secret;
 	struct uuid id;
 	size_t count;
+	features_use(FEATURE_LEVEL_9);
 	assert_null(token_create(&w->op, w->accounts[A], w->ann,
 		(struct user_token){.kind = TOKEN_APP_PASSWORD, .name = SLICE("phone")}, &id,
 		&secret));
@@ -105,8 +107,13 @@ static void revocations_in_a_cut_converge_and_end_sessions(void **state)
 	two_sites_cut(&w->sites, true);
 	assert_int_equal(count_credentials(w, B), 0);
 	assert_false(catch_up(w, A));
-	assert_null(node_find_ended(&w->op, w->sites.nodes[B].engine, 0, &ended, &count));
-	assert_true(count == 1 && uuid_equal(ended->account, w->ann.uuid));
+	struct hash_map cursors = {0};
+	assert_null(node_take_ended(&w->op, w->sites.nodes[B].engine, &cursors, &ended, &count));
+	hash_map_done(&cursors);
+	features_use(FEATURE_LEVEL_OLDEST);
+	assert_int_equal(count, 2);
+	assert_true(uuid_equal(ended[0].account, w->ann.uuid) &&
+		    uuid_equal(ended[1].account, w->ann.uuid));
 }
 
 /* dc1 and the third replica of dc2 are a majority. */

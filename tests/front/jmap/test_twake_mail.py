@@ -244,6 +244,14 @@ def test_a_delegate_works_in_the_owners_account_until_revoked(twake, new_user):
     assert imap.readline()[:5] in (b"* BYE", b"")
 
 
+def test_a_repeated_revocation_ends_the_callers_sessions_and_not_a_strangers(twake, new_user):
+    stranger = new_user()
+    own, foreign = twake.server.imap(twake.address), twake.server.imap(stranger.address)
+    refused = twake.call("Delegate/set", destroy=[stranger.account])["notDestroyed"]
+    assert refused[stranger.account]["type"] == "notFound"
+    assert own.readline()[:5] in (b"* BYE", b"") and foreign.noop()[0] == "OK"
+
+
 def test_a_delegation_ends_with_its_owner_or_at_the_delegates_wish(twake, new_user):
     owners, server = [new_user(), new_user()], twake.server
     for owner in owners:

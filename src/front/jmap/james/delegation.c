@@ -110,9 +110,14 @@ static struct error *revoke_and_disconnect(
 	struct op *op = call->op;
 	struct engine *engine = mail_store_engine(call->service->store);
 	struct error *err = delegation_revoke(op, call->service->accounts, owner, delegate);
-	if (err && err->kind != ERR_UNCERTAIN)
+	const bool is_gone = err && err->kind == ERR_NOT_FOUND;
+	if (err && err->kind != ERR_UNCERTAIN && !is_gone)
 		return err;
-	const struct ended_account ended = {delegate.uuid, clock_realtime_us()};
+	/* An earlier call may have deleted the delegation, and failed to end the sessions. The
+	 * other account may also be a stranger's, so then the caller's own sessions end, which
+	 * include those in which one of the two acts for the other. */
+	const struct ended_account ended = {
+		(is_gone ? call->account : delegate).uuid, clock_realtime_us()};
 	session_disconnect_account(ended.account, clock_monotonic_ns());
 	struct error *untold = engine->is_shared ? node_announce_ended(op, engine, &ended) : NULL;
 	if (untold)
