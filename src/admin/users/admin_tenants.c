@@ -17,6 +17,7 @@
 #include "users/directory/addresses/rewriting.h"
 #include "users/directory/addresses/targets.h"
 #include "net/net.h"
+#include "storage/schema/feature_level.h"
 
 #define NAME(request) ((request)->parts[2])
 #define LIMIT_MAX 1000000000
@@ -52,6 +53,9 @@ static const struct admin_field new_tenant_fields[] = {
 	{"take_over", ADMIN_BOOL,
 		"Allows the server's name, the domain of server.operator, and domains that have "
 		"users, aliases, patterns or a domain alias",
+		ADMIN_OPTIONAL},
+	{"keep_access", ADMIN_BOOL,
+		"Does not lock down the users of a domain that another tenant has released",
 		ADMIN_OPTIONAL},
 	{0},
 };
@@ -380,6 +384,43 @@ static struct error *follow_transfer(struct admin_request *request, struct slice
 		error_chain(&request->op.arena, err));
 }
 
+static void add_warning(struct admin_request *request, const char *text)
+{
+	request->warning =
+		request->warning ? arena_printf(&request->op.arena, "%s %s", request->warning, text)
+				 : text;
+}
+
+/* This comes before the transfer, after which a repeated request no longer knows of the former
+ * tenant. */
+static struct error *end_former_access(
+	struct admin_request *request, struct slice tenant, struct slice domain)
+{
+	struct op *op = &request->op;
+	const struct lifecycle model = admin_lifecycle_of(request, &(struct user_info){0});
+	bool is_passed_on;
+	size_t users;
+	TRY(domain_was_another_tenants(op, model.accounts, tenant, domain, &is_passed_on));
+	if (!is_passed_on || json_is_true(json_object_get(request->body, "keep_access")))
+		return NULL;
+
+	struct error *err = lifecycle_lock_domain_down(op, &model, domain, &users);
+	if (err)
+		return op_fail(op, ERR_UNCERTAIN,
+			"the users of " SLICE_FMT
+			" are locked down only in part; repeat the request: %s",
+			SLICE_ARG(domain), error_chain(&op->arena, err));
+	add_warning(request,
+		arena_printf(&op->arena,
+			SLICE_FMT
+			" was another tenant's, so its expiry rules are removed and its users are "
+			"locked down (users: %zu). Each needs a new password and `holdfastctl user "
+			"enable`. "
+			"Review its aliases with `holdfastctl alias list`.",
+			SLICE_ARG(domain), users));
+	return NULL;
+}
+
 static struct error *give_domain(
 	struct admin_request *request, struct slice tenant, struct slice domain)
 {
@@ -395,12 +436,12 @@ static struct error *give_domain(
 	if (err && err->kind != ERR_EXISTS)
 		return err;
 	if (!err && doubt)
-		request->warning = arena_printf(&request->op.arena,
-			"%s%s" SLICE_FMT
-			" is marked as hosted elsewhere. %s Once its mail arrives here, run "
-			"`holdfastctl domain hosted " SLICE_FMT " here`.",
-			request->warning ? request->warning : "", request->warning ? " " : "",
-			SLICE_ARG(domain), doubt, SLICE_ARG(domain));
+		add_warning(request,
+			arena_printf(&request->op.arena,
+				SLICE_FMT " is marked as hosted elsewhere. %s Once its mail "
+					  "arrives here, run "
+					  "`holdfastctl domain hosted " SLICE_FMT " here`.",
+				SLICE_ARG(domain), doubt, SLICE_ARG(domain)));
 	if (!err)
 		return tenant_add_domain(&request->op, accounts, tenant, domain);
 
@@ -410,10 +451,12 @@ static struct error *give_domain(
 	if (is_elsewhere && !before.tenant.len)
 		TRY(domain_set_elsewhere(&request->op, accounts, domain, true));
 	else if (!before.is_elsewhere && (is_elsewhere || (doubt && !before.tenant.len)))
-		request->warning = arena_printf(&request->op.arena,
-			"%s%s" SLICE_FMT
-			" stays hosted here; `holdfastctl domain hosted` changes that",
-			doubt ? doubt : "", doubt ? " " : "", SLICE_ARG(domain));
+		add_warning(request,
+			arena_printf(&request->op.arena,
+				"%s%s" SLICE_FMT
+				" stays hosted here; `holdfastctl domain hosted` changes that",
+				doubt ? doubt : "", doubt ? " " : "", SLICE_ARG(domain)));
+	TRY(end_former_access(request, tenant, domain));
 	TRY(tenant_add_domain(&request->op, accounts, tenant, domain));
 
 	/* Only a request that may take users over can be a transfer, or the repetition of one. */
@@ -473,11 +516,16 @@ static struct error *release_domain(struct admin_request *request)
 	TRY(err);
 
 	admin_answer_ended_links(request, &links);
-	request->warning =
-		"the users keep their passwords, app passwords, tokens, forwards and Sieve scripts "
-		"until `holdfastctl user lockdown ADDRESS`; expiry rules go on deleting mail until "
-		"`holdfastctl retention remove SCOPE FOLDER`, and `holdfastctl retention list` "
-		"shows them";
+	request->warning = features_allow(FEATURE_LEVEL_9)
+				   ? "the users keep their passwords, forwards and expiry rules "
+				     "until the domain goes to another tenant"
+				   : "the users keep their passwords, app passwords, tokens, "
+				     "forwards and Sieve scripts "
+				     "until `holdfastctl user lockdown ADDRESS`; expiry rules go "
+				     "on deleting mail until "
+				     "`holdfastctl retention remove SCOPE FOLDER`, and "
+				     "`holdfastctl retention list` "
+				     "shows them";
 	return NULL;
 }
 

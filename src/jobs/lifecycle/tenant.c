@@ -5,7 +5,9 @@
 #include "base/clock.h"
 #include "jobs/lifecycle/queued.h"
 #include "jobs/lifecycle/ways_private.h"
+#include "mail/store/account/expiry_rules.h"
 #include "mail/store/account/legal_hold.h"
+#include "mail/store/store.h"
 #include "mta/queue/manage.h"
 #include "storage/engine/reserve.h"
 #include "users/auth/admin_token.h"
@@ -256,4 +258,42 @@ struct error *lifecycle_purge_tenant(
 		TRY(steps[i](&p));
 	*ret_has_more = p.has_more;
 	return p.has_more ? NULL : tenant_delete(op, p.accounts, life->name);
+}
+
+/* ---- A domain that passes to another tenant ---- */
+
+/* Shares stay, because they grant nothing outside the tenant. The queued mail is the former
+ * tenant's, and is delivered as usual. */
+static struct error *lock_user_down(
+	struct op *op, const struct lifecycle *model, const struct user_info *user)
+{
+	struct lifecycle life = *model;
+	life.user = *user;
+	life.queue = NULL;
+	/* The new tenant may then enable the user, unless the operator has locked the user. */
+	life.caller_domains = user->is_locked ? SLICE_NONE : domain_of_name(user->address);
+	TRY(lifecycle_lock_down(op, &life, true, &(struct procedure){0}));
+	return expiry_rules_remove(op, mail_store_engine(life.store),
+		slice_from_cstr(uuid_text(&op->arena, user->account.uuid)), SLICE_NONE);
+}
+
+struct error *lifecycle_lock_domain_down(
+	struct op *op, const struct lifecycle *model, struct slice domain, size_t *ret_users)
+{
+	struct list_part part = {.domain = domain, .limit = PAGE};
+	size_t total = 0;
+	do {
+		struct user_info *users;
+		size_t count;
+		part.after = part.last;
+		TRY(user_list(op, model->accounts, &part, &users, &count));
+		for (size_t i = 0; i < count; i++) {
+			struct arena_mark mark = arena_mark(&op->arena);
+			TRY(op_release(op, mark, lock_user_down(op, model, &users[i])));
+		}
+		total += count;
+	} while (part.has_more);
+	TRY(expiry_rules_remove(op, mail_store_engine(model->store), domain, SLICE_NONE));
+	*ret_users = total;
+	return NULL;
 }

@@ -1,6 +1,7 @@
 #pragma once
 
-/* Removes a tenant with all that it has. After an error, repeat the call. Any thread. */
+/* Removes a tenant with all that it has, or ends its access to a domain. After an error, repeat the
+ * call. Any thread. */
 
 #include "jobs/lifecycle/domain.h"
 #include "jobs/lifecycle/lifecycle.h"
@@ -25,3 +26,8 @@ MUST_CHECK struct error *lifecycle_plan_tenant_purge(
  * call it until *ret_has_more is false. It stops at whatever the plan would refuse. */
 MUST_CHECK struct error *lifecycle_purge_tenant(
 	struct op *op, const struct tenant_lifecycle *life, bool *ret_has_more);
+
+/* For a domain that passes to another tenant: locks its users down, and removes its and their
+ * expiry rules. `model` is without the user. */
+MUST_CHECK struct error *lifecycle_lock_domain_down(
+	struct op *op, const struct lifecycle *model, struct slice domain, size_t *ret_users);

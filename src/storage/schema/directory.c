@@ -47,7 +47,8 @@ ROW(domain_row, domain,
 	COLUMN(domain, tenant, COLUMN_TEXT),
 	COLUMN(domain, is_elsewhere, COLUMN_U8),
 	COLUMN(domain, is_leaving, COLUMN_U8),
-	COLUMN(domain, owned_since, COLUMN_U32));
+	COLUMN(domain, owned_since, COLUMN_U32),
+	OPTIONAL_COLUMN(domain, released_by));
 
 ROW(alias_row, alias,
 	COLUMN(alias, revision, COLUMN_U32),

@@ -74,6 +74,9 @@ struct domain {
 	/* From feature level 8 on: the revision at which the domain was last created or changed
 	 * tenant. */
 	uint32_t owned_since;
+	/* From feature level 9 on: 64 bits of the id of the tenant that has released the domain. 0
+	 * while it has a tenant. */
+	uint64_t released_by;
 };
 
 extern const struct table domain_table;

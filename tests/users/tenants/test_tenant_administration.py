@@ -59,13 +59,20 @@ def test_an_administrator_signs_in_for_the_tenant_alone(provider, shop, firm):
 
     provider.ctl("tenant", "add-admin", shop.name, shop.clerk)
     assert "two-step" in ask("/v1/caller", shop.clerk, has_code=False)[1]["detail"]
+    offer = shop.do("POST", totp_path := f"/v1/users/{shop.clerk}/totp")
+    shop.do("PUT", totp_path, {"key": offer["key"], "code": totp.code(offer["secret"])})
+    first, second, *_ = shop.do("POST", f"{totp_path}/recovery-codes")["codes"]
+    assert shop.ask("POST", f"{totp_path}/confirm", {"code": totp.code(offer["secret"])})[0] == 403
+    assert call(provider.port("admin"), basic(shop.clerk), "GET", "/v1/caller", code=first)[0] == 403
+    provider.ctl("totp", "confirm", shop.clerk, totp.code(offer["secret"]))
+    assert call(provider.port("admin"), basic(shop.clerk), "GET", "/v1/caller", code=second)[0] == 200
     provider.ctl("tenant", "remove-admin", shop.name, shop.clerk)
     assert ask("/v1/caller", shop.clerk, has_code=False)[0] == 401
 
     # The right does not follow the domain.
     provider.ctl("tenant", "add-admin", firm.name, firm.boss)
     provider.ctl("tenant", "release", shop.name, shop.domain)
-    provider.ctl("tenant", "add", firm.name, shop.domain, "--take-over")
+    provider.ctl("tenant", "add", firm.name, shop.domain, "--take-over", "--keep-access")
     assert ask("/v1/caller")[0] == 401 and shop.shown()["administrators"] == []
 
 

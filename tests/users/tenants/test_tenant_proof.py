@@ -286,7 +286,7 @@ class World:
         domain = self.random.choice(sorted(self.owners))
         [new] = [one for one in self.tenants.values() if one is not self.owners[domain]]
         self.server.ctl("tenant", "release", self.owners[domain].name, domain)
-        self.server.ctl("tenant", "add", new.name, domain, "--take-over")
+        self.server.ctl("tenant", "add", new.name, domain, "--take-over", "--keep-access")
         self.owners[domain] = new
         new.may_see |= self.held[domain] | self.held[f"ann@{domain}"]
         new.token = (

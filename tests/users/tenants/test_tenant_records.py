@@ -54,7 +54,7 @@ def until_logged(server, recipient, outcome):
 
 def hand_over(server, old, new):
     server.ctl("tenant", "release", old.name, old.domain)
-    server.ctl("tenant", "add", new.name, old.domain, "--take-over")
+    server.ctl("tenant", "add", new.name, old.domain, "--take-over", "--keep-access")
 
 
 def remove_domain(server, customer):

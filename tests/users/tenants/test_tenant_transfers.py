@@ -5,6 +5,7 @@ import imaplib
 import pytest
 
 from support.console import call
+from support.logins import log_in
 from support.patience import until
 from support.provider import count, log_in_for, send_as_stranger
 from support.server import PASSWORD
@@ -28,13 +29,41 @@ def test_a_transfer_ends_the_sessions_of_users_and_delegates(provider, shop, fir
     provider.ctl("tenant", "add", shop.name, shop.domain, domain)
     assert provider.ctl("tenant", "release", firm.name, domain, check=False).returncode and is_open(acting)
 
-    for words in [("release", shop.name, domain)] * 2 + [("add", firm.name, domain, "--take-over")] * 2:
+    for words in [("release", shop.name, domain)] * 2 + [("add", firm.name, domain, "--take-over", "--keep-access")] * 2:
         sessions = [provider.imap(owner), provider.imap(shop.boss)]
         provider.ctl("tenant", *words, check=False)
         assert not any(map(is_open, [acting, *sessions])), words
     assert is_open(bystander)
     with pytest.raises(imaplib.IMAP4.error):
         log_in_for(provider, shop.boss, owner)
+
+
+def test_the_former_tenant_keeps_no_way_into_a_domain_that_passes_to_another(provider, shop, firm):
+    def expiry_rules():
+        return [line for line in provider.ctl("retention", "list").stdout.splitlines() if shop.domain in line]
+
+    phone = shop.do("POST", f"/v1/users/{shop.clerk}/app-passwords", {"name": "phone"})["password"]
+    provider.ctl("forward", "set", shop.clerk, shop.boss)
+    for scope in shop.domain, shop.clerk:
+        provider.ctl("retention", "expire", scope, "INBOX", "30")
+    provider.ctl("user", "disable", shop.boss)
+
+    # Neither the operator nor the same tenant is a new customer.
+    provider.ctl("tenant", "release", shop.name, shop.domain)
+    provider.ctl("tenant", "add", shop.name, shop.domain, "--take-over")
+    provider.ctl("tenant", "release", shop.name, shop.domain)
+    assert log_in(provider, shop.clerk, phone) == "ok" and len(expiry_rules()) == 2
+
+    assert "locked down (users: 2)" in provider.ctl("tenant", "add", firm.name, shop.domain, "--take-over").stderr
+    firm.do("POST", f"/v1/users/{shop.clerk}/enable")
+    assert firm.ask("POST", f"/v1/users/{shop.boss}/enable")[0] == 403
+    assert log_in(provider, shop.clerk) == log_in(provider, shop.clerk, phone) == "wrong"
+    send_as_stranger(provider, shop.clerk)
+    assert (count(provider, shop.clerk), count(provider, shop.boss), expiry_rules()) == (1, 0, [])
+
+    firm.do("PUT", f"/v1/users/{shop.clerk}/password", {"password": f"new {PASSWORD}"})
+    provider.ctl("tenant", "add", firm.name, shop.domain, "--take-over")
+    assert log_in(provider, shop.clerk, f"new {PASSWORD}") == "ok"
 
 
 def test_a_repeated_rename_ends_them_too(provider, shop):
@@ -64,7 +93,7 @@ def test_a_removed_users_mail_stays_with_the_tenant_of_the_removal(provider, sho
     assert count(provider, shop.boss) == 1
 
     provider.ctl("tenant", "release", shop.name, shop.domain)
-    provider.ctl("tenant", "add", firm.name, shop.domain, "--take-over")
+    provider.ctl("tenant", "add", firm.name, shop.domain, "--take-over", "--keep-access")
     provider.add_user(shop.clerk)
     assert [shop.ask("GET", f"{url}/vault")[0], firm.ask("GET", f"{url}/vault")[0]] == [200, 403]
     assert status_for(shop.domain) == 403

@@ -2,6 +2,7 @@
  * row names the tenant, and until it no longer does, so a crash can only leave a surplus name. */
 
 #include "base/clock.h"
+#include "storage/schema/feature_level.h"
 #include "users/directory/account_private.h"
 #include "users/directory/tenants/tenants.h"
 
@@ -11,7 +12,8 @@
 
 struct edit {
 	struct slice tenant, domain;
-	bool adds; /* the domain; otherwise it is taken out */
+	bool adds;            /* the domain; otherwise it is taken out */
+	uint64_t released_by; /* for the domain's row */
 	bool creates, removes;
 	struct tenant_terms terms;
 	struct account_id administrator; /* nil: none changes */
@@ -259,8 +261,28 @@ static struct error *assign_domain(struct op *op, void *row, bool found, void *c
 	if (is_live && edit->adds != is_own)
 		domain_change_hands(domain);
 	/* The resolver must know whose a removed domain was. */
-	if (is_live)
+	if (is_live) {
 		domain->tenant = edit->adds ? edit->tenant : SLICE_NONE;
+		domain->released_by = edit->released_by;
+	}
+	return NULL;
+}
+
+/* The second half of an id is random, and never 0. */
+static uint64_t short_id_of(const struct tenant *tenant)
+{
+	struct reader half = reader_of(slice_from(uuid_as_slice(&tenant->id), sizeof(uint64_t)));
+	return reader_u64(&half);
+}
+
+struct error *domain_was_another_tenants(struct op *op, struct accounts *accounts,
+	struct slice tenant, struct slice domain, bool *ret_was)
+{
+	struct tenant heir;
+	struct domain row;
+	TRY(tenant_read(op, accounts, tenant, &heir));
+	TRY(domain_must_exist(op, accounts, domain, &row));
+	*ret_was = row.released_by && row.released_by != short_id_of(&heir);
 	return NULL;
 }
 
@@ -288,15 +310,15 @@ struct error *domain_may_leave_tenant(struct op *op, struct accounts *accounts, 
 struct error *tenant_release_domain(
 	struct op *op, struct accounts *accounts, struct slice tenant, struct slice domain)
 {
-	struct edit edit = {tenant, domain};
+	struct tenant stored;
+	TRY(tenant_read(op, accounts, tenant, &stored));
+	struct edit edit = {tenant, domain,
+		.released_by = features_allow(FEATURE_LEVEL_9) ? short_id_of(&stored) : 0};
 	struct error *err =
 		domain_change(op, accounts, domain, assign_domain, &edit, &(struct domain){0});
-	if (err && err->kind == ERR_NOT_FOUND) {
-		/* An interrupted release has left only the name in the tenant's list. */
-		struct tenant stored;
-		TRY(tenant_read(op, accounts, tenant, &stored));
-		err = domain_set_has(stored.domains, domain) ? NULL : err;
-	}
+	/* An interrupted release has left only the name in the tenant's list. */
+	if (err && err->kind == ERR_NOT_FOUND && domain_set_has(stored.domains, domain))
+		err = NULL;
 	TRY(err);
 	return change(op, accounts, edit);
 }

@@ -121,3 +121,7 @@ MUST_CHECK struct error *domain_set_elsewhere(
 /* What this node's last DNS check has found wrong with a tenant's domain; empty: nothing. */
 void tenant_note_dns_problem(struct accounts *accounts, struct slice domain, struct slice text);
 struct slice tenant_dns_problem(struct op *op, struct accounts *accounts, struct slice domain);
+
+/* Is the domain one that another tenant than this has released? */
+MUST_CHECK struct error *domain_was_another_tenants(struct op *op, struct accounts *accounts,
+	struct slice tenant, struct slice domain, bool *ret_was);
