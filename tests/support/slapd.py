@@ -23,8 +23,8 @@ TEXT = "EQUALITY caseIgnoreMatch SYNTAX 1.3.6.1.4.1.1466.115.121.1.15"
 INTEGER = "EQUALITY integerMatch SYNTAX 1.3.6.1.4.1.1466.115.121.1.27"
 ATTRIBUTES = {
     **dict.fromkeys(["mailQuota", "proxyAddresses", "userPrincipalName", "sAMAccountName", "objectCategory"], TEXT),
-    **dict.fromkeys(["userAccountControl", "mDBOverHardQuotaLimit", "pwdLastSet"], INTEGER),
-    "nsAccountLock": TEXT,
+    **dict.fromkeys(["userAccountControl", "mDBOverHardQuotaLimit", "pwdLastSet", "accountExpires"], INTEGER),
+    **dict.fromkeys(["nsAccountLock", "krbPrincipalExpiration"], TEXT),
 }
 CLASSES = ["user", "group"]
 EXAMPLE_OID = "1.3.6.1.4.1.32473"

@@ -11,6 +11,7 @@
 #include "base/metric.h"
 #include "base/random.h"
 #include "base/sync.h"
+#include "users/directory/ldap/ldap_settings.h"
 
 METRIC_COUNTER(hits, "login_cache_hits_total", "Logins accepted without a password hash");
 
@@ -107,6 +108,8 @@ struct error *login_cache_find(struct op *op, struct login_cache *cache, struct 
 	TRY(cache->backend->find_identity(op, cache->backend, name, ret_identity, ret_is_hit));
 	if (!*ret_is_hit)
 		return NULL;
+	if (ret_identity->hides_changes)
+		lifetime_ms = MIN_OF(lifetime_ms, ldap_config.cache_ms);
 	const struct entry given = make_entry(cache, ret_identity, password);
 	*ret_is_hit = check(cache, &given, MIN_OF(lifetime_ms, cache->longest_ms));
 	metric_add(&hits, *ret_is_hit);

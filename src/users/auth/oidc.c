@@ -38,10 +38,13 @@ static void check_done(struct check *check)
 
 #define AUTO_CHECK __attribute__((cleanup(check_done))) struct check
 
-static void check_claims(struct check *check, bool is_jwt)
+/* `header` is that of a JWT, or NULL for an introspection response. */
+static void check_claims(struct check *check, const json_t *header)
 {
 	uint64_t now_us = clock_realtime_us(), expiry_us = oidc_claims_expiry_us(check->claims);
-	check->problem = oidc_claims_problem(check->claims, check->purpose, is_jwt, now_us);
+	check->problem = oidc_claims_problem(check->claims, check->purpose, header != NULL, now_us);
+	if (!check->problem && oidc_claims_are_of_id_token(check->claims, header))
+		check->problem = "it is an ID token, not an access token";
 	check->is_routine = expiry_us && now_us >= expiry_us;
 }
 
@@ -54,7 +57,7 @@ static struct error *by_signature(struct op *op, struct check *check)
 		return NULL;
 	/* The claims come first, so that a token for another service causes no request. */
 	check->claims = json_incref(jwt.claims);
-	check_claims(check, true);
+	check_claims(check, jwt.header);
 	if (check->problem)
 		return NULL;
 	TRY(oidc_verify_signature(op, check->oidc, &jwt, &is_valid));
@@ -67,7 +70,7 @@ static struct error *by_introspection(struct op *op, struct check *check)
 {
 	TRY(oidc_introspect(op, check->oidc, check->token, &check->claims));
 	if (check->claims)
-		check_claims(check, false);
+		check_claims(check, NULL);
 	else
 		check->problem = "the provider says that it is not active, or oidc.client_id is "
 				 "not in its audience";

@@ -86,6 +86,31 @@ const char *oidc_claims_problem(
 	return json_object_get(claims, "cnf") ? "it is bound to a key of the client" : NULL;
 }
 
+static bool has_any(const json_t *claims, const char *names)
+{
+	struct slice rest = slice_from_cstr(names), name;
+	while (slice_split(&rest, ' ', &name))
+		if (json_object_getn(claims, name.ptr, name.len))
+			return true;
+	return false;
+}
+
+/* Keycloak names the kind in "typ", and Cognito in "token_use". Otherwise the claims of OpenID
+ * Connect Core section 2 show it. Some providers copy those into access tokens, but these also have
+ * a scope, the type of RFC 9068, or authentik's "uid". */
+bool oidc_claims_are_of_id_token(const json_t *claims, const json_t *header)
+{
+	const struct slice kind = json_member_slice(claims, "typ");
+	if (slice_equal_nocase(kind, SLICE("ID")) ||
+		holds(json_object_get(claims, "token_use"), SLICE("id")))
+		return true;
+	const bool is_for_access =
+		!header || slice_equal_nocase(kind, SLICE("Bearer")) ||
+		slice_ends_with(json_member_slice(header, "typ"), SLICE("at+jwt")) ||
+		has_any(claims, "scope scp uid");
+	return !is_for_access && has_any(claims, "nonce at_hash c_hash auth_time");
+}
+
 bool oidc_claims_have_scope(const json_t *claims, enum oidc_purpose purpose)
 {
 	struct slice rest = slice_from_cstr(

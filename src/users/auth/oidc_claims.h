@@ -14,6 +14,9 @@ const char *oidc_claims_problem(
 /* When the token stops being accepted; 0: it does not say. */
 uint64_t oidc_claims_expiry_us(const json_t *claims);
 
+/* `header` is that of a JWT, or NULL for an introspection response. */
+bool oidc_claims_are_of_id_token(const json_t *claims, const json_t *header);
+
 bool oidc_claims_have_scope(const json_t *claims, enum oidc_purpose purpose);
 
 /* Has it the claim that names the user, and for the admin API also that of the roles? */

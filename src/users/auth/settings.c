@@ -16,7 +16,7 @@ static const char *const validations[] = {"jwks", "introspection", NULL};
 /* clang-format off */
 const struct setting login_settings[] = {
 	{"auth.login_cache", SETTING_DURATION, &login_config.cache_ms, .default_value = "5 min", .max = 86400000, .reloadable = true,
-		.help = "How long IMAP, POP3, SMTP and ManageSieve accept a verified password without checking it again. 0 checks it at every login. With LDAP it is at most 1 h. JMAP has jmap.login_cache."},
+		.help = "How long IMAP, POP3, SMTP and ManageSieve accept a verified password without checking it again. 0 checks it at every login. With LDAP it is at most 1 h, or ldap.cache_time for an entry that does not record when its password was changed. JMAP has jmap.login_cache."},
 	{"auth.ldap_session_check", SETTING_DURATION, &login_config.ldap_session_check_ms, .default_value = "1 min", .max = 86400000,
 		.help = "How often a node looks up the LDAP users of its open sessions, and ends the sessions of those who are disabled or removed. 0: never."},
 	{"auth.failures_per_name", SETTING_NUMBER, &login_config.failures_per_name, .default_value = "10", .max = 1000000, .reloadable = true,

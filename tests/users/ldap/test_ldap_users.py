@@ -174,6 +174,31 @@ def test_a_password_change_ends_the_cached_login(mail, slapd):
     assert [login(mail, user), login(mail, user, "new")] == [WRONG, "OK"]
 
 
+def test_an_old_password_ends_although_the_entry_does_not_date_the_change(mail, slapd):
+    user, dn = slapd.user()
+    assert [login(mail, user), jmap_status(mail, basic(user))] == ["OK", 200]
+    slapd.replace(dn, userPassword="new")
+    assert [login(mail, user), jmap_status(mail, basic(user)), login(mail, user, "new")] == [WRONG, 401, "OK"]
+
+
+@pytest.mark.parametrize(
+    ("attribute", "valid", "expired"),
+    [
+        ("accountExpires", ["0", str(2**63 - 1), "157000000000000000"], "132000000000000000"),
+        ("krbPrincipalExpiration", ["20990101000000Z"], "20200101000000Z"),
+    ],
+)
+def test_an_expired_account_has_no_app_password_or_token(mail, slapd, attribute, valid, expired):
+    user, dn = slapd.user()
+    password = api(mail, "POST", f"/v1/users/{user}/app-passwords", {"name": "phone"})["password"]
+    token = new_token(mail, user)
+    for value in valid:
+        slapd.replace(dn, **{attribute: value})
+        assert [login(mail, user, password), jmap_status(mail, token)] == ["OK", 200], value
+    slapd.replace(dn, **{attribute: expired})
+    assert [login(mail, user, password), jmap_status(mail, token), rcpt(mail, user)] == [WRONG, 401, 250]
+
+
 def test_an_app_password_works_only_while_the_entry_is_enabled(mail, slapd):
     user, dn = slapd.user()
     password = api(mail, "POST", f"/v1/users/{user}/app-passwords", {"name": "phone"})["password"]
@@ -331,7 +356,7 @@ def test_an_older_account_adopts_an_id_unless_two_entries_could_own_it(tmp_path,
 def test_a_password_is_remembered_for_an_hour_at_most(tmp_path, slapd):
     with serving(tmp_path, slapd, {"auth.login_cache": "12 h"}) as server:
         server.use_clock()
-        user, _ = slapd.user()
+        user, _ = slapd.user(pwdLastSet="1")
         for seconds in (0, 1800, 1900):
             server.skip_time(seconds)
             server.imap(user).logout()

@@ -140,6 +140,20 @@ def test_a_token_with_a_fault_is_refused_and_the_log_says_why(node, provider, op
     assert jmap_status(node, f"Bearer {token}") == 401
 
 
+def test_an_id_token_is_refused_where_no_scope_is_required(tmp_path, provider):
+    with login_server(tmp_path, {"oidc.issuer": provider.issuer, "oidc.audience": "holdfast"}) as server:
+        user = fresh_user(server)
+
+        def result(claims, kind="JWT"):
+            return attempt(server, provider.token(user, overrides={"scope": None} | claims, header={"typ": kind}))
+
+        for claims in ({"nonce": "n"}, {"at_hash": "h"}, {"auth_time": 1}, {"typ": "ID"}, {"token_use": "id"}):
+            assert result(claims) == "wrong" and "ID token" in logged(server, "oidc-token-refused")[-1], claims
+        for claims in ({"scope": "mail"}, {"scp": "mail"}, {"typ": "Bearer"}, {"uid": "u"}):
+            assert result(claims | {"nonce": "n", "auth_time": 1}) == "ok", claims
+        assert result({}) == result({"auth_time": 1}, "at+jwt") == "ok"
+
+
 def test_only_the_providers_signature_counts(node, provider):
     user, other = fresh_user(node), fresh_user(node)
     header, claims, signature = provider.token(user).split(".")

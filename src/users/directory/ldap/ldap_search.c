@@ -32,7 +32,8 @@ struct error *accounts_open_ldap(struct op *op, struct accounts *accounts)
 	ldap->address_attributes = arena_printf(&ldap->arena, "%s %s targetAddress",
 		ldap->layout.address_attribute, or_empty(ldap->layout.alias_attributes));
 	ldap->user_attributes = arena_printf(&ldap->arena,
-		"%s %s %s uid pwdChangedTime pwdLastSet objectSid primaryGroupID",
+		"%s %s %s uid pwdChangedTime pwdLastSet objectSid primaryGroupID accountExpires "
+		"pwdEndTime krbPrincipalExpiration",
 		ldap->address_attributes, or_empty(ldap->layout.id_attribute),
 		or_empty(ldap->layout.quota_attribute));
 	for (size_t i = 0; i < count; i++)

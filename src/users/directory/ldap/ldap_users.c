@@ -2,10 +2,16 @@
 
 #include "users/directory/ldap/ldap_users.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/quantity.h"
+#include "base/time_text.h"
 #include "users/directory/ldap/ldap_search.h"
 #include "users/directory/addresses/targets.h"
+
+/* Active Directory counts units of 100 ns since 1601. */
+#define AD_UNITS_PER_S UINT64_C(10000000)
+#define AD_SECONDS_TO_1970 UINT64_C(11644473600)
 
 static struct ldap_query user_query(const struct accounts *accounts, const char *base)
 {
@@ -66,9 +72,34 @@ struct error *ldap_match_address(
 	return count > 1 ? choose_enabled(op, accounts, name, users, count, ret_match) : NULL;
 }
 
+/* The attribute has a GeneralizedTime in UTC, whose digits sort as the times do. */
+static bool has_passed(
+	struct op *op, struct ldap_record record, const char *attribute, uint64_t now_s)
+{
+	const char *time = arena_cstr(&op->arena, ldap_record_value(record, attribute));
+	const char *now = time_text_utc(&op->arena, "%Y%m%d%H%M%S", (int64_t)now_s);
+	return *time && strncmp(time, now, strspn(time, "0123456789")) <= 0;
+}
+
+/* These are the dates after which Active Directory, OpenLDAP and FreeIPA refuse a bind. */
+static bool has_expired(struct op *op, struct ldap_record record)
+{
+	const uint64_t now_s = clock_realtime_us() / US_PER_S;
+	uint64_t units;
+	if (slice_parse_u64(ldap_record_value(record, "accountExpires"), &units) && units &&
+		units / AD_UNITS_PER_S <= now_s + AD_SECONDS_TO_1970)
+		return true;
+	return has_passed(op, record, "pwdEndTime", now_s) ||
+	       has_passed(op, record, "krbPrincipalExpiration", now_s);
+}
+
 struct error *ldap_user_is_disabled(
 	struct op *op, struct accounts *accounts, struct ldap_record record, bool *ret_is_disabled)
 {
+	*ret_is_disabled = has_expired(op, record);
+	if (*ret_is_disabled)
+		return NULL;
+
 	/* The attribute 1.1 requests none (RFC 4511 section 4.5.1.8). */
 	const struct ldap_query query = {
 		.filter = accounts->ldap->layout.disabled_filter, .attributes = "1.1"};
