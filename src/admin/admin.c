@@ -48,7 +48,7 @@ const struct setting admin_settings[] = {
 	{"admin.self_service_listen_tls", SETTING_LIST, &admin_config.self_service_listen_tls, .default_value = "",
 		.help = "Addresses for the users' self-service page over HTTPS, separated by commas. They serve nothing else of the admin API, so they can be public."},
 	{"admin.token_file", SETTING_FILE, &admin_config.token_file, .default_value = "",
-		.help = "File with a token that has full access over HTTP, in addition to those from holdfastctl token. To rotate the token, replace the file and reload; an empty file revokes the token."},
+		.help = "File with a token that has full access over HTTP, in addition to those from holdfastctl token. To rotate the token, replace the file and reload; an empty or missing file revokes the token."},
 	{"admin.users", SETTING_LIST, &admin_users, .default_value = "", .reloadable = true,
 		.help = "Users who have full access over HTTP with their own password and a TOTP code, separated by commas."},
 	{"admin.cors_origins", SETTING_LIST, &admin_cors_origins, .default_value = "",
@@ -114,8 +114,9 @@ struct error *admin_read_token(struct op *op, struct admin *admin)
 {
 	if (!admin_config.token_file)
 		return NULL;
-	struct slice token;
-	TRY(secret_file_read_token(op, admin_config.token_file, &token));
+	struct slice token = SLICE("");
+	if (access(admin_config.token_file, F_OK) == 0 || errno != ENOENT)
+		TRY(secret_file_read_token(op, admin_config.token_file, &token));
 	warn_of_odd_token(op, token);
 
 	AUTO_LOCK(&admin->lock);

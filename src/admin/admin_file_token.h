@@ -4,5 +4,6 @@
 
 #include "admin/admin.h"
 
-/* Replaces the token, or revokes it if the file is empty. After an error the old one stays. */
+/* Replaces the token, or revokes it if the file is empty or missing. After an error the old one
+ * stays. */
 MUST_CHECK struct error *admin_read_token(struct op *op, struct admin *admin);

@@ -1,5 +1,6 @@
 #include "programs/holdfastd/file_reload.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 #include <xxhash.h>
@@ -93,7 +94,7 @@ static bool needs_restart(const struct setting *row, const char *path, const cha
 {
 	/* The start reads the token before it drops its privileges. */
 	if (is_admin_token(row))
-		return access(path, R_OK) != 0;
+		return access(path, R_OK) != 0 && errno != ENOENT;
 	for (size_t i = 0; i < ARRAY_SIZE(pairs); i++)
 		if (strcmp(row->name, pairs[i].password) == 0)
 			return is_listed(slice_from_cstr(waiting), pairs[i].user);

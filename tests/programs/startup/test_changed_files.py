@@ -27,7 +27,7 @@ EXAMPLES = {
     **{stem + name: "comment" for stem in BUCKETS for name in ("credentials_file", "web_identity_token_file")},
     **dict.fromkeys(["rules.file", "templates.file", "webhook.hooks", "outbound.routes_file"], "comment"),
     **dict.fromkeys(["content.key_file", "backup.key_file"], "keys"),
-    "admin.token_file": "secret",
+    **dict.fromkeys(["admin.token_file", "net.web_server_secret_file"], "secret"),
     "tls.client_crl": "crl.pem",
     "dns.trust_anchor": "anchor",
 }
@@ -117,6 +117,16 @@ def test_the_admin_token_is_replaced_kept_and_revoked(bare_server):
         bare_server.reload()
         assert bare_server.log_text().count("the whole line is a valid token") == count and works(content)
     assert old not in bare_server.log_text() and new not in bare_server.log_text()
+
+    file.write_text(new)
+    bare_server.reload()
+    assert works(new)
+    file.unlink()
+    bare_server.reload()
+    assert not works(new)
+    file.write_text(new)
+    bare_server.reload()
+    assert works(new)
 
     # A mistake in the configuration does not hold up a revocation.
     file.write_text("\n")
