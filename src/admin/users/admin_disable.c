@@ -26,6 +26,12 @@ static const struct admin_field enable_fields[] = {
 	{"resumed_groups", ADMIN_TEXTS,
 		"For a leaver: the groups and forwards that lead to the user again",
 		ADMIN_OPTIONAL},
+	{"ended_shares", ADMIN_TEXTS,
+		"For a leaver: the colleagues whose access, given at the leaving, has ended",
+		ADMIN_OPTIONAL},
+	{"remaining_shares", ADMIN_TEXTS,
+		"For a leaver: the users and groups that still have the whole mailbox",
+		ADMIN_OPTIONAL},
 	{0}};
 
 static struct error *list_outside_forwards(struct admin_request *request, json_t *list)
@@ -48,17 +54,28 @@ static struct error *list_outside_forwards(struct admin_request *request, json_t
 	return NULL;
 }
 
+static void answer_names(
+	struct admin_request *request, const char *field, const struct slice *names, size_t count)
+{
+	if (count)
+		json_object_set_new(request->answer, field, json_array());
+	for (size_t i = 0; i < count; i++)
+		json_array_append_new(
+			json_object_get(request->answer, field), admin_json_text(names[i]));
+}
+
 static struct error *change(struct admin_request *request, bool enabled)
 {
 	json_auto_t *forwards = json_array();
 	uint64_t recipients;
 	struct lifecycle life;
 	struct slice *groups = NULL;
+	struct leavers_shares shares = {0};
 	size_t count = 0;
 	TRY(admin_lifecycle(request, &life));
 	const bool returns = enabled && life.user.has_left;
-	if (!returns)
-		TRY(list_outside_forwards(request, forwards));
+	TRY(returns ? lifecycle_find_leavers_shares(&request->op, &life, &shares)
+		    : list_outside_forwards(request, forwards));
 	if (enabled)
 		TRY(lifecycle_find_skipping(&request->op, &life, &groups, &count));
 	TRY(lifecycle_set_enabled(&request->op, &life, enabled, &recipients));
@@ -67,13 +84,15 @@ static struct error *change(struct admin_request *request, bool enabled)
 		"outside_forwards", forwards, "forwards_and_redirects",
 		enabled ? "active" : "suspended");
 	if (returns)
-		request->warning = "the user had left; new mail goes to the mailbox again, but a "
-				   "colleague who was given access keeps it";
-	if (count)
-		json_object_set_new(request->answer, "resumed_groups", json_array());
-	for (size_t i = 0; i < count; i++)
-		json_array_append_new(json_object_get(request->answer, "resumed_groups"),
-			admin_json_text(groups[i]));
+		request->warning =
+			shares.staying_count
+				? "the user had left; new mail goes to the mailbox again; end the "
+				  "remaining shares that are no longer wanted with `holdfastctl "
+				  "share revoke`"
+				: "the user had left; new mail goes to the mailbox again";
+	answer_names(request, "resumed_groups", groups, count);
+	answer_names(request, "ended_shares", shares.ending, shares.ending_count);
+	answer_names(request, "remaining_shares", shares.staying, shares.staying_count);
 	return NULL;
 }
 

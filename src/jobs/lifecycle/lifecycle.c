@@ -66,13 +66,9 @@ struct error *lifecycle_set_enabled(
 	struct op *op, const struct lifecycle *life, bool enabled, uint64_t *ret_recipients)
 {
 	*ret_recipients = 0;
-	/* The forward or refusal that leaving has set. It goes first, so that a repetition still
-	 * finds a leaver. */
-	struct error *kept = enabled && life->user.has_left
-				     ? forward_delete(op, life->accounts, life->user.address)
-				     : NULL;
-	if (kept && kept->kind != ERR_NOT_FOUND)
-		return kept;
+	/* This goes first, so that a repetition still finds a leaver. */
+	if (enabled && life->user.has_left)
+		TRY(lifecycle_undo_leaving(op, life));
 	TRY(user_set_enabled_by(
 		op, life->accounts, life->user.address, enabled, !life->caller_domains.len));
 	if (!enabled)

@@ -70,6 +70,18 @@ struct leaving {
 MUST_CHECK struct error *lifecycle_leave(struct op *op, const struct lifecycle *life,
 	const struct leaving *leaving, struct procedure *procedure);
 
+/* The users and groups that have a leaver's whole mailbox, by whether a return ends that. */
+struct leavers_shares {
+	struct slice *ending, *staying;
+	size_t ending_count, staying_count;
+};
+
+MUST_CHECK struct error *lifecycle_find_leavers_shares(
+	struct op *op, const struct lifecycle *life, struct leavers_shares *ret_shares);
+
+/* Ends the share, and the forward or refusal, that leaving has set. */
+MUST_CHECK struct error *lifecycle_undo_leaving(struct op *op, const struct lifecycle *life);
+
 /* After a stolen password. A step that fails does not keep the others from being taken. */
 MUST_CHECK struct error *lifecycle_lock_down(struct op *op, const struct lifecycle *life,
 	bool keeps_shares, struct procedure *procedure);

@@ -7,6 +7,7 @@
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/store.h"
 #include "storage/engine/reserve.h"
+#include "storage/schema/feature_level.h"
 #include "users/access/whole_account.h"
 #include "users/auth/admin_token.h"
 #include "users/auth/server_rights.h"
@@ -174,7 +175,57 @@ static struct error *hand_over(struct op *op, const struct lifecycle *life,
 		folders.count, SLICE_ARG(prefix));
 	if (procedure->is_preview)
 		return NULL;
-	return access_share_account(op, owner, colleague->address, access_level_rights(level));
+
+	/* A colleague who had this access to the whole mailbox before keeps it after a return. */
+	unsigned rights = access_level_rights(level), before;
+	struct mailbox_status inbox;
+	TRY(mailbox_find(op, life->store, owner.account, SLICE("INBOX"), &inbox));
+	TRY(access_listed_rights(op, owner, &inbox, colleague->address, &before));
+	const bool is_new = (rights | RIGHT_WHOLE_ACCOUNT) & ~before || before & RIGHT_UNTIL_RETURN;
+	if (is_new && features_allow(FEATURE_LEVEL_9))
+		rights |= RIGHT_UNTIL_RETURN;
+	return access_share_account(op, owner, colleague->address, rights);
+}
+
+static void add_name(struct op *op, struct slice **names, size_t *count, struct slice name)
+{
+	for (size_t i = 0; i < *count; i++)
+		if (slice_equal((*names)[i], name))
+			return;
+	*ARENA_PUSH(&op->arena, *names, *count) = name;
+}
+
+struct error *lifecycle_find_leavers_shares(
+	struct op *op, const struct lifecycle *life, struct leavers_shares *ret_shares)
+{
+	struct leavers_shares found = {0};
+	struct ways shares = {0};
+	TRY(ways_find(op, life, WAY_SHARE, &shares));
+	for (size_t i = 0; i < shares.count; i++) {
+		const unsigned rights = shares.items[i].entry.rights;
+		const struct slice name = ways_visible_name(life, shares.items[i].name);
+		if (rights & RIGHT_UNTIL_RETURN)
+			add_name(op, &found.ending, &found.ending_count, name);
+		else if (rights & RIGHT_WHOLE_ACCOUNT)
+			add_name(op, &found.staying, &found.staying_count, name);
+	}
+	*ret_shares = found;
+	return NULL;
+}
+
+struct error *lifecycle_undo_leaving(struct op *op, const struct lifecycle *life)
+{
+	struct ways shares = {0};
+	TRY(ways_find(op, life, WAY_SHARE, &shares));
+	for (size_t i = 0; i < shares.count; i++) {
+		struct error *err = shares.items[i].entry.rights & RIGHT_UNTIL_RETURN
+					    ? way_end_share(op, life, &shares.items[i])
+					    : NULL;
+		if (err && err->kind != ERR_NOT_FOUND)
+			return err;
+	}
+	struct error *err = forward_delete(op, life->accounts, life->user.address);
+	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
 
 /* Nothing is edited: the resolver skips the leaver. */

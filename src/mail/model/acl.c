@@ -36,8 +36,9 @@ bool acl_decode(struct arena *arena, struct slice bytes, struct acl *ret_acl)
 		struct slice id = reader_bytes(&reader, sizeof(struct uuid));
 		*entry = (struct acl_entry){.name = reader_slice(&reader)};
 		entry->is_negative = reader_u8(&reader) != 0;
-		entry->rights = (unsigned)reader_varint(&reader) &
-				(RIGHTS_ALL | RIGHT_WHOLE_ACCOUNT | RIGHT_SEND_AS);
+		entry->rights =
+			(unsigned)reader_varint(&reader) &
+			(RIGHTS_ALL | RIGHT_WHOLE_ACCOUNT | RIGHT_SEND_AS | RIGHT_UNTIL_RETURN);
 		if (!uuid_from_slice(id, &entry->account.uuid))
 			return false;
 	}

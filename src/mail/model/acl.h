@@ -23,6 +23,9 @@ enum right {
 	RIGHT_WHOLE_ACCOUNT =
 		1 << 11, /* the folder is subscribed; on INBOX, new folders inherit the entry */
 	RIGHT_SEND_AS = 1 << 12, /* on INBOX: may send with the owner's addresses */
+	/* From feature level 9 on. It grants nothing, and marks an entry that ends when the owner,
+	 * who has left, is enabled again. */
+	RIGHT_UNTIL_RETURN = 1 << 13,
 };
 #define RIGHTS_ALL 0x7ffU
 #define RIGHTS_OF_FLAGS (RIGHT_SEEN | RIGHT_WRITE | RIGHT_DELETE_MAIL)

@@ -35,6 +35,26 @@ def test_enabling_ends_a_leavers_refusal(office):
     assert office.send(user).startswith("250") and office.counts(user) == [1]
 
 
+def test_enabling_ends_the_access_that_leaving_gave_and_no_other(office):
+    user, colleague, assistant, reader = office.users(4)
+
+    def opens(who, folder="INBOX"):
+        with office.imap(who) as client:
+            return client.select(f'"Other Users/{user}/{folder}"', readonly=True)[0] == "OK"
+
+    office.ctl("share", "grant", user, assistant)
+    office.ctl("acl", "set", user, "Sent", reader, "lr")
+    for who in (colleague, colleague, assistant):
+        office.api("POST", f"/v1/users/{user}/leave", {"new_mail": "keep", "colleague": who})
+    office.ctl("folder", "add", user, "Later")
+    assert opens(colleague) and opens(colleague, "Later")
+
+    reply = office.ctl_json("user", "enable", user)
+    assert (reply["ended_shares"], reply["remaining_shares"]) == ([colleague], [assistant])
+    assert not any(opens(colleague, folder) for folder in ("INBOX", "Sent", "Later"))
+    assert opens(assistant) and opens(reader, "Sent")
+
+
 def test_removing_a_successor_names_the_leaver(office):
     leaver, successor = office.users(2)
     office.ctl("user", "leave", leaver, "--forward", successor)
