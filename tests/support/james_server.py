@@ -110,8 +110,9 @@ class James(OldServer):
 
     def settings(self):
         """Those of the guide."""
-        unused = ("move.pop3", "move.managesieve", "move.mail_protocol")
-        return {name: value for name, value in super().settings().items() if name not in unused} | {
+        return {name: value for name, value in super().settings().items() if name != "move.mail_protocol"} | {
+            "move.pop3": "none",
+            "move.managesieve": "none",
             "move.mail_host": f"127.0.0.1:{self.port('smtp')}",
             "move.store_passwords": "yes",
         }

@@ -8,10 +8,15 @@
 
 /* The kinds of task that import, export and compare mail; jobs/migrate does the work. */
 
-static const enum import_count import_order[] = {IMPORT_MAILBOXES, IMPORT_MESSAGES, IMPORT_ADDED,
-	IMPORT_THERE, IMPORT_FAILED, IMPORT_BYTES, IMPORT_LEFT_OUT};
-const char *const task_import_counts[] = {
+/* An export has the first seven counts of an import. */
+const char *const task_export_counts[] = {
 	"mailboxes", "messages", "added", "there_already", "failed", "bytes", "left_out", NULL};
+
+/* Stored tasks have their counts by position, so the last two come after those of 0.9.0. */
+static const enum import_count import_order[] = {IMPORT_MAILBOXES, IMPORT_MESSAGES, IMPORT_ADDED,
+	IMPORT_THERE, IMPORT_FAILED, IMPORT_BYTES, IMPORT_LEFT_OUT, IMPORT_UPDATED, IMPORT_MOVED};
+const char *const task_import_counts[] = {"mailboxes", "messages", "added", "there_already",
+	"failed", "bytes", "left_out", "updated", "moved", NULL};
 static_assert(ARRAY_SIZE(task_import_counts) == ARRAY_SIZE(import_order) + 1, "a name for each");
 
 static const enum import_count sync_order[] = {IMPORT_MAILBOXES, IMPORT_MESSAGES, IMPORT_ADDED,
@@ -74,7 +79,7 @@ static struct error *begin(struct op *op, struct task_run *run)
 		.account = account,
 		.goes_out = run->kind->parts & IMPORT_GOES_OUT,
 		.only_compares = run->kind->parts & IMPORT_COMPARES,
-		.syncs = run->kind->parts & IMPORT_SYNCS,
+		.syncs = !(run->kind->parts & (IMPORT_COMPARES | IMPORT_GOES_OUT)),
 		.goes_on = goes_on,
 		.pace = pace,
 		.context = run};

@@ -652,8 +652,7 @@ const struct task_kind task_kinds[] = {
 		.help = "Imports mail from another IMAP server (holdfastctl import imap).",
 		IMPORTS(task_import_counts, IMPORT_TAKES)},
 	{.name = "import-sync",
-		.help = "Imports mail from another IMAP server, and applies its flag changes and "
-			"moves (holdfastctl import imap --sync).",
+		.help = "The same as import (holdfastctl import imap --sync).",
 		IMPORTS(task_sync_counts, IMPORT_SYNCS)},
 	{.name = "import-compare",
 		.help = "Compares another IMAP server's mail with what was imported. It changes "
@@ -672,7 +671,7 @@ const struct task_kind task_kinds[] = {
 	{.name = "export",
 		.help = "Exports an account's mail to another IMAP server (holdfastctl export "
 			"imap).",
-		IMPORTS(task_import_counts, IMPORT_GOES_OUT)},
+		IMPORTS(task_export_counts, IMPORT_GOES_OUT)},
 	{.name = "export-compare",
 		.help = "Compares an account's mail with its copy on another IMAP server. It "
 			"changes nothing.",

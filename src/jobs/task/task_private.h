@@ -246,6 +246,7 @@ enum {
 };
 
 extern const char *const task_import_counts[];
+extern const char *const task_export_counts[];
 extern const char *const task_sync_counts[];
 extern const char *const task_compare_counts[];
 struct error *task_import_step(struct op *op, struct task_run *run, bool *ret_more);

@@ -117,11 +117,13 @@ def test_a_maildir_comes_whole_and_once(importing, user, tmp_path):
 
     # Flags that change in the source rename a file; it is the same message.
     os.rename(root / "cur/1000.a.host:2,FRS", root / "cur/1000.a.host:2,S")
-    assert run(importing, "maildir", root, user, "--manifest", manifest)[0] == {"added": 0, "there_already": 5, "failed": 8}
+    assert verify(importing, manifest, user)[0] == {"messages": 5, "differences": 9}  # 8 skipped, 1 with new flags
+    counts = {"added": 0, "there_already": 4, "updated": 1, "moved": 0, "failed": 8}
+    assert run(importing, "maildir", root, user, "--manifest", manifest)[0] == counts
     # The server knows too, for a week.
     assert run(importing, "maildir", root, user, "--manifest", tmp_path / "another")[0]["added"] == 0
-    assert verify(importing, manifest, user)[0] == {"messages": 5, "differences": 9}  # 8 skipped, 1 with new flags
-    assert sorted(json.loads(line)["uid"] for line in manifest.read_text().splitlines()) == [1, 1, 2, 3, 4]
+    assert verify(importing, manifest, user)[0] == {"messages": 5, "differences": 8}
+    assert sorted(json.loads(line)["uid"] for line in manifest.read_text().splitlines()) == [1, 1, 1, 2, 3, 4]
 
     client = importing.imap(user)
     client.select("INBOX")
@@ -130,7 +132,7 @@ def test_a_maildir_comes_whole_and_once(importing, user, tmp_path):
     client.uid("EXPUNGE", "2")
     client.logout()
     told, said, code = verify(importing, manifest, user)
-    assert told == {"messages": 5, "differences": 11} and code == 1
+    assert told == {"messages": 5, "differences": 10} and code == 1
     assert "UID 1 in INBOX: the flags differ" in said and "UID 2 in INBOX: message not found" in said
 
 

@@ -23,6 +23,8 @@ def old(tmp_path_factory):
         service.settings = {
             "outbound.enabled": "yes",
             "move.imap": f"imaps://127.0.0.1:{service.port}",
+            "move.pop3": "none",
+            "move.managesieve": "none",
             "move.mail_host": f"127.0.0.1:{service.port}",
             "move.ca_file": folder / "ca.pem",
             "move.master_user": hosted.MASTER,
@@ -238,8 +240,8 @@ def test_mail_that_an_earlier_import_took_from_important_is_not_added_again(targ
     a, old = Mail("a"), Mail("old")
     with service({HER: gmail_folders([a], archived=[old], important=[a, old])}) as source:
         run(target, user, source, "--folder", "INBOX", "--folder", "[Gmail]/Important")
-        assert counts(run(target, user, source), "added") == (0,)
-        assert counts(run(target, user, source, "--sync"), "added", "moved") == (0, 1)
+        assert counts(run(target, user, source), "added", "moved") == (0, 1)
+        assert counts(run(target, user, source, "--sync"), "added", "moved") == (0, 0)
     assert subjects(target, user) == {"INBOX": ["a"], "[Gmail]/Important": ["a"], "Archive": ["old"]}
 
 

@@ -309,8 +309,8 @@ def test_an_import_that_ignored_labels_is_not_duplicated(account, tmp_path):
     account.manifest.write_text("".join(json.dumps(line) + "\n" for line in old))
     assert account.differences() == 0
     assert "names no Maildir or mbox" in account.stderr
-    assert account.load("mbox", CASES / "takeout.mbox") == {"there_already": 3}
-    assert account.load("mbox", CASES / "takeout.mbox", "--sync") == {"updated": 1, "moved": 2}
+    assert account.load("mbox", CASES / "takeout.mbox") == {"updated": 1, "moved": 2}
+    assert account.load("mbox", CASES / "takeout.mbox", "--sync") == {"there_already": 3}
     assert account.tree() == TAKEOUT
 
 
@@ -381,7 +381,7 @@ def test_sync_follows_a_maildir(account, tmp_path):
     (root / "cur/removed:2,S").rename(root / ".A/cur/removed:2,S")
     (root / "cur/deleted:2,S").unlink()
     before = account.manifest.read_text()
-    assert account.load("maildir", root, "--sync") == {"added": 2, "there_already": 2, "updated": 1, "moved": 1}
+    assert account.load("maildir", root) == {"added": 2, "there_already": 2, "updated": 1, "moved": 1}
     wanted = {
         "INBOX": {"flagged": {FLAGGED, "Mine"}, "copied": {SEEN}, "deleted": {SEEN}, "new": set()},
         "A": {"moved": {SEEN, ANSWERED}, "copied": set()},
@@ -422,7 +422,7 @@ def test_sync_follows_mbox_files_whose_bytes_change(account, tmp_path):
     assert account.load("mbox", root) == {"added": 2}
     write(root, {"Inbox": mbox(message("read", "0001"), message("moved", "0008")), "A": mbox(message("moved", "0004"))})
     assert account.differences() == 2
-    assert account.load("mbox", root, "--sync") == {"updated": 1, "moved": 1}
+    assert account.load("mbox", root) == {"updated": 1, "moved": 1}
     assert account.tree() == {"INBOX": {"read": {SEEN}}, "A": {"moved": {FLAGGED}}}
     assert account.differences() == 0
     write(root, {"Inbox": mbox(message("read", "0000"), message("moved", "0000")), "A": b""})
@@ -451,7 +451,7 @@ def test_sync_follows_an_imap_server(account, other):
         client.copy("2:3", "A")
         client.store("2,4", "+FLAGS", r"(\Deleted)")
         client.expunge()
-    assert account.load_imap(port, name, "--sync") == {"added": 1, "there_already": 1, "updated": 2, "moved": 2}
+    assert account.load_imap(port, name) == {"added": 1, "there_already": 1, "updated": 2, "moved": 2}
     assert account.load_imap(port, name, "--sync") == account.load_imap(port, name) == {"there_already": 6}
     assert account.tree() == {
         "INBOX": {"flagged": {FLAGGED, "Work", "Mine"}, "copied": {SEEN}, "deleted": {SEEN}},

@@ -80,7 +80,7 @@ def test_a_single_import_gives_nothing_to_a_user_with_another_old_name(target, d
     company.share({first: "lr", newcomer: "lr"})
     importing.run(target, first, dovecot.port("imap"), "--clear", name=second)
     shown = importing.run(target, owner, dovecot.port("imap"), "--clear", name=owner)
-    assert "in doubt" in str(shown["findings"]) and company.rights() == {newcomer: "lr"}
+    assert f"is {second} at the source" in str(shown["findings"]) and company.rights() == {}
 
 
 def test_a_denial_that_is_in_doubt_opens_the_folder_to_no_group(target, dovecot):
@@ -124,14 +124,17 @@ def test_a_revoked_right_stays_revoked_after_its_name_was_in_doubt(target, dovec
     assert company.run() == [] and company.rights() == {second: "ls"}
 
 
-def test_a_single_import_names_a_grantee_who_was_matched_by_name_alone(target, dovecot):
+def test_a_single_import_shares_with_a_namesake_only_after_that_users_import(target, dovecot):
     company = Company(target, dovecot)
     owner, first, _, newcomer = company.users
     company.share({first: "lr", newcomer: "lr"})
     importing.run(target, first, dovecot.port("imap"), "--clear", name=first)
     shown = importing.run(target, owner, dovecot.port("imap"), "--clear", name=owner)
-    [note] = [line for line in shown["findings"] if "same person" in line]
-    assert newcomer in note and shown["counts"]["failed"] == 0
+    [reason] = [line for line in shown["findings"] if "no imported user has it" in line]
+    assert newcomer in reason and shown["counts"]["failed"] == 1 and company.rights() == {first: "lr"}
+
+    importing.run(target, newcomer, dovecot.port("imap"), "--clear", name=newcomer)
+    assert importing.counts(importing.run(target, owner, dovecot.port("imap"), "--clear", name=owner), "failed") == (0,)
     assert company.rights() == {first: "lr", newcomer: "lr"}
 
 

@@ -67,6 +67,8 @@ def fill(client, box, count, expunged=""):
 
 
 def test_uids_uidls_acls_and_metadata_are_kept(old, new, user):
+    old.add_user("carol.c@example.org")
+    succeeds(imported(old, new, "carol.c@example.org"))
     there = old.imap(user)
     fill(there, "INBOX", 6, expunged="2,6")
     fill(there, "INBOX.Work.2024", 3, expunged="1:3")

@@ -700,3 +700,23 @@ def test_a_copy_leaves_the_switch_for_later(old, new, user):
     assert "INBOX cannot be excluded" in stopped(new, "move", user, "--exclude", "*")
     assert new.ctl_json("move", user)["counts"]["added"] == 1
     assert uidls(new.pop3(user)) == uidls(old.pop3(user))
+
+
+def test_a_move_stops_until_the_operator_has_decided_on_uidls_and_scripts(bare_server, old):
+    address = "undecided@example.org"
+    old.add_user(address)
+    with old.imap(address) as client:
+        ok(client.append("INBOX", None, None, mail("one")))
+    bare_server.settings |= old.settings()
+    del bare_server.settings["move.pop3"], bare_server.settings["move.managesieve"]
+    bare_server.start().add_domain("example.org")
+    bare_server.add_user(address)
+    bare_server.ctl("move", "mark", "example.org")
+
+    said = stopped(bare_server, "move", address)
+    assert "move.pop3 is not set" in said and "move.managesieve is not set" in said
+    assert len(differences(bare_server, address)) == 2
+
+    bare_server.settings |= {"move.pop3": "none", "move.managesieve": "none"}
+    bare_server.restart().ctl("move", address)
+    assert bare_server.folders(address)["INBOX"]["messages"] == 1

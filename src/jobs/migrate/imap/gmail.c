@@ -125,24 +125,20 @@ struct error *gmail_copy(struct op *op, struct importing *importing,
 	struct imported_message *row = &record.message;
 	struct changed_message copy = {0};
 	bool is_moved = false;
-	if (config->syncs)
-		TRY(sync_move(op, importing, message, row->sha256, report, &is_moved));
+	TRY(sync_move(op, importing, message, row->sha256, report, &is_moved));
 	if (is_moved)
 		return NULL;
 
 	const struct changed_message *earlier =
 		hash_map_remove(&work->unrecorded, ID_SLICE(message->original->id));
-	const bool is_renumbered = import_take_former(work, row->sha256, row);
 	if (earlier)
 		copy = *earlier;
-	else if (!is_renumbered)
+	else
 		TRY(copy_original(op, importing, row, &copy));
-	if (!is_renumbered) {
-		row->mailbox_id = work->target.uuid;
-		row->uidvalidity = copy.uidvalidity;
-		row->uid = copy.uid;
-		TRY(update_flags(op, config, import_flag_names(&op->arena, message), row));
-	}
-	report->counts[earlier || is_renumbered ? IMPORT_THERE : IMPORT_ADDED]++;
+	row->mailbox_id = work->target.uuid;
+	row->uidvalidity = copy.uidvalidity;
+	row->uid = copy.uid;
+	TRY(update_flags(op, config, import_flag_names(&op->arena, message), row));
+	report->counts[earlier ? IMPORT_THERE : IMPORT_ADDED]++;
 	return record_put(op, config->store, config->account, work->record, &record, 1);
 }

@@ -12,7 +12,6 @@ struct naming {
 	const struct import_request *request;
 	struct slice owner;
 	struct slice domain; /* with its "@": that of names without one, at the source */
-	bool *is_assumed;
 };
 
 /* Dovecot and James write a group as "$name", and Cyrus as "group:name". */
@@ -98,7 +97,7 @@ static struct error *find_listed_name(
 	return NULL;
 }
 
-/* A user whom no import has named passes only outside a domain's import, or if `was_accepted`. */
+/* A user whom no import has named passes only if `was_accepted` by an earlier run. */
 static struct error *confirm_user(
 	const struct naming *n, struct slice name, const struct acl_entry *user, bool was_accepted)
 {
@@ -114,10 +113,9 @@ static struct error *confirm_user(
 					 arena_printf(&n->op->arena,
 						 SLICE_FMT " is " SLICE_FMT " at the source",
 						 SLICE_ARG(user->name), SLICE_ARG(old_name)));
-
-	TRY(find_listed_name(n, n->config->account, &old_name));
-	*n->is_assumed = !old_name.len;
-	return old_name.len && !was_accepted ? in_doubt(n->op, "no imported user has it") : NULL;
+	return was_accepted ? NULL
+			    : in_doubt(n->op, "no imported user has it; import that user, and "
+					      "repeat this import");
 }
 
 static struct error *find_entry(
@@ -157,13 +155,11 @@ static struct error *find_user(const struct naming *n, struct slice name,
 
 struct error *grantee_find(struct op *op, const struct import_config *config,
 	const struct import_request *request, const struct folder_details *details,
-	struct slice name, const struct acl_entry *earlier, struct acl_entry *ret_entry,
-	bool *ret_is_assumed)
+	struct slice name, const struct acl_entry *earlier, struct acl_entry *ret_entry)
 {
 	const struct slice login =
 		without_master(request->act_as.len ? request->act_as : request->user);
-	struct naming n = {op, config, request, .is_assumed = ret_is_assumed};
-	*ret_is_assumed = false;
+	struct naming n = {op, config, request};
 	TRY(account_address(op, config->accounts, config->account, &n.owner));
 	n.domain = domain_part(domain_part(login).len ? login : n.owner);
 	const struct access_grantee grantee = grantee_of(op, name, n.owner);

@@ -104,7 +104,7 @@ struct import_config {
 	struct account_id account;
 	bool goes_out; /* export instead of import */
 	bool only_compares;
-	bool syncs; /* an import also applies the source's flag changes and moves */
+	bool syncs; /* set for every import: it applies the source's flag changes and moves */
 	bool (*goes_on)(void *context); /* polled while waiting for the source; false cancels */
 	bool (*pace)(void *context, size_t messages);
 	void *context;

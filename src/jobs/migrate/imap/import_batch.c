@@ -120,13 +120,8 @@ static struct error *keep_uids(struct op *op, struct importing *importing,
 
 /* ---- Finding what was imported before ---- */
 
-/* A message imported under an earlier UIDVALIDITY of the source. */
-struct former {
-	struct imported_message message;
-	struct former *next; /* with the same SHA-256 */
-};
-
 struct known {
+	struct importing *importing;
 	struct mailbox_work *work;
 	struct uid_set uids;    /* imported under the current UIDVALIDITY */
 	struct hash_map places; /* their locations here */
@@ -156,62 +151,33 @@ static struct error *note_known(struct op *op, void *context, const struct recor
 	return NULL;
 }
 
+/* The source may have renumbered the mailbox after the survey. */
 static struct error *note_former(struct op *op, void *context, const struct record *record)
 {
 	struct known *known = context;
-	struct arena *arena = &known->work->arena;
 	char place[20];
 	/* A local message that already matches a current UID must not match a second one. */
-	if (record->source_uidvalidity == known->work->uidvalidity ||
-		hash_map_find(&known->places, place_of(&record->message, place)))
-		return NULL;
-	struct former *former = ARENA_NEW(arena, struct former);
-	former->message = record->message;
-	former->message.sha256 = arena_dup(arena, record->message.sha256);
-	former->message.flags = arena_dup(arena, record->message.flags);
-	former->next = hash_map_find(&known->work->former, former->message.sha256);
-	hash_map_put(&known->work->former, former->message.sha256, former);
-	return NULL;
-}
-
-static struct error *leave_out_known(struct op *op, struct importing *importing,
-	struct known *known, uint32_t after, struct import_report *report)
-{
-	struct mailbox_work *work = &importing->work;
-	const struct import_config *config = &importing->config;
-	size_t kept = 0;
-	TRY(record_each(op, config->store, config->account, work->record, note_known, known));
-	/* A sync reads the flags of known messages, and recognises renumbered ones itself. */
-	if (config->syncs) {
-		work->known = known->uids;
-		known->has_former = false;
-		return NULL;
-	}
-	if (known->has_former)
-		TRY(record_each(
-			op, config->store, config->account, work->record, note_former, known));
-	for (size_t i = 0; i < work->uid_count; i++) {
-		uint32_t uid = work->uids[i];
-		if (!uid_set_contains(&known->uids, uid)) {
-			work->uids[kept++] = uid;
-		} else if (uid > after) {
-			report->counts[IMPORT_THERE]++;
-			report->counts[IMPORT_MESSAGES]++;
-		}
-	}
-	work->uid_count = kept;
+	if (record->source_uidvalidity != known->work->uidvalidity &&
+		!hash_map_find(&known->places, place_of(&record->message, place)))
+		sync_note_renumbered(known->importing, record);
 	return NULL;
 }
 
 struct error *import_batch_begin(
-	struct op *op, struct importing *importing, uint32_t after, struct import_report *report)
+	struct op *op, struct importing *importing, struct import_report *report)
 {
-	struct known known = {.work = &importing->work};
+	const struct import_config *config = &importing->config;
+	struct mailbox_work *work = &importing->work;
+	struct known known = {importing, work};
 	TRY(find_target(op, importing));
-	uid_set_init(&known.uids, &importing->work.arena);
-	uid_set_init(&known.targets, &importing->work.arena);
-	struct error *err = leave_out_known(op, importing, &known, after, report);
-	importing->work.has_former = known.has_former;
+	uid_set_init(&known.uids, &work->arena);
+	uid_set_init(&known.targets, &work->arena);
+	struct error *err =
+		record_each(op, config->store, config->account, work->record, note_known, &known);
+	if (!err && known.has_former)
+		err = record_each(
+			op, config->store, config->account, work->record, note_former, &known);
+	work->known = known.uids;
 	hash_map_done(&known.places);
 	TRY(err);
 	if (gmail_shares_content(importing))
@@ -260,20 +226,6 @@ static void take_flags(struct op *op, struct importing *importing,
 	*ret_names = import_flag_names(&op->arena, message);
 }
 
-bool import_take_former(
-	struct mailbox_work *work, struct slice sha256, struct imported_message *ret_message)
-{
-	struct former *former = hash_map_find(&work->former, sha256);
-	if (!former)
-		return false;
-	if (former->next)
-		hash_map_put(&work->former, sha256, former->next);
-	else
-		hash_map_remove(&work->former, sha256);
-	*ret_message = former->message;
-	return true;
-}
-
 static struct error *put(struct op *op, struct importing *importing,
 	const struct source_message *message, struct slice sha256, struct record *record,
 	struct import_report *report)
@@ -289,10 +241,6 @@ static struct error *put(struct op *op, struct importing *importing,
 	struct imported_message *row = &record->message;
 	record->source_uidvalidity = work->uidvalidity;
 	record->source_uid = message->uid;
-	if (import_take_former(work, sha256, row)) {
-		report->counts[IMPORT_THERE]++;
-		return NULL;
-	}
 	take_flags(op, importing, message, &append, &row->flags, report);
 	row->sha256 = sha256;
 	append.once_key = record_idempotency_key(&op->arena, config->account, work->record, record);
@@ -322,8 +270,7 @@ static const struct slice *prepare_contents(struct op *op, struct importing *imp
 		uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
 		sha256_of(messages[i].content, digest);
 		digests[i] = slice_of(digest, SHA256_SIZE);
-		if (!hash_map_find(&importing->work.former, digests[i]) &&
-			!hash_map_find(&importing->sync.vanished, digests[i]))
+		if (!hash_map_find(&importing->sync.vanished, digests[i]))
 			contents[new_count++] = messages[i].content;
 	}
 
@@ -344,9 +291,9 @@ struct error *import_batch(struct op *op, struct importing *importing,
 	struct error *err = NULL;
 	for (size_t i = 0; i < count && !err; i++) {
 		bool is_done = false;
-		bool replaces = config->syncs && importing->work.keeps_uids;
+		bool replaces = importing->work.keeps_uids;
 		const struct slice sha256 = digests[i];
-		if (config->syncs && !replaces)
+		if (!replaces)
 			err = sync_move(op, importing, &messages[i], sha256, report, &is_done);
 		if (err || is_done)
 			continue;
@@ -367,11 +314,5 @@ struct error *import_batch(struct op *op, struct importing *importing,
 struct error *import_batch_end(
 	struct op *op, struct importing *importing, struct import_report *report)
 {
-	const struct import_config *config = &importing->config;
-	const struct mailbox_work *work = &importing->work;
-	TRY(keep_uids(op, importing, (struct uid_keeping){.is_complete = true}, report));
-	if (!work->has_former)
-		return NULL;
-	return record_drop_others(
-		op, config->store, config->account, work->record, work->uidvalidity);
+	return keep_uids(op, importing, (struct uid_keeping){.is_complete = true}, report);
 }

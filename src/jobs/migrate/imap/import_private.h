@@ -407,10 +407,6 @@ typedef struct error *(*record_visitor)(struct op *op, void *context, const stru
 MUST_CHECK struct error *record_each(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid id, record_visitor visit, void *context);
 
-/* Removes the records of any other UIDVALIDITY. */
-MUST_CHECK struct error *record_drop_others(struct op *op, struct mail_store *store,
-	struct account_id account, struct uuid id, uint32_t uidvalidity);
-
 /* ---- import_batch.c, compare.c ---- */
 
 /* The mailbox that is being copied. */
@@ -427,13 +423,10 @@ struct mailbox_work {
 	uint32_t *uids;                /* the source's UIDs to process, ascending */
 	size_t uid_count;
 	size_t next;
-	/* Messages imported under an earlier UIDVALIDITY: SHA-256 -> list of struct former. */
-	struct hash_map former;
 	/* From Gmail: our UIDs of recent copies in the target that have no record, by message id.
 	 */
 	struct hash_map unrecorded;
-	bool has_former;      /* records of an earlier UIDVALIDITY exist */
-	struct uid_set known; /* when syncing: those of `uids` that were imported earlier */
+	struct uid_set known; /* in an import: those of `uids` that were imported earlier */
 	/* For an export. `uids` are then ours, except in a comparison, where they are the other
 	 * server's. */
 	const uint32_t *ours;      /* in a comparison: our UID for each of `uids` */
@@ -465,10 +458,9 @@ struct importing {
 	uint64_t step_began_ns;    /* a step decides only once whether to give up */
 };
 
-/* Opens the target mailbox, and finds the messages that it lacks. Counts those above the UID
- * `after` that it already has. */
+/* Opens the target mailbox, and finds the messages that were imported earlier. */
 MUST_CHECK struct error *import_batch_begin(
-	struct op *op, struct importing *importing, uint32_t after, struct import_report *report);
+	struct op *op, struct importing *importing, struct import_report *report);
 
 /* Imports a batch of messages whose content has been fetched. */
 MUST_CHECK struct error *import_batch(struct op *op, struct importing *importing,
@@ -478,11 +470,6 @@ MUST_CHECK struct error *import_batch_end(
 
 MUST_CHECK struct error *compare_batch(struct op *op, struct importing *importing,
 	const struct source_message *messages, size_t count, struct import_report *report);
-
-/* Takes the record of a message with this content that was imported under an earlier UIDVALIDITY.
- */
-bool import_take_former(
-	struct mailbox_work *work, struct slice sha256, struct imported_message *ret_message);
 
 /* Returns the message's flags and keywords that can be stored, as a flag list. */
 struct slice import_flag_names(struct arena *arena, const struct source_message *message);
@@ -515,6 +502,10 @@ MUST_CHECK struct error *gmail_copy(struct op *op, struct importing *importing,
  * selected mailbox. *ret_of_source: the source caused the error. */
 MUST_CHECK struct error *sync_prepare(
 	struct op *op, struct importing *importing, bool *ret_of_source);
+
+/* Counts a record of the current mailbox from an earlier UIDVALIDITY as vanished, unless it is
+ * already. */
+void sync_note_renumbered(struct importing *importing, const struct record *record);
 
 /* Discards the result of sync_prepare(). */
 void sync_reset(struct importing *importing);
@@ -570,12 +561,10 @@ MUST_CHECK struct error *details_apply(struct op *op, const struct import_config
 
 /* Finds who has a name of the source's ACL here. The entry has no rights, and the owner's account
  * if the name needs none. `earlier` is the name's entry in the last run, or NULL. ERR_INVALID or
- * ERR_DENIED: nobody has the name, or it is in doubt. *ret_is_assumed: no import confirms the
- * user, who only has the same name. */
+ * ERR_DENIED: nobody has the name, or it is in doubt. */
 MUST_CHECK struct error *grantee_find(struct op *op, const struct import_config *config,
 	const struct import_request *request, const struct folder_details *details,
-	struct slice name, const struct acl_entry *earlier, struct acl_entry *ret_entry,
-	bool *ret_is_assumed);
+	struct slice name, const struct acl_entry *earlier, struct acl_entry *ret_entry);
 
 /* The part of details_apply for the ACL. With DETAILS_ADD, it applies the source's changes. */
 MUST_CHECK struct error *rights_apply(struct op *op, const struct import_config *config,

@@ -57,13 +57,11 @@ struct importing *importing_new(
 static void leave_mailbox(struct importing *importing)
 {
 	struct mailbox_work *work = &importing->work;
-	hash_map_done(&work->former);
 	hash_map_done(&work->unclaimed);
 	hash_map_done(&work->unrecorded);
 	arena_done(&work->arena);
 	*work = (struct mailbox_work){0};
 	arena_init(&work->arena);
-	hash_map_init(&work->former);
 	hash_map_init(&work->unclaimed);
 }
 
@@ -82,7 +80,6 @@ void importing_free(struct importing *importing)
 		return;
 	source_close(&importing->source);
 	forget_password(importing);
-	hash_map_done(&importing->work.former);
 	hash_map_done(&importing->work.unclaimed);
 	arena_done(&importing->work.arena);
 	hash_map_done(&importing->work.unrecorded);
@@ -522,7 +519,7 @@ static struct error *list_messages(struct op *op, struct importing *importing,
 		is_last && !importing->config.only_compares ? importing : NULL;
 	TRY(census_keep_own(
 		op, &importing->census, source, done, work->uids, &work->uid_count, &elsewhere));
-	/* A sync moves such mail instead. */
+	/* An import moves such mail, so only a comparison leaves it out. */
 	if (!importing->config.syncs)
 		TRY(census_drop_imported(op, importing, &elsewhere));
 	direct_to_archive(importing, mailbox);
@@ -570,7 +567,7 @@ static struct error *enter(struct op *op, struct importing *importing,
 	if (importing->config.goes_out) {
 		TRY(export_begin(op, importing, reached->uid, report, ret_of_source));
 	} else if (!importing->config.only_compares) {
-		err = import_batch_begin(op, importing, reached->uid, report);
+		err = import_batch_begin(op, importing, report);
 		if (err && (err->kind == ERR_INVALID || err->kind == ERR_LIMIT)) {
 			import_report_message(
 				op, importing, report, IMPORT_FAILED, 0, err->message);

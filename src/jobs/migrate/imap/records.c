@@ -170,40 +170,6 @@ struct error *record_each(struct op *op, struct mail_store *store, struct accoun
 		&(struct record_walk){visit, context});
 }
 
-struct dropping {
-	struct engine *engine;
-	struct slice partition;
-	uint32_t keep;
-};
-
-static struct error *drop_page(struct op *op, void *context, struct engine_rows page)
-{
-	const struct dropping *dropping = context;
-	size_t count = 0;
-	for (size_t i = 0; i < page.count; i++) {
-		struct reader reader = reader_of(slice_from(page.rows[i].key, 1));
-		if (!dropping->keep || reader_u32(&reader) != dropping->keep)
-			page.rows[count++] = page.rows[i];
-	}
-	return rows_delete(
-		dropping->engine, op, &imported_table, dropping->partition, page.rows, count);
-}
-
-/* Deletes the partition's rows whose UIDVALIDITY is not `keep`. 0 deletes all. */
-static struct error *drop_rows(
-	struct op *op, struct mail_store *store, struct slice partition, uint32_t keep)
-{
-	struct dropping dropping = {mail_store_engine(store), partition, keep};
-	return rows_each_page(
-		dropping.engine, op, &imported_table, partition, drop_page, &dropping);
-}
-
-struct error *record_drop_others(struct op *op, struct mail_store *store, struct account_id account,
-	struct uuid id, uint32_t uidvalidity)
-{
-	return drop_rows(op, store, key_imported(&op->arena, account, id), uidvalidity);
-}
-
 /* ---- Listing ---- */
 
 struct error *record_sources(struct op *op, struct mail_store *store, struct account_id account,
@@ -289,9 +255,11 @@ struct error *import_forget(
 		struct forgetting forgetting = {store, account, id};
 		if (!has_gone)
 			TRY(record_each(op, store, account, id, release_key, &forgetting));
-		TRY(drop_rows(op, store, key_imported(&op->arena, account, id), 0));
+		TRY(rows_clear(mail_store_engine(store), op, &imported_table,
+			key_imported(&op->arena, account, id)));
 	}
-	return drop_rows(op, store, key_imported(&op->arena, account, (struct uuid){0}), 0);
+	return rows_clear(mail_store_engine(store), op, &imported_table,
+		key_imported(&op->arena, account, (struct uuid){0}));
 }
 
 static void fill_record(const struct imported_source *source, struct uuid id,

@@ -10,7 +10,6 @@ struct grant {
 	struct slice old_name;
 	unsigned there, recorded, here;
 	unsigned in_doubt; /* the source's rights for a name that used to mean this grantee */
-	bool is_assumed;   /* as in grantee_find */
 };
 
 struct merge {
@@ -77,13 +76,12 @@ static struct error *read_entry(struct merge *m, const struct source *source,
 {
 	const struct acl_entry *earlier = NULL;
 	struct acl_entry entry;
-	bool is_assumed;
 	for (size_t i = 0; i < recorded->count; i++)
 		if (slice_equal_nocase(recorded->entries[i].name, name))
 			earlier = &recorded->entries[i];
 
-	struct error *err = grantee_find(
-		m->op, m->config, source->request, m->details, name, earlier, &entry, &is_assumed);
+	struct error *err =
+		grantee_find(m->op, m->config, source->request, m->details, name, earlier, &entry);
 	const bool is_denial = slice_starts_with(name, SLICE("-"));
 	m->lacks_denial |= err && is_denial && m->details->work;
 	/* A name in doubt loses its rights, but the record keeps whose it was. A denial stays. */
@@ -96,7 +94,7 @@ static struct error *read_entry(struct merge *m, const struct source *source,
 		return tell_if_refused(m, name, err);
 
 	struct grant *grant = grant_for(m, &entry);
-	*grant = (struct grant){entry, name, grant->there | rights, .is_assumed = is_assumed};
+	*grant = (struct grant){entry, name, grant->there | rights};
 	return NULL;
 }
 
@@ -167,12 +165,6 @@ static struct error *apply_grant(
 	if (err)
 		grant->there &= ~added;
 	TRY(tell_if_refused(m, grant->old_name, err));
-	if (!err && added && grant->is_assumed)
-		tell(m, IMPORT_NOTES, grant->old_name,
-			arena_printf(&m->op->arena,
-				"goes to " SLICE_FMT
-				", who has not been imported; check that this is the same person",
-				SLICE_ARG(grant->entry.name)));
 	return change(m, folder, grant, ACL_REMOVE, before & ~grant->there & grant->here);
 }
 

@@ -33,6 +33,16 @@ static bool take_location(struct survey *survey, const struct imported_message *
 	return !hash_map_put(&survey->taken, slice_of(&location, sizeof(location)), survey);
 }
 
+static struct vanished *new_vanished(
+	struct arena *arena, struct uuid source, const struct record *record, struct vanished *next)
+{
+	struct vanished *vanished = ARENA_NEW(arena, struct vanished);
+	*vanished = (struct vanished){source, *record, next};
+	vanished->record.message.sha256 = arena_dup(arena, record->message.sha256);
+	vanished->record.message.flags = arena_dup(arena, record->message.flags);
+	return vanished;
+}
+
 static struct error *note_record(struct op *op, void *context, const struct record *record)
 {
 	struct survey *survey = context;
@@ -41,11 +51,7 @@ static struct error *note_record(struct op *op, void *context, const struct reco
 		take_location(survey, &record->message);
 		return NULL;
 	}
-	struct vanished *vanished = ARENA_NEW(survey->arena, struct vanished);
-	*vanished = (struct vanished){survey->source, *record, survey->found};
-	vanished->record.message.sha256 = arena_dup(survey->arena, record->message.sha256);
-	vanished->record.message.flags = arena_dup(survey->arena, record->message.flags);
-	survey->found = vanished;
+	survey->found = new_vanished(survey->arena, survey->source, record, survey->found);
 	return NULL;
 }
 
@@ -145,6 +151,19 @@ struct error *sync_prepare(struct op *op, struct importing *importing, bool *ret
 	hash_map_done(&survey.taken);
 	sync->is_prepared = !err;
 	return err;
+}
+
+void sync_note_renumbered(struct importing *importing, const struct record *record)
+{
+	struct sync_state *sync = &importing->sync;
+	const struct imported_message *message = &record->message;
+	struct vanished *first = hash_map_find(&sync->vanished, message->sha256);
+	for (const struct vanished *one = first; one; one = one->next)
+		if (uuid_equal(one->record.message.mailbox_id, message->mailbox_id) &&
+			one->record.message.uid == message->uid)
+			return;
+	hash_map_put(&sync->vanished, message->sha256,
+		new_vanished(&sync->arena, importing->work.record, record, first));
 }
 
 /* Changes the local message and updates *inout_row. *ret_failed: it was reported as failed. */

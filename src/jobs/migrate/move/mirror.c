@@ -256,6 +256,10 @@ static struct error *fetch_uidls(
 	struct error *err;
 	*ret_is_read = false;
 	if (!old_server.urls[REMOTE_POP3])
+		DIFFERS(op, mover,
+			"POP3: no UIDLs are kept, because move.pop3 is not set; set it to none if "
+			"nobody uses POP3");
+	if (!old_server_has(REMOTE_POP3))
 		return NULL;
 	TRY(old_server_as_master(op, REMOTE_POP3, mover->user.address, &login));
 	login.refusal = &refusal;

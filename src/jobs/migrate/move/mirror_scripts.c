@@ -147,11 +147,12 @@ struct error *mirror_scripts(
 		.find_foreign = find_foreign, .context = mover};
 	struct remote_login login;
 	struct remote *remote;
-	if (!old_server.urls[REMOTE_SIEVE]) {
-		move_note(op, mover,
-			"no Sieve scripts are copied, because move.managesieve is not set");
+	if (!old_server.urls[REMOTE_SIEVE])
+		DIFFERS(op, mover,
+			"ManageSieve: no scripts are copied, because move.managesieve is not set; "
+			"set it to none if there are none");
+	if (!old_server_has(REMOTE_SIEVE))
 		return NULL;
-	}
 	TRY(old_server_as_master(op, REMOTE_SIEVE, mover->user.address, &login));
 	struct error *err = remote_open(op, &login, &remote);
 	if (err && err->kind == ERR_DENIED) {

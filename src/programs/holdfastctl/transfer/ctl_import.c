@@ -30,15 +30,15 @@ static int import_mail(struct ctl *ctl)
 	struct file_source source = {
 		.path = ctl->arguments[0], .is_mbox = strcmp(ctl->command->verb, "mbox") == 0};
 	struct import_counts counts;
-	bool syncs = ctl_has(ctl, "--sync");
 	int code = read_source_options(ctl, &source);
 	if (code)
 		return code;
-	struct error *err = import_files(&ctl->op, &target, &source, syncs, &counts);
+	struct error *err = import_files(&ctl->op, &target, &source, &counts);
+	const bool shows_changes = counts.updated || counts.moved || ctl_has(ctl, "--sync");
 	json_auto_t *report = json_pack("{s:I, s:I, s:o*, s:o*, s:I}", "added",
 		(json_int_t)counts.added, "there_already", (json_int_t)counts.there, "updated",
-		syncs ? json_integer((json_int_t)counts.updated) : NULL, "moved",
-		syncs ? json_integer((json_int_t)counts.moved) : NULL, "failed",
+		shows_changes ? json_integer((json_int_t)counts.updated) : NULL, "moved",
+		shows_changes ? json_integer((json_int_t)counts.moved) : NULL, "failed",
 		(json_int_t)counts.failed);
 	ctl_print(ctl, report);
 	if (err)
@@ -72,12 +72,12 @@ static int verify(struct ctl *ctl)
 const struct ctl_command ctl_import_commands[] = {
 	{"import", "maildir", "FOLDER ADDRESS --manifest FILE [--into PATH] [--sync] [--keep-uids] [--uidl-format FORMAT]",
 		{"POST /v1/users/{address}/messages", "POST /v1/users/{address}/imports/changes", "POST /v1/users/{address}/imports/uids", "POST /v1/users/{address}/imports/uidls", "POST /v1/users/{address}/imports/uploads"},
-		"Imports a Maildir tree (Maildir++ or nested directories) with flags, keywords and dates. Messages listed in the manifest are skipped, so the command can be repeated. --sync also applies flag changes and moves. --keep-uids takes UIDs and POP3 UIDLs from dovecot-uidlist; --uidl-format does the same with Dovecot's pop3_uidl_format.",
+		"Imports a Maildir tree (Maildir++ or nested directories) with flags, keywords and dates. Messages listed in the manifest are skipped, so the command can be repeated. A repetition applies flag changes and moves, with or without --sync. --keep-uids takes UIDs and POP3 UIDLs from dovecot-uidlist; --uidl-format does the same with Dovecot's pop3_uidl_format.",
 		"/home/alice/Maildir alice@example.org --manifest alice.manifest",
 		.allows_empty = true, .run = import_mail, .done = "Imported $1."},
 	{"import", "mbox", "FILE|FOLDER ADDRESS --manifest FILE [--into PATH] [--sync] [--format NAME|--mboxo]",
 		{"POST /v1/users/{address}/messages", "POST /v1/users/{address}/imports/changes"},
-		"Imports an mbox file into INBOX or PATH, or a directory of mbox files as a folder tree, with flags, keywords and Gmail labels. The format is auto, mboxrd, mboxo, mboxcl or mboxcl2; --mboxo means --format mboxo. --sync also applies flag changes and moves.",
+		"Imports an mbox file into INBOX or PATH, or a directory of mbox files as a folder tree, with flags, keywords and Gmail labels. The format is auto, mboxrd, mboxo, mboxcl or mboxcl2; --mboxo means --format mboxo. A repetition applies flag changes and moves, with or without --sync.",
 		"old.mbox alice@example.org --manifest alice.manifest",
 		.allows_empty = true, .run = import_mail, .done = "Imported $1."},
 	{"import", "verify", "MANIFEST ADDRESS [--maildir FOLDER|--mbox FILE] [--into PATH] [--format NAME|--mboxo]",

@@ -158,7 +158,7 @@ static int print_manifest(struct ctl *ctl)
 const struct ctl_command ctl_imap_commands[] = {
 	{"import", "imap", "HOST{host} USER{user} ADDRESS [--port N{port}] [--starttls|--clear] [--ca FILE] [--act-as USER{act_as}] [--oauth] [--into PATH{into}] [--folder PATTERN{mailboxes}]... [--compare{compare}] [--sync{sync}] [--keep-uids{keep_uids} [--pop3-port N{pop3_port}|--no-pop3]] [--rate N{rate}]",
 		{"POST /v1/users/{address}/imports"},
-		"Starts a task that copies mail, ACLs and METADATA from another IMAP server. The password, or with --oauth an access token, is read from standard input. The default is TLS on port 993. A pattern that starts with ! excludes mailboxes; --compare only reports differences; --sync also applies flag changes and moves; --keep-uids keeps UIDVALIDITY, UIDs and POP3 UIDLs.",
+		"Starts a task that copies mail, ACLs and METADATA from another IMAP server. The password, or with --oauth an access token, is read from standard input. The default is TLS on port 993. A pattern that starts with ! excludes mailboxes; --compare only reports differences; --keep-uids keeps UIDVALIDITY, UIDs and POP3 UIDLs. A repetition applies flag changes and moves, with or without --sync.",
 		"imap.example.net alice alice@example.org",
 		.allows_empty = true, .prepare = add_connection, .run = start_import, .done = "Submitted the task. Follow it with `holdfastctl task await`."},
 	{"import", "domain", "DOMAIN HOST{host} [--master USER{master}|--microsoft TENANT{tenant}|--google{google}] [--client-id ID{client_id}] [--token-url URL{token_url}] [--users FILE] [--skip ADDRESS{skip}]... [--port N{port}] [--starttls|--clear] [--ca FILE] [--into PATH{into}] [--folder PATTERN{mailboxes}]... [--compare{compare}] [--at-once N{at_once}] [--rate N{rate}]",

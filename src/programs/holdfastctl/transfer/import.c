@@ -20,7 +20,6 @@
 
 struct import {
 	const struct import_target *target;
-	bool syncs;
 	struct import_manifest manifest;
 	struct manifest_origin *origin;
 	struct hash_map folders;  /* folders that are known to exist */
@@ -416,8 +415,7 @@ static struct error *import_content(
 	const struct manifest_entry *earlier = import_entry(op, &import->manifest, key);
 	const char *fault = utf8_is_valid(message->name) ? NULL : "its name is not valid UTF-8";
 	ctl_progress_report(&import->progress, ++import->messages, "messages");
-	if (import->syncs ? earlier && flag_list_equal(earlier->flags, message->flags)
-			  : earlier || was_imported_without_labels(op, import, message, key)) {
+	if (earlier && flag_list_equal(earlier->flags, message->flags)) {
 		import->counts->there++;
 		return NULL;
 	}
@@ -545,7 +543,7 @@ static struct error *import_all(
 	absolute.path = path ? path : source->path;
 	import->origin = import_manifest_origin(&import->manifest, &absolute);
 	free(path);
-	if (import->syncs && import->manifest.first)
+	if (import->manifest.first)
 		TRY(find_vanished(op, import, source));
 	bool was_incomplete = import->origin->is_incomplete;
 	TRY(import_manifest_set_incomplete(op, &import->manifest, import->origin, true));
@@ -560,12 +558,10 @@ static struct error *import_all(
 }
 
 struct error *import_files(struct op *op, const struct import_target *target,
-	const struct file_source *source, bool syncs, struct import_counts *ret_counts)
+	const struct file_source *source, struct import_counts *ret_counts)
 {
-	struct import import = {.target = target,
-		.syncs = syncs,
-		.counts = ret_counts,
-		.batch_bytes = FIRST_BATCH_BYTES};
+	struct import import = {
+		.target = target, .counts = ret_counts, .batch_bytes = FIRST_BATCH_BYTES};
 	*ret_counts = (struct import_counts){0};
 	struct error *err = import_manifest_open(
 		op, &import.manifest, target->manifest_path, target->address, true);

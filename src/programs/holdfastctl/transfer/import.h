@@ -19,11 +19,11 @@ struct import_counts {
 	uint64_t failed;
 };
 
-/* Imports the messages that the manifest does not list. With `syncs`, it also applies the flag
+/* Imports the messages that the manifest does not list. It also applies the flag
  * changes and moves since the last run. ERR_UNAVAILABLE: the server did not respond; the import can
  * be repeated. The counts are valid after an error too. */
 MUST_CHECK struct error *import_files(struct op *op, const struct import_target *target,
-	const struct file_source *source, bool syncs, struct import_counts *ret_counts);
+	const struct file_source *source, struct import_counts *ret_counts);
 
 struct import_verdict {
 	uint64_t messages, differences;

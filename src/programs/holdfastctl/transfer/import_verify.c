@@ -94,7 +94,7 @@ static struct error *verify_message(
 			arena_printf(&op->arena, "not imported into %s", message->folder));
 	else if (!flag_list_equal(entry->flags, message->flags))
 		report_difference(verifying, message->where,
-			"the source has other flags than were imported; import again with --sync");
+			"the source has other flags than were imported; import again");
 	return NULL;
 }
 

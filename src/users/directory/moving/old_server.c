@@ -30,9 +30,9 @@ const struct setting old_server_settings[] = {
 	{"move.imap", SETTING_TEXT, &old_server.urls[REMOTE_IMAP], .default_value = "",
 		.help = "IMAP service of the server that users are moving from: imaps://HOST[:PORT], or imap:// for STARTTLS. Empty: there is no old server."},
 	{"move.pop3", SETTING_TEXT, &old_server.urls[REMOTE_POP3], .default_value = "",
-		.help = "Its POP3 service: pop3s://HOST[:PORT], or pop3:// for STLS. Empty: POP3 is not proxied, and UIDLs are not kept."},
+		.help = "Its POP3 service: pop3s://HOST[:PORT], or pop3:// for STLS. none: nobody uses POP3 there. If it is empty, a move counts the missing UIDLs as a difference."},
 	{"move.managesieve", SETTING_TEXT, &old_server.urls[REMOTE_SIEVE], .default_value = "",
-		.help = "Its ManageSieve service: sieve://HOST[:PORT], with STARTTLS. Empty: ManageSieve is not proxied, and scripts are not copied."},
+		.help = "Its ManageSieve service: sieve://HOST[:PORT], with STARTTLS. none: there are no scripts to copy. If it is empty, a move counts the missing scripts as a difference."},
 	{"move.ca_file", SETTING_FILE, &old_server.ca_file, .default_value = "",
 		.help = "CA certificates for verifying these services. Empty uses the system's."},
 	{"move.master_user", SETTING_TEXT, &old_server.master_user, .default_value = "",
@@ -99,7 +99,8 @@ static struct error *check_settings(struct op *op, const char **ret_setting)
 	SSL_CTX *trust;
 	for (enum remote_protocol one = REMOTE_IMAP; one < REMOTE_PROTOCOLS; one++) {
 		*ret_setting = url_settings[one];
-		if (old_server.urls[one] && !find_address(one, &address))
+		if ((one == REMOTE_IMAP ? old_server_is_set() : old_server_has(one)) &&
+			!find_address(one, &address))
 			return op_fail(
 				op, ERR_INVALID, "it must be %s and HOST[:PORT]", forms[one]);
 	}

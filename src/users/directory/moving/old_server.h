@@ -8,7 +8,8 @@
 enum old_user_names { OLD_NAMES_ADDRESS, OLD_NAMES_LOCAL_PART };
 
 struct old_server_config {
-	const char *urls[REMOTE_PROTOCOLS]; /* NULL: it does not have this service */
+	const char
+		*urls[REMOTE_PROTOCOLS]; /* NULL: not set; "none": it does not have this service */
 	const char *ca_file;
 	const char *master_user, *master_password_file;
 	int user_names; /* enum old_user_names */
@@ -23,6 +24,11 @@ extern const size_t old_server_setting_count;
 static inline bool old_server_is_set(void)
 {
 	return old_server.urls[REMOTE_IMAP] != NULL;
+}
+
+static inline bool old_server_has(enum remote_protocol protocol)
+{
+	return old_server.urls[protocol] && strcmp(old_server.urls[protocol], "none") != 0;
 }
 
 /* Checks the settings and the files that they name. *ret_setting names the one at fault. */
