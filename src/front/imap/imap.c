@@ -399,8 +399,10 @@ static enum step run(struct op *op, struct imap_session *imap, struct command *c
 		return STEP_MORE;
 	}
 	/* NO would mean "not done". Without a tagged reply the client has to resynchronise. */
-	bool may_be_done = row->flags & IMAP_ADDS_MESSAGES ? err && err->kind == ERR_UNCERTAIN
-							   : err && renewal.has_progressed;
+	const bool may_write = imap->state != IMAP_NOT_AUTHED && !(row->flags & IMAP_IS_READ_ONLY);
+	const bool is_uncertain = may_write && err && err->kind == ERR_UNCERTAIN;
+	const bool may_be_done = is_uncertain || (err && renewal.has_progressed &&
+							 !(row->flags & IMAP_ADDS_MESSAGES));
 	if (may_be_done) {
 		metric_add(&imap_failures, 1);
 		imap_write_uncertain(op, imap, err);

@@ -26,7 +26,7 @@ enum imap_command_flag {
 	IMAP_ENDS_BY_ITSELF = 1 << 6, /* the handler writes the tagged response */
 	IMAP_IS_READ_ONLY = 1 << 7,   /* it is read-only, so it allows stale reads */
 	IMAP_LEAVES = 1 << 8,         /* a logout, which cancels running searches */
-	IMAP_ADDS_MESSAGES = 1 << 9,  /* a retry after it was applied would store them twice */
+	IMAP_ADDS_MESSAGES = 1 << 9,  /* its handler reports a partial result as ERR_UNCERTAIN */
 };
 
 typedef struct error *(*imap_handler)(

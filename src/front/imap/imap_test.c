@@ -238,7 +238,8 @@ static void an_uncertain_outcome_closes_the_session_without_a_tagged_reply(void 
 {
 	struct world *w = *state;
 	static const char *const commands[] = {"APPEND INBOX {1+}\r\nA", "COPY 1 Archive",
-		"UID MOVE 1 Archive", "REPLACE 1 INBOX {1+}\r\nB"};
+		"UID MOVE 1 Archive", "REPLACE 1 INBOX {1+}\r\nB", "STORE 1 +FLAGS (\\Deleted)",
+		"EXPUNGE", "CREATE New"};
 	uint64_t budget_ms = commit_settings.resolve_budget_ms;
 	commit_settings.resolve_budget_ms = 0;
 	assert_true(when_asked(w, "APPEND INBOX {1+}\r\nA"));

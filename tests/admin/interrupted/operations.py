@@ -118,7 +118,7 @@ def imap(command, *, user=ALICE, selected=None, literal=None, **more):
                 return Claim.DONE, text
             if not text.startswith(b"[UNAVAILABLE]"):
                 return Claim.REFUSED, text
-            return (Claim.UNKNOWN if b"not yet known" in text else Claim.UNCHANGED), text
+            return Claim.UNCHANGED, text
 
         with contextlib.closing(client.sock), client.file:
             yield run
