@@ -14,12 +14,14 @@
 
 #include <event2/event.h>
 #include <event2/listener.h>
+#include <openssl/crypto.h>
 
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "base/secret_file.h"
 #include "base/shortage.h"
 #include "base/sync.h"
 #include "net/endpoint.h"
@@ -66,6 +68,8 @@ const struct setting net_settings[] = {
 		.help = "Addresses or networks of load balancers, separated by commas. Their connections must begin with a PROXY header (version 1 or 2), except on admin.listen and admin.listen_tls."},
 	{"net.web_servers", SETTING_LIST, &net_config.web_servers, .default_value = "",
 		.help = "Addresses or networks of reverse proxies and webmail servers, separated by commas. They may name their client, with X-Forwarded-For or with x-originating-ip in IMAP's ID, and must limit its connections themselves."},
+	{"net.web_server_secret_file", SETTING_SECRET_FILE, &net_config.web_server_secret_file, .default_value = "",
+		.help = "File whose first line those servers must send with a client's address, in the header Holdfast-Secret or as x-holdfast-secret in IMAP's ID. It keeps other programs on their machines from naming a client. Empty requires none."},
 	{"net.handshake_timeout", SETTING_DURATION, &net_config.handshake_timeout_ms, .default_value = "30 s", .min = 100, .max = 600000, .reloadable = true,
 		.help = "TLS handshake timeout."},
 	{"net.slow_reader_timeout", SETTING_DURATION, &net_config.slow_reader_timeout_ms, .default_value = "2 min", .min = 100, .max = 3600000, .reloadable = true,
@@ -246,14 +250,25 @@ static bool is_web_server(const struct peer_address *peer)
 	return networks_contain(slice_from_cstr(net_config.web_servers), peer->text);
 }
 
-void peer_follow_web_server(struct peer_address *peer, struct slice clients)
+static bool is_web_servers_secret(struct slice given)
+{
+	if (!net_config.web_server_secret_file)
+		return true;
+	AUTO_OP(op, "web-server");
+	const char *secret = secret_file_last(&op.arena, net_config.web_server_secret_file, "");
+	return given.len && given.len == strlen(secret) &&
+	       CRYPTO_memcmp(given.ptr, secret, given.len) == 0;
+}
+
+void peer_follow_web_server(struct peer_address *peer, struct slice clients, struct slice secret)
 {
 	struct peer_address client;
 	struct slice last = SLICE_NONE;
 	/* Only the last is the web server's own word. */
 	for (struct slice item; slice_split(&clients, ',', &item);)
 		last = item;
-	if (last.len && is_web_server(peer) && peer_address_parse(slice_trim(last), &client))
+	if (last.len && is_web_server(peer) && is_web_servers_secret(secret) &&
+		peer_address_parse(slice_trim(last), &client))
 		*peer = client;
 }
 

@@ -10,7 +10,7 @@
 
 struct net_config {
 	const char *server_name;
-	const char *proxies, *web_servers;
+	const char *proxies, *web_servers, *web_server_secret_file;
 	uint64_t reactors;
 	uint64_t max_connections, max_connections_per_address;
 	uint64_t handshake_timeout_ms, slow_reader_timeout_ms;

@@ -21,8 +21,9 @@ void peer_address_from(const struct sockaddr *address, struct peer_address *ret_
 /* Parses an IPv4 or IPv6 address; false if it is neither. */
 MUST_CHECK bool peer_address_parse(struct slice text, struct peer_address *ret_peer);
 
-/* Replaces a peer in net.web_servers by the client that it names, as in X-Forwarded-For. */
-void peer_follow_web_server(struct peer_address *peer, struct slice clients);
+/* Replaces a peer in net.web_servers by the client that it names, as in X-Forwarded-For, if it has
+ * sent the secret that net.web_server_secret_file requires. */
+void peer_follow_web_server(struct peer_address *peer, struct slice clients, struct slice secret);
 
 /* Counts a connection, unless that would exceed `limit`; then it returns false. */
 MUST_CHECK bool peer_connect(const struct peer_address *address, uint64_t limit);

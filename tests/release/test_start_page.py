@@ -100,6 +100,9 @@ def assert_the_limits_see_the_client(machine):
         machine.wait_for(
             f"journalctl -u holdfast | grep failed | grep -i {protocol} | grep peer={CLIENT}"
         )
+    forged = "-H 'X-Forwarded-For: 127.0.0.99' https://127.0.0.1:8444/jmap/session"
+    machine.run(f"curl -sk --noproxy '*' --user forger@example.org:wrong {forged}")
+    machine.wait_for("journalctl -u holdfast | grep forger@example.org | grep -w peer=127.0.0.1")
 
 
 def test_from_a_bare_machine_to_webmail_and_a_restore(system, world):

@@ -166,7 +166,7 @@ void http_find_peer(struct MHD_Connection *connection, struct peer_address *ret_
 		peer_address_from(info->client_addr, ret_peer);
 	struct slice clients = SLICE_NONE;
 	MHD_get_connection_values(connection, MHD_HEADER_KIND, keep_last_forwarded, &clients);
-	peer_follow_web_server(ret_peer, clients);
+	peer_follow_web_server(ret_peer, clients, http_header(connection, "Holdfast-Secret"));
 }
 
 int http_descriptor(struct MHD_Connection *connection)

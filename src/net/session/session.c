@@ -620,12 +620,12 @@ const char *session_peer(const struct session *session)
 	return session->peer.text;
 }
 
-void session_follow_web_server(struct session *session, struct slice client)
+void session_follow_web_server(struct session *session, struct slice client, struct slice secret)
 {
 	AUTO_LOCK(&session->lock);
 	bool is_loopback = session->peer.is_loopback;
 	if (!session->idle_is_known)
-		peer_follow_web_server(&session->peer, client);
+		peer_follow_web_server(&session->peer, client, secret);
 	/* Whether a password may come without TLS depends on the connection. */
 	session->peer.is_loopback = is_loopback;
 }

@@ -229,7 +229,7 @@ const char *session_server_name(void);
 /* The client's address, such as "192.0.2.1". The string lives as long as the session. */
 const char *session_peer(const struct session *session);
 /* As peer_follow_web_server. It does nothing after a login. */
-void session_follow_web_server(struct session *session, struct slice client);
+void session_follow_web_server(struct session *session, struct slice client, struct slice secret);
 bool session_is_loopback(const struct session *session);
 bool session_is_tls(const struct session *session);
 bool session_is_compressed(const struct session *session);

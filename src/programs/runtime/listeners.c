@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/secret_file.h"
 #include "net/unix_socket.h"
 #include "programs/runtime/app_settings.h"
 
@@ -149,6 +150,10 @@ struct error *listeners_check(struct op *op, const struct config *config)
 	err = net_check_proxies(op, config_value(config, "net.web_servers"));
 	if (err)
 		return config_fault(op, config, "net.web_servers", err->message);
+	const char *secret, *secret_file = config_value(config, "net.web_server_secret_file");
+	err = *secret_file ? secret_file_read(op, secret_file, &secret) : NULL;
+	if (err)
+		return config_fault(op, config, "net.web_server_secret_file", err->message);
 	err = net_check_proxies(op, config_value(config, "net.proxies"));
 	return err ? config_fault(op, config, "net.proxies", err->message) : NULL;
 }

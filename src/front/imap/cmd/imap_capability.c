@@ -233,7 +233,7 @@ IMAP_HANDLER(imap_enable)
 }
 
 static struct error *read_id_parameters(
-	struct op *op, struct imap_args *args, struct slice *ret_client)
+	struct op *op, struct imap_args *args, struct slice *ret_client, struct slice *ret_secret)
 {
 	struct slice previous = SLICE_NONE;
 	TRY(imap_space(op, args));
@@ -249,6 +249,8 @@ static struct error *read_id_parameters(
 			TRY(imap_string(op, args, &text));
 		if (i % 2 && slice_equal_nocase(previous, SLICE("x-originating-ip")))
 			*ret_client = text;
+		if (i % 2 && slice_equal_nocase(previous, SLICE("x-holdfast-secret")))
+			*ret_secret = text;
 		previous = text;
 	}
 	return imap_end(op, args);
@@ -257,10 +259,10 @@ static struct error *read_id_parameters(
 /* ID (RFC 2971) */
 IMAP_HANDLER(imap_id)
 {
-	struct slice client = SLICE_NONE;
-	TRY(read_id_parameters(op, args, &client));
+	struct slice client = SLICE_NONE, secret = SLICE_NONE;
+	TRY(read_id_parameters(op, args, &client, &secret));
 	if (client.len)
-		session_follow_web_server(session->session, client);
+		session_follow_web_server(session->session, client, secret);
 	buf_append(session->out, SLICE("* ID (\"name\" \"Holdfast\")\r\n"));
 	return NULL;
 }
