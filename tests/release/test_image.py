@@ -51,7 +51,10 @@ def test_the_first_start_needs_two_variables_and_one_volume(fresh, tmp_path):
     ]
     with contained(image, *options) as container:
         container.wait_for(f"{ctl} ready")
-        assert "with the password" in container.log.read_text()
+        saved = "/var/lib/holdfast/etc/postmaster-password"
+        password = container.run(f"cat {saved}").strip()
+        assert saved in container.log.read_text() and password not in container.log.read_text()
+        container.run(f"curl -sSk --user 'postmaster@example.org:{password}' imaps://127.0.0.1")
         container.run(f"{ctl} user add alice@example.org", "a long password")
         envelope = "--mail-from alice@example.org --mail-rcpt alice@example.org"
         container.run(
@@ -60,5 +63,5 @@ def test_the_first_start_needs_two_variables_and_one_volume(fresh, tmp_path):
         )
     with contained(image, *options) as container:
         container.wait_for(f"{curl} 'imaps://127.0.0.1/INBOX;MAILINDEX=1' | grep Kept")
-        assert "with the password" not in container.log.read_text()
+        assert "Its password is in" not in container.log.read_text()
     shutil.rmtree(image.root)

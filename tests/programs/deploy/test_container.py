@@ -53,6 +53,11 @@ def test_it_is_well_and_comes_back_from_the_backup_volume(tmp_path, site, user):
     with Container(tmp_path, site[0], user) as container, Rspamd() as rspamd:
         container.variables |= {"HOLDFAST__RSPAMD__URL": rspamd.url, "HOLDFAST__RSPAMD__LEARN_URL": ""}
         container.start().ctl("user", "add", ALICE, typed=PASSWORD)
+        saved = container.mail / "etc/postmaster-password"
+        password = saved.read_text().strip()
+        assert saved.stat().st_mode & 0o777 == 0o600 and password not in container.log.read_text()
+        with imaplib.IMAP4_SSL(*container.published(993), ssl_context=ANY_CERTIFICATE) as client:
+            client.login("postmaster@example.org", password)
         send(container)
         until(lambda: inbox(container) == 1)
         console = http.client.HTTPConnection(*container.published(8080))
