@@ -406,6 +406,30 @@ static bool are_all_deferred(const struct intake_reply *replies, size_t count)
 	return true;
 }
 
+/* The event `sent` is committed before the mail, so that no crash can lose it. Returns whether it
+ * has been. A webhook must not stop mail, so after a failure the mail goes first. */
+static bool record_sent_ahead(const struct plan *plan)
+{
+	const struct intake_request *request = plan->request;
+	for (size_t i = 0; i < plan->count; i++)
+		if (is_open(&plan->addressees[i]) && is_delivered(&plan->addressees[i]))
+			return !sent_notice_record(plan->op, plan->service, request->mail,
+				request->recipients, request->recipient_count);
+	return false;
+}
+
+static void record_sent_afterwards(const struct plan *plan)
+{
+	const struct intake_request *request = plan->request;
+	struct op *op = plan->op;
+	struct error *err = sent_notice_record(
+		op, plan->service, request->mail, request->recipients, request->recipient_count);
+	if (err)
+		log_warn(op, "sent-event-lost",
+			FIELD_ID("account", op, request->mail->submitter.uuid),
+			FIELD_ERROR(op, err));
+}
+
 static struct intake_result process(
 	struct op *op, const struct delivery_service *service, const struct intake_request *request)
 {
@@ -427,6 +451,7 @@ static struct intake_result process(
 	keep_for_holds(&p);
 	keep_all(&p, true);
 	keep_all(&p, false);
+	const bool has_sent_event = record_sent_ahead(plan);
 	for (size_t i = 0; i < reply_count; i++)
 		deliver_reply(&p, p.sorted + p.starts[i], p.starts[i + 1] - p.starts[i]);
 
@@ -436,9 +461,9 @@ static struct intake_result process(
 		outcomes[i] = conclude(plan, &plan->addressees[i]);
 	plan_record(plan);
 	const struct intake_reply *replies = make_replies(&p, reply_count);
-	if (intake_is_accepted(replies) && (replies->has_direct || !uuid_is_nil(replies->queue_id)))
-		sent_notice_record(
-			op, service, request->mail, request->recipients, request->recipient_count);
+	if (!has_sent_event && intake_is_accepted(replies) &&
+		(replies->has_direct || !uuid_is_nil(replies->queue_id)))
+		record_sent_afterwards(plan);
 	plan_follow_up(plan, replies);
 	if (!intake_is_accepted(replies) && !replies->has_direct && uuid_is_nil(replies->queue_id))
 		plan_refund(plan);

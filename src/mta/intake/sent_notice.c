@@ -2,7 +2,6 @@
 
 #include "mta/intake/sent_notice.h"
 
-#include "base/log.h"
 #include "format/address.h"
 #include "format/text/encoded_word.h"
 #include "format/header.h"
@@ -50,11 +49,11 @@ static struct error *plan_notice(struct op *op, struct commit_plan *plan, void *
 	return NULL;
 }
 
-void sent_notice_record(struct op *op, const struct delivery_service *service,
+struct error *sent_notice_record(struct op *op, const struct delivery_service *service,
 	const struct delivery_mail *mail, const struct delivery_recipient *recipients, size_t count)
 {
 	if (!service->records_sent || ID_IS_NIL(mail->submitter))
-		return;
+		return NULL;
 	const struct address_list named = named_in(&op->arena, mail->content);
 	struct error *err = NULL;
 	for (size_t first = 0; first < count && !err; first += RECIPIENTS_PER_COMMIT) {
@@ -66,7 +65,5 @@ void sent_notice_record(struct op *op, const struct delivery_service *service,
 		}
 		err = commit_run(op, mail_store_commit(service->store), mail->submitter, &change);
 	}
-	if (err)
-		log_warn(op, "sent-event-lost", FIELD_ID("account", op, mail->submitter.uuid),
-			FIELD_ERROR(op, err));
+	return err;
 }
