@@ -43,7 +43,7 @@ def test_a_domain_with_addresses_but_no_users_needs_the_option(provider):
 
 def test_a_release_says_what_stays_in_force(provider, shop):
     said = provider.ctl("tenant", "release", shop.name, shop.domain).stderr
-    assert "user lockdown" in said and "retention remove" in said
+    assert "keep their passwords" in said and "until the domain goes to another tenant" in said
 
 
 def test_a_domain_that_leaves_loses_its_links_and_says_how_to_recreate_them(provider, shop, firm):
