@@ -29,7 +29,8 @@ def test_a_transfer_ends_the_sessions_of_users_and_delegates(provider, shop, fir
     provider.ctl("tenant", "add", shop.name, shop.domain, domain)
     assert provider.ctl("tenant", "release", firm.name, domain, check=False).returncode and is_open(acting)
 
-    for words in [("release", shop.name, domain)] * 2 + [("add", firm.name, domain, "--take-over", "--keep-access")] * 2:
+    adding = ("add", firm.name, domain, "--take-over", "--keep-access")
+    for words in [("release", shop.name, domain)] * 2 + [adding] * 2:
         sessions = [provider.imap(owner), provider.imap(shop.boss)]
         provider.ctl("tenant", *words, check=False)
         assert not any(map(is_open, [acting, *sessions])), words
