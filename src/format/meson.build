@@ -1,5 +1,6 @@
 sources += files(
   'address.c',
+  'address_filter.c',
   'attachments.c',
   'client_setup.c',
   'compose.c',

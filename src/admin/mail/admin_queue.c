@@ -2,7 +2,9 @@
 
 #include "admin/mail/admin_queue.h"
 
+#include "base/clock.h"
 #include "mta/queue/manage.h"
+#include "users/activity/mail_log.h"
 #include "admin/admin_view.h"
 #include "users/directory/tenants/tenants.h"
 
@@ -10,7 +12,9 @@
 #define AGE_MAX_S UINT64_C(315360000)
 
 #define FILTER_FIELDS                                                                              \
-	{"sender", ADMIN_TEXT, "Only mail from this address or domain; <> for bounces",            \
+	{"sender", ADMIN_TEXT,                                                                     \
+		"Only mail from this address or domain; <> for bounces. In each address filter, "  \
+		"*TEXT* matches a part",                                                           \
 		ADMIN_OPTIONAL, 1, 320},                                                           \
 		{"recipient", ADMIN_TEXT, "Only mail to this address or domain", ADMIN_OPTIONAL,   \
 			1, 320},                                                                   \
@@ -32,11 +36,16 @@ static const struct admin_field change_fields[] = {
 	{"id", ADMIN_UUID, "Only this mail", ADMIN_OPTIONAL},
 	FILTER_FIELDS,
 	{"all", ADMIN_BOOL, "Must be true if no filter is given", ADMIN_OPTIONAL},
+	{"dry_run", ADMIN_BOOL, "Only count the recipients", ADMIN_OPTIONAL},
+	{"until_us", ADMIN_TIME, "That of a dry run: leave mail alone that was accepted after it",
+		ADMIN_OPTIONAL, 1},
 	{"after", ADMIN_TEXT, "The `next` of the previous response", ADMIN_OPTIONAL, 1, 128},
 	{0},
 };
 static const struct admin_field changed_fields[] = {
 	{"recipients", ADMIN_NUMBER, "Recipients that the action was applied to"},
+	{"until_us", ADMIN_TIME, "For a dry run: the time up to which it counted mail",
+		ADMIN_OPTIONAL},
 	{"next", ADMIN_TEXT, "Repeat the request with this as `after`; null when it is finished",
 		ADMIN_NULLABLE},
 	{0},
@@ -65,6 +74,7 @@ static const struct admin_field recipient_fields[] = {
 	{"held_by_tenant", ADMIN_BOOL,
 		"Present if the tenant has held it, and so may release, bounce or delete it",
 		ADMIN_OPTIONAL},
+	{"held_by_setting", ADMIN_BOOL, "Present if outbound.hold holds it", ADMIN_OPTIONAL},
 	{0},
 };
 static const struct admin_field list_fields[] = {
@@ -76,6 +86,9 @@ static const struct admin_field mail_fields[] = {
 	{"recipients", ADMIN_LIST, "Every recipient of the mail", .fields = recipient_fields},
 	{0},
 };
+
+static const struct admin_field subject_fields[] = {
+	{"subject", ADMIN_TEXT, "The decoded subject"}, {0}};
 
 static uint8_t phase_named(struct slice name)
 {
@@ -100,7 +113,7 @@ static json_t *recipient_json(
 	enum queue_phase phase = queue_recipient_phase(item, recipient);
 	bool is_pending = recipient->state == QUEUE_PENDING;
 	return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:s, s:I, s:I, s:I, s:o, s:o, s:o, s:o, "
-			 "s:s?, s:o*}",
+			 "s:s?, s:o*, s:o*}",
 		"id", uuid_text(&op->arena, item->id), "sender",
 		admin_json_text(item->envelope.sender), "login",
 		admin_json_text(item->envelope.login), "forwarder",
@@ -118,7 +131,12 @@ static json_t *recipient_json(
 					 ? DOUBT_RESTORE
 					 : recipient->doubt),
 		"held_by_tenant",
-		phase == PHASE_HELD && !uuid_is_nil(item->control.held_by) ? json_true() : NULL);
+		phase == PHASE_HELD && !uuid_is_nil(item->control.held_by) ? json_true() : NULL,
+		"held_by_setting",
+		is_pending && phase == PHASE_HELD && queue_holds_outbound() &&
+				!queue_item_is_local(item)
+			? json_true()
+			: NULL);
 }
 
 /* `filter` NULL: finished recipients too. */
@@ -222,6 +240,19 @@ static struct error *show(struct admin_request *request)
 	return NULL;
 }
 
+static struct error *show_subject(struct admin_request *request)
+{
+	struct mail_event described = {0};
+	struct slice start;
+	struct uuid id;
+	if (!uuid_parse(request->parts[3], &id))
+		return op_fail(&request->op, ERR_NOT_FOUND, "this is not a queue id");
+	TRY(queue_read_start(&request->op, request->context->queue, id, &start));
+	mail_event_describe(&request->op.arena, start, &described);
+	request->answer = json_pack("{s:o}", "subject", admin_json_text(described.subject));
+	return NULL;
+}
+
 static struct error *change(struct admin_request *request, enum queue_action action)
 {
 	struct op *op = &request->op;
@@ -229,7 +260,9 @@ static struct error *change(struct admin_request *request, enum queue_action act
 		.login = admin_text_field(request, "login"),
 		.recipient = admin_text_field(request, "recipient"),
 		.phase = phase_named(admin_text_field(request, "state")),
-		.older_than_ms = admin_number_field(request, "older_than_s") * 1000};
+		.older_than_ms = admin_number_field(request, "older_than_s") * 1000,
+		.until_us = admin_number_field(request, "until_us")};
+	const bool is_dry_run = json_is_true(json_object_get(request->body, "dry_run"));
 	struct queue_page page = {
 		.after = admin_text_field(request, "after"), .limit = CHANGE_PAGE};
 	struct slice id = admin_text_field(request, "id");
@@ -246,9 +279,18 @@ static struct error *change(struct admin_request *request, enum queue_action act
 		!filter.phase && !filter.login.len && !filter.older_than_ms &&
 		!json_is_true(json_object_get(request->body, "all")))
 		return op_fail(op, ERR_INVALID, "give an id, a filter, or \"all\": true");
-	TRY(queue_change(op, request->context->queue, action, &filter, &page, &recipients));
+
+	if (is_dry_run && !filter.until_us)
+		filter.until_us = clock_realtime_us();
+	TRY((is_dry_run ? queue_preview : queue_change)(
+		op, request->context->queue, action, &filter, &page, &recipients));
 	request->answer = json_pack(
 		"{s:I, s:o}", "recipients", (json_int_t)recipients, "next", next_json(&page));
+	if (is_dry_run)
+		json_object_set_new(
+			request->answer, "until_us", json_integer((json_int_t)filter.until_us));
+	else if ((action == QUEUE_RELEASE || action == QUEUE_FLUSH) && queue_holds_outbound())
+		request->warning = "outbound.hold is on, so mail to other servers stays held";
 	return NULL;
 }
 
@@ -281,6 +323,7 @@ static struct error *bounce(struct admin_request *request)
 static const struct admin_route routes[] = {
 	{"GET", "v1/queue/mails", ADMIN_READ, ADMIN_TENANT, 200, list, "Lists the recipients that queued mail has yet to reach", list_query, NULL, list_fields, NULL, true},
 	{"GET", "v1/queue/mails/{mail}", ADMIN_READ, ADMIN_SERVER, 200, show, "Shows one queued mail with all its recipients", NULL, NULL, mail_fields},
+	{"GET", "v1/queue/mails/{mail}/subject", ADMIN_OPERATE, ADMIN_SERVER, 200, show_subject, "Shows the subject of a queued mail", NULL, NULL, subject_fields, .is_audited = true},
 	{"POST", "v1/queue/flush", ADMIN_OPERATE, ADMIN_SERVER, 200, flush, "Attempts queued mail now, unless it is held or scheduled", NULL, change_fields, changed_fields},
 	{"POST", "v1/queue/hold", ADMIN_OPERATE, ADMIN_SERVER, 200, hold, "Keeps mail in the queue until it is released", NULL, change_fields, changed_fields},
 	{"POST", "v1/queue/release", ADMIN_OPERATE, ADMIN_TENANT, 200, release, "Ends the hold on queued mail and attempts it; a tenant can end only its own holds", NULL, change_fields, changed_fields},

@@ -1,6 +1,7 @@
 /* Selects queued mail, and encodes a selection as a command for a shard's owner. */
 
 #include "base/clock.h"
+#include "format/address_filter.h"
 #include "mta/queue/internal.h"
 #include "base/domain_set.h"
 
@@ -22,6 +23,11 @@ enum queue_order recipient_order(
 	return item->control.order;
 }
 
+bool queue_holds_outbound(void)
+{
+	return queue_config.holds_outbound;
+}
+
 enum queue_phase queue_recipient_phase(
 	const struct queue_item *item, const struct queue_recipient *recipient)
 {
@@ -35,25 +41,13 @@ enum queue_phase queue_recipient_phase(
 	return item->group.events ? PHASE_DEFERRED : PHASE_NEW;
 }
 
-/* The pattern is an address, a domain with or without its "@", or "<>". */
-static bool address_matches(struct slice pattern, struct slice address)
-{
-	if (slice_equal(pattern, SLICE("<>")))
-		return !address.len;
-	if (AT(pattern, 0) == '@')
-		pattern = slice_from(pattern, 1);
-	if (slice_find_char(pattern, '@') < pattern.len)
-		return slice_equal_nocase(pattern, address);
-	return address.len > pattern.len && AT(address, address.len - pattern.len - 1) == '@' &&
-	       slice_equal_nocase(pattern, slice_from(address, address.len - pattern.len));
-}
-
 static bool recipient_matches(const struct queue_filter *filter, const struct queue_item *item,
 	const struct queue_recipient *recipient)
 {
 	return recipient->state == QUEUE_PENDING &&
 	       (!filter->phase || filter->phase == queue_recipient_phase(item, recipient)) &&
-	       (!filter->recipient.len || address_matches(filter->recipient, recipient->address));
+	       (!filter->recipient.len ||
+		       address_filter_matches(filter->recipient, recipient->address));
 }
 
 bool queue_filter_selects(const struct queue_filter *filter, const struct queue_item *item,
@@ -94,6 +88,8 @@ bool filter_matches(const struct queue_filter *filter, const struct queue_item *
 		!uuid_equal(filter->submitter, item->envelope.submitter) &&
 		!uuid_equal(filter->submitter, item->group.forwarder))
 		return false;
+	if (filter->until_us && item->envelope.accepted_us > filter->until_us)
+		return false;
 	if (!is_within_reach(filter->acting_tenant, item))
 		return false;
 	if (filter->domains.len && !is_of_tenant(filter, item))
@@ -101,10 +97,10 @@ bool filter_matches(const struct queue_filter *filter, const struct queue_item *
 	if (item->is_damaged)
 		return !filter->sender.len && !filter->recipient.len && !filter->older_than_ms &&
 		       !filter->login.len && (!filter->phase || filter->phase == PHASE_DAMAGED);
-	if (filter->login.len && !address_matches(filter->login, item->envelope.login) &&
-		!address_matches(filter->login, item->group.forwarder_address))
+	if (filter->login.len && !address_filter_matches(filter->login, item->envelope.login) &&
+		!address_filter_matches(filter->login, item->group.forwarder_address))
 		return false;
-	if (filter->sender.len && !address_matches(filter->sender, item->envelope.sender))
+	if (filter->sender.len && !address_filter_matches(filter->sender, item->envelope.sender))
 		return false;
 	if (filter->older_than_ms &&
 		clock_realtime_us() / 1000 <

@@ -348,11 +348,14 @@ void schedule_forget_failures(struct queue *queue);
 /* ---- outcome.c ---- */
 
 /* Adds the results to the mail log. `content` is empty if it was not read. */
-void outcome_log(struct op *op, const struct queue_item *item,
+void outcome_log(struct op *op, struct queue *queue, const struct queue_item *item,
 	const struct queue_recipient *changed, size_t count, struct slice content);
 /* Counts and logs what an attempt has recorded. */
 void outcome_announce(struct op *op, const struct queue_item *item,
 	const struct queue_recipient *changed, size_t count, struct slice tls);
+/* Like item_content(), but it may stop after the header. */
+MUST_CHECK struct error *item_read_start(
+	struct op *op, struct queue *queue, const struct queue_item *item, struct slice *ret_start);
 void outcome_count_stall(struct op *op, const struct queue_item *item);
 
 /* Keeps the list of overdue groups that health reports. */

@@ -4,6 +4,8 @@
 #include "base/parallel.h"
 #include "base/hash_map.h"
 #include "base/log.h"
+#include "format/address_filter.h"
+#include "storage/schema/feature_level.h"
 #include "storage/engine/reserve.h"
 #include "storage/engine/rows.h"
 #include "mta/queue/internal.h"
@@ -27,7 +29,7 @@ struct walk {
 	struct buf items;
 
 	enum queue_action action;
-	bool is_restore, is_for_login;
+	bool is_restore, is_for_login, is_preview;
 	struct mutations orders;
 	uint64_t recipients;
 };
@@ -273,6 +275,19 @@ struct error *queue_show(struct op *op, struct queue *queue, struct uuid id,
 	return NULL;
 }
 
+struct error *queue_read_start(
+	struct op *op, struct queue *queue, struct uuid id, struct slice *ret_start)
+{
+	struct queue_item *items = NULL, item;
+	enum item_presence presence;
+	size_t count;
+	TRY(queue_show(op, queue, id, &items, &count));
+	TRY(item_read(op, queue->engine, id, items->number, true, &item, &presence));
+	if (presence != ITEM_PRESENT || item.is_damaged)
+		return op_fail(op, ERR_NOT_FOUND, "the mail has left the queue, or is damaged");
+	return item_read_start(op, queue, &item, ret_start);
+}
+
 /* ---- Changing ---- */
 
 static bool is_operators_hold(const struct walk *walk)
@@ -412,7 +427,7 @@ static struct error *give_order(struct walk *walk, struct queue_item *item)
 	control.is_for_login = walk->is_for_login && walk->action == QUEUE_HOLD &&
 			       item->control.order != ORDER_HOLD && !item->control.exceptions.len;
 	walk->recipients += applied;
-	if (!applied || walk->action == QUEUE_FLUSH)
+	if (!applied || walk->action == QUEUE_FLUSH || walk->is_preview)
 		return NULL;
 	mutations_put(&walk->orders, &queue_mail_table, key_id(arena, item->id),
 		key_queue_group(arena, QUEUE_CONTROL, item->number),
@@ -470,6 +485,20 @@ static struct error *wake_owners(struct op *op, struct queue *queue, enum queue_
 	return NULL;
 }
 
+struct error *queue_preview(struct op *op, struct queue *queue, enum queue_action action,
+	const struct queue_filter *filter, struct queue_page *page, uint64_t *ret_recipients)
+{
+	struct walk walk = {.op = op,
+		.queue = queue,
+		.filter = filter,
+		.visit = give_order,
+		.action = action,
+		.is_preview = true};
+	TRY(walk_page(&walk, page));
+	*ret_recipients = walk.recipients;
+	return NULL;
+}
+
 struct error *queue_change(struct op *op, struct queue *queue, enum queue_action action,
 	const struct queue_filter *filter, struct queue_page *page, uint64_t *ret_recipients)
 {
@@ -478,6 +507,14 @@ struct error *queue_change(struct op *op, struct queue *queue, enum queue_action
 		return op_fail(op, ERR_INVALID,
 			"this node cannot return mail, because outbound.enabled is off; switch it "
 			"on, or use queue delete");
+	/* A shard's owner of an older release would take such a pattern for a domain. */
+	if (!features_allow(FEATURE_LEVEL_9) &&
+		(address_filter_is_partial(filter->sender) ||
+			address_filter_is_partial(filter->recipient) ||
+			address_filter_is_partial(filter->login)))
+		return op_fail(op, ERR_INVALID,
+			"a change by part of an address requires feature level 9; give a whole "
+			"address or domain");
 	TRY(order_page(&walk, page));
 	*ret_recipients = walk.recipients;
 	return page->next.len ? NULL : wake_owners(op, queue, action, filter);

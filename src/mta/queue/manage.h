@@ -22,11 +22,12 @@ enum queue_phase queue_recipient_phase(
 /* Selects recipients. Every part that is set must match; ASCII case is ignored. */
 struct queue_filter {
 	struct uuid id;
-	struct slice sender;    /* an address, a domain, or "<>" */
-	struct slice recipient; /* an address or a domain, of a pending recipient */
+	struct slice sender;    /* a pattern, as in format/address_filter.h */
+	struct slice recipient; /* the same, for a pending recipient */
 	uint8_t phase;          /* enum queue_phase */
 	uint64_t older_than_ms;
-	struct slice login; /* an address or a domain */
+	uint64_t until_us;  /* accepted at or before this time; the shards' owners do not get it */
+	struct slice login; /* a pattern */
 	struct uuid submitter;
 	/* A tenant, whose is the group's owner or the login. Its set of domains decides for mail
 	 * that has no tenant ids. */
@@ -70,6 +71,17 @@ enum queue_action { QUEUE_FLUSH, QUEUE_HOLD, QUEUE_RELEASE, QUEUE_DELETE, QUEUE_
  * an attempt that is under way. ERR_NOT_FOUND: the filter's id is not in the queue. */
 MUST_CHECK struct error *queue_change(struct op *op, struct queue *queue, enum queue_action action,
 	const struct queue_filter *filter, struct queue_page *page, uint64_t *ret_recipients);
+
+/* Counts the recipients that queue_change() would count, and changes nothing. */
+MUST_CHECK struct error *queue_preview(struct op *op, struct queue *queue, enum queue_action action,
+	const struct queue_filter *filter, struct queue_page *page, uint64_t *ret_recipients);
+
+/* Reads the start of a queued message, which has its header. ERR_NOT_FOUND. */
+MUST_CHECK struct error *queue_read_start(
+	struct op *op, struct queue *queue, struct uuid id, struct slice *ret_start);
+
+/* Is outbound.hold on? */
+bool queue_holds_outbound(void);
 
 /* Holds the mail that a user has submitted, or releases what was held so. Mail that an
  * administrator has held stays held. `acting_tenant` is as in the filter. */

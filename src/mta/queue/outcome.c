@@ -4,6 +4,7 @@
 #include "users/activity/mail_log.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "mail/store/content/held_content.h"
 #include "mta/queue/blame.h"
 #include "mta/queue/internal.h"
 
@@ -78,7 +79,33 @@ void outcome_announce(struct op *op, const struct queue_item *item,
 	}
 }
 
-void outcome_log(struct op *op, const struct queue_item *item,
+struct error *item_read_start(
+	struct op *op, struct queue *queue, const struct queue_item *item, struct slice *ret_start)
+{
+	const struct blob_id id = {item->envelope.content_id};
+	return ID_IS_NIL(id) ? item_content(op, queue, item, ret_start)
+			     : held_content_read_start(op, queue->store, id, ret_start);
+}
+
+/* Mail that ends without an attempt has not been read, but people search for it by its subject.
+ * Content that has crashed the server is not touched. */
+static struct slice header_for_log(struct op *op, struct queue *queue,
+	const struct queue_item *item, const struct queue_recipient *changed, size_t count)
+{
+	struct slice start = SLICE_NONE;
+	bool has_ended = false;
+	for (size_t i = 0; i < count; i++)
+		has_ended |= changed[i].state != QUEUE_PENDING;
+
+	struct error *err =
+		has_ended && !item->group.crashes ? item_read_start(op, queue, item, &start) : NULL;
+	if (err)
+		log_warn(op, "queue-content-unreadable", FIELD_ID("mail", op, item->id),
+			FIELD_ERROR(op, err));
+	return err ? SLICE_NONE : start;
+}
+
+void outcome_log(struct op *op, struct queue *queue, const struct queue_item *item,
 	const struct queue_recipient *changed, size_t count, struct slice content)
 {
 	static const enum mail_outcome outcomes[] = {[QUEUE_PENDING] = MAIL_DELAYED,
@@ -89,6 +116,8 @@ void outcome_log(struct op *op, const struct queue_item *item,
 		.mail = item->id, .sender = item->envelope.sender, .user = item->envelope.login};
 	if (!mail_log_is_on())
 		return;
+	if (!content.ptr)
+		content = header_for_log(op, queue, item, changed, count);
 	mail_event_describe(&op->arena, content, &event);
 	for (const struct queue_recipient *one = changed; one < changed + count; one++) {
 		/* The carrier logs a local delivery, because it knows the folder. */

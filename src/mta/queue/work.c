@@ -433,7 +433,7 @@ static struct error *record(struct work *w, bool *ret_is_deleted)
 		TRY(save(w, &rows, item_has_pending(item) ? &delay_ms : NULL));
 	}
 	outcome_announce(w->op, item, changed, count, w->tls);
-	outcome_log(w->op, item, changed, count, w->content);
+	outcome_log(w->op, w->queue, item, changed, count, w->content);
 	blame_count(w->op, w->queue, item, changed, count, w->is_down);
 	outcome_track_age(w->queue, w->job->lease->shard, item, item_has_pending(item));
 	return NULL;

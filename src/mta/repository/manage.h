@@ -11,9 +11,8 @@ extern const size_t repository_setting_count;
 
 /* Empty fields match everything. */
 struct repository_filter {
-	struct slice sender,
-		recipient;     /* an address or a domain; the sender "<>" is the empty one */
-	struct slice contains; /* in the subject or the reason, in any case */
+	struct slice sender, recipient; /* as in format/address_filter.h */
+	struct slice contains;          /* in the subject or the reason, in any case */
 	uint64_t older_than_ms;
 };
 

@@ -4,6 +4,7 @@
 
 #include "base/sort.h"
 #include "storage/blob/blob.h"
+#include "format/address_filter.h"
 #include "format/text/charset.h"
 #include "mail/store/content/held_content.h"
 #include "mta/repository/internal.h"
@@ -85,24 +86,17 @@ struct error *repository_bucket_read(struct op *op, struct engine *engine,
 	return NULL;
 }
 
-static bool address_matches(struct slice address, struct slice pattern)
-{
-	if (!pattern.len || slice_equal_nocase(address, pattern))
-		return true;
-	if (slice_equal(pattern, SLICE("<>")))
-		return !address.len;
-	return address.len > pattern.len && AT(address, address.len - pattern.len - 1) == '@' &&
-	       slice_equal_nocase(slice_from(address, address.len - pattern.len), pattern);
-}
-
 /* `filter->contains` is folded. */
 static bool matches(struct arena *arena, const struct repository_mail *mail,
 	const struct repository_filter *filter)
 {
 	bool has_recipient = !filter->recipient.len;
 	for (size_t i = 0; i < mail->recipient_count; i++)
-		has_recipient |= address_matches(mail->recipients[i].address, filter->recipient);
-	return has_recipient && address_matches(mail->envelope.sender, filter->sender) &&
+		has_recipient |=
+			address_filter_matches(filter->recipient, mail->recipients[i].address);
+	return has_recipient &&
+	       (!filter->sender.len ||
+		       address_filter_matches(filter->sender, mail->envelope.sender)) &&
 	       (!filter->contains.len ||
 		       utf8_contains(arena, mail->envelope.subject, filter->contains) ||
 		       utf8_contains(arena, mail->envelope.reason, filter->contains));

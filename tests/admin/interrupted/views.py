@@ -32,7 +32,7 @@ UNREAD = {
     "one item of a list": "v1/users/{account}/vault/{message} v1/dead-letters/{letter} v1/queue/mails/{mail} "
     "v1/users/{address}/messages/{uid} v1/users/{address}/messages/{uid}/content v1/domains/{domain}/dkim/{selector} "
     "v1/repositories/{repository}/mails/{mail} v1/repositories/{repository}/mails/{mail}/content "
-    "v1/repositories/{repository}/mails/{mail}/preview",
+    "v1/repositories/{repository}/mails/{mail}/preview v1/queue/mails/{mail}/subject",
     "DNS": "v1/domains/{domain}/dns v1/domains/{domain}/dns/check",
 }
 UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")

@@ -153,6 +153,13 @@ struct error *held_content_read(struct op *op, struct mail_store *store, struct 
 	return op_fail(op, ERR_CORRUPT, "the content does not have its recorded size");
 }
 
+struct error *held_content_read_start(
+	struct op *op, struct mail_store *store, struct blob_id id, struct slice *ret_bytes)
+{
+	OP_MODE(op, accepts_no_checksum, true);
+	return blob_read(store->blobs, op, id, 0, KIB(64), ret_bytes);
+}
+
 struct error *held_content_verify(struct op *op, struct mail_store *store, struct blob_id id,
 	struct slice bytes, struct slice sha256)
 {

@@ -48,6 +48,10 @@ MUST_CHECK struct error *content_is_held_anywhere(
 MUST_CHECK struct error *held_content_read(struct op *op, struct mail_store *store,
 	struct blob_id id, uint64_t size, struct slice *ret_bytes);
 
+/* Reads the first 64 KiB of held content, to describe a message by its header. */
+MUST_CHECK struct error *held_content_read_start(
+	struct op *op, struct mail_store *store, struct blob_id id, struct slice *ret_bytes);
+
 /* Returns the content's checksum, which its owner stores in its own row. */
 struct slice held_content_checksum(struct arena *arena, struct slice bytes);
 
