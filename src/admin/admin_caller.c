@@ -12,6 +12,7 @@
 #include "base/metric.h"
 #include "admin/admin_login.h"
 #include "admin/admin_self_service.h"
+#include "admin/users/admin_phone.h"
 #include "users/auth/admin_token.h"
 #include "users/directory/tenants/tenants.h"
 
@@ -153,6 +154,9 @@ static struct error *is_offered(
 	struct admin_request *request, const struct admin_route *route, bool *ret_is_offered)
 {
 	const struct admin_caller *caller = &request->caller;
+	*ret_is_offered = false;
+	if (route == admin_phone_routes.rows && !admin_sets_up_phones(request->context))
+		return NULL;
 	if (request->is_self_service)
 		return self_service_offers(request, route, ret_is_offered);
 	*ret_is_offered = caller->role >= route->role && admin_scope_admits(route->scope, caller);

@@ -50,13 +50,13 @@ void admin_cors_add_headers(const struct admin_request *request, struct MHD_Resp
 	if (!request->origin)
 		return;
 	MHD_add_response_header(response, "Access-Control-Allow-Origin", request->origin);
-	MHD_add_response_header(response, "Access-Control-Expose-Headers", "Location");
+	MHD_add_response_header(response, "Access-Control-Expose-Headers", "Location, ETag");
 	MHD_add_response_header(response, "Vary", "Origin");
 	if (!admin_is_preflight(request))
 		return;
 	MHD_add_response_header(
 		response, "Access-Control-Allow-Methods", "GET, HEAD, POST, PUT, PATCH, DELETE");
-	MHD_add_response_header(
-		response, "Access-Control-Allow-Headers", "Authorization, Content-Type");
+	MHD_add_response_header(response, "Access-Control-Allow-Headers",
+		"Authorization, Content-Type, If-Match, If-None-Match");
 	MHD_add_response_header(response, "Access-Control-Max-Age", "3600");
 }

@@ -49,6 +49,7 @@ static enum MHD_Result send_answer(
 		{"Cache-Control", "no-store"},
 		{"X-Content-Type-Options", "nosniff"},
 		{"Location", request->location},
+		{"ETag", request->etag},
 		{"Holdfast-Warning", request->warning},
 		{ADMIN_CODE_HEADER, request->pass},
 		{"WWW-Authenticate", request->challenge},
@@ -113,6 +114,13 @@ static bool read_arguments(struct admin_request *request)
 	return !reader.is_broken;
 }
 
+/* An empty header, as from an unset variable, must not count as an absent one. */
+static struct slice condition(struct MHD_Connection *connection, const char *name)
+{
+	const char *value = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, name);
+	return value ? slice_of(value, strlen(value)) : SLICE_NONE;
+}
+
 static enum MHD_Result begin_request(struct admin_endpoint *endpoint,
 	struct MHD_Connection *connection, const char *url, const char *method, const char *version,
 	void **state)
@@ -172,6 +180,8 @@ static enum MHD_Result begin_request(struct admin_endpoint *endpoint,
 	if (!read_arguments(request))
 		return refuse(connection, request, MHD_HTTP_BAD_REQUEST,
 			"a query parameter is malformed or repeated, or there are too many");
+	request->if_match = condition(connection, "If-Match");
+	request->if_none_match = condition(connection, "If-None-Match");
 	if (endpoint->is_local)
 		request->caller =
 			(struct admin_caller){.name = SLICE("socket"), .role = ADMIN_ADMIN};
@@ -259,6 +269,10 @@ static struct error *find_caller(struct admin *admin, struct admin_request *requ
 {
 	if (request->is_local)
 		return NULL;
+	/* A login can change the account, as when it uses a recovery code. */
+	request->op.actor = (struct actor){.kind = ACTOR_USER,
+		.protocol = request->is_self_service ? SLICE("self-service") : SLICE("admin"),
+		.address = slice_from_cstr(request->peer.text)};
 	if (request->is_self_service)
 		return self_service_admit(request);
 

@@ -85,6 +85,7 @@ struct admin_request {
 	size_t part_count;
 	struct admin_argument arguments[ADMIN_ARGUMENTS_MAX]; /* the query parameters, decoded */
 	size_t argument_count;
+	struct slice if_match, if_none_match; /* without a pointer: the header is absent */
 	struct buf upload;
 	bool is_too_big;
 	json_t *body; /* NULL: none */
@@ -96,6 +97,7 @@ struct admin_request {
 	const char *content_type;
 	unsigned status;       /* 0: the route's status */
 	const char *location;  /* the Location of a created item; NULL: none */
+	const char *etag;      /* NULL: none */
 	const char *warning;   /* about a request that succeeded; NULL: none */
 	const char *pass;      /* for the header Holdfast-Code, as in admin_login.h */
 	const char *challenge; /* of 401 */
@@ -246,6 +248,9 @@ uint64_t admin_number_field(struct admin_request *request, const char *name);
 struct slice admin_argument(struct admin_request *request, const char *name);
 uint64_t admin_number_argument(struct admin_request *request, const char *name);
 
+/* Returns a folder's path as it is stored. People write INBOX in any case. */
+struct slice admin_folder_path(struct admin_request *request, struct slice path);
+
 /* The user that the third part of the path names. */
 MUST_CHECK struct error *admin_path_user(struct admin_request *request, struct user_info *ret_user);
 
@@ -301,6 +306,11 @@ MUST_CHECK struct error *admin_read_back(struct op *op, struct error *err);
 /* Builds the filter for a list of addresses from the page and the query parameters "domain" and
  * "contains". */
 struct list_part admin_list_part(struct admin_request *request, const struct admin_page *page);
+
+/* For a list whose handler filters the items further: moves `part` past what was read, and returns
+ * whether the page has room and time for more. A page can thus be short and still have a next. */
+bool admin_page_goes_on(
+	struct admin_request *request, struct admin_page *page, struct list_part *part);
 
 /* Reads the domains of the page. If `only` is not empty, it reads just that domain, and the caller
  * must check admin_page_wants. */

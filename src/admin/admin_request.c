@@ -6,16 +6,20 @@
 
 #include <assert.h>
 
+#include "base/clock.h"
 #include "base/hex.h"
 #include "base/json_text.h"
 #include "base/log.h"
 #include "admin/system/admin_pop3_profile.h"
+#include "admin/admin_conditions.h"
 #include "admin/admin_login.h"
 #include "admin/admin_self_service.h"
 #include "mail/store/store.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/directory.h"
 #include "admin/admin_view.h"
+
+#define PAGE_NS (2 * NS_PER_S)
 
 static const struct {
 	unsigned status;
@@ -107,6 +111,15 @@ uint64_t admin_number_argument(struct admin_request *request, const char *name)
 	return is_there ? number : 0;
 }
 
+struct slice admin_folder_path(struct admin_request *request, struct slice path)
+{
+	const size_t end = slice_find_char(path, '/');
+	if (!slice_equal_nocase(slice_range(path, 0, end), SLICE("INBOX")))
+		return path;
+	return slice_from_cstr(arena_printf(
+		&request->op.arena, "INBOX" SLICE_FMT, SLICE_ARG(slice_from(path, end))));
+}
+
 struct error *admin_path_user(struct admin_request *request, struct user_info *ret_user)
 {
 	return user_get(&request->op, request->context->accounts, request->parts[2], ret_user);
@@ -127,6 +140,18 @@ struct list_part admin_list_part(struct admin_request *request, const struct adm
 		.domains = request->caller.domains,
 		.after = page->after,
 		.limit = page->limit};
+}
+
+bool admin_page_goes_on(
+	struct admin_request *request, struct admin_page *page, struct list_part *part)
+{
+	page->has_more = part->has_more;
+	page->last = part->last;
+	*part = admin_list_part(request, page);
+	part->after = page->last;
+	part->limit -= json_array_size(page->items);
+	return page->has_more && part->limit &&
+	       clock_monotonic_ns() - request->op.begun_ns < PAGE_NS;
 }
 
 void admin_made(struct admin_request *request, const char *collection, struct slice name)
@@ -331,7 +356,7 @@ static struct error *run_route(struct admin_request *request)
 	request->op.actor = actor_of(request);
 
 	const uint64_t writes = engine_possible_writes();
-	struct error *err = request->route->handler(request);
+	struct error *err = admin_run_conditionally(request);
 	request->op.may_have_written |= engine_possible_writes() != writes;
 	TRY(confirm_removal(request, err));
 	if (request->op.has_unsent_change)

@@ -2,6 +2,7 @@ sources += files(
   'admin.c',
   'admin_acme.c',
   'admin_caller.c',
+  'admin_conditions.c',
   'admin_cors.c',
   'admin_fields.c',
   'admin_http.c',

@@ -104,3 +104,13 @@ void admin_add_mail_history(struct admin_request *request, struct filed_mail *ma
 				"may be missing; narrow the search";
 	}
 }
+
+bool received_names_operation(struct slice received, struct uuid *ret_operation)
+{
+	struct slice word;
+	while (slice_split(&received, ' ', &word))
+		if (word.len >= UUID_TEXT_LENGTH &&
+			uuid_parse(slice_range(word, 0, UUID_TEXT_LENGTH), ret_operation))
+			return true;
+	return false;
+}

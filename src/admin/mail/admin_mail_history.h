@@ -14,3 +14,6 @@ struct filed_mail {
 /* It reorders the mails. A journal that cannot be read, or not in time, sets the request's warning.
  */
 void admin_add_mail_history(struct admin_request *request, struct filed_mail *mails, size_t count);
+
+/* Finds the id of the accepting operation, which our own Received field contains. */
+bool received_names_operation(struct slice received, struct uuid *ret_operation);

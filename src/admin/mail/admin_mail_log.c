@@ -15,13 +15,16 @@ static const char *const outcomes[] = {"refused", "deferred", "quarantined", "di
 	"junk", "redirected", "queued", "delayed", "sent", "bounced", "accepted", NULL};
 #define MAIL_ACCEPTED MAIL_OUTCOME_COUNT
 
+/* The log keeps only the start of a long subject, so only the start of a search can match. */
+#define NEEDLE_MAX 300
+
 static const struct admin_field search_query[] = {
 	{"sender", ADMIN_TEXT,
 		"Part of the envelope sender, the From field, the login or the client's address",
 		ADMIN_OPTIONAL, 1, 320},
 	{"recipient", ADMIN_TEXT, "Part of the recipient, as given or after rewriting",
 		ADMIN_OPTIONAL, 1, 320},
-	{"subject", ADMIN_TEXT, "Part of the subject or the Message-ID", ADMIN_OPTIONAL, 1, 320},
+	{"subject", ADMIN_TEXT, "Part of the subject or the Message-ID", ADMIN_OPTIONAL, 1, 4000},
 	{"since_us", ADMIN_NUMBER, "Only from this time on, in microseconds since 1970",
 		ADMIN_OPTIONAL},
 	{"until_us", ADMIN_NUMBER, "Only before this time", ADMIN_OPTIONAL},
@@ -44,6 +47,7 @@ static const struct admin_field event_fields[] = {
 	{"client_address", ADMIN_TEXT, "The client's IP address; empty for a step of the queue"},
 	{"login", ADMIN_TEXT, "The user who submitted or redirected the mail"},
 	{"outcome", ADMIN_TEXT, "What happened", .choices = outcomes},
+	{"repository", ADMIN_TEXT, "The repository of quarantined mail", ADMIN_OPTIONAL},
 	{"spam_score", ADMIN_REAL, "The score of the spam filter", ADMIN_OPTIONAL},
 	{"spam_reasons", ADMIN_TEXT, "The filter's rules that weighed most", ADMIN_OPTIONAL},
 	{"allowable_sender", ADMIN_TEXT,
@@ -246,6 +250,8 @@ static bool take_event(void *context, uint64_t at_us, struct mail_event *event)
 		admin_json_text(event->target), "client_address", admin_json_text(event->client),
 		"login", admin_json_text(event->user), "outcome", outcomes[event->outcome], "text",
 		admin_json_text(sentence_of(f->arena, event)));
+	if (event->outcome == MAIL_QUARANTINED && event->place.len)
+		json_object_set_new(json, "repository", admin_json_text(event->place));
 	add_spam_fields(f->arena, json, event);
 	json_array_append_new(f->events, json);
 	if (!uuid_is_nil(event->message))
@@ -254,9 +260,16 @@ static bool take_event(void *context, uint64_t at_us, struct mail_event *event)
 	return json_array_size(f->events) < f->limit;
 }
 
-static struct slice needle_of(struct admin_request *request, const char *name)
+/* People paste "Ann <ann@example.net>". */
+static struct slice without_name(struct slice text)
 {
-	struct slice given = slice_trim(admin_argument(request, name));
+	const size_t open = slice_find_char(text, '<'), close = slice_find_char(text, '>');
+	return open + 1 < close && close < text.len ? slice_range(text, open + 1, close) : text;
+}
+
+static struct slice needle_of(struct admin_request *request, struct slice given)
+{
+	given = slice_truncate_utf8(slice_trim(given), NEEDLE_MAX);
 	return given.len ? utf8_fold(&request->op.arena, given) : given;
 }
 
@@ -266,9 +279,11 @@ static struct error *search(struct admin_request *request)
 	struct admin_page page = admin_page_begin(request);
 	json_auto_t *events = page.items;
 	AUTO_OP(keeper, "mail log");
-	struct finding f = {request, &op->arena, needle_of(request, "sender"),
-		needle_of(request, "recipient"), needle_of(request, "subject"), .limit = page.limit,
-		events, &keeper.arena};
+	struct finding f = {request, &op->arena,
+		needle_of(request, without_name(admin_argument(request, "sender"))),
+		needle_of(request, without_name(admin_argument(request, "recipient"))),
+		needle_of(request, admin_argument(request, "subject")), .limit = page.limit, events,
+		&keeper.arena};
 	struct mail_search query = {admin_number_argument(request, "since_us"),
 		admin_number_argument(request, "until_us"), take_event, &f};
 	TRY(admin_view_open(request, admin_argument(request, "domain"), &f.view));

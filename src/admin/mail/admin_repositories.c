@@ -2,10 +2,14 @@
 
 #include "admin/mail/admin_repositories.h"
 
+#include "admin/mail/admin_mail_history.h"
+#include "base/log.h"
+#include "mail/store/content/held_content.h"
+#include "users/activity/mail_log.h"
 #include "mta/intake/admission.h"
 #include "mta/intake/release.h"
 
-#define EXPIRE_PAGE 1000
+#define EXPIRE_PAGE 200
 #define AGE_MAX_S UINT64_C(315360000)
 
 static const struct admin_field summary_fields[] = {
@@ -19,7 +23,9 @@ static const struct admin_field summaries_fields[] = {
 	{0},
 };
 static const struct admin_field list_query[] = {
-	{"sender", ADMIN_TEXT, "Only mail from this address or domain; <> for bounces",
+	{"sender", ADMIN_TEXT,
+		"Only mail from this address or domain; <> for bounces. In each address filter, "
+		"*TEXT* matches a part",
 		ADMIN_OPTIONAL, 1, 320},
 	{"recipient", ADMIN_TEXT, "Only mail to this address or domain", ADMIN_OPTIONAL, 1, 320},
 	{"contains", ADMIN_TEXT, "Only mail with this text in its subject or reason",
@@ -132,13 +138,60 @@ static struct error *list(struct admin_request *request)
 	return NULL;
 }
 
+/* The header and our Received field tie the entries to the earlier ones of the mail. */
+static void log_deletion(struct admin_request *request, const struct repository_mail *mail)
+{
+	struct op *op = &request->op;
+	struct mail_event event = {.outcome = MAIL_DISCARDED,
+		.mail = mail->id,
+		.sender = mail->envelope.sender,
+		.subject = mail->envelope.subject,
+		.reason = slice_from_cstr(arena_printf(&op->arena,
+			"Deleted from the repository " SLICE_FMT " by the administrator",
+			SLICE_ARG(mail->repository)))};
+	struct slice start;
+	struct error *err = held_content_read_start(
+		op, request->context->store, (struct blob_id){mail->id}, &start);
+	if (err) {
+		log_error(op, "admin-failed", FIELD_ERROR(op, err));
+	} else {
+		const size_t own = MIN_OF(start.len, mail->envelope.own_length);
+		struct uuid operation;
+		if (received_names_operation(slice_range(start, 0, own), &operation))
+			event.mail = operation;
+		mail_event_describe(&op->arena, slice_from(start, own), &event);
+	}
+
+	for (size_t i = 0; i < mail->recipient_count; i++) {
+		const struct repository_recipient *one = &mail->recipients[i];
+		event.recipient = event.target = one->original.len ? one->original : one->address;
+		/* The tenant is recorded for only one of the two addresses. */
+		event.tenants.recipient = event.tenants.target =
+			one->original.len ? (struct uuid){0} : one->tenant;
+		mail_log_add(&op->arena, event);
+	}
+}
+
+/* Released content stays readable until it is collected. */
+static struct error *delete_mails(
+	struct admin_request *request, const struct repository_mail *mails, size_t count)
+{
+	TRY(repository_delete(&request->op, request->context->store, mails, count));
+	const struct arena_mark mark = arena_mark(&request->op.arena);
+	for (size_t i = 0; i < count && mail_log_is_on(); i++) {
+		log_deletion(request, &mails[i]);
+		arena_release(&request->op.arena, mark);
+	}
+	return NULL;
+}
+
 static struct error *expire(struct admin_request *request)
 {
 	const struct repository_filter filter = {
 		.older_than_ms = admin_number_field(request, "older_than_s") * 1000};
 	struct repository_page page = {.limit = EXPIRE_PAGE};
 	TRY(read_page(request, &filter, admin_text_field(request, "after"), &page));
-	TRY(repository_delete(&request->op, request->context->store, page.mails, page.count));
+	TRY(delete_mails(request, page.mails, page.count));
 	request->answer = json_pack("{s:I, s:o}", "mails", (json_int_t)page.count, "next",
 		next_json(&request->op, &page));
 	return NULL;
@@ -178,7 +231,7 @@ static struct error *discard(struct admin_request *request)
 {
 	struct repository_mail mail;
 	TRY(find(request, &mail));
-	return repository_delete(&request->op, request->context->store, &mail, 1);
+	return delete_mails(request, &mail, 1);
 }
 
 /* `rules` NULL: the mail is released. */

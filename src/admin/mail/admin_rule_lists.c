@@ -92,6 +92,9 @@ static struct error *find_sender(struct admin_request *request, struct slice *re
 	if (!is_address(given))
 		return domain_normalise(&request->op, given, ret_sender);
 	TRY(address_normalise(&request->op, request->context->accounts, given, &address));
+	if (address.detail.len)
+		request->warning =
+			"the entry has no +detail, and covers the address with every detail";
 	*ret_sender = address.text;
 	return NULL;
 }

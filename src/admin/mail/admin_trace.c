@@ -12,6 +12,7 @@
 #include "format/header.h"
 #include "format/summary.h"
 #include "admin/admin_private.h"
+#include "admin/mail/admin_mail_history.h"
 #include "admin/mail/admin_queue.h"
 #include "mail/store/messages/named.h"
 #include "mail/store/store.h"
@@ -141,17 +142,6 @@ static size_t find_published(
 	return err ? 0 : count;
 }
 
-/* Our own Received field contains the operation's id. */
-static bool find_operation(struct slice received, struct uuid *ret_operation)
-{
-	struct slice word;
-	while (slice_split(&received, ' ', &word))
-		if (word.len >= UUID_TEXT_LENGTH &&
-			uuid_parse(slice_range(word, 0, UUID_TEXT_LENGTH), ret_operation))
-			return true;
-	return false;
-}
-
 static void add_attempts(struct trace *trace, struct uuid operation)
 {
 	struct step_event *notes = NULL;
@@ -275,7 +265,7 @@ static struct error *add_location(struct trace *trace, const struct location *lo
 			for (char *at = strchr(shown, '\t'); at; at = strchr(at, '\t'))
 				*at = ' ';
 			add_step(trace, 0, "received", "from the header", shown);
-			if (find_operation(received, &operation))
+			if (received_names_operation(received, &operation))
 				add_attempts(trace, operation);
 			break;
 		}

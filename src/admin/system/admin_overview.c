@@ -9,6 +9,7 @@
 #include "admin/admin_private.h"
 #include "mail/store/store.h"
 #include "format/client_setup.h"
+#include "mta/queue/manage.h"
 #include "net/certificate.h"
 #include "jobs/task/task.h"
 
@@ -34,6 +35,7 @@ static const struct admin_field overview_fields[] = {
 	{"name", ADMIN_TEXT, "This node"},
 	{"ready", ADMIN_BOOL, "Whether mail can be delivered and read"},
 	{"now_us", ADMIN_TIME, "The current time on this node"},
+	{"uptime_s", ADMIN_NUMBER, "Seconds since its start; some checks first run after a minute"},
 	{"findings", ADMIN_TEXTS, "Problems that need attention"},
 	{"concerns", ADMIN_TEXTS,
 		"For each finding, in the same order, the part of the server that it is about, "
@@ -60,6 +62,8 @@ static const struct admin_field overview_fields[] = {
 		ADMIN_OPTIONAL, .fields = mail_fields},
 	{"disk_free_bytes", ADMIN_NUMBER, "Free space for the data directory", ADMIN_NULLABLE},
 	{"disk_size_bytes", ADMIN_NUMBER, "The size of its file system", ADMIN_NULLABLE},
+	{"holds_outbound", ADMIN_BOOL, "Whether outbound.hold is on"},
+	{"can_back_up", ADMIN_BOOL, "Whether this node has a backup destination to write to"},
 	{"backup_age_s", ADMIN_NUMBER,
 		"The age of the newest complete backup; null if none is known", ADMIN_NULLABLE},
 	{"backup_read_age_s", ADMIN_NUMBER,
@@ -73,6 +77,13 @@ static const struct admin_field overview_fields[] = {
 	{"nodes", ADMIN_LIST, "The nodes of the cluster", .fields = node_fields},
 	{0},
 };
+
+static uint64_t started_ns;
+
+__attribute__((constructor)) static void note_start(void)
+{
+	started_ns = clock_monotonic_ns();
+}
 
 static json_int_t counted(const char *name)
 {
@@ -222,6 +233,12 @@ static struct error *get_overview(struct admin_request *request)
 		request->answer, "dead_letters", json_integer(counted("holdfast_dead_letters")));
 	json_object_set_new(
 		request->answer, "sessions", json_integer(counted("holdfast_sessions")));
+	json_object_set_new(request->answer, "uptime_s",
+		json_integer((json_int_t)((clock_monotonic_ns() - started_ns) / NS_PER_S)));
+	json_object_set_new(
+		request->answer, "holds_outbound", json_boolean(queue_holds_outbound()));
+	json_object_set_new(
+		request->answer, "can_back_up", json_boolean(!admin_require_backup(request)));
 	add_host(context, request->answer);
 	add_mail(&request->op, engine, request->answer, &report);
 	add_tasks(&request->op, engine, request->answer, &report);

@@ -245,12 +245,20 @@ static struct error *cancel_task(struct admin_request *request)
 	return task_cancel(&request->op, engine_of(request), id);
 }
 
+static struct error *dismiss_task(struct admin_request *request)
+{
+	struct uuid id;
+	TRY(parse_id(request, &id));
+	return task_dismiss(&request->op, engine_of(request), id);
+}
+
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/task-kinds", ADMIN_READ, ADMIN_SERVER, 200, list_kinds, "Lists the kinds of task", NULL, NULL, kinds_fields},
 	{"GET", "v1/tasks", ADMIN_READ, ADMIN_SERVER, 200, list_tasks, "Lists queued, running and finished tasks", NULL, NULL, tasks_fields, NULL, true},
 	{"POST", "v1/tasks", ADMIN_OPERATE, ADMIN_SERVER, 201, submit_task, "Submits a background task", NULL, new_task_fields, admin_task_id_fields},
 	{"GET", "v1/tasks/{task}", ADMIN_READ, ADMIN_SCOPE_IS_OWN, 200, show_task, "Shows a task", NULL, NULL, admin_task_fields},
+	{"DELETE", "v1/tasks/{task}", ADMIN_OPERATE, ADMIN_SERVER, 204, dismiss_task, "Takes a failed task off the list"},
 	{"POST", "v1/tasks/{task}/cancel", ADMIN_OPERATE, ADMIN_SERVER, 204, cancel_task, "Cancels a task; finished work is kept"},
 };
 /* clang-format on */

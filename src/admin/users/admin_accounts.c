@@ -6,7 +6,9 @@
 #include "users/auth/ldap_backend.h"
 #include "users/auth/password.h"
 #include "base/clock.h"
+#include "base/json_text.h"
 #include "base/log.h"
+#include "format/text/charset.h"
 #include "users/directory/moving/old_server.h"
 #include "users/directory/quota/quota_policy.h"
 #include "users/directory/moving/residence.h"
@@ -27,6 +29,7 @@ static const struct admin_field user_fields[] = {
 	{"enabled", ADMIN_BOOL, "Whether the user may log in"},
 	{"quota", ADMIN_OBJECT, "The account's own quota", .fields = admin_quota_fields},
 	{"created_us", ADMIN_TIME, "Creation time"},
+	{"has_left", ADMIN_BOOL, "Present if the user has left", ADMIN_OPTIONAL},
 	{"name", ADMIN_TEXT, "With details: the name of the default identity", ADMIN_OPTIONAL},
 	{"used", ADMIN_OBJECT, "With details: current storage use", ADMIN_OPTIONAL,
 		.fields = admin_quota_fields},
@@ -47,6 +50,7 @@ static const struct admin_field whole_user_fields[] = {
 		.fields = admin_quota_fields},
 	{"home", ADMIN_TEXT, "The data centre that decides its changes; only with Cassandra",
 		ADMIN_OPTIONAL},
+	{"has_left", ADMIN_BOOL, "Present if the user has left", ADMIN_OPTIONAL},
 	{"protected", ADMIN_BOOL, "Present if this caller may not change the user", ADMIN_OPTIONAL},
 	{"unfinished", ADMIN_TEXT, "A command that must be repeated: remove or delete-data",
 		ADMIN_OPTIONAL},
@@ -59,6 +63,10 @@ static const struct admin_field list_query[] = {
 		0, 1},
 	{"domain", ADMIN_TEXT, "Only this domain", ADMIN_OPTIONAL, 1, 255},
 	{"contains", ADMIN_TEXT, "Only addresses that contain this text", ADMIN_OPTIONAL, 1, 255},
+	{"name", ADMIN_TEXT,
+		"Only users whose name contains this text. It adds details, and a page may be "
+		"empty and still have a next",
+		ADMIN_OPTIONAL, 1, 255},
 	{0},
 };
 static const char hash_help[] =
@@ -125,9 +133,26 @@ struct error *admin_end_sessions(struct admin_request *request, struct account_i
 
 static json_t *user_json(struct op *op, const struct user_info *user)
 {
-	return json_pack("{s:o, s:s, s:b, s:o, s:I}", "address", admin_json_text(user->address),
-		"account", uuid_text(&op->arena, user->account.uuid), "enabled", user->is_enabled,
-		"quota", admin_quota_json(user->quota), "created_us", (json_int_t)user->created_us);
+	return json_pack("{s:o, s:s, s:b, s:o, s:I, s:o*}", "address",
+		admin_json_text(user->address), "account",
+		uuid_text(&op->arena, user->account.uuid), "enabled", user->is_enabled, "quota",
+		admin_quota_json(user->quota), "created_us", (json_int_t)user->created_us,
+		"has_left", user->has_left ? json_true() : NULL);
+}
+
+static void list_user(
+	struct admin_request *request, struct admin_page *page, const struct user_info *user)
+{
+	struct arena *arena = &request->op.arena;
+	const struct slice name = admin_argument(request, "name");
+	json_auto_t *entry = user_json(&request->op, user);
+	/* An account that cannot be read, such as one that is being removed, stays listed. */
+	if ((name.len || admin_number_argument(request, "details")) &&
+		admin_add_user_details(request, user, entry))
+		request->warning = "the details of some users cannot be read";
+	if (!name.len ||
+		utf8_contains(arena, json_member_slice(entry, "name"), utf8_fold(arena, name)))
+		admin_page_add(page, user->address, json_incref(entry));
 }
 
 static struct error *list_users(struct admin_request *request)
@@ -136,19 +161,12 @@ static struct error *list_users(struct admin_request *request)
 	size_t count;
 	struct admin_page page = admin_page_begin(request);
 	struct list_part part = admin_list_part(request, &page);
-	struct error *err =
-		user_list(&request->op, request->context->accounts, &part, &users, &count);
-	for (size_t i = 0; !err && i < count; i++) {
-		json_t *entry = user_json(&request->op, &users[i]);
-		/* An account that cannot be read, such as one that is being removed, stays listed.
-		 */
-		if (admin_number_argument(request, "details") &&
-			admin_add_user_details(request, &users[i], entry))
-			request->warning = "the details of some users cannot be read";
-		admin_page_add(&page, users[i].address, entry);
-	}
-	page.has_more = part.has_more;
-	page.last = part.last;
+	struct error *err;
+	do {
+		err = user_list(&request->op, request->context->accounts, &part, &users, &count);
+		for (size_t i = 0; !err && i < count; i++)
+			list_user(request, &page, &users[i]);
+	} while (!err && admin_page_goes_on(request, &page, &part));
 	admin_page_end(request, &page, "users");
 	return err;
 }

@@ -3,6 +3,7 @@
 #include "base/json_text.h"
 #include "users/directory/addresses/forward_policy.h"
 #include "users/directory/addresses/rewriting.h"
+#include "users/directory/name_search.h"
 #include "users/directory/tenants/tenants.h"
 
 /* Addresses that lead to others: aliases, forwards, domain aliases and patterns. */
@@ -12,6 +13,14 @@
 static const struct admin_field alias_fields[] = {
 	{"address", ADMIN_TEXT, "The normalised address"},
 	{"targets", ADMIN_TEXTS, "The target addresses"},
+	{0},
+};
+static const struct admin_field shown_forward_fields[] = {
+	{"address", ADMIN_TEXT, "The normalised address"},
+	{"targets", ADMIN_TEXTS, "The target addresses"},
+	{"suspended", ADMIN_BOOL,
+		"Present if the user is disabled, and that suspends targets in other domains",
+		ADMIN_OPTIONAL},
 	{0},
 };
 /* In the order of enum group_writers. */
@@ -31,6 +40,7 @@ static const struct admin_field one_fields[] = {
 	{"group", ADMIN_BOOL, group_help, ADMIN_OPTIONAL},
 	{"writers", ADMIN_TEXT, "Who may write to it, unless anyone may", ADMIN_OPTIONAL},
 	{"send_as", ADMIN_BOOL, "False if members may not send as it", ADMIN_OPTIONAL},
+	{"leavers", ADMIN_TEXTS, "The targets that have left, if any", ADMIN_OPTIONAL},
 	{"accounts", ADMIN_NUMBER,
 		"Number of accounts and outside addresses reached; with 0, mail is rejected; null "
 		"if the expansion is "
@@ -47,6 +57,10 @@ static const struct admin_field domain_query[] = {
 static const struct admin_field list_query[] = {
 	{"domain", ADMIN_TEXT, "Only this domain", ADMIN_OPTIONAL, 1, 255},
 	{"contains", ADMIN_TEXT, "Only addresses that contain this text", ADMIN_OPTIONAL, 1, 255},
+	{"member", ADMIN_TEXT,
+		"Only aliases with a target that contains this text; a page may then be empty and "
+		"still have a next",
+		ADMIN_OPTIONAL, 1, 320},
 	{0},
 };
 static const struct admin_field targets_fields[] = {
@@ -66,17 +80,29 @@ static json_t *alias_json(const struct alias_info *alias)
 typedef struct error *(*alias_lister)(struct op *op, struct accounts *accounts,
 	struct list_part *part, struct alias_info **ret_aliases, size_t *ret_count);
 
+static bool has_member(struct admin_request *request, const struct alias_info *alias)
+{
+	struct op *op = &request->op;
+	const struct slice text = admin_argument(request, "member");
+	for (size_t i = 0; text.len && i < alias->target_count; i++)
+		if (name_contains(op, name_fold(op, alias->targets[i]), name_fold(op, text)))
+			return true;
+	return !text.len;
+}
+
 static struct error *answer_page(struct admin_request *request, alias_lister list, const char *name)
 {
 	struct alias_info *aliases;
 	size_t count;
 	struct admin_page page = admin_page_begin(request);
 	struct list_part part = admin_list_part(request, &page);
-	struct error *err = list(&request->op, request->context->accounts, &part, &aliases, &count);
-	for (size_t i = 0; !err && i < count; i++)
-		admin_page_add(&page, aliases[i].address, alias_json(&aliases[i]));
-	page.has_more = part.has_more;
-	page.last = part.last;
+	struct error *err;
+	do {
+		err = list(&request->op, request->context->accounts, &part, &aliases, &count);
+		for (size_t i = 0; !err && i < count; i++)
+			if (has_member(request, &aliases[i]))
+				admin_page_add(&page, aliases[i].address, alias_json(&aliases[i]));
+	} while (!err && admin_page_goes_on(request, &page, &part));
 	admin_page_end(request, &page, name);
 	return err;
 }
@@ -89,6 +115,25 @@ static struct error *list_aliases(struct admin_request *request)
 static struct error *list_forwards(struct admin_request *request)
 {
 	return answer_page(request, forward_list, "forwards");
+}
+
+static struct error *add_leavers(struct admin_request *request, const struct alias_info *alias)
+{
+	json_auto_t *leavers = json_array();
+	for (size_t i = 0; i < alias->target_count; i++) {
+		struct user_info user;
+		if (admin_may_see(request, alias->targets[i]))
+			continue;
+		struct error *err = user_get(
+			&request->op, request->context->accounts, alias->targets[i], &user);
+		if (err && error_is_outage(err))
+			return err;
+		if (!err && user.has_left)
+			json_array_append_new(leavers, admin_json_text(user.address));
+	}
+	if (json_array_size(leavers))
+		json_object_set(request->answer, "leavers", leavers);
+	return NULL;
 }
 
 static struct error *get_alias(struct admin_request *request)
@@ -118,7 +163,7 @@ static struct error *get_alias(struct admin_request *request)
 	request->answer = alias_json(&alias);
 	json_object_set_new(request->answer, "accounts",
 		is_known ? json_integer((json_int_t)reached) : json_null());
-	return NULL;
+	return add_leavers(request, &alias);
 }
 
 /* With room for one more. */
@@ -133,6 +178,24 @@ static struct slice *targets_of(struct admin_request *request, size_t *ret_count
 	}
 	*ret_count = count;
 	return targets;
+}
+
+/* A list can be long, so the error names the target that is no address. */
+static struct error *check_addresses(
+	struct admin_request *request, const struct slice *targets, size_t count)
+{
+	struct op *op = &request->op;
+	for (size_t i = 0; i < count; i++) {
+		struct address address;
+		struct error *err = slice_starts_with(targets[i], SLICE("error:"))
+					    ? NULL
+					    : address_normalise(op, request->context->accounts,
+						      targets[i], &address);
+		if (err)
+			return op_fail(op, err->kind, SLICE_FMT ": %s", SLICE_ARG(targets[i]),
+				err->message);
+	}
+	return NULL;
 }
 
 /* A target need not exist yet, but more often it is a typing mistake. */
@@ -157,6 +220,7 @@ static struct error *put_alias(struct admin_request *request)
 {
 	size_t count;
 	struct slice *targets = targets_of(request, &count);
+	TRY(check_addresses(request, targets, count));
 	TRY(alias_set(&request->op, request->context->accounts, NAME(request), targets, count));
 	warn_of_dead_end(request);
 	return NULL;
@@ -240,11 +304,33 @@ static struct error *remove_member(struct admin_request *request)
 		&request->op, request->context->accounts, NAME(request), request->parts[4]);
 }
 
+static struct error *is_suspended(
+	struct admin_request *request, const struct alias_info *forward, bool *ret_is)
+{
+	struct accounts *accounts = request->context->accounts;
+	struct user_info user;
+	size_t outside = 0;
+	TRY(admin_path_user(request, &user));
+	TRY(forwarding_is_suspended(&request->op, accounts, user.account, user.address, ret_is));
+	if (!*ret_is)
+		return NULL;
+
+	struct error *err = forward_count_outside(
+		&request->op, accounts, forward->targets, forward->target_count, &outside);
+	/* An outside target is invalid while sending is off. */
+	*ret_is = err || outside;
+	return err && err->kind != ERR_INVALID ? err : NULL;
+}
+
 static struct error *get_forward(struct admin_request *request)
 {
 	struct alias_info forward;
+	bool suspended = false;
 	TRY(forward_get(&request->op, request->context->accounts, NAME(request), &forward));
+	TRY(is_suspended(request, &forward, &suspended));
 	request->answer = alias_json(&forward);
+	if (suspended)
+		json_object_set_new(request->answer, "suspended", json_true());
 	return NULL;
 }
 
@@ -265,6 +351,7 @@ static struct error *put_forward(struct admin_request *request)
 {
 	size_t count;
 	struct slice *targets = targets_of(request, &count);
+	TRY(check_addresses(request, targets, count));
 	if (json_is_true(json_object_get(request->body, "keep_copy")))
 		targets[count++] = NAME(request);
 	TRY(forward_check_targets(&request->op, request->context->accounts, targets, count));
@@ -354,7 +441,7 @@ static const struct admin_route routes[] = {
 	{"PUT", "v1/aliases/{address}/recipients/{target}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, add_target, "Adds one target without marking the alias as a group"},
 	{"DELETE", "v1/aliases/{address}/targets/{target}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, remove_member, "Removes one target, and the alias with its last one"},
 	{"GET", "v1/forwards", ADMIN_READ, ADMIN_QUERY_DOMAIN, 200, list_forwards, "Lists the users' forwards", domain_query, NULL, forwards_fields, NULL, true},
-	{"GET", "v1/users/{address}/forward", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_forward, "Shows a user's forward", NULL, NULL, alias_fields},
+	{"GET", "v1/users/{address}/forward", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_forward, "Shows a user's forward", NULL, NULL, shown_forward_fields},
 	{"PUT", "v1/users/{address}/forward", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, put_forward, "Forwards a user's mail", NULL, forward_fields},
 	{"DELETE", "v1/users/{address}/forward", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, delete_forward, "Ends a user's forward"},
 	{"GET", "v1/domains/{domain}/alias", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_domain_alias, "Shows which domain this one is an alias of", NULL, NULL, target_fields},

@@ -157,7 +157,7 @@ static struct error *get_journal(struct admin_request *request)
 	struct journal_filter filter = {.since_us = admin_number_argument(request, "since_us"),
 		.until_us = admin_number_argument(request, "until_us"),
 		.by = admin_argument(request, "by"),
-		.folder = admin_argument(request, "mailbox"),
+		.folder = admin_folder_path(request, admin_argument(request, "mailbox")),
 		.subject = admin_argument(request, "subject"),
 		.viewer = request->is_self_service ? request->caller.name : SLICE_NONE,
 		.limit = limit ? limit : DEFAULT_LIMIT};
@@ -168,8 +168,6 @@ static struct error *get_journal(struct admin_request *request)
 	const bool is_id = uuid_parse(user.address, &user.account.uuid);
 	if (!is_id)
 		TRY(admin_path_user(request, &user));
-	if (slice_equal_nocase(filter.folder, SLICE("INBOX")))
-		filter.folder = SLICE("INBOX");
 	TRY(account_journal(op, request->context->store, user.account, &filter, &own));
 	add_page(op, &listing, &own, user.address);
 	if (!is_id)

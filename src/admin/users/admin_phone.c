@@ -16,6 +16,11 @@ static const struct admin_field made_fields[] = {
 	{0},
 };
 
+bool admin_sets_up_phones(const struct admin_context *context)
+{
+	return context->clients->host.len && context->clients->ports[CLIENT_SELF_SERVICE_TLS];
+}
+
 static struct error *set_up_phone(struct admin_request *request)
 {
 	struct op *op = &request->op;
@@ -23,7 +28,7 @@ static struct error *set_up_phone(struct admin_request *request)
 	struct user_info user;
 	struct uuid id;
 	struct slice password;
-	if (!clients->host.len || !clients->ports[CLIENT_SELF_SERVICE_TLS])
+	if (!admin_sets_up_phones(request->context))
 		return op_fail(op, ERR_INVALID,
 			"setting up a phone requires admin.self_service_listen_tls and "
 			"autoconfig.enabled; create an app password instead");

@@ -44,8 +44,7 @@ static struct error *complete_request(
 	TRY(account_status_get(&request->op, request->context->store, ret_user->account, &facts));
 	if (!undo->until_us || undo->until_us > facts.modseq)
 		undo->until_us = facts.modseq;
-	if (slice_equal_nocase(undo->folder, SLICE("INBOX")))
-		undo->folder = SLICE("INBOX");
+	undo->folder = admin_folder_path(request, undo->folder);
 	if (request->is_self_service)
 		undo->viewer = request->caller.name;
 	return NULL;

@@ -19,6 +19,7 @@
 #include "users/directory/moving/old_server.h"
 #include "users/directory/quota/quota_policy.h"
 #include "users/directory/addresses/targets.h"
+#include "users/directory/tenants/tenants.h"
 #include "users/identity/identities.h"
 #include "users/directory/ldap/ldap_users.h"
 
@@ -70,6 +71,8 @@ struct import {
 	struct hash_map users;   /* by address: the first row of each user in the file */
 	struct hash_map aliases; /* the same for aliases */
 	struct hash_map domains; /* and for the domains of both */
+	struct hash_map
+		planned; /* by tenant: the number of users that a dry run would have added */
 	bool is_dry_run, makes_domains;
 	json_t *warnings;
 };
@@ -345,6 +348,33 @@ static struct error *check_name(struct import *import, struct addition *add, str
 	return plan_name(import, add, &user);
 }
 
+/* The import only adds, so a row does not change a user who exists. */
+static struct error *note_differences(
+	struct import *import, struct addition *add, struct slice address)
+{
+	struct user_info user;
+	TRY(user_get(import->op, import->accounts, address, &user));
+	if (add->row->quota_bytes && add->row->quota_bytes != user.quota.bytes)
+		buf_printf(next_detail(add), "the user's quota differs, and is kept");
+	if (add->row->is_disabled && user.is_enabled)
+		buf_printf(next_detail(add), "the user stays enabled");
+	return NULL;
+}
+
+/* A dry run stores nothing, so it counts the users of earlier rows against the limit itself. */
+static struct error *plan_room(struct import *import, struct slice address, bool checks)
+{
+	struct slice tenant;
+	TRY(tenant_of(import->op, import->accounts, address, &tenant));
+	if (!tenant.len)
+		return NULL;
+	const uintptr_t planned = (uintptr_t)hash_map_find(&import->planned, tenant) + 1;
+	if (checks)
+		TRY(tenant_check_room(import->op, import->accounts, tenant, planned));
+	hash_map_put(&import->planned, tenant, (void *)planned);
+	return NULL;
+}
+
 static struct error *plan_user(struct import *import, struct addition *add, struct slice address)
 {
 	struct op *op = import->op;
@@ -354,8 +384,10 @@ static struct error *plan_user(struct import *import, struct addition *add, stru
 	TRY(look_up(import, address, &is_there, &alias));
 	if (first != row && (row->password.len || row->hash.len))
 		return op_fail(op, ERR_INVALID, "line %zu has this user too", first->line);
-	if (is_there)
+	if (is_there) {
+		TRY(note_differences(import, add, address));
 		return check_name(import, add, address);
+	}
 	if (first != row)
 		return NULL;
 	if (alias.target_count || slice_starts_with(address, SLICE("*@")))
@@ -732,6 +764,8 @@ static struct error *import_row(struct import *import, const struct sheet_row *r
 	struct op *op = import->op;
 	struct addition add = {.row = row, .detail = buf_in(&op->arena)};
 	struct error *err = plan_row(import, &add);
+	if (!err && import->is_dry_run && add.user.address.len)
+		err = plan_room(import, add.user.address, true);
 	if (!err && !import->is_dry_run)
 		err = store_row(import, &add);
 	if (err && error_is_temporary(err) && err->kind != ERR_CORRUPT)
@@ -798,9 +832,29 @@ static void warn_of_file(struct import *import)
 		warn(import, "the file is not UTF-8 and was read as Windows-1252; check the names");
 }
 
+/* Counts a new user that an earlier request of a dry run has covered. */
+static struct error *recount_row(struct import *import, const struct sheet_row *row)
+{
+	struct address address;
+	struct user_info user;
+	struct slice tenant;
+	if (row->err || read_address(import, row->address, &address) ||
+		hash_map_find(&import->users, address.text) != row)
+		return NULL;
+	TRY(tenant_of(import->op, import->accounts, address.text, &tenant));
+	struct error *err =
+		tenant.len ? user_get(import->op, import->accounts, address.text, &user) : NULL;
+	return err && err->kind == ERR_NOT_FOUND ? plan_room(import, address.text, false) : err;
+}
+
 static struct error *import_rows(struct import *import, uint64_t first, json_t *report)
 {
 	struct arena *arena = &import->op->arena;
+	for (size_t i = 0; import->is_dry_run && i < MIN_OF(first, import->sheet.count); i++) {
+		const struct arena_mark mark = arena_mark(arena);
+		TRY(op_release(import->op, mark, recount_row(import, &import->sheet.rows[i])));
+	}
+
 	uint64_t end_ns = clock_monotonic_ns() + REQUEST_NS, at = first;
 	for (; at < import->sheet.count && (at == first || clock_monotonic_ns() < end_ns); at++) {
 		struct arena_mark mark = arena_mark(arena);
@@ -842,8 +896,10 @@ static struct error *post_sheet(struct admin_request *request)
 	hash_map_init(&import.users);
 	hash_map_init(&import.aliases);
 	hash_map_init(&import.domains);
+	hash_map_init(&import.planned);
 	index_names(&import);
 	struct error *err = import_rows(&import, first, report);
+	hash_map_done(&import.planned);
 	hash_map_done(&import.domains);
 	hash_map_done(&import.aliases);
 	hash_map_done(&import.users);

@@ -14,6 +14,7 @@
 #include "jobs/task/vault_kinds.h"
 #include "jobs/task/task.h"
 #include "search/indexer/search.h"
+#include "storage/schema/feature_level.h"
 
 /* In "v1/users/{account}/vault/{message}", {account} is an address or an account's id. */
 #define ACCOUNT(request) ((request)->parts[2])
@@ -28,7 +29,8 @@ static const struct admin_field list_query[] = {
 		ADMIN_OPTIONAL, 1, 60},
 	{"since_us", ADMIN_TIME, "Deleted at or after this time", ADMIN_OPTIONAL},
 	{"until_us", ADMIN_TIME, "Deleted before this time", ADMIN_OPTIONAL, 1},
-	{"mailbox", ADMIN_TEXT, "From this mailbox", ADMIN_OPTIONAL, 1, 1000},
+	{"mailbox", ADMIN_TEXT, "From this mailbox; with a final slash, also from those below it",
+		ADMIN_OPTIONAL, 1, 1000},
 	{"terms", ADMIN_TEXT,
 		"Search terms that must all match, one per line: subject:, from:, to:, date: or "
 		"text: followed by words",
@@ -120,7 +122,7 @@ static struct error *read_filter(struct admin_request *request, struct vault_fil
 	uint64_t limit = admin_number_argument(request, "limit");
 	*filter = (struct vault_filter){.since_us = admin_number_argument(request, "since_us"),
 		.until_us = admin_number_argument(request, "until_us"),
-		.path = admin_argument(request, "mailbox"),
+		.path = admin_folder_path(request, admin_argument(request, "mailbox")),
 		.limit = limit ? (size_t)limit : SIZE_MAX};
 	return terms_argument(request, filter);
 }
@@ -129,6 +131,10 @@ static struct error *read_filter(struct admin_request *request, struct vault_fil
 static struct error *read_task_filter(struct admin_request *request, struct vault_filter *filter)
 {
 	TRY(read_filter(request, filter));
+	/* A node of an older release could take the task, and would find nothing. */
+	if (slice_ends_with(filter->path, SLICE("/")) && !features_allow(FEATURE_LEVEL_9))
+		return op_fail(&request->op, ERR_INVALID,
+			"a task for a folder with its subfolders requires feature level 9");
 
 	bool is_blank = admin_argument(request, "terms").len && !filter->term_count;
 	for (size_t i = 0; i < filter->term_count; i++)
@@ -209,7 +215,7 @@ static struct error *find_target(
 	struct admin_request *request, struct user_info *ret_target, struct slice *ret_path)
 {
 	struct slice to = ACCOUNT(request);
-	*ret_path = admin_text_field(request, "mailbox");
+	*ret_path = admin_folder_path(request, admin_text_field(request, "mailbox"));
 	if (json_object_get(request->body, "to"))
 		to = admin_text_field(request, "to");
 	TRY(admin_may_see(request, to));

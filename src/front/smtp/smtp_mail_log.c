@@ -60,6 +60,9 @@ void smtp_log_refusal(
 		event.client = envelope->gateway_client;
 	if (rule)
 		event.place = mail_log_name_rule(&op->arena, rule, smtp->drop_list_owner);
+	/* After DATA, the delivery has counted it. */
+	if (recipient.len && slice_starts_with(reply, SLICE("552 5.2.2")))
+		mail_log_count_full(&op->arena);
 	size_t count = recipient.len || !envelope ? 0 : envelope->recipient_count;
 	if (content.len)
 		mail_event_describe(&op->arena, content, &event);

@@ -390,6 +390,25 @@ struct error *task_cancel(struct op *op, struct engine *engine, struct uuid id)
 	return change_list(op, engine, plan_cancel, &id);
 }
 
+/* A task that is not listed is no error, because an uncertain attempt may have removed it. */
+static struct error *plan_dismiss(struct planning *plan, void *context)
+{
+	const struct task_entry *entry = find_task(plan->now, *(const struct uuid *)context);
+	if (!entry)
+		return NULL;
+	if (entry->task.state != TASK_FAILED)
+		return op_fail(plan->op, ERR_INVALID, "only a failed task can be dismissed");
+	if (is_needed_by_scrub(plan->now, &entry->task))
+		return op_fail(plan->op, ERR_INVALID, "a running scrub still needs this task");
+	plan_delete(plan, entry->id);
+	return NULL;
+}
+
+struct error *task_dismiss(struct op *op, struct engine *engine, struct uuid id)
+{
+	return change_list(op, engine, plan_dismiss, &id);
+}
+
 /* ---- For runners ---- */
 
 struct taking {

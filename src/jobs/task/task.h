@@ -108,6 +108,9 @@ MUST_CHECK struct error *task_get(
  * a second. ERR_INVALID: it has already ended. */
 MUST_CHECK struct error *task_cancel(struct op *op, struct engine *engine, struct uuid id);
 
+/* Takes a failed task off the list. ERR_INVALID: it has not failed, or a scrub still needs it. */
+MUST_CHECK struct error *task_dismiss(struct op *op, struct engine *engine, struct uuid id);
+
 /* Decodes the task's counters, in the order of its kind's names. Missing ones are 0. */
 void task_counts(const struct task *task, uint64_t ret_counts[TASK_COUNTS_MAX]);
 

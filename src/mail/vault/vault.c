@@ -340,6 +340,15 @@ static bool is_expired(const struct entry *entry)
 	return entry->deleted_us + deleted_mail_kept_ms() * 1000 <= clock_realtime_us();
 }
 
+static bool is_from_folder(const struct vault_filter *filter, struct slice path)
+{
+	const struct slice wanted = filter->path;
+	if (slice_ends_with(wanted, SLICE("/")))
+		return slice_starts_with(path, wanted) ||
+		       slice_equal(path, slice_range(wanted, 0, wanted.len - 1));
+	return !wanted.len || slice_equal(path, wanted);
+}
+
 /* Adds the entry's message to the page if it matches. An entry for an earlier deletion is skipped,
  * because the latest deletion has an entry of its own. */
 static struct error *examine_entry(struct op *op, struct listing *l, const struct entry *entry)
@@ -350,7 +359,7 @@ static struct error *examine_entry(struct op *op, struct listing *l, const struc
 	struct arena_mark before = arena_mark(&op->arena);
 	TRY(message_rows_read(op, l->store, &l->pending, entry->id, &rows));
 	if (vault_has(&rows, l->account, l->is_on_hold) && rows.gone.modseq == entry->modseq &&
-		(!l->filter->path.len || slice_equal(l->filter->path, rows.gone.path))) {
+		is_from_folder(l->filter, rows.gone.path)) {
 		struct error *err = describe(op, l->store, entry->id, &rows, &message);
 		/* Release the content after matching, because a search may read every deleted
 		 * message. */
@@ -405,8 +414,7 @@ static void plan_reads(struct op *op, const struct listing *l, const struct entr
 			row_decode(op, &message_summary_row, read[0].row.value, &summary) ||
 			row_decode(op, &message_deletion_row, read[1].row.value, &gone))
 			continue;
-		if (vault_keeps(&gone, l->is_on_hold) &&
-			(!l->filter->path.len || slice_equal(l->filter->path, gone.path)))
+		if (vault_keeps(&gone, l->is_on_hold) && is_from_folder(l->filter, gone.path))
 			read_ahead_add(ahead,
 				&(struct message){
 					.blob_id.uuid = gone.blob_id, .size = summary.size},

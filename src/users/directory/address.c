@@ -7,6 +7,7 @@
 #include <unicode/ustring.h>
 
 #include "base/ascii.h"
+#include "users/directory/name_search.h"
 
 #define LOCAL_PART_MAX 64
 #define DOMAIN_MAX 255
@@ -39,6 +40,37 @@ static struct error *fold_unicode(struct op *op, struct slice text, struct slice
 		return op_fail(op, ERR_INVALID, "the local part is not UTF-8");
 	*ret_folded = arena_dup(&op->arena, slice_of(utf8, (size_t)bytes));
 	return NULL;
+}
+
+struct slice name_fold(struct op *op, struct slice text)
+{
+	struct slice folded = text;
+	if (slice_is_ascii(text))
+		return lower_ascii(op, text);
+	return fold_unicode(op, text, &folded) ? text : folded;
+}
+
+static struct slice with_unicode_domain(struct op *op, struct slice name)
+{
+	const size_t at = slice_find_char(name, '@'), start = at < name.len ? at + 1 : 0;
+	char *domain = NULL;
+	if (idn2_to_unicode_8z8z(arena_cstr(&op->arena, slice_from(name, start)), &domain, 0) !=
+		IDN2_OK)
+		return name;
+	const char *text = arena_printf(
+		&op->arena, SLICE_FMT "%s", SLICE_ARG(slice_range(name, 0, start)), domain);
+	idn2_free(domain);
+	return name_fold(op, slice_from_cstr(text));
+}
+
+bool name_contains(struct op *op, struct slice name, struct slice part)
+{
+	if (!part.len || slice_find(name, part) < name.len)
+		return true;
+	if (slice_find(name, SLICE("xn--")) == name.len)
+		return false;
+	const struct slice shown = with_unicode_domain(op, name);
+	return slice_find(shown, part) < shown.len;
 }
 
 static bool is_local_char(unsigned char c)

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/random.h"
 #include "base/sort.h"
+#include "users/directory/name_search.h"
 #include "users/directory/overrides.h"
 #include "users/directory/tenants/tenants.h"
 
@@ -165,12 +166,6 @@ struct error *directory_unlist_name(struct op *op, struct accounts *accounts,
 	return write_listing(op, accounts, kind, name, NULL, as_of_us);
 }
 
-/* `part` must be in lower case, as names are. */
-static bool contains(struct slice name, struct slice part)
-{
-	return !part.len || slice_find(name, part) < name.len;
-}
-
 struct listing {
 	struct accounts *accounts;
 	enum directory_kind kind;
@@ -226,7 +221,7 @@ static struct error *visit_page(
 		bool is_taken = false;
 		if ((listing->domain.len && !name_is_in_domain(name, listing->domain)) ||
 			(part->domains.len && !domain_set_has(part->domains, name)) ||
-			!contains(name, listing->contains))
+			!name_contains(op, name, listing->contains))
 			continue;
 		struct slice tenant = SLICE_NONE;
 		struct error *err = part->skips_tenants
@@ -255,7 +250,7 @@ struct error *directory_each(struct op *op, struct accounts *accounts, enum dire
 	struct listing listing = {.accounts = accounts,
 		.kind = kind,
 		.part = part,
-		.contains = lower_ascii(op, part->contains),
+		.contains = name_fold(op, part->contains),
 		.visit = visit,
 		.context = context,
 		.page_names = part->domains.len ? PAGE_NAMES_MAX / 2 : PAGE_NAMES};

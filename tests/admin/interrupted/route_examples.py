@@ -386,6 +386,12 @@ def with_backup(server):
     return {"backup.directory": server.state / "backup", "backup.interval": "0"}
 
 
+def fail_a_task(server, ids):
+    """The task requires an address."""
+    ids.update(made=server.do("POST", "tasks", {"kind": "accept-loss"})["id"])
+    until(lambda: server.do("GET", f"tasks/{ids['made']}")["state"] == "failed")
+
+
 RUN = ("POST", "backup", {})
 backup = functools.partial(route, settings=with_backup)
 OF_ALL = "check repair gc scrub solve solve-rows solve-maps recount directory content audit tidy tidy-force summaries"
@@ -402,6 +408,7 @@ MAINTENANCE = [
         settings=lambda _: {"tasks.at_once": 0},
         prepare=lambda server, ids: ids.update(made=server.do("POST", "tasks", {"kind": "check"})["id"]),
     ),
+    route("DELETE tasks/{task}", at=made("task"), prepare=fail_a_task),
     route("POST users/{address}/solve"),
     route("POST users/{address}/index/rebuild"),
     route("POST blobs/tidy"),

@@ -89,7 +89,7 @@ const struct ctl_command ctl_address_commands[] = {
 	{"domain", "reports", "DOMAIN [DAYS{days}]", {"GET /v1/domains/{domain}/reports"},
 		"Sums up the DMARC and TLS reports of the last 30 days: who sends in the name of the domain, and what fails.",
 		"example.org", .list = "sources", .columns = source_columns},
-	{"alias", "list", "[DOMAIN{domain}]", {"GET /v1/aliases"},
+	{"alias", "list", "[DOMAIN{domain}] [--member TEXT{member}]", {"GET /v1/aliases"},
 		"Lists aliases and their targets.",
 		"example.org", .list = "aliases", .columns = alias_columns},
 	{"alias", "show", "ADDRESS", {"GET /v1/aliases/{address}"},

@@ -100,7 +100,7 @@ static const struct ctl_column token_columns[] = {{"TOKEN", "id", CTL_TEXT},
 
 /* clang-format off */
 const struct ctl_command ctl_account_commands[] = {
-	{"user", "list", "[DOMAIN{domain}]", {"GET /v1/users"},
+	{"user", "list", "[DOMAIN{domain}] [--name TEXT{name}]", {"GET /v1/users"},
 		"Lists users and their own quotas.",
 		"example.org", .list = "users", .columns = user_columns},
 	{"user", "show", "ADDRESS", {"GET /v1/users/{address}"},
