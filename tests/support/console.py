@@ -71,6 +71,20 @@ class Page:
         self.browser.execute_script(script, fragment)
         until(self.browser, lambda: self.text() and self.is_idle())
 
+    def visit(self, *links):
+        """Clicks the links with these texts, one after the other."""
+
+        def click(text):
+            self.browser.find_element(By.LINK_TEXT, text).click()
+            return True
+
+        for text in links:
+            wait = WebDriverWait(self.browser, 20, 0.05, [StaleElementReferenceException])
+            wait.until(lambda _, text=text: click(text))
+            # The view begins to load only after the click has returned.
+            self.browser.execute_async_script("setTimeout(arguments[0], 0)")
+            until(self.browser, lambda: self.text() and self.is_idle())
+
     def press(self, name):
         """With the Enter key. A refresh may replace the control at any time."""
 
@@ -83,6 +97,7 @@ class Page:
         WebDriverWait(self.browser, 20, 0.05, replaced).until(attempt)
 
     def fill(self, form, **values):
+        until(self.browser, self.is_idle)
         for name, value in values.items():
             control = self.browser.find_element(By.ID, f"{form}-{name}")
             if isinstance(value, bool):
@@ -90,6 +105,8 @@ class Page:
                     control.send_keys(Keys.SPACE)
             elif control.tag_name == "select":
                 Select(control).select_by_value(value)
+            elif control.get_attribute("type") in ("date", "time"):
+                self.browser.execute_script("arguments[0].value = arguments[1]", control, value)
             else:
                 control.clear()
                 control.send_keys(value)

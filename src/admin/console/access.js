@@ -13,7 +13,7 @@ async function delegatesPanel(address) {
 	/** @param {string} delegate */
 	const urlOf = (delegate) => path`/v1/users/${address}/delegates/${delegate}`;
 	const add = action({ id: "add-delegate", label: "Add delegate", method: "PUT", url: ({ delegate }) => urlOf(delegate), body: () => undefined,
-		fields: [{ name: "delegate", label: "Address", required: true }], done: "Added the delegate." });
+		fields: [{ name: "delegate", label: "Address", type: "address", required: true }], done: "Added the delegate." });
 	return panel("Delegates", "Users who may log in as this user, with their own password.", add, table("Delegates", [
 		["Delegate", (one) => one.address],
 		["Since", (one) => time(one.created_us), "time"],
@@ -28,7 +28,7 @@ async function sharesPanel(address) {
 	const urlOf = (grantee) => path`/v1/users/${address}/shares/${grantee}`;
 	const add = action({ id: "add-share", label: "Share this mailbox", method: "PUT", url: ({ grantee }) => urlOf(grantee),
 		body: ({ access, sends }) => ({ access, send_as: sends === "yes" }), done: "Shared the mailbox.", fields: [
-			{ name: "grantee", label: "User or group", required: true },
+			{ name: "grantee", label: "User or group", type: "address", required: true },
 			{ name: "access", label: "Access", choices: ["write", "read", "full"] },
 			{ name: "sends", label: `May send as ${address}`, choices: ["no", "yes"] }] });
 	return panel("Shared with", "Users and groups who see all present and future folders in their own mail program.", add, table("Shared with", [

@@ -13,7 +13,7 @@ import { plotsView } from "./plots.js";
 import { queueView } from "./queue.js";
 import { quotasView } from "./quotas.js";
 import { repositoriesView } from "./repositories.js";
-import { start, stop } from "./router.js";
+import { onSignOut, start, stop } from "./router.js";
 import { passwordForm } from "./sign_in.js";
 import { storageView } from "./storage.js";
 import { movesView } from "./moves.js";
@@ -34,8 +34,7 @@ const SECTIONS = [
 	{ name: "plots", title: "Activity", view: plotsView, needs: "/v1/history", refreshMs: 10000 },
 	{ group: "Directory", name: "users", title: "Users", view: usersView, needs: "/v1/users" },
 	{ group: "Directory", name: "domains", title: "Domains", view: domainsView, needs: "/v1/domains" },
-	{ group: "Directory", name: "tenants", title: "Tenants", view: tenantsView, needs: "/v1/tenants",
-		applies: () => get("/v1/tenants?limit=1").then(({ tenants }) => tenants.length > 0) },
+	{ group: "Directory", name: "tenants", title: "Tenants", view: tenantsView, needs: "/v1/tenants" },
 	{ group: "Directory", name: "aliases", title: "Aliases", view: aliasesView, needs: "/v1/aliases" },
 	{ group: "Directory", name: "quotas", title: "Quotas", view: quotasView, needs: "/v1/quota-use" },
 	{ group: "Mail", name: "find", title: "Find a mail", view: findMailView, needs: "/v1/mail-log" },
@@ -58,7 +57,7 @@ async function show(whenExpired) {
 	const name = caller.name === "admin.token_file" ? "Administrator" : unicode(caller.name);
 	fill(byId("caller"), name, make("small", {}, [caller.role, caller.tenant ?? unicode(caller.domain ?? "")].filter(Boolean).join(", ")));
 	say("");
-	await start(SECTIONS, () => signOut(whenExpired));
+	await start(SECTIONS, (why) => signOut(why ?? whenExpired));
 }
 
 /** @param {string} token */
@@ -90,7 +89,7 @@ function signOut(why = "") {
 	byId(isPasswordFirst ? "login-address" : "token").focus();
 }
 
-byId("sign-out").addEventListener("click", () => signOut());
+onSignOut(signOut);
 leadsWithPassword().then((leads) => {
 	const kept = sessionStorage.getItem(KEY);
 	isPasswordFirst = leads;

@@ -3,7 +3,7 @@
 import { badge, buttons, byId, make } from "./dom.js";
 
 /**
- * @typedef {{concern: string, title: string, value?: string | number, isWell?: boolean, detail: string, list?: unknown[], actions?: unknown[]}} Card
+ * @typedef {{concern: string, title: string, value?: string | number, isWell?: boolean, isPending?: boolean, detail: string, list?: unknown[], actions?: unknown[]}} Card
  *   `concern` is the server's name for the findings that belong on the card.
  */
 
@@ -17,9 +17,9 @@ export const withFindings = ({ findings, concerns }, cards) => cards.map((card) 
 });
 
 /** @type {(card: Card & {findings: string[]}) => HTMLElement} */
-export const render = ({ concern, title, value, isWell, detail, list, actions, findings }) =>
+export const render = ({ concern, title, value, isWell, isPending, detail, list, actions, findings }) =>
 	make("section", { id: `card-${concern}`, class: isWell ? "card" : "card look", tabindex: -1 },
-		make("div", { class: "head" }, make("h3", {}, title), isWell ? badge("✓ healthy", "well") : badge("needs attention", "look")),
+		make("div", { class: "head" }, make("h3", {}, title), !isWell ? badge("needs attention", "look") : isPending ? badge("not known yet") : badge("✓ healthy", "well")),
 		value !== undefined && make("div", { class: "value" }, value),
 		findings.length > 0 && make("ul", { class: "findings" }, findings.map((finding) => make("li", {}, finding))),
 		detail && make("p", {}, detail), list && make("ul", { class: "plain" }, list.map((item) => make("li", {}, item))), buttons(actions));

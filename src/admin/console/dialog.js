@@ -22,7 +22,16 @@ export function closeDialog() {
 /** @param {string} label */
 export const closeButton = (label) => make("button", { type: "button", id: "dialog-close", onclick: closeDialog }, label);
 
+/** @type {typeof openDialog} For what cannot be shown again. Only its own button closes it, and leaving the page asks first. */
+export function openKeptDialog(title, ...content) {
+	const dialog = openDialog(title, content);
+	dialog.setAttribute("closedby", "none");
+	return dialog;
+}
+
 /** @type {(title: string, secret: string) => void} */
 export function showSecret(title, secret) {
-	openDialog(title, make("p", {}, "Copy it now. It cannot be shown again."), copyable("secret", secret), buttons(closeButton("Done")));
+	openKeptDialog(title, make("p", {}, "Copy it now. It cannot be shown again."), copyable("secret", secret), buttons(closeButton("Done")));
 }
+
+addEventListener("beforeunload", (event) => document.querySelector("dialog[closedby]") && event.preventDefault());

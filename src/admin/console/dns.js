@@ -37,7 +37,8 @@ export async function dnsSummary(domain) {
 
 /** @type {(records: any[], otherwise: string) => HTMLElement} */
 const recordsTable = (records, otherwise) => table("DNS records", [
-	["Record", (record) => twoLines(record.purpose.toUpperCase(), record.type ? `${record.type} record of ${record.name}` : "Set by the provider of the server's addresses"), "wide"],
+	["Record", (record) => twoLines(record.purpose.toUpperCase(), record.type
+		? [`${record.type} record of`, copyable(`name-${records.indexOf(record)}`, record.name)] : "Set by the provider of the server's addresses"), "wide"],
 	["Value", (record) => copyable(`record-${records.indexOf(record)}`, record.value)],
 	["Status", ({ status, explanation }) => (status ? twoLines(badge(wordsOf(status), TONES[status]), explanation) : badge(otherwise)), "wide"],
 ], records);

@@ -25,7 +25,8 @@ export const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(
 
 /**
  * Replaces the children of `parent`. The keyboard focus goes to the control that has the id of the focused one, or,
- * without such a control, to the one at the same position.
+ * without such a control, to the one at the same position. If that is a button, its group gets the focus instead, so that a second
+ * Enter does not start another action.
  * @type {(parent: HTMLElement, ...children: Content[]) => void}
  */
 export function fill(parent, ...children) {
@@ -33,8 +34,12 @@ export function fill(parent, ...children) {
 	const active = /** @type {HTMLElement} */ (document.activeElement);
 	const position = controls().indexOf(active);
 	parent.replaceChildren(...nodesOf(children));
-	if (position >= 0 && !active.isConnected)
-		(document.getElementById(active.id) ?? controls()[position] ?? controls().at(-1) ?? parent).focus({ preventScroll: true });
+	if (position < 0 || active.isConnected)
+		return;
+	const nearest = controls()[position] ?? controls().at(-1) ?? parent;
+	const group = /** @type {?HTMLElement} */ (nearest.matches("button") ? nearest.closest(".acts") : null);
+	group?.setAttribute("tabindex", "-1");
+	(document.getElementById(active.id) ?? group ?? nearest).focus({ preventScroll: true });
 }
 
 /** @type {(text: string, isWrong?: boolean) => void} */

@@ -8,7 +8,7 @@ import { actionsColumn, table } from "./table.js";
 
 export const ALLOW_NOTE = "It lifts only the spam verdict, and only if SPF or DKIM vouches for the From address.";
 const LISTS = [
-	{ route: "drop-list", id: "sender", verb: "Deny", state: "Denied", note: "The list takes effect through a server rule with the condition drop_list." },
+	{ route: "drop-list", id: "sender", verb: "Deny", state: "Denied", note: "Their mail is refused at once, unless a server rule with the condition drop_list decides otherwise." },
 	{ route: "allow-list", id: "allowed", verb: "Allow", state: "Allowed", note: ALLOW_NOTE },
 ];
 
@@ -17,7 +17,7 @@ async function listPanel({ route, id, verb, state, note }, ownerUrl, whom) {
 	/** @param {import("./form.js").Values} entry */
 	const urlOf = ({ sender }) => ownerUrl + path`/${route}/${sender}`;
 	const add = action({ id: `add-${id}`, label: `${verb} a sender`, submit: verb, method: "PUT", url: urlOf, body: () => undefined,
-		fields: [{ name: "sender", label: "Address or domain", required: true }], done: "Added the sender." });
+		fields: [{ name: "sender", label: "Address or domain", type: "address", required: true }], done: "Added the sender." });
 	return panel(`${state} senders`, `For mail to ${whom}. ${note}`, add, table(`${state} senders`, [
 		["Sender", (entry) => entry.sender],
 		["Type", (entry) => entry.type],

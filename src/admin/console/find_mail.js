@@ -5,7 +5,7 @@ import { get, may, path, query, takeWarning } from "./api.js";
 import { badge, heading, make, shortList, twoLines } from "./dom.js";
 import { ALLOW_NOTE } from "./drop_list.js";
 import { filterForm } from "./form.js";
-import { count, time } from "./format.js";
+import { count, time, withLocalTimes } from "./format.js";
 import { hashOf } from "./router.js";
 import { PAGE_SIZE, pageOf, pager, table } from "./table.js";
 
@@ -48,11 +48,11 @@ async function load(selection, after) {
 }
 
 /** @param {any} event */
-function nextStep({ outcome, mail, sender }) {
+function nextStep({ outcome, mail, sender, repository }) {
 	/** @type {(label: string, href: string) => HTMLElement} */
 	const to = (label, href) => make("a", { href }, label);
 	if (outcome === "quarantined" && may("GET", "/v1/repositories/*/mails"))
-		return to("Open the quarantine", hashOf(["repositories"], { sender: sender || "<>" }));
+		return to("Open the quarantine", hashOf(["repositories"], { name: repository, sender: sender || "<>" }));
 	return outcome !== "refused" && outcome !== "deferred" && may("GET", "/v1/trace/*") && to("Trace", hashOf(["trace"], { id: mail }));
 }
 
@@ -70,16 +70,19 @@ function allowAction({ outcome, mail, allowable_sender: sender, spam_score: scor
 }
 
 /** @param {any} event */
-const stepOf = (event) => twoLines([badge(event.outcome, TONES[event.outcome]), " ", event.text], [nextStep(event), " ", allowAction(event)]);
+const stepOf = (event) => twoLines([badge(event.outcome, TONES[event.outcome]), " ", withLocalTimes(event.text)], [nextStep(event), " ", allowAction(event)]);
 
 /**
- * The last step for each final recipient. A quick delivery can be logged before its "queued".
+ * The last step for each final recipient. A quick delivery can be logged before its "queued". A deletion from the quarantine names only
+ * the recipient as it was given.
  * @param {any[]} events
  */
 function lastSteps(events) {
 	const last = new Map();
 	for (const event of events) {
 		const who = event.target || event.recipient;
+		if (event.outcome === "quarantined" && last.get(event.recipient)?.outcome === "discarded")
+			continue;
 		if (!last.has(who) || (last.get(who).outcome === "queued" && last.get(who).mail === event.mail))
 			last.set(who, event);
 	}
@@ -99,6 +102,12 @@ function outcomeOf(events) {
 }
 
 /** @param {any[]} events */
+function titleOf(events) {
+	const { subject, author, sender, client_address: client } = events.find((event) => event.subject) ?? events[0];
+	return twoLines(subject || "(no subject)", `from ${author || sender || client || "<>"}`);
+}
+
+/** @param {any[]} events */
 function recipientsOf(events) {
 	const { login, client_address: client } = events.find((event) => event.client_address) ?? events[0];
 	return twoLines(shortList([...new Set(events.map(({ recipient }) => recipient || "–"))]), login ? `sent by ${login}` : client && `client ${client}`);
@@ -112,10 +121,10 @@ export async function findMailView(route) {
 	return [
 		heading("Find a mail", "What happened to the mail of the last 30 days, newest first. Mail that was refused early has no subject."),
 		Boolean(warning) && make("p", { class: "problem" }, warning),
-		filterForm("find", [{ name: "sender", label: "Sender" }, { name: "recipient", label: "Recipient" }, { name: "subject", label: "Subject or Message-ID" },
+		filterForm("find", [{ name: "sender", label: "Sender", type: "address" }, { name: "recipient", label: "Recipient", type: "address" }, { name: "subject", label: "Subject or Message-ID" },
 			{ name: "from", label: "First day", type: "date" }, { name: "to", label: "Last day", type: "date" }], "Search"),
 		table("Mail", [
-			["Mail", ([event]) => twoLines(event.subject || "(no subject)", `from ${event.author || event.sender || event.client_address || "<>"}`), "wide"],
+			["Mail", titleOf, "wide"],
 			["Recipient", recipientsOf, "wide"],
 			["What happened", outcomeOf],
 			["Time", ([event]) => time(event.at_us), "time"],

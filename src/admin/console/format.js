@@ -5,6 +5,10 @@ const TIME = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle
 /** @type {(us: ?number | undefined, otherwise?: string) => string} */
 export const time = (us, otherwise = "–") => (us ? TIME.format(us / 1000) : otherwise);
 
+/** @param {string} text A sentence of the server, whose times are in UTC. */
+export const withLocalTimes = (text) =>
+	text.replace(/(\d{4}-\d\d-\d\d)(?: at)? (\d\d:\d\d(?::\d\d)?) UTC/g, (whole, day, clock) => time(Date.parse(`${day}T${clock}Z`) * 1000, whole));
+
 /** @param {number} seconds */
 export function span(seconds) {
 	/** @type {[number, string][]} */

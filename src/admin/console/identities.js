@@ -1,6 +1,6 @@
 /* A user's sending identities. */
 
-import { action } from "./action.js";
+import { action, changesTo } from "./action.js";
 import { getList, path } from "./api.js";
 import { badge, make, panel } from "./dom.js";
 import { actionsColumn, table } from "./table.js";
@@ -15,7 +15,7 @@ const fieldsOf = (identity) => [
 /** @type {(url: string, identity: any) => unknown[]} */
 const actionsOf = (url, identity) => [
 	action({ id: `edit-${identity.id}`, label: "Edit", title: `Identity ${identity.email}`, submit: "Save", method: "PUT", url, fields: fieldsOf(identity),
-		body: (values) => Object.fromEntries(Object.entries(values).map(([name, value]) => [name, value ?? ""])), done: "Saved the identity." }),
+		body: changesTo(identity, ""), done: "Saved the identity." }),
 	!identity.default && action({ id: `remove-${identity.id}`, label: "Remove", title: `Remove ${identity.email}?`, method: "DELETE", url,
 		warning: "The identity's name and signatures are lost.", done: "Removed the identity." }),
 ];

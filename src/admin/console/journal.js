@@ -1,16 +1,19 @@
 /* Who changed what in an account, and the undo with its preview. */
 
-import { action } from "./action.js";
-import { ask, get, may, path, query } from "./api.js";
+import { action, askFirst } from "./action.js";
+import { Problem, get, path, query, serverNow } from "./api.js";
 import { closeButton, openDialog } from "./dialog.js";
-import { make, panel, twoLines } from "./dom.js";
-import { filterForm, form, submitButton } from "./form.js";
-import { count, counters, time } from "./format.js";
+import { buttons, make, panel, twoLines } from "./dom.js";
+import { applyFilter, filterForm } from "./form.js";
+import { count, counters, time, withLocalTimes } from "./format.js";
 import { follow } from "./progress.js";
-import { PAGE_SIZE, pager, table } from "./table.js";
+import { PAGE_SIZE, actionsColumn, pager, table } from "./table.js";
 
-/** @typedef {{since_us: number, by?: string, mailbox?: string}} Selection */
+/** @typedef {{since_us: number, until_us?: number, by?: string, mailbox?: string}} Selection */
 
+const UNDOABLE = ["move", "delete", "flag", "rename-folder", "delete-folder", "acl"];
+const PERIOD_FIELDS = [{ name: "length", label: "The last", type: "number", value: 1, required: true, attributes: { min: 1 } },
+	{ name: "unit", label: "Unit", value: "3600", choices: [["60", "minutes"], ["3600", "hours"], ["86400", "days"]] }];
 const BY_FIELD = { name: "by", label: "By", help: "An app password's name, a login, a protocol such as pop3, or an IP address." };
 const FOLDER_FIELD = { name: "mailbox", label: "Folder" };
 
@@ -22,40 +25,47 @@ const SECTIONS = [
 	["lost", "These cannot be taken back"],
 ];
 
-/** @type {(address: string, selection: Selection, preview: any) => void} */
-function showPreview(address, selection, preview) {
-	const url = path`/v1/users/${address}/undo`;
+/** @type {(url: string, selection: Selection, preview: any) => void} */
+function showPreview(url, selection, preview) {
 	/** @type {(kind: string) => HTMLElement[]} */
-	const itemsOf = (kind) => preview.lines.flatMap((/** @type {any} */ line) => (line.kind === kind ? [make("li", {}, line.text)] : []));
+	const itemsOf = (kind) => preview.lines.flatMap((/** @type {any} */ line) => (line.kind === kind ? [make("li", {}, withLocalTimes(line.text))] : []));
 	const hasWork = itemsOf("change").length + itemsOf("grant").length > 0;
-	const fields = preview.grant_code ? [{ name: "grant", label: "Give this access again", type: "checkbox" }] : [];
-	/** @param {import("./form.js").Values} values */
-	const start = async ({ grant }) => {
-		const task = await ask("POST", url, { ...selection, until_us: preview.until_us, grant_code: grant ? preview.grant_code : undefined });
-		follow("Undoing", task.id, `${url}/${task.id}`);
+	const title = "Preview of the undo";
+	const details = [make("p", { id: "undo-counts" }, hasWork ? counters(preview.counts) : "There is nothing to take back."),
+		SECTIONS.map(([kind, heading]) => itemsOf(kind).length > 0 && [make("h3", {}, heading), make("ul", { class: "findings" }, itemsOf(kind))])];
+	if (!hasWork)
+		openDialog(title, details, buttons(closeButton("Close")));
+	else
+		askFirst({ id: "undo", label: "Undo", submitId: "undo-submit", title, details, method: "POST", url,
+			fields: preview.grant_code ? [{ name: "grant", label: "Give this access again", type: "checkbox" }] : [],
+			body: ({ grant }) => ({ ...selection, until_us: preview.until_us, grant_code: grant ? preview.grant_code : undefined }),
+			done: (task) => follow("Undoing", task.id, `${url}/${task.id}`) });
+}
+
+/** @type {(address: string, selectionOf: (values: import("./form.js").Values) => Selection) => Pick<import("./action.js").Action, "method" | "url" | "run" | "done">} */
+function previewing(address, selectionOf) {
+	const url = path`/v1/users/${address}/undo`;
+	const run = async (/** @type {import("./form.js").Values} */ values) => {
+		const selection = selectionOf(values);
+		return { selection, preview: await get(query(url, selection)) };
 	};
-	openDialog("Preview of the undo", make("p", { id: "undo-counts" }, hasWork ? counters(preview.counts) : "There is nothing to take back."),
-		SECTIONS.map(([kind, title]) => itemsOf(kind).length > 0 && [make("h3", {}, title), make("ul", { class: "findings" }, itemsOf(kind))]),
-		hasWork ? form("undo", fields, start, [closeButton("Cancel"), submitButton("undo-submit", "Undo")]) : closeButton("Close"));
+	return { method: "POST", url, run, done: ({ selection, preview }) => showPreview(url, selection, preview) };
 }
 
-/** @type {(address: string, selection: Selection) => Promise<any>} */
-const previewOf = (address, selection) => get(query(path`/v1/users/${address}/undo`, selection));
+/** @param {string} address */
+const undoPeriod = (address) => action({ id: "undo", label: "Undo a period…", title: "Undo recent changes", submit: "Preview",
+	note: "This takes back deletions, moves, flag changes and changes of folders. New mail stays.",
+	...previewing(address, ({ length, unit, ...rest }) => ({ since_us: Math.max(1, serverNow() - length * unit * 1e6), ...rest })),
+	prepare: async () => {
+		const { subject, by, mailbox } = await applyFilter();
+		if (subject)
+			throw new Problem(0, "A period covers every subject. Press Undo beside an entry, or clear “Subject or sender”.");
+		return { fields: [...PERIOD_FIELDS, { ...BY_FIELD, value: by }, { ...FOLDER_FIELD, value: mailbox }] };
+	} });
 
-/** @type {(address: string, filter: Record<string, string>) => ?HTMLElement} */
-function undoAction(address, filter) {
-	/** @type {Selection} */
-	let selection = { since_us: 0 };
-	const hours = { name: "hours", label: "The last (hours)", type: "number", value: 1, required: true, attributes: { min: 1 } };
-	return action({ id: "undo", label: "Undo…", title: "Undo recent changes", submit: "Preview", method: "POST", url: path`/v1/users/${address}/undo`,
-		note: "This takes back deletions, moves, flag changes and changes of folders. New mail stays.",
-		fields: [hours, { ...BY_FIELD, value: filter.by }, { ...FOLDER_FIELD, value: filter.mailbox }],
-		run: ({ hours: length, ...rest }) => {
-			selection = { since_us: Math.max(0, Date.now() - Number(length) * 3600e3) * 1000, ...rest };
-			return previewOf(address, selection);
-		},
-		done: (preview) => showPreview(address, selection, preview) });
-}
+/** @type {(address: string, event: any) => import("./dom.js").Content} No two changes of an account have the same time. */
+const undoEntry = (address, { account, action: kind, actor, at_us: at }) => account === address && UNDOABLE.includes(kind) && !["undo", "server"].includes(actor.kind)
+	&& action({ id: `undo-${at}`, label: "Undo", ...previewing(address, () => ({ since_us: at, until_us: at })) });
 
 /** @type {(address: string, event: any) => import("./dom.js").Content} */
 function whatOf(address, { account, text, messages, count: total }) {
@@ -68,12 +78,13 @@ function whatOf(address, { account, text, messages, count: total }) {
 export async function journalPanel(address, { filter, pages }) {
 	const selection = { by: filter.by, mailbox: filter.mailbox, subject: filter.subject, limit: PAGE_SIZE, until_us: pages.at(-1) };
 	const { events, has_more: hasMore } = await get(query(path`/v1/users/${address}/journal`, selection));
-	return panel("Activity", "Changes of the last 60 days.", may("POST", path`/v1/users/${address}/undo`) && undoAction(address, filter),
+	return panel("Activity", "Changes of the last 60 days.", undoPeriod(address),
 		filterForm("journal", [{ name: "subject", label: "Subject or sender" }, { name: "by", label: "By" }, FOLDER_FIELD], "Search"),
 		table("Activity", [
 			["When", (event) => time(event.at_us), "time"],
 			["Who", (event) => event.actor.text],
 			["What", (event) => whatOf(address, event)],
+			actionsColumn((event) => undoEntry(address, event)),
 		], events, "No change was found."),
 		pager("journal", hasMore ? String(events.at(-1).at_us) : null));
 }

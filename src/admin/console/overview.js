@@ -11,6 +11,7 @@ import { storageCards } from "./storage.js";
 const COUNT_MAX = 1000;
 const DOMAINS_MAX = 10;
 const DNS_FRESH_MS = 300000;
+const FIRST_CHECKS_S = 90;
 const BACKUP_OLD_S = 2 * 86400;
 
 /** @typedef {import("./cards.js").Card} Card */
@@ -29,9 +30,10 @@ function figures(day) {
 /** @type {(number: number, hasMore: boolean, thing: string) => string} */
 const atLeast = (number, hasMore, thing) => `${hasMore ? "at least " : ""}${count(number, thing)}`;
 
-/** @returns {Promise<Card>} */
-async function queueCard() {
-	const card = { concern: "queue", title: "Queue", detail: "Mail that is waiting to be delivered.", actions: [open("#queue", "Show the queue")] };
+/** @type {(overview: any) => Promise<Card>} */
+async function queueCard({ holds_outbound: isHeld }) {
+	const card = { concern: "queue", title: "Queue", isWell: !isHeld,
+		detail: isHeld ? "The setting outbound.hold is on, so no mail goes to other servers." : "Mail that is waiting to be delivered.", actions: [open("#queue", "Show the queue")] };
 	return get(`/v1/queue/mails?limit=${COUNT_MAX}`).then(({ recipients, next }) => ({ ...card, value: atLeast(recipients.length, Boolean(next), "recipient") }),
 		(problem) => ({ ...card, isWell: false, detail: problem.message }));
 }
@@ -55,16 +57,22 @@ function certificateCard({ certificate, certificate_end_us: end, now_us: now }) 
 	/** @type {Record<string, [string, string]>} */
 	const untrusted = { self_signed: ["self-signed", "Mail programs do not trust it."], missing: ["none", "No certificate covers the server's name."] };
 	const [value, detail] = untrusted[certificate] ?? [end > now ? `valid for ${span((end - now) / 1e6)}` : "expired", `Until ${time(end)}.`];
-	return { concern: "certificate", title: "Certificate", value, detail, isWell: !untrusted[certificate] && end > now, actions: [copyable("certificate", "holdfastctl certificate")] };
+	const card = { concern: "certificate", title: "Certificate", value, detail, isWell: !untrusted[certificate] && end > now };
+	return card.isWell ? { ...card, actions: [copyable("certificate", "holdfastctl certificate")] } : { ...card,
+		list: ["The first command asks Let's Encrypt for one, and needs /etc/holdfast/acme.ini. For your own certificate, replace the files and run the second."],
+		actions: [copyable("certificate", "/usr/share/holdfast/get-certificate"), copyable("certificate-reload", "holdfastctl certificate reload")] };
 }
 
 /** @type {(overview: any) => Card} */
-const backupCard = ({ backup_age_s: age, backup_read_age_s: read, backup_on_data_disk: isBeside }) => ({ concern: "backup", title: "Backup", value: age === null ? "none" : `${span(age)} old`, isWell: age !== null && age < BACKUP_OLD_S,
+const backupCard = ({ backup_age_s: age, backup_read_age_s: read, backup_on_data_disk: isBeside, can_back_up: canRun }) => ({
+	concern: "backup", title: "Backup", value: age === null ? "none" : `${span(age)} old`, isWell: age !== null && age < BACKUP_OLD_S,
 	detail: age === null ? "This node knows of no complete backup." : `The newest complete backup. ${read === null ? "It has not been read in full yet." : `It was last read in full ${span(read)} ago.`}`,
-	list: isBeside ? ["It is on the same disk as the mail, and does not survive that disk."] : [], actions: [copyable("backup", "holdfastctl backup list")] });
+	list: [isBeside && "It is on the same disk as the mail, and does not survive that disk.",
+		!canRun && "No destination can be written to. Set one in the “backup” section of holdfast.conf, and restart the server:"].filter(Boolean),
+	actions: [copyable("backup", canRun ? "holdfastctl backup run" : "directory: /var/backups/holdfast")] });
 
 /** @type {{at: number, card: Partial<Card>}} */
-const dns = { at: 0, card: { value: "checking…" } };
+const dns = { at: 0, card: { value: "checking…", isPending: true } };
 
 /** A check occupies an admin thread, for long if lookups fail. So one runs at a time, and the first such failure ends them. */
 async function checkDns() {
@@ -115,11 +123,12 @@ function extraCard(concern) {
 /** @type {import("./router.js").View} */
 export async function overviewView() {
 	const overview = await get("/v1/overview");
-	const [queue, quarantine, storage] = await Promise.all([queueCard(), quarantineCard(), storageCards(overview)]);
+	const [queue, quarantine, storage] = await Promise.all([queueCard(overview), quarantineCard(), storageCards(overview)]);
 	const daily = [queue, quarantine, diskCard(overview), certificateCard(overview), backupCard(overview), dnsCard()];
 	const rare = [serviceCard(overview), ...storage];
 	const extra = [.../** @type {Set<string>} */ (new Set(overview.concerns))].filter((concern) => ![...daily, ...rare].some((card) => card.concern === concern));
 	const cards = [...withFindings(overview, [...extra.map(extraCard), ...rare]).filter((card) => !card.isWell), ...withFindings(overview, daily)];
 	byId("node").textContent = `${overview.name} ${overview.version}`;
-	return [heading("Overview"), verdict(cards), figures(overview.last_day), make("div", { class: "cards" }, cards.map(render))];
+	const note = overview.uptime_s < FIRST_CHECKS_S && "This node has just started, so some checks have not run yet.";
+	return [heading("Overview", note), verdict(cards), figures(overview.last_day), make("div", { class: "cards" }, cards.map(render))];
 }

@@ -25,7 +25,11 @@ function decoded(text) {
 	}
 }
 
-const [password, encoded = ""] = location.hash.slice(1).split(".");
+/* The password must not stay in the browser's history, but a phone reloads a page when the user returns from its settings. */
+const KEY = "holdfast-phone";
+if (location.hash)
+	sessionStorage.setItem(KEY, location.hash.slice(1));
+const [password, encoded = ""] = (sessionStorage.getItem(KEY) ?? "").split(".");
 const address = decoded(encoded);
 history.replaceState(null, "", location.pathname);
 fill(byId("main"), !address ? make("p", { class: "problem" }, "This link is incomplete. Set up the phone again.") : [

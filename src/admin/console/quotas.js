@@ -12,12 +12,18 @@ import { PAGE_SIZE, table } from "./table.js";
 
 const MIB = 1024 * 1024;
 
+/** @type {import("./form.js").Field} */
+export const SIZE_FIELD = { name: "size", label: "Size (MiB)", type: "number", attributes: { min: 0, max: 1e9, step: "any" } };
+
+/** @param {import("./form.js").Values} values */
+export const limitsOf = (values) => ({ bytes: Math.ceil((values.size ?? 0) * MIB), count: values.messages ?? 0 });
+
 /** @type {(id: string, title: string, url: string, limits: {bytes: number, count: number}, label?: string, note?: string) => ?HTMLElement} */
 export const quotaAction = (id, title, url, limits, label = "Set quota", note = "An empty field inherits the default.") =>
 	action({ id, label, title, note, submit: "Save", method: "PUT", url, fields: [
-		{ name: "size", label: "Size (MiB)", type: "number", value: limits.bytes / MIB || null, attributes: { min: 0, step: "any" } },
-		{ name: "messages", label: "Messages", type: "number", value: limits.count || null, attributes: { min: 0 } },
-	], body: (values) => ({ bytes: Math.ceil((values.size ?? 0) * MIB), count: values.messages ?? 0 }), done: "Saved the limits." });
+		{ ...SIZE_FIELD, value: limits.bytes / MIB || null },
+		{ name: "messages", label: "Messages", type: "number", value: limits.count || null, attributes: { min: 0, max: 1e12 } },
+	], body: limitsOf, done: "Saved the limits." });
 
 const expireEverywhere = () => action({ id: "expire-all", label: "Expire old mail", submit: "Expire", method: "POST", url: "/v1/expire",
 	warning: "This deletes old mail from one folder of every user.",

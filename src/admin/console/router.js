@@ -1,6 +1,6 @@
 /* Shows the view that the URL's fragment names: #section/name/tab?filter=value. */
 
-import { caller, get, may } from "./api.js";
+import { Problem, caller, get, may } from "./api.js";
 import { byId, fill, make, say } from "./dom.js";
 import { unicode } from "./unicode.js";
 
@@ -16,7 +16,7 @@ const main = byId("main");
 const nav = byId("nav");
 /** @type {Section[]} */
 let sections = [];
-/** @type {() => void} */
+/** @type {(why?: string) => void} */
 let onExpired;
 let timer = 0;
 let turn = 0;
@@ -69,7 +69,9 @@ function failure(problem) {
 		throw problem;
 	if (problem.status === undefined)
 		reportError(problem);
-	return make("p", { class: "problem", role: "alert" }, problem.message);
+	/* The user must be able to correct a search that the server has refused. */
+	const search = [400, 422].includes(problem.status) && main.querySelector("form[role=search]");
+	return [search, make("p", { class: "problem", role: "alert" }, problem.message)];
 }
 
 /* A refresh replaces all elements, so the timer starts none while the user types or has selected text. */
@@ -95,14 +97,6 @@ function enter(section) {
 	main.replaceChildren();
 	main.focus({ preventScroll: true });
 	scrollTo(0, 0);
-}
-
-/* On a phone, the menu and the tabs scroll sideways. */
-function revealCurrentLinks() {
-	for (const one of document.querySelectorAll("nav [aria-current]")) {
-		const strip = /** @type {HTMLElement} */ (one.parentElement);
-		strip.scrollLeft += one.getBoundingClientRect().left - strip.getBoundingClientRect().left - (strip.clientWidth - one.clientWidth) / 2;
-	}
 }
 
 /** @param {Section} section */
@@ -132,22 +126,20 @@ export async function refresh(isTimer = false) {
 	shown = place;
 	main.setAttribute("aria-busy", String(!isTimer));
 	/* failure() lets only an expired login through. */
-	const [notice, content] = await Promise.all([suspensionNotice(), section.view(route).catch(failure).catch(() => null)]);
+	const [notice, content] = await Promise.all([suspensionNotice(), section.view(route).catch(failure).catch((problem) => problem)]);
 	if (mine !== turn)
 		return;
 	main.removeAttribute("aria-busy");
-	if (content === null) {
-		onExpired();
+	if (content instanceof Problem) {
+		onExpired(content.needsCode ? "This account now needs a code from its authenticator app. Sign in again." : undefined);
 		return;
 	}
 	if (!isTimer || !isBusy())
 		fill(main, notice, content);
-	if (!isTimer)
-		revealCurrentLinks();
 	schedule(section);
 }
 
-/** @type {(all: Section[], expired: () => void) => Promise<void>} */
+/** @type {(all: Section[], expired: (why?: string) => void) => Promise<void>} */
 export function start(all, expired) {
 	sections = all.filter(({ needs }) => may("GET", needs));
 	onExpired = expired;
@@ -182,12 +174,18 @@ export function stop() {
 	fill(nav);
 }
 
+/** @param {() => void} signOut The next user must not see this one's last search. */
+export const onSignOut = (signOut) => byId("sign-out").addEventListener("click", () => {
+	history.replaceState(null, "", location.pathname);
+	signOut();
+});
+
 addEventListener("hashchange", () => {
 	say("");
-	document.querySelector("dialog")?.close();
+	if (!document.querySelector("dialog[closedby]"))
+		document.querySelector("dialog")?.close();
 	refresh();
 });
-matchMedia("(max-width: 56rem)").addEventListener("change", revealCurrentLinks);
 byId("skip").addEventListener("click", (event) => {
 	event.preventDefault();
 	main.focus();

@@ -9,7 +9,7 @@ import { count, quota, size } from "./format.js";
 import { forwardPanel } from "./forward.js";
 import { ownQuarantinePanel } from "./own_quarantine.js";
 import { journalPanel } from "./journal.js";
-import { refresh, start, stop } from "./router.js";
+import { onSignOut, refresh, start, stop } from "./router.js";
 import { basic, passwordField, passwordForm } from "./sign_in.js";
 import { totpPanel } from "./totp.js";
 import { unicode } from "./unicode.js";
@@ -35,8 +35,11 @@ async function passwordView() {
 	const change = async ({ current, password, again }) => {
 		if (password !== again)
 			throw new Problem(0, "The new passwords differ.");
-		await ask("PUT", url, { password }, basic(caller.name, current)).catch((problem) =>
-			Promise.reject(problem.status === 401 ? new Problem(401, "The current password is wrong.") : problem));
+		await ask("PUT", url, { password }, { Authorization: basic(caller.name, current) }).catch(async (problem) => {
+			if (problem.needsCode)
+				await refresh();
+			throw problem.status === 401 ? new Problem(401, "The current password is wrong.") : problem;
+		});
 		authorize(basic(caller.name, password));
 		say("Your password has been changed.");
 		await refresh();
@@ -63,7 +66,7 @@ const SECTIONS = [
 async function enter() {
 	fill(byId("caller"), unicode(caller.name));
 	say("");
-	await start(SECTIONS, () => signOut("Your password or code is no longer accepted. Sign in again."));
+	await start(SECTIONS, (why) => signOut(why ?? "Your password or code is no longer accepted. Sign in again."));
 }
 
 function signOut(why = "") {
@@ -74,5 +77,5 @@ function signOut(why = "") {
 	byId("sign-in-address").focus();
 }
 
-byId("sign-out").addEventListener("click", () => signOut());
+onSignOut(signOut);
 signOut();

@@ -60,7 +60,7 @@ async function lettersCard({ dead_letters: total }) {
 	const letters = total ? await getList(`/v1/dead-letters?limit=${SHOWN_MAX}`, "dead_letters") : [];
 	/** @type {(verb: string, label: string, field: string, warning?: string) => ?HTMLElement} */
 	const all = (verb, label, field, warning) => action({ id: `${verb}-all`, label, warning, method: "POST", url: `/v1/${verb}-dead-letters`,
-		run: () => postUntilDone(`/v1/${verb}-dead-letters`, {}, field), done: (sum) => `${sum} ${field}.` });
+		run: (_, progress) => postUntilDone(`/v1/${verb}-dead-letters`, {}, field, (sum) => progress(`${sum} ${field}.`)), done: (sum) => `${sum} ${field}.` });
 	return { concern: "events", title: "Dead letters", value: total, isWell: !total, detail: total ? "These events failed permanently." : "There are no failed events.",
 		list: letters.map(letterLine), actions: letters.length ? [all("redeliver", "Redeliver all", "redelivered"), all("delete", "Delete all", "deleted", "The events are never delivered.")] : [] };
 }

@@ -1,6 +1,6 @@
 /* The tenants, with their use, limits and problems. */
 
-import { action } from "./action.js";
+import { action, changesTo } from "./action.js";
 import { caller, get, path, query } from "./api.js";
 import { badge, heading, make, twoLines } from "./dom.js";
 import { filterForm } from "./form.js";
@@ -18,7 +18,7 @@ function actionsOf({ name, suspended, domains, ...limits }) {
 		({ name: field, label, type: "number", value: `${limits[field]}`, required: true, attributes: { min: "0" } }));
 	return [
 		action({ id: `limits-${name}`, label: "Limits", title: `Limits of ${name}`, note: "0 means unlimited.", submit: "Save", method: "PUT",
-			url: `${url}/limits`, fields, done: "Saved the limits." }),
+			url: `${url}/limits`, fields, body: changesTo(limits), done: "Saved the limits." }),
 		suspended ? action({ id: `resume-${name}`, label: "Resume", method: "POST", url: `${url}/resume`, done: `Resumed ${name}.` })
 			: action({ id: `suspend-${name}`, label: "Suspend", title: `Suspend ${name}?`, method: "POST", url: `${url}/suspend`,
 				warning: "Its users cannot log in, and its outgoing mail is held. Incoming mail still arrives.", done: `Suspended ${name}.` }),

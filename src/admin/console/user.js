@@ -22,6 +22,9 @@ import { vaultPanel } from "./vault.js";
 
 export const PASSWORD_FIELD = { name: "password", label: "Password", type: "password", required: true, attributes: { autocomplete: "new-password" } };
 
+/** @param {any} user */
+export const loginState = ({ enabled, has_left: hasLeft }) => (enabled ? badge("enabled", "well") : badge(hasLeft ? "has left" : "disabled", "look"));
+
 /** @type {(ways: {kind: string, name: string}[], kind: string) => HTMLElement | string} */
 function namesOf(ways, kind) {
 	const names = ways.filter((way) => way.kind === kind).map(({ name }) => name);
@@ -29,9 +32,10 @@ function namesOf(ways, kind) {
 }
 
 /** @type {(user: any, url: string, summary: any) => HTMLElement} */
-function accountPanel({ address, enabled, created_us: created, home, read_only: isReadOnly }, url, summary) {
+function accountPanel(user, url, summary) {
+	const { address, created_us: created, home, read_only: isReadOnly } = user;
 	return panel("Account", null, [
-		action({ id: "set-password", label: "Set password", note: "The user's sessions are closed.", method: "PUT", url: `${url}/password`,
+		action({ id: "set-password", label: "Set password", note: "The user's sessions are closed. App passwords keep working; revoke them under Access.", method: "PUT", url: `${url}/password`,
 			fields: [PASSWORD_FIELD], done: "The password has been set." }),
 		phoneAction(address),
 		action({ id: "rename", label: "Rename", title: `Rename ${address}`, note: "The old address becomes an alias.", method: "POST", url: `${url}/rename`,
@@ -40,7 +44,7 @@ function accountPanel({ address, enabled, created_us: created, home, read_only: 
 				return `Renamed ${address} to ${to}.`;
 			} }),
 		action({ id: "test-mail", label: "Send test mail", submit: "Send", method: "POST", url: `${url}/test-mail`,
-			fields: [{ name: "to", label: "Recipient", value: address, required: true }], done: ({ id }) => {
+			fields: [{ name: "to", label: "Recipient", type: "address", value: address, required: true }], done: ({ id }) => {
 				openDialog("The test mail was accepted", make("p", {}, "Its id is:"), copyable("mail", id), buttons(may("GET", "/v1/trace/*") &&
 					make("a", { id: "trace-mail", class: "button", href: hashOf(["trace"], { id }) }, "Trace it"), closeButton("Close")));
 			} }),
@@ -48,9 +52,9 @@ function accountPanel({ address, enabled, created_us: created, home, read_only: 
 			fields: [{ name: "to", label: "New home", required: true }], done: "Moved the account." }),
 	], facts(
 		summary && ["Name", summary.name || "none"],
-		summary && ["Groups", namesOf(summary.ways, "group")],
+		summary && ["Groups", user.has_left ? "none; they skip a user who has left" : namesOf(summary.ways, "group")],
 		summary && ["Aliases", namesOf(summary.ways, "alias")],
-		["Login", enabled ? badge("enabled", "well") : badge("disabled", "look")],
+		["Login", loginState(user)],
 		["Created", time(created)],
 		home && ["Home", [home, " ", isReadOnly && badge("read-only", "look")]]));
 }
@@ -81,20 +85,38 @@ async function locksPanel(url) {
 	], locks));
 }
 
-/** @type {(user: any, url: string) => unknown[]} */
-const userActions = ({ address, enabled }, url) => [
-	action({ id: "enable", label: enabled ? "Disable login" : "Enable login", method: "PUT", url: `${url}/enabled`, body: () => ({ enabled: !enabled }),
-		warning: enabled ? `The sessions of ${address} are closed. The account keeps its mail. Queued mail and outside forwards may be held.` : undefined, done: enabled ? "Login disabled." : "Login enabled." }),
-	lockdownAction(address),
-	leaverAction(address),
-	action({ id: "remove-user", label: "Remove user", method: "DELETE", url, typed: address,
-		warning: `This removes ${address} with all mail, and aliases that lead only to this user.`, done: ({ account, acl_failures: failures }) => {
-			go("#users");
-			openDialog(`Removed ${address}`, make("p", {}, "While the deleted mail is kept, this account id finds it:"), copyable("account", account),
-				failures > 0 && make("p", { class: "problem" }, `The ACLs of ${count(failures, "account")} still name the user. Those entries grant nothing.`),
-				buttons(closeButton("Close")));
-		} }),
-];
+/** @type {(title: string, items?: string[]) => unknown} */
+const listOf = (title, items = []) => items.length > 0 && [make("p", {}, title), make("ul", {}, items.map((item) => make("li", {}, item)))];
+
+/** @type {(address: string, answer: any) => void} */
+function showRemoval(address, answer) {
+	go("#users");
+	openDialog(`Removed ${address}`, make("p", {}, "While the deleted mail is kept, this account id finds it:"), copyable("account", answer.account),
+		listOf("These users no longer forward to it. Give any leaver among them a new forward:", answer.removed_from_forwards),
+		listOf("These aliases were removed:", answer.removed_aliases), listOf("These still name the address:", answer.still_named_by),
+		answer.acl_failures > 0 && make("p", { class: "problem" }, `The ACLs of ${count(answer.acl_failures, "account")} still name the user. Those entries grant nothing.`),
+		buttons(closeButton("Close")));
+}
+
+/** @type {(address: string, url: string) => ?HTMLElement} */
+const removeAction = (address, url) => action({ id: "remove-user", label: "Remove user", method: "DELETE", url, typed: address,
+	warning: `This removes ${address} with all mail, and aliases that lead only to this user.`, done: (answer) => showRemoval(address, answer),
+	prepare: async () => {
+		/* An account that is damaged or partly removed has no summary, and must still be removable. */
+		const details = await summaryOf(address).then(({ ways }) => listOf("Nobody takes over what this user receives, which may be the mail of a leaver:",
+			ways.filter((/** @type {any} */ way) => ["alias", "group"].includes(way.kind)).map((/** @type {any} */ way) => way.text)),
+		(problem) => make("p", { class: "problem" }, `It is not known whose mail this user receives. ${problem.message}`));
+		return { details };
+	} });
+
+/** @type {(user: any, url: string) => ?HTMLElement} */
+function enableAction({ address, enabled, has_left: hasLeft }, url) {
+	const ifEnabled = `The sessions of ${address} are closed. The account keeps its mail. Queued mail and outside forwards may be held.`;
+	const ifLeft = `${address} has left. This ends the forward or the refusal of new mail, and the access that a colleague was given. `
+		+ "Groups deliver to the user again. The old password no longer works, so set a new one.";
+	return action({ id: "enable", label: enabled ? "Disable login" : "Enable login", method: "PUT", url: `${url}/enabled`, body: () => ({ enabled: !enabled }),
+		warning: enabled ? ifEnabled : hasLeft && ifLeft, done: enabled ? "Login disabled." : "Login enabled." });
+}
 
 /** @type {import("./router.js").View} */
 export async function userView(route) {
@@ -102,7 +124,8 @@ export async function userView(route) {
 	const { address } = user;
 	const url = path`/v1/users/${address}`;
 	protect(user.protected ? url : "");
-	return [make("p", { class: "back" }, link("Users", "users")), heading(address, user.protected && "Only your provider can change this user.", userActions(user, url)), await tabs(route, [
+	return [make("p", { class: "back" }, link("Users", "users")), heading(address, user.protected && "Only your provider can change this user.",
+		enableAction(user, url), lockdownAction(address), leaverAction(address), removeAction(address, url)), await tabs(route, [
 		["account", "Account", async () => {
 			const summary = await summaryOf(address);
 			return [await locksPanel(url), accountPanel(user, url, summary), storagePanel(user, url), summaryPanels(summary)];

@@ -1,6 +1,6 @@
 /* Imports users and aliases from a CSV file, after a preview. The server reads the file. */
 
-import { action } from "./action.js";
+import { action, askFirst } from "./action.js";
 import { Problem, ask, query } from "./api.js";
 import { closeButton, openDialog } from "./dialog.js";
 import { badge, buttons, make, twoLines } from "./dom.js";
@@ -14,13 +14,20 @@ const FILE_MAX = 750 * 1024;
 /** @typedef {{url: string, file: string}} Upload */
 /** @typedef {{upload: Upload, rows: any[], warnings: string[]}} Report */
 
-/** @type {(upload: Upload, isPreview: boolean) => Promise<Report>} */
-async function send(upload, isPreview) {
+/** @type {(rows: any[], result: string) => string} */
+const countOf = (rows, result) => count(rows.filter((row) => row.result === result).length, "row");
+
+/** @type {(upload: Upload, progress: import("./action.js").Progress, total?: number) => Promise<Report>} Without a total, it is the preview. */
+async function send(upload, progress, total) {
 	/** @type {Report} */
 	const report = { upload, rows: [], warnings: [] };
 	let after;
 	do {
-		const answer = await ask("POST", upload.url, { file: upload.file, dry_run: isPreview, after });
+		if (total)
+			progress(`Went through ${report.rows.length} of ${count(total, "row")}, and added ${countOf(report.rows, "added")}.`, report.rows.length, total);
+		else if (after)
+			progress(`Checked ${count(report.rows.length, "row")}.`);
+		const answer = await ask("POST", upload.url, { file: upload.file, dry_run: !total, after });
 		report.rows = report.rows.concat(answer.rows);
 		report.warnings = report.warnings.concat(answer.warnings);
 		after = answer.next ?? undefined;
@@ -28,30 +35,32 @@ async function send(upload, isPreview) {
 	return report;
 }
 
-/** @param {import("./form.js").Values} values */
-async function preview({ file, domain }) {
+/** @type {NonNullable<import("./action.js").Action["run"]>} */
+async function preview({ file, domain }, progress) {
 	if (file.size > FILE_MAX)
 		throw new Problem(0, "The file is larger than 750 KiB. Split it. The operator can import a larger one with holdfastctl.");
 	const bytes = Array.from(new Uint8Array(await file.arrayBuffer()), (byte) => String.fromCharCode(byte));
-	return send({ url: query(ROUTE, { domain }), file: btoa(bytes.join("")) }, true);
+	return send({ url: query(ROUTE, { domain }), file: btoa(bytes.join("")) }, progress);
 }
 
 /** @type {(report: Report, isPreview: boolean) => void} */
 function show({ upload, rows, warnings }, isPreview) {
 	/** @type {Record<string, [string, string?]>} */
-	const badges = { added: [isPreview ? "new" : "added", "well"], there_already: ["unchanged"], skipped: ["skipped", "look"], failed: ["error", "wrong"] };
-	const failed = rows.filter((row) => row.result === "failed");
-	const added = rows.filter((row) => row.result === "added").length;
-	openDialog(isPreview ? "Preview of the import" : "The import has finished",
-		make("p", {}, `${isPreview ? "To add" : "Added"}: ${count(added, "row")}. With errors: ${count(failed.length, "row")}.`),
+	const badges = { added: [isPreview ? "new" : "added", "well"], there_already: ["exists"], skipped: ["skipped", "look"], failed: ["error", "wrong"] };
+	const title = isPreview ? "Preview of the import" : "The import has finished";
+	const details = [
+		make("p", {}, `${isPreview ? "To add" : "Added"}: ${countOf(rows, "added")}. With errors: ${countOf(rows, "failed")}. A user who exists keeps the password, quota and state.`),
 		warnings.map((warning) => make("p", { class: "problem" }, `Warning: ${warning}`)),
-		buttons(closeButton(isPreview ? "Cancel" : "Close"), isPreview && added > 0 && action({ id: "confirm-import", label: "Import", primary: true,
-			method: "POST", url: ROUTE, run: () => send(upload, false), done: (report) => show(report, false) })),
 		table("Rows", [
 			["Line", (row) => String(row.line), "number"],
-			["Address", (row) => twoLines(row.address, row.name)],
+			["Address", (row) => twoLines(row.address.split(/(?=@)/).map((/** @type {string} */ part) => make("span", { class: "unbroken" }, part)), row.name), "whole"],
 			["Result", (row) => [badge(...badges[row.result]), " ", row.detail]],
-		], [...failed, ...rows.filter((row) => row.result !== "failed")]));
+		], [...rows.filter((row) => row.result === "failed"), ...rows.filter((row) => row.result !== "failed")])];
+	if (isPreview && rows.some((row) => row.result === "added"))
+		askFirst({ id: "import", label: "Import", submitId: "confirm-import", title, details, method: "POST", url: ROUTE,
+			run: (_, progress) => send(upload, progress, rows.length), done: (report) => show(report, false) });
+	else
+		openDialog(title, details, buttons(closeButton("Close")));
 }
 
 export const importAction = () => action({ id: "import", label: "Import CSV", submit: "Preview", method: "POST", url: ROUTE,
