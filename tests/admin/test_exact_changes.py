@@ -89,7 +89,7 @@ def test_the_queue_deletes_what_a_dry_run_has_counted(server):
 def test_stopped_mail_is_found_by_its_subject(server, verb, outcome, body):
     [user] = server.users(1)
     name = queue_mail(server, user, f"Minutes to {verb}", body=body)
-    assert server.api("GET", f"/v1/queue/mails/{name}/subject") == {"subject": f"Minutes to {verb}"}
+    assert server.ctl_json("queue", "subject", name) == {"subject": f"Minutes to {verb}"}
     server.ctl("queue", verb, name)
     until(lambda: outcome in [event["outcome"] for event in found(server, f"Minutes to {verb}")])
 
@@ -217,3 +217,13 @@ def test_a_recovery_code_is_used_by_a_user(server):
         "user",
         "self-service",
     )
+
+
+def test_what_an_older_node_would_misread_waits_for_its_level(bare_server):
+    bare_server.settings |= {"domains": "example.org", "tests.feature_level": "8"}
+    bare_server.start().add_user("ann@example.org")
+    for command in (
+        ("queue", "delete", "--sender", "*ann*"),
+        ("vault", "restore", "ann@example.org", "--all", "--from", "Work/"),
+    ):
+        assert "feature level 9" in bare_server.ctl(*command, check=False).stderr

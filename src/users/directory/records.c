@@ -5,8 +5,8 @@
 #include "base/clock.h"
 #include "base/random.h"
 #include "base/sort.h"
-#include "users/directory/name_search.h"
 #include "users/directory/overrides.h"
+#include "users/directory/name_search.h"
 #include "users/directory/tenants/tenants.h"
 
 /* Domains, users and aliases are single rows, each changed by a CAS on its revision. */

@@ -62,12 +62,15 @@ static int change_mail(struct ctl *ctl)
 /* clang-format off */
 const struct ctl_command ctl_queue_commands[] = {
 	{"queue", "list", "[--all] " FILTERS, {"GET /v1/queue/mails"},
-		"Lists each recipient that queued mail has yet to reach, with the last reply and the next attempt. STATE is new, deferred, held, scheduled or damaged.",
+		"Lists each recipient that queued mail has yet to reach, with the last reply and the next attempt. In a filter, *TEXT* matches a part of an address. STATE is new, deferred, held, scheduled or damaged.",
 		"--recipient example.net --state deferred",
 		.defaults = CTL_JSON({"older_than_s": 0}), .run = list_mail, .list = "recipients", .columns = list_columns},
 	{"queue", "show", "ID", {"GET /v1/queue/mails/{mail}"},
 		"Shows every recipient of one queued mail.",
 		"ID", .run = ctl_run_once, .print = print_recipients},
+	{"queue", "subject", "ID", {"GET /v1/queue/mails/{mail}/subject"},
+		"Shows the subject of one queued mail.",
+		"ID", .run = ctl_run_once},
 	{"queue", "flush", "[ID{id}...|--all{all}] " FILTERS, {"POST /v1/queue/flush"},
 		"Attempts the mail now, unless it is held or scheduled.",
 		"--recipient example.net",
