@@ -50,8 +50,8 @@ def test_an_outdated_save_does_not_bring_a_member_back(server):
 
     new = request(server, "GET", url).headers["ETag"]
     assert request(server, "PUT", url, {"targets": [stays, added]}, {"If-Match": f"{old}, {new}"}).status == 204
-    server.send("board@example.org")
-    assert server.settle().counts(stays, removed, added) == [1, 0, 1]
+    assert server.send("board@example.org").startswith("250")
+    assert server.counts(stays, removed, added) == [1, 0, 1]
 
     server.api("DELETE", url)
     assert request(server, "PUT", url, {"targets": [removed]}, {"If-Match": "*"}).status == 412

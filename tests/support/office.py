@@ -29,7 +29,6 @@ def office(tmp_path_factory, relay):
             "admin.self_service_listen": f"127.0.0.1:{server.port('self_service')}",
             "admin.token_file": folder / "token",
             "auth.failure_delay": "0",
-            "dns.timeout": "100 ms",
         }
         yield server.begin()
 

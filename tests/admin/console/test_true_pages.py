@@ -122,8 +122,8 @@ def test_two_administrators_edit_one_group(desk, server):
     desk.fill("dialog", targets=f'{stays}\n"New, Comer" <{added}>')
     desk.press("dialog-submit")
     desk.shows("Saved", "#said")
-    server.send("team@example.org")
-    assert server.settle().counts(stays, removed, added) == [1, 0, 1]
+    assert server.send("team@example.org").startswith("250")
+    assert server.counts(stays, removed, added) == [1, 0, 1]
 
     desk.do("add-alias", address="gone@example.org", targets="error:550 5.1.6 Sorry, Ann has left")
     assert "Sorry, Ann has left" in server.send("gone@example.org")
