@@ -536,6 +536,7 @@ const struct protocol imap_protocol = {
 	.say_busy = SLICE_INIT("* BYE [UNAVAILABLE] Too many connections\r\n"),
 	.say_idle = SLICE_INIT("* BYE Idle timeout\r\n"),
 	.say_shutdown = SLICE_INIT("* BYE [UNAVAILABLE] The server is stopping\r\n"),
+	.say_expired = SLICE_INIT("* BYE [EXPIRED] The login has expired, log in again\r\n"),
 	.say_disconnected = SLICE_INIT("* BYE Disconnected by the administrator\r\n"),
 	.say_too_big = SLICE_INIT("* BYE The line is too long\r\n"),
 	.idle_timeout_ms = &idle_timeout_ms,

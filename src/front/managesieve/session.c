@@ -210,6 +210,7 @@ const struct protocol managesieve_protocol = {
 	.say_busy = SLICE_INIT("BYE (TRYLATER) \"Too many connections\"\r\n"),
 	.say_idle = SLICE_INIT("BYE \"Idle timeout\"\r\n"),
 	.say_shutdown = SLICE_INIT("BYE (TRYLATER) \"The server is stopping\"\r\n"),
+	.say_expired = SLICE_INIT("BYE \"The login has expired, log in again\"\r\n"),
 	.say_disconnected = SLICE_INIT("BYE \"Disconnected by the administrator\"\r\n"),
 	.say_too_big = SLICE_INIT("BYE \"Line too long\"\r\n"),
 	.idle_timeout_ms = &managesieve_config.idle_timeout_ms,

@@ -189,6 +189,7 @@ const struct protocol pop3_protocol = {
 	.say_busy = SLICE_INIT("-ERR [SYS/TEMP] Too many connections\r\n"),
 	.say_idle = SLICE_INIT("-ERR Idle timeout\r\n"),
 	.say_shutdown = SLICE_INIT("-ERR [SYS/TEMP] The server is stopping, try again later\r\n"),
+	.say_expired = SLICE_INIT("-ERR [AUTH] The login has expired, log in again\r\n"),
 	.say_disconnected = SLICE_INIT("-ERR [SYS/TEMP] Disconnected by the administrator\r\n"),
 	.say_too_big = SLICE_INIT("-ERR Line too long\r\n"),
 	.idle_timeout_ms = &pop3_config.idle_timeout_ms,

@@ -298,6 +298,7 @@ static struct frame submission_feed(void *framer, unsigned mode, struct slice in
 		.say_idle = SLICE_INIT("421 4.4.2 Idle timeout\r\n"),                              \
 		.say_shutdown =                                                                    \
 			SLICE_INIT("421 4.3.2 The server is stopping, try again later\r\n"),       \
+		.say_expired = SLICE_INIT("421 4.7.0 The login has expired, log in again\r\n"),    \
 		.say_disconnected = SLICE_INIT("421 4.3.2 Disconnected by the administrator\r\n"), \
 		.say_too_big = SLICE_INIT("421 4.5.2 Line too long\r\n"),                          \
 		.idle_timeout_ms = &smtp_config.idle_timeout_ms,                                   \

@@ -126,8 +126,12 @@ bool session_disconnect_account(struct uuid account, uint64_t before_ns)
 }
 
 void session_set_actor(struct session *session, struct uuid actor, struct slice login,
-	struct slice credential_name)
+	struct slice credential_name, uint64_t expires_us)
 {
+	{
+		AUTO_LOCK(&session->lock);
+		session->login_expires_us = expires_us;
+	}
 	free(session->login);
 	free(session->credential_name);
 	session->login = heap_cstr(login);

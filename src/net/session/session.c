@@ -129,7 +129,8 @@ static void say_last_words(struct session *session, struct slice words)
 void session_schedule(struct session *session)
 {
 	if (session->draining && !session->busy && !session->current && !session->closing)
-		say_last_words(session, session->protocol->say_shutdown);
+		say_last_words(session, session->has_expired ? session->protocol->say_expired
+							     : session->protocol->say_shutdown);
 	enum lane lane;
 	if (next_work(session, &lane) == WORK_NONE)
 		return;

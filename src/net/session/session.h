@@ -133,6 +133,7 @@ struct protocol {
 	struct slice say_idle;         /* the idle timeout has passed */
 	struct slice say_shutdown;     /* the server is stopping */
 	struct slice say_disconnected; /* an administrator ended the session; empty: say_shutdown */
+	struct slice say_expired;      /* the credential of the login has expired */
 	struct slice say_too_big;      /* FRAME_MORE with max_input bytes unconsumed */
 
 	const uint64_t *idle_timeout_ms;         /* signed in */
@@ -251,9 +252,10 @@ MUST_CHECK bool session_sign_in(struct session *session, struct uuid account,
 	struct slice user_name, struct slice mechanism);
 /* Before session_sign_in: the account that has authenticated, which may act for another user.
  * session_disconnect_account ends the session for either account. The journal records the two
- * names with each change that the session makes. */
+ * names with each change that the session makes. The session ends between two commands once its
+ * credential has expired; an `expires_us` of 0 means never. */
 void session_set_actor(struct session *session, struct uuid actor, struct slice login,
-	struct slice credential_name);
+	struct slice credential_name, uint64_t expires_us);
 /* Logs the session out, so that it can log in again. */
 void session_sign_out(struct session *session);
 bool session_is_signed_in(const struct session *session);

@@ -111,6 +111,7 @@ struct session {
 	bool is_left;   /* see session_is_left */
 	bool has_input; /* had arrived behind the last framed command */
 	bool draining;
+	bool has_expired;  /* it is draining because of login_expires_us */
 	bool disconnected; /* its access was revoked, so the output of its steps is discarded */
 	bool is_cut;       /* revoked in the middle of a response: reset the connection */
 	/* Framing waits for the response to a command that ends the pipeline. */
@@ -122,7 +123,8 @@ struct session {
 	bool idle_is_known;      /* the reactor's copy of `signed_in` */
 	bool is_proxied;         /* output goes out, then the proxy takes over */
 	uint64_t held_ms;
-	uint64_t wake_ns; /* set by session_wake_at; 0: never */
+	uint64_t login_expires_us; /* since 1970; 0: never */
+	uint64_t wake_ns;          /* set by session_wake_at; 0: never */
 	unsigned mode;
 	step_handler expected;
 	enum lane expected_lane;

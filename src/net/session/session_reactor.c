@@ -467,10 +467,22 @@ static bool take_due_wake(struct session *session, uint64_t now_ns)
 	return is_due;
 }
 
+/* A running command finishes first, so that a short-lived token cannot cut off a download. */
+static void end_if_expired(struct session *session)
+{
+	AUTO_LOCK_SESSION(session);
+	if (!session->idle_is_known || !session->login_expires_us || session->draining ||
+		clock_realtime_us() < session->login_expires_us)
+		return;
+	session->draining = session->has_expired = true;
+	session_schedule(session);
+}
+
 static void on_tick(struct connection *connection, uint64_t now_ns)
 {
 	struct session *session = connection_user(connection);
 	note_hang_up(session);
+	end_if_expired(session);
 	if (take_due_wake(session, now_ns))
 		session_wake(session);
 	if (is_silent(session, now_ns)) {

@@ -77,8 +77,8 @@ struct error *admit_identity(struct op *op, const struct sasl_terms *terms,
 		session_protocol(terms->session)->name, peer);
 	session_set_tenant(
 		terms->session, tenant_share_key(op, terms->backend->accounts, user.address));
-	session_set_actor(
-		terms->session, actor->account.uuid, actor->address, actor->credential_name);
+	session_set_actor(terms->session, actor->account.uuid, actor->address,
+		actor->credential_name, actor->expires_us);
 	return NULL;
 }
 

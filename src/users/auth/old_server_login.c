@@ -192,7 +192,7 @@ static void note_login(struct op *op, struct session *session, const struct resi
 	known_client_add(actor->account, session_peer(session));
 	last_login_record(&op->arena, actor->account, (struct uuid){0},
 		session_protocol(session)->name, session_peer(session));
-	session_set_actor(session, actor->account.uuid, actor->address, SLICE(""));
+	session_set_actor(session, actor->account.uuid, actor->address, SLICE(""), 0);
 }
 
 /* ERR_DENIED: the login is refused. */

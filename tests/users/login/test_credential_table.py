@@ -247,6 +247,25 @@ def test_it_expires(node, kind):
     assert not opened(node, user, made.secret, made.doors)
 
 
+@pytest.mark.parametrize("kind", [app_password, oidc])
+def test_its_sessions_end_when_it_expires(node, kind):
+    user = new_user(node)
+    own, made = password(node, user), kind(node, user)
+    login = ("PLAIN", f"\0{user}\0{made.secret}")
+    if kind is oidc:
+        login = ("XOAUTH2", f"user={user}\1auth=Bearer {made.secret}\1\1")
+    node.skip_time(made.seconds - 30)
+    with contextlib.ExitStack() as stack:
+        ending = [stack.enter_context(Client(node, protocol)) for protocol in PROTOCOLS]
+        assert [client.authenticate(*login, initial=False) for client in ending] == ["ok"] * len(ending)
+        staying = stack.enter_context(Client(node, "imap"))
+        assert staying.log_in("command", user, own.secret) == "ok"
+        node.skip_time(100)
+        for client in ending:
+            assert "The login has expired" in client.line(), client.protocol
+        assert staying.say("b NOOP").startswith("b OK")
+
+
 @pytest.mark.parametrize("end", ["disable", "lockdown", "leave", "successor"])
 @pytest.mark.parametrize("kind", [kind for kind in KINDS if kind is not api_token])
 def test_it_ends_with_its_user(node, kind, end):
