@@ -102,8 +102,8 @@ or with *--json*, it prints all fields of the task instead.
 *tenant show* NAME
 	Shows one tenant.
 
-*tenant add* NAME DOMAIN... [--elsewhere] [--take-over]
-	Creates a tenant, or gives further domains to one. Missing domains are added. --elsewhere marks them as hosted elsewhere. The server's name, the domain of server.operator and a domain with users, aliases, patterns or a domain alias need --take-over.
+*tenant add* NAME DOMAIN... [--elsewhere] [--take-over] [--keep-access]
+	Creates a tenant, or gives further domains to one. Missing domains are added. --elsewhere marks them as hosted elsewhere. The server's name, the domain of server.operator and a domain with users, aliases, patterns or a domain alias need --take-over. If another tenant has released a domain, its users are locked down and its expiry rules are removed, unless --keep-access is given.
 
 *tenant limit* NAME [--users N] [--recipients RECIPIENTS] [--quota-cap BYTES] [--message-cap MESSAGES] [--route ROUTE]
 	Limits a tenant's users, its outside recipients a day, and the quotas that it may grant; 0 means unlimited. --route sends its mail by that route; '' ends that.
@@ -115,7 +115,7 @@ or with *--json*, it prints all fields of the task instead.
 	Ends a suspension, and sends the mail that it has held.
 
 *tenant release* NAME DOMAIN
-	Gives a domain, with its users, back to the operator, and revokes the domain's tokens. It ends the domain's links with the tenant's other domains, and prints how to recreate each. The users' credentials and scripts, and expiry rules, stay in force.
+	Gives a domain, with its users, back to the operator, and revokes the domain's tokens. It ends the domain's links with the tenant's other domains, and prints how to recreate each. The users' credentials and scripts, and expiry rules, stay in force until the domain goes to another tenant.
 
 *tenant remove* NAME
 	Removes a tenant that has no domains, and revokes its tokens.
@@ -129,7 +129,7 @@ or with *--json*, it prints all fields of the task instead.
 *tenant remove-admin* NAME ADDRESS
 	Ends a user's right to administer the tenant.
 
-*user list* [DOMAIN]
+*user list* [DOMAIN] [--name TEXT]
 	Lists users and their own quotas.
 
 *user show* ADDRESS
@@ -208,7 +208,7 @@ or with *--json*, it prints all fields of the task instead.
 	Lets admin.users and auth.administrators apply to a user whose address had another owner before.
 
 *user enable* ADDRESS
-	Allows a user to log in again, and undoes what disabling did to their mail.
+	Allows a user to log in again, and undoes what disabling did to their mail. For a leaver, it also ends the forward and the colleague's access.
 
 *user disable* ADDRESS
 	Blocks logins and ends the user's sessions. Mail is still delivered. It also holds their queued mail and suspends their forwards and redirects to other domains.
@@ -258,6 +258,9 @@ or with *--json*, it prints all fields of the task instead.
 *totp enable* ADDRESS KEY CODE
 	Turns two-step login on, with an offered key and its current code. Mail programs then need app passwords.
 
+*totp confirm* ADDRESS CODE
+	Confirms an authenticator that the user has set up, so that it can open the console. Ask the user for its current code.
+
 *totp recovery-codes* ADDRESS
 	Prints ten new recovery codes, each of which stands in once for the authenticator app. Earlier ones stop working.
 
@@ -282,7 +285,7 @@ or with *--json*, it prints all fields of the task instead.
 *delegate revoke* ADDRESS DELEGATE
 	Revokes the delegation, and closes the delegate's sessions.
 
-*alias list* [DOMAIN]
+*alias list* [DOMAIN] [--member TEXT]
 	Lists aliases and their targets.
 
 *alias show* ADDRESS
@@ -538,10 +541,13 @@ or with *--json*, it prints all fields of the task instead.
 	Searches the mail log of the last 30 days, newest first, and says what happened for each recipient. Each TEXT may be a part, in any case.
 
 *queue list* [--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE] [--submitted-by TENANT]
-	Lists each recipient that queued mail has yet to reach, with the last reply and the next attempt. STATE is new, deferred, held, scheduled or damaged.
+	Lists each recipient that queued mail has yet to reach, with the last reply and the next attempt. In a filter, \*TEXT\* matches a part of an address. STATE is new, deferred, held, scheduled or damaged.
 
 *queue show* ID
 	Shows every recipient of one queued mail.
+
+*queue subject* ID
+	Shows the subject of one queued mail.
 
 *queue flush* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE] [--submitted-by TENANT]
 	Attempts the mail now, unless it is held or scheduled.
@@ -719,10 +725,10 @@ or with *--json*, it prints all fields of the task instead.
 ## Maintenance
 
 *check* [ADDRESS|all [ROWS-PER-SECOND]]
-	Looks for inconsistencies without changing anything, and waits for the result. Exits with 1 if mail is lost.
+	Looks for inconsistencies without changing anything, and waits for the result. Exits with 1 if mail is lost, or if something could not be checked.
 
 *repair* [ADDRESS|all [ROWS-PER-SECOND]] [--accept-loss]
-	Repairs derived data, and waits for the result. With an address, --accept-loss also gives up what is lost (with Cassandra, try nodetool repair --full first): it rebuilds the account from what still exists, renews its UIDVALIDITYs, and resets lost Sieve scripts, identities and submission records.
+	Repairs derived data, and waits for the result. With an address, --accept-loss also gives up what is lost (with Cassandra, try nodetool repair --full first): it rebuilds the account from what still exists, even if it is healthy, renews its UIDVALIDITYs, discards its journal, and resets lost Sieve scripts, identities and submission records.
 
 *gc* [all [ROWS-PER-SECOND]] [--only-copy]
 	Collects content that no message refers to, and waits for the result. --only-copy instead removes purged mail from a full bucket that refuses the store's token; stop every other copy of the store first.
@@ -748,6 +754,9 @@ or with *--json*, it prints all fields of the task instead.
 *task cancel* TASK
 	Cancels a task. Work that it has finished is kept.
 
+*task dismiss* TASK
+	Takes a failed task off the list. A periodic task then becomes due again.
+
 *index status* ADDRESS
 	Shows the size and progress of a user's search index.
 
@@ -755,10 +764,10 @@ or with *--json*, it prints all fields of the task instead.
 	Rebuilds a user's search index in the background. Unlike *reindex*, it does not resume after a restart.
 
 *blobs audit*
-	Counts live, deleted and orphaned content, and checks that each message's content exists. It changes nothing.
+	Counts live, deleted and orphaned content, and checks that each message's content exists. It changes nothing, and exits with 1 if content is missing.
 
 *blobs tidy*
-	Schedules orphaned content for removal after content.grace.
+	Schedules orphaned content for removal after content.grace. Exits with 1 if that is refused.
 
 *suspects release*
 	Lets this node try the mail again that it has set aside after crashes.
@@ -804,10 +813,10 @@ or with *--json*, it prints all fields of the task instead.
 *restore* FOLDER DIRECTORY [BACKUP] [--keep-uidvalidity]
 	Does the same with a checkpoint backup from FOLDER, into an empty DIRECTORY.
 
-*restore-account* ADDRESS [--run N] [--folder PATH] [--to ADDRESS] [--into PATH] [--scripts] [--other-tenant]
-	Copies the user's mail that is missing or damaged on the running server out of a run (by default the newest). A removed user is created again, disabled. --scripts adds the Sieve scripts, inactive. --other-tenant lets the mail go to another tenant than it had.
+*restore-account* ADDRESS [--run N] [--folder PATH] [--to ADDRESS] [--into PATH] [--scripts] [--with-purged] [--other-tenant]
+	Copies the user's mail that is missing or damaged on the running server out of a run (by default the newest). A removed user is created again, disabled. --scripts adds the Sieve scripts, inactive. --with-purged also restores purged mail. --other-tenant lets the mail go to another tenant than it had.
 
-*restore-account* FOLDER ADDRESS [BACKUP] [--folder PATH] [--to ADDRESS] [--into PATH] [--scripts] [--other-tenant] [--scratch DIRECTORY]
+*restore-account* FOLDER ADDRESS [BACKUP] [--folder PATH] [--to ADDRESS] [--into PATH] [--scripts] [--with-purged] [--other-tenant] [--scratch DIRECTORY]
 	Does the same with a checkpoint backup, which it first unpacks below --scratch (/var/tmp).
 
 *checkpoint list*
@@ -859,10 +868,10 @@ or with *--json*, it prints all fields of the task instead.
 	Fetches mail from the old server for the last time. For a domain, unknown addresses are no longer relayed. It refuses while mail or addresses that have had mail are left there, unless --force gives them up.
 
 *import maildir* FOLDER ADDRESS --manifest FILE [--into PATH] [--sync] [--keep-uids] [--uidl-format FORMAT]
-	Imports a Maildir tree (Maildir++ or nested directories) with flags, keywords and dates. Messages listed in the manifest are skipped, so the command can be repeated. --sync also applies flag changes and moves. --keep-uids takes UIDs and POP3 UIDLs from dovecot-uidlist; --uidl-format does the same with Dovecot's pop3\_uidl\_format.
+	Imports a Maildir tree (Maildir++ or nested directories) with flags, keywords and dates. Messages listed in the manifest are skipped, so the command can be repeated. A repetition applies flag changes and moves, with or without --sync. --keep-uids takes UIDs and POP3 UIDLs from dovecot-uidlist; --uidl-format does the same with Dovecot's pop3\_uidl\_format.
 
 *import mbox* FILE|FOLDER ADDRESS --manifest FILE [--into PATH] [--sync] [--format NAME|--mboxo]
-	Imports an mbox file into INBOX or PATH, or a directory of mbox files as a folder tree, with flags, keywords and Gmail labels. The format is auto, mboxrd, mboxo, mboxcl or mboxcl2; --mboxo means --format mboxo. --sync also applies flag changes and moves.
+	Imports an mbox file into INBOX or PATH, or a directory of mbox files as a folder tree, with flags, keywords and Gmail labels. The format is auto, mboxrd, mboxo, mboxcl or mboxcl2; --mboxo means --format mboxo. A repetition applies flag changes and moves, with or without --sync.
 
 *import verify* MANIFEST ADDRESS [--maildir FOLDER|--mbox FILE] [--into PATH] [--format NAME|--mboxo]
 	Compares the account with the manifest and with the source, and names every message or folder that is missing or differs. Exits with 1 if there is any. The options name a source that has moved, or that the manifest does not record.
@@ -871,7 +880,7 @@ or with *--json*, it prints all fields of the task instead.
 	Clears the record of copied mail, so that the next import copies it again. The mail is kept.
 
 *import imap* HOST USER ADDRESS [--port N] [--starttls|--clear] [--ca FILE] [--act-as USER] [--oauth] [--into PATH] [--folder PATTERN]... [--compare] [--sync] [--keep-uids [--pop3-port N|--no-pop3]] [--rate N]
-	Starts a task that copies mail, ACLs and METADATA from another IMAP server. The password, or with --oauth an access token, is read from standard input. The default is TLS on port 993. A pattern that starts with ! excludes mailboxes; --compare only reports differences; --sync also applies flag changes and moves; --keep-uids keeps UIDVALIDITY, UIDs and POP3 UIDLs.
+	Starts a task that copies mail, ACLs and METADATA from another IMAP server. The password, or with --oauth an access token, is read from standard input. The default is TLS on port 993. A pattern that starts with ! excludes mailboxes; --compare only reports differences; --keep-uids keeps UIDVALIDITY, UIDs and POP3 UIDLs. A repetition applies flag changes and moves, with or without --sync.
 
 *import domain* DOMAIN HOST [--master USER|--microsoft TENANT|--google] [--client-id ID] [--token-url URL] [--users FILE] [--skip ADDRESS]... [--port N] [--starttls|--clear] [--ca FILE] [--into PATH] [--folder PATTERN]... [--compare] [--at-once N] [--rate N]
 	Imports all users of a domain from another IMAP service in one task, and waits for it. Standard input is the master user's password, Microsoft's client secret, or Google's service account key. --users names a CSV file of old names and new addresses, and --skip a user who has no mail there. Repeated, it applies what has changed at the source.
@@ -924,7 +933,7 @@ or with *--json*, it prints all fields of the task instead.
 	Gives up a copy, so that the server stops logging changes for it.
 
 *store take-over*
-	Makes this store the current one after a rename, a restore, a rollback or a clone. It then removes from the bucket, and continues and prunes the original's backup. Stop every other copy for good first. Held mail stays on hold.
+	Makes this store the current one after a rename, a restore, a rollback or a clone. It then removes from the bucket, and continues and prunes the original's backup. Stop every other copy for good first. It releases the queued mail that a copy has inherited; other held mail stays on hold.
 
 *store revive* [--never-served]
 	Lets a retired or frozen store serve again. For a retired one, --never-served confirms that the store that replaced it has never served.
