@@ -5,7 +5,7 @@ import { IF_NEW, Problem, get, path, query } from "./api.js";
 import { closeButton, openDialog } from "./dialog.js";
 import { badge, buttons, heading, make, shortList, twoLines } from "./dom.js";
 import { filterForm } from "./form.js";
-import { SEARCHES_ON, actionsColumn, pageOf, pager, table } from "./table.js";
+import { NOTHING_SO_FAR, actionsColumn, pageOf, pager, table } from "./table.js";
 import { unicode } from "./unicode.js";
 import { importAction } from "./user_import.js";
 
@@ -41,7 +41,7 @@ const actionsOf = (alias) => [
 			return { fields: [{ ...TARGETS_FIELD, value: current.targets }] };
 		}), done: "Saved the alias." }),
 	action({ id: `remove-${alias.address}`, label: "Remove", title: `Remove ${alias.address}?`, method: "DELETE", url: urlOf(alias),
-		warning: "Mail to this address no longer reaches the targets.", done: "Removed the alias." }),
+		warning: "Mail to this address no longer reaches the targets. It is also taken out of other aliases and forwards, and loses the folders that were shared with it.", done: "Removed the alias." }),
 ];
 
 /**
@@ -67,7 +67,7 @@ export async function aliasesView(route) {
 			["Alias", (alias) => twoLines(unicode(alias.address), policyOf(alias))],
 			["Targets", targetsOf],
 			actionsColumn(actionsOf),
-		], aliases, next ? SEARCHES_ON : "No alias was found."),
+		], aliases, next ? NOTHING_SO_FAR : "No alias was found."),
 		pager("aliases", next),
 	];
 }

@@ -2,7 +2,7 @@
 
 import { action } from "./action.js";
 import { path } from "./api.js";
-import { closeButton, openKeptDialog } from "./dialog.js";
+import { closeButton, openOneTimeDialog } from "./dialog.js";
 import { buttons, copyable, facts, make, panel } from "./dom.js";
 import { qrCode } from "./qr_code.js";
 
@@ -36,7 +36,7 @@ export const phoneAction = (address, primary) => action({ id: "set-up-phone", la
 		const isPhone = matchMedia("(pointer: coarse), (max-width: 42rem)").matches;
 		const code = qrCode(rows, "The QR code for the phone");
 		const link = buttons(make("a", { id: "this-device", class: isPhone ? "button primary" : "button", href: url, target: "_blank" }, "Set up this device"));
-		openKeptDialog(isPhone ? "Set up a phone" : "Scan this with the phone's camera",
+		openOneTimeDialog(isPhone ? "Set up a phone" : "Scan this with the phone's camera",
 			isPhone ? [link, make("details", {}, make("summary", {}, "A QR code for another phone"), code)] : [code, link],
 			make("p", {}, "The link and the code contain this app password, so show them to nobody else. It cannot be shown again."),
 			copyable("secret", password), buttons(closeButton("Done")));

@@ -23,7 +23,7 @@ export function closeDialog() {
 export const closeButton = (label) => make("button", { type: "button", id: "dialog-close", onclick: closeDialog }, label);
 
 /** @type {typeof openDialog} For what cannot be shown again. Only its own button closes it, and leaving the page asks first. */
-export function openKeptDialog(title, ...content) {
+export function openOneTimeDialog(title, ...content) {
 	const dialog = openDialog(title, content);
 	dialog.setAttribute("closedby", "none");
 	return dialog;
@@ -31,7 +31,7 @@ export function openKeptDialog(title, ...content) {
 
 /** @type {(title: string, secret: string) => void} */
 export function showSecret(title, secret) {
-	openKeptDialog(title, make("p", {}, "Copy it now. It cannot be shown again."), copyable("secret", secret), buttons(closeButton("Done")));
+	openOneTimeDialog(title, make("p", {}, "Copy it now. It cannot be shown again."), copyable("secret", secret), buttons(closeButton("Done")));
 }
 
 addEventListener("beforeunload", (event) => document.querySelector("dialog[closedby]") && event.preventDefault());

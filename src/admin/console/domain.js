@@ -19,8 +19,8 @@ import { actionsColumn, table } from "./table.js";
 async function quotasPanel(domain, url) {
 	const cap = await get(`${url}/quota-cap`);
 	return panel("Quotas", "The cap is the highest quota that this domain's administrators may grant. Its tenant's cap applies too.", [
-		quotaAction("set-quota", `Quota of each user in ${domain.name}`, `${url}/quota`, domain.quota),
-		quotaAction("set-cap", `Quota cap of ${domain.name}`, `${url}/quota-cap`, cap, "Set cap", "An empty field means no cap."),
+		quotaAction("set-quota", `Quota of each user in ${domain.name}`, `${url}/quota`, async () => (await get(url)).quota),
+		quotaAction("set-cap", `Quota cap of ${domain.name}`, `${url}/quota-cap`, () => get(`${url}/quota-cap`), "Set cap", "An empty field means no cap."),
 	], facts(["Quota per user", quota(domain.quota, "none; the server's default applies")], ["Cap", quota(cap, "none")]));
 }
 

@@ -44,15 +44,20 @@ async function aclPanel(address, mailbox) {
 /** @type {(address: string, folder: any) => unknown[]} */
 function actionsOf(address, { path: mailbox, messages }) {
 	const url = path`/v1/users/${address}`;
+	/** @param {(held: string) => string} warningOf Mail may have arrived since the page was drawn, so a click counts it again. */
+	const counting = (warningOf) => ({ warning: warningOf(count(messages, "message")), prepare: async () => {
+		const folder = (await getList(`${url}/folders`, "folders")).find((one) => one.path === mailbox);
+		return { warning: warningOf(count(folder?.messages ?? 0, "message")) };
+	} });
 	return [
 		make("a", { id: `acl-${mailbox}`, class: "button", href: hashOf(["users", address, "folders"], { acl: mailbox }) }, "Sharing"),
 		action({ id: `expire-${mailbox}`, label: "Expire", title: `Expire old mail in ${mailbox}`, method: "POST", url: `${url}/expire`, fields: [AGE_FIELD],
 			warning: "This deletes the mail that has been in the folder for longer.", body: ({ days }) => ({ mailbox, older_than_s: days * 86400 }),
 			done: (task) => follow(`Expiring mail in ${mailbox}`, task.id) }),
 		action({ id: `empty-${mailbox}`, label: "Empty", title: `Empty ${mailbox}?`, method: "DELETE", url: query(`${url}/messages`, { mailbox }),
-			warning: `This deletes ${count(messages, "message")}.`, done: ({ deleted }) => `Deleted ${count(deleted, "message")}.` }),
+			...counting((held) => `This deletes ${held}.`), done: ({ deleted }) => `Deleted ${count(deleted, "message")}.` }),
 		mailbox !== "INBOX" && action({ id: `remove-folder-${mailbox}`, label: "Remove", title: `Remove ${mailbox}?`, method: "DELETE",
-			url: query(`${url}/folders`, { path: mailbox }), warning: `This removes the folder and its ${count(messages, "message")}.`, done: `Removed ${mailbox}.` }),
+			url: query(`${url}/folders`, { path: mailbox }), ...counting((held) => `This removes the folder and its ${held}.`), done: `Removed ${mailbox}.` }),
 	];
 }
 

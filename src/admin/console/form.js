@@ -20,8 +20,8 @@ import { currentRoute, go, hashOf, refresh } from "./router.js";
 /** @param {string} text Such as "Ann <ann@example.org>". */
 const withoutName = (text) => (/<([^<>]+)>\s*$/.exec(text)?.[1] ?? text).trim();
 
-/** @param {string} line A refusal is one target, whatever its text has. A quoted name may have commas too. */
-const addressesIn = (line) => (line.trim().startsWith("error:") ? [line.trim()] : (line.match(/(?:"[^"]*"|[^,;])+/g) ?? []).map(withoutName));
+/** @param {string} line A refusal is one target, whatever its text has. A quoted name may have commas too, and ">" ends an address. */
+const addressesIn = (line) => (line.trim().startsWith("error:") ? [line.trim()] : (line.match(/(?:"[^"]*"|[^,;>])+>?/g) ?? []).map(withoutName));
 
 /** @type {(field: Field, id: string) => HTMLElement} */
 function controlOf({ type = "text", value, choices, required, help, attributes }, id) {

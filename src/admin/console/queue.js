@@ -29,7 +29,7 @@ const selectionOf = ({ sender, login, recipient, state }) =>
 function inWords(selection) {
 	const parts = Object.entries(selection).filter(([, value]) => value).map(([name, value]) =>
 		(value.endsWith("*") ? `the ${name} contains “${value.slice(1, -1)}”` : `the ${name} is ${value}`));
-	return parts.length ? `Filter: ${parts.join(", and ")}.` : "No filter is set, so this applies to everybody's mail.";
+	return parts.length ? `Filter: ${parts.join(", and ")}.` : `No filter is set${caller.tenant ? "" : ", so this applies to everybody's mail"}.`;
 }
 
 /** @type {(verb: string, id: string, selection: Selection, label?: string) => import("./action.js").Action} */
@@ -48,7 +48,7 @@ async function dryRun(verb, selection) {
 	let total = 0;
 	let answer;
 	do {
-		answer = await ask("POST", `/v1/queue/${verb}`, { ...selection, all: true, dry_run: true, until_us: answer?.until_us, after: answer?.next });
+		answer = await ask("POST", `/v1/queue/${verb}`, { ...selection, all: true, dry_run: true, until_us: answer?.until_us ?? selection.until_us, after: answer?.next });
 		total += answer.recipients;
 	} while (answer.next);
 	return { total, counted: { ...selection, until_us: answer.until_us } };
@@ -62,8 +62,14 @@ const actionOnAll = (verb) => action({ ...specOf(verb, "all", {}, " all"), warni
 	const { total, counted } = await dryRun(verb, selection);
 	if (!total)
 		throw new Problem(0, `There is no mail to ${verb}. ${inWords(selection)}`);
-	return { ...specOf(verb, "all", counted, ` for ${count(total, "recipient")}`),
-		warning: `${inWords(selection)} The mail for ${count(total, "recipient")}${caller.tenant ? " that you have held" : ""}, on every page, ${WARNINGS[verb]}` };
+	const spec = specOf(verb, "all", counted, ` for ${count(total, "recipient")}`);
+	/** @type {typeof spec.run} Older mail can enter the selected state while the dialog is open. */
+	const run = async (values, progress) => {
+		if (selection.state && (await dryRun(verb, counted)).total > total)
+			throw new Problem(0, "More mail matches the filter by now, so nothing was changed. Cancel, and look at the list again.");
+		return spec.run?.(values, progress);
+	};
+	return { ...spec, run, warning: `${inWords(selection)} The mail for ${count(total, "recipient")}${caller.tenant ? " that you have held" : ""}, on every page, ${WARNINGS[verb]}` };
 } });
 
 /** @param {any} row A tenant decides only on the mail that it has held itself. */

@@ -174,9 +174,10 @@ export function stop() {
 	fill(nav);
 }
 
-/** @param {() => void} signOut The next user must not see this one's last search. */
+/** @param {() => void} signOut The next user must not see this one's last search, or the password that the phone page has kept. */
 export const onSignOut = (signOut) => byId("sign-out").addEventListener("click", () => {
 	history.replaceState(null, "", location.pathname);
+	sessionStorage.clear();
 	signOut();
 });
 

@@ -4,7 +4,7 @@ import { buttons, make } from "./dom.js";
 import { currentRoute, hashOf } from "./router.js";
 
 export const PAGE_SIZE = 50;
-export const SEARCHES_ON = "Nothing was found so far. The next page continues the search.";
+export const NOTHING_SO_FAR = "Nothing was found so far. The next page continues the search.";
 
 /** @typedef {[string, (row: any) => import("./dom.js").Content, string?]} Column A title, a cell and a class. */
 

@@ -42,7 +42,9 @@ export async function tenantsView(route) {
 			{ name: "name", label: "Name", required: true, help: "An existing tenant gets the domains in addition." },
 			{ name: "domains", label: "Domains", required: true },
 			{ name: "elsewhere", label: "They are still hosted elsewhere", type: "checkbox" },
-			{ name: "take_over", label: "Take them over even if they have users, or are the server's own", type: "checkbox" }] });
+			{ name: "take_over", label: "Take them over even if they have users, or are the server's own", type: "checkbox" },
+			{ name: "keep_access", label: "The same people go on using them", type: "checkbox",
+				help: "Otherwise the users of a domain that another tenant has released are locked down." }] });
 	return [
 		heading("Tenants", null, add),
 		!caller.tenant && filterForm("tenants", [{ name: "contains", label: "Name contains", type: "search" }], "Search"),

@@ -2,7 +2,7 @@
 
 import { action } from "./action.js";
 import { ask, caller, get, path, saveFile } from "./api.js";
-import { closeButton, closeDialog, openDialog, openKeptDialog } from "./dialog.js";
+import { closeButton, closeDialog, openDialog, openOneTimeDialog } from "./dialog.js";
 import { badge, buttons, copyable, facts, make, panel, say } from "./dom.js";
 import { form, submitButton } from "./form.js";
 import { qrCode } from "./qr_code.js";
@@ -12,7 +12,7 @@ import { CODE_FIELD } from "./sign_in.js";
 /** @param {{codes: string[]}} answer */
 function showRecoveryCodes({ codes }) {
 	const save = make("button", { type: "button", id: "save-codes", onclick: () => saveFile(`${codes.join("\n")}\n`, "recovery-codes.txt") }, "Download");
-	openKeptDialog("Your recovery codes", make("p", {}, "If you lose the app, each of these signs you in once. Keep them apart from your phone. They cannot be shown again."),
+	openOneTimeDialog("Your recovery codes", make("p", {}, "If you lose the app, each of these signs you in once. Keep them apart from your phone. They cannot be shown again."),
 		copyable("recovery-codes", codes.join("\n")), buttons(save, closeButton("Done")));
 }
 

@@ -23,7 +23,8 @@ import { vaultPanel } from "./vault.js";
 export const PASSWORD_FIELD = { name: "password", label: "Password", type: "password", required: true, attributes: { autocomplete: "new-password" } };
 
 /** @param {any} user */
-export const loginState = ({ enabled, has_left: hasLeft }) => (enabled ? badge("enabled", "well") : badge(hasLeft ? "has left" : "disabled", "look"));
+export const loginState = ({ enabled, has_left: hasLeft, locked_down: isLockedDown }) =>
+	(enabled ? badge("enabled", "well") : badge(hasLeft ? "has left" : isLockedDown ? "locked down" : "disabled", "look"));
 
 /** @type {(ways: {kind: string, name: string}[], kind: string) => HTMLElement | string} */
 function namesOf(ways, kind) {
@@ -63,7 +64,7 @@ function accountPanel(user, url, summary) {
 function storagePanel({ address, account, used, limit, quota: own }, url) {
 	const share = Math.max(limit.bytes && used.bytes / limit.bytes, limit.count && used.count / limit.count);
 	return panel("Storage", null, [
-		quotaAction("set-quota", `Quota of ${address}`, `${url}/quota`, own),
+		quotaAction("set-quota", `Quota of ${address}`, `${url}/quota`, async () => (await get(url)).quota),
 		action({ id: "solve", label: "Repair", method: "POST", url: `${url}/solve`,
 			done: (report) => `${count(report.checked, "row")} checked, ${report.fixed + report.maps_fixed} repaired.` }),
 	], facts(
@@ -110,12 +111,14 @@ const removeAction = (address, url) => action({ id: "remove-user", label: "Remov
 	} });
 
 /** @type {(user: any, url: string) => ?HTMLElement} */
-function enableAction({ address, enabled, has_left: hasLeft }, url) {
+function enableAction({ address, enabled }, url) {
 	const ifEnabled = `The sessions of ${address} are closed. The account keeps its mail. Queued mail and outside forwards may be held.`;
 	const ifLeft = `${address} has left. This ends the forward or the refusal of new mail, and the access that a colleague was given. `
 		+ "Groups deliver to the user again. The old password no longer works, so set a new one.";
 	return action({ id: "enable", label: enabled ? "Disable login" : "Enable login", method: "PUT", url: `${url}/enabled`, body: () => ({ enabled: !enabled }),
-		warning: enabled ? ifEnabled : hasLeft && ifLeft, done: enabled ? "Login disabled." : "Login enabled." });
+		warning: enabled ? ifEnabled : undefined, prepare: async () => (enabled || !(await get(url)).has_left ? {} : { warning: ifLeft }),
+		done: enabled ? "Login disabled." : ({ remaining_shares: shares }) =>
+			`Login enabled.${shares?.length ? ` Folders are still shared with ${shares.join(", ")}.` : ""}` });
 }
 
 /** @type {import("./router.js").View} */

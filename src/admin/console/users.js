@@ -8,7 +8,7 @@ import { filterForm } from "./form.js";
 import { quota, size, time } from "./format.js";
 import { SIZE_FIELD, limitsOf } from "./quotas.js";
 import { go, hashOf, link } from "./router.js";
-import { SEARCHES_ON, pageOf, pager, table } from "./table.js";
+import { NOTHING_SO_FAR, pageOf, pager, table } from "./table.js";
 import { unicode } from "./unicode.js";
 import { PASSWORD_FIELD, loginState, userView } from "./user.js";
 import { importAction } from "./user_import.js";
@@ -64,7 +64,7 @@ export async function usersView(route) {
 			["In use", (user) => (user.used ? size(user.used.bytes) : "–"), "number"],
 			["Quota", (user) => quota(user.quota, "default")],
 			["Last login", (user) => time(user.last_login_us), "time"],
-		], users, next ? SEARCHES_ON : contains || name || domain ? "No user matches." : "There are no users yet."),
+		], users, next ? NOTHING_SO_FAR : contains || name || domain ? "No user matches." : "There are no users yet."),
 		pager("users", next),
 	];
 }

@@ -165,14 +165,14 @@ static void log_deletion(struct admin_request *request, const struct repository_
 	for (size_t i = 0; i < mail->recipient_count; i++) {
 		const struct repository_recipient *one = &mail->recipients[i];
 		event.recipient = event.target = one->original.len ? one->original : one->address;
-		/* The tenant is recorded for only one of the two addresses. */
+		/* `tenant` is that of `address`, so it says nothing about `original`. */
 		event.tenants.recipient = event.tenants.target =
 			one->original.len ? (struct uuid){0} : one->tenant;
 		mail_log_add(&op->arena, event);
 	}
 }
 
-/* Released content stays readable until it is collected. */
+/* The log reads the subjects after the deletion, which works until the content is collected. */
 static struct error *delete_mails(
 	struct admin_request *request, const struct repository_mail *mails, size_t count)
 {

@@ -362,14 +362,14 @@ static struct error *note_differences(
 }
 
 /* A dry run stores nothing, so it counts the users of earlier rows against the limit itself. */
-static struct error *plan_room(struct import *import, struct slice address, bool checks)
+static struct error *plan_room(struct import *import, struct slice address, bool checks_limit)
 {
 	struct slice tenant;
 	TRY(tenant_of(import->op, import->accounts, address, &tenant));
 	if (!tenant.len)
 		return NULL;
 	const uintptr_t planned = (uintptr_t)hash_map_find(&import->planned, tenant) + 1;
-	if (checks)
+	if (checks_limit)
 		TRY(tenant_check_room(import->op, import->accounts, tenant, planned));
 	hash_map_put(&import->planned, tenant, (void *)planned);
 	return NULL;

@@ -26,7 +26,7 @@ struct queue_filter {
 	struct slice recipient; /* the same, for a pending recipient */
 	uint8_t phase;          /* enum queue_phase */
 	uint64_t older_than_ms;
-	uint64_t until_us;  /* accepted at or before this time; the shards' owners do not get it */
+	uint64_t until_us;  /* accepted at or before this time; a flush ignores it */
 	struct slice login; /* a pattern */
 	struct uuid submitter;
 	/* A tenant, whose is the group's owner or the login. Its set of domains decides for mail

@@ -129,6 +129,52 @@ def test_two_administrators_edit_one_group(desk, server):
     assert "Sorry, Ann has left" in server.send("gone@example.org")
 
 
+def test_delete_all_stops_if_more_mail_has_entered_the_state(desk, server):
+    held, other = server.users(2)
+    for sender in held, other:
+        queue_mail(server, sender, f"From {sender}", "state@example.net")
+    server.ctl("queue", "hold", "--sender", held)
+    desk.visit("Queue")
+    desk.fill("queue", recipient="state@example.net", state="held")
+    desk.press("delete-all")
+    desk.shows("The mail for 1 recipient", "dialog")
+    server.ctl("queue", "hold", "--sender", other)
+    desk.press("dialog-submit")
+    desk.shows("More mail matches", "dialog .problem")
+    assert len(queued(server, "&recipient=state@example.net")) == 2
+    desk.press("dialog-close")
+    server.ctl("queue", "delete", "--recipient", "state@example.net")
+
+
+def test_an_outdated_user_page_acts_on_the_present_state(desk, server):
+    user, one, other = server.users(3)
+    server.ctl("user", "disable", user)
+    desk.open(f"users/{user}")
+    desk.press("set-quota")
+    desk.fill("dialog", size="50")
+    server.ctl("user", "quota", user, "--messages", "500")
+    desk.press("dialog-submit")
+    desk.shows("Saved", "#said")
+    assert server.api("GET", f"/v1/users/{user}")["quota"] == {"bytes": 50 * 2**20, "count": 500}
+
+    desk.shows("500")
+    server.ctl("user", "leave", user, "--forward", one)
+    desk.press("enable")
+    desk.shows("has left", "dialog")
+    desk.press("dialog-close")
+
+    desk.open(f"users/{one}/folders")
+    desk.shows("INBOX")
+    server.send(one)
+    desk.press("empty-INBOX")
+    desk.shows("deletes 1 message", "dialog")
+    desk.press("dialog-close")
+
+    desk.visit("Aliases")
+    desk.do("add-alias", address=f"pair.{one}", targets=f"One <{one}> Other <{other}>")
+    assert server.api("GET", f"/v1/aliases/pair.{one}")["targets"] == [one, other]
+
+
 def test_accept_loss_names_its_effects_first(desk, server):
     [user] = server.users(1)
 
