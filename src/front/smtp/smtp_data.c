@@ -116,7 +116,7 @@ static struct error *take_in(
 		smtp_log_refusal(op, smtp, SLICE_NONE, content);
 		return NULL;
 	}
-	if (mail.is_strangers)
+	if (mail.is_from_stranger)
 		TRY(resolve_for_stranger(op, smtp, &request.recipients));
 	request.auth = envelope->auth;
 	request.signed_content = content;

@@ -22,19 +22,28 @@ static bool is_passed_on(const struct queue_item *item, const struct queue_recip
 		       !slice_equal_nocase(recipient->address, recipient->original));
 }
 
+/* Returns the user whose forward or script has sent the mail, or nil. A script's mail has a
+ * submitter but no login, and its local recipients have no `forwarder`. */
+static struct uuid forwarder_of(const struct queue_item *item)
+{
+	return uuid_is_nil(item->group.forwarder) && !item->envelope.login.len
+		       ? item->envelope.submitter
+		       : item->group.forwarder;
+}
+
 /* A script also sends replies and notices, which only the content tells from a redirect. */
 static bool is_forwarded(const struct queue_item *item, const struct queue_recipient *recipient,
 	struct slice content)
 {
 	return is_passed_on(item, recipient) ||
-	       (!uuid_is_nil(item->group.forwarder) &&
+	       (!uuid_is_nil(forwarder_of(item)) &&
 		       slice_starts_with(content, SLICE(SIEVE_REDIRECTED_FIELD)));
 }
 
 bool forward_has_failed(const struct queue_item *item, const struct queue_recipient *recipient)
 {
-	return recipient->state == QUEUE_FAILED && !queue_item_is_local(item) &&
-	       (!uuid_is_nil(item->group.forwarder) || is_passed_on(item, recipient));
+	return recipient->state == QUEUE_FAILED &&
+	       (!uuid_is_nil(forwarder_of(item)) || is_passed_on(item, recipient));
 }
 
 struct error *failed_mail_describe(struct op *op, struct accounts *accounts,
@@ -91,8 +100,8 @@ static struct slice compose_notice(struct op *op, const struct delivery_service 
 		slice_from_cstr(arena_printf(arena,
 			"A message could not be forwarded to " SLICE_FMT ":\r\n\r\n    " SLICE_FMT
 			"\r\n\r\n"
-			"It is in this mailbox, as is any other message that cannot be\r\n"
-			"forwarded. You get this notice at most once a day.\r\n",
+			"It was delivered to this mailbox, as is any other message that cannot\r\n"
+			"be forwarded. You get this notice at most once a day.\r\n",
 			SLICE_ARG(failed->address), SLICE_ARG(failed->reply))));
 	return buf_as_slice(&out);
 }
@@ -105,7 +114,7 @@ static struct error *append_copy(struct op *op, const struct delivery_service *s
 	buf_printf(&copy, "Return-Path: <" SLICE_FMT ">\r\n", SLICE_ARG(item->envelope.sender));
 	buf_append(&copy, content);
 	return append_once(op, service,
-		(struct append_request){.account = {item->group.forwarder},
+		(struct append_request){.account = {forwarder_of(item)},
 			.path = SLICE("INBOX"),
 			.content = buf_as_slice(&copy),
 			.ignores_quota = ignores_quota},
@@ -116,7 +125,7 @@ static struct error *keep_in_mailbox(struct op *op, const struct delivery_servic
 	const struct queue_item *item, const struct queue_recipient *failed, struct slice content)
 {
 	struct arena *arena = &op->arena;
-	const struct account_id account = {item->group.forwarder};
+	const struct account_id account = {forwarder_of(item)};
 	struct slice user;
 	TRY(account_address(op, service->accounts, account, &user));
 	if (!failed->forwarder_has_copy)
@@ -142,7 +151,7 @@ struct error *refused_forward_keep(struct op *op, const struct delivery_service 
 	if (!failed || !content.len)
 		return NULL;
 
-	if (!uuid_is_nil(item->group.forwarder) && !mail_store_maildrops(service->store)) {
+	if (!uuid_is_nil(forwarder_of(item)) && !mail_store_maildrops(service->store)) {
 		struct error *err = keep_in_mailbox(op, service, item, failed, content);
 		if (!err || error_is_temporary(err))
 			return err;
@@ -159,7 +168,7 @@ struct error *refused_forward_keep(struct op *op, const struct delivery_service 
 	/* A release passes the mail through the alias or forward again, which adds its own fields.
 	 */
 	const bool is_users =
-		!uuid_is_nil(item->group.forwarder) &&
+		!uuid_is_nil(forwarder_of(item)) &&
 		(!item->group.forwarder_address.len ||
 			slice_equal(item->group.forwarder_address,
 				item->group.via.len ? item->group.via : failed->original));

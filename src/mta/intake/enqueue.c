@@ -2,6 +2,7 @@
 
 #include "mta/intake/enqueue.h"
 #include "mta/intake/inner_server.h"
+#include "mta/intake/late_bounce.h"
 
 #include "base/clock.h"
 #include "base/digest.h"
@@ -188,15 +189,16 @@ static struct error *prepare_outside(struct acceptance *a,
 {
 	const struct delivery_target *from = recipient->targets;
 	const struct slice inbound_route = delivery_inbound_route(a->op, a->service, from);
-	target->recipient.forwarder_has_copy =
-		recipient->forwarder_has_copy && features_allow(FEATURE_LEVEL_9);
 	TRY(attribute(a, ID_IS_NIL(from->account) ? a->mail->script_owner : from->account, target));
 	if (inbound_route.len)
 		return prepare_inbound(a, inbound_route, target);
 	TRY(choose_tenants_route(a, target));
 	if (!recipient->is_relayed)
-		return prepare_forward(a, recipient, target);
-	return a->mail->forwarder.len ? rewrite_sender(a, a->mail->forwarder, target) : NULL;
+		TRY(prepare_forward(a, recipient, target));
+	else if (a->mail->forwarder.len)
+		TRY(rewrite_sender(a, a->mail->forwarder, target));
+	return late_bounce_prepare(
+		a->op, a->service->accounts, recipient->forwarder_has_copy, target);
 }
 
 static struct error *add_target(struct acceptance *a, const struct delivery_recipient *recipient)
@@ -208,6 +210,8 @@ static struct error *add_target(struct acceptance *a, const struct delivery_reci
 		.recipient = {.address = from->address,
 			.original = recipient->address,
 			.parameters = recipient->parameters}};
+	target->recipient.forwarder_has_copy =
+		recipient->forwarder_has_copy && features_allow(FEATURE_LEVEL_9);
 	TRY(assign_flow(a, from->via, target));
 	TRY(record_tenants(a, recipient, target));
 	switch (from->kind) {
@@ -227,8 +231,10 @@ static struct error *add_target(struct acceptance *a, const struct delivery_reci
 		fail(target, from->reply);
 		break;
 	}
-	target->recipient.owes_report = target->recipient.state == QUEUE_FAILED &&
-					dsn_is_wanted(a->mail->sender, &target->recipient);
+	/* The report of a failed redirect also keeps the mail for the script's owner. */
+	target->recipient.owes_report =
+		target->recipient.state == QUEUE_FAILED &&
+		(a->mail->forwarder.len || dsn_is_wanted(a->mail->sender, &target->recipient));
 	return NULL;
 }
 

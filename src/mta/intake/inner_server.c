@@ -80,10 +80,10 @@ static struct slice author_domain(struct op *op, struct slice content)
 }
 
 const char *inner_server_stranger_field(
-	struct op *op, unsigned flags, bool is_tenants, struct slice content)
+	struct op *op, unsigned flags, bool is_from_tenant, struct slice content)
 {
 	struct header_field field;
-	if (flags & QUEUE_MAY_SIGN && !is_tenants &&
+	if (flags & QUEUE_MAY_SIGN && !is_from_tenant &&
 		!header_find(content, SLICE(STRANGER_FIELD), &field))
 		return "";
 	return arena_printf(&op->arena, STRANGER_FIELD ": " SLICE_FMT "\r\n",
@@ -115,9 +115,9 @@ struct error *inner_server_check_return(
 	struct header_field field;
 	bool is_forged = false;
 	const bool is_untrusted = header_find(mail->content, SLICE(UNTRUSTED_FIELD), &field);
-	mail->is_strangers = ID_IS_NIL(mail->submitter) &&
-			     header_find(mail->content, SLICE(STRANGER_FIELD), &field);
-	if (is_untrusted || (mail->is_strangers &&
+	mail->is_from_stranger = ID_IS_NIL(mail->submitter) &&
+				 header_find(mail->content, SLICE(STRANGER_FIELD), &field);
+	if (is_untrusted || (mail->is_from_stranger &&
 				    is_author_replaced(op, mail->content, slice_trim(field.value))))
 		TRY(has_local_author(op, accounts, mail->content, &is_forged));
 	if (is_forged)

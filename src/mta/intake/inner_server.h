@@ -15,12 +15,12 @@
 /* Returns STRANGER_FIELD with its line break, or "" if the mail does not need it. `flags` are
  * those of enum queue_mail_flag. */
 const char *inner_server_stranger_field(
-	struct op *op, unsigned flags, bool is_tenants, struct slice content);
+	struct op *op, unsigned flags, bool is_from_tenant, struct slice content);
 
 MUST_CHECK struct error *inner_server_needs_field(struct op *op, struct accounts *accounts,
 	const struct delivery_mail *mail, bool *ret_needs);
 
-/* Reads both fields in a trusted client's mail. It sets `is_strangers`, and marks the mail as junk
- * and as forged if it has a local author that it must not have. */
+/* Reads both fields in a trusted client's mail. It sets `is_from_stranger`, and marks the mail as
+ * junk and as forged if it has a local author that it must not have. */
 MUST_CHECK struct error *inner_server_check_return(
 	struct op *op, struct accounts *accounts, struct delivery_mail *mail, bool *ret_may_sign);

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "mail/store/account/known_damage.h"
 #include "mta/intake/keep.h"
+#include "mta/intake/late_bounce.h"
 #include "mta/intake/mail_guard.h"
 #include "mta/intake/plan.h"
 #include "mta/intake/sent_notice.h"
@@ -213,7 +214,7 @@ static void keep_late_bounces(struct processing *p)
 	for (size_t i = 0; i < p->plan.count; i++) {
 		struct addressee *one = &p->plan.addressees[i];
 		struct error *err = is_open(one) && one->decision.verdict == VERDICT_ACCEPT
-					    ? plan_keep_late_bounce(&p->plan, one)
+					    ? late_bounce_keep(&p->plan, one)
 					    : NULL;
 		if (err)
 			defer_after(p, one, err, "keep the bounce of forwarded mail");

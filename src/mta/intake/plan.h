@@ -56,11 +56,6 @@ MUST_CHECK struct error *plan_has_copy(
  * into another tenant that would not take this mail from outside. */
 MUST_CHECK struct error *plan_check_crossing(struct plan *plan, struct addressee *one);
 
-/* late_bounce.c: if the addressee is an SRS address and the mail reports a failure, stores a copy
- * for the user who has forwarded the failed mail, or else for the operator. */
-MUST_CHECK struct error *plan_keep_late_bounce(
-	const struct plan *plan, const struct addressee *one);
-
 /* allowed.c. The first sets the plan's fields about the author, and may set facts.auth. */
 void plan_find_allowed_author(struct plan *plan);
 bool plan_allows_author(struct plan *plan, const struct delivery_recipient *recipient);

@@ -109,8 +109,11 @@ static struct error *resolve_forward(struct op *op, const struct delivery_servic
 	struct error *err = delivery_resolve(op, service, false, &now);
 	if (err)
 		return op_wrap(op, err, "resolve " SLICE_FMT, SLICE_ARG(kept->original));
+	/* A member's own forward to the same address is another target. */
 	for (size_t i = 0; i < now.target_count; i++)
-		if (slice_equal(now.targets[i].address, kept->address)) {
+		if (slice_equal(now.targets[i].address, kept->address) &&
+			(ID_IS_NIL(now.targets[i].account) ||
+				slice_equal(now.targets[i].via, kept->original))) {
 			now.targets += i;
 			now.target_count = 1;
 		}

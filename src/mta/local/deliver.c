@@ -252,7 +252,7 @@ static struct error *find_deleted_copy(
 	return NULL;
 }
 
-/* Of one mail within the life of its idempotency key. */
+/* A mail is stored again at most this often while its idempotency key lasts. */
 #define REDELIVERIES_MAX 100
 
 /* A mail that arrives again after its deletion is stored again, because it may have been sent on

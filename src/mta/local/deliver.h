@@ -74,7 +74,7 @@ struct delivery_mail {
 	struct account_id submitter;    /* nil unless a user who has logged in sends it */
 	struct slice login;             /* that user's address */
 	struct address_owner sender_owner;
-	bool is_strangers;        /* a neighbour passes on what a stranger wrote (inner_server.h) */
+	bool is_from_stranger;    /* an inner server passes on a stranger's mail (inner_server.h) */
 	bool has_unproven_author; /* From names a domain here, which DMARC does not confirm */
 	/* What spam and virus filters have found, for Sieve. */
 	uint8_t spam_level;  /* 0: not tested; else 1 plus the percentage */

@@ -148,6 +148,71 @@ def test_the_bounce_of_a_relay_that_had_accepted_forwarded_mail_is_kept(start, r
     assert [mail["subject"] for mail in kept(server)] == ["failed"] * (way == "alias")
 
 
+def bounce(server, forwarded, content=None):
+    with server.smtp() as client:
+        report = b"Subject: Failure\r\n\r\nThis is a permanent error.\r\n\r\n"
+        client.sendmail("", [forwarded.sender], report + (content or forwarded.content))
+
+
+def test_a_late_bounce_goes_to_the_user_who_forwarded_and_to_nobody_else(start, remote):
+    server = start()
+    server.ctl("forward", "copy", BOB, ALICE)
+    server.ctl("forward", "set", ALICE, HOME)
+    receive(server, BOB)
+    [forwarded] = until(lambda: remote.mails)
+    bounce(server, forwarded)
+    assert (subjects(server), subjects(server, BOB)) == (["Failure"], ["Order"])
+
+    accounts = [server.ctl_json("user", "show", user)["account"].encode() for user in (ALICE, BOB)]
+    assert accounts[0] in forwarded.content
+    bounce(server, forwarded, forwarded.content.replace(*accounts))
+    server.ctl("user", "remove", ALICE)
+    server.add_user(ALICE)
+    bounce(server, forwarded)
+    assert (subjects(server), subjects(server, BOB)) == ([], ["Order"])
+    assert [mail["recipients"] for mail in kept(server)] == [["postmaster@example.org"]] * 2
+
+
+def test_a_released_late_bounce_goes_to_the_corrected_alias(start, remote):
+    server = start()
+    server.ctl("alias", "set", "desk@example.org", HOME)
+    receive(server, "desk@example.org")
+    bounce(server, until(lambda: remote.mails)[0])
+    server.ctl("alias", "set", "desk@example.org", BOB)
+    server.ctl("repository", "release", "refused-forwards", "--all")
+    assert subjects(server, BOB) == ["Failure"]
+
+
+def test_a_release_does_not_take_a_members_forward_for_the_groups_own_target(start, remote):
+    server = start()
+    remote.replies[HOME] = "550 5.1.1 Unknown user"
+    server.ctl("forward", "set", ALICE, HOME)
+    server.ctl("alias", "set", "desk@example.org", ALICE, HOME)
+    receive(server, "desk@example.org")
+    until(lambda: kept(server))
+    server.ctl("alias", "set", "desk@example.org", ALICE, BOB)
+    server.ctl("repository", "release", "refused-forwards", "--all")
+    until(lambda: subjects(server, BOB) == ["Order"])
+
+
+@pytest.mark.parametrize("way", ["full", "reject", "error"])
+def test_a_redirect_that_a_local_target_refuses_is_kept(start, way):
+    server = start({"quota_warning.thresholds": ""})
+    target = "gone@example.org" if way == "error" else BOB
+    server.ctl("alias", "set", "gone@example.org", "error:550 5.1.6 Gone")
+    if way == "full":
+        server.ctl("user", "quota", BOB, "10", "0")
+    else:
+        server.ctl("sieve", "put", BOB, "no", "-", "--activate", text='require "reject"; reject "No";')
+    server.ctl("sieve", "put", ALICE, "away", "-", "--activate", text=f'redirect "{target}";')
+    receive(server, ALICE)
+    until(lambda: subjects(server) == ["Mail could not be forwarded", "Order"])
+    # Mail without a sender waits in the queue until a full mailbox has room.
+    if way != "full":
+        receive(server, ALICE, "Report", sender="")
+        until(lambda: "Report" in subjects(server))
+
+
 def test_the_sender_of_a_forward_fits_into_64_bytes(start, remote):
     server = start()
     server.ctl("forward", "set", ALICE, HOME)

@@ -141,6 +141,22 @@ struct error *srs_forward(struct op *op, struct accounts *accounts, struct slice
 	return NULL;
 }
 
+struct error *srs_sign(struct op *op, struct accounts *accounts, struct slice address,
+	struct slice text, struct slice *ret_hash)
+{
+	struct slice local, domain;
+	struct uuid key;
+	if (!split(op, address, &local, &domain))
+		return op_fail(op, ERR_INVALID, "not an SRS address");
+	TRY(domain_normalise(op, domain, &domain));
+	TRY(find_key(op, accounts, domain, false, &key));
+	/* No address has a line break, so this hash is never valid as that of an address. */
+	const char *payload = arena_printf(
+		&op->arena, SLICE_FMT "\n" SLICE_FMT, SLICE_ARG(local), SLICE_ARG(text));
+	*ret_hash = hash_of(op, key, true, slice_from_cstr(payload));
+	return NULL;
+}
+
 static bool is_fresh(struct slice stamp)
 {
 	const char *high = stamp.len == 2 ? memchr(base32, ascii_lower(AT(stamp, 0)), 32) : NULL;

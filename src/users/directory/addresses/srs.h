@@ -13,6 +13,11 @@ MUST_CHECK struct error *srs_forward(struct op *op, struct accounts *accounts, s
 /* True if the local part has an SRS prefix. */
 bool srs_is_address(struct slice address);
 
+/* Signs `text` for one SRS address, so that it can be trusted when a bounce to that address quotes
+ * it. */
+MUST_CHECK struct error *srs_sign(struct op *op, struct accounts *accounts, struct slice address,
+	struct slice text, struct slice *ret_hash);
+
 /* Where mail to an SRS address goes. ERR_NOT_FOUND: it is forged or has expired. ERR_DENIED: its
  * domain is not ours. */
 MUST_CHECK struct error *srs_reverse(
