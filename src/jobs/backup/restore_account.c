@@ -308,9 +308,14 @@ static struct error *check_purged(struct op *op, const struct restoring *r,
 	bool *ret_is_left_out)
 {
 	*ret_is_left_out = false;
-	return r->request->wants_purged
+	if (r->request->wants_purged)
+		return NULL;
+	TRY(vault_was_purged(op, r->server->mails, r->source, saved->message.id, request->origin,
+		ret_is_left_out));
+	/* The message may have been restored into the target before, and purged there. */
+	return *ret_is_left_out || ID_EQUAL(r->source, r->target)
 		       ? NULL
-		       : vault_was_purged(op, r->server->mails, r->source, saved->message.id,
+		       : vault_was_purged(op, r->server->mails, r->target, saved->message.id,
 				 request->origin, ret_is_left_out);
 }
 

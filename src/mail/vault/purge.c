@@ -141,7 +141,7 @@ static bool add_purge(
 	return true;
 }
 
-static struct error *add_if_restored(
+static struct error *add_earlier_copy(
 	struct op *op, struct mail_store *store, struct purging *purging, struct message_id id)
 {
 	struct message_rows rows;
@@ -170,12 +170,12 @@ static struct error *add_earlier_copies(struct op *op, struct mail_store *store,
 	struct message_id *origins = ARENA_ARRAY(&op->arena, struct message_id, count + 1);
 	TRY(message_origins(op, store, deleted, count, origins));
 	for (const struct restored *one = restored; one != restored + restored_count; one++) {
-		TRY(add_if_restored(op, store, purging, one->origin));
+		TRY(add_earlier_copy(op, store, purging, one->origin));
 		for (size_t i = 0; i < count; i++)
 			if (ID_EQUAL(origins[i], one->origin) &&
 				!ID_EQUAL(deleted[i], one->origin) &&
 				!ID_EQUAL(deleted[i], one->copy))
-				TRY(add_if_restored(op, store, purging, deleted[i]));
+				TRY(add_earlier_copy(op, store, purging, deleted[i]));
 	}
 	return NULL;
 }

@@ -46,6 +46,23 @@ def test_restore_account_leaves_purged_mail_out(tmp_path):
         assert b"secret" in inbox(server)
 
 
+def test_a_purge_in_the_account_that_mail_was_restored_to_counts_too(tmp_path):
+    with with_users(tmp_path / "server", backing_up(tmp_path)) as server:
+        server.deliver(message("secret"))
+        back_up(server)
+        server.ctl("restore-account", ALICE, "--to", BOB)
+        with server.imap(BOB) as client:
+            [folder] = [line.split(b' "/" ')[1].decode() for line in client.list()[1] if b"INBOX" in line][-1:]
+            client.select(folder)
+            client.store("1", "+FLAGS", r"(\Deleted)")
+            client.expunge()
+        assert "secret" in server.settle().ctl("journal", BOB).stdout
+        server.ctl("vault", "purge", BOB, "--all")
+        assert "secret" not in server.ctl("journal", BOB).stdout
+        counts = server.ctl_json("restore-account", ALICE, "--to", BOB)["counts"]
+        assert (counts["restored"], counts["purged"]) == (0, 1)
+
+
 @pytest.mark.settings(RECLAIMS)
 @pytest.mark.parametrize("last_owner", [ALICE, BOB])
 def test_a_purge_takes_the_earlier_copies_of_restored_mail(server, last_owner):
