@@ -20,12 +20,13 @@ enum {
 	INDEXED_UNREADABLE,
 	INDEXED_BEHIND,
 	INDEXED_FIXED,
+	INDEXED_LOST,
 	INDEXED_COUNT
 };
 static_assert(INDEXED_COUNT <= TASK_COUNTS_MAX, "a task has room for its counts");
 
 const char *const task_index_counts[] = {"accounts", "failed", "rebuilt", "mailboxes", "checked",
-	"missing", "stale", "orphaned", "unreadable", "behind", "fixed", NULL};
+	"missing", "stale", "orphaned", "unreadable", "behind", "fixed", "lost", NULL};
 
 static void count_verified(struct task_run *run, const struct verify_report *report)
 {
@@ -38,6 +39,7 @@ static void count_verified(struct task_run *run, const struct verify_report *rep
 	counts[INDEXED_UNREADABLE] += report->unreadable;
 	counts[INDEXED_BEHIND] += report->behind;
 	counts[INDEXED_FIXED] += report->fixed;
+	counts[INDEXED_LOST] += report->lost;
 }
 
 static void tell_verified(struct op *op, struct task_run *run, const struct task_account *account,

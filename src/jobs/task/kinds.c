@@ -436,7 +436,7 @@ static const char *const check_counts[] = {"accounts", "failed", "checked", "mis
 	"set_aside", NULL};
 static const char *const repair_counts[] = {"accounts", "failed", "checked", "missing", "stale",
 	"orphaned", "unreadable", "fixed", "maps_fixed", "counts_wrong", "rows_lost", "busy",
-	"log_holes", "log_damaged", NULL};
+	"log_holes", "log_damaged", "lost", NULL};
 
 static const struct task_phase check_phases[] = {
 	{"recount"}, {"content"}, {"index-audit", .needs_index = true}, {"audit"}, {0}};

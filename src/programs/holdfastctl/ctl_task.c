@@ -79,9 +79,10 @@ static bool has_succeeded(const json_t *task)
 	for (size_t i = 0; i < ARRAY_SIZE(problems); i++)
 		if (ctl_number_of(counts, problems[i]))
 			return false;
-	/* In `check` and `repair`, this count includes attachments that Tika can never read. */
-	const bool verifies_rows = json_object_get(counts, "rows_lost");
-	return is_in_state(task, "done") && (verifies_rows || !ctl_number_of(counts, "unreadable"));
+	/* "unreadable" includes attachments that Tika can never read. `check` and `repair` count
+	 * lost mail apart from those, so they do not fail for it. */
+	const bool counts_losses = json_object_get(counts, "rows_lost");
+	return is_in_state(task, "done") && (counts_losses || !ctl_number_of(counts, "unreadable"));
 }
 
 static void print_summary(struct arena *arena, const json_t *task)

@@ -355,7 +355,7 @@ static struct error *look_for_dead(struct op *op, struct catch_up *work)
 {
 	struct index_size size;
 	TRY(index_measure(work->index, op, work->account, &size));
-	work->is_worn = size.dead >= DEAD_MAX && size.dead * 3 >= size.documents;
+	work->needs_rebuild = size.dead >= DEAD_MAX && size.dead * 3 >= size.documents;
 	return NULL;
 }
 
@@ -433,8 +433,8 @@ static struct error *run_turn(struct op *op, struct catch_up *work, bool *ret_mo
 			op, work, "the log does not continue from the index cursor", ret_more);
 	/* A file keeps the words of its dead documents. Its cursor stays before the purge, so that
 	 * a restart does not forget the rebuild. */
-	work->is_worn = news.has_purge && !work->index->ops->is_shared;
-	if (work->is_worn)
+	work->needs_rebuild = news.has_purge && !work->index->ops->is_shared;
+	if (work->needs_rebuild)
 		return work->is_staging ? discard_index(op, work, "mail was purged", ret_more)
 					: NULL;
 	work->is_needless = !since && (!has_had_messages(&news) ||
@@ -457,7 +457,7 @@ static struct error *run_turn(struct op *op, struct catch_up *work, bool *ret_mo
 
 struct error *catch_up_run(struct op *op, struct catch_up *work, bool *ret_more)
 {
-	*ret_more = work->is_worn = work->is_needless = work->is_time_up = false;
+	*ret_more = work->needs_rebuild = work->is_needless = work->is_time_up = false;
 	struct error *err = run_turn(op, work, ret_more);
 	/* The index changed during the turn, for example because it was discarded. Run another
 	 * turn. */
@@ -486,8 +486,8 @@ struct error *rebuild_begin(struct op *op, const struct catch_up *work)
 {
 	log_info(op, "index-rebuilt", FIELD_ID("account", op, work->account.uuid),
 		FIELD_TEXT("because",
-			work->is_worn ? "it holds purged mail, or too many deleted documents"
-				      : "a rebuild was requested"));
+			work->needs_rebuild ? "it holds purged mail, or too many deleted documents"
+					    : "a rebuild was requested"));
 	metric_add(&rebuilds, 1);
 	return index_drop(index_beside(work->index), op, work->account);
 }

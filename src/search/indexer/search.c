@@ -264,7 +264,7 @@ static struct error *run_turn(
 	TRY(catch_up_run(op, work, ret_more));
 	if (*ret_more)
 		return NULL;
-	if (work->is_worn && !is_rebuilt(search, work->account)) {
+	if (work->needs_rebuild && !is_rebuilt(search, work->account)) {
 		TRY(rebuild_begin(op, work));
 		backlog_hurry(&search->queue, work->account, MARK_REBUILT);
 	}
@@ -450,9 +450,9 @@ struct error *search_catch_up(struct op *op, struct search *search, struct accou
 	bool more = true;
 	while (more)
 		TRY(catch_up_run(op, &work, &more));
-	if (work.is_worn)
+	if (work.needs_rebuild)
 		TRY(rebuild_begin(op, &work));
-	for (more = work.is_worn; more;)
+	for (more = work.needs_rebuild; more;)
 		TRY(rebuild_run(op, &work, &more));
 	if (owes)
 		attachments_enqueue(search, account);

@@ -227,6 +227,7 @@ struct verify_report {
 	uint64_t stale;      /* wrong message or text, or not found by its own text */
 	uint64_t orphaned;   /* entries without a message */
 	uint64_t unreadable; /* content unreadable, or attachments abandoned */
+	uint64_t lost;       /* those of `unreadable` whose content is missing or damaged */
 	uint64_t behind;     /* not covered yet, so searches scan them */
 	uint64_t fixed;
 };

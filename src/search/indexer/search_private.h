@@ -144,7 +144,7 @@ struct catch_up {
 	void *pace_context;
 	uint64_t came_before_us;            /* mail saved later may be skipped; 0: no limit */
 	bool is_staging;                    /* `index` is that of a rebuild */
-	bool is_worn;                       /* out: rebuild the index, to drop its dead documents */
+	bool needs_rebuild;                 /* out: rebuild the index, to drop its dead documents */
 	bool was_due;                       /* out: the index was behind */
 	bool is_time_up;                    /* start no further page */
 	bool spares_small;                  /* a small account gets no index */

@@ -226,7 +226,7 @@ def test_damaged_content_is_a_finding_until_it_is_purged(tmp_path, is_accepted):
         server.deliver(noise("damaged", 600_000))
         server.settle().stop()
         flip_bit(largest_file(server.data / "content"), 50)
-        server.start()
+        assert server.start().ctl("repair", ALICE, check=False).returncode == 1
         if is_accepted:
             assert "deleted and purged" in server.ctl("repair", ALICE, "--accept-loss", check=False).stdout
             assert f"damaged or missing for {ALICE}" in health(server)
