@@ -296,6 +296,13 @@ static bool is_operators_hold(const struct walk *walk)
 	       uuid_is_nil(walk->filter->acting_tenant);
 }
 
+static bool selects_everything(const struct queue_filter *filter)
+{
+	return uuid_is_nil(filter->id) && uuid_is_nil(filter->submitter) && !filter->sender.len &&
+	       !filter->recipient.len && !filter->login.len && !filter->domains.len &&
+	       filter->phase == PHASE_ANY;
+}
+
 /* Changes *order as the action says. False if the action does not apply to this recipient. */
 static bool apply_action(const struct walk *walk, const struct queue_item *item,
 	enum queue_phase phase, enum queue_order *order)
@@ -309,7 +316,9 @@ static bool apply_action(const struct walk *walk, const struct queue_item *item,
 		/* An operator's hold replaces that of a disabled user, which enabling would end. */
 		return !is_held || walk->is_restore ||
 		       (item->control.is_restored == RESTORED && !walk->is_for_login &&
-			       !uuid_is_nil(walk->filter->submitter)) ||
+			       (!uuid_is_nil(walk->filter->submitter) ||
+				       (is_operators_hold(walk) &&
+					       !selects_everything(walk->filter)))) ||
 		       (item->control.is_for_login && !walk->is_for_login) ||
 		       /* It also replaces a tenant's, which the tenant could end. */
 		       (!uuid_is_nil(item->control.held_by) && is_operators_hold(walk));
@@ -324,13 +333,6 @@ static bool apply_action(const struct walk *walk, const struct queue_item *item,
 		return phase != PHASE_DAMAGED;
 	}
 	return false;
-}
-
-static bool selects_everything(const struct queue_filter *filter)
-{
-	return uuid_is_nil(filter->id) && uuid_is_nil(filter->submitter) && !filter->sender.len &&
-	       !filter->recipient.len && !filter->login.len && !filter->domains.len &&
-	       filter->phase == PHASE_ANY;
 }
 
 static uint8_t restored_mark(

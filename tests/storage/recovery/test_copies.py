@@ -271,6 +271,17 @@ def test_a_renamed_copy_holds_the_inherited_mail_until_it_takes_over(tmp_path):
 
 
 @pytest.mark.embedded("only an embedded store has one name")
+def test_inherited_mail_that_the_operator_holds_stays_held_at_the_take_over(tmp_path):
+    with with_users(tmp_path / "original", SENDS) as original:
+        queue_mail(original)
+        with clone_of(original, STAGING) as copy:
+            [mail] = copy.start().ctl_json("queue", "list")["recipients"]
+            copy.ctl("queue", "hold", "--recipient", mail["recipient"])
+            copy.ctl("store", "take-over")
+            assert [one["state"] for one in copy.ctl_json("queue", "list")["recipients"]] == ["held"]
+
+
+@pytest.mark.embedded("only an embedded store has one name")
 def test_another_spelling_of_the_name_does_not_make_a_copy(tmp_path):
     with with_users(tmp_path / "original", backing_up(tmp_path, **ONLY_LAST)) as original:
         for name in "MAIL.example.org.", "", "mail.example.org":
