@@ -467,12 +467,19 @@ static bool take_due_wake(struct session *session, uint64_t now_ns)
 	return is_due;
 }
 
-/* A running command finishes first, so that a short-lived token cannot cut off a download. */
-static void end_if_expired(struct session *session)
+/* The command that is arriving or running at the expiry finishes first, so that a short-lived token
+ * cannot cut off an upload or a download. */
+static void end_if_expired(struct session *session, uint64_t now_ns)
 {
 	AUTO_LOCK_SESSION(session);
-	if (!session->idle_is_known || !session->login_expires_us || session->draining ||
-		clock_realtime_us() < session->login_expires_us)
+	if (!session->idle_is_known || !session->login_expires_us || session->draining)
+		return;
+	const uint64_t now_us = clock_realtime_us();
+	if (now_us < session->login_expires_us)
+		return;
+	const uint64_t since_command_us =
+		(now_ns - MIN_OF(session->last_command_ns, now_ns)) / 1000;
+	if (session->framing && now_us - since_command_us <= session->login_expires_us)
 		return;
 	session->draining = session->has_expired = true;
 	session_schedule(session);
@@ -482,7 +489,7 @@ static void on_tick(struct connection *connection, uint64_t now_ns)
 {
 	struct session *session = connection_user(connection);
 	note_hang_up(session);
-	end_if_expired(session);
+	end_if_expired(session, now_ns);
 	if (take_due_wake(session, now_ns))
 		session_wake(session);
 	if (is_silent(session, now_ns)) {

@@ -260,10 +260,15 @@ def test_its_sessions_end_when_it_expires(node, kind):
         assert [client.authenticate(*login, initial=False) for client in ending] == ["ok"] * len(ending)
         staying = stack.enter_context(Client(node, "imap"))
         assert staying.log_in("command", user, own.secret) == "ok"
+        uploading = stack.enter_context(Client(node, "imap"))
+        assert uploading.authenticate(*login, initial=False) == "ok"
+        assert uploading.say("b APPEND INBOX {14}").startswith("+")
+        uploading.send("Subject: ")
         node.skip_time(100)
         for client in ending:
             assert "The login has expired" in client.line(), client.protocol
         assert staying.say("b NOOP").startswith("b OK")
+        assert uploading.say("a\r\n\r\n").startswith("b OK") and "expired" in uploading.line()
 
 
 @pytest.mark.parametrize("end", ["disable", "lockdown", "leave", "successor"])
