@@ -415,6 +415,16 @@ static struct filter_run describe_run(const struct work *w)
 			.may_send = filing->service->queue}};
 }
 
+/* Has a script decided where or with which flags the message is stored? */
+static bool has_filed(const struct sieve_result *actions)
+{
+	for (size_t i = 0; i < actions->count; i++)
+		if (actions->actions[i].kind == SIEVE_STORE &&
+			(!actions->actions[i].is_implicit || actions->actions[i].flag_count))
+			return true;
+	return false;
+}
+
 static struct error *run_scripts(struct work *w)
 {
 	const struct filing *filing = w->filing;
@@ -422,6 +432,8 @@ static struct error *run_scripts(struct work *w)
 	struct sieve_result actions;
 	TRY(filters_run(w->op, filing->service->filters, &run, &actions));
 	metric_add(&runs, 1);
+	if (has_filed(&actions))
+		w->op->actor.kind = ACTOR_SCRIPT;
 	TRY(sieve_sending_admit(w->op, filing, &actions, &w->sending));
 	w->outcome->is_over_limit = w->sending.is_over_limit;
 	struct error *err = carry_out(w, &actions);
@@ -461,8 +473,6 @@ static struct error *file_message(struct op *op, const struct filing *filing,
 				attempt ? DOCUMENT_CURRENT : DOCUMENT_KNOWN, &w.guard.version));
 		bool has_scripts = filters && filters_apply(filters, w.guard.version);
 		op->actor.kind = filing->recipient->folder.len ? ACTOR_RULE : ACTOR_DELIVERY;
-		if (has_scripts)
-			op->actor.kind = ACTOR_SCRIPT;
 		struct error *err = has_scripts ? run_scripts(&w) : keep(&w);
 		if (err ? error_nothing_written(err) : ret_result->was_done_before)
 			sieve_sending_refund(op, filing, &w.sending);

@@ -60,9 +60,11 @@ def test_administrators_scripts_tokens_and_tasks_are_named(account, tmp_path):
     server = account.server
     server.deliver(message("plain"), to=account.address)
     assert last()["kind"] == "delivery"
-    (tmp_path / "script").write_text('require "fileinto"; fileinto "Trash";')
+    (tmp_path / "script").write_text('require "fileinto"; if header :is "Subject" "filed" { fileinto "Trash"; }')
     account.add("Trash")
     server.ctl("sieve", "put", account.address, "mine", tmp_path / "script", "--activate")
+    server.deliver(message("left alone"), to=account.address)
+    assert last()["kind"] == "delivery"
     server.deliver(message("filed"), to=account.address)
     assert last()["kind"] == "script"
     server.ctl("folder", "add", account.address, "Made")
