@@ -86,6 +86,7 @@ struct admin_request {
 	struct admin_argument arguments[ADMIN_ARGUMENTS_MAX]; /* the query parameters, decoded */
 	size_t argument_count;
 	struct slice if_match, if_none_match; /* without a pointer: the header is absent */
+	uint32_t read_revision;               /* of the alias that If-Match was compared with */
 	struct buf upload;
 	bool is_too_big;
 	json_t *body; /* NULL: none */

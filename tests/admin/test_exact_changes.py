@@ -164,6 +164,25 @@ def test_a_leaver_and_a_suspended_forward_are_shown(server):
     assert server.api("GET", "/v1/aliases/crew@example.org")["leavers"] == [leaver]
 
 
+def test_a_lockdown_is_shown_until_the_user_is_enabled(server):
+    def is_shown():
+        return server.api("GET", f"/v1/users/{user}").get("locked_down", False)
+
+    [user] = server.users(1)
+    server.ctl("user", "lockdown", user, "--dry-run")
+    assert not is_shown()
+    server.ctl("user", "lockdown", user)
+    assert is_shown()
+    server.ctl("user", "enable", user)
+    server.ctl("user", "disable", user)
+    assert not is_shown()
+
+
+def test_a_bad_domain_among_several_is_named(server):
+    refused = server.ctl("tenant", "add", "acme", "good.example", "bad..example", check=False)
+    assert refused.returncode == 1 and '"bad..example"' in refused.stderr
+
+
 def test_a_refusal_at_rcpt_counts_as_a_full_mailbox(server):
     [user] = server.users(1)
     server.api("PUT", f"/v1/users/{user}/quota", {"bytes": 0, "count": 1})

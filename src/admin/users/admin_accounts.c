@@ -30,6 +30,7 @@ static const struct admin_field user_fields[] = {
 	{"quota", ADMIN_OBJECT, "The account's own quota", .fields = admin_quota_fields},
 	{"created_us", ADMIN_TIME, "Creation time"},
 	{"has_left", ADMIN_BOOL, "Present if the user has left", ADMIN_OPTIONAL},
+	{"locked_down", ADMIN_BOOL, "Present if the user is locked down", ADMIN_OPTIONAL},
 	{"name", ADMIN_TEXT, "With details: the name of the default identity", ADMIN_OPTIONAL},
 	{"used", ADMIN_OBJECT, "With details: current storage use", ADMIN_OPTIONAL,
 		.fields = admin_quota_fields},
@@ -51,6 +52,7 @@ static const struct admin_field whole_user_fields[] = {
 	{"home", ADMIN_TEXT, "The data centre that decides its changes; only with Cassandra",
 		ADMIN_OPTIONAL},
 	{"has_left", ADMIN_BOOL, "Present if the user has left", ADMIN_OPTIONAL},
+	{"locked_down", ADMIN_BOOL, "Present if the user is locked down", ADMIN_OPTIONAL},
 	{"protected", ADMIN_BOOL, "Present if this caller may not change the user", ADMIN_OPTIONAL},
 	{"unfinished", ADMIN_TEXT, "A command that must be repeated: remove or delete-data",
 		ADMIN_OPTIONAL},
@@ -133,11 +135,12 @@ struct error *admin_end_sessions(struct admin_request *request, struct account_i
 
 static json_t *user_json(struct op *op, const struct user_info *user)
 {
-	return json_pack("{s:o, s:s, s:b, s:o, s:I, s:o*}", "address",
+	return json_pack("{s:o, s:s, s:b, s:o, s:I, s:o*, s:o*}", "address",
 		admin_json_text(user->address), "account",
 		uuid_text(&op->arena, user->account.uuid), "enabled", user->is_enabled, "quota",
 		admin_quota_json(user->quota), "created_us", (json_int_t)user->created_us,
-		"has_left", user->has_left ? json_true() : NULL);
+		"has_left", user->has_left ? json_true() : NULL, "locked_down",
+		user->is_locked_down ? json_true() : NULL);
 }
 
 static void list_user(

@@ -160,6 +160,7 @@ static struct error *get_alias(struct admin_request *request)
 		is_known &= !is_foreign;
 		reached += behind[i].kind != TARGET_ERROR;
 	}
+	request->read_revision = alias.revision;
 	request->answer = alias_json(&alias);
 	json_object_set_new(request->answer, "accounts",
 		is_known ? json_integer((json_int_t)reached) : json_null());
@@ -221,7 +222,12 @@ static struct error *put_alias(struct admin_request *request)
 	size_t count;
 	struct slice *targets = targets_of(request, &count);
 	TRY(check_addresses(request, targets, count));
-	TRY(alias_set(&request->op, request->context->accounts, NAME(request), targets, count));
+	struct accounts *accounts = request->context->accounts;
+	/* Another node may have removed a member since If-Match was checked. */
+	TRY(request->if_match.ptr
+			? alias_set_if_unchanged(&request->op, accounts, NAME(request), targets,
+				  count, request->read_revision)
+			: alias_set(&request->op, accounts, NAME(request), targets, count));
 	warn_of_dead_end(request);
 	return NULL;
 }
@@ -230,10 +236,18 @@ static struct error *delete_alias(struct admin_request *request)
 {
 	struct user_references removed;
 	TRY(alias_remove(&request->op, request->context->accounts, NAME(request), &removed));
-	if (removed.group_count || removed.forwarder_count)
-		request->warning = arena_printf(&request->op.arena,
-			"the address was also taken out of other aliases (%zu) and forwards (%zu)",
-			removed.group_count, removed.forwarder_count);
+	if (!removed.group_count && !removed.forwarder_count)
+		return NULL;
+
+	struct buf warning = buf_in(&request->op.arena);
+	buf_printf(&warning,
+		"the address was also taken out of other aliases (%zu) and forwards (%zu)",
+		removed.group_count, removed.forwarder_count);
+	for (size_t i = 0; i < removed.group_count; i++)
+		if (removed.was_last[i] && !admin_may_see(request, removed.groups[i]))
+			buf_printf(&warning, "; " SLICE_FMT " led nowhere else, and is removed",
+				SLICE_ARG(removed.groups[i]));
+	request->warning = arena_cstr(&request->op.arena, buf_as_slice(&warning));
 	return NULL;
 }
 

@@ -30,7 +30,7 @@ static const struct admin_field enable_fields[] = {
 		"For a leaver: the colleagues whose access, given at the leaving, has ended",
 		ADMIN_OPTIONAL},
 	{"remaining_shares", ADMIN_TEXTS,
-		"For a leaver: the users and groups that still have the whole mailbox",
+		"For a leaver: the users and groups that still have access to a folder",
 		ADMIN_OPTIONAL},
 	{0}};
 

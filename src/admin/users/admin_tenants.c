@@ -7,6 +7,7 @@
 #include "mta/local/deliver.h"
 #include "mta/queue/manage.h"
 #include "net/certificate.h"
+#include "users/directory/ldap/ldap_search.h"
 #include "users/directory/tenants/tenants.h"
 #include "base/parallel.h"
 #include "admin/users/admin_lifecycle.h"
@@ -287,8 +288,10 @@ static struct error *check_domains(
 	const json_t *given = json_object_get(request->body, "domains");
 	for (size_t i = 0; i < json_array_size(given); i++) {
 		struct slice name, owner;
-		TRY(domain_normalise(
-			op, slice_from_cstr(json_string_value(json_array_get(given, i))), &name));
+		const char *text = json_string_value(json_array_get(given, i));
+		struct error *err = domain_normalise(op, slice_from_cstr(text), &name);
+		if (err)
+			return op_fail(op, err->kind, "\"%s\": %s", text, err->message);
 		if (domain_set_has(buf_as_slice(set), name))
 			continue;
 		TRY(tenant_of(op, request->context->accounts, name, &owner));
@@ -404,7 +407,10 @@ static struct error *end_former_access(
 	if (!is_passed_on || json_is_true(json_object_get(request->body, "keep_access")))
 		return NULL;
 
+	struct ended_links links = {0};
 	struct error *err = lifecycle_lock_domain_down(op, &model, domain, &users);
+	if (!err)
+		err = domain_end_outside_links(op, model.accounts, domain, &links);
 	if (err)
 		return op_fail(op, ERR_UNCERTAIN,
 			"the users of " SLICE_FMT
@@ -416,8 +422,17 @@ static struct error *end_former_access(
 			" was another tenant's, so its expiry rules are removed and its users are "
 			"locked down (users: %zu). Each needs a new password and `holdfastctl user "
 			"enable`. "
-			"Review its aliases with `holdfastctl alias list`.",
+			"Review its aliases and its drop list.",
 			SLICE_ARG(domain), users));
+	if (ldap_base_of(model.accounts, domain))
+		add_warning(request,
+			"Passwords in LDAP still work for an entry that has never logged in, and "
+			"for "
+			"a user who is enabled again; change or remove the domain's entries now.");
+	if (links.count)
+		add_warning(request,
+			"Its aliases and patterns no longer lead to other domains; the log event "
+			"tenant-link-ended has the command that brings each back.");
 	return NULL;
 }
 
@@ -454,7 +469,7 @@ static struct error *give_domain(
 		add_warning(request,
 			arena_printf(&request->op.arena,
 				"%s%s" SLICE_FMT
-				" stays hosted here; `holdfastctl domain hosted` changes that",
+				" stays hosted here; `holdfastctl domain hosted` changes that.",
 				doubt ? doubt : "", doubt ? " " : "", SLICE_ARG(domain)));
 	TRY(end_former_access(request, tenant, domain));
 	TRY(tenant_add_domain(&request->op, accounts, tenant, domain));

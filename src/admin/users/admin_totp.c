@@ -72,7 +72,8 @@ static struct error *offer(struct admin_request *request)
 	return NULL;
 }
 
-/* Below feature level 9, every stored key counts as confirmed. */
+/* Below feature level 9 a key cannot be stored as unconfirmed. A key that an administrator enrolled
+ * with the mail password alone would then open the console, so that is refused. */
 static struct error *refuse_for_administrator(
 	struct admin_request *request, const struct user_info *user)
 {

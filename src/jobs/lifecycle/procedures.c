@@ -187,6 +187,17 @@ static struct error *hand_over(struct op *op, const struct lifecycle *life,
 	return access_share_account(op, owner, colleague->address, rights);
 }
 
+/* A colleague with full access can replace some of her own entries, which then lack the mark. So
+ * one marked entry ends all of hers. */
+static bool ends_at_return(const struct ways *shares, const struct way *share)
+{
+	for (size_t i = 0; i < shares->count; i++)
+		if (shares->items[i].entry.rights & RIGHT_UNTIL_RETURN &&
+			slice_equal(shares->items[i].name, share->name))
+			return !share->entry.is_negative;
+	return false;
+}
+
 static void add_name(struct op *op, struct slice **names, size_t *count, struct slice name)
 {
 	for (size_t i = 0; i < *count; i++)
@@ -202,11 +213,10 @@ struct error *lifecycle_find_leavers_shares(
 	struct ways shares = {0};
 	TRY(ways_find(op, life, WAY_SHARE, &shares));
 	for (size_t i = 0; i < shares.count; i++) {
-		const unsigned rights = shares.items[i].entry.rights;
 		const struct slice name = ways_visible_name(life, shares.items[i].name);
-		if (rights & RIGHT_UNTIL_RETURN)
+		if (ends_at_return(&shares, &shares.items[i]))
 			add_name(op, &found.ending, &found.ending_count, name);
-		else if (rights & RIGHT_WHOLE_ACCOUNT)
+		else if (!shares.items[i].entry.is_negative)
 			add_name(op, &found.staying, &found.staying_count, name);
 	}
 	*ret_shares = found;
@@ -217,13 +227,16 @@ struct error *lifecycle_undo_leaving(struct op *op, const struct lifecycle *life
 {
 	struct ways shares = {0};
 	TRY(ways_find(op, life, WAY_SHARE, &shares));
-	for (size_t i = 0; i < shares.count; i++) {
-		struct error *err = shares.items[i].entry.rights & RIGHT_UNTIL_RETURN
-					    ? way_end_share(op, life, &shares.items[i])
-					    : NULL;
-		if (err && err->kind != ERR_NOT_FOUND)
-			return err;
-	}
+	/* The marked entries go last, so that a repetition still finds the colleague. */
+	for (unsigned mark = 0; mark <= RIGHT_UNTIL_RETURN; mark += RIGHT_UNTIL_RETURN)
+		for (size_t i = 0; i < shares.count; i++) {
+			const struct way *share = &shares.items[i];
+			const bool is_due = (share->entry.rights & RIGHT_UNTIL_RETURN) == mark &&
+					    ends_at_return(&shares, share);
+			struct error *err = is_due ? way_end_share(op, life, share) : NULL;
+			if (err && err->kind != ERR_NOT_FOUND)
+				return err;
+		}
 	struct error *err = forward_delete(op, life->accounts, life->user.address);
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
@@ -431,6 +444,9 @@ struct error *lifecycle_lock_down(
 	err = first_of(err, end_other_forward(op, life, procedure));
 	err = first_of(err, hold_queued_mail(op, life, procedure));
 	err = first_of(err, cover_delegations(op, life, procedure));
+	/* The mark comes last, so that it is never shown while a way in may remain. */
+	if (!err && !procedure->is_preview)
+		err = user_mark_as_locked_down(op, life->accounts, life->user.address);
 	name_server_rights(op, life, procedure);
 	err = first_of(err, name_other_passwords(op, life, procedure));
 	return unfinished(op, procedure, first_of(err, name_older_tokens(op, life, procedure)));

@@ -28,6 +28,6 @@ MUST_CHECK struct error *lifecycle_purge_tenant(
 	struct op *op, const struct tenant_lifecycle *life, bool *ret_has_more);
 
 /* For a domain that passes to another tenant: locks its users down, and removes its and their
- * expiry rules. `model` is without the user. */
+ * expiry rules. `model` is copied for each user, so its own `user` is not read. */
 MUST_CHECK struct error *lifecycle_lock_domain_down(
 	struct op *op, const struct lifecycle *model, struct slice domain, size_t *ret_users);

@@ -30,7 +30,8 @@ ROW(user_row, user,
 	COLUMN(user, former_account, COLUMN_UUID),
 	COLUMN(user, renamed_from, COLUMN_TEXT),
 	COLUMN(user, renamed_us, COLUMN_U64),
-	COLUMN(user, send_as, COLUMN_BYTES));
+	COLUMN(user, send_as, COLUMN_BYTES),
+	COLUMN(user, is_locked_down, COLUMN_U8));
 
 ROW(domain_row, domain,
 	COLUMN(domain, revision, COLUMN_U32),

@@ -41,6 +41,7 @@ struct user {
 	/* From feature level 8 on: the domains that the user may send for, as send_as.c encodes
 	 * them. */
 	struct slice send_as;
+	uint8_t is_locked_down; /* disabled by `user lockdown`; from feature level 9 on */
 };
 
 extern const struct table user_table;

@@ -28,8 +28,8 @@ struct auth_identity {
 	struct slice credential_name; /* of an app password or token; in the arena */
 	uint64_t expires_us;          /* of the credential; 0: never */
 	bool is_by_former_address;    /* the name that was given is from before a rename */
-	bool hides_changes;           /* LDAP does not date the password, so a new one has the same
-					 `credential` */
+	bool is_password_undated;     /* LDAP does not date the password, so a new one has the same
+				   `credential` */
 	enum credential_kind kind;
 	uint8_t protocols; /* as in struct user_token */
 };

@@ -10,7 +10,7 @@ static struct auth_identity identity_of(const struct ldap_login *login)
 {
 	struct auth_identity identity = {.account = login->account,
 		.address = login->address,
-		.hides_changes = !login->password_time.len};
+		.is_password_undated = !login->password_time.len};
 	uint8_t digest[SHA256_SIZE];
 	struct sha256 *hash = sha256_new();
 	sha256_add(hash, ID_SLICE(login->account));

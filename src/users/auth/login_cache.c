@@ -108,7 +108,7 @@ struct error *login_cache_find(struct op *op, struct login_cache *cache, struct 
 	TRY(cache->backend->find_identity(op, cache->backend, name, ret_identity, ret_is_hit));
 	if (!*ret_is_hit)
 		return NULL;
-	if (ret_identity->hides_changes)
+	if (ret_identity->is_password_undated)
 		lifetime_ms = MIN_OF(lifetime_ms, ldap_config.cache_ms);
 	const struct entry given = make_entry(cache, ret_identity, password);
 	*ret_is_hit = check(cache, &given, MIN_OF(lifetime_ms, cache->longest_ms));

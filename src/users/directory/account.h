@@ -150,6 +150,7 @@ struct user_info {
 	uint64_t successor_since_us;   /* not 0: until then, the address was another account's */
 	bool has_confirmed_rights;
 	bool has_left;                    /* user_mark_as_left */
+	bool is_locked_down;              /* user_mark_as_locked_down */
 	bool is_locked;                   /* disabled by the operator */
 	struct account_id former_account; /* not nil: see replacement.h */
 };
@@ -164,6 +165,7 @@ struct alias_info {
 	bool is_group; /* it was created with several targets, or by alias_add_group_member */
 	enum group_writers writers;
 	bool forbids_send_as;
+	uint32_t revision;
 };
 
 /* A filter and a page of a listing, which is sorted by name. */
@@ -265,6 +267,9 @@ MUST_CHECK struct error *user_set_enabled_by(struct op *op, struct accounts *acc
  * the user is not disabled. */
 MUST_CHECK struct error *user_mark_as_left(
 	struct op *op, struct accounts *accounts, struct slice address);
+/* Records why the user is disabled, for the console. The mark lasts until the user is enabled. */
+MUST_CHECK struct error *user_mark_as_locked_down(
+	struct op *op, struct accounts *accounts, struct slice address);
 MUST_CHECK struct error *user_confirm_rights(
 	struct op *op, struct accounts *accounts, struct slice address);
 /* Earlier releases kept the password hash in the record of a removed or renamed user. `name` is
@@ -276,6 +281,9 @@ MUST_CHECK struct error *user_erase_remains(
  * outside target while sending is off. */
 MUST_CHECK struct error *alias_set(struct op *op, struct accounts *accounts, struct slice address,
 	const struct slice *targets, size_t target_count);
+/* Like alias_set(), but fails with ERR_EXISTS if the alias has changed since it had `revision`. */
+MUST_CHECK struct error *alias_set_if_unchanged(struct op *op, struct accounts *accounts,
+	struct slice address, const struct slice *targets, size_t target_count, uint32_t revision);
 /* Also ends the group's policy and its ACL entries. */
 MUST_CHECK struct error *alias_delete(
 	struct op *op, struct accounts *accounts, struct slice address);

@@ -51,15 +51,19 @@ MUST_CHECK struct error *user_remove_account(
 MUST_CHECK struct error *groups_index_targets(struct op *op, struct accounts *accounts,
 	struct slice alias, const struct slice *targets, size_t count);
 
-/* Has an ACL named the alias, or a group that contains it? */
-MUST_CHECK struct error *groups_are_shared_with(
-	struct op *op, struct accounts *accounts, struct slice alias, bool *ret_are);
 /* Removes the ACL entries that name the alias. */
 MUST_CHECK struct error *groups_end_shares(
 	struct op *op, struct accounts *accounts, struct slice alias);
 /* Removes the ACL entries of an account or a group, and counts them in `removed`. */
 MUST_CHECK struct error *acls_remove_grantee(struct op *op, struct mail_store *store,
 	struct account_id grantee, struct user_references *removed);
+
+/* aliases.c says what an emptied alias keeps. */
+enum alias_state { ALIAS_NEVER_SET, ALIAS_LIVE, ALIAS_EMPTIED, ALIAS_REMOVED };
+
+/* `name` is normalised. */
+MUST_CHECK struct error *alias_find_state(
+	struct op *op, struct accounts *accounts, struct slice name, enum alias_state *ret_state);
 
 /* Ends what an alias without targets has kept: its policy, its ACL entries and its listing. It does
  * nothing to an alias with targets. `name` is normalised. */

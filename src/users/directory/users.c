@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "storage/engine/reserve.h"
+#include "storage/schema/feature_level.h"
 #include "mail/maildrop/maildrop.h"
 #include "mail/store/account/mover.h"
 #include "users/directory/addresses/targets.h"
@@ -162,17 +163,6 @@ static struct error *make_user(struct op *op, void *row, bool found, void *conte
 	return NULL;
 }
 
-static struct error *must_be_free(struct op *op, struct accounts *accounts, struct slice name)
-{
-	struct alias alias;
-	struct slice encoded;
-	bool found;
-	TRY(record_read(op, accounts, &alias_table, name, &alias, &encoded, &found));
-	if (found && alias.state == RECORD_LIVE)
-		return op_fail(op, ERR_EXISTS, "an alias with this address already exists");
-	return found ? alias_end_emptied(op, accounts, name) : NULL;
-}
-
 struct error *address_must_suit_user(struct op *op, const struct address *address)
 {
 	if (address->detail.len)
@@ -234,7 +224,10 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 	TRY(address_normalise(op, accounts, user->address, &parsed));
 	TRY(address_must_suit_user(op, &parsed));
 	TRY(domain_must_take_names(op, accounts, parsed.domain, &domain));
-	TRY(must_be_free(op, accounts, parsed.text));
+	enum alias_state alias;
+	TRY(alias_find_state(op, accounts, parsed.text, &alias));
+	if (alias == ALIAS_LIVE)
+		return op_fail(op, ERR_EXISTS, "an alias with this address already exists");
 	struct slice encoded;
 	bool found;
 	TRY(record_read(op, accounts, &user_table, parsed.text, &row, &encoded, &found));
@@ -244,6 +237,9 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 	const bool is_limited = !slice_equal(user->password->password, LDAP_PASSWORD_MARK);
 	if (is_limited)
 		TRY(tenant_check_room(op, accounts, domain.tenant, 1));
+	/* This follows the checks, so that a refused user does not open a closed group. */
+	if (alias == ALIAS_EMPTIED)
+		TRY(alias_remove(op, accounts, parsed.text, &(struct user_references){0}));
 	/* Create the account first: after a crash, an account without a user is harmless, but a
 	 * user without an account is not. */
 	making.is_away = domain.is_on_old_server;
@@ -283,7 +279,7 @@ struct editing {
 	const struct quota_limits *quota;
 	const bool *enabled;
 	bool locks, is_by_tenant;
-	bool marks_as_left, confirms_rights;
+	bool marks_as_left, marks_as_locked_down, confirms_rights;
 	bool leave;
 	bool remove;
 	bool is_last_step; /* of the removal */
@@ -321,6 +317,8 @@ static struct error *edit_user(struct op *op, void *row, bool found, void *conte
 	if (editing->is_last_step)
 		user_retire(user);
 	user->has_left = user->state == USER_DISABLED && (user->has_left || editing->marks_as_left);
+	user->is_locked_down = user->state == USER_DISABLED &&
+			       (user->is_locked_down || editing->marks_as_locked_down);
 	user->has_confirmed_rights |= editing->confirms_rights;
 	editing->account.uuid = user->account_id;
 	return NULL;
@@ -525,6 +523,14 @@ struct error *user_mark_as_left(struct op *op, struct accounts *accounts, struct
 	return change_user(op, accounts, address, &editing);
 }
 
+struct error *user_mark_as_locked_down(
+	struct op *op, struct accounts *accounts, struct slice address)
+{
+	struct editing editing = {.marks_as_locked_down = true};
+	return features_allow(FEATURE_LEVEL_9) ? change_user(op, accounts, address, &editing)
+					       : NULL;
+}
+
 struct error *user_confirm_rights(struct op *op, struct accounts *accounts, struct slice address)
 {
 	return change_user(op, accounts, address, &(struct editing){.confirms_rights = true});
@@ -563,6 +569,7 @@ static void fill_info(struct slice name, const struct user *user, struct user_in
 		.has_confirmed_rights = user->has_confirmed_rights,
 		.is_locked = user->is_locked,
 		.has_left = user->has_left,
+		.is_locked_down = user->is_locked_down,
 		.former_account.uuid = user->former_account};
 }
 

@@ -1,7 +1,10 @@
 #include "users/scripts/script_targets.h"
 
 #include "base/clock.h"
+#include "base/digest.h"
 #include "format/sieve/redirects.h"
+
+#define VARIABLE "${"
 
 static const struct script_target *find(struct script_targets targets, struct slice text)
 {
@@ -11,13 +14,28 @@ static const struct script_target *find(struct script_targets targets, struct sl
 	return NULL;
 }
 
-static void add_all(struct op *op, const struct slice *texts, size_t count, uint64_t named_us,
-	struct script_targets *targets)
+/* Any line of a script can change what a variable holds. So a target with a variable is recorded as
+ * VARIABLE and the hash of its script, and counts as named when that script was last changed. */
+static struct slice record_for(struct op *op, struct slice text, struct slice source)
 {
-	for (size_t i = 0; i < count && targets->count < SCRIPT_SET_TARGETS_MAX; i++)
-		if (!find(*targets, texts[i]))
+	uint8_t digest[SHA256_SIZE];
+	char hex[SHA256_HEX_SIZE + 1];
+	if (slice_find(text, SLICE(VARIABLE)) == text.len)
+		return text;
+	sha256_of(source, digest);
+	sha256_hex(digest, hex);
+	return slice_from_cstr(arena_printf(&op->arena, VARIABLE "%s", hex));
+}
+
+static void add_all(struct op *op, struct slice source, const struct slice *texts, size_t count,
+	uint64_t named_us, struct script_targets *targets)
+{
+	for (size_t i = 0; i < count && targets->count < SCRIPT_SET_TARGETS_MAX; i++) {
+		const struct slice text = record_for(op, texts[i], source);
+		if (!find(*targets, text))
 			*ARENA_PUSH(&op->arena, targets->items, targets->count) =
-				(struct script_target){texts[i], named_us};
+				(struct script_target){text, named_us};
+	}
 }
 
 static struct script_targets list(struct op *op, const struct script_set *set, uint64_t named_us)
@@ -30,9 +48,9 @@ static struct script_targets list(struct op *op, const struct script_set *set, u
 		if (!program)
 			continue;
 		size_t count = sieve_list_redirects(&op->arena, program, &texts);
-		add_all(op, texts, count, named_us, &targets);
+		add_all(op, set->scripts[i].source, texts, count, named_us, &targets);
 		count = sieve_list_notified(&op->arena, program, &texts);
-		add_all(op, texts, count, named_us, &targets);
+		add_all(op, set->scripts[i].source, texts, count, named_us, &targets);
 		sieve_program_unref(program);
 	}
 	return targets;
@@ -69,9 +87,13 @@ static bool names(struct slice text, struct slice address)
 uint64_t script_targets_named_us(
 	struct script_targets targets, struct blob_id version, struct slice address)
 {
-	uint64_t latest_us = 0;
+	uint64_t latest_us = 0, variable_us = 0;
 	for (size_t i = 0; i < targets.count; i++)
-		if (names(targets.items[i].text, address))
+		if (slice_starts_with(targets.items[i].text, SLICE(VARIABLE)))
+			variable_us = MAX_OF(variable_us, targets.items[i].named_us);
+		else if (names(targets.items[i].text, address))
 			latest_us = MAX_OF(latest_us, targets.items[i].named_us);
+	if (!latest_us)
+		latest_us = variable_us;
 	return latest_us ? latest_us : uuid_made_at_us(version.uuid);
 }

@@ -47,10 +47,11 @@ def test_enabling_ends_the_access_that_leaving_gave_and_no_other(office):
     for who in (colleague, colleague, assistant):
         office.api("POST", f"/v1/users/{user}/leave", {"new_mail": "keep", "colleague": who})
     office.ctl("folder", "add", user, "Later")
+    office.ctl("acl", "set", user, "Sent", colleague, "lrs")
     assert opens(colleague) and opens(colleague, "Later")
 
     reply = office.ctl_json("user", "enable", user)
-    assert (reply["ended_shares"], reply["remaining_shares"]) == ([colleague], [assistant])
+    assert (reply["ended_shares"], set(reply["remaining_shares"])) == ([colleague], {assistant, reader})
     assert not any(opens(colleague, folder) for folder in ("INBOX", "Sent", "Later"))
     assert opens(assistant) and opens(reader, "Sent")
 

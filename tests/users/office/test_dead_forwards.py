@@ -41,3 +41,11 @@ def test_a_drop_list_covers_mail_through_groups_and_forwards(office):
     assert office.settle().counts(member, forwarder, colleague, deputy) == [0, 0, 1, 0]
     assert office.send(team, sender="eve@example.net").startswith("250")
     assert office.settle().counts(member, forwarder, colleague, deputy) == [1, 1, 2, 1]
+
+
+def test_a_user_keeps_the_mail_for_a_mistyped_target_in_another_tenant(office):
+    [user] = office.users(1)
+    office.ctl("tenant", "add", "others", "others.test")
+    office.ctl("domain", "hosted", "others.test", "here")
+    office.ctl("forward", "set", user, "nobody@others.test")
+    assert office.send(user).startswith("250") and office.counts(user) == [1]

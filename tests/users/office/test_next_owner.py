@@ -78,9 +78,15 @@ def occupy(office, name, kind):
     return member
 
 
-@pytest.mark.parametrize("successor", ["user", "alias"])
-@pytest.mark.parametrize("predecessor", ["user", "alias"])
-def test_the_next_owner_inherits_nothing(office, predecessor, successor):
+@pytest.mark.parametrize(
+    ("predecessor", "end", "successor"),
+    [
+        *((former, "remove", next_one) for former in ("user", "alias") for next_one in ("user", "alias")),
+        ("alias", "empty", "user"),
+        ("alias", "remove its only user", "alias"),
+    ],
+)
+def test_the_next_owner_inherits_nothing(office, predecessor, end, successor):
     name = f"name{next(NUMBERS)}@example.org"
     rows = {key: row for key, row in REFERRERS.items() if row[2] or predecessor == "user"}
     colleagues = dict(zip(rows, office.users(len(rows)), strict=True))
@@ -93,8 +99,11 @@ def test_the_next_owner_inherits_nothing(office, predecessor, successor):
         refer(office, colleagues[key], name, predecessor == "alias")
     assert granted(first) == set(rows)
 
-    office.ctl(predecessor, "remove", name)
-    assert granted(occupy(office, name, successor)) == set()
+    ends = {"remove": (predecessor, "remove", name), "empty": ("alias", "remove-member", name, first)}
+    office.ctl(*ends.get(end, ("user", "remove", first)))
+    reader = occupy(office, name, successor)
+    office.ctl("vacation", "set", colleagues["redirect by a variable"], "--text", "Away")
+    assert granted(reader) == set()
     assert office.counts(colleagues["forward"], colleagues["redirect"]) == [1, 1]
 
 
@@ -118,7 +127,8 @@ def test_a_redirect_follows_a_renamed_user_and_an_edited_alias(office):
     office.ctl("alias", "set", team := f"team.{colleague}", member)
     put_script(office, colleague, f'redirect "{deputy}"; redirect "{team}";')
     office.ctl("user", "rename", deputy, f"new.{deputy}")
-    office.ctl("alias", "add-member", team, "postmaster@example.org")
+    office.ctl("alias", "remove-member", team, member)
+    office.ctl("alias", "add-member", team, member)
     office.send(colleague)
     assert office.settle().counts(colleague, f"new.{deputy}", member) == [0, 1, 1]
 
@@ -132,7 +142,7 @@ def test_an_emptied_group_keeps_its_policy_and_folders_until_its_address_is_give
     office.ctl("acl", "set", owner, "INBOX", f"${group}", "read")
     office.ctl("alias", "remove-member", group, member)
     if end == "alias remove":
-        office.ctl("alias", "remove", group, check=False)
+        office.ctl("alias", "remove", group)
     elif end == "user add":
         office.add_user(group)
         office.ctl("user", "remove", group)
@@ -142,3 +152,16 @@ def test_an_emptied_group_keeps_its_policy_and_folders_until_its_address_is_give
     office.ctl("alias", "set", group, successor)
     assert opens_folder(office, owner, successor) == (not end)
     assert office.send(group)[:3] == ("250" if end else "550")
+
+
+def test_a_refused_user_does_not_open_the_emptied_group_at_its_address(office):
+    office.ctl("tenant", "add", tenant := f"t{next(NUMBERS)}", domain := f"{tenant}.test")
+    office.ctl("domain", "hosted", domain, "here")
+    office.add_user(member := f"ann@{domain}")
+    office.api("PUT", f"/v1/tenants/{tenant}/limits", {"max_users": 1})
+    office.ctl("alias", "set", group := f"staff@{domain}", member)
+    office.ctl("alias", "policy", group, "--writers", "users")
+    office.ctl("alias", "remove-member", group, member)
+    assert "limit" in office.ctl("user", "add", group, text="a long password 1\n", check=False).stderr
+    office.ctl("alias", "add-member", group, member)
+    assert office.send(group).startswith("550")

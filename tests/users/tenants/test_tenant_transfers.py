@@ -67,6 +67,18 @@ def test_the_former_tenant_keeps_no_way_into_a_domain_that_passes_to_another(pro
     assert log_in(provider, shop.clerk, f"new {PASSWORD}") == "ok"
 
 
+def test_the_next_tenants_mail_does_not_go_to_the_former_tenants_outside_addresses(provider, shop, firm):
+    far = "former@example.net"
+    provider.ctl("alias", "set", shop.at("*"), far)
+    provider.ctl("alias", "set", shop.at("sales"), shop.clerk, far)
+    provider.ctl("pattern", "set", shop.domain, "inv-.*", far)
+    provider.ctl("tenant", "release", shop.name, shop.domain)
+    assert "tenant-link-ended" in provider.ctl("tenant", "add", firm.name, shop.domain, "--take-over").stderr
+    for name in "anybody", "sales", "inv-7":
+        assert far not in provider.ctl("address", "resolve", shop.at(name)).stdout
+    assert firm.do("GET", f"/v1/aliases/{shop.at('sales')}")["targets"] == [shop.clerk]
+
+
 def test_a_repeated_rename_ends_them_too(provider, shop):
     shop.do("PUT", f"/v1/users/{shop.boss}/delegates/{shop.clerk}")
     for name, status in (shop.boss, 204), (shop.at("chief"), 404):

@@ -104,7 +104,8 @@ struct import_config {
 	struct account_id account;
 	bool goes_out; /* export instead of import */
 	bool only_compares;
-	bool syncs; /* set for every import: it applies the source's flag changes and moves */
+	bool syncs; /* applies the source's flag changes and moves; not in comparisons and exports
+		     */
 	bool (*goes_on)(void *context); /* polled while waiting for the source; false cancels */
 	bool (*pace)(void *context, size_t messages);
 	void *context;

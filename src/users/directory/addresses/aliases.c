@@ -1,8 +1,9 @@
 /* Stores aliases, and users' forwards, which are aliases under a prefixed name.
  *
- * An alias that loses its last target is deleted, but its name stays listed if it has a policy or
- * ACL entries. Those then apply again when it gets new targets. An unlisted name keeps nothing. The
- * policy of an LDAP group is stored in the same way. */
+ * An alias that loses its last target is "emptied": its row is marked as deleted, but its name
+ * stays in the directory's listing. It keeps its policy, its ACL entries and its place in other
+ * aliases, which apply again when it gets new targets. A removed alias is not listed, and keeps
+ * none of these. The policy of an LDAP group is stored like that of an emptied alias. */
 
 #include "base/clock.h"
 #include "mail/store/account/setting_note.h"
@@ -35,6 +36,7 @@ static enum group_writers writers_of(const struct alias *alias)
 static struct error *describe(
 	struct op *op, const struct alias *alias, struct alias_info *ret_alias)
 {
+	ret_alias->revision = alias->revision;
 	ret_alias->is_group = alias->is_group;
 	ret_alias->writers = writers_of(alias);
 	ret_alias->forbids_send_as = alias->forbids_send_as;
@@ -69,7 +71,8 @@ struct alias_edit {
 	size_t count;
 	bool adds; /* to the present targets */
 	bool makes_group;
-	bool is_successor; /* the address has been a user's or a removed alias's */
+	bool is_successor;        /* the address has been a user's or a removed alias's */
+	const uint32_t *revision; /* that the alias must still have; NULL: any */
 };
 
 static struct error *put_alias(struct op *op, void *row, bool found, void *context)
@@ -79,6 +82,8 @@ static struct error *put_alias(struct op *op, void *row, bool found, void *conte
 	struct slice *present = NULL;
 	size_t count = 0;
 	bool is_live = found && alias->state == RECORD_LIVE;
+	if (edit->revision && (!is_live || alias->revision != *edit->revision))
+		return op_fail(op, ERR_EXISTS, "the alias has changed since it was read");
 	alias->is_group = edit->makes_group || (is_live ? alias->is_group : edit->count > 1);
 	if (edit->adds && is_live)
 		TRY(decode_targets(op, alias->targets, &present, &count));
@@ -153,19 +158,30 @@ static struct error *store_targets(struct op *op, struct accounts *accounts, str
 	return NULL;
 }
 
-/* Finds out whether a new alias follows a removed one. A release before 0.10.0 has left the ACL
- * entries of such an alias in place, so they are ended here. */
-static struct error *succeed_alias(
-	struct op *op, struct accounts *accounts, struct slice name, struct alias_edit *edit)
+struct error *alias_find_state(
+	struct op *op, struct accounts *accounts, struct slice name, enum alias_state *ret_state)
 {
 	struct alias alias;
-	bool found, is_emptied;
+	bool found, is_listed;
 	TRY(record_read(op, accounts, &alias_table, name, &alias, &(struct slice){0}, &found));
+	*ret_state = found ? ALIAS_LIVE : ALIAS_NEVER_SET;
 	if (!found || alias.state == RECORD_LIVE)
 		return NULL;
-	TRY(directory_has_name(op, accounts, DIRECTORY_ALIAS, name, &is_emptied));
-	edit->is_successor = !is_emptied;
-	return is_emptied ? NULL : groups_end_shares(op, accounts, name);
+	TRY(directory_has_name(op, accounts, DIRECTORY_ALIAS, name, &is_listed));
+	*ret_state = is_listed ? ALIAS_EMPTIED : ALIAS_REMOVED;
+	return NULL;
+}
+
+/* Finds out whether a new alias follows a removed one. 0.9.0 has left the ACL entries of such an
+ * alias in place, so they are ended here. */
+static struct error *note_predecessor(
+	struct op *op, struct accounts *accounts, struct slice name, struct alias_edit *edit)
+{
+	enum alias_state state;
+	TRY(alias_find_state(op, accounts, name, &state));
+	if (state == ALIAS_EMPTIED || state == ALIAS_REMOVED)
+		edit->is_successor = state == ALIAS_REMOVED;
+	return state == ALIAS_REMOVED ? groups_end_shares(op, accounts, name) : NULL;
 }
 
 static struct error *change_alias(struct op *op, struct accounts *accounts, struct slice address,
@@ -185,7 +201,7 @@ static struct error *change_alias(struct op *op, struct accounts *accounts, stru
 		inbound_route_of(op, accounts, parsed.text).len)
 		return op_fail(op, ERR_INVALID, "a catch-all would take the inner server's mail");
 	edit.is_successor = found;
-	TRY(succeed_alias(op, accounts, parsed.text, &edit));
+	TRY(note_predecessor(op, accounts, parsed.text, &edit));
 	TRY(store_targets(op, accounts, parsed.text, targets, edit, false));
 	/* The domain may have been removed meanwhile; see the same check in user_add. */
 	struct error *err = domain_must_take_names(op, accounts, parsed.domain, &domain);
@@ -200,6 +216,13 @@ struct error *alias_set(struct op *op, struct accounts *accounts, struct slice a
 {
 	return change_alias(
 		op, accounts, address, targets, (struct alias_edit){.count = target_count});
+}
+
+struct error *alias_set_if_unchanged(struct op *op, struct accounts *accounts, struct slice address,
+	const struct slice *targets, size_t target_count, uint32_t revision)
+{
+	return change_alias(op, accounts, address, targets,
+		(struct alias_edit){.count = target_count, .revision = &revision});
 }
 
 struct error *alias_add_member(
@@ -281,30 +304,19 @@ struct error *alias_set_policy(
 			&alias_table, parsed.text, &row, &row.revision, put_policy, &edit});
 }
 
-enum removal { REMOVE_TARGETS, REMOVE_ALL, REMOVE_REMAINS };
+enum removal { REMOVE_TARGETS, REMOVE_ALL, REMOVE_EMPTIED };
 
 static struct error *remove_alias(struct op *op, void *row, bool found, void *context)
 {
 	struct alias *alias = row;
 	const enum removal *removal = context;
-	if (!found || (alias->state == RECORD_LIVE) == (*removal == REMOVE_REMAINS))
+	if (!found || (alias->state == RECORD_LIVE) == (*removal == REMOVE_EMPTIED))
 		return op_fail(op, ERR_NOT_FOUND, "no such alias");
 	alias->state = RECORD_DELETED;
 	if (*removal != REMOVE_TARGETS)
 		alias->writers = alias->forbids_send_as = 0;
 	alias->targets = SLICE("\0");
 	return NULL;
-}
-
-/* `row` has just lost its last target, at some time after `before_us`. */
-static struct error *unlist_unless_kept(struct op *op, struct accounts *accounts, struct slice name,
-	const struct alias *row, uint64_t before_us)
-{
-	bool is_kept = row->writers || row->forbids_send_as;
-	if (!is_kept)
-		TRY(groups_are_shared_with(op, accounts, name, &is_kept));
-	return is_kept ? NULL
-		       : directory_unlist_name(op, accounts, DIRECTORY_ALIAS, name, before_us);
 }
 
 static struct error *delete_name(
@@ -317,7 +329,7 @@ static struct error *delete_name(
 			&alias_table, name, &row, &row.revision, remove_alias, &removal}));
 	recent_forget(&accounts->groups);
 	return removal == REMOVE_TARGETS
-		       ? unlist_unless_kept(op, accounts, name, &row, before_us)
+		       ? NULL
 		       : directory_unlist_name(op, accounts, DIRECTORY_ALIAS, name, before_us);
 }
 
@@ -329,7 +341,7 @@ struct error *alias_end_emptied(struct op *op, struct accounts *accounts, struct
 	if (!found || alias.state == RECORD_LIVE)
 		return NULL;
 	TRY(groups_end_shares(op, accounts, name));
-	struct error *err = delete_name(op, accounts, name, REMOVE_REMAINS);
+	struct error *err = delete_name(op, accounts, name, REMOVE_EMPTIED);
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
 
@@ -389,7 +401,9 @@ struct error *alias_remove_target(struct op *op, struct accounts *accounts, stru
 	TRY(record_change(op, accounts, &change));
 	recent_forget(&accounts->groups);
 	*ret_was_last = row.state == RECORD_DELETED;
-	return *ret_was_last ? unlist_unless_kept(op, accounts, name, &row, before_us) : NULL;
+	return *ret_was_last && slice_starts_with(name, FORWARD_PREFIX)
+		       ? directory_unlist_name(op, accounts, DIRECTORY_ALIAS, name, before_us)
+		       : NULL;
 }
 
 struct error *alias_remove_member(

@@ -362,6 +362,19 @@ static void no_user_is_left_without_a_domain(void **state)
 	}
 }
 
+static void an_outdated_save_brings_no_member_back(void **state)
+{
+	struct world *w = *state;
+	struct op *op = &w->mail.op;
+	struct alias_info read;
+	assert_null(alias_get(op, w->accounts, TEAM, &read));
+	assert_null(alias_remove_member(op, w->accounts, TEAM, BOB));
+	struct error *err = alias_set_if_unchanged(
+		op, w->accounts, TEAM, read.targets, read.target_count, read.revision);
+	assert_true(err && err->kind == ERR_EXISTS);
+	assert_int_equal(targets_of(w, TEAM), 1);
+}
+
 int main(void)
 {
 #define SCENARIO(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -378,6 +391,7 @@ int main(void)
 		SCENARIO(a_listing_among_many_names_comes_whole_in_parts),
 		SCENARIO(a_page_of_domains_reads_no_others),
 		SCENARIO(no_user_is_left_without_a_domain),
+		SCENARIO(an_outdated_save_brings_no_member_back),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -127,12 +127,6 @@ struct error *groups_index_targets(struct op *op, struct accounts *accounts, str
 	return err;
 }
 
-struct error *groups_are_shared_with(
-	struct op *op, struct accounts *accounts, struct slice alias, bool *ret_are)
-{
-	return is_indexed(op, accounts, alias, ret_are);
-}
-
 struct error *groups_end_shares(struct op *op, struct accounts *accounts, struct slice alias)
 {
 	bool is_shared;

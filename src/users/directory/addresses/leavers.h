@@ -14,8 +14,8 @@ MUST_CHECK struct error *address_follow_spelling(
 MUST_CHECK struct error *address_names_leaver(
 	struct op *op, struct accounts *accounts, struct slice name, bool *ret_does);
 
-/* Must a script skip this address? It must for a leaver, for a removed user or alias while the
- * address has no new meaning, and if the address got a new owner after `named_us`, when the script
- * began to name it. `address` may be any text. */
+/* Must a script skip this address? It must for a leaver, for a removed user or alias whose
+ * address only a catch-all or a pattern takes, and if the address got a new owner after `named_us`,
+ * when the script began to name it. `address` may be any text. */
 MUST_CHECK struct error *address_is_of_former_user(struct op *op, struct accounts *accounts,
 	struct slice address, uint64_t named_us, bool *ret_is);

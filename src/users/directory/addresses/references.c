@@ -15,6 +15,18 @@ static void add_group(
 	*ARENA_PUSH(&op->arena, removed->was_last, removed->group_count) = was_last;
 }
 
+/* A group with a policy keeps only that, so that it does not open when it gets new members. */
+static struct error *end_sole_alias(struct op *op, struct accounts *accounts, struct slice name)
+{
+	struct alias_info alias;
+	TRY(alias_get(op, accounts, name, &alias));
+	TRY(patterns_remove_target(op, accounts, name));
+	if (alias.writers == WRITERS_ANYONE && !alias.forbids_send_as)
+		return alias_delete(op, accounts, name);
+	TRY(groups_end_shares(op, accounts, name));
+	return alias_empty(op, accounts, name);
+}
+
 /* An alias goes only after those that name it, so that a repetition still finds them. */
 static struct error *leave_groups(struct op *op, struct accounts *accounts,
 	const struct user_info *user, struct user_references *removed)
@@ -25,7 +37,7 @@ static struct error *leave_groups(struct op *op, struct accounts *accounts,
 		const struct membership *one = &all.items[i];
 		struct error *err =
 			one->is_sole && !one->is_forward
-				? alias_empty(op, accounts, one->address)
+				? end_sole_alias(op, accounts, one->address)
 				: membership_end(op, accounts, one->stored_name, one->target);
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
@@ -108,15 +120,16 @@ struct error *alias_remove(struct op *op, struct accounts *accounts, struct slic
 {
 	struct address parsed;
 	struct user user;
-	bool found;
+	enum alias_state state;
 	*ret_removed = (struct user_references){0};
 	TRY(address_normalise(op, accounts, address, &parsed));
-	TRY(alias_read(op, accounts, parsed.text, &(struct alias_info){0}, &found));
+	TRY(alias_find_state(op, accounts, parsed.text, &state));
 	TRY(user_read(op, accounts, parsed.text, &user));
 	/* During a rename, the address is still a user's. */
-	if (found && user.state == RECORD_DELETED) {
+	if ((state == ALIAS_LIVE || state == ALIAS_EMPTIED) && user.state == RECORD_DELETED) {
 		TRY(leave_groups(op, accounts, &(struct user_info){parsed.text}, ret_removed));
 		TRY(patterns_remove_target(op, accounts, parsed.text));
 	}
-	return alias_delete(op, accounts, parsed.text);
+	return state == ALIAS_EMPTIED ? alias_end_emptied(op, accounts, parsed.text)
+				      : alias_delete(op, accounts, parsed.text);
 }

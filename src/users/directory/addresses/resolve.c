@@ -233,9 +233,8 @@ static struct error *find_obstacle(struct walk *walk, struct slice name, const s
 	if (walk->purpose == FOR_LOOPS || slice_starts_with(target, ERROR_PREFIX))
 		return NULL;
 	TRY(classify(walk, name, &stored, &leaves));
-	/* Nobody reads a leaver's mailbox. A refusal by another tenant is reported like one by
-	 * another server. */
-	if (!leaves && !user->has_left)
+	/* A leaver's target is not probed, because nobody would read the copy. */
+	if (!slice_starts_with(stored, OUTSIDE_PREFIX) && !user->has_left)
 		TRY(probe(walk, name, target, &reaches));
 	if (leaves && user->state == USER_DISABLED)
 		*ret_obstacle = "suspended forward";

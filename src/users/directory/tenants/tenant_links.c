@@ -12,12 +12,14 @@ struct parting {
 	struct slice domain;
 	struct slice all; /* the tenant's domains, with `domain` */
 	struct ended_links *links;
+	bool ends_outside; /* targets in any other domain count, not only in the tenant's */
 };
 
-/* Does it lead from the leaving domain to another of the tenant, or back? */
+/* Does it lead from the leaving domain to another one, or back? */
 static bool is_link(const struct parting *p, struct slice from, struct slice to)
 {
-	return !slice_starts_with(to, ERROR_PREFIX) && domain_set_has(p->all, target_text(to)) &&
+	return !slice_starts_with(to, ERROR_PREFIX) &&
+	       (p->ends_outside || domain_set_has(p->all, target_text(to))) &&
 	       domain_set_has(p->domain, from) != domain_set_has(p->domain, target_text(to));
 }
 
@@ -122,6 +124,23 @@ static struct error *end_targets(const struct parting *p, const struct alias_inf
 	return NULL;
 }
 
+static struct error *end_links(const struct parting *p)
+{
+	for (struct slice rest = p->all, one; domain_set_next(&rest, &one);)
+		TRY(end_rewriting(p, one));
+
+	struct list_part part = {.domains = p->all, .limit = ALIASES_PAGE};
+	do {
+		struct alias_info *aliases;
+		size_t count;
+		part.after = part.last;
+		TRY(alias_list_stored(p->op, p->accounts, &part, &aliases, &count));
+		for (size_t i = 0; i < count; i++)
+			TRY(end_targets(p, &aliases[i]));
+	} while (part.has_more);
+	return NULL;
+}
+
 struct error *tenant_end_links(struct op *op, struct accounts *accounts, struct slice tenant,
 	struct slice domain, struct ended_links *inout_links)
 {
@@ -132,20 +151,12 @@ struct error *tenant_end_links(struct op *op, struct accounts *accounts, struct 
 			? row.domains
 			: join_texts(op, join_texts(op, row.domains, SLICE(" ")), domain),
 		inout_links};
-	if (slice_equal(slice_trim(p.all), domain))
-		return NULL;
+	return slice_equal(slice_trim(p.all), domain) ? NULL : end_links(&p);
+}
 
-	for (struct slice rest = p.all, one; domain_set_next(&rest, &one);)
-		TRY(end_rewriting(&p, one));
-
-	struct list_part part = {.domains = p.all, .limit = ALIASES_PAGE};
-	do {
-		struct alias_info *aliases;
-		size_t count;
-		part.after = part.last;
-		TRY(alias_list_stored(op, accounts, &part, &aliases, &count));
-		for (size_t i = 0; i < count; i++)
-			TRY(end_targets(&p, &aliases[i]));
-	} while (part.has_more);
-	return NULL;
+struct error *domain_end_outside_links(struct op *op, struct accounts *accounts,
+	struct slice domain, struct ended_links *inout_links)
+{
+	return end_links(
+		&(struct parting){op, accounts, domain, domain, inout_links, .ends_outside = true});
 }

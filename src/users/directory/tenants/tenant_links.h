@@ -16,3 +16,6 @@ struct ended_links {
  * logged before its link ends, because an error loses the result. */
 MUST_CHECK struct error *tenant_end_links(struct op *op, struct accounts *accounts,
 	struct slice tenant, struct slice domain, struct ended_links *inout_links);
+/* Ends in the same way whatever leads mail from `domain` to any other domain. */
+MUST_CHECK struct error *domain_end_outside_links(struct op *op, struct accounts *accounts,
+	struct slice domain, struct ended_links *inout_links);
