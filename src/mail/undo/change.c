@@ -4,7 +4,6 @@
 
 #include "format/search/envelope_texts.h"
 #include "mail/store/mailbox.h"
-#include "storage/engine/rows.h"
 #include "storage/schema/keys.h"
 
 static const struct log_item *keep_item(struct arena *arena, const struct log_item *item)
@@ -129,9 +128,10 @@ struct error *message_title_get(struct op *op, struct mail_store *store, struct 
 		return NULL;
 	/* The rows of a purged message stay until the collector has run. */
 	struct message_deletion gone;
-	TRY(rows_get_unless_damaged(mail_store_engine(store), op, &message_table, ID_SLICE(id),
-		key_kind_row(&op->arena, MESSAGE_DELETION), &message_deletion_row, &found, &gone));
-	if (found && gone.state == GONE_PURGED)
+	TRY(engine_get(mail_store_engine(store), op, &message_table, ID_SLICE(id),
+		key_kind_row(&op->arena, MESSAGE_DELETION), READ_NORMAL, &found, &row));
+	if (found && !row_decode(op, &message_deletion_row, row.value, &gone) &&
+		gone.state == GONE_PURGED)
 		return NULL;
 	envelope_texts_read(&op->arena, summary.envelope, &texts);
 	*ret_title = (struct message_title){texts.subject, texts.from};
