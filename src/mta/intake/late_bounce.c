@@ -141,9 +141,15 @@ struct error *late_bounce_keep(const struct plan *plan, const struct addressee *
 		TRY(check_alias(plan, srs, &address));
 		return keep_for_operator(plan, srs, address);
 	}
-	address = SLICE_NONE;
+	/* A removed account still has its address, which may have a new user. */
+	struct user_info user = {0};
 	struct error *err = account_address(op, plan->service->accounts, account, &address);
 	if (!err)
-		err = keep_for_user(plan, account);
+		err = user_get(op, plan->service->accounts, address, &user);
+	if (error_is_temporary(err))
+		return err;
+	if (err || !ID_EQUAL(user.account, account))
+		return keep_for_operator(plan, srs, SLICE_NONE);
+	err = keep_for_user(plan, account);
 	return !err || error_is_temporary(err) ? err : keep_for_operator(plan, srs, address);
 }

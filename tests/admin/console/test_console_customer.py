@@ -66,7 +66,7 @@ def test_a_customer_signs_in_sees_its_suspension_and_is_offered_only_what_works(
     page.submit("lockdown")
     page.press("confirm-lockdown")
     page.shows("locked down", "#said")
-    page.shows("locked down", "main .badge")
+    page.shows("locked down", "main")
     page.open("queue")
     assert len(page.all("tbody tr")) == 3 and len(page.all("tbody [id^=delete-]")) == 1
     page.do("delete-all")

@@ -168,7 +168,7 @@ def test_a_late_bounce_goes_to_the_user_who_forwarded_and_to_nobody_else(start, 
     bounce(server, forwarded, forwarded.content.replace(*accounts))
     server.ctl("user", "remove", ALICE)
     server.add_user(ALICE)
-    bounce(server, forwarded)
+    bounce(server, forwarded, forwarded.content + b"The second target has failed too.\r\n")
     assert (subjects(server), subjects(server, BOB)) == ([], ["Order"])
     assert [mail["recipients"] for mail in kept(server)] == [["postmaster@example.org"]] * 2
 
