@@ -11,6 +11,7 @@ import time
 
 import pytest
 
+from support import control
 from support.damage import RocksRows
 from support.engine_limits import require_embedded
 from support.patience import deadline, timed
@@ -163,7 +164,8 @@ def test_content_is_held_against_what_refers_to_it(server):
     assert server.ctl_json("blobs", "audit") == server.ctl_json("audit") == {**counts, "suspect": 0}
     assert server.ctl_json("blobs", "tidy") == {**counts, "left": 0}
     # An answer that ended among the messages: content is not counted again.
-    rest = local(server, "GET", "/v1/blobs?after=00000000-0000-7000-8000-000000000000.1.1.0.0.0.3.1")
+    fields = "00000000-0000-7000-8000-000000000000.1.1.0.0.0.3.1."
+    rest = local(server, "GET", f"/v1/blobs?after={control.audit_cursor(fields)}")
     assert rest == {**counts, "suspect": 3, "next": None}
 
 

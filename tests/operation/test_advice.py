@@ -110,6 +110,7 @@ WITHOUT_FINDINGS = {
     "admin/users/admin_domain_imports.c",
     "admin/users/admin_domains.c",
     "admin/users/admin_quotas.c",
+    "admin/users/admin_disable.c",
     "admin/users/admin_tenants.c",
     "base/config/removed.c",
     "jobs/backup/losses.c",

@@ -1,9 +1,12 @@
 """Requests over a server's control socket. Fixtures and polling loops use this, because starting holdfastctl under a
 sanitizer costs far more than the request."""
 
+import hashlib
 import http.client
 import json
 import socket
+import time
+import uuid
 
 
 def request(data, method, path, body=None, seconds=60):
@@ -36,3 +39,9 @@ def is_ready(data):
         return request(data, "GET", "/ready")[0] == 200
     except (FileNotFoundError, ConnectionError):
         return False
+
+
+def audit_cursor(fields, age_s=0):
+    """Adds the checksum that the server would have given to a cursor of the audit."""
+    period = int((time.time() - age_s) // 600).to_bytes(8, "big")
+    return f"{fields}{uuid.UUID(bytes=hashlib.sha256(period + fields.encode()).digest()[:16])}"

@@ -115,7 +115,7 @@ function enableAction({ address, enabled }, url) {
 	const ifEnabled = `The sessions of ${address} are closed. The account keeps its mail. Queued mail and outside forwards may be held.`;
 	const ifLeft = `${address} has left. This ends the forward or the refusal of new mail, and the access that a colleague was given. `
 		+ "Groups deliver to the user again. The old password no longer works, so set a new one.";
-	return action({ id: "enable", label: enabled ? "Disable login" : "Enable login", method: "PUT", url: `${url}/enabled`, body: () => ({ enabled: !enabled }),
+	return action({ id: "enable", label: enabled ? "Disable login" : "Enable login", method: "POST", url: `${url}/${enabled ? "disable" : "enable"}`,
 		warning: enabled ? ifEnabled : undefined, prepare: async () => (enabled || !(await get(url)).has_left ? {} : { warning: ifLeft }),
 		done: enabled ? "Login disabled." : ({ remaining_shares: shares }) =>
 			`Login enabled.${shares?.length ? ` Folders are still shared with ${shares.join(", ")}.` : ""}` });

@@ -223,20 +223,28 @@ struct error *lifecycle_find_leavers_shares(
 	return NULL;
 }
 
+static struct error *end_colleagues_shares(
+	struct op *op, const struct lifecycle *life, const struct ways *shares, bool are_marked)
+{
+	for (size_t i = 0; i < shares->count; i++) {
+		const struct way *share = &shares->items[i];
+		const bool is_marked = share->entry.rights & RIGHT_UNTIL_RETURN;
+		struct error *err = is_marked == are_marked && ends_at_return(shares, share)
+					    ? way_end_share(op, life, share)
+					    : NULL;
+		if (err && err->kind != ERR_NOT_FOUND)
+			return err;
+	}
+	return NULL;
+}
+
 struct error *lifecycle_undo_leaving(struct op *op, const struct lifecycle *life)
 {
 	struct ways shares = {0};
 	TRY(ways_find(op, life, WAY_SHARE, &shares));
 	/* The marked entries go last, so that a repetition still finds the colleague. */
-	for (unsigned mark = 0; mark <= RIGHT_UNTIL_RETURN; mark += RIGHT_UNTIL_RETURN)
-		for (size_t i = 0; i < shares.count; i++) {
-			const struct way *share = &shares.items[i];
-			const bool is_due = (share->entry.rights & RIGHT_UNTIL_RETURN) == mark &&
-					    ends_at_return(&shares, share);
-			struct error *err = is_due ? way_end_share(op, life, share) : NULL;
-			if (err && err->kind != ERR_NOT_FOUND)
-				return err;
-		}
+	TRY(end_colleagues_shares(op, life, &shares, false));
+	TRY(end_colleagues_shares(op, life, &shares, true));
 	struct error *err = forward_delete(op, life->accounts, life->user.address);
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }

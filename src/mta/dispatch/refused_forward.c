@@ -130,10 +130,19 @@ static struct error *keep_in_mailbox(struct op *op, const struct delivery_servic
 	TRY(account_address(op, service->accounts, account, &user));
 	if (!failed->forwarder_has_copy)
 		TRY(append_copy(op, service, item, content, false));
+
+	/* A script may have named another tenant's alias, whose targets and their replies are not
+	 * for this user. */
+	struct queue_recipient shown = *failed;
+	if (uuid_equal(account.uuid, item->envelope.submitter) && !item->envelope.login.len &&
+		!slice_equal_nocase(failed->address, failed->original)) {
+		shown.address = failed->original;
+		shown.reply = SLICE("An address that it leads to has refused the message.");
+	}
 	return append_once(op, service,
 		(struct append_request){.account = account,
 			.path = SLICE("INBOX"),
-			.content = compose_notice(op, service, user, failed),
+			.content = compose_notice(op, service, user, &shown),
 			.ignores_quota = true},
 		arena_printf(arena, "forward notice %llu",
 			(unsigned long long)(clock_realtime_us() / US_PER_DAY)));

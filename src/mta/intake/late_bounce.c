@@ -11,25 +11,36 @@
 #include "users/directory/addresses/srs.h"
 #include "users/directory/tenants/tenants.h"
 
-/* Its value is "HASH ACCOUNT", or "HASH copy" if the user has kept the mail anyway. */
+/* Its value is a hash, and then "user ACCOUNT", or "alias TENANT ADDRESS", or "copy" if the user
+ * has kept the mail anyway. */
 #define FORWARDER_FIELD "X-Holdfast-Forwarder: "
-#define HAS_COPY SLICE("copy")
+
+static const char *describe_forwarder(
+	struct arena *arena, bool has_copy, const struct queue_target *target)
+{
+	if (!uuid_is_nil(target->forwarder))
+		return has_copy ? "copy"
+				: arena_printf(
+					  arena, "user %s", uuid_text(arena, target->forwarder));
+	return arena_printf(arena, "alias %s " SLICE_FMT, uuid_text(arena, target->owner_tenant.id),
+		SLICE_ARG(target->via));
+}
 
 struct error *late_bounce_prepare(
 	struct op *op, struct accounts *accounts, bool has_copy, struct queue_target *target)
 {
-	if (uuid_is_nil(target->forwarder) || !srs_is_address(target->sender))
+	/* A bounce that is passed on to the first sender comes from an SRS address itself. */
+	if (!srs_is_address(target->sender) || !target->via.len || srs_is_address(target->via))
 		return NULL;
 	struct slice hash;
-	const struct slice text =
-		has_copy ? HAS_COPY : slice_from_cstr(uuid_text(&op->arena, target->forwarder));
-	struct error *err = srs_sign(op, accounts, target->sender, text, &hash);
+	const char *text = describe_forwarder(&op->arena, has_copy, target);
+	struct error *err = srs_sign(op, accounts, target->sender, slice_from_cstr(text), &hash);
 	/* The sender can be another server's SRS address, which was left as it is. */
 	if (err)
 		return error_is_temporary(err) ? err : NULL;
 	target->header = slice_from_cstr(
-		arena_printf(&op->arena, SLICE_FMT FORWARDER_FIELD SLICE_FMT " " SLICE_FMT "\r\n",
-			SLICE_ARG(target->header), SLICE_ARG(hash), SLICE_ARG(text)));
+		arena_printf(&op->arena, SLICE_FMT FORWARDER_FIELD SLICE_FMT " %s\r\n",
+			SLICE_ARG(target->header), SLICE_ARG(hash), text));
 	return NULL;
 }
 
@@ -68,7 +79,7 @@ static struct error *read_forwarder(
 }
 
 /* No script runs, because it would redirect the bounce to the same target. */
-static struct error *keep_for_user(const struct plan *plan, struct account_id account)
+static struct error *keep_in_inbox(const struct plan *plan, struct account_id account)
 {
 	struct op *op = plan->op;
 	const struct delivery_mail *mail = plan->request->mail;
@@ -89,67 +100,73 @@ static struct error *keep_for_user(const struct plan *plan, struct account_id ac
 		&(struct append_result){0});
 }
 
-/* Empties the address unless it can be an alias in the tenant of the SRS address. Anybody can write
- * it into a bounce, and a user's own mail would have FORWARDER_FIELD. */
-static struct error *check_alias(
-	const struct plan *plan, struct slice srs, struct slice *inout_alias)
+/* The bounce is stored like a forward that the queue has given up. So a release gives it to the
+ * present targets of `address`, unless that has passed to another user or tenant. */
+static struct error *keep_in_forwards(const struct plan *plan, struct slice address)
 {
-	struct accounts *accounts = plan->service->accounts;
-	bool is_foreign = true, is_user = false;
-	struct error *err = tenants_differ(plan->op, accounts, srs, *inout_alias, &is_foreign);
-	if (!err)
-		err = user_has_had_address(plan->op, accounts, *inout_alias, UINT64_MAX, &is_user);
-	if (error_is_temporary(err))
-		return err;
-	if (err || is_foreign || is_user)
-		*inout_alias = SLICE_NONE;
-	return NULL;
-}
-
-/* A release gives the bounce to `address`, or to the domain's postmaster if that is empty. */
-static struct error *keep_for_operator(
-	const struct plan *plan, struct slice srs, struct slice address)
-{
-	struct op *op = plan->op;
-	if (!address.len)
-		address = slice_from_cstr(arena_printf(
-			&op->arena, "postmaster@" SLICE_FMT, SLICE_ARG(address_domain(srs))));
-	return keep_in_repository(op, plan->service->store, plan->service->accounts,
+	struct delivery_mail mail = *plan->request->mail;
+	mail.protocol = "queue";
+	const struct delivery_recipient recipient = {.address = address,
+		.targets = &(struct delivery_target){.address = address},
+		.target_count = 1,
+		.is_partial = address_domain(address).len};
+	return keep_in_repository(plan->op, plan->service->store, plan->service->accounts,
 		(struct rule_storing){SLICE(REPOSITORY_FORWARDS),
 			SLICE("a bounce of forwarded mail that the next server had accepted")},
-		&plan->facts.client, plan->request->mail,
-		&(struct delivery_recipient){.address = address}, 1);
+		&plan->facts.client, &mail, &recipient, 1);
+}
+
+/* The bounce's owner is unknown or gone. An address without a domain is no tenant's. */
+static struct error *keep_for_operator(const struct plan *plan)
+{
+	return keep_in_forwards(plan, SLICE("postmaster"));
+}
+
+static struct error *keep_for_user(const struct plan *plan, struct account_id account)
+{
+	struct slice address;
+	struct user_info user = {0};
+	struct error *err = account_address(plan->op, plan->service->accounts, account, &address);
+	/* A removed account still has its address, which may have a new user. */
+	if (!err)
+		err = user_get(plan->op, plan->service->accounts, address, &user);
+	if (error_is_temporary(err))
+		return err;
+	if (err || !ID_EQUAL(user.account, account))
+		return keep_for_operator(plan);
+	err = keep_in_inbox(plan, account);
+	return !err || error_is_temporary(err) ? err : keep_in_forwards(plan, address);
+}
+
+static struct error *keep_for_alias(const struct plan *plan, struct uuid tenant, struct slice alias)
+{
+	struct tenant_ref now;
+	bool is_user;
+	TRY(tenant_ref_of(plan->op, plan->service->accounts, alias, &now));
+	TRY(user_has_had_address(plan->op, plan->service->accounts, alias, UINT64_MAX, &is_user));
+	return is_user || !uuid_equal(now.id, tenant) ? keep_for_operator(plan)
+						      : keep_in_forwards(plan, alias);
 }
 
 struct error *late_bounce_keep(const struct plan *plan, const struct addressee *one)
 {
-	struct op *op = plan->op;
 	const struct delivery_mail *mail = plan->request->mail;
-	const struct slice srs = one->recipient.address;
 	if (!plan->request->rules || !uuid_is_nil(mail->stored_id) || one->recipient.is_relayed ||
-		!srs_is_address(srs))
+		!srs_is_address(one->recipient.address))
 		return NULL;
 	const struct slice body = slice_from(mail->content, header_length(mail->content));
-	struct slice forwarder, address = quoted_field(body, SLICE("\nDelivered-To: "));
-	TRY(read_forwarder(plan, srs, body, &forwarder));
-	if ((!forwarder.len && !address.len) || slice_equal(forwarder, HAS_COPY) ||
-		!reports_failure(body))
+	if (!reports_failure(body))
 		return NULL;
 
-	struct account_id account;
-	if (!uuid_parse(forwarder, &account.uuid)) {
-		TRY(check_alias(plan, srs, &address));
-		return keep_for_operator(plan, srs, address);
-	}
-	/* A removed account still has its address, which may have a new user. */
-	struct user_info user = {0};
-	struct error *err = account_address(op, plan->service->accounts, account, &address);
-	if (!err)
-		err = user_get(op, plan->service->accounts, address, &user);
-	if (error_is_temporary(err))
-		return err;
-	if (err || !ID_EQUAL(user.account, account))
-		return keep_for_operator(plan, srs, SLICE_NONE);
-	err = keep_for_user(plan, account);
-	return !err || error_is_temporary(err) ? err : keep_for_operator(plan, srs, address);
+	struct slice rest, kind, id_text;
+	struct uuid id;
+	TRY(read_forwarder(plan, one->recipient.address, body, &rest));
+	/* The relay may have changed the field, or a node of 0.9.0 may have sent the mail. */
+	if (!slice_split(&rest, ' ', &kind) || !kind.len)
+		return quoted_field(body, SLICE("\nDelivered-To: ")).len ? keep_for_operator(plan)
+									 : NULL;
+	if (!slice_split(&rest, ' ', &id_text) || !uuid_parse(id_text, &id))
+		return NULL;
+	return slice_equal(kind, SLICE("user")) ? keep_for_user(plan, (struct account_id){id})
+						: keep_for_alias(plan, id, rest);
 }

@@ -2,14 +2,14 @@
 
 /* A relay may accept forwarded mail and bounce it later, to the SRS address. By then the bounce has
  * the only copy, so it is kept like mail that the target refuses at once. The bounce quotes the
- * mail's header, in which a signed field names the user who has forwarded it. */
+ * mail's header, in which a signed field names the user or the alias that has forwarded it. */
 
 #include "mta/intake/plan.h"
 
-/* Appends that field to the header of a target which a user forwards to with an SRS sender. */
+/* Appends that field to the header of a target that has an SRS sender. */
 MUST_CHECK struct error *late_bounce_prepare(
 	struct op *op, struct accounts *accounts, bool has_copy, struct queue_target *target);
 
 /* If the addressee is an SRS address and the mail reports a failure, this stores a copy for the
- * user who has forwarded the failed mail, or else for the operator. */
+ * user who has forwarded the failed mail, or else in the repository. */
 MUST_CHECK struct error *late_bounce_keep(const struct plan *plan, const struct addressee *one);

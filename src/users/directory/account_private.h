@@ -65,6 +65,10 @@ enum alias_state { ALIAS_NEVER_SET, ALIAS_LIVE, ALIAS_EMPTIED, ALIAS_REMOVED };
 MUST_CHECK struct error *alias_find_state(
 	struct op *op, struct accounts *accounts, struct slice name, enum alias_state *ret_state);
 
+/* Calls alias_remove() for an emptied alias, before its address gets another owner. */
+MUST_CHECK struct error *alias_remove_if_emptied(
+	struct op *op, struct accounts *accounts, struct slice name);
+
 /* Ends what an alias without targets has kept: its policy, its ACL entries and its listing. It does
  * nothing to an alias with targets. `name` is normalised. */
 MUST_CHECK struct error *alias_end_emptied(

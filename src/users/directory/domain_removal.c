@@ -83,7 +83,7 @@ static struct error *delete_domain(struct op *op, void *row, bool found, void *c
 static struct error *end_emptied_alias(
 	struct op *op, struct accounts *accounts, struct slice name, void *context, bool *ret_taken)
 {
-	return alias_end_emptied(op, accounts, name);
+	return alias_remove_if_emptied(op, accounts, name);
 }
 
 struct error *domain_end_removal(struct op *op, struct accounts *accounts, struct slice domain)

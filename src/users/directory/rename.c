@@ -386,6 +386,7 @@ static struct error *rename_user(struct op *op, struct accounts *accounts, struc
 		.keeps_alias = keeps_alias};
 	TRY(check_all(op, &r));
 	TRY(keep_hold(op, &r));
+	TRY(alias_remove_if_emptied(op, accounts, r.to));
 	struct error *err = take_steps(op, &r);
 	if (err)
 		return op_fail(op, ERR_UNCERTAIN, "repeat the request to finish the rename: %s",

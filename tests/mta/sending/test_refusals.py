@@ -170,17 +170,51 @@ def test_a_late_bounce_goes_to_the_user_who_forwarded_and_to_nobody_else(start, 
     server.add_user(ALICE)
     bounce(server, forwarded, forwarded.content + b"The second target has failed too.\r\n")
     assert (subjects(server), subjects(server, BOB)) == ([], ["Order"])
-    assert [mail["recipients"] for mail in kept(server)] == [["postmaster@example.org"]] * 2
+    assert [mail["recipients"] for mail in kept(server)] == [["postmaster"]] * 2
 
 
 def test_a_released_late_bounce_goes_to_the_corrected_alias(start, remote):
     server = start()
     server.ctl("alias", "set", "desk@example.org", HOME)
-    receive(server, "desk@example.org")
+    server.ctl("forward", "set", ALICE, "desk@example.org")
+    receive(server, ALICE)
     bounce(server, until(lambda: remote.mails)[0])
     server.ctl("alias", "set", "desk@example.org", BOB)
     server.ctl("repository", "release", "refused-forwards", "--all")
     assert subjects(server, BOB) == ["Failure"]
+
+
+@pytest.mark.parametrize("is_stored_first", [True, False])
+@pytest.mark.parametrize("owner", ["user", "tenant"])
+def test_a_late_bounce_is_not_released_to_the_next_owner_of_an_alias(start, remote, owner, is_stored_first):
+    server = start()
+    server.add_domain("shop.example")
+    server.ctl("alias", "set", desk := "desk@shop.example", HOME)
+    receive(server, desk)
+    [forwarded] = until(lambda: remote.mails)
+    if is_stored_first:
+        bounce(server, forwarded)
+    server.ctl("alias", "remove", desk)
+    server.add_user(reader := desk if owner == "user" else "ann@shop.example")
+    if owner == "tenant":
+        server.ctl("tenant", "add", "firm", "shop.example", "--take-over")
+        server.ctl("alias", "set", desk, reader)
+    if not is_stored_first:
+        bounce(server, forwarded)
+    assert len(kept(server)) == 1
+    server.ctl("repository", "release", "refused-forwards", "--all", check=False)
+    assert subjects(server, reader) == []
+
+
+def test_the_notice_of_a_refused_redirect_names_only_what_the_script_names(start, remote):
+    server = start()
+    remote.replies[HOME] = f"550 5.1.1 {HOME} is unknown"
+    server.ctl("alias", "set", "desk@example.org", HOME)
+    server.ctl("sieve", "put", BOB, "away", "-", "--activate", text='redirect "desk@example.org";')
+    receive(server, BOB)
+    until(lambda: len(subjects(server, BOB)) == 2)
+    notice = str(inbox(server, BOB)[1])
+    assert "desk@example.org" in notice and HOME not in notice
 
 
 def test_a_release_does_not_take_a_members_forward_for_the_groups_own_target(start, remote):

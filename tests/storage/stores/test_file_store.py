@@ -3,8 +3,6 @@
 import hashlib
 import json
 import smtplib
-import time
-import uuid
 
 import pytest
 
@@ -53,9 +51,7 @@ def test_more_orphans_are_kept_until_the_operator_forces_collection(filed):
 
 def cursor(phase, age_s=0):
     """The cursor that the server would have made for this phase."""
-    fields = f"00000000-0000-7000-8000-000000000000.102.1.0.101.0.0.{phase}."
-    period = int((time.time() - age_s) // 600).to_bytes(8, "big")
-    return f"?after={fields}{uuid.UUID(bytes=hashlib.sha256(period + fields.encode()).digest()[:16])}"
+    return "?after=" + control.audit_cursor(f"00000000-0000-7000-8000-000000000000.102.1.0.101.0.0.{phase}.", age_s)
 
 
 def test_only_a_fresh_cursor_of_a_collection_leads_past_the_guard(filed):

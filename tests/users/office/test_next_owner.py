@@ -74,6 +74,9 @@ def occupy(office, name, kind):
         office.add_user(name)
         return name
     [member] = office.users(1)
+    if kind == "renamed user":
+        office.ctl("user", "rename", member, name)
+        return name
     office.ctl("alias", "set", name, member)
     return member
 
@@ -83,6 +86,7 @@ def occupy(office, name, kind):
     [
         *((former, "remove", next_one) for former in ("user", "alias") for next_one in ("user", "alias")),
         ("alias", "empty", "user"),
+        ("alias", "empty", "renamed user"),
         ("alias", "remove its only user", "alias"),
     ],
 )
@@ -165,3 +169,21 @@ def test_a_refused_user_does_not_open_the_emptied_group_at_its_address(office):
     assert "limit" in office.ctl("user", "add", group, text="a long password 1\n", check=False).stderr
     office.ctl("alias", "add-member", group, member)
     assert office.send(group).startswith("550")
+
+
+@pytest.mark.parametrize("heir", ["catch-all", "next domain"])
+def test_the_mail_of_a_group_does_not_leak_through_its_emptied_member(office, heir):
+    member, other, forwarder, reader = office.users(4)
+    office.add_domain(domain := f"d{next(NUMBERS)}.test")
+    office.ctl("alias", "set", inner := f"inner@{domain}", member)
+    office.ctl("alias", "set", board := f"board.{other}", inner, other)
+    office.ctl("forward", "set", forwarder, inner)
+    office.ctl("alias", "remove-member", inner, member)
+    if heir == "catch-all":
+        office.ctl("alias", "set", f"*@{domain}", reader)
+    else:
+        office.ctl("domain", "remove", domain)
+        office.add_domain(domain)
+        office.add_user(reader := inner)
+    assert office.send(board).startswith("250") and office.send(forwarder).startswith("250")
+    assert office.settle().counts(other, forwarder, reader) == [1, 1, 0]

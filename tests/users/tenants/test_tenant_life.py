@@ -68,7 +68,9 @@ def test_targets_in_a_tenant_that_leaves_stay(provider, shop, firm):
         provider.ctl("user", "remove", user)
     assert send(provider, shop.boss, aliases[0]).startswith("550 5.1.1")
     assert not send(provider, shop.boss, aliases[1])
-    assert {to for report in inbox(provider, shop.boss, 2) for to in statuses(report)} >= {desk, firm.clerk}
+    # The clerk keeps the mail that the forward cannot deliver, so only the alias is reported.
+    assert [set(statuses(report)) for report in inbox(provider, shop.boss, 1)] == [{desk}]
+    assert len(inbox(provider, shop.clerk, 1)) == 1
 
     provider.ctl("domain", "remove", firm.domain)
     provider.ctl("tenant", "remove", firm.name)

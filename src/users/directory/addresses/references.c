@@ -16,7 +16,8 @@ static void add_group(
 }
 
 /* A group with a policy keeps only that, so that it does not open when it gets new members. */
-static struct error *end_sole_alias(struct op *op, struct accounts *accounts, struct slice name)
+static struct error *end_with_last_target(
+	struct op *op, struct accounts *accounts, struct slice name)
 {
 	struct alias_info alias;
 	TRY(alias_get(op, accounts, name, &alias));
@@ -37,7 +38,7 @@ static struct error *leave_groups(struct op *op, struct accounts *accounts,
 		const struct membership *one = &all.items[i];
 		struct error *err =
 			one->is_sole && !one->is_forward
-				? end_sole_alias(op, accounts, one->address)
+				? end_with_last_target(op, accounts, one->address)
 				: membership_end(op, accounts, one->stored_name, one->target);
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
@@ -132,4 +133,13 @@ struct error *alias_remove(struct op *op, struct accounts *accounts, struct slic
 	}
 	return state == ALIAS_EMPTIED ? alias_end_emptied(op, accounts, parsed.text)
 				      : alias_delete(op, accounts, parsed.text);
+}
+
+struct error *alias_remove_if_emptied(struct op *op, struct accounts *accounts, struct slice name)
+{
+	enum alias_state state;
+	TRY(alias_find_state(op, accounts, name, &state));
+	return state == ALIAS_EMPTIED
+		       ? alias_remove(op, accounts, name, &(struct user_references){0})
+		       : NULL;
 }

@@ -17,6 +17,7 @@ struct arrival {
 	struct slice via, exit;      /* as in struct delivery_target */
 	bool must_exist;             /* another tenant has named it, so its absence is reported */
 	struct account_id forwarder; /* whose forward names it; nil: none does */
+	bool is_target;              /* a rule has led to it; the sender has not named it */
 };
 
 struct walk {
@@ -73,6 +74,7 @@ static struct error *add_name(struct walk *walk, struct slice name, struct arriv
 	/* Each user's forward to another server is a mail of its own, because a refusal leaves it
 	 * with that user. */
 	arrival.forwarder = walk->forwarder;
+	arrival.is_target = walk->name_count || walk->is_probe;
 	const struct slice key = slice_starts_with(name, OUTSIDE_PREFIX)
 					 ? join_texts(walk->op, name, ID_SLICE(arrival.forwarder))
 					 : name;
@@ -382,7 +384,12 @@ static struct error *follow_unknown(struct walk *walk, struct slice name)
 	found |= hash_map_find(&walk->seen, catch_all) != NULL;
 	if (!found)
 		TRY(alias_find(op, walk->accounts, catch_all, &targets, &count, &found));
-	if (found)
+	enum alias_state state = ALIAS_NEVER_SET;
+	/* The catch-all must not get a group's or a user's mail while a target is without members.
+	 */
+	if (found && walk->at.is_target)
+		TRY(alias_find_state(op, walk->accounts, name, &state));
+	if (found && state != ALIAS_EMPTIED)
 		return lead(walk, name, "catch-all", catch_all);
 	bool is_root = slice_equal(local, SLICE("root"));
 	if (account_config.operator_address &&
