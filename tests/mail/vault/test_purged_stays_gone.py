@@ -73,7 +73,9 @@ def test_a_purge_takes_the_earlier_copies_of_restored_mail(server, last_owner):
     delete(server, user=last_owner)
     assert server.settle().ctl_json("blobs", "audit")["blobs"] == 3
     server.ctl("vault", "purge", last_owner, "--all")
-    until(lambda: server.ctl_json("blobs", "audit")["blobs"] == 0)
+    # An audit during the removal could see content whose rows have just gone.
+    until(lambda: server.metric("blobs_removed_total") == 3)
+    assert server.ctl_json("blobs", "audit")["blobs"] == 0
 
 
 def test_the_mail_log_loses_the_subject_for_the_owner_alone(server):

@@ -7,6 +7,7 @@
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "users/directory/domain_removal.h"
+#include "users/directory/addresses/rewriting.h"
 #include "testing/mail_world.h"
 
 #define ALICE SLICE("alice@example.org")
