@@ -87,7 +87,8 @@ def test_a_draft_is_signed_sent_and_filed(jmap_server, remote, user, new_user):
     [mail] = remote.mails
     assert (mail.sender, sorted(mail.recipients)) == (user.address, outside)
     parsed = email.message_from_bytes(mail.content)
-    assert parsed["DKIM-Signature"] and parsed["Date"] and parsed["Message-ID"] and "[127.0.0.1]" in parsed["Received"]
+    assert parsed["DKIM-Signature"] and parsed["Date"] and parsed["Message-ID"]
+    assert "with HTTP" in parsed["Received"] and "127.0.0.1" not in parsed["Received"]
     assert b"hidden" not in mail.content and inbox(jmap_server, friend)[0]["Bcc"] is None
     until(lambda: "Queued as R1" in jmap_server.ctl("trace", created["id"][1:]).stdout)
 

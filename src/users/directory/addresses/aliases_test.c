@@ -327,6 +327,7 @@ static void act(struct meeting *meeting, bool creates)
 				    : domain_begin_removal(&op, accounts, meeting->domain);
 	if (!creates && !err)
 		err = domain_end_removal(&op, accounts, meeting->domain);
+	assert_false(error_is_temporary(err));
 }
 
 static void meet(void *context)
