@@ -64,18 +64,14 @@ static bool reports_failure(struct slice body)
 	return !has_action;
 }
 
-/* *ret_text is what follows the hash in the field. It is empty unless the hash is valid. */
-static struct error *read_forwarder(
-	const struct plan *plan, struct slice srs, struct slice body, struct slice *ret_text)
+struct late_bounce late_bounce_read(struct slice content)
 {
-	struct slice text = quoted_field(body, SLICE("\n" FORWARDER_FIELD)), hash, expected;
-	*ret_text = SLICE_NONE;
-	if (!slice_split(&text, ' ', &hash))
-		return NULL;
-	TRY(srs_sign(plan->op, plan->service->accounts, srs, text, &expected));
-	if (hash.len == expected.len && !CRYPTO_memcmp(hash.ptr, expected.ptr, hash.len))
-		*ret_text = text;
-	return NULL;
+	const struct slice body = slice_from(content, header_length(content));
+	struct late_bounce bounce = {.is_failure = reports_failure(body),
+		.is_of_forward = quoted_field(body, SLICE("\nDelivered-To: ")).len,
+		.text = quoted_field(body, SLICE("\n" FORWARDER_FIELD))};
+	slice_split(&bounce.text, ' ', &bounce.hash);
+	return bounce;
 }
 
 /* No script runs, because it would redirect the bounce to the same target. */
@@ -154,19 +150,20 @@ struct error *late_bounce_keep(const struct plan *plan, const struct addressee *
 	if (!plan->request->rules || !uuid_is_nil(mail->stored_id) || one->recipient.is_relayed ||
 		!srs_is_address(one->recipient.address))
 		return NULL;
-	const struct slice body = slice_from(mail->content, header_length(mail->content));
-	if (!reports_failure(body))
+	struct late_bounce bounce = late_bounce_read(mail->content);
+	if (!bounce.is_failure)
 		return NULL;
 
-	struct slice rest, kind, id_text;
+	struct slice hash, kind = SLICE_NONE, id_text;
 	struct uuid id;
-	TRY(read_forwarder(plan, one->recipient.address, body, &rest));
+	TRY(srs_sign(
+		plan->op, plan->service->accounts, one->recipient.address, bounce.text, &hash));
 	/* The relay may have changed the field, or a node of 0.9.0 may have sent the mail. */
-	if (!slice_split(&rest, ' ', &kind) || !kind.len)
-		return quoted_field(body, SLICE("\nDelivered-To: ")).len ? keep_for_operator(plan)
-									 : NULL;
-	if (!slice_split(&rest, ' ', &id_text) || !uuid_parse(id_text, &id))
+	if (bounce.hash.len != hash.len || CRYPTO_memcmp(bounce.hash.ptr, hash.ptr, hash.len))
+		return bounce.is_of_forward ? keep_for_operator(plan) : NULL;
+	slice_split(&bounce.text, ' ', &kind);
+	if (!slice_split(&bounce.text, ' ', &id_text) || !uuid_parse(id_text, &id))
 		return NULL;
 	return slice_equal(kind, SLICE("user")) ? keep_for_user(plan, (struct account_id){id})
-						: keep_for_alias(plan, id, rest);
+						: keep_for_alias(plan, id, bounce.text);
 }

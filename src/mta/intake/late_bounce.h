@@ -10,6 +10,15 @@
 MUST_CHECK struct error *late_bounce_prepare(
 	struct op *op, struct accounts *accounts, bool has_copy, struct queue_target *target);
 
+/* What a bounce says about the mail that it returns. None of it is verified. */
+struct late_bounce {
+	bool is_failure;         /* it does not only report a delay or a delivery */
+	bool is_of_forward;      /* the returned header has Delivered-To */
+	struct slice hash, text; /* the two parts of the signed field; empty without one */
+};
+
+struct late_bounce late_bounce_read(struct slice content);
+
 /* If the addressee is an SRS address and the mail reports a failure, this stores a copy for the
  * user who has forwarded the failed mail, or else in the repository. */
 MUST_CHECK struct error *late_bounce_keep(const struct plan *plan, const struct addressee *one);

@@ -33,5 +33,6 @@ unit_tests += {
 }
 
 fuzz_targets += {
+  'late_bounce': files('late_bounce_fuzz.c'),
   'submission': files('submission_checks_fuzz.c'),
 }
