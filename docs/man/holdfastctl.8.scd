@@ -63,8 +63,8 @@ or with *--json*, it prints all fields of the task instead.
 ; tools/generate-reference writes the lines from here to the next comment.
 ## Users and mail
 
-*init* DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--replication MODE] [--stores FILE] [--shared-name NAME] [--mx HOSTS] [--backup DIRECTORY] [--no-acme] [--force]
-	Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --user names the system user that the server runs as. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. --stores copies the settings of Cassandra, S3, RabbitMQ, OpenSearch and the backup from that file, tests each store, and creates the schema. With either option, run init on each node: a further one joins the installation. --replication sets postgresql.replication. --shared-name sets the name that mail programs are given. --mx sets the MX hosts, separated by commas. --backup names the directory of the daily backup, which all nodes must share. --force replaces an edited configuration.
+*init* DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--replication MODE] [--stores FILE] [--shared-name NAME] [--mx HOSTS] [--backup DIRECTORY] [--encrypt] [--no-acme] [--force]
+	Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --user names the system user that the server runs as. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. --stores copies the settings of Cassandra, S3, RabbitMQ, OpenSearch and the backup from that file, tests each store, and creates the schema. With either option, run init on each node: a further one joins the installation. --replication sets postgresql.replication. --shared-name sets the name that mail programs are given. --mx sets the MX hosts, separated by commas. --backup names the directory of the daily backup, which all nodes must share. --encrypt creates a key for encryption at rest, or uses the file content.key beside the configuration. --force replaces an edited configuration.
 
 *domain list*
 	Lists the domains and their default quotas.
@@ -937,6 +937,12 @@ or with *--json*, it prints all fields of the task instead.
 
 *store revive* [--never-served]
 	Lets a retired or frozen store serve again. For a retired one, --never-served confirms that the store that replaced it has never served.
+
+*store encrypt*
+	Turns on encryption at rest. The first time, it creates a key and names it in the configuration. After a restart, it encrypts what the store already has, while mail is served.
+
+*store retire-key* NAME
+	Encrypts everything again with the first key of content.key\_file while mail is served, makes a full backup, and says when the key NAME may leave the file.
 
 *store move-content*
 	Copies the content of content.fallback\_store to content.store, verifies it, and says when the fallback can go.

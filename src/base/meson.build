@@ -23,6 +23,8 @@ sources += files(
   'hex.c',
   'host.c',
   'lexer.c',
+  'keyed_hash.c',
+  'keyring.c',
   'log.c',
   'memory.c',
   'metric.c',

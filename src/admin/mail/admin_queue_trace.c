@@ -2,6 +2,7 @@
 
 #include "admin/mail/admin_queue.h"
 #include "mta/queue/manage.h"
+#include "base/keyed_hash.h"
 
 static void add_step(json_t *steps, uint64_t at_us, const char *step, const char *outcome,
 	const struct buf *detail)
@@ -70,9 +71,13 @@ struct error *admin_trace_queue(struct admin_request *request, struct slice id, 
 	*ret_trace = (struct queue_trace){.accounts = buf_in(arena)};
 	if (!request->context->queue)
 		return NULL;
-	if (!uuid_parse(id, &name))
-		name = queue_name_of_message_id(id);
+	const bool is_message_id = !uuid_parse(id, &name);
+	if (is_message_id)
+		name = queue_name_of_message_id(id, true);
 	TRY(queue_history(&request->op, request->context->queue, name, &history));
+	if (is_message_id && !history.mail_count && keyed_hash_has_secret())
+		TRY(queue_history(&request->op, request->context->queue,
+			queue_name_of_message_id(id, false), &history));
 	for (size_t at = 0; at < history.step_count; at++) {
 		const struct queue_step *step = &history.steps[at];
 		for (size_t i = 0; i < step->recipient_count; i++) {

@@ -10,6 +10,8 @@
 #include "jobs/copy/copy.h"
 #include "jobs/task/backup_kind.h"
 #include "jobs/task/backup_watch.h"
+#include "base/keyring.h"
+#include "jobs/task/encrypt_kind.h"
 #include "jobs/task/runner.h"
 #include "jobs/task/task.h"
 #include "mta/queue/restore.h"
@@ -25,6 +27,12 @@ static const struct admin_field store_fields[] = {
 	{"keys", ADMIN_TEXTS, "The keys that content may be encrypted with"},
 	{"copying", ADMIN_BOOL, "Whether changes are logged for a copy to another engine"},
 	{"pending_changes", ADMIN_NUMBER, "Changes that the copy lacks"},
+	{0},
+};
+
+static const struct admin_field encrypt_fields[] = {
+	{"retired_key", ADMIN_TEXT, "The name of a key that must not be the one that encrypts",
+		ADMIN_OPTIONAL, 1, SEAL_KEY_ID_BYTES},
 	{0},
 };
 
@@ -133,11 +141,30 @@ static struct error *take_over(struct admin_request *request)
 		   : NULL;
 }
 
+static struct error *start_encryption(struct admin_request *request)
+{
+	struct op *op = &request->op;
+	const struct slice name = admin_text_field(request, "retired_key");
+	const struct seal_keys *keys = keyring_keys(&content_keyring);
+	const struct seal_key *retired = seal_keys_find(keys, name);
+	TRY(task_encrypt_check(op, mail_store_engine(request->context->store)));
+	if (name.len && !retired)
+		return op_fail(op, ERR_INVALID, "content.key_file has no key \"" SLICE_FMT "\"",
+			SLICE_ARG(name));
+	if (retired == keys->items)
+		return op_fail(op, ERR_INVALID,
+			"the key " SLICE_FMT " still encrypts; add a new key as the first line of "
+			"content.key_file, and reload the server",
+			SLICE_ARG(name));
+	return admin_submit_task(request, &(struct task_request){.kind = SLICE("encrypt")});
+}
+
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/store", ADMIN_READ, ADMIN_SERVER, 200, get_store, "Shows what the stored mail needs, and the backlog of a copy", NULL, NULL, store_fields},
 	{"POST", "v1/store/copy", ADMIN_ADMIN, ADMIN_SERVER, 200, answer_copy, "For holdfastctl, on the control socket only: returns a page of a copy", NULL, copy_fields, .content_type = "application/octet-stream"},
 	{"DELETE", "v1/store/copy", ADMIN_ADMIN, ADMIN_SERVER, 204, cancel_copy, "Gives up a copy to another engine"},
+	{"POST", "v1/store/encrypt", ADMIN_ADMIN, ADMIN_SERVER, 201, start_encryption, "Starts a task that encrypts everything with the first content key, and releases the others", NULL, encrypt_fields, admin_task_id_fields},
 	{"POST", "v1/store/take-over", ADMIN_ADMIN, ADMIN_SERVER, 204, take_over, "Makes this store the current one, which may remove from the bucket and continue the backup"},
 	{"POST", "v1/store/stop", ADMIN_ADMIN, ADMIN_SERVER, 204, stop_node, "For holdfastctl, on the control socket only: stops the node before its store is retired"},
 };

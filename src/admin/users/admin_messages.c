@@ -1,4 +1,5 @@
 #include "base/digest.h"
+#include "base/keyed_hash.h"
 #include "base/json_text.h"
 #include "format/text/encoding.h"
 #include "admin/admin_private.h"
@@ -126,6 +127,7 @@ static struct error *put_once(struct admin_request *request, struct append_reque
 	buf_slice(&text, source);
 	buf_append(&text, slice_of(digest, SHA256_SIZE));
 	sha256_of(buf_as_slice(&text), digest);
+	keyed_hash_digest(digest);
 	append->once_key = slice_of(digest, SHA256_SIZE);
 	return NULL;
 }

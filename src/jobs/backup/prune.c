@@ -189,7 +189,8 @@ static void report_unreadable(struct arena *arena, const struct pruning *pruning
 	else if (pruning->damaged)
 		pruning->report->unreadable = arena_printf(arena,
 			"run %u cannot be read, so it and all packs up to it stay; correct "
-			"backup.key_file and make a run or, if backup verify cannot read it "
+			"backup.key_file or content.key_file and make a run or, if backup verify "
+			"cannot read it "
 			"either, give it up with holdfastctl backup prune --remove %u",
 			pruning->damaged, pruning->damaged);
 	else if (pruning->unreadable)

@@ -194,8 +194,15 @@ static struct error *put_object(struct op *op, void *context, size_t index)
 {
 	const struct unpacking *u = context;
 	const struct backup_content *content = &u->objects[index];
-	return blob_put_copy(
-		u->target->stored, op, (struct blob_id){content->id}, content->bytes, NULL);
+	const struct blob_id id = {content->id};
+	struct slice stored;
+	struct error *err = blob_put_copy(u->target->stored, op, id, content->bytes, NULL);
+	/* The bucket may still have the object, encrypted again since the run. */
+	if (err && err->kind == ERR_CORRUPT &&
+		!blob_read(u->target->stored, op, id, 0, UINT64_MAX, &stored) &&
+		blob_forms_agree(op, id, stored, content->bytes))
+		return NULL;
+	return err;
 }
 
 /* Reports content that the configured keys cannot decrypt. It is restored all the same, so that the

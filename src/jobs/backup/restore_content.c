@@ -10,6 +10,7 @@
 #include "storage/blob/blob_fallback.h"
 #include "storage/blob/blob_sealed.h"
 #include "storage/bucket/blob_s3.h"
+#include "storage/engine/row_cipher.h"
 
 struct repairing {
 	struct backup_store *store;
@@ -66,10 +67,14 @@ static struct error *restore_document(struct op *op, const struct repairing *r,
 
 static struct error *restore_blob(struct op *op, const struct repairing *r, struct blob_id id)
 {
-	struct slice stored = SLICE_NONE;
+	struct slice stored = SLICE_NONE, renewed = SLICE_NONE;
 	bool was_written;
 	TRY(read_saved(op, r, id, &stored));
-	return blob_ensure_copy(r->server->stored, op, id, stored, &was_written);
+	/* The run may be from before a key was retired. */
+	if (row_cipher_is_on())
+		TRY(blob_reencrypt_value(op, id, stored, &renewed));
+	return blob_ensure_copy(
+		r->server->stored, op, id, renewed.ptr ? renewed : stored, &was_written);
 }
 
 static struct error *read_deleted(

@@ -130,7 +130,8 @@ struct error *run_manifest_choose(struct op *op, struct backup_store *store, uin
 	struct error *err = run_manifest_read(op, store, chosen->object, ret_manifest);
 	return backup_error_is_damage(err)
 		       ? op_wrap(op, err,
-				 "run %u is damaged, or backup.key_file is wrong (holdfastctl "
+				 "run %u is damaged, or backup.key_file or content.key_file is "
+				 "wrong (holdfastctl "
 				 "backup list shows the other runs, and --run chooses one)",
 				 chosen->number)
 		       : err;

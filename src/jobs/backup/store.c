@@ -3,7 +3,6 @@
 
 #include "jobs/backup/store.h"
 
-#include <openssl/crypto.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -12,11 +11,11 @@
 #include "jobs/backup/directory.h"
 #include "jobs/backup/settings.h"
 #include "base/digest.h"
-#include "base/text_file.h"
 #include "storage/bucket/blob_s3.h"
+#include "storage/blob/blob_sealed.h"
 #include "storage/blob/seal.h"
+#include "storage/engine/row_cipher.h"
 
-#define KEY_FILE_MAX KIB(64)
 #define COPIES "copies/"
 #define READ_TRIES 5
 
@@ -25,12 +24,21 @@ struct backup_store {
 	struct s3 *s3; /* NULL: the destination is `directory` */
 	const char *directory;
 	bool is_writable, replaces_archived;
-	struct seal_keys keys;
+	struct seal_keys keys; /* of backup.key_file */
+	const struct seal_keys *encrypting;
 	struct s3_retention retention; /* read when it is first needed */
 	struct mutex lock;             /* guards the members below */
 	char *readable;                /* the name of an object that was read successfully */
 	struct hash_map unreadable;    /* the names of the objects whose reads kept failing */
 };
+
+/* Rows are read decrypted. So a backup without a key of its own is encrypted with the content's. */
+static void choose_keys(struct backup_store *store)
+{
+	store->encrypting = !store->keys.count && row_cipher_is_on()
+				    ? keyring_keys(&content_keyring)
+				    : &store->keys;
+}
 
 struct backup_store *backup_store_new_directory(const char *path)
 {
@@ -39,18 +47,16 @@ struct backup_store *backup_store_new_directory(const char *path)
 	mutex_init(&store->lock);
 	store->directory = arena_cstr(&store->op.arena, slice_from_cstr(path));
 	store->is_writable = true;
+	choose_keys(store);
 	return store;
 }
 
 static struct error *read_keys(struct backup_store *store)
 {
 	struct op *op = &store->op;
-	struct slice text;
-	struct error *err = text_file_read(op, backup_config.key_file, KEY_FILE_MAX, &text);
-	if (!err) {
-		err = seal_keys_parse(op, text, &store->keys);
-		text_wipe(text);
-	}
+	TRY(blob_sealed_load_keys(op));
+	struct error *err = seal_keys_read(op, backup_config.key_file, &store->keys);
+	choose_keys(store);
 	return err ? op_fail(op, ERR_INVALID, "backup.key_file: %s", err->message) : NULL;
 }
 
@@ -76,7 +82,7 @@ struct error *backup_store_open(struct op *op, struct backup_store **ret_store)
 			"the backup has no destination; set backup.directory or backup.s3_bucket");
 	struct backup_store *store = backup_store_new_directory(backup_config.directory);
 	store->is_writable = backup_is_writable();
-	struct error *err = backup_config.key_file ? read_keys(store) : NULL;
+	struct error *err = read_keys(store);
 	if (!err && backup_config.s3.bucket)
 		err = open_bucket(store);
 	if (err) {
@@ -94,7 +100,7 @@ void backup_store_close(struct backup_store *store)
 		return;
 	if (store->s3)
 		s3_free(store->s3);
-	OPENSSL_cleanse(store->keys.items, store->keys.count * sizeof(struct seal_key));
+	seal_keys_wipe(&store->keys);
 	hash_map_done(&store->unreadable);
 	mutex_done(&store->lock);
 	free(store->readable);
@@ -109,10 +115,7 @@ void backup_store_replace_archived(struct backup_store *store, bool replaces)
 
 struct slice backup_store_key_name(const struct backup_store *store)
 {
-	if (!store->keys.count)
-		return SLICE_NONE;
-	const char *name = (const char *)store->keys.items->id;
-	return slice_of(name, strnlen(name, SEAL_KEY_ID_BYTES));
+	return store->encrypting->count ? seal_key_name(store->encrypting->items) : SLICE_NONE;
 }
 
 static struct slice key_of(struct op *op, const char *name)
@@ -324,7 +327,7 @@ struct error *backup_store_seal(struct op *op, const struct backup_store *store,
 {
 	uint8_t digest[SHA256_SIZE];
 	sha256_of(plain, digest);
-	return seal(op, &store->keys, true, (struct blob_id){key}, plain,
+	return seal(op, store->encrypting, true, (struct blob_id){key}, plain,
 		slice_of(digest, sizeof(digest)), ret_sealed);
 }
 
@@ -332,7 +335,6 @@ struct error *backup_store_unseal(struct op *op, const struct backup_store *stor
 	struct slice sealed, struct slice *ret_plain)
 {
 	struct seal_header header;
-	uint8_t digest[SHA256_SIZE];
 	size_t missing;
 	TRY(seal_read_header(op, sealed, &header, &missing));
 	if (missing)
@@ -340,13 +342,18 @@ struct error *backup_store_unseal(struct op *op, const struct backup_store *stor
 	const struct seal_span span = seal_span_of(&header, 0, header.size);
 	struct error *err = seal_open(op, &store->keys, (struct blob_id){key}, &header, &span,
 		slice_from(sealed, span.from), ret_plain);
+	/* The two files may have different keys of the same name. */
+	const struct seal_keys *content_keys = keyring_keys(&content_keyring);
+	if (err && seal_keys_find(content_keys, header.key_id))
+		err = seal_open(op, content_keys, (struct blob_id){key}, &header, &span,
+			slice_from(sealed, span.from), ret_plain);
 	if (err && err->kind == ERR_UNAVAILABLE)
 		return op_fail(op, ERR_INVALID,
-			"it requires a key that is not in backup.key_file: %.*s", SEAL_KEY_ID_BYTES,
-			header.key_id.ptr);
+			"it requires a key that is not in backup.key_file or content.key_file: "
+			"%.*s",
+			SEAL_KEY_ID_BYTES, header.key_id.ptr);
 	TRY(err);
-	sha256_of(*ret_plain, digest);
-	if (!slice_equal(slice_of(digest, sizeof(digest)), header.sha256))
+	if (!seal_matches_checksum(&header, *ret_plain))
 		return op_fail(op, ERR_CORRUPT, "it fails its checksum");
 	return NULL;
 }

@@ -80,7 +80,7 @@ MUST_CHECK struct error *backup_store_seal(struct op *op, const struct backup_st
 	struct uuid key, struct slice plain, struct slice *ret_sealed);
 
 /* Reverses backup_store_seal(). ERR_CORRUPT: the bytes are damaged. ERR_INVALID: their encryption
- * key is not in backup.key_file. */
+ * key is in neither key file. */
 MUST_CHECK struct error *backup_store_unseal(struct op *op, const struct backup_store *store,
 	struct uuid key, struct slice sealed, struct slice *ret_plain);
 

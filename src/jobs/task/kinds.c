@@ -31,6 +31,7 @@
 #include "jobs/task/sieve_kind.h"
 #include "jobs/task/undo_kind.h"
 #include "jobs/task/upgrade_kind.h"
+#include "jobs/task/encrypt_kind.h"
 #include "jobs/task/move_content_kind.h"
 
 /* ---- Reports ---- */
@@ -457,6 +458,12 @@ const struct task_kind task_kinds[] = {
 		.takes_account = true,
 		.counts = task_accept_loss_counts,
 		.step = task_accept_loss_step},
+	{.name = "encrypt",
+		.help = "Encrypts everything with the first key of content.key_file, makes a full "
+			"backup, and releases the other keys.",
+		.has_own_thread = true,
+		.counts = task_encrypt_counts,
+		.step = task_encrypt_step},
 	{.name = "move-content",
 		.help = "Copies the content of content.fallback_store to content.store, and "
 			"verifies it.",

@@ -4,6 +4,8 @@ sources += files(
   'backup_kind.c',
   'backup_watch.c',
   'damage.c',
+  'encrypt_kind.c',
+  'encrypt_rows.c',
   'erase_kind.c',
   'erase_purged_kind.c',
   'expire_kind.c',

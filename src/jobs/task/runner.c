@@ -7,6 +7,7 @@
 #include "jobs/task/task_private.h"
 #include "base/background.h"
 #include "node/clock_guard.h"
+#include "jobs/task/encrypt_kind.h"
 #include "jobs/task/import_domain_kind.h"
 #include "jobs/task/move_content_kind.h"
 #include "jobs/task/reconcile_kind.h"
@@ -297,6 +298,9 @@ static enum task_state final_state(struct work *work)
 		return TASK_DONE;
 	work->trouble = work->run.kind->counts == task_move_content_counts
 				? "some content is lost in both stores; the findings name it"
+			: work->run.kind->counts == task_encrypt_counts
+				? "damaged content keeps its former key; restore it or give it up "
+				  "(holdfastctl check finds it), and repeat the command"
 				: "the task failed on some accounts; its findings name them";
 	return TASK_FAILED;
 }

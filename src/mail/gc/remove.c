@@ -164,9 +164,10 @@ static struct error *delete_messages(
 		if (!c->has_deletion && batch->store->engine->has_remote_datacenters)
 			mutations_delete(&rest, &message_table, key_id(arena, c->message.uuid),
 				key_kind_row(arena, MESSAGE_HOLD), now_us);
-		if (c->name_hash)
-			mutations_delete(&rest, &message_name_table,
-				key_message_names(arena, c->name_hash),
+		struct slice names[2];
+		for (size_t n = c->name_hash ? keys_message_names(arena, c->name_hash, names) : 0;
+			n--;)
+			mutations_delete(&rest, &message_name_table, names[n],
 				key_message_name(arena, c->account, c->message), now_us);
 	}
 	TRY(write_rows(op, batch, &first));

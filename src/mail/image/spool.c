@@ -1,7 +1,10 @@
 #include "mail/image/spool.h"
 
+#include <sodium.h>
 #include <unistd.h>
 
+#include "base/keyring.h"
+#include "base/random.h"
 #include "node/disk_room.h"
 
 #define MEMORY_BYTES MIB(1)
@@ -28,6 +31,17 @@ static void move_to_file(struct op *op, struct row_spool *spool)
 	spool->memory.len = 0;
 }
 
+/* Encrypts or decrypts the page at this offset, because the rows of an encrypted store must not
+ * reach the disk in clear. The key exists only in memory. */
+static void apply_cipher(const struct row_spool *spool, uint64_t offset, char *bytes, size_t length)
+{
+	static_assert(
+		sizeof(offset) == crypto_stream_chacha20_NONCEBYTES, "the offset is the nonce");
+	if (keyring_first(&content_keyring))
+		crypto_stream_chacha20_xor((uint8_t *)bytes, (const uint8_t *)bytes, length,
+			(const uint8_t *)&offset, spool->key);
+}
+
 void row_spool_add(struct op *op, struct row_spool *spool, const struct mutations *page)
 {
 	struct buf bytes = buf_in(&op->arena);
@@ -40,7 +54,10 @@ void row_spool_add(struct op *op, struct row_spool *spool, const struct mutation
 		buf_slice(&bytes, row->value);
 		buf_u64(&bytes, row->version);
 	}
+	if (!spool->file_bytes && !spool->memory.len)
+		random_bytes(spool->key, sizeof(spool->key));
 	buf_u32(&spool->memory, (uint32_t)bytes.len);
+	apply_cipher(spool, spool->file_bytes + spool->memory.len, bytes.ptr, bytes.len);
 	buf_append(&spool->memory, buf_as_slice(&bytes));
 	if (spool->memory.len >= MEMORY_BYTES)
 		move_to_file(op, spool);
@@ -68,7 +85,9 @@ struct error *row_spool_next(struct op *op, struct row_spool *spool, struct muta
 	struct reader length, page;
 	mutations_init(ret_page, &op->arena);
 	TRY(take(op, spool, sizeof(uint32_t), &length));
+	const uint64_t offset = spool->read_bytes;
 	TRY(take(op, spool, reader_u32(&length), &page));
+	apply_cipher(spool, offset, (char *)page.rest.ptr, page.rest.len);
 	while (page.rest.len) {
 		const struct table *table = table_by_id(reader_u8(&page));
 		const struct slice partition = reader_slice(&page);

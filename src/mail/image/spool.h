@@ -9,6 +9,7 @@ struct row_spool {
 	struct buf memory; /* the newest bytes, which come after those in the file */
 	int fd;
 	uint64_t file_bytes, read_bytes;
+	uint8_t key[32];
 };
 
 #define ROW_SPOOL_INIT   \

@@ -2,6 +2,7 @@
  * out-of-office replies of users who keep no copy. */
 
 #include "base/digest.h"
+#include "base/keyed_hash.h"
 #include "base/log.h"
 #include "format/header.h"
 #include "mail/model/flags.h"
@@ -57,6 +58,7 @@ static struct error *file_for_sender(const struct plan *plan, struct slice path)
 	buf_append(&name, SLICE("copy for the sender"));
 	buf_append(&name, name_of_mail(plan));
 	sha256_of(buf_as_slice(&name), key);
+	keyed_hash_digest(key);
 	buf_reserve(&content, mail->received_by_us.len + mail->content.len);
 	buf_append(&content, mail->received_by_us);
 	buf_append(&content, mail->content);

@@ -3,6 +3,7 @@
 #include <openssl/crypto.h>
 
 #include "base/digest.h"
+#include "base/keyed_hash.h"
 #include "format/address.h"
 #include "format/header.h"
 #include "mail/store/store.h"
@@ -85,6 +86,7 @@ static struct error *keep_in_inbox(const struct plan *plan, struct account_id ac
 		return op_fail(op, ERR_NOT_FOUND, "a maildrop has no INBOX");
 
 	sha256_of(plan->facts.signed_content, key);
+	keyed_hash_digest(key);
 	buf_append(&copy, SLICE("Return-Path: <>\r\n"));
 	buf_append(&copy, mail->received_by_us);
 	buf_append(&copy, mail->content);

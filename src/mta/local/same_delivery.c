@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "base/ascii.h"
+#include "base/keyed_hash.h"
 #include "base/digest.h"
 #include "base/lexer.h"
 #include "format/header.h"
@@ -54,4 +55,5 @@ void delivery_idempotency_key(const struct delivery_mail *mail,
 	add_part(hash, recipient->parameters);
 	sha256_add(hash, slice_of(mail->digest, sizeof(mail->digest)));
 	sha256_end(hash, ret_key);
+	keyed_hash_digest(ret_key);
 }

@@ -154,7 +154,7 @@ static void put_links(struct mutations *rows, const struct queue_request *reques
 	struct header_field field;
 	struct slice header = slice_range(request->content, 0, header_length(request->content));
 	if (header_find(header, SLICE("Message-ID"), &field))
-		history_put_link(rows, queue_name_of_message_id(field.value), request->id);
+		history_put_link(rows, queue_name_of_message_id(field.value, true), request->id);
 	if (!uuid_is_nil(request->cause))
 		history_put_link(rows, request->cause, request->id);
 }

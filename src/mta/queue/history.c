@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/keyed_hash.h"
 #include "format/summary.h"
 #include "mta/queue/internal.h"
 
@@ -11,10 +12,11 @@
 #define MAILS_MAX 32
 #define ROWS_MAX 2000
 
-struct uuid queue_name_of_message_id(struct slice message_id)
+struct uuid queue_name_of_message_id(struct slice message_id, bool is_keyed)
 {
 	struct uuid name = {0};
 	uint64_t hash = message_id_hash(message_id);
+	hash = is_keyed ? keyed_hash_u64(hash) : hash;
 	for (size_t i = 0; i < sizeof(hash); i++)
 		name.bytes[sizeof(name.bytes) - 1 - i] = (uint8_t)(hash >> 8 * i);
 	return name;

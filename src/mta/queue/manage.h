@@ -122,8 +122,9 @@ struct queue_history {
 	size_t step_count;
 };
 
-/* The name under which mail with this Message-ID is found. */
-struct uuid queue_name_of_message_id(struct slice message_id);
+/* The name under which mail with this Message-ID is found. Mail from before the store was encrypted
+ * has the name that is not keyed (base/keyed_hash.h). */
+struct uuid queue_name_of_message_id(struct slice message_id, bool is_keyed);
 
 /* `name` is a queue id, the id of an SMTP reply, or comes from queue_name_of_message_id. */
 MUST_CHECK struct error *queue_history(

@@ -2,6 +2,7 @@
  * The state is in a table, so a retry may reach any node. */
 
 #include "base/clock.h"
+#include "base/keyed_hash.h"
 #include "base/digest.h"
 #include "storage/engine/engine.h"
 #include "mail/store/store.h"
@@ -31,6 +32,7 @@ static struct slice triplet_of(struct rule_run *run, const struct ip_address *cl
 	buf_slice(&text, run_address(run, run->facts->sender).text);
 	buf_slice(&text, run_recipient(run).text);
 	sha256_of(buf_as_slice(&text), digest);
+	keyed_hash_digest(digest);
 	return slice_of(digest, SHA256_SIZE);
 }
 

@@ -1,13 +1,16 @@
 #include "net/session/spool.h"
 
 #include <errno.h>
+#include <openssl/evp.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "node/disk_room.h"
+#include "base/keyring.h"
 #include "base/metric.h"
+#include "base/random.h"
 #include "base/shortage.h"
 #include "net/session/session_private.h"
 
@@ -23,6 +26,9 @@ struct spool {
 	int failure;       /* errno of the first failed write */
 	void *mapped;
 	size_t mapped_size;
+	/* With a content key, the file is encrypted with a key that exists only in memory. */
+	EVP_CIPHER_CTX *cipher;
+	uint8_t key[32];
 };
 
 struct spool *spool_new(void)
@@ -46,6 +52,7 @@ void spool_free(struct spool *spool)
 	unmap(spool);
 	if (spool->fd >= 0)
 		close(spool->fd);
+	EVP_CIPHER_CTX_free(spool->cipher);
 	buf_done(&spool->memory);
 	free(spool);
 }
@@ -63,6 +70,27 @@ const char *spool_find_fault(struct arena *arena)
 	return NULL;
 }
 
+/* The counter starts at zero, because each key encrypts one file. */
+static EVP_CIPHER_CTX *new_cipher(const struct spool *spool)
+{
+	static const uint8_t counter[16];
+	EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
+	if (!cipher ||
+		EVP_EncryptInit_ex(cipher, EVP_aes_256_ctr(), NULL, spool->key, counter) != 1)
+		abort();
+	return cipher;
+}
+
+/* Encrypts or decrypts in place. */
+static void apply_cipher(EVP_CIPHER_CTX *cipher, uint8_t *bytes, size_t size)
+{
+	int length;
+	for (size_t at = 0; at < size; at += MIB(1))
+		if (EVP_EncryptUpdate(cipher, bytes + at, &length, bytes + at,
+			    (int)MIN_OF(size - at, MIB(1))) != 1)
+			abort();
+}
+
 /* Appends the buffered bytes to the file. */
 static void spill(struct spool *spool)
 {
@@ -74,6 +102,12 @@ static void spill(struct spool *spool)
 		}
 		metric_add(&spool_files, 1);
 	}
+	if (!spool->cipher && keyring_first(&content_keyring)) {
+		random_bytes(spool->key, sizeof(spool->key));
+		spool->cipher = new_cipher(spool);
+	}
+	if (spool->cipher)
+		apply_cipher(spool->cipher, (uint8_t *)spool->memory.ptr, spool->memory.len);
 	const struct slice bytes = buf_as_slice(&spool->memory);
 	if (bytes.len && (spool->fd < 0 || !file_write_all(spool->fd, bytes))) {
 		spool->failure = errno ? errno : EIO;
@@ -110,11 +144,17 @@ struct error *spool_view(struct op *op, struct spool *spool, struct slice *ret_b
 		return NULL;
 	}
 	if (!spool->mapped) {
-		void *mapped =
-			mmap(NULL, (size_t)spool->size, PROT_READ, MAP_PRIVATE, spool->fd, 0);
+		void *mapped = mmap(NULL, (size_t)spool->size,
+			spool->cipher ? PROT_READ | PROT_WRITE : PROT_READ, MAP_PRIVATE, spool->fd,
+			0);
 		if (mapped == MAP_FAILED)
 			return op_fail(op, ERR_UNAVAILABLE, "map a body of %llu bytes: %s",
 				(unsigned long long)spool->size, strerror(errno));
+		if (spool->cipher) {
+			EVP_CIPHER_CTX *cipher = new_cipher(spool);
+			apply_cipher(cipher, mapped, (size_t)spool->size);
+			EVP_CIPHER_CTX_free(cipher);
+		}
 		spool->mapped = mapped;
 		spool->mapped_size = (size_t)spool->size;
 	}

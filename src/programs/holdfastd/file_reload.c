@@ -12,6 +12,7 @@
 #include "base/secret_file.h"
 #include "base/text_file.h"
 #include "net/pem_file.h"
+#include "programs/runtime/content_keys.h"
 #include "wire/postgresql/hosts.h"
 
 #define FILE_MAX MIB(64)
@@ -44,6 +45,7 @@ struct named_file {
 struct file_reload {
 	const struct config *config;
 	struct admin *admin;
+	const struct storage *storage;
 	struct named_file *items;
 	size_t count;
 };
@@ -71,6 +73,11 @@ static bool is_listed(struct slice list, const char *name)
 static bool is_admin_token(const struct setting *row)
 {
 	return strcmp(row->name, "admin.token_file") == 0;
+}
+
+static bool is_content_key(const struct setting *row)
+{
+	return strcmp(row->name, "content.key_file") == 0;
 }
 
 static bool is_connection_string(const struct setting *row)
@@ -101,7 +108,7 @@ static bool needs_restart(const struct setting *row, const char *path, const cha
 	for (size_t i = 0; i < ARRAY_SIZE(self_reading); i++)
 		if (slice_ends_with(slice_from_cstr(row->name), slice_from_cstr(self_reading[i])))
 			return false;
-	return row->type == SETTING_FILE && !has_certificates(row);
+	return row->type == SETTING_FILE && !has_certificates(row) && !is_content_key(row);
 }
 
 static struct error *load(
@@ -110,6 +117,8 @@ static struct error *load(
 	const char *secret;
 	if (is_admin_token(row))
 		return admin_read_token(op, files->admin);
+	if (is_content_key(row))
+		return content_keys_reload(op, files->storage);
 	if (row->type == SETTING_SECRET_FILE)
 		return secret_file_load(op, path, &secret);
 	if (row->type == SETTING_KEY_FILE)
@@ -134,10 +143,11 @@ static void add_file(void *context, const struct setting *row)
 		(void)ca_file_current(path);
 }
 
-struct file_reload *file_reload_new(const struct config *config, struct admin *admin)
+struct file_reload *file_reload_new(
+	const struct config *config, struct admin *admin, const struct storage *storage)
 {
 	struct file_reload *files = HEAP_NEW(struct file_reload);
-	*files = (struct file_reload){config, admin};
+	*files = (struct file_reload){config, admin, storage};
 	config_each(config, add_file, files);
 	return files;
 }

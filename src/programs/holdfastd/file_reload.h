@@ -8,9 +8,11 @@
 #include "base/config/config.h"
 
 struct file_reload;
+struct storage;
 
 /* Notes the files as they are now. Both arguments are borrowed. */
-struct file_reload *file_reload_new(const struct config *config, struct admin *admin);
+struct file_reload *file_reload_new(
+	const struct config *config, struct admin *admin, const struct storage *storage);
 void file_reload_free(struct file_reload *files);
 
 /* `waiting` lists the settings that wait for a restart; returns it with those of the files. If it

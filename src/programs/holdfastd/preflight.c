@@ -18,6 +18,7 @@
 #include "programs/holdfastd/pop3_profile.h"
 #include "net/pem_file.h"
 #include "programs/runtime/app_settings.h"
+#include "programs/runtime/content_keys.h"
 #include "programs/runtime/data_directory.h"
 #include "programs/runtime/listeners.h"
 #include "programs/runtime/privileges.h"
@@ -166,6 +167,7 @@ struct error *preflight_host(struct op *op, const struct config *config)
 	size_t count;
 	TRY(blame(op, config, "data", check_data(op, app_config.data)));
 	TRY(blame(op, config, "data", blank_store_check_directory(op)));
+	TRY(blame(op, config, "content.key_file", content_keys_check(op, app_config.data)));
 	TRY(check_files(op, config));
 	TRY(listeners_resolve(op, config, &all, &count));
 	for (size_t i = 0; i < count; i++)

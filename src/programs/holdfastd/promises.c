@@ -3,6 +3,7 @@
 #include "base/buf.h"
 #include "jobs/backup/settings.h"
 #include "net/renewal.h"
+#include "programs/runtime/search_index.h"
 #include "programs/runtime/storage.h"
 #include "programs/runtime/storage_monitor.h"
 
@@ -19,6 +20,8 @@ const char *promises_switched_off(struct arena *arena)
 			"the check for a backup (backup.required)"},
 		{backup_is_configured() && !backup_config.verify_ms,
 			"backup verification (backup.verify_period)"},
+		{search_index_shows_mail(),
+			"encryption of the search index (search.index: opensearch)"},
 		{!health_notify_after_ms, "mail to the operator (health.notify_after)"},
 	};
 

@@ -85,6 +85,7 @@
 #include "users/directory/tenants/tenants.h"
 #include "jobs/task/gc_purged_kind.h"
 #include "jobs/task/import_domain_kind.h"
+#include "jobs/task/encrypt_kind.h"
 #include "jobs/task/move_content_kind.h"
 #include "jobs/task/restore_account_kind.h"
 
@@ -604,6 +605,8 @@ static struct error *meet_neighbours(struct op *op, struct server *server)
 		node.settings.content});
 	task_gc_purged_set_stores(
 		content_bucket(&server->storage.content), server->storage.checkpoints);
+	task_encrypt_set_stores(server->storage.content.stored, server->storage.content.primary,
+		server->storage.content.fallback != NULL);
 	task_import_domain_set_node(node.id, server->data.path);
 	task_restore_account_set_content(server->storage.content.stored);
 	server->tasks = task_runner_start(
@@ -678,7 +681,7 @@ struct error *server_start(struct op *op, const struct config *config,
 	if (!err)
 		err = data_directory_make_room(op, &server->data);
 	if (!err) {
-		server->files = file_reload_new(config, server->admin);
+		server->files = file_reload_new(config, server->admin, &server->storage);
 		err = open_storage(op, server, config);
 	}
 	if (!err)

@@ -2,6 +2,7 @@ sources += files(
   'all_settings.c',
   'app_settings.c',
   'content.c',
+  'content_keys.c',
   'data_directory.c',
   'discovery.c',
   'event_bus.c',

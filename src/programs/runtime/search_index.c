@@ -1,10 +1,17 @@
 #include "programs/runtime/search_index.h"
 
+#include <unistd.h>
+
 #include "base/log.h"
-#include "storage/blob/blob_sealed.h"
+#include "base/keyring.h"
+#include "base/text_file.h"
 #include "search/index/fts5/fts5.h"
 #include "search/index/opensearch/opensearch.h"
 #include "base/file.h"
+
+#define INDEX_FOLDER "index"
+/* This file of the data directory names the key that the index is encrypted with. */
+#define INDEX_KEY_FILE "INDEX_KEY"
 
 enum index_kind { INDEX_AUTO, INDEX_FTS5, INDEX_OPENSEARCH, INDEX_NONE };
 
@@ -23,7 +30,7 @@ static struct {
 /* clang-format off */
 const struct setting search_index_settings[] = {
 	{"search.index", SETTING_CHOICE, &config.kind, .default_value = "auto", .choices = index_kinds,
-		.help = "Full-text index: SQLite files in the data directory, OpenSearch, or none. auto selects fts5, except with Cassandra, and unless content is encrypted, because the index is not."},
+		.help = "Full-text index: SQLite files in the data directory, OpenSearch, or none. auto selects fts5, except with Cassandra. With content.key_file, fts5 is encrypted, but OpenSearch is not."},
 	{"search.open_files", SETTING_NUMBER, &config.open_files, .default_value = "64", .min = 1, .max = 10000,
 		.help = "Number of account indexes kept open. Each uses up to 1 MiB of memory."},
 	{"search.fuzzy", SETTING_BOOL, &config.has_words, .default_value = "yes",
@@ -34,10 +41,14 @@ const size_t search_index_setting_count = ARRAY_SIZE(search_index_settings);
 
 static enum index_kind kind_in_force(bool is_embedded)
 {
-	bool is_encrypted = blob_sealed_config.key_file && *blob_sealed_config.key_file;
 	if (config.kind != INDEX_AUTO)
 		return (enum index_kind)config.kind;
-	return is_embedded && !is_encrypted ? INDEX_FTS5 : INDEX_NONE;
+	return is_embedded ? INDEX_FTS5 : INDEX_NONE;
+}
+
+bool search_index_shows_mail(void)
+{
+	return config.kind == INDEX_OPENSEARCH && keyring_first(&content_keyring);
 }
 
 static struct error *open_opensearch(struct op *op, struct index **ret_index)
@@ -75,20 +86,41 @@ static struct error *open_fts5(
 	return fts5_open(op, options, ret_index);
 }
 
+static struct error *remove_file(struct op *op, void *folder, const struct file_found *file)
+{
+	return file_remove_tree(op, arena_printf(&op->arena, "%s/%s", (char *)folder, file->path));
+}
+
+struct error *search_index_follow_key(struct op *op, const char *data)
+{
+	const struct seal_key *key = keyring_first(&content_keyring);
+	char *folder = (char *)arena_printf(&op->arena, "%s/" INDEX_FOLDER, data);
+	const char *path = arena_printf(&op->arena, "%s/" INDEX_KEY_FILE, data);
+	struct slice recorded;
+	if (!key)
+		return file_remove_tree(op, path);
+
+	const struct slice name = slice_from_cstr(seal_key_describe(&op->arena, key));
+	if (!text_file_read(op, path, KIB(1), &recorded) && slice_equal(recorded, name))
+		return NULL;
+	if (access(folder, F_OK) == 0)
+		TRY(file_walk(op, folder, remove_file, folder));
+	return file_replace(op, path, name);
+}
+
 struct error *search_index_open(struct op *op, const struct data_directory *data,
 	struct mail_store *store, bool is_embedded, struct search **ret_search)
 {
 	struct index *index;
 	enum index_kind kind = kind_in_force(is_embedded);
-	const struct fts5_options fts5 = {.folder = data_directory_file(&op->arena, data, "index"),
+	const struct fts5_options fts5 = {
+		.folder = data_directory_file(&op->arena, data, INDEX_FOLDER),
 		.open_files = config.open_files,
 		.rules = search_texts_rules(),
 		.has_words = config.has_words,
 		.has_attached = search_wants_attachments()};
 	*ret_search = NULL;
-	/* An index from before the encryption has the mail's text in the clear. */
-	if (kind != INDEX_FTS5 && blob_sealed_config.key_file)
-		TRY(file_remove_tree(op, fts5.folder));
+	TRY(search_index_follow_key(op, data->path));
 	if (kind == INDEX_NONE)
 		return NULL;
 	if (kind == INDEX_OPENSEARCH)

@@ -15,3 +15,10 @@ MUST_CHECK struct error *search_index_check(struct op *op, const char **ret_sett
 /* *ret_search is NULL if no index is configured. `is_embedded`: no other node writes the rows. */
 MUST_CHECK struct error *search_index_open(struct op *op, const struct data_directory *data,
 	struct mail_store *store, bool is_embedded, struct search **ret_search);
+
+/* Deletes the index files in the data directory unless they were written with the content key that
+ * now encrypts. The indexer rebuilds them. */
+MUST_CHECK struct error *search_index_follow_key(struct op *op, const char *data);
+
+/* Is mail encrypted at rest, but indexed in clear? */
+bool search_index_shows_mail(void);

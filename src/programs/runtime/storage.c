@@ -90,9 +90,9 @@ const struct setting storage_settings[] = {
 	{"content.compression", SETTING_CHOICE, &blob_sealed_config.compression, .default_value = "zstd", .choices = content_compressions,
 		.help = "Compression of new content. Compressed content is read with either value."},
 	{"content.key_file", SETTING_FILE, &blob_sealed_config.key_file, .default_value = "",
-		.help = "File of content encryption keys, one per line: a name and 64 hexadecimal digits. The first key encrypts; all keys decrypt."},
+		.help = "File of the keys that encrypt mail and secrets at rest, one per line: a name and 64 hexadecimal digits. The first key encrypts; all keys decrypt. A reload reads it again."},
 	{"content.accept_plain", SETTING_BOOL, &blob_sealed_config.accept_plain, .default_value = "no",
-		.help = "With content.key_file, also serve content that was stored unencrypted."},
+		.help = "With content.key_file, also serve content that was stored unencrypted, until holdfastctl store encrypt has encrypted it."},
 	{"content.cache", SETTING_BYTES, &content_cache_bytes, .default_value = "64 MiB", .max = 1099511627776,
 		.help = "Size of the cache for messages of up to 256 KiB from S3, PostgreSQL or Cassandra. 0 disables it."},
 	{"content.summary_cache", SETTING_BYTES, &mail_settings.summary_cache_bytes, .default_value = "32 MiB", .max = 1099511627776,
@@ -306,6 +306,7 @@ struct error *storage_open_rows(struct op *op, const struct data_directory *data
 	bool (*is_told_to_stop)(void), struct storage *storage)
 {
 	storage->folder = data->path;
+	TRY(blob_sealed_load_keys(op));
 	if (config.engine_kind == ENGINE_ROCKSDB)
 		TRY(open_rows(op, data, storage->owner, storage));
 	else
@@ -375,6 +376,7 @@ struct error *storage_open_copy(struct op *op, const struct data_directory *data
 		return op_fail(op, ERR_INVALID, "unknown content store \"%s\"", content_store);
 	config.engine_kind = ENGINE_ROCKSDB;
 	config.content_store = store;
+	TRY(blob_sealed_load_keys(op));
 	TRY(open_rows(op, data, (struct rocksdb_owner){0}, storage));
 
 	/* The caller may write, so older releases must refuse the store. Mail is also taken out of

@@ -5,12 +5,14 @@
 #include "base/parallel.h"
 #include "jobs/backup/restore.h"
 #include "mail/store/follow.h"
+#include "programs/runtime/content_keys.h"
 #include "programs/runtime/start_step.h"
 #include "storage/bucket/blob_owner.h"
 #include "storage/blob/blob_sealed.h"
 #include "storage/cluster/running.h"
 #include "storage/commit/commit.h"
 #include "storage/engine/change_log.h"
+#include "storage/schema/feature_level.h"
 #include "storage/schema/message.h"
 #include "storage/schema/queue.h"
 #include "storage/bucket/blob_s3.h"
@@ -32,12 +34,10 @@ static void add(struct op *op, struct store_needs *needs, const char *need)
 struct store_needs store_check_provided(struct op *op, const struct storage *storage)
 {
 	struct store_needs needs = {0};
-	const char *key;
+	const struct store_needs keys = content_keys_provided(op, keyring_keys(&content_keyring));
 	add(op, &needs, storage_content_name(&op->arena));
-	for (size_t i = 0; (key = blob_sealed_describe_key(&op->arena, storage->blobs, i)); i++)
-		add(op, &needs, arena_printf(&op->arena, NEED_KEY "%s", key));
-	if (!storage->blobs->encrypter || blob_sealed_config.accept_plain)
-		add(op, &needs, NEED_PLAIN);
+	for (size_t i = 0; i < keys.count; i++)
+		*ARENA_PUSH(&op->arena, needs.items, needs.count) = keys.items[i];
 	if (storage->content.fallback)
 		add(op, &needs, content_fallback_name(&op->arena));
 	return needs;
@@ -53,7 +53,8 @@ struct error *store_check_explain(struct op *op, struct slice need)
 			SLICE_ARG(need));
 	if (slice_equal(need, SLICE(NEED_PLAIN)))
 		return op_fail(op, ERR_INVALID,
-			"the store has unencrypted content; set content.accept_plain");
+			"the store has unencrypted content; set content.accept_plain until "
+			"`holdfastctl store encrypt` has finished");
 	return op_fail(op, ERR_INVALID,
 		"the store has encrypted content; set content.key_file to a file with "
 		"the " SLICE_FMT,
@@ -171,6 +172,9 @@ static struct error *require_unneeded(
 {
 	struct sample sample = {0};
 	const char *reason = store_check_explain(op, need)->message;
+	/* From feature level 9, a key also encrypts rows that no sample of mail shows. */
+	if (slice_starts_with(need, SLICE(NEED_KEY)) && features_allow(FEATURE_LEVEL_9))
+		return refuse(op, reason);
 	struct error *err = take_sample(op, storage, LARGE_SAMPLE, &sample);
 	if (!err && sample.is_everything && storage->cluster)
 		err = complete_sample(op, storage, &sample);
@@ -304,9 +308,11 @@ static struct error *check(struct op *op, struct storage *storage, bool is_start
 	/* Another node may have dropped a need of this one while no mail had it. */
 	TRY(store_needs_get(op, storage->engine, &recorded));
 	TRY(refuse_released_place(op, storage->engine, recorded, provided));
-	if (storage->is_checked)
-		return record(op, storage->engine, recorded,
-			(struct store_needs){provided.items, WRITTEN_NEEDS});
+	if (storage->is_checked) {
+		TRY(record(op, storage->engine, recorded,
+			(struct store_needs){provided.items, WRITTEN_NEEDS}));
+		return content_keys_follow_record(op, storage, recorded);
+	}
 
 	TRY(require_fitting_settings(op, storage, recorded, provided, &count));
 	/* In a running node, content_probe does the claiming. */
@@ -314,6 +320,8 @@ static struct error *check(struct op *op, struct storage *storage, bool is_start
 		TRY(content_claim(op, &storage->content));
 	op->deadline_ns = clock_monotonic_ns() + RECORD_TIMEOUT_NS;
 	TRY(update(op, storage->engine, recorded, provided, count));
+	TRY(store_needs_get(op, storage->engine, &recorded));
+	TRY(content_keys_follow_record(op, storage, recorded));
 	storage->is_checked = true;
 	return NULL;
 }
@@ -350,5 +358,9 @@ struct error *store_check_accept(struct op *op, struct storage *storage)
 	struct store_needs recorded;
 	TRY(store_needs_get(op, storage->engine, &recorded));
 	TRY(content_claim(op, &storage->content));
+	for (size_t i = 0; i < recorded.count; i++)
+		if (slice_starts_with(recorded.items[i], SLICE(NEED_KEY)) &&
+			!store_needs_have(provided, recorded.items[i]))
+			TRY(store_place_release(op, storage->engine, recorded.items[i]));
 	return update(op, storage->engine, recorded, provided, provided.count);
 }

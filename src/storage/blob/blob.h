@@ -1,7 +1,8 @@
 #pragma once
 
 /* The interface of a content store, which keeps immutable blobs by id. An id belongs to one blob,
- * is never reused and is not a hash. A SHA-256 stored with the blob detects damage. Thread-safe. */
+ * is never reused and is not a hash. Only a blob's encryption may change. A SHA-256 stored with the
+ * blob detects damage. Thread-safe. */
 
 #include "base/digest.h"
 #include "storage/engine/engine.h"
@@ -42,6 +43,9 @@ struct blob_ops {
 	/* NULL if an interrupted put leaves nothing behind. */
 	struct error *(*clean_up)(
 		struct blob_store *store, struct op *op, uint64_t before_us, size_t *ret_removed);
+	/* NULL in a layer that would only pass the call on. */
+	struct error *(*replace)(
+		struct blob_store *store, struct op *op, struct blob_id id, struct slice bytes);
 	void (*close)(struct blob_store *store);
 };
 
@@ -126,6 +130,19 @@ static inline void blob_read_many(
 	for (size_t i = 0; i < count; i++)
 		parts[i].err = blob_read(
 			store, op, parts[i].id, parts[i].offset, parts[i].length, &parts[i].bytes);
+}
+
+/* Replaces a blob's stored bytes with another encryption of the same content. After a crash or an
+ * error the blob has either the old bytes or the new ones, but a read during the call may get
+ * ERR_CORRUPT. With SLICE_NONE, it only removes what an interrupted call has left of the old bytes.
+ * It is not for inline content, which is encrypted again with its row. */
+MUST_CHECK static inline struct error *blob_replace(
+	struct blob_store *store, struct op *op, struct blob_id id, struct slice bytes)
+{
+	while (!store->ops->replace && store->below)
+		store = store->below;
+	return store->ops->replace ? store->ops->replace(store, op, id, bytes)
+				   : op_fail(op, ERR_INTERNAL, "the store cannot replace content");
 }
 
 /* Removing a missing blob succeeds. */

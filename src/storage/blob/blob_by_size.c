@@ -51,6 +51,17 @@ static struct error *by_size_remove(struct blob_store *store, struct op *op, str
 	return blob_remove(is_file ? self(store)->files : self(store)->rows, op, id);
 }
 
+/* The blob stays in its store whatever its new size is, because a move would not be atomic. */
+static struct error *by_size_replace(
+	struct blob_store *store, struct op *op, struct blob_id id, struct slice bytes)
+{
+	struct slice nothing;
+	struct error *err = blob_read(self(store)->rows, op, id, 0, 0, &nothing);
+	if (err && err->kind != ERR_NOT_FOUND)
+		return err;
+	return blob_replace(err ? self(store)->files : self(store)->rows, op, id, bytes);
+}
+
 static struct error *by_size_remove_many(
 	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
 {
@@ -107,6 +118,7 @@ static const struct blob_ops by_size_ops = {
 	.remove_many = by_size_remove_many,
 	.list = by_size_list,
 	.clean_up = by_size_clean_up,
+	.replace = by_size_replace,
 	.close = by_size_close,
 };
 

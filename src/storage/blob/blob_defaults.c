@@ -26,3 +26,13 @@ struct error *blob_clean_up_below(
 {
 	return blob_clean_up(store->below, op, before_us, ret_removed);
 }
+
+struct error *blob_replace_via_put(
+	struct blob_store *store, struct op *op, struct blob_id id, struct slice bytes)
+{
+	uint8_t digest[SHA256_SIZE];
+	if (!bytes.ptr)
+		return NULL;
+	sha256_of(bytes, digest);
+	return blob_put(store, op, id, bytes, slice_of(digest, sizeof(digest)), NULL);
+}

@@ -10,6 +10,10 @@ MUST_CHECK struct error *blob_read_via_many(struct blob_store *store, struct op 
 MUST_CHECK struct error *blob_remove_via_many(
 	struct blob_store *store, struct op *op, struct blob_id id);
 
+/* Replaces a blob in a store whose put overwrites atomically. */
+MUST_CHECK struct error *blob_replace_via_put(
+	struct blob_store *store, struct op *op, struct blob_id id, struct slice bytes);
+
 /* These pass the call to `store->below`. */
 MUST_CHECK struct error *blob_list_below(struct blob_store *store, struct op *op,
 	struct slice after, size_t limit, struct blob_id **ret_ids, size_t *ret_count);

@@ -7,12 +7,14 @@
 #include <xxhash.h>
 
 #include "base/clock.h"
+#include "base/random.h"
 #include "storage/schema/content.h"
 #include "storage/blob/blob_defaults.h"
 #include "storage/blob/blob_verified.h"
 
 #define CHUNK_SIZE MIB(1)
 #define BYTES_AT_ONCE MIB(4)
+#define CHUNKS_DELETED_AT_ONCE 16
 #define CHUNKS_MAX (MIB(4096) / BLOB_BLOCK)
 
 struct blob_engine {
@@ -31,12 +33,12 @@ static size_t chunk_size(const struct blob_info *info)
 }
 
 static void add_rows(struct op *op, struct blob_id id, struct slice content, struct slice sha256,
-	struct mutations *out)
+	uint64_t generation, uint64_t version, struct mutations *out)
 {
 	struct arena *arena = &op->arena;
 	struct slice partition = key_id(arena, id.uuid);
-	uint64_t now_us = clock_realtime_us();
 	struct blob_info info = {.size = content.len,
+		.generation = generation,
 		.sha256 = sha256,
 		.xxh3 = XXH3_64bits(content.ptr, content.len)};
 	/* Large content is read in blocks, so its chunks get the size of a block. */
@@ -45,22 +47,24 @@ static void add_rows(struct op *op, struct blob_id id, struct slice content, str
 	for (size_t from = 0; from < content.len; from += chunk_size(&info)) {
 		struct blob_chunk chunk = {
 			.bytes = slice_range(content, from, from + chunk_size(&info))};
-		mutations_put(out, &blob_table, partition, key_blob_chunk(arena, info.chunks++),
-			row_encode_in(arena, &blob_chunk_row, &chunk), now_us);
+		mutations_put(out, &blob_table, partition,
+			key_blob_chunk_of(arena, generation, info.chunks++),
+			row_encode_in(arena, &blob_chunk_row, &chunk), version);
 	}
 	mutations_put(out, &blob_table, partition, key_kind_row(arena, BLOB_INFO),
-		row_encode_in(arena, &blob_info_row, &info), now_us);
+		row_encode_in(arena, &blob_info_row, &info), version);
 }
 
 /* Writes to a remote engine about BYTES_AT_ONCE at a time. Sent all at once, the chunks of a large
  * blob would queue past their deadlines. */
-static struct error *write_rows(struct op *op, struct engine *engine, const struct mutations *rows)
+static struct error *write_rows(struct op *op, struct engine *engine, const struct mutations *rows,
+	enum engine_durability durability)
 {
 	size_t step =
 		engine->is_shared ? BYTES_AT_ONCE / rows->items[0].value.len + 1 : rows->count;
 	for (size_t from = 0; from < rows->count; from += step) {
-		struct error *err = engine_write(
-			engine, op, rows->items + from, MIN_OF(rows->count - from, step), DURABLE);
+		struct error *err = engine_write(engine, op, rows->items + from,
+			MIN_OF(rows->count - from, step), durability);
 		if (err && from && error_nothing_written(err))
 			return op_fail(op, ERR_UNCERTAIN, "partly written: %s",
 				error_chain(&op->arena, err));
@@ -73,13 +77,13 @@ static struct error *engine_blob_put(struct blob_store *store, struct op *op, st
 	struct slice content, struct slice sha256, struct mutations *staged)
 {
 	if (staged && content.len <= CHUNK_SIZE) {
-		add_rows(op, id, content, sha256, staged);
+		add_rows(op, id, content, sha256, 0, clock_realtime_us(), staged);
 		return NULL;
 	}
 	struct mutations rows;
 	mutations_init(&rows, &op->arena);
-	add_rows(op, id, content, sha256, &rows);
-	return write_rows(op, engine_of(store), &rows);
+	add_rows(op, id, content, sha256, 0, clock_realtime_us(), &rows);
+	return write_rows(op, engine_of(store), &rows, DURABLE);
 }
 
 static struct engine_read read_of(struct op *op, struct blob_id id, struct slice key)
@@ -112,13 +116,15 @@ static struct error *take_chunk(struct op *op, struct engine *engine, struct blo
 
 /* Appends the bytes from `at` towards `to`, as many as one request to the engine can fetch. */
 static struct error *add_chunks(struct op *op, struct engine *engine, struct blob_id id,
-	size_t size, uint64_t at, uint64_t to, struct buf *out)
+	const struct blob_info *info, uint64_t at, uint64_t to, struct buf *out)
 {
+	const size_t size = chunk_size(info);
 	const uint64_t first = at / size;
 	const size_t count = MIN_OF((to - 1) / size - first + 1, MAX_OF(BYTES_AT_ONCE / size, 1));
 	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, count);
 	for (size_t i = 0; i < count; i++)
-		reads[i] = read_of(op, id, key_blob_chunk(&op->arena, (uint32_t)(first + i)));
+		reads[i] = read_of(op, id,
+			key_blob_chunk_of(&op->arena, info->generation, (uint32_t)(first + i)));
 	TRY(engine_get_many(engine, op, reads, count, READ_RELAXED));
 	for (size_t i = 0; i < count; i++) {
 		struct slice chunk = SLICE_NONE;
@@ -176,7 +182,7 @@ static struct error *finish_read(
 	const uint64_t from = MIN_OF(part->offset, info.size);
 	const uint64_t length = MIN_OF(part->length, info.size - from);
 	part->bytes = SLICE("");
-	if (length && needs_first_chunk(part))
+	if (length && needs_first_chunk(part) && !info.generation)
 		TRY(take_chunk(op, engine, part->id, 0, &reads[1], &part->bytes));
 	if (part->bytes.len < length) {
 		struct buf joined = buf_in(&op->arena);
@@ -185,8 +191,8 @@ static struct error *finish_read(
 		struct arena_mark mark = arena_mark(&op->arena);
 		while (joined.len < length)
 			TRY(op_release(op, mark,
-				add_chunks(op, engine, part->id, chunk_size(&info),
-					from + joined.len, from + length, &joined)));
+				add_chunks(op, engine, part->id, &info, from + joined.len,
+					from + length, &joined)));
 		part->bytes = buf_as_slice(&joined);
 	}
 	if (length == info.size)
@@ -215,16 +221,109 @@ static void engine_blob_read_many(
 	}
 }
 
+/* Deletes the chunks with keys in the range whose versions are below `version`. */
+static struct error *delete_chunks(struct op *op, struct engine *engine, struct slice partition,
+	struct key_gap range, uint64_t version)
+{
+	char last[1 + sizeof(uint64_t) + sizeof(uint32_t) + 1];
+	const struct arena_mark mark = arena_mark(&op->arena);
+	for (;;) {
+		struct engine_rows found;
+		struct mutations deletes;
+		TRY(engine_scan(engine, op, &blob_table, partition, range.from, range.to,
+			CHUNKS_DELETED_AT_ONCE, false, READ_NORMAL, &found));
+		mutations_init(&deletes, &op->arena);
+		for (const struct engine_row *row = found.rows; row != found.rows + found.count;
+			row++)
+			if (row->version < version)
+				mutations_delete(
+					&deletes, &blob_table, partition, row->key, row->version);
+		TRY(engine_write(engine, op, deletes.items, deletes.count, DURABLE));
+		if (found.count < CHUNKS_DELETED_AT_ONCE)
+			return NULL;
+
+		const struct slice key =
+			slice_range(found.rows[found.count - 1].key, 0, sizeof(last) - 1);
+		memset(last, 0, sizeof(last));
+		COPY_BYTES(last, sizeof(last), key);
+		range.from = slice_of(last, key.len + 1);
+		arena_release(&op->arena, mark);
+	}
+}
+
+static struct error *delete_later_chunks(
+	struct op *op, struct engine *engine, struct slice partition)
+{
+	return delete_chunks(op, engine, partition,
+		(struct key_gap){key_kind_row(&op->arena, BLOB_LATER_CHUNK)}, UINT64_MAX);
+}
+
+/* Deletes the chunks that the info row has replaced. Another generation with the info row's version
+ * stays, because a concurrent replacement may still win with it. If the blob was removed meanwhile,
+ * the replacement's own chunks are deleted. */
+static struct error *delete_replaced_chunks(
+	struct op *op, struct engine *engine, struct slice partition)
+{
+	struct arena *arena = &op->arena;
+	struct engine_row row;
+	struct blob_info info;
+	bool found;
+	TRY(engine_get(engine, op, &blob_table, partition, key_kind_row(arena, BLOB_INFO),
+		engine->has_remote_datacenters ? READ_EVERYWHERE : READ_NORMAL, &found, &row));
+	if (!found)
+		return delete_later_chunks(op, engine, partition);
+	TRY(row_decode(op, &blob_info_row, row.value, &info));
+	if (!info.generation)
+		return NULL;
+
+	const struct key_gap below = {
+		key_blob_chunk(arena, 0), key_blob_chunk_of(arena, info.generation, 0)};
+	const struct key_gap above = {key_blob_chunk_of(arena, info.generation, UINT32_MAX)};
+	TRY(delete_chunks(op, engine, partition, below, row.version));
+	return delete_chunks(op, engine, partition, above, row.version);
+}
+
+/* The new rows get the next version, so that a removal since the info row was read wins. Each data
+ * centre has the new chunks before the info row names them. */
+static struct error *engine_blob_replace(
+	struct blob_store *store, struct op *op, struct blob_id id, struct slice bytes)
+{
+	struct engine *engine = engine_of(store);
+	const struct slice partition = key_id(&op->arena, id.uuid);
+	struct engine_row old;
+	bool found = false;
+	if (bytes.ptr)
+		TRY(engine_get(engine, op, &blob_table, partition,
+			key_kind_row(&op->arena, BLOB_INFO), READ_NORMAL, &found, &old));
+	if (found) {
+		uint8_t digest[SHA256_SIZE];
+		struct mutations rows;
+		sha256_of(bytes, digest);
+		mutations_init(&rows, &op->arena);
+		add_rows(op, id, bytes, slice_of(digest, sizeof(digest)), random_u64() | 1,
+			old.version + 1, &rows);
+		const struct mutation *info = &rows.items[--rows.count];
+		TRY(write_rows(op, engine, &rows, DURABLE_EVERYWHERE));
+		TRY(engine_write(engine, op, info, 1, DURABLE_EVERYWHERE));
+	}
+	return delete_replaced_chunks(op, engine, partition);
+}
+
 /* Finds the number of a blob's last chunk by a scan, because an uncertain put may not have written
  * the info row. The result is 0 if the scan finds nothing. Chunk 0 is always deleted, because an
  * uncertain put may have left rows that no read sees yet. The scan skips it, since it holds the
- * whole of most messages. */
+ * whole of most messages. The chunks of replacements sort last, and are deleted on the way. */
 static struct error *find_last_chunk(
 	struct op *op, struct engine *engine, struct slice partition, uint32_t *ret_last)
 {
 	struct engine_rows chunks;
 	TRY(engine_scan(engine, op, &blob_table, partition, key_blob_chunk(&op->arena, 1),
 		SLICE_NONE, 1, true, READ_NORMAL, &chunks));
+	if (chunks.count && AT(chunks.rows[0].key, 0) == BLOB_LATER_CHUNK) {
+		TRY(delete_later_chunks(op, engine, partition));
+		TRY(engine_scan(engine, op, &blob_table, partition, key_blob_chunk(&op->arena, 1),
+			key_kind_row(&op->arena, BLOB_LATER_CHUNK), 1, true, READ_NORMAL, &chunks));
+	}
 	struct reader key =
 		reader_of(chunks.count ? slice_from(chunks.rows[0].key, 1) : SLICE_NONE);
 	*ret_last = reader_u32(&key);
@@ -287,6 +386,7 @@ static const struct blob_ops engine_blob_ops = {
 	.remove = blob_remove_via_many,
 	.remove_many = engine_blob_remove_many,
 	.list = engine_blob_list,
+	.replace = engine_blob_replace,
 	.close = engine_blob_close,
 };
 

@@ -4,6 +4,8 @@
 
 #include "base/digest.h"
 #include "storage/blob/blob_defaults.h"
+#include "storage/blob/blob_sealed.h"
+#include "storage/schema/feature_level.h"
 
 struct blob_fallback {
 	struct blob_store store; /* `below` is the primary store */
@@ -132,6 +134,11 @@ struct error *blob_ensure_copy(struct blob_store *store, struct op *op, struct b
 		TRY(blob_put_copy(store, op, id, bytes, NULL));
 		TRY(blob_read(store, op, id, 0, UINT64_MAX, &stored));
 	}
+	/* The stored copy may need a key that has been retired since it was made. */
+	if (!slice_equal(stored, bytes) && blob_forms_agree(op, id, stored, bytes))
+		return blob_is_inline(id) || !features_allow(FEATURE_LEVEL_9)
+			       ? NULL
+			       : blob_reencrypt(store, op, id, &(uint64_t){0});
 	return slice_equal(stored, bytes)
 		       ? NULL
 		       : op_fail(op, ERR_CORRUPT,

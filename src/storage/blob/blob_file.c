@@ -19,6 +19,7 @@
 #include "base/file.h"
 #include "base/health.h"
 #include "base/log.h"
+#include "storage/blob/blob_defaults.h"
 
 HEALTH_SIGNAL(reads_fail, HEALTH_STORAGE, 3,
 	"content files cannot be read; check the disk and the permissions of the data directory",
@@ -406,6 +407,7 @@ static const struct blob_ops file_ops = {
 	.remove = file_remove,
 	.list = file_list,
 	.clean_up = file_clean_up,
+	.replace = blob_replace_via_put,
 	.close = file_close,
 };
 

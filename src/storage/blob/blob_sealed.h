@@ -2,6 +2,7 @@
 
 /* A layer over any content store that compresses and encrypts content. seal.h has the format. */
 
+#include "base/keyring.h"
 #include "storage/blob/blob.h"
 
 enum blob_compression { BLOB_PLAIN, BLOB_ZSTD };
@@ -10,6 +11,9 @@ struct blob_sealed_config {
 	int compression;      /* enum blob_compression, for new content */
 	const char *key_file; /* NULL: content is not encrypted */
 	bool accept_plain;    /* with keys, also serve unencrypted content */
+	/* The store uses this keyring, which a reload can change. NULL: it reads key_file itself.
+	 */
+	const struct keyring *keyring;
 };
 
 extern struct blob_sealed_config blob_sealed_config;
@@ -19,6 +23,9 @@ bool blob_sealed_is_wanted(const struct blob_sealed_config *config);
 
 /* Checks the configuration. ERR_INVALID: the keys cannot be used. */
 MUST_CHECK struct error *blob_sealed_check(struct op *op, const struct blob_sealed_config *config);
+
+/* Reads content.key_file into content_keyring, unless that has been done. */
+MUST_CHECK struct error *blob_sealed_load_keys(struct op *op);
 
 /* On success, the new store owns `below`. If `below` is NULL, the store serves only
  * blob_decrypt_value. ERR_INVALID: the keys cannot be used. */
@@ -39,5 +46,20 @@ MUST_CHECK struct error *blob_decrypt_value(struct blob_store *store, struct op 
 MUST_CHECK struct error *blob_keyed_digest(struct blob_store *store, struct op *op,
 	struct slice text, uint8_t ret_digest[static SHA256_SIZE]);
 
-/* Returns the name and the fingerprint of one of the store's keys, or NULL after the last. */
-const char *blob_sealed_describe_key(struct arena *arena, struct blob_store *store, size_t index);
+/* Encrypts stored content or a stored value again with the first key of content.key_file.
+ * *ret_renewed is SLICE_NONE if it has that key already. It is also SLICE_NONE if it has a key that
+ * the file lacks, because it then needs none of the file's keys. */
+MUST_CHECK struct error *blob_reencrypt_value(
+	struct op *op, struct blob_id id, struct slice stored, struct slice *ret_renewed);
+
+/* Opens a value that is plain, or encrypted with any key of content.key_file. */
+MUST_CHECK struct error *blob_open_value(
+	struct op *op, struct blob_id id, struct slice stored, struct slice *ret_value);
+
+/* Does what blob_reencrypt_value() does to a blob of `stored`, which is a store below compression
+ * and encryption. *ret_bytes is the number of bytes written. */
+MUST_CHECK struct error *blob_reencrypt(
+	struct blob_store *stored, struct op *op, struct blob_id id, uint64_t *ret_bytes);
+
+/* Do the keys of content.key_file open two stored forms of a blob to the same content? */
+bool blob_forms_agree(struct op *op, struct blob_id id, struct slice first, struct slice second);

@@ -84,6 +84,18 @@ static struct error *verified_put(struct blob_store *store, struct op *op, struc
 	return change_log_add_content(op, change_log_of(self(store)->engine), id.uuid);
 }
 
+static struct error *verified_replace(
+	struct blob_store *store, struct op *op, struct blob_id id, struct slice bytes)
+{
+	const uint64_t version = clock_realtime_us();
+	TRY(blob_replace(store->below, op, id, bytes));
+	if (!bytes.ptr)
+		return NULL;
+	byte_cache_forget(self(store)->sums, id.uuid);
+	write_sums(store, op, id, bytes, version);
+	return change_log_add_content(op, change_log_of(self(store)->engine), id.uuid);
+}
+
 static bool is_whole(const struct blob_part *part)
 {
 	return !part->offset && part->length >= MAX_CONTENT_OFFSET;
@@ -236,6 +248,7 @@ static const struct blob_ops verified_ops = {
 	.remove_many = verified_remove_many,
 	.list = blob_list_below,
 	.clean_up = blob_clean_up_below,
+	.replace = verified_replace,
 	.close = verified_close,
 };
 

@@ -47,8 +47,9 @@ static struct error *matches_sharer(struct op *op, struct engine *engine, struct
 	return NULL;
 }
 
-/* The header has the checksum of the content. Encrypted frames are authenticated whenever they are
- * opened, so only unencrypted ones are opened here. `expected` is empty if no row has it. */
+/* A header without a salt has the checksum of the content. Encrypted frames are authenticated
+ * whenever they are opened, so only unencrypted ones are opened here. `expected` is empty if no row
+ * has it. */
 static struct error *matches_sealed(struct op *op, struct blob_id id, struct slice bytes,
 	struct slice expected, bool *ret_matches)
 {
@@ -56,7 +57,8 @@ static struct error *matches_sealed(struct op *op, struct blob_id id, struct sli
 	struct slice content;
 	size_t missing;
 	TRY(seal_read_header(op, bytes, &header, &missing));
-	*ret_matches = !missing && (!expected.len || slice_equal(header.sha256, expected));
+	*ret_matches = !missing && (!expected.len || !header.sha256.len ||
+					   slice_equal(header.sha256, expected));
 	if (!*ret_matches || header.is_encrypted)
 		return NULL;
 	struct seal_span span = seal_span_of(&header, 0, header.size);

@@ -13,7 +13,8 @@
 #include <zstd.h>
 
 #include "base/buf.h"
-#include "base/hex.h"
+#include "base/random.h"
+#include "storage/schema/feature_level.h"
 
 #define FRAME_BYTES KIB(64) /* a partial read must unseal at least one whole frame */
 #define FRAME_BYTES_MAX MIB(16)
@@ -26,61 +27,10 @@
 
 /* No message starts with these bytes. The last one is the format's version. */
 static const struct slice magic = SLICE_INIT("\x89HFSEAL\x01");
+static const struct slice salted_magic = SLICE_INIT("\x89HFSEAL\x02");
 #define FIXED_BYTES (8 + 1 + SEAL_KEY_ID_BYTES + 4 + 8 + SHA256_SIZE + 4)
 
 enum { FLAG_ENCRYPTED = 1 };
-
-/* ---- Keys ---- */
-
-static bool parse_key(struct slice hex, uint8_t *ret_bytes)
-{
-	return hex_parse(hex, ret_bytes, SEAL_KEY_BYTES);
-}
-
-static const struct seal_key *find_key(const struct seal_keys *keys, struct slice id)
-{
-	for (size_t i = 0; i < keys->count; i++)
-		if (slice_equal(slice_of(keys->items[i].id, SEAL_KEY_ID_BYTES), id))
-			return &keys->items[i];
-	return NULL;
-}
-
-static struct error *parse_line(
-	struct op *op, struct slice line, size_t number, struct seal_keys *keys)
-{
-	struct seal_key key = {0};
-	struct slice name;
-	struct slice hex = line;
-	slice_split(&hex, ' ', &name);
-	hex = slice_trim(hex);
-	if (!name.len || name.len > sizeof(key.id) || !parse_key(hex, key.bytes))
-		return op_fail(op, ERR_INVALID,
-			"line %zu of the key file must be a name and 64 hexadecimal digits",
-			number);
-	COPY_BYTES(key.id, sizeof(key.id), name);
-	if (find_key(keys, slice_of(key.id, sizeof(key.id))))
-		return op_fail(
-			op, ERR_INVALID, "line %zu of the key file repeats a key name", number);
-	keys->items = arena_grow(&op->arena, keys->items, keys->count * sizeof(key),
-		(keys->count + 1) * sizeof(key));
-	keys->items[keys->count++] = key;
-	return NULL;
-}
-
-struct error *seal_keys_parse(struct op *op, struct slice text, struct seal_keys *ret_keys)
-{
-	struct slice line;
-	struct seal_keys keys = {0};
-	for (size_t number = 1; slice_split(&text, '\n', &line); number++) {
-		line = slice_trim(line);
-		if (line.len && AT(line, 0) != '#')
-			TRY(parse_line(op, line, number, &keys));
-	}
-	if (!keys.count)
-		return op_fail(op, ERR_INVALID, "the key file contains no key");
-	*ret_keys = keys;
-	return NULL;
-}
 
 /* ---- Idle zstd contexts ---- */
 
@@ -241,13 +191,17 @@ static struct slice fixed_header(struct op *op, const struct seal_key *key, stru
 	struct slice sha256, uint32_t frame_count)
 {
 	static const uint8_t no_key[SEAL_KEY_ID_BYTES];
+	const bool has_salt = key && features_allow(FEATURE_LEVEL_9);
+	uint8_t salt[SHA256_SIZE];
 	struct buf header = buf_in(&op->arena);
-	buf_append(&header, magic);
+	if (has_salt)
+		random_bytes(salt, sizeof(salt));
+	buf_append(&header, has_salt ? salted_magic : magic);
 	buf_u8(&header, key ? FLAG_ENCRYPTED : 0);
 	buf_append(&header, slice_of(key ? key->id : no_key, SEAL_KEY_ID_BYTES));
 	buf_u32(&header, FRAME_BYTES);
 	buf_u64(&header, content.len);
-	buf_append(&header, sha256);
+	buf_append(&header, has_salt ? slice_of(salt, sizeof(salt)) : sha256);
 	buf_u32(&header, frame_count);
 	return buf_as_slice(&header);
 }
@@ -306,7 +260,29 @@ struct error *seal(struct op *op, const struct seal_keys *keys, bool compress, s
 
 bool seal_has_magic(struct slice bytes)
 {
-	return slice_starts_with(bytes, magic);
+	return slice_starts_with(bytes, magic) || slice_starts_with(bytes, salted_magic);
+}
+
+struct slice seal_key_of(struct slice start)
+{
+	const bool is_encrypted = seal_has_magic(start) && start.len >= SEAL_START_BYTES &&
+				  AT(start, magic.len) == FLAG_ENCRYPTED;
+	return is_encrypted ? slice_range(start, magic.len + 1, SEAL_START_BYTES) : SLICE_NONE;
+}
+
+bool seal_is_current(const struct seal_keys *keys, struct slice start)
+{
+	return keys->count && slice_starts_with(start, salted_magic) &&
+	       seal_keys_find(keys, seal_key_of(start)) == keys->items;
+}
+
+bool seal_matches_checksum(const struct seal_header *header, struct slice content)
+{
+	uint8_t digest[SHA256_SIZE];
+	if (!header->sha256.len)
+		return true;
+	sha256_of(content, digest);
+	return slice_equal(slice_of(digest, sizeof(digest)), header->sha256);
 }
 
 static uint32_t length_of(const struct seal_header *header, uint32_t frame)
@@ -323,8 +299,9 @@ static size_t plain_length_of(const struct seal_header *header, uint32_t frame)
 
 static struct error *check_header(struct op *op, const struct seal_header *header, uint8_t flags)
 {
-	bool is_sound = flags <= FLAG_ENCRYPTED && header->frame_bytes >= KIB(4) &&
-			header->frame_bytes <= FRAME_BYTES_MAX && header->size <= CONTENT_MAX &&
+	bool is_sound = flags <= FLAG_ENCRYPTED && (header->is_encrypted || header->sha256.len) &&
+			header->frame_bytes >= KIB(4) && header->frame_bytes <= FRAME_BYTES_MAX &&
+			header->size <= CONTENT_MAX &&
 			header->frame_count == frame_count_of(header->size, header->frame_bytes);
 	return is_sound ? NULL
 			: op_fail(op, ERR_CORRUPT,
@@ -339,7 +316,7 @@ struct error *seal_read_header(
 		return NULL;
 	struct reader reader = reader_of(bytes);
 	struct seal_header header = {0};
-	if (!slice_equal(reader_bytes(&reader, magic.len), magic))
+	if (!seal_has_magic(reader_bytes(&reader, magic.len)))
 		return op_fail(op, ERR_CORRUPT, "the content is neither compressed nor encrypted");
 	uint8_t flags = reader_u8(&reader);
 	header.is_encrypted = flags & FLAG_ENCRYPTED;
@@ -347,6 +324,8 @@ struct error *seal_read_header(
 	header.frame_bytes = reader_u32(&reader);
 	header.size = reader_u64(&reader);
 	header.sha256 = reader_bytes(&reader, SHA256_SIZE);
+	if (slice_starts_with(bytes, salted_magic))
+		header.sha256 = SLICE_NONE;
 	header.frame_count = reader_u32(&reader);
 	TRY(check_header(op, &header, flags));
 	size_t length = FIXED_BYTES + (size_t)header.frame_count * 4;
@@ -402,7 +381,8 @@ struct error *seal_open(struct op *op, const struct seal_keys *keys, struct blob
 	struct slice *ret_content)
 {
 	struct cipher cipher = {.header = slice_range(header->bytes, 0, FIXED_BYTES)};
-	const struct seal_key *key = header->is_encrypted ? find_key(keys, header->key_id) : NULL;
+	const struct seal_key *key =
+		header->is_encrypted ? seal_keys_find(keys, header->key_id) : NULL;
 	if (header->is_encrypted && !key)
 		return op_fail(op, ERR_UNAVAILABLE,
 			"content %s requires a key that is not in content.key_file: %.*s",

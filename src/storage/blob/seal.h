@@ -4,34 +4,14 @@
  * frames, each compressed and encrypted separately, so that a part can be read without the rest.
  * The functions do no I/O and are thread-safe.
  *
- * Each blob has its own key, derived from the key in the key file, the blob's id and its header,
- * which includes its checksum. So different content never shares a key and nonce, and sealing the
- * same content again in the same way gives the same bytes. */
+ * Each encryption has its own key, derived from the key in the key file, the blob's id and its
+ * header. From feature level 9, the header of encrypted content has a random salt instead of the
+ * content's checksum, so no nonce is used twice, and the header confirms no guess. */
 
 #include "base/digest.h"
-#include "base/op.h"
+#include "base/keyring.h"
 #include "storage/schema/ids.h"
 #include "storage/schema/keys.h"
-
-#define SEAL_KEY_BYTES 32
-#define SEAL_KEY_ID_BYTES 16
-
-struct seal_key {
-	uint8_t id[SEAL_KEY_ID_BYTES]; /* the key's name, padded with NULs */
-	uint8_t bytes[SEAL_KEY_BYTES];
-};
-
-/* The first key encrypts new content. All of them can decrypt. */
-struct seal_keys {
-	struct seal_key *items;
-	size_t count;
-};
-
-/* Parses lines of "name key", where the key is 64 hexadecimal digits, into the arena. Blank lines
- * and # comments are skipped. ERR_INVALID: a line is malformed, a name is repeated, or there is no
- * key. */
-MUST_CHECK struct error *seal_keys_parse(
-	struct op *op, struct slice text, struct seal_keys *ret_keys);
 
 /* Encodes content in the sealed format. It is compressed only with `compress`, and encrypted only
  * if there are keys. */
@@ -44,13 +24,26 @@ struct seal_header {
 	struct slice key_id;
 	uint32_t frame_bytes; /* content bytes in each frame but the last */
 	uint32_t frame_count;
-	uint64_t size; /* the size of the original content */
-	struct slice sha256;
+	uint64_t size;        /* the size of the original content */
+	struct slice sha256;  /* of the original content; empty if the header has a salt */
 	struct slice lengths; /* the stored length of each frame, 4 bytes each */
 };
 
 /* Do these bytes start with the magic of sealed content? It is 8 bytes long. */
 bool seal_has_magic(struct slice bytes);
+
+/* The bytes that seal_is_current() needs. */
+#define SEAL_START_BYTES (8 + 1 + SEAL_KEY_ID_BYTES)
+
+/* Returns the name of the key that encrypts content with this start, or an empty slice. */
+struct slice seal_key_of(struct slice start);
+
+/* Is content with this start encrypted with the first key, and with a salt? */
+bool seal_is_current(const struct seal_keys *keys, struct slice start);
+
+/* Does opened content have its header's checksum? If the header has a salt instead, decryption has
+ * verified the content. */
+bool seal_matches_checksum(const struct seal_header *header, struct slice content);
 
 /* Parses the header at the start of `bytes`. If *ret_missing is not 0, call again with at least
  * that many more bytes. ERR_CORRUPT: the header is invalid. */

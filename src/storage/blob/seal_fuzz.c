@@ -1,6 +1,9 @@
 #include <assert.h>
 
 #include "storage/blob/seal.h"
+#include "storage/engine/row_cipher.h"
+#include "storage/schema/feature_level.h"
+#include "storage/schema/totp.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 
@@ -19,8 +22,20 @@ static void open_some(struct op *op, const struct seal_keys *keys, struct slice 
 		assert(content.len >= header.size - from);
 }
 
+/* The bytes are opened as a stored row, and must come back from their encryption as one. */
+static void open_as_row(struct op *op, struct slice bytes)
+{
+	const struct mutation row = {&totp_table, SLICE("partition"), SLICE("\0"), bytes};
+	struct engine_row read = {row.key, bytes};
+	if (!row_from_stored(op, row.table, row.partition, &read))
+		assert(!read.is_damaged || !read.value.len);
+	read.value = row_to_stored(&op->arena, &row);
+	assert(!row_from_stored(op, row.table, row.partition, &read) &&
+		slice_equal(read.value, bytes));
+}
+
 /* The first byte chooses whether the rest is parsed as keys, opened as sealed content, or
- * sealed. */
+ * sealed. Its high bit adds a key. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	if (!size)
@@ -31,6 +46,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	struct seal_keys keys = {0};
 	struct slice sealed;
 	uint8_t digest[SHA256_SIZE] = {0};
+	features_use(FEATURE_LEVEL_LATEST);
+	if (bytes[0] & 0x80) {
+		assert(!seal_keys_parse(&op,
+			SLICE("key "
+			      "1111111111111111111111111111111111111111111111111111111111111111"),
+			&keys));
+		if (!keyring_first(&content_keyring))
+			keyring_use(&content_keyring, &keys);
+		open_as_row(&op, rest);
+	}
 	switch (bytes[0] % 3) {
 	case 0:
 		if (!seal_keys_parse(&op, rest, &keys))

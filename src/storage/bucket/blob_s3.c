@@ -167,6 +167,20 @@ static struct error *require_right_to_remove(struct op *op, struct blob_store *s
 	return self(store)->token ? token_require_no_clone(op, self(store)->token) : NULL;
 }
 
+/* Overwriting needs the right to remove, because a clone may lack the new key. */
+static struct error *s3_blob_replace(
+	struct blob_store *store, struct op *op, struct blob_id id, struct slice bytes)
+{
+	uint8_t digest[SHA256_SIZE];
+	if (!bytes.ptr)
+		return NULL;
+	TRY(require_right_to_remove(op, store));
+	sha256_of(bytes, digest);
+	return s3_put(op, self(store)->s3, key_of(op, store, id), bytes,
+		(struct s3_metadata){slice_of(digest, sizeof(digest)),
+			uuid_text(&op->arena, id.uuid), .replaces = true});
+}
+
 static struct error *s3_blob_remove(struct blob_store *store, struct op *op, struct blob_id id)
 {
 	TRY(require_right_to_remove(op, store));
@@ -232,6 +246,7 @@ static const struct blob_ops s3_ops = {
 	.remove_many = s3_blob_remove_many,
 	.list = s3_blob_list,
 	.clean_up = s3_blob_clean_up,
+	.replace = s3_blob_replace,
 	.close = s3_blob_close,
 };
 

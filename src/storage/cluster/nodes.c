@@ -1,11 +1,25 @@
 #include "storage/cluster/nodes.h"
 
 #include "base/clock.h"
+#include "base/keyring.h"
 #include "base/sync.h"
 #include "storage/schema/cluster.h"
 #include "storage/schema/feature_level.h"
 
+#define NEW_KEY_NS (60 * NS_PER_S)
 #define NODES_MAX 10000
+
+struct slice node_key(struct arena *arena)
+{
+	const struct seal_key *key = keyring_first(&content_keyring);
+	return slice_from_cstr(key ? seal_key_describe(arena, key) : "");
+}
+
+bool node_has_new_key(void)
+{
+	const uint64_t rotated_ns = keyring_rotated_ns(&content_keyring);
+	return rotated_ns && clock_monotonic_ns() < rotated_ns + NEW_KEY_NS;
+}
 
 struct error *node_announce(struct op *op, struct engine *engine, const struct node_info *node)
 {
@@ -25,7 +39,9 @@ struct error *node_announce(struct op *op, struct engine *engine, const struct n
 		.content = node->settings.content,
 		.collect_ms = node->collect_ms,
 		.followers = node->followers,
-		.lacks_bus = node->lacks_bus};
+		.lacks_bus = node->lacks_bus,
+		.key = node_key(arena),
+		.has_new_key = node_has_new_key()};
 	struct mutations rows;
 	mutations_init(&rows, arena);
 	mutations_put(&rows, &node_table, key_shard(arena, 0, 0), key_id_row(arena, 0, node->id),
@@ -78,6 +94,8 @@ struct error *node_list(
 			.collect_ms = row.collect_ms,
 			.followers = row.followers,
 			.lacks_bus = row.lacks_bus,
+			.key = row.key,
+			.has_new_key = row.has_new_key,
 			.has_stopped = row.has_stopped,
 			.settings = {row.backup, row.shared_name, row.sts_id, row.replication,
 				row.content}};

@@ -31,7 +31,16 @@ struct node_info {
 	struct slice followers;
 	bool lacks_bus;   /* the node's change notifications do not reach the others */
 	bool has_stopped; /* the node has signed off since its last announcement */
+	/* node_announce() sets these two from node_key() and node_has_new_key(). */
+	struct slice key;
+	bool has_new_key;
 };
+
+/* Describes the content key with which this process encrypts. It is empty if there is none. */
+struct slice node_key(struct arena *arena);
+
+/* Has the key changed so recently that a write with the former one may still be under way? */
+bool node_has_new_key(void);
 
 /* A node that has not announced itself for this long drops out of the list. */
 #define NODE_KEEP_S 86400

@@ -68,16 +68,28 @@ bool store_needs_have(struct store_needs needs, struct slice need)
 	return false;
 }
 
-struct error *store_needs_get(struct op *op, struct engine *engine, struct store_needs *ret_needs)
+static struct error *list(struct op *op, struct engine *engine, enum store_row_kind kind,
+	struct store_needs *ret_needs)
 {
 	struct engine_rows rows;
 	*ret_needs = (struct store_needs){0};
-	TRY(engine_scan(engine, op, &restore_mark_table, partition_of(op, engine, STORE_NEED),
-		SLICE_NONE, SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &rows));
+	TRY(engine_scan(engine, op, &restore_mark_table, partition_of(op, engine, kind), SLICE_NONE,
+		SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &rows));
 	for (size_t i = 0; i < rows.count; i++)
 		*ARENA_PUSH(&op->arena, ret_needs->items, ret_needs->count) =
 			slice_from(rows.rows[i].key, 1);
 	return NULL;
+}
+
+struct error *store_needs_get(struct op *op, struct engine *engine, struct store_needs *ret_needs)
+{
+	return list(op, engine, STORE_NEED, ret_needs);
+}
+
+struct error *store_released_get(
+	struct op *op, struct engine *engine, struct store_needs *ret_needs)
+{
+	return list(op, engine, STORE_RELEASED, ret_needs);
 }
 
 struct error *store_need_set(

@@ -1,5 +1,5 @@
-/* The layer between callers and every engine. It adds checksums on writes, verifies them on reads,
- * and enforces the operation's limits on blocking and memory. */
+/* The layer between callers and every engine. It checksums and encrypts rows on writes, reverses
+ * that on reads, and enforces the operation's limits on blocking and memory. */
 
 #include "storage/engine/engine.h"
 
@@ -13,6 +13,7 @@
 #include "storage/engine/checksum.h"
 #include "storage/engine/failed_reads.h"
 #include "storage/engine/overwrite.h"
+#include "storage/engine/row_cipher.h"
 #include "storage/engine/sites.h"
 #include "storage/engine/unsent.h"
 #include "base/memory.h"
@@ -30,16 +31,13 @@ void engine_close(struct engine *engine)
 	engine->ops->close(engine);
 }
 
-/* Verifies and removes a row's checksum. A damaged row still exists, but gets an empty value, so
- * decoding it fails. */
-static void verify_checksum(
-	const struct table *table, struct slice partition, struct engine_row *inout_row)
+/* A damaged row still exists, but gets an empty value, so decoding it fails. */
+static struct error *open_row(struct op *op, const struct table *table, struct slice partition,
+	struct engine_row *inout_row)
 {
-	struct slice value;
-	inout_row->is_damaged = !row_strip_checksum(
-		table, partition, inout_row->key, inout_row->version, inout_row->value, &value);
-	inout_row->value = inout_row->is_damaged ? SLICE_NONE : value;
+	TRY(row_from_stored(op, table, partition, inout_row));
 	metric_add(&damaged, inout_row->is_damaged);
+	return NULL;
 }
 
 bool engine_skip_damaged(struct op *op, const struct table *table, const struct error *err)
@@ -88,9 +86,7 @@ struct error *engine_get(struct engine *engine, struct op *op, const struct tabl
 	TRY(memory_check(op));
 	TRY(count_read(op, level,
 		engine->ops->get(engine, op, table, partition, key, level, ret_found, ret_row)));
-	if (*ret_found)
-		verify_checksum(table, partition, ret_row);
-	return NULL;
+	return *ret_found ? count_read(op, level, open_row(op, table, partition, ret_row)) : NULL;
 }
 
 struct error *engine_get_many(struct engine *engine, struct op *op, struct engine_read *reads,
@@ -107,7 +103,8 @@ struct error *engine_get_many(struct engine *engine, struct op *op, struct engin
 	TRY(count_read(op, level, engine->ops->get_many(engine, op, reads, count, level)));
 	for (size_t i = 0; i < count; i++)
 		if (reads[i].found)
-			verify_checksum(reads[i].table, reads[i].partition, &reads[i].row);
+			TRY(count_read(op, level,
+				open_row(op, reads[i].table, reads[i].partition, &reads[i].row)));
 	return NULL;
 }
 
@@ -138,7 +135,7 @@ struct error *engine_scan(struct engine *engine, struct op *op, const struct tab
 		engine->ops->scan(engine, op, table, partition, from, to, limit, backwards, level,
 			ret_rows)));
 	for (size_t i = 0; i < ret_rows->count; i++)
-		verify_checksum(table, partition, &ret_rows->rows[i]);
+		TRY(count_read(op, level, open_row(op, table, partition, &ret_rows->rows[i])));
 	return NULL;
 }
 
@@ -165,18 +162,16 @@ struct error *engine_scan_for_display(struct engine *engine, struct op *op,
 		engine, op, table, partition, from, to, limit, false, READ_RELAXED, ret_rows);
 }
 
-static struct mutation *add_checksums(
+static struct mutation *to_stored(
 	struct arena *arena, const struct mutation *mutations, size_t count)
 {
-	struct mutation *checksummed = ARENA_ARRAY(arena, struct mutation, count ? count : 1);
+	struct mutation *stored = ARENA_ARRAY(arena, struct mutation, count ? count : 1);
 	for (size_t i = 0; i < count; i++) {
-		checksummed[i] = mutations[i];
-		if (!checksummed[i].is_delete)
-			checksummed[i].value = row_add_checksum(arena, checksummed[i].table,
-				checksummed[i].partition, checksummed[i].key,
-				checksummed[i].version, checksummed[i].value);
+		stored[i] = mutations[i];
+		if (!stored[i].is_delete)
+			stored[i].value = row_to_stored(arena, &mutations[i]);
 	}
-	return checksummed;
+	return stored;
 }
 
 static _Thread_local uint64_t possible_writes;
@@ -204,7 +199,7 @@ struct error *engine_write(struct engine *engine, struct op *op, const struct mu
 	bool may_be_unsent = durability == DURABLE && engine->has_remote_datacenters;
 	uint64_t begun_ns = may_be_unsent ? clock_boottime_ns() : 0;
 	struct error *err = engine->ops->write(
-		engine, op, add_checksums(&op->arena, mutations, count), count, durability);
+		engine, op, to_stored(&op->arena, mutations, count), count, durability);
 	background_count_write();
 	engine_count_write(err);
 	return may_be_unsent ? unsent_follow(op, engine, mutations, count, begun_ns, err) : err;
@@ -221,21 +216,21 @@ struct error *engine_cas(
 			slice_equal(cas->mutations[i].partition, cas->partition));
 	for (size_t i = 0; i < cas->also_count; i++)
 		assert(cas->also[i].table->kind == TABLE_PLAIN);
-	struct cas checksummed = *cas;
-	checksummed.mutations = add_checksums(&op->arena, cas->mutations, cas->mutation_count);
-	checksummed.also = add_checksums(&op->arena, cas->also, cas->also_count);
+	struct cas stored = *cas;
+	stored.mutations = to_stored(&op->arena, cas->mutations, cas->mutation_count);
+	stored.also = to_stored(&op->arena, cas->also, cas->also_count);
 	/* The expected row needs its checksum too, because an engine may write it back
 	 * unchanged. */
 	if (cas->expected.ptr)
-		checksummed.expected = row_add_checksum(
+		stored.expected = row_add_checksum(
 			&op->arena, cas->table, cas->partition, SLICE_NONE, 0, cas->expected);
 	*ret_current = SLICE_NONE;
-	struct error *err = engine->ops->cas(engine, op, &checksummed, ret_current);
+	struct error *err = engine->ops->cas(engine, op, &stored, ret_current);
 	background_count_write();
 	engine_count_write(err);
 	struct engine_row current = {.value = *ret_current};
 	if (err && err->kind == ERR_CONFLICT && ret_current->ptr) {
-		verify_checksum(cas->table, cas->partition, &current);
+		TRY(open_row(op, cas->table, cas->partition, &current));
 		*ret_current = current.is_damaged ? SLICE("") : current.value;
 	}
 	if (!engine->has_remote_datacenters)
@@ -249,7 +244,7 @@ struct error *engine_overwrite(
 	assert(count && mutations->table->kind == TABLE_CAS);
 	if (engine->is_atomic)
 		return engine->ops->write(
-			engine, op, add_checksums(&op->arena, mutations, count), count, DURABLE);
+			engine, op, to_stored(&op->arena, mutations, count), count, DURABLE);
 
 	struct buf hex = buf_in(&op->arena);
 	for (size_t i = 0; i < mutations->partition.len; i++)

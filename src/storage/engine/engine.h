@@ -32,6 +32,8 @@ struct engine_row {
 	/* The row has failed its checksum (checksum.h). `value` is then empty, which is not a valid
 	 * encoding of any row. */
 	bool is_damaged;
+	bool has_current_key; /* the row is encrypted with the key that now encrypts */
+	uint16_t rewrites;    /* as in struct mutation */
 };
 
 struct engine_rows {
@@ -62,6 +64,8 @@ struct mutation {
 	struct slice value;
 	uint64_t version; /* plain tables only; 0 in CAS tables */
 	bool is_delete;
+	/* How often the row has been encrypted again. At equal versions, the higher number wins. */
+	uint16_t rewrites;
 };
 
 struct mutations {

@@ -23,7 +23,9 @@ ROW(node_row, node,
 	COLUMN(node, collect_ms, COLUMN_U64),
 	COLUMN(node, followers, COLUMN_TEXT),
 	COLUMN(node, lacks_bus, COLUMN_U8),
-	COLUMN(node, has_stopped, COLUMN_U8));
+	COLUMN(node, has_stopped, COLUMN_U8),
+	COLUMN(node, key, COLUMN_TEXT),
+	COLUMN(node, has_new_key, COLUMN_U8));
 
 ROW(node_steps_row, node_steps,
 	COLUMN(node_steps, name, COLUMN_TEXT),

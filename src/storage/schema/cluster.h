@@ -45,6 +45,8 @@ struct node {
 	struct slice followers;
 	uint8_t lacks_bus;
 	uint8_t has_stopped;
+	struct slice key;
+	uint8_t has_new_key;
 };
 
 struct node_steps {

@@ -10,7 +10,8 @@ ROW(blob_info_row, blob_info,
 	COLUMN(blob_info, chunks, COLUMN_U32),
 	COLUMN(blob_info, sha256, COLUMN_BYTES),
 	COLUMN(blob_info, chunk_bytes, COLUMN_U32),
-	COLUMN(blob_info, xxh3, COLUMN_U64));
+	COLUMN(blob_info, xxh3, COLUMN_U64),
+	OPTIONAL_COLUMN(blob_info, generation));
 
 ROW(blob_chunk_row, blob_chunk,
 	COLUMN(blob_chunk, bytes, COLUMN_BYTES));
@@ -29,8 +30,11 @@ const struct table blob_table = {
 	.id = 7,
 	.kind = TABLE_PLAIN,
 	.partition = {{"blob_id", KEY_UUID}},
-	.row_key = {[BLOB_CHUNK] = {{"chunk", KEY_U32}}},
-	.rows = {[BLOB_INFO] = &blob_info_row, [BLOB_CHUNK] = &blob_chunk_row},
+	.row_key = {[BLOB_CHUNK] = {{"chunk", KEY_U32}},
+		[BLOB_LATER_CHUNK] = {{"generation", KEY_U64}, {"chunk", KEY_U32}}},
+	.rows = {[BLOB_INFO] = &blob_info_row,
+		[BLOB_CHUNK] = &blob_chunk_row,
+		[BLOB_LATER_CHUNK] = &blob_chunk_row},
 	.large_values = true,
 };
 
@@ -57,6 +61,17 @@ struct slice key_blob_chunk(struct arena *arena, uint32_t chunk)
 {
 	struct buf key = buf_in(arena);
 	buf_u8(&key, BLOB_CHUNK);
+	buf_u32(&key, chunk);
+	return buf_as_slice(&key);
+}
+
+struct slice key_blob_chunk_of(struct arena *arena, uint64_t generation, uint32_t chunk)
+{
+	struct buf key = buf_in(arena);
+	if (!generation)
+		return key_blob_chunk(arena, chunk);
+	buf_u8(&key, BLOB_LATER_CHUNK);
+	buf_u64(&key, generation);
 	buf_u32(&key, chunk);
 	return buf_as_slice(&key);
 }

@@ -6,7 +6,9 @@
 
 /* ---- content ---- */
 
-enum blob_row_kind { BLOB_INFO = 1, BLOB_CHUNK = 2 };
+/* A blob that is encrypted again gets new chunks beside the old ones, under a random generation.
+ * Writing the info row then switches to them in one step. */
+enum blob_row_kind { BLOB_INFO = 1, BLOB_CHUNK = 2, BLOB_LATER_CHUNK = 3 };
 
 struct blob_info {
 	uint64_t size;
@@ -14,6 +16,7 @@ struct blob_info {
 	struct slice sha256;
 	uint32_t chunk_bytes; /* 0: 1 MiB */
 	uint64_t xxh3;        /* 0: only the SHA-256 is known */
+	uint64_t generation;  /* 0: the chunks are those of the first put */
 };
 
 struct blob_chunk {
@@ -51,4 +54,5 @@ uint8_t candidate_shard(struct message_id message);
 
 /* Keys, each in the arena. */
 struct slice key_blob_chunk(struct arena *arena, uint32_t chunk);
+struct slice key_blob_chunk_of(struct arena *arena, uint64_t generation, uint32_t chunk);
 struct slice key_candidates(struct arena *arena, struct message_id message, uint64_t modseq);

@@ -15,6 +15,7 @@ sources += files(
   'dkim.c',
   'equal_body.c',
   'feature_level.c',
+  'hash_secret.c',
   'homes.c',
   'import.c',
   'keys.c',

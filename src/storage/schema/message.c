@@ -3,6 +3,7 @@
 #include "storage/schema/message.h"
 #include "storage/schema/account.h"
 #include "storage/schema/content.h"
+#include "base/keyed_hash.h"
 
 /* clang-format off */
 ROW(mailbox_message_row, mailbox_message,
@@ -173,11 +174,22 @@ struct slice key_shared_to(struct arena *arena, struct account_id owner, struct 
 	return key_of_two(arena, owner.uuid, mailbox.uuid);
 }
 
+size_t keys_message_names(struct arena *arena, uint64_t name_hash, struct slice ret_keys[static 2])
+{
+	const uint64_t hashes[] = {keyed_hash_u64(name_hash), name_hash};
+	for (size_t i = 0; i < ARRAY_SIZE(hashes); i++) {
+		struct buf key = buf_in(arena);
+		buf_u64(&key, hashes[i]);
+		ret_keys[i] = buf_as_slice(&key);
+	}
+	return hashes[0] == hashes[1] ? 1 : 2;
+}
+
 struct slice key_message_names(struct arena *arena, uint64_t name_hash)
 {
-	struct buf key = buf_in(arena);
-	buf_u64(&key, name_hash);
-	return buf_as_slice(&key);
+	struct slice keys[2];
+	keys_message_names(arena, name_hash, keys);
+	return keys[0];
 }
 
 struct slice key_message_name(

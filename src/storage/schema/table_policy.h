@@ -1,7 +1,7 @@
 #pragma once
 
-/* Says who owns each table's rows, and what a backup does with them. tables.c declares this for
- * every table. */
+/* Says who owns each table's rows, what a backup does with them, and which are encrypted. tables.c
+ * declares this for every table. */
 
 #include "storage/schema/table.h"
 
@@ -43,3 +43,10 @@ struct table_policy {
 /* Returns the table's policy, or zeroes if it declares none. table_policy_test.c fails for such a
  * table. */
 struct table_policy table_policy_of(const struct table *table);
+
+/* Is the row with this key encrypted if there is a content key? A static row never is, because the
+ * engines compare its columns. */
+bool table_encrypts(const struct table *table, struct slice key);
+
+/* Does table_encrypts() hold for any row of the table? */
+bool table_encrypts_any(const struct table *table);

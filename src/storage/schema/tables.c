@@ -15,6 +15,7 @@
 #include "storage/schema/dirty.h"
 #include "storage/schema/dkim.h"
 #include "storage/schema/equal_body.h"
+#include "storage/schema/hash_secret.h"
 #include "storage/schema/homes.h"
 #include "storage/schema/import.h"
 #include "storage/schema/ldap_binding.h"
@@ -43,99 +44,126 @@
 #include "storage/schema/upload.h"
 #include "storage/schema/user_token.h"
 
-/* Each table with its owner and its backup policy: see table_policy.h. The id 160 belongs to the
- * embedded engine's change log. */
+#define NONE 0
+#define KIND(kind) (1 << (kind))
+#define ALL UINT8_MAX
+
+/* Each table with its owner, its backup policy and the kinds of its rows that are encrypted: see
+ * table_policy.h. A row is encrypted if it can hold a secret, or text or a digest from a mail. The
+ * id 160 belongs to the embedded engine's change log. */
 /* clang-format off */
 #define TABLES(X) \
-	X(account,             TOMBSTONE,     IN_IMAGE) \
-	X(account_log,         USER_BY_STEP,  IN_IMAGE) \
-	X(idempotency,         EXPIRY,        LEFT_OUT) \
-	X(mailbox_message,     MAIL,          IN_IMAGE) \
-	X(mailbox_map,         MAIL,          IN_IMAGE) \
-	X(message,             MAIL,          IN_IMAGE) \
-	X(blob,                MAIL,          IN_IMAGE) \
-	X(blob_ref,            MAIL,          IN_IMAGE) \
-	X(blob_candidate,      MAIL,          LEFT_OUT) \
-	X(dirty,               SERVER,        LEFT_OUT) \
-	X(user,                TOMBSTONE,     COPIED) \
-	X(domain,              TOMBSTONE,     COPIED) \
-	X(tenant,              SERVER,        COPIED) \
-	X(alias,               USER_BY_STEP,  COPIED) \
-	X(directory,           USER_OR_DOMAIN, COPIED) \
-	X(probe,               SERVER,        LEFT_OUT) \
-	X(node,                SERVER,        LEFT_OUT) \
-	X(vault,               MAIL,          IN_IMAGE) \
-	X(purged,              TOMBSTONE,     COPIED) \
-	X(task,                SERVER,        LEFT_OUT) \
-	X(admin_token,         USER_OR_DOMAIN, COPIED) \
-	X(user_token,          USER,          COPIED) \
-	X(push_subscription,   USER,          COPIED) \
-	X(push_key,            SERVER,        COPIED) \
-	X(cursor,              TOMBSTONE,     LEFT_OUT) \
-	X(dead_letter,         SERVER,        COPIED) \
-	X(usage,               USER_BY_STEP,  COPIED) \
-	X(shared_to,           MAIL,          IN_IMAGE) \
-	X(imported,            USER_BY_STEP,  COPIED) \
-	X(import_progress,     USER,          LEFT_OUT) \
-	X(removed_user,        USER_BY_STEP,  COPIED) \
-	X(message_name,        MAIL,          IN_IMAGE) \
-	X(bucket_mark,         SERVER,        LEFT_OUT) \
-	X(thread_key,          USER_BY_STEP,  IN_IMAGE) \
-	X(message_date,        MAIL,          IN_IMAGE) \
-	X(upgrade,             SERVER,        LEFT_OUT) \
-	X(queue_mail,          SERVER,        WITH_CONTENT) \
-	X(queue_slot,          SERVER,        LEFT_OUT) \
-	X(queue_shard,         SERVER,        LEFT_OUT) \
-	X(queue_event,         EXPIRY,        LEFT_OUT) \
-	X(dkim_key,            DOMAIN,        COPIED) \
-	X(recent,              MAIL,          IN_IMAGE) \
-	X(site,                SERVER,        LEFT_OUT) \
-	X(site_order,          SERVER,        LEFT_OUT) \
-	X(unsent,              SERVER,        LEFT_OUT) \
-	X(user_override,       USER_BY_STEP,  COPIED) \
-	X(account_home,        TOMBSTONE,     LEFT_OUT) \
-	X(account_copy,        TOMBSTONE,     LEFT_OUT) \
-	X(taken,               TOMBSTONE,     IN_IMAGE) \
-	X(maildrop,            TOMBSTONE,     COPIED) \
-	X(maildrop_message,    MAIL,          WITH_CONTENT) \
-	X(maildrop_deleted,    MAIL,          LEFT_OUT) \
-	X(sieve_memory,        EXPIRY,        LEFT_OUT) \
-	X(sieve_quota,         USER,          COPIED) \
-	X(quota_warning,       USER,          LEFT_OUT) \
-	X(quota_policy,        DOMAIN,        COPIED) \
-	X(rule_list,           USER_OR_DOMAIN, COPIED) \
-	X(greylist,            SERVER,        LEFT_OUT) \
-	X(repository_day,      SERVER,        COPIED) \
-	X(repository_mail,     SERVER,        WITH_CONTENT) \
-	X(upload,              EXPIRY,        LEFT_OUT) \
-	X(delegation,          USER,          COPIED) \
-	X(ldap_binding,        USER_BY_STEP,  COPIED) \
-	X(ldap_account,        USER_BY_STEP,  COPIED) \
-	X(delegated_to,        USER,          COPIED) \
-	X(sts_policy,          SERVER,        LEFT_OUT) \
-	X(sending_limit,       USER_OR_DOMAIN, COPIED) \
-	X(sent_count,          EXPIRY,        LEFT_OUT) \
-	X(mail_log,            EXPIRY,        LEFT_OUT) \
-	X(mail_count,          SERVER,        LEFT_OUT) \
-	X(last_login,          USER,          LEFT_OUT) \
-	X(sender_report,       DOMAIN,        LEFT_OUT) \
-	X(totp,                USER,          COPIED) \
-	X(retention,           USER_OR_DOMAIN, COPIED) \
-	X(restore_mark,        SERVER,        LEFT_OUT) \
-	X(known_damage,        USER,          LEFT_OUT) \
-	X(equal_body,          EXPIRY,        LEFT_OUT) \
-	X(body_saving,         SERVER,        COPIED) \
-	X(backup_state,        SERVER,        LEFT_OUT) \
-	X(standing,            SERVER,        LEFT_OUT) \
-	X(sort_block_ref,      EXPIRY,        LEFT_OUT) \
-	X(sort_block,          EXPIRY,        LEFT_OUT)
+	X(account,             TOMBSTONE,     IN_IMAGE,     KIND(ACCOUNT_LOG) | KIND(ACCOUNT_INTENT) | KIND(ACCOUNT_ANNOTATION)) \
+	X(account_log,         USER_BY_STEP,  IN_IMAGE,     ALL) \
+	X(idempotency,         EXPIRY,        LEFT_OUT,     NONE) \
+	X(mailbox_message,     MAIL,          IN_IMAGE,     NONE) \
+	X(mailbox_map,         MAIL,          IN_IMAGE,     NONE) \
+	X(message,             MAIL,          IN_IMAGE,     KIND(MESSAGE_HOLD) | KIND(MESSAGE_SUMMARY) | KIND(MESSAGE_CONTENT)) \
+	X(blob,                MAIL,          IN_IMAGE,     NONE) \
+	X(blob_ref,            MAIL,          IN_IMAGE,     NONE) \
+	X(blob_candidate,      MAIL,          LEFT_OUT,     NONE) \
+	X(dirty,               SERVER,        LEFT_OUT,     NONE) \
+	X(user,                TOMBSTONE,     COPIED,       NONE) \
+	X(domain,              TOMBSTONE,     COPIED,       NONE) \
+	X(tenant,              SERVER,        COPIED,       NONE) \
+	X(alias,               USER_BY_STEP,  COPIED,       NONE) \
+	X(directory,           USER_OR_DOMAIN, COPIED,       NONE) \
+	X(probe,               SERVER,        LEFT_OUT,     NONE) \
+	X(node,                SERVER,        LEFT_OUT,     KIND(NODE_STEPS)) \
+	X(vault,               MAIL,          IN_IMAGE,     NONE) \
+	X(purged,              TOMBSTONE,     COPIED,       KIND(PURGED_PENDING)) \
+	X(task,                SERVER,        LEFT_OUT,     KIND(0)) \
+	X(admin_token,         USER_OR_DOMAIN, COPIED,       NONE) \
+	X(user_token,          USER,          COPIED,       NONE) \
+	X(push_subscription,   USER,          COPIED,       ALL) \
+	X(push_key,            SERVER,        COPIED,       NONE) \
+	X(cursor,              TOMBSTONE,     LEFT_OUT,     KIND(CURSOR_RETRY)) \
+	X(dead_letter,         SERVER,        COPIED,       ALL) \
+	X(usage,               USER_BY_STEP,  COPIED,       NONE) \
+	X(shared_to,           MAIL,          IN_IMAGE,     NONE) \
+	X(imported,            USER_BY_STEP,  COPIED,       ALL) \
+	X(import_progress,     USER,          LEFT_OUT,     ALL) \
+	X(removed_user,        USER_BY_STEP,  COPIED,       NONE) \
+	X(message_name,        MAIL,          IN_IMAGE,     NONE) \
+	X(bucket_mark,         SERVER,        LEFT_OUT,     NONE) \
+	X(thread_key,          USER_BY_STEP,  IN_IMAGE,     NONE) \
+	X(message_date,        MAIL,          IN_IMAGE,     NONE) \
+	X(upgrade,             SERVER,        LEFT_OUT,     NONE) \
+	X(queue_mail,          SERVER,        WITH_CONTENT, ALL) \
+	X(queue_slot,          SERVER,        LEFT_OUT,     ALL) \
+	X(queue_shard,         SERVER,        LEFT_OUT,     NONE) \
+	X(queue_event,         EXPIRY,        LEFT_OUT,     ALL) \
+	X(hash_secret,         SERVER,        COPIED,       ALL) \
+	X(dkim_key,            DOMAIN,        COPIED,       ALL) \
+	X(recent,              MAIL,          IN_IMAGE,     NONE) \
+	X(site,                SERVER,        LEFT_OUT,     NONE) \
+	X(site_order,          SERVER,        LEFT_OUT,     NONE) \
+	X(unsent,              SERVER,        LEFT_OUT,     NONE) \
+	X(user_override,       USER_BY_STEP,  COPIED,       NONE) \
+	X(account_home,        TOMBSTONE,     LEFT_OUT,     NONE) \
+	X(account_copy,        TOMBSTONE,     LEFT_OUT,     ALL) \
+	X(taken,               TOMBSTONE,     IN_IMAGE,     NONE) \
+	X(maildrop,            TOMBSTONE,     COPIED,       NONE) \
+	X(maildrop_message,    MAIL,          WITH_CONTENT, NONE) \
+	X(maildrop_deleted,    MAIL,          LEFT_OUT,     NONE) \
+	X(sieve_memory,        EXPIRY,        LEFT_OUT,     NONE) \
+	X(sieve_quota,         USER,          COPIED,       NONE) \
+	X(quota_warning,       USER,          LEFT_OUT,     NONE) \
+	X(quota_policy,        DOMAIN,        COPIED,       NONE) \
+	X(rule_list,           USER_OR_DOMAIN, COPIED,       ALL) \
+	X(greylist,            SERVER,        LEFT_OUT,     NONE) \
+	X(repository_day,      SERVER,        COPIED,       NONE) \
+	X(repository_mail,     SERVER,        WITH_CONTENT, ALL) \
+	X(upload,              EXPIRY,        LEFT_OUT,     ALL) \
+	X(delegation,          USER,          COPIED,       NONE) \
+	X(ldap_binding,        USER_BY_STEP,  COPIED,       NONE) \
+	X(ldap_account,        USER_BY_STEP,  COPIED,       NONE) \
+	X(delegated_to,        USER,          COPIED,       NONE) \
+	X(sts_policy,          SERVER,        LEFT_OUT,     NONE) \
+	X(sending_limit,       USER_OR_DOMAIN, COPIED,       NONE) \
+	X(sent_count,          EXPIRY,        LEFT_OUT,     NONE) \
+	X(mail_log,            EXPIRY,        LEFT_OUT,     ALL) \
+	X(mail_count,          SERVER,        LEFT_OUT,     NONE) \
+	X(last_login,          USER,          LEFT_OUT,     ALL) \
+	X(sender_report,       DOMAIN,        LEFT_OUT,     ALL) \
+	X(totp,                USER,          COPIED,       ALL) \
+	X(retention,           USER_OR_DOMAIN, COPIED,       NONE) \
+	X(restore_mark,        SERVER,        LEFT_OUT,     NONE) \
+	X(known_damage,        USER,          LEFT_OUT,     NONE) \
+	X(equal_body,          EXPIRY,        LEFT_OUT,     NONE) \
+	X(body_saving,         SERVER,        COPIED,       NONE) \
+	X(backup_state,        SERVER,        LEFT_OUT,     NONE) \
+	X(standing,            SERVER,        LEFT_OUT,     NONE) \
+	X(sort_block_ref,      EXPIRY,        LEFT_OUT,     NONE) \
+	X(sort_block,          EXPIRY,        LEFT_OUT,     ALL)
 
-#define AS_TABLE(name, owner, backup) &name##_table,
-#define AS_POLICY(name, owner, backup) {OWNER_##owner, BACKUP_##backup},
+#define AS_TABLE(name, owner, backup, encrypted) &name##_table,
+#define AS_POLICY(name, owner, backup, encrypted) {OWNER_##owner, BACKUP_##backup},
+#define AS_ENCRYPTED(name, owner, backup, encrypted) encrypted,
 /* clang-format on */
 
 static const struct table *const all_tables[] = {TABLES(AS_TABLE)};
 static const struct table_policy policies[] = {TABLES(AS_POLICY)};
+static const uint8_t encrypted_kinds[] = {TABLES(AS_ENCRYPTED)};
+
+static uint8_t encrypted_kinds_of(const struct table *table)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(all_tables); i++)
+		if (all_tables[i] == table)
+			return encrypted_kinds[i];
+	return NONE;
+}
+
+bool table_encrypts(const struct table *table, struct slice key)
+{
+	return key.len && (uint8_t)AT(key, 0) < TABLE_MAX_ROW_KINDS &&
+	       encrypted_kinds_of(table) & KIND(AT(key, 0));
+}
+
+bool table_encrypts_any(const struct table *table)
+{
+	return encrypted_kinds_of(table) != NONE;
+}
 
 struct table_policy table_policy_of(const struct table *table)
 {

@@ -10,6 +10,7 @@ struct parts {
 	struct slice upload_id;
 	struct s3_request *requests;
 	size_t count;
+	bool replaces;
 };
 
 struct error *s3_begin_upload(struct op *op, struct s3 *s3, struct slice key,
@@ -85,7 +86,7 @@ static struct error *complete(struct op *op, struct s3 *s3, const struct parts *
 		.url = s3_url(&op->arena, s3->base_url, parts->key,
 			(const struct s3_parameter[]){{"uploadId", parts->upload_id}}, 1),
 		.headers = &header,
-		.header_count = s3->config.create_only ? 1 : 0,
+		.header_count = s3->config.create_only && !parts->replaces ? 1 : 0,
 		.body = body,
 		.sha256 = slice_of(digest, sizeof(digest)),
 		.answer_max = S3_LIST_BODY_MAX};
@@ -114,7 +115,7 @@ static struct error *abort_upload(
 struct error *s3_put_parts(struct op *op, struct s3 *s3, struct slice key, struct slice content,
 	struct s3_metadata metadata)
 {
-	struct parts parts = {.key = key, .sha256 = metadata.sha256};
+	struct parts parts = {.key = key, .sha256 = metadata.sha256, .replaces = metadata.replaces};
 	TRY(s3_begin_upload(op, s3, key, metadata, &parts.upload_id));
 	struct error *err = send_parts(op, s3, &parts, content);
 	if (!err)

@@ -230,7 +230,7 @@ struct error *s3_put(struct op *op, struct s3 *s3, struct slice key, struct slic
 	const char *md5 = s3->config.sends_md5 ? s3_md5_header(op, content) : NULL;
 	const char *headers[S3_METADATA_HEADERS + 2];
 	size_t header_count = s3_metadata_headers(&op->arena, metadata, headers);
-	if (s3->config.create_only)
+	if (s3->config.create_only && !metadata.replaces)
 		headers[header_count++] = "if-none-match: *";
 	if (md5)
 		headers[header_count++] = md5;

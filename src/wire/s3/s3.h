@@ -57,6 +57,7 @@ MUST_CHECK struct error *s3_check_prefix(struct op *op, struct s3 *s3, struct sl
 struct s3_metadata {
 	struct slice sha256;
 	const char *id; /* optional; it must be valid in a header */
+	bool replaces;  /* the put overwrites an existing object, despite `create_only` */
 };
 
 /* Stores content under a key. With `create_only`, an existing object counts as success if it has

@@ -37,6 +37,7 @@ WITHOUT_EXAMPLE = {
         "backup-part",
     ],
     "requires an object store; see test_content_fault_table.py": ["move-content", "empty-fallback"],
+    "requires a key; see tests/storage/stores/test_encryption.py": ["POST store/encrypt", "encrypt"],
     "changes no row; see tests/storage/stores/test_distant_bucket.py": ["POST users/{address}/imports/uploads"],
     "one step of holdfastctl's copy to another engine; see tests/storage/postgresql": [
         "POST store/copy",

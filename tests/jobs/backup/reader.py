@@ -9,8 +9,9 @@ import pathlib
 import struct
 
 ROW, CONTENT, CHUNK, ENTRY, SEGMENT, RUN = 1, 2, 3, 4, 8, 9
-MAGIC = b"\x89HFSEAL\x01"
+MAGIC, SALTED = b"\x89HFSEAL\x01", b"\x89HFSEAL\x02"
 HEADER = struct.Struct(">8sB16sIQ32sI")
+SET_TAG = 0x11  # EVP_CTRL_AEAD_SET_TAG
 # n: varint, c: one byte, u: UUID, b: bytes
 COLUMNS = {ROW: "bbbnb", CONTENT: "ucb", CHUNK: "cunnn", ENTRY: "ubnncnunnn", SEGMENT: "bc", RUN: "n"}
 
@@ -49,15 +50,18 @@ def decompress(frame, size):
     return plain.raw
 
 
-def decrypt(key, number, frame):
-    """GCM is CTR from the counter 2. The SHA-256 of the whole stands in for the tag."""
+def decrypt(key, header, number, frame):
     library = ctypes.CDLL(ctypes.util.find_library("crypto"))
-    library.EVP_CIPHER_CTX_new.restype = library.EVP_aes_256_ctr.restype = ctypes.c_void_p
-    context, cipher = ctypes.c_void_p(library.EVP_CIPHER_CTX_new()), ctypes.c_void_p(library.EVP_aes_256_ctr())
-    plain = ctypes.create_string_buffer(len(frame) - 16)
-    library.EVP_DecryptInit_ex(context, cipher, None, key, number.to_bytes(12, "big") + b"\0\0\0\2")
-    library.EVP_DecryptUpdate(context, plain, ctypes.byref(ctypes.c_int()), frame, len(plain))
+    library.EVP_CIPHER_CTX_new.restype = library.EVP_aes_256_gcm.restype = ctypes.c_void_p
+    context, cipher = ctypes.c_void_p(library.EVP_CIPHER_CTX_new()), ctypes.c_void_p(library.EVP_aes_256_gcm())
+    plain, length = ctypes.create_string_buffer(len(frame) - 16), ctypes.byref(ctypes.c_int())
+    library.EVP_DecryptInit_ex(context, cipher, None, key, number.to_bytes(12, "big"))
+    library.EVP_DecryptUpdate(context, None, length, header, len(header))
+    library.EVP_DecryptUpdate(context, plain, length, frame, len(plain))
+    library.EVP_CIPHER_CTX_ctrl(context, SET_TAG, 16, frame[-16:])
+    is_authentic = library.EVP_DecryptFinal_ex(context, None, length) == 1
     library.EVP_CIPHER_CTX_free(context)
+    assert is_authentic
     return plain.raw
 
 
@@ -70,14 +74,14 @@ class Backup:
     def unseal(self, stream, identity=bytes(16)):
         header = stream.read(HEADER.size)
         magic, _, name, frame_size, size, digest, count = HEADER.unpack(header)
-        assert magic == MAGIC
+        assert magic in (MAGIC, SALTED)
         name, plain = name.rstrip(b"\0"), b""
         key = name and hmac.digest(self.keys[name], b"holdfast content key" + identity + header, "sha256")
         for number, length in enumerate(struct.unpack(f">{count}I", stream.read(4 * count))):
-            frame = decrypt(key, number, stream.read(length)) if key else stream.read(length)
+            frame = decrypt(key, header, number, stream.read(length)) if key else stream.read(length)
             wanted = min(frame_size, size - len(plain))
             plain += frame if len(frame) == wanted else decompress(frame, wanted)
-        assert hashlib.sha256(plain).digest() == digest
+        assert magic == SALTED or hashlib.sha256(plain).digest() == digest
         return plain
 
     def load(self, name):
@@ -97,7 +101,7 @@ class Backup:
         return self.plain(identity, stored)
 
     def plain(self, identity, stored):
-        return self.unseal(io.BytesIO(stored), identity) if stored.startswith(MAGIC) else stored
+        return self.unseal(io.BytesIO(stored), identity) if stored.startswith((MAGIC, SALTED)) else stored
 
     def mail_of(self, address):
         """{folder: {UID: bytes}}"""

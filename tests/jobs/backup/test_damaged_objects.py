@@ -173,10 +173,15 @@ def test_a_restore_names_the_older_run_that_has_a_lost_message(tmp_path):
         assert verify(new)["messages"] == 1
 
 
-def test_verify_notices_a_wrong_content_key(tmp_path):
-    with with_users(tmp_path / "server", backing_up(tmp_path, content__key_file=key_file(tmp_path / "key"))) as server:
+@pytest.mark.parametrize("has_own_key", [False, True])
+def test_verify_notices_a_wrong_content_key(tmp_path, has_own_key):
+    settings = backing_up(tmp_path, content__key_file=key_file(tmp_path / "key"))
+    if has_own_key:
+        settings["backup.key_file"] = key_file(tmp_path / "own")
+    with with_users(tmp_path / "server", settings) as server:
         server.deliver(message("secret"))
         back_up(server)
     assert verify(server)["undecryptable"] == 0
     key_file(tmp_path / "key")
-    assert "requires another content.key_file" in offline(server, "backup", "verify", check=False).stderr
+    said = "requires another content.key_file" if has_own_key else "content.key_file is wrong"
+    assert said in offline(server, "backup", "verify", check=False).stderr

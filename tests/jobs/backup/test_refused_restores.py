@@ -19,7 +19,8 @@ def refusal_of_restore(server, *arguments):
 
 
 def test_it_requires_the_key_of_the_content_but_no_compression_setting(tmp_path):
-    settings = backing_up(tmp_path, content__compression="zstd") | {"content.key_file": key_file(tmp_path / "key")}
+    settings = backing_up(tmp_path, content__compression="zstd", backup__key_file=key_file(tmp_path / "own", "own"))
+    settings["content.key_file"] = key_file(tmp_path / "key")
     with with_users(tmp_path / "old", settings) as old:
         old.deliver(noise("first", 9000))
         back_up(old)

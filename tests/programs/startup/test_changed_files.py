@@ -31,7 +31,7 @@ EXAMPLES = {
     "tls.client_crl": "crl.pem",
     "dns.trust_anchor": "anchor",
 }
-NEED_RESTART = {"content.key_file", "webhook.hooks", "outbound.routes_file", "dns.trust_anchor"}
+NEED_RESTART = {"webhook.hooks", "outbound.routes_file", "dns.trust_anchor"}
 
 
 def waiting(said):
@@ -43,6 +43,8 @@ def write_examples(folder, version):
     certificates.write_revocation_list(authority)
     digits = os.urandom(32).hex()
     texts = {"secret": digits, "comment": f"# {version}", "keys": f"{version} {digits}"}
+    if (folder / "content.key_file").exists():  # the store still needs the former keys
+        texts["keys"] += "\n" + (folder / "content.key_file").read_text()
     texts["anchor"] = f". IN DS 1 8 2 {digits}"
     for name, kind in EXAMPLES.items():
         (folder / name).write_text(texts[kind] + "\n" if kind in texts else (authority / kind).read_text())
@@ -67,6 +69,7 @@ def test_a_reload_applies_each_changed_file_or_reports_it(bare_server):
     for _ in range(2):
         said = bare_server.reload()
         assert waiting(said) == NEED_RESTART and "file-not-reloaded" not in said
+    assert "key second" in bare_server.ctl("store", "status").stdout
 
     # The files of the section tls fail the whole reload instead.
     checked = {name for name, kind in EXAMPLES.items() if kind.endswith(("secret", ".pem")) and name[:4] != "tls."}

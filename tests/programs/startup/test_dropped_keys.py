@@ -1,4 +1,5 @@
-"""A node starts without a content key only if it has read all mail without it."""
+"""A node starts without a content key only if it has read all mail without it. From feature level 9, which
+encrypts rows too, only `store retire-key` drops a key."""
 
 import os
 
@@ -12,7 +13,7 @@ SAMPLE = 1000
 
 
 @pytest.fixture
-def site(tmp_path):
+def site(tmp_path, request):
     keys = {name: f"{name} {os.urandom(32).hex()}\n" for name in ("kept", "dropped")}
 
     def start_with(*names):
@@ -22,7 +23,8 @@ def site(tmp_path):
         return site.start()
 
     (tmp_path / "keys").write_text(keys["kept"])
-    with with_users(tmp_path / "site", SENDS | {"content.key_file": tmp_path / "keys"}) as site:
+    settings = {"content.key_file": tmp_path / "keys", "tests.feature_level": getattr(request, "param", 8)}
+    with with_users(tmp_path / "site", SENDS | settings) as site:
         site.start_with = start_with
         yield site
 
@@ -53,4 +55,10 @@ def test_a_key_stays_while_mail_is_queued(site):
     """The sample does not read the envelopes, which may be encrypted with it."""
     queue_mail(site)
     site.start_with("dropped", "kept")
+    assert_refused_without_the_key(site)
+
+
+@pytest.mark.parametrize("site", [9], indirect=True)
+def test_a_key_that_may_have_encrypted_a_row_stays(site):
+    site.start_with("dropped", "kept").ctl("dkim", "generate", "example.org")
     assert_refused_without_the_key(site)

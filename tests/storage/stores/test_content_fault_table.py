@@ -187,6 +187,7 @@ WITHOUT_ROW = {
     "front/jmap/submission/email_submission jobs/migrate/imap/compare "
     "jobs/migrate/move/mirror_folder jobs/task/sieve_kind mail/gc/audit mail/repair/repair_vault mail/repair/summaries "
     "jobs/migrate/message_change",
+    "see test_encryption.py": "jobs/backup/restore",
     "see test_misplaced_files.py": "mta/repository/read",
     "requires a second engine; see test_store_copy.py": "jobs/copy/procedure jobs/copy/source",
     "gives no message to a user": "admin/mail/admin_trace events/consumer/webhook_calendar "

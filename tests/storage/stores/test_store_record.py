@@ -20,19 +20,21 @@ def test_keys_rotate_but_do_not_go_missing(server, tmp_path):
     assert "content.accept_plain" in refusal(server)
     server.settings["content.accept_plain"] = "yes"
     server.start().deliver(message("first"))
-    assert not (server.data / "index").exists()
+    assert (server.data / "INDEX_KEY").read_text().startswith("first ")
 
     keys.write_text(second.read_text() + first)
     assert len(inbox(server.restart())) == 2
-    keys.write_text(first)  # no mail has the second key
+    keys.write_text(first + second.read_text())
+    server.restart().ctl("store", "retire-key", "second")
+    keys.write_text(first)
     server.restart().stop()
-    for wrong in second.read_text(), key_file(tmp_path / "same name").read_text():
+    for wrong in key_file(tmp_path / "same name").read_text(), second.read_text():
         keys.write_text(wrong)
         assert "content.key_file to a file with the key first" in refusal(server)
 
     assert "key first" in store(server, "accept-loss").stdout
     server.start().stop()
-    keys.write_text(first)
+    keys.write_text(second.read_text() + first)
     assert len(inbox(server.start())) == 2
 
 

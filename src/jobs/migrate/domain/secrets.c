@@ -5,11 +5,16 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/hex.h"
 #include "base/text_file.h"
 #include "jobs/migrate/domain/domain_import.h"
 #include "jobs/migrate/files/files.h"
+#include "storage/blob/blob_sealed.h"
+#include "storage/engine/row_cipher.h"
 
 #define PREFIX "IMPORT_SECRET-"
+/* With a content key, the file has this mark and then an envelope in hexadecimal. */
+#define ENCRYPTED "\x01"
 
 static const char *path_of(struct op *op, const char *directory, struct uuid run)
 {
@@ -20,17 +25,37 @@ struct error *import_secret_write(
 	struct op *op, const char *directory, struct uuid run, struct slice secret)
 {
 	const char *path = path_of(op, directory, run);
+	if (row_cipher_is_on()) {
+		TRY(blob_reencrypt_value(op, (struct blob_id){run}, secret, &secret));
+		secret = slice_from_cstr(
+			arena_printf(&op->arena, ENCRYPTED "%s", hex_format(&op->arena, secret)));
+	}
 	struct error *err = file_write(op, path, O_CREAT | O_EXCL, secret);
 	if (err && errno == ENOENT)
 		error_reclassify(err, ERR_NOT_FOUND);
 	return err ? err : file_sync(op, directory);
 }
 
+static struct error *decrypt(
+	struct op *op, struct uuid run, struct slice hex, struct slice *ret_secret)
+{
+	char *stored = arena_alloc(&op->arena, hex.len / 2 + 1);
+	if (!hex_parse(hex, stored, hex.len / 2))
+		return op_fail(op, ERR_INVALID, "the file is damaged");
+	TRY(error_reclassify(blob_open_value(op, (struct blob_id){run},
+				     slice_of(stored, hex.len / 2), ret_secret),
+		ERR_INVALID));
+	*ret_secret = slice_of(arena_cstr(&op->arena, *ret_secret), ret_secret->len);
+	return NULL;
+}
+
 struct error *import_secret_read(
 	struct op *op, const char *directory, struct uuid run, struct slice *ret_secret)
 {
 	struct error *err = text_file_read(
-		op, path_of(op, directory, run), DOMAIN_IMPORT_SECRET_MAX, ret_secret);
+		op, path_of(op, directory, run), 3 * DOMAIN_IMPORT_SECRET_MAX, ret_secret);
+	if (!err && slice_starts_with(*ret_secret, SLICE(ENCRYPTED)))
+		err = decrypt(op, run, slice_from(*ret_secret, 1), ret_secret);
 	return err ? op_wrap(op, err, "the import's credentials are lost; start it again") : NULL;
 }
 

@@ -2,6 +2,7 @@
  * between a message and the stored position. */
 
 #include "base/digest.h"
+#include "base/keyed_hash.h"
 #include "jobs/migrate/move/private.h"
 
 struct following {
@@ -46,6 +47,7 @@ static struct error *add_messages(
 		buf_u32(&name, messages[i].uid);
 		buf_append(&name, position->raw);
 		sha256_of(buf_as_slice(&name), key);
+		keyed_hash_digest(key);
 		messages[i].once_key = slice_of(key, IDEMPOTENCY_KEY_SIZE);
 		messages[i].mailbox = position->mailbox;
 		TRY(fetch_append(op, fetching, messages[i]));

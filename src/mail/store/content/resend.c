@@ -105,9 +105,12 @@ static struct error *add_name(struct op *op, struct batch *batch, const struct e
 	TRY(row_decode(op, &message_summary_row, read->row.value, &summary));
 	if (!summary.name_hash || !uuid_from_slice(read->partition, &message.uuid))
 		return NULL;
-	TRY(make_room(op, batch, 0));
-	add_row(batch, &message_name_table, key_message_names(&op->arena, summary.name_hash),
-		key_message_name(&op->arena, batch->account, message));
+	struct slice names[2];
+	for (size_t n = keys_message_names(&op->arena, summary.name_hash, names); n--;) {
+		TRY(make_room(op, batch, 0));
+		add_row(batch, &message_name_table, names[n],
+			key_message_name(&op->arena, batch->account, message));
+	}
 	return NULL;
 }
 

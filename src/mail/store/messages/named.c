@@ -27,28 +27,41 @@ static struct error *take_name(
 		op, ERR_CORRUPT, "a row of message_name has a key of %zu bytes", row->key.len);
 }
 
+static bool is_listed(const struct named_message *messages, size_t count, struct message_id id)
+{
+	for (size_t i = 0; i < count; i++)
+		if (ID_EQUAL(messages[i].id, id))
+			return true;
+	return false;
+}
+
 struct error *messages_named(struct op *op, struct mail_store *store, uint64_t name_hash,
 	const struct account_id *account, size_t most, struct named_message **ret_messages,
 	size_t *ret_count)
 {
 	struct message_id highest;
-	struct engine_rows rows;
-	struct slice from = SLICE_NONE, to = SLICE_NONE;
+	struct slice from = SLICE_NONE, to = SLICE_NONE, partitions[2];
 	memset(&highest, 0xff, sizeof(highest)); /* above every UUID */
 	if (account) {
 		from = key_message_name(&op->arena, *account, (struct message_id){0});
 		to = key_message_name(&op->arena, *account, highest);
 	}
-	TRY(engine_scan(store->engine, op, &message_name_table,
-		key_message_names(&op->arena, name_hash), from, to, most, true, READ_NORMAL,
-		&rows));
-	*ret_messages = ARENA_ARRAY(&op->arena, struct named_message, rows.count + 1);
+	const size_t count = keys_message_names(&op->arena, name_hash, partitions);
+	*ret_messages = NULL;
 	*ret_count = 0;
-	for (size_t i = 0; i < rows.count; i++) {
-		struct error *err = take_name(op, &rows.rows[i], &(*ret_messages)[*ret_count]);
-		if (err && !engine_skip_damaged(op, &message_name_table, err))
-			return err;
-		*ret_count += !err;
+	for (size_t i = 0; i < count && *ret_count < most; i++) {
+		struct engine_rows rows;
+		TRY(engine_scan(store->engine, op, &message_name_table, partitions[i], from, to,
+			most - *ret_count, true, READ_NORMAL, &rows));
+		for (const struct engine_row *row = rows.rows; row != rows.rows + rows.count;
+			row++) {
+			struct named_message named;
+			struct error *err = take_name(op, row, &named);
+			if (err && !engine_skip_damaged(op, &message_name_table, err))
+				return err;
+			if (!err && !is_listed(*ret_messages, *ret_count, named.id))
+				*ARENA_PUSH(&op->arena, *ret_messages, *ret_count) = named;
+		}
 	}
 	return NULL;
 }

@@ -4,6 +4,7 @@
 
 #include <xxhash.h>
 
+#include "base/keyed_hash.h"
 #include "format/imap/base_subject.h"
 #include "format/search/envelope_texts.h"
 #include "mail/model/log_entry.h"
@@ -112,6 +113,27 @@ static struct error *copy_applied(struct op *op, const struct head *head, void *
 	return NULL;
 }
 
+/* Keys that share a shard still do after they are hashed with the store's secret. */
+static uint64_t keyed(uint64_t key)
+{
+	return keyed_hash_u64(key) / THREAD_SHARDS * THREAD_SHARDS +
+	       (key + keyed_hash_u64(0)) % THREAD_SHARDS;
+}
+
+static void add_reads(
+	struct arena *arena, struct account_id account, bool is_keyed, struct thread_lookup *lookup)
+{
+	for (size_t i = 0; i < lookup->count; i++)
+		for (size_t k = 0; k < lookup->candidates[i].key_count; k++) {
+			const uint64_t plain = lookup->candidates[i].keys[k];
+			const uint64_t key = is_keyed ? keyed(plain) : plain;
+			lookup->reads[lookup->read_count++] =
+				(struct engine_read){.table = &thread_key_table,
+					.partition = key_thread_shard(arena, account, key),
+					.key = key_u64_row(arena, key)};
+		}
+}
+
 struct error *thread_lookup_begin(struct op *op, struct commit *commit, struct account_id account,
 	struct thread_candidate *candidates, size_t count, struct thread_lookup *ret_lookup)
 {
@@ -119,16 +141,14 @@ struct error *thread_lookup_begin(struct op *op, struct commit *commit, struct a
 	size_t keys = 0;
 	for (size_t i = 0; i < count; i++)
 		keys += candidates[i].key_count;
+	const bool is_keyed = keyed_hash_has_secret();
 	*ret_lookup = (struct thread_lookup){.candidates = candidates,
 		.count = count,
-		.reads = ARENA_ARRAY(arena, struct engine_read, keys + 1)};
-	for (size_t i = 0; i < count; i++)
-		for (size_t k = 0; k < candidates[i].key_count; k++)
-			ret_lookup->reads[ret_lookup->read_count++] =
-				(struct engine_read){.table = &thread_key_table,
-					.partition = key_thread_shard(
-						arena, account, candidates[i].keys[k]),
-					.key = key_u64_row(arena, candidates[i].keys[k])};
+		.reads = ARENA_ARRAY(arena, struct engine_read, 2 * keys + 1),
+		.unkeyed_from = is_keyed ? keys : 0};
+	add_reads(arena, account, is_keyed, ret_lookup);
+	if (is_keyed)
+		add_reads(arena, account, false, ret_lookup);
 	/* `applied` is read before the rows, so that no commit falls between the rows and the
 	 * log. */
 	return keys ? commit_read_cached(op, commit, account, copy_applied, &ret_lookup->applied)
@@ -201,6 +221,9 @@ static struct error *find_known(struct op *op, struct engine *engine, struct com
 		lookup->read_count, &rows, &count));
 	for (size_t i = 0; i < count; i++)
 		TRY(learn_from_entry(op, known, lookup->read_count, rows[i].row.entry));
+	for (size_t i = 0; i < lookup->unkeyed_from; i++)
+		if (uuid_is_nil(known[i].thread_id))
+			known[i].thread_id = known[lookup->unkeyed_from + i].thread_id;
 	return NULL;
 }
 

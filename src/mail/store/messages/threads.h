@@ -30,6 +30,9 @@ struct thread_lookup {
 	size_t count;
 	struct engine_read *reads; /* one for each key of each candidate */
 	size_t read_count;
+	/* In an encrypted store, the reads are repeated from this index on, with the keys as they
+	 * were stored before the encryption. Otherwise it is 0. */
+	size_t unkeyed_from;
 	uint64_t applied; /* the rows cover the log up to here */
 };
 

@@ -160,6 +160,8 @@ static struct error *set_up(struct op *op, struct offline *offline, struct init_
 	TRY(data_directory_open(op, plan->data, &offline->data));
 	init_look_around(op, plan);
 	TRY(init_write_config(op, plan));
+	if (plan->encrypts)
+		TRY(init_add_content_key(op, plan, false));
 	TRY(open_stores(op, offline, plan));
 	/* The image renames the file, and prints its final name. */
 	if (!plan->is_in_container)
@@ -277,6 +279,7 @@ static int init(struct ctl *ctl)
 		.mx_hosts = ctl_option(ctl, "--mx"),
 		.backup_path = ctl_option(ctl, "--backup"),
 		.is_in_container = getenv("HOLDFAST_DEFAULT_CONFIG") != NULL,
+		.encrypts = ctl_has(ctl, "--encrypt"),
 		.is_forced = ctl_has(ctl, "--force"),
 		.wants_acme = !ctl_has(ctl, "--no-acme")};
 	struct error *err = run(&ctl->op, &plan, ctl->arguments);
@@ -290,8 +293,8 @@ static int init(struct ctl *ctl)
 
 /* clang-format off */
 const struct ctl_command ctl_init_commands[] = {
-	{"init", "", "DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--replication MODE] [--stores FILE] [--shared-name NAME] [--mx HOSTS] [--backup DIRECTORY] [--no-acme] [--force]", {0},
-		"Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --user names the system user that the server runs as. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. --stores copies the settings of Cassandra, S3, RabbitMQ, OpenSearch and the backup from that file, tests each store, and creates the schema. With either option, run init on each node: a further one joins the installation. --replication sets postgresql.replication. --shared-name sets the name that mail programs are given. --mx sets the MX hosts, separated by commas. --backup names the directory of the daily backup, which all nodes must share. --force replaces an edited configuration.",
+	{"init", "", "DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--replication MODE] [--stores FILE] [--shared-name NAME] [--mx HOSTS] [--backup DIRECTORY] [--encrypt] [--no-acme] [--force]", {0},
+		"Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --user names the system user that the server runs as. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. --stores copies the settings of Cassandra, S3, RabbitMQ, OpenSearch and the backup from that file, tests each store, and creates the schema. With either option, run init on each node: a further one joins the installation. --replication sets postgresql.replication. --shared-name sets the name that mail programs are given. --mx sets the MX hosts, separated by commas. --backup names the directory of the daily backup, which all nodes must share. --encrypt creates a key for encryption at rest, or uses the file content.key beside the configuration. --force replaces an edited configuration.",
 		"example.org mail.example.org --config /etc/holdfast/holdfast.conf",
 		.run = init, .ignores_settings = true, .needs_whole_options = true, .allows_empty = true},
 	{0},

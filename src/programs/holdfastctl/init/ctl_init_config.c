@@ -12,6 +12,10 @@
 #include <unistd.h>
 
 #include "base/setting.h"
+#include "base/clock.h"
+#include "base/hex.h"
+#include "base/keyring.h"
+#include "base/time_text.h"
 #include "base/file.h"
 #include "base/buf.h"
 #include "base/random.h"
@@ -344,12 +348,15 @@ static struct error *add_to_section(
 	}
 	if (!is_added)
 		return add_settings(
-			op, plan, arena_printf(&op->arena, "%s\n  %s\n", heading, setting));
+			op, plan, arena_printf(&op->arena, "\n%s\n  %s\n", heading, setting));
 
 	const char *path = plan->config_path;
 	const char *temporary = arena_printf(&op->arena, "%s.%d", path, getpid());
+	struct stat former;
+	if (stat(path, &former) != 0)
+		return file_fail(op, "look at", path);
 	TRY(init_write_file(op, plan, temporary,
-		arena_cstr(&op->arena, slice_trim(buf_as_slice(&text))), 0644));
+		arena_cstr(&op->arena, slice_trim(buf_as_slice(&text))), former.st_mode & 0777));
 	return file_rename(op, temporary, path);
 }
 
@@ -357,6 +364,32 @@ struct error *init_turn_validation_off(struct op *op, const struct init_plan *pl
 {
 	return add_to_section(op, plan, "dns:",
 		"trust_anchor: off # The resolver strips DNSSEC records. This disables DANE.");
+}
+
+struct error *init_add_content_key(struct op *op, const struct init_plan *plan, bool accepts_plain)
+{
+	struct arena *arena = &op->arena;
+	const char *path = arena_printf(arena, "%s/content.key", plan->folder);
+	const char *today =
+		time_text_utc(arena, "%Y-%m-%d", (int64_t)(clock_realtime_us() / US_PER_S));
+	uint8_t key[SEAL_KEY_BYTES];
+	random_bytes(key, sizeof(key));
+	if (access(path, F_OK) != 0)
+		TRY(init_write_file(op, plan, path,
+			arena_printf(arena, "%s %s", today,
+				hex_format(arena, slice_of(key, sizeof(key)))),
+			0640));
+	if (accepts_plain)
+		TRY(add_to_section(op, plan, "content:", "accept_plain: yes"));
+	TRY(add_to_section(
+		op, plan, "content:", arena_printf(arena, "key_file: %s", quoted(op, path))));
+	printf("The key for encryption at rest is in %s. Without it, all mail and every backup is "
+	       "lost, so keep a copy off this machine, apart from the backups. While the key is on "
+	       "the same disk as the mail, it protects the backups, the database and the bucket, "
+	       "but "
+	       "not that disk.\n",
+		path);
+	return NULL;
 }
 
 struct error *init_record_store(struct op *op, const struct init_plan *plan)

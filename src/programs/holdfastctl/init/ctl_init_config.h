@@ -15,7 +15,7 @@ struct init_plan {
 	bool stores_set_anchor; /* init would set dns.trust_anchor a second time */
 	/* For a node of several; NULL: the setting's default. The names are normalised. */
 	const char *replication, *shared_name, *mx_hosts;
-	bool is_forced, wants_acme, is_in_container;
+	bool is_forced, wants_acme, encrypts, is_in_container;
 	/* Unless it is given, init_write_config() chooses. NULL: the server makes no backups. */
 	const char *backup_path;
 	/* Set by init_look_around(). */
@@ -41,6 +41,11 @@ const char *init_secret(struct arena *arena, size_t length);
 
 /* Adds dns.trust_anchor to the configuration that was written. */
 MUST_CHECK struct error *init_turn_validation_off(struct op *op, const struct init_plan *plan);
+
+/* Creates the file content.key beside the configuration unless it exists, names it there, and says
+ * how to keep it. */
+MUST_CHECK struct error *init_add_content_key(
+	struct op *op, const struct init_plan *plan, bool accepts_plain);
 
 /* Creates a file that the server's user can read. `text` gets a final line break. */
 MUST_CHECK struct error *init_write_file(struct op *op, const struct init_plan *plan,

@@ -214,6 +214,7 @@ static struct error *load_old_settings(struct op *op, struct command *command)
 	old->user = app_config.user ? app_config.user : "";
 	old->limits = rocksdb_limits;
 	old->keys = blob_sealed_config;
+	old->keys.keyring = NULL;
 	old->s3 = blob_s3_config;
 	old->has_bucket = strcmp(config_value(old->config, "content.store"), "s3") == 0;
 

@@ -77,6 +77,7 @@ static struct error *begin(struct op *op, struct job *job)
 		.report_damage = report_damage,
 		.progress = show_progress,
 		.context = job};
+	TRY(blob_sealed_load_keys(op));
 	return blob_sealed_open(op, &blob_sealed_config, NULL, &job->reading.content_keys);
 }
 

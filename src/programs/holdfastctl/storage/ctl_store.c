@@ -1,11 +1,16 @@
 /* holdfastctl store: moves the rows or the content, and changes the store's record. */
 
+#include <libgen.h>
 #include <stdlib.h>
 
+#include "base/config/config.h"
+#include "base/file.h"
 #include "programs/holdfastctl/ctl_run.h"
+#include "programs/holdfastctl/init/ctl_init_config.h"
 #include "programs/holdfastctl/storage/ctl_copy_rows.h"
 #include "programs/holdfastctl/storage/ctl_offline.h"
 #include "programs/holdfastctl/storage/ctl_retire.h"
+#include "programs/runtime/all_settings.h"
 #include "programs/runtime/store_check.h"
 #include "storage/blob/blob_file.h"
 #include "storage/cluster/features.h"
@@ -45,6 +50,41 @@ static int accept_loss(struct ctl *ctl)
 	err = err ? err : give_up_needs(ctl, &offline.storage);
 	struct error *closing = offline_close(&ctl->op, &offline);
 	return err || closing ? ctl_complain(&ctl->op, err ? err : closing) : EXIT_SUCCESS;
+}
+
+/* ---- Turning on encryption ---- */
+
+static struct error *add_key_unless_set(
+	struct op *op, struct config *config, const char *path, bool *ret_was_set)
+{
+	TRY(config_load(op, config, path));
+	*ret_was_set = !path || *config_value(config, "content.key_file");
+	if (*ret_was_set)
+		return NULL;
+
+	char *real = realpath(path, NULL);
+	if (!real)
+		return file_fail(op, "resolve", path);
+	struct init_plan plan = {.config_path = arena_printf(&op->arena, "%s", real),
+		.user = *config_value(config, "user") ? config_value(config, "user") : "holdfast"};
+	plan.folder = arena_printf(&op->arena, "%s", dirname(real));
+	free(real);
+	TRY(init_add_content_key(op, &plan, !config_is_set(config, "content.accept_plain")));
+	puts("Restart the server, and repeat this command to encrypt what it has stored. In a "
+	     "cluster, first give every node that file and the same two settings.");
+	return NULL;
+}
+
+static int encrypt_store(struct ctl *ctl)
+{
+	struct config *config = server_config_new();
+	bool was_set;
+	struct error *err =
+		add_key_unless_set(&ctl->op, config, config_find(ctl->config_path), &was_set);
+	config_free(config);
+	if (err)
+		return ctl_complain(&ctl->op, err);
+	return was_set ? ctl_run_once(ctl) : EXIT_SUCCESS;
 }
 
 /* ---- Repairing the rows that a start requires ---- */
@@ -132,6 +172,12 @@ const struct ctl_command ctl_store_commands[] = {
 	{"store", "revive", "[--never-served]", {0},
 		"Lets a retired or frozen store serve again. For a retired one, --never-served confirms that the store that replaced it has never served.",
 		"", .run = ctl_revive_store, .done = "The store may serve again."},
+	{"store", "encrypt", "", {"POST /v1/store/encrypt"},
+		"Turns on encryption at rest. The first time, it creates a key and names it in the configuration. After a restart, it encrypts what the store already has, while mail is served.",
+		"", .defaults = CTL_JSON({}), .starts_task = true, .run = encrypt_store},
+	{"store", "retire-key", "NAME{retired_key}", {"POST /v1/store/encrypt"},
+		"Encrypts everything again with the first key of content.key_file while mail is served, makes a full backup, and says when the key NAME may leave the file.",
+		"2026", .starts_task = true},
 	{"store", "move-content", "", {"POST /v1/tasks"},
 		"Copies the content of content.fallback_store to content.store, verifies it, and says when the fallback can go.",
 		"", .defaults = CTL_JSON({"kind": "move-content"}), .starts_task = true},

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/keyring.h"
 #include "base/log.h"
 #include "base/metric.h"
 
@@ -111,6 +112,9 @@ static struct error *open_database(struct op *op, struct fts5_file *file, const 
 	/* This avoids a sync on close. The next open replays the WAL. */
 	sqlite3_db_config(file->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
 	sqlite3_db_config(file->db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
+	/* Temporary files would not be encrypted. */
+	if (keyring_first(&content_keyring))
+		TRY(fts5_run(op, file->db, "PRAGMA temp_store=MEMORY"));
 	return fts5_run(op, file->db, set_up);
 }
 

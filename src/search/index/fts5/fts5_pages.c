@@ -4,17 +4,24 @@
 #include <pthread.h>
 #include <xxhash.h>
 
+#include "search/index/fts5/fts5_cipher.h"
+
 /* A SQLite VFS that adds page checksums. The reserved bytes at the end of each database page hold a
  * hash of the page's contents and number. A page that another program wrote, or that the disk
  * damaged, gives SQLITE_CORRUPT instead of a wrong result. The WAL has its own checksums, which
- * SQLite verifies on opening. */
+ * SQLite verifies on opening. With a content key, the pages of both files are encrypted instead. */
 
 #define PAGES_VFS "holdfast-pages"
+#define WAL_HEADER_BYTES 32
+#define FRAME_HEADER_BYTES 24
+#define FRAME_BYTES (FRAME_HEADER_BYTES + FTS5_PAGE_BYTES)
 #define SEALED_BYTES (FTS5_PAGE_BYTES - FTS5_SEAL_BYTES)
 
 struct pages_file {
 	sqlite3_file file;
-	sqlite3_file *below; /* the system VFS's file, stored after this struct */
+	sqlite3_file *below;    /* the system VFS's file, stored after this struct */
+	EVP_CIPHER_CTX *cipher; /* NULL: the file is not encrypted */
+	bool is_wal;
 };
 
 static sqlite3_file *below(sqlite3_file *file)
@@ -34,9 +41,64 @@ static XXH64_hash_t seal_of(const void *page, sqlite3_int64 offset)
 		page, SEALED_BYTES, (XXH64_hash_t)(offset / FTS5_PAGE_BYTES) + 1);
 }
 
+/* A WAL is read by header, by page or by whole frame. A frame that cannot be decrypted was torn by
+ * a crash, and is returned as zeros, which SQLite takes for the end of the WAL. */
+static int read_encrypted_wal(
+	struct pages_file *file, uint8_t *bytes, int amount, sqlite3_int64 offset)
+{
+	const int result = file->below->pMethods->xRead(file->below, bytes, amount, offset);
+	const int start = amount - FTS5_PAGE_BYTES;
+	if (result != SQLITE_OK || start < 0 ||
+		page_decrypt(file->cipher, bytes + start, (uint64_t)(offset + start)))
+		return result;
+	memset(bytes, 0, (size_t)amount);
+	return start ? SQLITE_OK : SQLITE_CORRUPT;
+}
+
+/* SQLite also reads parts of the first page, for which the whole page is decrypted. */
+static int read_encrypted(struct pages_file *file, uint8_t *bytes, int amount, sqlite3_int64 offset)
+{
+	uint8_t whole[FTS5_PAGE_BYTES];
+	uint8_t *page = is_page(amount, offset) ? bytes : whole;
+	const int skipped = (int)(offset % FTS5_PAGE_BYTES);
+	if (file->is_wal)
+		return read_encrypted_wal(file, bytes, amount, offset);
+	if (skipped + amount > FTS5_PAGE_BYTES)
+		return SQLITE_CORRUPT;
+
+	int result =
+		file->below->pMethods->xRead(file->below, page, FTS5_PAGE_BYTES, offset - skipped);
+	if (result == SQLITE_OK && !page_decrypt(file->cipher, page, (uint64_t)(offset - skipped)))
+		result = SQLITE_CORRUPT;
+	if (result != SQLITE_OK)
+		memset(bytes, 0, (size_t)amount);
+	else if (page == whole)
+		memcpy(bytes, whole + skipped, (size_t)amount);
+	return result;
+}
+
+/* Only the WAL's headers are written in clear. A write of part of a page is refused. */
+static int write_encrypted(
+	struct pages_file *file, const void *bytes, int amount, sqlite3_int64 offset)
+{
+	uint8_t page[FTS5_PAGE_BYTES];
+	const sqlite3_int64 in_frame = (offset - WAL_HEADER_BYTES) % FRAME_BYTES;
+	if (file->is_wal &&
+		(offset ? !in_frame && amount == FRAME_HEADER_BYTES : amount == WAL_HEADER_BYTES))
+		return file->below->pMethods->xWrite(file->below, bytes, amount, offset);
+	if (amount != FTS5_PAGE_BYTES)
+		return SQLITE_IOERR_WRITE;
+	memcpy(page, bytes, sizeof(page));
+	return page_encrypt(file->cipher, page, (uint64_t)offset)
+		       ? file->below->pMethods->xWrite(file->below, page, amount, offset)
+		       : SQLITE_IOERR_WRITE;
+}
+
 static int read_page(sqlite3_file *file, void *page, int amount, sqlite3_int64 offset)
 {
 	XXH64_hash_t seal;
+	if (((struct pages_file *)file)->cipher)
+		return read_encrypted((struct pages_file *)file, page, amount, offset);
 	int result = below(file)->pMethods->xRead(below(file), page, amount, offset);
 	if (result != SQLITE_OK || !is_page(amount, offset))
 		return result;
@@ -47,6 +109,8 @@ static int read_page(sqlite3_file *file, void *page, int amount, sqlite3_int64 o
 static int write_page(sqlite3_file *file, const void *page, int amount, sqlite3_int64 offset)
 {
 	char sealed[FTS5_PAGE_BYTES];
+	if (((struct pages_file *)file)->cipher)
+		return write_encrypted((struct pages_file *)file, page, amount, offset);
 	if (!is_page(amount, offset))
 		return below(file)->pMethods->xWrite(below(file), page, amount, offset);
 	XXH64_hash_t seal = seal_of(page, offset);
@@ -60,6 +124,7 @@ static int write_page(sqlite3_file *file, const void *page, int amount, sqlite3_
 
 static int close_pages(sqlite3_file *file)
 {
+	EVP_CIPHER_CTX_free(((struct pages_file *)file)->cipher);
 	return below(file)->pMethods->xClose(below(file));
 }
 
@@ -133,11 +198,15 @@ static int open_pages(
 {
 	struct pages_file *pages = (struct pages_file *)file;
 	sqlite3_vfs *system = system_of(vfs);
-	if (!(flags & SQLITE_OPEN_MAIN_DB))
+	const struct seal_key *key = keyring_first(&content_keyring);
+	if (!(flags & SQLITE_OPEN_MAIN_DB) && !(key && flags & SQLITE_OPEN_WAL))
 		return system->xOpen(system, name, file, flags, ret_flags);
-	pages->below = (sqlite3_file *)(pages + 1);
+	*pages = (struct pages_file){
+		.below = (sqlite3_file *)(pages + 1), .is_wal = flags & SQLITE_OPEN_WAL};
 	int result = system->xOpen(system, name, pages->below, flags, ret_flags);
 	pages->file.pMethods = pages->below->pMethods ? &pages_methods : NULL;
+	if (result == SQLITE_OK && key && !(pages->cipher = page_cipher_new(key, name)))
+		return SQLITE_NOMEM;
 	return result;
 }
 
@@ -199,10 +268,15 @@ static void register_vfs(void)
 	registered = sqlite3_vfs_register(&pages_vfs, 0);
 }
 
+int fts5_reserved_bytes(void)
+{
+	return keyring_first(&content_keyring) ? PAGE_CIPHER_BYTES : FTS5_SEAL_BYTES;
+}
+
 int fts5_open_pages(const char *path, int flags, sqlite3 **ret_db)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
-	int reserved = FTS5_SEAL_BYTES;
+	int reserved = fts5_reserved_bytes();
 	pthread_once(&once, register_vfs);
 	if (registered != SQLITE_OK)
 		return registered;

@@ -15,8 +15,8 @@
 /* The size of a database page, and of the checksum at its end. */
 #define FTS5_PAGE_BYTES 4096
 #define FTS5_SEAL_BYTES 8
-/* FTS5's leaf size. Its default of 4050 would overflow a page that ends with a checksum. */
-#define FTS5_LEAF "4040"
+/* FTS5's leaf size. Its default of 4050 would overflow a page that has reserved bytes. */
+#define FTS5_LEAF "4020"
 
 /* A cached count of one mailbox's locations below a UID. We keep it current as we write, which is
  * enough because no other process uses the file. */
@@ -80,6 +80,8 @@ void fts5_close_all(struct fts5 *fts5);
 
 /* Like sqlite3_open_v2(), with page checksums. */
 int fts5_open_pages(const char *path, int flags, sqlite3 **ret_db);
+/* The bytes at the end of each page that its checksum or its encryption takes. */
+int fts5_reserved_bytes(void);
 
 /* ---- fts5_statement.c ---- */
 

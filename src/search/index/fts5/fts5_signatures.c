@@ -53,7 +53,7 @@ struct error *fts5_add_signatures(struct op *op, struct fts5_statement statement
  * out. Of a value that is larger than a page, SQLite keeps about this much in the row, and the rest
  * in overflow pages. */
 #define IN_ROW_BYTES 480
-#define OVERFLOW_BYTES (FTS5_PAGE_BYTES - FTS5_SEAL_BYTES - 4)
+#define OVERFLOW_BYTES (size_t)(FTS5_PAGE_BYTES - fts5_reserved_bytes() - 4)
 
 struct scan {
 	struct op *op;
@@ -98,9 +98,9 @@ static struct error *check_part(
 	if (fields)
 		TRY(seek_signature(scan, part, document, &size));
 
-	char bytes[OVERFLOW_BYTES];
+	char bytes[FTS5_PAGE_BYTES];
 	for (size_t at = 0; fields && at < size;) {
-		const size_t length = MIN_OF(size - at, at ? sizeof(bytes) : IN_ROW_BYTES);
+		const size_t length = MIN_OF(size - at, at ? OVERFLOW_BYTES : IN_ROW_BYTES);
 		if (sqlite3_blob_read(scan->blobs[part], bytes, (int)length, (int)at) != SQLITE_OK)
 			return fts5_error(scan->op, scan->db, parts[part].table);
 		for (int field = 0; field < TEXT_FIELD_COUNT; field++)

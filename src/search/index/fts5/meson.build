@@ -1,5 +1,6 @@
 sources += files(
   'fts5.c',
+  'fts5_cipher.c',
   'fts5_files.c',
   'fts5_pages.c',
   'fts5_signatures.c',

@@ -1,0 +1,18 @@
+#pragma once
+
+/* Encrypts stored rows again with the first content key, for the task `encrypt`. */
+
+#include "storage/engine/engine.h"
+
+struct row_renewal {
+	struct engine *engine;
+	uint64_t visited, rewritten;
+	/* Is called for a row whose content is damaged, so that it keeps its former key. */
+	void (*report_damage)(void *context, const char *text);
+	void *context;
+};
+
+/* Visits a page of a partition, from the key `*inout_from` on. That key is then the start of the
+ * next page, in the arena, or empty after the last. */
+MUST_CHECK struct error *encrypt_rows(struct op *op, struct row_renewal *renewal,
+	const struct table *table, struct slice partition, struct slice *inout_from);

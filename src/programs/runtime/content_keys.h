@@ -1,0 +1,24 @@
+#pragma once
+
+/* What a process does about content.key_file besides reading it: it follows a changed file, and
+ * keeps the store's record, the keyed hashes and the lost keys in step with it. */
+
+#include "base/keyring.h"
+#include "programs/runtime/storage.h"
+#include "storage/copies/store_record.h"
+
+/* Lists the needs that these keys and content.accept_plain meet. */
+struct store_needs content_keys_provided(struct op *op, const struct seal_keys *keys);
+
+/* Makes the rows of the keys that `store accept-loss` has given up count as damaged, and loads the
+ * secret of the keyed hashes. A server creates that secret once it encrypts rows. It also copies
+ * the recorded keys to the data directory, for content_keys_check(). */
+MUST_CHECK struct error *content_keys_follow_record(
+	struct op *op, const struct storage *storage, struct store_needs recorded);
+
+/* Checks content.key_file against that copy, without opening the store. */
+MUST_CHECK struct error *content_keys_check(struct op *op, const char *data);
+
+/* Reads content.key_file again. ERR_INVALID: it lacks a key that the store needs. After an error
+ * that is not about the search index, the former keys stay in use. */
+MUST_CHECK struct error *content_keys_reload(struct op *op, const struct storage *storage);
