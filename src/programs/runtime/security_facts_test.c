@@ -326,7 +326,7 @@ static enum answer ask_suspension(struct site *s)
 }
 
 static const struct fact facts[] = {
-	{"an API token", create_token, revoke_token, ask_token, 5, 300},
+	{"an API token", create_token, revoke_token, ask_token, 5, 5},
 	{"an MTA-STS policy", store_policy, NULL, ask_policy, 86400, 86400, crowd_policies},
 	{"a drop list", list_sender, unlist_sender, ask_list, LIST_CACHE_S, LIST_CACHE_S},
 	{"a DKIM key", add_key, retire_key, ask_key, DKIM_CACHE_LIFETIME_S, DKIM_CACHE_LIFETIME_S,

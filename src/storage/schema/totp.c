@@ -14,6 +14,9 @@ ROW(totp_use_row, totp_use,
 
 ROW(totp_recovery_row, totp_recovery,
 	COLUMN(totp_recovery, hashes, COLUMN_BYTES));
+
+ROW(totp_claim_row, totp_claim,
+	COLUMN(totp_claim, hash, COLUMN_BYTES));
 /* clang-format on */
 
 const struct table totp_table = {
@@ -21,6 +24,7 @@ const struct table totp_table = {
 	.id = 134,
 	.kind = TABLE_PLAIN,
 	.partition = {{"account_id", KEY_UUID}},
-	.rows = {&totp_key_row, &totp_use_row, &totp_recovery_row},
+	.row_key = {[TOTP_ROW_CLAIM] = {{"claim_id", KEY_UUID}}},
+	.rows = {&totp_key_row, &totp_use_row, &totp_recovery_row, &totp_claim_row},
 	.is_global = true,
 };

@@ -5,7 +5,7 @@
 
 #include "storage/schema/keys.h"
 
-enum totp_row_kind { TOTP_ROW_KEY, TOTP_ROW_USE, TOTP_ROW_RECOVERY };
+enum totp_row_kind { TOTP_ROW_KEY, TOTP_ROW_USE, TOTP_ROW_RECOVERY, TOTP_ROW_CLAIM };
 
 struct totp_key {
 	struct slice key;
@@ -25,5 +25,10 @@ struct totp_recovery {
 	struct slice hashes; /* for each unused code, the SHA-256 of the key and the code */
 };
 
+/* From feature level 9: one attempt to use a recovery code. Row key: a random id. */
+struct totp_claim {
+	struct slice hash;
+};
+
 extern const struct table totp_table;
-extern const struct row_type totp_key_row, totp_use_row, totp_recovery_row;
+extern const struct row_type totp_key_row, totp_use_row, totp_recovery_row, totp_claim_row;

@@ -20,10 +20,9 @@
 
 #define SECRET_BYTES 32
 
-/* How long the cached tokens are used without reading them again. */
+/* How long the cached tokens are used, even if the store cannot be read: another node may have
+ * revoked one. */
 #define FRESH_NS (5 * NS_PER_S)
-/* How long they are used while the store cannot be read. */
-#define STALE_NS (300 * NS_PER_S)
 /* A token's last use is written at most this often. */
 #define USE_NOTED_EVERY_US (3600 * US_PER_S)
 
@@ -165,15 +164,13 @@ static struct error *refresh(struct op *op, struct admin_tokens *tokens)
 	size_t count;
 	uint64_t changes;
 	do {
-		uint64_t age = age_ns(tokens, &changes);
-		if (age < FRESH_NS)
+		if (age_ns(tokens, &changes) < FRESH_NS)
 			return NULL;
 		struct error *err = read_all(op, tokens, &infos, &count);
-		if (err && age < STALE_NS) {
+		if (err) {
 			log_warn(op, "admin-tokens-not-read", FIELD_ERROR(op, err));
-			return NULL;
+			return err;
 		}
-		TRY(err);
 	} while (!remember_as_of(tokens, changes, infos, count));
 	return NULL;
 }

@@ -1,6 +1,7 @@
 /* An account has three rows: its key, the hashes of its recovery codes, and a record of use. That
  * record has the last accepted time step, which stops a code from being used again, and the recent
- * failures, which limit guessing. A lock orders the checks of codes within one node. A pass is its
+ * failures, which limit guessing. A lock orders the checks of codes within one node, and a
+ * claim keeps two nodes from accepting one recovery code. A pass is its
  * expiry time and an HMAC of that under the user's key, so any node can verify it without stored
  * state, and a new key ends all passes. */
 
@@ -19,6 +20,7 @@
 #include "users/directory/accounts.h"
 #include "storage/engine/engine.h"
 #include "format/text/base64url.h"
+#include "storage/schema/feature_level.h"
 #include "storage/schema/totp.h"
 
 #define STEP_US (30 * US_PER_S)
@@ -234,6 +236,33 @@ struct error *totp_count_recovery_codes(
 	return NULL;
 }
 
+/* Each attempt writes its claim before it reads the others, so of two attempts at least one sees
+ * the other. The claims stay until the user is removed, because a node that spends another code at
+ * the same time writes this one back. */
+static struct error *claim_recovery_code(struct op *op, struct accounts *accounts,
+	struct account_id account, struct slice hash, bool *ret_is_alone)
+{
+	const struct slice own = key_id_row(&op->arena, TOTP_ROW_CLAIM, uuid_random());
+	struct engine_rows claims;
+	TRY(rows_put(engine_of(accounts), op, &totp_table, ID_SLICE(account), own, &totp_claim_row,
+		&(struct totp_claim){hash}, clock_realtime_us()));
+	TRY(engine_scan(engine_of(accounts), op, &totp_table, ID_SLICE(account),
+		key_kind_row(&op->arena, TOTP_ROW_CLAIM), SLICE_NONE, SIZE_MAX, false, READ_NORMAL,
+		&claims));
+
+	*ret_is_alone = true;
+	for (size_t i = 0; i < claims.count; i++) {
+		struct totp_claim claim;
+		struct error *err = row_decode(op, &totp_claim_row, claims.rows[i].value, &claim);
+		if (engine_skip_damaged(op, &totp_table, err))
+			continue;
+		TRY(err);
+		if (slice_equal(claim.hash, hash) && !slice_equal(claims.rows[i].key, own))
+			*ret_is_alone = false;
+	}
+	return NULL;
+}
+
 static struct error *spend_recovery_code(struct op *op, struct accounts *accounts,
 	struct account_id account, struct stored *stored, struct slice code, bool *ret_is_right)
 {
@@ -250,9 +279,13 @@ static struct error *spend_recovery_code(struct op *op, struct accounts *account
 			buf_append(&others, slice_range(rest, 0, SHA256_SIZE));
 	if (!*ret_is_right)
 		return NULL;
+	if (features_allow(FEATURE_LEVEL_9))
+		TRY(claim_recovery_code(
+			op, accounts, account, slice_of(hash, sizeof(hash)), ret_is_right));
 	const struct totp_recovery left = {buf_as_slice(&others)};
 	TRY(write_row(op, accounts, account, TOTP_ROW_RECOVERY, stored, &left));
-	account_note_setting(op, accounts_store(accounts), account, "used a recovery code");
+	if (*ret_is_right)
+		account_note_setting(op, accounts_store(accounts), account, "used a recovery code");
 	return NULL;
 }
 

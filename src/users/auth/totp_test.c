@@ -2,6 +2,8 @@
 
 #include "users/auth/totp.h"
 #include "users/directory/accounts.h"
+#include "storage/engine/rows.h"
+#include "storage/schema/feature_level.h"
 #include "storage/schema/totp.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
@@ -35,10 +37,46 @@ static void a_login_works_at_the_read_fallback_level(void **state)
 	mail_world_close(&world);
 }
 
+/* Writing the unused codes back gives the second attempt the view of a node that has read them
+ * before the first attempt's write. */
+static void a_recovery_code_works_on_only_one_of_two_nodes(void **state)
+{
+	struct mail_world world;
+	struct op *op = &world.op;
+	const char *codes[TOTP_RECOVERY_CODES], *pass;
+	struct totp_recovery unused;
+	enum totp_verdict verdict;
+	bool found;
+	mail_world_open(&world, memory_engine_new(true), NULL, 0);
+	struct accounts *accounts = accounts_new(world.store);
+	const struct account_id account = world.account;
+	features_use(FEATURE_LEVEL_9);
+	const struct slice row = key_kind_row(&op->arena, TOTP_ROW_RECOVERY);
+	assert_null(rows_put(world.engine, op, &totp_table, ID_SLICE(account),
+		key_kind_row(&op->arena, TOTP_ROW_KEY), &totp_key_row,
+		&(struct totp_key){SLICE("key")}, 1));
+	assert_null(totp_new_recovery_codes(op, accounts, account, codes));
+	assert_null(rows_get(world.engine, op, &totp_table, ID_SLICE(account), row,
+		&totp_recovery_row, &found, &unused));
+
+	assert_null(totp_verify(op, accounts, account, slice_from_cstr(codes[0]), &verdict, &pass));
+	assert_int_equal(verdict, TOTP_RIGHT);
+	assert_null(rows_put(world.engine, op, &totp_table, ID_SLICE(account), row,
+		&totp_recovery_row, &unused, UINT64_C(1) << 62));
+	assert_null(totp_verify(op, accounts, account, slice_from_cstr(codes[0]), &verdict, &pass));
+	assert_int_equal(verdict, TOTP_WRONG);
+	assert_null(totp_verify(op, accounts, account, slice_from_cstr(codes[1]), &verdict, &pass));
+	assert_int_equal(verdict, TOTP_RIGHT);
+
+	accounts_free(accounts);
+	mail_world_close(&world);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_login_works_at_the_read_fallback_level),
+		cmocka_unit_test(a_recovery_code_works_on_only_one_of_two_nodes),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
