@@ -54,6 +54,9 @@ struct catalog_thread {
 struct catalog_state {
 	uint64_t modseq;
 	uint64_t basis; /* MODSEQs are comparable only if this is equal */
+	/* Each message is a thread of its own. Threads are formed over the whole account, so they
+	 * would tell a reader about the mail in folders that the reader cannot see. */
+	bool hides_threads;
 };
 
 struct catalog;

@@ -34,6 +34,7 @@ struct catalog_contents {
 	struct buf uncounted;
 	size_t copy_count, gone_count;
 	uint64_t last_mark;
+	bool hides_threads;                         /* as in struct catalog_state */
 	struct kept_changes kept[KEPT_CHANGES_MAX]; /* the oldest first */
 	size_t kept_count;
 };
@@ -130,7 +131,8 @@ void contents_settle(struct catalog_contents *contents);
 
 /* A message that was stored without a thread id is a thread of its own until the upgrade task
  * reaches it. */
-static inline struct uuid thread_or_own(struct uuid thread_id, struct message_id id)
+static inline struct uuid thread_or_own(
+	const struct catalog_contents *contents, struct uuid thread_id, struct message_id id)
 {
-	return uuid_is_nil(thread_id) ? id.uuid : thread_id;
+	return uuid_is_nil(thread_id) || contents->hides_threads ? id.uuid : thread_id;
 }

@@ -90,7 +90,8 @@ static void take_append(struct reading *r, const struct log_item *item, uint64_t
 {
 	struct copy_history *history = history_of(r, item->mailbox, item->uid);
 	history->message.uuid = item->row.message_id;
-	history->thread = thread_or_own(item->row.thread_id, history->message);
+	history->thread =
+		thread_or_own(&r->catalog->contents, item->row.thread_id, history->message);
 	history->added = modseq;
 	history->is_marked = item->row.flags & FLAG_DELETED;
 	history->is_mark_known = true;
@@ -120,7 +121,8 @@ static void take_expunge(
 		const struct expunged_message *gone = &item->expunged[i];
 		struct copy_history *history = history_of(r, item->mailbox, gone->uid);
 		history->message = gone->message;
-		history->thread = thread_or_own(gone->thread_id, gone->message);
+		history->thread =
+			thread_or_own(&r->catalog->contents, gone->thread_id, gone->message);
 		history->removed = modseq;
 		if (!history->is_mark_known)
 			history->is_marked = item->is_deletion

@@ -210,7 +210,7 @@ static struct catalog_message *message_of(struct catalog_contents *c, const stru
 	struct catalog_message *message = table_find(&c->messages, row->id.uuid);
 	if (message)
 		return message;
-	const struct uuid thread_id = thread_or_own(row->thread_id, row->id);
+	const struct uuid thread_id = thread_or_own(c, row->thread_id, row->id);
 	struct catalog_thread *thread = table_find(&c->threads, thread_id);
 	if (!thread)
 		thread = table_add(&c->threads, &c->arena, thread_id, sizeof(*thread));

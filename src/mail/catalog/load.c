@@ -36,6 +36,7 @@ static struct error *take_if_shared(struct op *op, const struct head_reading *r,
 	unsigned rights;
 	TRY(acl_rights(op, mailbox->row.acl, r->reader, &rights));
 	*ret_is_shared = !mailbox->row.deleted_modseq && (rights & needed) == needed;
+	state->hides_threads |= !*ret_is_shared && !mailbox->row.deleted_modseq;
 	if (!*ret_is_shared)
 		return NULL;
 	state->modseq = MAX_OF(state->modseq, mailbox->row.highest_modseq);
@@ -67,6 +68,7 @@ static struct error *read_head(struct op *op, const struct head *head, void *con
 				arena_dup(&op->arena, mailbox->row.keywords),
 				arena_dup(&op->arena, mailbox->row.uid_gaps)};
 	}
+	out->state.basis += out->state.hides_threads;
 	return NULL;
 }
 
@@ -166,6 +168,7 @@ struct error *catalog_load(struct op *op, struct catalog *catalog, const struct 
 	metric_add(&loads, 1);
 	contents_done(&catalog->contents);
 	contents_init(&catalog->contents);
+	catalog->contents.hides_threads = head->state.hides_threads;
 	TRY(contents_set_folders(op, &catalog->contents, head));
 
 	struct loading loading = {.catalog = catalog};

@@ -191,7 +191,8 @@ static bool match_simple(const struct matcher *matcher, const struct search_node
 		return match_id('M', row->id.uuid, node->text);
 	case SEARCH_THREADID:
 		assert(row);
-		return !uuid_is_nil(row->thread_id) && match_id('T', row->thread_id, node->text);
+		return !matcher->scope->hides_threads && !uuid_is_nil(row->thread_id) &&
+		       match_id('T', row->thread_id, node->text);
 	default:
 		return false;
 	}

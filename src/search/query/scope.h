@@ -11,6 +11,7 @@ struct query_scope {
 	struct account_id account;
 	struct mailbox_id mailbox;
 	const struct uid_set *recent; /* what SEARCH_RECENT matches; NULL: nothing */
+	bool hides_threads;           /* SEARCH_THREADID matches nothing */
 };
 
 /* A long query runs in steps. Both functions are called between messages. */

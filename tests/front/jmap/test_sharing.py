@@ -119,3 +119,23 @@ def test_refused_copies_do_not_add_up_in_memory(both, sharee):
     before = both.server.peak_kib(begins=True)
     assert len(sharee.call("Email/copy", fromAccountId=both.account, create=create)["notCreated"]) == 250
     assert both.server.peak_kib() - before < 400 << 10
+
+
+def test_threads_do_not_show_whether_a_hidden_message_exists(both, sharee):
+    there = {"accountId": both.account}
+    ok(both.imap.setacl("Secret/Team", sharee.address, "lri"))
+    hidden = both.append(message("Plan", Message_ID="<plan@x>"))
+    [team] = sharee.call("Mailbox/get", **there)["list"]
+    blob = sharee.upload(message("Re: Plan", In_Reply_To="<plan@x>"), account=both.account)["blobId"]
+    emails = {"probe": {"blobId": blob, "mailboxIds": {team["id"]: True}}}
+    probe = sharee.call("Email/import", emails=emails, **there)["created"]["probe"]
+    thread = both.email(hidden)["threadId"]
+    assert both.email(probe["id"])["threadId"] == thread
+    assert probe["threadId"] == sharee.email(probe["id"], **there)["threadId"] == "T" + probe["id"][1:]
+    assert sharee.call("Thread/get", ids=[thread], **there)["notFound"] == [thread]
+    ok(sharee.imap.select(f'"Other Users/{both.address}/Secret/Team"'))
+    assert sharee.imap.fetch("1", "(THREADID)")[1] == [b"1 (THREADID NIL)"]
+    assert sharee.imap.search(None, "THREADID", thread)[1] == [b""]
+
+    both.server.ctl("share", "grant", both.address, sharee.address)
+    assert sharee.call("Thread/get", ids=[thread], **there)["list"][0]["emailIds"] == [hidden, probe["id"]]

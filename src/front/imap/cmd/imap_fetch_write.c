@@ -381,8 +381,10 @@ static struct error *write_item(struct op *op, struct imap_session *session,
 		buf_printf(out, "EMAILID (M%s)", uuid_text(&op->arena, message->row->id.uuid));
 		return NULL;
 	case FETCH_THREADID:
-		/* RFC 8474 5.2: NIL until the upgrade task has reached an old message. */
-		if (uuid_is_nil(message->row->thread_id))
+		/* RFC 8474 5.2: NIL until the upgrade task has reached an old message. In another
+		 * user's folder, the id would tell about the mail in that user's other folders. */
+		if (uuid_is_nil(message->row->thread_id) ||
+			!principal_owns(imap_principal(session), session->selected.owner))
 			buf_append(out, SLICE("THREADID NIL"));
 		else
 			buf_printf(out, "THREADID (T%s)",

@@ -169,7 +169,8 @@ struct query_scope imap_query_scope(const struct imap_session *session)
 		.search = session->search,
 		.account = session->selected.owner,
 		.mailbox = session->selected.id,
-		.recent = &session->view->recent};
+		.recent = &session->view->recent,
+		.hides_threads = !principal_owns(imap_principal(session), session->selected.owner)};
 }
 
 struct error *imap_search_begin(struct op *op, struct imap_session *session, struct imap_args *args,

@@ -237,10 +237,13 @@ struct error *jmap_email_add(struct jmap_call *call, json_t *object, struct slic
 		.keywords = flags.keywords,
 		.keyword_count = flags.keyword_count,
 		.internal_date_us = received_at_us};
+	struct catalog_state state = {0};
+	if (!principal_owns(call->user->who, call->account))
+		TRY(jmap_catalog_read_state(call, call->account, &state));
 	TRY(commit(call, plan_addition, &addition, 0, &done));
 	const struct append_result *added = &done.steps[0].appended;
-	json_object_update_new(
-		report, jmap_email_identity(added->message, added->thread_id, content.len));
+	const struct uuid thread = state.hides_threads ? added->message.uuid : added->thread_id;
+	json_object_update_new(report, jmap_email_identity(added->message, thread, content.len));
 	return NULL;
 }
 
