@@ -312,11 +312,16 @@ static struct error *check_purged(struct op *op, const struct restoring *r,
 		return NULL;
 	TRY(vault_was_purged(op, r->server->mails, r->source, saved->message.id, request->origin,
 		ret_is_left_out));
-	/* The message may have been restored into the target before, and purged there. */
-	return *ret_is_left_out || ID_EQUAL(r->source, r->target)
-		       ? NULL
-		       : vault_was_purged(op, r->server->mails, r->target, saved->message.id,
-				 request->origin, ret_is_left_out);
+	if (*ret_is_left_out || ID_EQUAL(r->source, r->target))
+		return NULL;
+
+	/* The message may have been purged in the target, or in an account that its user had
+	 * before. */
+	TRY(vault_was_purged(op, r->server->mails, r->target, saved->message.id, request->origin,
+		ret_is_left_out));
+	return *ret_is_left_out ? NULL
+				: vault_was_copy_purged(op, r->server->mails, saved->message.id,
+					  request->origin, ret_is_left_out);
 }
 
 static void prepared_clear(struct prepared *prepared)

@@ -101,18 +101,31 @@ bool task_erase_purged_has_work(struct op *op, struct engine *engine, const stru
 	return read_pending(op, engine, 1, &pending) || pending.count;
 }
 
-static struct error *erase_subjects(
-	struct op *op, struct task_run *run, struct erasing *erasing, struct engine_rows pending)
+static struct error *walk_log(
+	struct op *op, struct task_run *run, struct erasing *erasing, bool is_everywhere)
 {
-	struct mail_search search = {.erases = is_purged, .context = erasing};
-	for (size_t i = 0; i < pending.count; i++)
-		TRY(add_purge(op, run, erasing, &pending.rows[i]));
+	struct mail_search search = {
+		.erases = is_purged, .context = erasing, .is_everywhere = is_everywhere};
 	do {
 		TRY(mail_log_search(op, mail_store_engine(run->store), &search));
 		if (run->pace && !run->pace(run->pace_context, 1))
 			return op_fail(op, ERR_CANCELLED, "the task is stopping");
 	} while (!uuid_is_nil(search.position));
 	return NULL;
+}
+
+/* Another data centre may have entries that have not arrived here. While it is cut off, this one
+ * erases what it has, and the error keeps the purges pending. */
+static struct error *erase_events(
+	struct op *op, struct task_run *run, struct erasing *erasing, struct engine_rows pending)
+{
+	const bool has_others = mail_store_engine(run->store)->has_remote_datacenters;
+	for (size_t i = 0; i < pending.count; i++)
+		TRY(add_purge(op, run, erasing, &pending.rows[i]));
+	struct error *err = walk_log(op, run, erasing, has_others);
+	if (has_others && error_is_temporary(err))
+		TRY(walk_log(op, run, erasing, false));
+	return err;
 }
 
 struct error *task_erase_purged_step(struct op *op, struct task_run *run, bool *ret_more)
@@ -124,7 +137,7 @@ struct error *task_erase_purged_step(struct op *op, struct task_run *run, bool *
 	struct engine_rows pending;
 	TRY(read_pending(op, engine, PURGES_PER_STEP, &pending));
 	*ret_more = pending.count == PURGES_PER_STEP;
-	struct error *err = pending.count ? erase_subjects(op, run, &erasing, pending) : NULL;
+	struct error *err = pending.count ? erase_events(op, run, &erasing, pending) : NULL;
 	hash_map_done(&erasing.purged);
 	hash_map_done(&erasing.addresses);
 	TRY(err);

@@ -581,7 +581,7 @@ const struct task_kind task_kinds[] = {
 		.counts = task_erase_counts,
 		.step = task_erase_step},
 	{.name = "erase-purged",
-		.help = "Erases the subjects of purged mail from the mail log. It starts by "
+		.help = "Erases the entries of purged mail from the mail log. It starts by "
 			"itself.",
 		.counts = task_erase_purged_counts,
 		.step = task_erase_purged_step},

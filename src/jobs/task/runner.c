@@ -77,7 +77,7 @@ const struct setting task_settings[] = {
 	{"tasks.erase_interval", SETTING_DURATION, &task_intervals.erase_ms, .default_value = "7 d", .max = 31536000000, .reloadable = true,
 		.help = "Interval of the task that erases old journal entries and the remains of removed users. 0 turns it off."},
 	{"tasks.erase_purged_interval", SETTING_DURATION, &task_intervals.erase_purged_ms, .default_value = "6 h", .max = 31536000000, .reloadable = true,
-		.help = "Minimum interval of the task that erases the subjects of purged mail from the mail log. It runs only after a purge, and reads the whole log. 0 turns it off."},
+		.help = "Minimum interval of the task that erases the entries of purged mail from the mail log. It runs only after a purge, and reads the whole log. 0 turns it off."},
 	{"tasks.retention_interval", SETTING_DURATION, &task_intervals.retention_ms, .default_value = "1 d", .max = 31536000000, .reloadable = true,
 		.help = "How often the rules of holdfastctl retention are applied; 0: never."},
 	{"tasks.max_clock_jump", SETTING_DURATION, &clock_max_jump_ms, .default_value = "3 d", .max = 315360000000, .reloadable = true,

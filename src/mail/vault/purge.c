@@ -83,30 +83,51 @@ static struct message_id origin_of(struct message_id id, const struct message_ro
 	return is_restored ? (struct message_id){rows->summary.origin_id} : id;
 }
 
+/* `scope` is an account, or the origin itself. */
+static void add_origin(
+	struct mutations *out, struct uuid scope, struct uuid origin, struct message_id id)
+{
+	mutations_put(out, &purged_table, key_id(out->arena, scope),
+		key_id_row(out->arena, PURGED_ORIGIN, origin),
+		row_encode_in(out->arena, &purged_origin_row, &(struct purged_origin){id.uuid}),
+		MAX_OF(uuid_made_at_us(id.uuid), UINT64_C(1)));
+}
+
 static void add_records(struct op *op, struct purging *purging, struct message_id id,
 	const struct message_rows *rows)
 {
 	struct arena *arena = &op->arena;
 	const struct purged_pending pending = {purging->account.uuid, origin_of(id, rows).uuid,
 		rows->has_summary ? rows->summary.name_hash : 0};
-	mutations_put(&purging->marked, &purged_table, key_id(arena, pending.account),
-		key_id_row(arena, PURGED_ORIGIN, pending.origin),
-		row_encode_in(arena, &purged_origin_row, &(struct purged_origin){id.uuid}),
-		MAX_OF(uuid_made_at_us(id.uuid), UINT64_C(1)));
+	add_origin(&purging->marked, pending.account, pending.origin, id);
+	if (!uuid_equal(pending.origin, id.uuid))
+		add_origin(&purging->marked, pending.origin, pending.origin, id);
 	mutations_put(&purging->marked, &purged_table, key_purged_pending(arena),
 		key_id_row(arena, PURGED_PENDING, id.uuid),
 		row_encode_in(arena, &purged_pending_row, &pending), clock_realtime_us());
 }
 
-struct error *vault_was_purged(struct op *op, struct mail_store *store, struct account_id account,
+static struct error *was_purged_in(struct op *op, struct mail_store *store, struct uuid scope,
 	struct message_id id, struct message_id origin, bool *ret_was)
 {
 	struct purged_origin newest = {0};
-	TRY(rows_get_unless_damaged(store->engine, op, &purged_table, ID_SLICE(account),
+	TRY(rows_get_unless_damaged(store->engine, op, &purged_table, uuid_as_slice(&scope),
 		key_id_row(&op->arena, PURGED_ORIGIN, origin.uuid), &purged_origin_row, ret_was,
 		&newest));
 	*ret_was = *ret_was && (ID_EQUAL(id, origin) || uuid_compare(id.uuid, newest.message) <= 0);
 	return NULL;
+}
+
+struct error *vault_was_purged(struct op *op, struct mail_store *store, struct account_id account,
+	struct message_id id, struct message_id origin, bool *ret_was)
+{
+	return was_purged_in(op, store, account.uuid, id, origin, ret_was);
+}
+
+struct error *vault_was_copy_purged(struct op *op, struct mail_store *store, struct message_id id,
+	struct message_id origin, bool *ret_was)
+{
+	return was_purged_in(op, store, origin.uuid, id, origin, ret_was);
 }
 
 static void add_marks(struct op *op, struct purging *purging, struct message_id id,

@@ -14,6 +14,10 @@ MUST_CHECK struct error *vault_purge_many(struct op *op, struct mail_store *stor
 MUST_CHECK struct error *vault_was_purged(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, struct message_id origin, bool *ret_was);
 
+/* Was a restored copy of this message purged, in any account? */
+MUST_CHECK struct error *vault_was_copy_purged(struct op *op, struct mail_store *store,
+	struct message_id id, struct message_id origin, bool *ret_was);
+
 /* Advances the account's MODSEQ. Call it after the last vault_purge_many(). Before feature level 6,
  * an interrupted purge may have marked messages without advancing the MODSEQ. Backups would then
  * keep an image of the account from before the purge. */

@@ -8,12 +8,13 @@ enum purged_row_kind { PURGED_ORIGIN, PURGED_PENDING };
 
 /* It keeps a backup from bringing the mail back, so it outlasts the account. Partition: the
  * account; row key: the message's origin (mail/store/messages/origin.h). Its version is the time of
- * the id `message`, so the newest purged copy wins. */
+ * the id `message`, so the newest purged copy wins. A restored copy has a second row, whose
+ * partition is the origin, because a user who is restored again gets a new account. */
 struct purged_origin {
 	struct uuid message;
 };
 
-/* The mail log may still have this message's subject. Partition: nil; row key: the message. */
+/* The mail log may still have entries about this message. Partition: nil; row key: the message. */
 struct purged_pending {
 	struct uuid account, origin;
 	uint64_t name_hash; /* as in the message's summary */

@@ -188,6 +188,10 @@ void mail_log_add(struct arena *arena, struct mail_event event)
 
 /* ---- Reading ---- */
 
+/* It replaces an erased event, because a delete would count towards Cassandra's tombstone limit.
+ * Readers skip an outcome that they do not know. */
+static const struct mail_event erased_event = {.outcome = UINT8_MAX};
+
 /* It sorts before every id of that millisecond. */
 static struct uuid position_at(uint64_t at_us)
 {
@@ -215,7 +219,7 @@ static struct error *search_page(struct op *op, struct engine *engine, struct ma
 	mutations_init(&erased, arena);
 	TRY(engine_scan(engine, op, &mail_log_table, partition_of(arena, hour),
 		key_id_row(arena, 0, oldest), key_id_row(arena, 0, search->position), SCAN_PAGE,
-		true, READ_NORMAL, &rows));
+		true, search->is_everywhere ? READ_EVERYWHERE : READ_NORMAL, &rows));
 	*inout_budget -= MIN_OF(*inout_budget, rows.count);
 	for (size_t i = 0; i < rows.count; i++) {
 		struct mail_event event;
@@ -226,23 +230,25 @@ static struct error *search_page(struct op *op, struct engine *engine, struct ma
 		if (engine_skip_damaged(op, &mail_log_table, err))
 			continue;
 		TRY(err);
-		if (search->erases && event.subject.len &&
-			search->erases(search->context, &event)) {
-			event.subject = SLICE("");
+		if (event.outcome >= MAIL_OUTCOME_COUNT)
+			continue;
+		if (search->erases && search->erases(search->context, &event))
 			mutations_put(&erased, &mail_log_table, partition_of(arena, hour),
-				rows.rows[i].key, row_encode_in(arena, &mail_event_row, &event),
+				rows.rows[i].key,
+				row_encode_in(arena, &mail_event_row, &erased_event),
 				rows.rows[i].version + 1);
-		}
-		if (search->visit && event.outcome < MAIL_OUTCOME_COUNT &&
-			!search->visit(
-				search->context, uuid_made_at_us(search->position), &event)) {
+		if (search->visit && !search->visit(search->context,
+					     uuid_made_at_us(search->position), &event)) {
 			*inout_budget = 0;
 			return NULL;
 		}
 	}
 	if (rows.count < SCAN_PAGE)
 		search->position = position_at(hour * US_PER_HOUR);
-	return erased.count ? engine_write(engine, op, erased.items, erased.count, DURABLE) : NULL;
+	if (!erased.count)
+		return NULL;
+	return engine_write(engine, op, erased.items, erased.count,
+		search->is_everywhere ? DURABLE_EVERYWHERE : DURABLE);
 }
 
 struct error *mail_log_search(struct op *op, struct engine *engine, struct mail_search *search)

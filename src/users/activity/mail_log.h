@@ -30,8 +30,9 @@ struct mail_search {
 	/* Gets the events, newest first. They live as long as the call. False: that is enough. */
 	bool (*visit)(void *context, uint64_t at_us, struct mail_event *event);
 	void *context;
-	/* Instead of `visit`: the subjects of the events for which it returns true are erased. */
+	/* Instead of `visit`: the events for which it returns true are erased. */
 	bool (*erases)(void *context, const struct mail_event *event);
+	bool is_everywhere; /* every data centre is read and written, or the call fails */
 	/* Nil to begin. One call reads a limited number of rows, and leaves it nil if they were the
 	 * last. */
 	struct uuid position;

@@ -63,6 +63,21 @@ def test_a_purge_in_the_account_that_mail_was_restored_to_counts_too(tmp_path):
         assert (counts["restored"], counts["purged"]) == (0, 1)
 
 
+def test_a_purge_outlasts_the_removal_of_its_user(tmp_path):
+    with with_users(tmp_path / "server", backing_up(tmp_path)) as server:
+        server.deliver(message("first"))
+        server.deliver(message("second"))
+        back_up(server)
+        # The second purge is made in the account that the first restore has created.
+        for purged in 1, 2:
+            delete(server, "1")
+            server.ctl("vault", "purge", ALICE, "--all")
+            server.ctl("user", "remove", ALICE)
+            counts = server.ctl_json("restore-account", ALICE)["counts"]
+            assert (counts["restored"], counts["purged"]) == (2 - purged, purged)
+            server.ctl("user", "enable", ALICE)
+
+
 @pytest.mark.settings(RECLAIMS)
 @pytest.mark.parametrize("last_owner", [ALICE, BOB])
 def test_a_purge_takes_the_earlier_copies_of_restored_mail(server, last_owner):
@@ -78,7 +93,7 @@ def test_a_purge_takes_the_earlier_copies_of_restored_mail(server, last_owner):
     assert server.ctl_json("blobs", "audit")["blobs"] == 0
 
 
-def test_the_mail_log_loses_the_subject_for_the_owner_alone(server):
+def test_the_mail_log_loses_the_entry_for_the_owner_alone(server):
     def subjects():
         return sorted((event["recipient"], event["subject"] or "") for event in server.ctl_json("find-mail")["events"])
 
@@ -90,7 +105,7 @@ def test_the_mail_log_loses_the_subject_for_the_owner_alone(server):
     delete(server, "1")
     server.settle().ctl("vault", "purge", ALICE, "--all")
     server.skip_time(3700)
-    until(lambda: subjects() == [(ALICE, ""), (ALICE, "contract"), (BOB, "secret")], shows=subjects)
+    until(lambda: subjects() == [(ALICE, "contract"), (BOB, "secret")], shows=subjects)
     assert run_task(server.settle(), "erase-purged")["counts"]["messages"] == 0
 
 
@@ -113,7 +128,7 @@ def test_the_index_loses_the_words(server):
 
 
 @pytest.mark.settings({"outbound.enabled": "yes"})
-def test_the_mail_log_loses_the_subject_of_sent_mail(server):
+def test_the_mail_log_loses_the_entries_of_sent_mail(server):
     sent = message("secret", fields="Message-ID: <1@example.org>\r\n")
     with server.submission() as client:
         client.sendmail(ALICE, "far@example.net", sent, ["HOLDFOR=3600"])
@@ -123,5 +138,4 @@ def test_the_mail_log_loses_the_subject_of_sent_mail(server):
     assert "secret" in server.settle().ctl("find-mail").stdout
     server.ctl("vault", "purge", ALICE, "--all")
     run_task(server, "erase-purged")
-    shown = server.ctl("find-mail").stdout
-    assert "far@example.net" in shown and "secret" not in shown
+    assert server.ctl_json("find-mail")["events"] == []
