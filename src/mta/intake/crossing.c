@@ -8,8 +8,6 @@
 #include "mta/rules/rule.h"
 #include "users/directory/tenants/tenants.h"
 
-#define DROPPED_REPLY SLICE("550 5.7.1 The recipient does not accept mail from this sender")
-
 /* On another server, the forwarder would have rewritten the sender, so both addresses count. */
 static struct error *check_drop_lists(
 	struct plan *plan, struct addressee *one, struct slice forwarder, struct slice entered)

@@ -5,12 +5,26 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "mail/store/documents/documents.h"
+#include "mta/intake/admission.h"
 #include "mta/intake/intake.h"
 #include "mta/queue/manage.h"
 #include "users/scripts/memory.h"
 #include "mta/envelope/ownership.h"
 
 #define QUEUE_WAIT_US (3600 * US_PER_S)
+
+/* A redirect does not follow the forward of a user who blocks its sender. */
+static struct error *resolve(struct op *op, const struct delivery_service *service,
+	const struct outgoing *outgoing, struct delivery_recipient *recipient)
+{
+	if (outgoing->forwarder.len && outgoing->sender.len) {
+		struct error *err =
+			admission_resolve(op, service, outgoing->sender, true, recipient);
+		if (!err || error_is_temporary(err))
+			return err;
+	}
+	return intake_resolve_own(op, service, recipient);
+}
 
 static struct error *add_to_queue(struct op *op, const struct delivery_service *service,
 	struct account_id account, const struct outbox_entry *entry,
@@ -38,7 +52,7 @@ static struct error *add_to_queue(struct op *op, const struct delivery_service *
 			/* plan_redirect() sets `memory_key` only if the script also stores the
 			   mail. */
 			.forwarder_has_copy = outgoing->forwarder.len && outgoing->memory_key.len};
-		TRY(intake_resolve_own(op, service, &recipients[i]));
+		TRY(resolve(op, service, outgoing, &recipients[i]));
 	}
 	/* The second half of the claim is for the write, and for clocks that differ. */
 	if (clock_realtime_us() > uuid_made_at_us(entry->queue_id) + OUTBOX_CLAIM_US / 2)
@@ -119,7 +133,7 @@ static struct error *check_finished(struct op *op, const struct delivery_service
 	for (size_t i = 0; i < outgoing->recipient_count && *ret_is_finished; i++) {
 		struct delivery_recipient recipient = {
 			.address = outgoing->recipients[i], .writer = {WRITER_USER, account}};
-		TRY(intake_resolve_own(op, service, &recipient));
+		TRY(resolve(op, service, outgoing, &recipient));
 		for (size_t k = 0; k < recipient.target_count; k++)
 			*ret_is_finished &= has_final_result(history, recipient.targets[k].address);
 	}

@@ -6,6 +6,8 @@
 #include "mta/intake/intake.h"
 #include "mta/limits/counter.h"
 
+#define DROPPED_REPLY SLICE("550 5.7.1 The recipient does not accept mail from this sender")
+
 /* One target of one recipient, so that a rule can treat the members of a group differently. */
 struct addressee {
 	struct delivery_recipient recipient; /* with one target */

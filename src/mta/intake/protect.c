@@ -153,22 +153,31 @@ static void withhold_forward(struct plan *plan, struct addressee *one)
 }
 
 /* The check at RCPT sees no single user behind an address with several targets. The other targets
- * get the mail, so it cannot be refused, and a bounce would show who is in the group. */
+ * get the mail, so it cannot be refused, and a bounce would show who is in the group. A script's
+ * redirect has passed no RCPT. If it has one target, it is refused, so that the script's owner
+ * keeps the mail. */
 static void apply_drop_lists(struct plan *plan, struct addressee *one)
 {
 	const struct rule_recipient recipient = {one->recipient.address, one->recipient.targets};
+	const bool is_redirect = plan->request->mail->forwarder.len;
+	struct rules *rules = is_redirect ? plan->service->rules : plan->request->rules;
 	bool is_dropped;
-	if (!one->recipient.is_partial || one->decision.verdict != VERDICT_ACCEPT ||
-		recipient.target->kind != TARGET_ACCOUNT ||
-		!rules_apply_drop_lists(plan->request->rules))
+	if (!(one->recipient.is_partial || is_redirect) ||
+		one->decision.verdict != VERDICT_ACCEPT ||
+		recipient.target->kind != TARGET_ACCOUNT || !rules_apply_drop_lists(rules))
 		return;
-	struct error *err = rules_drop_lists_deny(plan->op, plan->request->rules,
-		plan->request->mail->sender, &recipient, &is_dropped);
+	struct error *err = rules_drop_lists_deny(
+		plan->op, rules, plan->request->mail->sender, &recipient, &is_dropped);
 	if (err) {
 		defer(plan, one, err);
 	} else if (is_dropped) {
-		one->decision.verdict = VERDICT_DISCARD;
+		one->decision.verdict =
+			one->recipient.is_partial ? VERDICT_DISCARD : VERDICT_REJECT;
 		one->decision.rule = RULE_OF_DROP_LISTS;
+		one->decision.reply = DROPPED_REPLY;
+		/* A bounce would tell the sender where the mail is redirected to. */
+		if (is_redirect)
+			one->recipient.parameters = SLICE("NOTIFY=NEVER");
 	}
 }
 

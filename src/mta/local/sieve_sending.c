@@ -127,6 +127,24 @@ static struct error *correct_author(
 	return NULL;
 }
 
+/* A disabled user can submit nothing, so no script of that user is vouched for. The exception is
+ * a leaver's vacation reply, which tells senders where to write. */
+static struct error *check_author(
+	struct op *op, const struct filing *filing, const struct sieve_action *action)
+{
+	struct accounts *accounts = filing->service->accounts;
+	const struct account_id account = filing->target->account;
+	struct user_info user;
+	struct error *refusal =
+		submission_check_script_author(op, accounts, account, action->content);
+	if (!refusal || error_is_temporary(refusal) || action->kind != SIEVE_VACATION)
+		return refusal;
+	TRY(user_get(op, accounts, filing->target->address, &user));
+	return user.has_left && ID_EQUAL(user.account, account)
+		       ? submission_check_reply_author(op, accounts, account, action->content)
+		       : refusal;
+}
+
 /* We vouch, by DKIM and SPF, only for a message that the user could submit as it is. */
 static struct error *plan_message(struct op *op, const struct filing *filing,
 	const struct sieve_action *action, struct buf *list)
@@ -154,10 +172,8 @@ static struct error *plan_message(struct op *op, const struct filing *filing,
 		return NULL;
 	}
 	/* The author of a rejection is the server. */
-	struct error *foreign = action->kind == SIEVE_REJECT ? NULL
-							     : submission_check_script_author(op,
-								       filing->service->accounts,
-								       account, action->content);
+	struct error *foreign =
+		action->kind == SIEVE_REJECT ? NULL : check_author(op, filing, action);
 	if (error_is_temporary(foreign))
 		return foreign;
 	struct slice content = action->content;

@@ -103,6 +103,16 @@ def test_a_user_who_forwards_without_a_copy_sends_the_vacation_reply(start, remo
     assert len(remote.mails) + len(inbox(server, BOB)) == 4
 
 
+def test_a_leavers_vacation_reply_is_signed(start, remote):
+    server = start()
+    server.ctl("user", "leave", ALICE)
+    server.ctl("vacation", "set", ALICE, "--text", "Alice has left.")
+    with server.smtp() as client:
+        send_with(client, ALICE, incoming(fields=f"To: {ALICE}\r\n"), sender=ANN)
+    [reply] = until(lambda: remote.mails)
+    assert b"DKIM-Signature" in reply.content
+
+
 def test_a_jump_of_the_clock_returns_no_queued_mail(start, remote):
     server = start()
     remote.replies[HOME] = "451 4.3.0 Later"
