@@ -15,6 +15,8 @@
 #include "storage/schema/dirty.h"
 #include "storage/schema/dkim.h"
 #include "storage/schema/equal_body.h"
+#include "storage/schema/factor_change.h"
+#include "storage/schema/former_rights.h"
 #include "storage/schema/homes.h"
 #include "storage/schema/import.h"
 #include "storage/schema/ldap_binding.h"
@@ -112,6 +114,8 @@
 	X(ldap_binding,        USER_BY_STEP,  COPIED) \
 	X(ldap_account,        USER_BY_STEP,  COPIED) \
 	X(delegated_to,        USER,          COPIED) \
+	X(former_rights,       USER,          COPIED) \
+	X(factor_change,       SERVER,        LEFT_OUT) \
 	X(sts_policy,          SERVER,        LEFT_OUT) \
 	X(sending_limit,       USER_OR_DOMAIN, COPIED) \
 	X(sent_count,          EXPIRY,        LEFT_OUT) \
