@@ -54,6 +54,8 @@ def test_only_upgrade_alters_a_keyspace_and_no_quorum_is_empty(cassandra_3, keys
                 assert done.returncode == 0 and "nodetool repair --full" in done.stdout and factor() == step
                 assert_has_mail(server)
                 if step == 2:
+                    done = schema(server, "upgrade", 3)
+                    assert done.returncode == 78 and "no complete repair" in done.stderr and factor() == 2
                     for node in (1, 2, 3):
                         cassandra_3.repair(keyspace, node)
             assert done.stdout.count("note: ") == 1

@@ -1,6 +1,7 @@
 sources += files(
   'catch_up.c',
   'data_centres.c',
+  'factor_change.c',
   'features.c',
   'challenges.c',
   'collectors.c',
@@ -14,6 +15,7 @@ sources += files(
 unit_tests += {
   'cluster_data_centres': files('data_centres_test.c'),
   'collectors': files('collectors_test.c'),
+  'factor_change': files('factor_change_test.c'),
   'features': files('features_test.c'),
   'nodes': files('nodes_test.c'),
   'roster': files('roster_test.c'),

@@ -8,6 +8,7 @@
 #include "programs/runtime/all_settings.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "storage/cluster/factor_change.h"
 #include "storage/cluster/features.h"
 #include "storage/copies/clone_state.h"
 #include "storage/consistency/levels.h"
@@ -46,11 +47,23 @@ static struct error *create(
 	return check(op, cluster, options);
 }
 
+static struct error *open_shared_rows(struct op *op, struct engine **ret_engine);
+
+static struct error *guard_factor(struct op *op, struct slice current, bool has_one_copy)
+{
+	struct engine *engine = NULL;
+	struct error *err = open_shared_rows(op, &engine);
+	err = err ? err : factor_change_begin(op, engine, current, has_one_copy);
+	engine_close(engine);
+	return err;
+}
+
 static struct error *upgrade(
 	struct op *op, struct cql_cluster *cluster, const struct cassandra_options *options)
 {
 	bool needs_repair;
-	struct error *err = cassandra_schema_upgrade(op, cluster, options, &needs_repair);
+	struct error *err =
+		cassandra_schema_upgrade(op, cluster, options, guard_factor, &needs_repair);
 	if (needs_repair)
 		printf("After a change of the replication factor, run `nodetool repair --full %s` "
 		       "on "
@@ -273,7 +286,7 @@ const struct ctl_command ctl_schema_commands[] = {
 		"Compares the tables with what this release requires.",
 		"", .run = run_verb, .context = &(const struct verb){"check", check, POSTGRESQL_CHECK}},
 	{"schema", "upgrade", "", {0},
-		"Adds missing tables and resets table options, except a longer gc_grace_seconds. It applies cassandra.replication, which may change a factor by one. It needs a user who may alter the keyspace. With PostgreSQL, run it after pg_upgrade too.",
+		"Adds missing tables and resets table options, except a longer gc_grace_seconds. It applies cassandra.replication, which may change a factor by one if the last change has been repaired. It needs a user who may alter the keyspace. With PostgreSQL, run it after pg_upgrade too.",
 		"", .run = run_verb, .context = &(const struct verb){"upgrade", upgrade, POSTGRESQL_UPGRADE}},
 	{"schema", "adopt", "[--keep-uidvalidity] [--take-over]", {0},
 		"Accepts a PostgreSQL database that was restored, or a standby that was promoted by force. Stop all nodes first. The next one to start renews UIDVALIDITY and puts the queue on hold. --keep-uidvalidity does neither; it is only for a copy that was made after every node had stopped. The database counts as a copy unless --take-over confirms that the original will never serve again.",

@@ -60,10 +60,15 @@ MUST_CHECK struct error *cassandra_schema_check(struct op *op, struct cql_cluste
 MUST_CHECK struct error *cassandra_schema_create(
 	struct op *op, struct cql_cluster *cluster, const struct cassandra_options *options);
 
+/* Is called before a replication factor changes, when all tables exist. An error prevents that. */
+typedef struct error *cassandra_factor_guard(
+	struct op *op, struct slice current, bool has_one_copy);
+
 /* Creates the missing tables, and alters the replication and the table options, but never shortens
  * gc_grace_seconds. ERR_INVALID: a replication factor would change by more than one. */
 MUST_CHECK struct error *cassandra_schema_upgrade(struct op *op, struct cql_cluster *cluster,
-	const struct cassandra_options *options, bool *ret_needs_repair);
+	const struct cassandra_options *options, cassandra_factor_guard *guard,
+	bool *ret_needs_repair);
 
 /* Removes all rows and tombstones of the table. No node may be running. */
 MUST_CHECK struct error *cassandra_truncate(struct op *op, struct cql_cluster *cluster,

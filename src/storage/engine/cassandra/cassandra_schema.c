@@ -555,9 +555,11 @@ struct error *cassandra_schema_create(
 /* Cassandra moves no data when a factor changes. A quorum of n replicas and one of n + 1 always
  * share a replica; after a larger step, a quorum can consist of replicas that lack a write. */
 static struct error *change_replication(struct op *op, const struct schema *schema,
-	const struct keyspace *keyspace, bool *ret_needs_repair)
+	const struct keyspace *keyspace, const struct stored_schema *stored,
+	cassandra_factor_guard *guard, bool *ret_needs_repair)
 {
-	bool differs = false;
+	const struct replication current = keyspace->stored;
+	bool differs = false, changes_factor = false;
 	for (size_t i = 0; i < keyspace->wanted.count; i++) {
 		const struct centre *want = &keyspace->wanted.items[i];
 		const uint64_t now = factor_in(keyspace->stored, want->name);
@@ -570,10 +572,16 @@ static struct error *change_replication(struct op *op, const struct schema *sche
 				SLICE_ARG(want->name), (unsigned long long)now,
 				(unsigned long long)want->factor, schema->options->keyspace);
 		differs |= now != want->factor;
-		*ret_needs_repair |= now && now != want->factor;
+		changes_factor |= now && now != want->factor;
 	}
 	if (!differs)
 		return NULL;
+	if (changes_factor) {
+		TRY(create_tables(op, schema, stored));
+		TRY(guard(op, slice_from_cstr(replication_text(&op->arena, current)),
+			current.count == 1 && current.items->factor == 1));
+	}
+	*ret_needs_repair = changes_factor;
 	TRY(execute(op, schema,
 		arena_printf(&op->arena, "ALTER KEYSPACE %s WITH replication = %s",
 			schema->options->keyspace,
@@ -603,7 +611,8 @@ static struct error *alter_table(struct op *op, const struct schema *schema,
 }
 
 struct error *cassandra_schema_upgrade(struct op *op, struct cql_cluster *cluster,
-	const struct cassandra_options *options, bool *ret_needs_repair)
+	const struct cassandra_options *options, cassandra_factor_guard *guard,
+	bool *ret_needs_repair)
 {
 	const struct schema schema = schema_begin(op, cluster, options);
 	struct cassandra_differences found;
@@ -617,7 +626,7 @@ struct error *cassandra_schema_upgrade(struct op *op, struct cql_cluster *cluste
 		return op_fail(op, ERR_NOT_FOUND,
 			"keyspace %s does not exist; run `holdfastctl schema create`",
 			options->keyspace);
-	TRY(change_replication(op, &schema, &keyspace, ret_needs_repair));
+	TRY(change_replication(op, &schema, &keyspace, &stored, guard, ret_needs_repair));
 	for (size_t i = 0; i < count; i++)
 		TRY(alter_table(op, &schema, &stored, tables[i]));
 	return create_tables(op, &schema, &stored);
