@@ -202,7 +202,7 @@ or with *--json*, it prints all fields of the task instead.
 	Ends a user's access, and lists the steps. New mail stays in the mailbox unless it is forwarded or refused; only mail that stays gets an out-of-office reply. --share-with gives a colleague all folders.
 
 *user lockdown* ADDRESS [--keep-shares] [--dry-run]
-	After a stolen password: disables the user, ends every way in, holds the queued mail, and stops forwards and scripts. It lists the steps. --keep-shares leaves the ACLs of the user's folders.
+	After a stolen password: disables the user, ends every way in, holds the queued mail, and stops forwards and scripts. It lists the steps. --keep-shares leaves the ACLs of the user's folders, and the rights that the user has given in other users' folders.
 
 *user confirm-rights* ADDRESS
 	Lets admin.users and auth.administrators apply to a user whose address had another owner before.
@@ -909,7 +909,7 @@ or with *--json*, it prints all fields of the task instead.
 	Compares the tables with what this release requires.
 
 *schema upgrade*
-	Adds missing tables and resets table options, except a longer gc\_grace\_seconds. It applies cassandra.replication, which may change a factor by one. It needs a user who may alter the keyspace. With PostgreSQL, run it after pg\_upgrade too.
+	Adds missing tables and resets table options, except a longer gc\_grace\_seconds. It applies cassandra.replication, which may change a factor by one if the last change has been repaired. It needs a user who may alter the keyspace. With PostgreSQL, run it after pg\_upgrade too.
 
 *schema adopt* [--keep-uidvalidity] [--take-over]
 	Accepts a PostgreSQL database that was restored, or a standby that was promoted by force. Stop all nodes first. The next one to start renews UIDVALIDITY and puts the queue on hold. --keep-uidvalidity does neither; it is only for a copy that was made after every node had stopped. The database counts as a copy unless --take-over confirms that the original will never serve again.

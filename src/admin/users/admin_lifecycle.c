@@ -26,8 +26,7 @@ static const struct admin_field steps_fields[] = {
 	{0},
 };
 static const struct admin_field lockdown_fields[] = {
-	{"keep_shares", ADMIN_BOOL, "Leave the ACLs of the user's folders as they are",
-		ADMIN_OPTIONAL},
+	{"keep_shares", ADMIN_BOOL, "Leave all ACLs as they are", ADMIN_OPTIONAL},
 	{"preview", ADMIN_BOOL, "Only list the steps", ADMIN_OPTIONAL},
 	{0},
 };

@@ -70,7 +70,8 @@ struct leaving {
 MUST_CHECK struct error *lifecycle_leave(struct op *op, const struct lifecycle *life,
 	const struct leaving *leaving, struct procedure *procedure);
 
-/* The users and groups that have access to a leaver's folders, by whether a return ends that. */
+/* The users and groups that have access to a leaver's folders, by whether a return ends that. A
+ * colleague who gets an earlier share back is in both lists. */
 struct leavers_shares {
 	struct slice *ending, *staying;
 	size_t ending_count, staying_count;

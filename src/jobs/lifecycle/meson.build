@@ -1,6 +1,7 @@
 sources += files(
   'domain.c',
   'erase.c',
+  'former_rights.c',
   'lifecycle.c',
   'procedures.c',
   'queued.c',

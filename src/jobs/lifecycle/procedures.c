@@ -1,6 +1,7 @@
 /* The procedures for a leaver and for a stolen password. All checks come before the first change.
  */
 
+#include "jobs/lifecycle/former_rights.h"
 #include "jobs/lifecycle/queued.h"
 #include "jobs/lifecycle/referrers.h"
 #include "jobs/lifecycle/ways_private.h"
@@ -176,19 +177,22 @@ static struct error *hand_over(struct op *op, const struct lifecycle *life,
 	if (procedure->is_preview)
 		return NULL;
 
-	/* A colleague who had this access to the whole mailbox before keeps it after a return. */
+	/* A colleague who had exactly this access to the whole mailbox needs no mark. */
 	unsigned rights = access_level_rights(level), before;
 	struct mailbox_status inbox;
 	TRY(mailbox_find(op, life->store, owner.account, SLICE("INBOX"), &inbox));
 	TRY(access_listed_rights(op, owner, &inbox, colleague->address, &before));
-	const bool is_new = (rights | RIGHT_WHOLE_ACCOUNT) & ~before || before & RIGHT_UNTIL_RETURN;
-	if (is_new && features_allow(FEATURE_LEVEL_9))
+	if (before != (rights | RIGHT_WHOLE_ACCOUNT) && features_allow(FEATURE_LEVEL_9)) {
+		struct ways shares = {0};
+		TRY(ways_find(op, life, WAY_SHARE, &shares));
+		TRY(earlier_share_record(op, life, &shares, colleague->account));
 		rights |= RIGHT_UNTIL_RETURN;
+	}
 	return access_share_account(op, owner, colleague->address, rights);
 }
 
 /* A colleague with full access can replace some of her own entries, which then lack the mark. So
- * one marked entry ends all of hers. */
+ * one marked entry sets all of hers back. */
 static bool ends_at_return(const struct ways *shares, const struct way *share)
 {
 	for (size_t i = 0; i < shares->count; i++)
@@ -211,27 +215,33 @@ struct error *lifecycle_find_leavers_shares(
 {
 	struct leavers_shares found = {0};
 	struct ways shares = {0};
+	unsigned *earlier;
 	TRY(ways_find(op, life, WAY_SHARE, &shares));
+	TRY(earlier_shares_find(op, life, &shares, &earlier));
 	for (size_t i = 0; i < shares.count; i++) {
 		const struct slice name = ways_visible_name(life, shares.items[i].name);
-		if (ends_at_return(&shares, &shares.items[i]))
+		const bool ends = ends_at_return(&shares, &shares.items[i]);
+		if (ends && shares.items[i].entry.rights & ~(earlier[i] | RIGHT_UNTIL_RETURN))
 			add_name(op, &found.ending, &found.ending_count, name);
-		else if (!shares.items[i].entry.is_negative)
+		if (ends ? earlier[i] != 0 : !shares.items[i].entry.is_negative)
 			add_name(op, &found.staying, &found.staying_count, name);
 	}
 	*ret_shares = found;
 	return NULL;
 }
 
-static struct error *end_colleagues_shares(
-	struct op *op, const struct lifecycle *life, const struct ways *shares, bool are_marked)
+static struct error *set_shares_back(struct op *op, const struct lifecycle *life,
+	const struct ways *shares, const unsigned *earlier, bool are_marked)
 {
 	for (size_t i = 0; i < shares->count; i++) {
 		const struct way *share = &shares->items[i];
 		const bool is_marked = share->entry.rights & RIGHT_UNTIL_RETURN;
-		struct error *err = is_marked == are_marked && ends_at_return(shares, share)
-					    ? way_end_share(op, life, share)
-					    : NULL;
+		if (is_marked != are_marked || !ends_at_return(shares, share))
+			continue;
+		struct acl_change change = {
+			life->user.account, {share->id}, share->entry, ACL_REPLACE};
+		change.entry.rights = earlier[i];
+		struct error *err = mailbox_change_acl(op, life->store, change.by, &change);
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
 	}
@@ -241,10 +251,13 @@ static struct error *end_colleagues_shares(
 struct error *lifecycle_undo_leaving(struct op *op, const struct lifecycle *life)
 {
 	struct ways shares = {0};
+	unsigned *earlier;
 	TRY(ways_find(op, life, WAY_SHARE, &shares));
+	TRY(earlier_shares_find(op, life, &shares, &earlier));
 	/* The marked entries go last, so that a repetition still finds the colleague. */
-	TRY(end_colleagues_shares(op, life, &shares, false));
-	TRY(end_colleagues_shares(op, life, &shares, true));
+	TRY(set_shares_back(op, life, &shares, earlier, false));
+	TRY(set_shares_back(op, life, &shares, earlier, true));
+	TRY(earlier_shares_forget(op, life));
 	struct error *err = forward_delete(op, life->accounts, life->user.address);
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
@@ -450,6 +463,8 @@ struct error *lifecycle_lock_down(
 	struct error *err = disable(op, life, procedure);
 	err = first_of(err, ways_end(op, life, ON_LOCKDOWN, kept, procedure));
 	err = first_of(err, end_other_forward(op, life, procedure));
+	if (!keeps_shares)
+		err = first_of(err, given_rights_take_back(op, life, procedure));
 	err = first_of(err, hold_queued_mail(op, life, procedure));
 	err = first_of(err, cover_delegations(op, life, procedure));
 	/* The mark comes last, so that it is never shown while a way in may remain. */

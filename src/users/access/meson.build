@@ -1,6 +1,7 @@
 sources += files(
   'access.c',
   'folders.c',
+  'given_rights.c',
   'messages.c',
   'metadata.c',
   'names.c',

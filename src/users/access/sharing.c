@@ -2,6 +2,7 @@
 
 #include "users/access/sharing.h"
 
+#include "users/access/given_rights.h"
 #include "users/directory/addresses/groups.h"
 #include "users/directory/tenants/tenants.h"
 
@@ -207,6 +208,7 @@ struct error *access_change_acl(struct op *op, struct principal who,
 	TRY(access_acl_user(op, who, mailbox->owner, &user));
 	change.by_groups = user.groups;
 	change.entry.rights = rights;
+	TRY(given_rights_record(op, who.store, mailbox->owner, status, &change));
 	return mailbox_change_acl(op, who.store, mailbox->owner, &change);
 }
 

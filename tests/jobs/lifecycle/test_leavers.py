@@ -2,6 +2,7 @@
 
 import pytest
 
+from support.patience import until
 from support.sending import message, queued
 from support.sieve import put_script
 
@@ -54,6 +55,25 @@ def test_enabling_ends_the_access_that_leaving_gave_and_no_other(office):
     assert (reply["ended_shares"], set(reply["remaining_shares"])) == ([colleague], {assistant, reader})
     assert not any(opens(colleague, folder) for folder in ("INBOX", "Sent", "Later"))
     assert opens(assistant) and opens(reader, "Sent")
+
+
+def test_a_return_gives_the_colleague_the_earlier_share_back(office):
+    user, reader, assistant = office.users(3)
+
+    def rights(who):
+        with office.imap(who) as client:
+            replies = [client.myrights(f'"Other Users/{user}/{folder}"') for folder in ("INBOX", "Sent", "Later")]
+        return [reply[0].split()[-1].decode() if status == "OK" else "" for status, reply in replies]
+
+    office.ctl("acl", "set", user, "Sent", reader, "lr")
+    office.ctl("share", "grant", user, assistant)
+    for who in (reader, reader, assistant):
+        office.ctl("user", "leave", user, "--share-with", who, "--access", "full")
+    office.ctl("folder", "add", user, "Later")
+    assert all("a" in one for one in rights(reader) + rights(assistant))
+
+    assert set(office.ctl_json("user", "enable", user)["remaining_shares"]) == {reader, assistant}
+    assert (rights(reader), rights(assistant)) == (["", "lr", ""], ["lrswited"] * 3)
 
 
 def test_removing_a_successor_names_the_leaver(office):
@@ -135,3 +155,20 @@ def test_a_grantee_sends_only_as_what_the_owner_may(office, alias):
     assert sends()
     office.ctl("alias", "policy", name, "--no-send-as")
     assert not sends()
+
+
+def test_a_drop_list_stops_a_colleagues_redirect(office, alias):
+    colleague, blocker, other, behind = office.users(4)
+    office.ctl("drop-list", "add", "ann@example.net", blocker)
+    office.ctl("forward", "copy", blocker, behind)
+    put_script(office, f'redirect "{blocker}";', colleague)
+    assert office.send(colleague).startswith("250")
+    # The colleague keeps the mail, and gets a notice.
+    until(lambda: office.counts(colleague) == [2])
+    put_script(office, f'redirect "{alias(blocker, other)}";', colleague)
+    assert office.send(colleague).startswith("250")
+    until(lambda: office.counts(other) == [1])
+    assert office.settle().counts(blocker, behind) == [0, 0]
+    assert office.send(colleague, message("Other", "ben@example.net"), "ben@example.net").startswith("250")
+    until(lambda: office.counts(other) == [2])
+    assert office.settle().counts(blocker, behind) == [1, 1] and not queued(office)

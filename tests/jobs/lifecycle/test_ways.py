@@ -167,6 +167,38 @@ def test_an_ldap_group_skips_a_leaver(with_ldap):
     assert log_in(server, leaver) == "wrong"
 
 
+def test_a_lockdown_takes_back_what_the_login_has_shared_in_other_accounts(office):
+    owner, victim, accomplice, barred, colleague = office.users(5)
+    team = f"Other Users/{owner}/Team"
+    office.ctl("folder", "add", owner, "Team")
+    for who, rights in (victim, "lrka"), (accomplice, "l"), (colleague, "lr"), (barred, "lr"):
+        office.ctl("acl", "set", owner, "Team", who, rights)
+    with office.imap(owner) as client:
+        client.setacl("Team", f"-{barred}", "r")
+
+    def reads(who, folder=""):
+        with office.imap(who) as client:
+            return client.select(f'"{team}{folder}"', readonly=True)[0] == "OK"
+
+    with office.imap(victim) as thief:
+        thief.setacl(f'"{team}"', accomplice, "lr")
+        thief.deleteacl(f'"{team}"', f"-{barred}")
+        thief.create(f'"{team}/New"')
+        # The owner's account is then no longer among those that the victim can see.
+        for folder in "/New", "":
+            assert thief.deleteacl(f'"{team}{folder}"', victim)[0] == "OK"
+    office.ctl("user", "lockdown", victim, "--keep-shares")
+    preview = office.ctl("user", "lockdown", victim, "--dry-run").stdout
+    assert f"{accomplice} to Team of {owner}" in preview
+    assert reads(accomplice) and reads(accomplice, "/New") and reads(barred)
+
+    office.ctl("user", "lockdown", victim)
+    assert not any(reads(who, folder) for who in (accomplice, barred) for folder in ("", "/New"))
+    assert reads(colleague) and reads(colleague, "/New")
+    with office.imap(accomplice) as client:
+        assert client.myrights(f'"{team}"')[1][0].endswith(b" l")
+
+
 def test_a_lockdown_covers_identities_and_delegations(office):
     victim, boss = office.users(2)
     office.ctl("delegate", "grant", boss, victim)

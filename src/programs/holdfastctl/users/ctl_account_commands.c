@@ -175,7 +175,7 @@ const struct ctl_command ctl_account_commands[] = {
 		"alice@example.org --forward bob@example.org --share-with bob@example.org --dry-run",
 		.defaults = CTL_JSON({"preview": false}), .prepare = choose_new_mail, .print = ctl_print_steps},
 	{"user", "lockdown", "ADDRESS [--keep-shares{keep_shares}] [--dry-run{preview}]", {"POST /v1/users/{address}/lockdown"},
-		"After a stolen password: disables the user, ends every way in, holds the queued mail, and stops forwards and scripts. It lists the steps. --keep-shares leaves the ACLs of the user's folders.",
+		"After a stolen password: disables the user, ends every way in, holds the queued mail, and stops forwards and scripts. It lists the steps. --keep-shares leaves the ACLs of the user's folders, and the rights that the user has given in other users' folders.",
 		"alice@example.org --dry-run", .print = ctl_print_steps},
 	{"user", "confirm-rights", "ADDRESS", {"POST /v1/users/{address}/confirm-rights"},
 		"Lets admin.users and auth.administrators apply to a user whose address had another owner before.",
