@@ -180,6 +180,12 @@ or with *--json*, it prints all fields of the task instead.
 *user sending-limit* ADDRESS RECIPIENTS
 	Sets that limit. 0 uses the domain's.
 
+*user brake* ADDRESS
+	Shows whether the brake on stolen passwords holds a login's mail, and why.
+
+*user release* ADDRESS
+	Releases the mail that the brake holds, and exempts the login for a day. Other holds stay.
+
 *user send-as* ADDRESS
 	Shows the domains whose addresses a user may all send as.
 

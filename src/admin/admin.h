@@ -47,6 +47,9 @@ struct admin_context {
 	const char *durability; /* what a failover of the database risks; NULL: nothing to say */
 	/* What health does not check here, or NULL. Itself NULL until the node has started. */
 	const char *(*promises_off)(struct arena *arena);
+	/* A note if mail from the internet is not filtered, or NULL. It is set like the one above.
+	 */
+	const char *(*describe_filtering)(struct op *op, const struct rules *rules);
 	bool has_levels; /* the engine has consistency levels (consistency/levels.h) */
 	bool (*is_ready)(void *context);
 	void *ready_context;

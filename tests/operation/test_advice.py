@@ -61,6 +61,12 @@ FOLLOWED = [
         CONTENT + "restore_account_brings_back_every_kind",
         DAMAGE + "damaged_content_is_a_finding_until_it_is_purged",
     ),
+    (
+        "mta/limits/brake.c",
+        "the brake holds",
+        "mta/internet/test_brake.py::test_unknown_recipients_hold",
+        "mta/internet/test_brake.py::test_the_thiefs_mail_stays_held",
+    ),
     ("node/clock_guard.c", "has jumped", OWNERSHIP + "a_clock_that_was_a_year_ahead"),
     (
         "programs/holdfastd/dns_watch.c",

@@ -52,7 +52,7 @@ def refusal_of_run(server, **options):
 def health(server):
     """Without the notes about promises that are switched off and about the backup's disk, which name no fault."""
     lines = server.ctl("health", check=False).stdout.splitlines(keepends=True)
-    return "".join(line for line in lines if not line.startswith(("off ", "backup ")))
+    return "".join(line for line in lines if not line.startswith(("off ", "backup ", "spam ")))
 
 
 def until_health(server, text, has=True):

@@ -86,6 +86,15 @@ async function locksPanel(url) {
 	], locks));
 }
 
+/** @type {(address: string, url: string) => Promise<HTMLElement | false>} */
+async function brakePanel(address, url) {
+	const brake = may("GET", `${url}/brake`) ? await get(`${url}/brake`) : {};
+	const release = action({ id: "release-brake", label: "Release", method: "DELETE", url: `${url}/brake`, done: "Released the mail.",
+		warning: `This sends all held mail of ${address}. If the user has not written it, choose "Password stolen" instead.` });
+	return Boolean(brake.held) && panel("Mail is held", "This login has sent like a thief, so its mail to other servers waits in the queue.", release,
+		facts(["Since", time(brake.since_us)], ["Reason", brake.reason]));
+}
+
 /** @type {(title: string, items?: string[]) => unknown} */
 const listOf = (title, items = []) => items.length > 0 && [make("p", {}, title), make("ul", {}, items.map((item) => make("li", {}, item)))];
 
@@ -131,7 +140,7 @@ export async function userView(route) {
 		enableAction(user, url), lockdownAction(address), leaverAction(address), removeAction(address, url)), await tabs(route, [
 		["account", "Account", async () => {
 			const summary = await summaryOf(address);
-			return [await locksPanel(url), accountPanel(user, url, summary), storagePanel(user, url), summaryPanels(summary)];
+			return [await brakePanel(address, url), await locksPanel(url), accountPanel(user, url, summary), storagePanel(user, url), summaryPanels(summary)];
 		}],
 		["folders", "Folders", () => foldersPanel(address, route)],
 		["delivery", "Delivery", () => Promise.all([forwardPanel(address), vacationPanel(address), senderListPanels(url, "this user")])],

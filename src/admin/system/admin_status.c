@@ -38,6 +38,8 @@ static const struct admin_field health_fields[] = {
 		ADMIN_OPTIONAL},
 	{"backup", ADMIN_TEXT, "Present if the backup is on the data directory's disk",
 		ADMIN_OPTIONAL},
+	{"spam", ADMIN_TEXT, "Present if port 25 is public, and has neither a filter nor a gateway",
+		ADMIN_OPTIONAL},
 	{"off", ADMIN_TEXT, "The checks and notices that the settings switch off", ADMIN_OPTIONAL},
 	{0},
 };
@@ -122,12 +124,15 @@ static struct error *get_faults(struct admin_request *request)
 	json_t *list = json_array();
 	for (size_t i = 0; i < report.count; i++)
 		json_array_append_new(list, admin_json_text(report.items[i].text));
-	request->answer = json_pack("{s:s, s:o, s:o*, s:s*, s:s*, s:s*, s:s*}", "status",
+	request->answer = json_pack("{s:s, s:o, s:o*, s:s*, s:s*, s:s*, s:s*, s:s*}", "status",
 		report.count ? "ailing" : "well", "findings", list, "outages",
 		outages ? json_integer((json_int_t)outages) : NULL, "crash",
 		recent_crash(&request->op.arena), "durability", context->durability, "backup",
-		describe_backup(context), "off",
-		context->promises_off ? context->promises_off(&request->op.arena) : NULL);
+		describe_backup(context), "spam",
+		context->describe_filtering
+			? context->describe_filtering(&request->op, context->rules)
+			: NULL,
+		"off", context->promises_off ? context->promises_off(&request->op.arena) : NULL);
 	return NULL;
 }
 

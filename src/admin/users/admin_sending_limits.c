@@ -1,10 +1,12 @@
-/* Routes for the daily limits of recipients. Only the server's administrators set them, because all
- * domains share its reputation. */
+/* Routes for the daily limits of recipients, and the brake. Only the server's administrators change
+ * them, because all domains share its reputation. */
 
 #include "admin/admin_private.h"
+#include "mta/limits/brake.h"
 #include "mta/limits/counter.h"
 #include "mta/limits/limits.h"
 #include "mta/local/deliver.h"
+#include "mta/queue/manage.h"
 
 #define LIMIT_MAX 1000000000
 
@@ -20,6 +22,13 @@ static const struct admin_field limit_fields[] = {
 	{"notified_today", ADMIN_NUMBER, "Those of the user's Sieve notifications", ADMIN_OPTIONAL},
 	{"forwarded_today", ADMIN_NUMBER, "Those of other people's mail that the user forwards",
 		ADMIN_OPTIONAL},
+	{0},
+};
+
+static const struct admin_field brake_fields[] = {
+	{"held", ADMIN_BOOL, "Whether the brake holds the login's mail to other servers"},
+	{"since_us", ADMIN_TIME, "When it was set", ADMIN_OPTIONAL},
+	{"reason", ADMIN_TEXT, "What the login has done", ADMIN_OPTIONAL},
 	{0},
 };
 
@@ -68,12 +77,40 @@ static struct error *put_limit(struct admin_request *request)
 	return get_limit(request);
 }
 
+static struct error *get_brake(struct admin_request *request)
+{
+	struct user_info user;
+	struct sending_brake brake;
+	TRY(admin_path_user(request, &user));
+	TRY(brake_get(&request->op, request->context->accounts, user.account, &brake));
+	request->answer = brake_holds(&brake) ? json_pack("{s:b, s:I, s:o}", "held", true,
+							"since_us", (json_int_t)brake.since_us,
+							"reason", admin_json_text(brake.reason))
+					      : json_pack("{s:b}", "held", false);
+	return NULL;
+}
+
+static struct error *release_brake(struct admin_request *request)
+{
+	struct op *op = &request->op;
+	struct user_info user;
+	TRY(admin_path_user(request, &user));
+	TRY(brake_release(op, request->context->accounts, user.account));
+	struct error *err = queue_flush_login(op, request->context->queue, user.account);
+	return err ? op_fail(op, ERR_UNCERTAIN,
+			     "the login is released; repeat the request to send its mail now: %s",
+			     error_chain(&op->arena, err))
+		   : NULL;
+}
+
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/domains/{domain}/sending-limit", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_limit, "Shows the daily limit of recipients for each user of a domain", NULL, NULL, limit_fields},
 	{"PUT", "v1/domains/{domain}/sending-limit", ADMIN_ADMIN, ADMIN_SERVER, 200, put_limit, "Sets the daily limit of recipients for each user of a domain", NULL, new_limit_fields, limit_fields},
 	{"GET", "v1/users/{address}/sending-limit", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_limit, "Shows a user's daily limit of recipients, and today's count", NULL, NULL, limit_fields},
 	{"PUT", "v1/users/{address}/sending-limit", ADMIN_ADMIN, ADMIN_SERVER, 200, put_limit, "Sets a user's daily limit of recipients", NULL, new_limit_fields, limit_fields},
+	{"GET", "v1/users/{address}/brake", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_brake, "Shows whether the brake on stolen passwords holds a login's mail", NULL, NULL, brake_fields},
+	{"DELETE", "v1/users/{address}/brake", ADMIN_OPERATE, ADMIN_SERVER, 204, release_brake, "Releases the mail that the brake holds, and exempts the login for a day"},
 };
 /* clang-format on */
 const struct admin_routes admin_sending_limit_routes = ADMIN_ROUTES(routes);

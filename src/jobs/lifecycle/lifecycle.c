@@ -127,6 +127,7 @@ static struct error *clear_account(
 	TRY(queued_mail_count(op, life, ret_mail));
 	if (ret_mail->scheduled)
 		TRY(queued_mail_hold(op, life, true));
+	TRY(queued_mail_replace_brake(op, life));
 
 	TRY(clear_owned_tables(op, engine, account));
 	TRY(import_forget(op, life->store, account, true));

@@ -382,7 +382,10 @@ static struct error *hold_queued_mail(
 		life->caller_domains.len
 			? " Mail from before the domain became yours is not held; ask the provider."
 			: "");
-	return procedure->is_preview ? NULL : queued_mail_hold(op, life, false);
+	if (procedure->is_preview)
+		return NULL;
+	TRY(queued_mail_replace_brake(op, life));
+	return queued_mail_hold(op, life, false);
 }
 
 /* The thief could log in as these too. Their scripts and rights may be their owners' own, so they

@@ -1,5 +1,6 @@
 #include "jobs/lifecycle/queued.h"
 
+#include "mta/limits/brake.h"
 #include "mta/queue/manage.h"
 #include "users/directory/tenants/tenants.h"
 
@@ -72,4 +73,16 @@ struct error *queued_mail_hold_for_login(
 	TRY(find_acting_tenant(op, life, &tenant));
 	return queue_hold_for_login(
 		op, life->queue, life->user.account, tenant, holds, ret_recipients);
+}
+
+struct error *queued_mail_replace_brake(struct op *op, const struct lifecycle *life)
+{
+	/* The hold is the operator's, so that a tenant cannot end it to get round the brake. */
+	struct lifecycle as_operator = *life;
+	struct sending_brake brake;
+	as_operator.caller_domains = SLICE_NONE;
+	TRY(brake_get(op, life->accounts, life->user.account, &brake));
+	if (brake_holds(&brake))
+		TRY(queued_mail_hold(op, &as_operator, false));
+	return brake.since_us ? brake_forget(op, life->accounts, life->user.account) : NULL;
 }

@@ -22,3 +22,7 @@ MUST_CHECK struct error *queued_mail_hold(
 /* Holds it because the user is disabled, or releases what was held so. */
 MUST_CHECK struct error *queued_mail_hold_for_login(
 	struct op *op, const struct lifecycle *life, bool holds, uint64_t *ret_recipients);
+
+/* Ends the user's brake (mta/limits/brake.h), and puts the mail that it holds under a queue hold.
+ */
+MUST_CHECK struct error *queued_mail_replace_brake(struct op *op, const struct lifecycle *life);

@@ -33,6 +33,8 @@
 #include "mta/dispatch/results.h"
 #include "mta/dispatch/send_rules.h"
 #include "mta/envelope/safeguards.h"
+#include "mta/limits/brake.h"
+#include "mta/limits/suspicion.h"
 #include "mta/queue/manage.h"
 #include "mta/queue/steps.h"
 #include "mta/queue/workers.h"
@@ -305,6 +307,20 @@ static struct slice content_for(struct op *op, struct outbound *outbound,
 		&op->arena, submission_fix_line_ends(&op->arena, batch->content, false));
 }
 
+/* A user does not choose the targets of a forward, a script or a group, so those do not count. */
+static void count_for_brake(struct op *op, struct outbound *outbound, const struct queue_item *item,
+	const struct queue_recipient *recipient)
+{
+	if (!item->envelope.login.len || item->group.via.len || recipient->state == QUEUE_PENDING ||
+		!slice_equal_nocase(recipient->address, recipient->original))
+		return;
+	op->deadline_ns = clock_monotonic_ns() + STORE_DEADLINE_NS;
+	suspicion_count_result(op, outbound->options.accounts,
+		(struct account_id){item->envelope.submitter}, recipient->address,
+		slice_has_word(SLICE("5.1.1 5.1.2 5.1.10 5.2.1"), recipient->status));
+	op->deadline_ns = 0;
+}
+
 static void send_remote(
 	struct op *op, void *context, struct queue_attempt *attempt, const struct send_batch *batch)
 {
@@ -333,6 +349,7 @@ static void send_remote(
 	for (size_t i = 0; i < batch->count; i++) {
 		struct queue_recipient *recipient = batch->recipients[i];
 		take_result(&op->arena, recipient, &sending.recipients[i]);
+		count_for_brake(op, outbound, item, recipient);
 		if (recipient->is_peer_reply || !slice_equal(recipient->status, SLICE("5.4.6")))
 			continue;
 		op->deadline_ns = clock_monotonic_ns() + STORE_DEADLINE_NS;
@@ -527,6 +544,16 @@ static struct error *is_held_for(struct op *op, struct accounts *accounts,
 	return leaves ? tenant_ref_is_suspended(op, accounts, tenant, address, ret_is) : NULL;
 }
 
+static struct error *is_braked(
+	struct op *op, struct accounts *accounts, const struct queue_item *item, bool *ret_is)
+{
+	struct sending_brake brake = {0};
+	if (item->envelope.login.len && !queue_item_is_local(item))
+		TRY(brake_get(op, accounts, (struct account_id){item->envelope.submitter}, &brake));
+	*ret_is = brake_holds(&brake);
+	return NULL;
+}
+
 static struct error *check_suspended(
 	struct op *op, void *context, const struct queue_item *item, bool *ret_is_suspended)
 {
@@ -538,6 +565,8 @@ static struct error *check_suspended(
 	if (!err && !*ret_is_suspended && !slice_equal(owner, item->envelope.login))
 		err = is_held_for(op, accounts, item, item->envelope.login_tenant,
 			item->envelope.login, ret_is_suspended);
+	if (!err && !*ret_is_suspended)
+		err = is_braked(op, accounts, item, ret_is_suspended);
 	op->deadline_ns = 0;
 	return err;
 }

@@ -8,6 +8,7 @@
 #include "mta/intake/dsn_request.h"
 #include "mta/intake/plan.h"
 #include "mta/limits/counter.h"
+#include "mta/limits/suspicion.h"
 #include "mta/repository/repository.h"
 #include "users/directory/moving/residence.h"
 #include "users/directory/tenants/tenants.h"
@@ -36,6 +37,17 @@ static struct error *charge_tenant(struct plan *plan, struct slice *ret_refusal)
 		plan->op, plan->service->sent, tenant, outside, &plan->tenant_charge, ret_refusal);
 }
 
+/* It comes before the mail is queued, so that the mail which sets the brake is held too. */
+static void count_for_brake(const struct plan *plan)
+{
+	const struct intake_request *request = plan->request;
+	size_t outside = 0;
+	for (size_t i = 0; i < request->recipient_count; i++)
+		outside += request->recipients[i].is_relayed;
+	suspicion_count_submission(plan->op, plan->service->accounts, request->mail->submitter,
+		request->client.address, outside);
+}
+
 struct slice plan_charge(struct plan *plan)
 {
 	const struct delivery_service *service = plan->service;
@@ -54,6 +66,8 @@ struct slice plan_charge(struct plan *plan)
 			FIELD_ERROR(plan->op, err));
 	if (err)
 		plan->fault = err;
+	else if (!refusal.len)
+		count_for_brake(plan);
 	return err ? TEMPORARY_FAILURE : refusal;
 }
 

@@ -11,6 +11,7 @@
 
 static uint64_t default_limit;
 uint64_t sending_forward_factor;
+bool sending_brake_is_on;
 static _Atomic uint64_t changes;
 
 /* clang-format off */
@@ -19,6 +20,8 @@ const struct setting sending_limit_settings[] = {
 		.help = "Recipients that one login may send to in a day (UTC), unless the user or the domain has a limit of its own. 0: no limit."},
 	{"outbound.forward_factor", SETTING_NUMBER, &sending_forward_factor, .default_value = "10", .max = 1000000, .reloadable = true,
 		.help = "A user's forward and Sieve redirects may send other people's mail to this many times the user's daily limit of recipients. Further mail stays in the mailbox. 0: no limit."},
+	{"outbound.brake", SETTING_BOOL, &sending_brake_is_on, .default_value = "yes", .reloadable = true,
+		.help = "Hold the mail of a login that suddenly sends like a thief. Turning it off releases no login."},
 };
 const size_t sending_limit_setting_count = ARRAY_SIZE(sending_limit_settings);
 /* clang-format on */

@@ -9,6 +9,7 @@
 extern const struct setting sending_limit_settings[];
 extern const size_t sending_limit_setting_count;
 extern uint64_t sending_forward_factor;
+extern bool sending_brake_is_on;
 
 /* A user's account, or else a normalised domain. */
 struct limit_owner {

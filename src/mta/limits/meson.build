@@ -1,1 +1,1 @@
-sources += files('counter.c', 'limits.c')
+sources += files('brake.c', 'counter.c', 'limits.c', 'suspicion.c')

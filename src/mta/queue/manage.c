@@ -550,6 +550,12 @@ struct error *queue_reconsider(
 	return wake_owners(op, queue, QUEUE_FLUSH, &filter);
 }
 
+struct error *queue_flush_login(struct op *op, struct queue *queue, struct account_id account)
+{
+	return wake_owners(
+		op, queue, QUEUE_FLUSH, &(struct queue_filter){.submitter = account.uuid});
+}
+
 static struct error *order_restored(
 	struct op *op, struct queue *queue, enum queue_action action, uint64_t *ret_recipients)
 {

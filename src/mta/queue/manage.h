@@ -92,6 +92,10 @@ MUST_CHECK struct error *queue_hold_for_login(struct op *op, struct queue *queue
 MUST_CHECK struct error *queue_reconsider(
 	struct op *op, struct queue *queue, struct uuid tenant, struct slice domains);
 
+/* The same for the mail that a user has submitted. */
+MUST_CHECK struct error *queue_flush_login(
+	struct op *op, struct queue *queue, struct account_id account);
+
 /* Puts everything on hold and marks it as possibly delivered. Call it before any work starts. */
 MUST_CHECK struct error *queue_hold_restored(
 	struct op *op, struct queue *queue, uint64_t *ret_recipients);

@@ -9,11 +9,13 @@
 #include "jobs/task/move_kind.h"
 #include "users/directory/moving/old_server.h"
 #include "mta/dispatch/probe.h"
+#include "mta/envelope/smtp_config.h"
 #include "mta/intake/outbox.h"
 #include "users/scripts/filters.h"
 #include "front/smtp/smtp.h"
 #include "mta/mailauth/inbound.h"
 #include "mta/queue/manage.h"
+#include "mta/rules/rule.h"
 #include "mta/scan/scan.h"
 #include "mta/transport/names.h"
 #include "mta/transport/settings.h"
@@ -195,6 +197,16 @@ const char *sending_find_exposure(struct op *op)
 		return NULL;
 	return "port 25 is public and smtp.mx_checks is off, so forged mail from our own domains "
 	       "is accepted; turn it on, or let smtp.listen name a private address";
+}
+
+const char *sending_describe_filtering(struct op *op, const struct rules *rules)
+{
+	if (rules->options.scanners || slice_from_cstr(smtp_config.gateways).len ||
+		!smtp_addresses.smtp || !listens_on_public_port_25(op))
+		return NULL;
+	return "no filter checks incoming mail for spam and viruses; connect rspamd or a milter, "
+	       "or "
+	       "name the host that does it in smtp.gateways";
 }
 
 void sending_find_faults(struct op *op, struct sending *sending, struct buf *findings)

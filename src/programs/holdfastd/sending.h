@@ -41,3 +41,7 @@ void sending_find_faults(struct op *op, struct sending *sending, struct buf *fin
 
 /* After the front ends have stopped, and before the storage closes. */
 void sending_close(struct sending *sending);
+
+/* A note if port 25 is public, and has neither a filter nor a gateway; otherwise NULL. It is no
+ * finding, because rules may be all that the operator wants. */
+const char *sending_describe_filtering(struct op *op, const struct rules *rules);

@@ -69,6 +69,7 @@
 #include "search/index/opensearch/opensearch.h"
 #include "mail/catalog/catalog.h"
 #include "net/net.h"
+#include "mta/limits/brake.h"
 #include "mta/repository/manage.h"
 #include "mta/rules/findings.h"
 #include "net/session/lane.h"
@@ -410,6 +411,7 @@ static void find_causes(struct op *op, struct server *server, struct health_repo
 	health_report_add(report, HEALTH_NODES, event_bus_fault(server->bus, &op->arena));
 	health_report_add(report, HEALTH_LOGINS,
 		sent_counter_finding(&op->arena, server->sending.delivery.sent, SLICE_NONE));
+	brake_find_faults(op, server->storage.accounts, report);
 	struct buf queue = buf_in(&op->arena), repositories = buf_in(&op->arena);
 	sending_find_faults(op, &server->sending, &queue);
 	add_texts(report, HEALTH_QUEUE, &queue);
@@ -549,6 +551,7 @@ static struct error *open_storage(struct op *op, struct server *server, const st
 		.engine = storage_engine_name(),
 		.durability = storage_durability(&server->storage),
 		.promises_off = promises_switched_off,
+		.describe_filtering = sending_describe_filtering,
 		.has_levels = server->storage.cluster != NULL,
 		.is_ready = is_ready,
 		.ready_context = server,

@@ -15,6 +15,14 @@ ROW(sent_count_row, sent_count,
 	COLUMN(sent_count, recipients, COLUMN_U64),
 	COLUMN(sent_count, notified, COLUMN_U64),
 	COLUMN(sent_count, forwarded, COLUMN_U64));
+
+ROW(sending_brake_row, sending_brake,
+	COLUMN(sending_brake, since_us, COLUMN_U64),
+	COLUMN(sending_brake, reason, COLUMN_TEXT),
+	COLUMN(sending_brake, released_us, COLUMN_U64));
+
+ROW(sending_network_row, sending_network,
+	COLUMN(sending_network, at_us, COLUMN_U64));
 /* clang-format on */
 
 const struct table sts_policy_table = {
@@ -43,4 +51,23 @@ const struct table sent_count_table = {
 	.row_key = {{{"run_id", KEY_UUID}}},
 	.rows = {&sent_count_row},
 	.ttl_s = 2 * 86400,
+};
+
+const struct table sending_brake_table = {
+	.name = "sending_brake",
+	.id = 223,
+	.kind = TABLE_PLAIN,
+	.partition = {{"shard", KEY_U32}, {"data_center", KEY_BYTES}},
+	.row_key = {{{"account_id", KEY_UUID}}},
+	.rows = {&sending_brake_row},
+};
+
+const struct table sending_network_table = {
+	.name = "sending_network",
+	.id = 224,
+	.kind = TABLE_PLAIN,
+	.partition = {{"account_id", KEY_UUID}},
+	.row_key = {{{"day", KEY_U32}, {"network", KEY_U64}}},
+	.rows = {&sending_network_row},
+	.ttl_s = 60 * 86400,
 };

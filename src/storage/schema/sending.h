@@ -34,3 +34,25 @@ struct sent_count {
 
 extern const struct table sent_count_table;
 extern const struct row_type sent_count_row;
+
+/* ---- sending_brake, from feature level 9. Partition: the data centre, whose queue it concerns.
+ * Row key: the account. ---- */
+
+struct sending_brake {
+	uint64_t since_us;
+	struct slice reason;
+	uint64_t released_us; /* 0: the login's mail is held */
+};
+
+extern const struct table sending_brake_table;
+extern const struct row_type sending_brake_row;
+
+/* ---- sending_network, from feature level 9. Partition: the account. Row key: a day since 1970,
+ * and the hash of a network from which the login has sent mail on that day. ---- */
+
+struct sending_network {
+	uint64_t at_us;
+};
+
+extern const struct table sending_network_table;
+extern const struct row_type sending_network_row;

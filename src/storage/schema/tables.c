@@ -118,6 +118,8 @@
 	X(factor_change,       SERVER,        LEFT_OUT) \
 	X(sts_policy,          SERVER,        LEFT_OUT) \
 	X(sending_limit,       USER_OR_DOMAIN, COPIED) \
+	X(sending_brake,       USER_BY_STEP,  COPIED) \
+	X(sending_network,     EXPIRY,        LEFT_OUT) \
 	X(sent_count,          EXPIRY,        LEFT_OUT) \
 	X(mail_log,            EXPIRY,        LEFT_OUT) \
 	X(mail_count,          SERVER,        LEFT_OUT) \

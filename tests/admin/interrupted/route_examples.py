@@ -181,6 +181,7 @@ DIRECTORY = [
     route("DELETE users/{address}/locks"),
     route("PUT users/{address}/quota", QUOTA),
     route("PUT users/{address}/sending-limit", {"recipients": 7}),
+    route("DELETE users/{address}/brake"),
     route("PUT users/{address}/send-as", {"domains": [PLAIN_DOMAIN]}),
     route("POST domains/{domain}/alias-sync", {"file": encoded(f"new: {BOB}\n{TEAM} {CAROL}, new\n"), "force": True}),
     route("PUT aliases/{address}", {"targets": [CAROL, BOB]}, at={"address": NEWCOMER}),

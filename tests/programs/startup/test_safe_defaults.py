@@ -33,6 +33,10 @@ def test_health_reports_a_public_port_25_without_checks(bare_server):
     assert "port 25 is public" in server.ctl("health", check=False).stdout
     with server.reloaded({"smtp.mx_checks": "yes"}):
         assert "port 25" not in server.ctl("health", check=False).stdout
+        health = server.ctl_json("health")
+        assert "no filter" in health["spam"] and not any("filter" in finding for finding in health["findings"])
+    with server.reloaded({"smtp.gateways": "192.0.2.25"}):
+        assert "spam" not in server.ctl_json("health")
 
 
 def test_no_core_dump_can_be_written(server):
