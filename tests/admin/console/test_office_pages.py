@@ -2,7 +2,12 @@
 
 from support.console import MARKUP
 from support.logins import log_in
+from support.page import TOKEN, sign_in
+from support.patience import until
+from support.ruled import Ruled
+from support.sending import message, send_with, sending_to
 from support.server import PASSWORD
+from support.smtp_peer import Remote
 
 
 def test_a_file_is_previewed_and_imported(console, site, domain, tmp_path):
@@ -33,3 +38,19 @@ def test_a_lock_is_shown_and_lifted(console, site, user):
         console.do("unlock")
         console.lacks("Locked out")
         assert log_in(site, user) == "ok"
+
+
+def test_mail_that_the_brake_holds_is_shown_and_released(page, tmp_path):
+    (tmp_path / "token").write_text(TOKEN)
+    with Remote() as remote, Ruled(tmp_path, sending_to(remote)) as site:
+        site.settings |= {"admin.listen": f"127.0.0.1:{site.port('admin')}", "admin.token_file": tmp_path / "token"}
+        [user] = site.begin().users(1)
+        remote.replies["*"] = "550 5.1.1 No such user"
+        with site.submission(user) as client:
+            send_with(client, [f"a{number}@far.test" for number in range(40)], message(author=user), user)
+        until(lambda: site.ctl_json("user", "brake", user)["held"])
+        sign_in(page.browser, site)
+        page.open(f"users/{user}")
+        page.shows("did not exist")
+        page.do("release-brake")
+        page.lacks("Mail is held")

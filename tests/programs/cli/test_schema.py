@@ -41,6 +41,16 @@ def test_only_upgrade_alters_and_it_keeps_a_longer_grace(cassandra):
     assert cassandra.tables["account"] == tuned["account"] | {"class": "LeveledCompactionStrategy"}
 
 
+def test_a_second_change_of_the_factor_waits_for_a_repair(cassandra):
+    cassandra.repair()
+    assert cassandra.schema("upgrade", 2).returncode == 0
+    done = cassandra.schema("upgrade", 3)
+    assert done.returncode == 78 and "no complete repair" in done.stderr and cassandra.replication["dc1"] == "2"
+    assert cassandra.schema("upgrade", 2).returncode == 0
+    cassandra.repair()
+    assert cassandra.schema("upgrade", 3).returncode == 0 and cassandra.replication["dc1"] == "3"
+
+
 def test_options_that_endanger_data_are_refused(cassandra):
     unsafe = {"gc_grace_seconds": "60", "read_repair": "BLOCKING", "default_time_to_live": "86400"}
     cassandra.tables["account"] |= unsafe
