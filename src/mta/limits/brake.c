@@ -11,6 +11,7 @@
 /* The mail that a release lets go would otherwise set the brake again. */
 #define TRUSTED_US (86400 * US_PER_S)
 #define NAMED_MAX 5
+#define HEALTH_DEADLINE_NS NS_PER_S
 
 static struct engine *engine_of(struct accounts *accounts)
 {
@@ -145,8 +146,13 @@ static struct error *report_brakes(
 
 void brake_find_faults(struct op *op, struct accounts *accounts, struct health_report *report)
 {
+	const uint64_t deadline_ns = op->deadline_ns;
+	op->deadline_ns = clock_monotonic_ns() + MIN_OF(op_time_left_ns(op), HEALTH_DEADLINE_NS);
 	struct error *err = report_brakes(op, accounts, report);
-	if (err)
+	op->deadline_ns = deadline_ns;
+
+	/* An outage of the store has a finding of its own. */
+	if (err && !error_is_outage(err))
 		health_report_add(report, HEALTH_LOGINS,
 			arena_printf(report->arena,
 				"the logins whose mail the brake holds cannot be read: %s",
