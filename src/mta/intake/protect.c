@@ -8,6 +8,7 @@
 #include "mta/intake/dsn_request.h"
 #include "mta/intake/plan.h"
 #include "mta/limits/counter.h"
+#include "mta/limits/suspicion.h"
 #include "mta/repository/repository.h"
 #include "users/directory/moving/residence.h"
 #include "users/directory/tenants/tenants.h"
@@ -36,6 +37,17 @@ static struct error *charge_tenant(struct plan *plan, struct slice *ret_refusal)
 		plan->op, plan->service->sent, tenant, outside, &plan->tenant_charge, ret_refusal);
 }
 
+/* It comes before the mail is queued, so that the mail which sets the brake is held too. */
+static void count_for_brake(const struct plan *plan)
+{
+	const struct intake_request *request = plan->request;
+	size_t outside = 0;
+	for (size_t i = 0; i < request->recipient_count; i++)
+		outside += request->recipients[i].is_relayed;
+	suspicion_count_submission(plan->op, plan->service->accounts, request->mail->submitter,
+		request->client.address, outside);
+}
+
 struct slice plan_charge(struct plan *plan)
 {
 	const struct delivery_service *service = plan->service;
@@ -54,6 +66,8 @@ struct slice plan_charge(struct plan *plan)
 			FIELD_ERROR(plan->op, err));
 	if (err)
 		plan->fault = err;
+	else if (!refusal.len)
+		count_for_brake(plan);
 	return err ? TEMPORARY_FAILURE : refusal;
 }
 
@@ -153,22 +167,31 @@ static void withhold_forward(struct plan *plan, struct addressee *one)
 }
 
 /* The check at RCPT sees no single user behind an address with several targets. The other targets
- * get the mail, so it cannot be refused, and a bounce would show who is in the group. */
+ * get the mail, so it cannot be refused, and a bounce would show who is in the group. A script's
+ * redirect has passed no RCPT. If it has one target, it is refused, so that the script's owner
+ * keeps the mail. */
 static void apply_drop_lists(struct plan *plan, struct addressee *one)
 {
 	const struct rule_recipient recipient = {one->recipient.address, one->recipient.targets};
+	const bool is_redirect = plan->request->mail->forwarder.len;
+	struct rules *rules = is_redirect ? plan->service->rules : plan->request->rules;
 	bool is_dropped;
-	if (!one->recipient.is_partial || one->decision.verdict != VERDICT_ACCEPT ||
-		recipient.target->kind != TARGET_ACCOUNT ||
-		!rules_apply_drop_lists(plan->request->rules))
+	if (!(one->recipient.is_partial || is_redirect) ||
+		one->decision.verdict != VERDICT_ACCEPT ||
+		recipient.target->kind != TARGET_ACCOUNT || !rules_apply_drop_lists(rules))
 		return;
-	struct error *err = rules_drop_lists_deny(plan->op, plan->request->rules,
-		plan->request->mail->sender, &recipient, &is_dropped);
+	struct error *err = rules_drop_lists_deny(
+		plan->op, rules, plan->request->mail->sender, &recipient, &is_dropped);
 	if (err) {
 		defer(plan, one, err);
 	} else if (is_dropped) {
-		one->decision.verdict = VERDICT_DISCARD;
+		one->decision.verdict =
+			one->recipient.is_partial ? VERDICT_DISCARD : VERDICT_REJECT;
 		one->decision.rule = RULE_OF_DROP_LISTS;
+		one->decision.reply = DROPPED_REPLY;
+		/* A bounce would tell the sender where the mail is redirected to. */
+		if (is_redirect)
+			one->recipient.parameters = SLICE("NOTIFY=NEVER");
 	}
 }
 

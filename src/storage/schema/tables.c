@@ -15,6 +15,8 @@
 #include "storage/schema/dirty.h"
 #include "storage/schema/dkim.h"
 #include "storage/schema/equal_body.h"
+#include "storage/schema/factor_change.h"
+#include "storage/schema/former_rights.h"
 #include "storage/schema/hash_secret.h"
 #include "storage/schema/homes.h"
 #include "storage/schema/import.h"
@@ -134,6 +136,10 @@
 	X(body_saving,         SERVER,        COPIED,       NONE) \
 	X(backup_state,        SERVER,        LEFT_OUT,     NONE) \
 	X(standing,            SERVER,        LEFT_OUT,     NONE) \
+	X(former_rights,       USER,          COPIED,       ALL) \
+	X(factor_change,       SERVER,        LEFT_OUT,     ALL) \
+	X(sending_brake,       USER_BY_STEP,  COPIED,       ALL) \
+	X(sending_network,     EXPIRY,        LEFT_OUT,     ALL) \
 	X(sort_block_ref,      EXPIRY,        LEFT_OUT,     NONE) \
 	X(sort_block,          EXPIRY,        LEFT_OUT,     ALL)
 
