@@ -20,6 +20,10 @@ const resolve = () => action({ id: "resolve", label: "Resolve an address", submi
 			buttons(closeButton("Close")));
 	} });
 
+const addEveryone = () => action({ id: "add-everyone", label: "Add group of all users", submit: "Add", method: "PUT", url: urlOf, headers: IF_NEW,
+	note: "It reaches every user of its domain, also future ones. Only they may write to it.", fields: [{ name: "address", label: "Address", type: "address", required: true }],
+	body: ({ address }) => ({ targets: [`users:@${address.split("@").at(-1)}`] }), done: "Added the group." });
+
 const WRITERS = [["anyone", "Anyone"], ["users", "Users of this server"], ["members", "Its members"]];
 
 /** @typedef {{address: string, targets: string[], writers?: string, send_as?: boolean}} Alias */
@@ -60,7 +64,7 @@ function targetsOf(alias) {
 export async function aliasesView(route) {
 	const { aliases, next } = await get(query("/v1/aliases", { contains: route.filter.contains, member: route.filter.member, ...pageOf(route) }));
 	return [
-		heading("Aliases", "An alias with several targets is a group.", resolve(), importAction(), action({ id: "add-alias", label: "Add alias", primary: true, method: "PUT", url: urlOf,
+		heading("Aliases", "An alias with several targets is a group.", resolve(), importAction(), addEveryone(), action({ id: "add-alias", label: "Add alias", primary: true, method: "PUT", url: urlOf,
 			fields: [{ name: "address", label: "Address", type: "address", required: true }, TARGETS_FIELD], body: ({ targets }) => ({ targets }), headers: IF_NEW, done: "Added the alias." })),
 		filterForm("aliases", [{ name: "contains", label: "Address contains", type: "address" }, { name: "member", label: "Member contains", type: "address" }], "Search"),
 		table("Aliases", [

@@ -232,6 +232,14 @@ static struct error *plan_missing(struct sync *sync, const struct alias_info *al
 	return NULL;
 }
 
+/* A table cannot express a group of all users. `entry` is the line with its name, or NULL. */
+static void keep_group(struct sync *sync, const struct alias_info *alias, struct entry *entry)
+{
+	json_array_append_new(sync->kept, admin_json_text(alias->address));
+	if (entry && !entry->is_skipped)
+		skip(sync, entry, "it is a group of all users");
+}
+
 static struct error *compare_with_stored(struct sync *sync)
 {
 	struct list_part part = {.domain = sync->domain, .limit = ALIASES_PAGE};
@@ -245,7 +253,9 @@ static struct error *compare_with_stored(struct sync *sync)
 				continue;
 			struct entry *entry = hash_map_find(&sync->by_address, alias->address);
 			sync->stored_count++;
-			if (entry)
+			if (targets_have_all_users(alias->targets, alias->target_count))
+				keep_group(sync, alias, entry);
+			else if (entry)
 				entry->action = entry->is_skipped || has_same_targets(entry, alias)
 							? ACTION_NONE
 							: ACTION_CHANGE;

@@ -64,7 +64,10 @@ static const struct admin_field list_query[] = {
 	{0},
 };
 static const struct admin_field targets_fields[] = {
-	{"targets", ADMIN_TEXTS, "The target addresses", ADMIN_NOT_EMPTY, 1, 320}, {0}};
+	{"targets", ADMIN_TEXTS,
+		"The target addresses; users:@DOMAIN stands for all users of the alias's domain",
+		ADMIN_NOT_EMPTY, 1, 320},
+	{0}};
 
 static json_t *alias_json(const struct alias_info *alias)
 {
@@ -188,7 +191,8 @@ static struct error *check_addresses(
 	struct op *op = &request->op;
 	for (size_t i = 0; i < count; i++) {
 		struct address address;
-		struct error *err = slice_starts_with(targets[i], SLICE("error:"))
+		struct error *err = slice_starts_with(targets[i], SLICE("error:")) ||
+						    slice_starts_with(targets[i], SLICE("users:@"))
 					    ? NULL
 					    : address_normalise(op, request->context->accounts,
 						      targets[i], &address);

@@ -85,8 +85,16 @@ static struct error *put_alias(struct op *op, void *row, bool found, void *conte
 	if (edit->revision && (!is_live || alias->revision != *edit->revision))
 		return op_fail(op, ERR_EXISTS, "the alias has changed since it was read");
 	alias->is_group = edit->makes_group || (is_live ? alias->is_group : edit->count > 1);
-	if (edit->adds && is_live)
+	const bool has_all_users = targets_have_all_users(edit->targets, edit->count);
+	if (is_live && (edit->adds || has_all_users))
 		TRY(decode_targets(op, alias->targets, &present, &count));
+	/* The group is closed in the same write, so that no stranger ever reaches everyone. */
+	if (has_all_users && !targets_have_all_users(present, count)) {
+		alias->writers =
+			alias->writers == WRITERS_ANYONE ? WRITERS_MEMBERS : alias->writers;
+		alias->is_group = alias->forbids_send_as = true;
+	}
+	count = edit->adds ? count : 0;
 	for (size_t i = 0; i < count; i++)
 		if (slice_equal(present[i], edit->targets[0]))
 			return NULL;
@@ -109,6 +117,18 @@ static struct error *put_alias(struct op *op, void *row, bool found, void *conte
 	return NULL;
 }
 
+static struct error *encode_all_users(
+	struct op *op, struct slice alias, struct slice text, struct slice *ret_stored)
+{
+	struct slice domain;
+	TRY(domain_normalise(op, slice_from(text, ALL_USERS_PREFIX.len), &domain));
+	*ret_stored = join_texts(op, ALL_USERS_PREFIX, domain);
+	return slice_equal(domain, domain_of(alias))
+		       ? NULL
+		       : op_fail(op, ERR_INVALID,
+				 "a group can have all users only of its own domain");
+}
+
 /* Stores the targets of `address`, as an alias or as its user's forward. */
 static struct error *store_targets(struct op *op, struct accounts *accounts, struct slice address,
 	const struct slice *targets, struct alias_edit edit, bool is_forward)
@@ -123,13 +143,19 @@ static struct error *store_targets(struct op *op, struct accounts *accounts, str
 	edit.count = 0;
 	for (size_t i = 0, first; i < given; i++) {
 		struct slice target;
-		TRY(target_encode(op, accounts, targets[i], &target));
+		const bool is_all_users =
+			!is_forward && slice_starts_with(targets[i], ALL_USERS_PREFIX);
+		if (is_all_users && !features_allow(FEATURE_LEVEL_9))
+			return op_fail(op, ERR_INVALID,
+				"a group of all users requires feature level 9; upgrade all nodes");
+		TRY(is_all_users ? encode_all_users(op, address, targets[i], &target)
+				 : target_encode(op, accounts, targets[i], &target));
 		for (first = 0; first < edit.count && !slice_equal(edit.targets[first], target);)
 			first++;
 		if (first < edit.count)
 			continue;
 		edit.targets[edit.count++] = target;
-		if (!is_forward || !slice_equal(target, address))
+		if (!is_all_users && (!is_forward || !slice_equal(target, address)))
 			onward[check.count++] = target;
 	}
 	TRY(resolve_check_loop(op, accounts, &check));
@@ -412,6 +438,10 @@ struct error *alias_remove_member(
 	struct address alias, member;
 	bool was_last, is_ours;
 	TRY(address_normalise(op, accounts, address, &alias));
+	if (slice_starts_with(target, ALL_USERS_PREFIX)) {
+		TRY(encode_all_users(op, alias.text, target, &target));
+		return alias_remove_target(op, accounts, alias.text, target, &was_last);
+	}
 	TRY(address_normalise(op, accounts, target, &member));
 	TRY(domain_is_ours(op, accounts, member.domain, &is_ours));
 	struct slice local = slice_range(target, 0, slice_find_char(target, '@') + 1);

@@ -246,6 +246,7 @@ static struct error *collect(
 		TRY(add_ldap_groups(walk, address, &user, ids));
 	}
 	TRY(visit_aliases_of(walk, address));
+	TRY(visit_aliases_of(walk, join_texts(walk->op, ALL_USERS_PREFIX, domain_of(address))));
 	for (size_t i = 0; i < walk->names.count; i++) {
 		struct account_id id = make_id("alias ", walk->names.items[i]);
 		buf_append(ids, ID_SLICE(id));

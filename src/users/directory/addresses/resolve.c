@@ -8,6 +8,7 @@
 #include "users/directory/unknown.h"
 #include "users/directory/tenants/tenants.h"
 
+#define USERS_PAGE 500
 #define RESOLVED_MAX 10000 /* as in GROUP_TOO_LARGE */
 
 enum purpose { FOR_MAIL, FOR_SENDER, FOR_EXPLAINING, FOR_LOOPS };
@@ -472,6 +473,30 @@ static struct error *may_write(
 	return resolve_has_member(walk->op, walk->accounts, group, writer->account, ret_may);
 }
 
+/* Replaces the target that stands for all users by those who have not left. It stops beyond
+ * RESOLVED_MAX, where add_name() refuses the group. */
+static struct error *expand_all_users(
+	struct walk *walk, struct slice name, struct alias_info *alias)
+{
+	struct list_part part = {.domain = domain_of(name), .limit = USERS_PAGE};
+	struct name_list targets = {0};
+	for (size_t i = 0; i < alias->target_count; i++)
+		if (!slice_starts_with(alias->targets[i], ALL_USERS_PREFIX))
+			name_list_add(walk->op, &targets, alias->targets[i]);
+	do {
+		struct user_info *users;
+		size_t count;
+		part.after = part.last;
+		TRY(user_list(walk->op, walk->accounts, &part, &users, &count));
+		for (size_t i = 0; i < count; i++)
+			if (!users[i].has_left && !users[i].is_leaving)
+				name_list_add(walk->op, &targets, users[i].address);
+	} while (part.has_more && targets.count <= RESOLVED_MAX);
+	alias->targets = targets.items;
+	alias->target_count = targets.count;
+	return NULL;
+}
+
 static struct error *follow_group(
 	struct walk *walk, struct slice name, const char *rule, struct alias_info *alias)
 {
@@ -486,6 +511,8 @@ static struct error *follow_group(
 		add_step(walk, name, "policy",
 			alias->writers == WRITERS_USERS ? SLICE("only users may write")
 							: SLICE("only members may write"));
+	if (targets_have_all_users(alias->targets, alias->target_count))
+		TRY(expand_all_users(walk, name, alias));
 	TRY(skip_leavers(walk, name, true, alias->targets, &alias->target_count));
 	walk->at.must_exist &= alias->target_count < 2;
 	for (size_t i = 0; i < alias->target_count; i++)

@@ -11,6 +11,9 @@
 
 #define OUTSIDE_PREFIX SLICE("outside:")
 #define ERROR_PREFIX SLICE("error:")
+/* With the alias's own domain after it, it stands for all users of that domain. Only an alias can
+ * have it, from feature level 9. */
+#define ALL_USERS_PREFIX SLICE("users:@")
 /* A user's forward is stored as the alias of this name and the user's address. */
 #define FORWARD_PREFIX SLICE("forward:")
 
@@ -19,6 +22,14 @@ struct slice join_texts(struct op *op, struct slice first, struct slice second);
 MUST_CHECK struct error *target_encode(
 	struct op *op, struct accounts *accounts, struct slice text, struct slice *ret_stored);
 struct slice target_text(struct slice stored);
+
+static inline bool targets_have_all_users(const struct slice *targets, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		if (slice_starts_with(targets[i], ALL_USERS_PREFIX))
+			return true;
+	return false;
+}
 
 /* aliases.c: these return stored targets, and include forwards. alias_read() sets `writers` even if
  * it finds no alias, because that may be the policy of an LDAP group. */
