@@ -88,6 +88,7 @@ folders = [
   'jobs/backup',
   'jobs/copy',
   'jobs/lifecycle',
+  'jobs/recall',
   'jobs/task',
   'front/imap',
   'front/smtp',

@@ -8,12 +8,12 @@
 
 #include "users/auth/login_policy.h"
 #include "users/auth/password_login.h"
+#include "users/auth/rank.h"
 #include "users/auth/settings.h"
 #include "users/auth/token.h"
 #include "users/auth/totp.h"
 #include "format/text/encoding.h"
 #include "net/session/handover.h"
-#include "users/directory/addresses/send_as.h"
 #include "users/directory/tenants/tenants.h"
 
 #define LOGIN_CACHE_MS 60000
@@ -118,57 +118,15 @@ static struct error *refuse_if_locked(struct admin_request *request, struct slic
 	return error_is_temporary(err) ? err : NULL;
 }
 
-/* A domain's token could otherwise set their password, and so gain the whole tenant. */
-static struct error *refuse_if_tenant_administrator(
-	struct admin_request *request, struct slice address)
-{
-	struct op *op = &request->op;
-	struct accounts *accounts = request->context->accounts;
-	struct slice name = SLICE_NONE;
-	struct tenant tenant = {0};
-	struct user_info user;
-	if (!request->caller.tenant.len)
-		TRY(tenant_of(op, accounts, address, &name));
-	if (name.len)
-		TRY(tenant_read(op, accounts, name, &tenant));
-	if (!tenant.administrators.len)
-		return NULL;
-
-	struct error *err = user_get(op, accounts, address, &user);
-	if (!err && tenant_has_administrator(&tenant, user.account))
-		return op_fail(op, ERR_DENIED,
-			"a token for one domain cannot change an administrator of the tenant");
-	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
-}
-
-/* With this user's password, the caller could send for domains that are not the caller's. */
-static struct error *refuse_if_sends_for_others(struct admin_request *request, struct slice address)
-{
-	struct slice *domains;
-	size_t count;
-	TRY(send_as_list(&request->op, request->context->accounts, address, &domains, &count));
-	for (size_t i = 0; i < count; i++)
-		if (!domain_set_has(request->caller.domains, domains[i]))
-			return op_fail(&request->op, ERR_DENIED,
-				"a token for one domain cannot change a user who sends for "
-				"another");
-	return NULL;
-}
-
 struct error *admin_may_change_user(struct admin_request *request, struct slice name)
 {
 	struct address address;
 	if (request->is_self_service || !request->caller.domains.len ||
 		address_normalise(&request->op, request->context->accounts, name, &address))
 		return NULL;
-	if (!is_listed(request, SERVER_RIGHT_CONSOLE, address.text) &&
-		!is_listed(request, SERVER_RIGHT_IMPERSONATION, address.text)) {
-		TRY(refuse_if_tenant_administrator(request, address.text));
-		TRY(refuse_if_sends_for_others(request, address.text));
-		return refuse_if_locked(request, address.text);
-	}
-	return op_fail(&request->op, ERR_DENIED,
-		"a token for one domain cannot change an administrator of the server");
+	TRY(user_must_not_outrank(&request->op, request->context->accounts, address.text,
+		request->caller.domains, request->caller.tenant.len != 0));
+	return refuse_if_locked(request, address.text);
 }
 
 /* `ret_reason` is as in struct login_facts. */

@@ -1,5 +1,6 @@
 #include "admin/mail/admin_dkim.h"
 #include "admin/mail/admin_extensions.h"
+#include "admin/mail/admin_mail_search.h"
 #include "admin/system/admin_maintenance.h"
 #include "admin/admin_private.h"
 #include "admin/mail/admin_queue.h"
@@ -12,17 +13,18 @@ static const struct admin_routes *const tables[] = {&admin_status_routes, &admin
 	&admin_account_routes, &admin_folder_routes, &admin_alias_routes, &admin_vault_routes,
 	&admin_index_routes, &admin_session_routes, &admin_task_routes, &admin_consistency_routes,
 	&admin_token_routes, &admin_overview_routes, &admin_history_routes, &admin_trace_routes,
-	&admin_consumer_routes, &admin_checkpoint_routes, &admin_backup_routes,
-	&admin_message_routes, &admin_import_routes, &admin_domain_import_routes,
-	&admin_move_routes, &admin_user_record_routes, &admin_maintenance_routes,
-	&admin_queue_routes, &admin_dkim_routes, &admin_domain_dns_routes,
-	&admin_data_centre_routes, &admin_sieve_routes, &admin_rule_routes, &admin_rule_list_routes,
-	&admin_repository_routes, &admin_extension_routes, &admin_user_token_routes,
-	&admin_delegate_routes, &admin_acl_routes, &admin_expiry_routes, &admin_retention_routes,
-	&admin_journal_routes, &admin_undo_routes, &admin_identity_routes, &admin_quota_routes,
-	&admin_sieve_quota_routes, &admin_sending_limit_routes, &admin_send_as_routes,
-	&admin_alias_sync_routes, &admin_disable_routes, &admin_phone_routes, &admin_leaver_routes,
-	&admin_share_routes, &admin_totp_routes, &admin_user_summary_routes, &admin_mail_log_routes,
+	&admin_mail_search_routes, &admin_consumer_routes, &admin_checkpoint_routes,
+	&admin_backup_routes, &admin_message_routes, &admin_import_routes,
+	&admin_domain_import_routes, &admin_move_routes, &admin_user_record_routes,
+	&admin_maintenance_routes, &admin_queue_routes, &admin_dkim_routes,
+	&admin_domain_dns_routes, &admin_data_centre_routes,
+	&admin_sieve_routes, &admin_rule_routes, &admin_rule_list_routes, &admin_repository_routes,
+	&admin_extension_routes, &admin_user_token_routes, &admin_delegate_routes,
+	&admin_acl_routes, &admin_expiry_routes, &admin_retention_routes, &admin_journal_routes,
+	&admin_undo_routes, &admin_identity_routes, &admin_quota_routes, &admin_sieve_quota_routes,
+	&admin_sending_limit_routes, &admin_send_as_routes, &admin_alias_sync_routes,
+	&admin_disable_routes, &admin_phone_routes, &admin_leaver_routes, &admin_share_routes,
+	&admin_totp_routes, &admin_user_summary_routes, &admin_mail_log_routes,
 	&admin_preview_routes, &admin_report_routes, &admin_certificate_routes,
 	&admin_config_routes, &admin_rename_routes, &admin_test_mail_routes,
 	&admin_login_lock_routes, &admin_user_sheet_routes, &admin_tenant_routes,
@@ -51,6 +53,8 @@ static const struct admin_field path_fields[] = {
 	{"mail", ADMIN_UUID, "The id of a mail in the queue or in a repository"},
 	{"repository", ADMIN_TEXT, "The name of a mail repository", 0, 1, 64},
 	{"task", ADMIN_UUID, "The id of a task"},
+	{"search", ADMIN_UUID, "The id of a search across mailboxes"},
+	{"hit", ADMIN_UUID, "The id of a hit of a search"},
 	{"checkpoint", ADMIN_UUID, "The id of a checkpoint"},
 	{"operation", ADMIN_UUID, "The id of an operation"},
 	{"uid", ADMIN_NUMBER, "The UID of a message", 0, 1, UINT32_MAX},

@@ -12,6 +12,7 @@ import { overviewView } from "./overview.js";
 import { plotsView } from "./plots.js";
 import { queueView } from "./queue.js";
 import { quotasView } from "./quotas.js";
+import { recallView } from "./recall.js";
 import { repositoriesView } from "./repositories.js";
 import { onSignOut, start, stop } from "./router.js";
 import { passwordForm } from "./sign_in.js";
@@ -38,6 +39,7 @@ const SECTIONS = [
 	{ group: "Directory", name: "aliases", title: "Aliases", view: aliasesView, needs: "/v1/aliases" },
 	{ group: "Directory", name: "quotas", title: "Quotas", view: quotasView, needs: "/v1/quota-use" },
 	{ group: "Mail", name: "find", title: "Find a mail", view: findMailView, needs: "/v1/mail-log" },
+	{ group: "Mail", name: "recall", title: "Search and recall", view: recallView, needs: "/v1/mail-searches" },
 	{ group: "Mail", name: "queue", title: "Queue", view: queueView, needs: "/v1/queue/mails", refreshMs: 5000 },
 	{ group: "Mail", name: "repositories", title: "Quarantine", view: repositoriesView, needs: "/v1/repositories/*/mails" },
 	{ group: "Mail", name: "vault", title: "Deleted mail", view: vaultView, needs: "/v1/users/*/vault" },

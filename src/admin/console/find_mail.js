@@ -6,8 +6,9 @@ import { badge, heading, make, shortList, twoLines } from "./dom.js";
 import { ALLOW_NOTE } from "./drop_list.js";
 import { filterForm } from "./form.js";
 import { count, time, withLocalTimes } from "./format.js";
+import { recallAction } from "./recall.js";
 import { hashOf } from "./router.js";
-import { PAGE_SIZE, pageOf, pager, table } from "./table.js";
+import { PAGE_SIZE, actionsColumn, pageOf, pager, table } from "./table.js";
 
 const READS_MAX = 10;
 /** @type {Record<string, string>} */
@@ -113,6 +114,12 @@ function recipientsOf(events) {
 	return twoLines(shortList([...new Set(events.map(({ recipient }) => recipient || "–"))]), login ? `sent by ${login}` : client && `client ${client}`);
 }
 
+/** @param {any[]} events */
+function recallOf(events) {
+	const filed = events.find(({ outcome }) => outcome === "filed" || outcome === "junk");
+	return filed && recallAction(filed);
+}
+
 /** @type {import("./router.js").View} */
 export async function findMailView(route) {
 	const { sender, recipient, subject, from, to } = route.filter;
@@ -128,6 +135,7 @@ export async function findMailView(route) {
 			["Recipient", recipientsOf, "wide"],
 			["What happened", outcomeOf],
 			["Time", ([event]) => time(event.at_us), "time"],
+			actionsColumn(recallOf),
 		], mails, next ? "Nothing was found so far. The next page searches older mail." : "Nothing was found. If the sender never reached this server, they should have a bounce."),
 		pager("find", next),
 	];

@@ -16,6 +16,7 @@ static const struct {
 	{"exports", NO_FOLDERS},
 	{"acl", NO_FOLDERS},
 	{"expire", NO_FOLDERS},
+	{"mail-searches", NO_FOLDERS},
 	{"identities", "there is no JMAP"},
 	{"rename", "a maildrop's address is fixed"},
 	{"restore-account", NO_FOLDERS},

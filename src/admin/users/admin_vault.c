@@ -123,7 +123,8 @@ static struct error *read_filter(struct admin_request *request, struct vault_fil
 	*filter = (struct vault_filter){.since_us = admin_number_argument(request, "since_us"),
 		.until_us = admin_number_argument(request, "until_us"),
 		.path = admin_folder_path(request, admin_argument(request, "mailbox")),
-		.limit = limit ? (size_t)limit : SIZE_MAX};
+		.limit = limit ? (size_t)limit : SIZE_MAX,
+		.hides_recalled = request->is_self_service};
 	return terms_argument(request, filter);
 }
 

@@ -28,6 +28,7 @@
 #include "jobs/task/move_kind.h"
 #include "jobs/task/reconcile_kind.h"
 #include "jobs/task/vault_kinds.h"
+#include "jobs/task/search_kinds.h"
 #include "jobs/task/sieve_kind.h"
 #include "jobs/task/undo_kind.h"
 #include "jobs/task/upgrade_kind.h"
@@ -86,7 +87,7 @@ static const char *const solved_counts[] = {"accounts", "failed", "mailboxes", "
 	"stale", "orphaned", "fixed", "maps_fixed", "counts_wrong", "rows_lost", "content_lost",
 	"busy", "log_holes", "log_damaged", "set_aside", NULL};
 
-static struct error *find_next(
+struct error *task_next_stored_account(
 	struct op *op, struct task_run *run, struct slice after, struct task_account *next)
 {
 	*next = (struct task_account){.key = after};
@@ -134,7 +135,7 @@ struct error *task_next_account(
 	if (run->task->subject.len)
 		TRY(find_subject(op, run, after, ret_next));
 	else
-		TRY(find_next(op, run, after, ret_next));
+		TRY(task_next_stored_account(op, run, after, ret_next));
 	return ret_next->found ? task_locate_account(op, run, ret_next) : NULL;
 }
 
@@ -591,6 +592,25 @@ const struct task_kind task_kinds[] = {
 		.takes_input = true,
 		.counts = undo_count_names,
 		.step = task_undo_step},
+	{.name = "mail-search",
+		.help = "Searches across mailboxes. Start it with holdfastctl mail search.",
+		.takes_account = true,
+		.takes_input = true,
+		.counts = task_search_counts,
+		.step = task_search_step},
+	{.name = "mail-recall",
+		.help = "Recalls the hits of a search. Start it with holdfastctl mail recall.",
+		.takes_account = true,
+		.takes_input = true,
+		.counts = task_recall_counts,
+		.step = task_recall_step,
+		.end = task_recall_end},
+	{.name = "mail-put-back",
+		.help = "Reverses a recall. Start it with holdfastctl mail put-back.",
+		.takes_account = true,
+		.takes_input = true,
+		.counts = task_put_back_counts,
+		.step = task_put_back_step},
 	{.name = "vault-restore",
 		.help = "Restores deleted mail. Start it with holdfastctl vault restore --all.",
 		.takes_account = true,

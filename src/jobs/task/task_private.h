@@ -106,6 +106,11 @@ struct task_account {
 MUST_CHECK struct error *task_next_account(
 	struct op *op, struct task_run *run, struct slice after, struct task_account *ret_next);
 
+/* The same over all accounts, whatever the task's subject. It sets only `found`, `account` and
+ * `key`. */
+MUST_CHECK struct error *task_next_stored_account(
+	struct op *op, struct task_run *run, struct slice after, struct task_account *next);
+
 /* The step of a task that takes one account at a time. It visits the next account if that is at
  * home here, and then moves the cursor past it. */
 MUST_CHECK struct error *task_visit_next_account(struct op *op, struct task_run *run,

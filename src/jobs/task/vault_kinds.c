@@ -120,6 +120,7 @@ static struct error *begin(struct op *op, struct task_run *run, bool is_purge)
 	run->counts[FAILED] = 0;
 
 	struct error *err = read_input(&own->op, run->task->input, &own->request);
+	own->request.filter.hides_recalled = !is_purge;
 	if (!err)
 		err = vault_each(&own->op, run->store, own->request.account, &own->request.filter,
 			&(struct vault_visitor){add_listed, run});

@@ -7,6 +7,7 @@
 #include "mail/store/transaction.h"
 #include "mail/undo/internal.h"
 #include "mail/vault/internal.h"
+#include "mail/vault/recall.h"
 
 #define ATTEMPTS 3
 
@@ -156,10 +157,11 @@ static struct error *check_source(struct op *op, const struct history *history,
 	const struct source *source, const char **ret_why)
 {
 	const struct message_rows *rows = &source->rows;
-	bool is_on_hold = false;
+	bool is_on_hold = false, is_recalled;
 	*ret_why = NULL;
 	if (!ID_IS_NIL(source->mailbox))
 		return NULL;
+	TRY(vault_is_recalled(op, history->store, history->account, source->message, &is_recalled));
 	if (rows->has_gone && !vault_keeps(&rows->gone, false))
 		TRY(account_is_on_hold(op, history->store, history->account, &is_on_hold));
 	if (rows->has_gone && rows->gone.state == GONE_PURGED)
@@ -168,6 +170,8 @@ static struct error *check_source(struct op *op, const struct history *history,
 		*ret_why = "it was restored elsewhere";
 	else if (!rows->has_gone || !vault_keeps(&rows->gone, is_on_hold))
 		*ret_why = "the vault no longer has it";
+	else if (is_recalled)
+		*ret_why = "an administrator has recalled it";
 	return NULL;
 }
 

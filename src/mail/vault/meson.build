@@ -1,5 +1,6 @@
 sources += files(
   'purge.c',
+  'recall.c',
   'vault.c',
 )
 

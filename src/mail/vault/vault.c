@@ -26,6 +26,7 @@
 #include "mail/model/projections.h"
 #include "mail/store/messages/origin.h"
 #include "mail/vault/internal.h"
+#include "mail/vault/recall.h"
 #include "storage/engine/rows.h"
 
 METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were restored");
@@ -200,26 +201,41 @@ static bool searches_content(const struct vault_term *term)
 	return term->field == VAULT_ANYWHERE || term->field == VAULT_TEXT;
 }
 
-/* The content is read once, when the first term needs it. */
+enum term_verdict vault_terms_compare(struct arena *arena, const struct vault_term *terms,
+	size_t count, struct slice envelope, const struct slice *content)
+{
+	enum term_verdict verdict = TERMS_MATCH;
+	struct envelope_texts texts;
+	if (count)
+		envelope_texts_read(arena, envelope, &texts);
+	for (size_t i = 0; i < count; i++) {
+		const struct vault_term *term = &terms[i];
+		if (envelope_matches(arena, &texts, term))
+			continue;
+		if (!searches_content(term))
+			return TERMS_DIFFER;
+		if (!content)
+			verdict = TERMS_NEED_CONTENT;
+		else if (!header_contains(arena, slice_range(*content, 0, header_length(*content)),
+				 term->folded) &&
+			 !body_contains(arena, *content, term->folded))
+			return TERMS_DIFFER;
+	}
+	return verdict;
+}
+
 static struct error *matches_terms(struct op *op, struct mail_store *store,
 	const struct vault_message *message, const struct vault_filter *filter, bool *ret_matches)
 {
-	struct envelope_texts texts;
-	struct slice bytes = SLICE_NONE;
-	*ret_matches = true;
-	if (filter->term_count)
-		envelope_texts_read(&op->arena, message->envelope, &texts);
-	for (size_t i = 0; i < filter->term_count && *ret_matches; i++) {
-		const struct vault_term *term = &filter->terms[i];
-		*ret_matches = envelope_matches(&op->arena, &texts, term);
-		if (*ret_matches || !searches_content(term))
-			continue;
-		if (!bytes.ptr)
-			TRY(vault_content(op, store, message, &bytes));
-		*ret_matches = header_contains(&op->arena,
-				       slice_range(bytes, 0, header_length(bytes)), term->folded) ||
-			       body_contains(&op->arena, bytes, term->folded);
+	struct slice bytes;
+	enum term_verdict verdict = vault_terms_compare(
+		&op->arena, filter->terms, filter->term_count, message->envelope, NULL);
+	if (verdict == TERMS_NEED_CONTENT) {
+		TRY(vault_content(op, store, message, &bytes));
+		verdict = vault_terms_compare(
+			&op->arena, filter->terms, filter->term_count, message->envelope, &bytes);
 	}
+	*ret_matches = verdict == TERMS_MATCH;
 	return NULL;
 }
 
@@ -372,7 +388,10 @@ static struct error *examine_entry(struct op *op, struct listing *l, const struc
 		message.is_unreadable = err != NULL;
 		matches |= message.is_unreadable && (l->is_on_hold || !is_expired(entry));
 	}
-	if (!matches) {
+	bool is_recalled = false;
+	if (matches && l->filter->hides_recalled)
+		TRY(vault_is_recalled(op, l->store, l->account, entry->id, &is_recalled));
+	if (!matches || is_recalled) {
 		arena_release(&op->arena, before);
 		return NULL;
 	}
@@ -724,6 +743,11 @@ struct error *vault_restore(struct op *op, struct mail_store *store, struct acco
 {
 	struct message_rows rows;
 	struct append_request request;
+	bool is_recalled = false;
+	if (op->actor.kind != ACTOR_ADMIN)
+		TRY(vault_is_recalled(op, store, account, id, &is_recalled));
+	if (is_recalled)
+		return op_fail(op, ERR_DENIED, "an administrator has recalled this message");
 	TRY(vault_read_rows(op, store, account, id, &rows));
 	TRY(vault_request(op, store, account, id, &rows, &request));
 	request.account = target;

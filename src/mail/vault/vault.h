@@ -37,6 +37,13 @@ struct vault_term {
 /* Parses "subject:words", "from:", "to:", "date:", "text:", or words that may be anywhere. */
 struct vault_term vault_term_parse(struct arena *arena, struct slice text);
 
+enum term_verdict { TERMS_DIFFER, TERMS_MATCH, TERMS_NEED_CONTENT };
+
+/* Compares any message with the terms, which must all match. `content` is NULL if it has not been
+ * read, and only then can the result be TERMS_NEED_CONTENT. */
+enum term_verdict vault_terms_compare(struct arena *arena, const struct vault_term *terms,
+	size_t count, struct slice envelope, const struct slice *content);
+
 struct vault_filter {
 	uint64_t since_us;              /* deleted at or after this time */
 	uint64_t until_us;              /* deleted before this time; 0: no limit */
@@ -45,6 +52,7 @@ struct vault_filter {
 	const struct vault_term *terms; /* all must match, ignoring case */
 	size_t term_count;
 	size_t limit;
+	bool hides_recalled; /* see recall.h */
 	/* Set `is_paged` to list the whole vault page by page. A page starts after the deletion
 	 * that `after_modseq` and `after` name. For the first page, `after_modseq` is 0. */
 	bool is_paged;
@@ -103,7 +111,8 @@ MUST_CHECK struct error *vault_mark_replaced(
  * its date, its keywords and all flags but \Deleted. The content is stored again, because the
  * original may be collected at any moment. A retry after ERR_UNCERTAIN creates no duplicate. An
  * empty `path` means the mailbox that the message was deleted from. ERR_NOT_FOUND and ERR_LIMIT are
- * as for vault_get() and mailbox_append(). */
+ * as for vault_get() and mailbox_append(). ERR_DENIED: it was recalled, and the actor is no
+ * administrator. */
 MUST_CHECK struct error *vault_restore(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, struct account_id target,
 	struct slice path, struct append_result *ret_result);

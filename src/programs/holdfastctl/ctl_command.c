@@ -36,6 +36,7 @@ const struct ctl_group ctl_groups[] = {
 	{"quota", "Set the default quota and caps, and list users by quota use", .is_common = true},
 	{"test-mail", "Send a test mail"},
 	{"find-mail", "Find out what happened to a message", .is_common = true},
+	{"mail", "Search all mailboxes, and recall or export the hits"},
 	{"queue", "Inspect and manage the mail queue", .is_common = true},
 	{"repository", "Inspect and release quarantined and failed mail", .is_common = true},
 	{"session", "List and disconnect client sessions"},
@@ -119,23 +120,24 @@ static const struct ctl_command ctl_own_commands[] = {
 extern const struct ctl_command ctl_account_commands[], ctl_folder_commands[],
 	ctl_address_commands[], ctl_task_commands[], ctl_node_commands[], ctl_init_commands[],
 	ctl_dkim_commands[], ctl_dns_commands[], ctl_letter_commands[], ctl_queue_commands[],
-	ctl_repository_commands[], ctl_rule_commands[], ctl_sieve_commands[],
-	ctl_sieve_trial_commands[], ctl_undo_commands[], ctl_user_file_commands[],
-	ctl_james_commands[], ctl_vault_commands[], ctl_backup_run_commands[],
-	ctl_backup_commands[], ctl_restore_account_commands[], ctl_data_centre_commands[],
-	ctl_schema_commands[], ctl_salvage_commands[], ctl_export_commands[], ctl_import_commands[],
-	ctl_imap_commands[], ctl_convert_commands[], ctl_tenant_commands[], ctl_store_commands[],
-	ctl_config_commands[];
+	ctl_mail_search_commands[], ctl_repository_commands[], ctl_rule_commands[],
+	ctl_sieve_commands[], ctl_sieve_trial_commands[], ctl_undo_commands[],
+	ctl_user_file_commands[], ctl_james_commands[], ctl_vault_commands[],
+	ctl_backup_run_commands[], ctl_backup_commands[], ctl_restore_account_commands[],
+	ctl_data_centre_commands[], ctl_schema_commands[], ctl_salvage_commands[],
+	ctl_export_commands[], ctl_import_commands[], ctl_imap_commands[], ctl_convert_commands[],
+	ctl_tenant_commands[], ctl_store_commands[], ctl_config_commands[];
 
 static const struct ctl_command *const tables[] = {ctl_account_commands, ctl_folder_commands,
 	ctl_address_commands, ctl_task_commands, ctl_node_commands, ctl_init_commands,
 	ctl_dkim_commands, ctl_dns_commands, ctl_letter_commands, ctl_queue_commands,
-	ctl_repository_commands, ctl_rule_commands, ctl_sieve_commands, ctl_sieve_trial_commands,
-	ctl_undo_commands, ctl_user_file_commands, ctl_james_commands, ctl_vault_commands,
-	ctl_backup_run_commands, ctl_backup_commands, ctl_restore_account_commands,
-	ctl_data_centre_commands, ctl_schema_commands, ctl_salvage_commands, ctl_export_commands,
-	ctl_import_commands, ctl_imap_commands, ctl_tenant_commands, ctl_convert_commands,
-	ctl_store_commands, ctl_config_commands, ctl_own_commands};
+	ctl_mail_search_commands, ctl_repository_commands, ctl_rule_commands, ctl_sieve_commands,
+	ctl_sieve_trial_commands, ctl_undo_commands, ctl_user_file_commands, ctl_james_commands,
+	ctl_vault_commands, ctl_backup_run_commands, ctl_backup_commands,
+	ctl_restore_account_commands, ctl_data_centre_commands, ctl_schema_commands,
+	ctl_salvage_commands, ctl_export_commands, ctl_import_commands, ctl_imap_commands,
+	ctl_tenant_commands, ctl_convert_commands, ctl_store_commands, ctl_config_commands,
+	ctl_own_commands};
 
 bool ctl_next_command(struct ctl_cursor *cursor, const char *group, const char *verb)
 {

@@ -46,6 +46,7 @@ holdfastctl_sources = james_sources + files(
   'mail/ctl_dkim.c',
   'mail/ctl_domain_dns.c',
   'mail/ctl_letters.c',
+  'mail/ctl_mail_search.c',
   'mail/ctl_queue.c',
   'mail/ctl_repository.c',
   'mail/ctl_rules.c',

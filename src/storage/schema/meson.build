@@ -20,6 +20,7 @@ sources += files(
   'keys.c',
   'ldap_binding.c',
   'listing.c',
+  'mail_search.c',
   'maildrop.c',
   'message.c',
   'purged.c',

@@ -19,6 +19,7 @@
 #include "storage/schema/import.h"
 #include "storage/schema/ldap_binding.h"
 #include "storage/schema/listing.h"
+#include "storage/schema/mail_search.h"
 #include "storage/schema/maildrop.h"
 #include "storage/schema/message.h"
 #include "storage/schema/purged.h"
@@ -66,6 +67,8 @@
 	X(node,                SERVER,        LEFT_OUT) \
 	X(vault,               MAIL,          IN_IMAGE) \
 	X(purged,              TOMBSTONE,     COPIED) \
+	X(recalled,            USER,          COPIED) \
+	X(mail_search,         EXPIRY,        LEFT_OUT) \
 	X(task,                SERVER,        LEFT_OUT) \
 	X(admin_token,         USER_OR_DOMAIN, COPIED) \
 	X(user_token,          USER,          COPIED) \

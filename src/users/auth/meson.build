@@ -24,6 +24,7 @@ sources += files(
   'passwd_line.c',
   'password.c',
   'password_login.c',
+  'rank.c',
   'server_rights.c',
   'settings.c',
   'token.c',

@@ -155,6 +155,26 @@ def archive(site):
         return b"".join(made.read(name) for name in made.namelist())
 
 
+def search_and_export(site):
+    done = site.ctl("mail", "search", "all", f"text:{LINE.decode()}", as_json=True, check=False)
+    path = site.folder.parent / f"hits{next(NUMBERS)}.zip"
+    if site.ctl("mail", "export", json.loads(done.stdout)["search"], str(path), check=False).returncode:
+        return None
+    with zipfile.ZipFile(path) as made:
+        content = b"".join(made.read(name) for name in made.namelist() if name.endswith(".eml"))
+    path.unlink()
+    return content
+
+
+def download_hit(site):
+    if not hasattr(site, "hit"):
+        found = site.ctl_json("mail", "search", "all", "subject:first", check=False)
+        [hit] = [hit["id"] for hit in found["messages"] if (hit["address"], hit["mailbox"]) == (ALICE, "INBOX")][:1]
+        site.hit = f"/v1/mail-searches/{found['search']}/hits/{hit}"
+    status, text = control.request(site.data, "GET", site.hit)
+    return text.encode() if status == 200 else None
+
+
 def backup(site):
     if not succeeds(site, "backup", {"full": True}):
         return None
@@ -178,6 +198,8 @@ WAYS = {
     "export mbox": ("", lambda site: export(site, "mbox")),
     "export imap": ("jobs/migrate/imap/export_batch", export_by_imap),
     "archive": ("jobs/task/archive_kind", archive),
+    "mail search": ("jobs/recall/scan", search_and_export),
+    "mail export": ("mail/vault/recall", download_hit),
     "backup": ("jobs/backup/indexer", backup),
 }
 WITHOUT_ROW = {

@@ -30,6 +30,7 @@ WITHOUT_A_NAME = {"GET /health", "GET /ready", "GET /openapi.json", "GET /v1/tas
         "quota-use",
         "usage",
         "mail-log",
+        "mail-searches",
         "tenants",
         "queue/mails",
     )

@@ -7,6 +7,7 @@
 #include "storage/engine/reserve.h"
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/messages/keywords.h"
+#include "mail/store/messages/to_vault.h"
 #include "mail/store/steps.h"
 #include "mail/store/account/mover.h"
 
@@ -15,6 +16,7 @@ struct expunging {
 	struct mailbox_id mailbox;
 	const struct uid_set *uids; /* NULL: all */
 	bool only_deleted;
+	bool forces_vault;
 	bool of_removed_mailbox; /* the mailbox is deleted, and its counters are already zero */
 	/* In a deleted mailbox, also expunge messages whose rows are lost. */
 	bool without_lost_rows;
@@ -76,12 +78,12 @@ void plan_date_deletions(struct commit_plan *plan)
 
 static struct error *log_deletion(struct op *op, struct mail_store *store, struct commit_plan *plan,
 	struct buf *entry, struct mailbox_id mailbox, const struct expunged_message *expunged,
-	size_t count)
+	size_t count, bool forces_vault)
 {
 	const struct account_mailbox *row = plan_mailbox(plan, mailbox);
 	struct keyword_names slots;
 	struct slice scopes[RETENTION_SCOPES];
-	bool in_vault = mail_settings.keeps_vault;
+	bool in_vault = forces_vault || mail_settings.keeps_vault;
 	if (!in_vault) {
 		retention_scopes(&op->arena, plan_account(plan), plan_state(plan)->address, scopes);
 		TRY(legal_hold_find(op, store->engine, scopes, RETENTION_SCOPES, &in_vault));
@@ -119,12 +121,12 @@ static struct error *delete_removed(struct op *op, struct expunging *e, struct c
 			at += is_there;
 		}
 	row->highest_modseq = plan_modseq(plan);
-	return log_deletion(op, e->store, plan, entry, e->mailbox, expunged, gone);
+	return log_deletion(op, e->store, plan, entry, e->mailbox, expunged, gone, false);
 }
 
 static struct error *delete_messages(struct op *op, struct mail_store *store,
 	struct commit_plan *plan, const struct snapshot *snapshot, const struct uid_set *uids,
-	struct buf *entry, bool *ret_behind)
+	bool forces_vault, struct buf *entry, bool *ret_behind)
 {
 	struct message *messages;
 	size_t count;
@@ -140,14 +142,14 @@ static struct error *delete_messages(struct op *op, struct mail_store *store,
 		state->used_count--;
 	}
 	row->highest_modseq = plan_modseq(plan);
-	return log_deletion(op, store, plan, entry, mailbox, expunged, count);
+	return log_deletion(op, store, plan, entry, mailbox, expunged, count, forces_vault);
 }
 
 struct error *plan_deletion(struct op *op, struct mail_store *store, struct commit_plan *plan,
 	const struct snapshot *snapshot, const struct uid_set *uids, struct buf *entry)
 {
 	bool is_behind;
-	return delete_messages(op, store, plan, snapshot, uids, entry, &is_behind);
+	return delete_messages(op, store, plan, snapshot, uids, false, entry, &is_behind);
 }
 
 static struct error *plan_gone(struct op *op, struct expunging *e, struct commit_plan *plan,
@@ -155,8 +157,8 @@ static struct error *plan_gone(struct op *op, struct expunging *e, struct commit
 {
 	struct buf entry = log_entry_begin(&op->arena);
 	TRY(e->of_removed_mailbox ? delete_removed(op, e, plan, snapshot, &entry)
-				  : delete_messages(op, e->store, plan, snapshot, &e->gone, &entry,
-					    &e->rows_are_behind));
+				  : delete_messages(op, e->store, plan, snapshot, &e->gone,
+					    e->forces_vault, &entry, &e->rows_are_behind));
 	e->modseq = plan_modseq(plan);
 	plan_log(plan, buf_as_slice(&entry));
 	return NULL;
@@ -256,6 +258,17 @@ struct error *mailbox_expunge(struct op *op, struct mail_store *store, struct ac
 	*ret_result = (struct expunge_result){0};
 	uid_set_init(&ret_result->expunged, &op->arena);
 	return expunge_all(op, &e, account, ret_result);
+}
+
+struct error *mailbox_expunge_to_vault(struct op *op, struct mail_store *store,
+	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids)
+{
+	USE_DISK_RESERVE(op);
+	struct expunging e = {
+		.store = store, .mailbox = mailbox, .uids = uids, .forces_vault = true};
+	struct expunge_result result = {0};
+	uid_set_init(&result.expunged, &op->arena);
+	return expunge_all(op, &e, account, &result);
 }
 
 struct error *expunge_copies(struct op *op, struct mail_store *store, struct account_id account,

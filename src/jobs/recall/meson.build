@@ -1,0 +1,6 @@
+sources += files(
+  'reach.c',
+  'records.c',
+  'scan.c',
+  'waiting.c',
+)

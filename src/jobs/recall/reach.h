@@ -1,0 +1,40 @@
+#pragma once
+
+/* Decides whether an administrator's search extends to an account. It is asked again for every use
+ * of a hit, because users are renamed and promoted, and domains change hands. Any thread. */
+
+#include "jobs/recall/records.h"
+#include "users/directory/account.h"
+
+/* A search, and the administrator who is using it now. */
+struct search_user {
+	struct mail_store *store;
+	struct accounts *accounts;
+	struct search_record search;
+	enum search_rank rank;
+	struct slice domains; /* the administrator's own set; empty for RANK_SERVER */
+};
+
+enum reach {
+	REACH_FOREIGN,  /* the account is another tenant's */
+	REACH_BESIDE,   /* it is the same tenant's, but in a domain outside the search */
+	REACH_WITHHELD, /* it is in the search's domains, but its user outranks the administrator */
+	REACH_INSIDE,
+};
+
+struct reached_account {
+	enum reach reach;
+	struct slice address;
+	uint64_t modseq;
+	bool is_removed; /* its user is; only the vault can have mail */
+};
+
+/* An account that no longer exists is REACH_FOREIGN. */
+MUST_CHECK struct error *search_reach(struct op *op, const struct search_user *user,
+	struct account_id account, struct reached_account *ret_account);
+
+/* The input of a task that acts for the administrator. */
+struct slice search_user_encode(struct arena *arena, const struct search_user *user);
+/* Reads the search too. The caller has set the store and the accounts. */
+MUST_CHECK struct error *search_user_decode(
+	struct op *op, struct slice input, struct search_user *inout_user);

@@ -1,0 +1,61 @@
+#pragma once
+
+/* Searches across mailboxes, and the marks of recalled mail. Both are from feature level 9. */
+
+#include "storage/schema/keys.h"
+
+#define MAIL_SEARCH_DAYS 90
+
+/* ---- mail_search. The searches are in the nil partition, and the hits of each are in the
+ * partition of its id. ---- */
+
+enum mail_search_row_kind { MAIL_SEARCH_HEAD, MAIL_SEARCH_HIT };
+
+/* These numbers are stored. A higher rank may read more. */
+enum search_rank { RANK_DOMAIN, RANK_TENANT, RANK_SERVER };
+
+/* Row key: the id of the search, which gives its time. */
+struct stored_search {
+	struct slice scope;   /* as it was asked for */
+	struct slice domains; /* a set, as in base/domain_set.h; empty: the whole server */
+	struct uuid tenant;   /* the owner of those domains, as in tenant_ref.h */
+	uint8_t rank;         /* enum search_rank, of the caller */
+	struct slice caller;
+	struct slice terms; /* one on each line */
+	uint64_t since_us;
+	uint8_t includes_deleted;
+	/* The task sets the rest when it has visited every account. */
+	uint8_t is_finished;
+	uint64_t hits, read, unreadable, failed, withheld;
+};
+
+/* These numbers are stored. */
+enum hit_state { HIT_FOUND, HIT_RECALLING, HIT_RECALLED, HIT_MISSING, HIT_PUT_BACK };
+
+/* Row key: the id that the message had when it was found. */
+struct mail_search_hit {
+	struct uuid account;
+	struct uuid message; /* its present id, which changes when it is put back */
+	struct slice path;   /* where it was found */
+	uint16_t flags;
+	uint64_t received_us, size;
+	struct slice sha256; /* of its content; empty if that was unreadable */
+	uint8_t was_deleted; /* it was found in the vault */
+	uint8_t is_copy;     /* a recall has found it, as a copy of another hit */
+	uint8_t state;       /* enum hit_state */
+};
+
+extern const struct table mail_search_table;
+extern const struct row_type mail_search_row, mail_search_hit_row;
+
+/* ---- recalled. Partition: the account; row key: the message. ---- */
+
+struct recalled {
+	struct uuid search;
+	/* The folders that the recall took it from, each as by buf_slice(). Empty: the user had
+	 * deleted it. */
+	struct slice paths;
+};
+
+extern const struct table recalled_table;
+extern const struct row_type recalled_row;

@@ -1,0 +1,50 @@
+#include "users/auth/rank.h"
+
+#include "users/auth/server_rights.h"
+#include "users/directory/addresses/send_as.h"
+#include "users/directory/tenants/tenants.h"
+
+static struct error *refuse_if_tenant_administrator(
+	struct op *op, struct accounts *accounts, struct slice address)
+{
+	struct slice name;
+	struct tenant tenant = {0};
+	struct user_info user;
+	TRY(tenant_of(op, accounts, address, &name));
+	if (name.len)
+		TRY(tenant_read(op, accounts, name, &tenant));
+	if (!tenant.administrators.len)
+		return NULL;
+
+	struct error *err = user_get(op, accounts, address, &user);
+	if (!err && tenant_has_administrator(&tenant, user.account))
+		return op_fail(op, ERR_DENIED,
+			"a token for one domain cannot change an administrator of the tenant");
+	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
+}
+
+static struct error *refuse_if_sends_for_others(
+	struct op *op, struct accounts *accounts, struct slice address, struct slice own)
+{
+	struct slice *domains;
+	size_t count;
+	TRY(send_as_list(op, accounts, address, &domains, &count));
+	for (size_t i = 0; i < count; i++)
+		if (!domain_set_has(own, domains[i]))
+			return op_fail(op, ERR_DENIED,
+				"a token for one domain cannot change a user who sends for "
+				"another");
+	return NULL;
+}
+
+struct error *user_must_not_outrank(struct op *op, struct accounts *accounts, struct slice address,
+	struct slice domains, bool has_tenant)
+{
+	if (server_right_is_listed(op, accounts, SERVER_RIGHT_CONSOLE, address) ||
+		server_right_is_listed(op, accounts, SERVER_RIGHT_IMPERSONATION, address))
+		return op_fail(op, ERR_DENIED,
+			"a token for one domain cannot change an administrator of the server");
+	if (!has_tenant)
+		TRY(refuse_if_tenant_administrator(op, accounts, address));
+	return refuse_if_sends_for_others(op, accounts, address, domains);
+}
