@@ -91,10 +91,13 @@ or with *--json*, it prints all fields of the task instead.
 	Sets the default quota of each user in a domain. BYTES may have a unit. 0 means unlimited.
 
 *domain reports* DOMAIN [DAYS]
-	Sums up the DMARC and TLS reports of the last 30 days: who sends in the name of the domain, and what fails.
+	Sums up the DMARC and TLS reports of the last 30 days: who sends in the name of the domain, what fails, and who has reported it.
 
 *domain dns* DOMAIN [--check]
 	Prints the MX, SPF, DKIM and DMARC records to publish, and the optional ones, in zone file syntax. With --check, compares the former and the PTR and TLSA records with DNS, explains each difference, and exits with 1 if there is one.
+
+*domain diagnose* DOMAIN [--block-lists ZONES]
+	Says why the domain's mail may not arrive, from DNS, block lists, DMARC and TLS reports, and the refusals of the last 7 days. ZONES are separated by commas; the default is zen.spamhaus.org,bl.spamcop.net. It exits with 1 if it finds anything.
 
 *tenant list*
 	Lists the tenants with their use, limits and problems.
@@ -292,7 +295,7 @@ or with *--json*, it prints all fields of the task instead.
 	Shows an alias and the number of accounts that it reaches.
 
 *alias set* ADDRESS TARGET...
-	Creates an alias or replaces its targets. The address \*@DOMAIN makes a catch-all (catchall).
+	Creates an alias or replaces its targets. The address \*@DOMAIN makes a catch-all (catchall). The TARGET users:@DOMAIN stands for everyone in the domain, and closes the group to others.
 
 *alias policy* ADDRESS
 	Shows who may write to an alias or an LDAP group, and whether its members may send as it.
@@ -336,8 +339,11 @@ or with *--json*, it prints all fields of the task instead.
 *dkim export* DOMAIN SELECTOR
 	Prints a private key as unencrypted PEM, for another server.
 
-*dkim activate* DOMAIN SELECTOR
-	Signs with this key, and retires the active key of the same algorithm. Publish the key's DNS record first.
+*dkim rotate* DOMAIN
+	Generates a successor for each active key, and prints the records to publish. The server activates each key when DNS has shown it for a day; that requires health.dns\_interval.
+
+*dkim activate* DOMAIN SELECTOR [--force]
+	Signs with this key, and retires the active key of the same algorithm. Without --force, it refuses a key that DNS lacks.
 
 *dkim retire* DOMAIN SELECTOR
 	Stops signing with a key. Keep its DNS record while mail that it signed may be in transit.
@@ -539,6 +545,24 @@ or with *--json*, it prints all fields of the task instead.
 
 *find-mail* [--sender TEXT] [--recipient TEXT] [--subject TEXT] [--since TIME] [--until TIME|--older-than TIME] [--domain DOMAIN]
 	Searches the mail log of the last 30 days, newest first, and says what happened for each recipient. Each TEXT may be a part, in any case.
+
+*mail search* SCOPE TERM... [--since TIME] [--deleted]
+	Searches the mailboxes of a SCOPE, which is all, a domain or tenant:NAME, and shows who has read each hit. A TERM is from:, to:, subject:, date: or text: followed by words. --deleted also searches the vault. It exits with 1 if the result is incomplete.
+
+*mail list*
+	Lists the searches of the last 90 days.
+
+*mail show* SEARCH
+	Shows the hits of an earlier search, and what a recall has done with each.
+
+*mail recall* SEARCH
+	Removes the hits of a search, and the copies that users have made since. Users cannot restore them. It exits with 1 if a mailbox may still have a copy.
+
+*mail put-back* SEARCH
+	Reverses a recall, as long as the vault has the mail.
+
+*mail export* SEARCH FILE
+	Writes the hits of a search to a new ZIP file, with a manifest and SHA-256 checksums. It exits with 1 if any mail is left out.
 
 *queue list* [--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE] [--submitted-by TENANT]
 	Lists each recipient that queued mail has yet to reach, with the last reply and the next attempt. In a filter, \*TEXT\* matches a part of an address. STATE is new, deferred, held, scheduled or damaged.

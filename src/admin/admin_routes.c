@@ -17,7 +17,7 @@ static const struct admin_routes *const tables[] = {&admin_status_routes, &admin
 	&admin_backup_routes, &admin_message_routes, &admin_import_routes,
 	&admin_domain_import_routes, &admin_move_routes, &admin_user_record_routes,
 	&admin_maintenance_routes, &admin_queue_routes, &admin_dkim_routes,
-	&admin_domain_dns_routes, &admin_data_centre_routes,
+	&admin_domain_dns_routes, &admin_diagnosis_routes, &admin_data_centre_routes,
 	&admin_sieve_routes, &admin_rule_routes, &admin_rule_list_routes, &admin_repository_routes,
 	&admin_extension_routes, &admin_user_token_routes, &admin_delegate_routes,
 	&admin_acl_routes, &admin_expiry_routes, &admin_retention_routes, &admin_journal_routes,

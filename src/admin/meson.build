@@ -16,6 +16,7 @@ sources += files(
   'admin_sessions.c',
   'admin_tokens.c',
   'admin_view.c',
+  'mail/admin_diagnosis.c',
   'mail/admin_dkim.c',
   'mail/admin_domain_dns.c',
   'mail/admin_extensions.c',

@@ -11,7 +11,7 @@ import { importPanel } from "./domain_import.js";
 import { senderListPanels } from "./drop_list.js";
 import { quota } from "./format.js";
 import { quotaAction } from "./quotas.js";
-import { reportPanels } from "./reports.js";
+import { diagnosisPanel, reportPanels } from "./reports.js";
 import { go, link, tabs } from "./router.js";
 import { actionsColumn, table } from "./table.js";
 
@@ -68,6 +68,7 @@ export async function domainView(route) {
 		["dns", "DNS", () => dnsPanel(url)],
 		["dkim", "DKIM keys", () => dkimPanel(url)],
 		["reports", "Reports", () => reportPanels(url)],
+		may("GET", `${url}/diagnosis`) && ["diagnosis", "Diagnosis", () => diagnosisPanel(url)],
 		["quotas", "Quotas", () => quotasPanel(domain, url)],
 		["addresses", "Addresses", () => Promise.all([aliasPanel(`${url}/alias`), patternsPanel(`${url}/patterns`)])],
 		["rules", "Senders and DLP", () => Promise.all([senderListPanels(url, "this domain"), dlpPanel(url)])],

@@ -1,7 +1,7 @@
 /* What other servers have reported on a domain. */
 
-import { getList } from "./api.js";
-import { badge, panel } from "./dom.js";
+import { get, getList } from "./api.js";
+import { badge, make, panel, shortList } from "./dom.js";
 import { table } from "./table.js";
 
 /** @type {(first: string, last: string) => import("./table.js").Column[]} */
@@ -10,6 +10,7 @@ const columns = (first, last) => [
 	["Passed", (one) => one.passed.toLocaleString("en"), "number"],
 	["Failed", (one) => (one.failed ? badge(one.failed.toLocaleString("en"), "wrong") : 0), "number"],
 	[last, (one) => one.detail || "–"],
+	["Reported by", (one) => shortList(one.reporters)],
 ];
 
 /** @param {string} url Of the domain. */
@@ -22,4 +23,13 @@ export async function reportPanels(url) {
 		panel("TLS to this domain", "From the TLS reports of the last 30 days.", null,
 			table("TLS reports", columns("Sender", "Failure"), sources.filter(({ kind }) => kind === "tls"), none)),
 	];
+}
+
+/** @param {string} url Of the domain. */
+export async function diagnosisPanel(url) {
+	const { cause, findings, unchecked } = await get(`${url}/diagnosis`);
+	return panel("Why mail may not arrive", "From DNS, block lists, reports and the refusals of the last 7 days. Anyone can forge a report.", null,
+		make("p", { id: "cause" }, cause ? `The likeliest cause: ${cause}` : "No cause was found."),
+		findings.length > 0 && table("Findings", [["Source", (one) => one.source.replace("_", " ")], ["Finding", (one) => one.text, "wide"]], findings),
+		unchecked.map((/** @type {string} */ text) => make("p", {}, badge("not checked", "look"), " ", text)));
 }

@@ -3,6 +3,7 @@
 #include "admin/mail/admin_dkim.h"
 
 #include "mta/mailauth/crypto.h"
+#include "mta/mailauth/domain_dns.h"
 #include "mta/mailauth/keys.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/dkim.h"
@@ -23,6 +24,9 @@ static const struct admin_field key_fields[] = {
 	{"changed_us", ADMIN_TIME, "When the key entered its state"},
 	{"record_name", ADMIN_TEXT, "The name of the TXT record to publish"},
 	{"record_value", ADMIN_TEXT, "The text of that record"},
+	{"rotating", ADMIN_BOOL, "Present if the server activates the key after a day in DNS",
+		ADMIN_OPTIONAL},
+	{"published_us", ADMIN_TIME, "Since when DNS has shown such a key", ADMIN_OPTIONAL},
 	{0},
 };
 static const struct admin_field keys_fields[] = {
@@ -39,6 +43,9 @@ static const struct admin_field new_key_fields[] = {
 	{0},
 };
 
+static const struct admin_field force_query[] = {
+	{"force", ADMIN_BOOL, "Activate the key even if DNS lacks it", ADMIN_OPTIONAL}, {0}};
+
 static struct error *find_domain(struct admin_request *request, struct slice *ret_domain)
 {
 	return domain_normalise(&request->op, request->parts[2], ret_domain);
@@ -47,12 +54,14 @@ static struct error *find_domain(struct admin_request *request, struct slice *re
 static json_t *key_json(struct arena *arena, struct slice domain, const struct dkim_key_info *info)
 {
 	const struct dkim_key *key = &info->key;
-	return json_pack("{s:o, s:s, s:I, s:s, s:I, s:I, s:o, s:o}", "selector",
+	return json_pack("{s:o, s:s, s:I, s:s, s:I, s:I, s:o, s:o, s:o*, s:o*}", "selector",
 		admin_json_text(info->selector), "algorithm", dkim_algorithm_name(key->algorithm),
 		"bits", (json_int_t)key->bits, "state", states[key->state], "created_us",
 		(json_int_t)key->created_us, "changed_us", (json_int_t)key->changed_us,
 		"record_name", admin_json_text(dkim_record_name(arena, info->selector, domain)),
-		"record_value", admin_json_text(dkim_record_text(arena, key)));
+		"record_value", admin_json_text(dkim_record_text(arena, key)), "rotating",
+		key->rotates ? json_true() : NULL, "published_us",
+		key->published_us ? json_integer((json_int_t)key->published_us) : NULL);
 }
 
 static struct error *list_keys(struct admin_request *request)
@@ -93,27 +102,69 @@ static struct error *add_key(struct admin_request *request)
 	return NULL;
 }
 
-static struct error *get_key(struct admin_request *request)
+static struct error *rotate_keys(struct admin_request *request)
 {
 	struct slice domain;
+	TRY(find_domain(request, &domain));
+	TRY(dkim_keys_rotate(&request->op, request->context->signer, domain));
+	return admin_read_back(&request->op, list_keys(request));
+}
+
+static struct error *find_key(
+	struct admin_request *request, struct slice *ret_domain, struct dkim_key_info *ret_key)
+{
 	struct dkim_key_info *keys;
 	size_t count;
-	TRY(find_domain(request, &domain));
-	TRY(dkim_keys_list(&request->op, request->context->signer, domain, &keys, &count));
+	TRY(find_domain(request, ret_domain));
+	TRY(dkim_keys_list(&request->op, request->context->signer, *ret_domain, &keys, &count));
 	for (size_t i = 0; i < count; i++) {
 		if (slice_equal_nocase(keys[i].selector, SELECTOR(request))) {
-			request->answer = key_json(&request->op.arena, domain, &keys[i]);
+			*ret_key = keys[i];
 			return NULL;
 		}
 	}
 	return op_fail(&request->op, ERR_NOT_FOUND, SLICE_FMT " has no DKIM key \"" SLICE_FMT "\"",
-		SLICE_ARG(domain), SLICE_ARG(SELECTOR(request)));
+		SLICE_ARG(*ret_domain), SLICE_ARG(SELECTOR(request)));
+}
+
+static struct error *get_key(struct admin_request *request)
+{
+	struct slice domain;
+	struct dkim_key_info info = {0};
+	TRY(find_key(request, &domain, &info));
+	request->answer = key_json(&request->op.arena, domain, &info);
+	return NULL;
+}
+
+/* A failed lookup is not a missing record. The key is checked as an active one, because a retired
+ * key may be absent. */
+static struct error *require_published(
+	struct admin_request *request, struct slice domain, struct dkim_key_info info)
+{
+	struct op *op = &request->op;
+	struct domain_dns dns = {.domain = domain,
+		.records = {{RECORD_DKIM, dkim_record_name(&op->arena, info.selector, domain),
+			.key = &info.key}},
+		.count = 1};
+	info.key.state = DKIM_KEY_ACTIVE;
+	domain_dns_check(op, request->context->resolver, &dns);
+	if (dns.records[0].status == RECORD_LOOKUP_FAILED)
+		request->warning = "DNS did not answer, so the key's record is not checked";
+	else if (dns.records[0].status != RECORD_OK)
+		return op_fail(op, ERR_INVALID,
+			SLICE_FMT ": %s Publish the record first, or add --force",
+			SLICE_ARG(dns.records[0].name), dns.records[0].explanation);
+	return NULL;
 }
 
 static struct error *activate_key(struct admin_request *request)
 {
 	struct slice domain;
-	TRY(find_domain(request, &domain));
+	struct dkim_key_info info = {0};
+	TRY(find_key(request, &domain, &info));
+	if (info.key.state != DKIM_KEY_ACTIVE &&
+		!slice_equal(admin_argument(request, "force"), SLICE("true")))
+		TRY(require_published(request, domain, info));
 	return dkim_keys_activate(
 		&request->op, request->context->signer, domain, SELECTOR(request));
 }
@@ -160,9 +211,10 @@ static struct error *export_key(struct admin_request *request)
 static const struct admin_route routes[] = {
 	{"GET", "v1/domains/{domain}/dkim", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, list_keys, "Lists a domain's DKIM keys", NULL, NULL, keys_fields},
 	{"POST", "v1/domains/{domain}/dkim", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, add_key, "Generates or imports a DKIM key; a domain's first key is active, later ones are pending", NULL, new_key_fields, key_fields},
+	{"POST", "v1/domains/{domain}/dkim-rotation", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, rotate_keys, "Generates a successor for each active DKIM key, which signs once DNS has shown it for a day", NULL, NULL, keys_fields},
 	{"GET", "v1/domains/{domain}/dkim/{selector}", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_key, "Shows one DKIM key", NULL, NULL, key_fields},
 	{"POST", "v1/domains/{domain}/dkim/{selector}/export", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, export_key, "On the control socket only: returns the private key", NULL, NULL, private_key_fields},
-	{"POST", "v1/domains/{domain}/dkim/{selector}/activate", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, activate_key, "Signs with this key, and retires the active key of the same algorithm"},
+	{"POST", "v1/domains/{domain}/dkim/{selector}/activate", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, activate_key, "Signs with this key, and retires the active key of the same algorithm; refused if DNS lacks the key", force_query, .waits_for_dns = true},
 	{"POST", "v1/domains/{domain}/dkim/{selector}/retire", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, retire_key, "Stops signing with this key"},
 	{"DELETE", "v1/domains/{domain}/dkim/{selector}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, remove_key, "Deletes a DKIM key that is not active"},
 };

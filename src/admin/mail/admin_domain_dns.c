@@ -249,14 +249,21 @@ struct error *admin_domain_may_be_elsewhere(
 	return NULL;
 }
 
+struct error *admin_domain_dns_check(struct admin_request *request, struct domain_dns *ret_dns)
+{
+	*ret_dns = (struct domain_dns){0};
+	TRY(plan(request, ret_dns));
+	TRY(add_nodes(request, ret_dns));
+	ret_dns->is_for_customer = request->caller.domains.len != 0;
+	domain_dns_check(&request->op, request->context->resolver, ret_dns);
+	return NULL;
+}
+
 static struct error *check_records(struct admin_request *request)
 {
 	struct op *op = &request->op;
-	struct domain_dns dns = {0};
-	TRY(plan(request, &dns));
-	TRY(add_nodes(request, &dns));
-	dns.is_for_customer = request->caller.domains.len != 0;
-	domain_dns_check(op, request->context->resolver, &dns);
+	struct domain_dns dns;
+	TRY(admin_domain_dns_check(request, &dns));
 	answer(request, &dns, true);
 	if (dns.origin_count)
 		add_result(request, "reverse",

@@ -18,3 +18,7 @@ MUST_CHECK struct error *admin_domain_dns_describe(struct op *op, struct account
  * explains why, and is NULL if they lead here, or if the domain has neither them nor an address. */
 MUST_CHECK struct error *admin_domain_may_be_elsewhere(
 	struct admin_request *request, struct slice domain, const char **ret_reason);
+
+/* Plans the records of the domain that the request's path names, and compares them with DNS. */
+MUST_CHECK struct error *admin_domain_dns_check(
+	struct admin_request *request, struct domain_dns *ret_dns);

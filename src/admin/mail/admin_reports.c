@@ -21,6 +21,7 @@ static const struct admin_field source_fields[] = {
 	{"passed", ADMIN_NUMBER, "Messages that passed DMARC, or TLS sessions that succeeded"},
 	{"failed", ADMIN_NUMBER, "Those that did not"},
 	{"detail", ADMIN_TEXT, "The results of DKIM and SPF, or why TLS failed"},
+	{"reporters", ADMIN_TEXTS, "Up to ten senders of these reports, as they name themselves"},
 	{0},
 };
 static const struct admin_field summary_fields[] = {
@@ -41,12 +42,16 @@ static struct error *summarise(struct admin_request *request)
 	json_t *list = json_array();
 	for (size_t i = 0; i < summary.total_count && i < SOURCES_MAX; i++) {
 		const struct report_line *line = &summary.totals[i].line;
-		json_array_append_new(
-			list, json_pack("{s:s, s:o, s:I, s:I, s:o}", "kind",
-				      kinds[summary.totals[i].kind == REPORT_TLS], "source",
-				      admin_json_text(line->source), "passed",
-				      (json_int_t)line->passed, "failed", (json_int_t)line->failed,
-				      "detail", admin_json_text(line->detail)));
+		json_t *reporters = json_array();
+		for (size_t k = 0; k < summary.totals[i].reporter_count; k++)
+			json_array_append_new(
+				reporters, admin_json_text(summary.totals[i].reporters[k]));
+		json_array_append_new(list,
+			json_pack("{s:s, s:o, s:I, s:I, s:o, s:o}", "kind",
+				kinds[summary.totals[i].kind == REPORT_TLS], "source",
+				admin_json_text(line->source), "passed", (json_int_t)line->passed,
+				"failed", (json_int_t)line->failed, "detail",
+				admin_json_text(line->detail), "reporters", reporters));
 	}
 	request->answer = json_pack(
 		"{s:I, s:o}", "reports", (json_int_t)summary.report_count, "sources", list);

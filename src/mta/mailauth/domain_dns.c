@@ -646,6 +646,60 @@ struct domain_record domain_dns_check_reverse(
 	return record;
 }
 
+/* Lists answer with 127.0.0.1 or 127.255.255.0/24 when they refuse a resolver, and expired zones
+ * with other networks. */
+static bool is_listing(struct slice code)
+{
+	return code.len == 4 && AT(code, 0) == 127 && !slice_equal(code, SLICE("\177\0\0\1")) &&
+	       !slice_starts_with(code, SLICE("\177\377\377"));
+}
+
+static struct error *ask_block_list(struct checking *c, const struct ip_address *address)
+{
+	struct arena *arena = &c->op->arena;
+	const struct slice reversed = ip_address_reversed(arena, address);
+	const struct slice text = ip_address_text(arena, address);
+	struct dns_answer answer;
+	TRY(dns_lookup(c->op, c->resolver,
+		slice_from_cstr(arena_printf(arena, SLICE_FMT "." SLICE_FMT, SLICE_ARG(reversed),
+			SLICE_ARG(c->record->name))),
+		DNS_A, &answer));
+	for (size_t i = 0; i < answer.count; i++)
+		if (is_listing(answer.records[i].data))
+			return conclude(c, RECORD_DIFFERENT,
+				"This server's address " SLICE_FMT
+				" is listed. Stop any spam, and then ask the list to remove it.",
+				SLICE_ARG(text));
+	return answer.count ? op_fail(c->op, ERR_UNAVAILABLE, "the list refuses this resolver")
+			    : NULL;
+}
+
+static struct error *check_block_list(struct checking *c)
+{
+	for (size_t i = 0; i < c->dns->origin_count && c->record->status == RECORD_OK; i++) {
+		struct addresses ours;
+		TRY(find_origin_addresses(c, &c->dns->origins[i], &ours));
+		if (!ours.count)
+			return op_fail(c->op, ERR_NOT_FOUND, "this server's name has no address");
+		for (size_t k = 0; k < ours.count && c->record->status == RECORD_OK; k++)
+			TRY(ask_block_list(c, &ours.items[k]));
+	}
+	return NULL;
+}
+
+struct domain_record domain_dns_check_block_list(
+	struct op *op, struct resolver *resolver, const struct domain_dns *dns, struct slice zone)
+{
+	struct dns_budget budget = budget_of(resolver);
+	struct domain_record record = {.name = zone, .explanation = "No address is listed."};
+	struct checking c = {op, &budget.resolver, dns, &record};
+	const struct error *err = check_block_list(&c);
+	if (err)
+		conclude(&c, RECORD_LOOKUP_FAILED, "A DNS lookup failed: %s.",
+			error_chain(&op->arena, err));
+	return record;
+}
+
 struct domain_record domain_dns_check_tlsa(
 	struct op *op, struct resolver *resolver, const struct domain_dns *dns)
 {

@@ -66,6 +66,11 @@ void domain_dns_check(struct op *op, struct resolver *resolver, struct domain_dn
 struct domain_record domain_dns_check_reverse(
 	struct op *op, struct resolver *resolver, const struct domain_dns *dns);
 
+/* Looks up each address of the origins in a block list (RFC 5782). RECORD_DIFFERENT: one is listed.
+ * A list that refuses the resolver counts as RECORD_LOOKUP_FAILED. */
+struct domain_record domain_dns_check_block_list(
+	struct op *op, struct resolver *resolver, const struct domain_dns *dns, struct slice zone);
+
 /* Compares the TLSA records of those MX hosts of the domain that are this node with what it serves.
  * `dns->host` counts as one even before the MX record names it. RECORD_MISSING: there are none,
  * which is no fault. */

@@ -6,8 +6,11 @@
 #include "format/text/encoding.h"
 #include "mta/mailauth/signer_private.h"
 #include "storage/schema/directory.h"
+#include "storage/schema/feature_level.h"
 
 #define ATTEMPTS 16
+/* Resolvers cache the absence of a record for at most this long (RFC 2308 5). */
+#define PUBLISHED_FOR_US (86400 * US_PER_S)
 #define LABEL_MAX 63
 #define DNS_NAME_MAX 253
 /* The state of a domain that is not removed. */
@@ -221,6 +224,7 @@ struct error *dkim_keys_add(struct op *op, struct dkim_signer *signer, struct sl
 			"dots",
 			DKIM_SELECTOR_MAX);
 	TRY(make_key(op, request, &info.key));
+	info.key.rotates = request->rotates;
 	if (!info.selector.len)
 		info.selector = choose_selector(&op->arena, &info.key);
 	if (dkim_record_name(&op->arena, info.selector, domain).len > DNS_NAME_MAX)
@@ -251,6 +255,7 @@ static void set_state(
 	if (info->key.state == state)
 		return;
 	info->key.state = (uint8_t)state;
+	info->key.rotates = info->key.published_us = 0;
 	info->key.changed_us = clock_realtime_us();
 	put_key(op, set, info);
 }
@@ -259,9 +264,12 @@ static struct error *activate_key(struct op *op, struct key_set *set, void *sele
 {
 	struct dkim_key_info *chosen;
 	TRY(must_find_key(op, set, selector, &chosen));
+	if (chosen->key.state == DKIM_KEY_ACTIVE)
+		return NULL;
 	for (size_t i = 0; i < set->count; i++) {
 		struct dkim_key_info *other = &set->keys[i];
-		if (other != chosen && other->key.state == DKIM_KEY_ACTIVE &&
+		if (other != chosen &&
+			(other->key.state == DKIM_KEY_ACTIVE || other->key.rotates) &&
 			other->key.algorithm == chosen->key.algorithm)
 			set_state(op, set, other, DKIM_KEY_RETIRED);
 	}
@@ -293,6 +301,71 @@ struct error *dkim_keys_activate(
 	struct op *op, struct dkim_signer *signer, struct slice domain, struct slice selector)
 {
 	return change_set(op, signer, domain, activate_key, &selector);
+}
+
+static bool has_rotating_key(const struct dkim_key_info *keys, size_t count, uint8_t algorithm)
+{
+	for (size_t i = 0; i < count; i++)
+		if (keys[i].key.rotates && keys[i].key.algorithm == algorithm)
+			return true;
+	return false;
+}
+
+struct error *dkim_keys_rotate(struct op *op, struct dkim_signer *signer, struct slice domain)
+{
+	struct dkim_key_info *keys, added;
+	size_t count;
+	bool signs = false;
+	if (!features_allow(FEATURE_LEVEL_9))
+		return op_fail(
+			op, ERR_INVALID, "a rotation requires feature level 9; upgrade all nodes");
+	TRY(dkim_keys_list(op, signer, domain, &keys, &count));
+	for (const struct dkim_key_info *info = keys; info < keys + count; info++) {
+		const struct dkim_key *key = &info->key;
+		const bool keeps_size = key->algorithm == DKIM_RSA &&
+					key->bits > DKIM_RSA_BITS_DEFAULT &&
+					key->bits <= DKIM_RSA_BITS_MAX;
+		signs |= key->state == DKIM_KEY_ACTIVE;
+		if (key->state == DKIM_KEY_ACTIVE && !has_rotating_key(keys, count, key->algorithm))
+			TRY(dkim_keys_add(op, signer, domain,
+				&(struct dkim_new_key){.algorithm = key->algorithm,
+					.bits = keeps_size ? key->bits : 0,
+					.rotates = true},
+				&added));
+	}
+	return signs ? NULL : op_fail(op, ERR_INVALID, "the domain has no active key to replace");
+}
+
+struct publication {
+	struct slice selector;
+	bool is_published, is_activated;
+};
+
+static struct error *note_publication(struct op *op, struct key_set *set, void *context)
+{
+	struct publication *seen = context;
+	struct dkim_key_info *info = find_key(set, seen->selector);
+	const uint64_t now_us = clock_realtime_us();
+	seen->is_activated = false;
+	if (!info || !info->key.rotates)
+		return NULL;
+	if (seen->is_published != (info->key.published_us != 0)) {
+		info->key.published_us = seen->is_published ? now_us : 0;
+		put_key(op, set, info);
+		return NULL;
+	}
+	seen->is_activated =
+		seen->is_published && info->key.published_us + PUBLISHED_FOR_US <= now_us;
+	return seen->is_activated ? activate_key(op, set, &seen->selector) : NULL;
+}
+
+struct error *dkim_keys_note_publication(struct op *op, struct dkim_signer *signer,
+	struct slice domain, struct slice selector, bool is_published, bool *ret_is_activated)
+{
+	struct publication seen = {selector, is_published};
+	TRY(change_set(op, signer, domain, note_publication, &seen));
+	*ret_is_activated = seen.is_activated;
+	return NULL;
 }
 
 struct error *dkim_keys_retire(

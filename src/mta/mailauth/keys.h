@@ -25,6 +25,7 @@ struct dkim_new_key {
 	struct slice pem;      /* ptr NULL: a key is generated, as the next two fields say */
 	enum dkim_algorithm algorithm;
 	unsigned bits; /* 0: the default */
+	bool rotates;  /* as in struct dkim_key */
 };
 
 /* The first key of a domain is active at once; later ones are pending. */
@@ -35,7 +36,16 @@ MUST_CHECK struct error *dkim_keys_add(struct op *op, struct dkim_signer *signer
 MUST_CHECK struct error *dkim_keys_list(struct op *op, struct dkim_signer *signer,
 	struct slice domain, struct dkim_key_info **ret_keys, size_t *ret_count);
 
-/* Also retires the active key of the same algorithm. */
+/* Adds a rotating key for each active key that has none. ERR_INVALID: no key is active. */
+MUST_CHECK struct error *dkim_keys_rotate(
+	struct op *op, struct dkim_signer *signer, struct slice domain);
+
+/* Records whether DNS shows a rotating key, and activates the key once it has for a day. It does
+ * nothing to other keys. */
+MUST_CHECK struct error *dkim_keys_note_publication(struct op *op, struct dkim_signer *signer,
+	struct slice domain, struct slice selector, bool is_published, bool *ret_is_activated);
+
+/* Also retires the active and the rotating key of the same algorithm. */
 MUST_CHECK struct error *dkim_keys_activate(
 	struct op *op, struct dkim_signer *signer, struct slice domain, struct slice selector);
 

@@ -6,6 +6,7 @@
 #include "admin/mail/admin_domain_dns.h"
 #include "base/clock.h"
 #include "base/hash_map.h"
+#include "base/log.h"
 #include "base/periodic.h"
 #include "base/text_file.h"
 #include "programs/runtime/storage_monitor.h"
@@ -17,7 +18,7 @@
 #define SEEN_FILE "DNS_SEEN"
 #define SEEN_MAX MIB(64)
 #define DOMAINS_PER_PAGE 1000
-/* For the first check, and for the next while there is a finding or a failure. */
+/* For the first check, and for the next while there is a finding, a failure or a rotation. */
 #define SOON_MS UINT64_C(1800000)
 #define ADVICE                                                                             \
 	"; see holdfastctl domain dns DOMAIN --check or, if that is intended, remove the " \
@@ -50,7 +51,8 @@ struct round {
 	struct buf after;
 	struct routes routes;
 	struct losses mx, others, tlsa;
-	bool has_right_mx, has_lost_own_mx;
+	bool has_right_mx, has_lost_own_mx, has_rotation;
+	struct error *rotation_error; /* the first; it does not stop the round */
 };
 
 static struct error *recall(struct round *round, struct slice *ret_text)
@@ -120,6 +122,28 @@ static void judge_tlsa(struct round *round, bool is_tenants, struct domain_recor
 						     SLICE_ARG(record.name), record.explanation)};
 }
 
+/* A failed lookup neither ends the key's day in DNS, nor activates the key. */
+static void advance_rotation(
+	struct round *round, struct op *op, struct slice domain, const struct domain_record *record)
+{
+	bool is_activated = false;
+	if (record->purpose != RECORD_DKIM || !record->key->rotates)
+		return;
+	round->has_rotation = true;
+	if (record->status == RECORD_LOOKUP_FAILED)
+		return;
+
+	const struct slice selector = slice_range(
+		record->name, 0, record->name.len - strlen("._domainkey.") - domain.len);
+	struct error *err = dkim_keys_note_publication(op, round->watch->options.signer, domain,
+		selector, record->status == RECORD_OK, &is_activated);
+	if (err && err->kind != ERR_NOT_FOUND && !round->rotation_error)
+		round->rotation_error = op_error_copy(round->op, err);
+	if (is_activated)
+		log_info(op, "dkim-key-activated", FIELD_SLICE("domain", domain),
+			FIELD_SLICE("selector", selector));
+}
+
 static struct error *check_domain(struct round *round, const struct domain_info *domain)
 {
 	AUTO_OP(op, "dns watch");
@@ -135,6 +159,8 @@ static struct error *check_domain(struct round *round, const struct domain_info 
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : op_error_copy(round->op, err);
 	domain_dns_check(&op, round->watch->options.resolver, &dns);
+	for (size_t i = 0; i < dns.count; i++)
+		advance_rotation(round, &op, domain->name, &dns.records[i]);
 	/* The MX records come first, and have one result. */
 	if (domain->is_elsewhere) {
 		if (dns.records[0].status == RECORD_OK)
@@ -217,7 +243,9 @@ static struct error *watch_once(struct op *op, void *watch, uint64_t *ret_pause_
 	struct round round = {.op = op, .watch = watch, .after = buf_in(&op->arena)};
 	struct error *err = check_all(&round);
 	hash_map_done(&round.before);
-	const bool is_urgent = err || round.mx.count || round.others.count || round.tlsa.count;
+	err = err ? err : round.rotation_error;
+	const bool is_urgent = err || round.has_rotation || round.mx.count || round.others.count ||
+			       round.tlsa.count;
 	*ret_pause_ns =
 		(is_urgent ? MIN_OF(health_dns_interval_ms, SOON_MS) : health_dns_interval_ms) *
 		NS_PER_MS;

@@ -2,7 +2,7 @@
 
 /* Checks the DNS records of every domain now and then (health.dns_interval). A record that this
  * node once found right, and that no longer is, is a health finding. So is any TLSA record that
- * does not match the server's key. */
+ * does not match the server's key. The check also activates the keys of a DKIM rotation. */
 
 #include "mta/mailauth/domain_dns.h"
 #include "programs/runtime/data_directory.h"

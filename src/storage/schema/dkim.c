@@ -14,7 +14,9 @@ ROW(dkim_key_row, dkim_key,
 	COLUMN(dkim_key, private_key, COLUMN_BYTES),
 	COLUMN(dkim_key, public_key, COLUMN_BYTES),
 	COLUMN(dkim_key, created_us, COLUMN_U64),
-	COLUMN(dkim_key, changed_us, COLUMN_U64));
+	COLUMN(dkim_key, changed_us, COLUMN_U64),
+	OPTIONAL_COLUMN(dkim_key, rotates),
+	OPTIONAL_COLUMN(dkim_key, published_us));
 /* clang-format on */
 
 const struct table dkim_key_table = {

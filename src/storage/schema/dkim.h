@@ -24,6 +24,9 @@ struct dkim_key {
 	struct slice public_key;  /* the bytes of the p= tag */
 	uint64_t created_us;
 	uint64_t changed_us; /* when it entered its state */
+	/* From feature level 9, for a pending key that the server activates by itself. */
+	uint64_t rotates;
+	uint64_t published_us; /* DNS has shown it at every check since then; 0: it has not */
 };
 
 extern const struct table dkim_key_table;

@@ -114,6 +114,15 @@ struct summing {
 	size_t count;
 };
 
+static void add_reporter(struct arena *arena, struct report_total *total, struct slice reporter)
+{
+	for (size_t i = 0; i < total->reporter_count; i++)
+		if (slice_equal(total->reporters[i], reporter))
+			return;
+	if (total->reporter_count < REPORTERS_MAX)
+		*ARENA_PUSH(arena, total->reporters, total->reporter_count) = reporter;
+}
+
 static struct error *add_report(struct summing *s, struct slice value)
 {
 	struct arena *arena = &s->op->arena;
@@ -135,6 +144,7 @@ static struct error *add_report(struct summing *s, struct slice value)
 		}
 		total->line.passed += line.passed;
 		total->line.failed += line.failed;
+		add_reporter(arena, total, report.reporter);
 	}
 	return NULL;
 }

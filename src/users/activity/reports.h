@@ -11,9 +11,14 @@ bool reports_are_read(void);
  * waits for the store. A report that cannot be used is logged. */
 void reports_take(const struct op *cause, struct slice domain, struct slice message);
 
+#define REPORTERS_MAX 10
+
 struct report_total {
 	enum report_kind kind;
 	struct report_line line;
+	/* The first REPORTERS_MAX who have reported it, as they name themselves. */
+	struct slice *reporters;
+	size_t reporter_count;
 };
 
 struct report_summary {

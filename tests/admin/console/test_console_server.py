@@ -18,7 +18,10 @@ def test_a_domain_with_its_keys_and_lists(console, site):
     for selector in ("one", "two"):
         console.do("generate-key", algorithm="ed25519", selector=selector)
     console.look("dkim")
-    console.do("activate-two")
+    console.submit("activate-two")
+    console.shows("not published", "dialog")
+    console.press("dialog-close")
+    console.do("activate-two", force=True)
     console.do("delete-one")
     console.do("retire-two")
     assert [(key["selector"], key["state"]) for key in admin(site, "GET", f"{url}/dkim")["keys"]] == [

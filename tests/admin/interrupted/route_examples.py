@@ -74,6 +74,20 @@ def asking(*requests):
     return prepare
 
 
+SEARCH = {"scope": "example.org", "terms": ["subject:work-1"], "deleted": True}
+
+
+def search_mail(server, ids):
+    ids["search"] = server.do("POST", "mail-searches", SEARCH)["search"]
+    await_tasks(server)
+
+
+def recall_mail(server, ids):
+    search_mail(server, ids)
+    server.do("POST", f"mail-searches/{ids['search']}/recall")
+    await_tasks(server)
+
+
 def made(name):
     return lambda ids: {name: ids["made"]}
 
@@ -134,10 +148,9 @@ DIRECTORY = [
     route("DELETE domains/{domain}/patterns", query="?pattern=sales-.*"),
     route("POST domains/{domain}/dkim", {"selector": "three", "algorithm": "ed25519"}),
     route("DELETE domains/{domain}/dkim/{selector}", at={"selector": "two"}),
-    *(
-        route(f"POST domains/{{domain}}/dkim/{{selector}}/{verb}", at={"selector": "two"})
-        for verb in ("export", "activate")
-    ),
+    route("POST domains/{domain}/dkim/{selector}/export", at={"selector": "two"}),
+    route("POST domains/{domain}/dkim/{selector}/activate", at={"selector": "two"}, query="?force=true"),
+    route("POST domains/{domain}/dkim-rotation"),
     route("POST domains/{domain}/dkim/{selector}/retire", at={"selector": "one"}),
     route("PUT quota", QUOTA),
     route("POST tenants", {"name": "firm", "domains": [PLAIN_DOMAIN, NEW_DOMAIN]}),
@@ -325,6 +338,9 @@ MAIL = [
     route("DELETE users/{account}/vault/{message}", at=deleted),
     route("POST users/{account}/restore-vault", {}, runs="vault-restore"),
     route("POST users/{account}/purge-vault", runs="vault-purge"),
+    route("POST mail-searches", SEARCH, runs="mail-search"),
+    route("POST mail-searches/{search}/recall", prepare=search_mail, runs="mail-recall"),
+    route("POST mail-searches/{search}/put-back", prepare=recall_mail, runs="mail-put-back", loss_shows="'lost': 1"),
     route("POST users/{address}/undo", {"since_us": 1, "mailbox": "Gone"}, runs="undo"),
     route("POST users/{address}/expire", EXPIRY, runs="expire"),
     route("POST expire", EXPIRY, runs="expire"),

@@ -33,9 +33,12 @@ UNREAD = {
     "v1/users/{address}/messages/{uid} v1/users/{address}/messages/{uid}/content v1/domains/{domain}/dkim/{selector} "
     "v1/repositories/{repository}/mails/{mail} v1/repositories/{repository}/mails/{mail}/content "
     "v1/repositories/{repository}/mails/{mail}/preview v1/queue/mails/{mail}/subject",
-    "DNS": "v1/domains/{domain}/dns v1/domains/{domain}/dns/check",
+    "DNS": "v1/domains/{domain}/dns v1/domains/{domain}/dns/check v1/domains/{domain}/diagnosis",
+    "what a search has found": "v1/mail-searches v1/mail-searches/{search} v1/mail-searches/{search}/hits "
+    "v1/mail-searches/{search}/hits/{hit} v1/mail-searches/{search}/waiting v1/mail-searches/{search}/tasks/{task}",
 }
 UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+CHOSEN_SELECTOR = re.compile(r"^(rsa|ed25519)-\d{8}-[0-9a-f]{4}")
 # Times, random secrets, and numbers that count attempts.
 VARYING = re.compile(
     r".*_[um]s|.*modseq|uidvalidity|uidnext|uid|operation|password_hash|record_value|age_s|next|logins|counts"
@@ -67,6 +70,8 @@ def steady(value, known):
         return {key: steady(item, known) for key, item in value.items() if not VARYING.fullmatch(key)}
     if isinstance(value, list):
         return sorted((steady(item, known) for item in value), key=json.dumps)
+    if isinstance(value, str):
+        value = CHOSEN_SELECTOR.sub("SELECTOR", value)
     if isinstance(value, str) and len(value) >= 36:
         value = re.sub(r"UIDVALIDITY=\d+(/;UID=\d+)?", "UIDVALIDITY", value)
         return UUID.sub(lambda id: id[0] if known is None or id[0] in known else "NEW", value)

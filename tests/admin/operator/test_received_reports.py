@@ -34,7 +34,7 @@ def summary(site, domain, count):
     until(lambda: site.api("GET", f"/v1/domains/{domain}/reports")["reports"] >= count)
     answer = site.api("GET", f"/v1/domains/{domain}/reports")
     assert answer["reports"] == count
-    return [tuple(one.values()) for one in answer["sources"]]
+    return [tuple(one.values())[:-1] for one in answer["sources"]]
 
 
 def test_reports_are_summed_up_once_each(site, domain):
@@ -49,6 +49,8 @@ def test_reports_are_summed_up_once_each(site, domain):
         ("dmarc", "192.0.2.25", 240, 0, "DKIM passes, SPF passes"),
         ("tls", "Big Mail", 50, 0, ""),
     ]
+    reporters = [one["reporters"] for one in site.ctl_json("domain", "reports", domain)["sources"]]
+    assert reporters == [["big.test"], ["Big Mail"], ["Big Mail"], ["big.test"], ["Big Mail"]]
     assert "certificate-expired" in site.ctl("domain", "reports", domain, "7").stdout
     site.api("DELETE", f"/v1/users/postmaster@{domain}")
     site.api("DELETE", f"/v1/domains/{domain}")

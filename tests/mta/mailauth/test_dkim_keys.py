@@ -47,10 +47,10 @@ def test_rotation(server):
     assert "dkim activate example.org new" in server.ctl("dkim", "generate", "example.org", "--selector=new").stdout
     server.ctl("dkim", "generate", "--algorithm", "ed25519", "--selector", "ed", "example.org")
     assert states(server) == {"old": "active", "new": "pending", "ed": "pending"}
-    server.ctl("dkim", "activate", "example.org", "ed")
+    server.ctl("dkim", "activate", "example.org", "ed", "--force")
     assert states(server) == {"old": "active", "new": "pending", "ed": "active"}
     assert "is active" in refusal(server, "remove", "example.org", "old")
-    server.ctl("dkim", "activate", "example.org", "new")
+    server.ctl("dkim", "activate", "example.org", "new", "--force")
     assert states(server) == {"old": "retired", "new": "active", "ed": "active"}
     server.ctl("dkim", "remove", "example.org", "old")
     server.ctl("dkim", "retire", "example.org", "ed")
@@ -124,7 +124,7 @@ def test_roles(rest_server):
         ("POST", "dkim", {"algorithm": "ed25519", "selector": "s"}, 201),
         ("GET", "dkim", None, 200),
         ("GET", "dkim/s", None, 200),
-        ("POST", "dkim/s/activate", None, 204),
+        ("POST", "dkim/s/activate?force=true", None, 204),
         ("POST", "dkim/s/retire", None, 204),
         ("DELETE", "dkim/s", None, 204),
     ]:

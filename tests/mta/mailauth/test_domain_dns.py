@@ -103,7 +103,7 @@ def test_a_domain_through_a_rotation(node, names):
     assert findings(node, domain)["dmarc"].endswith("published at _dmarc.example.org.")
     node.ctl("dkim", "generate", domain, "--algorithm", "ed25519", "--selector", "b")
     assert "before you activate it" in findings(node, domain)["dkim"]
-    node.ctl("dkim", "activate", domain, "b")
+    node.ctl("dkim", "activate", domain, "b", "--force")
     names.set([*ADDRESSES, *(line for line in printed(node, domain) if not line.startswith("a._domainkey"))])
     node.ctl("domain", "dns", domain, "--check")
 

@@ -61,6 +61,6 @@ def test_the_active_keys_sign(sending, dkimpy):
     published |= generate(server, "--selector", "b")
     published |= generate(server, "--selector", "c", "--algorithm", "ed25519")
     assert selectors() == [b"a"]
-    server.ctl("dkim", "activate", "example.org", "b")
-    server.ctl("dkim", "activate", "example.org", "c")
+    server.ctl("dkim", "activate", "example.org", "b", "--force")
+    server.ctl("dkim", "activate", "example.org", "c", "--force")
     assert selectors() == [b"b", b"c"]

@@ -239,7 +239,7 @@ def test_the_draft_does_what_james_does(tmp_path, monkeypatch):
             with draft.server(tmp_path / "server") as server:
                 server.start().ctl("user", "import-james", james.url)
                 server.ctl("dkim", "import-all", draft.folder / "dkim")
-                server.ctl("dkim", "activate", "example.org", "james")
+                server.ctl("dkim", "activate", "example.org", "james", "--force")
                 for user in USERS:
                     server.ctl("user", "password", f"{user}@example.org", text=PASSWORD)
                 send_all(server.port("smtp"), server.port("submission"))

@@ -37,7 +37,8 @@ static const struct ctl_column domain_columns[] = {{"DOMAIN", "name", CTL_TEXT},
 	{"ELSEWHERE", "elsewhere", CTL_TEXT, .is_for_terminal = true}, {0}};
 static const struct ctl_column source_columns[] = {{"KIND", "kind", CTL_TEXT},
 	{"SOURCE", "source", CTL_TEXT}, {"PASSED", "passed", CTL_NUMBER},
-	{"FAILED", "failed", CTL_NUMBER}, {"DETAIL", "detail", CTL_TEXT}, {0}};
+	{"FAILED", "failed", CTL_NUMBER}, {"DETAIL", "detail", CTL_TEXT},
+	{"REPORTERS", "reporters", CTL_TEXT, .is_for_terminal = true}, {0}};
 static const struct ctl_column alias_columns[] = {
 	{"ALIAS", "address", CTL_TEXT}, {"TARGETS", "targets", CTL_TEXT}, {0}};
 static const struct ctl_column forward_columns[] = {
@@ -94,7 +95,7 @@ const struct ctl_command ctl_address_commands[] = {
 		"Sets the default quota of each user in a domain. BYTES may have a unit. 0 means unlimited.",
 		"example.org 5G 0", .done = "Set the default quota of $1."},
 	{"domain", "reports", "DOMAIN [DAYS{days}]", {"GET /v1/domains/{domain}/reports"},
-		"Sums up the DMARC and TLS reports of the last 30 days: who sends in the name of the domain, and what fails.",
+		"Sums up the DMARC and TLS reports of the last 30 days: who sends in the name of the domain, what fails, and who has reported it.",
 		"example.org", .list = "sources", .columns = source_columns},
 	{"alias", "list", "[DOMAIN{domain}] [--member TEXT{member}]", {"GET /v1/aliases"},
 		"Lists aliases and their targets.",
@@ -103,7 +104,7 @@ const struct ctl_command ctl_address_commands[] = {
 		"Shows an alias and the number of accounts that it reaches.",
 		"sales@example.org"},
 	{"alias", "set", "ADDRESS TARGET{targets}...", {"PUT /v1/aliases/{address}", "GET /v1/aliases/{address}"},
-		"Creates an alias or replaces its targets. The address *@DOMAIN makes a catch-all (catchall).",
+		"Creates an alias or replaces its targets. The address *@DOMAIN makes a catch-all (catchall). The TARGET users:@DOMAIN stands for everyone in the domain, and closes the group to others.",
 		"sales@example.org alice@example.org bob@example.org", .run = set_alias, .done = "Set the targets of $1."},
 	{"alias", "policy", "ADDRESS", {"GET /v1/aliases/{address}/policy"},
 		"Shows who may write to an alias or an LDAP group, and whether its members may send as it.",

@@ -92,7 +92,7 @@ static const char *import_key_file(struct ctl *ctl, const char *path, bool is_on
 	if (!is_only)
 		return "pending; choose among the domain's keys with `dkim activate`";
 	return ctl_ask(op, ctl->socket_path, "POST",
-		       arena_printf(&op->arena, "%s/%s/activate", keys,
+		       arena_printf(&op->arena, "%s/%s/activate?force=true", keys,
 			       ctl_encode(&op->arena, selector)),
 		       NULL, &activated)
 		       ? NULL
@@ -131,6 +131,20 @@ static int import_keys(struct ctl *ctl)
 static const struct ctl_column file_columns[] = {
 	{"FILE", "file", CTL_TEXT}, {"RESULT", "result", CTL_TEXT}, {0}};
 
+static void print_rotation(json_t *answer)
+{
+	const json_t *keys = json_object_get(answer, "keys");
+	puts("Publish these TXT records. Each key signs once the server's DNS check has found it "
+	     "for "
+	     "a day.");
+	for (size_t i = 0; i < json_array_size(keys); i++) {
+		const json_t *key = json_array_get(keys, i);
+		if (json_is_true(json_object_get(key, "rotating")))
+			printf("\n%s\n    %s\n", json_member_text(key, "record_name"),
+				json_member_text(key, "record_value"));
+	}
+}
+
 static void print_private_key(json_t *answer)
 {
 	fputs(json_member_text(answer, "private_key"), stdout);
@@ -157,8 +171,11 @@ const struct ctl_command ctl_dkim_commands[] = {
 	{"dkim", "export", "DOMAIN SELECTOR", {"POST /v1/domains/{domain}/dkim/{selector}/export"},
 		"Prints a private key as unencrypted PEM, for another server.",
 		"example.org mail2027", .run = ctl_run_once, .print = print_private_key},
-	{"dkim", "activate", "DOMAIN SELECTOR", {"POST /v1/domains/{domain}/dkim/{selector}/activate"},
-		"Signs with this key, and retires the active key of the same algorithm. Publish the key's DNS record first.",
+	{"dkim", "rotate", "DOMAIN", {"POST /v1/domains/{domain}/dkim-rotation"},
+		"Generates a successor for each active key, and prints the records to publish. The server activates each key when DNS has shown it for a day; that requires health.dns_interval.",
+		"example.org", .run = ctl_run_once, .print = print_rotation},
+	{"dkim", "activate", "DOMAIN SELECTOR [--force{?force}]", {"POST /v1/domains/{domain}/dkim/{selector}/activate"},
+		"Signs with this key, and retires the active key of the same algorithm. Without --force, it refuses a key that DNS lacks.",
 		"example.org mail2027", .run = ctl_run_once, .done = "$1 now signs with $2."},
 	{"dkim", "retire", "DOMAIN SELECTOR", {"POST /v1/domains/{domain}/dkim/{selector}/retire"},
 		"Stops signing with a key. Keep its DNS record while mail that it signed may be in transit.",
