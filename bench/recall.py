@@ -6,6 +6,7 @@ import pathlib
 import sys
 import tempfile
 import time
+from typing import Any
 
 from support import control
 from support.server import PASSWORD, Server
@@ -19,10 +20,10 @@ def measure(server: Server, count: int) -> None:
         control.succeed(server.data, "POST", "/v1/users", {"address": address, "password": PASSWORD})
         server.deliver(MAIL, to=address)
 
-    def timed(*words: str) -> dict:
+    def timed(*words: str) -> dict[str, Any]:
         server.settle(600)
         start = time.monotonic()
-        answer: dict = server.ctl_json("mail", *words, seconds=600)
+        answer: dict[str, Any] = server.ctl_json("mail", *words, seconds=600)
         print(f"{words[0]:10} {time.monotonic() - start:6.1f} s")
         return answer
 
