@@ -9,6 +9,7 @@ import pytest
 from support import control
 from support.backups import largest_file, noise
 from support.console import basic, call
+from support.jmap import Jmap
 from support.provider import count, outsider
 from support.sending import message, send_with
 from support.tasks import end_of
@@ -131,6 +132,22 @@ def test_a_recall_removes_the_hits_for_good_until_they_are_put_back(
         {"INBOX": 1},
         {},
         {},
+    ]
+
+
+def test_a_client_that_still_shows_a_recalled_mail_cannot_read_it(provider, shop):
+    provider.deliver(PHISH, to=shop.boss)
+    user = Jmap(provider, shop.boss)
+    blob = user.call("Email/get", ids=user.call("Email/query")["ids"])["list"][0]["blobId"]
+    with provider.imap(shop.boss) as client:
+        client.select()
+        assert "Click here" in str(client.fetch("1", "(BODY.PEEK[])"))
+        run(provider, "recall", search(provider, shop.domain, "from:bank"))
+        provider.settle()
+        assert "Click here" not in str(client.fetch("1", "(BODY.PEEK[])"))
+    assert user.try_download(blob).status == 404
+    assert user.call("Email/import", emails={"a": {"blobId": blob, "mailboxIds": {user.mailbox("Sent"): True}}})[
+        "notCreated"
     ]
 
 

@@ -1,4 +1,5 @@
 #include "mail/store/internal.h"
+#include "mail/store/messages/departed.h"
 #include "storage/commit/log_rows.h"
 
 /* Reads expunged messages from the log. Their content is kept for the grace period. */
@@ -76,6 +77,7 @@ struct error *mailbox_expunged_messages(struct op *op, struct mail_store *store,
 		.messages = ARENA_ARRAY(&op->arena, struct message, uid_set_size(uids) + 1)};
 	TRY(commit_log_visit(
 		op, store->commit, account, modseq, &(struct log_visit){read_row, &gone}));
+	TRY(messages_drop_recalled(op, store, account, gone.messages, &gone.count));
 	*ret_messages = gone.messages;
 	*ret_count = gone.count;
 	return NULL;
