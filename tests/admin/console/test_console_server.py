@@ -151,7 +151,10 @@ def test_a_domain_token_sees_its_domain_until_it_is_revoked(console, site, user,
     token = console.secret()
     console.look("tokens")
     sign_in(console.browser, site, token=token)
-    assert console.texts("#nav a") == ["Users", "Domains", "Aliases", "Quotas", "Find a mail", "Deleted mail"]
+    assert console.texts("#nav a") == [
+        *("Users", "Domains", "Aliases", "Quotas"),
+        *("Find a mail", "Search and recall", "Deleted mail"),
+    ]
     assert console.texts("tbody a") == [own]
     console.look("domain-token")
     for view in (

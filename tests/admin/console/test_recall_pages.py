@@ -10,12 +10,7 @@ def test_a_mail_is_recalled_from_the_log_and_put_back(site, console, domain, new
     users = [new_user(domain), new_user(domain)]
     for user in users:
         site.deliver(
-            message(
-                f"Prize {MARKUP}",
-                "Bank <prize@example.net>",
-                fields="Message-ID: <1@example.net>\r\n",
-            ),
-            to=user,
+            message(f"Prize {MARKUP}", "Bank <prize@example.net>", fields="Message-ID: <1@example.net>\r\n"), to=user
         )
     until(lambda: len(admin(site, "GET", "/v1/mail-log?sender=prize")["events"]) == 2)
     console.open("find?sender=prize")

@@ -12,13 +12,10 @@ def provider(tmp_path_factory):
     folder = tmp_path_factory.mktemp("provider")
     (folder / "rules.yaml").write_text(RULES)
     with running_provider(
-        folder,
-        {"rules.file": folder / "rules.yaml", "admin.users": "root@ranks.away.test"},
+        folder, {"rules.file": folder / "rules.yaml", "admin.users": "root@ranks.away.test"}
     ) as server:
         server.settings["lmtp.listen"] = f"127.0.0.1:{server.port('lmtp')}"
-        server.settings["admin.self_service_listen"] = (
-            f"127.0.0.1:{server.port('self_service')}"
-        )
+        server.settings["admin.self_service_listen"] = f"127.0.0.1:{server.port('self_service')}"
         yield server.restart()
 
 

@@ -16,11 +16,7 @@ from support.tasks import end_of
 from support.vault import expunge, fetch_all, listed
 
 ALICE = "alice@example.org"
-PHISH = message(
-    "=?utf-8?q?Ihre_Rechnung_ist_f=C3=A4llig?=",
-    '"Your Bank" <bank@example.net>',
-    "Click here\r\n",
-)
+PHISH = message("=?utf-8?q?Ihre_Rechnung_ist_f=C3=A4llig?=", '"Your Bank" <bank@example.net>', "Click here\r\n")
 
 
 def search(server, scope, *terms):
@@ -35,34 +31,18 @@ def run(server, verb, found, code=0):
     """The task's counters that are not zero."""
     done = server.ctl("mail", verb, found["search"], as_json=True, check=False)
     assert done.returncode == code, done.stdout + done.stderr
-    return {
-        name: number
-        for name, number in json.loads(done.stdout)["counts"].items()
-        if number
-    }
+    return {name: number for name, number in json.loads(done.stdout)["counts"].items() if number}
 
 
 def filled(server, user):
-    return {
-        path: folder["messages"]
-        for path, folder in server.folders(user).items()
-        if folder["messages"]
-    }
+    return {path: folder["messages"] for path, folder in server.folders(user).items() if folder["messages"]}
 
 
 def as_user(server, user, method, path, body=None):
-    return call(
-        server.port("self_service"),
-        basic(user),
-        method,
-        f"/v1/users/{user}/{path}",
-        body,
-    )
+    return call(server.port("self_service"), basic(user), method, f"/v1/users/{user}/{path}", body)
 
 
-def test_a_recall_removes_the_hits_for_good_until_they_are_put_back(
-    provider, shop, firm
-):
+def test_a_recall_removes_the_hits_for_good_until_they_are_put_back(provider, shop, firm):
     provider.add_user(tidy := shop.at("tidy"))
     for user in shop.boss, shop.clerk, tidy, firm.boss:
         provider.deliver(PHISH, to=user)
@@ -79,16 +59,10 @@ def test_a_recall_removes_the_hits_for_good_until_they_are_put_back(
 
     found = search(provider, shop.domain, "from:bank@example.net", "--deleted")
     assert (found["hits"], found["read"], found["complete"]) == (3, 1, True)
-    assert [
-        hit["address"] for hit in found["messages"] if hit["read"] and hit["answered"]
-    ] == [shop.boss]
+    assert [hit["address"] for hit in found["messages"] if hit["read"] and hit["answered"]] == [shop.boss]
     assert f"search={found['search']}" in provider.log_text()
     assert run(provider, "recall", found) == {"recalled": 3}
-    assert [filled(provider, user) for user in (shop.boss, shop.clerk, firm.boss)] == [
-        {"INBOX": 1},
-        {},
-        {"INBOX": 1},
-    ]
+    assert [filled(provider, user) for user in (shop.boss, shop.clerk, firm.boss)] == [{"INBOX": 1}, {}, {"INBOX": 1}]
 
     assert provider.ctl("mail", "show", found["search"]).stdout.count(" recalled ") == 3
     assert found["search"] in provider.ctl("mail", "list").stdout
@@ -96,9 +70,7 @@ def test_a_recall_removes_the_hits_for_good_until_they_are_put_back(
     for user in shop.boss, tidy:
         [kept] = listed(provider, account=user)
         assert as_user(provider, user, "GET", "vault")[1]["messages"] == []
-        status, refusal = as_user(
-            provider, user, "POST", f"vault/{kept['id']}/restore", {"mailbox": "INBOX"}
-        )
+        status, refusal = as_user(provider, user, "POST", f"vault/{kept['id']}/restore", {"mailbox": "INBOX"})
         assert status == 403 and "recalled" in refusal["detail"]
         undo = as_user(provider, user, "POST", "undo", {"since_us": 1})[1]
         assert end_of(provider, undo["id"])["counts"]["restored"] == 0
@@ -116,23 +88,10 @@ def test_a_recall_removes_the_hits_for_good_until_they_are_put_back(
     with provider.imap(shop.boss) as client:
         assert list(fetch_all(client, "Archive").values()) == list(before.values())
         assert client.search(None, "ANSWERED") == ("OK", [b"1"])
-    assert (
-        as_user(
-            provider,
-            tidy,
-            "POST",
-            f"vault/{deleted['id']}/restore",
-            {"mailbox": "INBOX"},
-        )[0]
-        == 200
-    )
+    assert as_user(provider, tidy, "POST", f"vault/{deleted['id']}/restore", {"mailbox": "INBOX"})[0] == 200
 
     assert run(provider, "recall", found)["copies"] == 1
-    assert [filled(provider, user) for user in (shop.boss, shop.clerk, tidy)] == [
-        {"INBOX": 1},
-        {},
-        {},
-    ]
+    assert [filled(provider, user) for user in (shop.boss, shop.clerk, tidy)] == [{"INBOX": 1}, {}, {}]
 
 
 def test_a_client_that_still_shows_a_recalled_mail_cannot_read_it(provider, shop):
@@ -153,21 +112,10 @@ def test_a_client_that_still_shows_a_recalled_mail_cannot_read_it(provider, shop
 
 def test_terms_match_deleted_mail_as_they_match_other_mail(provider, shop):
     for user in shop.boss, shop.clerk:
-        provider.deliver(
-            b"To: Staff <staff@example.net>\r\nDate: 3 Feb 2026 10:00 +0000\r\n"
-            + PHISH,
-            to=user,
-        )
+        provider.deliver(b"To: Staff <staff@example.net>\r\nDate: 3 Feb 2026 10:00 +0000\r\n" + PHISH, to=user)
     with provider.imap(shop.clerk) as client:
         expunge(client)
-    matching = [
-        "from:YOUR BANK",
-        "subject:FÄLLIG",
-        "to:staff@",
-        "date:2026-02-03",
-        "text:click here",
-        "rechnung",
-    ]
+    matching = ["from:YOUR BANK", "subject:FÄLLIG", "to:staff@", "date:2026-02-03", "text:click here", "rechnung"]
     assert places(search(provider, shop.domain, *matching, "--deleted")) == [
         (shop.boss, "INBOX"),
         (shop.clerk, "INBOX"),
@@ -176,12 +124,7 @@ def test_terms_match_deleted_mail_as_they_match_other_mail(provider, shop):
     for term in "from:staff", "from:click", "subject:bank", "to:bank", "text:absent":
         assert search(provider, shop.domain, term, "--deleted")["hits"] == 0, term
     for terms in ["from:"], [" "], ["from:a\nfrom:b"], ["a"] * 33:
-        assert (
-            shop.ask(
-                "POST", "/v1/mail-searches", {"scope": shop.domain, "terms": terms}
-            )[0]
-            == 422
-        )
+        assert shop.ask("POST", "/v1/mail-searches", {"scope": shop.domain, "terms": terms})[0] == 422
 
 
 def test_moved_and_copied_mail_is_recalled_or_reported(provider, shop):
@@ -189,42 +132,21 @@ def test_moved_and_copied_mail_is_recalled_or_reported(provider, shop):
     provider.ctl("tenant", "add", shop.name, branch, "--take-over")
     provider.add_user(far := f"far@{branch}")
     for owner in shop.clerk, far:
-        control.succeed(
-            provider.data,
-            "PUT",
-            f"/v1/users/{owner}/shares/{shop.boss}",
-            {"access": "full"},
-        )
+        control.succeed(provider.data, "PUT", f"/v1/users/{owner}/shares/{shop.boss}", {"access": "full"})
     provider.deliver(PHISH, to=shop.boss)
     found = search(provider, shop.domain, "from:bank")
 
     with provider.imap(shop.boss) as client:
         client.select()
-        for folder in (
-            "Archive",
-            f'"Other Users/{shop.clerk}/Junk"',
-            f'"Other Users/{far}/INBOX"',
-        ):
+        for folder in ("Archive", f'"Other Users/{shop.clerk}/Junk"', f'"Other Users/{far}/INBOX"'):
             assert client.copy("1", folder)[0] == "OK"
         assert client.xatom("MOVE", "1", "Trash")[0] == "OK"
     # It has the size of the hit, and other bytes.
     provider.deliver(PHISH.replace(b"Click", b"Press"), to=shop.boss)
 
-    assert run(provider, "recall", found, code=1) == {
-        "recalled": 2,
-        "copies": 1,
-        "newer": 1,
-        "refused": 1,
-    }
-    assert [filled(provider, user) for user in (shop.boss, shop.clerk, far)] == [
-        {"INBOX": 1},
-        {},
-        {"INBOX": 1},
-    ]
-    assert (
-        f"{far} has a copy"
-        in provider.ctl("mail", "recall", found["search"], check=False).stdout
-    )
+    assert run(provider, "recall", found, code=1) == {"recalled": 2, "copies": 1, "newer": 1, "refused": 1}
+    assert [filled(provider, user) for user in (shop.boss, shop.clerk, far)] == [{"INBOX": 1}, {}, {"INBOX": 1}]
+    assert f"{far} has a copy" in provider.ctl("mail", "recall", found["search"], check=False).stdout
     run(provider, "put-back", found)
     assert filled(provider, shop.boss) == {"INBOX": 1, "Archive": 1, "Trash": 1}
     assert filled(provider, shop.clerk) == {"Junk": 1}
@@ -234,31 +156,12 @@ def test_queued_and_quarantined_copies_are_counted(provider, shop, firm):
     for customer in shop, firm:
         with provider.submission(customer.boss) as client:
             content = message("Salaries", customer.boss)
-            send_with(
-                client,
-                [customer.clerk, outsider()],
-                content,
-                customer.boss,
-                ["HOLDFOR=3600"],
-            )
-            send_with(
-                client,
-                outsider(),
-                message("Lunch", customer.boss),
-                customer.boss,
-                ["HOLDFOR=3600"],
-            )
-        provider.deliver(
-            message("Salaries", "ann@example.net", fields="X-Hold: 1\r\n"),
-            to=customer.clerk,
-        )
+            send_with(client, [customer.clerk, outsider()], content, customer.boss, ["HOLDFOR=3600"])
+            send_with(client, outsider(), message("Lunch", customer.boss), customer.boss, ["HOLDFOR=3600"])
+        provider.deliver(message("Salaries", "ann@example.net", fields="X-Hold: 1\r\n"), to=customer.clerk)
     done = provider.ctl("mail", "search", f"tenant:{shop.name}", "subject:salaries")
     assert "leaves 2 queued and 1 quarantined copies" in done.stderr
-    assert search(provider, "all", "subject:salaries")["waiting"] == {
-        "queued": 4,
-        "quarantined": 2,
-        "complete": True,
-    }
+    assert search(provider, "all", "subject:salaries")["waiting"] == {"queued": 4, "quarantined": 2, "complete": True}
 
 
 def test_an_export_has_checksums_and_says_what_it_lacks(provider, shop, tmp_path):
@@ -266,37 +169,17 @@ def test_an_export_has_checksums_and_says_what_it_lacks(provider, shop, tmp_path
         provider.deliver(PHISH, to=user)
     provider.ctl("user", "remove", shop.clerk)
     found = search(provider.settle(), shop.domain, "text:click", "--deleted")
-    assert (
-        provider.ctl_json("mail", "export", found["search"], str(tmp_path / "all.zip"))[
-            "exported"
-        ]
-        == 2
-    )
+    assert provider.ctl_json("mail", "export", found["search"], str(tmp_path / "all.zip"))["exported"] == 2
     with zipfile.ZipFile(tmp_path / "all.zip") as archive:
-        sums = dict(
-            line.split("  ")[::-1]
-            for line in archive.read("SHA256SUMS").decode().splitlines()
-        )
-        assert sums == {
-            name: hashlib.sha256(archive.read(name)).hexdigest()
-            for name in archive.namelist()[:-1]
-        }
+        sums = dict(line.split("  ")[::-1] for line in archive.read("SHA256SUMS").decode().splitlines())
+        assert sums == {name: hashlib.sha256(archive.read(name)).hexdigest() for name in archive.namelist()[:-1]}
         manifest = json.loads(archive.read("manifest.json"))
-        assert manifest["complete"] and all(
-            archive.read(hit["file"]).endswith(PHISH) for hit in manifest["messages"]
-        )
-    assert provider.ctl(
-        "mail", "export", found["search"], str(tmp_path / "all.zip"), check=False
-    ).returncode
+        assert manifest["complete"] and all(archive.read(hit["file"]).endswith(PHISH) for hit in manifest["messages"])
+    assert provider.ctl("mail", "export", found["search"], str(tmp_path / "all.zip"), check=False).returncode
 
     run(provider, "recall", found)
     provider.ctl("vault", "purge", shop.boss, "--all")
-    assert (
-        provider.ctl(
-            "mail", "export", found["search"], str(tmp_path / "part.zip"), check=False
-        ).returncode
-        == 1
-    )
+    assert provider.ctl("mail", "export", found["search"], str(tmp_path / "part.zip"), check=False).returncode == 1
     with zipfile.ZipFile(tmp_path / "part.zip") as archive:
         manifest = json.loads(archive.read("manifest.json"))
     assert (manifest["complete"], manifest["left_out"]) == (False, 1)
@@ -308,10 +191,7 @@ def test_a_recall_can_be_reversed_without_a_vault(server):
     server.deliver(PHISH)
     found = search(server, "all", "from:bank")
     assert (run(server, "recall", found), count(server, ALICE)) == ({"recalled": 1}, 0)
-    assert (run(server.restart(), "put-back", found), count(server, ALICE)) == (
-        {"put_back": 1},
-        1,
-    )
+    assert (run(server.restart(), "put-back", found), count(server, ALICE)) == ({"put_back": 1}, 1)
 
 
 @pytest.mark.alarms
@@ -323,10 +203,7 @@ def test_unreadable_mail_makes_the_result_incomplete(server):
     assert done.returncode == 1 and "incomplete (unreadable messages: 1" in done.stderr
     found = server.ctl_json("mail", "search", "all", "subject:contract", check=False)
     assert (found["hits"], found["complete"]) == (1, False)
-    assert (run(server, "recall", found, code=1), count(server, ALICE)) == (
-        {"recalled": 1},
-        0,
-    )
+    assert (run(server, "recall", found, code=1), count(server, ALICE)) == ({"recalled": 1}, 0)
 
 
 @pytest.mark.settings({"tests.feature_level": 8})

@@ -167,6 +167,7 @@ class World:
     def ids_of(self, user):
         """For the examples' paths."""
         ids = {"offer": json.loads(control.succeed(self.server.data, "POST", f"/v1/users/{user}/totp"))}
+        ids["search"] = NO_ID
         lists = {"deleted": "vault", "app_password": "app-passwords", "user_token": "tokens", "identity": "identities"}
         for name, route in lists.items():
             text = control.succeed(self.server.data, "GET", f"/v1/users/{user}/{route}")
@@ -244,7 +245,9 @@ class World:
         far = f"{self.random.choice(['', 'slow'])}{self.mark(tenant, user)}@{FAMOUS}"
         way = self.random.choice(["forward", "alias", "redirect"])
         if way == "forward":
-            self.do(tenant, "PUT", f"{url}/forward", {"targets": [far], "keep_copy": True})
+            # While a tenant has that domain, the target is local and does not exist.
+            status, answer = self.ask(tenant, "PUT", f"{url}/forward", {"targets": [far], "keep_copy": True})
+            assert status < 300 or (FAMOUS in self.owners and "reaches nobody" in answer["detail"]), answer
         elif way == "alias":
             self.do(tenant, "PUT", f"/v1/aliases/{user.replace('ann@', 'desk@')}", {"targets": [other, far]})
         else:
@@ -354,6 +357,8 @@ class World:
         own_ids = sorted(tenant.ids)[-3:]
         if name == "task":
             return [one["id"] for one in control.get(self.server.data, "/v1/tasks")["tasks"] if one["subject"]][-4:]
+        if name in ("search", "hit"):
+            return self.searched[name]
         return {
             "address": [f"desk@{domain}" for domain in domains] if "/aliases/" in path else users,
             "account": users + own_ids,
@@ -410,7 +415,20 @@ class World:
         assert reply.status == 200
         yield "JMAP", f"{session} {reply.body}"
 
+    def search_all(self, tenant):
+        """Notes the newest searches, which are its own and another tenant's, and one of its hits."""
+        body = {"scope": f"tenant:{tenant.name}", "terms": ["text:@"], "deleted": True}
+        status, started = self.ask(tenant, "POST", "/v1/mail-searches", body)
+        assert status in (201, 422), started
+        hits = []
+        if status == 201:
+            tasks.end_of(self.server, started["id"])
+            hits = self.do(tenant, "GET", f"/v1/mail-searches/{started['search']}/hits")["hits"]
+        searches = control.get(self.server.data, "/v1/mail-searches")["searches"]
+        self.searched = {"search": [one["search"] for one in searches[:2]], "hit": [one["id"] for one in hits[-1:]]}
+
     def read_all(self, tenant):
+        self.search_all(tenant)
         for client in (client for opener, client in self.sessions if opener is tenant):
             with contextlib.suppress(imaplib.IMAP4.abort, OSError):
                 if int(client.select(readonly=True)[1][0]):
