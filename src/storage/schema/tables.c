@@ -22,6 +22,7 @@
 #include "storage/schema/import.h"
 #include "storage/schema/ldap_binding.h"
 #include "storage/schema/listing.h"
+#include "storage/schema/mail_search.h"
 #include "storage/schema/maildrop.h"
 #include "storage/schema/message.h"
 #include "storage/schema/purged.h"
@@ -136,10 +137,12 @@
 	X(body_saving,         SERVER,        COPIED,       NONE) \
 	X(backup_state,        SERVER,        LEFT_OUT,     NONE) \
 	X(standing,            SERVER,        LEFT_OUT,     NONE) \
-	X(former_rights,       USER,          COPIED,       ALL) \
-	X(factor_change,       SERVER,        LEFT_OUT,     ALL) \
-	X(sending_brake,       USER_BY_STEP,  COPIED,       ALL) \
-	X(sending_network,     EXPIRY,        LEFT_OUT,     ALL) \
+	X(former_rights,       USER,          COPIED,       NONE) \
+	X(factor_change,       SERVER,        LEFT_OUT,     NONE) \
+	X(sending_brake,       USER_BY_STEP,  COPIED,       NONE) \
+	X(sending_network,     EXPIRY,        LEFT_OUT,     NONE) \
+	X(recalled,            USER,          COPIED,       NONE) \
+	X(mail_search,         EXPIRY,        LEFT_OUT,     ALL) \
 	X(sort_block_ref,      EXPIRY,        LEFT_OUT,     NONE) \
 	X(sort_block,          EXPIRY,        LEFT_OUT,     ALL)
 
