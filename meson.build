@@ -111,7 +111,12 @@ libraries = [
   'libseccomp',
 ]
 # These have no pkg-config file in Debian 12.
-headers_of_libraries = {'bz2': 'bzlib.h', 'resolv': 'resolv.h', 'wslay': 'wslay/wslay.h'}
+headers_of_libraries = {
+  'bz2': 'bzlib.h',
+  'resolv': 'resolv.h',
+  'wslay': 'wslay/wslay.h',
+  'zxcvbn': 'zxcvbn.h',
+}
 
 # One error names everything that is missing.
 cmocka = dependency('cmocka', required: false)

@@ -138,6 +138,18 @@ or with *--json*, it prints all fields of the task instead.
 *user add* ADDRESS
 	Creates a user. The password is prompted for, or read from standard input.
 
+*user invite* ADDRESS [--to ADDRESS] [--days N]
+	Prints a link, or mails it to another address. It works once, and lets the user choose a password and set up two-step login. A missing user is created.
+
+*user uninvite* ADDRESS
+	Revokes a user's invitation.
+
+*user recovery-address* ADDRESS
+	Shows where the link for a forgotten password goes. Only the user can set it.
+
+*user remove-recovery-address* ADDRESS
+	Removes a user's recovery address.
+
 *user remove* ADDRESS
 	Deletes a user, ends the user's sessions, and removes the user from groups and ACLs. The mail stays in the vault under the account id that is printed.
 
@@ -222,8 +234,8 @@ or with *--json*, it prints all fields of the task instead.
 *user send* ADDRESS
 	Sends the message on standard input, of up to 512 KiB, as the user. To, Cc and Bcc name the recipients.
 
-*user import* FILE|- [--domain DOMAIN] [--domains] [--dry-run]
-	Creates users and aliases from CSV with a header row, or users from a Dovecot passwd-file or docker-mailserver's account file, keeping password hashes and quotas. Existing users are not changed. --domain applies to names without a domain; --domains creates missing domains. --dry-run previews a CSV file.
+*user import* FILE|- [--domain DOMAIN] [--domains] [--dry-run] [--invite]
+	Creates users and aliases from CSV with a header row, or users from a Dovecot passwd-file or docker-mailserver's account file, keeping password hashes and quotas. Existing users are not changed. --domain applies to names without a domain; --domains creates missing domains. --dry-run previews a CSV file. --invite invites its users who have no password, by mail if the column "Invite to" has an address.
 
 *user export* [DOMAIN]
 	Prints users in passwd-file format, including password hashes.
@@ -251,6 +263,15 @@ or with *--json*, it prints all fields of the task instead.
 
 *totp show* ADDRESS
 	Shows whether a user has two-step login.
+
+*totp policy* DOMAIN
+	Shows whether a domain requires two-step login.
+
+*totp require* DOMAIN
+	Refuses every password of the domain's users that comes without a code. A user who has no authenticator then needs *user invite*.
+
+*totp waive* DOMAIN
+	Leaves two-step login to each user of the domain again.
 
 *totp offer* ADDRESS
 	Prints a new key, with a QR code for an authenticator app. It changes nothing.

@@ -41,7 +41,21 @@ static struct admin_caller caller_of(const struct admin_token_info *info)
 		.domains = info->token.domain,
 		.tenant = info->token.tenant,
 		.person = info->token.maker,
-		.account.uuid = info->token.maker_account};
+		.account.uuid = info->token.maker_account,
+		.token = info->id};
+}
+
+struct error *admin_caller_of_token(struct admin_request *request, struct admin_token_info info,
+	struct admin_caller *ret_caller)
+{
+	if (info.token.tenant.len) {
+		struct tenant tenant;
+		TRY(tenant_get(
+			&request->op, request->context->accounts, info.token.tenant, &tenant));
+		info.token.domain = tenant.domains;
+	}
+	*ret_caller = caller_of(&info);
+	return NULL;
 }
 
 static void refuse(struct admin_request *request)
@@ -91,14 +105,8 @@ static struct error *find_by_token(
 	if (is_for_provider(request, given))
 		return find_by_provider(request, given);
 	struct error *err = admin_token_find(&request->op, request->tokens, given, &info);
-	if (!err && info.token.tenant.len) {
-		struct tenant tenant = {0};
-		err = tenant_get(
-			&request->op, request->context->accounts, info.token.tenant, &tenant);
-		info.token.domain = tenant.domains;
-	}
 	if (!err)
-		request->caller = caller_of(&info);
+		err = admin_caller_of_token(request, info, &request->caller);
 	if (!err || (err->kind != ERR_DENIED && err->kind != ERR_NOT_FOUND))
 		return err;
 	refuse(request);
@@ -159,7 +167,8 @@ static struct error *is_offered(
 		return NULL;
 	if (request->is_self_service)
 		return self_service_offers(request, route, ret_is_offered);
-	*ret_is_offered = caller->role >= route->role && admin_scope_admits(route->scope, caller);
+	*ret_is_offered = caller->role >= route->role && admin_scope_admits(route->scope, caller) &&
+			  !self_service_is_exclusive(route);
 	return NULL;
 }
 

@@ -11,6 +11,7 @@
 #include "users/auth/settings.h"
 #include "users/auth/token.h"
 #include "users/auth/totp.h"
+#include "base/clock.h"
 #include "format/text/encoding.h"
 #include "net/session/handover.h"
 #include "users/directory/addresses/send_as.h"
@@ -83,7 +84,11 @@ static struct error *check_code(struct admin_request *request, const struct auth
 	enum totp_verdict verdict;
 	TRY(totp_verify(&request->op, request->context->accounts, user->account, given, &verdict,
 		&request->pass));
-	if (verdict == TOTP_NOT_ENABLED && login_config.requires_app_passwords)
+	bool lacks_key = false;
+	if (verdict == TOTP_NOT_ENABLED)
+		TRY(second_factor_is_required(
+			&request->op, request->context->accounts, user->address, &lacks_key));
+	if (lacks_key)
 		return op_fail(&request->op, ERR_DENIED,
 			"a password needs a code here; ask an administrator to set up two-step "
 			"login");
@@ -235,14 +240,98 @@ struct error *admin_has_console_right(
 	return NULL;
 }
 
+struct error *admin_find_rights(
+	struct admin_request *request, const struct user_info *user, uint8_t *ret_rights)
+{
+	struct slice name, *domains;
+	struct tenant tenant;
+	size_t count;
+	TRY(read_tenant(request, user->address, &name, &tenant));
+	TRY(send_as_list(
+		&request->op, request->context->accounts, user->address, &domains, &count));
+	*ret_rights =
+		(uint8_t)(is_listed(request, SERVER_RIGHT_CONSOLE, user->address) |
+			  is_listed(request, SERVER_RIGHT_IMPERSONATION, user->address) << 1 |
+			  tenant_has_administrator(&tenant, user->account) << 2 | (count > 0) << 3);
+	return NULL;
+}
+
+static struct error *find_token_maker(
+	struct admin_request *request, struct uuid id, struct admin_caller *ret_maker)
+{
+	struct admin_token_info *tokens;
+	size_t count;
+	TRY(admin_token_list(&request->op, request->tokens, &tokens, &count));
+	for (size_t i = 0; i < count; i++) {
+		const uint64_t expires_us = tokens[i].token.expires_us;
+		if (uuid_equal(tokens[i].id, id) &&
+			(!expires_us || clock_realtime_us() < expires_us))
+			return admin_caller_of_token(request, tokens[i], ret_maker);
+	}
+	return NULL;
+}
+
+static struct error *find_user_maker(
+	struct admin_request *request, struct account_id account, struct admin_caller *ret_maker)
+{
+	const struct auth_backend *auth = request->context->auth;
+	struct auth_identity user;
+	struct slice address;
+	bool may_log_in;
+	TRY(account_address(&request->op, request->context->accounts, account, &address));
+	TRY(auth->find_identity(&request->op, auth, address, &user, &may_log_in));
+	return may_log_in && ID_EQUAL(user.account, account)
+		       ? find_console_right(request, &user, ret_maker)
+		       : NULL;
+}
+
+/* The checks are those of the maker's own request, so they run with the maker as the caller. */
+static struct error *check_as(
+	struct admin_request *request, struct admin_caller maker, struct slice address)
+{
+	const struct admin_caller caller = request->caller;
+	const bool is_self_service = request->is_self_service;
+	request->caller = maker;
+	request->is_self_service = false;
+	struct error *err = admin_may_see(request, address);
+	if (!err)
+		err = admin_may_change_user(request, address);
+	request->caller = caller;
+	request->is_self_service = is_self_service;
+	return err;
+}
+
+struct error *admin_maker_may_change_user(struct admin_request *request, struct uuid token,
+	struct account_id account, struct slice address, bool *ret_may)
+{
+	struct admin_caller maker = {0};
+	struct error *err = NULL;
+	if (!uuid_is_nil(token))
+		err = find_token_maker(request, token, &maker);
+	else if (!ID_IS_NIL(account))
+		err = find_user_maker(request, account, &maker);
+	else
+		maker.role = ADMIN_ADMIN;
+	if (!err)
+		err = check_as(request, maker, address);
+	*ret_may = !err && maker.role == ADMIN_ADMIN;
+	return err && err->kind != ERR_DENIED && err->kind != ERR_NOT_FOUND ? err : NULL;
+}
+
+struct error *admin_require_privacy(struct admin_request *request)
+{
+	return request->is_tls || request->peer.is_loopback
+		       ? NULL
+		       : op_fail(&request->op, ERR_DENIED, "logging in requires HTTPS");
+}
+
 /* On the admin listeners, it also sets *ret_caller. */
 static struct error *log_in(struct admin_request *request, struct auth_identity *ret_identity,
 	struct admin_caller *ret_caller)
 {
 	struct slice name, password;
 	enum password_verdict verdict;
-	if (!request->is_tls && !request->peer.is_loopback)
-		return op_fail(&request->op, ERR_DENIED, "logging in requires HTTPS");
+	TRY(admin_require_privacy(request));
 	if (!read_credentials(request, &name, &password))
 		return challenge(request, "an address and a password are required");
 	TRY(verify(request, name, password, ret_identity, &verdict));

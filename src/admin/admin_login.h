@@ -5,6 +5,7 @@
  * the response to a code has in the same header. A response with "required" there asks for a code.
  */
 
+#include "users/auth/admin_token.h"
 #include "users/auth/backend.h"
 #include "admin/admin_private.h"
 #include "users/auth/server_rights.h"
@@ -30,3 +31,19 @@ MUST_CHECK struct error *admin_may_change_user(struct admin_request *request, st
 /* Is the user in admin.users, or an administrator of a tenant? */
 MUST_CHECK struct error *admin_has_console_right(
 	struct admin_request *request, const struct user_info *user, bool *ret_has);
+
+/* A bit for each right that the user has over other users' mail. */
+MUST_CHECK struct error *admin_find_rights(
+	struct admin_request *request, const struct user_info *user, uint8_t *ret_rights);
+
+/* ERR_NOT_FOUND: the token's tenant is gone. */
+MUST_CHECK struct error *admin_caller_of_token(struct admin_request *request,
+	struct admin_token_info info, struct admin_caller *ret_caller);
+
+/* Could an earlier caller still change this user? That caller had the API token or, without one,
+ * signed in to the account. With neither, it was the operator. */
+MUST_CHECK struct error *admin_maker_may_change_user(struct admin_request *request,
+	struct uuid token, struct account_id account, struct slice address, bool *ret_may);
+
+/* ERR_DENIED if others could read what the client sends. */
+MUST_CHECK struct error *admin_require_privacy(struct admin_request *request);

@@ -39,6 +39,7 @@ struct admin_caller {
 	/* The person responsible: for a token, its creator. Empty: unknown. */
 	struct slice person;
 	struct account_id account; /* nil: that is no user of this server */
+	struct uuid token;         /* nil: the caller has no stored API token */
 };
 
 /* May the caller use a route with this scope at all? */
@@ -152,7 +153,9 @@ extern const struct admin_routes admin_identity_routes;
 extern const struct admin_routes admin_import_routes;
 extern const struct admin_routes admin_domain_import_routes;
 extern const struct admin_routes admin_index_routes;
+extern const struct admin_routes admin_invitation_routes;
 extern const struct admin_routes admin_leaver_routes;
+extern const struct admin_routes admin_link_routes;
 extern const struct admin_routes admin_login_lock_routes;
 extern const struct admin_routes admin_mail_log_routes;
 extern const struct admin_routes admin_journal_routes;
@@ -162,9 +165,11 @@ extern const struct admin_routes admin_overview_routes;
 extern const struct admin_routes admin_phone_routes;
 extern const struct admin_routes admin_preview_routes;
 extern const struct admin_routes admin_quota_routes;
+extern const struct admin_routes admin_recovery_routes;
 extern const struct admin_routes admin_rename_routes;
 extern const struct admin_routes admin_report_routes;
 extern const struct admin_routes admin_retention_routes;
+extern const struct admin_routes admin_scheduled_routes;
 extern const struct admin_routes admin_sending_limit_routes;
 extern const struct admin_routes admin_send_as_routes;
 extern const struct admin_routes admin_alias_sync_routes;
@@ -176,6 +181,7 @@ extern const struct admin_routes admin_store_routes;
 extern const struct admin_routes admin_task_routes;
 extern const struct admin_routes admin_tenant_routes;
 extern const struct admin_routes admin_test_mail_routes;
+extern const struct admin_routes admin_throwaway_routes;
 extern const struct admin_routes admin_token_routes;
 extern const struct admin_routes admin_totp_routes;
 extern const struct admin_routes admin_trace_routes;

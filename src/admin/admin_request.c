@@ -11,7 +11,6 @@
 #include "base/json_text.h"
 #include "base/log.h"
 #include "admin/system/admin_pop3_profile.h"
-#include "admin/admin_conditions.h"
 #include "admin/admin_login.h"
 #include "admin/admin_self_service.h"
 #include "mail/store/store.h"
@@ -349,6 +348,9 @@ static struct error *run_route(struct admin_request *request)
 	const char *allow = NULL;
 	request->route = admin_route_find(request, &allow);
 	TRY(check_role(request, allow));
+	if (!request->is_self_service && self_service_is_exclusive(request->route))
+		return op_fail(
+			&request->op, ERR_DENIED, "only the self-service listener serves this");
 	TRY(check_form(request));
 	TRY(self_service_check_body(request));
 	TRY(check_scope(request));
@@ -356,7 +358,7 @@ static struct error *run_route(struct admin_request *request)
 	request->op.actor = actor_of(request);
 
 	const uint64_t writes = engine_possible_writes();
-	struct error *err = admin_run_conditionally(request);
+	struct error *err = self_service_run(request);
 	request->op.may_have_written |= engine_possible_writes() != writes;
 	TRY(confirm_removal(request, err));
 	if (request->op.has_unsent_change)

@@ -3,7 +3,10 @@
 #include "admin/admin_self_service.h"
 
 #include "users/directory/ldap/ldap_users.h"
+#include "admin/admin_conditions.h"
 #include "admin/admin_login.h"
+#include "admin/users/account_mail.h"
+#include "users/auth/link.h"
 
 #define FIELDS_MAX 6
 
@@ -11,12 +14,22 @@ struct user_route {
 	const char *method, *path;
 	const char *fields[FIELDS_MAX]; /* of the body; all others are refused */
 	bool needs_local_password;
+	bool is_exclusive;  /* the admin listeners do not serve it */
+	const char *notice; /* what the user is told by mail afterwards */
 };
 
-/* Except in the first, the third part of the path is the user's address. */
+/* Except in the first and in those that need no login, the third part of the path is the user's
+ * address. */
 static const struct user_route user_routes[] = {
 	{"GET", "v1/caller"},
-	{"PUT", "v1/users/{address}/password", {"password"}, true},
+	{"POST", "v1/forgot-password", {"address"}, .is_exclusive = true},
+	{"POST", "v1/link/open", {"secret"}, .is_exclusive = true},
+	{"POST", "v1/link/redeem", {"secret", "password", "key", "code"}, .is_exclusive = true},
+	{"PUT", "v1/users/{address}/password", {"password"}, true,
+		.notice = "Your password was changed"},
+	{"GET", "v1/users/{address}/recovery-address", .needs_local_password = true},
+	{"PUT", "v1/users/{address}/recovery-address", {"address"}, true, .is_exclusive = true},
+	{"DELETE", "v1/users/{address}/recovery-address"},
 	{"GET", "v1/users/{address}"},
 	{"GET", "v1/users/{address}/quarantine"},
 	{"GET", "v1/users/{address}/summary"},
@@ -26,14 +39,17 @@ static const struct user_route user_routes[] = {
 	{"DELETE", "v1/users/{address}/totp"},
 	{"POST", "v1/users/{address}/totp/recovery-codes"},
 	{"GET", "v1/users/{address}/app-passwords"},
-	{"POST", "v1/users/{address}/app-passwords", {"name", "days", "protocols"}},
+	{"POST", "v1/users/{address}/app-passwords", {"name", "days", "protocols"},
+		.notice = "An app password was created"},
 	{"DELETE", "v1/users/{address}/app-passwords/{app_password}"},
-	{"POST", "v1/users/{address}/phones", {"name"}},
+	{"POST", "v1/users/{address}/phones", {"name"},
+		.notice = "An app password was created for a phone"},
 	{"GET", "v1/users/{address}/vacation"},
 	{"PUT", "v1/users/{address}/vacation",
 		{"enabled", "from_us", "to_us", "subject", "text", "html"}},
 	{"GET", "v1/users/{address}/forward"},
-	{"PUT", "v1/users/{address}/forward", {"targets", "keep_copy"}},
+	{"PUT", "v1/users/{address}/forward", {"targets", "keep_copy"},
+		.notice = "Your mail is now forwarded"},
 	{"DELETE", "v1/users/{address}/forward"},
 	{"GET", "v1/users/{account}/journal"},
 	{"GET", "v1/users/{address}/undo"},
@@ -57,9 +73,12 @@ struct error *self_service_admit(struct admin_request *request)
 {
 	const char *allow;
 	struct auth_identity user = {0};
-	const struct user_route *route = user_route_of(admin_route_find(request, &allow));
+	const struct admin_route *found = admin_route_find(request, &allow);
+	const struct user_route *route = user_route_of(found);
 	if (!route)
 		return op_fail(&request->op, ERR_NOT_FOUND, "no such path");
+	if (found->role == ADMIN_OPEN)
+		return admin_require_privacy(request);
 	TRY(admin_log_in(request, &user));
 	struct slice address = user.address;
 	if (route != &user_routes[0] && !slice_equal(request->parts[2], address))
@@ -70,6 +89,32 @@ struct error *self_service_admit(struct admin_request *request)
 		.role = ADMIN_ADMIN,
 		.domains = slice_from(address, slice_find_char(address, '@') + 1)};
 	return NULL;
+}
+
+bool self_service_is_exclusive(const struct admin_route *route)
+{
+	const struct user_route *listed = user_route_of(route);
+	return listed && listed->is_exclusive;
+}
+
+struct error *self_service_run(struct admin_request *request)
+{
+	const struct user_route *route =
+		request->is_self_service ? user_route_of(request->route) : NULL;
+	struct user_info user;
+	struct slice recovery;
+	if (!route || !route->notice)
+		return admin_run_conditionally(request);
+
+	/* These reads come first, so that their failure cannot leave a change without its notice.
+	 */
+	TRY(admin_path_user(request, &user));
+	TRY(recovery_address_get(
+		&request->op, request->context->accounts, user.account, &recovery));
+	struct error *err = admin_run_conditionally(request);
+	if (!err || err->kind == ERR_UNCERTAIN)
+		account_mail_notify(request, &user, recovery, route->notice);
+	return err;
 }
 
 static bool has_field(const struct user_route *route, const char *name)

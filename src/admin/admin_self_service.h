@@ -15,3 +15,10 @@ MUST_CHECK struct error *self_service_check_body(struct admin_request *request);
 /* Can the admitted user make use of this route? */
 MUST_CHECK struct error *self_service_offers(
 	struct admin_request *request, const struct admin_route *route, bool *ret_is_offered);
+
+/* Is the route served only on the self-service listener? */
+bool self_service_is_exclusive(const struct admin_route *route);
+
+/* Runs the handler of a request from any listener. After a user's change that a thief would make,
+ * it tells the user by mail. */
+MUST_CHECK struct error *self_service_run(struct admin_request *request);

@@ -32,6 +32,7 @@ enum sheet_column {
 	TARGETS,
 	STATUS,
 	HASH_FUNCTION,
+	INVITE_TO,
 	COLUMN_COUNT
 };
 
@@ -51,6 +52,7 @@ static const char *const titles[COLUMN_COUNT] = {
 	[TARGETS] = "targets target members goto destination",
 	[STATUS] = "statusreadonly",
 	[HASH_FUNCTION] = "passwordhashfunction",
+	[INVITE_TO] = "inviteto",
 };
 
 struct layout {
@@ -222,6 +224,7 @@ static struct error *read_row(struct op *op, const struct layout *layout,
 		.name = name_of(&op->arena, cells),
 		.password = cells[PASSWORD],
 		.hash = cells[HASH],
+		.invite_to = cells[INVITE_TO],
 		.aliases = cells[ALIASES],
 		.proxies = cells[PROXIES],
 		.targets = cells[TARGETS]};

@@ -13,10 +13,11 @@ struct sheet_row {
 	struct error *err; /* about this row alone; only the address and the name are valid then */
 	struct slice address, name;
 	struct slice password, hash;
-	struct slice aliases; /* of a user, for user_sheet_next_address */
-	struct slice targets; /* the same; not empty: the row is an alias */
-	struct slice proxies; /* for user_sheet_next_proxy */
-	struct slice dropped; /* targets that are no addresses, for a warning */
+	struct slice invite_to; /* where an invitation is mailed */
+	struct slice aliases;   /* of a user, for user_sheet_next_address */
+	struct slice targets;   /* the same; not empty: the row is an alias */
+	struct slice proxies;   /* for user_sheet_next_proxy */
+	struct slice dropped;   /* targets that are no addresses, for a warning */
 	uint64_t quota_bytes;
 	bool is_disabled;
 };

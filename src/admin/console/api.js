@@ -29,9 +29,9 @@ export function authorize(header) {
 	code = header && code;
 }
 
-/** @type {(header: string, totpCode?: string) => Promise<void>} */
+/** @type {(header: string, totpCode?: ?string) => Promise<void>} With null as the code, it keeps the pass that the server last gave. */
 export async function signIn(header, totpCode = "") {
-	code = totpCode;
+	code = totpCode ?? code;
 	caller = await ask("GET", "/v1/caller", undefined, { Authorization: header });
 	authorize(header);
 }

@@ -10,6 +10,7 @@ import { buttons, copyable, facts, heading, make, panel } from "./dom.js";
 import { importPanel } from "./domain_import.js";
 import { senderListPanels } from "./drop_list.js";
 import { quota } from "./format.js";
+import { twoStepPanel } from "./invite.js";
 import { quotaAction } from "./quotas.js";
 import { reportPanels } from "./reports.js";
 import { go, link, tabs } from "./router.js";
@@ -69,6 +70,7 @@ export async function domainView(route) {
 		["dkim", "DKIM keys", () => dkimPanel(url)],
 		["reports", "Reports", () => reportPanels(url)],
 		["quotas", "Quotas", () => quotasPanel(domain, url)],
+		["logins", "Logins", () => twoStepPanel(url)],
 		["addresses", "Addresses", () => Promise.all([aliasPanel(`${url}/alias`), patternsPanel(`${url}/patterns`)])],
 		["rules", "Senders and DLP", () => Promise.all([senderListPanels(url, "this domain"), dlpPanel(url)])],
 		may("GET", `${url}/imports`) && ["import", "Import", () => importPanel(url, route)],

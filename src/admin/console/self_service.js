@@ -9,6 +9,7 @@ import { count, quota, size } from "./format.js";
 import { forwardPanel } from "./forward.js";
 import { ownQuarantinePanel } from "./own_quarantine.js";
 import { journalPanel } from "./journal.js";
+import { forgotButton, recoveryPanel } from "./recovery.js";
 import { onSignOut, refresh, start, stop } from "./router.js";
 import { basic, passwordField, passwordForm } from "./sign_in.js";
 import { totpPanel } from "./totp.js";
@@ -53,7 +54,7 @@ async function passwordView() {
 /** @type {import("./router.js").Section[]} */
 const SECTIONS = [
 	{ name: "account", title: "Your account", view: () => Promise.all([clientSetupPanel(caller.name), storagePanel()]), needs: "/v1/caller" },
-	{ name: "password", title: "Password", view: () => Promise.all([passwordView(), totpPanel(caller.name)]), needs: "/v1/caller" },
+	{ name: "password", title: "Password", view: () => Promise.all([passwordView(), totpPanel(caller.name), recoveryPanel(caller.name)]), needs: "/v1/caller" },
 	{ name: "app-passwords", title: "App passwords", view: () => appPasswordsPanel(caller.name), needs: "/v1/users/*/app-passwords" },
 	{ name: "access", title: "Who has access", view: () => summaryOf(caller.name).then(summaryPanels), needs: "/v1/users/*/summary" },
 	{ name: "vacation", title: "Vacation reply", view: () => vacationPanel(caller.name), needs: "/v1/users/*/vacation" },
@@ -73,7 +74,7 @@ function signOut(why = "") {
 	stop();
 	authorize("");
 	say(why, true);
-	fill(byId("main"), make("div", { class: "panel sign-in" }, make("h2", {}, "Sign in to your mail settings"), passwordForm("sign-in", false, enter)));
+	fill(byId("main"), make("div", { class: "panel sign-in" }, make("h2", {}, "Sign in to your mail settings"), passwordForm("sign-in", false, enter), forgotButton()));
 	byId("sign-in-address").focus();
 }
 

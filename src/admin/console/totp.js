@@ -10,19 +10,24 @@ import { refresh } from "./router.js";
 import { CODE_FIELD } from "./sign_in.js";
 
 /** @param {{codes: string[]}} answer */
-function showRecoveryCodes({ codes }) {
+export function showRecoveryCodes({ codes }) {
 	const save = make("button", { type: "button", id: "save-codes", onclick: () => saveFile(`${codes.join("\n")}\n`, "recovery-codes.txt") }, "Download");
 	openOneTimeDialog("Your recovery codes", make("p", {}, "If you lose the app, each of these signs you in once. Keep them apart from your phone. They cannot be shown again."),
 		copyable("recovery-codes", codes.join("\n")), buttons(save, closeButton("Done")));
 }
 
-/** @type {(url: string, offer: {key: string, secret: string, url: string, qr_code: string[]}) => void} */
-function confirmKey(url, { key, secret, url: link, qr_code: rows }) {
-	openDialog("Scan this with an authenticator app", qrCode(rows, "The QR code for the authenticator app"),
-		buttons(make("a", { id: "open-authenticator", class: "button", href: link }, "Open the app on this device")),
-		make("p", {}, "Or type this key into the app:"), copyable("secret", secret),
+/** @typedef {{key: string, secret: string, url: string, qr_code: string[]}} Offer */
+
+/** @param {Offer} offer */
+export const keyOffer = ({ secret, url, qr_code: rows }) => [qrCode(rows, "The QR code for the authenticator app"),
+	make("div", { class: "acts" }, make("a", { id: "open-authenticator", class: "button", href: url }, "Open the app on this device")),
+	make("p", {}, "Or type this key into the app:"), copyable("secret", secret)];
+
+/** @type {(url: string, offer: Offer) => void} */
+function confirmKey(url, offer) {
+	openDialog("Scan this with an authenticator app", keyOffer(offer),
 		form("dialog", [{ ...CODE_FIELD, required: true }], async ({ code }) => {
-			await ask("PUT", url, { key, code: code.replaceAll(" ", "") });
+			await ask("PUT", url, { key: offer.key, code: code.replaceAll(" ", "") });
 			closeDialog();
 			say("Two-step login is on. Give each mail program an app password.");
 			await ask("POST", `${url}/recovery-codes`).then(showRecoveryCodes,

@@ -11,9 +11,11 @@ import { foldersPanel } from "./folders.js";
 import { count, quota, size, time } from "./format.js";
 import { forwardPanel } from "./forward.js";
 import { identitiesPanel } from "./identities.js";
+import { inviteAction } from "./invite.js";
 import { leaverAction, lockdownAction } from "./leaver.js";
 import { journalPanel } from "./journal.js";
 import { quotaAction } from "./quotas.js";
+import { recoveryPanel } from "./recovery.js";
 import { go, hashOf, link, tabs } from "./router.js";
 import { table } from "./table.js";
 import { summaryOf, summaryPanels } from "./user_summary.js";
@@ -38,6 +40,9 @@ function accountPanel(user, url, summary) {
 	return panel("Account", null, [
 		action({ id: "set-password", label: "Set password", note: "The user's sessions are closed. App passwords keep working; revoke them under Access.", method: "PUT", url: `${url}/password`,
 			fields: [PASSWORD_FIELD], done: "The password has been set." }),
+		!user.protected && inviteAction(address),
+		summary?.ways.some((/** @type {any} */ way) => way.text.startsWith("the invitation"))
+			&& action({ id: "uninvite", label: "Revoke invitation", method: "DELETE", url: `${url}/invitation`, done: "Revoked the invitation." }),
 		phoneAction(address),
 		action({ id: "rename", label: "Rename", title: `Rename ${address}`, note: "The old address becomes an alias.", method: "POST", url: `${url}/rename`,
 			fields: [{ name: "to", label: "New address", value: address, required: true }], done: (_, { to }) => {
@@ -136,7 +141,7 @@ export async function userView(route) {
 		["folders", "Folders", () => foldersPanel(address, route)],
 		["delivery", "Delivery", () => Promise.all([forwardPanel(address), vacationPanel(address), senderListPanels(url, "this user")])],
 		["identities", "Identities", () => identitiesPanel(address)],
-		["access", "Access", () => accessPanels(address)],
+		["access", "Access", () => Promise.all([accessPanels(address), recoveryPanel(address)])],
 		may("GET", `${url}/journal`) && ["journal", "Activity", () => journalPanel(address, route)],
 		may("GET", `${url}/vault`) && ["vault", "Deleted mail", () => vaultPanel(address, route)],
 	])];

@@ -6,6 +6,7 @@ import { closeButton, openDialog } from "./dialog.js";
 import { buttons, heading, make, twoLines } from "./dom.js";
 import { filterForm } from "./form.js";
 import { quota, size, time } from "./format.js";
+import { inviteAction } from "./invite.js";
 import { SIZE_FIELD, limitsOf } from "./quotas.js";
 import { go, hashOf, link } from "./router.js";
 import { NOTHING_SO_FAR, pageOf, pager, table } from "./table.js";
@@ -54,7 +55,7 @@ export async function usersView(route) {
 	const { users, next } = await get(query("/v1/users", { contains, name, domain, details: 1, ...pageOf(route) }));
 	const warning = takeWarning();
 	return [
-		heading("Users", caller.domain && unicode(caller.domain), importAction(), addUser(caller.domain ?? domain)),
+		heading("Users", caller.domain && unicode(caller.domain), importAction(), inviteAction(), addUser(caller.domain ?? domain)),
 		Boolean(warning) && make("p", { class: "problem" }, warning),
 		filterForm("users", [{ name: "contains", label: "Address contains", type: "address" }, { name: "name", label: "Name contains", type: "search" },
 			...caller.domain ? [] : [{ name: "domain", label: "Domain" }]], "Search"),

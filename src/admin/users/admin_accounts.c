@@ -2,7 +2,9 @@
 
 #include "jobs/lifecycle/queued.h"
 #include "jobs/lifecycle/referrers.h"
+#include "admin/users/admin_invitations.h"
 #include "admin/users/admin_lifecycle.h"
+#include "users/auth/link.h"
 #include "users/auth/ldap_backend.h"
 #include "users/auth/password.h"
 #include "base/clock.h"
@@ -262,19 +264,6 @@ static struct error *apply_cap(
 	return quota_cap_apply(&request->op, request->context->accounts, address, inout_quota);
 }
 
-/* The warning is sent as a header, and so must be printable ASCII. */
-static void warn_of_predecessor(struct admin_request *request, const struct user_info *user)
-{
-	const struct lifecycle life = admin_lifecycle_of(request, user);
-	char *text = arena_printf(
-		&request->op.arena, "%s", referrers_of_predecessor(&request->op, &life));
-	for (char *at = text; *at; at++)
-		if (*at < ' ' || *at > '~')
-			*at = '?';
-	if (*text)
-		request->warning = text;
-}
-
 static struct error *post_user(struct admin_request *request)
 {
 	struct password_record password;
@@ -287,7 +276,8 @@ static struct error *post_user(struct admin_request *request)
 	TRY(user_add(&request->op, request->context->accounts, &new_user, &account));
 	TRY(admin_read_back(
 		&request->op, user_get(&request->op, request->context->accounts, address, &user)));
-	warn_of_predecessor(request, &user);
+	TRY(admin_judge_password(request, user.address, admin_text_field(request, "password")));
+	admin_warn_of_predecessor(request, &user);
 	admin_made(request, "/v1/users/", user.address);
 	request->answer = user_json(&request->op, &user);
 	return NULL;
@@ -386,10 +376,14 @@ static struct error *put_user_password(struct admin_request *request)
 	struct user_info user;
 	TRY(password_given(request, &password));
 	TRY(admin_path_user(request, &user));
+	TRY(admin_judge_password(request, user.address, admin_text_field(request, "password")));
 	TRY(refuse_reset_while_away(request));
 	TRY(user_set_password(&request->op, request->context->accounts, NAME(request), &password));
 	/* A client that knew only the old password must not stay logged in. */
-	return admin_end_sessions(request, user.account);
+	TRY(admin_end_sessions(request, user.account));
+	return request->is_self_service
+		       ? NULL
+		       : links_remove_all(&request->op, request->context->accounts, user.account);
 }
 
 static struct error *verify_password(struct admin_request *request)

@@ -2,6 +2,7 @@
 
 #include "admin/users/admin_lifecycle.h"
 
+#include "jobs/lifecycle/referrers.h"
 #include "mail/store/store.h"
 #include "mta/rules/rules.h"
 
@@ -42,6 +43,19 @@ struct lifecycle admin_lifecycle_of(struct admin_request *request, const struct 
 		.rule_lists = rules_lists(context->rules),
 		.admin_tokens = request->tokens,
 		.caller_domains = request->caller.domains};
+}
+
+/* The warning is sent as a header, and so must be printable ASCII. */
+void admin_warn_of_predecessor(struct admin_request *request, const struct user_info *user)
+{
+	const struct lifecycle life = admin_lifecycle_of(request, user);
+	char *text = arena_printf(
+		&request->op.arena, "%s", referrers_of_predecessor(&request->op, &life));
+	for (char *at = text; *at; at++)
+		if (*at < ' ' || *at > '~')
+			*at = '?';
+	if (*text)
+		request->warning = text;
 }
 
 struct domain_lifecycle admin_domain_lifecycle(struct admin_request *request, struct slice name)

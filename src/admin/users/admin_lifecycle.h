@@ -9,6 +9,9 @@ MUST_CHECK struct error *admin_lifecycle(struct admin_request *request, struct l
 
 struct lifecycle admin_lifecycle_of(struct admin_request *request, const struct user_info *user);
 
+/* Warns of what still names the former owner of a new user's address. */
+void admin_warn_of_predecessor(struct admin_request *request, const struct user_info *user);
+
 /* Turns the 204 of a request that has ended links into a 200 that lists them. */
 extern const struct admin_field admin_ended_links_fields[];
 void admin_answer_ended_links(struct admin_request *request, const struct ended_links *links);

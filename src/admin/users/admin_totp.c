@@ -1,6 +1,9 @@
 /* The routes that turn a user's two-step login on and off. */
 
+#include "admin/users/admin_totp.h"
+
 #include "base/hex.h"
+#include "users/directory/login_terms.h"
 #include "users/auth/totp.h"
 #include "base/random.h"
 #include "format/text/base64url.h"
@@ -24,7 +27,7 @@ static const struct admin_field recovery_fields[] = {
 		"Each stands in once for a code of the app; they are shown only once"},
 	{0},
 };
-static const struct admin_field offer_fields[] = {
+const struct admin_field admin_totp_offer_fields[] = {
 	{"key", ADMIN_TEXT, "The new key, for the request that turns it on"},
 	{"secret", ADMIN_TEXT, "The same in base32, to be typed into an authenticator app"},
 	{"url", ADMIN_TEXT, "The same as an otpauth URL"},
@@ -53,23 +56,36 @@ static struct error *show(struct admin_request *request)
 	return NULL;
 }
 
-static struct error *offer(struct admin_request *request)
+json_t *admin_totp_offer(struct arena *arena, struct slice address)
 {
-	struct arena *arena = &request->op.arena;
-	struct user_info user;
 	uint8_t key[TOTP_KEY_SIZE];
 	struct buf url = buf_in(arena);
-	TRY(admin_path_user(request, &user));
 	random_bytes(key, sizeof(key));
 	const char *secret = totp_key_base32(arena, slice_of(key, sizeof(key)));
 	buf_append(&url, SLICE("otpauth://totp/Mail:"));
-	percent_encode(&url, user.address, ".");
+	percent_encode(&url, address, ".");
 	buf_printf(&url, "?issuer=Mail&secret=%s", secret);
 	const char *text = arena_cstr(arena, buf_as_slice(&url));
-	request->answer = json_pack("{s:s, s:s, s:s, s:o}", "key",
+	return json_pack("{s:s, s:s, s:s, s:o}", "key",
 		base64url_encode(arena, slice_of(key, sizeof(key))), "secret", secret, "url", text,
 		"qr_code", admin_qr_code(text));
+}
+
+static struct error *offer(struct admin_request *request)
+{
+	struct user_info user;
+	TRY(admin_path_user(request, &user));
+	request->answer = admin_totp_offer(&request->op.arena, user.address);
 	return NULL;
+}
+
+struct error *admin_totp_key_given(struct admin_request *request, struct slice *ret_key)
+{
+	if (base64url_decode(&request->op.arena, admin_text_field(request, "key"), ret_key) &&
+		ret_key->len == TOTP_KEY_SIZE)
+		return NULL;
+	return op_fail(
+		&request->op, ERR_INVALID, "\"key\" must be one that this server has offered");
 }
 
 /* Below feature level 9 a key cannot be stored as unconfirmed. A key that an administrator enrolled
@@ -93,9 +109,7 @@ static struct error *enable(struct admin_request *request)
 	struct slice key;
 	const char *pass;
 	TRY(admin_path_user(request, &user));
-	if (!base64url_decode(&op->arena, admin_text_field(request, "key"), &key) ||
-		key.len != TOTP_KEY_SIZE)
-		return op_fail(op, ERR_INVALID, "\"key\" must be one that this server has offered");
+	TRY(admin_totp_key_given(request, &key));
 
 	/* The self-service listener restricts its caller to a domain too. */
 	const bool is_by_operator = !request->caller.domains.len;
@@ -120,7 +134,15 @@ static struct error *confirm(struct admin_request *request)
 static struct error *disable(struct admin_request *request)
 {
 	struct user_info user;
+	bool is_required = false;
 	TRY(admin_path_user(request, &user));
+	if (request->is_self_service)
+		TRY(domain_requires_two_step(
+			&request->op, request->context->accounts, user.address, &is_required));
+	if (is_required)
+		return op_fail(&request->op, ERR_INVALID,
+			"your domain requires two-step login; for a new app, ask your "
+			"administrator");
 	return totp_disable(&request->op, request->context->accounts, user.account);
 }
 
@@ -140,7 +162,7 @@ static struct error *new_recovery_codes(struct admin_request *request)
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/users/{address}/totp", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, show, "Shows whether a user has two-step login", NULL, NULL, state_fields},
-	{"POST", "v1/users/{address}/totp", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, offer, "Offers a new TOTP key, and changes nothing", NULL, NULL, offer_fields},
+	{"POST", "v1/users/{address}/totp", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, offer, "Offers a new TOTP key, and changes nothing", NULL, NULL, admin_totp_offer_fields},
 	{"PUT", "v1/users/{address}/totp", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, enable, "Turns two-step login on, and closes the user's sessions", NULL, enable_fields},
 	{"DELETE", "v1/users/{address}/totp", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, disable, "Turns two-step login off"},
 	{"POST", "v1/users/{address}/totp/confirm", ADMIN_ADMIN, ADMIN_SERVER, 204, confirm, "Confirms that an authenticator is the user's, so that it can open the console", NULL, confirm_fields},

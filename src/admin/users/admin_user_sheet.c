@@ -3,6 +3,8 @@
 
 #include "admin/admin_login.h"
 #include "admin/admin_private.h"
+#include "admin/users/account_mail.h"
+#include "admin/users/admin_invitations.h"
 #include "admin/users/admin_lifecycle.h"
 #include "base/clock.h"
 #include "base/hash_map.h"
@@ -14,6 +16,7 @@
 #include "mta/transport/routes.h"
 #include "mta/transport/settings.h"
 #include "users/auth/foreign_hash.h"
+#include "users/auth/link.h"
 #include "users/auth/password.h"
 #include "users/directory/addresses/forward_policy.h"
 #include "users/directory/moving/old_server.h"
@@ -40,6 +43,7 @@ static const struct admin_field sheet_fields[] = {
 	{"dry_run", ADMIN_BOOL, "Only check the rows", ADMIN_OPTIONAL},
 	{"create_domains", ADMIN_BOOL, "Create the missing domains of users and aliases",
 		ADMIN_OPTIONAL},
+	{"invite", ADMIN_BOOL, "Invite the users who have no password", ADMIN_OPTIONAL},
 	{"after", ADMIN_TEXT, "The `next` of the previous response", ADMIN_OPTIONAL},
 	{0},
 };
@@ -49,6 +53,8 @@ static const struct admin_field row_fields[] = {
 	{"name", ADMIN_TEXT, "The user's name"},
 	{"result", ADMIN_TEXT, "What happened, or would happen", .choices = results},
 	{"detail", ADMIN_TEXT, "The error, or what the row adds"},
+	{"url", ADMIN_TEXT, "An invitation that was not mailed; it is shown only once",
+		ADMIN_OPTIONAL},
 	{0},
 };
 static const struct admin_field report_fields[] = {
@@ -73,7 +79,7 @@ struct import {
 	struct hash_map domains; /* and for the domains of both */
 	struct hash_map
 		planned; /* by tenant: the number of users that a dry run would have added */
-	bool is_dry_run, makes_domains;
+	bool is_dry_run, makes_domains, invites;
 	json_t *warnings;
 };
 
@@ -88,6 +94,9 @@ struct addition {
 	struct slice secret;
 	bool is_clear;             /* the secret is a password, not a hash */
 	struct user_info nameless; /* a user who lacks only the name; without an address: none */
+	struct slice invited,
+		invite_to; /* a user, and where the link is mailed; both may be empty */
+	const char *url;
 	struct link *links;
 	size_t link_count;
 	struct slice *domains;
@@ -268,10 +277,38 @@ static struct error *plan_link(struct import *import, struct addition *add, stru
 	return warn_of_dead_end(import, add->row->line, target.text);
 }
 
+static struct error *plan_invitation(
+	struct import *import, struct addition *add, struct slice address)
+{
+	add->invited = address;
+	if (add->row->invite_to.len)
+		TRY(account_mail_check_recipient(
+			import->request, add->row->invite_to, false, &add->invite_to));
+	buf_printf(next_detail(add), "invitation%s" SLICE_FMT, add->invite_to.len ? " to " : "",
+		SLICE_ARG(add->invite_to));
+	return NULL;
+}
+
+/* An interrupted import may have left a user with neither a password nor an invitation. */
+static struct error *plan_missing_invitation(
+	struct import *import, struct addition *add, struct slice address)
+{
+	struct user_info user;
+	bool is_invited;
+	TRY(user_get(import->op, import->accounts, address, &user));
+	if (user.password.len || !user.is_enabled)
+		return NULL;
+	TRY(link_find(import->op, import->accounts, &user, LINK_INVITATION, &(struct user_link){0},
+		&is_invited));
+	return is_invited ? NULL : plan_invitation(import, add, address);
+}
+
 static struct error *plan_password(struct import *import, struct addition *add)
 {
 	struct op *op = import->op;
 	const struct sheet_row *row = add->row;
+	if (import->invites && !row->password.len && !row->hash.len)
+		return row->is_disabled ? NULL : plan_invitation(import, add, add->user.address);
 	if (row->password.len) {
 		if (strchr("{$", AT(row->password, 0)) &&
 			!foreign_hash_parse(op, row->password, &add->secret, &add->is_clear))
@@ -386,7 +423,10 @@ static struct error *plan_user(struct import *import, struct addition *add, stru
 		return op_fail(op, ERR_INVALID, "line %zu has this user too", first->line);
 	if (is_there) {
 		TRY(note_differences(import, add, address));
-		return check_name(import, add, address);
+		TRY(check_name(import, add, address));
+		return import->invites && first == row
+			       ? plan_missing_invitation(import, add, address)
+			       : NULL;
 	}
 	if (first != row)
 		return NULL;
@@ -719,7 +759,7 @@ static struct error *store_user(struct import *import, const struct addition *ad
 	return NULL;
 }
 
-static struct error *store_row(struct import *import, const struct addition *add)
+static struct error *store_row(struct import *import, struct addition *add)
 {
 	struct op *op = import->op;
 	for (size_t i = 0; i < add->domain_count; i++) {
@@ -755,7 +795,12 @@ static struct error *store_row(struct import *import, const struct addition *add
 				" of " SLICE_FMT,
 				SLICE_ARG(link->target), SLICE_ARG(link->alias));
 	}
-	return NULL;
+	if (!add->invited.len)
+		return NULL;
+
+	struct user_info user;
+	TRY(user_get(op, import->accounts, add->invited, &user));
+	return admin_invite(import->request, &user, add->invite_to, INVITATION_DAYS, &add->url);
 }
 
 /* An error is the store's, so the next rows would fail too. */
@@ -776,16 +821,17 @@ static struct error *import_row(struct import *import, const struct sheet_row *r
 	if (err)
 		result = FAILED;
 	else if (add.user.address.len || add.nameless.address.len || add.link_count ||
-		 add.forwarder.len || add.domain_alias.alias.len)
+		 add.forwarder.len || add.domain_alias.alias.len || add.invited.len)
 		result = ADDED;
 	json_t *count = json_object_get(report, results[result]);
 	json_integer_set(count, json_integer_value(count) + 1);
 	struct slice detail =
 		err ? slice_from_cstr(error_chain(&op->arena, err)) : buf_as_slice(&add.detail);
 	json_array_append_new(json_object_get(report, "rows"),
-		json_pack("{s:I, s:o, s:o, s:s, s:o}", "line", (json_int_t)row->line, "address",
-			admin_json_text(row->address), "name", admin_json_text(row->name), "result",
-			results[result], "detail", admin_json_text(detail)));
+		json_pack("{s:I, s:o, s:o, s:s, s:o, s:s*}", "line", (json_int_t)row->line,
+			"address", admin_json_text(row->address), "name",
+			admin_json_text(row->name), "result", results[result], "detail",
+			admin_json_text(detail), "url", add.url));
 	return NULL;
 }
 
@@ -874,11 +920,14 @@ static struct error *post_sheet(struct admin_request *request)
 		.op = op,
 		.accounts = request->context->accounts,
 		.is_dry_run = json_is_true(json_object_get(request->body, "dry_run")),
+		.invites = json_is_true(json_object_get(request->body, "invite")),
 		.makes_domains = json_is_true(json_object_get(request->body, "create_domains"))};
 	struct slice after = admin_text_field(request, "after"), bytes;
 	uint64_t first = 0;
 	if (after.len && !slice_parse_u64(after, &first))
 		return op_fail(op, ERR_INVALID, "\"after\" must be the \"next\" of a response");
+	if (import.invites)
+		TRY(account_mail_require_links(request));
 	if (import.makes_domains && request->caller.domains.len)
 		return op_fail(
 			op, ERR_DENIED, "a token restricted to one domain may not add domains");

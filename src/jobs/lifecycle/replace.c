@@ -7,6 +7,7 @@
 #include "mail/store/follow.h"
 #include "mta/limits/limits.h"
 #include "storage/engine/reserve.h"
+#include "users/auth/link.h"
 #include "users/auth/totp.h"
 #include "users/directory/ldap/ldap_users.h"
 #include "users/directory/rename.h"
@@ -140,6 +141,9 @@ struct error *lifecycle_make_way(struct op *op, const struct lifecycle *life, st
 	if (!life->user.is_leaving && life->user.password.len && !is_from_ldap(&life->user)) {
 		TRY(read_password(op, life, &password));
 		TRY(user_set_password(op, life->accounts, heir, &password));
+		struct user_info renamed;
+		TRY(user_get(op, life->accounts, heir, &renamed));
+		TRY(links_remove_all(op, life->accounts, renamed.account));
 	}
 	TRY(pass_on_quota(op, life, heir));
 	return remove_user(op, &keeping);

@@ -14,6 +14,8 @@
 const struct way_type way_types[WAY_KIND_COUNT] = {
 	[WAY_PASSWORD] =     {"password",     way_find_password,       way_end_password,   "Replace", ENDING_ACCESS},
 	[WAY_TOTP] =         {"totp",         way_find_totp,           way_end_totp,       "Turn off", ALWAYS},
+	[WAY_LINK] =         {"link",         way_find_links,          way_end_links,      "Revoke", ENDING_ACCESS},
+	[WAY_RECOVERY_ADDRESS] = {"recovery-address", way_find_recovery_address, way_end_links, "Remove", ENDING_ACCESS},
 	[WAY_APP_PASSWORD] = {"app-password", way_find_user_tokens,    way_end_user_token, "Revoke", ALWAYS},
 	[WAY_TOKEN] =        {"token",        way_find_user_tokens,    way_end_user_token, "Revoke", ALWAYS},
 	[WAY_API_TOKEN] =    {"api-token",    way_find_api_tokens,     way_end_api_token,  "Revoke", ALWAYS},

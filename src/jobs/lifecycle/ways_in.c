@@ -6,6 +6,7 @@
 #include "users/auth/admin_token.h"
 #include "users/auth/delegation.h"
 #include "users/auth/delegation_index.h"
+#include "users/auth/link.h"
 #include "users/auth/password.h"
 #include "users/auth/server_rights.h"
 #include "users/auth/token.h"
@@ -52,6 +53,43 @@ struct error *way_find_totp(
 struct error *way_end_totp(struct op *op, const struct lifecycle *life, const struct way *way)
 {
 	return totp_disable(op, life->accounts, life->user.account);
+}
+
+struct error *way_find_links(
+	struct op *op, const struct lifecycle *life, enum way_kind kind, struct ways *ways)
+{
+	static const char *const texts[LINK_KIND_COUNT] = {[LINK_INVITATION] = "the invitation",
+		[LINK_RESET] = "the link for a forgotten password",
+		[LINK_CONFIRMATION] = "the link that confirms a recovery address"};
+	for (enum link_kind one = 0; one < LINK_KIND_COUNT; one++) {
+		struct user_link link;
+		bool found;
+		TRY(link_find(op, life->accounts, &life->user, one, &link, &found));
+		if (found)
+			ways_add(op, ways, kind,
+				arena_printf(&op->arena, "%s%s", texts[one],
+					link.sent_to.len ? ", sent to" : ""),
+				link.sent_to);
+	}
+	return NULL;
+}
+
+/* A damaged address is listed, so that it is deleted. */
+struct error *way_find_recovery_address(
+	struct op *op, const struct lifecycle *life, enum way_kind kind, struct ways *ways)
+{
+	struct slice address = SLICE_NONE;
+	struct error *err = recovery_address_get(op, life->accounts, life->user.account, &address);
+	if (err && err->kind != ERR_CORRUPT)
+		return err;
+	if (err || address.len)
+		ways_add(op, ways, kind, "the recovery address", address);
+	return NULL;
+}
+
+struct error *way_end_links(struct op *op, const struct lifecycle *life, const struct way *way)
+{
+	return links_remove_all(op, life->accounts, life->user.account);
 }
 
 static enum token_kind token_kind_of(enum way_kind kind)

@@ -18,6 +18,7 @@ struct intake_request {
 	struct rule_client client;
 	const struct auth_results *auth; /* NULL: not checked yet */
 	struct slice signed_content;     /* as received, for DKIM; empty: mail->content */
+	bool lifts_spam_verdict;         /* as an allow list does, for every recipient */
 };
 
 enum outcome_kind {

@@ -78,6 +78,7 @@ struct domain {
 	/* From feature level 9 on: 64 bits of the id of the tenant that has released the domain. 0
 	 * while it has a tenant. */
 	uint64_t released_by;
+	uint64_t requires_two_step; /* from feature level 9 on */
 };
 
 extern const struct table domain_table;

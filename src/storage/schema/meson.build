@@ -43,6 +43,7 @@ sources += files(
   'unsent.c',
   'upgrade.c',
   'upload.c',
+  'user_link.c',
   'user_token.c',
 )
 

@@ -41,6 +41,7 @@
 #include "storage/schema/unsent.h"
 #include "storage/schema/upgrade.h"
 #include "storage/schema/upload.h"
+#include "storage/schema/user_link.h"
 #include "storage/schema/user_token.h"
 
 /* Each table with its owner and its backup policy: see table_policy.h. The id 160 belongs to the
@@ -69,6 +70,8 @@
 	X(task,                SERVER,        LEFT_OUT) \
 	X(admin_token,         USER_OR_DOMAIN, COPIED) \
 	X(user_token,          USER,          COPIED) \
+	X(user_link,           USER,          LEFT_OUT) \
+	X(recovery_address,    USER,          COPIED) \
 	X(push_subscription,   USER,          COPIED) \
 	X(push_key,            SERVER,        COPIED) \
 	X(cursor,              TOMBSTONE,     LEFT_OUT) \

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/json_text.h"
+#include "users/auth/first_login.h"
 #include "users/auth/login_name.h"
 #include "users/auth/oidc_provider.h"
 #include "users/auth/settings.h"
@@ -169,6 +170,16 @@ static struct error *find_user(struct op *op, const struct auth_backend *backend
 	}
 	check->user = login_name_qualify(op, check->user);
 	TRY(backend->find_identity(op, backend, check->user, ret_identity, &may_log_in));
+	if (!may_log_in && oidc_config.creates_users && backend->accounts) {
+		struct error *err = first_login_create_user(op, backend->accounts, check->user);
+		if (err && err->kind == ERR_LIMIT) {
+			check->problem =
+				"its user is unknown, and the tenant has no room for another";
+			return NULL;
+		}
+		TRY(err);
+		TRY(backend->find_identity(op, backend, check->user, ret_identity, &may_log_in));
+	}
 	/* To the provider, "ann+x" and "ann" are different people. */
 	if (!may_log_in || ret_identity->is_by_former_address ||
 		(has_plus(check->user) && !has_plus(ret_identity->address)))

@@ -176,7 +176,7 @@ static struct error *check_actor(struct op *op, const struct sasl_terms *terms,
 	const struct auth_identity identity = {
 		.account = actor->account, .address = actor->address};
 	bool suffices = !actor->is_disabled;
-	if (suffices && (actor->has_user || login_config.requires_app_passwords))
+	if (suffices)
 		TRY(password_suffices(op, backend, &identity, &suffices));
 	if (suffices)
 		TRY(login_policy_allows(op, backend,

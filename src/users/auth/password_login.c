@@ -11,7 +11,7 @@
 #include "users/auth/totp.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "users/directory/account.h"
+#include "users/directory/login_terms.h"
 
 #define ABANDONED_AFTER_NS (2 * NS_PER_S)
 
@@ -25,10 +25,19 @@ bool login_is_abandoned(enum client_presence presence, uint64_t waited_ns)
 	       (presence == CLIENT_CLOSED && lane_has_waiting_tasks(LANE_AUTH));
 }
 
+struct error *second_factor_is_required(
+	struct op *op, struct accounts *accounts, struct slice address, bool *ret_is)
+{
+	*ret_is = login_config.requires_app_passwords;
+	return *ret_is || !accounts ? NULL
+				    : domain_requires_two_step(op, accounts, address, ret_is);
+}
+
 struct error *password_suffices(struct op *op, const struct auth_backend *backend,
 	const struct auth_identity *identity, bool *ret_does)
 {
-	bool is_refused = login_config.requires_app_passwords;
+	bool is_refused;
+	TRY(second_factor_is_required(op, backend->accounts, identity->address, &is_refused));
 	if (!is_refused && backend->accounts)
 		TRY(totp_is_enabled(op, backend->accounts, identity->account, &is_refused));
 	if (is_refused)

@@ -29,7 +29,12 @@ MUST_CHECK struct error *password_log_in(struct op *op, const struct auth_backen
 	const struct password_attempt *attempt, struct auth_identity *ret_identity,
 	enum password_verdict *ret_verdict);
 
+/* Does auth.require_app_passwords or the user's domain refuse a password without a code? `accounts`
+ * may be NULL. */
+MUST_CHECK struct error *second_factor_is_required(
+	struct op *op, struct accounts *accounts, struct slice address, bool *ret_is);
+
 /* May a mail program log in with the user's own password? The answer is no if the user has TOTP, or
- * with auth.require_app_passwords. */
+ * a second factor is required. */
 MUST_CHECK struct error *password_suffices(struct op *op, const struct auth_backend *backend,
 	const struct auth_identity *identity, bool *ret_does);

@@ -47,6 +47,8 @@ const struct setting oidc_settings[] = {
 		.help = "The claim that holds the user's login name. Users must not be able to choose its value."},
 	{"oidc.require_verified_email", SETTING_BOOL, &oidc_config.requires_verified_email, .default_value = "yes",
 		.help = "Refuse the email claim of a token whose email_verified is false. Turn it off only if users cannot change their address at the provider."},
+	{"oidc.create_users", SETTING_BOOL, &oidc_config.creates_users, .default_value = "no",
+		.help = "Create an unknown user of an existing domain at the first login with a valid token. The address must never have been a user's or an alias's."},
 	{"oidc.userinfo", SETTING_BOOL, &oidc_config.asks_userinfo, .default_value = "no",
 		.help = "Ask the provider's userinfo endpoint for the user and role claims that a valid token lacks."},
 	{"oidc.validation", SETTING_CHOICE, &oidc_config.validation, .default_value = "jwks", .choices = validations,

@@ -23,7 +23,7 @@ struct oidc_config {
 	const char *introspection_url, *client_id, *client_secret_file, *ca_file;
 	const char *role_claim, *admin_role, *operate_role, *read_role;
 	const char *admin_audience, *admin_scope;
-	bool requires_verified_email, asks_userinfo;
+	bool requires_verified_email, asks_userinfo, creates_users;
 };
 
 extern struct login_config login_config;

@@ -147,13 +147,20 @@ struct error *totp_is_confirmed(
 	return NULL;
 }
 
+#define WRONG_FIRST_CODE "the code is wrong; check the clock of the device"
+
+struct error *totp_check_offer(struct op *op, struct slice key, struct slice code)
+{
+	return step_of(&op->arena, key, code) ? NULL : op_fail(op, ERR_INVALID, WRONG_FIRST_CODE);
+}
+
 struct error *totp_enable(struct op *op, struct accounts *accounts, struct account_id account,
 	struct slice key, struct slice code, bool is_confirmed, const char **ret_pass)
 {
 	struct stored stored = {0};
 	const struct totp_use use = {step_of(&op->arena, key, code)};
 	if (!use.step)
-		return op_fail(op, ERR_INVALID, "the code is wrong; check the clock of the device");
+		return op_fail(op, ERR_INVALID, WRONG_FIRST_CODE);
 	TRY(read_row(op, accounts, account, TOTP_ROW_KEY, &stored));
 	TRY(read_row(op, accounts, account, TOTP_ROW_USE, &stored));
 	TRY(read_row(op, accounts, account, TOTP_ROW_RECOVERY, &stored));

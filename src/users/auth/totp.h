@@ -20,6 +20,9 @@ MUST_CHECK struct error *totp_is_enabled(
 MUST_CHECK struct error *totp_is_confirmed(struct op *op, struct accounts *accounts,
 	struct account_id account, bool *ret_is_confirmed);
 
+/* ERR_INVALID: the code is not that of this key. It stores nothing. */
+MUST_CHECK struct error *totp_check_offer(struct op *op, struct slice key, struct slice code);
+
 /* ERR_INVALID: the code is not that of this key. The caller ends the user's sessions. */
 MUST_CHECK struct error *totp_enable(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice key, struct slice code, bool is_confirmed,

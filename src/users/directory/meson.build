@@ -24,6 +24,7 @@ sources += files(
   'ldap/ldap_users.c',
   'moving/old_server.c',
   'moving/residence.c',
+  'login_terms.c',
   'operator.c',
   'overrides.c',
   'quota/quota.c',

@@ -8,6 +8,7 @@
 #include "mail/store/account/setting_note.h"
 #include "users/directory/ldap/ldap_search.h"
 #include "users/directory/ldap/ldap_users.h"
+#include "users/directory/login_terms.h"
 #include "users/directory/overrides.h"
 #include "users/directory/addresses/rewriting.h"
 
@@ -276,6 +277,7 @@ struct error *user_create(struct op *op, struct accounts *accounts, struct slice
 
 struct editing {
 	const struct password_record *password;
+	const struct slice *replaced; /* the hash that the enabled user must have; NULL: any */
 	const struct quota_limits *quota;
 	const bool *enabled;
 	bool locks, is_by_tenant;
@@ -296,6 +298,9 @@ static struct error *edit_user(struct op *op, void *row, bool found, void *conte
 			  !uuid_equal(editing->account.uuid, user->account_id);
 	if (!found || user->state == RECORD_DELETED || is_another)
 		return op_fail(op, ERR_NOT_FOUND, "no such user");
+	if (editing->replaced &&
+		(user->state != RECORD_LIVE || !slice_equal(user->password, *editing->replaced)))
+		return op_fail(op, ERR_DENIED, "the user has changed in the meantime");
 	if (editing->password)
 		set_password(user, editing->password);
 	if (editing->quota) {
@@ -340,7 +345,9 @@ static struct error *write_edit(struct op *op, struct accounts *accounts, struct
 	struct error *err = record_change(op, accounts,
 		&(struct record_change){
 			&user_table, name, ret_row, &ret_row->revision, edit_user, editing});
-	bool ends_access = editing->password || (editing->enabled && !*editing->enabled);
+	/* An override cannot compare the hash that it replaces. */
+	bool ends_access = (editing->password && !editing->replaced) ||
+			   (editing->enabled && !*editing->enabled);
 	if (err && (err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT) && ends_access &&
 		overrides_are_allowed(accounts))
 		err = override_user(op, accounts, name, editing);
@@ -461,6 +468,14 @@ struct error *user_set_password(struct op *op, struct accounts *accounts, struct
 	if (accounts->ldap || wants_ldap)
 		TRY(switch_password_source(op, accounts, address, wants_ldap));
 	return change_user(op, accounts, address, &editing);
+}
+
+struct error *user_replace_password(struct op *op, struct accounts *accounts,
+	const struct user_info *before, const struct password_record *password)
+{
+	struct editing editing = {
+		.password = password, .replaced = &before->password, .account = before->account};
+	return change_user(op, accounts, before->address, &editing);
 }
 
 struct renewal {

@@ -9,8 +9,11 @@ from support.page import TOKEN
 from support.server import PASSWORD
 from support.vault import expunge
 
+WITHOUT_LOGIN = {"POST /v1/forgot-password", "POST /v1/link/open", "POST /v1/link/redeem"}
 OFFERED = {
+    *WITHOUT_LOGIN,
     "GET /v1/caller",
+    *(f"{method} /v1/users/{{address}}/recovery-address" for method in ("GET", "PUT", "DELETE")),
     "PUT /v1/users/{address}/password",
     "GET /v1/users/{address}",
     "GET /v1/users/{address}/quarantine",
@@ -72,7 +75,7 @@ def test_a_user_reaches_no_other_account(site, user, new_user):
     other = new_user()
     ids = [admin(site, "GET", f"/v1/users/{one}")["account"] for one in (user, other)]
     for account in (other, "nobody@example.org", *ids):
-        for route in OFFERED - {"GET /v1/caller"}:
+        for route in OFFERED - WITHOUT_LOGIN - {"GET /v1/caller"}:
             assert ask(site, basic(user), *request_for(route, account))[0] == 403, (route, account)
 
 
@@ -81,7 +84,8 @@ def test_the_admin_listener_accepts_no_user(site, user):
         route: call(site.port("admin"), basic(user), *request_for(route, user))[0] for route in every_route(site)
     }
     open_routes = {"GET /ready", "GET /openapi.json", "GET /v1/sign-in"}
-    assert {route for route, status in statuses.items() if status != 401} == open_routes
+    assert {route for route, status in statuses.items() if status != 401} == open_routes | WITHOUT_LOGIN
+    assert {statuses[route] for route in WITHOUT_LOGIN} == {403}
 
 
 def test_only_the_password_logs_in(site, user, new_user):
@@ -158,7 +162,8 @@ def test_a_token_learns_exactly_the_routes_of_its_role(site, domain):
         return set(call(site.port("admin"), f"Bearer {token}", "GET", "/v1/caller")[1]["routes"])
 
     read, operate, whole = (routes(role=role) for role in ("read", "operate", "admin"))
-    assert read < operate < whole == {*every_route(site), "GET /health"}
+    only_for_users = {*WITHOUT_LOGIN, "PUT /v1/users/{address}/recovery-address"}
+    assert read < operate < whole == {*every_route(site), "GET /health"} - only_for_users
     assert all(route.startswith("GET ") for route in read)
     own = routes(role="admin", domain=domain)
     assert "POST /v1/users" in own and not own & {"GET /v1/overview", "POST /v1/domains", "POST /v1/tokens"}

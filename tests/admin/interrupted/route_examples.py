@@ -53,6 +53,12 @@ WITHOUT_EXAMPLE = {
         "POST certificate/reload",
         "POST extensions/{extension}",
     ],
+    "needs a link from a mail, on the self-service listener; see tests/admin/own_account": [
+        "PUT users/{address}/recovery-address",
+        "POST forgot-password",
+        "POST link/open",
+        "POST link/redeem",
+    ],
     "the background has resolved the commit first; see src/mail/store/uncertain_test.c": [
         "POST uncertain/{operation}/resolve"
     ],
@@ -209,6 +215,14 @@ ACCESS = [
     route("POST users/{address}/app-passwords", {"name": "more"}, creates=True),
     route("DELETE users/{address}/app-passwords/{app_password}"),
     route("POST users/{address}/phones", {"name": "more"}, creates=True, settings=with_phones),
+    route("POST invitations", {"address": NEWCOMER}, settings=with_phones),
+    route(
+        "DELETE users/{address}/invitation",
+        prepare=asking(("POST", "invitations", {"address": ALICE})),
+        settings=with_phones,
+    ),
+    route("DELETE users/{address}/recovery-address"),
+    route("PUT domains/{domain}/two-step", {"required": True}, at=UNUSED),
     route("POST users/{address}/totp"),
     route("PUT users/{address}/totp", totp_body, prepare=offer_totp),
     route("DELETE users/{address}/totp", prepare=turn_on_totp),

@@ -395,3 +395,27 @@ def test_a_token_opens_neither_a_renamed_account_nor_a_successors(tmp_path, prov
         until(lambda: time.time() >= issued + 1)
         node.add_user(user)
         assert (attempt(node, token), attempt(node, provider.token(user))) == ("wrong", "ok")
+
+
+def test_a_first_login_creates_the_user_but_takes_nobodys_address(tmp_path, provider, node):
+    assert attempt(node, provider.token("first@example.org")) == "wrong"
+    settings = settings_for(provider) | {"oidc.create_users": "yes", "auth.administrators": "master@example.org"}
+    with login_server(tmp_path, settings) as server:
+        former, renamed, disabled = (fresh_user(server) for _ in range(3))
+        server.ctl("user", "remove", former)
+        server.ctl("user", "rename", renamed, "kept@example.org")
+        server.ctl("user", "disable", disabled)
+        for alias in ("desk", "gone", "*"):
+            server.ctl("alias", "set", f"{alias}@example.org", "kept@example.org")
+        server.ctl("alias", "remove", "gone@example.org")
+        pattern = {"pattern": "sales-.*", "target": "kept@example.org"}
+        control.succeed(server.data, "PUT", "/v1/domains/example.org/patterns", pattern)
+        before = server.ctl_json("user", "list")
+
+        names = ["desk", "gone", "*", "sales-1", "master", "postmaster", "new+x"]
+        for address in (former, renamed, disabled, "new@example.net", *(f"{name}@example.org" for name in names)):
+            assert attempt(server, provider.token(address)) == "wrong", address
+        assert attempt(server, provider.token("first@example.org", {"email_verified": False})) == "wrong"
+        assert server.ctl_json("user", "list") == before
+        assert [attempt(server, provider.token("first@example.org")) for _ in range(2)] == ["ok", "ok"]
+        assert len(server.ctl_json("user", "list")["users"]) == len(before["users"]) + 1

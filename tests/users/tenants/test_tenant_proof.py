@@ -156,6 +156,7 @@ class World:
             self.server.add_user(user)
         control.request(self.server.data, "DELETE", f"/v1/aliases/new@{domain}")
         control.request(self.server.data, "DELETE", f"/v1/retention/{user}/hold")
+        control.succeed(self.server.data, "PUT", f"/v1/domains/{domain}/two-step", {"required": False})
         try:
             self.server.imap(user).logout()
         except imaplib.IMAP4.error:

@@ -5,6 +5,7 @@
 #include "storage/schema/directory.h"
 #include "storage/schema/message.h"
 #include "storage/schema/totp.h"
+#include "storage/schema/user_link.h"
 #include "storage/schema/user_token.h"
 
 static const struct {
@@ -14,6 +15,7 @@ static const struct {
 	{&user_table, "users (passwords, forwards, scripts, legal holds, removals)"},
 	{&user_token_table, "app passwords"},
 	{&totp_table, "two-step login"},
+	{&recovery_address_table, "recovery addresses"},
 	{&admin_token_table, "admin tokens"},
 	{&delegation_table, "delegates"},
 	{&shared_to_table, "shared folders"},

@@ -18,6 +18,12 @@ static void print_report(json_t *report, bool is_dry_run, bool lists_rows)
 	       *rows = json_object_get(report, "rows");
 	if (lists_rows)
 		ctl_print_table(rows, row_columns);
+	for (size_t i = 0; i < json_array_size(rows); i++) {
+		const json_t *row = json_array_get(rows, i);
+		if (json_object_get(row, "url"))
+			printf("%s %s\n", json_member_text(row, "address"),
+				json_member_text(row, "url"));
+	}
 	printf("%s%lld added, %lld there already, %lld skipped, %lld failed.\n",
 		is_dry_run ? "Nothing was changed. The rows would be: " : "Rows: ",
 		ctl_number_of(report, "added"), ctl_number_of(report, "there_already"),
@@ -53,6 +59,8 @@ int ctl_import_sheet(struct ctl *ctl, struct slice text, const char *format)
 	/* A server that has not been upgraded yet does not know the field. */
 	if (!is_csv)
 		json_object_set_new(ctl->body, "format", json_string(format));
+	if (ctl_has(ctl, "--invite"))
+		json_object_set_new(ctl->body, "invite", json_true());
 	json_auto_t *report = json_pack("{s:[], s:[]}", "rows", "warnings");
 	int code = ctl_add_up(ctl, NULL, report);
 	/* After an error too, the earlier rows have been imported. */

@@ -335,7 +335,8 @@ static int import_users(struct ctl *ctl)
 		.makes_domains = ctl_has(ctl, "--domains")};
 	struct slice text = SLICE_NONE;
 	struct error *err = read_file(&ctl->op, ctl->arguments[0], &text);
-	if (!err && (ctl_has(ctl, "--dry-run") || is_sheet(&ctl->op, ctl->arguments[0], text)))
+	if (!err && (ctl_has(ctl, "--dry-run") || ctl_has(ctl, "--invite") ||
+			    is_sheet(&ctl->op, ctl->arguments[0], text)))
 		return ctl_import_sheet(ctl, text, "csv");
 	if (!err)
 		err = import_text(&ctl->op, &import, text);
@@ -369,8 +370,8 @@ static int export_users(struct ctl *ctl)
 
 /* clang-format off */
 const struct ctl_command ctl_user_file_commands[] = {
-	{"user", "import", "FILE|- [--domain DOMAIN{?domain}] [--domains] [--dry-run]", {"POST /v1/user-sheet", "POST /v1/user-records"},
-		"Creates users and aliases from CSV with a header row, or users from a Dovecot passwd-file or docker-mailserver's account file, keeping password hashes and quotas. Existing users are not changed. --domain applies to names without a domain; --domains creates missing domains. --dry-run previews a CSV file.",
+	{"user", "import", "FILE|- [--domain DOMAIN{?domain}] [--domains] [--dry-run] [--invite]", {"POST /v1/user-sheet", "POST /v1/user-records"},
+		"Creates users and aliases from CSV with a header row, or users from a Dovecot passwd-file or docker-mailserver's account file, keeping password hashes and quotas. Existing users are not changed. --domain applies to names without a domain; --domains creates missing domains. --dry-run previews a CSV file. --invite invites its users who have no password, by mail if the column \"Invite to\" has an address.",
 		"/etc/dovecot/users --domains", .run = import_users, .allows_empty = true},
 	{"alias", "import", "FILE|- [--domain DOMAIN{?domain}] [--domains] [--dry-run]", {"POST /v1/user-sheet"},
 		"Creates aliases, forwards, catch-alls and domain aliases from Postfix's virtual or aliases file. Import the users first. --domain applies to names without a domain; --domains creates missing domains.",

@@ -1,0 +1,10 @@
+#pragma once
+
+/* Creates the user whom a valid access token names, for oidc.create_users. Any thread. */
+
+#include "users/directory/account.h"
+
+/* The user gets no password. It does nothing if the address is or was anybody's, or carries rights.
+ */
+MUST_CHECK struct error *first_login_create_user(
+	struct op *op, struct accounts *accounts, struct slice name);

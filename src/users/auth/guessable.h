@@ -1,0 +1,8 @@
+#pragma once
+
+/* Estimates how soon an attacker would guess a password. Pure, any thread. */
+
+#include "base/op.h"
+
+/* Would it be among the first 100 million guesses of an attacker who knows the user's address? */
+bool password_is_guessable(struct op *op, struct slice password, struct slice address);
