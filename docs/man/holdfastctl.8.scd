@@ -210,6 +210,15 @@ or with *--json*, it prints all fields of the task instead.
 *user quarantine* ADDRESS
 	Lists the quarantined mail for a user.
 
+*user release-spam* ADDRESS MAIL
+	Releases a user's own copy of a mail that was quarantined as spam. Virus filters and rules still apply.
+
+*user scheduled* ADDRESS
+	Lists the mail that a user has scheduled.
+
+*user cancel-scheduled* ADDRESS MAIL
+	Cancels a mail that a user has scheduled.
+
 *user leave* ADDRESS [--forward ADDRESS|--refuse] [--share-with ADDRESS] [--access read|write|full] [--dry-run]
 	Ends a user's access, and lists the steps. New mail stays in the mailbox unless it is forwarded or refused; only mail that stays gets an out-of-office reply. --share-with gives a colleague all folders.
 
@@ -287,6 +296,15 @@ or with *--json*, it prints all fields of the task instead.
 
 *totp disable* ADDRESS
 	Turns two-step login off, as for a user who has lost the phone.
+
+*throwaway list* ADDRESS
+	Lists a user's throw-away addresses.
+
+*throwaway create* ADDRESS NOTE
+	Makes a random address that leads to a user.
+
+*throwaway close* ADDRESS THROWAWAY
+	Closes a throw-away address. It then refuses mail, even if the domain has a catch-all.
 
 *share list* ADDRESS
 	Lists the users and groups that have a whole mailbox.

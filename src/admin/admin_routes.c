@@ -23,11 +23,11 @@ static const struct admin_routes *const tables[] = {&admin_status_routes, &admin
 	&admin_sieve_quota_routes, &admin_sending_limit_routes, &admin_send_as_routes,
 	&admin_alias_sync_routes, &admin_disable_routes, &admin_phone_routes, &admin_leaver_routes,
 	&admin_share_routes, &admin_invitation_routes, &admin_link_routes, &admin_recovery_routes,
-	&admin_totp_routes, &admin_user_summary_routes, &admin_mail_log_routes,
-	&admin_preview_routes, &admin_report_routes, &admin_certificate_routes,
-	&admin_config_routes, &admin_rename_routes, &admin_test_mail_routes,
-	&admin_login_lock_routes, &admin_user_sheet_routes, &admin_tenant_routes,
-	&admin_store_routes, &admin_caller_routes};
+	&admin_scheduled_routes, &admin_throwaway_routes, &admin_totp_routes,
+	&admin_user_summary_routes, &admin_mail_log_routes, &admin_preview_routes,
+	&admin_report_routes, &admin_certificate_routes, &admin_config_routes, &admin_rename_routes,
+	&admin_test_mail_routes, &admin_login_lock_routes, &admin_user_sheet_routes,
+	&admin_tenant_routes, &admin_store_routes, &admin_caller_routes};
 
 #define PAGE_DEFAULT 1000
 #define PAGE_MAX 10000
@@ -67,6 +67,7 @@ static const struct admin_field path_fields[] = {
 	{"identity", ADMIN_UUID, "The id of an identity"},
 	{"token", ADMIN_UUID, "The id of a token"},
 	{"app_password", ADMIN_UUID, "The id of an app password"},
+	{"throwaway", ADMIN_TEXT, "A throw-away address", 0, 1, 320},
 	{"delegate", ADMIN_TEXT, "The address of a delegate", 0, 1, 320},
 	{"grantee", ADMIN_TEXT, "The address of a user or group", 0, 1, 320},
 	{"kind", ADMIN_TEXT, "A kind of query", .choices = kinds},

@@ -44,7 +44,7 @@ logging {{ type = "console"; level = "info"; }}
 lua = "{folder}/rules.lua";
 actions {{
   reject = 20; rewrite_subject = 10; add_header = 6; greylist = 4; subject = "[SPAM] %s";
-  quarantine {{ flags = ["no_threshold"]; }}
+  quarantine {{ {quarantine}; }}
   discard {{ flags = ["no_threshold"]; }}
   phishing {{ flags = ["no_threshold"]; }}
   soft_reject {{ flags = ["no_threshold"]; }}
@@ -71,7 +71,8 @@ worker "rspamd_proxy" {{
 
 
 class Rspamd:
-    def __init__(self, redis_host="127.0.0.1", dns_port=9, more_configuration=""):
+    def __init__(self, redis_host="127.0.0.1", dns_port=9, more_configuration="", quarantine_score=None):
+        self.quarantine = f"score = {quarantine_score}" if quarantine_score else 'flags = ["no_threshold"]'
         self.redis_host, self.dns_port, self.more_configuration = redis_host, dns_port, more_configuration
         self.ports = {name: name_server.free_port() for name in ("normal", "controller", "milter", "redis")}
         self.url = f"http://127.0.0.1:{self.ports['normal']}"
@@ -87,6 +88,7 @@ class Rspamd:
         (folder / "languages").mkdir()
         (folder / "languages/en.json").symlink_to("/usr/share/rspamd/languages/en.json")
         values = {"folder": folder, "password": PASSWORD, "redis_host": self.redis_host, "dns": self.dns_port}
+        values["quarantine"] = self.quarantine
         (folder / "rspamd.conf").write_text(CONFIGURATION.format(**values, **self.ports) + self.more_configuration)
         self.log = folder / "log"
         command = [*counterpart("rspamd", "rspamd"), "--no-fork", "--insecure", "--config", folder / "rspamd.conf"]

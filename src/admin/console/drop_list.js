@@ -1,24 +1,26 @@
 /* The denied and the allowed senders of the server, a domain or a user. */
 
 import { action } from "./action.js";
-import { getList, path } from "./api.js";
+import { caller, getList, path } from "./api.js";
 import { heading, panel } from "./dom.js";
 import { time } from "./format.js";
 import { actionsColumn, table } from "./table.js";
 
 export const ALLOW_NOTE = "It lifts only the spam verdict, and only if SPF or DKIM vouches for the From address.";
 const LISTS = [
-	{ route: "drop-list", id: "sender", verb: "Deny", state: "Denied", note: "Their mail is refused at once, unless a server rule with the condition drop_list decides otherwise." },
-	{ route: "allow-list", id: "allowed", verb: "Allow", state: "Allowed", note: ALLOW_NOTE },
+	{ route: "drop-list", id: "sender", verb: "Deny", state: "Denied", note: "Their mail is refused at once, unless a server rule with the condition drop_list decides otherwise.",
+		ownNote: "Their mail to you is refused." },
+	{ route: "allow-list", id: "allowed", verb: "Allow", state: "Allowed", note: ALLOW_NOTE,
+		ownNote: "Their mail is not treated as spam, if it provably comes from them." },
 ];
 
 /** @type {(list: typeof LISTS[0], ownerUrl: string, whom: string) => Promise<HTMLElement>} */
-async function listPanel({ route, id, verb, state, note }, ownerUrl, whom) {
+async function listPanel({ route, id, verb, state, note, ownNote }, ownerUrl, whom) {
 	/** @param {import("./form.js").Values} entry */
 	const urlOf = ({ sender }) => ownerUrl + path`/${route}/${sender}`;
 	const add = action({ id: `add-${id}`, label: `${verb} a sender`, submit: verb, method: "PUT", url: urlOf, body: () => undefined,
 		fields: [{ name: "sender", label: "Address or domain", type: "address", required: true }], done: "Added the sender." });
-	return panel(`${state} senders`, `For mail to ${whom}. ${note}`, add, table(`${state} senders`, [
+	return panel(`${state} senders`, caller.role === "user" ? ownNote : `For mail to ${whom}. ${note}`, add, table(`${state} senders`, [
 		["Sender", (entry) => entry.sender],
 		["Type", (entry) => entry.type],
 		["Added", (entry) => time(entry.changed_us), "time"],

@@ -4,6 +4,7 @@ import { Problem, ask, authorize, caller, get, may, path } from "./api.js";
 import { appPasswordsPanel } from "./app_passwords.js";
 import { clientSetupPanel } from "./client_setup.js";
 import { byId, facts, fill, make, meter, panel, say } from "./dom.js";
+import { senderListPanels } from "./drop_list.js";
 import { form, submitButton } from "./form.js";
 import { count, quota, size } from "./format.js";
 import { forwardPanel } from "./forward.js";
@@ -11,7 +12,9 @@ import { ownQuarantinePanel } from "./own_quarantine.js";
 import { journalPanel } from "./journal.js";
 import { forgotButton, recoveryPanel } from "./recovery.js";
 import { onSignOut, refresh, start, stop } from "./router.js";
+import { scheduledPanel } from "./scheduled.js";
 import { basic, passwordField, passwordForm } from "./sign_in.js";
+import { throwawaysPanel } from "./throwaways.js";
 import { totpPanel } from "./totp.js";
 import { unicode } from "./unicode.js";
 import { summaryOf, summaryPanels } from "./user_summary.js";
@@ -59,6 +62,9 @@ const SECTIONS = [
 	{ name: "access", title: "Who has access", view: () => summaryOf(caller.name).then(summaryPanels), needs: "/v1/users/*/summary" },
 	{ name: "vacation", title: "Vacation reply", view: () => vacationPanel(caller.name), needs: "/v1/users/*/vacation" },
 	{ name: "forward", title: "Forwarding", view: () => forwardPanel(caller.name), needs: "/v1/users/*/forward" },
+	{ name: "throwaways", title: "Throw-away addresses", view: () => throwawaysPanel(caller.name), needs: "/v1/users/*/throwaways" },
+	{ name: "senders", title: "Senders", view: () => senderListPanels(path`/v1/users/${caller.name}`, "you"), needs: "/v1/users/*/drop-list" },
+	{ name: "scheduled", title: "Scheduled mail", view: () => scheduledPanel(caller.name), needs: "/v1/users/*/scheduled" },
 	{ name: "quarantine", title: "Quarantine", view: (route) => ownQuarantinePanel(caller.name, route), needs: "/v1/users/*/quarantine" },
 	{ name: "journal", title: "Activity", view: (route) => journalPanel(caller.name, route), needs: "/v1/users/*/journal" },
 	{ name: "vault", title: "Deleted mail", view: (route) => vaultPanel(caller.name, route), needs: "/v1/users/*/vault" },

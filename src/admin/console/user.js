@@ -17,7 +17,9 @@ import { journalPanel } from "./journal.js";
 import { quotaAction } from "./quotas.js";
 import { recoveryPanel } from "./recovery.js";
 import { go, hashOf, link, tabs } from "./router.js";
+import { scheduledPanel } from "./scheduled.js";
 import { table } from "./table.js";
+import { throwawaysPanel } from "./throwaways.js";
 import { summaryOf, summaryPanels } from "./user_summary.js";
 import { vacationPanel } from "./vacation.js";
 import { vaultPanel } from "./vault.js";
@@ -139,7 +141,8 @@ export async function userView(route) {
 			return [await locksPanel(url), accountPanel(user, url, summary), storagePanel(user, url), summaryPanels(summary)];
 		}],
 		["folders", "Folders", () => foldersPanel(address, route)],
-		["delivery", "Delivery", () => Promise.all([forwardPanel(address), vacationPanel(address), senderListPanels(url, "this user")])],
+		["delivery", "Delivery", () => Promise.all([forwardPanel(address), vacationPanel(address), senderListPanels(url, "this user"), throwawaysPanel(address)])],
+		may("GET", `${url}/scheduled`) && ["scheduled", "Scheduled mail", () => scheduledPanel(address)],
 		["identities", "Identities", () => identitiesPanel(address)],
 		["access", "Access", () => Promise.all([accessPanels(address), recoveryPanel(address)])],
 		may("GET", `${url}/journal`) && ["journal", "Activity", () => journalPanel(address, route)],

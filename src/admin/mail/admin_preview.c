@@ -1,4 +1,5 @@
-/* The routes that show quarantined mail without its content: as text, and to its recipient. */
+/* The routes that show quarantined mail without its content: as text, and to its recipient, who can
+ * release spam. */
 
 #include "users/activity/mail_log.h"
 #include "users/activity/recorder.h"
@@ -6,7 +7,9 @@
 #include "format/text/encoded_word.h"
 #include "admin/admin_private.h"
 #include "mta/intake/admission.h"
+#include "mta/intake/release.h"
 #include "mta/repository/manage.h"
+#include "users/directory/addresses/own_address.h"
 #include "users/directory/tenants/tenants.h"
 
 #define TEXT_READ_MAX KIB(64)
@@ -26,6 +29,7 @@ static const struct admin_field own_mail_fields[] = {
 	{"stored_us", ADMIN_TIME, "When it was quarantined"},
 	{"sender", ADMIN_TEXT, "The envelope sender; empty for a bounce"},
 	{"subject", ADMIN_TEXT, "The subject"},
+	{"releasable", ADMIN_BOOL, "Whether the user can release it"},
 	{0},
 };
 static const struct admin_field own_fields[] = {
@@ -126,6 +130,32 @@ static struct error *is_for(struct admin_request *request, const struct reposito
 	return NULL;
 }
 
+/* Earlier mail was for a former owner of the address. */
+static bool is_recent(const struct repository_mail *mail, const struct user_info *user)
+{
+	return uuid_made_at_us(mail->id) >=
+	       MAX_OF(user->created_us, user->successor_since_us) / 1000 * 1000;
+}
+
+/* Finds the recipient that is the user's alone, in a mail that was held as spam. *ret_index is
+ * mail->recipient_count if there is none. */
+static struct error *find_releasable(struct admin_request *request,
+	const struct repository_mail *mail, struct account_id account, size_t *ret_index)
+{
+	*ret_index = mail->recipient_count;
+	for (size_t i = 0; i < mail->recipient_count && release_is_for_spam(mail); i++) {
+		bool is_own = false;
+		if (!mail->recipients[i].is_relayed)
+			TRY(account_owns_address(&request->op, request->context->accounts, account,
+				mail->recipients[i].address, &is_own));
+		if (is_own) {
+			*ret_index = i;
+			break;
+		}
+	}
+	return NULL;
+}
+
 /* The reason and the other recipients are the administrator's to know. */
 static struct error *list_own(struct admin_request *request)
 {
@@ -147,26 +177,73 @@ static struct error *list_own(struct admin_request *request)
 			break;
 		}
 		TRY(is_for(request, mail, user.account, &is_own));
-		/* Earlier mail was for a former owner of the address. */
-		if (is_own &&
-			uuid_made_at_us(mail->id) >=
-				MAX_OF(user.created_us, user.successor_since_us) / 1000 * 1000)
-			json_array_append_new(
-				mails, json_pack("{s:s, s:I, s:o, s:o}", "id",
-					       uuid_text(&op->arena, mail->id), "stored_us",
-					       (json_int_t)uuid_made_at_us(mail->id), "sender",
-					       admin_json_text(mail->envelope.sender), "subject",
-					       admin_json_text(mail->envelope.subject)));
+		if (!is_own || !is_recent(mail, &user))
+			continue;
+		size_t index;
+		TRY(find_releasable(request, mail, user.account, &index));
+		json_array_append_new(
+			mails, json_pack("{s:s, s:I, s:o, s:o, s:b}", "id",
+				       uuid_text(&op->arena, mail->id), "stored_us",
+				       (json_int_t)uuid_made_at_us(mail->id), "sender",
+				       admin_json_text(mail->envelope.sender), "subject",
+				       admin_json_text(mail->envelope.subject), "releasable",
+				       index < mail->recipient_count));
 	}
 	request->answer = json_pack("{s:O, s:s?}", "mails", mails, "next",
 		uuid_is_nil(page.next) ? NULL : uuid_text(&op->arena, page.next));
 	return NULL;
 }
 
+/* Another user's mail looks like none at all. */
+static struct error *find_own(struct admin_request *request, const struct user_info *user,
+	struct repository_mail *ret_mail)
+{
+	struct op *op = &request->op;
+	struct uuid id;
+	bool is_own = false;
+	struct error *err = uuid_parse(request->parts[4], &id)
+				    ? repository_get(op, request->context->store,
+					      SLICE(REPOSITORY_QUARANTINE), id, ret_mail)
+				    : op_fail(op, ERR_NOT_FOUND, "this is not the id of a mail");
+	if (err && err->kind != ERR_NOT_FOUND)
+		return err;
+	if (!err && is_recent(ret_mail, user))
+		TRY(is_for(request, ret_mail, user->account, &is_own));
+	return is_own ? NULL : op_fail(op, ERR_NOT_FOUND, "the user has no such quarantined mail");
+}
+
+static struct error *release_own(struct admin_request *request)
+{
+	struct op *op = &request->op;
+	struct user_info user;
+	struct repository_mail mail = {0};
+	struct memory_reservation memory;
+	size_t index;
+	bool is_held = false;
+	TRY(admin_path_user(request, &user));
+	TRY(find_own(request, &user, &mail));
+	TRY(find_releasable(request, &mail, user.account, &index));
+	if (index == mail.recipient_count)
+		return op_fail(
+			op, ERR_DENIED, "only the server's administrator can release this mail");
+
+	TRY(admission_reserve_memory(op, 0, mail.envelope.size, &memory));
+	struct error *err = repository_read_content(op, request->context->store, &mail);
+	if (!err)
+		err = release_spam(op, request->context->delivery, request->context->rules, &mail,
+			index, &is_held);
+	memory_release(&memory);
+	if (!err && is_held)
+		return op_fail(op, ERR_EXISTS,
+			"another check has stopped this mail; ask your administrator");
+	return err;
+}
+
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/repositories/{repository}/mails/{mail}/preview", ADMIN_ADMIN, ADMIN_SERVER, 200, preview, "Shows the text of a mail in a repository, and lists its attachments", NULL, NULL, preview_fields, .is_audited = true},
 	{"GET", "v1/users/{address}/quarantine", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 200, list_own, "Lists the quarantined mail for one user", NULL, NULL, own_fields, NULL, true},
+	{"POST", "v1/users/{address}/quarantine/{mail}/release", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, release_own, "Releases one user's copy of a mail that was quarantined as spam"},
 };
 /* clang-format on */
 const struct admin_routes admin_preview_routes = ADMIN_ROUTES(routes);

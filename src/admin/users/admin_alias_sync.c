@@ -9,6 +9,7 @@
 #include "format/text/encoding.h"
 #include "users/directory/addresses/inbound_route.h"
 #include "users/directory/addresses/targets.h"
+#include "users/directory/addresses/throwaways.h"
 
 /* More removals than this, if they are also more than a tenth of the aliases, need `force`. */
 #define REMOVALS_WITHOUT_FORCE 5
@@ -169,6 +170,9 @@ static struct error *read_row(struct sync *sync, const struct sheet_row *row)
 		return NULL;
 	}
 
+	if (looks_like_throwaway(entry.address))
+		return NULL;
+
 	const struct entry *first = hash_map_find(&sync->by_address, entry.address);
 	if (first)
 		return op_fail(op, ERR_INVALID, "line %zu has this name too", first->line);
@@ -241,7 +245,8 @@ static struct error *compare_with_stored(struct sync *sync)
 		part.after = part.last;
 		TRY(alias_list_stored(sync->op, sync->accounts, &part, &aliases, &count));
 		for (const struct alias_info *alias = aliases; alias != aliases + count; alias++) {
-			if (slice_starts_with(alias->address, FORWARD_PREFIX))
+			if (slice_starts_with(alias->address, FORWARD_PREFIX) ||
+				looks_like_throwaway(alias->address))
 				continue;
 			struct entry *entry = hash_map_find(&sync->by_address, alias->address);
 			sync->stored_count++;

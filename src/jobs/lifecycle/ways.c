@@ -31,6 +31,7 @@ const struct way_type way_types[WAY_KIND_COUNT] = {
 	[WAY_VACATION] =     {"vacation",     way_find_vacation,       way_end_vacation,   "Turn off", ON_LOCKDOWN, true},
 	[WAY_IDENTITY] =     {"identity",     way_find_identities,     way_end_identity,   "Remove", ON_LOCKDOWN, true},
 	[WAY_SEND_AS] =      {"send-as",      way_find_send_as,        way_end_send_as,    "Revoke", ON_LEAVING},
+	[WAY_THROWAWAY] =    {"throwaway",    way_find_throwaways,     way_end_throwaway,  "Close", ON_REMOVAL},
 	[WAY_GROUP] =        {"group",        way_find_aliases,        NULL},
 	[WAY_ALIAS] =        {"alias",        way_find_aliases,        NULL},
 };

@@ -6,6 +6,7 @@
 #include "mail/store/store.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/push.h"
+#include "users/directory/addresses/throwaways.h"
 #include "users/directory/addresses/memberships.h"
 #include "users/directory/addresses/rewriting.h"
 #include "users/directory/addresses/send_as.h"
@@ -197,4 +198,22 @@ struct error *way_find_aliases(
 			ways_visible_name(life, one->address));
 	}
 	return NULL;
+}
+
+struct error *way_find_throwaways(
+	struct op *op, const struct lifecycle *life, enum way_kind kind, struct ways *ways)
+{
+	struct throwaway_info *all;
+	size_t count;
+	TRY(throwaway_list(op, life->accounts, &life->user, &all, &count));
+	for (size_t i = 0; i < count; i++)
+		if (all[i].is_open)
+			ways_add(op, ways, kind, "the throw-away address", all[i].address);
+	return NULL;
+}
+
+/* The alias stays, so that a catch-all does not get a removed user's spam. */
+struct error *way_end_throwaway(struct op *op, const struct lifecycle *life, const struct way *way)
+{
+	return throwaway_close(op, life->accounts, &life->user, way->name);
 }

@@ -22,7 +22,7 @@ way_finder way_find_password, way_find_totp, way_find_links, way_find_recovery_a
 	way_find_user_tokens, way_find_api_tokens, way_find_server_rights, way_find_delegates,
 	way_find_owners, way_find_shares, way_find_push, way_find_forwards, way_find_script,
 	way_find_script_targets, way_find_vacation, way_find_identities, way_find_send_as,
-	way_find_aliases;
+	way_find_throwaways, way_find_aliases;
 way_ender way_end_password, way_end_totp, way_end_links, way_end_user_token, way_end_api_token,
 	way_end_delegation, way_end_share, way_end_push, way_end_forward, way_end_script,
-	way_end_vacation, way_end_identity, way_end_send_as;
+	way_end_vacation, way_end_identity, way_end_send_as, way_end_throwaway;

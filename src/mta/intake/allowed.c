@@ -115,7 +115,8 @@ void plan_find_allowed_author(struct plan *plan)
 
 bool plan_allows_author(struct plan *plan, const struct delivery_recipient *recipient)
 {
-	return plan->has_allowed_author && is_listed(plan, recipient);
+	return plan->request->lifts_spam_verdict ||
+	       (plan->has_allowed_author && is_listed(plan, recipient));
 }
 
 bool plan_author_is_unproven(const struct plan *plan)

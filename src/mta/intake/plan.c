@@ -160,7 +160,8 @@ static struct scan_verdict scan(struct plan *plan)
 		.content = mail->content,
 		.is_trusted = client->is_trusted,
 		.tls_version = client->tls_version,
-		.defers_spam_verdict = plan->has_allowed_author || plan->may_have_allowed_author};
+		.defers_spam_verdict = request->lifts_spam_verdict || plan->has_allowed_author ||
+				       plan->may_have_allowed_author};
 	scan_message(op, request->rules->options.scanners, &question, &verdict);
 	plan->facts.is_spam_tested = verdict.is_spam_tested;
 	plan->facts.spam_score = verdict.spam_score;

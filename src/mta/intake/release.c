@@ -4,6 +4,7 @@
 
 #include "base/hash_map.h"
 #include "mta/repository/manage.h"
+#include "mta/scan/scan.h"
 #include "users/directory/tenants/tenants.h"
 #include "mta/envelope/ownership.h"
 
@@ -252,8 +253,10 @@ struct error *release_mail(
 		error_chain(&op->arena, first));
 }
 
-struct error *reprocess_mail(struct op *op, const struct delivery_service *service,
-	struct rules *rules, const struct repository_mail *stored)
+/* The mail stays in the repository. */
+static struct error *process_again(struct op *op, const struct delivery_service *service,
+	struct rules *rules, const struct repository_mail *stored, bool lifts_spam_verdict,
+	struct intake_result *ret_result)
 {
 	const struct repository_envelope *envelope = &stored->envelope;
 	struct owners owners = {0};
@@ -268,6 +271,7 @@ struct error *reprocess_mail(struct op *op, const struct delivery_service *servi
 		.recipient_count = count,
 		/* What comes from the queue is already past the data stage. */
 		.rules = slice_equal(envelope->protocol, SLICE("queue")) ? NULL : rules,
+		.lifts_spam_verdict = lifts_spam_verdict,
 		.client = {.listener = envelope->protocol,
 			.address = envelope->client_address,
 			.helo = envelope->helo,
@@ -275,10 +279,55 @@ struct error *reprocess_mail(struct op *op, const struct delivery_service *servi
 			.is_trusted = envelope->login.len || envelope->flags & QUEUE_MAY_SIGN}};
 	for (size_t i = 0; i < count && !err; i++)
 		err = errors[i];
-	if (!err)
-		err = failure_of(op, intake(op, service, &request).replies);
-	if (!err)
-		return repository_delete(op, service->store, stored, 1);
-	return op_fail(op, kind_of_stay(err), "the mail stays in the repository: %s",
-		error_chain(&op->arena, err));
+	if (!err) {
+		*ret_result = intake(op, service, &request);
+		err = failure_of(op, ret_result->replies);
+	}
+	return err ? op_fail(op, kind_of_stay(err), "the mail stays in the repository: %s",
+			     error_chain(&op->arena, err))
+		   : NULL;
+}
+
+struct error *reprocess_mail(struct op *op, const struct delivery_service *service,
+	struct rules *rules, const struct repository_mail *stored)
+{
+	TRY(process_again(op, service, rules, stored, false, &(struct intake_result){0}));
+	return repository_delete(op, service->store, stored, 1);
+}
+
+/* A module of rspamd that forces the action, such as antivirus, adds a text after a colon. */
+bool release_is_for_spam(const struct repository_mail *stored)
+{
+	const struct slice reason = stored->envelope.reason;
+	return slice_starts_with(reason, SLICE(SCAN_SPAM_REASON)) &&
+	       slice_find_char(reason, ':') == reason.len && stored->envelope.spam_level &&
+	       stored->envelope.virus_level <= 1;
+}
+
+struct error *release_spam(struct op *op, const struct delivery_service *service,
+	struct rules *rules, const struct repository_mail *stored, size_t recipient,
+	bool *ret_is_held)
+{
+	struct repository_mail own = *stored, rest = *stored;
+	struct intake_result result = {0};
+	own.recipients += recipient;
+	own.recipient_count = 1;
+	TRY(process_again(op, service, rules, &own, true, &result));
+	*ret_is_held = true;
+	for (size_t i = 0; i < result.outcome_count; i++) {
+		const struct intake_outcome *outcome = &result.outcomes[i];
+		if (!outcome->is_copy && (outcome->is_direct || outcome->kind == OUTCOME_STORED ||
+						 outcome->kind == OUTCOME_QUEUED))
+			*ret_is_held = false;
+	}
+
+	struct repository_recipient *others =
+		ARENA_ARRAY(&op->arena, struct repository_recipient, stored->recipient_count);
+	rest.recipients = others;
+	rest.recipient_count = 0;
+	for (size_t i = 0; i < stored->recipient_count; i++)
+		if (i != recipient)
+			others[rest.recipient_count++] = stored->recipients[i];
+	return rest.recipient_count ? repository_save_recipients(op, service->store, &rest)
+				    : repository_delete(op, service->store, stored, 1);
 }

@@ -13,3 +13,13 @@ MUST_CHECK struct error *release_mail(struct op *op, const struct delivery_servi
 /* Takes it through the current filters and data rules. If they refuse it, nobody is notified. */
 MUST_CHECK struct error *reprocess_mail(struct op *op, const struct delivery_service *service,
 	struct rules *rules, const struct repository_mail *stored);
+
+/* Was the mail quarantined for its spam score alone? */
+bool release_is_for_spam(const struct repository_mail *stored);
+
+/* Takes such a mail through the filters and data rules again without the spam verdict, for one of
+ * its recipients. The first verdict may have hidden that of a virus filter or a rule. *ret_is_held:
+ * one of those has now kept or discarded the mail. */
+MUST_CHECK struct error *release_spam(struct op *op, const struct delivery_service *service,
+	struct rules *rules, const struct repository_mail *stored, size_t recipient,
+	bool *ret_is_held);

@@ -164,7 +164,7 @@ static struct slice reply_of(struct scan *scan, const struct rspamd_action *acti
 			arena, "%s %s", action->code, text.len ? text.ptr : action->text));
 	if (action->action != SCAN_QUARANTINE)
 		return SLICE_NONE;
-	return slice_from_cstr(arena_printf(arena, "rspamd score %.2f%s%s",
+	return slice_from_cstr(arena_printf(arena, SCAN_SPAM_REASON "%.2f%s%s",
 		scan->verdict.spam_score, text.len ? ": " : "", text.ptr));
 }
 

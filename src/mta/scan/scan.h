@@ -36,6 +36,9 @@ struct scan_request {
 	bool defers_spam_verdict; /* the caller applies it, to some of the recipients */
 };
 
+/* The reason begins so if rspamd has quarantined the mail. */
+#define SCAN_SPAM_REASON "rspamd score "
+
 /* From the mildest to the strictest. */
 enum scan_action { SCAN_ACCEPT, SCAN_JUNK, SCAN_QUARANTINE, SCAN_DISCARD, SCAN_REFUSE };
 

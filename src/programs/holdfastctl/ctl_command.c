@@ -15,6 +15,7 @@ const struct ctl_group ctl_groups[] = {
 	{"user-token", "Manage the tokens with which users log in to JMAP"},
 	{"app-password", "Manage the passwords of users' devices"},
 	{"totp", "Manage a user's two-step login"},
+	{"throwaway", "Manage a user's throw-away addresses"},
 	{"share", "Give a whole mailbox, such as info@, to colleagues"},
 	{"delegate", "Manage who may log in as another user"},
 	{"alias", "Manage aliases and groups", .is_common = true},

@@ -39,6 +39,7 @@ sources += files(
   'sites.c',
   'sort_block.c',
   'tables.c',
+  'throwaway.c',
   'totp.c',
   'unsent.c',
   'upgrade.c',

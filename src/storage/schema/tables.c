@@ -37,6 +37,7 @@
 #include "storage/schema/sites.h"
 #include "storage/schema/sort_block.h"
 #include "storage/schema/table_policy.h"
+#include "storage/schema/throwaway.h"
 #include "storage/schema/totp.h"
 #include "storage/schema/unsent.h"
 #include "storage/schema/upgrade.h"
@@ -72,6 +73,7 @@
 	X(user_token,          USER,          COPIED) \
 	X(user_link,           USER,          LEFT_OUT) \
 	X(recovery_address,    USER,          COPIED) \
+	X(throwaway,           USER,          COPIED) \
 	X(push_subscription,   USER,          COPIED) \
 	X(push_key,            SERVER,        COPIED) \
 	X(cursor,              TOMBSTONE,     LEFT_OUT) \

@@ -12,6 +12,7 @@ sources += files(
   'addresses/send_as.c',
   'addresses/srs.c',
   'addresses/targets.c',
+  'addresses/throwaways.c',
   'directory.c',
   'domain_removal.c',
   'domains.c',

@@ -59,6 +59,9 @@ WITHOUT_EXAMPLE = {
         "POST link/open",
         "POST link/redeem",
     ],
+    "requires rspamd, and is a reprocess for one recipient; see tests/mta/scan/test_own_release.py": [
+        "POST users/{address}/quarantine/{mail}/release"
+    ],
     "the background has resolved the commit first; see src/mail/store/uncertain_test.c": [
         "POST uncertain/{operation}/resolve"
     ],
@@ -251,8 +254,23 @@ LISTS = [
     for method in ("PUT", "DELETE")
 ]
 ALICES = {"scope": ALICE}
+
+
+def make_throwaway(server, ids):
+    ids["throwaway"] = server.do("POST", f"users/{ALICE}/throwaways", {"note": "shop"})["address"]
+
+
+def schedule_mail(server, ids):
+    with server.submission(ALICE) as client:
+        client.sendmail(ALICE, "far@example.net", mail("later", "far@example.net", ALICE), ["HOLDFOR=3600"])
+    ids["made"] = server.do("GET", f"users/{ALICE}/scheduled")["mails"][0]["id"]
+
+
 SETTINGS = [
     *LISTS,
+    route("POST users/{address}/throwaways", {"note": "shop"}, creates=True),
+    route("DELETE users/{address}/throwaways/{throwaway}", prepare=make_throwaway),
+    route("DELETE users/{address}/scheduled/{mail}", at=made("mail"), prepare=schedule_mail),
     route(
         "PUT domains/{domain}/dlp/{dlp_pattern}", {"expression": "secret", "content": True}, at={"dlp_pattern": "more"}
     ),

@@ -67,6 +67,8 @@ def steady(value, known):
         return {key: steady(item, known) for key, item in value.items() if not VARYING.fullmatch(key)}
     if isinstance(value, list):
         return sorted((steady(item, known) for item in value), key=json.dumps)
+    if isinstance(value, str) and "tmp" in value:
+        value = re.sub(r"tmp[2-9]\w{12}@", "THROWAWAY@", value)
     if isinstance(value, str) and len(value) >= 36:
         value = re.sub(r"UIDVALIDITY=\d+(/;UID=\d+)?", "UIDVALIDITY", value)
         return UUID.sub(lambda id: id[0] if known is None or id[0] in known else "NEW", value)

@@ -15,6 +15,19 @@ ROUTES = {
     "GET users/{address}/recovery-address": ("operate", True, None),
     "PUT users/{address}/recovery-address": (NOBODY, True, {"address": "private@example.net"}),
     "DELETE users/{address}/recovery-address": ("admin", True, None),
+    "GET users/{address}/drop-list": ("read", True, None),
+    "PUT users/{address}/drop-list/example.net": ("admin", True, None),
+    "DELETE users/{address}/drop-list/example.net": ("admin", True, None),
+    "GET users/{address}/allow-list": ("read", True, None),
+    "PUT users/{address}/allow-list/example.net": ("admin", True, None),
+    "DELETE users/{address}/allow-list/example.net": ("admin", True, None),
+    "PUT domains/{domain}/drop-list/example.net": ("admin", False, None),
+    "POST users/{address}/quarantine/{id}/release": ("admin", True, None),
+    "GET users/{address}/scheduled": ("operate", True, None),
+    "DELETE users/{address}/scheduled/{id}": ("admin", True, None),
+    "GET users/{address}/throwaways": ("read", True, None),
+    "POST users/{address}/throwaways": ("admin", True, {"note": "shop"}),
+    "DELETE users/{address}/throwaways/none@example.org": ("admin", True, None),
 }
 
 

@@ -265,7 +265,7 @@ def test_links_wait_for_feature_level_9_and_expire_and_requests_are_limited(new_
     site.use_clock()
     site.begin(remote, {"tests.feature_level": 8})
     user = site.user()
-    for command in (("user", "invite", user), ("totp", "require", "example.org")):
+    for command in (("user", "invite", user), ("totp", "require", "example.org"), ("throwaway", "create", user, "x")):
         assert "feature level 9" in site.ctl(*command, check=False).stderr
     del site.settings["tests.feature_level"]
     site.restart()

@@ -59,7 +59,7 @@ class Translator:
     def ask(self, method, path, body=None):
         body = json.loads(self.translate(json.dumps(body)))
         for field, value in (body or {}).items():
-            if field in ("name", "text", "path", "pattern", "expression"):
+            if field in ("name", "note", "text", "path", "pattern", "expression"):
                 body[field] += self.marker
             elif field in ("content", "file") and isinstance(value, str):
                 body[field] = company.encoded(self.translate(base64.b64decode(value).decode()))
@@ -172,6 +172,7 @@ class World:
         for name, route in lists.items():
             text = control.succeed(self.server.data, "GET", f"/v1/users/{user}/{route}")
             ids[name] = (UUID.findall(text) or [NO_ID])[-1]
+        ids["throwaway"] = "none@example.org"
         return ids | {"clock": types.SimpleNamespace(now=time.time), "kept": NO_ID, "token": NO_ID, "made": NO_ID}
 
     # ---- What they do ----
