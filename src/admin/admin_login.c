@@ -271,16 +271,22 @@ static struct error *find_token_maker(
 	return NULL;
 }
 
+/* A lockdown ends the maker's authenticator, so a thief's links stay void after the maker's return.
+ */
 static struct error *find_user_maker(
-	struct admin_request *request, struct account_id account, struct admin_caller *ret_maker)
+	struct admin_request *request, const struct user_link *link, struct admin_caller *ret_maker)
 {
 	const struct auth_backend *auth = request->context->auth;
+	const struct account_id account = {link->maker_account};
 	struct auth_identity user;
 	struct slice address;
+	uint64_t since_us;
 	bool may_log_in;
 	TRY(account_address(&request->op, request->context->accounts, account, &address));
 	TRY(auth->find_identity(&request->op, auth, address, &user, &may_log_in));
-	return may_log_in && ID_EQUAL(user.account, account)
+	TRY(totp_enabled_since(&request->op, request->context->accounts, account, &since_us));
+	return may_log_in && ID_EQUAL(user.account, account) && since_us &&
+			       since_us <= link->created_us
 		       ? find_console_right(request, &user, ret_maker)
 		       : NULL;
 }
@@ -301,15 +307,15 @@ static struct error *check_as(
 	return err;
 }
 
-struct error *admin_maker_may_change_user(struct admin_request *request, struct uuid token,
-	struct account_id account, struct slice address, bool *ret_may)
+struct error *admin_maker_may_change_user(struct admin_request *request,
+	const struct user_link *link, struct slice address, bool *ret_may)
 {
 	struct admin_caller maker = {0};
 	struct error *err = NULL;
-	if (!uuid_is_nil(token))
-		err = find_token_maker(request, token, &maker);
-	else if (!ID_IS_NIL(account))
-		err = find_user_maker(request, account, &maker);
+	if (!uuid_is_nil(link->maker_token))
+		err = find_token_maker(request, link->maker_token, &maker);
+	else if (!uuid_is_nil(link->maker_account))
+		err = find_user_maker(request, link, &maker);
 	else
 		maker.role = ADMIN_ADMIN;
 	if (!err)

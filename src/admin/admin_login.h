@@ -5,6 +5,7 @@
  * the response to a code has in the same header. A response with "required" there asks for a code.
  */
 
+#include "storage/schema/user_link.h"
 #include "users/auth/admin_token.h"
 #include "users/auth/backend.h"
 #include "admin/admin_private.h"
@@ -40,10 +41,9 @@ MUST_CHECK struct error *admin_find_rights(
 MUST_CHECK struct error *admin_caller_of_token(struct admin_request *request,
 	struct admin_token_info info, struct admin_caller *ret_caller);
 
-/* Could an earlier caller still change this user? That caller had the API token or, without one,
- * signed in to the account. With neither, it was the operator. */
+/* Could the maker of this invitation still change its user? */
 MUST_CHECK struct error *admin_maker_may_change_user(struct admin_request *request,
-	struct uuid token, struct account_id account, struct slice address, bool *ret_may);
+	const struct user_link *link, struct slice address, bool *ret_may);
 
 /* ERR_DENIED if others could read what the client sends. */
 MUST_CHECK struct error *admin_require_privacy(struct admin_request *request);

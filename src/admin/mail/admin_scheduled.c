@@ -130,6 +130,17 @@ static struct error *list(struct admin_request *request)
 	return NULL;
 }
 
+/* Such a recipient would still get the mail once the hold ends. */
+static bool has_held_recipient(const struct queue_item *items, size_t count)
+{
+	const struct queue_filter held = {.phase = PHASE_HELD};
+	for (const struct queue_item *item = items; item < items + count; item++)
+		for (size_t i = 0; i < item->recipient_count; i++)
+			if (queue_filter_selects(&held, item, &item->recipients[i]))
+				return true;
+	return false;
+}
+
 static struct error *cancel(struct admin_request *request)
 {
 	struct op *op = &request->op;
@@ -152,6 +163,10 @@ static struct error *cancel(struct admin_request *request)
 	if (!uuid_is_nil(items[at].envelope.submission))
 		return submission_cancel(op, request->context->store, queue, owner.user.account,
 			items[at].envelope.submission);
+	if (has_held_recipient(items, count))
+		return op_fail(
+			op, ERR_EXISTS, "a part of this mail is on hold; ask your administrator");
+
 	uint64_t recipients;
 	TRY(queue_change(op, queue, QUEUE_DELETE, &owner.filter,
 		&(struct queue_page){.limit = count}, &recipients));

@@ -54,8 +54,7 @@ static struct error *is_still_allowed(
 	if (!*ret_is || link->kind == LINK_CONFIRMATION)
 		return NULL;
 	if (link->kind == LINK_INVITATION)
-		return admin_maker_may_change_user(request, link->row.maker_token,
-			(struct account_id){link->row.maker_account}, user->address, ret_is);
+		return admin_maker_may_change_user(request, &link->row, user->address, ret_is);
 
 	TRY(recovery_address_get(
 		&request->op, request->context->accounts, user->account, &recovery));

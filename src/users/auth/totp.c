@@ -138,6 +138,15 @@ struct error *totp_is_enabled(
 	return NULL;
 }
 
+struct error *totp_enabled_since(
+	struct op *op, struct accounts *accounts, struct account_id account, uint64_t *ret_us)
+{
+	struct stored stored = {0};
+	TRY(read_row(op, accounts, account, TOTP_ROW_KEY, &stored));
+	*ret_us = stored.versions[TOTP_ROW_KEY];
+	return NULL;
+}
+
 struct error *totp_is_confirmed(
 	struct op *op, struct accounts *accounts, struct account_id account, bool *ret_is_confirmed)
 {

@@ -16,6 +16,10 @@ const char *totp_key_base32(struct arena *arena, struct slice key);
 MUST_CHECK struct error *totp_is_enabled(
 	struct op *op, struct accounts *accounts, struct account_id account, bool *ret_is_enabled);
 
+/* When the key was stored or confirmed; 0: the user has none. */
+MUST_CHECK struct error *totp_enabled_since(
+	struct op *op, struct accounts *accounts, struct account_id account, uint64_t *ret_us);
+
 /* Has the user a key that an administrator of the server has set up or confirmed? */
 MUST_CHECK struct error *totp_is_confirmed(struct op *op, struct accounts *accounts,
 	struct account_id account, bool *ret_is_confirmed);

@@ -262,7 +262,7 @@ def make_throwaway(server, ids):
 
 def schedule_mail(server, ids):
     with server.submission(ALICE) as client:
-        client.sendmail(ALICE, "far@example.net", mail("later", "far@example.net", ALICE), ["HOLDFOR=3600"])
+        client.sendmail(ALICE, BOB, mail("later", BOB, ALICE), ["HOLDFOR=3600"])
     ids["made"] = server.do("GET", f"users/{ALICE}/scheduled")["mails"][0]["id"]
 
 

@@ -1,5 +1,6 @@
 """Invitations, forgotten passwords, guessable passwords, required two-step login, and the notices of changes."""
 
+import base64
 import concurrent.futures
 import time
 
@@ -139,6 +140,23 @@ def test_a_lower_administrator_cannot_invite_a_higher_one_and_a_link_ends_with_i
     assert is_open(site, secret)
     site.do("DELETE", f"tenants/{tenant}/administrators/{boss}")
     assert not is_open(site, secret)
+    site.do("PUT", f"tenants/{tenant}/administrators/{boss}")
+    assert is_open(site, secret)
+
+    site.ctl("user", "lockdown", boss)
+    site.ctl("user", "enable", boss)
+    site.do("PUT", f"users/{boss}/totp", {"key": offer["key"], "code": totp.code(offer["secret"])})
+    assert not is_open(site, secret)
+
+
+def test_a_sheet_invites_no_higher_administrator(site):
+    tenant, domain = site.tenant()
+    boss = site.do("POST", "invitations", {"address": f"boss@{domain}"})["address"]
+    site.ctl("user", "uninvite", boss)
+    site.do("PUT", f"tenants/{tenant}/administrators/{boss}")
+    sheet = {"file": base64.b64encode(f"Email,Name\n{boss},\nout@example.org,\n".encode()).decode(), "invite": True}
+    rows = site.as_token(site.token(domain=domain), "POST", "user-sheet", sheet)[1]["rows"]
+    assert [(row["result"], row.get("url")) for row in rows] == [("failed", None)] * 2
 
 
 def test_a_sheet_is_invited(site):

@@ -37,6 +37,9 @@ def test_a_user_cancels_only_her_own_scheduled_mail(site):
     assert (mail["subject"], sorted(mail["recipients"])) == ("Later", ["far@example.net", f"team@{domain}"])
     assert "Later" in site.ctl("user", "scheduled", user).stdout
     assert site.own(user, "DELETE", f"/scheduled/{other['id']}")[0] == 404
+    site.do("POST", "queue/hold", {"id": mail["id"], "recipient": "far@example.net"})
+    assert site.own(user, "DELETE", f"/scheduled/{mail['id']}")[0] == 409
+    site.ctl("queue", "release", mail["id"])
     site.ctl("user", "cancel-scheduled", user, mail["id"])
     site.settle()
     assert not scheduled(site, user) and not queued(site, f"&login={user}")
