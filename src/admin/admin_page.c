@@ -8,7 +8,8 @@ static const char *const self_service_files[] = {"/self_service.html", "/self_se
 	"/dom.js", "/form.js", "/format.js", "/forward.js", "/icon.svg", "/journal.js",
 	"/progress.js", "/router.js", "/table.js", "/unicode.js", "/user_summary.js",
 	"/vacation.js", "/vault.js", "/link.html", "/link.js", "/recovery.js", "/drop_list.js",
-	"/scheduled.js", "/throwaways.js"};
+	"/scheduled.js", "/throwaways.js", "/texts.js", "/texts_de.js", "/texts_es.js",
+	"/texts_fr.js"};
 
 static bool is_self_service_file(const char *path)
 {

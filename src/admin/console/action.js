@@ -5,6 +5,7 @@ import { closeButton, openDialog } from "./dialog.js";
 import { fill, make, say } from "./dom.js";
 import { form, submitButton } from "./form.js";
 import { refresh } from "./router.js";
+import { t } from "./texts.js";
 import { unicode } from "./unicode.js";
 
 /**
@@ -80,7 +81,7 @@ async function perform(spec, values, dialog) {
 	dialog?.remove();
 	const outcome = (typeof done === "string" ? done : done(answer, values)) ?? "";
 	const warning = takeWarning();
-	say(warning ? `${outcome} Warning: ${warning}` : outcome, Boolean(warning));
+	say(warning ? `${t(outcome)} Warning: ${warning}` : outcome, Boolean(warning));
 	await refresh();
 }
 
@@ -98,7 +99,7 @@ export function askFirst(spec) {
 			throw new Problem(0, `Type ${unicode(typed)} exactly.`);
 		await perform(spec, values, dialog).catch((problem) => (dialog.open ? Promise.reject(problem) : say(problem.message, true)));
 	};
-	const dialog = openDialog(spec.title ?? label, (warning ?? spec.note) && make("p", {}, warning ?? spec.note), spec.details,
+	const dialog = openDialog(spec.title ?? label, (warning ?? spec.note) && make("p", {}, t(warning ?? spec.note)), spec.details,
 		form("dialog", [...fields, ...confirmation], submit, controls));
 }
 
@@ -143,6 +144,6 @@ export function action(spec) {
 		button.ariaBusy = null;
 	};
 	const kind = spec.primary ? "primary" : spec.warning && "danger";
-	const button = make("button", { type: "button", id: spec.id, class: kind, "aria-label": spec.title && `${spec.label}: ${spec.title}`, onclick }, spec.label);
+	const button = make("button", { type: "button", id: spec.id, class: kind, "aria-label": spec.title && `${t(spec.label)}: ${t(spec.title)}`, onclick }, t(spec.label));
 	return button;
 }

@@ -5,6 +5,7 @@ import { path } from "./api.js";
 import { closeButton, openOneTimeDialog } from "./dialog.js";
 import { buttons, copyable, facts, make, panel } from "./dom.js";
 import { qrCode } from "./qr_code.js";
+import { t } from "./texts.js";
 
 /**
  * One of the documents that the server gives to mail programs; null if it has none.
@@ -19,7 +20,7 @@ export async function fetchXml(url) {
 export async function settingsList(address) {
 	const file = await fetchXml("/mail/config-v1.1.xml");
 	if (!file)
-		return make("p", {}, "Ask your administrator for the settings.");
+		return make("p", {}, t("Ask your administrator for the settings."));
 	/** @type {(title: string, type: string) => [string, string] | false} */
 	const row = (title, type) => {
 		const [host, port, socket] = ["hostname", "port", "socketType"].map((name) => file.querySelector(`[type=${type}] ${name}`)?.textContent);
@@ -35,10 +36,10 @@ export const phoneAction = (address, primary) => action({ id: "set-up-phone", la
 		/* A phone cannot scan its own screen. */
 		const isPhone = matchMedia("(pointer: coarse), (max-width: 42rem)").matches;
 		const code = qrCode(rows, "The QR code for the phone");
-		const link = buttons(make("a", { id: "this-device", class: isPhone ? "button primary" : "button", href: url, target: "_blank" }, "Set up this device"));
+		const link = buttons(make("a", { id: "this-device", class: isPhone ? "button primary" : "button", href: url, target: "_blank" }, t("Set up this device")));
 		openOneTimeDialog(isPhone ? "Set up a phone" : "Scan this with the phone's camera",
-			isPhone ? [link, make("details", {}, make("summary", {}, "A QR code for another phone"), code)] : [code, link],
-			make("p", {}, "The link and the code contain this app password, so show them to nobody else. It cannot be shown again."),
+			isPhone ? [link, make("details", {}, make("summary", {}, t("A QR code for another phone")), code)] : [code, link],
+			make("p", {}, t("The link and the code contain this app password, so show them to nobody else. It cannot be shown again.")),
 			copyable("secret", password), buttons(closeButton("Done")));
 	} });
 

@@ -1,13 +1,14 @@
 /* Modal dialogs. The browser keeps the focus inside, closes on Escape, and gives the focus back. */
 
 import { buttons, copyable, make } from "./dom.js";
+import { t } from "./texts.js";
 import { unicode } from "./unicode.js";
 
 /** @type {(title: string, ...content: import("./dom.js").Content[]) => HTMLDialogElement} */
 export function openDialog(title, ...content) {
 	closeDialog();
 	const dialog = make("dialog", { "aria-labelledby": "dialog-title", onclose: () => dialog.remove() },
-		make("h2", { id: "dialog-title" }, unicode(title)), content);
+		make("h2", { id: "dialog-title" }, unicode(t(title))), content);
 	document.body.append(dialog);
 	dialog.showModal();
 	return dialog;
@@ -20,7 +21,7 @@ export function closeDialog() {
 }
 
 /** @param {string} label */
-export const closeButton = (label) => make("button", { type: "button", id: "dialog-close", onclick: closeDialog }, label);
+export const closeButton = (label) => make("button", { type: "button", id: "dialog-close", onclick: closeDialog }, t(label));
 
 /** @type {typeof openDialog} For what cannot be shown again. Only its own button closes it, and leaving the page asks first. */
 export function openOneTimeDialog(title, ...content) {
@@ -31,7 +32,7 @@ export function openOneTimeDialog(title, ...content) {
 
 /** @type {(title: string, secret: string) => void} */
 export function showSecret(title, secret) {
-	openOneTimeDialog(title, make("p", {}, "Copy it now. It cannot be shown again."), copyable("secret", secret), buttons(closeButton("Done")));
+	openOneTimeDialog(title, make("p", {}, t("Copy it now. It cannot be shown again.")), copyable("secret", secret), buttons(closeButton("Done")));
 }
 
 addEventListener("beforeunload", (event) => document.querySelector("dialog[closedby]") && event.preventDefault());

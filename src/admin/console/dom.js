@@ -1,5 +1,6 @@
 /* Builds elements. Strings always become text, never markup. */
 
+import { t } from "./texts.js";
 import { unicode } from "./unicode.js";
 
 /** @typedef {any} Content A node, a string, a number or an array of these. null, undefined and false are left out. */
@@ -44,22 +45,22 @@ export function fill(parent, ...children) {
 
 /** @type {(text: string, isWrong?: boolean) => void} */
 export function say(text, isWrong = false) {
-	fill(byId("said"), text ? make("span", { class: isWrong ? "wrong" : null, onclick: () => say("") }, text) : null);
+	fill(byId("said"), text ? make("span", { class: isWrong ? "wrong" : null, onclick: () => say("") }, t(text)) : null);
 }
 
 /** @type {(title: string, note?: Content, ...actions: Content[]) => HTMLElement} */
 export const heading = (title, note, ...actions) =>
-	make("div", { class: "heading" }, make("div", {}, make("h2", {}, unicode(title)), note ? make("p", {}, note) : null), buttons(actions));
+	make("div", { class: "heading" }, make("div", {}, make("h2", {}, unicode(title)), note ? make("p", {}, t(note)) : null), buttons(actions));
 
 /** @type {(title: string, note: Content, actions: Content, ...children: Content[]) => HTMLElement} */
-export const panel = (title, note, actions, ...children) => make("section", { class: "panel", "aria-label": title },
-	make("div", { class: "heading" }, make("div", {}, make("h3", {}, title), note ? make("p", {}, note) : null), buttons(actions)), children);
+export const panel = (title, note, actions, ...children) => make("section", { class: "panel", "aria-label": t(title) },
+	make("div", { class: "heading" }, make("div", {}, make("h3", {}, t(title)), note ? make("p", {}, t(note)) : null), buttons(actions)), children);
 
 /** @type {(...children: Content[]) => ?HTMLElement} */
 export const buttons = (...children) => (nodesOf(children).length ? make("div", { class: "acts" }, children) : null);
 
 /** @type {(text: string, tone?: string) => HTMLElement} The tone is well, look or wrong. */
-export const badge = (text, tone = "") => make("span", { class: `state ${tone}` }, text);
+export const badge = (text, tone = "") => make("span", { class: `state ${tone}` }, t(text));
 
 /** @type {(first: Content, second: Content) => HTMLElement} */
 export const twoLines = (first, second) => make("div", {}, first, make("small", {}, second));
@@ -70,11 +71,11 @@ const LINES_SHOWN = 3;
 export function shortList(items) {
 	const shown = items.length > LINES_SHOWN + 1 ? LINES_SHOWN : items.length;
 	return make("div", { class: "lines" }, items.slice(0, shown).join("\n"),
-		shown < items.length && make("details", {}, make("summary", {}, `${items.length - shown} more`), make("div", {}, items.slice(shown).join("\n"))));
+		shown < items.length && make("details", {}, make("summary", {}, t(`${items.length - shown} more`)), make("div", {}, items.slice(shown).join("\n"))));
 }
 
 /** @type {(...rows: ([string, Content] | false | undefined)[]) => HTMLElement} */
-export const facts = (...rows) => make("dl", {}, rows.map((row) => row && make("div", {}, make("dt", {}, row[0]), make("dd", {}, row[1]))));
+export const facts = (...rows) => make("dl", {}, rows.map((row) => row && make("div", {}, make("dt", {}, t(row[0])), make("dd", {}, row[1]))));
 
 /** @type {(percent: number) => HTMLElement} */
 export const meter = (percent) => make("meter", { value: percent, max: 100, low: 80, high: 95, optimum: 0, "aria-label": `${percent}% of the quota` });
@@ -90,11 +91,11 @@ export function copyable(id, text) {
 		say("The text is selected. Copy it with Ctrl+C.");
 	};
 	const copied = () => {
-		button.textContent = "Copied";
+		button.textContent = t("Copied");
 		if (!button.closest("dialog"))
 			say(text.length < 60 ? `Copied: ${text}` : "Copied.");
 	};
 	const onclick = () => (navigator.clipboard ? navigator.clipboard.writeText(text).then(copied, select) : select());
-	const button = make("button", { type: "button", id: `copy-${id}`, "aria-describedby": code.id, onclick }, "Copy");
+	const button = make("button", { type: "button", id: `copy-${id}`, "aria-describedby": code.id, onclick }, t("Copy"));
 	return make("div", { class: "command" }, code, button);
 }

@@ -5,6 +5,7 @@ import { caller, getList, path } from "./api.js";
 import { heading, panel } from "./dom.js";
 import { time } from "./format.js";
 import { actionsColumn, table } from "./table.js";
+import { t } from "./texts.js";
 
 export const ALLOW_NOTE = "It lifts only the spam verdict, and only if SPF or DKIM vouches for the From address.";
 const LISTS = [
@@ -22,7 +23,7 @@ async function listPanel({ route, id, verb, state, note, ownNote }, ownerUrl, wh
 		fields: [{ name: "sender", label: "Address or domain", type: "address", required: true }], done: "Added the sender." });
 	return panel(`${state} senders`, caller.role === "user" ? ownNote : `For mail to ${whom}. ${note}`, add, table(`${state} senders`, [
 		["Sender", (entry) => entry.sender],
-		["Type", (entry) => entry.type],
+		["Type", (entry) => t(entry.type)],
 		["Added", (entry) => time(entry.changed_us), "time"],
 		actionsColumn((entry) => action({ id: `remove-${id}-${entry.sender}`, label: "Remove", title: `Remove ${entry.sender}?`, method: "DELETE",
 			url: urlOf(entry), warning: "This list no longer applies to the sender.", done: "Removed the sender." })),

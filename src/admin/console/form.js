@@ -3,6 +3,7 @@
 import { buttons, make } from "./dom.js";
 import { size } from "./format.js";
 import { currentRoute, go, hashOf, refresh } from "./router.js";
+import { t } from "./texts.js";
 
 /**
  * @typedef {object} Field
@@ -29,7 +30,7 @@ function controlOf({ type = "text", value, choices, required, help, attributes }
 	const common = { id, name: id, required, autocomplete: "off", "aria-describedby": help && `${id}-help`, ...attributes };
 	if (choices)
 		return make("select", common, choices.map((choice) => [choice].flat()).map(([one, label = one]) =>
-			make("option", { value: one, selected: one === value }, label)));
+			make("option", { value: one, selected: one === value }, t(label))));
 	if (type === "textarea" || type === "addresses")
 		return make("textarea", { rows: 4, ...common }, type === "addresses" ? value?.join("\n") : value);
 	if (type === "checkbox")
@@ -85,18 +86,18 @@ export function form(id, fields, submit, controls) {
 		try {
 			await submit(Object.fromEntries(fields.map((field, at) => [field.name, valueOf(field, inputs[at])])));
 		} catch (error) {
-			problem.textContent = inFormWords(/** @type {Error} */ (error).message, fields);
+			problem.textContent = inFormWords(t(/** @type {Error} */ (error).message), fields);
 		}
 		element.ariaBusy = null;
 	};
 	const rows = fields.map(({ label, type, help }, at) => make("div", { class: type === "checkbox" ? "field check" : "field" },
-		make("label", { for: inputs[at].id }, label), inputs[at], help && make("small", { id: `${inputs[at].id}-help` }, help)));
+		make("label", { for: inputs[at].id }, t(label)), inputs[at], help && make("small", { id: `${inputs[at].id}-help` }, t(help))));
 	const element = make("form", { onsubmit }, rows, problem, buttons(controls));
 	return element;
 }
 
 /** @type {(id: string, label: string, kind?: string) => HTMLElement} */
-export const submitButton = (id, label, kind = "primary") => make("button", { id, class: kind }, label);
+export const submitButton = (id, label, kind = "primary") => make("button", { id, class: kind }, t(label));
 
 /** @type {WeakMap<Element, {hash: string, typed: () => Values}>} Of each filter form: the URL that it was drawn for, and what it has now. */
 const filters = new WeakMap();

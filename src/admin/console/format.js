@@ -1,9 +1,11 @@
 /* Prints times, sizes and counts. */
 
+import { t } from "./texts.js";
+
 const TIME = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
 
 /** @type {(us: ?number | undefined, otherwise?: string) => string} */
-export const time = (us, otherwise = "–") => (us ? TIME.format(us / 1000) : otherwise);
+export const time = (us, otherwise = "–") => (us ? TIME.format(us / 1000) : t(otherwise));
 
 /** @param {string} text A sentence of the server, whose times are in UTC. */
 export const withLocalTimes = (text) =>
@@ -18,7 +20,7 @@ export function span(seconds) {
 }
 
 /** @type {(number: number, thing: string) => string} */
-export const count = (number, thing) => `${number.toLocaleString("en")} ${thing}${number === 1 ? "" : "s"}`;
+export const count = (number, thing) => t(`${number.toLocaleString(document.documentElement.lang)} ${thing}${number === 1 ? "" : "s"}`);
 
 /** @param {number} bytes */
 export function size(bytes) {
@@ -31,7 +33,7 @@ export function size(bytes) {
 
 /** @type {(limits: {bytes: number, count: number}, otherwise: string) => string} */
 export const quota = (limits, otherwise) =>
-	[limits.bytes && size(limits.bytes), limits.count && count(limits.count, "message")].filter(Boolean).join(", ") || otherwise;
+	[limits.bytes && size(limits.bytes), limits.count && count(limits.count, "message")].filter(Boolean).join(", ") || t(otherwise);
 
 /** @param {Record<string, number>} counts A task's counters. Those at zero are left out. */
 export const counters = (counts) =>

@@ -3,6 +3,7 @@
 import { action, editing } from "./action.js";
 import { getOrNull, path } from "./api.js";
 import { badge, facts, make, panel, twoLines } from "./dom.js";
+import { t } from "./texts.js";
 
 /** @type {(address: string, forward: ?{targets: string[]}) => {targets: string[], keepsCopy: boolean}} */
 const partsOf = (address, forward) =>
@@ -26,5 +27,5 @@ export async function forwardPanel(address) {
 	return panel("Forwarding", "Sends incoming mail on to other addresses.", [remove, edit], forward ? facts(
 		["State", forward.suspended ? twoLines(badge("suspended", "look"), "While the login is disabled, no mail goes to other domains.") : badge("on", "well")],
 		["Forward to", make("div", { class: "lines" }, targets.join("\n"))],
-		["Keep a copy", keepsCopy ? "yes" : "no"]) : facts(["State", badge("off")]));
+		["Keep a copy", t(keepsCopy ? "yes" : "no")]) : facts(["State", badge("off")]));
 }

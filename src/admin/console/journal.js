@@ -8,6 +8,7 @@ import { applyFilter, filterForm } from "./form.js";
 import { count, counters, time, withLocalTimes } from "./format.js";
 import { follow } from "./progress.js";
 import { PAGE_SIZE, actionsColumn, pager, table } from "./table.js";
+import { t } from "./texts.js";
 
 /** @typedef {{since_us: number, until_us?: number, by?: string, mailbox?: string}} Selection */
 
@@ -31,8 +32,8 @@ function showPreview(url, selection, preview) {
 	const itemsOf = (kind) => preview.lines.flatMap((/** @type {any} */ line) => (line.kind === kind ? [make("li", {}, withLocalTimes(line.text))] : []));
 	const hasWork = itemsOf("change").length + itemsOf("grant").length > 0;
 	const title = "Preview of the undo";
-	const details = [make("p", { id: "undo-counts" }, hasWork ? counters(preview.counts) : "There is nothing to take back."),
-		SECTIONS.map(([kind, heading]) => itemsOf(kind).length > 0 && [make("h3", {}, heading), make("ul", { class: "findings" }, itemsOf(kind))])];
+	const details = [make("p", { id: "undo-counts" }, hasWork ? counters(preview.counts) : t("There is nothing to take back.")),
+		SECTIONS.map(([kind, heading]) => itemsOf(kind).length > 0 && [make("h3", {}, t(heading)), make("ul", { class: "findings" }, itemsOf(kind))])];
 	if (!hasWork)
 		openDialog(title, details, buttons(closeButton("Close")));
 	else

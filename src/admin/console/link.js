@@ -5,6 +5,7 @@ import { clientSetupPanel } from "./client_setup.js";
 import { buttons, byId, fill, heading, make, panel, say } from "./dom.js";
 import { form, submitButton } from "./form.js";
 import { CODE_FIELD, basic, passwordField } from "./sign_in.js";
+import { chooseLanguage, t } from "./texts.js";
 import { keyOffer, showRecoveryCodes } from "./totp.js";
 
 /* The secret must not stay in the browser's history, but a phone reloads a page when the user returns from the authenticator app. */
@@ -15,7 +16,7 @@ const secret = sessionStorage.getItem(KEY) ?? "";
 history.replaceState(null, "", location.pathname);
 addEventListener("hashchange", () => location.reload());
 
-const settingsLink = () => make("a", { id: "to-settings", class: "button", href: "/" }, "Go to your mail settings");
+const settingsLink = () => make("a", { id: "to-settings", class: "button", href: "/" }, t("Go to your mail settings"));
 
 /** @param {object} values */
 async function redeem(values) {
@@ -47,7 +48,7 @@ function passwordPanel({ address, offer, requires_two_step: isRequired }) {
 		await welcome(address, password, Boolean(code));
 	}, submitButton("link-save", "Set password"));
 	if (offer)
-		element.children[1].after(make("h3", {}, "Scan this with an authenticator app"), ...keyOffer(offer));
+		element.children[1].after(make("h3", {}, t("Scan this with an authenticator app")), ...keyOffer(offer));
 	/* This tells a password manager which entry to save. */
 	element.prepend(make("input", { hidden: true, autocomplete: "username", value: address }));
 	return panel("Choose your password", "Several unrelated words make a good one.", null, element);
@@ -70,4 +71,5 @@ async function openLink() {
 	return [heading(link.address), link.kind === "confirmation" ? confirmationPanel(link.address) : passwordPanel(link)];
 }
 
-fill(byId("main"), await openLink().catch((problem) => [make("p", { class: "problem", role: "alert" }, problem.message), buttons(settingsLink())]));
+await chooseLanguage();
+fill(byId("main"), await openLink().catch((problem) => [make("p", { class: "problem", role: "alert" }, t(problem.message)), buttons(settingsLink())]));

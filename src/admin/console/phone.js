@@ -2,6 +2,7 @@
 
 import { fetchXml, settingsList } from "./client_setup.js";
 import { byId, copyable, fill, heading, make, panel } from "./dom.js";
+import { chooseLanguage, t } from "./texts.js";
 
 /** @param {string} login */
 async function applePanel(login) {
@@ -13,7 +14,7 @@ async function applePanel(login) {
 		document.cookie = `holdfast-phone=${encodeURIComponent(login)}; Path=${href}; Max-Age=60; Secure; SameSite=Strict`;
 	};
 	return panel("iPhone and iPad", "Download the profile in Safari. Then open Settings, choose Profile Downloaded, and install it.",
-		make("a", { id: "profile", class: "button primary", href, onclick }, "Download the profile"));
+		make("a", { id: "profile", class: "button primary", href, onclick }, t("Download the profile")));
 }
 
 /** @param {string} text */
@@ -32,7 +33,8 @@ if (location.hash)
 const [password, encoded = ""] = (sessionStorage.getItem(KEY) ?? "").split(".");
 const address = decoded(encoded);
 history.replaceState(null, "", location.pathname);
-fill(byId("main"), !address ? make("p", { class: "problem" }, "This link is incomplete. Set up the phone again.") : [
+await chooseLanguage();
+fill(byId("main"), !address ? make("p", { class: "problem" }, t("This link is incomplete. Set up the phone again.")) : [
 	heading(address),
 	await applePanel(`${password}.${encoded}`),
 	panel("Android and other apps", "Add an account of the type IMAP or “Other”, with your address and this password.", null,

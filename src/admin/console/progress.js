@@ -5,6 +5,7 @@ import { closeButton, openDialog } from "./dialog.js";
 import { badge, buttons, fill, make } from "./dom.js";
 import { counters, span } from "./format.js";
 import { refresh } from "./router.js";
+import { t } from "./texts.js";
 
 const POLL_MS = 500;
 /** @type {Record<string, string>} */
@@ -35,7 +36,7 @@ export function progressOf(task) {
  */
 export function follow(title, id, url = path`/v1/tasks/${id}`) {
 	const status = make("div", { class: "stack", role: "status" }, make("progress", { "aria-label": "Progress" }));
-	const dialog = openDialog(title, status, make("p", {}, "The task continues if you close this dialog."), buttons(closeButton("Close")));
+	const dialog = openDialog(title, status, make("p", {}, t("The task continues if you close this dialog.")), buttons(closeButton("Close")));
 	const poll = async () => {
 		const task = await get(url);
 		fill(status, stateOf(task), progressOf(task));

@@ -3,6 +3,7 @@
 import { action, askFirst } from "./action.js";
 import { get, may, path } from "./api.js";
 import { facts, make, panel } from "./dom.js";
+import { t } from "./texts.js";
 
 /** @param {string} user */
 export async function recoveryPanel(user) {
@@ -22,4 +23,4 @@ export async function recoveryPanel(user) {
 export const forgotButton = () => make("button", { type: "button", id: "forgot", class: "link", onclick: () => askFirst({ id: "forgot", label: "Forgot password",
 	submit: "Send link", method: "POST", url: "/v1/forgot-password", note: "If your password is kept in your organisation's directory, change it there.",
 	fields: [{ name: "address", label: "Email address", required: true, attributes: { inputmode: "email" } }],
-	done: "If this account has a recovery address, a link is on its way there. Otherwise, ask your administrator." }) }, "Forgot password");
+	done: "If this account has a recovery address, a link is on its way there. Otherwise, ask your administrator." }) }, t("Forgot password"));

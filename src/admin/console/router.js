@@ -2,6 +2,7 @@
 
 import { Problem, caller, get, may } from "./api.js";
 import { byId, fill, make, say } from "./dom.js";
+import { t } from "./texts.js";
 import { unicode } from "./unicode.js";
 
 /**
@@ -71,7 +72,7 @@ function failure(problem) {
 		reportError(problem);
 	/* The user must be able to correct a search that the server has refused. */
 	const search = [400, 422].includes(problem.status) && main.querySelector("form[role=search]");
-	return [search, make("p", { class: "problem", role: "alert" }, problem.message)];
+	return [search, make("p", { class: "problem", role: "alert" }, t(problem.message))];
 }
 
 /* A refresh replaces all elements, so the timer starts none while the user types or has selected text. */
@@ -92,7 +93,7 @@ function markCurrent(hash) {
 
 /** @param {Section} section */
 function enter(section) {
-	document.title = `${section.title} – Holdfast`;
+	document.title = `${t(section.title)} – Holdfast`;
 	markCurrent(`#${section.name}`);
 	main.replaceChildren();
 	main.focus({ preventScroll: true });
@@ -147,7 +148,7 @@ export function start(all, expired) {
 	const listed = new Set(offered.filter(({ applies }) => !applies));
 	const draw = () => {
 		fill(nav, offered.filter((one) => listed.has(one)).map(({ name, title, group }, at, menu) =>
-			[group !== menu[at - 1]?.group && make("span", {}, group), link(title, name)]));
+			[group !== menu[at - 1]?.group && make("span", {}, group), link(t(title), name)]));
 		markCurrent(shown.split("/")[0]);
 	};
 	draw();

@@ -14,6 +14,7 @@ import { forgotButton, recoveryPanel } from "./recovery.js";
 import { onSignOut, refresh, start, stop } from "./router.js";
 import { scheduledPanel } from "./scheduled.js";
 import { basic, passwordField, passwordForm } from "./sign_in.js";
+import { chooseLanguage, t } from "./texts.js";
 import { throwawaysPanel } from "./throwaways.js";
 import { totpPanel } from "./totp.js";
 import { unicode } from "./unicode.js";
@@ -80,9 +81,10 @@ function signOut(why = "") {
 	stop();
 	authorize("");
 	say(why, true);
-	fill(byId("main"), make("div", { class: "panel sign-in" }, make("h2", {}, "Sign in to your mail settings"), passwordForm("sign-in", false, enter), forgotButton()));
+	fill(byId("main"), make("div", { class: "panel sign-in" }, make("h2", {}, t("Sign in to your mail settings")), passwordForm("sign-in", false, enter), forgotButton()));
 	byId("sign-in-address").focus();
 }
 
+await chooseLanguage();
 onSignOut(signOut);
 signOut();

@@ -8,11 +8,12 @@ import { form, submitButton } from "./form.js";
 import { qrCode } from "./qr_code.js";
 import { refresh } from "./router.js";
 import { CODE_FIELD } from "./sign_in.js";
+import { t } from "./texts.js";
 
 /** @param {{codes: string[]}} answer */
 export function showRecoveryCodes({ codes }) {
-	const save = make("button", { type: "button", id: "save-codes", onclick: () => saveFile(`${codes.join("\n")}\n`, "recovery-codes.txt") }, "Download");
-	openOneTimeDialog("Your recovery codes", make("p", {}, "If you lose the app, each of these signs you in once. Keep them apart from your phone. They cannot be shown again."),
+	const save = make("button", { type: "button", id: "save-codes", onclick: () => saveFile(`${codes.join("\n")}\n`, "recovery-codes.txt") }, t("Download"));
+	openOneTimeDialog("Your recovery codes", make("p", {}, t("If you lose the app, each of these signs you in once. Keep them apart from your phone. They cannot be shown again.")),
 		copyable("recovery-codes", codes.join("\n")), buttons(save, closeButton("Done")));
 }
 
@@ -20,8 +21,8 @@ export function showRecoveryCodes({ codes }) {
 
 /** @param {Offer} offer */
 export const keyOffer = ({ secret, url, qr_code: rows }) => [qrCode(rows, "The QR code for the authenticator app"),
-	make("div", { class: "acts" }, make("a", { id: "open-authenticator", class: "button", href: url }, "Open the app on this device")),
-	make("p", {}, "Or type this key into the app:"), copyable("secret", secret)];
+	make("div", { class: "acts" }, make("a", { id: "open-authenticator", class: "button", href: url }, t("Open the app on this device"))),
+	make("p", {}, t("Or type this key into the app:")), copyable("secret", secret)];
 
 /** @type {(url: string, offer: Offer) => void} */
 function confirmKey(url, offer) {
@@ -49,5 +50,5 @@ export async function totpPanel(address) {
 	return panel("Two-step login", "The web pages then also ask for a code from an authenticator app, and mail programs need app passwords.", enabled
 		? [confirm, renew, action({ id: "totp-off", label: "Turn off", method: "DELETE", url, warning: "The password alone is enough again.", done: "Two-step login is off." })]
 		: address === caller.name && action({ id: "totp-on", label: "Turn on", primary: true, method: "POST", url, done: (offer) => confirmKey(url, offer) }),
-	facts(["State", enabled ? badge("on", "well") : badge("off")], enabled && ["Recovery codes", left ? `${left} left` : badge("none", "look")]));
+	facts(["State", enabled ? badge("on", "well") : badge("off")], enabled && ["Recovery codes", left ? t(`${left} left`) : badge("none", "look")]));
 }

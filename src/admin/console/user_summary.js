@@ -4,9 +4,10 @@ import { get, may, path } from "./api.js";
 import { facts, make, panel } from "./dom.js";
 import { time } from "./format.js";
 import { table } from "./table.js";
+import { t } from "./texts.js";
 
 /** @param {string[]} items */
-const lines = (items) => (items.length ? make("div", { class: "lines" }, items.join("\n")) : "nobody");
+const lines = (items) => (items.length ? make("div", { class: "lines" }, items.join("\n")) : t("nobody"));
 
 /** @param {{mailbox: string, identifier: string, access: string}[]} shares */
 function sharingLines(shares) {
@@ -34,7 +35,7 @@ export function summaryPanels(summary) {
 		panel("Where the mail goes", null, null, facts(["Forwarded to", lines(forwards)], ["Sieve redirects to", lines(redirects)], ["Shared with", sharingLines(shares)])),
 		panel("Logins, groups and rules", null, null, make("ul", {}, others.map(({ text }) => make("li", {}, text[0].toUpperCase() + text.slice(1))))),
 		panel("Devices", "The last login of each, to within an hour.", null, table("Devices", [
-			["Device", (login) => login.device || "unnamed"],
+			["Device", (login) => login.device || t("unnamed")],
 			["Protocol", (login) => login.protocol],
 			["From", (login) => login.client_address],
 			["Last login", (login) => time(login.at_us), "time"],

@@ -4,6 +4,7 @@ import { action, editing } from "./action.js";
 import { Problem, getOrNull, path, serverNow } from "./api.js";
 import { badge, facts, make, panel } from "./dom.js";
 import { time } from "./format.js";
+import { t } from "./texts.js";
 
 /** @param {any} vacation */
 const hasEnded = ({ to_us: to }) => to > 0 && to <= serverNow();
@@ -59,7 +60,7 @@ export async function vacationPanel(address) {
 		prepare: editing(url, (current) => ({ body: () => ({ ...current, enabled: false }) })), done: "The vacation reply is off." });
 	return panel("Vacation reply", "An automatic reply to incoming mail.", [off, edit], facts(
 		["State", stateOf(vacation)],
-		isSet && ["Period", `From ${time(vacation.from_us, "now")} until ${time(vacation.to_us, "it is turned off")}`],
+		isSet && ["Period", t(`From ${time(vacation.from_us, "now")} until ${time(vacation.to_us, "it is turned off")}`)],
 		isSet && ["Subject", vacation.subject || "–"],
 		isSet && ["Message", make("div", { class: "lines" }, vacation.text || vacation.html)]));
 }

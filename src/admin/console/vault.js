@@ -7,6 +7,7 @@ import { applyFilter, filterForm } from "./form.js";
 import { count, size, time } from "./format.js";
 import { follow } from "./progress.js";
 import { actionsColumn, table } from "./table.js";
+import { t } from "./texts.js";
 
 const SHOWN_MAX = 200;
 const READ_MAX = 1000;
@@ -89,13 +90,13 @@ export async function vaultPanel(account, { filter }, fields = []) {
 	return panel(fields.length ? account : "Deleted mail", "Deleted messages can be restored for a limited time.", messages.length > 0 && restoreAll(account),
 		filterForm("vault", [...fields, { name: "subject", label: "Subject" }, { name: "from", label: "Sender", type: "address" }, { name: "mailbox", label: "Folder" }], "Search"),
 		table("Deleted mail", [
-			["Message", (message) => twoLines(message.subject || "(no subject)", message.from)],
+			["Message", (message) => twoLines(message.subject || t("(no subject)"), message.from)],
 			["Folder", (message) => message.mailbox],
 			["Deleted", (message) => time(message.deleted_us), "time"],
 			["Size", (message) => size(message.bytes), "number"],
 			actionsColumn((message) => actionsOf(account, message)),
 		], messages, "No deleted mail was found."),
-		hasMore && make("p", { class: "note" }, `These are the ${SHOWN_MAX} most recently deleted messages. Search to find others.`));
+		hasMore && make("p", { class: "note" }, t(`These are the ${SHOWN_MAX} most recently deleted messages. Search to find others.`)));
 }
 
 /** @type {import("./router.js").View} */
