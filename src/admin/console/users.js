@@ -55,7 +55,7 @@ export async function usersView(route) {
 	const { users, next } = await get(query("/v1/users", { contains, name, domain, details: 1, ...pageOf(route) }));
 	const warning = takeWarning();
 	return [
-		heading("Users", caller.domain && unicode(caller.domain), importAction(), inviteAction(), addUser(caller.domain ?? domain)),
+		heading("Users", caller.domain && unicode(caller.domain), importAction(), addUser(caller.domain ?? domain), inviteAction()),
 		Boolean(warning) && make("p", { class: "problem" }, warning),
 		filterForm("users", [{ name: "contains", label: "Address contains", type: "address" }, { name: "name", label: "Name contains", type: "search" },
 			...caller.domain ? [] : [{ name: "domain", label: "Domain" }]], "Search"),

@@ -361,7 +361,7 @@ def test_every_section_is_in_sight_on_a_phone(page, server):
     page.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", PHONE)
     edges = [link.rect["x"] + link.rect["width"] for link in page.all("#nav a")]
     page.browser.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})
-    assert len(edges) == 9 and max(edges) <= PHONE["width"]
+    assert len(edges) == 12 and max(edges) <= PHONE["width"]
 
 
 def test_recovery_codes_are_kept_and_downloaded(page, server, tmp_path):
