@@ -5,6 +5,8 @@
  * the response to a code has in the same header. A response with "required" there asks for a code.
  */
 
+#include "storage/schema/user_link.h"
+#include "users/auth/admin_token.h"
 #include "users/auth/backend.h"
 #include "admin/admin_private.h"
 #include "users/auth/server_rights.h"
@@ -30,3 +32,18 @@ MUST_CHECK struct error *admin_may_change_user(struct admin_request *request, st
 /* Is the user in admin.users, or an administrator of a tenant? */
 MUST_CHECK struct error *admin_has_console_right(
 	struct admin_request *request, const struct user_info *user, bool *ret_has);
+
+/* A bit for each right that the user has over other users' mail. */
+MUST_CHECK struct error *admin_find_rights(
+	struct admin_request *request, const struct user_info *user, uint8_t *ret_rights);
+
+/* ERR_NOT_FOUND: the token's tenant is gone. */
+MUST_CHECK struct error *admin_caller_of_token(struct admin_request *request,
+	struct admin_token_info info, struct admin_caller *ret_caller);
+
+/* Could the maker of this invitation still change its user? */
+MUST_CHECK struct error *admin_maker_may_change_user(struct admin_request *request,
+	const struct user_link *link, struct slice address, bool *ret_may);
+
+/* ERR_DENIED if others could read what the client sends. */
+MUST_CHECK struct error *admin_require_privacy(struct admin_request *request);

@@ -4,13 +4,18 @@ import { Problem, ask, authorize, caller, get, may, path } from "./api.js";
 import { appPasswordsPanel } from "./app_passwords.js";
 import { clientSetupPanel } from "./client_setup.js";
 import { byId, facts, fill, make, meter, panel, say } from "./dom.js";
+import { senderListPanels } from "./drop_list.js";
 import { form, submitButton } from "./form.js";
 import { count, quota, size } from "./format.js";
 import { forwardPanel } from "./forward.js";
 import { ownQuarantinePanel } from "./own_quarantine.js";
 import { journalPanel } from "./journal.js";
+import { forgotButton, recoveryPanel } from "./recovery.js";
 import { onSignOut, refresh, start, stop } from "./router.js";
+import { scheduledPanel } from "./scheduled.js";
 import { basic, passwordField, passwordForm } from "./sign_in.js";
+import { chooseLanguage, t } from "./texts.js";
+import { throwawaysPanel } from "./throwaways.js";
 import { totpPanel } from "./totp.js";
 import { unicode } from "./unicode.js";
 import { summaryOf, summaryPanels } from "./user_summary.js";
@@ -53,11 +58,14 @@ async function passwordView() {
 /** @type {import("./router.js").Section[]} */
 const SECTIONS = [
 	{ name: "account", title: "Your account", view: () => Promise.all([clientSetupPanel(caller.name), storagePanel()]), needs: "/v1/caller" },
-	{ name: "password", title: "Password", view: () => Promise.all([passwordView(), totpPanel(caller.name)]), needs: "/v1/caller" },
+	{ name: "password", title: "Password", view: () => Promise.all([passwordView(), totpPanel(caller.name), recoveryPanel(caller.name)]), needs: "/v1/caller" },
 	{ name: "app-passwords", title: "App passwords", view: () => appPasswordsPanel(caller.name), needs: "/v1/users/*/app-passwords" },
 	{ name: "access", title: "Who has access", view: () => summaryOf(caller.name).then(summaryPanels), needs: "/v1/users/*/summary" },
 	{ name: "vacation", title: "Vacation reply", view: () => vacationPanel(caller.name), needs: "/v1/users/*/vacation" },
 	{ name: "forward", title: "Forwarding", view: () => forwardPanel(caller.name), needs: "/v1/users/*/forward" },
+	{ name: "throwaways", title: "Throw-away addresses", view: () => throwawaysPanel(caller.name), needs: "/v1/users/*/throwaways" },
+	{ name: "senders", title: "Senders", view: () => senderListPanels(path`/v1/users/${caller.name}`, "you"), needs: "/v1/users/*/drop-list" },
+	{ name: "scheduled", title: "Scheduled mail", view: () => scheduledPanel(caller.name), needs: "/v1/users/*/scheduled" },
 	{ name: "quarantine", title: "Quarantine", view: (route) => ownQuarantinePanel(caller.name, route), needs: "/v1/users/*/quarantine" },
 	{ name: "journal", title: "Activity", view: (route) => journalPanel(caller.name, route), needs: "/v1/users/*/journal" },
 	{ name: "vault", title: "Deleted mail", view: (route) => vaultPanel(caller.name, route), needs: "/v1/users/*/vault" },
@@ -73,9 +81,10 @@ function signOut(why = "") {
 	stop();
 	authorize("");
 	say(why, true);
-	fill(byId("main"), make("div", { class: "panel sign-in" }, make("h2", {}, "Sign in to your mail settings"), passwordForm("sign-in", false, enter)));
+	fill(byId("main"), make("div", { class: "panel sign-in" }, make("h2", {}, t("Sign in to your mail settings")), passwordForm("sign-in", false, enter), forgotButton()));
 	byId("sign-in-address").focus();
 }
 
+await chooseLanguage();
 onSignOut(signOut);
 signOut();

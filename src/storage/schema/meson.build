@@ -43,10 +43,12 @@ sources += files(
   'sites.c',
   'sort_block.c',
   'tables.c',
+  'throwaway.c',
   'totp.c',
   'unsent.c',
   'upgrade.c',
   'upload.c',
+  'user_link.c',
   'user_token.c',
 )
 

@@ -41,10 +41,12 @@
 #include "storage/schema/sites.h"
 #include "storage/schema/sort_block.h"
 #include "storage/schema/table_policy.h"
+#include "storage/schema/throwaway.h"
 #include "storage/schema/totp.h"
 #include "storage/schema/unsent.h"
 #include "storage/schema/upgrade.h"
 #include "storage/schema/upload.h"
+#include "storage/schema/user_link.h"
 #include "storage/schema/user_token.h"
 
 #define NONE 0
@@ -143,6 +145,9 @@
 	X(sending_network,     EXPIRY,        LEFT_OUT,     NONE) \
 	X(recalled,            USER,          COPIED,       NONE) \
 	X(mail_search,         EXPIRY,        LEFT_OUT,     ALL) \
+	X(user_link,           USER,          LEFT_OUT,     ALL) \
+	X(recovery_address,    USER,          COPIED,       ALL) \
+	X(throwaway,           USER,          COPIED,       ALL) \
 	X(sort_block_ref,      EXPIRY,        LEFT_OUT,     NONE) \
 	X(sort_block,          EXPIRY,        LEFT_OUT,     ALL)
 

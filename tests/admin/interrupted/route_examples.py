@@ -54,6 +54,15 @@ WITHOUT_EXAMPLE = {
         "POST certificate/reload",
         "POST extensions/{extension}",
     ],
+    "needs a link from a mail, on the self-service listener; see tests/admin/own_account": [
+        "PUT users/{address}/recovery-address",
+        "POST forgot-password",
+        "POST link/open",
+        "POST link/redeem",
+    ],
+    "requires rspamd, and is a reprocess for one recipient; see tests/mta/scan/test_own_release.py": [
+        "POST users/{address}/quarantine/{mail}/release"
+    ],
     "the background has resolved the commit first; see src/mail/store/uncertain_test.c": [
         "POST uncertain/{operation}/resolve"
     ],
@@ -224,6 +233,14 @@ ACCESS = [
     route("POST users/{address}/app-passwords", {"name": "more"}, creates=True),
     route("DELETE users/{address}/app-passwords/{app_password}"),
     route("POST users/{address}/phones", {"name": "more"}, creates=True, settings=with_phones),
+    route("POST invitations", {"address": NEWCOMER}, settings=with_phones),
+    route(
+        "DELETE users/{address}/invitation",
+        prepare=asking(("POST", "invitations", {"address": ALICE})),
+        settings=with_phones,
+    ),
+    route("DELETE users/{address}/recovery-address"),
+    route("PUT domains/{domain}/two-step", {"required": True}, at=UNUSED),
     route("POST users/{address}/totp"),
     route("PUT users/{address}/totp", totp_body, prepare=offer_totp),
     route("DELETE users/{address}/totp", prepare=turn_on_totp),
@@ -252,8 +269,23 @@ LISTS = [
     for method in ("PUT", "DELETE")
 ]
 ALICES = {"scope": ALICE}
+
+
+def make_throwaway(server, ids):
+    ids["throwaway"] = server.do("POST", f"users/{ALICE}/throwaways", {"note": "shop"})["address"]
+
+
+def schedule_mail(server, ids):
+    with server.submission(ALICE) as client:
+        client.sendmail(ALICE, BOB, mail("later", BOB, ALICE), ["HOLDFOR=3600"])
+    ids["made"] = server.do("GET", f"users/{ALICE}/scheduled")["mails"][0]["id"]
+
+
 SETTINGS = [
     *LISTS,
+    route("POST users/{address}/throwaways", {"note": "shop"}, creates=True),
+    route("DELETE users/{address}/throwaways/{throwaway}", prepare=make_throwaway),
+    route("DELETE users/{address}/scheduled/{mail}", at=made("mail"), prepare=schedule_mail),
     route(
         "PUT domains/{domain}/dlp/{dlp_pattern}", {"expression": "secret", "content": True}, at={"dlp_pattern": "more"}
     ),
