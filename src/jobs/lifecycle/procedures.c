@@ -316,10 +316,7 @@ static struct error *name_legal_hold(struct op *op, const struct lifecycle *life
 		TRY(account_is_on_hold(op, life->store, life->user.account, &is_held));
 	if (is_held)
 		procedure_describe(op, procedure, "Keep the legal hold on the account.%s",
-			leaving->forward_to.len ? " It does not cover forwarded mail, so you "
-						  "should put the recipients on hold too."
-			: leaving->refuses_mail ? " It does not cover refused mail."
-						: "");
+			leaving->refuses_mail ? " It does not cover refused mail." : "");
 	return NULL;
 }
 

@@ -25,9 +25,9 @@ struct totp_recovery {
 	struct slice hashes; /* for each unused code, the SHA-256 of the key and the code */
 };
 
-/* From feature level 9: one attempt to use a recovery code. Row key: a random id. */
+/* From feature level 9: one attempt to use a code. Row key: a random id. */
 struct totp_claim {
-	struct slice hash;
+	struct slice hash; /* of a recovery code; otherwise the time step and the code */
 };
 
 extern const struct table totp_table;

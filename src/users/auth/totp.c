@@ -27,6 +27,8 @@
 #define PASS_LIFETIME_US (US_PER_S * 8 * 3600)
 /* The limit is per account, so that more client addresses give no more guesses. */
 #define FAILURES_MAX 5
+/* After this time, every node has long seen that the code is used. */
+#define CLAIM_KEPT_US (24 * 3600 * US_PER_S)
 #define FAILURE_WINDOW_US (900 * US_PER_S)
 /* Enough that a fast hash protects a code. It makes 16 symbols. */
 #define RECOVERY_CODE_BYTES 10
@@ -255,13 +257,14 @@ struct error *totp_count_recovery_codes(
 /* Each attempt writes its claim before it reads the others, so of two attempts at least one sees
  * the other. The claims stay until the user is removed, because a node that spends another code at
  * the same time writes this one back. */
-static struct error *claim_recovery_code(struct op *op, struct accounts *accounts,
-	struct account_id account, struct slice hash, bool *ret_is_alone)
+static struct error *claim_code(struct op *op, struct accounts *accounts, struct account_id account,
+	struct slice hash, bool *ret_is_alone)
 {
 	const struct slice own = key_id_row(&op->arena, TOTP_ROW_CLAIM, uuid_random());
+	const uint64_t now_us = clock_realtime_us();
 	struct engine_rows claims;
 	TRY(rows_put(engine_of(accounts), op, &totp_table, ID_SLICE(account), own, &totp_claim_row,
-		&(struct totp_claim){hash}, clock_realtime_us()));
+		&(struct totp_claim){hash}, now_us));
 	TRY(engine_scan(engine_of(accounts), op, &totp_table, ID_SLICE(account),
 		key_kind_row(&op->arena, TOTP_ROW_CLAIM), SLICE_NONE, SIZE_MAX, false, READ_NORMAL,
 		&claims));
@@ -269,6 +272,11 @@ static struct error *claim_recovery_code(struct op *op, struct accounts *account
 	*ret_is_alone = true;
 	for (size_t i = 0; i < claims.count; i++) {
 		struct totp_claim claim;
+		if (claims.rows[i].version + CLAIM_KEPT_US < now_us) {
+			TRY(rows_delete(engine_of(accounts), op, &totp_table, ID_SLICE(account),
+				&claims.rows[i], 1));
+			continue;
+		}
 		struct error *err = row_decode(op, &totp_claim_row, claims.rows[i].value, &claim);
 		if (engine_skip_damaged(op, &totp_table, err))
 			continue;
@@ -296,8 +304,7 @@ static struct error *spend_recovery_code(struct op *op, struct accounts *account
 	if (!*ret_is_right)
 		return NULL;
 	if (features_allow(FEATURE_LEVEL_9))
-		TRY(claim_recovery_code(
-			op, accounts, account, slice_of(hash, sizeof(hash)), ret_is_right));
+		TRY(claim_code(op, accounts, account, slice_of(hash, sizeof(hash)), ret_is_right));
 	const struct totp_recovery left = {buf_as_slice(&others)};
 	TRY(write_row(op, accounts, account, TOTP_ROW_RECOVERY, stored, &left));
 	if (*ret_is_right)
@@ -322,6 +329,11 @@ static struct error *verify_code(struct op *op, struct accounts *accounts,
 	bool is_right = step > stored->use.step;
 	if (code.len != 6)
 		TRY(spend_recovery_code(op, accounts, account, stored, code, &is_right));
+	else if (is_right && engine_of(accounts)->is_shared && features_allow(FEATURE_LEVEL_9))
+		TRY(claim_code(op, accounts, account,
+			slice_from_cstr(arena_printf(&op->arena, "%llu " SLICE_FMT,
+				(unsigned long long)step, SLICE_ARG(code))),
+			&is_right));
 	const struct totp_use use =
 		is_right ? (struct totp_use){MAX_OF(step, stored->use.step)}
 			 : (struct totp_use){stored->use.step, failures + 1, now_us};

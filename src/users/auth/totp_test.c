@@ -1,5 +1,8 @@
 #include "testing/test.h"
 
+#include <openssl/hmac.h>
+
+#include "base/clock.h"
 #include "users/auth/totp.h"
 #include "users/directory/accounts.h"
 #include "storage/engine/rows.h"
@@ -72,10 +75,52 @@ static void a_recovery_code_works_on_only_one_of_two_nodes(void **state)
 	mail_world_close(&world);
 }
 
+/* RFC 6238, with the key "key". */
+static struct slice current_code(struct arena *arena)
+{
+	uint8_t digest[EVP_MAX_MD_SIZE];
+	struct buf step = buf_in(arena);
+	buf_u64(&step, clock_realtime_us() / (30 * US_PER_S));
+	assert_non_null(
+		HMAC(EVP_sha1(), "key", 3, (const uint8_t *)step.ptr, step.len, digest, NULL));
+	struct reader number = reader_of(slice_of(digest + (digest[19] & 15), 4));
+	return slice_from_cstr(
+		arena_printf(arena, "%06u", (reader_u32(&number) & INT32_MAX) % 1000000));
+}
+
+/* Writing the last use back gives the second attempt the view of another node. */
+static void a_code_works_on_only_one_of_two_nodes(void **state)
+{
+	struct mail_world world;
+	struct op *op = &world.op;
+	const char *pass;
+	enum totp_verdict verdict;
+	mail_world_open(&world, memory_engine_new(true), NULL, 0);
+	struct accounts *accounts = accounts_new(world.store);
+	const struct slice partition = ID_SLICE(world.account), code = current_code(&op->arena);
+	world.engine->is_shared = true;
+	features_use(FEATURE_LEVEL_9);
+	assert_null(rows_put(world.engine, op, &totp_table, partition,
+		key_kind_row(&op->arena, TOTP_ROW_KEY), &totp_key_row,
+		&(struct totp_key){SLICE("key")}, 1));
+
+	assert_null(totp_verify(op, accounts, world.account, code, &verdict, &pass));
+	assert_int_equal(verdict, TOTP_RIGHT);
+	assert_null(rows_put(world.engine, op, &totp_table, partition,
+		key_kind_row(&op->arena, TOTP_ROW_USE), &totp_use_row, &(struct totp_use){0},
+		UINT64_C(1) << 62));
+	assert_null(totp_verify(op, accounts, world.account, code, &verdict, &pass));
+	assert_int_equal(verdict, TOTP_WRONG);
+
+	accounts_free(accounts);
+	mail_world_close(&world);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_login_works_at_the_read_fallback_level),
+		cmocka_unit_test(a_code_works_on_only_one_of_two_nodes),
 		cmocka_unit_test(a_recovery_code_works_on_only_one_of_two_nodes),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -128,7 +128,7 @@ def test_the_preview_names_a_legal_hold(office):
     user, successor = office.users(2)
     office.ctl("retention", "hold", user)
     preview = office.ctl("user", "leave", user, "--forward", successor, "--dry-run").stdout
-    assert "legal hold" in preview and "does not cover forwarded mail" in preview
+    assert "legal hold" in preview and "does not cover" not in preview
 
 
 def test_a_rename_reaches_a_domain_alias_and_keeps_the_identity(office, alias, other_domain):
