@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "format/text/encoding.h"
 #include "net/session/handover.h"
+#include "users/directory/addresses/send_as.h"
 #include "users/directory/tenants/tenants.h"
 
 #define LOGIN_CACHE_MS 60000
