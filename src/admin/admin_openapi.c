@@ -1,6 +1,6 @@
 /* Generates the OpenAPI 3.1 description from the route tables. */
 
-#include "admin/admin_private.h"
+#include "admin/admin_self_service.h"
 
 #define PROBLEM "#/components/schemas/Problem"
 
@@ -108,6 +108,9 @@ static json_t *answers_of(const struct admin_route *route)
 	if (route->role != ADMIN_OPEN) {
 		add_problem(answers, MHD_HTTP_UNAUTHORIZED, "A token is required");
 		add_problem(answers, MHD_HTTP_FORBIDDEN, "The token does not permit this request");
+	} else if (self_service_is_exclusive(route)) {
+		add_problem(answers, MHD_HTTP_FORBIDDEN,
+			"The link is not valid, or this is not the self-service listener");
 	}
 	add_problem(answers, MHD_HTTP_NOT_FOUND, "Not found");
 	if (strcmp(route->method, "GET") != 0)
