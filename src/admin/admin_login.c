@@ -124,7 +124,7 @@ static struct error *refuse_if_locked(struct admin_request *request, struct slic
 	return error_is_temporary(err) ? err : NULL;
 }
 
-struct error *admin_may_change_user(struct admin_request *request, struct slice name)
+static struct error *check_user(struct admin_request *request, struct slice name, bool changes)
 {
 	struct address address;
 	if (request->is_self_service || !request->caller.domains.len ||
@@ -132,7 +132,17 @@ struct error *admin_may_change_user(struct admin_request *request, struct slice 
 		return NULL;
 	TRY(user_must_not_outrank(&request->op, request->context->accounts, address.text,
 		request->caller.domains, request->caller.tenant.len != 0));
-	return refuse_if_locked(request, address.text);
+	return changes ? refuse_if_locked(request, address.text) : NULL;
+}
+
+struct error *admin_may_change_user(struct admin_request *request, struct slice name)
+{
+	return check_user(request, name, true);
+}
+
+struct error *admin_may_read_mail_of(struct admin_request *request, struct slice name)
+{
+	return check_user(request, name, false);
 }
 
 /* `ret_reason` is as in struct login_facts. */

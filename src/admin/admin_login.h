@@ -28,6 +28,8 @@ MUST_CHECK struct error *admin_log_in_administrator(struct admin_request *reques
 /* ERR_DENIED if the user is in admin.users and the caller has only one domain. The caller could
  * otherwise replace the password and the TOTP key, and so get the whole server. */
 MUST_CHECK struct error *admin_may_change_user(struct admin_request *request, struct slice name);
+/* The same for a read of the user's mail, which may have links and codes that give those rights. */
+MUST_CHECK struct error *admin_may_read_mail_of(struct admin_request *request, struct slice name);
 
 /* Is the user in admin.users, or an administrator of a tenant? */
 MUST_CHECK struct error *admin_has_console_right(

@@ -206,7 +206,9 @@ static bool changes_something(const struct admin_request *request)
 static struct error *check_name(struct admin_request *request, struct slice name)
 {
 	TRY(admin_may_see(request, name));
-	return changes_something(request) ? admin_may_change_user(request, name) : NULL;
+	if (changes_something(request))
+		return admin_may_change_user(request, name);
+	return request->route->is_audited ? admin_may_read_mail_of(request, name) : NULL;
 }
 
 /* A restricted caller may name its removed user by the account's id, to read and restore mail. */

@@ -19,7 +19,7 @@ static struct error *refuse_if_tenant_administrator(
 	struct error *err = user_get(op, accounts, address, &user);
 	if (!err && tenant_has_administrator(&tenant, user.account))
 		return op_fail(op, ERR_DENIED,
-			"a token for one domain cannot change an administrator of the tenant");
+			"a token for one domain cannot manage an administrator of the tenant");
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
 
@@ -32,7 +32,7 @@ static struct error *refuse_if_sends_for_others(
 	for (size_t i = 0; i < count; i++)
 		if (!domain_set_has(own, domains[i]))
 			return op_fail(op, ERR_DENIED,
-				"a token for one domain cannot change a user who sends for "
+				"a token for one domain cannot manage a user who sends for "
 				"another");
 	return NULL;
 }
@@ -43,7 +43,7 @@ struct error *user_must_not_outrank(struct op *op, struct accounts *accounts, st
 	if (server_right_is_listed(op, accounts, SERVER_RIGHT_CONSOLE, address) ||
 		server_right_is_listed(op, accounts, SERVER_RIGHT_IMPERSONATION, address))
 		return op_fail(op, ERR_DENIED,
-			"a token for one domain cannot change an administrator of the server");
+			"a token for one domain cannot manage an administrator of the server");
 	if (!has_tenant)
 		TRY(refuse_if_tenant_administrator(op, accounts, address));
 	return refuse_if_sends_for_others(op, accounts, address, domains);

@@ -149,6 +149,18 @@ def test_a_lower_administrator_cannot_invite_a_higher_one_and_a_link_ends_with_i
     assert not is_open(site, secret)
 
 
+def test_a_lower_administrator_cannot_read_the_mail_of_a_higher_one(site):
+    tenant, domain = site.tenant()
+    boss, user = site.user(domain), site.user(domain)
+    site.do("PUT", f"tenants/{tenant}/administrators/{boss}")
+    token = site.token(domain=domain)
+    for address, expected in ((user, 200), (boss, 403)):
+        site.deliver("Subject: Your code\r\n\r\n123456\r\n", address)
+        for path in "vault", "journal", "scheduled":
+            assert site.as_token(token, "GET", f"users/{address}/{path}")[0] == expected
+    assert site.as_token(token, "GET", f"users/{boss}/messages/1/content?mailbox=INBOX")[0] == 403
+
+
 def test_a_sheet_invites_no_higher_administrator(site):
     tenant, domain = site.tenant()
     boss = site.do("POST", "invitations", {"address": f"boss@{domain}"})["address"]
