@@ -45,12 +45,11 @@ static const struct mailbox_status *find_folder(
 	return named;
 }
 
+/* Any newer folder may have been created below the shared one, and moved since. */
 static bool may_have_inherited(
-	const struct mailbox_status *folder, struct slice parent, const struct given_rights *given)
+	const struct mailbox_status *folder, const struct given_rights *given)
 {
-	return uuid_made_at_us(folder->id.uuid) + CLOCK_TOLERANCE_US >= given->at_us &&
-	       slice_starts_with(folder->path, parent) &&
-	       slice_starts_with(slice_from(folder->path, parent.len), SLICE("/"));
+	return uuid_made_at_us(folder->id.uuid) + CLOCK_TOLERANCE_US >= given->at_us;
 }
 
 static struct error *take_back_in(struct op *op, const struct lifecycle *life,
@@ -98,10 +97,9 @@ static struct error *take_back(struct op *op, const struct lifecycle *life,
 	TRY(account_status_get(op, life->store, owner, &status));
 	TRY(mailbox_list(op, life->store, owner, &folders));
 	const struct mailbox_status *target = find_folder(&folders, given);
-	const struct slice path = target ? target->path : given->path;
 	for (size_t i = 0; i < folders.count; i++) {
 		const struct mailbox_status *folder = &folders.items[i];
-		if (folder == target || may_have_inherited(folder, path, given))
+		if (folder == target || may_have_inherited(folder, given))
 			TRY(take_back_in(op, life, given, status.address, folder, procedure));
 	}
 	return NULL;

@@ -5,6 +5,7 @@
 #include "storage/engine/rows.h"
 #include "storage/schema/feature_level.h"
 #include "storage/schema/former_rights.h"
+#include "users/directory/account.h"
 
 /* The rights that the change adds to a positive entry, or removes from a negative one. */
 static unsigned rights_given(unsigned before, const struct acl_change *change)
@@ -17,12 +18,27 @@ static unsigned rights_given(unsigned before, const struct acl_change *change)
 	return before & (change->mode == ACL_REMOVE ? named : ~named);
 }
 
-struct error *given_rights_record(struct op *op, struct mail_store *store, struct account_id owner,
+/* A delegate acts as the owner, but its grants belong to its own login. */
+static struct error *find_giver(struct op *op, struct principal who, struct account_id *ret_giver)
+{
+	struct user_info login;
+	*ret_giver = who.account;
+	if (op->actor.kind != ACTOR_USER || !op->actor.name.len)
+		return NULL;
+	struct error *err = user_get(op, who.accounts, op->actor.name, &login);
+	if (!err)
+		*ret_giver = login.account;
+	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
+}
+
+struct error *given_rights_record(struct op *op, struct principal who, struct account_id owner,
 	const struct mailbox_status *folder, const struct acl_change *change)
 {
 	const struct acl_entry *entry = &change->entry;
+	struct account_id giver;
 	struct acl acl;
-	if (ID_EQUAL(change->by, owner) || !features_allow(FEATURE_LEVEL_9))
+	TRY(find_giver(op, who, &giver));
+	if (ID_EQUAL(giver, owner) || !features_allow(FEATURE_LEVEL_9))
 		return NULL;
 	TRY(acl_read(op, folder->acl, &acl));
 	const struct given_rights given = {owner.uuid, folder->id.uuid, entry->account.uuid,
@@ -38,12 +54,12 @@ struct error *given_rights_record(struct op *op, struct mail_store *store, struc
 	buf_u32(&key, given.rights | (uint32_t)given.is_negative << 31);
 
 	/* The first time stays, because it tells which folders may have inherited the entry. */
-	struct engine *engine = mail_store_engine(store);
+	struct engine *engine = mail_store_engine(who.store);
 	struct given_rights first;
 	bool found;
-	TRY(rows_get_unless_damaged(engine, op, &former_rights_table, ID_SLICE(change->by),
+	TRY(rows_get_unless_damaged(engine, op, &former_rights_table, ID_SLICE(giver),
 		buf_as_slice(&key), &given_rights_row, &found, &first));
 	return found ? NULL
-		     : rows_put(engine, op, &former_rights_table, ID_SLICE(change->by),
+		     : rows_put(engine, op, &former_rights_table, ID_SLICE(giver),
 			       buf_as_slice(&key), &given_rights_row, &given, given.at_us);
 }

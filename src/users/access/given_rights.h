@@ -7,6 +7,6 @@
 #include "users/access/access.h"
 
 /* Call it before the change, so that no grant is left without a record. */
-MUST_CHECK struct error *given_rights_record(struct op *op, struct mail_store *store,
+MUST_CHECK struct error *given_rights_record(struct op *op, struct principal who,
 	struct account_id owner, const struct mailbox_status *folder,
 	const struct acl_change *change);

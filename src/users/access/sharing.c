@@ -208,7 +208,7 @@ struct error *access_change_acl(struct op *op, struct principal who,
 	TRY(access_acl_user(op, who, mailbox->owner, &user));
 	change.by_groups = user.groups;
 	change.entry.rights = rights;
-	TRY(given_rights_record(op, who.store, mailbox->owner, status, &change));
+	TRY(given_rights_record(op, who, mailbox->owner, status, &change));
 	return mailbox_change_acl(op, who.store, mailbox->owner, &change);
 }
 

@@ -167,6 +167,31 @@ def test_an_ldap_group_skips_a_leaver(with_ldap):
     assert log_in(server, leaver) == "wrong"
 
 
+def test_a_lockdown_takes_back_a_moved_folder_and_what_a_delegate_has_shared(office):
+    owner, boss, victim, accomplice = office.users(4)
+    for folder in "Team", "Other":
+        office.ctl("folder", "add", owner, folder)
+        office.ctl("acl", "set", owner, folder, victim, "lrkxa")
+    office.ctl("delegate", "grant", boss, victim)
+    theirs = f"Other Users/{owner}"
+    with office.imap(victim) as thief:
+        thief.setacl(f'"{theirs}/Team"', accomplice, "lr")
+        thief.create(f'"{theirs}/Team/New"')
+        assert thief.rename(f'"{theirs}/Team/New"', f'"{theirs}/Other/Moved"')[0] == "OK"
+    with office.imap(None) as thief:
+        thief.authenticate("PLAIN", lambda _: f"{boss}\0{victim}\0{PASSWORD}")
+        thief.setacl("INBOX", accomplice, "lr")
+
+    def readable():
+        with office.imap(accomplice) as client:
+            folders = f'"{theirs}/Other/Moved"', f'"Other Users/{boss}/INBOX"'
+            return [client.select(folder, readonly=True)[0] == "OK" for folder in folders]
+
+    assert readable() == [True, True]
+    office.ctl("user", "lockdown", victim)
+    assert readable() == [False, False]
+
+
 def test_a_lockdown_takes_back_what_the_login_has_shared_in_other_accounts(office):
     owner, victim, accomplice, barred, colleague = office.users(5)
     team = f"Other Users/{owner}/Team"
