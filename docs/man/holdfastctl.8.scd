@@ -1010,8 +1010,8 @@ or with *--json*, it prints all fields of the task instead.
 *store encrypt*
 	Turns on encryption at rest. The first time, it creates a key and names it in the configuration. After a restart, it encrypts what the store already has, while mail is served.
 
-*store retire-key* NAME
-	Encrypts everything again with the first key of content.key\_file while mail is served, makes a full backup, and says when the key NAME may leave the file.
+*store retire-key* NAME [--lost]
+	Encrypts everything again with the first key of content.key\_file while mail is served, makes a full backup, and says when the key NAME may leave the file. For a key that accept-loss has given up, --lost deletes the rows that cannot be read, such as DKIM keys and queued mail.
 
 *store move-content*
 	Copies the content of content.fallback\_store to content.store, verifies it, and says when the fallback can go.

@@ -33,6 +33,8 @@ static const struct admin_field store_fields[] = {
 static const struct admin_field encrypt_fields[] = {
 	{"retired_key", ADMIN_TEXT, "The name of a key that must not be the one that encrypts",
 		ADMIN_OPTIONAL, 1, SEAL_KEY_ID_BYTES},
+	{"lost", ADMIN_BOOL, "That key is lost, so delete the rows that cannot be read",
+		ADMIN_OPTIONAL},
 	{0},
 };
 
@@ -148,6 +150,14 @@ static struct error *start_encryption(struct admin_request *request)
 	const struct seal_keys *keys = keyring_keys(&content_keyring);
 	const struct seal_key *retired = seal_keys_find(keys, name);
 	TRY(task_encrypt_check(op, mail_store_engine(request->context->store)));
+	if (json_is_true(json_object_get(request->body, "lost")))
+		return !retired && keyring_has_lost(name, SLICE_NONE)
+			       ? admin_submit_task(
+					 request, &(struct task_request){.kind = SLICE("encrypt"),
+							  .input = SLICE("lost")})
+			       : op_fail(op, ERR_INVALID,
+					 "that key is not lost; holdfastctl store accept-loss "
+					 "gives a key up");
 	if (name.len && !retired)
 		return op_fail(op, ERR_INVALID, "content.key_file has no key \"" SLICE_FMT "\"",
 			SLICE_ARG(name));

@@ -2,7 +2,7 @@
  * nothing to do. That round is the proof, because it reads the key of each row and blob. The first
  * round takes the content from the store's listing, which includes orphans and uploads, and later
  * ones from the rows. The task then makes a full backup, because incremental runs reuse stored
- * bytes. Only after that does it release the other keys. */
+ * bytes. Only after that does it drop the need for the other keys. */
 
 #include "jobs/task/encrypt_kind.h"
 
@@ -28,11 +28,20 @@
 #define BLOBS_AT_ONCE 4
 #define WAIT_NS (200 * NS_PER_MS)
 
-enum { ROUNDS, ROWS, ENCRYPTED_ROWS, OBJECTS, ENCRYPTED_OBJECTS, ENCRYPTED_BYTES, FAILED };
+enum {
+	ROUNDS,
+	ROWS,
+	ENCRYPTED_ROWS,
+	OBJECTS,
+	ENCRYPTED_OBJECTS,
+	ENCRYPTED_BYTES,
+	DISCARDED_ROWS,
+	FAILED
+};
 const char *const task_encrypt_counts[] = {"rounds", "rows", "encrypted_rows", "objects",
-	"encrypted_objects", "encrypted_bytes", "failed", NULL};
+	"encrypted_objects", "encrypted_bytes", "discarded_rows", "failed", NULL};
 
-enum stage { STAGE_ROWS, STAGE_CONTENT, STAGE_COMPACT, STAGE_BACKUP, STAGE_RELEASE };
+enum stage { STAGE_ROWS, STAGE_CONTENT, STAGE_COMPACT, STAGE_BACKUP, STAGE_END };
 
 struct position {
 	struct slice key; /* the description of the key that the task encrypts with */
@@ -163,11 +172,12 @@ static struct error *require_no_domain_import(struct op *op, struct engine *engi
 
 static struct error *visit_partition(struct op *op, struct step *step, const struct table *table)
 {
-	struct row_renewal renewal = {
-		step->engine, .report_damage = report_damage, .context = step};
+	struct row_renewal renewal = {step->engine, step->run->task->input.len > 0,
+		.report_damage = report_damage, .context = step};
 	TRY(encrypt_rows(op, &renewal, table, step->at.partition, &step->at.from));
 	step->counts[ROWS] += renewal.visited;
 	step->counts[ENCRYPTED_ROWS] += renewal.rewritten;
+	step->counts[DISCARDED_ROWS] += renewal.discarded;
 	step->at.has_changed |= renewal.rewritten > 0;
 	step->at.after = step->at.partition;
 	return keep_pace(op, step->run, renewal.visited);
@@ -309,7 +319,7 @@ static struct error *compact(struct op *op, struct step *step)
 	if (step->engine->ops->compact)
 		TRY(engine_compact(
 			step->engine, op, &(struct engine_compaction){true, goes_on, step->run}));
-	step->at.stage = backup_is_writable() ? STAGE_BACKUP : STAGE_RELEASE;
+	step->at.stage = backup_is_writable() ? STAGE_BACKUP : STAGE_END;
 	return NULL;
 }
 
@@ -328,7 +338,7 @@ static struct error *make_backup(struct op *op, struct step *step)
 			SLICE_ARG(backup.task.error));
 	if (!task_has_ended(&backup.task))
 		return wait_briefly(op, step->run);
-	step->at.stage = STAGE_RELEASE;
+	step->at.stage = STAGE_END;
 	return backup.task.state == TASK_DONE
 		       ? NULL
 		       : op_fail(op, ERR_INVALID,
@@ -344,7 +354,7 @@ static void say(struct step *step, const char *text)
 	task_add_finding(step->run, slice_from_cstr(text));
 }
 
-static struct error *release(struct op *op, struct step *step)
+static struct error *drop_other_needs(struct op *op, struct step *step)
 {
 	const struct seal_keys *keys = keyring_keys(&content_keyring);
 	const char *own = arena_printf(&op->arena, NEED_KEY SLICE_FMT, SLICE_ARG(step->at.key));
@@ -385,7 +395,7 @@ static struct error *take_step(struct op *op, struct step *step, bool *ret_more)
 	if (must_wait)
 		return wait_briefly(op, step->run);
 
-	*ret_more = step->at.stage != STAGE_RELEASE;
+	*ret_more = step->at.stage != STAGE_END;
 	switch ((enum stage)step->at.stage) {
 	case STAGE_ROWS:
 		return visit_rows(op, step);
@@ -395,8 +405,8 @@ static struct error *take_step(struct op *op, struct step *step, bool *ret_more)
 		return compact(op, step);
 	case STAGE_BACKUP:
 		return make_backup(op, step);
-	case STAGE_RELEASE:
-		return release(op, step);
+	case STAGE_END:
+		return drop_other_needs(op, step);
 	}
 	return op_fail(op, ERR_INTERNAL, "the task's position is invalid");
 }

@@ -1,7 +1,8 @@
 #pragma once
 
 /* The task `encrypt`, which encrypts everything with the first key of content.key_file, and then
- * drops the store's need for the other keys and for content.accept_plain. */
+ * drops the store's need for the other keys and for content.accept_plain. With any input, it also
+ * deletes the rows of a lost key. */
 
 #include "storage/blob/blob.h"
 

@@ -1,6 +1,6 @@
-/* A row of a plain table is written again at its own version, so that any later write or delete
- * wins (engine/row_cipher.c). Rows of a CAS table are written on the condition that the static row
- * is unchanged, which every other change of the partition raises. */
+/* A row of a table without CAS is written again at its own version, so that any later write or
+ * delete wins (engine/row_cipher.c). Rows of a CAS table are written on the condition that the
+ * static row is unchanged, which every other change of the partition raises. */
 
 #include "jobs/task/encrypt_rows.h"
 
@@ -14,6 +14,7 @@
 #include "storage/schema/queue.h"
 #include "storage/schema/sort_block.h"
 #include "storage/schema/table_policy.h"
+#include "storage/schema/totp.h"
 
 #define PAGE 64
 #define CONFLICTS_MAX 20
@@ -55,13 +56,22 @@ static struct error *renew_envelope(
 	return NULL;
 }
 
-/* A damaged row is left alone, because no key opens it. */
+/* A repair deals with the rows of accounts. Deleting a TOTP key would turn two-step login off. */
+static bool may_discard(const struct table *table, const struct engine_row *row)
+{
+	return table_encrypts(table, row->key) &&
+	       table_policy_of(table).backup != BACKUP_IN_IMAGE && table != &totp_table;
+}
+
+/* A damaged row is not written again, because no key opens it. */
 static struct error *add_if_outdated(struct op *op, struct row_renewal *renewal,
 	const struct table *table, struct slice partition, const struct engine_row *row,
 	struct mutations *out)
 {
 	struct mutation renewed = {table, partition, row->key, row->value, row->version,
 		.rewrites = (uint16_t)(row->rewrites + 1)};
+	if (row->is_damaged && renewal->discards && may_discard(table, row))
+		mutations_delete(out, table, partition, row->key, row->version);
 	if (row->is_damaged || !table_encrypts(table, row->key))
 		return NULL;
 	for (const struct enveloped *column = enveloped;
@@ -106,7 +116,8 @@ static struct error *renew_page(struct op *op, struct row_renewal *renewal,
 			&(struct cas){table, partition, expected, out.items, out.count}, &current));
 
 	renewal->visited += rows.count;
-	renewal->rewritten += out.count;
+	for (size_t i = 0; i < out.count; i++)
+		++*(out.items[i].is_delete ? &renewal->discarded : &renewal->rewritten);
 	struct buf next = buf_in(&op->arena);
 	if (rows.count == PAGE) {
 		buf_append(&next, rows.rows[PAGE - 1].key);

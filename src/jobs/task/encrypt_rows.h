@@ -6,7 +6,8 @@
 
 struct row_renewal {
 	struct engine *engine;
-	uint64_t visited, rewritten;
+	bool discards; /* rows that cannot be read are deleted, because their key is lost */
+	uint64_t visited, rewritten, discarded;
 	/* Is called for a row whose content is damaged, so that it keeps its former key. */
 	void (*report_damage)(void *context, const char *text);
 	void *context;

@@ -463,6 +463,7 @@ const struct task_kind task_kinds[] = {
 		.help = "Encrypts everything with the first key of content.key_file, makes a full "
 			"backup, and releases the other keys.",
 		.has_own_thread = true,
+		.has_options = true,
 		.counts = task_encrypt_counts,
 		.step = task_encrypt_step},
 	{.name = "move-content",

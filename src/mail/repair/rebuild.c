@@ -182,6 +182,17 @@ static struct error *count_folder(struct op *op, struct work *w, const struct en
 	return NULL;
 }
 
+static void drop_damaged_row(struct op *op, struct work *w, const struct engine_row *row)
+{
+	const uint8_t kind = (uint8_t)AT(row->key, 0);
+	mutations_delete(&w->changes, &account_table, w->partition, row->key, 0);
+	ADD_FINDING(op, w->r->report, "a damaged %s is dropped",
+		kind == ACCOUNT_SUBSCRIPTION ? "subscription"
+		: kind == ACCOUNT_INTENT
+			? "unfinished change, such as a redirect,"
+			: "annotation, which may be the Sieve scripts or identities,");
+}
+
 /* Every row is written, because some may have been on one replica only. */
 static struct error *rewrite_rows(struct op *op, struct work *w)
 {
@@ -192,7 +203,7 @@ static struct error *rewrite_rows(struct op *op, struct work *w)
 		if (AT(row->key, 0) == ACCOUNT_MAILBOX)
 			TRY(count_folder(op, w, row));
 		else if (AT(row->key, 0) != ACCOUNT_LOG && row->is_damaged)
-			return op_fail(op, ERR_CORRUPT, "a row of the account's head is damaged");
+			drop_damaged_row(op, w, row);
 		else if (AT(row->key, 0) != ACCOUNT_LOG)
 			mutations_put(
 				&w->changes, &account_table, w->partition, row->key, row->value, 0);

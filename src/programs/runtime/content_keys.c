@@ -40,15 +40,23 @@ static struct error *require_provided(
 
 /* ---- Following the record ---- */
 
-static struct error *give_up_lost_keys(
+/* A lost key that has come back is needed again, until it is retired. */
+static struct error *track_lost_keys(
 	struct op *op, struct engine *engine, struct store_needs recorded)
 {
+	const struct store_needs provided =
+		content_keys_provided(op, keyring_keys(&content_keyring));
 	struct store_needs released;
 	TRY(store_released_get(op, engine, &released));
-	for (size_t i = 0; i < released.count; i++)
-		if (slice_starts_with(released.items[i], SLICE(NEED_KEY)) &&
-			!store_needs_have(recorded, released.items[i]))
-			keyring_give_up(slice_from(released.items[i], strlen(NEED_KEY)));
+	for (size_t i = 0; i < released.count; i++) {
+		const struct slice *need = &released.items[i];
+		if (!slice_starts_with(*need, SLICE(NEED_KEY)))
+			continue;
+		if (store_needs_have(provided, *need))
+			TRY(store_need_reinstate(op, engine, *need));
+		else if (!store_needs_have(recorded, *need))
+			keyring_give_up(slice_from(*need, strlen(NEED_KEY)));
+	}
 	return NULL;
 }
 
@@ -125,17 +133,29 @@ static void copy_needs(struct op *op, const char *data, struct store_needs recor
 		log_debug(op, "needed-keys-not-written", FIELD_ERROR(op, err));
 }
 
-struct error *content_keys_follow_record(
+struct error *content_keys_refresh(
 	struct op *op, const struct storage *storage, struct store_needs recorded)
 {
 	const bool is_server = storage->owner.engine_failed;
 	if (is_server)
 		copy_needs(op, storage->folder, recorded);
-	TRY(give_up_lost_keys(op, storage->engine, recorded));
+	TRY(track_lost_keys(op, storage->engine, recorded));
 	return load_hash_secret(op, storage->engine, is_server);
 }
 
 /* ---- A changed file ---- */
+
+struct error *content_keys_require(struct op *op, struct engine *engine)
+{
+	struct store_needs needs;
+	size_t count = 0;
+	TRY(store_needs_get(op, engine, &needs));
+	for (size_t i = 0; i < needs.count; i++)
+		if (slice_starts_with(needs.items[i], SLICE(NEED_KEY)))
+			needs.items[count++] = needs.items[i];
+	return require_provided(
+		op, keyring_keys(&content_keyring), (struct store_needs){needs.items, count});
+}
 
 struct error *content_keys_check(struct op *op, const char *data)
 {
@@ -164,7 +184,7 @@ static struct error *use_keys(struct op *op, struct engine *engine, const struct
 	if (!store_needs_have(recorded, first))
 		TRY(store_need_set(op, engine, first, true));
 	keyring_use(&content_keyring, keys);
-	return NULL;
+	return track_lost_keys(op, engine, recorded);
 }
 
 struct error *content_keys_reload(struct op *op, const struct storage *storage)

@@ -13,8 +13,11 @@ struct store_needs content_keys_provided(struct op *op, const struct seal_keys *
 /* Makes the rows of the keys that `store accept-loss` has given up count as damaged, and loads the
  * secret of the keyed hashes. A server creates that secret once it encrypts rows. It also copies
  * the recorded keys to the data directory, for content_keys_check(). */
-MUST_CHECK struct error *content_keys_follow_record(
+MUST_CHECK struct error *content_keys_refresh(
 	struct op *op, const struct storage *storage, struct store_needs recorded);
+
+/* ERR_INVALID: content.key_file lacks a key that this store, such as a checkpoint, needs. */
+MUST_CHECK struct error *content_keys_require(struct op *op, struct engine *engine);
 
 /* Checks content.key_file against that copy, without opening the store. */
 MUST_CHECK struct error *content_keys_check(struct op *op, const char *data);

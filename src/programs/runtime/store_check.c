@@ -311,7 +311,7 @@ static struct error *check(struct op *op, struct storage *storage, bool is_start
 	if (storage->is_checked) {
 		TRY(record(op, storage->engine, recorded,
 			(struct store_needs){provided.items, WRITTEN_NEEDS}));
-		return content_keys_follow_record(op, storage, recorded);
+		return content_keys_refresh(op, storage, recorded);
 	}
 
 	TRY(require_fitting_settings(op, storage, recorded, provided, &count));
@@ -321,7 +321,7 @@ static struct error *check(struct op *op, struct storage *storage, bool is_start
 	op->deadline_ns = clock_monotonic_ns() + RECORD_TIMEOUT_NS;
 	TRY(update(op, storage->engine, recorded, provided, count));
 	TRY(store_needs_get(op, storage->engine, &recorded));
-	TRY(content_keys_follow_record(op, storage, recorded));
+	TRY(content_keys_refresh(op, storage, recorded));
 	storage->is_checked = true;
 	return NULL;
 }

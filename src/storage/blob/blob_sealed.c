@@ -73,8 +73,9 @@ static struct error *check_plain(struct op *op, const struct blob_sealed *sealed
 {
 	if (!keys_of(sealed)->count || sealed->accept_plain)
 		return NULL;
-	return op_fail(
-		op, ERR_CORRUPT, "content %s is not encrypted", uuid_text(&op->arena, id.uuid));
+	return op_fail(op, ERR_CORRUPT,
+		"content %s is not encrypted, and content.accept_plain is off",
+		uuid_text(&op->arena, id.uuid));
 }
 
 static struct error *check_encrypted(struct op *op, const struct blob_sealed *sealed,

@@ -47,8 +47,8 @@ MUST_CHECK struct error *blob_keyed_digest(struct blob_store *store, struct op *
 	struct slice text, uint8_t ret_digest[static SHA256_SIZE]);
 
 /* Encrypts stored content or a stored value again with the first key of content.key_file.
- * *ret_renewed is SLICE_NONE if it has that key already. It is also SLICE_NONE if it has a key that
- * the file lacks, because it then needs none of the file's keys. */
+ * *ret_renewed is SLICE_NONE if it has that key already. Content whose key is not in the file
+ * cannot be opened, and gives SLICE_NONE too. */
 MUST_CHECK struct error *blob_reencrypt_value(
 	struct op *op, struct blob_id id, struct slice stored, struct slice *ret_renewed);
 

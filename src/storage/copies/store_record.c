@@ -115,6 +115,12 @@ struct error *store_place_release(struct op *op, struct engine *engine, struct s
 	return store_need_set(op, engine, place, false);
 }
 
+struct error *store_need_reinstate(struct op *op, struct engine *engine, struct slice need)
+{
+	TRY(store_need_set(op, engine, need, true));
+	return replace(op, engine, STORE_RELEASED, need, NULL);
+}
+
 struct error *store_place_was_released(
 	struct op *op, struct engine *engine, struct slice place, bool *ret_was)
 {

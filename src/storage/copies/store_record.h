@@ -28,14 +28,17 @@ MUST_CHECK struct error *store_need_set(
 	struct op *op, struct engine *engine, struct slice need, bool is_needed);
 MUST_CHECK struct error *store_needs_forget(struct op *op, struct engine *engine);
 
-/* Drops the need for a content store that another has replaced, or for a key that is lost, and
- * records it as released. The record has no effect while it is needed again. */
+/* Drops a need, and lists it as released: a content store that another has replaced, or a key that
+ * `store accept-loss` has given up. That list has no effect on a need that is recorded again. */
 MUST_CHECK struct error *store_place_release(
 	struct op *op, struct engine *engine, struct slice place);
 MUST_CHECK struct error *store_place_was_released(
 	struct op *op, struct engine *engine, struct slice place, bool *ret_was);
 MUST_CHECK struct error *store_released_get(
 	struct op *op, struct engine *engine, struct store_needs *ret_needs);
+/* Records a released need again, and takes it off that list. */
+MUST_CHECK struct error *store_need_reinstate(
+	struct op *op, struct engine *engine, struct slice need);
 
 /* The partition of restore_mark_table that has this data centre's released stores. */
 struct slice store_released_partition(struct op *op, const struct engine *engine);

@@ -16,6 +16,7 @@ import pytest
 from support import control, marked
 from support.backups import (
     ALICE,
+    BOB,
     assert_sound,
     back_up,
     backing_up,
@@ -35,7 +36,7 @@ from support.name_server import NameServer
 from support.new_server import NewServer
 from support.nodes import nodes_over
 from support.patience import until
-from support.sending import fetch_whole, message
+from support.sending import fetch_whole, message, queued, submit
 from support.server import HOLDFASTD, QUICK_TOKEN
 from support.tasks import end_of, show
 
@@ -368,19 +369,63 @@ def test_a_key_stays_needed_while_damaged_content_or_a_failed_backup_has_it(tmp_
         assert needed_keys(server) == ["key new", "key old"]
 
 
+def give_up(server, keys):
+    """Replaces the key, and returns its line."""
+    old = keys.read_text()
+    server.stop()
+    key_file(keys, "new")
+    assert "key old" in refusal(server)
+    store(server, "accept-loss")
+    server.start()
+    return old
+
+
 @pytest.mark.alarms
-def test_after_a_lost_key_new_mail_is_served(tmp_path):
-    with with_key(tmp_path) as (server, keys):
-        server.deliver(message("lost"))
-        server.settle().stop()
-        key_file(keys, "new")
-        assert "key old" in refusal(server)
-        store(server, "accept-loss")
-        server.start().ctl("repair", ALICE, "--accept-loss")
+def test_after_a_lost_key_the_guide_gives_a_working_server(tmp_path):
+    with with_key(tmp_path, **marked.settings(tmp_path) | backing_up(tmp_path)) as (server, keys):
+        marked.Marked(server)
+        server.ctl("drop-list", "add", "ann@example.net", ALICE)
+        assert "not lost" in server.ctl("store", "retire-key", "old", "--lost", check=False).stderr
+        give_up(server, keys)
+        for user in ALICE, BOB:
+            server.ctl("repair", user, "--accept-loss")
+        assert server.ctl("totp", "show", BOB, check=False).returncode, "a lost key must not count as none"
+        server.ctl("totp", "disable", BOB)
+        assert server.ctl_json("store", "retire-key", "old", "--lost")["counts"]["discarded_rows"]
+
+        server.ctl("dkim", "generate", "example.org")
+        submit(server, "far@example.net")
+        assert [one["recipient"] for one in queued(server)] == ["far@example.net"]
         server.deliver(message("new"))
         with server.imap() as client:
             client.select()
             assert b"Subject: new" in fetch_whole(client, "*")
+        back_up(server)
+
+
+@pytest.mark.alarms
+def test_a_lost_key_that_comes_back_is_needed_again(tmp_path):
+    with with_key(tmp_path) as (server, keys):
+        contents = fill(server, 2)
+        old = give_up(server, keys)
+        new = keys.read_text()
+        keys.write_text(new + old)
+        server.reload()
+        assert needed_keys(server) == ["key new", "key old"]
+        server.restart().ctl("store", "retire-key", "old")
+        keys.write_text(new)
+        assert needed_keys(server.restart()) == ["key new"]
+        assert_whole(server, contents)
+
+
+@pytest.mark.embedded("a database has no checkpoints")
+def test_a_checkpoint_names_the_key_that_it_needs(tmp_path):
+    with with_key(tmp_path) as (server, keys):
+        server.ctl("backup", tmp_path / "copy")
+        add_first(keys, "new")
+        server.restart().ctl("store", "retire-key", "old")
+        keep_first(keys)
+        assert "key old" in offline(server, "restore-account", tmp_path / "copy", ALICE, check=False).stderr
 
 
 @pytest.mark.alarms

@@ -11,6 +11,8 @@
 #include "programs/holdfastctl/storage/ctl_offline.h"
 #include "programs/holdfastctl/ctl_run.h"
 #include "programs/runtime/privileges.h"
+#include "programs/runtime/content_keys.h"
+#include "storage/schema/feature_level.h"
 
 enum { ROUTE_RESTORE, ROUTE_STAGING, ROUTE_DROP };
 
@@ -55,6 +57,8 @@ static struct error *unpack_and_stage(
 	struct error *err = offline_open(op, ctl->config_path, data, &offline);
 	if (!err)
 		err = offline_open_storage(op, &offline, manifest.content_store);
+	if (!err && features_allow(FEATURE_LEVEL_9))
+		err = content_keys_require(op, offline.storage.engine);
 	if (!err)
 		err = find_account(ctl, &offline.storage, &account);
 	if (!err)
