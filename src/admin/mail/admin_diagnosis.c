@@ -213,6 +213,10 @@ static void judge_records(struct diagnosis *d)
 		else if (record->purpose == RECORD_DKIM && record->key->state == DKIM_KEY_ACTIVE)
 			judge(d, FROM_DNS, WEIGHT_SENDING_RECORD, "dkim", record);
 	}
+	if (d->dns.count && d->dns.records->status == RECORD_LOOKUP_FAILED)
+		add_finding(d, FROM_DNS, WEIGHT_INBOUND_RECORD,
+			"The MX lookup failed. Check the domain's name servers, and the setting "
+			"dns.resolvers.");
 	if (!d->dns.has_active_key)
 		judge(d, FROM_DNS, WEIGHT_DMARC_RECORD, "dkim",
 			&(struct domain_record){.name = d->dns.domain,

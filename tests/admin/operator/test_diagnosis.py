@@ -42,3 +42,7 @@ def test_the_likeliest_cause_comes_first(tmp_path):
         seen = str(shop.do("GET", f"/v1/domains/{shop.domain}/diagnosis?block_lists=bl.test"))
         assert own.split("@")[1] in seen and foreign.split("@")[1] not in seen and "big.test reports" in seen
         assert server.ctl("domain", "diagnose", shop.domain, *LISTS, check=False).returncode == 1
+
+        server.names.bogus.append(f"{shop.domain}.")
+        server.names.set(right)
+        until(lambda: "The MX lookup failed" in str(diagnosis()["findings"]), shows=diagnosis)
