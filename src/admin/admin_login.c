@@ -6,6 +6,7 @@
 
 #include "admin/admin_login.h"
 
+#include "users/auth/delegation_index.h"
 #include "users/auth/login_policy.h"
 #include "users/auth/password_login.h"
 #include "users/auth/rank.h"
@@ -214,14 +215,17 @@ struct error *admin_find_rights(
 {
 	struct slice name, *domains;
 	struct tenant tenant;
-	size_t count;
+	struct account_id *owners;
+	size_t count, owner_count;
 	TRY(read_tenant(request, user->address, &name, &tenant));
+	TRY(delegation_index_list(
+		&request->op, request->context->accounts, user->account, &owners, &owner_count));
 	TRY(send_as_list(
 		&request->op, request->context->accounts, user->address, &domains, &count));
-	*ret_rights =
-		(uint8_t)(is_listed(request, SERVER_RIGHT_CONSOLE, user->address) |
-			  is_listed(request, SERVER_RIGHT_IMPERSONATION, user->address) << 1 |
-			  tenant_has_administrator(&tenant, user->account) << 2 | (count > 0) << 3);
+	*ret_rights = (uint8_t)(is_listed(request, SERVER_RIGHT_CONSOLE, user->address) |
+				is_listed(request, SERVER_RIGHT_IMPERSONATION, user->address) << 1 |
+				tenant_has_administrator(&tenant, user->account) << 2 |
+				(count > 0) << 3 | (owner_count > 0) << 4);
 	return NULL;
 }
 

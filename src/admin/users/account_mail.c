@@ -12,6 +12,7 @@
 #include "storage/schema/feature_level.h"
 #include "users/auth/link.h"
 #include "users/directory/addresses/targets.h"
+#include "users/directory/tenants/tenants.h"
 
 static const struct {
 	const char *subject, *purpose;
@@ -33,11 +34,15 @@ struct error *account_mail_check_recipient(struct admin_request *request, struct
 	if (slice_starts_with(stored, ERROR_PREFIX) || (must_be_outside && !is_outside))
 		return op_fail(op, ERR_INVALID, "give an address on another server");
 
+	size_t count = 0;
 	struct error *err = is_outside ? NULL
 				       : account_resolve(op, request->context->accounts, stored,
-						 &(struct delivery_target *){NULL}, &(size_t){0});
+						 &(struct delivery_target *){NULL}, &count);
 	if (err && err->kind == ERR_NOT_FOUND)
 		return op_fail(op, ERR_INVALID, SLICE_FMT " receives no mail", SLICE_ARG(stored));
+	if (!err && count > 1)
+		request->warning =
+			"the link goes to several recipients, and each of them can use it";
 	*ret_address = target_text(stored);
 	return err;
 }
@@ -109,15 +114,55 @@ static struct error *send_letter(struct admin_request *request, const struct let
 			.must_report = true});
 }
 
-/* The caller has chosen the recipient, so the mail counts towards the user's daily limit. */
-static struct error *charge(struct admin_request *request, const struct user_info *user)
+static struct error *charge_tenant(struct admin_request *request, const struct user_info *user,
+	struct slice to, struct slice *ret_refusal)
 {
+	struct op *op = &request->op;
+	const struct delivery_service *service = request->context->delivery;
+	struct delivery_recipient recipient = {.address = to};
+	struct slice tenant;
+	uint64_t outside = 0;
+	TRY(tenant_of(op, service->accounts, user->address, &tenant));
+	if (!tenant.len)
+		return NULL;
+	TRY(delivery_resolve(op, service, true, &recipient));
+	TRY(tenant_count_outside(op, service->accounts, tenant, delivery_local_address(&recipient),
+		recipient.targets, recipient.target_count, &outside));
+	return sent_counter_charge_tenant(
+		op, service->sent, tenant, outside, &(struct tenant_charge){0}, ret_refusal);
+}
+
+/* Counts the mail towards the daily limits of the user and of the tenant. */
+static struct error *charge(
+	struct admin_request *request, const struct user_info *user, struct slice to)
+{
+	struct op *op = &request->op;
 	struct sent_counter *counter = request->context->delivery->sent;
 	struct slice refusal = SLICE_NONE;
-	if (counter)
-		TRY(sent_counter_charge(
-			&request->op, counter, user->account, SENT_OWN, 1, &refusal));
-	return refusal.len ? op_fail(&request->op, ERR_LIMIT, SLICE_FMT, SLICE_ARG(refusal)) : NULL;
+	if (!counter)
+		return NULL;
+	TRY(sent_counter_charge(op, counter, user->account, SENT_OWN, 1, &refusal));
+	if (!refusal.len) {
+		struct error *err = charge_tenant(request, user, to, &refusal);
+		if (err || refusal.len)
+			sent_counter_refund(op, counter, user->account, SENT_OWN, 1);
+		TRY(err);
+	}
+	return refusal.len ? op_fail(op, ERR_LIMIT, SLICE_FMT, SLICE_ARG(refusal)) : NULL;
+}
+
+/* A reset link is not counted, because any stranger can ask for one, and could use up the limits.
+ */
+static struct error *admit_link_mail(struct admin_request *request, const struct user_info *user,
+	enum link_kind kind, struct slice to)
+{
+	bool is_suspended;
+	TRY(tenant_is_suspended(
+		&request->op, request->context->accounts, user->address, &is_suspended));
+	if (is_suspended)
+		return op_fail(
+			&request->op, ERR_DENIED, "the tenant is suspended, so no link is mailed");
+	return kind == LINK_RESET ? NULL : charge(request, user, to);
 }
 
 /* The host is the configured one, because a client chooses the request's. A browser does not send
@@ -138,8 +183,8 @@ struct error *account_mail_make_link(struct admin_request *request, const struct
 	struct op *op = &request->op;
 	struct slice secret;
 	TRY(account_mail_require_links(request));
-	if (link.sent_to.len && kind != LINK_RESET)
-		TRY(charge(request, user));
+	if (link.sent_to.len)
+		TRY(admit_link_mail(request, user, kind, link.sent_to));
 	TRY(link_create(op, request->context->accounts, user, kind, link, &secret));
 	*ret_url = link.sent_to.len ? NULL : url_of(request, secret);
 	if (*ret_url)

@@ -8,7 +8,6 @@
 #include "admin/users/admin_totp.h"
 #include "admin/users/admin_user_tokens.h"
 #include "base/log.h"
-#include "net/session/handover.h"
 #include "users/auth/link.h"
 #include "users/auth/password.h"
 #include "users/auth/password_login.h"
@@ -62,7 +61,9 @@ static struct error *is_still_allowed(
 	return NULL;
 }
 
-/* Every refusal looks the same, so that a former holder of the link learns nothing of the user. */
+/* Every refusal looks the same, so that a former holder of the link learns nothing of the user. It
+ * is no failed login: nobody can guess 256 bits, and a delay would hit everyone behind the same IP
+ * address. */
 static struct error *find_link(struct admin_request *request, struct opened_link *ret_link)
 {
 	bool is_valid;
@@ -70,10 +71,7 @@ static struct error *find_link(struct admin_request *request, struct opened_link
 		ret_link, &is_valid));
 	if (is_valid)
 		TRY(is_still_allowed(request, ret_link, &is_valid));
-	if (is_valid)
-		return NULL;
-	request->hold_ms = login_failed("self-service", &request->peer, SLICE("link"), 1);
-	return op_fail(&request->op, ERR_DENIED, INVALID);
+	return is_valid ? NULL : op_fail(&request->op, ERR_DENIED, INVALID);
 }
 
 /* Only an invitation enrols, and no link replaces a key. A recovery address therefore never stands
@@ -120,8 +118,8 @@ static struct error *check_key(
 	return totp_check_offer(op, *ret_key, admin_text_field(request, "code"));
 }
 
-/* The new password ends the link. So the checks come before it, and after it comes only what the
- * loser of a race must not do. */
+/* Storing the password invalidates the link, so all checks come first. If two requests use the link
+ * at once, only one can store its password, and only that one goes on to enrol a key. */
 static struct error *set_password(
 	struct admin_request *request, const struct opened_link *link, struct slice recovery)
 {
@@ -145,6 +143,8 @@ static struct error *set_password(
 				  admin_text_field(request, "code"), false, &request->pass)
 			: NULL;
 	account_mail_notify(request, user, recovery, "Your password was set with a link");
+	if (link->kind == LINK_INVITATION && recovery.len)
+		account_mail_notify(request, user, recovery, "Your recovery address was removed");
 	if (err)
 		return op_fail(op, ERR_UNCERTAIN,
 			"the password is set, but two-step login is not: %s",
@@ -152,7 +152,7 @@ static struct error *set_password(
 	return ending;
 }
 
-/* The former address is told, because it loses its say. */
+/* The notice goes to the former recovery address, so that its owner learns of the replacement. */
 static struct error *confirm_address(
 	struct admin_request *request, const struct opened_link *link, struct slice former)
 {

@@ -97,7 +97,8 @@ static bool client_may_ask(const struct peer_address *peer)
 	return slots[at].count++ < REQUESTS_MAX;
 }
 
-/* An administrator gets no link, because a mailbox elsewhere must not open other people's mail. */
+/* An administrator or a delegate gets no link, because a mailbox elsewhere must not open other
+ * people's mail. */
 static struct error *send_reset_link(struct admin_request *request, struct slice name)
 {
 	struct op *op = &request->op;

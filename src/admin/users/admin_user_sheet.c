@@ -300,6 +300,11 @@ static struct error *plan_missing_invitation(
 		return NULL;
 	TRY(link_find(import->op, import->accounts, &user, LINK_INVITATION, &(struct user_link){0},
 		&is_invited));
+	if (is_invited)
+		warn(import, arena_printf(&import->op->arena,
+				     SLICE_FMT ": the earlier invitation is still valid; "
+					       "`user invite` replaces it",
+				     SLICE_ARG(address)));
 	return is_invited ? NULL : plan_invitation(import, add, address);
 }
 

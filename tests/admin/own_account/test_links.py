@@ -75,6 +75,42 @@ def test_a_mailed_invitation_is_shown_to_nobody_and_replaces_the_earlier_one(sit
     assert site.ctl("user", "show", "never@example.org", check=False).returncode
 
 
+def test_mailed_links_obey_the_tenants_limit_and_suspension(site):
+    tenant, domain = site.tenant()
+    user, colleague = site.user(domain), site.user(domain)
+
+    def mail_to(to):
+        return site.ctl("user", "invite", user, "--to", to, check=False)
+
+    site.ctl("tenant", "limit", tenant, "--recipients", "1")
+    assert [mail_to(to).returncode for to in (colleague, "one@example.net", "two@example.net")] == [0, 0, 1]
+    assert site.own(user, "PUT", "/recovery-address", {"address": "two@example.net"})[0] == 507
+    site.ctl("tenant", "limit", tenant, "--recipients", "0")
+    site.ctl("tenant", "suspend", tenant)
+    assert "suspended" in mail_to("two@example.net").stderr
+    assert not site.sent_to("two@example.net")
+
+
+def test_a_link_to_a_group_gets_a_warning(site):
+    site.ctl("alias", "set", "invited@example.org", site.user(), site.user())
+    assert "several recipients" in site.ctl("user", "invite", site.user(), "--to", "invited@example.org").stderr
+
+
+def test_a_used_link_is_no_failed_login(site):
+    secret = invite(site, site.user())
+    failures = site.log_text().count("login-failed")
+    assert [redeem(site, secret)[0] for _ in range(3)] == [204, 403, 403]
+    assert site.settle().log_text().count("login-failed") == failures
+
+
+def test_a_delegate_gets_no_reset_link(site):
+    delegate = site.user()
+    outside = site.give_recovery_address(delegate)
+    site.ctl("delegate", "grant", site.user(), delegate)
+    site.anonymous("forgot-password", address=delegate)
+    assert "Choose a new password" not in [mail["Subject"] for mail in site.sent_to(outside)]
+
+
 def rename_and_back(site, user, tenant, token):
     site.ctl("user", "rename", user, f"x{user}")
     site.ctl("alias", "remove", user)
@@ -105,6 +141,9 @@ CHANGES = {
     "moved": move_to_another_tenant,
     "suspended": lambda site, user, tenant, token: site.ctl("tenant", "suspend", tenant),
     "promoted": lambda site, user, tenant, token: site.do("PUT", f"tenants/{tenant}/administrators/{user}"),
+    "delegate": lambda site, user, tenant, token: site.ctl(
+        "delegate", "grant", site.user(user.partition("@")[2]), user
+    ),
     "new password": lambda site, user, tenant, token: site.ctl("user", "password", user, text=OTHER),
     "own password": lambda site, user, tenant, token: site.own(user, "PUT", "/password", {"password": OTHER}),
     "revoked": lambda site, user, tenant, token: site.ctl("user", "uninvite", user),
@@ -177,7 +216,8 @@ def test_a_sheet_is_invited(site):
     lines = site.ctl("user", "import", "-", "--invite", text=sheet).stdout.splitlines()
     [shown] = [line for line in lines if "link.html" in line]
     assert shown.startswith("sh2@example.org ")
-    assert "0 added, 3 there already" in site.ctl("user", "import", "-", "--invite", text=sheet).stdout
+    again = site.ctl("user", "import", "-", "--invite", text=sheet)
+    assert "0 added, 3 there already" in again.stdout and "invitation is still valid" in again.stderr
     for secret in (site.mailed_secret("sh1@example.net"), shown.partition("#")[2]):
         assert redeem(site, secret)[0] == 204
     assert {log_in(site, f"sh{number}@example.org", GOOD) for number in (1, 2, 3)} == {"ok"}
@@ -237,6 +277,7 @@ def test_an_administrator_ends_what_a_thief_has_set(site, way):
     pending = site.mailed_secret("thief@example.net")
     if way == "invite":
         assert redeem(site, invite(site, user))[0] == 204
+        assert "Your recovery address was removed" in subjects(site, user, GOOD)
     else:
         site.ctl("user", way, user, text=GOOD)
     site.ctl("user", "enable", user)
