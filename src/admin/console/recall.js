@@ -10,6 +10,7 @@ import { actionsColumn, pageOf, pager, table } from "./table.js";
 
 const SEARCHES = "/v1/mail-searches";
 const POLL_MS = 300;
+const PARTS_MAX = 10;
 const DAY_US = 86400e6;
 /** @type {Record<string, string>} */
 const TONES = { recalled: "well", recalling: "busy", missing: "look" };
@@ -33,12 +34,22 @@ async function runTask(url, body, progress) {
 /** @param {{search: string}} started */
 const openSearch = ({ search }) => go(hashOf(["recall", search]));
 
+/** @type {(from: string) => string} The server prints a From field in its own way, so only the address is certain to match. */
+const bareAddress = (from) => from.replace(/\([^()]*\)/g, " ").match(/[^\s<>()",;:\\]*@[^\s<>()",;:\\]+/g)?.at(-1) ?? "";
+
+/**
+ * Makes terms of a field from the log. They end where the log could not decode it, and no term has a second prefix.
+ * @type {(prefix: string, text: string) => string[]}
+ */
+const termsOf = (prefix, text) => text.split(/=\?|\uFFFD/)[0].replace(/[ \t\r\n]+/g, " ").split(/\s(?=(?:from|to|subject|date|text):)/i)
+	.map((part) => part.trim()).filter(Boolean).slice(0, PARTS_MAX).map((part) => prefix + part);
+
 /**
  * The button in "Find a mail". It only searches, and then shows the preview.
  * @param {{mail: string, author: string, subject: string, message_id: string, at_us: number}} event
  */
 export function recallAction({ mail, author, subject, message_id: id, at_us: at }) {
-	const terms = [author?.trim() && `from:${author}`, subject?.trim() && `subject:${subject}`, id && `text:${id}`].filter(Boolean);
+	const terms = [...termsOf("from:", bareAddress(author ?? "")), ...termsOf("subject:", subject ?? ""), ...termsOf("text:", id ?? "")];
 	const body = { scope: ownScope(), terms, deleted: true, since_us: Math.max(at - 7 * DAY_US, 0) };
 	return terms.length > 0 && action({ id: `recall-${mail}`, label: "Recall…", method: "POST", url: SEARCHES, run: () => runTask(SEARCHES, body), done: openSearch });
 }
@@ -79,7 +90,7 @@ const gapsOf = (search, waiting, withheld) => [
 /** @type {(url: string, verb: string) => import("./action.js").Action["run"]} Work that is left undone is reported as a failure. */
 const runOnHits = (url, verb) => async (_, progress) => {
 	const { counts } = await runTask(`${url}/${verb}`, undefined, progress);
-	if (["refused", "unreadable", "failed", "busy", "lost"].some((name) => counts[name])) {
+	if (["refused", "unreadable", "failed", "busy", "unsearched", "lost"].some((name) => counts[name])) {
 		progress(`${counters(counts)}.`);
 		throw new Problem(0, "Some mail was left as it is.");
 	}

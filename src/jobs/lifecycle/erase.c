@@ -7,6 +7,7 @@
 #include "storage/commit/expire.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/listing.h"
+#include "storage/schema/mail_search.h"
 #include "jobs/lifecycle/removed.h"
 
 struct remains {
@@ -34,6 +35,7 @@ static struct error *erase_removed(struct op *op, struct mail_store *store, stru
 	for (uint64_t shard = 0; shard < THREAD_SHARDS; shard++)
 		TRY(rows_clear(mail_store_engine(store), op, &thread_key_table,
 			key_thread_shard(&op->arena, account, shard)));
+	TRY(rows_clear(mail_store_engine(store), op, &recalled_table, ID_SLICE(account)));
 	TRY(removed_user_forget(op, store, account));
 	*ret_is_done = true;
 	/* The indexer drops the index of an account without folders. */

@@ -145,8 +145,6 @@ struct error *lifecycle_finish_replacement(struct op *op, const struct lifecycle
 		return NULL;
 
 	TRY(lifecycle_end_sessions(op, life->store, former.user.account));
-	/* A removal that failed may have left a record, which would now take effect. */
-	TRY(removed_user_forget(op, life->store, former.user.account));
 	TRY(clear_account(op, &former, &(struct queued_mail){0}));
 	return user_remove_former_account(op, life->accounts, &life->user);
 }

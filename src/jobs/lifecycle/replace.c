@@ -2,6 +2,7 @@
 
 #include "jobs/lifecycle/lifecycle.h"
 #include "jobs/lifecycle/queued.h"
+#include "jobs/lifecycle/removed.h"
 #include "jobs/lifecycle/ways.h"
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/follow.h"
@@ -85,6 +86,8 @@ struct error *lifecycle_start_afresh(struct op *op, const struct lifecycle *life
 	TRY(detach_account(op, life));
 	/* First, so that the new account is never without them. */
 	TRY(copy_protections(op, life, user->account, after.user.account));
+	/* The mail of the former account stays its tenant's, like that of a removed user. */
+	TRY(removed_user_record(op, life));
 	TRY(user_replace_account(op, life->accounts, user, after.user.account));
 	return lifecycle_finish_replacement(op, &after);
 }

@@ -15,7 +15,7 @@ static struct error *reach_removed(struct op *op, const struct search_user *user
 	if (!uuid_equal(removed->tenant, user->search.row.tenant))
 		*ret_reach = REACH_FOREIGN;
 	else if (!domain_set_has(user->search.row.domains, removed->domain))
-		*ret_reach = REACH_BESIDE;
+		*ret_reach = REACH_OTHER_DOMAIN;
 	else if (user->rank == RANK_DOMAIN)
 		TRY(domain_get(op, user->accounts, removed->domain, &domain));
 	if (removed->removed_us < domain.created_us)
@@ -34,7 +34,7 @@ static struct error *reach_present(struct op *op, const struct search_user *user
 	if (!uuid_equal(tenant.id, user->search.row.tenant))
 		*ret_reach = REACH_FOREIGN;
 	else if (!domain_set_has(user->search.row.domains, address))
-		*ret_reach = REACH_BESIDE;
+		*ret_reach = REACH_OTHER_DOMAIN;
 	if (*ret_reach != REACH_INSIDE || user->rank == RANK_SERVER)
 		return NULL;
 
@@ -43,6 +43,26 @@ static struct error *reach_present(struct op *op, const struct search_user *user
 		return err;
 	if (err || !ID_EQUAL(info.account, account))
 		*ret_reach = REACH_WITHHELD;
+	return NULL;
+}
+
+/* A removal may have no record: it was made by an earlier release, or the account has been erased.
+ * Such an account has no folders, and withholds nothing once its vault is empty. */
+static struct error *check_unrecorded_removal(struct op *op, const struct search_user *user,
+	struct account_id account, bool *ret_is_removed, enum reach *inout_reach)
+{
+	struct mailbox_list folders;
+	struct vault_message *kept;
+	size_t count;
+	bool has_more;
+	TRY(mailbox_list(op, user->store, account, &folders));
+	*ret_is_removed = !folders.count;
+	if (folders.count || *inout_reach != REACH_WITHHELD)
+		return NULL;
+	TRY(vault_list(op, user->store, account, &(struct vault_filter){.limit = 1}, &kept, &count,
+		&has_more));
+	if (!count && !has_more)
+		*inout_reach = REACH_FOREIGN;
 	return NULL;
 }
 
@@ -62,6 +82,8 @@ struct error *search_reach(struct op *op, const struct search_user *user, struct
 	if (user->search.row.domains.len)
 		TRY(is_removed ? reach_removed(op, user, &removed, &reach)
 			       : reach_present(op, user, account, status.address, &reach));
+	if (!is_removed && (reach == REACH_INSIDE || reach == REACH_WITHHELD))
+		TRY(check_unrecorded_removal(op, user, account, &is_removed, &reach));
 	if (reach == REACH_INSIDE && user->rank != RANK_SERVER)
 		err = user_must_not_outrank(op, user->accounts, status.address, user->domains,
 			user->rank == RANK_TENANT);

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Decides whether an administrator's search extends to an account. It is asked again for every use
+/* Decides whether an administrator's search extends to an account. Callers check again at every use
  * of a hit, because users are renamed and promoted, and domains change hands. Any thread. */
 
 #include "jobs/recall/records.h"
@@ -16,8 +16,8 @@ struct search_user {
 };
 
 enum reach {
-	REACH_FOREIGN,  /* the account is another tenant's */
-	REACH_BESIDE,   /* it is the same tenant's, but in a domain outside the search */
+	REACH_FOREIGN,      /* the account is another tenant's */
+	REACH_OTHER_DOMAIN, /* it is the same tenant's, but in a domain outside the search */
 	REACH_WITHHELD, /* it is in the search's domains, but its user outranks the administrator */
 	REACH_INSIDE,
 };
@@ -26,7 +26,7 @@ struct reached_account {
 	enum reach reach;
 	struct slice address;
 	uint64_t modseq;
-	bool is_removed; /* its user is; only the vault can have mail */
+	bool is_removed; /* by `user remove` or `user delete-data`; only its vault has mail */
 };
 
 /* An account that no longer exists is REACH_FOREIGN. */

@@ -6,16 +6,48 @@
 
 /* ---- Searches ---- */
 
+/* Does the text begin with letters and a colon? */
+static bool has_prefix(struct slice folded)
+{
+	size_t at = 0;
+	while (at < folded.len && AT(folded, at) >= 'a' && AT(folded, at) <= 'z')
+		at++;
+	return at && at < folded.len && AT(folded, at) == ':';
+}
+
+/* A mistyped term is refused, because it would find nothing, and that would pass for a result. */
+static struct error *parse_term(struct op *op, struct slice text, struct vault_term *ret_term)
+{
+	*ret_term = vault_term_parse(&op->arena, slice_trim(text));
+	ret_term->folded = slice_trim(ret_term->folded);
+	/* A term without words, as from an unset variable, would match all mail. */
+	if (!ret_term->folded.len)
+		return op_fail(op, ERR_INVALID, "a search term is empty");
+	if (ret_term->field == VAULT_ANYWHERE && has_prefix(ret_term->folded))
+		return op_fail(op, ERR_INVALID,
+			"the term \"" SLICE_FMT
+			"\" has an unknown prefix; begin it with from:, to:, "
+			"subject:, date: or text:",
+			SLICE_ARG(text));
+
+	struct slice rest = slice_from(ret_term->folded, slice_find_char(ret_term->folded, ' '));
+	for (struct slice word; slice_split(&rest, ' ', &word);)
+		if (vault_term_parse(&op->arena, word).field != VAULT_ANYWHERE)
+			return op_fail(op, ERR_INVALID,
+				"the term \"" SLICE_FMT
+				"\" has a second prefix; give each term separately",
+				SLICE_ARG(text));
+	return NULL;
+}
+
 struct error *search_record_parse_terms(struct op *op, struct search_record *search)
 {
 	struct slice rest = search->row.terms, text;
 	search->terms = NULL;
 	search->term_count = 0;
 	while (slice_split(&rest, '\n', &text)) {
-		const struct vault_term term = vault_term_parse(&op->arena, text);
-		/* A term without words, as from an unset variable, would match all mail. */
-		if (!slice_trim(term.folded).len)
-			return op_fail(op, ERR_INVALID, "a search term is empty");
+		struct vault_term term;
+		TRY(parse_term(op, text, &term));
 		if (search->term_count == SEARCH_TERMS_MAX)
 			return op_fail(op, ERR_INVALID, "more than %d terms", SEARCH_TERMS_MAX);
 		*ARENA_PUSH(&op->arena, search->terms, search->term_count) = term;

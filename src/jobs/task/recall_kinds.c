@@ -18,10 +18,21 @@
 #define HITS_PAGE 1000
 #define PUT_BACK_PAGE 20
 
-/* Those from NEWER on describe the last round. */
-enum { RECALLED, COPIES, MISSING, NEWER, REFUSED, UNREADABLE, FAILED, BUSY, RECALL_COUNTS };
-const char *const task_recall_counts[] = {
-	"recalled", "copies", "missing", "newer", "refused", "unreadable", "failed", "busy", NULL};
+/* The counters from NEWER on start again at 0 in each round. */
+enum {
+	RECALLED,
+	COPIES,
+	MISSING,
+	NEWER,
+	REFUSED,
+	UNREADABLE,
+	FAILED,
+	BUSY,
+	UNSEARCHED,
+	RECALL_COUNTS
+};
+const char *const task_recall_counts[] = {"recalled", "copies", "missing", "newer", "refused",
+	"unreadable", "failed", "busy", "unsearched", NULL};
 
 struct known_hit {
 	struct search_hit hit;
@@ -136,8 +147,7 @@ static struct error *take_if_copy(struct op *op, struct scan *scan, struct scann
 	return NULL;
 }
 
-/* The hit is stored first, so that a put-back finds it after any interruption. A removed user's
- * mail is in the vault already, and only an administrator can restore it. */
+/* The hit is stored first, so that a put-back finds it after any interruption. */
 static struct error *recall_hit(struct op *op, const struct visit *v, struct search_hit *hit)
 {
 	const struct search_user *user = &v->recall->user;
@@ -145,8 +155,7 @@ static struct error *recall_hit(struct op *op, const struct visit *v, struct sea
 	bool exists = true;
 	hit->row.state = HIT_RECALLING;
 	TRY(search_hits_put(op, engine, user->search.id, hit, 1, DURABLE));
-	if (!v->account.is_removed)
-		TRY(vault_recall(op, user->store, target_of(user, hit), &hit->row.flags, &exists));
+	TRY(vault_recall(op, user->store, target_of(user, hit), &hit->row.flags, &exists));
 
 	struct search_hit done = *hit;
 	done.row.state = exists ? HIT_RECALLED : HIT_MISSING;
@@ -218,6 +227,8 @@ static void count_hits(struct task_run *run, const struct recall *r)
 {
 	struct hash_cursor cursor = {0};
 	struct slice key;
+	const struct stored_search *search = &r->user.search.row;
+	run->counts[UNSEARCHED] = search->unreadable + search->failed + search->withheld;
 	run->counts[RECALLED] = run->counts[COPIES] = run->counts[MISSING] = 0;
 	for (void *value; hash_map_next(&r->by_message, &cursor, &key, &value);) {
 		const struct search_hit *hit = &((const struct known_hit *)value)->hit;
@@ -289,15 +300,18 @@ static struct error *put_back_hit(struct op *op, const struct search_user *user,
 	if (reached.reach != REACH_INSIDE)
 		return op_fail(op, ERR_EXISTS, "the account is no longer within the search");
 	account->address = reached.address;
-	if (reached.is_removed && !hit->row.was_deleted)
-		return op_fail(op, ERR_NOT_FOUND, "the user was removed");
+	TRY(reached.is_removed ? vault_unmark_recalled(op, user->store, target_of(user, hit))
+			       : vault_put_back(op, user->store, target_of(user, hit), &id));
 
-	if (!reached.is_removed)
-		TRY(vault_put_back(op, user->store, target_of(user, hit), &id));
+	const bool lacks_folder = reached.is_removed && !hit->row.was_deleted;
 	hit->row.message = id.uuid;
-	hit->row.state = HIT_PUT_BACK;
-	return search_hits_put(
-		op, mail_store_engine(user->store), user->search.id, hit, 1, DURABLE);
+	hit->row.state = lacks_folder ? HIT_FOUND : HIT_PUT_BACK;
+	TRY(search_hits_put(op, mail_store_engine(user->store), user->search.id, hit, 1, DURABLE));
+	return lacks_folder
+		       ? op_fail(op, ERR_NOT_FOUND,
+				 "the account was removed, so the mail stays in the vault of %s",
+				 uuid_text(&op->arena, hit->row.account))
+		       : NULL;
 }
 
 static struct error *put_back_and_count(

@@ -13,15 +13,16 @@
 #include "storage/schema/mail_search.h"
 
 #define ATTEMPTS 5
-/* Each folder takes two steps of the transaction that puts the message back. */
-#define FOLDERS_MAX (TRANSACTION_STEPS_MAX / 2)
+/* Each folder takes one step of the transaction that puts the message back. */
+#define FOLDERS_MAX TRANSACTION_STEPS_MAX
+#define SUBSTITUTE_FOLDER "Recalled mail"
 
 struct mark {
 	bool found;
 	struct engine_row stored;
 	struct uuid search;
-	struct slice paths[FOLDERS_MAX];
-	size_t path_count;
+	struct mailbox_id folders[FOLDERS_MAX];
+	size_t folder_count;
 };
 
 static struct error *read_mark(
@@ -37,11 +38,12 @@ static struct error *read_mark(
 
 	mark->stored.key = key_id_row(&op->arena, 0, target.message.uuid);
 	TRY(row_decode(op, &recalled_row, mark->stored.value, &row));
-	struct reader paths = reader_of(row.paths);
-	while (paths.rest.len && !paths.failed && mark->path_count < FOLDERS_MAX)
-		mark->paths[mark->path_count++] = reader_slice(&paths);
+	struct reader ids = reader_of(row.folders);
+	while (ids.rest.len && !ids.failed && mark->folder_count < FOLDERS_MAX)
+		uuid_from_slice(reader_bytes(&ids, sizeof(struct uuid)),
+			&mark->folders[mark->folder_count++].uuid);
 	mark->search = row.search;
-	return reader_is_complete(&paths)
+	return reader_is_complete(&ids)
 		       ? NULL
 		       : op_fail(op, ERR_CORRUPT,
 				 "the folders of a recalled message cannot be read");
@@ -50,12 +52,11 @@ static struct error *read_mark(
 static struct error *write_mark(struct op *op, struct mail_store *store,
 	struct recall_target target, const struct mark *mark)
 {
-	struct buf paths = buf_in(&op->arena);
-	for (size_t i = 0; i < mark->path_count; i++)
-		buf_slice(&paths, mark->paths[i]);
+	const struct slice ids =
+		slice_of(mark->folders, mark->folder_count * sizeof(*mark->folders));
 	return rows_put(store->engine, op, &recalled_table, ID_SLICE(target.account),
 		key_id_row(&op->arena, 0, target.message.uuid), &recalled_row,
-		&(struct recalled){target.search, buf_as_slice(&paths)},
+		&(struct recalled){target.search, ids},
 		rows_version_above(mark->found ? mark->stored.version : 0));
 }
 
@@ -71,7 +72,6 @@ struct error *vault_is_recalled(struct op *op, struct mail_store *store, struct 
 
 struct location {
 	struct mailbox_id mailbox;
-	struct slice path;
 	struct message message;
 };
 
@@ -106,8 +106,7 @@ static struct error *find_locations(struct op *op, struct mail_store *store,
 		size_t count = 0;
 		uuid_from_slice(reader_bytes(&places, sizeof(struct uuid)), &mailbox.uuid);
 		const struct uid_set uids = only(op, reader_u32(&places));
-		const struct mailbox_status *folder = mailbox_list_find(&folders, mailbox);
-		if (!folder)
+		if (!mailbox_list_find(&folders, mailbox))
 			continue;
 		struct error *err =
 			mailbox_messages(op, store, account, mailbox, &uids, &messages, &count);
@@ -116,8 +115,63 @@ static struct error *find_locations(struct op *op, struct mail_store *store,
 		if (err || !count)
 			return op_fail(op, ERR_CONFLICT, "the message was moved meanwhile");
 		*ARENA_PUSH(&op->arena, found->items, found->count) =
-			(struct location){mailbox, folder->path, *messages};
+			(struct location){mailbox, *messages};
 	}
+	return NULL;
+}
+
+/* ---- Reading ---- */
+
+/* A restored message has a new id. */
+static struct error *find_present_id(struct op *op, struct mail_store *store,
+	struct account_id account, const struct message_rows *rows, struct message_id *inout_id)
+{
+	struct message_id origin;
+	struct date_key copy;
+	bool found = false;
+	TRY(message_origins(op, store, inout_id, 1, &origin));
+	if (rows->has_gone && !rows->places.len)
+		TRY(message_find_by_origin(
+			op, store, account, origin, rows->gone.internal_date_us, &found, &copy));
+	if (found)
+		*inout_id = copy.message;
+	return NULL;
+}
+
+struct origin_search {
+	struct mail_store *store;
+	struct message_id origin, found;
+	uint64_t internal_date_us;
+};
+
+static struct error *take_if_same_origin(
+	struct op *op, void *context, const struct vault_message *message)
+{
+	struct origin_search *search = context;
+	struct message_id origin;
+	if (message->internal_date_us != search->internal_date_us)
+		return NULL;
+	TRY(message_origins(op, search->store, &message->id, 1, &origin));
+	if (ID_EQUAL(origin, search->origin))
+		search->found = message->id;
+	return NULL;
+}
+
+/* The restored message is in a folder, or has been deleted again. */
+static struct error *follow_restore(struct op *op, struct mail_store *store,
+	struct account_id account, const struct message_rows *rows, struct message_id *inout_id)
+{
+	struct origin_search search = {.store = store,
+		.found = *inout_id,
+		.internal_date_us = rows->gone.internal_date_us};
+	TRY(find_present_id(op, store, account, rows, inout_id));
+	if (!ID_EQUAL(*inout_id, search.found))
+		return NULL;
+	TRY(message_origins(op, store, inout_id, 1, &search.origin));
+	TRY(vault_each(op, store, account,
+		&(struct vault_filter){.since_us = deleted_at(&rows->gone)},
+		&(struct vault_visitor){take_if_same_origin, &search}));
+	*inout_id = search.found;
 	return NULL;
 }
 
@@ -127,6 +181,10 @@ struct error *vault_read_anywhere(struct op *op, struct mail_store *store,
 	struct locations found;
 	struct vault_message deleted;
 	TRY(find_locations(op, store, account, id, &found));
+	if (!found.count && found.rows.has_gone && found.rows.gone.state == GONE_RESTORED) {
+		TRY(follow_restore(op, store, account, &found.rows, &id));
+		TRY(find_locations(op, store, account, id, &found));
+	}
 	if (found.count)
 		return message_content(op, store, &found.items->message, 0, UINT64_MAX, ret_bytes);
 	TRY(vault_get(op, store, account, id, &deleted));
@@ -135,13 +193,13 @@ struct error *vault_read_anywhere(struct op *op, struct mail_store *store,
 
 /* ---- Recalling ---- */
 
-static void add_path(struct mark *mark, struct slice path)
+static void add_folder(struct mark *mark, struct mailbox_id folder)
 {
-	for (size_t i = 0; i < mark->path_count; i++)
-		if (slice_equal(mark->paths[i], path))
+	for (size_t i = 0; i < mark->folder_count; i++)
+		if (ID_EQUAL(mark->folders[i], folder))
 			return;
-	if (mark->path_count < FOLDERS_MAX)
-		mark->paths[mark->path_count++] = path;
+	if (mark->folder_count < FOLDERS_MAX)
+		mark->folders[mark->folder_count++] = folder;
 }
 
 static struct error *expunge_locations(struct op *op, struct mail_store *store,
@@ -166,7 +224,7 @@ struct error *vault_recall(struct op *op, struct mail_store *store, struct recal
 	for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
 		TRY(find_locations(op, store, target.account, target.message, &found));
 		for (size_t i = 0; i < found.count; i++) {
-			add_path(&mark, found.items[i].path);
+			add_folder(&mark, found.items[i].mailbox);
 			*inout_flags |= found.items[i].message.flags;
 		}
 		if (found.count || (!mark.found && !attempt))
@@ -183,42 +241,73 @@ struct error *vault_recall(struct op *op, struct mail_store *store, struct recal
 
 /* ---- Putting back ---- */
 
+/* Finds or creates the folder for mail whose own folder is deleted. It is at the top level and has
+ * no ACL, because nothing records who could read the deleted folder. */
+static struct error *find_substitute(struct op *op, struct mail_store *store,
+	struct account_id account, struct mailbox_id *ret_id)
+{
+	struct slice path = SLICE(SUBSTITUTE_FOLDER);
+	for (unsigned number = 2;; number++) {
+		struct mailbox_status folder;
+		struct error *err = mailbox_find(op, store, account, path, &folder);
+		if (err && err->kind == ERR_NOT_FOUND)
+			break;
+		TRY(err);
+		*ret_id = folder.id;
+		if (!folder.acl.len)
+			return NULL;
+		path = slice_from_cstr(arena_printf(&op->arena, SUBSTITUTE_FOLDER " %u", number));
+	}
+	TRY(mailbox_subscribe(op, store, account, path, true));
+	return mailbox_create_unshared(op, store, account, path, 0, ret_id);
+}
+
+/* Folders go by their ids, because a path may now lead to a folder with other readers. */
 static struct error *restore(struct op *op, struct mail_store *store, struct recall_target target,
 	const struct mark *mark, const struct message_rows *rows)
 {
-	struct mail_step *steps = ARENA_ARRAY(&op->arena, struct mail_step, 2 * mark->path_count);
-	struct mail_step *append = &steps[mark->path_count];
-	for (size_t i = 0; i < mark->path_count; i++) {
-		steps[i] = (struct mail_step){.kind = MAIL_ENSURE_FOLDER, .path = mark->paths[i]};
-		append[i] = (struct mail_step){
-			.kind = MAIL_COPY, .of_append = append, .path = mark->paths[i]};
+	struct append_request request;
+	struct mailbox_list folders;
+	struct mark present = {0};
+	TRY(vault_request(op, store, target.account, target.message, rows, &request));
+	TRY(mailbox_list(op, store, target.account, &folders));
+	for (size_t i = 0; i < mark->folder_count; i++) {
+		struct mailbox_id folder = mark->folders[i];
+		if (!mailbox_list_find(&folders, folder))
+			TRY(find_substitute(op, store, target.account, &folder));
+		add_folder(&present, folder);
 	}
-	*append = (struct mail_step){.kind = MAIL_APPEND};
-	TRY(vault_request(op, store, target.account, target.message, rows, &append->append));
-	append->append.path = mark->paths[0];
-	append->append.ignores_quota = true;
 
+	struct mail_step *steps = ARENA_ARRAY(&op->arena, struct mail_step, present.folder_count);
+	request.mailbox = present.folders[0];
+	request.ignores_quota = true;
+	steps[0] = (struct mail_step){.kind = MAIL_APPEND, .append = request};
+	for (size_t i = 1; i < present.folder_count; i++)
+		steps[i] = (struct mail_step){
+			.kind = MAIL_COPY, .of_append = steps, .to = present.folders[i]};
 	TRY(mailbox_transact(op, store,
 		&(struct mail_transaction){.account = target.account,
-			.once_key = append->append.once_key,
+			.once_key = request.once_key,
 			.steps = steps,
-			.count = 2 * mark->path_count}));
+			.count = present.folder_count}));
 	return vault_mark_restored(op, store, target.message, rows, false);
 }
 
-/* A restored message has a new id. */
-static struct error *find_present_id(struct op *op, struct mail_store *store,
-	struct recall_target target, const struct message_rows *rows, struct message_id *ret_id)
+static struct error *read_own_mark(
+	struct op *op, struct mail_store *store, struct recall_target target, struct mark *mark)
 {
-	struct message_id origin;
-	struct date_key copy;
-	bool found = false;
-	TRY(message_origins(op, store, &target.message, 1, &origin));
-	if (rows->has_gone && !rows->places.len)
-		TRY(message_find_by_origin(op, store, target.account, origin,
-			rows->gone.internal_date_us, &found, &copy));
-	*ret_id = found ? copy.message : target.message;
-	return NULL;
+	TRY(read_mark(op, store, target, mark));
+	return mark->found && !uuid_equal(mark->search, target.search)
+		       ? op_fail(op, ERR_EXISTS, "another search has recalled it")
+		       : NULL;
+}
+
+static struct error *remove_mark(
+	struct op *op, struct mail_store *store, struct account_id account, const struct mark *mark)
+{
+	return mark->found ? rows_delete(store->engine, op, &recalled_table, ID_SLICE(account),
+				     &mark->stored, 1)
+			   : NULL;
 }
 
 struct error *vault_put_back(struct op *op, struct mail_store *store, struct recall_target target,
@@ -226,16 +315,21 @@ struct error *vault_put_back(struct op *op, struct mail_store *store, struct rec
 {
 	struct message_rows rows;
 	struct mark mark;
-	TRY(read_mark(op, store, target, &mark));
-	if (mark.found && !uuid_equal(mark.search, target.search))
-		return op_fail(op, ERR_EXISTS, "another search has recalled it");
+	TRY(read_own_mark(op, store, target, &mark));
 	TRY(vault_read_rows(op, store, target.account, target.message, &rows));
 
 	const bool is_back = rows.places.len || (rows.has_gone && rows.gone.state == GONE_RESTORED);
-	if (mark.path_count && !is_back)
+	if (mark.folder_count && !is_back)
 		TRY(restore(op, store, target, &mark, &rows));
-	TRY(find_present_id(op, store, target, &rows, ret_id));
-	return mark.found ? rows_delete(store->engine, op, &recalled_table,
-				    ID_SLICE(target.account), &mark.stored, 1)
-			  : NULL;
+	*ret_id = target.message;
+	TRY(find_present_id(op, store, target.account, &rows, ret_id));
+	return remove_mark(op, store, target.account, &mark);
+}
+
+struct error *vault_unmark_recalled(
+	struct op *op, struct mail_store *store, struct recall_target target)
+{
+	struct mark mark;
+	TRY(read_own_mark(op, store, target, &mark));
+	return remove_mark(op, store, target.account, &mark);
 }

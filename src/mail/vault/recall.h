@@ -22,11 +22,17 @@ MUST_CHECK struct error *vault_recall(struct op *op, struct mail_store *store,
 	struct recall_target target, uint16_t *inout_flags, bool *ret_exists);
 
 /* Restores the message to the folders that vault_recall() took it from, whatever the quota, and
- * removes the mark. It can be repeated. *ret_id is the id that the message has afterwards.
- * ERR_NOT_FOUND: the vault no longer has it. ERR_EXISTS: another search has recalled it. */
+ * removes the mark. An unshared folder stands in for one that has been deleted. It can be repeated.
+ * *ret_id is the id that the message has afterwards. ERR_NOT_FOUND: the vault no longer has it.
+ * ERR_EXISTS: another search has recalled it. */
 MUST_CHECK struct error *vault_put_back(struct op *op, struct mail_store *store,
 	struct recall_target target, struct message_id *ret_id);
 
-/* Reads a message from a folder or from the vault. ERR_NOT_FOUND: it is in neither. */
+/* Only removes the mark, for an account that has no folders any more. ERR_EXISTS: as above. */
+MUST_CHECK struct error *vault_unmark_recalled(
+	struct op *op, struct mail_store *store, struct recall_target target);
+
+/* Reads a message from a folder or from the vault, also if a restore has given it a new id.
+ * ERR_NOT_FOUND: it is in neither. */
 MUST_CHECK struct error *vault_read_anywhere(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, struct slice *ret_bytes);

@@ -182,17 +182,38 @@ static bool date_matches(
 	       utf8_contains(arena, buf_as_slice(&day), folded);
 }
 
+/* Replaces each run of white space and control characters with one space. */
+static struct slice collapse_spaces(struct arena *arena, struct slice text)
+{
+	struct buf out = buf_in(arena);
+	bool is_after_space = false;
+	for (size_t i = 0; i < text.len; i++) {
+		const uint8_t byte = (uint8_t)AT(text, i);
+		const bool is_space = byte <= ' ' || byte == 0x7f;
+		if (!is_space || !is_after_space)
+			buf_u8(&out, is_space ? ' ' : byte);
+		is_after_space = is_space;
+	}
+	return buf_as_slice(&out);
+}
+
+/* A sender folds a header field as it likes, so the kind and amount of white space are ignored. */
+static bool field_matches(struct arena *arena, struct slice field, const struct vault_term *term)
+{
+	return utf8_contains(
+		arena, collapse_spaces(arena, field), collapse_spaces(arena, term->folded));
+}
+
 static bool envelope_matches(
 	struct arena *arena, const struct envelope_texts *texts, const struct vault_term *term)
 {
 	bool is_any = term->field == VAULT_ANYWHERE;
 	return ((is_any || term->field == VAULT_SUBJECT) &&
-		       utf8_contains(arena, texts->subject, term->folded)) ||
-	       ((is_any || term->field == VAULT_FROM) &&
-		       utf8_contains(arena, texts->from, term->folded)) ||
+		       field_matches(arena, texts->subject, term)) ||
+	       ((is_any || term->field == VAULT_FROM) && field_matches(arena, texts->from, term)) ||
 	       ((is_any || term->field == VAULT_TO) &&
-		       (utf8_contains(arena, texts->to, term->folded) ||
-			       utf8_contains(arena, texts->cc, term->folded))) ||
+		       (field_matches(arena, texts->to, term) ||
+			       field_matches(arena, texts->cc, term))) ||
 	       ((is_any || term->field == VAULT_DATE) && date_matches(arena, texts, term->folded));
 }
 

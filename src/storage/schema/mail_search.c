@@ -33,7 +33,7 @@ ROW(mail_search_hit_row, mail_search_hit,
 
 ROW(recalled_row, recalled,
 	COLUMN(recalled, search, COLUMN_UUID),
-	COLUMN(recalled, paths, COLUMN_BYTES));
+	COLUMN(recalled, folders, COLUMN_BYTES));
 /* clang-format on */
 
 const struct table mail_search_table = {

@@ -52,9 +52,8 @@ extern const struct row_type mail_search_row, mail_search_hit_row;
 
 struct recalled {
 	struct uuid search;
-	/* The folders that the recall took it from, each as by buf_slice(). Empty: the user had
-	 * deleted it. */
-	struct slice paths;
+	/* The ids of the folders that the recall took it from. Empty: the user had deleted it. */
+	struct slice folders;
 };
 
 extern const struct table recalled_table;

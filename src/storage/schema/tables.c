@@ -143,7 +143,7 @@
 	X(factor_change,       SERVER,        LEFT_OUT,     NONE) \
 	X(sending_brake,       USER_BY_STEP,  COPIED,       NONE) \
 	X(sending_network,     EXPIRY,        LEFT_OUT,     NONE) \
-	X(recalled,            USER,          COPIED,       NONE) \
+	X(recalled,            MAIL,          COPIED,       NONE) \
 	X(mail_search,         EXPIRY,        LEFT_OUT,     ALL) \
 	X(user_link,           USER,          LEFT_OUT,     ALL) \
 	X(recovery_address,    USER,          COPIED,       ALL) \

@@ -29,6 +29,23 @@ def test_a_mail_is_recalled_from_the_log_and_put_back(site, console, domain, new
     console.shows("0 found")
 
 
+def test_the_button_finds_a_mail_whatever_the_form_of_its_fields(site, console, domain, new_user):
+    user = new_user(domain)
+    forms = [
+        ('"Doe, John" <odd@example.net>', "Tab\r\n\tfolded"),
+        ("<odd@example.net>", "=?utf-8?q?Two=0Alines?="),
+        ("Bank<odd@example.net>", "Fwd: mail from: your bank"),
+        ("odd@example.net (help@example.com)", "Long" + " word" * 120),
+    ]
+    for number, (author, subject) in enumerate(forms):
+        site.deliver(message(subject, author, fields=f"Message-ID: <odd{number}@example.net>\r\n"), to=user)
+    until(lambda: len(admin(site, "GET", f"/v1/mail-log?recipient={user}")["events"]) == len(forms))
+    for number in range(len(forms)):
+        console.open(f"find?recipient={user}")
+        console.press(console.all("button[id^=recall-]")[number].get_attribute("id"))
+        console.shows("1 found, 0 read")
+
+
 def test_a_domain_is_diagnosed_and_gets_new_keys_and_a_group(site, console, domain):
     console.open(f"domains/{domain}/diagnosis")
     console.shows("The likeliest cause")

@@ -123,6 +123,9 @@ def test_terms_match_deleted_mail_as_they_match_other_mail(provider, shop):
     assert places(search(provider, shop.domain, *matching)) == [(shop.boss, "INBOX")]
     for term in "from:staff", "from:click", "subject:bank", "to:bank", "text:absent":
         assert search(provider, shop.domain, term, "--deleted")["hits"] == 0, term
+    assert search(provider, shop.domain, " subject: ihre \t rechnung ")["hits"] == 1
+    for term, reason in ("subjet:rechnung", "unknown prefix"), ("from:bank subject:rechnung", "second prefix"):
+        assert reason in provider.ctl("mail", "search", shop.domain, term, check=False).stderr
     for terms in ["from:"], [" "], ["from:a\nfrom:b"], ["a"] * 33:
         assert shop.ask("POST", "/v1/mail-searches", {"scope": shop.domain, "terms": terms})[0] == 422
 
@@ -150,6 +153,63 @@ def test_moved_and_copied_mail_is_recalled_or_reported(provider, shop):
     run(provider, "put-back", found)
     assert filled(provider, shop.boss) == {"INBOX": 1, "Archive": 1, "Trash": 1}
     assert filled(provider, shop.clerk) == {"Junk": 1}
+
+
+def test_put_back_shows_mail_to_no_new_reader(provider, shop):
+    with provider.imap(shop.boss) as client:
+        for folder in "Team", '"Recalled mail"':
+            client.create(folder)
+            assert client.setacl(folder, shop.clerk, "lrs")[0] == "OK"
+        for folder in "Team/HR", "Team/Pay":
+            client.create(folder)
+            assert client.deleteacl(folder, shop.clerk)[0] == "OK"
+            client.append(folder, None, None, PHISH)
+        found = search(provider, shop.domain, "from:bank")
+        assert run(provider, "recall", found) == {"recalled": 2}
+        client.rename("Team/HR", "Personnel")
+        client.create("Team/HR")
+        client.delete("Team/Pay")
+        assert run(provider, "put-back", found) == {"put_back": 2}
+        assert filled(provider, shop.boss) == {"Personnel": 1, "Recalled mail 2": 1}
+        assert shop.clerk not in str(client.getacl('"Recalled mail 2"'))
+
+
+@pytest.mark.parametrize("command", ["remove", "delete-data"])
+def test_a_recall_outlasts_the_account(provider, shop, command):
+    account = provider.ctl_json("user", "show", shop.clerk)["account"]
+    for subject in "before", "after":
+        provider.deliver(message(subject, "ann@example.net"), to=shop.clerk)
+    before = search(provider, shop.domain, "subject:before")
+    run(provider, "recall", before)
+    provider.ctl("user", command, shop.clerk)
+    provider.settle()
+    after = shop.do("POST", "/v1/mail-searches", {"scope": shop.domain, "terms": ["subject:after"], "deleted": True})
+    counts = end_of(provider, after["id"])["counts"]
+    assert (counts["hits"], counts["withheld"]) == (1, 0)
+    assert run(provider, "recall", after) == {"recalled": 1}
+
+    provider.ctl("vault", "restore", account, "--all", "--to", shop.boss)
+    assert filled(provider, shop.boss) == {}
+    assert run(provider, "put-back", before, code=1) == {"lost": 1}
+    provider.ctl("vault", "restore", account, "--all", "--to", shop.boss)
+    assert filled(provider, shop.boss) == {"INBOX": 1}
+
+
+def test_a_hit_is_exported_after_its_user_has_restored_it(provider, shop, tmp_path):
+    provider.deliver(PHISH, to=shop.boss)
+    found = search(provider, shop.domain, "from:bank")
+    for number in range(2):
+        with provider.imap(shop.boss) as client:
+            expunge(client)
+        assert provider.ctl_json("mail", "export", found["search"], str(tmp_path / f"gone{number}"))["exported"] == 1
+        provider.ctl("vault", "restore", shop.boss, "--all")
+        assert provider.ctl_json("mail", "export", found["search"], str(tmp_path / f"back{number}"))["exported"] == 1
+
+
+def test_white_space_in_a_subject_does_not_hide_a_mail(provider, shop):
+    for subject in "Pay\r\n\tnow", "=?utf-8?q?Pay=0Anow?=", "Pay   now", "Paynow":
+        provider.deliver(message(subject, "ann@example.net"), to=shop.boss)
+    assert search(provider, shop.domain, "subject:pay now")["hits"] == 3
 
 
 def test_queued_and_quarantined_copies_are_counted(provider, shop, firm):
@@ -203,7 +263,7 @@ def test_unreadable_mail_makes_the_result_incomplete(server):
     assert done.returncode == 1 and "incomplete (unreadable messages: 1" in done.stderr
     found = server.ctl_json("mail", "search", "all", "subject:contract", check=False)
     assert (found["hits"], found["complete"]) == (1, False)
-    assert (run(server, "recall", found, code=1), count(server, ALICE)) == ({"recalled": 1}, 0)
+    assert (run(server, "recall", found, code=1), count(server, ALICE)) == ({"recalled": 1, "unsearched": 1}, 0)
 
 
 @pytest.mark.settings({"tests.feature_level": 8})

@@ -109,6 +109,8 @@ def test_a_higher_administrator_is_not_searched(site, caller, users):
     url, task = search_as(site, caller)
     assert (owners(site, "operator", url), task["counts"]["withheld"]) == (users, 3 - len(users))
     assert site.ask(caller, "GET", url)[1]["complete"] == (caller == "operator")
+    url, _ = search_as(site, caller, "subject:absent")
+    assert site.run(caller, f"{url}/recall")[1]["counts"]["unsearched"] == 3 - len(users)
 
 
 def test_a_hit_closes_when_its_user_is_promoted(provider, site):
