@@ -52,7 +52,7 @@ def main() -> int:
     ratios: dict[str, list[float]] = {name: [] for name in TARGETS}
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        settings = ({}, {"content.key_file": key_file(folder / "keys")})
+        settings: tuple[dict[str, object], ...] = ({}, {"content.key_file": key_file(folder / "keys")})
         servers = [stack.enter_context(with_users(folder / str(at), one)) for at, one in enumerate(settings)]
         clients = [stack.enter_context(server.imap()) for server in servers]
         for turn in range(ROUNDS):

@@ -677,14 +677,19 @@ struct slice vault_mark_key(
 	return buf_as_slice(&key);
 }
 
-static struct error *make_mailbox(
-	struct op *op, struct mail_store *store, struct account_id account, struct slice path)
+/* A folder that the caller has not named inherits no ACL, because nothing records who could read
+ * the message before. */
+static struct error *make_mailbox(struct op *op, struct mail_store *store,
+	struct account_id account, struct slice path, bool is_named)
 {
 	struct mailbox_status status;
 	struct error *err = mailbox_find(op, store, account, path, &status);
 	if (!err || err->kind != ERR_NOT_FOUND)
 		return err;
-	err = mailbox_create_subscribed(op, store, account, path, NULL);
+	if (!is_named)
+		TRY(mailbox_subscribe(op, store, account, path, true));
+	err = is_named ? mailbox_create_subscribed(op, store, account, path, NULL)
+		       : mailbox_create_unshared(op, store, account, path, 0, NULL);
 	return err && err->kind == ERR_EXISTS ? NULL : err;
 }
 
@@ -758,6 +763,26 @@ static struct error *find_restored(struct op *op, struct mail_store *store,
 	return NULL;
 }
 
+/* The folder may have been renamed, and its former path may lead to one with other readers. */
+static struct error *find_own_path(struct op *op, struct mail_store *store,
+	struct account_id target, const struct message_deletion *gone, struct slice *ret_path)
+{
+	struct mailbox_status named;
+	struct mailbox_list folders;
+	struct error *err = mailbox_find(op, store, target, gone->path, &named);
+	*ret_path = gone->path;
+	if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_INVALID)
+		return err;
+	if (!uuid_equal(gone->account_id, target.uuid) ||
+		(!err && uuid_equal(named.id.uuid, gone->mailbox_id)))
+		return NULL;
+	TRY(mailbox_list(op, store, target, &folders));
+	const struct mailbox_status *own =
+		mailbox_list_find(&folders, (struct mailbox_id){gone->mailbox_id});
+	*ret_path = own ? own->path : gone->path;
+	return NULL;
+}
+
 struct error *vault_restore(struct op *op, struct mail_store *store, struct account_id account,
 	struct message_id id, struct account_id target, struct slice path,
 	struct append_result *ret_result)
@@ -772,7 +797,10 @@ struct error *vault_restore(struct op *op, struct mail_store *store, struct acco
 	TRY(vault_read_rows(op, store, account, id, &rows));
 	TRY(vault_request(op, store, account, id, &rows, &request));
 	request.account = target;
-	request.path = path_unreserved(&op->arena, path.len ? path : rows.gone.path);
+	const bool is_named = path.len > 0;
+	if (!is_named)
+		TRY(find_own_path(op, store, target, &rows.gone, &path));
+	request.path = path_unreserved(&op->arena, path);
 	/* Mail on legal hold also stays in the vault if it is restored to another account, because
 	 * that account could purge its copy. */
 	bool stays = false;
@@ -781,7 +809,7 @@ struct error *vault_restore(struct op *op, struct mail_store *store, struct acco
 	TRY(find_restored(op, store, &request, ret_result));
 	bool was_there = ret_result->was_done_before;
 	if (!was_there) {
-		TRY(make_mailbox(op, store, target, request.path));
+		TRY(make_mailbox(op, store, target, request.path, is_named));
 		TRY(mailbox_append(op, store, &request, ret_result));
 	}
 	if (stays)

@@ -1,5 +1,6 @@
 #include "users/auth/rank.h"
 
+#include "users/auth/delegation_index.h"
 #include "users/auth/server_rights.h"
 #include "users/directory/addresses/send_as.h"
 #include "users/directory/tenants/tenants.h"
@@ -37,8 +38,8 @@ static struct error *refuse_if_sends_for_others(
 	return NULL;
 }
 
-struct error *user_must_not_outrank(struct op *op, struct accounts *accounts, struct slice address,
-	struct slice domains, bool has_tenant)
+static struct error *refuse_own_rights(struct op *op, struct accounts *accounts,
+	struct slice address, struct slice domains, bool has_tenant)
 {
 	if (server_right_is_listed(op, accounts, SERVER_RIGHT_CONSOLE, address) ||
 		server_right_is_listed(op, accounts, SERVER_RIGHT_IMPERSONATION, address))
@@ -47,4 +48,39 @@ struct error *user_must_not_outrank(struct op *op, struct accounts *accounts, st
 	if (!has_tenant)
 		TRY(refuse_if_tenant_administrator(op, accounts, address));
 	return refuse_if_sends_for_others(op, accounts, address, domains);
+}
+
+/* A delegate has the mail of each account that has named it. */
+static struct error *refuse_delegations(struct op *op, struct accounts *accounts,
+	struct slice address, struct slice domains, bool has_tenant)
+{
+	struct user_info user;
+	struct account_id *owners;
+	size_t count;
+	struct error *err = user_get(op, accounts, address, &user);
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	TRY(delegation_index_list(op, accounts, user.account, &owners, &count));
+	for (size_t i = 0; i < count; i++) {
+		struct slice owner;
+		err = account_address(op, accounts, owners[i], &owner);
+		if (!err)
+			err = domain_set_has(domains, owner)
+				      ? refuse_own_rights(op, accounts, owner, domains, has_tenant)
+				      : op_fail(op, ERR_DENIED, "the account is in another domain");
+		if (err && err->kind == ERR_DENIED)
+			return op_fail(op, ERR_DENIED,
+				"a token for one domain cannot manage the delegate of an "
+				"administrator, or of a user in another domain");
+		if (err && err->kind != ERR_NOT_FOUND)
+			return err;
+	}
+	return NULL;
+}
+
+struct error *user_must_not_outrank(struct op *op, struct accounts *accounts, struct slice address,
+	struct slice domains, bool has_tenant)
+{
+	TRY(refuse_own_rights(op, accounts, address, domains, has_tenant));
+	return refuse_delegations(op, accounts, address, domains, has_tenant);
 }

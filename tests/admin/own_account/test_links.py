@@ -200,6 +200,16 @@ def test_a_lower_administrator_cannot_read_the_mail_of_a_higher_one(site):
     assert site.as_token(token, "GET", f"users/{boss}/messages/1/content?mailbox=INBOX")[0] == 403
 
 
+def test_a_lower_administrator_cannot_take_over_the_delegate_of_a_higher_one(site):
+    tenant, domain = site.tenant()
+    boss, assistant, colleague = (site.user(domain) for _ in range(3))
+    site.do("PUT", f"tenants/{tenant}/administrators/{boss}")
+    token = site.token(domain=domain)
+    for owner, expected in (colleague, 201), (boss, 403):
+        site.ctl("delegate", "grant", owner, assistant)
+        assert site.as_token(token, "POST", "invitations", {"address": assistant})[0] == expected
+
+
 def test_a_sheet_invites_no_higher_administrator(site):
     tenant, domain = site.tenant()
     boss = site.do("POST", "invitations", {"address": f"boss@{domain}"})["address"]

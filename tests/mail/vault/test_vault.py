@@ -165,3 +165,20 @@ def test_without_a_vault_nothing_is_listed(bare_server):
     with bare_server.imap() as client:
         expunge(client)
     assert listed(bare_server) == []
+
+
+def test_a_restore_shows_no_mail_to_a_reader_of_the_parent_folder(server):
+    with server.imap() as client:
+        for folder in "Team", "Team/HR", "Team/Pay":
+            client.create(folder)
+        client.setacl("Team", "bob@example.org", "lr")
+        for folder in "Team/HR", "Team/Pay":
+            client.append(folder, None, None, f"Subject: {folder}\r\n\r\n".encode())
+            expunge(client, folder=folder)
+        client.select("INBOX")
+        assert client.rename("Team/HR", "Personnel")[0] == client.delete("Team/Pay")[0] == "OK"
+    server.ctl("vault", "restore", ALICE, "--all")
+    with server.imap() as client:
+        assert len(fetch_all(client, "Personnel")) == len(fetch_all(client, "Team/Pay")) == 1
+    with server.imap("bob@example.org") as client:
+        assert client.select(f'"Other Users/{ALICE}/Team/Pay"', readonly=True)[0] == "NO"
