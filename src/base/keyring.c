@@ -172,16 +172,20 @@ void keyring_done(struct keyring *ring)
 /* ---- Lost keys ---- */
 
 static struct mutex lost_lock = MUTEX_INIT;
-static struct seal_keys lost; /* on the heap, and without the keys' bytes */
+static struct lost_key {
+	struct seal_key key; /* without its bytes */
+	struct lost_key *next;
+} * lost_keys;
 
-bool keyring_has_lost(struct slice name, struct slice fingerprint)
+const struct seal_key *keyring_find_lost(struct slice name, struct slice fingerprint)
 {
 	AUTO_LOCK(&lost_lock);
-	for (size_t i = 0; i < lost.count; i++)
-		if (slice_equal(slice_of(lost.items[i].fingerprint, SEAL_FINGERPRINT_BYTES),
-			    fingerprint))
-			return true;
-	return lost.count && seal_keys_find(&lost, name);
+	for (struct lost_key *lost = lost_keys; lost; lost = lost->next)
+		if (slice_equal(
+			    slice_of(lost->key.fingerprint, SEAL_FINGERPRINT_BYTES), fingerprint) ||
+			seal_keys_find(&(struct seal_keys){&lost->key, 1}, name))
+			return &lost->key;
+	return NULL;
 }
 
 void keyring_give_up(struct slice description)
@@ -192,9 +196,11 @@ void keyring_give_up(struct slice description)
 	if (description.len <= digits || name.len > sizeof(key.id) ||
 		!hex_parse(slice_range(description, end - digits, end), key.fingerprint,
 			sizeof(key.fingerprint)) ||
-		keyring_has_lost(SLICE_NONE, slice_of(key.fingerprint, sizeof(key.fingerprint))))
+		keyring_find_lost(SLICE_NONE, slice_of(key.fingerprint, sizeof(key.fingerprint))))
 		return;
 	COPY_BYTES(key.id, sizeof(key.id), name);
 	AUTO_LOCK(&lost_lock);
-	*HEAP_PUSH(lost.items, lost.count) = key;
+	struct lost_key *lost = HEAP_NEW(struct lost_key);
+	*lost = (struct lost_key){key, lost_keys};
+	lost_keys = lost;
 }

@@ -72,5 +72,6 @@ void keyring_done(struct keyring *ring);
  * that key then counts as damaged, unless the key file has it again. */
 void keyring_give_up(struct slice description);
 
-/* Has a key with this name, or else with this fingerprint, been given up? */
-bool keyring_has_lost(struct slice name, struct slice fingerprint);
+/* Returns the key with this name or this fingerprint that has been given up, or NULL. The result
+ * lacks the key's bytes, and stays valid. */
+const struct seal_key *keyring_find_lost(struct slice name, struct slice fingerprint);

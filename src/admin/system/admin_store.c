@@ -151,10 +151,10 @@ static struct error *start_encryption(struct admin_request *request)
 	const struct seal_key *retired = seal_keys_find(keys, name);
 	TRY(task_encrypt_check(op, mail_store_engine(request->context->store)));
 	if (json_is_true(json_object_get(request->body, "lost")))
-		return !retired && keyring_has_lost(name, SLICE_NONE)
+		return keyring_find_lost(name, SLICE_NONE)
 			       ? admin_submit_task(
 					 request, &(struct task_request){.kind = SLICE("encrypt"),
-							  .input = SLICE("lost")})
+							  .input = name})
 			       : op_fail(op, ERR_INVALID,
 					 "that key is not lost; holdfastctl store accept-loss "
 					 "gives a key up");

@@ -3,6 +3,7 @@
 #include "jobs/backup/tables.h"
 
 #include "base/clock.h"
+#include "base/random.h"
 #include "storage/copies/store_record.h"
 #include "storage/schema/delegation.h"
 #include "storage/schema/directory.h"
@@ -12,6 +13,7 @@
 #include "storage/schema/repository.h"
 #include "storage/schema/retention.h"
 #include "storage/schema/table_policy.h"
+#include "storage/schema/totp.h"
 
 #define PAGE 256
 #define PAUSE_NS (500 * NS_PER_MS)
@@ -33,6 +35,23 @@ static struct slice blank_value(struct arena *arena, const struct table *table)
 	if (table == &repository_day_table)
 		return row_encode_in(arena, &repository_day_row, &(struct repository_day){0});
 	return SLICE_NONE;
+}
+
+/* Returns the value to save for a damaged row, or nothing. A restore without a TOTP key would turn
+ * two-step login off, so the backup gets a random key instead, which matches no user's codes. */
+static struct slice replace_damaged(
+	struct op *op, struct indexer *indexer, const struct table *table, struct slice key)
+{
+	const struct slice blank = blank_value(&op->arena, table);
+	uint8_t secret[32];
+	if (!blank.len)
+		indexer_add_problem(
+			indexer, arena_printf(&op->arena, "a row of %s is damaged", table->name));
+	if (table != &totp_table || AT(key, 0) != TOTP_ROW_KEY)
+		return blank;
+	random_bytes(secret, sizeof(secret));
+	return row_encode_in(
+		&op->arena, &totp_key_row, &(struct totp_key){slice_of(secret, sizeof(secret))});
 }
 
 /* Returns the id of the content that the row refers to, or nil. */
@@ -85,12 +104,11 @@ static struct error *copy_page(struct op *op, struct indexer *indexer, const str
 		engine_scan(mail_store_engine(source->mails), op, table, partition,
 			buf_as_slice(next), SLICE_NONE, limit, false, READ_NORMAL, &found));
 	for (const struct engine_row *row = found.rows; row != found.rows + found.count; row++) {
-		struct slice value = row->is_damaged ? blank_value(&op->arena, table) : row->value;
-		if (row->is_damaged && !value.len) {
-			indexer_add_problem(indexer,
-				arena_printf(&op->arena, "a row of %s is damaged", table->name));
+		const struct slice value = row->is_damaged
+						   ? replace_damaged(op, indexer, table, row->key)
+						   : row->value;
+		if (row->is_damaged && !value.len)
 			continue;
-		}
 		TRY(indexer_add_row(op, indexer,
 			&(struct mutation){
 				table, partition, row->key, value, row->version, false}));

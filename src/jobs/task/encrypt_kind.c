@@ -52,13 +52,15 @@ struct position {
 	struct slice after; /* the last finished partition, or the position among the blobs */
 	struct slice partition, from; /* the next page of an unfinished partition */
 	struct uuid backup;
+	struct slice readable; /* the descriptions of all keys of the file, one on each line */
 };
 
 static const struct column position_columns[] = {COLUMN(position, key, COLUMN_TEXT),
 	COLUMN(position, stage, COLUMN_U8), COLUMN(position, has_changed, COLUMN_U8),
 	COLUMN(position, damaged, COLUMN_U32), COLUMN(position, table_id, COLUMN_U32),
 	COLUMN(position, after, COLUMN_BYTES), COLUMN(position, partition, COLUMN_BYTES),
-	COLUMN(position, from, COLUMN_BYTES), COLUMN(position, backup, COLUMN_UUID)};
+	COLUMN(position, from, COLUMN_BYTES), COLUMN(position, backup, COLUMN_UUID),
+	COLUMN(position, readable, COLUMN_TEXT)};
 static const struct row_type position_row = ROW_TYPE(position, position_columns);
 
 struct step {
@@ -94,15 +96,22 @@ static struct error *wait_briefly(struct op *op, struct task_run *run)
 	return keep_pace(op, run, 0);
 }
 
+/* Adds a finding, unless the task has it already. */
+static void say(struct step *step, const char *text)
+{
+	const struct slice line = slice_from_cstr(text),
+			   findings = buf_as_slice(&step->run->findings);
+	if (slice_find(findings, line) == findings.len)
+		task_add_finding(step->run, line);
+}
+
 /* The first round meets the same damage as the later ones, which report it. */
 static void report_damage(void *context, const char *text)
 {
 	struct step *step = context;
-	const struct slice line = slice_from_cstr(text),
-			   findings = buf_as_slice(&step->run->findings);
 	step->at.damaged++;
-	if (step->counts[ROUNDS] && slice_find(findings, line) == findings.len)
-		task_add_finding(step->run, line);
+	if (step->counts[ROUNDS])
+		say(step, text);
 }
 
 /* ---- What the task requires ---- */
@@ -172,12 +181,15 @@ static struct error *require_no_domain_import(struct op *op, struct engine *engi
 
 static struct error *visit_partition(struct op *op, struct step *step, const struct table *table)
 {
-	struct row_renewal renewal = {step->engine, step->run->task->input.len > 0,
+	struct row_renewal renewal = {step->engine, step->run->task->input,
 		.report_damage = report_damage, .context = step};
 	TRY(encrypt_rows(op, &renewal, table, step->at.partition, &step->at.from));
 	step->counts[ROWS] += renewal.visited;
 	step->counts[ENCRYPTED_ROWS] += renewal.rewritten;
 	step->counts[DISCARDED_ROWS] += renewal.discarded;
+	if (renewal.discarded)
+		say(step, arena_printf(
+				  &op->arena, "unreadable rows of %s were deleted", table->name));
 	step->at.has_changed |= renewal.rewritten > 0;
 	step->at.after = step->at.partition;
 	return keep_pace(op, step->run, renewal.visited);
@@ -278,7 +290,8 @@ static void end_round(struct step *step)
 {
 	const bool is_proof = step->counts[ROUNDS]++ && !step->at.has_changed;
 	step->counts[FAILED] = is_proof ? step->at.damaged : 0;
-	step->at = (struct position){step->at.key, is_proof ? STAGE_COMPACT : STAGE_ROWS};
+	step->at = (struct position){
+		step->at.key, is_proof ? STAGE_COMPACT : STAGE_ROWS, .readable = step->at.readable};
 }
 
 static struct error *visit_content(struct op *op, struct step *step)
@@ -349,23 +362,28 @@ static struct error *make_backup(struct op *op, struct step *step)
 				 uuid_text(&op->arena, step->at.backup));
 }
 
-static void say(struct step *step, const char *text)
+/* The rounds prove nothing about a key that this node lacks, such as a lost one that has come back
+ * on another node. */
+static bool is_covered(const struct step *step, struct slice need)
 {
-	task_add_finding(step->run, slice_from_cstr(text));
+	const struct slice readable = step->at.readable;
+	if (!slice_starts_with(need, SLICE(NEED_KEY)))
+		return !store_need_is_content_store(need);
+	const struct slice key = slice_from(need, strlen(NEED_KEY));
+	return !slice_equal(key, step->at.key) && slice_find(readable, key) < readable.len;
 }
 
 static struct error *drop_other_needs(struct op *op, struct step *step)
 {
 	const struct seal_keys *keys = keyring_keys(&content_keyring);
-	const char *own = arena_printf(&op->arena, NEED_KEY SLICE_FMT, SLICE_ARG(step->at.key));
 	struct store_needs needs;
 	TRY(store_needs_get(op, step->engine, &needs));
 	for (size_t i = 0; i < needs.count; i++)
-		if (!store_need_is_content_store(needs.items[i]) &&
-			!slice_equal(needs.items[i], slice_from_cstr(own)))
+		if (is_covered(step, needs.items[i]))
 			TRY(store_need_set(op, step->engine, needs.items[i], false));
 
-	say(step, arena_printf(&op->arena, "everything is encrypted with the %s", own));
+	say(step, arena_printf(&op->arena, "everything is encrypted with the key " SLICE_FMT,
+			  SLICE_ARG(step->at.key)));
 	for (size_t i = 1; i < keys->count; i++)
 		say(step, arena_printf(&op->arena,
 				  "the key " SLICE_FMT
@@ -411,6 +429,19 @@ static struct error *take_step(struct op *op, struct step *step, bool *ret_more)
 	return op_fail(op, ERR_INTERNAL, "the task's position is invalid");
 }
 
+/* The rounds skip what a lost key protects, so they begin again when the keys change. */
+static void follow_keys(struct op *op, struct step *step, struct slice first)
+{
+	const struct seal_keys *keys = keyring_keys(&content_keyring);
+	struct buf readable = buf_in(&op->arena);
+	for (size_t i = 0; i < keys->count; i++)
+		buf_printf(&readable, "%s\n", seal_key_describe(&op->arena, &keys->items[i]));
+	if (slice_equal(buf_as_slice(&readable), step->at.readable))
+		return;
+	step->at = (struct position){first, .readable = buf_as_slice(&readable)};
+	step->counts[ROUNDS] = 0;
+}
+
 struct error *task_encrypt_step(struct op *op, struct task_run *run, bool *ret_more)
 {
 	struct step step = {run, mail_store_engine(run->store)};
@@ -423,7 +454,7 @@ struct error *task_encrypt_step(struct op *op, struct task_run *run, bool *ret_m
 		TRY(require_no_domain_import(op, step.engine));
 	if (run->cursor.len && !slice_equal(step.at.key, key))
 		return op_fail(op, ERR_INVALID, "the first key has changed; repeat the command");
-	step.at.key = key;
+	follow_keys(op, &step, key);
 
 	TRY(take_step(op, &step, ret_more));
 	task_set_cursor(run, row_encode_in(&op->arena, &position_row, &step.at));

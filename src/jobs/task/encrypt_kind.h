@@ -1,8 +1,8 @@
 #pragma once
 
 /* The task `encrypt`, which encrypts everything with the first key of content.key_file, and then
- * drops the store's need for the other keys and for content.accept_plain. With any input, it also
- * deletes the rows of a lost key. */
+ * drops the store's need for the other keys and for content.accept_plain. Its input may name a
+ * lost key, whose rows it then deletes. */
 
 #include "storage/blob/blob.h"
 

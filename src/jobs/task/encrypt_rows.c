@@ -57,9 +57,10 @@ static struct error *renew_envelope(
 }
 
 /* A repair deals with the rows of accounts. Deleting a TOTP key would turn two-step login off. */
-static bool may_discard(const struct table *table, const struct engine_row *row)
+static bool may_discard(
+	const struct row_renewal *renewal, const struct table *table, const struct engine_row *row)
 {
-	return table_encrypts(table, row->key) &&
+	return row->lost_key && slice_equal(seal_key_name(row->lost_key), renewal->lost_key) &&
 	       table_policy_of(table).backup != BACKUP_IN_IMAGE && table != &totp_table;
 }
 
@@ -70,7 +71,7 @@ static struct error *add_if_outdated(struct op *op, struct row_renewal *renewal,
 {
 	struct mutation renewed = {table, partition, row->key, row->value, row->version,
 		.rewrites = (uint16_t)(row->rewrites + 1)};
-	if (row->is_damaged && renewal->discards && may_discard(table, row))
+	if (may_discard(renewal, table, row))
 		mutations_delete(out, table, partition, row->key, row->version);
 	if (row->is_damaged || !table_encrypts(table, row->key))
 		return NULL;

@@ -6,7 +6,7 @@
 
 struct row_renewal {
 	struct engine *engine;
-	bool discards; /* rows that cannot be read are deleted, because their key is lost */
+	struct slice lost_key; /* the name of a lost key whose rows are deleted, or empty */
 	uint64_t visited, rewritten, discarded;
 	/* Is called for a row whose content is damaged, so that it keeps its former key. */
 	void (*report_damage)(void *context, const char *text);

@@ -98,7 +98,7 @@ static struct error *open_span(struct op *op, const struct blob_sealed *sealed, 
 	struct slice *ret_content)
 {
 	struct error *err = seal_open(op, keys_of(sealed), id, header, span, frames, ret_content);
-	return err && err->kind == ERR_UNAVAILABLE && keyring_has_lost(header->key_id, SLICE_NONE)
+	return err && err->kind == ERR_UNAVAILABLE && keyring_find_lost(header->key_id, SLICE_NONE)
 		       ? error_reclassify(err, ERR_CORRUPT)
 		       : err;
 }

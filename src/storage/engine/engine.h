@@ -32,8 +32,9 @@ struct engine_row {
 	/* The row has failed its checksum (checksum.h). `value` is then empty, which is not a valid
 	 * encoding of any row. */
 	bool is_damaged;
-	bool has_current_key; /* the row is encrypted with the key that now encrypts */
-	uint16_t rewrites;    /* as in struct mutation */
+	bool has_current_key;            /* the row is encrypted with the key that now encrypts */
+	uint16_t rewrites;               /* as in struct mutation */
+	const struct seal_key *lost_key; /* the row counts as damaged because this key is lost */
 };
 
 struct engine_rows {

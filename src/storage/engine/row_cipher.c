@@ -90,8 +90,9 @@ static struct error *decrypt_value(struct op *op, const struct table *table, str
 	if (reader.failed || reader.rest.len < TAG_BYTES)
 		return NULL;
 	const struct seal_key *key = find_key(keys, fingerprint);
+	inout_row->lost_key = key ? NULL : keyring_find_lost(SLICE_NONE, fingerprint);
 	if (!key)
-		return keyring_has_lost(SLICE_NONE, fingerprint)
+		return inout_row->lost_key
 			       ? NULL
 			       : op_fail(op, ERR_UNAVAILABLE,
 					 "a row of %s requires a key that is not in "
@@ -117,6 +118,7 @@ struct error *row_from_stored(struct op *op, const struct table *table, struct s
 	const bool is_encrypted = !table->large_values && reader_u8(&reader) == ENCRYPTED_MARK;
 	inout_row->rewrites = is_encrypted ? reader_u16(&reader) : 0;
 	inout_row->has_current_key = false;
+	inout_row->lost_key = NULL;
 	const struct slice stored = is_encrypted ? reader.rest : inout_row->value;
 	inout_row->is_damaged = (is_encrypted && !row_has_checksum(stored)) ||
 				!row_strip_checksum(table, partition, inout_row->key,

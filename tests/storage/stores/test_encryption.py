@@ -13,7 +13,7 @@ import threading
 
 import pytest
 
-from support import control, marked
+from support import control, marked, totp
 from support.backups import (
     ALICE,
     BOB,
@@ -28,6 +28,7 @@ from support.backups import (
     offline,
     restored,
     runs,
+    start_run,
     with_users,
 )
 from support.growing import refusal, store
@@ -416,6 +417,55 @@ def test_a_lost_key_that_comes_back_is_needed_again(tmp_path):
         keys.write_text(new)
         assert needed_keys(server.restart()) == ["key new"]
         assert_whole(server, contents)
+
+
+@pytest.mark.alarms
+def test_a_lost_key_that_comes_back_during_a_retirement_loses_nothing(tmp_path):
+    with with_key(tmp_path, **backing_up(tmp_path)) as (server, keys):
+        contents = fill(server, 2)
+        old = give_up(server, keys)
+        new = keys.read_text()
+        obstacle = tmp_path / "backup" / "packs"
+        obstacle.parent.mkdir(exist_ok=True)
+        obstacle.write_text("a file in the place of the directory")
+        server.ctl("repair", BOB, "--accept-loss")
+        server.deliver(noise("large", 600000), BOB)
+        task = start_task(server)
+        until(lambda: "waiting for the full backup" in str(show(server, task)))
+        keys.write_text(new + old)
+        server.stop()
+        obstacle.unlink()
+        assert end_of(server.start(), task)["state"] == "done"
+        keys.write_text(new)
+        assert_whole(server.restart(), contents)
+
+
+@pytest.mark.alarms
+def test_retiring_one_lost_key_keeps_the_rows_of_another(tmp_path):
+    with with_key(tmp_path, **marked.settings(tmp_path)) as (server, keys):
+        submit(server, "first@example.net")
+        add_first(keys, "second")
+        submit(server.restart(), "second@example.net")
+        second = give_up(server, keys).splitlines(keepends=True)[0]
+        server.ctl("store", "retire-key", "old", "--lost", check=False)
+        keys.write_text(keys.read_text() + second)
+        assert [one["recipient"] for one in queued(server.restart())] == ["second@example.net"]
+
+
+@pytest.mark.alarms
+def test_a_backup_keeps_two_step_login_on_if_its_key_is_unreadable(tmp_path):
+    with with_key(tmp_path, **backing_up(tmp_path)) as (server, keys):
+        offer = server.ctl_json("totp", "offer", BOB)
+        server.ctl("totp", "enable", BOB, "--", offer["key"], totp.code(offer["secret"]))
+        give_up(server, keys)
+        for user in ALICE, BOB:
+            server.ctl("repair", user, "--accept-loss")
+        assert "a row of totp is damaged" in str(end_of(server, start_run(server)))
+        with new_server(tmp_path / "new", server.settings) as new:
+            offline(new, "restore", check=False)
+            new.start().imap(ALICE).logout()
+            with pytest.raises(imaplib.IMAP4.error, match="AUTHENTICATIONFAILED"):
+                new.imap(BOB)
 
 
 @pytest.mark.embedded("a database has no checkpoints")
