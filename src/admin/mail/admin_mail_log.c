@@ -8,6 +8,7 @@
 #include "format/text/charset.h"
 #include "admin/mail/admin_mail_history.h"
 #include "mail/store/store.h"
+#include "admin/admin_login.h"
 #include "admin/admin_view.h"
 
 /* In the order of enum mail_outcome. The last is for what the caller may not see. */
@@ -235,12 +236,26 @@ static struct slice sentence_of(struct arena *arena, const struct mail_event *ev
 	return buf_as_slice(&out);
 }
 
+/* The subject of a mail to a higher administrator may have a code that gives more rights. */
+static void hide_subject_if_outranked(struct finding *f, struct mail_event *event)
+{
+	struct error *err = is_in(event->target, f->view.domains)
+				    ? admin_may_read_mail_of(f->request, event->target)
+				    : NULL;
+	if (err && err->kind != ERR_DENIED)
+		f->request->warning = "some subjects cannot be shown now";
+	if (err)
+		event->subject = SLICE("");
+}
+
 static bool take_event(void *context, uint64_t at_us, struct mail_event *event)
 {
 	struct finding *f = context;
 	/* What is hidden must not match either. */
-	if (!matches(f, event) ||
-		(f->view.domains.len && !(confine(f, at_us, event) && matches(f, event))))
+	if (!matches(f, event) || (f->view.domains.len && !confine(f, at_us, event)))
+		return true;
+	hide_subject_if_outranked(f, event);
+	if (f->view.domains.len && !matches(f, event))
 		return true;
 	json_t *json = json_pack("{s:I, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:s, s:o}",
 		"at_us", (json_int_t)at_us, "mail", uuid_text(f->arena, event->mail), "sender",

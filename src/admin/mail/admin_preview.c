@@ -242,7 +242,7 @@ static struct error *release_own(struct admin_request *request)
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/repositories/{repository}/mails/{mail}/preview", ADMIN_ADMIN, ADMIN_SERVER, 200, preview, "Shows the text of a mail in a repository, and lists its attachments", NULL, NULL, preview_fields, .is_audited = true},
-	{"GET", "v1/users/{address}/quarantine", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 200, list_own, "Lists the quarantined mail for one user", NULL, NULL, own_fields, NULL, true},
+	{"GET", "v1/users/{address}/quarantine", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 200, list_own, "Lists the quarantined mail for one user", NULL, NULL, own_fields, NULL, true, .is_audited = true},
 	{"POST", "v1/users/{address}/quarantine/{mail}/release", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, release_own, "Releases one user's copy of a mail that was quarantined as spam"},
 };
 /* clang-format on */

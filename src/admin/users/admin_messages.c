@@ -371,11 +371,11 @@ static struct error *start_archive(struct admin_request *request)
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"POST", "v1/users/{address}/archive", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, start_archive, "Starts a task that writes a user's mail to a ZIP file in export.directory", NULL, NULL, task_fields},
-	{"GET", "v1/users/{address}/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, list_messages, "Lists the messages in a mailbox", mailbox_query, NULL, list_fields, NULL, true},
+	{"GET", "v1/users/{address}/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, list_messages, "Lists the messages in a mailbox", mailbox_query, NULL, list_fields, NULL, true, .is_audited = true},
 	{"GET", "v1/users/{address}/messages/{uid}/content", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_content, "Returns a message's content", mailbox_query, NULL, NULL, "message/rfc822", .is_audited = true},
 	{"POST", "v1/users/{address}/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, add_message, "Imports a message into a mailbox", NULL, new_message_fields, added_fields},
 	{"POST", "v1/users/{address}/imports/uploads", ADMIN_ADMIN, ADMIN_SERVER, 200, upload_contents, "Uploads messages to the bucket side by side, before they are imported through this node within five minutes", NULL, upload_fields, uploaded_fields},
-	{"GET", "v1/users/{address}/messages/{uid}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_message, "Shows a message's SHA-256, flags and date", mailbox_query, NULL, message_fields},
+	{"GET", "v1/users/{address}/messages/{uid}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_message, "Shows a message's SHA-256, flags and date", mailbox_query, NULL, message_fields, .is_audited = true},
 };
 /* clang-format on */
 const struct admin_routes admin_message_routes = ADMIN_ROUTES(routes);

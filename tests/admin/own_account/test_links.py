@@ -10,6 +10,7 @@ from support import totp
 from support.console import basic, call
 from support.logins import jmap_status, log_in
 from support.page import sign_in
+from support.patience import until
 from support.server import PASSWORD
 
 GOOD = "walnut tram okapi ladder"
@@ -195,8 +196,12 @@ def test_a_lower_administrator_cannot_read_the_mail_of_a_higher_one(site):
     token = site.token(domain=domain)
     for address, expected in ((user, 200), (boss, 403)):
         site.deliver("Subject: Your code\r\n\r\n123456\r\n", address)
-        for path in "vault", "journal", "scheduled":
+        for path in "vault", "journal", "scheduled", "quarantine", "messages?mailbox=INBOX":
             assert site.as_token(token, "GET", f"users/{address}/{path}")[0] == expected
+        events = until(lambda to=address: site.as_token(token, "GET", f"mail-log?recipient={to}")[1]["events"])
+        assert events[0]["subject"] == ("Your code" if address == user else "")
+    found = site.as_token(token, "GET", "mail-log?subject=code")[1]["events"]
+    assert [event["recipient"] for event in found] == [user]
     assert site.as_token(token, "GET", f"users/{boss}/messages/1/content?mailbox=INBOX")[0] == 403
 
 
