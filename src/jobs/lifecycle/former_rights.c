@@ -79,9 +79,9 @@ static struct error *take_back_in(struct op *op, const struct lifecycle *life,
 			"Take back the access that this login gave " SLICE_FMT " to " SLICE_FMT
 			" of " SLICE_FMT ".%s",
 			SLICE_ARG(change.entry.name), SLICE_ARG(folder->path), SLICE_ARG(owner),
-			given->rights & RIGHT_ADMIN
-				? " You must review that journal: the grantee could pass it on."
-				: "");
+			given->rights & RIGHT_ADMIN ? " You must review that journal: the grantee "
+						      "could manage the folder."
+						    : "");
 	struct error *err = procedure->is_preview
 				    ? NULL
 				    : mailbox_change_acl(op, life->store, change.by, &change);
@@ -105,12 +105,63 @@ static struct error *take_back(struct op *op, const struct lifecycle *life,
 	return NULL;
 }
 
+struct grants {
+	struct given_rights *items;
+	size_t count;
+};
+
+static bool has_grant(const struct grants *grants, const struct given_rights *given)
+{
+	for (size_t i = 0; i < grants->count; i++)
+		if (grants->items[i].at_us == given->at_us &&
+			uuid_equal(grants->items[i].mailbox, given->mailbox) &&
+			uuid_equal(grants->items[i].grantee, given->grantee))
+			return true;
+	return false;
+}
+
+/* Adds the grants that the grantee of `source` has made since then in the same account. */
+static struct error *add_passed_on(struct op *op, const struct lifecycle *life,
+	struct given_rights source, struct grants *grants)
+{
+	struct lifecycle grantee = *life;
+	struct engine_rows rows;
+	struct given_rights given;
+	grantee.user.account.uuid = source.grantee;
+	TRY(read_rows(op, &grantee, FORMER_RIGHTS_GIVEN, &rows));
+	for (size_t i = 0; i < rows.count; i++) {
+		struct error *err = row_decode(op, &given_rights_row, rows.rows[i].value, &given);
+		if (engine_skip_damaged(op, &former_rights_table, err))
+			continue;
+		TRY(err);
+		if (uuid_equal(given.owner, source.owner) &&
+			given.at_us + CLOCK_TOLERANCE_US >= source.at_us &&
+			!has_grant(grants, &given))
+			*ARENA_PUSH(&op->arena, grants->items, grants->count) = given;
+	}
+	return NULL;
+}
+
+/* A grantee who got the right to share may have passed the access on, and so may the next. */
+static struct error *take_back_chain(struct op *op, const struct lifecycle *life,
+	const struct given_rights *first, struct procedure *procedure)
+{
+	struct grants grants = {0};
+	*ARENA_PUSH(&op->arena, grants.items, grants.count) = *first;
+	for (size_t i = 0; i < grants.count; i++) {
+		TRY(take_back(op, life, &grants.items[i], procedure));
+		if (grants.items[i].rights & RIGHT_ADMIN)
+			TRY(add_passed_on(op, life, grants.items[i], &grants));
+	}
+	return NULL;
+}
+
 static struct error *take_back_row(struct op *op, const struct lifecycle *life,
 	const struct engine_row *row, struct procedure *procedure)
 {
 	struct given_rights given;
 	TRY(row_decode(op, &given_rights_row, row->value, &given));
-	struct error *err = take_back(op, life, &given, procedure);
+	struct error *err = take_back_chain(op, life, &given, procedure);
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
 	return procedure->is_preview ? NULL : delete_row(op, life, row);

@@ -385,11 +385,13 @@ static struct error *hold_queued_mail(
 	return queued_mail_hold(op, life, false);
 }
 
-/* The thief could log in as these too. Their scripts and rights may be their owners' own, so they
- * stay. */
+/* The thief could log in as the accounts for which the user is a delegate, so everything that sends
+ * their mail on ends too. */
 static struct error *cover_delegations(
 	struct op *op, const struct lifecycle *life, struct procedure *procedure)
 {
+	const unsigned ways_out =
+		1U << WAY_FORWARD | 1U << WAY_REDIRECT | 1U << WAY_NOTIFY | 1U << WAY_IDENTITY;
 	struct ways owners = {0};
 	TRY(ways_find(op, life, WAY_ACTS_FOR, &owners));
 	for (size_t i = 0; i < owners.count; i++) {
@@ -399,9 +401,11 @@ static struct error *cover_delegations(
 			"You must review the journal of " SLICE_FMT
 			", or lock that account down too: this password also opened it.",
 			SLICE_ARG(other.user.address));
-		if (!life->caller_domains.len ||
-			domain_set_has(life->caller_domains, other.user.address))
-			TRY(hold_queued_mail(op, &other, procedure));
+		if (life->caller_domains.len &&
+			!domain_set_has(life->caller_domains, other.user.address))
+			continue;
+		TRY(ways_end(op, &other, ON_LOCKDOWN, ~ways_out, procedure));
+		TRY(hold_queued_mail(op, &other, procedure));
 	}
 	return NULL;
 }

@@ -192,6 +192,45 @@ def test_a_lockdown_takes_back_a_moved_folder_and_what_a_delegate_has_shared(off
     assert readable() == [False, False]
 
 
+def test_a_lockdown_takes_back_what_an_accomplice_has_passed_on(office):
+    owner, victim, first, second, last = office.users(5)
+    team = f'"Other Users/{owner}/Team"'
+    office.ctl("folder", "add", owner, "Team")
+    office.ctl("acl", "set", owner, "Team", victim, "lra")
+    for giver, grantee in (victim, first), (first, second), (second, last), (last, first):
+        with office.imap(giver) as client:
+            assert client.setacl(team, grantee, "lra")[0] == "OK"
+    office.ctl("user", "lockdown", victim, "--dry-run")
+    office.ctl("user", "lockdown", victim)
+    for user in first, second, last:
+        with office.imap(user) as client:
+            assert client.select(team, readonly=True)[0] == "NO"
+
+
+def test_a_lockdown_of_a_delegate_stops_the_owners_mail_from_leaving(office):
+    boss, victim, accomplice = office.users(3)
+    office.ctl("delegate", "grant", boss, victim)
+    thief = Jmap(office, victim)
+    theirs = next(key for key, account in thief.session["accounts"].items() if account["name"] == boss)
+    script = thief.upload(f'require "copy"; redirect :copy "{accomplice}";'.encode(), "application/sieve", theirs)
+    thief.call(
+        "SieveScript/set",
+        accountId=theirs,
+        create={"new": {"name": "copy", "blobId": script["blobId"]}},
+        onSuccessActivateScript="#new",
+    )
+
+    def copies():
+        office.deliver("Subject: plans\r\n\r\ntext\r\n", boss)
+        office.settle()
+        with office.imap(accomplice) as client:
+            return int(client.select()[1][0])
+
+    assert copies() == 1
+    office.ctl("user", "lockdown", victim)
+    assert copies() == 1
+
+
 def test_a_lockdown_takes_back_what_the_login_has_shared_in_other_accounts(office):
     owner, victim, accomplice, barred, colleague = office.users(5)
     team = f"Other Users/{owner}/Team"
