@@ -21,6 +21,7 @@ VIA_APART = {"127.0.0.1": "127.0.1.2"}
 BACKGROUND = (".node ", ".dirty ", ".bucket_mark ", ".probe ", ".directory ", ".task ", ".upgrade ", ".blob_candidate WHERE")
 BACKGROUND += (".repository_day WHERE", ".known_damage", ".restore_mark WHERE")  # the periodic health check
 BACKGROUND += (".sending_brake WHERE",)  # the same
+BACKGROUND += (".alias_target ",)  # the first fill of that index
 BACKGROUND += (".queue_shard ", ".queue_slot WHERE")  # the idle queue's leases and scans
 BACKGROUND += (".standing ", ".backup_state WHERE")  # the watch for copies of the store
 # Consumers read the account's head, which cannot be told from a command's read.

@@ -22,6 +22,7 @@
 #include "base/periodic.h"
 #include "mail/repair/repair.h"
 #include "mail/store/follow.h"
+#include "users/directory/addresses/target_index.h"
 
 METRIC_GAUGE(running, "tasks_running", "Tasks running on this node");
 METRIC_COUNTER(rows_done, "task_rows_total", "Rows processed by tasks");
@@ -47,6 +48,7 @@ HEALTH_SIGNAL(
 #define WRITE_RETRIES 7
 /* Bounds a write to a hanging store, which could otherwise outlast the lease. */
 #define WRITE_TIMEOUT_NS (10 * NS_PER_S)
+#define ALIAS_PAGES_AT_ONCE 8
 #define UPGRADE_EVERY_NS (3600 * NS_PER_S)
 /* The scrubber and the starter poll this many times less often than the workers. */
 #define SCRUB_POLL_FACTOR 5
@@ -100,6 +102,8 @@ struct task_runner {
 	struct periodic keeper;
 	struct task_schedule schedule; /* with the next two, the keeper's */
 	uint64_t upgrade_ns, reconciled;
+	struct buf indexed_alias; /* on the heap: the last one that index_aliases() has reached */
+	bool are_aliases_indexed;
 	pthread_t scrubber;        /* a scrub can take days, so it does not occupy a worker */
 	struct blob_store *stored; /* not NULL: there is a thread for backups */
 	pthread_t backup_thread;
@@ -668,6 +672,16 @@ static uint64_t submit_upgrade(struct task_runner *runner)
 			   : clock_monotonic_ns() + (err ? 60 * NS_PER_S : UPGRADE_EVERY_NS);
 }
 
+/* It takes a few pages at a time, because the same thread renews the leases. */
+static struct error *index_aliases(struct op *op, struct task_runner *runner)
+{
+	op->deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
+	for (int page = 0; page < ALIAS_PAGES_AT_ONCE && !runner->are_aliases_indexed; page++)
+		TRY(target_index_fill(op, runner->accounts, &runner->indexed_alias,
+			&runner->are_aliases_indexed));
+	return NULL;
+}
+
 static struct error *keep(struct op *op, void *argument, uint64_t *ret_pause_ns)
 {
 	struct task_runner *runner = argument;
@@ -687,7 +701,8 @@ static struct error *keep(struct op *op, void *argument, uint64_t *ret_pause_ns)
 	op->deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
 	struct error *err = task_reconcile_submit_due(op, engine_of(runner), &runner->reconciled);
 	struct error *undropped = task_import_domain_drop_secrets(op, engine_of(runner));
-	err = err ? err : undropped;
+	struct error *unindexed = index_aliases(op, runner);
+	err = err ? err : undropped ? undropped : unindexed;
 	if (err)
 		log_debug(op, "task-unwritten", FIELD_ERROR(op, err));
 	if (runner->worker_count && now_ns >= runner->upgrade_ns)
@@ -776,6 +791,7 @@ void task_runner_stop(struct task_runner *runner)
 	periodic_stop(&runner->keeper);
 	condition_done(&runner->wake);
 	mutex_done(&runner->lock);
+	buf_done(&runner->indexed_alias);
 	op_done(&runner->node_op);
 	free(runner);
 }

@@ -2,6 +2,7 @@ sources += files(
   'account.c',
   'activity.c',
   'admin.c',
+  'alias_target.c',
   'backup.c',
   'bucket.c',
   'clone_state.c',

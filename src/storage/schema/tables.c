@@ -3,6 +3,7 @@
 #include "storage/schema/account.h"
 #include "storage/schema/activity.h"
 #include "storage/schema/admin.h"
+#include "storage/schema/alias_target.h"
 #include "storage/schema/backup.h"
 #include "storage/schema/bucket.h"
 #include "storage/schema/clone_state.h"
@@ -72,6 +73,7 @@
 	X(domain,              TOMBSTONE,     COPIED,       NONE) \
 	X(tenant,              SERVER,        COPIED,       NONE) \
 	X(alias,               USER_BY_STEP,  COPIED,       NONE) \
+	X(alias_target,        TOMBSTONE,     LEFT_OUT,     NONE) \
 	X(directory,           USER_OR_DOMAIN, COPIED,       NONE) \
 	X(probe,               SERVER,        LEFT_OUT,     NONE) \
 	X(node,                SERVER,        LEFT_OUT,     KIND(NODE_STEPS)) \

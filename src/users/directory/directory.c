@@ -1,6 +1,7 @@
 #include "users/directory/account_private.h"
 
 #include "base/clock.h"
+#include "users/directory/addresses/target_index.h"
 
 /* Verifies the listing of names against the records, and repairs it. */
 
@@ -28,6 +29,7 @@ static const struct table *table_of(enum directory_kind kind)
 struct listed {
 	bool is_live;
 	struct account_id account;
+	struct alias alias;
 };
 
 static struct error *read_record(struct op *op, struct accounts *accounts, enum directory_kind kind,
@@ -55,6 +57,7 @@ static struct error *read_record(struct op *op, struct accounts *accounts, enum 
 		break;
 	case DIRECTORY_ALIAS:
 		ret_listed->is_live = row.alias.state != RECORD_DELETED;
+		ret_listed->alias = row.alias;
 		break;
 	case DIRECTORY_TENANT:
 		ret_listed->is_live = row.tenant.state != RECORD_DELETED;
@@ -93,6 +96,8 @@ struct error *directory_repair_name(struct op *op, struct accounts *accounts,
 	report->checked++;
 	if (!record.is_live)
 		return NULL;
+	if (kind == DIRECTORY_ALIAS)
+		TRY(target_index_add(op, accounts, name, &record.alias, SLICE_NONE));
 	TRY(read_listing(op, accounts, kind, name, &listing, &stored));
 	if (listing == LISTING_WHOLE && uuid_equal(stored.account_id, record.account.uuid))
 		return NULL;

@@ -11,6 +11,7 @@ sources += files(
   'addresses/resolve.c',
   'addresses/send_as.c',
   'addresses/srs.c',
+  'addresses/target_index.c',
   'addresses/targets.c',
   'addresses/throwaways.c',
   'directory.c',

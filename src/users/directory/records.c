@@ -9,6 +9,7 @@
 #include "users/directory/name_search.h"
 #include "users/directory/overrides.h"
 #include "users/directory/tenants/tenants.h"
+#include "users/directory/addresses/target_index.h"
 
 /* Domains, users and aliases are single rows, each changed by a CAS on its revision. */
 
@@ -87,6 +88,8 @@ struct error *record_write(struct op *op, struct accounts *accounts, const struc
 		.mutations = &change,
 		.mutation_count = 1};
 	struct slice current;
+	if (table == &alias_table)
+		TRY(target_index_add(op, accounts, name, row, expected));
 	struct error *err = engine_cas(accounts->engine, op, &cas, &current);
 	for (int attempt = 0; err && err->kind == ERR_UNCERTAIN && attempt < ATTEMPTS; attempt++) {
 		struct error *verdict =

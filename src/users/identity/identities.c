@@ -6,6 +6,8 @@
 
 #include "base/log.h"
 #include "users/directory/tenants/tenants.h"
+#include "users/directory/addresses/target_index.h"
+#include "users/directory/addresses/targets.h"
 
 /* The directory has no index from a user to the aliases, so finding them takes a read for each. */
 #define ALIASES_READ_MAX 1000
@@ -136,6 +138,22 @@ static bool leads_to(const struct alias_info *alias, struct slice address)
 	return false;
 }
 
+static struct error *add_indexed_aliases(
+	struct op *op, struct identity_owner owner, struct defaults *defaults)
+{
+	for (size_t known = 0; known < defaults->count; known++) {
+		struct alias_info *aliases;
+		size_t count;
+		TRY(target_index_find(
+			op, owner.accounts, defaults->addresses[known], &aliases, &count));
+		for (size_t i = 0; i < count; i++)
+			if (!slice_starts_with(aliases[i].address, FORWARD_PREFIX) &&
+				leads_to(&aliases[i], defaults->addresses[known]))
+				TRY(consider(op, owner, defaults, aliases[i].address));
+	}
+	return NULL;
+}
+
 static struct error *add_aliases(
 	struct op *op, struct identity_owner owner, struct defaults *defaults)
 {
@@ -143,6 +161,10 @@ static struct error *add_aliases(
 	struct slice own = defaults->addresses[0];
 	struct alias_info *aliases;
 	size_t count;
+	bool has_index;
+	TRY(target_index_is_complete(op, owner.accounts, &has_index));
+	if (has_index)
+		return add_indexed_aliases(op, owner, defaults);
 	TRY(tenant_confine(op, owner.accounts, own, &part));
 	TRY(alias_list(op, owner.accounts, &part, &aliases, &count));
 	if (part.has_more) {

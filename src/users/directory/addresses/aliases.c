@@ -12,7 +12,7 @@
 #include "users/directory/addresses/targets.h"
 #include "users/directory/ldap/ldap_search.h"
 
-static struct error *decode_targets(
+struct error *alias_decode_targets(
 	struct op *op, struct slice bytes, struct slice **ret_targets, size_t *ret_count)
 {
 	struct reader reader = reader_of(bytes);
@@ -40,7 +40,8 @@ static struct error *describe(
 	ret_alias->is_group = alias->is_group;
 	ret_alias->writers = writers_of(alias);
 	ret_alias->forbids_send_as = alias->forbids_send_as;
-	return decode_targets(op, alias->targets, &ret_alias->targets, &ret_alias->target_count);
+	return alias_decode_targets(
+		op, alias->targets, &ret_alias->targets, &ret_alias->target_count);
 }
 
 struct error *alias_read(struct op *op, struct accounts *accounts, struct slice name,
@@ -87,7 +88,7 @@ static struct error *put_alias(struct op *op, void *row, bool found, void *conte
 	alias->is_group = edit->makes_group || (is_live ? alias->is_group : edit->count > 1);
 	const bool has_all_users = targets_have_all_users(edit->targets, edit->count);
 	if (is_live && (edit->adds || has_all_users))
-		TRY(decode_targets(op, alias->targets, &present, &count));
+		TRY(alias_decode_targets(op, alias->targets, &present, &count));
 	/* The group is closed in the same write, so that no stranger ever reaches everyone. */
 	if (has_all_users && !targets_have_all_users(present, count)) {
 		alias->writers =
@@ -397,7 +398,7 @@ static struct error *without_target(struct op *op, void *row, bool found, void *
 	size_t count = 0;
 	size_t kept = 0;
 	if (found && alias->state == RECORD_LIVE)
-		TRY(decode_targets(op, alias->targets, &targets, &count));
+		TRY(alias_decode_targets(op, alias->targets, &targets, &count));
 	for (size_t i = 0; i < count; i++)
 		if (!slice_equal_nocase(target_text(targets[i]), *unwanted))
 			targets[kept++] = targets[i];

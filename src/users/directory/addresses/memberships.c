@@ -1,9 +1,12 @@
 #include "users/directory/addresses/memberships.h"
 
+#include <stdlib.h>
+
 #include "users/directory/account_private.h"
 #include "users/directory/addresses/leavers.h"
 #include "users/directory/addresses/own_address.h"
 #include "users/directory/addresses/rewriting.h"
+#include "users/directory/addresses/target_index.h"
 #include "users/directory/addresses/targets.h"
 #include "users/directory/tenants/tenants.h"
 
@@ -93,15 +96,45 @@ static struct error *examine_all(struct op *op, struct finding *f)
 	return NULL;
 }
 
+static int compare_addresses(const void *left, const void *right)
+{
+	return slice_compare(((const struct alias_info *)left)->address,
+		((const struct alias_info *)right)->address);
+}
+
+/* Does what examine_all() does, for the aliases that the index names for the known addresses. */
+static struct error *examine_indexed(struct op *op, struct finding *f)
+{
+	struct alias_info *all = NULL;
+	size_t total = 0;
+	for (size_t i = 0; i <= f->sole.count; i++) {
+		struct alias_info *aliases;
+		size_t count;
+		TRY(target_index_find(op, f->accounts,
+			i ? f->sole.items[i - 1].address : f->user->address, &aliases, &count));
+		for (size_t k = 0; k < count; k++)
+			*ARENA_PUSH(&op->arena, all, total) = aliases[k];
+	}
+	if (total)
+		qsort(all, total, sizeof(*all), compare_addresses);
+	f->shared = (struct memberships){0};
+	for (size_t i = 0; i < total; i++)
+		if (!i || compare_addresses(&all[i - 1], &all[i]))
+			TRY(examine(op, f, &all[i]));
+	return NULL;
+}
+
 struct error *memberships_find(struct op *op, struct accounts *accounts,
 	const struct user_info *user, struct memberships *ret_memberships)
 {
 	struct finding f = {&op->arena, accounts, user};
 	size_t known;
+	bool has_index;
+	TRY(target_index_is_complete(op, accounts, &has_index));
 	/* A group may have the user under an alias that a pass finds only later. */
 	do {
 		known = f.sole.count;
-		TRY(examine_all(op, &f));
+		TRY((has_index ? examine_indexed : examine_all)(op, &f));
 	} while (f.sole.count > known);
 	for (size_t i = f.sole.count; i-- > 0;)
 		*ARENA_PUSH(f.kept, f.shared.items, f.shared.count) = f.sole.items[i];

@@ -18,7 +18,7 @@ struct memberships {
 	size_t count;
 };
 
-/* There is no index from targets to aliases, so this reads them all, a page at a time. A `user`
+/* Until target_index.h is complete, this reads all aliases, a page at a time. A `user`
  * without an account stands for the alias at that address. */
 MUST_CHECK struct error *memberships_find(struct op *op, struct accounts *accounts,
 	const struct user_info *user, struct memberships *ret_memberships);

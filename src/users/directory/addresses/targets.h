@@ -37,6 +37,8 @@ MUST_CHECK struct error *alias_read(struct op *op, struct accounts *accounts, st
 	struct alias_info *ret_alias, bool *ret_found);
 MUST_CHECK struct error *alias_find(struct op *op, struct accounts *accounts, struct slice name,
 	struct slice **ret_targets, size_t *ret_count, bool *ret_found);
+MUST_CHECK struct error *alias_decode_targets(
+	struct op *op, struct slice bytes, struct slice **ret_targets, size_t *ret_count);
 MUST_CHECK struct error *alias_list_stored(struct op *op, struct accounts *accounts,
 	struct list_part *part, struct alias_info **ret_aliases, size_t *ret_count);
 
