@@ -14,4 +14,5 @@ configure_file(
 )
 install_data('holdfast-certificate.timer', install_dir: get_option('prefix') / 'lib/systemd/system')
 install_subdir('webmail', install_dir: get_option('datadir') / 'holdfast')
+install_subdir('calendars', install_dir: get_option('datadir') / 'holdfast')
 install_subdir('lua', install_dir: get_option('datadir') / 'holdfast')

@@ -6,6 +6,7 @@
 #include "admin/mail/admin_queue.h"
 #include "admin/mail/admin_repositories.h"
 #include "admin/mail/admin_rules.h"
+#include "admin/users/admin_calendar_copies.h"
 #include "admin/users/admin_sieve.h"
 #include "admin/users/admin_user_tokens.h"
 
@@ -29,7 +30,8 @@ static const struct admin_routes *const tables[] = {&admin_status_routes, &admin
 	&admin_user_summary_routes, &admin_mail_log_routes, &admin_preview_routes,
 	&admin_report_routes, &admin_certificate_routes, &admin_config_routes, &admin_rename_routes,
 	&admin_test_mail_routes, &admin_login_lock_routes, &admin_user_sheet_routes,
-	&admin_tenant_routes, &admin_store_routes, &admin_caller_routes};
+	&admin_tenant_routes, &admin_store_routes, &admin_caller_routes,
+	&admin_calendar_copy_routes};
 
 #define PAGE_DEFAULT 1000
 #define PAGE_MAX 10000
@@ -50,6 +52,7 @@ static const struct admin_field path_fields[] = {
 	{"target", ADMIN_TEXT, "A target address", 0, 1, 320},
 	{"address", ADMIN_TEXT, "An address", 0, 1, 320},
 	{"account", ADMIN_TEXT, "An address, or the id of an account", 0, 1, 320},
+	{"account_id", ADMIN_UUID, "The id of an account"},
 	{"message", ADMIN_UUID, "The id of a message in the vault"},
 	{"mail", ADMIN_UUID, "The id of a mail in the queue or in a repository"},
 	{"repository", ADMIN_TEXT, "The name of a mail repository", 0, 1, 64},

@@ -54,6 +54,7 @@ sources += files(
   'users/admin_acls.c',
   'users/admin_alias_sync.c',
   'users/admin_aliases.c',
+  'users/admin_calendar_copies.c',
   'users/admin_delegates.c',
   'users/admin_domains.c',
   'users/admin_expiry.c',

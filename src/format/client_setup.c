@@ -10,6 +10,7 @@
 #define XML_DECLARATION "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
 #define AUTODISCOVER_SCHEMAS "http://schemas.microsoft.com/exchange/autodiscover/"
 #define LOGIN_MAX 320
+#define DAV_PATH "/SOGo/dav/"
 
 size_t client_setup_names(struct arena *arena, const struct client_setup *setup,
 	struct slice domain, struct slice ret_names[static CLIENT_NAMES_MAX])
@@ -22,6 +23,18 @@ size_t client_setup_names(struct arena *arena, const struct client_setup *setup,
 			ret_names[count++] = slice_from_cstr(
 				arena_printf(arena, "%s." SLICE_FMT, labels[i], SLICE_ARG(domain)));
 	return count;
+}
+
+static void put_dav_server(
+	struct buf *out, const struct client_setup *setup, const char *element, const char *type)
+{
+	buf_printf(out,
+		"  <%s type=\"%s\">\n"
+		"    <username>%%EMAILADDRESS%%</username>\n"
+		"    <authentication>http-basic</authentication>\n"
+		"    <serverURL>https://" SLICE_FMT DAV_PATH "</serverURL>\n"
+		"  </%s>\n",
+		element, type, SLICE_ARG(setup->host), element);
 }
 
 /* The client fills in the placeholders. Thunderbird for Android refuses one in the id. */
@@ -55,7 +68,12 @@ const char *client_setup_autoconfig(struct arena *arena, const struct client_set
 				"    </%s>\n",
 				services[i].element, services[i].type, SLICE_ARG(setup->host),
 				setup->ports[i], services[i].socket, services[i].element);
-	buf_append(&out, SLICE("  </emailProvider>\n</clientConfig>\n"));
+	buf_append(&out, SLICE("  </emailProvider>\n"));
+	if (setup->has_calendars) {
+		put_dav_server(&out, setup, "addressBook", "carddav");
+		put_dav_server(&out, setup, "calendar", "caldav");
+	}
+	buf_append(&out, SLICE("</clientConfig>\n"));
 	return arena_cstr(arena, buf_as_slice(&out));
 }
 
@@ -104,6 +122,24 @@ static void put_apple_payload(struct arena *arena, struct buf *out, struct slice
 	put_apple_text(out, "PayloadIdentifier", buf_as_slice(&identifier));
 }
 
+/* `protocol` is the prefix of the payload's keys. */
+static void put_apple_dav(struct arena *arena, struct buf *out, const struct client_setup *setup,
+	const char *protocol, const char *type, const struct client_login *login)
+{
+	buf_append(out, SLICE("  </dict><dict>\n"));
+	put_apple_payload(arena, out, setup->host, type, login);
+	put_apple_text(out, arena_printf(arena, "%sHostName", protocol), setup->host);
+	buf_printf(out,
+		"    <key>%sPort</key><integer>443</integer>\n"
+		"    <key>%sUseSSL</key><true/>\n",
+		protocol, protocol);
+	if (!login)
+		return;
+	put_apple_text(out, arena_printf(arena, "%sAccountDescription", protocol), login->address);
+	put_apple_text(out, arena_printf(arena, "%sUsername", protocol), login->address);
+	put_apple_text(out, arena_printf(arena, "%sPassword", protocol), login->password);
+}
+
 static bool is_login_text(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
@@ -140,8 +176,12 @@ const char *client_setup_apple_profile(
 	put_apple_server(&out, setup, "Incoming", CLIENT_IMAP_TLS);
 	put_apple_server(&out, setup, "Outgoing", CLIENT_SUBMISSION_TLS);
 	buf_append(&out, SLICE("    <key>EmailAccountType</key><string>EmailTypeIMAP</string>\n"
-			       "    <key>OutgoingPasswordSameAsIncomingPassword</key><true/>\n"
-			       "  </dict></array>\n</dict></plist>\n"));
+			       "    <key>OutgoingPasswordSameAsIncomingPassword</key><true/>\n"));
+	if (setup->has_calendars) {
+		put_apple_dav(arena, &out, setup, "CalDAV", "com.apple.caldav.account", login);
+		put_apple_dav(arena, &out, setup, "CardDAV", "com.apple.carddav.account", login);
+	}
+	buf_append(&out, SLICE("  </dict></array>\n</dict></plist>\n"));
 	return arena_cstr(arena, buf_as_slice(&out));
 }
 

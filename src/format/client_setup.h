@@ -22,6 +22,7 @@ struct client_setup {
 	unsigned ports[CLIENT_SERVICE_COUNT]; /* 0: there is no such listener */
 	const char *sts_id;                   /* of the MTA-STS policy; NULL: none is served */
 	const char *mx_hosts; /* separated by commas, and perhaps with wildcards; may be NULL */
+	bool has_calendars;   /* the host serves CalDAV and CardDAV on port 443 */
 };
 
 #define CLIENT_NAMES_MAX 3

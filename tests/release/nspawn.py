@@ -82,8 +82,8 @@ def contained(system, *arguments):
 
 
 @contextlib.contextmanager
-def booted(system):
-    with contained(system, "--boot") as machine:
+def booted(system, *arguments):
+    with contained(system, "--boot", *arguments) as machine:
         machine.wait_for("systemctl is-active multi-user.target")
         try:
             yield machine

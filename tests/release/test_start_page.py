@@ -39,7 +39,7 @@ def world(system, tmp_path):
     system.write("/etc/apt/apt.conf.d/no-recommends", 'APT::Get::Assume-Yes "true";\n')
     webmail = " ".join(
         re.findall(
-            r"^apt-get install (.*)", (ROOT / "etc/webmail/set-up").read_text(), re.M
+            r"^\t?apt-get install (.*)", (ROOT / "etc/webmail/set-up").read_text(), re.M
         )
     )
     system.run(

@@ -26,7 +26,9 @@ export async function settingsList(address) {
 		const [host, port, socket] = ["hostname", "port", "socketType"].map((name) => file.querySelector(`[type=${type}] ${name}`)?.textContent);
 		return Boolean(host) && [title, `${host}, port ${port}, ${socket === "SSL" ? "SSL/TLS" : socket}`];
 	};
-	return facts(["User name", address], row("Incoming (IMAP)", "imap"), row("Incoming (POP3)", "pop3"), row("Outgoing (SMTP)", "smtp"));
+	const dav = file.querySelector("calendar serverURL")?.textContent;
+	return facts(["User name", address], row("Incoming (IMAP)", "imap"), row("Incoming (POP3)", "pop3"), row("Outgoing (SMTP)", "smtp"),
+		dav ? ["Calendars and contacts (CalDAV, CardDAV)", dav] : false);
 }
 
 /** @type {(address: string, primary?: boolean) => ?HTMLElement} */

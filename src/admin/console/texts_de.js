@@ -72,6 +72,7 @@ export default {
 	"User name": "Benutzername",
 	"Incoming (IMAP)": "Eingang (IMAP)",
 	"Incoming (POP3)": "Eingang (POP3)",
+	"Calendars and contacts (CalDAV, CardDAV)": "Kalender und Kontakte (CalDAV, CardDAV)",
 	"Outgoing (SMTP)": "Ausgang (SMTP)",
 	"Set up a phone": "Telefon einrichten",
 	"The phone gets an app password of its own, which can be revoked if it is lost.": "Das Telefon erhält ein eigenes App-Passwort, das sich bei Verlust widerrufen lässt.",

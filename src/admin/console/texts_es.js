@@ -72,6 +72,7 @@ export default {
 	"User name": "Nombre de usuario",
 	"Incoming (IMAP)": "Entrada (IMAP)",
 	"Incoming (POP3)": "Entrada (POP3)",
+	"Calendars and contacts (CalDAV, CardDAV)": "Calendarios y contactos (CalDAV, CardDAV)",
 	"Outgoing (SMTP)": "Salida (SMTP)",
 	"Set up a phone": "Configurar un teléfono",
 	"The phone gets an app password of its own, which can be revoked if it is lost.": "El teléfono recibe su propia contraseña de aplicación, que puede revocarse si se pierde.",

@@ -72,6 +72,7 @@ export default {
 	"User name": "Nom d’utilisateur",
 	"Incoming (IMAP)": "Réception (IMAP)",
 	"Incoming (POP3)": "Réception (POP3)",
+	"Calendars and contacts (CalDAV, CardDAV)": "Agendas et contacts (CalDAV, CardDAV)",
 	"Outgoing (SMTP)": "Envoi (SMTP)",
 	"Set up a phone": "Configurer un téléphone",
 	"The phone gets an app password of its own, which can be revoked if it is lost.": "Le téléphone reçoit son propre mot de passe d’application, révocable en cas de perte.",

@@ -8,6 +8,7 @@
 #include "storage/engine/rows.h"
 #include "storage/schema/listing.h"
 #include "jobs/lifecycle/removed.h"
+#include "users/directory/calendar_copies.h"
 
 struct remains {
 	bool is_removed, has_subscriptions;
@@ -34,6 +35,7 @@ static struct error *erase_removed(struct op *op, struct mail_store *store, stru
 	for (uint64_t shard = 0; shard < THREAD_SHARDS; shard++)
 		TRY(rows_clear(mail_store_engine(store), op, &thread_key_table,
 			key_thread_shard(&op->arena, account, shard)));
+	TRY(calendar_copies_erase(op, store, account));
 	TRY(removed_user_forget(op, store, account));
 	*ret_is_done = true;
 	/* The indexer drops the index of an account without folders. */

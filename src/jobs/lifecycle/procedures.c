@@ -15,6 +15,7 @@
 #include "users/directory/ldap/ldap_users.h"
 #include "users/directory/addresses/leavers.h"
 #include "users/directory/addresses/memberships.h"
+#include "users/directory/calendar_service.h"
 #include "users/directory/rename.h"
 #include "users/directory/moving/residence.h"
 #include "users/directory/addresses/rewriting.h"
@@ -470,6 +471,11 @@ struct error *lifecycle_lock_down(
 	/* The mark comes last, so that it is never shown while a way in may remain. */
 	if (!err && !procedure->is_preview)
 		err = user_mark_as_locked_down(op, life->accounts, life->user.address);
+	if (!keeps_shares && calendars_are_set_up())
+		procedure_describe(op, procedure,
+			"You must revoke the shares of calendars and address books: "
+			"/usr/share/holdfast/calendars/manage unshare %s",
+			uuid_text(&op->arena, life->user.account.uuid));
 	name_server_rights(op, life, procedure);
 	err = first_of(err, name_other_passwords(op, life, procedure));
 	return unfinished(op, procedure, first_of(err, name_older_tokens(op, life, procedure)));

@@ -158,6 +158,12 @@ struct slice domain_dns_optional_lines(
 		if (services[i] && clients->ports[i])
 			buf_printf(&out, "_%s._tcp.%s. IN SRV 0 1 %u %s.\n", services[i], domain,
 				clients->ports[i], host);
+	/* RFC 6764 3 */
+	if (clients->host.len && clients->has_calendars && !dns->is_for_customer)
+		buf_printf(&out,
+			"_caldavs._tcp.%s. IN SRV 0 1 443 %s.\n"
+			"_carddavs._tcp.%s. IN SRV 0 1 443 %s.\n",
+			domain, host, domain, host);
 	if (clients->sts_id)
 		buf_printf(
 			&out, "_mta-sts.%s. IN TXT \"v=STSv1; id=%s\"\n", domain, clients->sts_id);

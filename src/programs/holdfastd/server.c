@@ -47,6 +47,7 @@
 #include "programs/runtime/search_index.h"
 #include "programs/runtime/start_step.h"
 #include "programs/holdfastd/service_probes.h"
+#include "users/directory/calendar_service.h"
 #include "programs/runtime/storage_postgresql.h"
 #include "programs/runtime/version.h"
 #include "users/activity/recorder.h"
@@ -423,6 +424,7 @@ static void find_causes(struct op *op, struct server *server, struct health_repo
 static void find_faults(struct op *op, void *server, struct health_report *report)
 {
 	find_causes(op, server, report);
+	calendars_find_faults(op, report);
 	health_report_add_shares(report);
 }
 

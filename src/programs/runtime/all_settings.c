@@ -49,6 +49,7 @@
 #include "net/session/session_settings.h"
 #include "jobs/task/runner.h"
 #include "users/activity/recorder.h"
+#include "users/directory/calendar_service.h"
 #include "mta/envelope/safeguards.h"
 #include "mta/limits/limits.h"
 #include "mta/mailauth/inbound.h"
@@ -97,6 +98,7 @@ static const struct setting_group groups[] = {
 	{jmap_blob_settings, &jmap_blob_setting_count},
 	{jmap_settings, &jmap_setting_count},
 	{discovery_settings, &discovery_setting_count},
+	{calendar_settings, &calendar_setting_count},
 	{acme_settings, &acme_setting_count},
 	{admin_settings, &admin_setting_count},
 	{storage_settings, &storage_setting_count},

@@ -4,6 +4,7 @@ sources += files(
   'admin.c',
   'backup.c',
   'bucket.c',
+  'calendar_copy.c',
   'clone_state.c',
   'cluster.c',
   'consumer.c',

@@ -5,6 +5,7 @@
 #include "storage/schema/admin.h"
 #include "storage/schema/backup.h"
 #include "storage/schema/bucket.h"
+#include "storage/schema/calendar_copy.h"
 #include "storage/schema/clone_state.h"
 #include "storage/schema/cluster.h"
 #include "storage/schema/consumer.h"
@@ -148,6 +149,7 @@
 	X(user_link,           USER,          LEFT_OUT,     ALL) \
 	X(recovery_address,    USER,          COPIED,       ALL) \
 	X(throwaway,           USER,          COPIED,       ALL) \
+	X(calendar_copy,       USER_BY_STEP,  COPIED,       KIND(CALENDAR_COPY_PART)) \
 	X(sort_block_ref,      EXPIRY,        LEFT_OUT,     NONE) \
 	X(sort_block,          EXPIRY,        LEFT_OUT,     ALL)
 

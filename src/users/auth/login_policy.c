@@ -6,7 +6,8 @@
 
 #define MAIL_PROTOCOLS "imap", "pop3", "smtp", "managesieve", "jmap"
 
-const char *const login_protocol_names[] = {MAIL_PROTOCOLS, "self-service", "console", NULL};
+const char *const login_protocol_names[] = {
+	MAIL_PROTOCOLS, "self-service", "console", "calendar", NULL};
 const char *const app_password_protocol_names[] = {MAIL_PROTOCOLS, NULL};
 const char *const credential_kind_names[] = {"password", "app-password", "token", "oidc", NULL};
 

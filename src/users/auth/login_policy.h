@@ -14,6 +14,7 @@ enum login_protocol {
 	LOGIN_BY_JMAP,
 	LOGIN_BY_SELF_SERVICE,
 	LOGIN_BY_CONSOLE,
+	LOGIN_BY_CALENDAR,
 };
 
 /* Each is in the order of its enum, and ends with NULL. */

@@ -13,6 +13,8 @@ sources += files(
   'addresses/srs.c',
   'addresses/targets.c',
   'addresses/throwaways.c',
+  'calendar_copies.c',
+  'calendar_service.c',
   'directory.c',
   'domain_removal.c',
   'domains.c',

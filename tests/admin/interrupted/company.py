@@ -10,6 +10,7 @@ from support.server import PASSWORD
 ALICE, BOB, CAROL, BOSS = "alice@example.org", "bob@example.org", "carol@example.org", "boss@shop.test"
 NEWCOMER = "new@example.org"  # free at first
 TEAM = "team@example.org"
+CALENDAR_OWNER = "01900000-0000-7000-8000-000000000001"
 PLAIN_DOMAIN, NEW_DOMAIN = "unused.test", "new.test"
 NEW_PASSWORD = "another password"
 # Each view tries passwords that are wrong.

@@ -5,7 +5,7 @@ import json
 import re
 import socket
 
-from admin.interrupted.company import ALICE, BOB, BOSS, CAROL, NEW_DOMAIN, NEWCOMER, PLAIN_DOMAIN, TEAM
+from admin.interrupted.company import ALICE, BOB, BOSS, CALENDAR_OWNER, CAROL, NEW_DOMAIN, NEWCOMER, PLAIN_DOMAIN, TEAM
 from support.server import PASSWORD
 
 USERS = [ALICE, BOB, CAROL, BOSS, NEWCOMER]
@@ -13,6 +13,7 @@ USERS = [ALICE, BOB, CAROL, BOSS, NEWCOMER]
 VALUES = {
     "address": USERS,
     "account": USERS,
+    "account_id": [CALENDAR_OWNER],
     "domain": ["example.org", PLAIN_DOMAIN, NEW_DOMAIN, "shop-two.test", "spelling.test"],
     "scope": [ALICE, "example.org", PLAIN_DOMAIN],
     "tenant": ["shop", "firm"],

@@ -35,6 +35,7 @@ struct route {
 	enum lane lane;
 	enum jmap_slot slot; /* only a route with a slot reads a body */
 	bool is_websocket;
+	bool is_for_calendars; /* it exists only if they are set up, and its login is theirs */
 };
 
 /* It belongs to the HTTP thread, and to one worker while the connection is suspended. */
@@ -98,6 +99,9 @@ enum login_outcome { LOGIN_DONE, LOGIN_NEEDS_HASH, LOGIN_WRONG };
 
 /* Only with `may_hash` is a password hashed. LOGIN_DONE: the user is set, or else a response. */
 enum login_outcome exchange_log_in(struct exchange *exchange, bool may_hash);
+
+/* calendar_login.c */
+MUST_CHECK struct error *exchange_admit_to_calendars(struct op *op, struct exchange *exchange);
 
 /* ticket.c */
 MUST_CHECK struct error *exchange_issue_ticket(struct op *op, struct exchange *exchange);

@@ -77,6 +77,11 @@ static struct error *verify(struct op *op, struct exchange *exchange, bool may_h
 	return NULL;
 }
 
+static enum login_protocol protocol_of(const struct exchange *exchange)
+{
+	return exchange->route->is_for_calendars ? LOGIN_BY_CALENDAR : LOGIN_BY_JMAP;
+}
+
 static void admit(struct op *op, struct exchange *exchange, const struct auth_identity *identity)
 {
 	const struct jmap_service *service = exchange->server->service;
@@ -91,8 +96,8 @@ static void admit(struct op *op, struct exchange *exchange, const struct auth_id
 	user->credential_name = arena_dup(&exchange->arena, identity->credential_name);
 	exchange->login_expires_us = identity->expires_us;
 	exchange->is_logged_in = true;
-	last_login_record(&exchange->arena, identity->account, identity->credential, "jmap",
-		exchange->peer.text);
+	last_login_record(&exchange->arena, identity->account, identity->credential,
+		login_protocol_names[protocol_of(exchange)], exchange->peer.text);
 }
 
 /* A ticket is a minute old at most, and its client passed the policy to get it. */
@@ -100,8 +105,8 @@ static struct error *apply_policy(struct op *op, const struct exchange *exchange
 	const struct auth_identity *identity, enum password_verdict *inout_verdict,
 	const char **ret_reason)
 {
-	const struct login_facts facts = {LOGIN_BY_JMAP, exchange->peer.text, exchange->is_tls,
-		identity, .ret_reason = ret_reason};
+	const struct login_facts facts = {protocol_of(exchange), exchange->peer.text,
+		exchange->is_tls, identity, .ret_reason = ret_reason};
 	bool is_allowed = true;
 	if (*inout_verdict == PASSWORD_RIGHT && exchange->credentials.kind != CREDENTIALS_TICKET)
 		TRY(login_policy_allows(op, exchange->server->auth, facts, &is_allowed));

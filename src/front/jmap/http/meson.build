@@ -1,4 +1,5 @@
 sources += files(
+  'calendar_login.c',
   'fields.c',
   'login.c',
   'origin.c',

@@ -3,6 +3,7 @@
 #include "base/hex.h"
 #include "front/jmap/http/exchange.h"
 #include "front/jmap/push/pusher.h"
+#include "users/directory/calendar_service.h"
 
 static struct error *serve_session(struct op *op, struct exchange *exchange)
 {
@@ -53,6 +54,7 @@ static const struct route routes[] = {
 	{"GET", "/jmap/events", 0, NULL, exchange_open_events, LANE_QUICK},
 	{"GET", "/jmap/ws", 0, exchange_check_websocket, exchange_open_websocket, LANE_QUICK, .is_websocket = true},
 	{"POST", "/jmap/ws/ticket", 0, NULL, exchange_issue_ticket, LANE_STORE},
+	{"GET", "/calendar/auth", 0, NULL, exchange_admit_to_calendars, LANE_STORE, .is_for_calendars = true},
 };
 /* clang-format on */
 
@@ -60,7 +62,7 @@ static const struct route routes[] = {
 static bool matches(struct exchange *exchange, const struct route *route, struct slice url)
 {
 	struct slice path = slice_from_cstr(route->path);
-	if (!slice_starts_with(url, path))
+	if (!slice_starts_with(url, path) || (route->is_for_calendars && !calendars_are_set_up()))
 		return false;
 	struct slice rest = without_final_slash(slice_from(url, path.len));
 	for (size_t i = 0; i < route->parts; i++) {

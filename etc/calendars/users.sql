@@ -1,0 +1,17 @@
+-- Holdfast's users. A row stays until Holdfast has erased the account.
+SET client_min_messages = warning;
+CREATE TABLE IF NOT EXISTS holdfast_user (
+	account text PRIMARY KEY,
+	address text, -- NULL: Holdfast does not list the user
+	name text,
+	aliases text[] NOT NULL DEFAULT '{}',
+	saved_at timestamptz
+);
+
+-- SOGo finds a user by an alias only if that has a column to itself. No password matches "!".
+CREATE OR REPLACE VIEW holdfast_staff AS
+SELECT account AS c_uid, account AS c_name, '!'::text AS c_password, name AS c_cn, address AS mail,
+	aliases[1] AS alias_1, aliases[2] AS alias_2, aliases[3] AS alias_3, aliases[4] AS alias_4,
+	aliases[5] AS alias_5, aliases[6] AS alias_6, aliases[7] AS alias_7,
+	nullif(array_to_string(aliases[8:], ' '), '') AS more_aliases
+FROM holdfast_user WHERE address IS NOT NULL;

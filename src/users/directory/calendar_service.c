@@ -1,0 +1,43 @@
+#include "users/directory/calendar_service.h"
+
+#include <sys/stat.h>
+
+#include "base/clock.h"
+#include "base/text_file.h"
+
+#define SILENCE_MAX_S 300
+#define STATUS_MAX 65536
+
+static const char *status_file;
+
+/* clang-format off */
+const struct setting calendar_settings[] = {
+	{"calendars.status_file", SETTING_TEXT, &status_file, .default_value = "",
+		.help = "The file in which the calendar service reports its problems. The set-up of calendars sets it. The server then checks that service's logins, and tells clients of it."},
+};
+/* clang-format on */
+const size_t calendar_setting_count = ARRAY_SIZE(calendar_settings);
+
+bool calendars_are_set_up(void)
+{
+	return status_file != NULL;
+}
+
+void calendars_find_faults(struct op *op, struct health_report *report)
+{
+	struct stat facts;
+	struct slice text, line;
+	if (!status_file)
+		return;
+	if (stat(status_file, &facts) != 0 ||
+		facts.st_mtime + SILENCE_MAX_S < (time_t)(clock_realtime_us() / 1000000) ||
+		text_file_read(op, status_file, STATUS_MAX, &text)) {
+		health_report_add(report, HEALTH_SERVICE,
+			"calendars are neither backed up nor told of new users; see `systemctl "
+			"status holdfast-calendars-sync`");
+		return;
+	}
+	while (slice_split(&text, '\n', &line))
+		if (line.len)
+			health_report_add(report, HEALTH_SERVICE, arena_cstr(report->arena, line));
+}

@@ -1,0 +1,14 @@
+#pragma once
+
+/* What the server knows of the calendar service that etc/calendars sets up. Any thread. */
+
+#include "base/health.h"
+#include "base/setting.h"
+
+extern const struct setting calendar_settings[];
+extern const size_t calendar_setting_count;
+
+bool calendars_are_set_up(void);
+
+/* Adds the problems that the service reports, or that it has stopped reporting. */
+void calendars_find_faults(struct op *op, struct health_report *report);

@@ -1,0 +1,214 @@
+"""docs/guides/calendars.md, under real systemd, with vdirsyncer and a browser as its clients."""
+
+import base64
+import json
+import re
+import shlex
+
+import pytest
+from nspawn import booted
+
+from support.browser import chromium
+from support.debian import inside
+from support.packages import ROOT
+from support.patience import until
+from support.smtp_peer import Peer
+
+pytestmark = [pytest.mark.full, pytest.mark.timeout(3600)]
+
+HOST, PASSWORD = "mail.example.org", "a long password"
+ALICE, RENAMED, COLLEAGUE, GUEST = "alice@example.org", "smith@example.org", "o'brien@example.org", "guest@example.net"
+SET_UP, MANAGE = "/usr/share/holdfast/calendars/set-up", "/usr/share/holdfast/calendars/manage"
+CERTIFICATE = "/etc/holdfast/tls/fullchain.pem"
+CURL = f"curl -sS --cacert {CERTIFICATE} --interface 127.0.0.77"
+DAV = f"https://{HOST}/SOGo/dav"
+RELAY_PORT = 2525
+CONTACT = "BEGIN:VCARD\r\nVERSION:3.0\r\nUID:plumber\r\nFN:Pat Plumber\r\nN:Plumber;Pat;;;\r\nEND:VCARD\r\n"
+SHARE = (
+    '<acl-query xmlns="urn:inverse:params:xml:ns:inverse-dav"><set-roles user="{}"><PublicViewer/></set-roles>'
+    "</acl-query>"
+)
+
+
+def meeting(hour):
+    guests = "".join(f"ATTENDEE;PARTSTAT=NEEDS-ACTION;RSVP=TRUE:mailto:{one}\r\n" for one in (COLLEAGUE, GUEST))
+    return (
+        "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:test\r\nBEGIN:VEVENT\r\nUID:budget\r\nDTSTAMP:20270101T000000Z\r\n"
+        f"DTSTART:20370105T{hour}0000Z\r\nDTEND:20370105T{hour}3000Z\r\nSEQUENCE:{hour}\r\nSUMMARY:Budget\r\n"
+        f"ORGANIZER:mailto:{ALICE}\r\n{guests}END:VEVENT\r\nEND:VCALENDAR\r\n"
+    )
+
+
+class Office:
+    def __init__(self, machine):
+        self.machine, self.run = machine, machine.run
+
+    def ctl(self, *words):
+        return json.loads(self.run(f"holdfastctl --json {shlex.join(words)}", PASSWORD))
+
+    def add(self, address):
+        account = self.ctl("user", "add", address)["account"]
+        until(lambda: self.dav(address, "PROPFIND", f"{account}/Calendar/personal/")[0] == 207, 60, 1)
+        return account
+
+    def dav(self, user, method, path, body="", *, password=PASSWORD, header="Depth: 1"):
+        kind = "text/calendar" if path.endswith(".ics") else "application/xml"
+        options = ["-u", f"{user}:{password}", "-X", method, "-H", f"Content-Type: {kind}", "-H", header]
+        options += ["--data-binary", "@-"] if body else []
+        said = self.run(f"{CURL} -w '%{{http_code}}' {shlex.join(options)} {DAV}/{path}", body)
+        return int(said[-3:]), said[:-3]
+
+    def sync(self, device, user):
+        """Returns all that the device has afterwards."""
+        config = f'[general]\nstatus_path = "/root/{device}-status"\n'
+        for kind, suffix in (("caldav", "ics"), ("carddav", "vcf")):
+            self.run(f"mkdir -p {device}/{kind}/personal")
+            config += (
+                f'[pair {kind}]\na = "{kind}_here"\nb = "{kind}_there"\ncollections = ["personal"]\n'
+                f'[storage {kind}_here]\ntype = "filesystem"\npath = "/root/{device}/{kind}"\nfileext = ".{suffix}"\n'
+                f'[storage {kind}_there]\ntype = "{kind}"\nurl = "https://{HOST}/"\nusername = "{user}"\n'
+                f'password = "{PASSWORD}"\nverify = "{CERTIFICATE}"\n'
+            )
+        self.run("cat >config; vdirsyncer -c config discover </dev/null; vdirsyncer -c config sync", config)
+        return self.run(f"find {device} -type f -exec cat {{}} +")
+
+    def sql(self, statement):
+        return self.run("cd /; runuser -u sogo -- psql -At holdfast_calendars", statement).strip()
+
+
+def set_up(office):
+    guide = (ROOT / "docs/guides/calendars.md").read_text()
+    office.run(f"holdfastctl init example.org {HOST}")
+    office.run(f"sed -i '/^outbound:/a\\  relay: 127.0.0.1:{RELAY_PORT}' /etc/holdfast/holdfast.conf")
+    office.run("systemctl enable --now holdfast")
+    assert "_caldavs._tcp.example.org. IN SRV" in office.run("\n".join(re.findall(r"^    (.*)", guide, re.MULTILINE)))
+
+
+def check_invitation(office, relay, alice, colleague):
+    office.run("mkdir -p phone/{caldav,carddav}/personal; cat >phone/caldav/personal/budget.ics", meeting(10))
+    office.run("cat >phone/carddav/personal/plumber.vcf", CONTACT)
+    office.sync("phone", ALICE)
+    laptop = office.sync("laptop", ALICE)
+    assert "SUMMARY:Budget" in laptop and "Pat Plumber" in laptop
+    assert "SUMMARY:Budget" in office.dav(COLLEAGUE, "GET", f"{colleague}/Calendar/personal/budget.ics")[1]
+    assert office.dav(COLLEAGUE, "GET", f"{alice}/Calendar/personal/budget.ics")[0] in {403, 404}
+    until(lambda: relay.mails)
+    recipients, content = relay.mails[0]
+    assert GUEST in recipients and b"DKIM-Signature" in content and b"text/calendar" in content
+
+
+def check_browser(alice):
+    login = base64.b64encode(f"{ALICE}:{PASSWORD}".encode()).decode()
+    with chromium(1400, HOST) as browser:
+        browser.execute_cdp_cmd("Network.enable", {})
+        browser.execute_cdp_cmd("Network.setExtraHTTPHeaders", {"headers": {"Authorization": f"Basic {login}"}})
+        browser.get(f"https://{HOST}/")
+        assert f"{alice}/Calendar" in browser.current_url
+        browser.get(f"https://{HOST}/SOGo/so/{alice}/Calendar/view#!/calendar/day/20370105")
+        until(lambda: "Budget" in browser.find_element("tag name", "body").text)
+
+
+def check_logins(office, alice):
+    event, forged = f"{alice}/Calendar/personal/budget.ics", f"x-webobjects-remote-user: {alice}"
+    assert office.dav(COLLEAGUE, "GET", event, header=forged)[0] in {403, 404}
+    assert office.dav(ALICE, "GET", event, header="Sec-Fetch-Site: cross-site")[0] == 403
+    assert office.dav(ALICE, "GET", event, password="wrong")[0] == 401
+    office.machine.wait_for("journalctl -u holdfast | grep failed | grep peer=127.0.0.77")
+    local = f"curl -s -o /dev/null -w '%{{http_code}}' -H '{forged}'"
+    gate = "--unix-socket /run/holdfast-calendars/gate.sock"
+    assert office.run(f"{local} {gate} http://localhost/SOGo/dav/{event}") == "401"
+    assert office.run(f"{local} http://127.0.0.1:20000/SOGo/dav/{event} || true") == "000"
+
+
+def check_lockdown(office, alice, colleague):
+    thief = office.add("victim@example.org")
+    event = f"{thief}/Calendar/personal/own.ics"
+    alone = re.sub(r"(ORGANIZER|ATTENDEE).*\n", "", meeting(12))
+    assert office.dav("victim@example.org", "PUT", event, alone)[0] == 201
+    for user in (alice, colleague):
+        assert office.dav("victim@example.org", "POST", f"{thief}/Calendar/personal/", SHARE.format(user))[0] == 204
+    assert office.dav(COLLEAGUE, "GET", event)[0] == 200
+    steps = office.run("holdfastctl user lockdown victim@example.org")
+    assert office.dav("victim@example.org", "GET", event)[0] == 401
+    office.run(re.search(rf"{MANAGE}\s+unshare\s+\S+", steps)[0].replace("\n", " "))
+    assert office.dav(COLLEAGUE, "GET", event)[0] in {403, 404}
+
+
+def check_rename(office, relay, alice, colleague):
+    office.run(f"holdfastctl user rename {ALICE} {RENAMED}")
+    until(lambda: office.sql(f"SELECT alias_1 FROM holdfast_staff WHERE c_uid = '{alice}'") == ALICE, 60, 1)
+    before = len(relay.mails)
+    assert office.dav(RENAMED, "PUT", f"{alice}/Calendar/personal/budget.ics", meeting(11))[0] == 204
+    assert "T110000Z" in office.dav(COLLEAGUE, "GET", f"{colleague}/Calendar/personal/budget.ics")[1]
+    until(lambda: len(relay.mails) > before)
+
+
+def check_restore(office, alice):
+    contact = f"{alice}/Contacts/personal/plumber.vcf"
+    office.run(f"{MANAGE} save all; holdfastctl backup run")
+    assert office.dav(RENAMED, "DELETE", contact)[0] == 204
+    office.run(f"{MANAGE} restore {RENAMED}")
+    assert "Pat Plumber" in office.dav(RENAMED, "GET", contact)[1]
+
+    office.run(f"{SET_UP} --remove; systemctl stop holdfast; rm -r /var/lib/holdfast/*")
+    office.run("cd /; runuser -u postgres -- dropdb holdfast_calendars")
+    office.run(f"holdfastctl restore; systemctl start holdfast; {SET_UP}; {SET_UP}; {MANAGE} save all")
+    restored = office.sync("new", RENAMED)
+    assert "T110000Z" in restored and "Pat Plumber" in restored
+
+
+def check_removal(office, alice):
+    office.run(f"holdfastctl user remove {RENAMED}")
+    office.add(ALICE)
+    assert not office.sync("successor", ALICE)
+    assert office.dav(ALICE, "GET", f"{alice}/Calendar/personal/budget.ics")[0] in {403, 404}
+    remains = f"SELECT count(*) FROM sogo_store JOIN sogo_folder_info USING (c_folder_id) WHERE c_path2 = '{alice}'"
+    office.run(f"{MANAGE} save all")
+    assert office.sql(remains) == "2"
+
+    office.run("echo 'tests.clock_ahead: 100 d' >>/etc/holdfast/holdfast.conf; systemctl restart holdfast")
+    office.run("holdfastctl clock accept")
+    office.machine.wait_for(
+        f"holdfastctl task submit erase; {MANAGE} save all; {MANAGE} copies {alice} >copies; [ ! -s copies ]"
+    )
+    office.run(f"{MANAGE} save all")
+    assert office.sql("SELECT count(*) FROM sogo_store WHERE c_name = 'plumber.vcf'") == "0"
+
+
+def check_tenants(office):
+    office.run("holdfastctl tenant add shop shop.example")
+    account = office.ctl("user", "add", "ann@shop.example")["account"]
+    office.run(f"{MANAGE} save all")
+    assert office.dav("ann@shop.example", "PROPFIND", f"{account}/")[0] == 403
+    assert "shop" not in office.sql("SELECT mail FROM holdfast_staff")
+    assert "has tenants" in office.run(f"! {SET_UP} 2>&1")
+
+
+def live_through(machine, relay):
+    office = Office(machine)
+    set_up(office)
+    alice, colleague = office.add(ALICE), office.add(COLLEAGUE)
+    check_invitation(office, relay, alice, colleague)
+    check_browser(alice)
+    check_logins(office, alice)
+    check_lockdown(office, alice, colleague)
+    check_rename(office, relay, alice, colleague)
+    check_restore(office, alice)
+    office.run("systemctl stop holdfast-calendars")
+    machine.wait_for("holdfastctl health >health || true; grep 'calendar service is down' health")
+    office.run("systemctl start holdfast-calendars")
+    check_removal(office, alice)
+    check_tenants(office)
+
+
+def test_from_the_set_up_to_a_restore(system):
+    system.apt("install systemd systemd-sysv dbus vdirsyncer /root/holdfast.deb")
+    scripts = "".join((ROOT / f"etc/{name}/set-up").read_text() for name in ("calendars", "webmail"))
+    packages = " ".join(re.findall(r"^apt-get install (.*)", scripts, re.MULTILINE))
+    system.run(f"apt-get -d install {packages}", online=True)
+    system.path("/usr/sbin/policy-rc.d").unlink()
+    system.write("/etc/hosts", f"127.0.0.1 localhost mail {HOST}\n")
+    # Without the capability, systemd cannot bring up the loopback device of SOGo's private network.
+    capability = "--capability=CAP_NET_ADMIN"
+    with inside(system.network), Peer(port=RELAY_PORT) as relay, booted(system, capability) as machine:
+        live_through(machine, relay)

@@ -1,0 +1,129 @@
+"""What Holdfast does for the calendar service. tests/release/test_calendars.py runs the service itself."""
+
+import base64
+import json
+import os
+import plistlib
+import random
+import uuid
+
+import pytest
+
+from support import certificates, control
+from support.backups import back_up, backing_up, health, restored, with_users
+from support.erasure import erase_after
+from support.jmap import fetch
+from support.server import PASSWORD, Server
+
+ALICE, BOB = "alice@example.org", "bob@example.org"
+KEPT = 14
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("calendars")
+    (folder / "status").write_text("")
+    with Server(folder, {"calendars.status_file": folder / "status"}) as server:
+        server.settings["jmap.listen"] = f"127.0.0.1:{server.port('jmap')}"
+        server.start()
+        server.add_domain("example.org")
+        yield server
+
+
+def basic(name, password):
+    return "Basic " + base64.b64encode(f"{name}:{password}".encode()).decode()
+
+
+def log_in(server, name, password=PASSWORD):
+    return fetch(server, "GET", "/calendar/auth", headers={"Authorization": basic(name, password)})
+
+
+def account_of(server, user):
+    return server.ctl_json("user", "show", user)["account"]
+
+
+def save(server, account, content):
+    body = {"content": base64.b64encode(content).decode()}
+    return control.request(server.data, "POST", f"/v1/calendar-copies/{account}", body)[0]
+
+
+def copies(server, account):
+    path = f"/v1/calendar-copies/{account}"
+    times = [copy["saved_us"] for copy in control.get(server.data, path)["copies"]]
+    return [base64.b64decode(control.get(server.data, f"{path}?saved_us={time}")["content"]) for time in times]
+
+
+def is_erased(server, account):
+    return control.get(server.data, f"/v1/calendar-copies/{account}")["erased"]
+
+
+def test_a_login_names_the_account_until_the_lockdown(site):
+    user = "o'brien@example.org"
+    site.add_user(user)
+    account = account_of(site, user)
+    reply = log_in(site, user)
+    assert (reply.status, reply.headers["Holdfast-Account"]) == (200, account)
+    assert reply.headers["Holdfast-Authorization"] == basic(account, PASSWORD)
+    assert log_in(site, user, "wrong").status == 401
+
+    phone = site.ctl_json("app-password", "create", user, "phone")["password"]
+    limited = site.ctl_json("app-password", "create", user, "script", "--only", "jmap")["password"]
+    assert (log_in(site, user, phone).status, log_in(site, user, limited).status) == (200, 401)
+
+    assert f"manage unshare {account}" in json.dumps(site.ctl_json("user", "lockdown", user))
+    assert log_in(site, user).status == log_in(site, user, phone).status == 401
+
+
+def test_a_tenants_user_is_refused(site):
+    site.ctl("tenant", "add", "shop", "shop.example")
+    site.add_user("ann@shop.example")
+    assert log_in(site, "ann@shop.example").status == 403
+
+
+def test_health_repeats_the_services_report_and_notices_its_silence(site):
+    status = site.folder / "status"
+    assert "calendar" not in str(health(site))
+    status.write_text("the calendar service is down\n")
+    assert "the calendar service is down" in str(health(site))
+    os.utime(status, (0, 0))
+    assert "calendars are neither backed up" in str(health(site))
+    status.unlink()
+    assert "calendars are neither backed up" in str(health(site))
+    status.write_text("")
+
+
+@pytest.mark.parametrize("is_set_up", [True, False])
+def test_clients_are_told_of_calendars_only_after_the_set_up(tmp_path, is_set_up):
+    certificates.make(tmp_path, "mail.example.org")
+    settings = {"server.name": "mail.example.org", "domains": "example.org"}
+    settings |= {"tls.certificate": tmp_path / "certificate.pem", "tls.key": tmp_path / "key.pem"}
+    with Server(tmp_path, settings | ({"calendars.status_file": tmp_path / "status"} if is_set_up else {})) as server:
+        server.settings["jmap.listen"] = f"127.0.0.1:{server.port('jmap')}"
+        server.start()
+        assert fetch(server, "GET", "/calendar/auth").status == (401 if is_set_up else 404)
+        assert ("_carddavs._tcp.example.org." in server.ctl("domain", "dns", "example.org").stdout) == is_set_up
+        assert (b'<calendar type="caldav">' in fetch(server, "GET", "/mail/config-v1.1.xml").body) == is_set_up
+        payloads = plistlib.loads(fetch(server, "GET", "/mail/apple.mobileconfig").body)["PayloadContent"]
+        hosts = [one.get("CalDAVHostName") or one["CardDAVHostName"] for one in payloads[1:]]
+        assert hosts == ["mail.example.org"] * 2 * is_set_up
+
+
+def test_copies_are_backed_up_held_and_erased_with_the_mail(tmp_path):
+    settings = backing_up(tmp_path) | {"content.reclaim_interval": "100 ms", "usage.delay": "0"}
+    contents = [random.Random(0).randbytes(200_000), *(b"%d" % n for n in range(KEPT))]
+    with with_users(tmp_path / "site", settings) as server:
+        alice, held = account_of(server, ALICE), account_of(server, BOB)
+        server.ctl("retention", "hold", BOB)
+        for content in contents:
+            assert save(server, alice, content) == save(server, held, content) == 204
+        assert copies(server, alice) == contents[:0:-1]
+        back_up(server)
+
+        for user in (ALICE, BOB):
+            server.ctl("user", "remove", user)
+        assert not is_erased(server, alice) and not is_erased(server, uuid.uuid4())
+        erase_after(server, 100, 1)
+        assert is_erased(server, alice) and save(server, alice, b"late") == 404 and not copies(server, alice)
+        assert not is_erased(server, held) and copies(server, held) == contents[::-1]
+    with restored(tmp_path / "new", settings) as server:
+        assert copies(server, held) == contents[::-1]
