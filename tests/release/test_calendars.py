@@ -97,14 +97,14 @@ def check_invitation(office, relay, alice, colleague):
     assert GUEST in recipients and b"DKIM-Signature" in content and b"text/calendar" in content
 
 
-def check_browser(alice):
-    login = base64.b64encode(f"{ALICE}:{PASSWORD}".encode()).decode()
+def check_browser(user, account):
+    login = base64.b64encode(f"{user}:{PASSWORD}".encode()).decode()
     with chromium(1400, HOST) as browser:
         browser.execute_cdp_cmd("Network.enable", {})
         browser.execute_cdp_cmd("Network.setExtraHTTPHeaders", {"headers": {"Authorization": f"Basic {login}"}})
         browser.get(f"https://{HOST}/")
-        assert f"{alice}/Calendar" in browser.current_url
-        browser.get(f"https://{HOST}/SOGo/so/{alice}/Calendar/view#!/calendar/day/20370105")
+        assert f"{account}/Calendar" in browser.current_url
+        browser.get(f"https://{HOST}/SOGo/so/{account}/Calendar/view#!/calendar/day/20370105")
         until(lambda: "Budget" in browser.find_element("tag name", "body").text)
 
 
@@ -189,7 +189,7 @@ def live_through(machine, relay):
     set_up(office)
     alice, colleague = office.add(ALICE), office.add(COLLEAGUE)
     check_invitation(office, relay, alice, colleague)
-    check_browser(alice)
+    check_browser(COLLEAGUE, colleague)
     check_logins(office, alice)
     check_lockdown(office, alice, colleague)
     check_rename(office, relay, alice, colleague)
