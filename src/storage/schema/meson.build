@@ -5,6 +5,7 @@ sources += files(
   'alias_target.c',
   'backup.c',
   'bucket.c',
+  'calendar_copy.c',
   'clone_state.c',
   'cluster.c',
   'consumer.c',

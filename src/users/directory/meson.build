@@ -14,6 +14,8 @@ sources += files(
   'addresses/target_index.c',
   'addresses/targets.c',
   'addresses/throwaways.c',
+  'calendar_copies.c',
+  'calendar_service.c',
   'directory.c',
   'domain_removal.c',
   'domains.c',
