@@ -47,7 +47,8 @@ static struct error *reach_present(struct op *op, const struct search_user *user
 }
 
 /* A removal may have no record: it was made by an earlier release, or the account has been erased.
- * Such an account has no folders, and withholds nothing once its vault is empty. */
+ * Such an account has no folders. If its vault is empty too, the search skips it as it skips
+ * another tenant's account, and so does not report it as withheld. */
 static struct error *check_unrecorded_removal(struct op *op, const struct search_user *user,
 	struct account_id account, bool *ret_is_removed, enum reach *inout_reach)
 {

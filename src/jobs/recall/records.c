@@ -10,9 +10,30 @@
 static bool has_prefix(struct slice folded)
 {
 	size_t at = 0;
-	while (at < folded.len && AT(folded, at) >= 'a' && AT(folded, at) <= 'z')
+	while (at < folded.len &&
+		((AT(folded, at) >= 'a' && AT(folded, at) <= 'z') || AT(folded, at) == '-'))
 		at++;
 	return at && at < folded.len && AT(folded, at) == ':';
+}
+
+/* Does the term use the syntax of other searches, which would be taken as text here? */
+static bool has_operator(struct slice text, const struct vault_term *term)
+{
+	const bool is_address = term->field == VAULT_FROM || term->field == VAULT_TO;
+	return slice_equal(text, SLICE("AND")) || slice_equal(text, SLICE("OR")) ||
+	       slice_equal(text, SLICE("NOT")) ||
+	       (is_address && slice_find_char(term->folded, '*') < term->folded.len) ||
+	       (term->field == VAULT_DATE &&
+		       (AT(term->folded, 0) == '<' || AT(term->folded, 0) == '>'));
+}
+
+static bool has_second_prefix(struct arena *arena, struct slice folded, char separator)
+{
+	struct slice rest = slice_from(folded, slice_find_char(folded, separator));
+	for (struct slice word; slice_split(&rest, separator, &word);)
+		if (vault_term_parse(arena, word).field != VAULT_ANYWHERE)
+			return true;
+	return false;
 }
 
 /* A mistyped term is refused, because it would find nothing, and that would pass for a result. */
@@ -30,13 +51,17 @@ static struct error *parse_term(struct op *op, struct slice text, struct vault_t
 			"subject:, date: or text:",
 			SLICE_ARG(text));
 
-	struct slice rest = slice_from(ret_term->folded, slice_find_char(ret_term->folded, ' '));
-	for (struct slice word; slice_split(&rest, ' ', &word);)
-		if (vault_term_parse(&op->arena, word).field != VAULT_ANYWHERE)
-			return op_fail(op, ERR_INVALID,
-				"the term \"" SLICE_FMT
-				"\" has a second prefix; give each term separately",
-				SLICE_ARG(text));
+	if (has_operator(text, ret_term))
+		return op_fail(op, ERR_INVALID,
+			"the term \"" SLICE_FMT
+			"\" has an operator or a wildcard; a term is a part of "
+			"the text, and all terms must match",
+			SLICE_ARG(text));
+	if (has_second_prefix(&op->arena, ret_term->folded, ' ') ||
+		has_second_prefix(&op->arena, ret_term->folded, ','))
+		return op_fail(op, ERR_INVALID,
+			"the term \"" SLICE_FMT "\" has a second prefix; give each term separately",
+			SLICE_ARG(text));
 	return NULL;
 }
 

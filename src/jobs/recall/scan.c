@@ -180,8 +180,9 @@ struct error *scan_account(struct op *op, struct scan *scan)
 		TRY(scan_folders(op, scan, &since));
 	} while (since != before);
 
-	return scan->includes_vault ? vault_each(op, scan->store, scan->account,
-					      &(struct vault_filter){.since_us = start},
-					      &(struct vault_visitor){visit_deleted, scan})
-				    : NULL;
+	if (!scan->includes_vault)
+		return NULL;
+	TRY(mailbox_finish_deletions(op, scan->store, scan->account));
+	return vault_each(op, scan->store, scan->account, &(struct vault_filter){.since_us = start},
+		&(struct vault_visitor){visit_deleted, scan});
 }

@@ -215,6 +215,17 @@ struct error *drive_intents(struct op *op, struct mail_store *store, struct acco
 	return d.worst;
 }
 
+struct error *mailbox_finish_deletions(
+	struct op *op, struct mail_store *store, struct account_id account)
+{
+	struct intent_run d = {.store = store, .account = account};
+	struct error *err = commit_read(op, store->commit, account, copy_intents, &d);
+	for (size_t i = 0; i < d.count && (!err || err->kind == ERR_NOT_FOUND); i++)
+		if (d.intents[i].kind == INTENT_REMOVE_MAILBOX)
+			err = drive_intent(op, &d, &d.intents[i]);
+	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
+}
+
 struct error *finish_intents(struct op *op, void *store, struct account_id account)
 {
 	struct error *err = drive_intents(op, store, account);

@@ -101,6 +101,10 @@ MUST_CHECK struct error *mailbox_create_subscribed(struct op *op, struct mail_st
 MUST_CHECK struct error *mailbox_delete(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, const struct mailbox_id *expected);
 
+/* The mail of a deleted mailbox reaches the vault in the background. This call completes that. */
+MUST_CHECK struct error *mailbox_finish_deletions(
+	struct op *op, struct mail_store *store, struct account_id account);
+
 /* Like mailbox_delete(), but fails with ERR_EXISTS if the mailbox has a message that is not marked
  * \Deleted. */
 MUST_CHECK struct error *mailbox_delete_empty(struct op *op, struct mail_store *store,

@@ -168,6 +168,9 @@ struct vault_term vault_term_parse(struct arena *arena, struct slice text)
 			text = slice_from(text, fields[i].prefix.len);
 			break;
 		}
+	/* People quote a phrase, as in other searches. */
+	if (text.len > 1 && AT(text, 0) == '"' && AT(text, text.len - 1) == '"')
+		text = slice_range(text, 1, text.len - 1);
 	term.folded = utf8_fold(arena, text);
 	return term;
 }
@@ -217,6 +220,19 @@ static bool envelope_matches(
 	       ((is_any || term->field == VAULT_DATE) && date_matches(arena, texts, term->folded));
 }
 
+static bool lacks_phrase(void *term, struct arena *arena, struct slice text)
+{
+	return !field_matches(arena, text, term);
+}
+
+/* The words of a phrase may be on different lines. */
+static bool body_matches(struct arena *arena, struct slice message, struct vault_term term)
+{
+	return slice_find_char(term.folded, ' ') < term.folded.len
+		       ? !body_texts_visit(arena, message, lacks_phrase, &term)
+		       : body_contains(arena, message, term.folded);
+}
+
 static bool searches_content(const struct vault_term *term)
 {
 	return term->field == VAULT_ANYWHERE || term->field == VAULT_TEXT;
@@ -239,7 +255,7 @@ enum term_verdict vault_terms_compare(struct arena *arena, const struct vault_te
 			verdict = TERMS_NEED_CONTENT;
 		else if (!header_contains(arena, slice_range(*content, 0, header_length(*content)),
 				 term->folded) &&
-			 !body_contains(arena, *content, term->folded))
+			 !body_matches(arena, *content, *term))
 			return TERMS_DIFFER;
 	}
 	return verdict;
@@ -583,6 +599,7 @@ struct error *vault_filter_end_now(struct op *op, struct mail_store *store,
 	struct account_id account, struct vault_filter *filter)
 {
 	struct account_static state;
+	TRY(mailbox_finish_deletions(op, store, account));
 	TRY(commit_read_state(op, store->commit, account, &state));
 	filter->until_us = MAX_OF(clock_realtime_us(), state.modseq + 1);
 	filter->until_modseq = filter->until_us;
@@ -763,7 +780,8 @@ static struct error *find_restored(struct op *op, struct mail_store *store,
 	return NULL;
 }
 
-/* The folder may have been renamed, and its former path may lead to one with other readers. */
+/* The folder may have been renamed, and its former path may lead to one with other readers. If that
+ * one is shared and the message's own is gone, the message goes below Restored-Messages. */
 static struct error *find_own_path(struct op *op, struct mail_store *store,
 	struct account_id target, const struct message_deletion *gone, struct slice *ret_path)
 {
@@ -773,13 +791,16 @@ static struct error *find_own_path(struct op *op, struct mail_store *store,
 	*ret_path = gone->path;
 	if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_INVALID)
 		return err;
-	if (!uuid_equal(gone->account_id, target.uuid) ||
-		(!err && uuid_equal(named.id.uuid, gone->mailbox_id)))
+	if (!err && uuid_equal(named.id.uuid, gone->mailbox_id))
 		return NULL;
 	TRY(mailbox_list(op, store, target, &folders));
 	const struct mailbox_status *own =
 		mailbox_list_find(&folders, (struct mailbox_id){gone->mailbox_id});
-	*ret_path = own ? own->path : gone->path;
+	if (own)
+		*ret_path = own->path;
+	else if (!err && named.acl.len)
+		*ret_path = slice_from_cstr(arena_printf(
+			&op->arena, "Restored-Messages/" SLICE_FMT, SLICE_ARG(gone->path)));
 	return NULL;
 }
 

@@ -126,8 +126,25 @@ def test_terms_match_deleted_mail_as_they_match_other_mail(provider, shop):
     assert search(provider, shop.domain, " subject: ihre \t rechnung ")["hits"] == 1
     for term, reason in ("subjet:rechnung", "unknown prefix"), ("from:bank subject:rechnung", "second prefix"):
         assert reason in provider.ctl("mail", "search", shop.domain, term, check=False).stderr
+    assert search(provider, shop.domain, 'subject:"ihre rechnung"')["hits"] == 1
+    provider.deliver(b"Subject: wrapped\r\n\r\nplease pay\r\ntoday\r\n", to=shop.boss)
+    assert search(provider, shop.domain, "text:pay today")["hits"] == 1
+    for term in "message-id:x", "from:*@bank.test", "AND", "date:>2026-01-01", "from:a,subject:b":
+        assert provider.ctl("mail", "search", shop.domain, term, check=False).returncode, term
     for terms in ["from:"], [" "], ["from:a\nfrom:b"], ["a"] * 33:
         assert shop.ask("POST", "/v1/mail-searches", {"scope": shop.domain, "terms": terms})[0] == 422
+
+
+def test_the_mail_of_a_folder_that_was_just_deleted_is_found(provider, shop):
+    with provider.imap(shop.boss) as client:
+        client.create("Old")
+        client.append("Old", None, None, b"Subject: gone\r\n\r\n")
+        client.select("Old")
+        for _ in range(12):
+            client.copy("1:*", "Old")
+        client.select("INBOX")
+        assert client.delete("Old")[0] == "OK"
+    assert search(provider, shop.domain, "subject:gone", "--deleted")["hits"] == 1
 
 
 def test_moved_and_copied_mail_is_recalled_or_reported(provider, shop):

@@ -182,3 +182,14 @@ def test_a_restore_shows_no_mail_to_a_reader_of_the_parent_folder(server):
         assert len(fetch_all(client, "Personnel")) == len(fetch_all(client, "Team/Pay")) == 1
     with server.imap("bob@example.org") as client:
         assert client.select(f'"Other Users/{ALICE}/Team/Pay"', readonly=True)[0] == "NO"
+
+
+def test_a_restore_shows_no_mail_to_a_reader_of_a_newer_folder_with_that_name(server):
+    with server.imap() as client:
+        client.create("HR")
+        client.append("HR", None, None, b"Subject: private\r\n\r\n")
+        assert client.delete("HR")[0] == client.create("HR")[0] == "OK"
+        client.setacl("HR", "bob@example.org", "lr")
+    server.ctl("vault", "restore", ALICE, "--all")
+    with server.imap() as client:
+        assert client.select("HR")[1] == [b"0"] and len(fetch_all(client, "Restored-Messages/HR")) == 1
