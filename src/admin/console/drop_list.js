@@ -10,7 +10,7 @@ import { t } from "./texts.js";
 export const ALLOW_NOTE = "It lifts only the spam verdict, and only if SPF or DKIM vouches for the From address.";
 const LISTS = [
 	{ route: "drop-list", id: "sender", verb: "Deny", state: "Denied", note: "Their mail is refused at once, unless a server rule with the condition drop_list decides otherwise.",
-		ownNote: "Their mail to you is refused." },
+		ownNote: "Their mail to you is refused, or goes to Junk." },
 	{ route: "allow-list", id: "allowed", verb: "Allow", state: "Allowed", note: ALLOW_NOTE,
 		ownNote: "Their mail is not treated as spam, if it provably comes from them." },
 ];

@@ -204,7 +204,7 @@ export default {
 	"Senders": "Absender",
 	"Denied senders": "Gesperrte Absender",
 	"Allowed senders": "Erlaubte Absender",
-	"Their mail to you is refused.": "Deren E-Mails an Sie werden abgelehnt.",
+	"Their mail to you is refused, or goes to Junk.": "Deren E-Mails an Sie werden abgelehnt oder als Spam abgelegt.",
 	"Their mail is not treated as spam, if it provably comes from them.": "Deren E-Mails gelten nicht als Spam, wenn sie nachweislich von ihnen stammen.",
 	"Deny": "Sperren",
 	"Allow": "Erlauben",

@@ -204,7 +204,7 @@ export default {
 	"Senders": "Remitentes",
 	"Denied senders": "Remitentes bloqueados",
 	"Allowed senders": "Remitentes permitidos",
-	"Their mail to you is refused.": "El correo que le envíen se rechaza.",
+	"Their mail to you is refused, or goes to Junk.": "El correo que le envíen se rechaza o va a la carpeta de spam.",
 	"Their mail is not treated as spam, if it provably comes from them.": "Su correo no se trata como spam si se demuestra que procede de ellos.",
 	"Deny": "Bloquear",
 	"Allow": "Permitir",

@@ -204,7 +204,7 @@ export default {
 	"Senders": "Expéditeurs",
 	"Denied senders": "Expéditeurs bloqués",
 	"Allowed senders": "Expéditeurs autorisés",
-	"Their mail to you is refused.": "Leur courrier pour vous est refusé.",
+	"Their mail to you is refused, or goes to Junk.": "Leur courrier pour vous est refusé ou classé comme indésirable.",
 	"Their mail is not treated as spam, if it provably comes from them.": "Leur courrier n’est pas traité comme spam s’il est prouvé qu’il vient d’eux.",
 	"Deny": "Bloquer",
 	"Allow": "Autoriser",

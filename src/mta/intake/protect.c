@@ -267,6 +267,23 @@ void plan_refund_forwards(const struct plan *plan)
 				one->recipient.targets->account, kind_of_forward(plan, one), 1);
 }
 
+/* A user blocks the address that the mail shows, which is often not its envelope sender. Anyone can
+ * write a From field, so such mail goes to Junk and is not refused. */
+static void junk_blocked_author(struct plan *plan, struct addressee *one)
+{
+	const struct delivery_target *target = one->recipient.targets;
+	bool is_blocked;
+	if (!plan->author.len || one->decision.verdict != VERDICT_ACCEPT ||
+		target->kind != TARGET_ACCOUNT || !rules_apply_drop_lists(plan->request->rules))
+		return;
+	struct error *err = rules_user_blocks(
+		plan->op, plan->request->rules, target->account, plan->author, &is_blocked);
+	if (err)
+		defer(plan, one, err);
+	else
+		one->decision.is_junk |= is_blocked;
+}
+
 void plan_protect(struct plan *plan)
 {
 	bool is_stranger = client_is_stranger(&plan->request->client);
@@ -280,6 +297,7 @@ void plan_protect(struct plan *plan)
 		if (err)
 			defer(plan, one, err);
 		apply_drop_lists(plan, one);
+		junk_blocked_author(plan, one);
 		withhold_forward(plan, one);
 		keep_bounce_of_forward(plan, one);
 		predict_copy(plan, one);

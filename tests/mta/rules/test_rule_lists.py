@@ -37,6 +37,15 @@ def test_a_drop_list_affects_one_member_of_a_group(plain):
     assert plain.send("both@example.org").startswith("250 ") and plain.counts(one, two) == [0, 1]
 
 
+def test_mail_whose_author_a_user_has_blocked_goes_to_junk(server):
+    server.ctl("drop-list", "add", "news@shop.example", "alice@example.org")
+    content = b"From: Shop <news@shop.example>\r\nSubject: offer\r\n\r\n"
+    for user, counts in ("alice@example.org", [0, 1]), ("bob@example.org", [1, 0]):
+        server.deliver(content, user, sender="bounce-17@mailer.example")
+        with server.imap(user) as client:
+            assert [int(client.select(folder)[1][0]) for folder in ("INBOX", "Junk")] == counts
+
+
 def test_lists_go_with_their_owner(plain):
     for _ in range(2):
         plain.add_domain("brief.example")
