@@ -97,8 +97,8 @@ static void add_unchecked(struct diagnosis *d, const char *text)
 
 /* ---- Refusals ---- */
 
-/* The sender counts only for the operator, because anyone can forge it. A forward's target is its
- * user's affair. */
+/* The sender counts only for the operator, because anyone can forge it. The targets of a user's
+ * forward are private. */
 static bool is_own_outbound(struct diagnosis *d, uint64_t at_us, const struct mail_event *event)
 {
 	if (!uuid_is_nil(event->account) || !slice_equal(event->recipient, event->target))
@@ -181,7 +181,8 @@ static struct error *find_refusals(struct diagnosis *d)
 /* ---- DNS ---- */
 
 /* `word` is in lower case, and is how a refusal would name the fault. */
-static void judge(struct diagnosis *d, enum source source, unsigned weight, const char *word,
+/* `words` are separated by commas. A provider's refusal with one of them adds to the weight. */
+static void judge(struct diagnosis *d, enum source source, unsigned weight, const char *words,
 	const struct domain_record *record)
 {
 	const char *text = arena_printf(
@@ -192,9 +193,11 @@ static void judge(struct diagnosis *d, enum source source, unsigned weight, cons
 		return;
 
 	bool is_named = false;
-	for (size_t i = 0; word && i < d->provider_count; i++)
-		is_named |= utf8_contains(
-			&d->request->op.arena, d->providers[i].reply, slice_from_cstr(word));
+	struct slice rest = words ? slice_from_cstr(words) : SLICE_NONE;
+	for (struct slice word; words && slice_split(&rest, ',', &word);)
+		for (size_t i = 0; i < d->provider_count; i++)
+			is_named |=
+				utf8_contains(&d->request->op.arena, d->providers[i].reply, word);
 	add_finding(d, source, weight + (is_named ? WEIGHT_NAMED_BY_PROVIDER : 0), text);
 }
 
@@ -228,7 +231,7 @@ static void judge_records(struct diagnosis *d)
 		judge(d, FROM_DNS, WEIGHT_INBOUND_RECORD, NULL, &tlsa);
 	if (d->dns.origin_count) {
 		const struct domain_record ptr = domain_dns_check_reverse(op, resolver, &d->dns);
-		judge(d, FROM_DNS, WEIGHT_SENDING_RECORD, "ptr", &ptr);
+		judge(d, FROM_DNS, WEIGHT_SENDING_RECORD, "ptr,reverse,rdns,5.7.25", &ptr);
 	}
 }
 
@@ -248,7 +251,12 @@ static struct error *ask_block_lists(struct diagnosis *d)
 		TRY(domain_normalise(op, slice_trim(zone), &zone));
 		const struct domain_record listing = domain_dns_check_block_list(
 			op, d->request->context->resolver, &d->dns, zone);
-		judge(d, FROM_BLOCK_LIST, WEIGHT_LISTING, "list", &listing);
+		judge(d, FROM_BLOCK_LIST, WEIGHT_LISTING,
+			arena_printf(&op->arena,
+				SLICE_FMT
+				",blocklist,block list,blacklist,black list,dnsbl,spamhaus",
+				SLICE_ARG(zone)),
+			&listing);
 	}
 	return NULL;
 }

@@ -60,7 +60,7 @@ static struct error *is_cancelled(
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
 
-/* The members of a group are not disclosed, so it stands once for them all. */
+/* A group is listed once, by its own address, so that its members are not disclosed. */
 static void add_recipients(json_t *names, const struct queue_item *item)
 {
 	for (size_t i = 0; i < item->recipient_count; i++) {

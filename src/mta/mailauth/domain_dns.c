@@ -690,7 +690,16 @@ static struct error *check_block_list(struct checking *c)
 		for (size_t k = 0; k < ours.count && c->record->status == RECORD_OK; k++)
 			TRY(ask_block_list(c, &ours.items[k]));
 	}
-	return NULL;
+	if (c->record->status != RECORD_OK)
+		return NULL;
+
+	/* Every block list lists 127.0.0.2 (RFC 5782), which tells it from a mistyped name. */
+	struct dns_answer answer;
+	TRY(dns_lookup(c->op, c->resolver,
+		slice_from_cstr(arena_printf(
+			&c->op->arena, "2.0.0.127." SLICE_FMT, SLICE_ARG(c->record->name))),
+		DNS_A, &answer));
+	return answer.count ? NULL : op_fail(c->op, ERR_NOT_FOUND, "there is no such block list");
 }
 
 struct domain_record domain_dns_check_block_list(

@@ -55,7 +55,7 @@ struct round {
 	struct error *rotation_error; /* the first; it does not stop the round */
 };
 
-static struct error *recall(struct round *round, struct slice *ret_text)
+static struct error *read_saved_round(struct round *round, struct slice *ret_text)
 {
 	struct op *op = round->op;
 	const char *path = data_directory_file(&op->arena, round->watch->options.data, SEEN_FILE);
@@ -214,7 +214,7 @@ static struct error *check_all(struct round *round)
 	const struct dns_watch_options *options = &round->watch->options;
 	struct list_part part = {.limit = DOMAINS_PER_PAGE};
 	struct slice recalled;
-	TRY(recall(round, &recalled));
+	TRY(read_saved_round(round, &recalled));
 	TRY(describe_nodes(round));
 	do {
 		struct domain_info *domains;

@@ -22,6 +22,9 @@ def test_the_likeliest_cause_comes_first(tmp_path):
         def sources():
             return [finding["source"] for finding in diagnosis()["findings"]]
 
+        server.names.set(right)
+        assert "there is no such block list" in str(diagnosis()["unchecked"])
+        right.append("2.0.0.127.bl.test. A 127.0.0.2")
         server.names.set([*right, "1.0.0.127.bl.test. A 127.255.255.254"])
         printed = server.ctl("domain", "diagnose", shop.domain, *LISTS).stdout
         assert "No cause was found" in printed and "the list refuses this resolver" in printed
@@ -42,6 +45,11 @@ def test_the_likeliest_cause_comes_first(tmp_path):
         seen = str(shop.do("GET", f"/v1/domains/{shop.domain}/diagnosis?block_lists=bl.test"))
         assert own.split("@")[1] in seen and foreign.split("@")[1] not in seen and "big.test reports" in seen
         assert server.ctl("domain", "diagnose", shop.domain, *LISTS, check=False).returncode == 1
+
+        server.names.set([*(line for line in right if "PTR" not in line), "1.0.0.127.bl.test. A 127.0.0.2"])
+        server.receiver.script["RCPT"] = "550 5.7.25 cannot find your reverse hostname, not listed in DNS"
+        assert not send(server, shop.boss, outsider())
+        until(lambda: "PTR" in diagnosis()["cause"], shows=diagnosis)
 
         server.names.bogus.append(f"{shop.domain}.")
         server.names.set(right)
