@@ -15,7 +15,7 @@ static struct slice normalised(const struct plan *plan, struct slice text)
 										    : address.text;
 }
 
-static struct slice find_only_author(const struct plan *plan)
+struct slice plan_only_author(const struct plan *plan)
 {
 	struct arena *arena = &plan->op->arena;
 	struct slice content = plan->facts.signed_content, author = SLICE_NONE;
@@ -99,7 +99,7 @@ void plan_find_allowed_author(struct plan *plan)
 {
 	const struct intake_request *request = plan->request;
 	bool is_wanted = false;
-	plan->author = find_only_author(plan);
+	plan->author = plan_only_author(plan);
 	for (size_t i = 0; plan->author.len && !is_wanted && i < request->recipient_count; i++)
 		is_wanted = is_listed(plan, &request->recipients[i]);
 	if (!is_wanted)

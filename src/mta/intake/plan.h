@@ -60,6 +60,9 @@ MUST_CHECK struct error *plan_check_crossing(struct plan *plan, struct addressee
 
 /* allowed.c. The first sets the plan's fields about the author, and may set facts.auth. */
 void plan_find_allowed_author(struct plan *plan);
+
+/* Returns the normalised From address, or nothing if there is not exactly one. */
+struct slice plan_only_author(const struct plan *plan);
 bool plan_allows_author(struct plan *plan, const struct delivery_recipient *recipient);
 /* Has the author been checked, and did neither SPF nor DKIM vouch for them? */
 bool plan_author_is_unproven(const struct plan *plan);

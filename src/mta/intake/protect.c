@@ -269,15 +269,15 @@ void plan_refund_forwards(const struct plan *plan)
 
 /* A user blocks the address that the mail shows, which is often not its envelope sender. Anyone can
  * write a From field, so such mail goes to Junk and is not refused. */
-static void junk_blocked_author(struct plan *plan, struct addressee *one)
+static void junk_blocked_author(struct plan *plan, struct addressee *one, struct slice author)
 {
 	const struct delivery_target *target = one->recipient.targets;
 	bool is_blocked;
-	if (!plan->author.len || one->decision.verdict != VERDICT_ACCEPT ||
-		target->kind != TARGET_ACCOUNT || !rules_apply_drop_lists(plan->request->rules))
+	if (!author.len || one->decision.verdict != VERDICT_ACCEPT ||
+		target->kind != TARGET_ACCOUNT)
 		return;
 	struct error *err = rules_user_blocks(
-		plan->op, plan->request->rules, target->account, plan->author, &is_blocked);
+		plan->op, plan->request->rules, target->account, author, &is_blocked);
 	if (err)
 		defer(plan, one, err);
 	else
@@ -287,6 +287,8 @@ static void junk_blocked_author(struct plan *plan, struct addressee *one)
 void plan_protect(struct plan *plan)
 {
 	bool is_stranger = client_is_stranger(&plan->request->client);
+	const struct slice author =
+		rules_apply_drop_lists(plan->request->rules) ? plan_only_author(plan) : SLICE_NONE;
 	for (struct addressee *one = plan->addressees; one < plan->addressees + plan->count;
 		one++) {
 		struct delivery_recipient *recipient = &one->recipient;
@@ -297,7 +299,7 @@ void plan_protect(struct plan *plan)
 		if (err)
 			defer(plan, one, err);
 		apply_drop_lists(plan, one);
-		junk_blocked_author(plan, one);
+		junk_blocked_author(plan, one, author);
 		withhold_forward(plan, one);
 		keep_bounce_of_forward(plan, one);
 		predict_copy(plan, one);

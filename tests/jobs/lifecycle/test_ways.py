@@ -220,15 +220,15 @@ def test_a_lockdown_of_a_delegate_stops_the_owners_mail_from_leaving(office):
         onSuccessActivateScript="#new",
     )
 
-    def copies():
-        office.deliver("Subject: plans\r\n\r\ntext\r\n", boss)
+    def copies(subject):
+        office.deliver(f"Subject: {subject}\r\n\r\ntext\r\n", boss)
         office.settle()
         with office.imap(accomplice) as client:
             return int(client.select()[1][0])
 
-    assert copies() == 1
+    assert copies("before") == 1
     office.ctl("user", "lockdown", victim)
-    assert copies() == 1
+    assert copies("after") == 1
 
 
 def test_a_lockdown_takes_back_what_the_login_has_shared_in_other_accounts(office):
