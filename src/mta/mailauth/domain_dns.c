@@ -15,14 +15,19 @@
 #include "mta/mailauth/inbound.h"
 #include "mta/mailauth/key_record.h"
 #include "mta/mailauth/reverse_name.h"
+#include "mta/mailauth/signer_private.h"
 #include "mta/mailauth/spf.h"
 #include "mta/mailauth/tlsa.h"
+#include "storage/engine/rows.h"
+#include "storage/schema/directory.h"
 #include "users/directory/account.h"
+#include "users/directory/calendar_service.h"
 #include "base/parallel.h"
 #include "base/random.h"
 
 #define TXT_STRING_MAX 255
 #define ADDRESSES_MAX 16
+#define DAV_PORT 443
 
 /* ---- what to publish ---- */
 
@@ -77,6 +82,23 @@ static struct slice plan_spf(struct arena *arena, const struct domain_dns *dns)
 	return buf_as_slice(&text);
 }
 
+/* The names are those of RFC 6764 3. A tenant's domain gets none, because it has no calendars. */
+static struct error *plan_dav(struct op *op, struct engine *engine, struct domain_dns *dns)
+{
+	static const char *const services[] = {"caldavs", "carddavs"};
+	struct domain row;
+	bool found;
+	if (!calendars_are_set_up())
+		return NULL;
+	TRY(rows_get(
+		engine, op, &domain_table, dns->domain, SLICE_NONE, &domain_row, &found, &row));
+	for (size_t i = 0; found && !row.tenant.len && i < ARRAY_SIZE(services); i++)
+		dns->dav_records[dns->dav_count++] = (struct domain_record){
+			RECORD_DAV, slice_from_cstr(arena_printf(&op->arena, "_%s._tcp." SLICE_FMT,
+					    services[i], SLICE_ARG(dns->domain)))};
+	return NULL;
+}
+
 struct error *domain_dns_plan(struct op *op, struct dkim_signer *signer, struct domain_dns *dns)
 {
 	struct arena *arena = &op->arena;
@@ -98,7 +120,7 @@ struct error *domain_dns_plan(struct op *op, struct dkim_signer *signer, struct 
 		slice_from_cstr(arena_printf(arena,
 			"v=DMARC1; p=%s; rua=mailto:postmaster@" SLICE_FMT,
 			dns->has_active_key ? "quarantine" : "none", SLICE_ARG(dns->domain)))};
-	return NULL;
+	return plan_dav(op, signer->engine, dns);
 }
 
 static void add_line_once(struct buf *out, const char *line)
@@ -158,12 +180,15 @@ struct slice domain_dns_optional_lines(
 		if (services[i] && clients->ports[i])
 			buf_printf(&out, "_%s._tcp.%s. IN SRV 0 1 %u %s.\n", services[i], domain,
 				clients->ports[i], host);
-	/* RFC 6764 3 */
-	if (clients->host.len && clients->has_calendars && !dns->is_for_customer)
-		buf_printf(&out,
-			"_caldavs._tcp.%s. IN SRV 0 1 443 %s.\n"
-			"_carddavs._tcp.%s. IN SRV 0 1 443 %s.\n",
-			domain, host, domain, host);
+	for (size_t i = 0; clients->host.len && i < dns->dav_count; i++) {
+		const struct domain_record *record = &dns->dav_records[i];
+		buf_printf(&out, SLICE_FMT ". IN SRV 0 1 %d %s.\n", SLICE_ARG(record->name),
+			DAV_PORT, host);
+		if (record->explanation)
+			buf_printf(&out, "; %s: %s\n",
+				record->status == RECORD_OK ? "OK" : "Problem",
+				record->explanation);
+	}
 	if (clients->sts_id)
 		buf_printf(
 			&out, "_mta-sts.%s. IN TXT \"v=STSv1; id=%s\"\n", domain, clients->sts_id);
@@ -592,6 +617,31 @@ static struct error *check_tlsa(struct checking *c)
 	return NULL;
 }
 
+static struct error *check_dav(struct checking *c)
+{
+	struct dns_answer answer;
+	struct addresses ours;
+	TRY(dns_lookup(c->op, c->resolver, c->record->name, DNS_SRV, &answer));
+	if (!answer.count)
+		return conclude(c, RECORD_MISSING,
+			"There is no such record, so users must enter the server's name.");
+	TRY(find_addresses(c, c->dns->host, &ours));
+	if (!ours.count)
+		return conclude_no_address(c);
+	for (size_t i = 0; i < answer.count; i++) {
+		const struct dns_record *found = &answer.records[i];
+		bool is_ours = false;
+		if (found->data.len && found->port == DAV_PORT)
+			TRY(leads_to_us(c, found->data, &is_ours));
+		if (!is_ours)
+			return conclude(c, RECORD_DIFFERENT,
+				"The published record leads to port %u of \"" SLICE_FMT
+				".\" instead.",
+				(unsigned)found->port, SLICE_ARG(found->data));
+	}
+	return conclude(c, RECORD_OK, "The published record leads to this server.");
+}
+
 static struct dns_budget budget_of(struct resolver *resolver)
 {
 	return dns_budget_of(
@@ -619,7 +669,8 @@ static void check_record(struct checking *c)
 		[RECORD_DKIM] = check_dkim,
 		[RECORD_DMARC] = check_dmarc,
 		[RECORD_PTR] = check_ptr,
-		[RECORD_TLSA] = check_tlsa};
+		[RECORD_TLSA] = check_tlsa,
+		[RECORD_DAV] = check_dav};
 	struct error *err = checks[c->record->purpose](c);
 	if (!err && c->record->purpose != RECORD_DKIM && c->record->purpose != RECORD_DMARC &&
 		c->record->purpose != RECORD_TLSA && c->record->status != RECORD_MISSING)
@@ -641,6 +692,8 @@ void domain_dns_check(struct op *op, struct resolver *resolver, struct domain_dn
 			check_record(
 				&(struct checking){op, &budget.resolver, dns, &dns->records[i]});
 		}
+	for (size_t i = 0; i < dns->dav_count; i++)
+		check_record(&(struct checking){op, &budget.resolver, dns, &dns->dav_records[i]});
 }
 
 struct domain_record domain_dns_check_reverse(

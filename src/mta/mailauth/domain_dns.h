@@ -9,7 +9,15 @@
 #include "mta/mailauth/spf.h"
 #include "wire/dns/dns.h"
 
-enum record_purpose { RECORD_MX, RECORD_SPF, RECORD_DKIM, RECORD_DMARC, RECORD_PTR, RECORD_TLSA };
+enum record_purpose {
+	RECORD_MX,
+	RECORD_SPF,
+	RECORD_DKIM,
+	RECORD_DMARC,
+	RECORD_PTR,
+	RECORD_TLSA,
+	RECORD_DAV
+};
 enum record_status { RECORD_OK, RECORD_MISSING, RECORD_DIFFERENT, RECORD_LOOKUP_FAILED };
 
 struct domain_record {
@@ -53,6 +61,9 @@ struct domain_dns {
 	struct domain_record records[MX_HOSTS_MAX + DKIM_KEYS_MAX + 2];
 	size_t count;
 	bool has_active_key;
+	/* The SRV records of CalDAV and CardDAV are optional, because mail does not need them. */
+	struct domain_record dav_records[2];
+	size_t dav_count;
 };
 
 /* ERR_NOT_FOUND if the domain is not ours. */
@@ -85,7 +96,7 @@ MUST_CHECK struct error *host_names_check(struct op *op, struct resolver *resolv
 
 /* The records that a domain can do without, as lines of a zone file: those by which mail programs
  * find the server, MTA-STS, TLS reports, and SPF for HELO names. What belongs in another zone is a
- * comment. */
+ * comment, and so is what domain_dns_check() has found for CalDAV and CardDAV. */
 struct slice domain_dns_optional_lines(
 	struct arena *arena, const struct domain_dns *dns, const struct client_setup *clients);
 

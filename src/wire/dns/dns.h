@@ -11,14 +11,16 @@ enum dns_type {
 	DNS_MX = 15,
 	DNS_TXT = 16,
 	DNS_AAAA = 28,
+	DNS_SRV = 33,
 	DNS_TLSA = 52,
 };
 
 struct dns_record {
-	/* A, AAAA: 4 or 16 bytes. CNAME, MX, PTR: the name without its final dot, empty for the
-	 * root. TXT: its strings, concatenated. TLSA: the record's data. */
+	/* A, AAAA: 4 or 16 bytes. CNAME, MX, PTR, SRV: the name without its final dot, empty for
+	 * the root. TXT: its strings, concatenated. TLSA: the record's data. */
 	struct slice data;
-	uint16_t preference; /* MX */
+	uint16_t preference; /* MX, SRV */
+	uint16_t port;       /* SRV */
 };
 
 struct dns_answer {

@@ -70,6 +70,12 @@ bool dns_record_parse(
 		ret_record->preference = reader_u16(&reader);
 		is_valid = read_name(&reader, &out);
 		break;
+	case DNS_SRV:
+		ret_record->preference = reader_u16(&reader);
+		(void)reader_u16(&reader); /* the weight */
+		ret_record->port = reader_u16(&reader);
+		is_valid = read_name(&reader, &out);
+		break;
 	case DNS_CNAME:
 	case DNS_PTR:
 		is_valid = read_name(&reader, &out);

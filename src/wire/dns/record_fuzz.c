@@ -8,7 +8,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	static const enum dns_type types[] = {DNS_A, DNS_PTR, DNS_MX, DNS_TXT, DNS_AAAA, DNS_TLSA};
+	static const enum dns_type types[] = {
+		DNS_A, DNS_PTR, DNS_MX, DNS_TXT, DNS_AAAA, DNS_SRV, DNS_TLSA};
 	AUTO_OP(op, "fuzz");
 	(void)dns_name_is_valid(slice_of(data, size));
 	for (size_t i = 0; i < ARRAY_SIZE(types); i++) {

@@ -266,6 +266,7 @@ static const char *type_name(enum dns_type type)
 		[DNS_MX] = "MX",
 		[DNS_TXT] = "TXT",
 		[DNS_AAAA] = "AAAA",
+		[DNS_SRV] = "SRV",
 		[DNS_TLSA] = "TLSA"};
 	return names[type];
 }

@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import pathlib
 import plistlib
 import random
 import uuid
@@ -13,6 +14,7 @@ from support import certificates, control
 from support.backups import back_up, backing_up, health, restored, with_users
 from support.erasure import erase_after
 from support.jmap import fetch
+from support.name_server import NameServer
 from support.server import PASSWORD, Server
 
 ALICE, BOB = "alice@example.org", "bob@example.org"
@@ -92,12 +94,46 @@ def test_health_repeats_the_services_report_and_notices_its_silence(site):
     status.write_text("")
 
 
+def with_tls(folder: pathlib.Path, *, is_set_up: bool = True) -> Server:
+    certificates.make(folder, "mail.example.org")
+    settings = {"server.name": "mail.example.org", "domains": "example.org"}
+    settings |= {"tls.certificate": folder / "certificate.pem", "tls.key": folder / "key.pem"}
+    return Server(folder, settings | ({"calendars.status_file": folder / "status"} if is_set_up else {}))
+
+
+def dav_findings(server: Server, domain: str = "example.org") -> list[str]:
+    lines = server.ctl("domain", "dns", domain, "--check", check=False).stdout.splitlines()
+    return [lines[at + 1] for at, line in enumerate(lines) if "davs._tcp." in line and " IN SRV " in line]
+
+
+def test_the_srv_records_are_checked(tmp_path: pathlib.Path) -> None:
+    hosts = ["mail.example.org. A 192.0.2.25", "alias.test. A 192.0.2.25", "other.test. A 192.0.2.99"]
+    with NameServer(hosts, bogus=["_tcp.broken.test"]) as names, with_tls(tmp_path) as server:
+        server.settings |= names.settings()
+        server.start()
+        assert [finding.startswith("; Problem: There is no such") for finding in dav_findings(server)] == [True] * 2
+        printed = server.ctl("domain", "dns", "example.org").stdout.splitlines()
+        caldav, carddav = (line.replace(" IN ", " ") for line in printed if "davs._tcp." in line)
+        for data, expected in (
+            (caldav.partition(" SRV ")[2], "; OK"),
+            ("5 0 443 alias.test.", "; OK"),
+            ("0 1 443 other.test.", '; Problem: The published record leads to port 443 of "other.test."'),
+            ("0 1 8443 mail.example.org.", "; Problem: The published record leads to port 8443"),
+            ("0 0 443 .", '; Problem: The published record leads to port 443 of "."'),
+        ):
+            names.set([*hosts, f"_caldavs._tcp.example.org. SRV {data}", carddav])
+            calendars, contacts = dav_findings(server)
+            assert calendars.startswith(expected) and contacts.startswith("; OK")
+
+        server.add_domain("broken.test")
+        assert dav_findings(server, "broken.test")[0].startswith("; Problem: A DNS lookup failed")
+        server.ctl("tenant", "add", "shop", "shop.example")
+        assert "davs" not in server.ctl("domain", "dns", "shop.example").stdout
+
+
 @pytest.mark.parametrize("is_set_up", [True, False])
 def test_clients_are_told_of_calendars_only_after_the_set_up(tmp_path, is_set_up):
-    certificates.make(tmp_path, "mail.example.org")
-    settings = {"server.name": "mail.example.org", "domains": "example.org"}
-    settings |= {"tls.certificate": tmp_path / "certificate.pem", "tls.key": tmp_path / "key.pem"}
-    with Server(tmp_path, settings | ({"calendars.status_file": tmp_path / "status"} if is_set_up else {})) as server:
+    with with_tls(tmp_path, is_set_up=is_set_up) as server:
         server.settings["jmap.listen"] = f"127.0.0.1:{server.port('jmap')}"
         server.start()
         assert fetch(server, "GET", "/calendar/auth").status == (401 if is_set_up else 404)
