@@ -5,6 +5,7 @@ CREATE TABLE IF NOT EXISTS holdfast_user (
 	address text, -- NULL: Holdfast does not list the user
 	name text,
 	aliases text[] NOT NULL DEFAULT '{}',
+	shares_revoked_us bigint NOT NULL DEFAULT 0, -- the last lockdown that has been applied
 	saved_at timestamptz
 );
 

@@ -18,6 +18,7 @@ pytestmark = [pytest.mark.full, pytest.mark.timeout(3600)]
 
 HOST, PASSWORD = "mail.example.org", "a long password"
 ALICE, RENAMED, COLLEAGUE, GUEST = "alice@example.org", "smith@example.org", "o'brien@example.org", "guest@example.net"
+VICTIM = "victim@example.org"
 SET_UP, MANAGE = "/usr/share/holdfast/calendars/set-up", "/usr/share/holdfast/calendars/manage"
 CERTIFICATE = "/etc/holdfast/tls/fullchain.pem"
 CURL = f"curl -sS --cacert {CERTIFICATE} --interface 127.0.0.77"
@@ -120,18 +121,30 @@ def check_logins(office, alice):
     assert office.run(f"{local} http://127.0.0.1:20000/SOGo/dav/{event} || true") == "000"
 
 
-def check_lockdown(office, alice, colleague):
-    thief = office.add("victim@example.org")
-    event = f"{thief}/Calendar/personal/own.ics"
-    alone = re.sub(r"(ORGANIZER|ATTENDEE).*\n", "", meeting(12))
-    assert office.dav("victim@example.org", "PUT", event, alone)[0] == 201
-    for user in (alice, colleague):
-        assert office.dav("victim@example.org", "POST", f"{thief}/Calendar/personal/", SHARE.format(user))[0] == 204
+def check_lockdown(office: Office, alice: str, colleague: str) -> str:
+    """Returns the path of an event that the victim has shared again after the lockdown."""
+
+    def share() -> None:
+        for user in (alice, colleague):
+            assert office.dav(VICTIM, "POST", f"{victim}/Calendar/personal/", SHARE.format(user))[0] == 204
+
+    victim = office.add(VICTIM)
+    event = f"{victim}/Calendar/personal/own.ics"
+    assert office.dav(VICTIM, "PUT", event, re.sub(r"(ORGANIZER|ATTENDEE).*\n", "", meeting(12)))[0] == 201
+    share()
+    office.run(f"holdfastctl user lockdown {VICTIM} --keep-shares; {MANAGE} save all")
+    assert office.dav(VICTIM, "GET", event)[0] == 401
     assert office.dav(COLLEAGUE, "GET", event)[0] == 200
-    steps = office.run("holdfastctl user lockdown victim@example.org")
-    assert office.dav("victim@example.org", "GET", event)[0] == 401
-    office.run(re.search(rf"{MANAGE}\s+unshare\s+\S+", steps)[0].replace("\n", " "))
-    assert office.dav(COLLEAGUE, "GET", event)[0] in {403, 404}
+
+    office.run("systemctl stop holdfast-calendars-sync")
+    for command in ("lockdown", "password", "enable"):
+        office.run(f"holdfastctl user {command} {VICTIM}", PASSWORD)
+    office.run("systemctl start holdfast-calendars-sync")
+    until(lambda: office.dav(COLLEAGUE, "GET", event)[0] in {403, 404}, 60, 1)
+    share()
+    office.run(f"{MANAGE} save all")
+    assert office.dav(COLLEAGUE, "GET", event)[0] == 200
+    return event
 
 
 def check_rename(office, relay, alice, colleague):
@@ -191,9 +204,10 @@ def live_through(machine, relay):
     check_invitation(office, relay, alice, colleague)
     check_browser(COLLEAGUE, colleague)
     check_logins(office, alice)
-    check_lockdown(office, alice, colleague)
+    shared = check_lockdown(office, alice, colleague)
     check_rename(office, relay, alice, colleague)
     check_restore(office, alice)
+    assert office.dav(COLLEAGUE, "GET", shared)[0] == 200
     office.run("systemctl stop holdfast-calendars")
     machine.wait_for("holdfastctl health >health || true; grep 'calendar service is down' health")
     office.run("systemctl start holdfast-calendars")

@@ -21,6 +21,7 @@
 #include "mail/repair/repair.h"
 #include "users/directory/tenants/tenants.h"
 #include "admin/admin_login.h"
+#include "users/directory/calendar_service.h"
 
 /* The name in paths such as "v1/users/{address}". */
 #define NAME(request) ((request)->parts[2])
@@ -33,6 +34,8 @@ static const struct admin_field user_fields[] = {
 	{"created_us", ADMIN_TIME, "Creation time"},
 	{"has_left", ADMIN_BOOL, "Present if the user has left", ADMIN_OPTIONAL},
 	{"locked_down", ADMIN_BOOL, "Present if the user is locked down", ADMIN_OPTIONAL},
+	{"shares_revoked_us", ADMIN_TIME,
+		"With calendars: when a lockdown last revoked the user's shares", ADMIN_OPTIONAL},
 	{"name", ADMIN_TEXT, "With details: the name of the default identity", ADMIN_OPTIONAL},
 	{"used", ADMIN_OBJECT, "With details: current storage use", ADMIN_OPTIONAL,
 		.fields = admin_quota_fields},
@@ -55,6 +58,8 @@ static const struct admin_field whole_user_fields[] = {
 		ADMIN_OPTIONAL},
 	{"has_left", ADMIN_BOOL, "Present if the user has left", ADMIN_OPTIONAL},
 	{"locked_down", ADMIN_BOOL, "Present if the user is locked down", ADMIN_OPTIONAL},
+	{"shares_revoked_us", ADMIN_TIME,
+		"With calendars: when a lockdown last revoked the user's shares", ADMIN_OPTIONAL},
 	{"protected", ADMIN_BOOL, "Present if this caller may not change the user", ADMIN_OPTIONAL},
 	{"unfinished", ADMIN_TEXT, "A command that must be repeated: remove or delete-data",
 		ADMIN_OPTIONAL},
@@ -137,12 +142,14 @@ struct error *admin_end_sessions(struct admin_request *request, struct account_i
 
 static json_t *user_json(struct op *op, const struct user_info *user)
 {
-	return json_pack("{s:o, s:s, s:b, s:o, s:I, s:o*, s:o*}", "address",
+	const bool shows_revocation = user->shares_revoked_us && calendars_are_set_up();
+	return json_pack("{s:o, s:s, s:b, s:o, s:I, s:o*, s:o*, s:o*}", "address",
 		admin_json_text(user->address), "account",
 		uuid_text(&op->arena, user->account.uuid), "enabled", user->is_enabled, "quota",
 		admin_quota_json(user->quota), "created_us", (json_int_t)user->created_us,
 		"has_left", user->has_left ? json_true() : NULL, "locked_down",
-		user->is_locked_down ? json_true() : NULL);
+		user->is_locked_down ? json_true() : NULL, "shares_revoked_us",
+		shows_revocation ? json_integer((json_int_t)user->shares_revoked_us) : NULL);
 }
 
 static void list_user(

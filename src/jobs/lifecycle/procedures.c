@@ -459,6 +459,18 @@ static struct error *end_other_forward(
 	return ways_end(op, &other, ON_LOCKDOWN, ~(1U << WAY_FORWARD), procedure);
 }
 
+/* The mark is also set while calendars are off, because their data stays and may be used again. */
+static struct error *revoke_calendar_shares(
+	struct op *op, const struct lifecycle *life, struct procedure *procedure)
+{
+	if (calendars_are_set_up())
+		procedure_describe(op, procedure,
+			"Revoke the shares of calendars and address books within a minute.");
+	return procedure->is_preview
+		       ? NULL
+		       : user_mark_shares_as_revoked(op, life->accounts, life->user.address);
+}
+
 struct error *lifecycle_lock_down(
 	struct op *op, const struct lifecycle *life, bool keeps_shares, struct procedure *procedure)
 {
@@ -468,18 +480,15 @@ struct error *lifecycle_lock_down(
 	struct error *err = disable(op, life, procedure);
 	err = first_of(err, ways_end(op, life, ON_LOCKDOWN, kept, procedure));
 	err = first_of(err, end_other_forward(op, life, procedure));
-	if (!keeps_shares)
+	if (!keeps_shares) {
+		err = first_of(err, revoke_calendar_shares(op, life, procedure));
 		err = first_of(err, given_rights_take_back(op, life, procedure));
+	}
 	err = first_of(err, hold_queued_mail(op, life, procedure));
 	err = first_of(err, cover_delegations(op, life, procedure));
 	/* The mark comes last, so that it is never shown while a way in may remain. */
 	if (!err && !procedure->is_preview)
 		err = user_mark_as_locked_down(op, life->accounts, life->user.address);
-	if (!keeps_shares && calendars_are_set_up())
-		procedure_describe(op, procedure,
-			"You must revoke the shares of calendars and address books: "
-			"/usr/share/holdfast/calendars/manage unshare %s",
-			uuid_text(&op->arena, life->user.account.uuid));
 	name_server_rights(op, life, procedure);
 	err = first_of(err, name_other_passwords(op, life, procedure));
 	return unfinished(op, procedure, first_of(err, name_older_tokens(op, life, procedure)));

@@ -31,7 +31,8 @@ ROW(user_row, user,
 	COLUMN(user, renamed_from, COLUMN_TEXT),
 	COLUMN(user, renamed_us, COLUMN_U64),
 	COLUMN(user, send_as, COLUMN_BYTES),
-	COLUMN(user, is_locked_down, COLUMN_U8));
+	COLUMN(user, is_locked_down, COLUMN_U8),
+	COLUMN(user, shares_revoked_us, COLUMN_U64));
 
 ROW(domain_row, domain,
 	COLUMN(domain, revision, COLUMN_U32),

@@ -42,6 +42,8 @@ struct user {
 	 * them. */
 	struct slice send_as;
 	uint8_t is_locked_down; /* disabled by `user lockdown`; from feature level 9 on */
+	/* From feature level 9 on: when a lockdown last revoked the user's shares, or 0. */
+	uint64_t shares_revoked_us;
 };
 
 extern const struct table user_table;

@@ -151,6 +151,7 @@ struct user_info {
 	bool has_confirmed_rights;
 	bool has_left;                    /* user_mark_as_left */
 	bool is_locked_down;              /* user_mark_as_locked_down */
+	uint64_t shares_revoked_us;       /* user_mark_shares_as_revoked */
 	bool is_locked;                   /* disabled by the operator */
 	struct account_id former_account; /* not nil: see replacement.h */
 };
@@ -269,6 +270,10 @@ MUST_CHECK struct error *user_mark_as_left(
 	struct op *op, struct accounts *accounts, struct slice address);
 /* Records why the user is disabled, for the console. The mark lasts until the user is enabled. */
 MUST_CHECK struct error *user_mark_as_locked_down(
+	struct op *op, struct accounts *accounts, struct slice address);
+/* Records the time for the calendar service, which keeps shares of its own. The time outlasts the
+ * lockdown, because that service may read it only after the user is enabled again. */
+MUST_CHECK struct error *user_mark_shares_as_revoked(
 	struct op *op, struct accounts *accounts, struct slice address);
 MUST_CHECK struct error *user_confirm_rights(
 	struct op *op, struct accounts *accounts, struct slice address);

@@ -14,6 +14,7 @@
 
 #include "base/clock.h"
 #include "storage/engine/reserve.h"
+#include "storage/engine/rows.h"
 #include "storage/schema/feature_level.h"
 #include "mail/maildrop/maildrop.h"
 #include "mail/store/account/mover.h"
@@ -281,7 +282,7 @@ struct editing {
 	const struct quota_limits *quota;
 	const bool *enabled;
 	bool locks, is_by_tenant;
-	bool marks_as_left, marks_as_locked_down, confirms_rights;
+	bool marks_as_left, marks_as_locked_down, revokes_shares, confirms_rights;
 	bool leave;
 	bool remove;
 	bool is_last_step; /* of the removal */
@@ -324,6 +325,8 @@ static struct error *edit_user(struct op *op, void *row, bool found, void *conte
 	user->has_left = user->state == USER_DISABLED && (user->has_left || editing->marks_as_left);
 	user->is_locked_down = user->state == USER_DISABLED &&
 			       (user->is_locked_down || editing->marks_as_locked_down);
+	if (editing->revokes_shares)
+		user->shares_revoked_us = rows_version_above(user->shares_revoked_us);
 	user->has_confirmed_rights |= editing->confirms_rights;
 	editing->account.uuid = user->account_id;
 	return NULL;
@@ -546,6 +549,14 @@ struct error *user_mark_as_locked_down(
 					       : NULL;
 }
 
+struct error *user_mark_shares_as_revoked(
+	struct op *op, struct accounts *accounts, struct slice address)
+{
+	struct editing editing = {.revokes_shares = true};
+	return features_allow(FEATURE_LEVEL_9) ? change_user(op, accounts, address, &editing)
+					       : NULL;
+}
+
 struct error *user_confirm_rights(struct op *op, struct accounts *accounts, struct slice address)
 {
 	return change_user(op, accounts, address, &(struct editing){.confirms_rights = true});
@@ -585,6 +596,7 @@ static void fill_info(struct slice name, const struct user *user, struct user_in
 		.is_locked = user->is_locked,
 		.has_left = user->has_left,
 		.is_locked_down = user->is_locked_down,
+		.shares_revoked_us = user->shares_revoked_us,
 		.former_account.uuid = user->former_account};
 }
 

@@ -1,7 +1,6 @@
 """What Holdfast does for the calendar service. tests/release/test_calendars.py runs the service itself."""
 
 import base64
-import json
 import os
 import pathlib
 import plistlib
@@ -72,8 +71,27 @@ def test_a_login_names_the_account_until_the_lockdown(site):
     limited = site.ctl_json("app-password", "create", user, "script", "--only", "jmap")["password"]
     assert (log_in(site, user, phone).status, log_in(site, user, limited).status) == (200, 401)
 
-    assert f"manage unshare {account}" in json.dumps(site.ctl_json("user", "lockdown", user))
+    site.ctl("user", "lockdown", user)
     assert log_in(site, user).status == log_in(site, user, phone).status == 401
+
+
+def test_each_lockdown_that_revokes_shares_stays_listed(site: Server) -> None:
+    def revoked_us(address: str) -> int:
+        [entry] = (one for one in control.get(site.data, "/v1/users")["users"] if one["address"] == address)
+        return int(entry.get("shares_revoked_us", 0))
+
+    user, renamed = "victim@example.org", "renamed@example.org"
+    site.add_user(user)
+    assert "calendars" in site.ctl("user", "lockdown", user, "--dry-run").stdout
+    assert "calendars" not in site.ctl("user", "lockdown", user, "--keep-shares").stdout
+    assert not revoked_us(user)
+    site.ctl("user", "lockdown", user)
+    first = revoked_us(user)
+    site.ctl("user", "enable", user)
+    site.ctl("user", "rename", user, renamed)
+    assert revoked_us(renamed) == first > 0
+    site.ctl("user", "lockdown", renamed)
+    assert revoked_us(renamed) > first
 
 
 def test_a_tenants_user_is_refused(site):
