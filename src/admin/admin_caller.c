@@ -14,6 +14,7 @@
 #include "admin/admin_self_service.h"
 #include "admin/users/admin_phone.h"
 #include "users/auth/admin_token.h"
+#include "users/directory/calendar_service.h"
 #include "users/directory/tenants/tenants.h"
 
 METRIC_COUNTER(refused, "admin_tokens_refused_total", "HTTP requests with an invalid token");
@@ -154,6 +155,8 @@ static const struct admin_field caller_fields[] = {
 	{"tenant", ADMIN_TEXT, "The tenant that the caller is restricted to instead",
 		ADMIN_OPTIONAL},
 	{"suspended", ADMIN_BOOL, "Present if the caller's tenant is suspended", ADMIN_OPTIONAL},
+	{"calendars", ADMIN_BOOL, "Present on the self-service listener if the user has calendars",
+		ADMIN_OPTIONAL},
 	{"routes", ADMIN_TEXTS, "The routes that the caller may use, each as a method and a path"},
 	{0},
 };
@@ -193,6 +196,13 @@ static struct error *get_caller(struct admin_request *request)
 			&request->op, request->context->accounts, domain, &is_suspended));
 	if (is_suspended)
 		json_object_set_new(request->answer, "suspended", json_true());
+
+	bool has_calendars = false;
+	if (request->is_self_service)
+		TRY(calendars_are_offered(
+			&request->op, request->context->accounts, caller->name, &has_calendars));
+	if (has_calendars)
+		json_object_set_new(request->answer, "calendars", json_true());
 
 	for (size_t i = 0; (route = admin_route_at(i)); i++) {
 		bool may;

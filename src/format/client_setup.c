@@ -10,7 +10,6 @@
 #define XML_DECLARATION "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
 #define AUTODISCOVER_SCHEMAS "http://schemas.microsoft.com/exchange/autodiscover/"
 #define LOGIN_MAX 320
-#define DAV_PATH "/SOGo/dav/"
 
 size_t client_setup_names(struct arena *arena, const struct client_setup *setup,
 	struct slice domain, struct slice ret_names[static CLIENT_NAMES_MAX])
@@ -23,18 +22,6 @@ size_t client_setup_names(struct arena *arena, const struct client_setup *setup,
 			ret_names[count++] = slice_from_cstr(
 				arena_printf(arena, "%s." SLICE_FMT, labels[i], SLICE_ARG(domain)));
 	return count;
-}
-
-static void put_dav_server(
-	struct buf *out, const struct client_setup *setup, const char *element, const char *type)
-{
-	buf_printf(out,
-		"  <%s type=\"%s\">\n"
-		"    <username>%%EMAILADDRESS%%</username>\n"
-		"    <authentication>http-basic</authentication>\n"
-		"    <serverURL>https://" SLICE_FMT DAV_PATH "</serverURL>\n"
-		"  </%s>\n",
-		element, type, SLICE_ARG(setup->host), element);
 }
 
 /* The client fills in the placeholders. Thunderbird for Android refuses one in the id. */
@@ -68,12 +55,7 @@ const char *client_setup_autoconfig(struct arena *arena, const struct client_set
 				"    </%s>\n",
 				services[i].element, services[i].type, SLICE_ARG(setup->host),
 				setup->ports[i], services[i].socket, services[i].element);
-	buf_append(&out, SLICE("  </emailProvider>\n"));
-	if (setup->has_calendars) {
-		put_dav_server(&out, setup, "addressBook", "carddav");
-		put_dav_server(&out, setup, "calendar", "caldav");
-	}
-	buf_append(&out, SLICE("</clientConfig>\n"));
+	buf_append(&out, SLICE("  </emailProvider>\n</clientConfig>\n"));
 	return arena_cstr(arena, buf_as_slice(&out));
 }
 
@@ -133,8 +115,6 @@ static void put_apple_dav(struct arena *arena, struct buf *out, const struct cli
 		"    <key>%sPort</key><integer>443</integer>\n"
 		"    <key>%sUseSSL</key><true/>\n",
 		protocol, protocol);
-	if (!login)
-		return;
 	put_apple_text(out, arena_printf(arena, "%sAccountDescription", protocol), login->address);
 	put_apple_text(out, arena_printf(arena, "%sUsername", protocol), login->address);
 	put_apple_text(out, arena_printf(arena, "%sPassword", protocol), login->password);
@@ -150,6 +130,9 @@ static bool is_login_text(struct slice text)
 
 bool client_login_parse(struct arena *arena, struct slice text, struct client_login *ret_login)
 {
+	ret_login->has_calendars = slice_ends_with(text, SLICE(CLIENT_LOGIN_CALENDARS));
+	if (ret_login->has_calendars)
+		text.len -= strlen(CLIENT_LOGIN_CALENDARS);
 	size_t dot = slice_find_char(text, '.');
 	if (dot >= text.len)
 		return false;
@@ -177,7 +160,7 @@ const char *client_setup_apple_profile(
 	put_apple_server(&out, setup, "Outgoing", CLIENT_SUBMISSION_TLS);
 	buf_append(&out, SLICE("    <key>EmailAccountType</key><string>EmailTypeIMAP</string>\n"
 			       "    <key>OutgoingPasswordSameAsIncomingPassword</key><true/>\n"));
-	if (setup->has_calendars) {
+	if (login && login->has_calendars) {
 		put_apple_dav(arena, &out, setup, "CalDAV", "com.apple.caldav.account", login);
 		put_apple_dav(arena, &out, setup, "CardDAV", "com.apple.carddav.account", login);
 	}

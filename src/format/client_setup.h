@@ -22,7 +22,6 @@ struct client_setup {
 	unsigned ports[CLIENT_SERVICE_COUNT]; /* 0: there is no such listener */
 	const char *sts_id;                   /* of the MTA-STS policy; NULL: none is served */
 	const char *mx_hosts; /* separated by commas, and perhaps with wildcards; may be NULL */
-	bool has_calendars;   /* the host serves CalDAV and CardDAV on port 443 */
 };
 
 #define CLIENT_NAMES_MAX 3
@@ -36,9 +35,13 @@ const char *client_setup_autoconfig(struct arena *arena, const struct client_set
 
 struct client_login {
 	struct slice address, password;
+	bool has_calendars; /* the host serves this user CalDAV and CardDAV on port 443 */
 };
 
-/* Reads "PASSWORD.ADDRESS", with the address in base64url, as in the link for a phone. */
+#define CLIENT_LOGIN_CALENDARS ".dav"
+
+/* Reads "PASSWORD.ADDRESS", with the address in base64url, as in the link for a phone.
+ * CLIENT_LOGIN_CALENDARS may follow. */
 bool client_login_parse(struct arena *arena, struct slice text, struct client_login *ret_login);
 
 #define APPLE_PROFILE_TYPE "application/x-apple-aspen-config"

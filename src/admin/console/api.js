@@ -1,6 +1,6 @@
 /* Requests to the server that this page came from, and what the caller may request. */
 
-/** @typedef {{name: string, role: string, domain: ?string, tenant?: string, routes: string[]}} Caller */
+/** @typedef {{name: string, role: string, domain: ?string, tenant?: string, calendars?: boolean, routes: string[]}} Caller */
 
 export class Problem extends Error {
 	/**

@@ -1,7 +1,7 @@
 /* The settings for mail programs, and the QR code that takes them to a phone. */
 
 import { action } from "./action.js";
-import { path } from "./api.js";
+import { caller, path } from "./api.js";
 import { closeButton, openOneTimeDialog } from "./dialog.js";
 import { buttons, copyable, facts, make, panel } from "./dom.js";
 import { qrCode } from "./qr_code.js";
@@ -16,8 +16,8 @@ export async function fetchXml(url) {
 	return response.ok ? new DOMParser().parseFromString(await response.text(), "text/xml") : null;
 }
 
-/** @param {string} address */
-export async function settingsList(address) {
+/** @type {(address: string, hasCalendars?: boolean) => Promise<HTMLElement>} */
+export async function settingsList(address, hasCalendars) {
 	const file = await fetchXml("/mail/config-v1.1.xml");
 	if (!file)
 		return make("p", {}, t("Ask your administrator for the settings."));
@@ -26,9 +26,9 @@ export async function settingsList(address) {
 		const [host, port, socket] = ["hostname", "port", "socketType"].map((name) => file.querySelector(`[type=${type}] ${name}`)?.textContent);
 		return Boolean(host) && [title, `${host}, port ${port}, ${socket === "SSL" ? "SSL/TLS" : socket}`];
 	};
-	const dav = file.querySelector("calendar serverURL")?.textContent;
+	const dav = `https://${file.querySelector("emailProvider")?.id}/SOGo/dav/`;
 	return facts(["User name", address], row("Incoming (IMAP)", "imap"), row("Incoming (POP3)", "pop3"), row("Outgoing (SMTP)", "smtp"),
-		dav ? ["Calendars and contacts (CalDAV, CardDAV)", dav] : false);
+		hasCalendars ? ["Calendars and contacts (CalDAV, CardDAV)", dav] : false);
 }
 
 /** @type {(address: string, primary?: boolean) => ?HTMLElement} */
@@ -47,4 +47,4 @@ export const phoneAction = (address, primary) => action({ id: "set-up-phone", la
 
 /** @param {string} address */
 export const clientSetupPanel = async (address) => panel("Mail programs", "Most programs find these settings from your address.",
-	phoneAction(address, true), await settingsList(address));
+	phoneAction(address, true), await settingsList(address, caller.calendars));

@@ -1,11 +1,10 @@
-/* The page that the QR code opens on a phone. Its fragment is "PASSWORD.ADDRESS", with the address in base64url. */
+/* The page that the QR code opens on a phone. Its fragment is "PASSWORD.ADDRESS", with the address in base64url. ".dav" follows if the user has calendars. */
 
 import { fetchXml, settingsList } from "./client_setup.js";
 import { byId, copyable, fill, heading, make, panel } from "./dom.js";
 import { chooseLanguage, t } from "./texts.js";
 
-/** @param {string} login */
-async function applePanel(login) {
+async function applePanel() {
 	if (!await fetchXml("/mail/apple.mobileconfig"))
 		return null;
 	const href = "/mail.mobileconfig";
@@ -30,13 +29,14 @@ function decoded(text) {
 const KEY = "holdfast-phone";
 if (location.hash)
 	sessionStorage.setItem(KEY, location.hash.slice(1));
-const [password, encoded = ""] = (sessionStorage.getItem(KEY) ?? "").split(".");
+const login = sessionStorage.getItem(KEY) ?? "";
+const [password, encoded = "", extra] = login.split(".");
 const address = decoded(encoded);
 history.replaceState(null, "", location.pathname);
 await chooseLanguage();
 fill(byId("main"), !address ? make("p", { class: "problem" }, t("This link is incomplete. Set up the phone again.")) : [
 	heading(address),
-	await applePanel(`${password}.${encoded}`),
+	await applePanel(),
 	panel("Android and other apps", "Add an account of the type IMAP or “Other”, with your address and this password.", null,
-		copyable("password", password), await settingsList(address)),
+		copyable("password", password), await settingsList(address, extra === "dav")),
 ]);

@@ -3,6 +3,7 @@
 #include "admin/users/admin_phone.h"
 
 #include "users/auth/token.h"
+#include "users/directory/calendar_service.h"
 #include "format/client_setup.h"
 #include "format/text/base64url.h"
 #include "admin/admin_qr_code.h"
@@ -28,20 +29,23 @@ static struct error *set_up_phone(struct admin_request *request)
 	struct user_info user;
 	struct uuid id;
 	struct slice password;
+	bool has_calendars;
 	if (!admin_sets_up_phones(request->context))
 		return op_fail(op, ERR_INVALID,
 			"setting up a phone requires admin.self_service_listen_tls and "
 			"autoconfig.enabled; create an app password instead");
 	TRY(admin_path_user(request, &user));
+	TRY(calendars_are_offered(op, request->context->accounts, user.address, &has_calendars));
 	TRY(token_create(op, request->context->accounts, user.account,
 		(struct user_token){
 			.kind = TOKEN_APP_PASSWORD, .name = admin_text_field(request, "name")},
 		&id, &password));
 	/* A browser does not send the fragment, so no proxy logs it. */
 	const char *url =
-		arena_printf(&op->arena, "https://" SLICE_FMT ":%u/phone.html#" SLICE_FMT ".%s",
+		arena_printf(&op->arena, "https://" SLICE_FMT ":%u/phone.html#" SLICE_FMT ".%s%s",
 			SLICE_ARG(clients->host), clients->ports[CLIENT_SELF_SERVICE_TLS],
-			SLICE_ARG(password), base64url_encode(&op->arena, user.address));
+			SLICE_ARG(password), base64url_encode(&op->arena, user.address),
+			has_calendars ? CLIENT_LOGIN_CALENDARS : "");
 	request->answer = json_pack("{s:s, s:o, s:s, s:o}", "id", uuid_text(&op->arena, id),
 		"password", admin_json_text(password), "url", url, "qr_code", admin_qr_code(url));
 	return NULL;

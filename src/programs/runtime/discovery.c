@@ -7,7 +7,6 @@
 #include "base/buf.h"
 #include "base/digest.h"
 #include "users/directory/account.h"
-#include "users/directory/calendar_service.h"
 #include "net/endpoint.h"
 #include "net/net.h"
 
@@ -114,7 +113,6 @@ struct error *discovery_setup(
 	uint8_t digest[SHA256_SIZE];
 	char hex[SHA256_HEX_SIZE + 1];
 	*ret_setup = (struct client_setup){.host = find_host(op, config), .mx_hosts = discovery.mx};
-	ret_setup->has_calendars = calendars_are_set_up();
 	for (enum client_service i = 0; i < CLIENT_SERVICE_COUNT; i++)
 		TRY(find_port(op, config, i, &ret_setup->ports[i]));
 	if (!discovery.sts_mode)

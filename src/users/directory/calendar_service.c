@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/text_file.h"
+#include "users/directory/tenants/tenants.h"
 
 #define SILENCE_MAX_S 300
 #define STATUS_MAX 65536
@@ -21,6 +22,18 @@ const size_t calendar_setting_count = ARRAY_SIZE(calendar_settings);
 bool calendars_are_set_up(void)
 {
 	return status_file != NULL;
+}
+
+struct error *calendars_are_offered(
+	struct op *op, struct accounts *accounts, struct slice address, bool *ret_are)
+{
+	struct slice tenant;
+	*ret_are = false;
+	if (!calendars_are_set_up())
+		return NULL;
+	TRY(tenant_of(op, accounts, address, &tenant));
+	*ret_are = !tenant.len;
+	return NULL;
 }
 
 void calendars_find_faults(struct op *op, struct health_report *report)

@@ -4,11 +4,16 @@
 
 #include "base/health.h"
 #include "base/setting.h"
+#include "users/directory/account.h"
 
 extern const struct setting calendar_settings[];
 extern const size_t calendar_setting_count;
 
 bool calendars_are_set_up(void);
+
+/* Calendars are offered to a user if they are set up and the user is not a tenant's. */
+MUST_CHECK struct error *calendars_are_offered(
+	struct op *op, struct accounts *accounts, struct slice address, bool *ret_are);
 
 /* Adds the problems that the service reports, or that it has stopped reporting. */
 void calendars_find_faults(struct op *op, struct health_report *report);

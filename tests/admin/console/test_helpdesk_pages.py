@@ -1,12 +1,13 @@
 """The helpdesk's jobs in Chromium, on a server that is in use."""
 
+import pathlib
 import plistlib
 import subprocess
 
 import pytest
 
 from support import totp
-from support.console import MARKUP, PHONE, admin
+from support.console import MARKUP, PHONE, Page, admin
 from support.logins import log_in
 from support.name_server import NameServer
 from support.page import TOKEN, sign_in
@@ -245,6 +246,27 @@ def test_a_user_sets_up_a_phone(page, office, tmp_path):
     until((tmp_path / "mail.mobileconfig").exists)
     [account] = plistlib.loads((tmp_path / "mail.mobileconfig").read_bytes())["PayloadContent"]
     office.imap(account["IncomingMailServerUsername"], account["IncomingPassword"], tls=True).logout()
+
+
+def test_calendars_are_shown_only_to_users_who_have_them(page: Page, tmp_path: pathlib.Path) -> None:
+    trusted_certificate(tmp_path)
+    settings = {"server.name": "mail.example.org", "domains": "example.org"}
+    settings |= {"calendars.status_file": tmp_path / "status"}
+    settings |= {"tls.certificate": tmp_path / "certificate.pem", "tls.key": tmp_path / "key.pem"}
+    with Server(tmp_path, settings) as server:
+        server.settings["admin.self_service_listen_tls"] = f"127.0.0.1:{server.port('self_service_tls')}"
+        server.start()
+        server.ctl("tenant", "add", "shop", "shop.example")
+        for user in (ALICE, "ann@shop.example"):
+            server.add_user(user)
+            own_page(page, server, user)
+            page.shows("User name")
+            assert ("https://mail.example.org/SOGo/dav/" in page.text()) == (user == ALICE)
+            page.submit("set-up-phone")
+            page.shows("Scan this", "dialog")
+            page.browser.get(page.all("#this-device")[0].get_attribute("href").replace("mail.example.org", "127.0.0.1"))
+            page.shows("Android and other apps")
+            assert ("https://mail.example.org/SOGo/dav/" in page.text()) == (user == ALICE)
 
 
 def test_a_phone_gets_a_link_for_itself(page, office):

@@ -1,6 +1,9 @@
 """What Holdfast does for the calendar service. tests/release/test_calendars.py runs the service itself."""
 
 import base64
+import contextlib
+import http.client
+import json
 import os
 import pathlib
 import plistlib
@@ -149,17 +152,39 @@ def test_the_srv_records_are_checked(tmp_path: pathlib.Path) -> None:
         assert "davs" not in server.ctl("domain", "dns", "shop.example").stdout
 
 
+def self_service(server: Server, path: str, headers: dict[str, str]) -> bytes:
+    connection = http.client.HTTPSConnection("127.0.0.1", server.port("self_service_tls"), context=server.tls_context())
+    with contextlib.closing(connection):
+        connection.request("GET", path, headers=headers)
+        response = connection.getresponse()
+        assert response.status == 200
+        return response.read()
+
+
 @pytest.mark.parametrize("is_set_up", [True, False])
-def test_clients_are_told_of_calendars_only_after_the_set_up(tmp_path, is_set_up):
-    with with_tls(tmp_path, is_set_up=is_set_up) as server:
+def test_only_users_who_can_log_in_are_told_of_calendars(tmp_path: pathlib.Path, is_set_up: bool) -> None:
+    with NameServer() as dns, with_tls(tmp_path, is_set_up=is_set_up) as server:
+        server.settings |= dns.settings()
         server.settings["jmap.listen"] = f"127.0.0.1:{server.port('jmap')}"
+        server.settings["admin.self_service_listen_tls"] = f"127.0.0.1:{server.port('self_service_tls')}"
         server.start()
+        server.ctl("tenant", "add", "shop", "shop.example")
         assert fetch(server, "GET", "/calendar/auth").status == (401 if is_set_up else 404)
-        assert ("_carddavs._tcp.example.org." in server.ctl("domain", "dns", "example.org").stdout) == is_set_up
-        assert (b'<calendar type="caldav">' in fetch(server, "GET", "/mail/config-v1.1.xml").body) == is_set_up
-        payloads = plistlib.loads(fetch(server, "GET", "/mail/apple.mobileconfig").body)["PayloadContent"]
-        hosts = [one.get("CalDAVHostName") or one["CardDAVHostName"] for one in payloads[1:]]
-        assert hosts == ["mail.example.org"] * 2 * is_set_up
+        assert len(dav_findings(server)) == 2 * is_set_up
+        # These documents are the same for all users.
+        assert b"dav" not in fetch(server, "GET", "/mail/config-v1.1.xml").body
+        assert b"dav" not in fetch(server, "GET", "/mail/apple.mobileconfig").body
+
+        for user, has_calendars in ((ALICE, is_set_up), ("ann@shop.example", False)):
+            server.add_user(user)
+            caller = json.loads(self_service(server, "/v1/caller", {"Authorization": basic(user, PASSWORD)}))
+            assert caller.get("calendars", False) == has_calendars
+            made = control.request(server.data, "POST", f"/v1/users/{user}/phones", {"name": "phone"})[1]
+            url = json.loads(made)["url"]
+            cookie = {"Cookie": f"holdfast-phone={url.partition('#')[2]}"}
+            mail, *others = plistlib.loads(self_service(server, "/mail.mobileconfig", cookie))["PayloadContent"]
+            names = [one.get("CalDAVUsername") or one["CardDAVUsername"] for one in others]
+            assert (mail["EmailAddress"], names) == (user, [user] * 2 * has_calendars)
 
 
 def test_copies_are_backed_up_held_and_erased_with_the_mail(tmp_path):
