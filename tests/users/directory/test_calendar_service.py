@@ -1,8 +1,11 @@
 """What Holdfast does for the calendar service. tests/release/test_calendars.py runs the service itself."""
 
 import base64
+import contextlib
+import http.client
 import json
 import os
+import pathlib
 import plistlib
 import random
 import uuid
@@ -13,6 +16,7 @@ from support import certificates, control
 from support.backups import back_up, backing_up, health, restored, with_users
 from support.erasure import erase_after
 from support.jmap import fetch
+from support.name_server import NameServer
 from support.server import PASSWORD, Server
 
 ALICE, BOB = "alice@example.org", "bob@example.org"
@@ -70,8 +74,27 @@ def test_a_login_names_the_account_until_the_lockdown(site):
     limited = site.ctl_json("app-password", "create", user, "script", "--only", "jmap")["password"]
     assert (log_in(site, user, phone).status, log_in(site, user, limited).status) == (200, 401)
 
-    assert f"manage unshare {account}" in json.dumps(site.ctl_json("user", "lockdown", user))
+    site.ctl("user", "lockdown", user)
     assert log_in(site, user).status == log_in(site, user, phone).status == 401
+
+
+def test_each_lockdown_that_revokes_shares_stays_listed(site: Server) -> None:
+    def revoked_us(address: str) -> int:
+        [entry] = (one for one in control.get(site.data, "/v1/users")["users"] if one["address"] == address)
+        return int(entry.get("shares_revoked_us", 0))
+
+    user, renamed = "victim@example.org", "renamed@example.org"
+    site.add_user(user)
+    assert "calendars" in site.ctl("user", "lockdown", user, "--dry-run").stdout
+    assert "calendars" not in site.ctl("user", "lockdown", user, "--keep-shares").stdout
+    assert not revoked_us(user)
+    site.ctl("user", "lockdown", user)
+    first = revoked_us(user)
+    site.ctl("user", "enable", user)
+    site.ctl("user", "rename", user, renamed)
+    assert revoked_us(renamed) == first > 0
+    site.ctl("user", "lockdown", renamed)
+    assert revoked_us(renamed) > first
 
 
 def test_a_tenants_user_is_refused(site):
@@ -92,20 +115,76 @@ def test_health_repeats_the_services_report_and_notices_its_silence(site):
     status.write_text("")
 
 
-@pytest.mark.parametrize("is_set_up", [True, False])
-def test_clients_are_told_of_calendars_only_after_the_set_up(tmp_path, is_set_up):
-    certificates.make(tmp_path, "mail.example.org")
+def with_tls(folder: pathlib.Path, *, is_set_up: bool = True) -> Server:
+    certificates.make(folder, "mail.example.org")
     settings = {"server.name": "mail.example.org", "domains": "example.org"}
-    settings |= {"tls.certificate": tmp_path / "certificate.pem", "tls.key": tmp_path / "key.pem"}
-    with Server(tmp_path, settings | ({"calendars.status_file": tmp_path / "status"} if is_set_up else {})) as server:
-        server.settings["jmap.listen"] = f"127.0.0.1:{server.port('jmap')}"
+    settings |= {"tls.certificate": folder / "certificate.pem", "tls.key": folder / "key.pem"}
+    return Server(folder, settings | ({"calendars.status_file": folder / "status"} if is_set_up else {}))
+
+
+def dav_findings(server: Server, domain: str = "example.org") -> list[str]:
+    lines = server.ctl("domain", "dns", domain, "--check", check=False).stdout.splitlines()
+    return [lines[at + 1] for at, line in enumerate(lines) if "davs._tcp." in line and " IN SRV " in line]
+
+
+def test_the_srv_records_are_checked(tmp_path: pathlib.Path) -> None:
+    hosts = ["mail.example.org. A 192.0.2.25", "alias.test. A 192.0.2.25", "other.test. A 192.0.2.99"]
+    with NameServer(hosts, bogus=["_tcp.broken.test"]) as names, with_tls(tmp_path) as server:
+        server.settings |= names.settings()
         server.start()
+        assert [finding.startswith("; Problem: There is no such") for finding in dav_findings(server)] == [True] * 2
+        printed = server.ctl("domain", "dns", "example.org").stdout.splitlines()
+        caldav, carddav = (line.replace(" IN ", " ") for line in printed if "davs._tcp." in line)
+        for data, expected in (
+            (caldav.partition(" SRV ")[2], "; OK"),
+            ("5 0 443 alias.test.", "; OK"),
+            ("0 1 443 other.test.", '; Problem: The published record leads to port 443 of "other.test."'),
+            ("0 1 8443 mail.example.org.", "; Problem: The published record leads to port 8443"),
+            ("0 0 443 .", '; Problem: The published record leads to port 443 of "."'),
+        ):
+            names.set([*hosts, f"_caldavs._tcp.example.org. SRV {data}", carddav])
+            calendars, contacts = dav_findings(server)
+            assert calendars.startswith(expected) and contacts.startswith("; OK")
+
+        server.add_domain("broken.test")
+        assert dav_findings(server, "broken.test")[0].startswith("; Problem: A DNS lookup failed")
+        server.ctl("tenant", "add", "shop", "shop.example")
+        assert "davs" not in server.ctl("domain", "dns", "shop.example").stdout
+
+
+def self_service(server: Server, path: str, headers: dict[str, str]) -> bytes:
+    connection = http.client.HTTPSConnection("127.0.0.1", server.port("self_service_tls"), context=server.tls_context())
+    with contextlib.closing(connection):
+        connection.request("GET", path, headers=headers)
+        response = connection.getresponse()
+        assert response.status == 200
+        return response.read()
+
+
+@pytest.mark.parametrize("is_set_up", [True, False])
+def test_only_users_who_can_log_in_are_told_of_calendars(tmp_path: pathlib.Path, is_set_up: bool) -> None:
+    with NameServer() as dns, with_tls(tmp_path, is_set_up=is_set_up) as server:
+        server.settings |= dns.settings()
+        server.settings["jmap.listen"] = f"127.0.0.1:{server.port('jmap')}"
+        server.settings["admin.self_service_listen_tls"] = f"127.0.0.1:{server.port('self_service_tls')}"
+        server.start()
+        server.ctl("tenant", "add", "shop", "shop.example")
         assert fetch(server, "GET", "/calendar/auth").status == (401 if is_set_up else 404)
-        assert ("_carddavs._tcp.example.org." in server.ctl("domain", "dns", "example.org").stdout) == is_set_up
-        assert (b'<calendar type="caldav">' in fetch(server, "GET", "/mail/config-v1.1.xml").body) == is_set_up
-        payloads = plistlib.loads(fetch(server, "GET", "/mail/apple.mobileconfig").body)["PayloadContent"]
-        hosts = [one.get("CalDAVHostName") or one["CardDAVHostName"] for one in payloads[1:]]
-        assert hosts == ["mail.example.org"] * 2 * is_set_up
+        assert len(dav_findings(server)) == 2 * is_set_up
+        # These documents are the same for all users.
+        assert b"dav" not in fetch(server, "GET", "/mail/config-v1.1.xml").body
+        assert b"dav" not in fetch(server, "GET", "/mail/apple.mobileconfig").body
+
+        for user, has_calendars in ((ALICE, is_set_up), ("ann@shop.example", False)):
+            server.add_user(user)
+            caller = json.loads(self_service(server, "/v1/caller", {"Authorization": basic(user, PASSWORD)}))
+            assert caller.get("calendars", False) == has_calendars
+            made = control.request(server.data, "POST", f"/v1/users/{user}/phones", {"name": "phone"})[1]
+            url = json.loads(made)["url"]
+            cookie = {"Cookie": f"holdfast-phone={url.partition('#')[2]}"}
+            mail, *others = plistlib.loads(self_service(server, "/mail.mobileconfig", cookie))["PayloadContent"]
+            names = [one.get("CalDAVUsername") or one["CardDAVUsername"] for one in others]
+            assert (mail["EmailAddress"], names) == (user, [user] * 2 * has_calendars)
 
 
 def test_copies_are_backed_up_held_and_erased_with_the_mail(tmp_path):
