@@ -64,7 +64,8 @@ struct error *calendar_copy_read(struct op *op, struct mail_store *store, struct
 	return NULL;
 }
 
-/* The parts go last, so that every listed copy is complete. Those of a failed write go too. */
+/* The parts are deleted last, so that every listed copy is complete. This also deletes the parts
+ * that a failed write has left. */
 static struct error *delete_older(
 	struct op *op, struct engine *engine, struct account_id account, uint64_t than_us)
 {

@@ -1,4 +1,4 @@
-/* Tells the proxy in front of the calendar service whose request it has. */
+/* Answers the login check of the calendar service's proxy with the id of the user's account. */
 
 #include "format/text/encoding.h"
 #include "front/jmap/http/exchange.h"
@@ -21,7 +21,8 @@ struct error *exchange_admit_to_calendars(struct op *op, struct exchange *exchan
 		return NULL;
 	}
 
-	/* SOGo sends invitations with the password only if the name beside it is the user's id. */
+	/* SOGo uses this header's password to submit invitations, but only if the header's user
+	 * name is the one that it knows, which is the account id. */
 	const char *account = uuid_text(arena, user->who.account.uuid);
 	struct buf login = buf_in(arena), header = buf_in(arena);
 	buf_printf(&login, "%s:", account);

@@ -35,7 +35,8 @@ struct route {
 	enum lane lane;
 	enum jmap_slot slot; /* only a route with a slot reads a body */
 	bool is_websocket;
-	bool is_for_calendars; /* it exists only if they are set up, and its login is theirs */
+	bool is_for_calendars; /* the route needs calendars.status_file, and has its own login
+				  protocol */
 };
 
 /* It belongs to the HTTP thread, and to one worker while the connection is suspended. */
