@@ -37,7 +37,7 @@ static void apply_cipher(const struct row_spool *spool, uint64_t offset, char *b
 {
 	static_assert(
 		sizeof(offset) == crypto_stream_chacha20_NONCEBYTES, "the offset is the nonce");
-	if (keyring_first(&content_keyring))
+	if (length && keyring_first(&content_keyring))
 		crypto_stream_chacha20_xor((uint8_t *)bytes, (const uint8_t *)bytes, length,
 			(const uint8_t *)&offset, spool->key);
 }
