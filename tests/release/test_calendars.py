@@ -160,7 +160,8 @@ def check_restore(office, alice):
     contact = f"{alice}/Contacts/personal/plumber.vcf"
     office.run(f"{MANAGE} save all; holdfastctl backup run")
     assert office.dav(RENAMED, "DELETE", contact)[0] == 204
-    office.run(f"{MANAGE} restore {RENAMED}")
+    assert f"items of {RENAMED}" in office.run(f"{MANAGE} restore {RENAMED}")
+    assert "full address" in office.run(f"! {MANAGE} restore smith 2>&1")
     assert "Pat Plumber" in office.dav(RENAMED, "GET", contact)[1]
 
     office.run(f"{SET_UP} --remove; systemctl stop holdfast; rm -r /var/lib/holdfast/*")
@@ -168,6 +169,17 @@ def check_restore(office, alice):
     office.run(f"holdfastctl restore; systemctl start holdfast; {SET_UP}; {SET_UP}; {MANAGE} save all")
     restored = office.sync("new", RENAMED)
     assert "T110000Z" in restored and "Pat Plumber" in restored
+
+
+def check_empty_copy(office: Office) -> None:
+    user = "erin@example.org"
+    event = f"{office.add(user)}/Calendar/personal/own.ics"
+    assert office.dav(user, "PUT", event, re.sub(r"(ORGANIZER|ATTENDEE).*\n", "", meeting(12)))[0] == 201
+    office.run(f"{MANAGE} save {user}")
+    assert office.dav(user, "DELETE", event)[0] == 204
+    advice = office.run(f"{MANAGE} save {user}; ! {MANAGE} restore {user} 2>&1")
+    office.run(f"{MANAGE} restore {user} {advice[advice.index('--copy') :]}")
+    assert office.dav(user, "GET", event)[0] == 200
 
 
 def check_removal(office, alice):
@@ -211,6 +223,7 @@ def live_through(machine, relay):
     office.run("systemctl stop holdfast-calendars")
     machine.wait_for("holdfastctl health >health || true; grep 'calendar service is down' health")
     office.run("systemctl start holdfast-calendars")
+    check_empty_copy(office)
     check_removal(office, alice)
     check_tenants(office)
 
