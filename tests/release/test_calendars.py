@@ -166,7 +166,8 @@ def check_restore(office, alice):
 
     office.run(f"{SET_UP} --remove; systemctl stop holdfast; rm -r /var/lib/holdfast/*")
     office.run("cd /; runuser -u postgres -- dropdb holdfast_calendars")
-    office.run(f"holdfastctl restore; systemctl start holdfast; {SET_UP}; {SET_UP}; {MANAGE} save all")
+    assert "Shares are not restored" in office.run(f"holdfastctl restore; systemctl start holdfast; {SET_UP}")
+    assert "Shares are not restored" not in office.run(f"{SET_UP}; {MANAGE} save all")
     restored = office.sync("new", RENAMED)
     assert "T110000Z" in restored and "Pat Plumber" in restored
 
@@ -219,7 +220,8 @@ def live_through(machine, relay):
     shared = check_lockdown(office, alice, colleague)
     check_rename(office, relay, alice, colleague)
     check_restore(office, alice)
-    assert office.dav(COLLEAGUE, "GET", shared)[0] == 200
+    assert office.dav(VICTIM, "GET", shared)[0] == 200
+    assert office.dav(COLLEAGUE, "GET", shared)[0] in {403, 404}
     office.run("systemctl stop holdfast-calendars")
     machine.wait_for("holdfastctl health >health || true; grep 'calendar service is down' health")
     office.run("systemctl start holdfast-calendars")
