@@ -73,6 +73,9 @@ class Office:
         self.run("cat >config; vdirsyncer -c config discover </dev/null; vdirsyncer -c config sync", config)
         return self.run(f"find {device} -type f -exec cat {{}} +")
 
+    def messages(self, user: str) -> int:
+        return self.ctl("user", "show", user)["messages"]
+
     def sql(self, statement):
         return self.run("cd /; runuser -u sogo -- psql -At holdfast_calendars", statement).strip()
 
@@ -156,6 +159,35 @@ def check_rename(office, relay, alice, colleague):
     until(lambda: len(relay.mails) > before)
 
 
+def check_reused_address(office: Office) -> None:
+    first, second, guest = "n3@example.org", "n4@example.org", "bob@example.org"
+    own, invited = (f"{office.add(user)}/Calendar/personal/secret.ics" for user in (first, guest))
+    event = meeting(10).replace("budget", "secret").replace(COLLEAGUE, guest).replace(ALICE, "N3@exam\r\n ple.org")
+    assert office.dav(first, "PUT", own, event)[0] == 201
+    office.run(f"{MANAGE} save all; holdfastctl user rename {first} {second}; holdfastctl alias remove {first}")
+    successor = office.add(first)
+
+    def read(user: str, path: str) -> str:
+        return re.sub(r"\r?\n ", "", office.dav(user, "GET", path)[1])
+
+    # The copy still has the former address.
+    for command in ("true", f"{MANAGE} restore {guest}"):
+        office.run(command)
+        assert second in read(guest, invited) and first not in read(guest, invited).lower()
+    assert office.dav(guest, "PUT", invited, read(guest, invited).replace("NEEDS-ACTION", "ACCEPTED", 1))[0] == 204
+    assert "ACCEPTED" in read(second, own)
+    moved = read(second, own).replace("20370105", "20370106").replace("SEQUENCE:10", "SEQUENCE:11")
+    assert office.dav(second, "PUT", own, moved)[0] == 204
+    assert "20370106" in read(guest, invited)
+
+    office.run(f"holdfastctl user remove {second}")
+    office.add(second)
+    assert "@removed.invalid" in read(guest, invited) and second not in read(guest, invited)
+    assert office.dav(guest, "DELETE", invited)[0] == 204
+    assert "secret" not in office.dav(first, "PROPFIND", f"{successor}/Calendar/personal/")[1]
+    assert office.messages(first) == office.messages(second) == 0
+
+
 def check_restore(office, alice):
     contact = f"{alice}/Contacts/personal/plumber.vcf"
     office.run(f"{MANAGE} save all; holdfastctl backup run")
@@ -219,6 +251,7 @@ def live_through(machine, relay):
     check_logins(office, alice)
     shared = check_lockdown(office, alice, colleague)
     check_rename(office, relay, alice, colleague)
+    check_reused_address(office)
     check_restore(office, alice)
     assert office.dav(VICTIM, "GET", shared)[0] == 200
     assert office.dav(COLLEAGUE, "GET", shared)[0] in {403, 404}
