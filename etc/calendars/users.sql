@@ -16,3 +16,7 @@ SELECT account AS c_uid, account AS c_name, '!'::text AS c_password, name AS c_c
 	aliases[5] AS alias_5, aliases[6] AS alias_6, aliases[7] AS alias_7,
 	nullif(array_to_string(aliases[8:], ' '), '') AS more_aliases
 FROM holdfast_user WHERE address IS NOT NULL;
+
+-- The SOGo for free/busy requests reads this empty view in place of sogo_acl.
+CREATE OR REPLACE VIEW holdfast_no_shares AS
+SELECT 0 AS c_folder_id, ''::varchar AS c_object, ''::varchar AS c_uid, ''::varchar AS c_role WHERE false;

@@ -53,7 +53,7 @@ class Office:
         return account
 
     def dav(self, user, method, path, body="", *, password=PASSWORD, header="Depth: 1"):
-        kind = "text/calendar" if path.endswith(".ics") else "application/xml"
+        kind = "text/calendar" if body.startswith("BEGIN:VCALENDAR") else "application/xml"
         options = ["-u", f"{user}:{password}", "-X", method, "-H", f"Content-Type: {kind}", "-H", header]
         options += ["--data-binary", "@-"] if body else []
         said = self.run(f"{CURL} -w '%{{http_code}}' {shlex.join(options)} {DAV}/{path}", body)
@@ -99,6 +99,35 @@ def check_invitation(office, relay, alice, colleague):
     until(lambda: relay.mails)
     recipients, content = relay.mails[0]
     assert GUEST in recipients and b"DKIM-Signature" in content and b"text/calendar" in content
+
+
+def check_free_busy(office: Office, colleague: str) -> None:
+    user = "busy@example.org"
+    account = office.add(user)
+    calendar = f"{account}/Calendar/personal/"
+    for hour, kind in ((13, "PUBLIC"), (14, "CONFIDENTIAL"), (15, "PRIVATE")):
+        details = f"CLASS:{kind}\r\nLOCATION:Budget room\r\nDESCRIPTION:Budget cuts\r\nORGANIZER:mailto:{user}"
+        event = meeting(hour).replace("UID:budget", f"UID:{kind}").replace(f"ORGANIZER:mailto:{ALICE}", details)
+        assert office.dav(user, "PUT", f"{calendar}{kind}.ics", event.replace(COLLEAGUE, "x@example.net"))[0] == 201
+    question = (
+        "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nMETHOD:REQUEST\r\nBEGIN:VFREEBUSY\r\nUID:when\r\n"
+        f"DTSTART:20370105T000000Z\r\nDTEND:20370106T000000Z\r\nORGANIZER:mailto:{COLLEAGUE}\r\n"
+        f"ATTENDEE:mailto:{user}\r\nEND:VFREEBUSY\r\nEND:VCALENDAR\r\n"
+    )
+    page = f"https://{HOST}/SOGo/so/{account}/freebusy.ifb/ajaxRead?sday=20370105&eday=20370105"
+
+    def check_times() -> None:
+        times = office.dav(COLLEAGUE, "POST", f"{colleague}/Calendar/personal/", question)[1]
+        assert all(f"20370105T{hour}0000Z/" in times for hour in (13, 14, 15))
+        assert "Budget" not in times and GUEST not in times
+        in_browser = office.run(f"{CURL} {shlex.join(['-u', f'{COLLEAGUE}:{PASSWORD}', page])}")
+        assert len(json.loads(in_browser)["20370105"]) == 3 and "Budget" not in in_browser
+
+    check_times()
+    for method, path in (("PROPFIND", calendar), ("GET", f"{calendar}PUBLIC.ics")):
+        assert office.dav(COLLEAGUE, method, path)[0] in {403, 404}
+    assert office.dav(user, "POST", calendar, SHARE.format(colleague))[0] == 204
+    check_times()
 
 
 def check_browser(user, account):
@@ -247,6 +276,7 @@ def live_through(machine, relay):
     set_up(office)
     alice, colleague = office.add(ALICE), office.add(COLLEAGUE)
     check_invitation(office, relay, alice, colleague)
+    check_free_busy(office, colleague)
     check_browser(COLLEAGUE, colleague)
     check_logins(office, alice)
     shared = check_lockdown(office, alice, colleague)
