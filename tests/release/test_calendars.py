@@ -233,6 +233,22 @@ def check_restore(office, alice):
     assert "T110000Z" in restored and "Pat Plumber" in restored
 
 
+def check_database_outages(office: Office, alice: str) -> None:
+    def recovers() -> None:
+        event = f"{alice}/Calendar/personal/budget.ics"
+        until(lambda: all(office.dav(RENAMED, "GET", event)[0] == 200 for _ in range(10)), 60, 1)
+
+    office.run("systemctl restart postgresql")
+    recovers()
+    # PostgreSQL treats a killed backend as a crash, and ends all connections.
+    office.run("kill -KILL " + office.sql("SELECT max(pid) FROM pg_stat_activity WHERE pid <> pg_backend_pid()"))
+    recovers()
+    office.run("systemctl stop postgresql")
+    office.machine.wait_for("holdfastctl health >health || true; grep 'calendar service is down' health")
+    office.run("systemctl start postgresql")
+    recovers()
+
+
 def check_empty_copy(office: Office) -> None:
     user = "erin@example.org"
     event = f"{office.add(user)}/Calendar/personal/own.ics"
@@ -285,9 +301,7 @@ def live_through(machine, relay):
     check_restore(office, alice)
     assert office.dav(VICTIM, "GET", shared)[0] == 200
     assert office.dav(COLLEAGUE, "GET", shared)[0] in {403, 404}
-    office.run("systemctl stop holdfast-calendars")
-    machine.wait_for("holdfastctl health >health || true; grep 'calendar service is down' health")
-    office.run("systemctl start holdfast-calendars")
+    check_database_outages(office, alice)
     check_empty_copy(office)
     check_removal(office, alice)
     check_tenants(office)
