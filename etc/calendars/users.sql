@@ -2,7 +2,8 @@
 SET client_min_messages = warning;
 CREATE TABLE IF NOT EXISTS holdfast_user (
 	account text PRIMARY KEY,
-	address text, -- NULL: Holdfast does not list the user
+	login text, -- the user's address in Holdfast
+	address text, -- the sender of invitations; NULL: Holdfast does not list the user
 	name text,
 	aliases text[] NOT NULL DEFAULT '{}',
 	shares_revoked_us bigint NOT NULL DEFAULT 0, -- the last lockdown that has been applied
@@ -14,7 +15,7 @@ CREATE OR REPLACE VIEW holdfast_staff AS
 SELECT account AS c_uid, account AS c_name, '!'::text AS c_password, name AS c_cn, address AS mail,
 	aliases[1] AS alias_1, aliases[2] AS alias_2, aliases[3] AS alias_3, aliases[4] AS alias_4,
 	aliases[5] AS alias_5, aliases[6] AS alias_6, aliases[7] AS alias_7,
-	nullif(array_to_string(aliases[8:], ' '), '') AS more_aliases
+	nullif(array_to_string(aliases[8:], ' '), '') AS more_aliases, login
 FROM holdfast_user WHERE address IS NOT NULL;
 
 -- The SOGo for free/busy requests reads this empty view in place of sogo_acl.

@@ -74,7 +74,7 @@ class Office:
         return self.run(f"find {device} -type f -exec cat {{}} +")
 
     def messages(self, user: str) -> int:
-        return self.ctl("user", "show", user)["messages"]
+        return self.ctl("user", "show", user)["used"]["count"]
 
     def sql(self, statement):
         return self.run("cd /; runuser -u sogo -- psql -At holdfast_calendars", statement).strip()
@@ -128,6 +128,18 @@ def check_free_busy(office: Office, colleague: str) -> None:
         assert office.dav(COLLEAGUE, method, path)[0] in {403, 404}
     assert office.dav(user, "POST", calendar, SHARE.format(colleague))[0] == 204
     check_times()
+
+
+def check_senders(office: Office, relay: Peer) -> None:
+    for user, alias in (("d'arcy@example.org", "darcy@example.org"), ("jörg@example.org", "joerg@example.org")):
+        account = office.add(user)
+        office.machine.wait_for(f"holdfastctl health >health || true; grep 'ASCII alias.*'{shlex.quote(user)} health")
+        office.ctl("alias", "set", alias, user)
+        office.run(f"{MANAGE} save all")
+        organiser = office.sql(f"SELECT mail FROM holdfast_staff WHERE c_uid = '{account}'")
+        event = meeting(16).replace("budget", account).replace(ALICE, organiser)
+        assert office.dav(user, "PUT", f"{account}/Calendar/personal/own.ics", event)[0] == 201
+        until(lambda sender=f"<{alias}>".encode(): any(sender in content for _, content in relay.mails))
 
 
 def check_browser(user, account):
@@ -294,6 +306,7 @@ def live_through(machine, relay):
     check_invitation(office, relay, alice, colleague)
     check_free_busy(office, colleague)
     check_browser(COLLEAGUE, colleague)
+    check_senders(office, relay)
     check_logins(office, alice)
     shared = check_lockdown(office, alice, colleague)
     check_rename(office, relay, alice, colleague)
