@@ -73,6 +73,17 @@ class Office:
         self.run("cat >config; vdirsyncer -c config discover </dev/null; vdirsyncer -c config sync", config)
         return self.run(f"find {device} -type f -exec cat {{}} +")
 
+    def page(self, user: str, path: str) -> str:
+        return self.run(f"{CURL} {shlex.join(['-u', f'{user}:{PASSWORD}', f'https://{HOST}/SOGo/so/{path}'])}")
+
+    def busy_times(self, user: str, account: str, other: str) -> str:
+        question = (
+            "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nMETHOD:REQUEST\r\nBEGIN:VFREEBUSY\r\nUID:when\r\n"
+            f"DTSTART:20370105T000000Z\r\nDTEND:20370106T000000Z\r\nORGANIZER:mailto:{user}\r\n"
+            f"ATTENDEE:mailto:{other}\r\nEND:VFREEBUSY\r\nEND:VCALENDAR\r\n"
+        )
+        return self.dav(user, "POST", f"{account}/Calendar/personal/", question)[1]
+
     def messages(self, user: str) -> int:
         return self.ctl("user", "show", user)["used"]["count"]
 
@@ -109,18 +120,12 @@ def check_free_busy(office: Office, colleague: str) -> None:
         details = f"CLASS:{kind}\r\nLOCATION:Budget room\r\nDESCRIPTION:Budget cuts\r\nORGANIZER:mailto:{user}"
         event = meeting(hour).replace("UID:budget", f"UID:{kind}").replace(f"ORGANIZER:mailto:{ALICE}", details)
         assert office.dav(user, "PUT", f"{calendar}{kind}.ics", event.replace(COLLEAGUE, "x@example.net"))[0] == 201
-    question = (
-        "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nMETHOD:REQUEST\r\nBEGIN:VFREEBUSY\r\nUID:when\r\n"
-        f"DTSTART:20370105T000000Z\r\nDTEND:20370106T000000Z\r\nORGANIZER:mailto:{COLLEAGUE}\r\n"
-        f"ATTENDEE:mailto:{user}\r\nEND:VFREEBUSY\r\nEND:VCALENDAR\r\n"
-    )
-    page = f"https://{HOST}/SOGo/so/{account}/freebusy.ifb/ajaxRead?sday=20370105&eday=20370105"
 
     def check_times() -> None:
-        times = office.dav(COLLEAGUE, "POST", f"{colleague}/Calendar/personal/", question)[1]
+        times = office.busy_times(COLLEAGUE, colleague, user)
         assert all(f"20370105T{hour}0000Z/" in times for hour in (13, 14, 15))
         assert "Budget" not in times and GUEST not in times
-        in_browser = office.run(f"{CURL} {shlex.join(['-u', f'{COLLEAGUE}:{PASSWORD}', page])}")
+        in_browser = office.page(COLLEAGUE, f"{account}/freebusy.ifb/ajaxRead?sday=20370105&eday=20370105")
         assert len(json.loads(in_browser)["20370105"]) == 3 and "Budget" not in in_browser
 
     check_times()
@@ -290,13 +295,16 @@ def check_removal(office, alice):
     assert office.sql("SELECT count(*) FROM sogo_store WHERE c_name = 'plumber.vcf'") == "0"
 
 
-def check_tenants(office):
+def check_tenants(office: Office, colleague: str) -> None:
     office.run("holdfastctl tenant add shop shop.example")
     account = office.ctl("user", "add", "ann@shop.example")["account"]
-    office.run(f"{MANAGE} save all")
+    office.run(SET_UP)
     assert office.dav("ann@shop.example", "PROPFIND", f"{account}/")[0] == 403
     assert "shop" not in office.sql("SELECT mail FROM holdfast_staff")
-    assert "has tenants" in office.run(f"! {SET_UP} 2>&1")
+    staff = office.page(COLLEAGUE, f"{colleague}/Contacts/allContactSearch?search=example")
+    assert VICTIM in staff and "shop" not in staff
+    times = office.busy_times(COLLEAGUE, colleague, "ann@shop.example")
+    assert "Invalid Calendar User" in times and "VFREEBUSY" not in times
 
 
 def live_through(machine, relay):
@@ -317,7 +325,7 @@ def live_through(machine, relay):
     check_database_outages(office, alice)
     check_empty_copy(office)
     check_removal(office, alice)
-    check_tenants(office)
+    check_tenants(office, colleague)
 
 
 def test_from_the_set_up_to_a_restore(system):
