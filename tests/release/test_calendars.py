@@ -339,3 +339,6 @@ def test_from_the_set_up_to_a_restore(system):
     capability = "--capability=CAP_NET_ADMIN"
     with inside(system.network), Peer(port=RELAY_PORT) as relay, booted(system, capability) as machine:
         live_through(machine, relay)
+        machine.run("dpkg --remove holdfast")
+        assert not machine.run("find /etc/systemd -name 'holdfast-calendars*'")
+        assert not machine.run("systemctl list-units --no-legend --state=active 'holdfast-calendars*'")
