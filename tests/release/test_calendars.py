@@ -144,7 +144,7 @@ def check_senders(office: Office, relay: Peer) -> None:
         organiser = office.sql(f"SELECT mail FROM holdfast_staff WHERE c_uid = '{account}'")
         event = meeting(16).replace("budget", account).replace(ALICE, organiser)
         assert office.dav(user, "PUT", f"{account}/Calendar/personal/own.ics", event)[0] == 201
-        until(lambda sender=f"<{alias}>".encode(): any(sender in content for _, content in relay.mails))
+        until(lambda alias=alias: any(f"<{alias}>".encode() in content for _, content in relay.mails))
 
 
 def check_browser(user, account):
