@@ -53,7 +53,7 @@ class Office:
         return account
 
     def dav(self, user, method, path, body="", *, password=PASSWORD, header="Depth: 1"):
-        kind = "text/calendar" if path.endswith(".ics") else "application/xml"
+        kind = "text/calendar" if body.startswith("BEGIN:VCALENDAR") else "application/xml"
         options = ["-u", f"{user}:{password}", "-X", method, "-H", f"Content-Type: {kind}", "-H", header]
         options += ["--data-binary", "@-"] if body else []
         said = self.run(f"{CURL} -w '%{{http_code}}' {shlex.join(options)} {DAV}/{path}", body)
@@ -72,6 +72,20 @@ class Office:
             )
         self.run("cat >config; vdirsyncer -c config discover </dev/null; vdirsyncer -c config sync", config)
         return self.run(f"find {device} -type f -exec cat {{}} +")
+
+    def page(self, user: str, path: str) -> str:
+        return self.run(f"{CURL} {shlex.join(['-u', f'{user}:{PASSWORD}', f'https://{HOST}/SOGo/so/{path}'])}")
+
+    def busy_times(self, user: str, account: str, other: str) -> str:
+        question = (
+            "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nMETHOD:REQUEST\r\nBEGIN:VFREEBUSY\r\nUID:when\r\n"
+            f"DTSTART:20370105T000000Z\r\nDTEND:20370106T000000Z\r\nORGANIZER:mailto:{user}\r\n"
+            f"ATTENDEE:mailto:{other}\r\nEND:VFREEBUSY\r\nEND:VCALENDAR\r\n"
+        )
+        return self.dav(user, "POST", f"{account}/Calendar/personal/", question)[1]
+
+    def messages(self, user: str) -> int:
+        return self.ctl("user", "show", user)["used"]["count"]
 
     def sql(self, statement):
         return self.run("cd /; runuser -u sogo -- psql -At holdfast_calendars", statement).strip()
@@ -96,6 +110,41 @@ def check_invitation(office, relay, alice, colleague):
     until(lambda: relay.mails)
     recipients, content = relay.mails[0]
     assert GUEST in recipients and b"DKIM-Signature" in content and b"text/calendar" in content
+
+
+def check_free_busy(office: Office, colleague: str) -> None:
+    user = "busy@example.org"
+    account = office.add(user)
+    calendar = f"{account}/Calendar/personal/"
+    for hour, kind in ((13, "PUBLIC"), (14, "CONFIDENTIAL"), (15, "PRIVATE")):
+        details = f"CLASS:{kind}\r\nLOCATION:Budget room\r\nDESCRIPTION:Budget cuts\r\nORGANIZER:mailto:{user}"
+        event = meeting(hour).replace("UID:budget", f"UID:{kind}").replace(f"ORGANIZER:mailto:{ALICE}", details)
+        assert office.dav(user, "PUT", f"{calendar}{kind}.ics", event.replace(COLLEAGUE, "x@example.net"))[0] == 201
+
+    def check_times() -> None:
+        times = office.busy_times(COLLEAGUE, colleague, user)
+        assert all(f"20370105T{hour}0000Z/" in times for hour in (13, 14, 15))
+        assert "Budget" not in times and GUEST not in times
+        in_browser = office.page(COLLEAGUE, f"{account}/freebusy.ifb/ajaxRead?sday=20370105&eday=20370105")
+        assert len(json.loads(in_browser)["20370105"]) == 3 and "Budget" not in in_browser
+
+    check_times()
+    for method, path in (("PROPFIND", calendar), ("GET", f"{calendar}PUBLIC.ics")):
+        assert office.dav(COLLEAGUE, method, path)[0] in {403, 404}
+    assert office.dav(user, "POST", calendar, SHARE.format(colleague))[0] == 204
+    check_times()
+
+
+def check_senders(office: Office, relay: Peer) -> None:
+    for user, alias in (("d'arcy@example.org", "darcy@example.org"), ("jörg@example.org", "joerg@example.org")):
+        account = office.add(user)
+        office.machine.wait_for(f"holdfastctl health >health || true; grep 'ASCII alias.*'{shlex.quote(user)} health")
+        office.ctl("alias", "set", alias, user)
+        office.run(f"{MANAGE} save all")
+        organiser = office.sql(f"SELECT mail FROM holdfast_staff WHERE c_uid = '{account}'")
+        event = meeting(16).replace("budget", account).replace(ALICE, organiser)
+        assert office.dav(user, "PUT", f"{account}/Calendar/personal/own.ics", event)[0] == 201
+        until(lambda alias=alias: any(f"<{alias}>".encode() in content for _, content in relay.mails))
 
 
 def check_browser(user, account):
@@ -156,18 +205,76 @@ def check_rename(office, relay, alice, colleague):
     until(lambda: len(relay.mails) > before)
 
 
+def check_reused_address(office: Office) -> None:
+    first, second, guest = "n3@example.org", "n4@example.org", "bob@example.org"
+    own, invited = (f"{office.add(user)}/Calendar/personal/secret.ics" for user in (first, guest))
+    event = meeting(10).replace("budget", "secret").replace(COLLEAGUE, guest).replace(ALICE, "N3@exam\r\n ple.org")
+    assert office.dav(first, "PUT", own, event)[0] == 201
+    office.run(f"{MANAGE} save all; holdfastctl user rename {first} {second}; holdfastctl alias remove {first}")
+    successor = office.add(first)
+
+    def read(user: str, path: str) -> str:
+        return re.sub(r"\r?\n ", "", office.dav(user, "GET", path)[1])
+
+    # The copy still has the former address.
+    for command in ("true", f"{MANAGE} restore {guest}"):
+        office.run(command)
+        assert second in read(guest, invited) and first not in read(guest, invited).lower()
+    assert office.dav(guest, "PUT", invited, read(guest, invited).replace("NEEDS-ACTION", "ACCEPTED", 1))[0] == 204
+    assert "ACCEPTED" in read(second, own)
+    moved = read(second, own).replace("20370105", "20370106").replace("SEQUENCE:10", "SEQUENCE:11")
+    assert office.dav(second, "PUT", own, moved)[0] == 204
+    assert "20370106" in read(guest, invited)
+
+    office.run(f"holdfastctl user remove {second}")
+    office.add(second)
+    assert "@removed.invalid" in read(guest, invited) and second not in read(guest, invited)
+    assert office.dav(guest, "DELETE", invited)[0] == 204
+    assert "secret" not in office.dav(first, "PROPFIND", f"{successor}/Calendar/personal/")[1]
+    assert office.messages(first) == office.messages(second) == 0
+
+
 def check_restore(office, alice):
     contact = f"{alice}/Contacts/personal/plumber.vcf"
     office.run(f"{MANAGE} save all; holdfastctl backup run")
     assert office.dav(RENAMED, "DELETE", contact)[0] == 204
-    office.run(f"{MANAGE} restore {RENAMED}")
+    assert f"items of {RENAMED}" in office.run(f"{MANAGE} restore {RENAMED}")
+    assert "full address" in office.run(f"! {MANAGE} restore smith 2>&1")
     assert "Pat Plumber" in office.dav(RENAMED, "GET", contact)[1]
 
     office.run(f"{SET_UP} --remove; systemctl stop holdfast; rm -r /var/lib/holdfast/*")
     office.run("cd /; runuser -u postgres -- dropdb holdfast_calendars")
-    office.run(f"holdfastctl restore; systemctl start holdfast; {SET_UP}; {SET_UP}; {MANAGE} save all")
+    assert "Shares are not restored" in office.run(f"holdfastctl restore; systemctl start holdfast; {SET_UP}")
+    assert "Shares are not restored" not in office.run(f"{SET_UP}; {MANAGE} save all")
     restored = office.sync("new", RENAMED)
     assert "T110000Z" in restored and "Pat Plumber" in restored
+
+
+def check_database_outages(office: Office, alice: str) -> None:
+    def recovers() -> None:
+        event = f"{alice}/Calendar/personal/budget.ics"
+        until(lambda: all(office.dav(RENAMED, "GET", event)[0] == 200 for _ in range(10)), 60, 1)
+
+    office.run("systemctl restart postgresql")
+    recovers()
+    # PostgreSQL treats a killed backend as a crash, and ends all connections.
+    office.run("kill -KILL " + office.sql("SELECT max(pid) FROM pg_stat_activity WHERE pid <> pg_backend_pid()"))
+    recovers()
+    office.run("systemctl stop postgresql")
+    office.machine.wait_for("holdfastctl health >health || true; grep 'calendar service is down' health")
+    office.run("systemctl start postgresql")
+    recovers()
+
+
+def check_empty_copy(office: Office) -> None:
+    user = "erin@example.org"
+    event = f"{office.add(user)}/Calendar/personal/own.ics"
+    assert office.dav(user, "PUT", event, re.sub(r"(ORGANIZER|ATTENDEE).*\n", "", meeting(12)))[0] == 201
+    office.run(f"{MANAGE} save {user}")
+    assert office.dav(user, "DELETE", event)[0] == 204
+    advice = office.run(f"{MANAGE} save {user}; ! {MANAGE} restore {user} 2>&1")
+    office.run(f"{MANAGE} restore {user} {advice[advice.index('--copy') :]}")
+    assert office.dav(user, "GET", event)[0] == 200
 
 
 def check_removal(office, alice):
@@ -188,13 +295,16 @@ def check_removal(office, alice):
     assert office.sql("SELECT count(*) FROM sogo_store WHERE c_name = 'plumber.vcf'") == "0"
 
 
-def check_tenants(office):
+def check_tenants(office: Office, colleague: str) -> None:
     office.run("holdfastctl tenant add shop shop.example")
     account = office.ctl("user", "add", "ann@shop.example")["account"]
-    office.run(f"{MANAGE} save all")
+    office.run(SET_UP)
     assert office.dav("ann@shop.example", "PROPFIND", f"{account}/")[0] == 403
     assert "shop" not in office.sql("SELECT mail FROM holdfast_staff")
-    assert "has tenants" in office.run(f"! {SET_UP} 2>&1")
+    staff = office.page(COLLEAGUE, f"{colleague}/Contacts/allContactSearch?search=example")
+    assert VICTIM in staff and "shop" not in staff
+    times = office.busy_times(COLLEAGUE, colleague, "ann@shop.example")
+    assert "Invalid Calendar User" in times and "VFREEBUSY" not in times
 
 
 def live_through(machine, relay):
@@ -202,17 +312,20 @@ def live_through(machine, relay):
     set_up(office)
     alice, colleague = office.add(ALICE), office.add(COLLEAGUE)
     check_invitation(office, relay, alice, colleague)
+    check_free_busy(office, colleague)
     check_browser(COLLEAGUE, colleague)
+    check_senders(office, relay)
     check_logins(office, alice)
     shared = check_lockdown(office, alice, colleague)
     check_rename(office, relay, alice, colleague)
+    check_reused_address(office)
     check_restore(office, alice)
-    assert office.dav(COLLEAGUE, "GET", shared)[0] == 200
-    office.run("systemctl stop holdfast-calendars")
-    machine.wait_for("holdfastctl health >health || true; grep 'calendar service is down' health")
-    office.run("systemctl start holdfast-calendars")
+    assert office.dav(VICTIM, "GET", shared)[0] == 200
+    assert office.dav(COLLEAGUE, "GET", shared)[0] in {403, 404}
+    check_database_outages(office, alice)
+    check_empty_copy(office)
     check_removal(office, alice)
-    check_tenants(office)
+    check_tenants(office, colleague)
 
 
 def test_from_the_set_up_to_a_restore(system):
@@ -226,3 +339,6 @@ def test_from_the_set_up_to_a_restore(system):
     capability = "--capability=CAP_NET_ADMIN"
     with inside(system.network), Peer(port=RELAY_PORT) as relay, booted(system, capability) as machine:
         live_through(machine, relay)
+        machine.run("dpkg --remove holdfast")
+        assert not machine.run("find /etc/systemd -name 'holdfast-calendars*'")
+        assert not machine.run("systemctl list-units --no-legend --state=active 'holdfast-calendars*'")
