@@ -46,7 +46,7 @@ void calendars_find_faults(struct op *op, struct health_report *report)
 		facts.st_mtime + SILENCE_MAX_S < (time_t)(clock_realtime_us() / 1000000) ||
 		text_file_read(op, status_file, STATUS_MAX, &text)) {
 		health_report_add(report, HEALTH_SERVICE,
-			"calendars are neither backed up nor told of new users; see `systemctl "
+			"calendar backups and user updates have stopped; see `systemctl "
 			"status holdfast-calendars-sync`");
 		return;
 	}

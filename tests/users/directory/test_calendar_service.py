@@ -109,9 +109,9 @@ def test_health_repeats_the_services_report_and_notices_its_silence(site):
     status.write_text("the calendar service is down\n")
     assert "the calendar service is down" in str(health(site))
     os.utime(status, (0, 0))
-    assert "calendars are neither backed up" in str(health(site))
+    assert "calendar backups and user updates have stopped" in str(health(site))
     status.unlink()
-    assert "calendars are neither backed up" in str(health(site))
+    assert "calendar backups and user updates have stopped" in str(health(site))
     status.write_text("")
 
 
