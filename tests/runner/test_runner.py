@@ -118,6 +118,7 @@ def test_the_full_tier_repeats_the_parts_whose_input_changed(checkout):
     assert checkout.repeated("unit", HOLDFAST_FUZZ_SECONDS="1") == ["unit"]
 
 
+@pytest.mark.full
 def test_a_part_that_failed_or_whose_input_changed_meanwhile_is_not_remembered(checkout):
     checkout.write("tests/test_plain.py", "import os\ndef test_it(): assert not os.path.exists('build-fails')\n")
     marker = checkout.write("build-fails", "")

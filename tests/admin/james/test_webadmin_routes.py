@@ -228,6 +228,7 @@ def test_mappings(site, james, domain, user):
     assert james.get(f"/domains/{domain}/aliases") == []
 
 
+@pytest.mark.full
 def test_lists_span_pages(site, domain):
     aliases = [f"a{number:04}@{domain}" for number in range(1001)]
     for alias in aliases:

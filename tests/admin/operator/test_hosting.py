@@ -104,6 +104,7 @@ def test_the_hosts_file_is_no_public_record(node):
     )
 
 
+@pytest.mark.full
 def test_every_domains_names_are_listed(node):
     for number in range(40):
         node.add_domain(f"d{number}.example")

@@ -44,6 +44,7 @@ def test_requests_for_the_first_screen_and_a_search(server):
         assert requests() - before < limit
 
 
+@pytest.mark.full
 @pytest.mark.ci
 @pytest.mark.embedded("it starts its own database")
 def test_requests_in_a_row(tmp_path):

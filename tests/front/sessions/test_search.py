@@ -96,6 +96,7 @@ def test_a_kill_while_indexing_is_made_good(server):
     assert answers(mailbox) == first
 
 
+@pytest.mark.full
 def test_a_search_that_takes_long_says_how_far_it_is(tmp_path):
     with Server(tmp_path, {"imap.progress_interval": "1 ms", "search.index": "none"}) as server:
         server.start()

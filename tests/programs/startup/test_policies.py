@@ -108,6 +108,7 @@ def is_waiting(server):
     return False
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(("table", "subject"), [(19, "the feature level"), (74, "the stored policies")])
 def test_a_node_waits_for_a_slow_read_and_says_so(postgresql, tmp_path, table, subject):
     with node_over(postgresql, tmp_path) as (server, name):
