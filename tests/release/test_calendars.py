@@ -40,6 +40,10 @@ def meeting(hour):
     )
 
 
+def appointment(hour: int) -> str:
+    return re.sub(r"(ORGANIZER|ATTENDEE).*\n", "", meeting(hour))
+
+
 class Office:
     def __init__(self, machine):
         self.machine, self.run = machine, machine.run
@@ -52,8 +56,8 @@ class Office:
         until(lambda: self.dav(address, "PROPFIND", f"{account}/Calendar/personal/")[0] == 207, 60, 1)
         return account
 
-    def dav(self, user, method, path, body="", *, password=PASSWORD, header="Depth: 1"):
-        kind = "text/calendar" if body.startswith("BEGIN:VCALENDAR") else "application/xml"
+    def dav(self, user, method, path, body="", *, password=PASSWORD, header="Depth: 1", kind=None):
+        kind = kind or ("text/calendar" if body.startswith("BEGIN:VCALENDAR") else "application/xml")
         options = ["-u", f"{user}:{password}", "-X", method, "-H", f"Content-Type: {kind}", "-H", header]
         options += ["--data-binary", "@-"] if body else []
         said = self.run(f"{CURL} -w '%{{http_code}}' {shlex.join(options)} {DAV}/{path}", body)
@@ -76,13 +80,13 @@ class Office:
     def page(self, user: str, path: str) -> str:
         return self.run(f"{CURL} {shlex.join(['-u', f'{user}:{PASSWORD}', f'https://{HOST}/SOGo/so/{path}'])}")
 
-    def busy_times(self, user: str, account: str, other: str) -> str:
+    def busy_times(self, user: str, account: str, other: str, kind: str = "text/calendar") -> str:
         question = (
             "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nMETHOD:REQUEST\r\nBEGIN:VFREEBUSY\r\nUID:when\r\n"
             f"DTSTART:20370105T000000Z\r\nDTEND:20370106T000000Z\r\nORGANIZER:mailto:{user}\r\n"
             f"ATTENDEE:mailto:{other}\r\nEND:VFREEBUSY\r\nEND:VCALENDAR\r\n"
         )
-        return self.dav(user, "POST", f"{account}/Calendar/personal/", question)[1]
+        return self.dav(user, "POST", f"{account}/Calendar/personal/", question, kind=kind)[1]
 
     def messages(self, user: str) -> int:
         return self.ctl("user", "show", user)["used"]["count"]
@@ -179,7 +183,7 @@ def check_lockdown(office: Office, alice: str, colleague: str) -> str:
 
     victim = office.add(VICTIM)
     event = f"{victim}/Calendar/personal/own.ics"
-    assert office.dav(VICTIM, "PUT", event, re.sub(r"(ORGANIZER|ATTENDEE).*\n", "", meeting(12)))[0] == 201
+    assert office.dav(VICTIM, "PUT", event, appointment(12))[0] == 201
     share()
     office.run(f"holdfastctl user lockdown {VICTIM} --keep-shares; {MANAGE} save all")
     assert office.dav(VICTIM, "GET", event)[0] == 401
@@ -234,6 +238,17 @@ def check_reused_address(office: Office) -> None:
     assert office.messages(first) == office.messages(second) == 0
 
 
+def check_outboxes(office: Office) -> None:
+    user, other = "olga@example.org", "otto@example.org"
+    account, others = office.add(user), office.add(other)
+    assert office.dav(other, "PUT", f"{others}/Calendar/personal/own.ics", appointment(12))[0] == 201
+    for name in (user, "Olga%40example.org"):
+        assert "T120000Z/" in office.busy_times(user, name, other)
+    assert "T120000Z/" in office.busy_times(user, account, other, "Text/Calendar; charset=utf-8")
+    for name in (other, others):
+        assert "your own calendar" in office.busy_times(user, name, other)
+
+
 def check_restore(office, alice):
     contact = f"{alice}/Contacts/personal/plumber.vcf"
     office.run(f"{MANAGE} save all; holdfastctl backup run")
@@ -269,7 +284,7 @@ def check_database_outages(office: Office, alice: str) -> None:
 def check_empty_copy(office: Office) -> None:
     user = "erin@example.org"
     event = f"{office.add(user)}/Calendar/personal/own.ics"
-    assert office.dav(user, "PUT", event, re.sub(r"(ORGANIZER|ATTENDEE).*\n", "", meeting(12)))[0] == 201
+    assert office.dav(user, "PUT", event, appointment(12))[0] == 201
     office.run(f"{MANAGE} save {user}")
     assert office.dav(user, "DELETE", event)[0] == 204
     advice = office.run(f"{MANAGE} save {user}; ! {MANAGE} restore {user} 2>&1")
@@ -319,6 +334,7 @@ def live_through(machine, relay):
     shared = check_lockdown(office, alice, colleague)
     check_rename(office, relay, alice, colleague)
     check_reused_address(office)
+    check_outboxes(office)
     check_restore(office, alice)
     assert office.dav(VICTIM, "GET", shared)[0] == 200
     assert office.dav(COLLEAGUE, "GET", shared)[0] in {403, 404}
