@@ -249,6 +249,33 @@ def check_outboxes(office: Office) -> None:
         assert "your own calendar" in office.busy_times(user, name, other)
 
 
+def check_hidden_calendar(office: Office) -> None:
+    user = "hanna@example.org"
+    account = office.add(user)
+    calendar = f"{account}/Calendar/hidden/"
+
+    def set_transparency(value: str) -> None:
+        change = (
+            '<propertyupdate xmlns="DAV:" xmlns:C="urn:ietf:params:xml:ns:caldav"><set><prop>'
+            f"<C:schedule-calendar-transp><C:{value}/></C:schedule-calendar-transp></prop></set></propertyupdate>"
+        )
+        assert office.dav(user, "PROPPATCH", calendar, change)[0] == 207
+
+    assert office.dav(user, "MKCALENDAR", calendar)[0] == 201
+    set_transparency("transparent")
+    assert office.dav(user, "PUT", f"{calendar}own.ics", appointment(12))[0] == 201
+    office.run(f"{MANAGE} save {user}")
+    assert office.dav(user, "DELETE", calendar)[0] == 204
+    office.run(f"{MANAGE} restore {user}")
+    assert office.dav(user, "GET", f"{calendar}own.ics")[0] == 200
+    times = office.busy_times(user, account, user)
+    assert "VFREEBUSY" in times and "T120000Z/" not in times
+
+    set_transparency("opaque")
+    office.run(f"{MANAGE} restore {user}")
+    assert "T120000Z/" in office.busy_times(user, account, user)
+
+
 def check_restore(office, alice):
     contact = f"{alice}/Contacts/personal/plumber.vcf"
     office.run(f"{MANAGE} save all; holdfastctl backup run")
@@ -335,6 +362,7 @@ def live_through(machine, relay):
     check_rename(office, relay, alice, colleague)
     check_reused_address(office)
     check_outboxes(office)
+    check_hidden_calendar(office)
     check_restore(office, alice)
     assert office.dav(VICTIM, "GET", shared)[0] == 200
     assert office.dav(COLLEAGUE, "GET", shared)[0] in {403, 404}
