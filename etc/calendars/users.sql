@@ -9,6 +9,9 @@ CREATE TABLE IF NOT EXISTS holdfast_user (
 	shares_revoked_us bigint NOT NULL DEFAULT 0, -- the last lockdown that has been applied
 	saved_at timestamptz
 );
+-- This column keeps the login after the user's removal, because folders that go to another user are named after it.
+ALTER TABLE holdfast_user ADD COLUMN IF NOT EXISTS last_login text;
+UPDATE holdfast_user SET last_login = login WHERE last_login IS NULL;
 
 -- SOGo finds a user by an alias only if that has a column to itself. No password matches "!".
 CREATE OR REPLACE VIEW holdfast_staff AS

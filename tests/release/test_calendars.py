@@ -276,6 +276,35 @@ def check_hidden_calendar(office: Office) -> None:
     assert "T120000Z/" in office.busy_times(user, account, user)
 
 
+def check_handover(office: Office) -> None:
+    leaver, heir, organiser = "lena@example.org", "hugo@example.org", "oscar@example.org"
+    leavers, heirs, organisers = (office.add(user) for user in (leaver, heir, organiser))
+
+    def invite(hour: int) -> None:
+        event = meeting(hour).replace(ALICE, organiser).replace(COLLEAGUE, leaver).replace(GUEST, heir)
+        assert office.dav(organiser, "PUT", f"{organisers}/Calendar/personal/both.ics", event)[0] in {201, 204}
+
+    invite(10)
+    private = appointment(15).replace("budget", "own")
+    assert office.dav(leaver, "PUT", f"{leavers}/Calendar/personal/own.ics", private)[0] == 201
+    assert office.dav(leaver, "PUT", f"{leavers}/Contacts/personal/own.vcf", CONTACT, kind="text/vcard")[0] == 201
+    assert office.dav(heir, "POST", f"{heirs}/Calendar/personal/", SHARE.format(organisers))[0] == 204
+    office.run(f"holdfastctl user remove {leaver}; {MANAGE} save all")
+    invite(11)
+    office.run(f"{MANAGE} restore {heir} --from {leavers}")
+    assert "T110000Z" in office.dav(heir, "GET", f"{heirs}/Calendar/personal/both.ics")[1]
+    for module, item in (("Calendar", "own.ics"), ("Contacts", "own.vcf")):
+        assert office.dav(heir, "GET", f"{heirs}/{module}/personal/{item}")[0] == 404
+        named = f"c_path2 = '{heirs}' AND c_foldername = '{module} ({leaver})'"
+        path = f"{heirs}/{module}/{office.sql(f'SELECT c_path4 FROM sogo_folder_info WHERE {named}')}/{item}"
+        assert office.dav(heir, "GET", path)[0] == 200
+        assert office.dav(organiser, "GET", path)[0] in {403, 404}
+    times = office.busy_times(organiser, organisers, heir)
+    assert "T110000Z/" in times and "T150000Z/" not in times
+    invite(12)
+    assert "T120000Z" in office.dav(heir, "GET", f"{heirs}/Calendar/personal/both.ics")[1]
+
+
 def check_restore(office, alice):
     contact = f"{alice}/Contacts/personal/plumber.vcf"
     office.run(f"{MANAGE} save all; holdfastctl backup run")
@@ -363,6 +392,7 @@ def live_through(machine, relay):
     check_reused_address(office)
     check_outboxes(office)
     check_hidden_calendar(office)
+    check_handover(office)
     check_restore(office, alice)
     assert office.dav(VICTIM, "GET", shared)[0] == 200
     assert office.dav(COLLEAGUE, "GET", shared)[0] in {403, 404}
