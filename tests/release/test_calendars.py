@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.full, pytest.mark.timeout(3600)]
 
 HOST, PASSWORD = "mail.example.org", "a long password"
 ALICE, RENAMED, COLLEAGUE, GUEST = "alice@example.org", "smith@example.org", "o'brien@example.org", "guest@example.net"
-VICTIM = "victim@example.org"
+VICTIM, MAIN_ALIAS = "victim@example.org", "juergen@example.org"
 SET_UP, MANAGE = "/usr/share/holdfast/calendars/set-up", "/usr/share/holdfast/calendars/manage"
 CERTIFICATE = "/etc/holdfast/tls/fullchain.pem"
 CURL = f"curl -sS --cacert {CERTIFICATE} --interface 127.0.0.77"
@@ -88,6 +88,9 @@ class Office:
         )
         return self.dav(user, "POST", f"{account}/Calendar/personal/", question, kind=kind)[1]
 
+    def main_address(self, account: str) -> str:
+        return self.sql(f"SELECT mail FROM holdfast_staff WHERE c_uid = '{account}'")
+
     def messages(self, user: str) -> int:
         return self.ctl("user", "show", user)["used"]["count"]
 
@@ -145,7 +148,7 @@ def check_senders(office: Office, relay: Peer) -> None:
         office.machine.wait_for(f"holdfastctl health >health || true; grep 'ASCII alias.*'{shlex.quote(user)} health")
         office.ctl("alias", "set", alias, user)
         office.run(f"{MANAGE} save all")
-        organiser = office.sql(f"SELECT mail FROM holdfast_staff WHERE c_uid = '{account}'")
+        organiser = office.main_address(account)
         event = meeting(16).replace("budget", account).replace(ALICE, organiser)
         assert office.dav(user, "PUT", f"{account}/Calendar/personal/own.ics", event)[0] == 201
         until(lambda alias=alias: any(f"<{alias}>".encode() in content for _, content in relay.mails))
@@ -305,6 +308,16 @@ def check_handover(office: Office) -> None:
     assert "T120000Z" in office.dav(heir, "GET", f"{heirs}/Calendar/personal/both.ics")[1]
 
 
+def check_main_address(office: Office) -> str:
+    """Returns the account of a user whose main address is not the first of his aliases."""
+    user = "jürgen@example.org"
+    account = office.add(user)
+    for alias in (MAIN_ALIAS, "accounts@example.org"):
+        office.run(f"holdfastctl alias set {alias} {user}; {MANAGE} save all")
+        assert office.main_address(account) == MAIN_ALIAS
+    return account
+
+
 def check_restore(office, alice):
     contact = f"{alice}/Contacts/personal/plumber.vcf"
     office.run(f"{MANAGE} save all; holdfastctl backup run")
@@ -393,7 +406,9 @@ def live_through(machine, relay):
     check_outboxes(office)
     check_hidden_calendar(office)
     check_handover(office)
+    with_aliases = check_main_address(office)
     check_restore(office, alice)
+    assert office.main_address(with_aliases) == MAIN_ALIAS
     assert office.dav(VICTIM, "GET", shared)[0] == 200
     assert office.dav(COLLEAGUE, "GET", shared)[0] in {403, 404}
     check_database_outages(office, alice)
