@@ -13,6 +13,13 @@ CREATE TABLE IF NOT EXISTS holdfast_user (
 ALTER TABLE holdfast_user ADD COLUMN IF NOT EXISTS last_login text;
 UPDATE holdfast_user SET last_login = login WHERE last_login IS NULL;
 
+-- This table has the owners of the other addresses by which meetings name users, such as user+detail@domain. Holdfast can
+-- say only where an address leads now, so the former owner must be recorded here.
+CREATE TABLE IF NOT EXISTS holdfast_spelling (
+	address text PRIMARY KEY,
+	account text NOT NULL
+);
+
 -- SOGo finds a user by an alias only if that has a column to itself. No password matches "!".
 CREATE OR REPLACE VIEW holdfast_staff AS
 SELECT account AS c_uid, account AS c_name, '!'::text AS c_password, name AS c_cn, address AS mail,

@@ -318,6 +318,46 @@ def check_main_address(office: Office) -> str:
     return account
 
 
+def check_spellings(office: Office) -> None:
+    user, organiser = "gina@example.org", "olaf@example.org"
+    office.run("holdfastctl domain add example.com; holdfastctl domain-alias set example.com example.org")
+    office.run(r"holdfastctl pattern set example.org '(\w+)\.smith' '$1@example.org'")
+    account, path = office.add(user), f"{office.add(organiser)}/Calendar/personal/spellings.ics"
+    office.run(f"holdfastctl alias set team@example.org {user} {organiser}")
+    office.run(f"holdfastctl alias set sales@example.org {user}; {MANAGE} save all")
+
+    def invite(*addresses: str) -> None:
+        lines = "".join(f"ATTENDEE:mailto:{address}\r\n" for address in addresses)
+        event = appointment(10).replace("END:VEVENT", f"ORGANIZER:mailto:{organiser}\r\n{lines}END:VEVENT")
+        assert office.dav(organiser, "PUT", path, event)[0] in {201, 204}
+
+    def guests() -> list[str]:
+        event = re.sub(r"\r?\n ", "", office.dav(organiser, "GET", path)[1])
+        return re.findall(r"^ATTENDEE.*mailto:(\S+)", event, re.MULTILINE | re.IGNORECASE)
+
+    invite("sales+eu@example.com", "gina@example.com")
+    office.run(f"holdfastctl alias remove sales@example.org; {MANAGE} save all")
+    assert guests() == [user, "gina@example.com"]
+    # A user of that name takes precedence over the domain alias.
+    office.add("gina@example.com")
+    assert guests() == [user, user]
+    office.run(f"holdfastctl user remove gina@example.com; {MANAGE} save all")
+
+    spellings = ["gina@example.com", "Gina+work@example.org", "gina+work@example.com", "gina.smith@example.org"]
+    spellings += ['"gina"@example.org', "gina@example.org."]
+    others = ["team@example.org", "gina@example.net", "regina@example.org"]
+    others += ["a(b@example.org", "SRS0=a=b=c=d@example.org"]
+    invite(*spellings, *others)
+    office.run(f"{MANAGE} save all")
+    assert guests() == spellings + others
+    office.run(f"holdfastctl user remove {user}")
+    office.add(user)
+    # The copy still has the former spellings.
+    for command in ("true", f"{MANAGE} restore {organiser}"):
+        office.run(command)
+        assert guests() == [f"{account}@removed.invalid"] * len(spellings) + others
+
+
 def check_restore(office, alice):
     contact = f"{alice}/Contacts/personal/plumber.vcf"
     office.run(f"{MANAGE} save all; holdfastctl backup run")
@@ -407,6 +447,7 @@ def live_through(machine, relay):
     check_hidden_calendar(office)
     check_handover(office)
     with_aliases = check_main_address(office)
+    check_spellings(office)
     check_restore(office, alice)
     assert office.main_address(with_aliases) == MAIN_ALIAS
     assert office.dav(VICTIM, "GET", shared)[0] == 200
