@@ -115,7 +115,8 @@ def test_mail_is_encrypted_and_survives_a_kill_and_a_restore(tmp_path):
         server.start().ctl("backup", tmp_path / "backups")
     (tmp_path / "second").mkdir()
     with Scanned(tmp_path / "second", server.settings) as restored:
-        restored.ctl("restore", tmp_path / "backups", restored.data)
+        restored.write_configuration()
+        restored.ctl("restore", tmp_path / "backups", restored.data, "--config", restored.config)
         restored.start().ctl("repository", "release", "quarantine", name)
         assert restored.raw(user).endswith(content)
 
