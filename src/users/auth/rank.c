@@ -50,7 +50,7 @@ static struct error *refuse_own_rights(struct op *op, struct accounts *accounts,
 	return refuse_if_sends_for_others(op, accounts, address, domains);
 }
 
-/* A delegate has the mail of each account that has named it. */
+/* A delegate has the mail of each account that has named it, unless that is another tenant's. */
 static struct error *refuse_delegations(struct op *op, struct accounts *accounts,
 	struct slice address, struct slice domains, bool has_tenant)
 {
@@ -63,8 +63,11 @@ static struct error *refuse_delegations(struct op *op, struct accounts *accounts
 	TRY(delegation_index_list(op, accounts, user.account, &owners, &count));
 	for (size_t i = 0; i < count; i++) {
 		struct slice owner;
+		bool is_foreign = false;
 		err = account_address(op, accounts, owners[i], &owner);
 		if (!err)
+			err = tenants_differ_now(op, accounts, address, owner, &is_foreign);
+		if (!err && !is_foreign)
 			err = domain_set_has(domains, owner)
 				      ? refuse_own_rights(op, accounts, owner, domains, has_tenant)
 				      : op_fail(op, ERR_DENIED, "the account is in another domain");
