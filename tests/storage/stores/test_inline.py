@@ -65,6 +65,8 @@ def test_small_mail_never_meets_the_store_of_content(bare_server, tmp_path):
     keys = tmp_path / "keys"
     keys.write_text("2026 " + "0123456789abcdef" * 4 + "\n")
     server.settings = {"content.store": "file", "content.compression": "zstd", "content.key_file": keys}
+    # The indexer reads content in the background, which would add to the reads that this test counts.
+    server.settings["search.index"] = "none"
     told(server, 0)
     server.add_domain("example.org")
     server.add_user(ALICE)
@@ -77,7 +79,7 @@ def test_small_mail_never_meets_the_store_of_content(bare_server, tmp_path):
     assert files(server) == 0
     assert server.metric("content_inline_puts_total") == 5
     # What only asks about mail does not read it.
-    before = server.metric("content_inline_reads_total")
+    before = server.settle().metric("content_inline_reads_total")
     with server.imap() as client:
         client.select("Archive")
         assert client.uid("FETCH", "1:*", "(FLAGS RFC822.SIZE ENVELOPE BODYSTRUCTURE INTERNALDATE)")[0] == "OK"
