@@ -9,11 +9,11 @@
 #define SILENCE_MAX_S 300
 #define STATUS_MAX 65536
 
-static const char *status_file;
+static const char *status_path;
 
 /* clang-format off */
 const struct setting calendar_settings[] = {
-	{"calendars.status_file", SETTING_TEXT, &status_file, .default_value = "",
+	{"calendars.status_path", SETTING_TEXT, &status_path, .default_value = "",
 		.help = "The file in which the calendar service reports its problems. The set-up of calendars sets it. The server then checks that service's logins, and tells clients of it."},
 };
 /* clang-format on */
@@ -21,7 +21,7 @@ const size_t calendar_setting_count = ARRAY_SIZE(calendar_settings);
 
 bool calendars_are_set_up(void)
 {
-	return status_file != NULL;
+	return status_path != NULL;
 }
 
 struct error *calendars_are_offered(
@@ -40,11 +40,11 @@ void calendars_find_faults(struct op *op, struct health_report *report)
 {
 	struct stat facts;
 	struct slice text, line;
-	if (!status_file)
+	if (!status_path)
 		return;
-	if (stat(status_file, &facts) != 0 ||
+	if (stat(status_path, &facts) != 0 ||
 		facts.st_mtime + SILENCE_MAX_S < (time_t)(clock_realtime_us() / 1000000) ||
-		text_file_read(op, status_file, STATUS_MAX, &text)) {
+		text_file_read(op, status_path, STATUS_MAX, &text)) {
 		health_report_add(report, HEALTH_SERVICE,
 			"calendar backups and user updates have stopped; see `systemctl "
 			"status holdfast-calendars-sync`");

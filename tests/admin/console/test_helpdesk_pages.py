@@ -251,7 +251,7 @@ def test_a_user_sets_up_a_phone(page, office, tmp_path):
 def test_calendars_are_shown_only_to_users_who_have_them(page: Page, tmp_path: pathlib.Path) -> None:
     trusted_certificate(tmp_path)
     settings = {"server.name": "mail.example.org", "domains": "example.org"}
-    settings |= {"calendars.status_file": tmp_path / "status"}
+    settings |= {"calendars.status_path": tmp_path / "status"}
     settings |= {"tls.certificate": tmp_path / "certificate.pem", "tls.key": tmp_path / "key.pem"}
     with Server(tmp_path, settings) as server:
         server.settings["admin.self_service_listen_tls"] = f"127.0.0.1:{server.port('self_service_tls')}"

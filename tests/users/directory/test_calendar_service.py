@@ -27,7 +27,7 @@ KEPT = 14
 def site(tmp_path_factory):
     folder = tmp_path_factory.mktemp("calendars")
     (folder / "status").write_text("")
-    with Server(folder, {"calendars.status_file": folder / "status"}) as server:
+    with Server(folder, {"calendars.status_path": folder / "status"}) as server:
         server.settings["jmap.listen"] = f"127.0.0.1:{server.port('jmap')}"
         server.start()
         server.add_domain("example.org")
@@ -119,7 +119,7 @@ def with_tls(folder: pathlib.Path, *, is_set_up: bool = True) -> Server:
     certificates.make(folder, "mail.example.org")
     settings = {"server.name": "mail.example.org", "domains": "example.org"}
     settings |= {"tls.certificate": folder / "certificate.pem", "tls.key": folder / "key.pem"}
-    return Server(folder, settings | ({"calendars.status_file": folder / "status"} if is_set_up else {}))
+    return Server(folder, settings | ({"calendars.status_path": folder / "status"} if is_set_up else {}))
 
 
 def dav_findings(server: Server, domain: str = "example.org") -> list[str]:

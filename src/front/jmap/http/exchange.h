@@ -35,7 +35,7 @@ struct route {
 	enum lane lane;
 	enum jmap_slot slot; /* only a route with a slot reads a body */
 	bool is_websocket;
-	bool is_for_calendars; /* the route needs calendars.status_file, and has its own login
+	bool is_for_calendars; /* the route needs calendars.status_path, and has its own login
 				  protocol */
 };
 
