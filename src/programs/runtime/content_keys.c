@@ -40,6 +40,18 @@ static struct error *require_provided(
 
 /* ---- Following the record ---- */
 
+struct error *content_keys_load_lost(struct op *op, struct engine *engine)
+{
+	struct store_needs recorded, released;
+	TRY(store_needs_get(op, engine, &recorded));
+	TRY(store_released_get(op, engine, &released));
+	for (size_t i = 0; i < released.count; i++)
+		if (slice_starts_with(released.items[i], SLICE(NEED_KEY)) &&
+			!store_needs_have(recorded, released.items[i]))
+			keyring_give_up(slice_from(released.items[i], strlen(NEED_KEY)));
+	return NULL;
+}
+
 /* A lost key that has come back is needed again, until it is retired. */
 static struct error *track_lost_keys(
 	struct op *op, struct engine *engine, struct store_needs recorded)

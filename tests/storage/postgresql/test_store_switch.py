@@ -26,6 +26,7 @@ from support.backups import (
     refusal_of_run,
     with_users,
 )
+from support.damage import RocksRows
 from support.growing import STAGES, encrypted_site, follow_the_guide, refusal, store, successor
 from support.nodes import Nodes, nodes_over
 from support.patience import until
@@ -134,22 +135,26 @@ def test_what_the_old_store_has_lost_is_named_and_does_not_block(site):
         assert command.wait() == 1 and f"{late.name} is missing" in said and "is retired" in said, said
 
 
-def test_a_key_that_the_record_lacks_is_missed_all_the_same(tmp_path, postgresql, database):
+@pytest.mark.parametrize("level, damage", [(8, "is damaged in the old store"), (9, "a row of account is damaged")])
+def test_a_key_that_the_record_lacks_is_missed_all_the_same(tmp_path, postgresql, database, level, damage):
     first, second = key_file(tmp_path / "first"), key_file(tmp_path / "second", "second")
     (tmp_path / "both").write_text(second.read_text() + first.read_text())
-    with with_users(tmp_path / "site", {"content.key_file": first}) as old:
+    with with_users(tmp_path / "site", {"content.key_file": first, "tests.feature_level": level}) as old:
         old.deliver(message())
         old.stop()
         old.settings["content.key_file"] = second
         store(old, "accept-loss")
         new = successor(old, postgresql.settings(database) | PATIENT_POSTGRESQL)
-        assert "is damaged in the old store" in store(old, "copy", new.config, check=False).stderr
+        assert damage in store(old, "copy", new.config, check=False).stderr
 
+        # A server would record a lost key again when it comes back, so the mark of its loss is removed.
+        rows = RocksRows(old)
+        rows.remove("restore_mark", [row for row in rows.dump("restore_mark") if b"key first" in row.key])
         old.settings["content.key_file"] = tmp_path / "both"
         old.start().write_configuration()
         words = ["--data", old.data, "--config", old.config, "store", "switch", new.config]
         with subprocess.Popen([HOLDFASTCTL, *words], stderr=subprocess.PIPE) as command:
-            line = next(line for line in command.stderr if b"holdfastctl: " in line or b"Stopping" in line)
+            line = next(line for line in command.stderr if b"cannot serve" in line or b"Stopping" in line)
             command.kill()
         assert b"the new store cannot serve" in line
 

@@ -20,6 +20,7 @@
 #include "programs/holdfastctl/storage/ctl_server_check.h"
 #include "programs/runtime/all_settings.h"
 #include "programs/runtime/app_settings.h"
+#include "programs/runtime/content_keys.h"
 #include "programs/runtime/privileges.h"
 #include "programs/runtime/store_check.h"
 #include "storage/blob/blob_by_size.h"
@@ -86,6 +87,7 @@ static struct error *open_source_content(struct op *op, struct command *command)
 	struct copy_end *source = &command->copy.source;
 	const char *folder = arena_printf(&op->arena, "%s/" DATA_CONTENT, command->directory);
 	struct blob_store *files;
+	TRY(content_keys_load_lost(op, source->engine));
 	command->old.s3.rows = source->engine;
 	if (command->old.has_bucket)
 		return blob_s3_open(op, &command->old.s3, &source->content);
