@@ -66,6 +66,7 @@ def found(server):
         return len(client.search(None, "BODY", "elescop")[1][0].split())
 
 
+@pytest.mark.full
 def test_a_batch_a_search_a_purge_and_a_day_each_bring_the_index_up_to_date(batched):
     deliver(batched, 15)
     assert indexed(batched) == 0

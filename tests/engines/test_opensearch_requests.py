@@ -56,6 +56,7 @@ def test_a_text_search_is_one_query_and_exact(counted):
     search(0)
 
 
+@pytest.mark.full
 def test_a_flag_change_is_one_request(counted):
     mailbox = Mailbox(counted, "flagger@example.org")
     user = Both(counted, mailbox.address)

@@ -49,6 +49,7 @@ def send_in(server):
         return client.sendmail("sender@example.net", [BOB], "Subject: in\r\n\r\ntext\r\n")
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("despite_warnings", ["yes", "no"])
 def test_a_lasting_warning_gives_one_mail_and_one_when_it_clears_and_may_silence_the_ping(tmp_path, despite_warnings):
     with Milter() as milter, Monitor() as monitor:

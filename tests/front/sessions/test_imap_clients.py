@@ -89,6 +89,7 @@ def test_many_clients_at_once_lose_nothing(server):
         assert len(set(subjects)) == 160
 
 
+@pytest.mark.full
 @pytest.mark.settings({"search.index": "none"})  # indexing takes memory too
 def test_a_slow_reader_gets_everything_and_holds_up_nobody(server):
     mail = b"Subject: big\r\n\r\n" + b"x" * 500000

@@ -3,6 +3,8 @@
 import pathlib
 import re
 
+import pytest
+
 from support.damage import RocksRows
 from support.erasure import PLANTED, erase_after, plant
 from support.patience import until
@@ -56,6 +58,7 @@ def test_a_removed_user_is_erased_and_others_are_not(bare_server):
     server.ctl("check")
 
 
+@pytest.mark.full
 def test_the_keys_of_a_thread_go_some_time_after_its_last_message(bare_server):
     server = bare_server
     server.settings = {"domains": "example.org", "usage.delay": "0"}

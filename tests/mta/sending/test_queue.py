@@ -54,6 +54,7 @@ def test_each_recipient_has_its_own_fate(start, remote):
     assert list(statuses(report)) == ["gone@example.net"]
 
 
+@pytest.mark.full
 def test_the_delay_doubles_up_to_its_maximum(start, remote):
     server = start({"queue.retry_min": "10 min", "queue.retry_max": "1 h"})
     remote.replies["*"] = GREYLISTED

@@ -25,6 +25,7 @@ def single(tmp_path_factory):
         yield own, nodes.servers[0]
 
 
+@pytest.mark.full
 def test_statements_that_time_out_are_cancelled_and_cached_mail_stays_readable(tmp_path):
     with installation(tmp_path, True, count=1, postgresql__connections=8) as (pair, nodes):
         [server] = nodes.servers
@@ -51,6 +52,7 @@ def test_statements_that_time_out_are_cancelled_and_cached_mail_stays_readable(t
         until(lambda: not findings(server))
 
 
+@pytest.mark.full
 def test_health_reports_a_standby_that_refuses_only_new_connections(tmp_path):
     with installation(tmp_path, False, count=1) as (pair, nodes):
         [server] = nodes.servers

@@ -1,5 +1,7 @@
 """A node that lacks the bus may have made changes that no other node has heard of."""
 
+import pytest
+
 from support.nodes import Nodes, is_live
 from support.patience import until
 from support.postgresql import PATIENT_POSTGRESQL
@@ -8,6 +10,7 @@ COMMON = PATIENT_POSTGRESQL | {"domains": "example.org", "bus.poll_interval": "1
 POLLS = "watched_account_polls_total"
 
 
+@pytest.mark.full
 def test_idle_accounts_are_polled_as_soon_as_it_is_noticed(postgresql, tmp_path):
     with postgresql.keyspace() as database, Nodes(tmp_path, postgresql, database) as nodes:
         one = nodes.start(**COMMON)

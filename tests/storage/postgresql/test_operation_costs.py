@@ -63,6 +63,7 @@ def test_idle_wakes_and_one_warning_arrives_at_each_feature_level(nodes, level):
     assert warnings(one) == ["Your mailbox is 80% full", "Your mailbox is 100% full"]
 
 
+@pytest.mark.full
 def test_another_node_warns_for_one_that_died(nodes):
     dying = nodes.start(**PATIENT_POSTGRESQL, quota_warning__delay="1 h", quota_warning__thresholds="80")
     other = nodes.start(**PATIENT_POSTGRESQL, quota_warning__delay="0 s", quota_warning__thresholds="80")

@@ -24,6 +24,7 @@ def reports(server, text):
     return text in " ".join(server.ctl_json("health")["findings"])
 
 
+@pytest.mark.full
 def test_events_arrive_from_a_front_node_with_no_webhook_no_bus_and_a_slow_clock(nodes, tmp_path):
     users = [f"user{number}@example.org" for number in range(6)]
     with contextlib.closing(Receiver(b"key")) as receiver:
@@ -60,6 +61,7 @@ def test_events_arrive_from_a_front_node_with_no_webhook_no_bus_and_a_slow_clock
         receiver.faults = [fault for fault in receiver.faults if "it is old" not in fault]  # its clock has not moved
 
 
+@pytest.mark.full
 def test_idle_is_not_minutes_late_while_another_node_lacks_the_bus(nodes):
     one, silent = nodes.start(**COMMON), nodes.start(**COMMON, bus__kind="local")
     one.add_user(ALICE)

@@ -41,6 +41,7 @@ ONCE = "first_lines search bodies snippets fetch single_fetches pop3 indexing ex
 TWICE = "check imap_import restore_account vault_restore"
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("name", f"{ONCE} {TWICE}".split())
 def test_requests_run_side_by_side(loads, name):
     getattr(loads, name)()

@@ -157,6 +157,7 @@ def test_tasks_that_have_all_workers_yield_to_another_tenant(provider, firm):
     until(lambda: not unfinished(provider), 30)
 
 
+@pytest.mark.full
 def test_dns_checks_hold_no_admin_thread(bare_server):
     server = bare_server
     with socket.socket(type=socket.SOCK_DGRAM) as silent, concurrent.futures.ThreadPoolExecutor(40) as pool:

@@ -36,6 +36,7 @@ def test_tenants_take_turns_and_a_priority_orders_only_their_own_mail(provider, 
     assert order() == ["first", "urgent", "firm", "urgent", "firm", "urgent", "news", "news", "news"]
 
 
+@pytest.mark.full
 def test_a_blocked_route_stops_no_other_and_is_a_finding(provider, firm):
     risky, far, receiver = Customer(provider, "shop", "risky.test").join(), outsider(), provider.receiver
     receiver.script["GREETING"] = lambda _: receiver.clients[-1] == RISKY_SOURCE and "554 5.7.1 This address is listed"
