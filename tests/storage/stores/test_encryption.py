@@ -69,7 +69,7 @@ def check(server):
 @contextlib.contextmanager
 def with_key(folder, **more):
     keys = key_file(folder / "keys", "old")
-    with with_users(folder / "site", {"content.key_file": keys} | more) as server:
+    with with_users(folder / "site", {"content.key_file": keys} | QUICK_TOKEN | more) as server:
         yield server, keys
 
 
@@ -321,7 +321,7 @@ def test_kills_during_a_retirement_lose_nothing(tmp_path, begins_plain):
 
 def test_plain_mail_is_read_in_parts_while_it_is_encrypted(tmp_path):
     """The reader has cached that the mail is plain."""
-    with with_users(tmp_path / "site", {"content.compression": "none", "content.cache": 0}) as server:
+    with with_users(tmp_path / "site", {"content.compression": "none", "content.cache": 0} | QUICK_TOKEN) as server:
         contents = fill(server, 5)
         server.settings |= {"content.key_file": key_file(tmp_path / "keys"), "content.accept_plain": "yes"}
         with reading(server.restart(), contents), server.imap() as client:
@@ -334,7 +334,7 @@ def test_plain_mail_is_read_in_parts_while_it_is_encrypted(tmp_path):
 @pytest.mark.alarms
 def test_a_bucket_is_encrypted_again_and_takes_an_older_run(tmp_path):
     with LimitedBucket(tmp_path) as bucket:
-        with with_key(tmp_path, **bucket.settings | QUICK_TOKEN | backing_up(tmp_path)) as (server, keys):
+        with with_key(tmp_path, **bucket.settings | backing_up(tmp_path)) as (server, keys):
             contents = fill(server, 3)
             back_up(server)
             add_first(keys, "new")
