@@ -27,10 +27,12 @@ struct slice seal_key_name(const struct seal_key *key)
 
 const struct seal_key *seal_keys_find(const struct seal_keys *keys, struct slice name)
 {
-	for (const struct seal_key *key = keys->items; key != keys->items + keys->count; key++)
+	for (size_t i = 0; i < keys->count; i++) {
+		const struct seal_key *key = &keys->items[i];
 		if (slice_equal(slice_of(key->id, sizeof(key->id)), name) ||
 			slice_equal(seal_key_name(key), name))
 			return key;
+	}
 	return NULL;
 }
 

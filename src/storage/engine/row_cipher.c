@@ -72,9 +72,10 @@ struct slice row_to_stored(struct arena *arena, const struct mutation *row)
 
 static const struct seal_key *find_key(const struct seal_keys *keys, struct slice fingerprint)
 {
-	for (const struct seal_key *key = keys->items; key != keys->items + keys->count; key++)
-		if (slice_equal(slice_of(key->fingerprint, sizeof(key->fingerprint)), fingerprint))
-			return key;
+	for (size_t i = 0; i < keys->count; i++)
+		if (slice_equal(slice_of(keys->items[i].fingerprint, SEAL_FINGERPRINT_BYTES),
+			    fingerprint))
+			return &keys->items[i];
 	return NULL;
 }
 
