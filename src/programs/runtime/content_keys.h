@@ -16,7 +16,8 @@ struct store_needs content_keys_provided(struct op *op, const struct seal_keys *
 MUST_CHECK struct error *content_keys_refresh(
 	struct op *op, const struct storage *storage, struct store_needs recorded);
 
-/* Does only the first of these, and writes nothing, as for the source of a copy. */
+/* Reads which keys `store accept-loss` has given up, so that their rows count as damaged. It does
+ * not write to the store, so `store copy` can call it for its source. */
 MUST_CHECK struct error *content_keys_load_lost(struct op *op, struct engine *engine);
 
 /* ERR_INVALID: content.key_file lacks a key that this store, such as a checkpoint, needs. */

@@ -50,7 +50,8 @@ static struct error *refuse_own_rights(struct op *op, struct accounts *accounts,
 	return refuse_if_sends_for_others(op, accounts, address, domains);
 }
 
-/* A delegate has the mail of each account that has named it, unless that is another tenant's. */
+/* A user who is a delegate can read the owners' mail, so each owner's rights count as the user's.
+ * A delegation from another tenant is ignored, because it opens no mailbox. */
 static struct error *refuse_delegations(struct op *op, struct accounts *accounts,
 	struct slice address, struct slice domains, bool has_tenant)
 {
