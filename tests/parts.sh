@@ -103,7 +103,8 @@ python_tests() {
 	step "python packages" tools/install-python || return
 	rm -f "$report" "$recalled"
 	[ -z "${remembered_part:-}" ] || resume=(--resume "$scratch/snapshot" "$remembered_part" "$recalled")
-	HOLDFAST_BUILD=$PWD/$build build-venv/bin/pytest -q -m "$markers" --durations=12 "$@" "${resume[@]}" --junitxml="$report"
+	HOLDFAST_TIER=$tier HOLDFAST_BUILD=$PWD/$build \
+		build-venv/bin/pytest -q -m "$markers" --durations=12 "$@" "${resume[@]}" --junitxml="$report"
 	local status=$?
 	if [ -s "$recalled" ]; then
 		add "$name, files that have passed before" "$(<"$recalled")" 0

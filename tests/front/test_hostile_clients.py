@@ -77,6 +77,7 @@ def test_one_large_text_is_not_told_a_hundred_times_in_a_line(server):
         assert answer(client, "d").startswith("d OK")
 
 
+@pytest.mark.full
 @pytest.mark.settings({"search.index": "none"})  # indexing takes memory too
 def test_who_is_told_of_new_mail_and_does_not_read_holds_little(server):
     writer = large_mails(server, "Archive", 60)

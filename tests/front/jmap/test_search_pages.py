@@ -62,6 +62,7 @@ def test_every_window_is_a_part_of_the_whole_result(both, small_account):
             assert both.query(filter=condition, collapseThreads=collapses, limit=limit) == expected
 
 
+@pytest.mark.full
 def test_more_candidates_than_a_page_and_more_answers_than_are_kept(both):
     both.append_many(205)
     everything = both.query()

@@ -138,6 +138,7 @@ def test_lines_past_the_limit_are_refused_and_the_connection_lives(server):
     client.close()
 
 
+@pytest.mark.full
 def test_a_search_reads_a_mailbox_of_many_pages(server):
     with server.imap() as client:
         for i in range(450):

@@ -27,6 +27,7 @@ def reasons(server, source):
     return re.findall(rf"tls-handshake-failed .*peer={re.escape(source)} .*reason=(.*)", server.log_text())
 
 
+@pytest.mark.full
 def test_a_new_server_has_a_key_for_a_device_that_knows_only_rsa(tmp_path):
     with NewServer(tmp_path, empty_dns) as server:
         server.init()

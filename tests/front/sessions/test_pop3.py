@@ -63,6 +63,7 @@ def test_top_gives_the_header_and_so_many_lines(shared_server, filled):
     client.quit()
 
 
+@pytest.mark.full
 @pytest.mark.settings({"lanes.auth": "1"})
 def test_a_large_maildrop_does_not_hold_up_who_signs_in(server):
     """Few threads look at passwords: the maildrop is read by others."""

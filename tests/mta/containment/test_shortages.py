@@ -78,6 +78,7 @@ def test_work_goes_on_without_any_further_thread(site):
         assert "raise the limit on tasks" in health(site)
 
 
+@pytest.mark.full
 def test_children_keep_to_their_share_of_the_memory(newsletter, peer):
     newsletter.settings |= {"memory.limit": "128 MiB", "outbound.idle_timeout": "5 min"}
     peer.script["END"] = lambda _: peer.stalled.wait() and None

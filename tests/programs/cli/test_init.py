@@ -60,6 +60,7 @@ def test_the_postmaster_can_send_and_read_mail(tmp_path):
         assert {(tmp_path / name).stat().st_mode & 0o777 for name in ("admin-token", "tls/privkey.pem")} == {0o640}
 
 
+@pytest.mark.full
 @pytest.mark.parametrize("released", RELEASED, ids=lambda path: path.stem)
 def test_the_file_of_each_release_starts_or_says_what_to_do(tmp_path, released):
     with Server(tmp_path) as server:

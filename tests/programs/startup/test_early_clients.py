@@ -22,6 +22,7 @@ def try_request(port, path):
     return connection
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("listener", "setting", "path", "status"),
     [

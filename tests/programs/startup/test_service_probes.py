@@ -55,6 +55,7 @@ def test_postgresql(tmp_path):
         wait_for_finding(server, "not permitted to log in")
 
 
+@pytest.mark.full
 def test_postgresql_at_the_connection_limit_of_the_role(tmp_path):
     def refusals():
         return (database.folder / "log").read_text().count("too many connections for role")

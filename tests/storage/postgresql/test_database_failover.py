@@ -62,6 +62,7 @@ def asynchronous(tmp_path_factory):
         yield made
 
 
+@pytest.mark.full
 def test_health_reports_a_standby_until_a_mode_is_chosen(asynchronous):
     def is_reported():
         return "PostgreSQL has a standby" in server.ctl("health", check=False).stdout

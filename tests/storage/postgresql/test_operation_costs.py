@@ -17,6 +17,7 @@ def nodes(postgresql, tmp_path):
         yield made
 
 
+@pytest.mark.full
 def test_the_statements_of_whole_operations(nodes):
     counter = Counter()
     with Proxy(nodes.cluster) as proxy:
