@@ -103,8 +103,7 @@ python_tests() {
 	step "python packages" tools/install-python || return
 	rm -f "$report" "$recalled"
 	[ -z "${remembered_part:-}" ] || resume=(--resume "$scratch/snapshot" "$remembered_part" "$recalled")
-	HOLDFAST_TIER=$tier HOLDFAST_BUILD=$PWD/$build \
-		build-venv/bin/pytest -q -m "$markers" --durations=12 "$@" "${resume[@]}" --junitxml="$report"
+	HOLDFAST_BUILD=$PWD/$build build-venv/bin/pytest -q -m "$markers" --durations=12 "$@" "${resume[@]}" --junitxml="$report"
 	local status=$?
 	if [ -s "$recalled" ]; then
 		add "$name, files that have passed before" "$(<"$recalled")" 0
@@ -276,6 +275,15 @@ part_transfer() {
 	mapfile -t others < <(ignoring)
 	prepare_server_tests && in_shards $(($(server_shards) / 2)) transfer "$server_build" "$(tier_markers)" \
 		"${folders[@]}" "${others[@]}" --deselect operation/test_year.py::test_400_days
+}
+
+# The transcripts, and one in twelve files of the parts `server` and `transfer`. Each change of the code draws another
+# share, and the tier soak runs them all.
+part_sanitized() {
+	local others transcripts=tests/front/sessions/test_transcripts.py
+	mapfile -t others < <(ignoring tests/{engines,release,admin/interrupted,programs/deploy} $transcripts)
+	part_transcripts && prepare_server_tests && python_tests sanitized build-asan "not full" tests "${others[@]}" \
+		--shard="$(($(content_seed) % 12))/12"
 }
 
 # In the full tier, this includes the tests of these files that need a browser or a mail program.

@@ -31,8 +31,6 @@ LOOPBACK = "127.0.0.1"
 # Settings for every server of a run, as JSON: tests/engines runs tests over a cluster by them. Each server then has
 # a keyspace of its own.
 EVERYWHERE = json.loads(os.environ.get("HOLDFAST_TEST_SETTINGS", "{}"))
-# The leak check at exit takes a third of the time of a short holdfastctl command, so the tier ci leaves it to soak.
-CLIENT_ENVIRONMENT = {"LSAN_OPTIONS": "detect_leaks=0"} if os.environ.get("HOLDFAST_TIER") == "ci" else {}
 QUICK_TOKEN = {"tests.token_period": "200 ms"}
 COMPLAINTS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime error:", "Assertion `", "check-failed")
 
@@ -317,10 +315,7 @@ class Server:
         engine_limits.check_command(arguments)
         command = [HOLDFASTCTL, "--data", self.data, *(["--json"] if as_json else []), *arguments]
         command = [*self.clock_prefix(), *command]
-        # A command that is given the settings opens the stores itself, so it is always checked for leaks.
-        environment = os.environ | ({} if "--config" in arguments else CLIENT_ENVIRONMENT)
-        limit = seconds * TIME_FACTOR
-        done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=limit, env=environment)
+        done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=seconds * TIME_FACTOR)
         assert not check or done.returncode == 0, done.stderr + done.stdout
         return done
 
