@@ -18,7 +18,7 @@
 #include "front/imap/cmd/imap_metadata.h"
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
-#include "search/query/sort_keys.h"
+#include "search/query/sort_blocks.h"
 #include "net/session/handover.h"
 #include "net/session/watch.h"
 #include "front/imap/stale_copies.h"
@@ -100,7 +100,7 @@ const struct setting imap_settings[] = {
 	{
 		.name = "imap.sort_cache",
 		.type = SETTING_BYTES,
-		.target = &sort_keys_cache_bytes,
+		.target = &sort_block_cache_bytes,
 		.default_value = "32 MiB",
 		.min = 0,
 		.max = MIB(1048576),

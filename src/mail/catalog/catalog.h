@@ -11,6 +11,7 @@ struct catalog_counts {
 
 struct catalog_folder {
 	struct mailbox_id id;
+	uint32_t uidvalidity;
 	/* 0: the folder exists. A deleted one keeps its copies until they are expunged. */
 	uint64_t deleted_modseq;
 	struct keyword_names slots;

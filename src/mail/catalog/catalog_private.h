@@ -66,7 +66,7 @@ struct catalog_head {
 	struct catalog_state state;
 	struct folder_row {
 		struct mailbox_id id;
-		uint32_t uidnext;
+		uint32_t uidvalidity, uidnext;
 		uint64_t deleted_modseq;
 		struct slice keywords;
 		struct slice uid_gaps;

@@ -161,6 +161,7 @@ struct error *contents_set_folders(
 		if (!folder)
 			folder = table_add(&c->folders, &c->arena, row->id.uuid, sizeof(*folder));
 		table_add(&listed, &op->arena, row->id.uuid, sizeof(row->id));
+		folder->uidvalidity = row->uidvalidity;
 		set_deleted(c, folder, row->deleted_modseq);
 		folder->slots = (struct keyword_names){0};
 		if (row->keywords.len)

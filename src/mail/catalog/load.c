@@ -63,10 +63,11 @@ static struct error *read_head(struct op *op, const struct head *head, void *con
 		if (!r->is_owner)
 			TRY(take_if_shared(op, r, mailbox, &is_seen));
 		if (is_seen && out->folders)
-			out->folders[out->folder_count++] = (struct folder_row){mailbox->id,
-				mailbox->row.uidnext, mailbox->row.deleted_modseq,
-				arena_dup(&op->arena, mailbox->row.keywords),
-				arena_dup(&op->arena, mailbox->row.uid_gaps)};
+			out->folders[out->folder_count++] =
+				(struct folder_row){mailbox->id, mailbox->row.uidvalidity,
+					mailbox->row.uidnext, mailbox->row.deleted_modseq,
+					arena_dup(&op->arena, mailbox->row.keywords),
+					arena_dup(&op->arena, mailbox->row.uid_gaps)};
 	}
 	out->state.basis += out->state.hides_threads;
 	return NULL;

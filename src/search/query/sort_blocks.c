@@ -1,5 +1,8 @@
 #include "search/query/sort_blocks.h"
 
+#include <pthread.h>
+
+#include "base/byte_cache.h"
 #include "base/clock.h"
 #include "base/digest.h"
 #include "base/log.h"
@@ -17,6 +20,14 @@
 #define STORED_EVERY 32
 /* Senders choose the length of a subject. */
 #define SUBJECT_BYTES_MAX KIB(256)
+/* A larger block is not cached in memory. */
+#define CACHED_BYTES_MAX MIB(1)
+
+METRIC_GAUGE(cached_bytes, "sort_cache_bytes", "Bytes of sort keys cached in memory");
+
+uint64_t sort_block_cache_bytes;
+static struct byte_cache *cache; /* never freed */
+static pthread_once_t cache_once = PTHREAD_ONCE_INIT;
 
 struct block {
 	const struct query_scope *scope;
@@ -28,6 +39,11 @@ struct block {
 	size_t count;
 	bool is_provisional; /* some summary is about to be made anew */
 };
+
+static void make_cache(void)
+{
+	cache = byte_cache_new(sort_block_cache_bytes, CACHED_BYTES_MAX, &cached_bytes);
+}
 
 static struct uuid id_of(struct arena *arena, const struct block *block, uint32_t uidvalidity)
 {
@@ -64,7 +80,7 @@ static struct error *load(struct op *op, const struct block *block, struct slice
 	struct engine_row row;
 	struct sort_block stored;
 	bool found;
-	if (byte_cache_find(sort_keys_cache(), block->arena, block->id, 0, UINT64_MAX, ret_bytes) ||
+	if (byte_cache_find(cache, block->arena, block->id, 0, UINT64_MAX, ret_bytes) ||
 		!is_stored(block))
 		return NULL;
 	TRY(engine_get(mail_store_engine(block->scope->store), op, &sort_block_table,
@@ -77,7 +93,7 @@ static struct error *load(struct op *op, const struct block *block, struct slice
 		TRY(subject_block_decrypt(
 			op, block->scope->store, block->id, stored.entries, &stored.entries));
 	*ret_bytes = arena_dup(block->arena, stored.entries);
-	byte_cache_put(sort_keys_cache(), block->id, stored.entries);
+	byte_cache_put(cache, block->id, stored.entries);
 	return NULL;
 }
 
@@ -118,8 +134,8 @@ static struct error *store_subjects(struct op *op, const struct block *block)
 static struct error *save(struct op *op, const struct block *block, size_t count_before)
 {
 	const struct sort_block row = {encode(&op->arena, block->keys)};
-	byte_cache_forget(sort_keys_cache(), block->id);
-	byte_cache_put(sort_keys_cache(), block->id, row.entries);
+	byte_cache_forget(cache, block->id);
+	byte_cache_put(cache, block->id, row.entries);
 	if (!is_stored(block) || block->count / STORED_EVERY == count_before / STORED_EVERY)
 		return NULL;
 	if (sort_keys_hold_text(block->wanted))
@@ -161,6 +177,7 @@ struct error *sort_block_read(struct op *op, const struct query_scope *scope, ui
 	struct uid_set missing = {.arena = &op->arena};
 	struct uid_cursor cursor = {0};
 	struct reader reader = {0};
+	pthread_once(&cache_once, make_cache);
 	block.first_uid = uids->ranges[0].first / SORT_BLOCK_UIDS * SORT_BLOCK_UIDS;
 	block.id = id_of(&op->arena, &block, uidvalidity);
 	note_failure(op, load(op, &block, &reader.rest));

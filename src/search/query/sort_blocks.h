@@ -8,6 +8,9 @@
 
 #define SORT_BLOCK_UIDS 512
 
+/* The size limit of the cache in memory, from the settings. */
+extern uint64_t sort_block_cache_bytes;
+
 struct sort_block_keys {
 	/* Encoded, by UID modulo SORT_BLOCK_UIDS. Empty: not asked for, or gone. */
 	struct slice of[SORT_BLOCK_UIDS];

@@ -1,11 +1,9 @@
-/* Reads the keys that a message is sorted and threaded by, and caches them. */
+/* Reads and encodes the keys that a message is sorted and threaded by. */
 
 #include "search/query/sort_keys.h"
 
-#include <pthread.h>
 #include <xxhash.h>
 
-#include "base/byte_cache.h"
 #include "base/clock.h"
 #include "format/imap/base_subject.h"
 #include "format/text/casemap.h"
@@ -15,41 +13,12 @@
 
 /* The references kept per message. The last ones name the nearest ancestors. */
 #define SORT_REFERENCES_MAX 100
-/* A larger block of keys is read each time. */
-#define KEPT_MAX MIB(1)
-
-METRIC_GAUGE(cached_bytes, "sort_cache_bytes", "Bytes of sort keys cached in memory");
-
-uint64_t sort_keys_cache_bytes;
-static struct byte_cache *cache; /* never freed */
-static pthread_once_t cache_once = PTHREAD_ONCE_INIT;
 
 static const unsigned text_keys = SORT_KNOWS(SORT_SUBJECT) | SORT_KNOWS(SORT_FROM) |
 				  SORT_KNOWS(SORT_TO) | SORT_KNOWS(SORT_CC) |
 				  SORT_KNOWS(SORT_DISPLAYFROM) | SORT_KNOWS(SORT_DISPLAYTO);
 
-/* ---- The cache ---- */
-
-static void make_cache(void)
-{
-	cache = byte_cache_new(sort_keys_cache_bytes, KEPT_MAX, &cached_bytes);
-}
-
-struct byte_cache *sort_keys_cache(void)
-{
-	pthread_once(&cache_once, make_cache);
-	return cache;
-}
-
-/* Derives a cache key. Collisions and reused UIDs are harmless, because each entry also stores its
- * message id and UID. */
-static struct uuid id_of(struct mailbox_id mailbox, uint32_t uid)
-{
-	struct uuid id = mailbox.uuid;
-	for (size_t i = 0; i < sizeof(uid); i++)
-		id.bytes[sizeof(id.bytes) - 1 - i] ^= (uint8_t)(uid >> (8 * i));
-	return id;
-}
+/* ---- The encoding ---- */
 
 void sort_keys_encode(const struct sort_keys *keys, struct buf *out)
 {
@@ -98,24 +67,6 @@ bool sort_keys_decode(struct arena *arena, struct slice bytes, struct sort_keys 
 	if (ret_keys->known & SORT_KNOWS_REFERENCES)
 		decode_references(arena, &reader, ret_keys);
 	return reader_is_complete(&reader);
-}
-
-bool sort_keys_find(struct arena *arena, struct mailbox_id mailbox, const struct message *row,
-	unsigned wanted, struct sort_keys *ret_keys)
-{
-	struct slice bytes;
-	*ret_keys = (struct sort_keys){0};
-	if (!byte_cache_find(
-		    sort_keys_cache(), arena, id_of(mailbox, row->uid), 0, UINT64_MAX, &bytes))
-		return false;
-	struct reader reader = reader_of(bytes);
-	struct slice named = reader_bytes(&reader, sizeof(row->id));
-	if (!slice_equal(named, ID_SLICE(row->id)) || reader_u32(&reader) != row->uid ||
-		!sort_keys_decode(arena, reader.rest, ret_keys)) {
-		*ret_keys = (struct sort_keys){0};
-		return false;
-	}
-	return (ret_keys->known & wanted) == wanted;
 }
 
 /* ---- From the row, the summary and the header ---- */
@@ -253,37 +204,4 @@ struct error *sort_keys_make(struct op *op, const struct query_scope *scope,
 	}
 	sort_keys_encode(&keys, out);
 	return NULL;
-}
-
-static struct error *read_keys(struct op *op, const struct query_scope *scope,
-	const struct message *row, unsigned wanted, struct buf *out)
-{
-	bool is_current;
-	buf_append(out, ID_SLICE(row->id));
-	buf_u32(out, row->uid);
-	TRY(sort_keys_make(op, scope, row, wanted, out, &is_current));
-	if (!is_current)
-		return NULL;
-	struct uuid id = id_of(scope->mailbox, row->uid);
-	byte_cache_forget(cache, id);
-	byte_cache_put(cache, id, buf_as_slice(out));
-	return NULL;
-}
-
-struct error *sort_keys_read(struct op *op, const struct query_scope *scope,
-	const struct message *row, unsigned wanted, struct sort_keys *ret_keys)
-{
-	struct arena_mark mark = arena_mark(&op->arena);
-	struct buf encoded = buf_heap();
-	struct error *err = read_keys(op, scope, row, wanted, &encoded);
-	if (!err) {
-		arena_release(&op->arena, mark);
-		struct slice bytes = arena_dup(&op->arena, buf_as_slice(&encoded));
-		size_t name = sizeof(scope->mailbox.uuid.bytes) + sizeof(row->uid);
-		if (!sort_keys_decode(&op->arena, slice_from(bytes, name), ret_keys))
-			err = op_fail(
-				op, ERR_INTERNAL, "the keys of a message cannot be read back");
-	}
-	buf_done(&encoded);
-	return err;
 }

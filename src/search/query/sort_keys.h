@@ -1,11 +1,10 @@
 #pragma once
 
-/* What a message is sorted and threaded by. It never changes, so that it stays in memory from one
- * command to the next: neither the message's row nor its summary is read again. */
+/* The keys that a message is sorted and threaded by. They never change, so sort_blocks.h can cache
+ * them. */
 
 #include "search/query/order.h"
 #include "search/query/scope.h"
-#include "base/byte_cache.h"
 
 struct sort_keys {
 	unsigned known; /* SORT_KNOWS bits of the members that are set */
@@ -29,23 +28,9 @@ unsigned sort_keys_wanted(const struct sort_order *request);
 bool sort_keys_need_summary(unsigned wanted);
 bool sort_keys_hold_text(unsigned wanted);
 
-/* Appends the encoded keys, and caches nothing. *ret_is_current: they will stay as they are. */
+/* Appends the encoded keys. *ret_is_current is false if they may still change. */
 MUST_CHECK struct error *sort_keys_make(struct op *op, const struct query_scope *scope,
 	const struct message *row, unsigned wanted, struct buf *out, bool *ret_is_current);
-
-/* Copies a message's cached keys into the arena. Returns false if a wanted key is missing;
- * *ret_keys then has the others. */
-bool sort_keys_find(struct arena *arena, struct mailbox_id mailbox, const struct message *row,
-	unsigned wanted, struct sort_keys *ret_keys);
-
-/* Reads the wanted keys of a message, and caches them. Only the keys remain in the operation's
- * arena. */
-MUST_CHECK struct error *sort_keys_read(struct op *op, const struct query_scope *scope,
-	const struct message *row, unsigned wanted, struct sort_keys *ret_keys);
-
-/* The cache's size limit, from the settings. */
-extern uint64_t sort_keys_cache_bytes;
-struct byte_cache *sort_keys_cache(void);
 
 /* Encodes one message's keys for the cache. */
 void sort_keys_encode(const struct sort_keys *keys, struct buf *out);

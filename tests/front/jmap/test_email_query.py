@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.jmap_mail import Both, message
+from support.jmap_mail import Both, message, ok
 
 ATTACHMENT = (
     "--b\r\n\r\ntext\r\n--b\r\nContent-Type: application/pdf\r\nContent-Disposition: attachment\r\n\r\nPDF\r\n--b--"
@@ -136,6 +136,29 @@ def test_mailbox_filters_and_totals(account):
 )
 def test_sorts(account, comparator, expected):
     assert letters(account, sort=[comparator]) == expected
+
+
+def test_a_sort_over_several_folders_and_blocks_of_keys_follows_changes(both):
+    """The keys are stored in blocks of 512 UIDs."""
+    both.append_many(510)
+    ok(both.imap.select("INBOX"))
+    ok(both.imap.store("1:*", "+FLAGS.SILENT", "\\Deleted"))
+    ok(both.imap.expunge())
+    ok(both.imap.create("Other"))
+
+    def add(day, folder):
+        return both.append(message(f"Day {9 - day}", Date=f"0{day} Jan 2020 12:00:00 +0000"), folder)
+
+    def check():
+        expected = [ids[day] for day in sorted(ids)]
+        assert both.query(sort=[{"property": "sentAt"}]) == expected
+        assert both.query(sort=[{"property": "subject"}]) == expected[::-1]
+
+    ids = {day: add(day, folder) for day, folder in [(5, "INBOX"), (2, "Other"), (1, "INBOX"), (7, "INBOX")]}
+    check()
+    ids |= {day: add(day, folder) for day, folder in [(3, "INBOX"), (6, "Other")]}
+    both.on("INBOX", ids[5], "MOVE", "Other")
+    check()
 
 
 def test_windows_and_collapsed_threads(account):

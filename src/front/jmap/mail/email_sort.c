@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/sort.h"
 #include "front/jmap/mail/methods.h"
-#include "search/query/sort_keys.h"
+#include "search/query/sort_blocks.h"
 
 /* Longer texts are compared by their beginning, which bounds the memory for each Email. */
 #define TEXT_KEY_MAX 200
@@ -48,20 +48,6 @@ struct error *email_sort_read(struct jmap_call *call, struct email_sort *ret_sor
 	return NULL;
 }
 
-static struct error *read_stored_keys(const struct jmap_call *call,
-	const struct catalog_message *message, unsigned wanted, struct sort_keys *ret_keys)
-{
-	const struct catalog_copy *copy = catalog_visible(message->copies);
-	const struct query_scope scope = email_query_scope(call, copy->folder);
-	struct message row = catalog_row(message);
-	row.uid = copy->uid;
-	if (sort_keys_find(&call->op->arena, scope.mailbox, &row, wanted, ret_keys))
-		return NULL;
-	if (!op_time_left_ns(call->op))
-		return op_fail(call->op, ERR_TIMEOUT, "the query took too long");
-	return sort_keys_read(call->op, &scope, &row, wanted | ret_keys->known, ret_keys);
-}
-
 /* Appends bytes that compare as the property does. */
 static void add_key(struct buf *key, struct email_filter *filter,
 	const struct email_comparator *item, const struct catalog_message *message,
@@ -85,34 +71,114 @@ static void add_key(struct buf *key, struct email_filter *filter,
 	}
 }
 
+/* A visible copy of a message, and the message's position in the unsorted result. */
+struct located {
+	const struct catalog_copy *copy;
+	uint32_t position;
+};
+
+struct keying {
+	const struct email_sort *sort;
+	struct email_filter *filter;
+	unsigned wanted;    /* SORT_KNOWS bits of the keys that the catalog lacks */
+	struct buf *bytes;  /* all keys, one after another */
+	struct slice *keys; /* only their lengths are set, because `bytes` may still move */
+	size_t count;
+};
+
 /* Each key is followed by the message's position, which breaks ties. */
-static struct error *make_keys(const struct email_sort *sort, struct email_filter *filter,
-	const struct catalog_message **messages, size_t count, struct buf *keys,
-	struct slice *ret_keys)
+static void add_message(struct keying *k, const struct located *one, const struct sort_keys *stored)
 {
-	struct arena *arena = &filter->call->op->arena;
-	unsigned wanted = 0;
-	for (size_t k = 0; k < sort->count; k++)
-		if (sort->items[k].property >= FROM && sort->items[k].property <= SENT_AT)
-			wanted |= SORT_KNOWS(stored_keys[sort->items[k].property]);
-	for (size_t i = 0; i < count; i++) {
-		struct arena_mark mark = arena_mark(arena);
-		struct sort_keys stored = {0};
-		const size_t start = keys->len;
-		if (wanted)
-			TRY(read_stored_keys(filter->call, messages[i], wanted, &stored));
-		for (size_t k = 0; k < sort->count; k++) {
-			size_t at = keys->len;
-			add_key(keys, filter, &sort->items[k], messages[i], &stored);
-			for (; !sort->items[k].is_ascending && at < keys->len; at++)
-				AT(*keys, at) = (char)~AT(*keys, at);
-		}
-		buf_u32(keys, (uint32_t)i);
-		ret_keys[i].len = keys->len - start;
-		arena_release(arena, mark);
+	const size_t start = k->bytes->len;
+	for (size_t i = 0; i < k->sort->count; i++) {
+		size_t at = k->bytes->len;
+		add_key(k->bytes, k->filter, &k->sort->items[i], one->copy->message, stored);
+		for (; !k->sort->items[i].is_ascending && at < k->bytes->len; at++)
+			AT(*k->bytes, at) = (char)~AT(*k->bytes, at);
 	}
+	buf_u32(k->bytes, one->position);
+	k->keys[k->count++].len = k->bytes->len - start;
+}
+
+static int compare_locations(const void *left, const void *right)
+{
+	const struct catalog_copy *a = ((const struct located *)left)->copy;
+	const struct catalog_copy *b = ((const struct located *)right)->copy;
+	return a->folder != b->folder ? sort_by_uuid(&a->folder->id, &b->folder->id)
+				      : (a->uid > b->uid) - (a->uid < b->uid);
+}
+
+static bool share_block(const struct catalog_copy *a, const struct catalog_copy *b)
+{
+	return a->folder == b->folder && a->uid / SORT_BLOCK_UIDS == b->uid / SORT_BLOCK_UIDS;
+}
+
+/* The catalog may be older than the rows. A message that has left its folder since then is not in
+ * the block, and its keys come from its summary. */
+static struct error *add_block(
+	struct keying *k, const struct located *first, size_t count, struct arena *scratch)
+{
+	struct op *op = k->filter->call->op;
+	const struct catalog_folder *folder = first->copy->folder;
+	const struct query_scope scope = email_query_scope(k->filter->call, folder);
+	struct uid_set uids = {.arena = scratch};
+	struct sort_block_keys block = {0};
+	if (!op_time_left_ns(op))
+		return op_fail(op, ERR_TIMEOUT, "the query took too long");
 	for (size_t i = 0; i < count; i++)
-		ret_keys[i].ptr = i ? slice_end(ret_keys[i - 1]) : keys->ptr;
+		uid_set_add(&uids, first[i].copy->uid);
+	struct error *err =
+		sort_block_read(op, &scope, folder->uidvalidity, k->wanted, &uids, scratch, &block);
+	if (err && err->kind != ERR_NOT_FOUND)
+		return err;
+	for (const struct located *one = first; one < first + count; one++) {
+		struct slice encoded = block.of[one->copy->uid % SORT_BLOCK_UIDS];
+		struct sort_keys stored;
+		if (!encoded.len) {
+			const struct message row = catalog_row(one->copy->message);
+			struct buf made = buf_in(scratch);
+			bool is_current;
+			TRY(sort_keys_make(op, &scope, &row, k->wanted, &made, &is_current));
+			encoded = buf_as_slice(&made);
+		}
+		if (!sort_keys_decode(scratch, encoded, &stored))
+			return op_fail(op, ERR_INTERNAL, "the keys of a message cannot be decoded");
+		add_message(k, one, &stored);
+	}
+	return NULL;
+}
+
+static struct error *add_blocks(struct keying *k, struct located *all, size_t count)
+{
+	struct op *op = k->filter->call->op;
+	qsort(all, count, sizeof(*all), compare_locations);
+	for (size_t first = 0, end = 0; first < count; first = end) {
+		while (end < count && share_block(all[first].copy, all[end].copy))
+			end++;
+		struct arena scratch = {0};
+		struct arena_mark mark = arena_mark(&op->arena);
+		struct error *err = add_block(k, all + first, end - first, &scratch);
+		arena_done(&scratch);
+		TRY(op_release(op, mark, err));
+	}
+	return NULL;
+}
+
+static struct error *make_keys(
+	struct keying *k, const struct catalog_message **messages, size_t count)
+{
+	struct located *all = ARENA_ARRAY(&k->filter->call->op->arena, struct located, count + 1);
+	for (size_t i = 0; i < k->sort->count; i++)
+		if (k->sort->items[i].property >= FROM && k->sort->items[i].property <= SENT_AT)
+			k->wanted |= SORT_KNOWS(stored_keys[k->sort->items[i].property]);
+	for (size_t i = 0; i < count; i++)
+		all[i] = (struct located){catalog_visible(messages[i]->copies), (uint32_t)i};
+	if (k->wanted)
+		TRY(add_blocks(k, all, count));
+	for (size_t i = 0; i < count && !k->wanted; i++)
+		add_message(k, &all[i], &(struct sort_keys){0});
+	for (size_t i = 0; i < count; i++)
+		k->keys[i].ptr = i ? slice_end(k->keys[i - 1]) : k->bytes->ptr;
 	return NULL;
 }
 
@@ -123,7 +189,8 @@ struct error *email_sort_apply(const struct email_sort *sort, struct email_filte
 	struct slice *keys = ARENA_ARRAY(arena, struct slice, count + 1);
 	const struct catalog_message **unsorted = arena_alloc(arena, (count + 1) * sizeof(void *));
 	__attribute__((cleanup(buf_done))) struct buf bytes = buf_heap();
-	TRY(make_keys(sort, filter, messages, count, &bytes, keys));
+	TRY(make_keys(
+		&(struct keying){sort, filter, .bytes = &bytes, .keys = keys}, messages, count));
 	qsort(keys, count, sizeof(*keys), sort_by_slice);
 	for (size_t i = 0; i < count; i++)
 		unsorted[i] = messages[i];
