@@ -33,6 +33,26 @@ def test_the_session_and_the_rights(both, sharee):
     assert sharee.error("Email/query", accountId=both.account)["type"] == "accountNotFound"
 
 
+def test_with_many_sharers_the_state_follows_and_the_rights_apply_at_once(server):
+    server.skip_time(1)
+    bob = Both(server, "bob@example.org")
+    owners = []
+    for number in range(18):
+        server.add_user(f"owner{number}@example.org")
+        owners.append(Both(server, f"owner{number}@example.org"))
+        before = bob.request([])["sessionState"]
+        ok(owners[-1].imap.setacl("INBOX", bob.address, "lrs"))
+        assert bob.request([])["sessionState"] != before
+    state = bob.read_session()["state"]
+    assert bob.request([])["sessionState"] == state
+    ok(owners[0].imap.setacl("INBOX", bob.address, "lr"))
+    assert bob.error("Email/set", accountId=owners[0].account, destroy=["x"])["type"] == "accountReadOnly"
+    server.skip_time(11)
+    assert bob.request([])["sessionState"] == bob.read_session()["state"] != state
+    ok(owners[1].imap.deleteacl("INBOX", bob.address))
+    assert bob.error("Email/query", accountId=owners[1].account)["type"] == "accountNotFound"
+
+
 def test_other_folders_leave_no_trace(both, sharee):
     there = {"accountId": both.account}
     shared = both.append(message("A", Message_ID="<a@x>"), "Secret/Team")

@@ -2,17 +2,36 @@
 
 #include <xxhash.h>
 
+#include "base/clock.h"
+#include "base/sync.h"
 #include "users/access/sharing.h"
 #include "users/auth/delegation_index.h"
 #include "users/directory/account.h"
 #include "front/jmap/core/request_private.h"
 #include "users/directory/tenants/tenants.h"
 
+/* The session's state depends on every sharer's folders, and each response carries it. With more
+ * sharers than this, a node reuses it for a short time. It is only a hint to fetch the Session
+ * again: each method checks the rights itself. */
+#define EXACT_SHARERS_MAX 16
+#define STATE_REUSED_NS (10 * NS_PER_S)
+
+static struct recent_state {
+	uint64_t key; /* a hash of the user and the sharers, so that a new sharer shows at once */
+	uint64_t state, until_ns;
+} recent_states[1024];
+static pthread_mutex_t recent_lock = PTHREAD_MUTEX_INITIALIZER;
+
 struct session_account {
 	struct account_id id;
 	struct slice name;
 	bool is_read_only;
 	bool is_delegated;
+};
+
+struct sharer_list {
+	struct account_id *owners;
+	size_t count;
 };
 
 /* *ret_has: the user may list one of its folders. */
@@ -47,11 +66,10 @@ struct error *jmap_check_write_access(struct jmap_call *call)
 }
 
 static struct error *list_accounts(struct op *op, const struct jmap_user *user,
-	struct session_account **ret_accounts, size_t *ret_count)
+	const struct sharer_list *sharers, struct session_account **ret_accounts, size_t *ret_count)
 {
-	struct account_id *owners;
-	size_t owner_count;
-	TRY(access_sharers(op, user->who, &owners, &owner_count));
+	const struct account_id *owners = sharers->owners;
+	const size_t owner_count = sharers->count;
 	*ret_accounts = ARENA_ARRAY(&op->arena, struct session_account, owner_count + 1);
 	**ret_accounts = (struct session_account){user->who.account, user->address};
 	*ret_count = 1;
@@ -74,16 +92,30 @@ static struct error *list_accounts(struct op *op, const struct jmap_user *user,
 struct error *jmap_accounts(struct op *op, const struct jmap_user *user,
 	struct account_id **ret_accounts, size_t *ret_count)
 {
+	struct sharer_list sharers;
 	struct session_account *accounts;
-	TRY(list_accounts(op, user, &accounts, ret_count));
+	TRY(access_sharers(op, user->who, &sharers.owners, &sharers.count));
+	TRY(list_accounts(op, user, &sharers, &accounts, ret_count));
 	*ret_accounts = ARENA_ARRAY(&op->arena, struct account_id, *ret_count);
 	for (size_t i = 0; i < *ret_count; i++)
 		(*ret_accounts)[i] = accounts[i].id;
 	return NULL;
 }
 
-static const char *state_of(struct op *op, const struct jmap_user *user,
-	const struct session_account *accounts, size_t count)
+static uint64_t recent_key(const struct jmap_user *user, const struct sharer_list *sharers)
+{
+	return XXH3_64bits_withSeed(sharers->owners, sharers->count * sizeof(*sharers->owners),
+		XXH3_64bits(user->address.ptr, user->address.len));
+}
+
+static const char *format_state(struct op *op, uint64_t state)
+{
+	return arena_printf(&op->arena, "%016llx", (unsigned long long)state);
+}
+
+/* Computes the state, and keeps it for jmap_session_state(). */
+static const char *make_state(
+	struct op *op, uint64_t key, const struct session_account *accounts, size_t count)
 {
 	struct buf all = buf_in(&op->arena);
 	buf_append(&all, SLICE(HOLDFAST_VERSION));
@@ -93,17 +125,35 @@ static const char *state_of(struct op *op, const struct jmap_user *user,
 		buf_slice(&all, accounts[i].name);
 		buf_u8(&all, accounts[i].is_read_only);
 	}
-	return arena_printf(
-		&op->arena, "%016llx", (unsigned long long)XXH3_64bits(all.ptr, all.len));
+	const uint64_t state = XXH3_64bits(all.ptr, all.len);
+	AUTO_LOCK(&recent_lock);
+	recent_states[key % ARRAY_SIZE(recent_states)] =
+		(struct recent_state){key, state, clock_monotonic_ns() + STATE_REUSED_NS};
+	return format_state(op, state);
+}
+
+static const char *find_recent_state(struct op *op, uint64_t key)
+{
+	AUTO_LOCK(&recent_lock);
+	const struct recent_state *recent = &recent_states[key % ARRAY_SIZE(recent_states)];
+	return recent->key == key && clock_monotonic_ns() < recent->until_ns
+		       ? format_state(op, recent->state)
+		       : NULL;
 }
 
 struct error *jmap_session_state(
 	struct op *op, const struct jmap_user *user, const char **ret_state)
 {
+	struct sharer_list sharers;
 	struct session_account *accounts;
 	size_t count;
-	TRY(list_accounts(op, user, &accounts, &count));
-	*ret_state = state_of(op, user, accounts, count);
+	TRY(access_sharers(op, user->who, &sharers.owners, &sharers.count));
+	const uint64_t key = recent_key(user, &sharers);
+	*ret_state = sharers.count > EXACT_SHARERS_MAX ? find_recent_state(op, key) : NULL;
+	if (*ret_state)
+		return NULL;
+	TRY(list_accounts(op, user, &sharers, &accounts, &count));
+	*ret_state = make_state(op, key, accounts, count);
 	return NULL;
 }
 
@@ -156,9 +206,11 @@ static json_t *url(const struct jmap_user *user, const char *path)
 struct error *jmap_session(struct op *op, const struct jmap_service *service,
 	const struct jmap_user *user, json_t **ret_session)
 {
+	struct sharer_list sharers;
 	struct session_account *accounts;
 	size_t count;
-	TRY(list_accounts(op, user, &accounts, &count));
+	TRY(access_sharers(op, user->who, &sharers.owners, &sharers.count));
+	TRY(list_accounts(op, user, &sharers, &accounts, &count));
 	json_auto_t *described = json_object();
 	for (size_t i = 0; i < count; i++)
 		jmap_put(described, jmap_id_of(JMAP_ACCOUNT, accounts[i].id.uuid).text,
@@ -179,7 +231,7 @@ struct error *jmap_session(struct op *op, const struct jmap_service *service,
 		url(user, "/jmap/download/{accountId}/{blobId}/{name}?type={type}"), "uploadUrl",
 		url(user, "/jmap/upload/{accountId}"), "eventSourceUrl",
 		url(user, "/jmap/events?types={types}&closeafter={closeafter}&ping={ping}"),
-		"state", state_of(op, user, accounts, count));
+		"state", make_state(op, recent_key(user, &sharers), accounts, count));
 	return *ret_session ? NULL : op_fail(op, ERR_INVALID, "the server's URL is not UTF-8");
 }
 
