@@ -4,6 +4,7 @@
 #include "base/parallel.h"
 #include "base/hash_map.h"
 #include "base/log.h"
+#include "base/world.h"
 #include "format/address_filter.h"
 #include "storage/schema/feature_level.h"
 #include "storage/engine/reserve.h"
@@ -15,6 +16,7 @@
 #define COMMAND_DOMAINS_MAX KIB(16)
 #define PROBED_SLOTS_MIN ((size_t)8)
 #define PROBED_SLOTS_MAX ((size_t)128)
+#define PROBED_ENTRIES BATCH_LIMIT(128)
 
 struct walk {
 	struct op *op;
@@ -91,13 +93,14 @@ static bool is_first_visit(struct walk *walk, struct position at)
 	return !hash_map_put(&walk->visited, buf_as_slice(&key), walk);
 }
 
-static struct error *visit_entry(struct walk *walk, const struct page_rest *rest)
+static struct error *visit_entry(struct walk *walk, const struct page_rest *rest, bool *ret_is_gone)
 {
 	struct position at = rest->entries[0].at;
 	struct arena_mark mark = arena_mark(&walk->op->arena);
 	struct queue_item item;
 	enum item_presence presence;
 	TRY(item_read(walk->op, walk->queue->engine, at.mail, at.group, false, &item, &presence));
+	*ret_is_gone = presence == ITEM_ABSENT;
 	bool matches = presence == ITEM_PRESENT &&
 		       (item.is_damaged || stands_for_group(rest, item.group.due_us)) &&
 		       is_selected(walk->filter, &item) && is_first_visit(walk, at);
@@ -113,6 +116,47 @@ static struct error *visit_entry(struct walk *walk, const struct page_rest *rest
 static bool is_page_over(const struct walk *walk)
 {
 	return !walk->room || clock_monotonic_ns() > walk->until_ns;
+}
+
+static struct error *find_gone(struct op *op, struct engine *engine, const struct entry *entries,
+	size_t count, bool *ret_are_gone)
+{
+	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, count);
+	for (size_t i = 0; i < count; i++)
+		reads[i] = (struct engine_read){.table = &queue_mail_table,
+			.partition = key_id(&op->arena, entries[i].at.mail),
+			.key = key_kind_row(&op->arena, QUEUE_ENVELOPE)};
+	TRY(engine_get_many(engine, op, reads, count, READ_NORMAL));
+	for (size_t i = 0; i < count; i++)
+		ret_are_gone[i] = !reads[i].found;
+	return NULL;
+}
+
+/* The entries of a mail that has left the queue stay until their slot is dropped, and often come in
+ * thousands. So after one of them, the envelopes of the next entries are read together. *at is the
+ * end of the page, and moves back to the first entry that was not visited. */
+static struct error *visit_entries(struct walk *walk, struct op *page, const struct entry *entries,
+	size_t count, struct position *at)
+{
+	bool *are_gone = ARENA_ARRAY(&page->arena, bool, count + 1);
+	for (size_t i = 0, probed_to = 0; i < count; i++) {
+		if (i && is_page_over(walk)) {
+			*at = entries[i].at;
+			return NULL;
+		}
+		if (i && are_gone[i - 1] && i >= probed_to) {
+			probed_to = MIN_OF(count, i + PROBED_ENTRIES);
+			struct error *err = find_gone(page, walk->queue->engine, entries + i,
+				probed_to - i, are_gone + i);
+			if (err)
+				return op_error_copy(walk->op, err);
+		}
+		if (!are_gone[i])
+			TRY(visit_entry(walk,
+				&(struct page_rest){entries + i, count - i, at->due_us},
+				&are_gone[i]));
+	}
+	return NULL;
 }
 
 struct probe {
@@ -173,14 +217,7 @@ static struct error *walk_shard(struct walk *walk, uint32_t shard, const struct 
 			return op_error_copy(walk->op, err);
 		if (!count && at->due_us > future_us && walk->queue->engine->is_shared)
 			TRY(skip_empty_slots(walk, shard, end_us, at));
-		for (size_t i = 0; i < count; i++) {
-			if (i && is_page_over(walk)) {
-				*at = entries[i].at;
-				return NULL;
-			}
-			TRY(visit_entry(
-				walk, &(struct page_rest){entries + i, count - i, at->due_us}));
-		}
+		TRY(visit_entries(walk, &page, entries, count, at));
 	}
 	return NULL;
 }

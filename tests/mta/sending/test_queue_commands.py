@@ -81,3 +81,17 @@ def test_nothing_is_changed_without_a_selection(filled):
     assert unknown.returncode == 1 and "is not in the queue" in unknown.stderr
     assert filled.ctl("queue", "delete", "00000000-0000-0000-0000-000000000000", check=False).returncode == 1
     assert listed(filled) == ["x", "y", "z"]
+
+
+def test_the_listing_finds_the_mails_among_the_entries_of_deleted_ones(start, remote):
+    server = start()
+    remote.replies["*"] = "450 4.2.0 Later"
+    kept = [f"kept{n}@one.example" for n in range(20)]
+    for address in kept:
+        submit(server, [address])
+    deleted = [submit(server, [f"gone@d{mail}-{n}.example" for n in range(90)]) for mail in range(3)]
+    until_attempted(server, 290)
+    for mail in deleted:
+        server.ctl("queue", "delete", mail)
+    until(lambda: all(server.ctl("queue", "show", mail, check=False).returncode == 1 for mail in deleted))
+    assert sorted(row["recipient"] for row in queued(server.settle())) == sorted(kept)
