@@ -26,6 +26,7 @@ struct fetch {
 	struct uid_set seen;           /* those on which this command has set \Seen */
 	struct uid_cursor cursor;      /* the position after the last finished message */
 	uint32_t next;                 /* UIDs below are done */
+	uint32_t page_end;             /* the last UID of the page that is being written */
 	uint32_t read_ahead_to;        /* the last UID whose content was read ahead */
 	bool misses_some;              /* a sequence number names an expunged message */
 	bool has_unknown_encoding;     /* BINARY met an unknown transfer encoding */
@@ -213,14 +214,21 @@ static struct error *begin(struct op *op, struct imap_session *session, struct i
 	return NULL;
 }
 
-static void take_page(struct op *op, const struct fetch *fetch, struct uid_set *ret_page)
+/* A step that has paused within a page is continued with the rest of that page, whose rows are
+ * cached. One further row would make it read them all again. */
+static void take_page(struct op *op, struct fetch *fetch, struct uid_set *ret_page)
 {
 	struct uid_cursor cursor = fetch->cursor;
+	const uint32_t end = fetch->next && fetch->next <= fetch->page_end ? fetch->page_end : 0;
 	uint32_t uid;
 	uid_set_init(ret_page, &op->arena);
 	for (size_t count = 0; count < PAGE_SIZE && uid_cursor_next(&fetch->uids, &cursor, &uid);
-		count++)
+		count++) {
 		uid_set_add(ret_page, uid);
+		fetch->page_end = uid;
+		if (uid == end)
+			break;
+	}
 }
 
 static const struct message *find_row(const struct message *rows, size_t count, uint32_t uid)
