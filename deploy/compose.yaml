@@ -71,6 +71,7 @@ services:
     build:
       context: ..
       dockerfile: deploy/Containerfile
+      args: [SOURCE_COMMIT]
     command: [holdfastctl, schema, create]
     depends_on:
       cassandra: {condition: service_healthy}

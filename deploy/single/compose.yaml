@@ -12,6 +12,7 @@ services:
     build:
       context: ../..
       dockerfile: deploy/Containerfile
+      args: [SOURCE_COMMIT]
     restart: unless-stopped
     logging: *logging
     stop_grace_period: 60s
@@ -45,12 +46,12 @@ services:
     depends_on: [rspamd]
 
   rspamd:
-    image: docker.io/rspamd/rspamd:4.1
+    build:
+      context: rspamd
+      dockerfile: Containerfile
     restart: unless-stopped
     logging: *logging
-    volumes:
-      - ./rspamd:/etc/rspamd/local.d:ro
-      - rspamd:/var/lib/rspamd
+    volumes: [rspamd:/var/lib/rspamd]
     networks:
       default: {}
       filter: {ipv4_address: 172.16.53.2}

@@ -104,6 +104,29 @@ def test_the_configuration_can_be_edited_saved_and_put_back(tmp_path, site):
         assert "[70]" in file.read_text()
 
 
+@pytest.mark.parametrize("user", [None, "1000"])
+def test_a_new_machine_comes_back_from_the_two_archives(tmp_path, site, user):
+    with Container(tmp_path / "old", site[0], user) as old:
+        old.variables |= {"HOLDFAST__RSPAMD__URL": "", "HOLDFAST__RSPAMD__LEARN_URL": ""}
+        old.start().ctl("user", "add", ALICE, typed=PASSWORD)
+        send(old)
+        until(lambda: inbox(old) == 1)
+        old.ctl("backup", "run")
+        etc = subprocess.check_output(old.command("tar", "-C", "/var/lib/holdfast", "-c", "etc"))
+        backup = subprocess.check_output(old.command("tar", "-C", "/var/backups/holdfast", "-c", "."))
+        assert old.stop() == 0
+
+    with Container(tmp_path / "new", site[0], user) as new:
+        new.variables = old.variables
+        unpack = new.command("tar", "-C", "/var/backups/holdfast", "-x", "--no-overwrite-dir")
+        subprocess.run(unpack, input=backup, check=True)
+        subprocess.run(new.command("tar", "-C", "/var/lib/holdfast", "-x"), input=etc, check=True)
+        new.ctl("restore")
+        assert inbox(new.start()) == 1
+        new.ctl("backup", "run", "--take-over")
+        assert findings(new) == []
+
+
 def test_a_mount_that_it_cannot_write_names_the_remedy(tmp_path, site):
     with Container(tmp_path, site[0], "1000:1000") as container:
         done = container.run("start-container")
