@@ -17,7 +17,10 @@
 
 struct error *file_fail(struct op *op, const char *what, const char *path)
 {
-	return op_fail(op, ERR_UNAVAILABLE, "cannot %s %s: %s", what, path, strerror(errno));
+	const int cause = errno;
+	return op_fail(op, ERR_UNAVAILABLE, "cannot %s %s: %s%s", what, path, strerror(cause),
+		cause == EROFS ? " (under systemd, add the directory to the unit's ReadWritePaths)"
+			       : "");
 }
 
 struct error *file_make_folder(struct op *op, const char *path)

@@ -31,10 +31,20 @@ static void a_replacement_does_not_follow_a_leftover_link(void **state)
 	assert_int_equal(scratch_remove(), 0);
 }
 
+static void a_read_only_file_system_names_the_setting_of_the_unit(void **state)
+{
+	AUTO_OP(op, "test");
+	errno = EROFS;
+	assert_non_null(strstr(file_fail(&op, "make", "/srv/b")->message, "ReadWritePaths"));
+	errno = EACCES;
+	assert_null(strstr(file_fail(&op, "make", "/srv/b")->message, "ReadWritePaths"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_replacement_does_not_follow_a_leftover_link),
+		cmocka_unit_test(a_read_only_file_system_names_the_setting_of_the_unit),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
