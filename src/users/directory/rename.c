@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "users/directory/addresses/target_index.h"
 #include "users/directory/addresses/targets.h"
 #include "mail/store/folders/acl.h"
 #include "mail/store/account/address.h"
@@ -211,16 +212,19 @@ static struct error *update_patterns(struct op *op, struct accounts *accounts, s
 	return unless_missing(err);
 }
 
-/* There is no index from targets to aliases, so this reads all of the tenant's. */
+/* Until the index of targets is complete, this reads all of the tenant's aliases. */
 static struct error *update_targets(struct op *op, struct renaming *r)
 {
 	struct list_part part = {.limit = PAGE};
+	bool has_index;
 	TRY(tenant_confine(op, r->accounts, r->from, &part));
+	TRY(target_index_is_complete(op, r->accounts, &has_index));
 	struct list_part domains = part;
 	do {
 		struct alias_info *aliases;
 		size_t count;
-		TRY(alias_list_stored(op, r->accounts, &part, &aliases, &count));
+		TRY(has_index ? target_index_find(op, r->accounts, r->from, &aliases, &count)
+			      : alias_list_stored(op, r->accounts, &part, &aliases, &count));
 		for (size_t i = 0; i < count; i++)
 			TRY(update_alias(op, r, &aliases[i]));
 		part.after = part.last;
