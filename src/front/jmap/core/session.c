@@ -20,7 +20,7 @@ static struct recent_state {
 	uint64_t key; /* a hash of the user and the sharers, so that a new sharer shows at once */
 	uint64_t state, until_ns;
 } recent_states[1024];
-static pthread_mutex_t recent_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct mutex recent_lock = MUTEX_INIT;
 
 struct session_account {
 	struct account_id id;
