@@ -149,15 +149,19 @@ static void many_rows_are_read_at_once(void **state)
 	}
 	assert_null(engine_write(w->engine, &w->op, list.items, list.count, DURABLE));
 	reads[ROWS] = reads[ROWS - 1];
-	assert_null(engine_get_many(w->engine, &w->op, reads, ROWS + 1, READ_NORMAL));
-	assert_true(reads[ROWS].found && reads[ROWS].row.version == ROWS - 1);
-	for (uint32_t i = 0; i < ROWS; i++) {
-		assert_int_equal(reads[i].found, i % 3 != 0);
-		if (!reads[i].found)
-			continue;
-		assert_true(slice_equal(reads[i].row.value, reads[i].key));
-		assert_true(slice_equal(reads[i].row.key, reads[i].key));
-		assert_true(reads[i].row.version == i);
+	static const enum read_level levels[] = {READ_RELAXED, READ_NORMAL};
+	/* A relaxed read of a shared store may miss what was just written. */
+	for (size_t k = w->engine->is_shared ? 1 : 0; k < ARRAY_SIZE(levels); k++) {
+		assert_null(engine_get_many(w->engine, &w->op, reads, ROWS + 1, levels[k]));
+		assert_true(reads[ROWS].found && reads[ROWS].row.version == ROWS - 1);
+		for (uint32_t i = 0; i < ROWS; i++) {
+			assert_int_equal(reads[i].found, i % 3 != 0);
+			if (!reads[i].found)
+				continue;
+			assert_true(slice_equal(reads[i].row.value, reads[i].key));
+			assert_true(slice_equal(reads[i].row.key, reads[i].key));
+			assert_true(reads[i].row.version == i);
+		}
 	}
 }
 

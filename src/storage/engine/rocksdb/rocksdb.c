@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/log.h"
+#include "base/memory.h"
 #include "base/metric.h"
 #include "base/sync.h"
 #include "storage/engine/rocksdb/rocksdb_compact.h"
@@ -237,6 +238,63 @@ static struct error *rocks_get(struct engine *engine, struct op *op, const struc
 	TRY(read_row(op, table, bytes, &row, ret_found));
 	if (*ret_found)
 		*ret_row = row;
+	return NULL;
+}
+
+#define GET_BATCH 32 /* RocksDB's own batch size */
+
+static struct error *get_batch(
+	struct rocksdb_engine *rocks, struct op *op, struct engine_read *reads, size_t count)
+{
+	const char *keys[GET_BATCH];
+	size_t lengths[GET_BATCH];
+	rocksdb_pinnableslice_t *values[GET_BATCH];
+	char *statuses[GET_BATCH];
+	struct error *first = NULL;
+	for (size_t i = 0; i < count; i++) {
+		const struct slice key =
+			rocksdb_key(&op->arena, reads[i].table, reads[i].partition, reads[i].key);
+		keys[i] = key.ptr;
+		lengths[i] = key.len;
+	}
+	disable_perf_counters();
+	rocksdb_batched_multi_get_cf(rocks->db, rocks->read, rocks->families[FAMILY_ROWS], count,
+		keys, lengths, values, statuses, false);
+	for (size_t i = 0; i < count; i++) {
+		struct error *err = take_status(rocks, op, statuses[i], false, "read a row");
+		reads[i].found = false;
+		reads[i].row = (struct engine_row){.key = reads[i].key};
+		if (values[i]) {
+			struct slice bytes;
+			bytes.ptr = rocksdb_pinnableslice_value(values[i], &bytes.len);
+			err = read_row(op, reads[i].table, arena_dup(&op->arena, bytes),
+				&reads[i].row, &reads[i].found);
+			rocksdb_pinnableslice_destroy(values[i]);
+		}
+		first = first ? first : err;
+	}
+	return first;
+}
+
+/* MultiGet shares the searches of filters and indexes among adjacent keys. It is a second read path
+ * in the library, so it serves only relaxed reads of small rows, on which no decision rests. */
+static struct error *rocks_get_many(struct engine *engine, struct op *op, struct engine_read *reads,
+	size_t count, enum read_level level)
+{
+	for (size_t i = 0, end = 0; i < count; i = end) {
+		while (level == READ_RELAXED && end < MIN_OF(count, i + GET_BATCH) &&
+			!reads[end].table->large_values)
+			end++;
+		TRY(op_wait(op));
+		TRY(memory_check(op));
+		if (end > i) {
+			TRY(get_batch(self(engine), op, reads + i, end - i));
+			continue;
+		}
+		struct engine_read *one = &reads[end++];
+		TRY(rocks_get(engine, op, one->table, one->partition, one->key, level, &one->found,
+			&one->row));
+	}
 	return NULL;
 }
 
@@ -662,6 +720,7 @@ static void rocks_close(struct engine *engine)
 static const struct engine_ops rocksdb_ops = {
 	.name = "rocksdb",
 	.get = rocks_get,
+	.get_many = rocks_get_many,
 	.scan = rocks_scan,
 	.write = rocks_write,
 	.cas = rocks_cas,
