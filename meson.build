@@ -139,12 +139,15 @@ endif
 
 includes = include_directories('src')
 
+# The programs that the Python tests run, besides the two that are installed.
+test_programs = []
 subdir('src')
 subdir('tests/simulation')
 subdir('tests/admin/interrupted')
 subdir('tests/front/failed_check')
 subdir('tests/storage/damage')
 subdir('tests/engines')
+alias_target('test-programs', test_programs)
 subdir('bench')
 subdir('docs/man')
 subdir('etc')

@@ -184,7 +184,7 @@ endforeach
 alias_target('concurrent-tests', concurrent_programs)
 
 foreach name, file : engine_tests
-  executable(
+  test_programs += executable(
     'test_' + name,
     file,
     include_directories: includes,

@@ -59,7 +59,7 @@ build_release() {
 }
 
 build_server() {
-	if [ "$server_build" = build ]; then build_release all; else build_asan; fi
+	if [ "$server_build" = build ]; then build_release test-programs; else build_asan; fi
 }
 
 build_clang() {
@@ -277,13 +277,13 @@ part_transfer() {
 		"${folders[@]}" "${others[@]}" --deselect operation/test_year.py::test_400_days
 }
 
-# The transcripts, and one in twelve files of the parts `server` and `transfer`. Each change of the code draws another
+# The transcripts, and one in sixteen files of the parts `server` and `transfer`. Each change of the code draws another
 # share, and the tier soak runs them all.
 part_sanitized() {
 	local others transcripts=tests/front/sessions/test_transcripts.py
 	mapfile -t others < <(ignoring tests/{engines,release,admin/interrupted,programs/deploy} $transcripts)
 	part_transcripts && prepare_server_tests && python_tests sanitized build-asan "not full" tests "${others[@]}" \
-		--shard="$(($(content_seed) % 12))/12"
+		--shard="$(($(content_seed) % 16))/16"
 }
 
 # In the full tier, this includes the tests of these files that need a browser or a mail program.

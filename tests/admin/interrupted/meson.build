@@ -1,5 +1,5 @@
 # holdfastd, with a layer above the stores that fails the request which a test has chosen.
-executable(
+test_programs += executable(
   'holdfastd-interrupted',
   'interrupt.c',
   objects: holdfastd.extract_all_objects(recursive: false),

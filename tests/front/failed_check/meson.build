@@ -1,5 +1,5 @@
 # holdfastd, with a bug in every framer.
-executable(
+test_programs += executable(
   'holdfastd-failed-check',
   'plant.c',
   objects: holdfastd.extract_all_objects(recursive: false),

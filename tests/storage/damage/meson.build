@@ -1,6 +1,6 @@
 # What the damage tests change rows with, past the promises of the engine and of the index.
 foreach name : ['rocksdb_rows', 'index_rows']
-  executable(
+  test_programs += executable(
     name,
     name + '.c',
     include_directories: includes,
