@@ -321,6 +321,58 @@ static void a_crash_leaves_nothing_of_a_copy_in_pieces(void **state)
 	assert_int_equal(used_by(p, p->bob), 250 * 17);
 }
 
+/* A piece ends after 16 MiB, so the first one ends with the large message. The UIDs have a gap
+ * there, and so differ from the positions. */
+static void check_pieces_by_size(struct people *p, bool is_move)
+{
+	struct op *op = &p->w.op;
+	char *large = arena_alloc(&op->arena, MIB(16) + 1);
+	memset(large, 'x', MIB(16));
+	COPY_BYTES(large, MIB(16), SLICE("Subject: large\r\n\r\n"));
+	const char *const contents[] = {
+		"Subject: one\r\n\r\n", large, "Subject: three\r\n\r\n", "Subject: four\r\n\r\n"};
+	uint32_t uids[ARRAY_SIZE(contents)];
+	struct uid_set gap = {.arena = &op->arena};
+	for (size_t i = 0; i < ARRAY_SIZE(contents); i++) {
+		uids[i] = append(p, p->bob, "INBOX", contents[i], 0, NULL);
+		uid_set_add(&gap, append(p, p->bob, "INBOX", "Subject: gone\r\n\r\n", 0, NULL));
+	}
+	assert_null(mailbox_expunge(op, p->w.store, p->bob, status_of(p, p->bob, "INBOX").id, &gap,
+		false, &(struct expunge_result){0}));
+
+	struct copy_result result;
+	assert_null(copy_to_alice(p, FLAGS_ALL, is_move, &result));
+	mail_store_work(op, p->w.store);
+
+	struct uid_set all = {.arena = &op->arena};
+	struct message *copies;
+	size_t count;
+	uid_set_add_range(&all, 1, UINT32_MAX);
+	assert_null(mailbox_messages(op, p->w.store, p->alice, status_of(p, p->alice, "Archive").id,
+		&all, &copies, &count));
+	assert_int_equal(count, ARRAY_SIZE(contents));
+	assert_int_equal(result.count, count);
+	for (size_t i = 0; i < count; i++) {
+		struct slice content;
+		assert_null(message_content(op, p->w.store, &copies[i], 0, SIZE_MAX, &content));
+		assert_true(slice_equal(content, slice_from_cstr(contents[i])));
+		assert_int_equal(result.from[i], uids[i]);
+		assert_int_equal(result.to[i], copies[i].uid);
+	}
+	assert_true(copies[1].modseq < copies[2].modseq); /* there were two pieces */
+	assert_int_equal(status_of(p, p->bob, "INBOX").messages, is_move ? 0 : count);
+}
+
+static void a_copy_of_more_than_16_mib_delivers_every_message(void **state)
+{
+	check_pieces_by_size(*state, false);
+}
+
+static void a_move_of_more_than_16_mib_delivers_every_message(void **state)
+{
+	check_pieces_by_size(*state, true);
+}
+
 static void granted_and_denied_rights_are_separate_entries(void **state)
 {
 	const struct account_id ann = {uuid_v7()}, anyone = {0};
@@ -349,6 +401,8 @@ int main(void)
 		SCENARIO(a_move_leaves_nothing_behind),
 		SCENARIO(a_copy_in_pieces_is_all_or_nothing),
 		SCENARIO(a_crash_leaves_nothing_of_a_copy_in_pieces),
+		SCENARIO(a_copy_of_more_than_16_mib_delivers_every_message),
+		SCENARIO(a_move_of_more_than_16_mib_delivers_every_message),
 		cmocka_unit_test(granted_and_denied_rights_are_separate_entries),
 	};
 	return cmocka_run_group_tests_name("mailbox/acl", tests, NULL, NULL);
