@@ -7,6 +7,7 @@ import threading
 
 import pytest
 
+from support.backups import health
 from support.neighbours import CAROL, INNER, NETWORK, STRANGER, connect, new_site, parsed
 from support.patience import until
 from support.sending import inbox, message, queued, statuses
@@ -139,6 +140,23 @@ def test_the_inner_server_decides_at_rcpt(site, reply, ours):
     site.inner.replies[TEAM] = reply
     answer = site.arrive(STRANGER, TEAM)
     assert answer.startswith(ours) and "/var" not in answer and not queued(site)
+
+
+def test_an_empty_store_defers_what_the_inner_server_does_not_know(tmp_path):
+    """The address may be that of a user here, whose store is not mounted."""
+    ann = "ann@example.org"
+    with Remote() as inner, new_site(tmp_path) as site:
+        (tmp_path / "routes.yaml").write_text(
+            f"- {{name: a, inbound: yes, recipients: example.org, relay: {inner.address}}}"
+        )
+        site.settings |= {"outbound.routes_file": tmp_path / "routes.yaml", "domains": "example.org"}
+        inner.replies[ann] = "550 5.1.1 No such user"
+        site.start()
+        assert site.arrive(STRANGER, ann).startswith("451")
+        assert ann in inner.asked and "the store has no user" in health(site)
+
+        site.add_user("bob@example.org")
+        assert site.arrive(STRANGER, ann).startswith("550 5.1.1")
 
 
 def test_an_inner_server_that_refuses_the_session_refuses_no_address(site, monkeypatch):
