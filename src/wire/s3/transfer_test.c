@@ -274,6 +274,39 @@ static void other_content_under_the_key_is_an_error(void **state)
 	then_requests_are(w, 2);
 }
 
+/* A tool that copies a bucket may drop the metadata, so the bytes themselves must be compared. */
+#define WITHOUT_CHECKSUM(body) \
+	"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 3\r\nETag: \"e\"\r\n\r\n" body
+
+static void other_content_without_a_checksum_is_an_error(void **state)
+{
+	struct world *w = *state;
+	given_answers(w, TAKEN, WITHOUT_CHECKSUM(""), WITHOUT_CHECKSUM("abd"));
+	const struct error *err = put(w);
+	const int requests = end_store(w);
+	then_kind_is(err, ERR_EXISTS);
+	assert_int_equal(requests, 3);
+	assert_true(was_sent(w, 2, "GET /mail/key HTTP/1.1\r\n"));
+}
+
+static void the_same_content_without_a_checksum_counts_as_stored(void **state)
+{
+	struct world *w = *state;
+	given_answers(w, TAKEN, WITHOUT_CHECKSUM(""), WITHOUT_CHECKSUM("abc"));
+	const struct error *err = put(w);
+	then_requests_are(w, 3);
+	assert_null(err);
+}
+
+static void unreadable_content_without_a_checksum_is_uncertain(void **state)
+{
+	struct world *w = *state;
+	given_answers(w, TAKEN, WITHOUT_CHECKSUM(""), DENIED);
+	const struct error *err = put(w);
+	then_requests_are(w, 3);
+	then_kind_is(err, ERR_UNCERTAIN);
+}
+
 static void an_unreachable_store_is_unavailable(void **state)
 {
 	struct world *w = *state;
@@ -464,6 +497,23 @@ static void an_empty_truncated_page_does_not_end_a_listing(void **state)
 	assert_true(was_sent(w, 1, "?continuation-token=t%3D&list-type=2&"));
 }
 
+static void a_whole_listing_has_the_keys_of_every_page(void **state)
+{
+	struct world *w = *state;
+	struct s3_objects all = {0};
+	given_answers(w,
+		TRUNCATED("<Contents><Key>a</Key></Contents><Contents><Key>b</Key></Contents>"),
+		OK_WITH("<ListBucketResult><IsTruncated>false</IsTruncated>"
+			"<Contents><Key>c</Key></Contents></ListBucketResult>"));
+	const struct error *err = s3_list_all(&w->op, w->s3, SLICE(""), &all);
+	then_requests_are(w, 2);
+	assert_null(err);
+	assert_true(was_sent(w, 1, "&start-after=b "));
+	assert_int_equal(all.count, 3);
+	for (size_t i = 0; i < all.count; i++)
+		assert_true(slice_equal(all.items[i].key, slice_range(SLICE("abc"), i, i + 1)));
+}
+
 #define MOVED "HTTP/1.1 307 Temporary Redirect\r\nConnection: close\r\nLocation: /other/key\r\n\r\n"
 
 static void a_redirect_is_followed_but_not_forever(void **state)
@@ -505,6 +555,9 @@ int main(void)
 		CASE(what_was_sent_twice_may_be_done),
 		CASE(content_length_is_not_trusted),
 		CASE(other_content_under_the_key_is_an_error),
+		CASE(other_content_without_a_checksum_is_an_error),
+		CASE(the_same_content_without_a_checksum_counts_as_stored),
+		CASE(unreadable_content_without_a_checksum_is_uncertain),
 		CASE(an_unreachable_store_is_unavailable),
 		CASE(silence_ends_with_the_deadline),
 		CASE(after_the_deadline_nothing_is_sent),
@@ -519,6 +572,7 @@ int main(void)
 		CASE(a_removal_needs_confirmation),
 		CASE(an_empty_response_is_neither_an_object_nor_a_bucket),
 		CASE(an_empty_truncated_page_does_not_end_a_listing),
+		CASE(a_whole_listing_has_the_keys_of_every_page),
 		CASE(a_redirect_is_followed_but_not_forever),
 		CASE(a_redirect_never_leaves_https),
 	};
