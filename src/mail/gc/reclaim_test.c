@@ -6,6 +6,7 @@
 #include "mail/store/messages/departed.h"
 #include "mail/vault/vault.h"
 #include "storage/engine/rows.h"
+#include "storage/schema/content.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
@@ -306,6 +307,70 @@ static void a_half_applied_move_keeps_the_content(void **state)
 	mail_world_close(&w.mail);
 }
 
+static const struct engine_ops *whole_ops;
+static size_t candidates_written;
+
+/* A write is not atomic across partitions. Of this one, only the candidates arrive. */
+static struct error *write_only_candidates(struct engine *engine, struct op *op,
+	const struct mutation *rows, size_t count, enum engine_durability durability)
+{
+	for (size_t i = 0; i < count; i++) {
+		if (rows[i].table != &blob_candidate_table)
+			continue;
+		TRY(whole_ops->write(engine, op, &rows[i], 1, durability));
+		candidates_written++;
+	}
+	return op_fail(op, ERR_UNCERTAIN, "the node has stalled");
+}
+
+static void apply_only_candidates(struct mail_world *w)
+{
+	struct engine_ops stalling = *w->engine->ops;
+	stalling.write = write_only_candidates;
+	whole_ops = w->engine->ops;
+	w->engine->ops = &stalling;
+	const struct error *err = commit_apply_now(&w->op, w->store->commit, w->account);
+	w->engine->ops = whole_ops;
+	assert_non_null(err);
+}
+
+/* The copy is older than the candidate, so step 5 does not count it in the log. Only its
+ * location shows that the message is alive, and that is not written yet. */
+static void a_candidate_ahead_of_its_commit_keeps_the_content(void **state)
+{
+	struct world w = {0};
+	struct mail_world *mail = &w.mail;
+	struct message *copy;
+	struct slice content;
+	size_t count;
+	mail_world_open(mail, memory_engine_new(false), NULL, 0);
+	mail_world_make_account(mail, SLICE("a@example.org"));
+	w.accounts[ALICE] = mail->account;
+	apply_log(mail);
+
+	const struct uid_set all = all_uids(mail);
+	const struct mailbox_id drafts = mail_world_status(mail, "Drafts").id;
+	deliver(&w, ALICE, ALICE);
+	assert_null(mailbox_copy(&mail->op, mail->store, mail->account, inbox_of(&w, ALICE), &all,
+		drafts, &(struct copy_result){0}));
+	expunge(&w, ALICE);
+	assert_null(mailbox_messages(
+		&mail->op, mail->store, mail->account, drafts, &all, &copy, &count));
+	apply_only_candidates(mail);
+	assert_int_equal(candidates_written, 1);
+	assert_int_equal(mail_world_locations(mail, copy->id), 0);
+
+	collect(&w, UINT64_MAX);
+	apply_log(mail);
+	collect(&w, UINT64_MAX);
+	const struct error *err =
+		message_content(&mail->op, mail->store, copy, 0, UINT64_MAX, &content);
+	if (err)
+		fail_msg("the content is lost: %s", error_chain(&mail->op.arena, err));
+	assert_true(slice_equal(content, SLICE(OWN COMMON)));
+	mail_world_close(mail);
+}
+
 static void unapplied_changes_of_other_messages_delay_nothing(void **state)
 {
 	struct world w;
@@ -502,6 +567,7 @@ int main(void)
 		cmocka_unit_test(the_next_round_finishes_a_batch_that_crashed_at_any_point),
 		cmocka_unit_test(a_moved_message_has_a_location_wherever_the_applier_stops),
 		cmocka_unit_test(a_half_applied_move_keeps_the_content),
+		cmocka_unit_test(a_candidate_ahead_of_its_commit_keeps_the_content),
 		cmocka_unit_test(unapplied_changes_of_other_messages_delay_nothing),
 		cmocka_unit_test(the_grace_period_runs_from_the_latest_deletion),
 		cmocka_unit_test(a_move_that_the_log_has_lost_keeps_the_content),
