@@ -16,4 +16,5 @@ sources += files(
 
 unit_tests += {
   'lifecycle_domain': files('domain_test.c'),
+  'lifecycle_tenant': files('tenant_test.c'),
 }

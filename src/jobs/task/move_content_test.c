@@ -16,7 +16,7 @@ struct odd_store {
 	struct blob_store store;
 	struct engine *engine;
 	struct blob_store *below;
-	bool lists_nothing, is_down, has_damage;
+	bool lists_nothing, is_down, has_damage, is_quick;
 	struct blob_store *loses_original; /* during a put, that store loses the same id */
 	atomic_int puts;
 	atomic_bool had_parallel_puts;
@@ -34,7 +34,8 @@ static struct error *odd_put(struct blob_store *store, struct op *op, struct blo
 	struct odd_store *odd = (struct odd_store *)store;
 	if (odd->puts++)
 		odd->had_parallel_puts = true;
-	clock_sleep_ns(10 * NS_PER_MS); /* lets other threads arrive */
+	if (!odd->is_quick)
+		clock_sleep_ns(10 * NS_PER_MS); /* lets other threads arrive */
 	struct error *err = blob_put(odd->below, op, id, content, sha256, NULL);
 	odd->puts--;
 	return err || !odd->loses_original ? err : blob_remove(odd->loses_original, op, id);
@@ -170,6 +171,38 @@ static void content_that_the_listing_omits_is_found_by_its_rows(void **state)
 	assert_true(has(w, &w->to, id));
 }
 
+/* More than a page of the listing (256), and than a page of the proof (512). */
+#define MANY 520
+
+static void given_many(struct world *w, bool has_rows, struct blob_id ret_ids[static MANY])
+{
+	w->from.is_quick = w->to.is_quick = true;
+	for (size_t i = 0; i < MANY; i++)
+		ret_ids[i] = given_content(w, 10, has_rows);
+}
+
+/* This content has no rows yet, so the proof cannot make up for the copy. */
+static void every_page_of_the_listing_is_moved(void **state)
+{
+	struct world *w = *state;
+	struct blob_id ids[MANY];
+	given_many(w, false, ids);
+	assert_true(when_moved(w, "move-content"));
+	for (size_t i = 0; i < MANY; i++)
+		assert_true(has(w, &w->to, ids[i]));
+}
+
+static void every_page_of_the_rows_is_proved(void **state)
+{
+	struct world *w = *state;
+	struct blob_id ids[MANY];
+	given_many(w, true, ids);
+	w->from.lists_nothing = true;
+	assert_true(when_moved(w, "move-content"));
+	for (size_t i = 0; i < MANY; i++)
+		assert_true(has(w, &w->to, ids[i]));
+}
+
 static void an_outage_of_the_new_store_is_no_loss(void **state)
 {
 	struct world *w = *state;
@@ -250,6 +283,8 @@ int main(void)
 		TEST(a_copy_stays_if_another_run_has_removed_the_original),
 		TEST(a_copy_stays_if_its_rows_are_still_to_come),
 		TEST(content_that_the_listing_omits_is_found_by_its_rows),
+		TEST(every_page_of_the_listing_is_moved),
+		TEST(every_page_of_the_rows_is_proved),
 		TEST(an_outage_of_the_new_store_is_no_loss),
 		TEST(a_damaged_original_is_named_and_not_removed),
 		TEST(a_copy_that_reads_back_damaged_keeps_the_old_store),

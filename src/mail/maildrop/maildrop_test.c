@@ -227,6 +227,24 @@ static void a_retry_is_stored_once_where_its_key_is_visible(void **state)
 	assert_string_equal(contents(world, &world->one), "abb");
 }
 
+static void a_delete_of_several_batches_takes_exactly_its_messages(void **state)
+{
+	enum { DELETED = 110 }; /* a batch has 100 */
+	struct world *world = *state;
+	struct node *one = &world->one;
+	struct maildrop_item items[DELETED + 1];
+	advance(0);
+	for (size_t i = 0; i <= DELETED; i++)
+		items[i] = deliver(world, one, i < DELETED ? "deleted" : "kept", 0);
+	assert_null(maildrop_delete(&one->w.op, one->drops, world->account, items, DELETED));
+	assert_string_equal(contents(world, one), "kept");
+
+	assert_int_equal(collect_and_reclaim(one), 0);
+	advance(GRACE_US + HOUR_US);
+	assert_int_equal(collect_and_reclaim(one), DELETED);
+	assert_string_equal(contents(world, &world->two), "kept");
+}
+
 static void content_goes_a_grace_period_after_the_delete_is_everywhere(void **state)
 {
 	struct world *world = *state;
@@ -413,6 +431,7 @@ int main(void)
 		TEST(a_retry_is_stored_once_where_its_key_is_visible),
 		TEST(the_quota_counts_what_the_data_centre_can_see),
 		TEST(a_delete_wins_although_its_clock_is_behind),
+		TEST(a_delete_of_several_batches_takes_exactly_its_messages),
 		TEST(content_goes_a_grace_period_after_the_delete_is_everywhere),
 		cmocka_unit_test_setup_teardown(
 			content_held_only_in_the_other_data_centre_is_no_orphan,

@@ -5,6 +5,7 @@ import poplib
 
 import pytest
 
+from support.large_mail import Imap
 from support.raw import Raw
 
 MAILS = [
@@ -52,6 +53,21 @@ def test_mail_is_listed_and_read(shared_server, filled):
         content = b"\r\n".join(client.retr(number)[1]) + b"\r\n"
         assert content.endswith(mail) and len(content) == sizes[number - 1]
     assert client.list(2).split()[2] == str(sizes[1]).encode()
+    client.quit()
+
+
+def test_a_maildrop_of_several_pages_is_listed_whole_and_loses_only_what_is_deleted(shared_server, mailbox):
+    mails = [b"Subject: %d\r\n\r\n" % number for number in range(1, 504)]  # a page has 500
+    with Imap(shared_server.port("imap"), mailbox.address) as imap:
+        imap.append(mails)
+    client = shared_server.pop3(mailbox.address)
+    assert client.stat() == (len(mails), sum(map(len, mails)))
+    client.dele(501)
+    client.quit()
+
+    client = shared_server.pop3(mailbox.address)
+    assert client.stat()[0] == 502
+    assert [client.retr(number)[1][0] for number in (500, 501)] == [b"Subject: 500", b"Subject: 502"]
     client.quit()
 
 

@@ -145,6 +145,19 @@ def test_a_user_who_is_removed_during_the_run_stays_removed(tmp_path):
         new.deliver(message("for the team"), to="team@example.org")
 
 
+def test_a_run_has_every_page_of_accounts(tmp_path):
+    """A page has 256 accounts, in the order of their ids, so the newest one is on the second."""
+    last = "last@example.org"
+    settings = backing_up(tmp_path, search__index="none", tasks__rate=0)
+    with with_users(tmp_path / "old", settings) as old:
+        old.ctl("user", "import", "-", text="".join(f"u{number}@example.org:{{PLAIN}}x\n" for number in range(260)))
+        old.add_user(last)
+        old.deliver(message("kept"), to=last)
+        assert back_up(old)["accounts"] == 263
+    with restored(tmp_path / "new", settings) as new:
+        assert new.folders(last)["INBOX"]["messages"] == 1
+
+
 def test_an_account_of_many_pages_is_one_moment(tmp_path):
     """Its rows pass through the scratch file while a client keeps moving mail."""
     settings = backing_up(tmp_path, search__index="none", tasks__rate=0)

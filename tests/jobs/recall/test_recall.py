@@ -10,6 +10,7 @@ from support import control
 from support.backups import largest_file, noise
 from support.console import basic, call
 from support.jmap import Jmap
+from support.large_mail import Imap
 from support.provider import count, outsider
 from support.sending import message, send_with
 from support.tasks import end_of
@@ -291,3 +292,17 @@ def test_what_an_older_node_would_ignore_waits_for_level_9(server):
         "alias set all@example.org users:@example.org",
     ):
         assert "feature level 9" in server.ctl(*command.split(), check=False).stderr
+
+
+def test_a_recall_and_its_reversal_reach_every_page(provider, shop):
+    """A scan reads 200 messages at once, hits are written 100 at a time, and put back 20 at a time."""
+    copies = 205
+    with Imap(provider.port("imap"), shop.boss) as client:
+        client.append([b"X-Number: %d\r\n%s" % (number, PHISH) for number in range(copies)])
+    provider.deliver(message("Lunch", "ann@example.net"), to=shop.boss)
+
+    found = search(provider, shop.domain, "from:bank@example.net")
+    run(provider, "recall", found)
+    assert filled(provider, shop.boss) == {"INBOX": 1}
+    run(provider, "put-back", found)
+    assert filled(provider, shop.boss) == {"INBOX": copies + 1}

@@ -1,6 +1,7 @@
 """What can go wrong between `store copy` and `store switch`."""
 
 import itertools
+import re
 import shutil
 
 import pytest
@@ -8,6 +9,7 @@ import pytest
 from support.backups import ALICE, back_up, backing_up, flip_bit, key_file, largest_file, noise, offline, with_users
 from support.bucket import Bucket
 from support.growing import refusal, store, successor
+from support.large_mail import Imap
 from support.nodes import Nodes, nodes_over
 from support.postgresql import PATIENT_POSTGRESQL
 from support.sending import inbox, message
@@ -56,6 +58,17 @@ def test_another_site_is_not_erased_although_it_has_no_mail(old, new, postgresql
         other.stop()
         assert "at most one user" in store(old, "copy", new.config, check=False).stderr
         assert "two@other.example" in other.start().ctl("user", "list").stdout
+
+
+def test_a_store_of_several_pages_is_copied_whole(old, new):
+    """The source reads 256 partitions, or rows of a partition, at once, and sends 2,000 records in a page."""
+    numbers = [str(number) for number in range(520)]
+    with Imap(old.port("imap"), ALICE) as client:
+        client.append([f"Subject: {number}\r\n\r\ntext\r\n".encode() for number in numbers])
+    store(old.settle(), "switch", new.config)
+    with Imap(new.start().port("imap"), ALICE, "INBOX") as client:
+        assert re.findall(r"Subject: (\w+)", client("FETCH 1:* BODY.PEEK[]").decode()) == ["first", *numbers]
+    assert not new.repairs()
 
 
 def test_a_copy_that_has_missed_changes_begins_again(old, new):

@@ -32,6 +32,7 @@ from support.backups import (
     with_users,
 )
 from support.growing import refusal, store
+from support.large_mail import Imap
 from support.limited_bucket import LimitedBucket
 from support.name_server import NameServer
 from support.new_server import NewServer
@@ -507,3 +508,21 @@ def test_a_cluster_retires_a_key_only_when_every_node_has_the_new_one(tmp_path, 
         assert_sound(one)
         stored = postgresql.sql("SELECT * FROM holdfast.records", database)
         assert b"\x89HFSEAL\2\1new".hex() in stored and b"\x89HFSEAL\2\1old".hex() not in stored
+
+
+def test_a_retirement_reaches_every_page_of_rows_and_content(tmp_path):
+    """A page has 64 rows of a partition, or 256 partitions or objects; in later rounds, 512 objects."""
+    contents = [b"Subject: %d\r\n\r\ntext\r\n" % number for number in range(520)]
+    with with_key(tmp_path, **{"content.inline_max": 0, "tasks.rate": 0, "search.index": "none"}) as (server, keys):
+        with Imap(server.port("imap"), ALICE) as client:
+            client.append(contents)
+        for number in range(70):  # a drop list is one partition
+            control.succeed(server.data, "PUT", f"/v1/drop-list/sender{number}@example.net")
+        dropped = control.get(server.data, "/v1/drop-list")
+        add_first(keys, "new")
+        ended = end_of(server, start_task(server.restart()))
+        assert ended["state"] == "done" and needed_keys(server) == ["key new"], ended
+
+        keep_first(keys)
+        assert_whole(server.restart(), contents)
+        assert control.get(server.data, "/v1/drop-list") == dropped

@@ -2,12 +2,15 @@
 
 #include "testing/test.h"
 
+#include "storage/schema/feature_level.h"
 #include "users/directory/account_private.h"
+#include "users/directory/addresses/memberships.h"
 #include "users/directory/addresses/srs.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "users/directory/domain_removal.h"
 #include "users/directory/addresses/rewriting.h"
+#include "users/directory/rename.h"
 #include "testing/mail_world.h"
 
 #define ALICE SLICE("alice@example.org")
@@ -245,6 +248,58 @@ static void a_late_removal_spares_the_next_owner(void **state)
 	assert_int_equal(targets_of(w, BOB), 1);
 }
 
+static void a_group_of_all_users_reaches_every_page_of_them(void **state)
+{
+	enum { USERS = 510 }; /* a page has 500 */
+	struct world *w = *state;
+	const struct password_record password = {0};
+	const struct slice everybody = SLICE("users:@example.org");
+	for (int i = 0; i < USERS; i++)
+		assert_null(
+			user_create(&w->mail.op, w->accounts, name(w, "user", i), &password, NULL));
+	features_use(FEATURE_LEVEL_9);
+	set_alias(w, SLICE("all@example.org"), &everybody, 1);
+	features_use(FEATURE_LEVEL_OLDEST);
+	assert_int_equal(targets_of(w, SLICE("all@example.org")), USERS + 2);
+}
+
+static void given_aliases_of_bob(struct world *w, int count)
+{
+	const struct slice bob = BOB;
+	for (int i = 0; i < count; i++)
+		set_alias(w, name(w, "alias", i), &bob, 1);
+}
+
+/* An alias that kept the old address would lead to its next owner. */
+static void a_rename_reaches_every_page_of_aliases(void **state)
+{
+	enum { ALIASES = 210 }; /* a page has 200 */
+	struct world *w = *state;
+	struct op *op = &w->mail.op;
+	const struct slice renamed = SLICE("robert@example.org");
+	given_aliases_of_bob(w, ALIASES);
+	assert_null(user_rename(op, w->accounts, BOB, renamed, (struct quota_limits){0}));
+	for (int i = 0; i < ALIASES; i++) {
+		struct alias_info alias;
+		assert_null(alias_get(op, w->accounts, name(w, "alias", i), &alias));
+		assert_int_equal(alias.target_count, 1);
+		assert_true(slice_equal(alias.targets[0], renamed));
+	}
+}
+
+/* The team comes last in the order of names, on the second page. */
+static void memberships_are_found_on_every_page_of_aliases(void **state)
+{
+	struct world *w = *state;
+	struct user_info alice;
+	struct memberships found;
+	given_aliases_of_bob(w, 1000);
+	assert_null(user_get(&w->mail.op, w->accounts, ALICE, &alice));
+	assert_null(memberships_find(&w->mail.op, w->accounts, &alice, &found));
+	assert_int_equal(found.count, 1);
+	assert_true(slice_equal(found.items[0].address, TEAM));
+}
+
 /* Most listed names have no record, as for users who are being created or were removed. */
 static void a_listing_among_many_names_comes_whole_in_parts(void **state)
 {
@@ -390,6 +445,9 @@ int main(void)
 		SCENARIO(a_domain_has_one_form),
 		SCENARIO(a_target_elsewhere_is_refused_when_it_is_set),
 		SCENARIO(a_late_removal_spares_the_next_owner),
+		SCENARIO(a_group_of_all_users_reaches_every_page_of_them),
+		SCENARIO(a_rename_reaches_every_page_of_aliases),
+		SCENARIO(memberships_are_found_on_every_page_of_aliases),
 		SCENARIO(a_listing_among_many_names_comes_whole_in_parts),
 		SCENARIO(a_page_of_domains_reads_no_others),
 		SCENARIO(no_user_is_left_without_a_domain),
