@@ -12,8 +12,8 @@ MAIL_BYTES = 19000
 
 
 class Text:
-    def __init__(self) -> None:
-        self.random = random.Random(1)
+    def __init__(self, seed: int = 1) -> None:
+        self.random = random.Random(seed)
         lengths = (min(2 + rank.bit_length() // 2, 9) + self.random.randrange(3) for rank in range(VOCABULARY))
         self.words = ["".join(self.random.choices(LETTERS, WEIGHTS, k=length)) for length in lengths]
         self.weights = list(itertools.accumulate(1 / rank for rank in range(1, VOCABULARY + 1)))
