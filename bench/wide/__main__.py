@@ -25,17 +25,25 @@ STEADY_MS = 200  # noise is a small part of a longer time
 CLEARLY_MEETS = 0.8  # of the target; further trials could only lower the figure
 
 
+def show_progress(line: str) -> None:
+    """In one write, because several servers may run at a time."""
+    sys.stderr.write(f"{line}\n")
+
+
 class Run:
-    def __init__(self, options: argparse.Namespace, database: PostgreSQL | None) -> None:
+    def __init__(self, options: argparse.Namespace, scale: float, database: PostgreSQL | None) -> None:
         self.options, self.database, self.text = options, database, Text(options.seed)
-        self.sizes = {one: max(round(size * options.scale), SMALLEST[one]) for one, size in USUAL.items()}
+        self.sizes = {one: max(round(size * scale), SMALLEST[one]) for one, size in USUAL.items()}
         self.usual: dict[str, Cost] = {}
         self.failures: list[str] = []
+
+    def result(self, row: Row, grown: Dimension, cost: Cost) -> Result:
+        return Result(row, grown, GROWTH * self.sizes[grown], self.usual[row.name], cost)
 
     def is_final(self, row: Row, grown: Dimension | None, cost: Cost) -> bool:
         if grown is None:
             return cost.total_ms > STEADY_MS
-        return Result(row, grown, self.usual[row.name], cost).share_of_target < CLEARLY_MEETS
+        return self.result(row, grown, cost).share_of_target < CLEARLY_MEETS
 
     def measure(self, rows: list[Row], grown: Dimension | None) -> dict[str, Cost]:
         """Runs the rows on a new server."""
@@ -45,7 +53,7 @@ class Run:
         text.random = random.Random(self.options.seed)
         with site.running(sizes, text, self.database) as running:
             data.fill(running)
-            print(f"At {label}: process {running.server.process.pid}", file=sys.stderr)
+            show_progress(f"At {label}: process {running.server.process.pid}")
             meter = Meter(running, self.database is not None)
             for row in rows:
                 started, is_final = time.monotonic(), functools.partial(self.is_final, row, grown)
@@ -53,15 +61,14 @@ class Run:
                     costs[row.name] = meter.measure(row, self.options.trials, is_final)
                 except Exception as error:  # one row must not cost the results of all others
                     self.failures.append(f"{row.name}, at {label}: {error!r}")
-                    print(f"Failed: {self.failures[-1]}", file=sys.stderr)
+                    show_progress(f"Failed: {self.failures[-1]}")
                     continue
                 if self.options.verbose:
                     seconds = time.monotonic() - started
-                    print(
-                        f"{report.times(costs[row.name]):>20} ms, in {seconds:5.2f} s: {row.name}, at {label}",
-                        file=sys.stderr,
+                    show_progress(
+                        f"{report.times(costs[row.name]):>20} ms, in {seconds:5.2f} s: {row.name}, at {label}"
                     )
-        print(f"At {label}: done after {time.monotonic() - begun:.0f} s", file=sys.stderr)
+        show_progress(f"At {label}: done after {time.monotonic() - begun:.0f} s")
         return costs
 
     def compare(self, rows: list[Row], dimensions: list[Dimension]) -> list[Result]:
@@ -70,7 +77,7 @@ class Run:
         with concurrent.futures.ThreadPoolExecutor(self.options.jobs) as pool:
             grown = dict(zip(dimensions, pool.map(functools.partial(self.measure, rows), dimensions), strict=True))
         return [
-            Result(row, dimension, self.usual[row.name], costs[row.name])
+            self.result(row, dimension, costs[row.name])
             for dimension, costs in grown.items()
             for row in rows
             if row.name in costs
@@ -98,19 +105,24 @@ def main() -> int:
     if not rows:
         sys.exit(f"No row matches {options.operations}")
 
+    results: list[Result] = []
+    failures: list[str] = []
     with PostgreSQL() if options.postgresql else contextlib.nullcontext() as database:
-        run = Run(options, database)
-        results = report.worst_first(run.compare(rows, [dimensions[name] for name in options.dimensions]))
-    report.print_table(results, run.sizes, options.postgresql)
+        for is_small, scale in ((False, options.scale), (True, options.scale / GROWTH)):
+            if part := [row for row in rows if row.small == is_small]:
+                run = Run(options, scale, database)
+                results += run.compare(part, [dimensions[name] for name in options.dimensions])
+                failures += run.failures
+    report.print_table(report.worst_first(results), options.postgresql)
 
     missed = {result.row.name for result in results if result.misses}
-    print(f"\n{len(missed)} of {len(run.usual)} timed rows miss their target, with the seed {options.seed}.")
+    print(f"\n{len(missed)} of {len(rows)} rows miss their target, with the seed {options.seed}.")
     if not options.operations:
         for reason, operations in NOT_TIMED.items():
             print(f"Not timed, because it {reason}: {', '.join(operations)}")
-    for failure in run.failures:
+    for failure in failures:
         print(f"Failed: {failure}")
-    return 2 if run.failures else 1 if missed else 0
+    return 2 if failures else 1 if missed else 0
 
 
 if __name__ == "__main__":

@@ -1,10 +1,10 @@
 """Compares the costs at two sizes with the targets, and prints the worst growth first."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from wide.meter import Cost
-from wide.row import GROWTH, Dimension, Row
+from wide.row import Dimension, Row
 
 # A lower figure at the usual size counts as this much, because its ratio would be noise.
 FLOOR = Cost(reply_ms=1, total_ms=5, requests=10)
@@ -14,6 +14,7 @@ WAIT_FLOOR = Cost(25, 25, 1)  # a wait also depends on the scheduler
 class Result(NamedTuple):
     row: Row
     dimension: Dimension
+    size: int  # the grown one
     usual: Cost
     grown: Cost
 
@@ -51,14 +52,14 @@ def times(cost: Cost) -> str:
     return f"{cost.total_ms:,.1f} ({cost.reply_ms:,.1f})"
 
 
-def print_table(results: Iterable[Result], sizes: Mapping[Dimension, int], with_requests: bool) -> None:
+def print_table(results: Iterable[Result], with_requests: bool) -> None:
     titles = ["Operation", "Grown", "CPU ms (until the reply)", "At ten times", "Growth"]
     titles += ["Requests", "At ten times", "Growth"] if with_requests else []
     print(f"\n| {' | '.join(titles)} | Target |\n{'|---' * (len(titles) + 1)}|")
     for result in results:
-        row, dimension, usual, grown = result
+        row, dimension, size, usual, grown = result
         name = row.name + (f" ({row.also})" if row.also.startswith("task") else "")
-        cells = [name, f"{GROWTH * sizes[dimension]:,} {dimension}", times(usual), times(grown)]
+        cells = [name, f"{size:,} {dimension}", times(usual), times(grown)]
         cells.append(f"{result.time_growth:.1f}")
         if with_requests:
             cells += [f"{usual.requests:,.0f}", f"{grown.requests:,.0f}", f"{result.request_growth:.1f}"]

@@ -49,6 +49,7 @@ class Row:
     at: Mapping[str, object] = dataclasses.field(default_factory=dict)  # replaces values of placeholders
     also: str = ""  # a second operation that it covers: a task and its route have one row
     once: bool = False  # a repetition would do other work, or leave too much behind
+    small: bool = False  # it is too slow for the full sizes, and gets servers of its own with a tenth of them
     embedded: bool = False  # only the embedded engine has the operation
     compacts: bool = False  # RocksDB's compaction is the operation, and not a side effect
     neighbour: bool = False  # the figure is another user's longest wait, and not CPU time

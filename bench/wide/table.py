@@ -16,8 +16,8 @@ ROWS = [
     *route_rows.BULK,
     # These change the server's settings, or remove the large account.
     *route_rows.DEAD_LETTERS,
-    task_rows.ENCRYPTION,
     *route_rows.END_OF_ALICE,
+    task_rows.ENCRYPTION,
 ]
 
 NOT_TIMED = {

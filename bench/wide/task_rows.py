@@ -204,6 +204,7 @@ ENCRYPTION = starts(
     {},
     counts="encrypted_objects",
     before=[python(add_key)],
+    small=True,
     all_of=ALL_DATA,
     once=True,
 )
