@@ -245,6 +245,10 @@ static bool wait_in_task(struct work *work, uint64_t until_ns)
 	}
 }
 
+/* A task may run this far ahead of its rate, because a sleep for each row costs more than the row.
+ */
+#define PAUSE_MIN_NS (20 * NS_PER_MS)
+
 static bool pace(void *context, size_t rows)
 {
 	struct work *work = context;
@@ -252,10 +256,11 @@ static bool pace(void *context, size_t rows)
 	if (work->entry.task.rate)
 		rate = work->entry.task.rate;
 	metric_add(&rows_done, (int64_t)rows);
+	const uint64_t now_ns = clock_monotonic_ns();
 	if (rate)
-		work->pace_ns =
-			MAX_OF(work->pace_ns, clock_monotonic_ns()) + rows * NS_PER_S / rate;
-	return wait_in_task(work, rate ? work->pace_ns : 0);
+		work->pace_ns = MAX_OF(work->pace_ns, now_ns) + rows * NS_PER_S / rate;
+	return wait_in_task(
+		work, rate && work->pace_ns >= now_ns + PAUSE_MIN_NS ? work->pace_ns : 0);
 }
 
 /* ---- Steps ---- */
