@@ -45,6 +45,7 @@ sources += files(
   'folders/uidvalidity.c',
   'messages/append.c',
   'messages/append_guard.c',
+  'messages/append_several.c',
   'messages/backfill.c',
   'messages/by_date.c',
   'messages/change_flags.c',
@@ -70,6 +71,7 @@ sources += files(
 unit_tests += {
   'head_cache': files('head_cache_test.c'),
   'ahead': files('content/ahead_test.c'),
+  'append_several': files('messages/append_several_test.c'),
   'collection': files('documents/collection_test.c'),
   'equal_bodies': files('content/equal_bodies_test.c'),
   'journal': files('documents/journal_test.c'),

@@ -1,7 +1,7 @@
 /* Appends messages: stores the content and the summary, and then commits. An idempotency key
  * suppresses duplicates. Content that is certainly uncommitted is filed for garbage collection. */
 
-#include "mail/store/internal.h"
+#include "mail/store/messages/append_private.h"
 
 #include "base/clock.h"
 #include "node/clock_guard.h"
@@ -19,7 +19,6 @@
 #include "mail/store/messages/append_guard.h"
 #include "mail/store/messages/by_date.h"
 #include "mail/store/messages/keywords.h"
-#include "mail/store/messages/threads.h"
 #include "storage/schema/content.h"
 #include "mail/store/steps.h"
 #include "mail/store/folders/kept.h"
@@ -29,34 +28,6 @@ METRIC_COUNTER(duplicates, "duplicates_absorbed_total", "Duplicate appends suppr
 
 METRIC_COUNTER(left_behind, "content_left_behind_total",
 	"Uncommitted content objects that could not be marked for garbage collection");
-
-/* One of the messages that are appended together. */
-struct part {
-	const struct append_request *request;
-	const struct message_summary *summary;
-	struct message message;
-	struct body *body;   /* NULL: the message is not deduplicated */
-	struct op_sent sent; /* how the content's rows were sent, for the trace */
-	bool is_uploaded;    /* the message's content is already durable */
-	bool is_put;         /* some of the content may be stored, even if the commit fails */
-};
-
-struct append {
-	struct mail_store *store;
-	const struct append_request *request; /* the first request, which names the target */
-	struct append_result *result;         /* one per part */
-	struct part *parts;
-	size_t part_count;
-	uint64_t begun_ns;             /* clock_boottime_ns() before any content is stored */
-	const struct append_plan *own; /* NULL: all messages go to one mailbox */
-	struct append_batch *batch;    /* NULL: not a batch */
-	struct once once;              /* the idempotency row, as read before the commit */
-	bool has_once;
-	struct thread_lookup threads; /* one candidate for each part */
-	/* The account's `applied` mark when `once` was read. The row covers the log up to this
-	 * MODSEQ. */
-	uint64_t once_applied;
-};
 
 static struct error *read_idempotency_row(struct op *op, struct append *append);
 
@@ -281,23 +252,20 @@ static struct error *plan_append(struct op *op, struct commit_plan *plan, void *
 			   : plan_parts(op, plan, append, 0, append->part_count);
 }
 
-/* Reads the idempotency row together with the `count` rows of `reads`, which has room for one
- * more. */
-static struct error *read_idempotency_row_with(
-	struct op *op, struct append *append, struct engine_read *reads, size_t count)
+static struct engine_read idempotency_read(struct op *op, const struct append_request *request)
 {
-	const struct append_request *request = append->request;
-	struct engine *engine = append->store->engine;
-	if (!request->once_key.len)
-		return count ? engine_get_many(engine, op, reads, count, READ_NORMAL) : NULL;
-	reads[count] = (struct engine_read){.table = &idempotency_table,
+	return (struct engine_read){.table = &idempotency_table,
 		.partition = key_idempotency(&op->arena, request->account, request->once_key),
 		.key = key_kind_row(&op->arena, 0)};
-	TRY(engine_get_many(engine, op, reads, count + 1, READ_NORMAL));
-	append->has_once = reads[count].found;
+}
+
+static struct error *take_idempotency_row(
+	struct op *op, struct append *append, const struct engine_read *read)
+{
+	append->has_once = read->found;
 	if (!append->has_once)
 		return NULL;
-	struct error *err = row_decode(op, &idempotency_row, reads[count].row.value, &append->once);
+	struct error *err = row_decode(op, &idempotency_row, read->row.value, &append->once);
 	/* A damaged row counts as missing. The mail is delivered, at worst twice. */
 	append->has_once = !err;
 	return err && err->kind == ERR_CORRUPT ? NULL : err;
@@ -305,8 +273,26 @@ static struct error *read_idempotency_row_with(
 
 static struct error *read_idempotency_row(struct op *op, struct append *append)
 {
-	struct engine_read read;
-	return read_idempotency_row_with(op, append, &read, 0);
+	if (!append->request->once_key.len)
+		return NULL;
+	struct engine_read read = idempotency_read(op, append->request);
+	TRY(engine_get_many(append->store->engine, op, &read, 1, READ_NORMAL));
+	return take_idempotency_row(op, append, &read);
+}
+
+/* The reads of the thread lookup have room for one more. */
+size_t append_list_reads(struct op *op, struct append *append)
+{
+	size_t count = append->threads.read_count;
+	if (append->request->once_key.len)
+		append->threads.reads[count++] = idempotency_read(op, append->request);
+	return count;
+}
+
+struct error *append_take_reads(struct op *op, struct append *append)
+{
+	const struct engine_read *read = &append->threads.reads[append->threads.read_count];
+	return append->request->once_key.len ? take_idempotency_row(op, append, read) : NULL;
 }
 
 static struct error *copy_applied(struct op *op, const struct head *head, void *context)
@@ -494,6 +480,11 @@ static struct error *put_while_writing_rows(struct op *op, struct append *append
 	return put.err ? put.err : err;
 }
 
+static bool leaves_rows(const struct append *append)
+{
+	return append->leaves_rows || engine_is_atomic(append->store->engine);
+}
+
 /* Stores the content and the rows that refer to it. An atomic engine leaves the rows in `staged`,
  * to be written with the commit. */
 static struct error *store_content(
@@ -508,11 +499,11 @@ static struct error *store_content(
 	TRY(stage_rows(op, append->store, part, sha256, staged));
 	if (request->shared)
 		TRY(stage_own_part(op, append, part, staged));
-	if (!engine_is_atomic(store->engine) && waits_elsewhere) {
+	if (!leaves_rows(append) && waits_elsewhere) {
 		err = put_while_writing_rows(op, append, part, sha256, staged);
 	} else {
 		err = put_content(op, append, part, sha256, staged);
-		if (!err && !engine_is_atomic(store->engine)) {
+		if (!err && !leaves_rows(append)) {
 			err = write_rows(op, append, part, staged);
 			part->is_put |= !err || !error_nothing_written(err);
 		}
@@ -558,14 +549,13 @@ static bool should_store_in_parallel(const struct append *append)
 	return waiting > 1;
 }
 
-/* On an atomic engine, `staged` receives the rows to write with the commit. */
-static struct error *store_parts(struct op *op, struct append *append, struct mutations *staged)
+struct error *append_store(struct op *op, struct append *append, struct mutations *staged)
 {
 	bool is_parallel = should_store_in_parallel(append);
 	if (is_parallel)
 		TRY(parallel_each(op, append->part_count, store_early, append));
 	for (size_t i = 0; i < append->part_count; i++) {
-		if (engine_is_atomic(append->store->engine))
+		if (leaves_rows(append))
 			TRY(store_content(op, append, &append->parts[i], staged));
 		else if (!is_parallel)
 			TRY(store_early(op, append, i));
@@ -582,7 +572,7 @@ struct storing {
 static void store_overlapped(struct op *op, void *context)
 {
 	struct storing *storing = context;
-	storing->err = store_parts(op, storing->append, storing->staged);
+	storing->err = append_store(op, storing->append, storing->staged);
 }
 
 /* Stores the content while the idempotency row is being read. Duplicates are rare, so the work is
@@ -595,8 +585,10 @@ static struct error *read_key_and_store(
 		.context = &storing,
 		.asks_soon = !engine_is_atomic(append->store->engine)};
 	op_set_overlapped(op, &overlapped);
-	struct error *err = read_idempotency_row_with(
-		op, append, append->threads.reads, append->threads.read_count);
+	struct error *err = engine_get_many(append->store->engine, op, append->threads.reads,
+		append_list_reads(op, append), READ_NORMAL);
+	if (!err)
+		err = append_take_reads(op, append);
 	if (!err)
 		op_run_overlapped(op);
 	op->overlapped = NULL;
@@ -606,10 +598,13 @@ static struct error *read_key_and_store(
 /* A short timeout, because the client is waiting, usually after another request has timed out. */
 #define ABANDON_NS (500 * NS_PER_MS)
 
-static void abandon_content(struct op *op, const struct append *append)
+struct slice append_stored_content(struct op *op, const struct append *append)
 {
-	struct mail_store *store = append->store;
-	const struct slice detail = undo_detail(op, append, true);
+	return undo_detail(op, append, true);
+}
+
+void append_abandon(struct op *op, struct mail_store *store, struct slice detail)
+{
 	if (!detail.len)
 		return;
 
@@ -676,11 +671,10 @@ static struct error *refuse_early(struct op *op, struct append *append)
 		       : op_fail(op, ERR_LIMIT, "over quota: the message does not fit");
 }
 
-static struct error *commit_append(struct op *op, struct append *append)
+struct commit_change append_change(
+	struct op *op, struct append *append, const struct mutations *staged)
 {
 	const struct append_request *request = append->request;
-	struct mutations staged;
-	mutations_init(&staged, &op->arena);
 	struct commit_change change = {.plan = plan_append,
 		.context = append,
 		.commits_if_noop = append->own != NULL,
@@ -690,7 +684,16 @@ static struct error *commit_append(struct op *op, struct append *append)
 	if (request->shared)
 		change.content_put_ns = MIN_OF(change.content_put_ns, request->shared->made_ns);
 	if (engine_is_atomic(append->store->engine))
-		change.content = &staged;
+		change.content = staged;
+	return change;
+}
+
+static struct error *commit_append(struct op *op, struct append *append)
+{
+	const struct append_request *request = append->request;
+	struct mutations staged;
+	mutations_init(&staged, &op->arena);
+	struct commit_change change = append_change(op, append, &staged);
 	bool is_unused = true;
 	struct error *err = read_key_and_store(op, append, &staged);
 	if (!err) {
@@ -701,7 +704,7 @@ static struct error *commit_append(struct op *op, struct append *append)
 		is_unused = err ? error_nothing_written(err) : append->result->was_done_before;
 	}
 	if (is_unused)
-		abandon_content(op, append);
+		append_abandon(op, append->store, append_stored_content(op, append));
 	struct copy_pieces *pieces = append->batch ? append->batch->pieces : NULL;
 	if (!err && pieces)
 		pieces_committed(append->store, pieces, change.operation.uuid);
@@ -825,16 +828,19 @@ static struct error *refuse_copy(struct op *op, const struct head *head, void *c
 			     : NULL;
 }
 
-static struct error *append_messages(struct op *op, struct append *append)
+struct error *append_admit(struct op *op, const struct append *append)
 {
 	const struct append_request *request = append->request;
 	/* Mail that is being restored or recovered is not new, and is accepted because it may
 	 * repair the damage. */
-	if (append->part_count && !request->ignores_quota && ID_IS_NIL(request->origin))
-		TRY(known_damage_admit(op, request->account));
-	__attribute__((cleanup(append_guard_leave))) struct suspect_guard guard = {0};
-	TRY(append_guard_enter(op, request, append->part_count, &guard));
+	const bool is_new =
+		append->part_count && !request->ignores_quota && ID_IS_NIL(request->origin);
+	return is_new ? known_damage_admit(op, request->account) : NULL;
+}
 
+struct error *append_prepare(struct op *op, struct append *append)
+{
+	const struct append_request *request = append->request;
 	append->begun_ns = clock_boottime_ns();
 	for (size_t i = 0; i < append->part_count; i++)
 		TRY(begin_part(op, append->store, &request[i], &append->parts[i]));
@@ -853,19 +859,24 @@ static struct error *append_messages(struct op *op, struct append *append)
 		take_uploads(append);
 		err = begin_threads(op, append);
 	}
-	if (err) {
-		abandon_content(op, append);
-		return err;
-	}
-
-	TRY(commit_append(op, append));
-	if (!append->result->was_done_before)
-		count_appended(op, append);
-	return NULL;
+	if (err)
+		append_abandon(op, append->store, append_stored_content(op, append));
+	return err;
 }
 
-static void trace_append(struct op *op, const struct append *append, const struct error *err)
+static struct error *append_messages(struct op *op, struct append *append)
 {
+	TRY(append_admit(op, append));
+	__attribute__((cleanup(append_guard_leave))) struct suspect_guard guard = {0};
+	TRY(append_guard_enter(op, append->request, append->part_count, &guard));
+	TRY(append_prepare(op, append));
+	return commit_append(op, append);
+}
+
+void append_finish(struct op *op, const struct append *append, const struct error *err)
+{
+	if (!err && !append->result->was_done_before)
+		count_appended(op, append);
 	for (size_t i = 0; i < append->part_count; i++) {
 		const struct part *part = &append->parts[i];
 		const struct append_result *result = &append->result[i];
@@ -895,7 +906,7 @@ struct error *mailbox_append(struct op *op, struct mail_store *store,
 		.parts = &part,
 		.part_count = 1};
 	struct error *err = append_messages(op, &append);
-	trace_append(op, &append, err);
+	append_finish(op, &append, err);
 	return err;
 }
 
@@ -916,7 +927,7 @@ struct error *mailbox_append_batch(struct op *op, struct mail_store *store,
 			return op_fail(op, ERR_INTERNAL, "a commit has only one idempotency key");
 	batch->replaced_is_gone = false;
 	struct error *err = append_messages(op, &append);
-	trace_append(op, &append, err);
+	append_finish(op, &append, err);
 	return err;
 }
 
@@ -930,7 +941,7 @@ struct error *append_with_plan(struct op *op, struct mail_store *store,
 		.part_count = own->count,
 		.own = own};
 	struct error *err = append_messages(op, &append);
-	trace_append(op, &append, err);
+	append_finish(op, &append, err);
 	*ret_was_done_before = !err && append.result->was_done_before;
 	return err;
 }
