@@ -42,6 +42,7 @@ struct pop3 {
 	struct account_id account;
 	struct pop3_maildrop maildrop;
 	struct reading_run retrieved;
+	uint64_t next_poll_ns; /* until then, RETR and TOP use the cached head */
 };
 
 /* Writes one reply line. Control characters become spaces. */

@@ -1,8 +1,12 @@
 /* RETR and TOP send a message in pieces, as fast as the client reads. */
 
+#include "base/clock.h"
 #include "node/ahead.h"
 #include "front/pop3/pop3_private.h"
 #include "mail/store/content/download.h"
+
+/* A session looks for other nodes' changes this often, instead of once for each message. */
+#define POLL_INTERVAL_NS NS_PER_S
 
 struct retrieval {
 	struct message message;
@@ -18,10 +22,10 @@ static uint32_t uid_of(const struct pop3 *pop3, const struct pop3_message *messa
 				    : message->uid;
 }
 
-/* Reads the rows of *inout_count messages from `first` on, without those that have been expunged.
- */
-static struct error *read_rows(struct op *op, struct pop3 *pop3, const struct pop3_message *first,
-	size_t *inout_count, struct message **ret_rows)
+/* Reads the rows of *inout_count messages from `first` on. Expunged messages may be left out.
+ * `inbox` is NULL without a mailbox. */
+static struct error *read_rows(struct op *op, struct pop3 *pop3, const struct snapshot *inbox,
+	const struct pop3_message *first, size_t *inout_count, struct message **ret_rows)
 {
 	/* If another session has deleted one, its content is there for the grace period. */
 	if (pop3->maildrop.drops) {
@@ -37,11 +41,12 @@ static struct error *read_rows(struct op *op, struct pop3 *pop3, const struct po
 	struct uid_set uids = {.arena = &op->arena};
 	for (size_t i = 0; i < *inout_count; i++)
 		uid_set_add(&uids, first[i].uid);
-	return mailbox_messages(op, pop3->service->store, pop3->account, pop3->maildrop.mailbox.id,
-		&uids, ret_rows, inout_count);
+	return mailbox_known_messages(
+		op, pop3->service->store, pop3->account, inbox, &uids, ret_rows, inout_count);
 }
 
-static void follow_run(struct op *op, struct pop3 *pop3, const struct pop3_message *wanted)
+static void follow_run(struct op *op, struct pop3 *pop3, const struct snapshot *inbox,
+	const struct pop3_message *wanted)
 {
 	struct mail_store *store = pop3->service->store;
 	const uint32_t position = (uint32_t)(wanted - pop3->maildrop.messages);
@@ -52,26 +57,47 @@ static void follow_run(struct op *op, struct pop3 *pop3, const struct pop3_messa
 
 	struct message *rows;
 	count = MIN_OF(count, pop3->maildrop.count - position);
-	const struct error *err = read_rows(op, pop3, wanted, &count, &rows);
+	const struct error *err = read_rows(op, pop3, inbox, wanted, &count, &rows);
 	if (err)
 		ahead_report_failure(op, err);
 	else
 		reading_run_fetch(op, store, &pop3->retrieved, rows, count, AHEAD_SMALL_MESSAGES);
 }
 
+static struct error *read_inbox(struct op *op, struct pop3 *pop3, struct snapshot **ret_inbox)
+{
+	const uint64_t now_ns = clock_monotonic_ns();
+	const bool is_recent = now_ns < pop3->next_poll_ns;
+	OP_MODE(op, accepts_cached_head, is_recent);
+	TRY(mailbox_snapshot(
+		op, pop3->service->store, pop3->account, pop3->maildrop.mailbox.id, ret_inbox));
+	if (!is_recent)
+		pop3->next_poll_ns = now_ns + POLL_INTERVAL_NS;
+	return NULL;
+}
+
 /* *ret_retrieval is NULL if the message has been expunged since the login. */
 static struct error *begin(struct op *op, struct pop3 *pop3, const struct pop3_message *wanted,
 	struct retrieval **ret_retrieval)
 {
-	struct message *found;
-	size_t count = 1;
-	TRY(read_rows(op, pop3, wanted, &count, &found));
-	*ret_retrieval = NULL;
-	if (!count)
-		return NULL;
-	follow_run(op, pop3, wanted);
-	*ret_retrieval = ARENA_NEW(&op->arena, struct retrieval);
-	(*ret_retrieval)->message = *found;
+	struct snapshot *inbox = NULL;
+	if (!pop3->maildrop.drops)
+		TRY(read_inbox(op, pop3, &inbox));
+
+	struct message *found = NULL;
+	struct error *err = NULL;
+	size_t count = !inbox || snapshot_find(inbox, wanted->uid, &(uint32_t){0},
+					 &(struct snapshot_message){0});
+	if (count) {
+		follow_run(op, pop3, inbox, wanted);
+		err = read_rows(op, pop3, inbox, wanted, &count, &found);
+	}
+	snapshot_unref(inbox);
+	TRY(err);
+
+	*ret_retrieval = count ? ARENA_NEW(&op->arena, struct retrieval) : NULL;
+	if (count)
+		(*ret_retrieval)->message = *found;
 	return NULL;
 }
 
