@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "jobs/migrate/flag_list.h"
 #include "jobs/migrate/imap/import_private.h"
-#include "mail/store/content/upload_ahead.h"
+#include "mail/store/messages/append_several.h"
 
 /* ---- The target mailbox ---- */
 
@@ -199,116 +199,128 @@ struct slice import_flag_names(struct arena *arena, const struct source_message 
 	return buf_as_slice(&names);
 }
 
-/* *ret_names lists the flags that are stored. A name that is neither a system flag nor a valid
- * keyword is reported. */
-static void take_flags(struct op *op, struct importing *importing,
-	const struct source_message *message, struct append_request *append,
-	struct slice *ret_names, struct import_report *report)
+static void take_flags(
+	struct op *op, const struct source_message *message, struct append_request *append)
 {
 	struct slice *keywords = ARENA_ARRAY(&op->arena, struct slice, message->flag_count + 1);
 	for (size_t i = 0; i < message->flag_count; i++) {
-		struct slice name = message->flags[i];
-		uint16_t flag = message_flag_named(name);
+		const uint16_t flag = message_flag_named(message->flags[i]);
+		append->flags |= flag;
+		if (!flag && keyword_is_valid(message->flags[i]))
+			keywords[append->keyword_count++] = message->flags[i];
+	}
+	append->keywords = keywords;
+}
+
+/* Reports what a stored message may lack. */
+static void report_losses(struct op *op, struct importing *importing,
+	const struct source_message *message, struct import_report *report)
+{
+	if (message->may_lack_nul)
+		import_report_dated(op, importing, report, IMPORT_NOTES, message,
+			"the source may have sent NUL bytes as 0x80");
+	for (size_t i = 0; i < message->flag_count; i++) {
+		const struct slice name = message->flags[i];
 		/* \Recent belongs to a session, and is not stored. */
-		if (slice_equal_nocase(name, SLICE("\\Recent")))
-			continue;
-		if (!flag && !keyword_is_valid(name)) {
+		if (!message_flag_named(name) && !keyword_is_valid(name) &&
+			!slice_equal_nocase(name, SLICE("\\Recent")))
 			import_report_dated(op, importing, report, IMPORT_FAILED, message,
 				arena_printf(&op->arena, "without the flag " SLICE_FMT,
 					SLICE_ARG(slice_range(name, 0, 100))));
-			continue;
-		}
-		append->flags |= flag;
-		if (!flag)
-			keywords[append->keyword_count++] = name;
 	}
-	append->keywords = keywords;
-	*ret_names = import_flag_names(&op->arena, message);
 }
 
-static struct error *put(struct op *op, struct importing *importing,
-	const struct source_message *message, struct slice sha256, struct record *record,
-	struct import_report *report)
+static struct record new_record(
+	struct op *op, const struct mailbox_work *work, const struct source_message *message)
 {
-	const struct import_config *config = &importing->config;
-	struct mailbox_work *work = &importing->work;
-	struct append_request append = {.account = config->account,
-		.mailbox = work->target,
-		.content = message->content,
-		.internal_date_us = message->date_us,
-		.uid = work->keeps_uids ? message->uid : 0};
-	struct append_result result;
-	struct imported_message *row = &record->message;
-	record->source_uidvalidity = work->uidvalidity;
-	record->source_uid = message->uid;
-	take_flags(op, importing, message, &append, &row->flags, report);
-	row->sha256 = sha256;
-	append.once_key = record_idempotency_key(&op->arena, config->account, work->record, record);
-	TRY(mailbox_append(op, config->store, &append, &result));
-	if (work->keeps_uids && !result.was_done_before && result.uidvalidity != work->uidvalidity)
+	uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
+	sha256_of(message->content, digest);
+	return (struct record){work->uidvalidity, message->uid,
+		{.sha256 = slice_of(digest, SHA256_SIZE),
+			.size = message->content.len,
+			.flags = import_flag_names(&op->arena, message),
+			.received_us = message->date_us}};
+}
+
+static void note_appended(struct op *op, struct importing *importing,
+	const struct append_result *result, struct record *record, struct import_report *report)
+{
+	const struct mailbox_work *work = &importing->work;
+	if (work->keeps_uids && !result->was_done_before &&
+		result->uidvalidity != work->uidvalidity)
 		tell_not_kept(op, importing, report,
-			arena_printf(&op->arena, "it was past UID %u", message->uid));
-	row->mailbox_id = result.mailbox.uuid;
-	row->uidvalidity = result.uidvalidity;
-	row->uid = result.uid;
-	row->size = message->content.len;
-	row->received_us = message->date_us;
-	report->counts[result.was_done_before ? IMPORT_THERE : IMPORT_ADDED]++;
-	report->counts[IMPORT_BYTES] += result.was_done_before ? 0 : row->size;
-	return NULL;
-}
-
-/* Returns the SHA-256 of each message, and uploads those that are not merely moved or renumbered.
- */
-static const struct slice *prepare_contents(struct op *op, struct importing *importing,
-	const struct source_message *messages, size_t count)
-{
-	struct slice *digests = ARENA_ARRAY(&op->arena, struct slice, count + 1);
-	struct slice *contents = ARENA_ARRAY(&op->arena, struct slice, count + 1);
-	size_t new_count = 0;
-	for (size_t i = 0; i < count; i++) {
-		uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
-		sha256_of(messages[i].content, digest);
-		digests[i] = slice_of(digest, SHA256_SIZE);
-		if (!hash_map_find(&importing->sync.vanished, digests[i]))
-			contents[new_count++] = messages[i].content;
-	}
-
-	upload_ahead(
-		op, importing->config.store, importing->config.account, contents, new_count, false);
-	return digests;
+			arena_printf(&op->arena, "it was past UID %u", record->source_uid));
+	record->message.mailbox_id = result->mailbox.uuid;
+	record->message.uidvalidity = result->uidvalidity;
+	record->message.uid = result->uid;
+	report->counts[result->was_done_before ? IMPORT_THERE : IMPORT_ADDED]++;
+	report->counts[IMPORT_BYTES] += result->was_done_before ? 0 : record->message.size;
 }
 
 /* The records are written together, after the messages. If we fail in between, the idempotency keys
  * keep the next run from appending them again. */
+static struct error *append_all(struct op *op, struct importing *importing,
+	const struct source_message *messages, struct record *records, size_t count,
+	struct import_report *report)
+{
+	const struct import_config *config = &importing->config;
+	const struct mailbox_work *work = &importing->work;
+	struct append_request *requests = ARENA_ARRAY(&op->arena, struct append_request, count);
+	struct append_result *results = ARENA_ARRAY(&op->arena, struct append_result, count);
+	const bool replaces = work->keeps_uids;
+	for (size_t i = 0; i < count; i++) {
+		requests[i] = (struct append_request){.account = config->account,
+			.mailbox = work->target,
+			.content = messages[i].content,
+			.internal_date_us = messages[i].date_us,
+			.once_key = record_idempotency_key(
+				&op->arena, config->account, work->record, &records[i]),
+			.uid = work->keeps_uids ? messages[i].uid : 0};
+		take_flags(op, &messages[i], &requests[i]);
+	}
+
+	size_t done, recorded = 0;
+	struct error *refusal =
+		mailbox_append_several(op, config->store, requests, count, results, &done);
+	struct error *err = NULL;
+	for (; recorded < done && !err; recorded++) {
+		report_losses(op, importing, &messages[recorded], report);
+		note_appended(op, importing, &results[recorded], &records[recorded], report);
+		if (replaces)
+			err = sync_remove_moved(
+				op, importing, records[recorded].message.sha256, report);
+	}
+	struct error *unwritten =
+		record_put(op, config->store, config->account, work->record, records, recorded);
+	return err ? err : refusal ? refusal : unwritten;
+}
+
+/* A folder that keeps its UIDs takes a copy instead, because a move would assign the next UID. */
+static bool is_moved(const struct importing *importing, const struct record *record)
+{
+	return !importing->work.keeps_uids &&
+	       hash_map_find(&importing->sync.vanished, record->message.sha256);
+}
+
 struct error *import_batch(struct op *op, struct importing *importing,
 	const struct source_message *messages, size_t count, struct import_report *report)
 {
-	const struct import_config *config = &importing->config;
 	struct record *records = ARENA_ARRAY(&op->arena, struct record, count + 1);
-	const struct slice *digests = prepare_contents(op, importing, messages, count);
-	size_t put_count = 0;
-	struct error *err = NULL;
-	for (size_t i = 0; i < count && !err; i++) {
-		bool is_done = false;
-		bool replaces = importing->work.keeps_uids;
-		const struct slice sha256 = digests[i];
-		if (!replaces)
-			err = sync_move(op, importing, &messages[i], sha256, report, &is_done);
-		if (err || is_done)
+	for (size_t i = 0; i < count; i++)
+		records[i] = new_record(op, &importing->work, &messages[i]);
+
+	for (size_t at = 0, end; at < count; at = end) {
+		end = at + 1;
+		if (is_moved(importing, &records[at])) {
+			TRY(sync_move(op, importing, &messages[at], records[at].message.sha256,
+				report, &(bool){false}));
 			continue;
-		if (messages[i].may_lack_nul)
-			import_report_dated(op, importing, report, IMPORT_NOTES, &messages[i],
-				"the source may have sent NUL bytes as 0x80");
-		err = put(op, importing, &messages[i], sha256, &records[put_count], report);
-		put_count += !err;
-		if (!err && replaces)
-			err = sync_remove_moved(
-				op, importing, records[put_count - 1].message.sha256, report);
+		}
+		while (end < count && !is_moved(importing, &records[end]))
+			end++;
+		TRY(append_all(op, importing, messages + at, records + at, end - at, report));
 	}
-	struct error *unwritten = record_put(
-		op, config->store, config->account, importing->work.record, records, put_count);
-	return err ? err : unwritten;
+	return NULL;
 }
 
 struct error *import_batch_end(
