@@ -9,6 +9,8 @@
 #define AHEAD_MESSAGE_MAX MIB(1)
 /* Messages that an import or a restore prepares at once. */
 #define AHEAD_BATCH ((size_t)50)
+/* A task with a low rate stops gathering a batch after this time, so that its progress shows. */
+#define AHEAD_GATHER_NS (100 * NS_PER_MS)
 /* Content is held as it is stored, as it is opened, and as it is kept. */
 #define AHEAD_COST(size) (3 * (size))
 

@@ -4,7 +4,9 @@
 #include "jobs/backup/restore_account.h"
 
 #include "node/ahead.h"
+#include "base/clock.h"
 #include "base/suspects.h"
+#include "base/world.h"
 #include "jobs/backup/restore_content.h"
 #include "jobs/backup/restore_target.h"
 #include "jobs/backup/settings.h"
@@ -16,8 +18,8 @@
 #include "mail/model/keywords.h"
 #include "mail/store/account/mover.h"
 #include "mail/store/content/read_ahead.h"
-#include "mail/store/content/upload_ahead.h"
 #include "mail/store/folders/namespaces.h"
+#include "mail/store/messages/append_several.h"
 #include "mail/store/messages/origin.h"
 #include "mail/store/transaction.h"
 #include "storage/schema/message.h"
@@ -35,13 +37,15 @@ struct live_copy {
 	struct live_copy *next;
 };
 
-/* The next messages to restore, which are read from the backup and uploaded side by side. */
-struct prepared {
-	struct prepared_message {
-		const struct saved_message *saved;
+/* The next messages that may need a restore. They are read from the backup side by side, and
+ * appended together. */
+struct batch {
+	struct batch_item {
+		struct saved_message *saved;
 		struct op op; /* its arena holds the request */
 		struct append_request request;
-		bool is_read, is_purged;
+		bool is_read;
+		bool has_replaced; /* it has replaced a damaged live message */
 	} items[AHEAD_BATCH];
 	size_t count;
 	uint64_t reserved;
@@ -58,7 +62,7 @@ struct restoring {
 	struct hash_map selected; /* the ids of the saved messages in the selected folders */
 	struct hash_map live;     /* message id, and origin -> struct live_copy */
 	struct hash_map sound;    /* the ids and origins of the undamaged live messages */
-	struct prepared prepared;
+	struct batch batch;
 };
 
 /* ---- The live account ---- */
@@ -149,18 +153,28 @@ static struct error *visit_page(struct op *op, struct restoring *r, struct mailb
 	return backup_keep_pace(op, r->server, count);
 }
 
+static struct error *read_origins(struct op *op, struct restoring *r,
+	const struct message *messages, size_t count, struct message_id **ret_origins)
+{
+	struct message_id *ids = ARENA_ARRAY(&op->arena, struct message_id, count + 1);
+	*ret_origins = ARENA_ARRAY(&op->arena, struct message_id, count + 1);
+	for (size_t i = 0; i < count; i++)
+		ids[i] = messages[i].id;
+	return message_origins(op, r->server->mails, ids, count, *ret_origins);
+}
+
 /* Records a page of live messages. Each is identified by its id if the backup has that id, and
  * otherwise by the id of the message that it was restored from. */
 static struct error *note_page(struct op *op, struct restoring *r, struct mailbox_id mailbox,
 	const struct message *messages, size_t count)
 {
-	struct message_id *names = ARENA_ARRAY(&op->arena, struct message_id, count + 1);
+	struct message_id *names;
+	TRY(read_origins(op, r, messages, count, &names));
 	bool *is_read = ARENA_ARRAY(&op->arena, bool, count + 1);
 	READ_AHEAD(ahead, r->server->mails, AHEAD_FOR_JOB);
 	for (size_t i = 0; i < count; i++) {
-		names[i] = messages[i].id;
-		if (!hash_map_find(&r->saved.contents, ID_SLICE(names[i])))
-			TRY(message_origins(op, r->server->mails, &messages[i].id, 1, &names[i]));
+		if (hash_map_find(&r->saved.contents, ID_SLICE(messages[i].id)))
+			names[i] = messages[i].id;
 		is_read[i] = hash_map_find(&r->selected, ID_SLICE(names[i])) ||
 			     !ID_EQUAL(names[i], messages[i].id);
 		if (is_read[i])
@@ -302,128 +316,17 @@ static struct error *read_message(struct op *op, struct restoring *r,
 	return NULL;
 }
 
-/* `request` is the result of read_message(). */
-static struct error *check_purged(struct op *op, const struct restoring *r,
-	const struct saved_message *saved, const struct append_request *request,
-	bool *ret_is_left_out)
+static struct error *find_purged(
+	struct op *op, const struct restoring *r, struct purge_query *queries, size_t count)
 {
-	*ret_is_left_out = false;
-	if (r->request->wants_purged)
-		return NULL;
-	TRY(vault_was_purged(op, r->server->mails, r->source, saved->message.id, request->origin,
-		ret_is_left_out));
-	if (*ret_is_left_out || ID_EQUAL(r->source, r->target))
-		return NULL;
-
-	/* The message may have been purged in the target, or in an account that its user had
-	 * before. */
-	TRY(vault_was_purged(op, r->server->mails, r->target, saved->message.id, request->origin,
-		ret_is_left_out));
-	return *ret_is_left_out ? NULL
-				: vault_was_copy_purged(op, r->server->mails, saved->message.id,
-					  request->origin, ret_is_left_out);
-}
-
-static void prepared_clear(struct prepared *prepared)
-{
-	while (prepared->count)
-		op_done(&prepared->items[--prepared->count].op);
-	ahead_release(prepared->reserved);
-	prepared->reserved = 0;
-}
-
-static struct error *read_early(struct op *op, void *context, size_t index)
-{
-	struct restoring *r = context;
-	struct prepared_message *item = &r->prepared.items[index];
-	const struct error *err =
-		read_message(&item->op, r, &r->saved, item->saved, &item->request);
-	if (!err)
-		err = check_purged(&item->op, r, item->saved, &item->request, &item->is_purged);
-	item->is_read = !err;
-	return backup_error_is_damage(err) ? NULL : op_error_copy(op, err);
+	return r->request->wants_purged ? NULL
+					: vault_find_purged(op, r->server->mails, r->source,
+						  r->target, queries, count);
 }
 
 static bool lacks_sound_copy(const struct restoring *r, struct message_id name)
 {
 	return !hash_map_find(&r->live, ID_SLICE(name)) || find_damaged(r, name);
-}
-
-static void prepare_from(struct op *op, struct restoring *r, const struct saved_message *saved)
-{
-	struct prepared *prepared = &r->prepared;
-	const struct saved_message *end = r->saved.messages + r->saved.message_count;
-	prepared_clear(prepared);
-	for (size_t seen = 0; saved != end && seen < PAGE && prepared->count < AHEAD_BATCH;
-		saved++, seen++) {
-		if (!saved->folder || !saved->folder->is_selected ||
-			saved->message.size > AHEAD_MESSAGE_MAX ||
-			!lacks_sound_copy(r, saved->message.id))
-			continue;
-		if (!ahead_reserve(&prepared->reserved, AHEAD_COST(saved->message.size)))
-			break;
-		struct prepared_message *item = &prepared->items[prepared->count++];
-		*item = (struct prepared_message){.saved = saved};
-		op_init(&item->op, "restore-account");
-	}
-
-	const struct error *err = ahead_each(op, AHEAD_BATCH, prepared->count, read_early, r);
-	if (err)
-		ahead_report_failure(op, err);
-
-	struct slice contents[AHEAD_BATCH];
-	size_t count = 0;
-	for (size_t i = 0; i < prepared->count; i++)
-		if (prepared->items[i].is_read && !prepared->items[i].is_purged &&
-			lacks_sound_copy(r, prepared->items[i].request.origin))
-			contents[count++] = prepared->items[i].request.content;
-	upload_ahead(op, r->server->mails, r->target, contents, count, true);
-}
-
-/* As read_message(), for messages in their order. The request is valid until the next call. */
-static struct error *read_next(struct op *op, struct restoring *r,
-	const struct saved_message *saved, struct append_request *ret_request)
-{
-	const struct prepared *prepared = &r->prepared;
-	const bool is_remote =
-		!backup_config.directory || upload_ahead_is_worthwhile(r->server->mails);
-	if (is_remote && (!prepared->count || prepared->items[prepared->count - 1].saved < saved))
-		prepare_from(op, r, saved);
-
-	for (size_t i = 0; i < prepared->count; i++)
-		if (prepared->items[i].saved == saved && prepared->items[i].is_read) {
-			*ret_request = prepared->items[i].request;
-			return NULL;
-		}
-	return read_message(op, r, &r->saved, saved, ret_request);
-}
-
-static struct error *restore_message(
-	struct op *op, struct restoring *r, const struct saved_message *saved)
-{
-	struct append_request request;
-	struct append_result result;
-	bool is_restored = false, is_purged = false;
-	TRY(read_next(op, r, saved, &request));
-	TRY(mail_store_require_room(op, r->server->mails, request.content.len));
-	for (struct live_copy *copy; (copy = find_damaged(r, saved->message.id)) ||
-				     (copy = find_damaged(r, request.origin));) {
-		TRY(replace(op, r, copy, request));
-		copy->is_damaged = false;
-		is_restored = true;
-		++*r->report->replaced;
-	}
-	/* The saved message may itself have come from a restore, and may have been restored again
-	 * since. */
-	if (!saved->is_present && !take_copy(r, request.origin, saved->folder) &&
-		!take_copy(r, request.origin, NULL)) {
-		TRY(check_purged(op, r, saved, &request, &is_purged));
-		if (!is_purged)
-			TRY(mailbox_append(op, r->server->mails, &request, &result));
-		is_restored |= !is_purged;
-	}
-	++*(is_restored ? r->report->restored : is_purged ? r->report->purged : r->report->present);
-	return NULL;
 }
 
 static void add_failure(
@@ -432,6 +335,162 @@ static void add_failure(
 	++*r->report->failed;
 	r->report->add_finding(r->report->context,
 		arena_printf(&op->arena, "%s: %s", what, error_chain(&op->arena, err)));
+}
+
+/* Counts a message that cannot be restored. Returns only an error that must stop the restore. */
+static struct error *fail_message(
+	struct op *op, struct restoring *r, const struct saved_message *saved, struct error *err)
+{
+	if (!err)
+		return NULL;
+	const char *what = arena_printf(&op->arena, SLICE_FMT ", UID %u",
+		SLICE_ARG(saved->folder->path), saved->message.uid);
+	if (!backup_error_is_damage(err) && err->kind != ERR_INVALID)
+		return err->kind == ERR_LIMIT ? op_wrap(op, err, "restore %s", what) : err;
+	add_failure(op, r, what, err);
+	return NULL;
+}
+
+/* ---- Batches ---- */
+
+static void batch_clear(struct batch *batch)
+{
+	while (batch->count)
+		op_done(&batch->items[--batch->count].op);
+	ahead_release(batch->reserved);
+	batch->reserved = 0;
+}
+
+/* Fills the batch from *inout_next on. A message for which no memory can be reserved goes alone. */
+static struct error *gather(struct op *op, struct restoring *r, size_t *inout_next)
+{
+	struct batch *batch = &r->batch;
+	const uint64_t until_ns = clock_monotonic_ns() + AHEAD_GATHER_NS;
+	for (bool is_full = false; !is_full && *inout_next < r->saved.message_count;
+		++*inout_next) {
+		struct saved_message *saved = &r->saved.messages[*inout_next];
+		const uint64_t size = saved->message.size;
+		if (!saved->folder || !saved->folder->is_selected)
+			continue;
+		if (saved->is_present && !find_damaged(r, saved->message.id)) {
+			++*r->report->present;
+			continue;
+		}
+		const bool fits = size && size <= AHEAD_MESSAGE_MAX &&
+				  ahead_reserve(&batch->reserved, AHEAD_COST(size));
+		if (!fits && batch->count)
+			break;
+
+		struct batch_item *item = &batch->items[batch->count++];
+		*item = (struct batch_item){.saved = saved};
+		op_init(&item->op, "restore-account");
+		TRY(backup_keep_pace(op, r->server, 1));
+		is_full = !fits || batch->count == BATCH_LIMIT(AHEAD_BATCH) ||
+			  clock_monotonic_ns() >= until_ns;
+	}
+	return NULL;
+}
+
+static struct error *read_item(struct op *op, struct restoring *r, struct batch_item *item)
+{
+	const struct error *err =
+		read_message(&item->op, r, &r->saved, item->saved, &item->request);
+	item->is_read = !err;
+	return op_error_copy(op, err);
+}
+
+static struct error *read_early(struct op *op, void *context, size_t index)
+{
+	struct restoring *r = context;
+	struct batch_item *item = &r->batch.items[index];
+	struct error *err =
+		lacks_sound_copy(r, item->saved->message.id) ? read_item(op, r, item) : NULL;
+	return backup_error_is_damage(err) ? NULL : err;
+}
+
+/* Replaces the message's damaged live copies. *ret_is_missing: it must also be appended. */
+static struct error *match_item(
+	struct op *op, struct restoring *r, struct batch_item *item, bool *ret_is_missing)
+{
+	struct saved_message *saved = item->saved;
+	const struct append_request *request = &item->request;
+	saved->is_present = saved->is_present || take_copy(r, saved->message.id, NULL);
+	if (saved->is_present && !find_damaged(r, saved->message.id))
+		return NULL;
+
+	if (!item->is_read)
+		TRY(read_item(op, r, item));
+	TRY(mail_store_require_room(op, r->server->mails, request->content.len));
+	for (struct live_copy *copy; (copy = find_damaged(r, saved->message.id)) ||
+				     (copy = find_damaged(r, request->origin));) {
+		TRY(replace(op, r, copy, *request));
+		copy->is_damaged = false;
+		item->has_replaced = true;
+		++*r->report->replaced;
+	}
+	/* The saved message may itself have come from a restore, and may have been restored again
+	 * since. */
+	*ret_is_missing = !saved->is_present && !take_copy(r, request->origin, saved->folder) &&
+			  !take_copy(r, request->origin, NULL);
+	return NULL;
+}
+
+/* Appends those of the messages that have not been purged. */
+static struct error *append_items(
+	struct op *op, struct restoring *r, const struct batch_item **items, size_t count)
+{
+	struct purge_query queries[AHEAD_BATCH];
+	struct append_request requests[AHEAD_BATCH];
+	struct append_result results[AHEAD_BATCH];
+	for (size_t i = 0; i < count; i++)
+		queries[i] =
+			(struct purge_query){items[i]->saved->message.id, items[i]->request.origin};
+	TRY(find_purged(op, r, queries, count));
+
+	size_t wanted = 0;
+	for (size_t i = 0; i < count; i++) {
+		if (queries[i].was_purged) {
+			++*(items[i]->has_replaced ? r->report->restored : r->report->purged);
+			continue;
+		}
+		requests[wanted] = items[i]->request;
+		items[wanted++] = items[i];
+	}
+
+	for (size_t at = 0, most = wanted; at < wanted; most = 1) {
+		size_t done;
+		struct error *err = mailbox_append_several(
+			op, r->server->mails, requests + at, most, results, &done);
+		*r->report->restored += done;
+		at += done;
+		if (err)
+			TRY(fail_message(op, r, items[at++]->saved, err));
+	}
+	return NULL;
+}
+
+static struct error *restore_batch(struct op *op, struct restoring *r)
+{
+	struct batch *batch = &r->batch;
+	const struct error *failure =
+		backup_config.directory || batch->count < 2
+			? NULL
+			: ahead_each(op, AHEAD_BATCH, batch->count, read_early, r);
+	if (failure)
+		ahead_report_failure(op, failure);
+
+	const struct batch_item *missing[AHEAD_BATCH];
+	size_t count = 0;
+	for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++) {
+		bool is_missing = false;
+		struct error *err = match_item(op, r, item, &is_missing);
+		TRY(fail_message(op, r, item->saved, err));
+		if (is_missing)
+			missing[count++] = item;
+		else if (!err)
+			++*(item->has_replaced ? r->report->restored : r->report->present);
+	}
+	return append_items(op, r, missing, count);
 }
 
 /* Restores the saved messages that the live account lacks. Live messages are first matched within
@@ -445,30 +504,17 @@ static struct error *restore_missing(struct op *op, struct restoring *r)
 		saved->is_present = saved->folder && take_copy(r, saved->message.id, saved->folder);
 		*report->total += saved->folder && saved->folder->is_selected;
 	}
-	for (struct saved_message *saved = r->saved.messages; saved != end; saved++) {
-		if (!saved->folder || !saved->folder->is_selected)
-			continue;
-		saved->is_present = saved->is_present || take_copy(r, saved->message.id, NULL);
-		if (saved->is_present && !find_damaged(r, saved->message.id)) {
-			++*report->present;
-			continue;
-		}
-		struct error *err = restore_message(op, r, saved);
-		if (err && !backup_error_is_damage(err) && err->kind != ERR_INVALID)
-			return err;
-		if (err)
-			add_failure(op, r,
-				arena_printf(&op->arena, SLICE_FMT ", UID %u",
-					SLICE_ARG(saved->folder->path), saved->message.uid),
-				err);
-		arena_release(&op->arena, mark);
-		TRY(backup_keep_pace(op, r->server, 1));
+	for (size_t next = 0; next < r->saved.message_count; batch_clear(&r->batch)) {
+		TRY(gather(op, r, &next));
+		TRY(op_release(op, mark, restore_batch(op, r)));
 	}
 	if (*report->purged)
 		report->add_finding(
 			report->context, "purged mail was left out; --with-purged restores it too");
 	return NULL;
 }
+
+/* ---- Scripts and findings ---- */
 
 /* Restores one Sieve script, unless the user already has it under any name. No existing script is
  * overwritten. */
@@ -536,9 +582,10 @@ static void report_problems(struct op *op, struct restoring *r, const struct run
 static struct error *note_sound(struct op *op, struct restoring *r, struct mailbox_id mailbox,
 	const struct message *messages, size_t count)
 {
+	struct message_id *origins;
+	TRY(read_origins(op, r, messages, count, &origins));
 	for (size_t i = 0; i < count; i++) {
-		struct message_id origin;
-		TRY(message_origins(op, r->server->mails, &messages[i].id, 1, &origin));
+		const struct message_id origin = origins[i];
 		if (find_damaged(r, messages[i].id) || find_damaged(r, origin))
 			continue;
 		hash_map_put(&r->sound, ID_SLICE(messages[i].id), r);
@@ -563,15 +610,16 @@ static struct error *search_run(struct op *op, struct restoring *r, const struct
 	for (size_t i = 0; i < older->message_count && !*ret_advice; i++) {
 		const struct saved_message *saved = &older->messages[i];
 		const struct slice folder = r->request->folder;
-		struct append_request message;
+		struct append_request message = {0};
 		if (!saved->folder || (folder.len && !is_within(saved->folder->path, folder)) ||
 			hash_map_find(&r->sound, ID_SLICE(saved->message.id)))
 			continue;
-		bool is_purged = false;
 		struct error *err = read_message(op, r, older, saved, &message);
+		struct purge_query query = {saved->message.id, message.origin};
 		if (!err)
-			err = check_purged(op, r, saved, &message, &is_purged);
-		if (!err && !is_purged && !hash_map_find(&r->sound, ID_SLICE(message.origin)))
+			err = find_purged(op, r, &query, 1);
+		if (!err && !query.was_purged &&
+			!hash_map_find(&r->sound, ID_SLICE(message.origin)))
 			*ret_advice = arena_printf(&r->arena,
 				"run %u has mail that the user still lacks, such as " SLICE_FMT
 				", UID %u; repeat the command with --run %u, but that also "
@@ -676,7 +724,7 @@ struct error *backup_restore_account(struct op *op, struct backup_store *store,
 		.store = store, .server = server, .request = request, .report = report};
 	saved_account_init(&r.saved);
 	struct error *err = restore(op, &r, accounts);
-	prepared_clear(&r.prepared);
+	batch_clear(&r.batch);
 	saved_account_done(&r.saved);
 	hash_map_done(&r.selected);
 	hash_map_done(&r.live);

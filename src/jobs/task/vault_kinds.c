@@ -5,11 +5,12 @@
 
 #include <stdlib.h>
 
+#include "base/clock.h"
+#include "base/world.h"
 #include "node/ahead.h"
 #include "jobs/task/task_private.h"
-#include "mail/store/content/read_ahead.h"
-#include "mail/store/content/upload_ahead.h"
 #include "mail/vault/purge.h"
+#include "mail/vault/restore.h"
 
 #define PURGED_TOGETHER 1000
 
@@ -21,14 +22,8 @@ struct vault_work {
 	struct op op; /* holds the request */
 	struct vault_order request;
 	bool is_purge;
-	struct buf ids;      /* struct message_id, the last deleted first */
-	struct buf contents; /* struct listed_content, for each id of a restore to a bucket */
+	struct buf ids; /* struct message_id, the last deleted first */
 	size_t left;
-};
-
-struct listed_content {
-	struct blob_id blob;
-	uint64_t size;
 };
 
 struct slice task_vault_input(struct arena *arena, const struct vault_order *order)
@@ -82,7 +77,6 @@ void task_vault_end(struct task_run *run)
 	if (own) {
 		op_done(&own->op);
 		buf_done(&own->ids);
-		buf_done(&own->contents);
 	}
 	free(own);
 	run->own = NULL;
@@ -103,9 +97,6 @@ static struct error *add_listed(struct op *op, void *context, const struct vault
 	}
 
 	buf_append(&own->ids, slice_of(&message->id, sizeof(message->id)));
-	const struct listed_content content = {message->blob, message->size};
-	if (!own->is_purge && upload_ahead_is_worthwhile(run->store))
-		buf_append(&own->contents, slice_of(&content, sizeof(content)));
 	own->left++;
 	return NULL;
 }
@@ -113,7 +104,7 @@ static struct error *add_listed(struct op *op, void *context, const struct vault
 static struct error *begin(struct op *op, struct task_run *run, bool is_purge)
 {
 	struct vault_work *own = HEAP_NEW(struct vault_work);
-	*own = (struct vault_work){.is_purge = is_purge, .ids = buf_heap(), .contents = buf_heap()};
+	*own = (struct vault_work){.is_purge = is_purge, .ids = buf_heap()};
 	op_init(&own->op, "vault");
 	run->own = own;
 	/* A resumed task retries the messages that failed. */
@@ -140,60 +131,51 @@ static const struct message_id *next_ids(const struct vault_work *own, size_t co
 	return ids + own->left - count;
 }
 
-/* Reads and uploads the content of the next messages. Returns how many that covers, at least one.
- */
-static size_t prepare_next(struct op *op, struct task_run *run, struct read_ahead *ahead)
+/* Waits for the task's rate, and takes the ids of the next batch, the oldest first. */
+static struct error *take_batch(
+	struct op *op, struct task_run *run, struct message_id *ret_ids, size_t *ret_count)
 {
 	const struct vault_work *own = run->own;
-	const struct listed_content *listed = (const void *)own->contents.ptr;
-	struct message messages[AHEAD_BATCH];
-	uint64_t reserved = 0;
+	const uint64_t until_ns = clock_monotonic_ns() + AHEAD_GATHER_NS;
 	size_t count = 0;
-	for (; listed && count < MIN_OF(own->left, AHEAD_BATCH); count++) {
-		const struct listed_content *next = &listed[own->left - 1 - count];
-		if (next->size > AHEAD_MESSAGE_MAX ||
-			!ahead_reserve(&reserved, AHEAD_COST(next->size)))
-			break;
-		messages[count] = (struct message){
-			.id = *next_ids(own, count + 1), .blob_id = next->blob, .size = next->size};
-		read_ahead_add(ahead, &messages[count], 1);
-	}
-
-	/* vault_restore() reads the content again, and reports any failure. */
-	struct slice contents[AHEAD_BATCH];
-	size_t read = 0;
-	for (; count > 1 && read < count; read++) {
-		const struct vault_message message = {
-			.id = messages[read].id, .blob = messages[read].blob_id};
-		const struct error *err = vault_content(op, run->store, &message, &contents[read]);
-		if (err && error_is_outage(err))
-			break;
-		if (err)
-			contents[read] = SLICE_NONE;
-	}
-	upload_ahead(op, run->store, own->request.target, contents, read, true);
-	ahead_release(reserved);
-	return MAX_OF(count, 1);
+	do {
+		if (run->pace && !run->pace(run->pace_context, 1))
+			return op_fail(op, ERR_CANCELLED, "the task is stopping");
+		ret_ids[count] = *next_ids(own, count + 1);
+	} while (++count < MIN_OF(own->left, BATCH_LIMIT(AHEAD_BATCH)) &&
+		 clock_monotonic_ns() < until_ns);
+	*ret_count = count;
+	return NULL;
 }
 
-static struct error *restore_next(struct op *op, struct task_run *run)
+/* After a failure the rest is restored singly, so that a finding names the right message. */
+static struct error *restore_batch(
+	struct op *op, struct task_run *run, const struct message_id *ids, size_t count)
 {
-	struct append_result result;
 	struct vault_work *own = run->own;
 	const struct vault_order *request = &own->request;
-	if (run->pace && !run->pace(run->pace_context, 1))
-		return op_fail(op, ERR_CANCELLED, "the task is stopping");
-	const struct message_id id = *next_ids(own, 1);
-	struct error *err = vault_restore(op, run->store, request->account, id, request->target,
-		request->destination, &result);
-	if (err && (error_is_outage(err) || err->kind == ERR_UNCERTAIN || err->kind == ERR_LIMIT))
-		return err;
-	if (err)
-		task_add_finding(run,
-			slice_from_cstr(arena_printf(&op->arena, "%s: %s",
-				uuid_text(&op->arena, id.uuid), error_chain(&op->arena, err))));
-	run->counts[err ? FAILED : DONE]++;
-	own->left--;
+	const struct arena_mark mark = arena_mark(&op->arena);
+	for (size_t at = 0, most = count; at < count; arena_release(&op->arena, mark)) {
+		const size_t tried = MIN_OF(most, count - at);
+		size_t done;
+		struct error *err = vault_restore_several(op, run->store, request->account,
+			ids + at, tried, request->target, request->destination, &done);
+		run->counts[DONE] += done;
+		own->left -= done;
+		at += done;
+		if (!err)
+			continue;
+		if (error_is_outage(err) || err->kind == ERR_UNCERTAIN || err->kind == ERR_LIMIT)
+			return err;
+		most = 1;
+		if (tried > 1)
+			continue;
+		task_add_finding(run, slice_from_cstr(arena_printf(&op->arena, "%s: %s",
+					      uuid_text(&op->arena, ids[at++].uuid),
+					      error_chain(&op->arena, err))));
+		run->counts[FAILED]++;
+		own->left--;
+	}
 	return NULL;
 }
 
@@ -207,13 +189,10 @@ struct error *task_restore_step(struct op *op, struct task_run *run, bool *ret_m
 	if (!own->left)
 		return NULL;
 
-	const struct arena_mark mark = arena_mark(&op->arena);
-	READ_AHEAD(ahead, run->store, AHEAD_FOR_JOB);
-	for (size_t count = prepare_next(op, run, &ahead); count; count--) {
-		arena_release(&op->arena, mark);
-		TRY(restore_next(op, run));
-	}
-	return NULL;
+	struct message_id ids[AHEAD_BATCH];
+	size_t count = 0;
+	TRY(take_batch(op, run, ids, &count));
+	return restore_batch(op, run, ids, count);
 }
 
 struct error *task_purge_step(struct op *op, struct task_run *run, bool *ret_more)

@@ -161,7 +161,8 @@ static struct error *check_source(struct op *op, const struct history *history,
 	*ret_why = NULL;
 	if (!ID_IS_NIL(source->mailbox))
 		return NULL;
-	TRY(vault_is_recalled(op, history->store, history->account, source->message, &is_recalled));
+	TRY(vault_are_recalled(
+		op, history->store, history->account, &source->message, 1, &is_recalled));
 	if (rows->has_gone && !vault_keeps(&rows->gone, false))
 		TRY(account_is_on_hold(op, history->store, history->account, &is_on_hold));
 	if (rows->has_gone && rows->gone.state == GONE_PURGED)

@@ -40,15 +40,24 @@ MUST_CHECK struct error *vault_request(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *vault_mark_restored(struct op *op, struct mail_store *store,
 	struct message_id id, const struct message_rows *rows, bool is_logged);
 
+struct read_ahead;
+/* Adds the deleted message's content to the cursor, unless its rows lack the size. */
+void vault_read_ahead(struct read_ahead *ahead, const struct message_rows *rows);
+
 bool vault_has(const struct message_rows *rows, struct account_id account, bool is_on_hold);
 
 /* The error for a message that is not in the vault. */
 struct error *vault_lacks(struct op *op, struct message_id id);
 
-/* Reads the message's rows. If they have no deletion record, or still have a location, repairs the
- * vault from the log and reads them again. */
+/* Reads the rows of the messages. If one has no deletion record, or still has a location, repairs
+ * the vault from the log and reads them again. */
 MUST_CHECK struct error *vault_read_rows(struct op *op, struct mail_store *store,
-	struct account_id account, struct message_id id, struct message_rows *ret_rows);
+	struct account_id account, const struct message_id *ids, size_t count,
+	struct message_rows *ret_rows);
+
+/* Returns the empty commit that logs the mark, with the key of vault_mark_key(). */
+struct commit_change vault_mark_change(struct op *op, struct message_id id,
+	const struct message_rows *rows, enum gone_state state);
 
 /* Rewrites the deletion record with a new state. Its version is above that of the expunge, so the
  * mark survives if the expunge is applied again. */

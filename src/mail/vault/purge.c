@@ -71,12 +71,6 @@ static struct purging purging_of(struct op *op, struct account_id account)
 	return purging;
 }
 
-static struct error *plan_mark(struct op *op, struct commit_plan *plan, void *context)
-{
-	plan_log(plan, SLICE(""));
-	return NULL;
-}
-
 static struct message_id origin_of(struct message_id id, const struct message_rows *rows)
 {
 	const bool is_restored = rows->has_summary && !uuid_is_nil(rows->summary.origin_id);
@@ -107,27 +101,37 @@ static void add_records(struct op *op, struct purging *purging, struct message_i
 		row_encode_in(arena, &purged_pending_row, &pending), clock_realtime_us());
 }
 
-static struct error *was_purged_in(struct op *op, struct mail_store *store, struct uuid scope,
-	struct message_id id, struct message_id origin, bool *ret_was)
+static struct error *add_purged_row(
+	struct op *op, const struct engine_read *read, struct purge_query *query)
 {
-	struct purged_origin newest = {0};
-	TRY(rows_get_unless_damaged(store->engine, op, &purged_table, uuid_as_slice(&scope),
-		key_id_row(&op->arena, PURGED_ORIGIN, origin.uuid), &purged_origin_row, ret_was,
-		&newest));
-	*ret_was = *ret_was && (ID_EQUAL(id, origin) || uuid_compare(id.uuid, newest.message) <= 0);
+	struct purged_origin newest;
+	if (!read->found)
+		return NULL;
+	struct error *err = row_decode(op, &purged_origin_row, read->row.value, &newest);
+	if (err)
+		return engine_skip_damaged(op, &purged_table, err) ? NULL : err;
+	query->was_purged |= ID_EQUAL(query->id, query->origin) ||
+			     uuid_compare(query->id.uuid, newest.message) <= 0;
 	return NULL;
 }
 
-struct error *vault_was_purged(struct op *op, struct mail_store *store, struct account_id account,
-	struct message_id id, struct message_id origin, bool *ret_was)
+struct error *vault_find_purged(struct op *op, struct mail_store *store, struct account_id account,
+	struct account_id target, struct purge_query *queries, size_t count)
 {
-	return was_purged_in(op, store, account.uuid, id, origin, ret_was);
-}
-
-struct error *vault_was_copy_purged(struct op *op, struct mail_store *store, struct message_id id,
-	struct message_id origin, bool *ret_was)
-{
-	return was_purged_in(op, store, origin.uuid, id, origin, ret_was);
+	struct arena *arena = &op->arena;
+	const size_t each = ID_EQUAL(account, target) ? 1 : 3;
+	struct engine_read *reads = ARENA_ARRAY(arena, struct engine_read, count * each + 1);
+	for (size_t i = 0; i < count * each; i++) {
+		struct purge_query *query = &queries[i / each];
+		const struct uuid scopes[] = {account.uuid, target.uuid, query->origin.uuid};
+		reads[i] = (struct engine_read){&purged_table, key_id(arena, scopes[i % each]),
+			key_id_row(arena, PURGED_ORIGIN, query->origin.uuid)};
+		query->was_purged = false;
+	}
+	TRY(engine_get_many(store->engine, op, reads, count * each, READ_NORMAL));
+	for (size_t i = 0; i < count * each; i++)
+		TRY(add_purged_row(op, &reads[i], &queries[i / each]));
+	return NULL;
 }
 
 static void add_marks(struct op *op, struct purging *purging, struct message_id id,
@@ -138,8 +142,7 @@ static void add_marks(struct op *op, struct purging *purging, struct message_id 
 	if (features_allow(FEATURE_LEVEL_9))
 		add_records(op, purging, id, rows);
 	*ARENA_PUSH(&op->arena, purging->logged, purging->count) =
-		(struct commit_change){.plan = plan_mark,
-			.once_key = vault_mark_key(op, id, rows->gone.modseq, GONE_PURGED)};
+		vault_mark_change(op, id, rows, GONE_PURGED);
 }
 
 /* Returns false if the message is not in the vault. */
@@ -216,10 +219,10 @@ static struct error *plan_end(struct op *op, struct commit_plan *plan, void *con
 {
 	const struct purging *purging = context;
 	const struct buf entry = log_entry_begin(&op->arena);
-	if (!plan_has_intent(plan, purging->intent))
-		return plan_mark(op, plan, NULL);
-	plan_remove_intent(plan, purging->intent);
-	plan_log(plan, buf_as_slice(&entry));
+	const bool has_intent = plan_has_intent(plan, purging->intent);
+	if (has_intent)
+		plan_remove_intent(plan, purging->intent);
+	plan_log(plan, has_intent ? buf_as_slice(&entry) : SLICE(""));
 	return NULL;
 }
 
@@ -292,7 +295,7 @@ struct error *vault_purge(
 	USE_DISK_RESERVE(op);
 	struct message_rows rows;
 	struct purging purging = purging_of(op, account);
-	TRY(vault_read_rows(op, store, account, id, &rows));
+	TRY(vault_read_rows(op, store, account, &id, 1, &rows));
 	TRY(refuse_if_held(op, store, account));
 	if (!add_purge(op, &purging, id, &rows))
 		return vault_lacks(op, id);

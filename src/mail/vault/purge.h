@@ -9,14 +9,18 @@
 MUST_CHECK struct error *vault_purge_many(struct op *op, struct mail_store *store,
 	struct account_id account, const struct message_id *ids, size_t count, size_t *ret_purged);
 
-/* Was this message of the account purged, or a later copy with the same origin? Purges from before
- * feature level 9 are not known. */
-MUST_CHECK struct error *vault_was_purged(struct op *op, struct mail_store *store,
-	struct account_id account, struct message_id id, struct message_id origin, bool *ret_was);
+struct purge_query {
+	struct message_id id, origin;
+	bool was_purged; /* result */
+};
 
-/* Was a restored copy of this message purged, in any account? */
-MUST_CHECK struct error *vault_was_copy_purged(struct op *op, struct mail_store *store,
-	struct message_id id, struct message_id origin, bool *ret_was);
+/* Finds out which of these messages of `account` were purged, themselves or as a later copy with
+ * the same origin. If they are to be restored to another account, a purge in that `target` counts
+ * too, and so does the purge of a restored copy in any account. Purges from before feature level 9
+ * are not known. */
+MUST_CHECK struct error *vault_find_purged(struct op *op, struct mail_store *store,
+	struct account_id account, struct account_id target, struct purge_query *queries,
+	size_t count);
 
 /* Advances the account's MODSEQ. Call it after the last vault_purge_many(). Before feature level 6,
  * an interrupted purge may have marked messages without advancing the MODSEQ. Backups would then

@@ -60,12 +60,17 @@ static struct error *write_mark(struct op *op, struct mail_store *store,
 		rows_version_above(mark->found ? mark->stored.version : 0));
 }
 
-struct error *vault_is_recalled(struct op *op, struct mail_store *store, struct account_id account,
-	struct message_id id, bool *ret_is)
+struct error *vault_are_recalled(struct op *op, struct mail_store *store, struct account_id account,
+	const struct message_id *ids, size_t count, bool *ret_are)
 {
-	struct engine_row row;
-	return engine_get(store->engine, op, &recalled_table, ID_SLICE(account),
-		key_id_row(&op->arena, 0, id.uuid), READ_NORMAL, ret_is, &row);
+	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, count + 1);
+	for (size_t i = 0; i < count; i++)
+		reads[i] = (struct engine_read){
+			&recalled_table, ID_SLICE(account), key_id_row(&op->arena, 0, ids[i].uuid)};
+	TRY(engine_get_many(store->engine, op, reads, count, READ_NORMAL));
+	for (size_t i = 0; i < count; i++)
+		ret_are[i] = reads[i].found;
+	return NULL;
 }
 
 /* ---- Locations ---- */
@@ -126,15 +131,12 @@ static struct error *find_locations(struct op *op, struct mail_store *store,
 static struct error *find_present_id(struct op *op, struct mail_store *store,
 	struct account_id account, const struct message_rows *rows, struct message_id *inout_id)
 {
-	struct message_id origin;
-	struct date_key copy;
-	bool found = false;
-	TRY(message_origins(op, store, inout_id, 1, &origin));
+	struct origin_query query = {.date_us = rows->gone.internal_date_us};
+	TRY(message_origins(op, store, inout_id, 1, &query.origin));
 	if (rows->has_gone && !rows->places.len)
-		TRY(message_find_by_origin(
-			op, store, account, origin, rows->gone.internal_date_us, &found, &copy));
-	if (found)
-		*inout_id = copy.message;
+		TRY(messages_find_by_origin(op, store, account, &query, 1));
+	if (query.found)
+		*inout_id = query.copy.message;
 	return NULL;
 }
 
@@ -316,7 +318,7 @@ struct error *vault_put_back(struct op *op, struct mail_store *store, struct rec
 	struct message_rows rows;
 	struct mark mark;
 	TRY(read_own_mark(op, store, target, &mark));
-	TRY(vault_read_rows(op, store, target.account, target.message, &rows));
+	TRY(vault_read_rows(op, store, target.account, &target.message, 1, &rows));
 
 	const bool is_back = rows.places.len || (rows.has_gone && rows.gone.state == GONE_RESTORED);
 	if (mark.folder_count && !is_back)

@@ -12,8 +12,9 @@ struct recall_target {
 	struct uuid search;
 };
 
-MUST_CHECK struct error *vault_is_recalled(struct op *op, struct mail_store *store,
-	struct account_id account, struct message_id id, bool *ret_is);
+/* `ret_are` receives one result for each id. */
+MUST_CHECK struct error *vault_are_recalled(struct op *op, struct mail_store *store,
+	struct account_id account, const struct message_id *ids, size_t count, bool *ret_are);
 
 /* Marks the message, and then expunges it from every folder that has it now. It can be repeated.
  * *inout_flags gains the flags of those copies. *ret_exists is false if neither a folder nor the

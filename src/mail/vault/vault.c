@@ -1,4 +1,4 @@
-/* Lists, searches and restores deleted mail: see vault.h. */
+/* Lists, searches and reads deleted mail: see vault.h. */
 
 #include "mail/vault/vault.h"
 
@@ -6,8 +6,6 @@
 
 #include "base/clock.h"
 #include "base/digest.h"
-#include "base/log.h"
-#include "base/metric.h"
 #include "base/world.h"
 #include "base/suspects.h"
 #include "node/ahead.h"
@@ -19,17 +17,12 @@
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/content/damage.h"
 #include "mail/store/content/read_ahead.h"
-#include "mail/store/folders/namespaces.h"
-#include "mail/store/folders/uidvalidity.h"
 #include "mail/store/messages/message_rows.h"
 #include "storage/engine/sites.h"
 #include "mail/model/projections.h"
-#include "mail/store/messages/origin.h"
 #include "mail/vault/internal.h"
 #include "mail/vault/recall.h"
 #include "storage/engine/rows.h"
-
-METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were restored");
 
 /* A node whose clock is ahead may collect a message this much too early. */
 #define RECLAIM_EARLY_US (3600 * US_PER_S)
@@ -114,20 +107,23 @@ struct error *vault_get(struct op *op, struct mail_store *store, struct account_
 }
 
 struct error *vault_read_rows(struct op *op, struct mail_store *store, struct account_id account,
-	struct message_id id, struct message_rows *ret_rows)
+	const struct message_id *ids, size_t count, struct message_rows *ret_rows)
 {
-	TRY(message_rows_now(op, store, account, id, ret_rows));
-	if (ret_rows->has_gone && !ret_rows->places.len)
+	size_t deleted = 0;
+	TRY(message_rows_now_many(op, store, account, ids, count, ret_rows));
+	for (size_t i = 0; i < count; i++)
+		deleted += ret_rows[i].has_gone && !ret_rows[i].places.len;
+	if (deleted == count)
 		return NULL;
 	read_repair_vault(op, store, account, 0);
-	return message_rows_now(op, store, account, id, ret_rows);
+	return message_rows_now_many(op, store, account, ids, count, ret_rows);
 }
 
 struct error *vault_find(struct op *op, struct mail_store *store, struct account_id account,
 	struct message_id id, struct vault_message *ret_message)
 {
 	struct message_rows rows;
-	TRY(vault_read_rows(op, store, account, id, &rows));
+	TRY(vault_read_rows(op, store, account, &id, 1, &rows));
 	TRY(require_in_vault(op, store, account, id, &rows));
 	return describe(op, store, id, &rows, ret_message);
 }
@@ -292,6 +288,7 @@ struct listing {
 	struct pending_changes pending;
 	uint64_t examined_from; /* deletions from this MODSEQ on have been examined; 0: none */
 	struct buf entries;     /* struct entry */
+	struct arena kept;      /* holds the messages, while the rows of each batch are freed */
 	struct vault_message *messages;
 	size_t message_count;
 	bool has_more;
@@ -402,97 +399,83 @@ static bool is_from_folder(const struct vault_filter *filter, struct slice path)
 	return !wanted.len || slice_equal(path, wanted);
 }
 
-/* Adds the entry's message to the page if it matches. An entry for an earlier deletion is skipped,
- * because the latest deletion has an entry of its own. */
-static struct error *examine_entry(struct op *op, struct listing *l, const struct entry *entry)
+/* Adds the entry's message to the page if it matches the terms. */
+static struct error *examine_entry(struct op *op, struct listing *l, const struct entry *entry,
+	const struct message_rows *rows)
 {
-	struct message_rows rows;
 	struct vault_message message;
 	bool matches = false;
-	struct arena_mark before = arena_mark(&op->arena);
-	TRY(message_rows_read(op, l->store, &l->pending, entry->id, &rows));
-	if (vault_has(&rows, l->account, l->is_on_hold) && rows.gone.modseq == entry->modseq &&
-		is_from_folder(l->filter, rows.gone.path)) {
-		struct error *err = describe(op, l->store, entry->id, &rows, &message);
-		/* Release the content after matching, because a search may read every deleted
-		 * message. */
-		struct arena_mark mark = arena_mark(&op->arena);
-		if (!err)
-			err = op_release(op, mark,
-				matches_terms(op, l->store, &message, l->filter, &matches));
-		if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_CORRUPT)
-			return err;
-		message.is_unreadable = err != NULL;
-		matches |= message.is_unreadable && (l->is_on_hold || !is_expired(entry));
-	}
-	bool is_recalled = false;
-	if (matches && l->filter->hides_recalled)
-		TRY(vault_is_recalled(op, l->store, l->account, entry->id, &is_recalled));
-	if (!matches || is_recalled) {
-		arena_release(&op->arena, before);
+	struct error *err = describe(op, l->store, entry->id, rows, &message);
+	/* Release the content after matching, because the visitor may read it again. */
+	struct arena_mark mark = arena_mark(&op->arena);
+	if (!err)
+		err = op_release(
+			op, mark, matches_terms(op, l->store, &message, l->filter, &matches));
+	if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_CORRUPT)
+		return err;
+	message.is_unreadable = err != NULL;
+	matches |= message.is_unreadable && (l->is_on_hold || !is_expired(entry));
+	if (!matches)
 		return NULL;
-	}
 	if (l->visitor)
-		return op_release(op, before, l->visitor->visit(op, l->visitor->context, &message));
+		return l->visitor->visit(op, l->visitor->context, &message);
 
 	l->has_more = l->message_count == l->filter->limit;
 	if (l->has_more)
 		return NULL;
-	/* Only these few texts are kept from the rows. */
-	struct arena kept = {0};
-	copy_texts(&kept, &message);
-	arena_release(&op->arena, before);
-	copy_texts(&op->arena, &message);
-	arena_done(&kept);
-	*ARENA_PUSH(&op->arena, l->messages, l->message_count) = message;
+	copy_texts(&l->kept, &message);
+	*ARENA_PUSH(&l->kept, l->messages, l->message_count) = message;
 	return NULL;
 }
 
-/* Adds the content of these entries to `ahead`. An entry whose rows are missing or damaged is
- * left out, because examine_entry() reads those rows again and handles the error. */
-static void plan_reads(struct op *op, const struct listing *l, const struct entry *entries,
-	size_t count, struct read_ahead *ahead)
+/* An entry for an earlier deletion is not listed, because the latest has an entry of its own. */
+static bool may_be_listed(
+	const struct listing *l, const struct entry *entry, const struct message_rows *rows)
 {
-	const struct arena_mark mark = arena_mark(&op->arena);
-	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, 2 * count);
-	for (size_t i = 0; i < 2 * count; i++)
-		reads[i] = (struct engine_read){&message_table, ID_SLICE(entries[i / 2].id),
-			key_kind_row(&op->arena, i % 2 ? MESSAGE_DELETION : MESSAGE_SUMMARY)};
-	const struct error *err =
-		engine_get_many(l->store->engine, op, reads, 2 * count, READ_RELAXED);
-	if (err)
-		ahead_report_failure(op, err);
+	return vault_has(rows, l->account, l->is_on_hold) && rows->gone.modseq == entry->modseq &&
+	       is_from_folder(l->filter, rows->gone.path);
+}
 
-	for (const struct engine_read *read = reads; !err && read < reads + 2 * count; read += 2) {
-		struct message_summary_columns summary;
-		struct message_deletion gone;
-		if (!read[0].found || !read[1].found ||
-			row_decode(op, &message_summary_row, read[0].row.value, &summary) ||
-			row_decode(op, &message_deletion_row, read[1].row.value, &gone))
-			continue;
-		if (vault_keeps(&gone, l->is_on_hold) && is_from_folder(l->filter, gone.path))
-			read_ahead_add(ahead,
-				&(struct message){
-					.blob_id.uuid = gone.blob_id, .size = summary.size},
-				1);
-	}
-	arena_release(&op->arena, mark);
+static bool reads_content(const struct listing *l)
+{
+	bool reads = l->visitor && l->visitor->reads_content;
+	for (size_t i = 0; i < l->filter->term_count; i++)
+		reads |= searches_content(&l->filter->terms[i]);
+	return reads;
+}
+
+void vault_read_ahead(struct read_ahead *ahead, const struct message_rows *rows)
+{
+	if (rows->has_summary && rows->has_gone)
+		read_ahead_add(ahead,
+			&(struct message){
+				.blob_id.uuid = rows->gone.blob_id, .size = rows->summary.size},
+			1);
 }
 
 static struct error *examine_batch(
-	struct op *op, struct listing *l, const struct entry *entries, size_t from, size_t to)
+	struct op *op, struct listing *l, const struct entry *entries, size_t count)
 {
-	bool reads_content = l->visitor && l->visitor->reads_content;
-	for (size_t i = 0; i < l->filter->term_count; i++)
-		reads_content |= searches_content(&l->filter->terms[i]);
-	READ_AHEAD(ahead, l->store, AHEAD_FOR_JOB);
-	if (reads_content && l->store->blobs->ahead_width && to - from > 1)
-		plan_reads(op, l, entries + from, to - from, &ahead);
+	struct message_id ids[AHEAD_BATCH];
+	bool is_hidden[AHEAD_BATCH] = {0};
+	struct message_rows *rows = ARENA_ARRAY(&op->arena, struct message_rows, count);
+	for (size_t i = 0; i < count; i++)
+		ids[i] = entries[i].id;
+	TRY(message_rows_read_many(op, l->store, &l->pending, ids, count, rows));
+	if (l->filter->hides_recalled)
+		TRY(vault_are_recalled(op, l->store, l->account, ids, count, is_hidden));
 
-	for (size_t i = from; i < to && !l->has_more; i++) {
-		if (i && !newest_first(&entries[i], &entries[i - 1]))
-			continue;
-		TRY(examine_entry(op, l, &entries[i]));
+	READ_AHEAD(ahead, l->store, AHEAD_FOR_JOB);
+	for (size_t i = 0; i < count; i++) {
+		is_hidden[i] |= !may_be_listed(l, &entries[i], &rows[i]);
+		if (!is_hidden[i] && reads_content(l))
+			vault_read_ahead(&ahead, &rows[i]);
+	}
+
+	const struct arena_mark mark = arena_mark(&op->arena);
+	for (size_t i = 0; i < count && !l->has_more; i++) {
+		if (!is_hidden[i])
+			TRY(op_release(op, mark, examine_entry(op, l, &entries[i], &rows[i])));
 		l->examined_from = entries[i].modseq;
 	}
 	return NULL;
@@ -503,11 +486,18 @@ static struct error *examine_batch(
 static struct error *examine_entries(struct op *op, struct listing *l)
 {
 	struct entry *entries = (void *)l->entries.ptr;
-	size_t count = l->entries.len / sizeof(*entries);
-	if (count)
-		qsort(entries, count, sizeof(*entries), newest_first);
-	for (size_t at = 0; at < count && !l->has_more; at += AHEAD_BATCH)
-		TRY(examine_batch(op, l, entries, at, MIN_OF(at + AHEAD_BATCH, count)));
+	const size_t found = l->entries.len / sizeof(*entries), batch = BATCH_LIMIT(AHEAD_BATCH);
+	size_t count = 0;
+	if (found)
+		qsort(entries, found, sizeof(*entries), newest_first);
+	for (size_t i = 0; i < found; i++)
+		if (!count || newest_first(&entries[i], &entries[count - 1]))
+			entries[count++] = entries[i];
+
+	const struct arena_mark mark = arena_mark(&op->arena);
+	for (size_t at = 0; at < count && !l->has_more; at += batch)
+		TRY(op_release(
+			op, mark, examine_batch(op, l, entries + at, MIN_OF(batch, count - at))));
 	l->entries.len = 0;
 	return NULL;
 }
@@ -590,6 +580,13 @@ static struct error *list(struct op *op, struct listing *l)
 		.entries = buf_heap()};
 	hash_map_init(&l->pending.last);
 	struct error *err = fill_page(op, l);
+	const struct vault_message *kept = l->messages;
+	l->messages = ARENA_ARRAY(&op->arena, struct vault_message, l->message_count + 1);
+	for (size_t i = 0; i < l->message_count; i++) {
+		l->messages[i] = kept[i];
+		copy_texts(&op->arena, &l->messages[i]);
+	}
+	arena_done(&l->kept);
 	hash_map_done(&l->pending.last);
 	buf_done(&l->entries);
 	return err;
@@ -659,7 +656,7 @@ struct error *vault_list_unexpired(struct op *op, struct mail_store *store,
 	return err;
 }
 
-/* ---- Restoring ---- */
+/* ---- Marks, and the request that restores a message ---- */
 
 void vault_put_mark(struct op *op, struct message_id id, const struct message_rows *rows,
 	enum gone_state state, struct mutations *out)
@@ -694,45 +691,17 @@ struct slice vault_mark_key(
 	return buf_as_slice(&key);
 }
 
-/* A folder that the caller has not named inherits no ACL, because nothing records who could read
- * the message before. */
-static struct error *make_mailbox(struct op *op, struct mail_store *store,
-	struct account_id account, struct slice path, bool is_named)
+static struct error *plan_mark(struct op *op, struct commit_plan *plan, void *context)
 {
-	struct mailbox_status status;
-	struct error *err = mailbox_find(op, store, account, path, &status);
-	if (!err || err->kind != ERR_NOT_FOUND)
-		return err;
-	if (!is_named)
-		TRY(mailbox_subscribe(op, store, account, path, true));
-	err = is_named ? mailbox_create_subscribed(op, store, account, path, NULL)
-		       : mailbox_create_unshared(op, store, account, path, 0, NULL);
-	return err && err->kind == ERR_EXISTS ? NULL : err;
+	plan_log(plan, SLICE(""));
+	return NULL;
 }
 
-/* The restore is logged before the deletion record is marked, because repair rebuilds the mark from
- * the log. */
-struct error *vault_mark_restored(struct op *op, struct mail_store *store, struct message_id id,
-	const struct message_rows *rows, bool is_logged)
+struct commit_change vault_mark_change(
+	struct op *op, struct message_id id, const struct message_rows *rows, enum gone_state state)
 {
-	struct mutations marked;
-	mutations_init(&marked, &op->arena);
-	vault_put_mark(op, id, rows, GONE_RESTORED, &marked);
-	struct error *err =
-		is_logged ? NULL
-			  : commit_key(op, store, (struct account_id){rows->gone.account_id},
-				    vault_mark_key(op, id, rows->gone.modseq, GONE_RESTORED));
-	if (!err)
-		err = engine_write(store->engine, op, marked.items, marked.count, DURABLE);
-	if (!err) {
-		metric_add(&restored, 1);
-		return NULL;
-	}
-
-	log_warn(op, "vault-mark-failed", FIELD_ID("message", op, id.uuid), FIELD_ERROR(op, err));
-	return error_reclassify(
-		op_wrap(op, err, "the message is restored, but may still be listed in the vault"),
-		ERR_UNCERTAIN);
+	return (struct commit_change){
+		.plan = plan_mark, .once_key = vault_mark_key(op, id, rows->gone.modseq, state)};
 }
 
 struct error *vault_request(struct op *op, struct mail_store *store, struct account_id account,
@@ -759,90 +728,11 @@ struct error *vault_request(struct op *op, struct mail_store *store, struct acco
 	return NULL;
 }
 
-/* Looks for a copy of the message that was already restored, for example from a backup. */
-static struct error *find_restored(struct op *op, struct mail_store *store,
-	const struct append_request *request, struct append_result *ret_result)
-{
-	struct uidvalidity_history history;
-	struct date_key copy;
-	bool found;
-	*ret_result = (struct append_result){0};
-	TRY(message_find_by_origin(op, store, request->account, request->origin,
-		request->internal_date_us, &found, &copy));
-	if (!found)
-		return NULL;
-	TRY(uidvalidity_history_get(op, store, request->account, copy.mailbox, &history));
-	*ret_result = (struct append_result){.mailbox = copy.mailbox,
-		.message = copy.message,
-		.uidvalidity = history.current,
-		.uid = copy.uid,
-		.was_done_before = true};
-	return NULL;
-}
-
-/* The folder may have been renamed, and its former path may lead to one with other readers. If that
- * one is shared and the message's own is gone, the message goes below Restored-Messages. */
-static struct error *find_own_path(struct op *op, struct mail_store *store,
-	struct account_id target, const struct message_deletion *gone, struct slice *ret_path)
-{
-	struct mailbox_status named;
-	struct mailbox_list folders;
-	struct error *err = mailbox_find(op, store, target, gone->path, &named);
-	*ret_path = gone->path;
-	if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_INVALID)
-		return err;
-	if (!err && uuid_equal(named.id.uuid, gone->mailbox_id))
-		return NULL;
-	TRY(mailbox_list(op, store, target, &folders));
-	const struct mailbox_status *own =
-		mailbox_list_find(&folders, (struct mailbox_id){gone->mailbox_id});
-	if (own)
-		*ret_path = own->path;
-	else if (!err && named.acl.len)
-		*ret_path = slice_from_cstr(arena_printf(
-			&op->arena, "Restored-Messages/" SLICE_FMT, SLICE_ARG(gone->path)));
-	return NULL;
-}
-
-struct error *vault_restore(struct op *op, struct mail_store *store, struct account_id account,
-	struct message_id id, struct account_id target, struct slice path,
-	struct append_result *ret_result)
-{
-	struct message_rows rows;
-	struct append_request request;
-	bool is_recalled = false;
-	if (op->actor.kind != ACTOR_ADMIN)
-		TRY(vault_is_recalled(op, store, account, id, &is_recalled));
-	if (is_recalled)
-		return op_fail(op, ERR_DENIED, "an administrator has recalled this message");
-	TRY(vault_read_rows(op, store, account, id, &rows));
-	TRY(vault_request(op, store, account, id, &rows, &request));
-	request.account = target;
-	const bool is_named = path.len > 0;
-	if (!is_named)
-		TRY(find_own_path(op, store, target, &rows.gone, &path));
-	request.path = path_unreserved(&op->arena, path);
-	/* Mail on legal hold also stays in the vault if it is restored to another account, because
-	 * that account could purge its copy. */
-	bool stays = false;
-	if (!ID_EQUAL(account, target))
-		TRY(account_is_on_hold(op, store, account, &stays));
-	TRY(find_restored(op, store, &request, ret_result));
-	bool was_there = ret_result->was_done_before;
-	if (!was_there) {
-		TRY(make_mailbox(op, store, target, request.path, is_named));
-		TRY(mailbox_append(op, store, &request, ret_result));
-	}
-	if (stays)
-		return NULL;
-	return vault_mark_restored(op, store, id, &rows, !was_there && ID_EQUAL(account, target));
-}
-
 struct error *vault_mark_replaced(
 	struct op *op, struct mail_store *store, struct account_id account, struct message_id id)
 {
 	struct message_rows rows;
-	struct error *err = vault_read_rows(op, store, account, id, &rows);
+	struct error *err = vault_read_rows(op, store, account, &id, 1, &rows);
 	if (!err)
 		err = require_in_vault(op, store, account, id, &rows);
 	if (err)

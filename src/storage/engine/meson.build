@@ -5,6 +5,7 @@ sources += files(
   'level.c',
   'row_cipher.c',
   'rows.c',
+  'scans.c',
   'checksum.c',
   'site_orders.c',
   'sites.c',

@@ -6,6 +6,7 @@
 
 #include "mail/model/projections.h"
 #include "mail/store/internal.h"
+#include "storage/engine/scans.h"
 
 static struct error *decode_periods(
 	struct op *op, const struct account_static *state, struct uid_set *ret_periods)
@@ -185,5 +186,87 @@ struct error *messages_by_date(struct op *op, struct mail_store *store, struct a
 		qsort_r(r.versions, r.count, sizeof(*r.versions), compare_versions, &r);
 		TRY(commit_read_cached(op, store->commit, account, take_live, &r));
 	} while (r.last.len && ret_page->count < query->limit);
+	return NULL;
+}
+
+static struct engine_range range_of_dates(struct arena *arena, const struct round *r,
+	uint64_t first_us, uint64_t last_us, size_t limit)
+{
+	return (struct engine_range){&message_date_table,
+		key_date_period(arena, r->account, date_period(first_us)),
+		key_date(arena, &(struct date_key){first_us}),
+		key_date(arena, &(struct date_key){last_us + 1}), limit, .backwards = true};
+}
+
+/* Gives the round the last `limit` stored rows of each date, and perhaps rows of dates in between.
+ * One scan is enough if the dates are so close that it does not reach the limit. */
+static struct error *read_dates(
+	struct op *op, struct round *r, const uint64_t *dates_us, size_t count, size_t limit)
+{
+	struct arena *arena = &op->arena;
+	struct engine_range *ranges = ARENA_ARRAY(arena, struct engine_range, count + 1);
+	uint64_t first_us = UINT64_MAX, last_us = 0;
+	for (size_t i = 0; i < count; i++) {
+		first_us = MIN_OF(first_us, dates_us[i]);
+		last_us = MAX_OF(last_us, dates_us[i]);
+	}
+	const bool are_close = count > 1 && date_period(first_us) == date_period(last_us);
+	if (are_close) {
+		ranges[0] = range_of_dates(arena, r, first_us, last_us, limit);
+		TRY(engine_scan_many(r->store->engine, op, ranges, 1));
+	}
+	if (are_close && ranges[0].rows.count < limit) {
+		count = 1;
+	} else {
+		for (size_t i = 0; i < count; i++)
+			ranges[i] = range_of_dates(arena, r, dates_us[i], dates_us[i], limit);
+		TRY(engine_scan_many(r->store->engine, op, ranges, count));
+	}
+
+	size_t total = 0;
+	for (size_t i = 0; i < count; i++)
+		total += ranges[i].rows.count;
+	r->versions = ARENA_ARRAY(arena, struct version, total + 1);
+	for (size_t i = 0; i < count; i++)
+		for (size_t k = 0; k < ranges[i].rows.count; k++)
+			r->versions[r->count++] = (struct version){
+				ranges[i].rows.rows[k].key, ranges[i].rows.rows[k].value};
+	return NULL;
+}
+
+static bool has_date(const uint64_t *dates_us, size_t count, uint64_t date_us)
+{
+	for (size_t i = 0; i < count; i++)
+		if (dates_us[i] == date_us)
+			return true;
+	return false;
+}
+
+struct error *messages_at_dates(struct op *op, struct mail_store *store, struct account_id account,
+	const uint64_t *dates_us, size_t count, size_t limit, struct date_page *ret_page)
+{
+	struct date_query all = {0};
+	struct date_page page = {.is_complete = true};
+	struct round r = {.store = store, .account = account, .query = &all, .page = &page};
+	uint64_t *distinct = ARENA_ARRAY(&op->arena, uint64_t, count + 1);
+	size_t distinct_count = 0;
+	for (size_t i = 0; i < count; i++)
+		if (!has_date(distinct, distinct_count, dates_us[i]))
+			distinct[distinct_count++] = dates_us[i];
+
+	TRY(commit_read(op, store->commit, account, read_start, &r));
+	TRY(read_dates(op, &r, distinct, distinct_count, limit));
+	all.limit = r.count + 1;
+	TRY(add_unapplied(op, &r));
+	all.limit = r.count + 1;
+	page.items = ARENA_ARRAY(&op->arena, struct dated_message, all.limit);
+	qsort_r(r.versions, r.count, sizeof(*r.versions), compare_versions, &r);
+	TRY(commit_read_cached(op, store->commit, account, take_live, &r));
+
+	/* The scans and the log may have added messages of other dates. */
+	*ret_page = (struct date_page){page.items, 0, page.is_complete};
+	for (size_t i = 0; i < page.count; i++)
+		if (has_date(distinct, distinct_count, page.items[i].key.date_us))
+			ret_page->items[ret_page->count++] = page.items[i];
 	return NULL;
 }

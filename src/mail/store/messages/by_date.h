@@ -29,6 +29,12 @@ struct date_page {
 MUST_CHECK struct error *messages_by_date(struct op *op, struct mail_store *store,
 	struct account_id account, const struct date_query *query, struct date_page *ret_page);
 
+/* As messages_by_date(), for the messages that have exactly one of these dates, the newest first.
+ * It reads at most `limit` stored rows for each date. */
+MUST_CHECK struct error *messages_at_dates(struct op *op, struct mail_store *store,
+	struct account_id account, const uint64_t *dates_us, size_t count, size_t limit,
+	struct date_page *ret_page);
+
 /* For plans that add a message to the date listing. The account's static row holds the set of
  * periods in use, so that readers need not probe for partitions. */
 MUST_CHECK struct error *plan_date_period(

@@ -1,4 +1,5 @@
 #include "mail/store/messages/message_rows.h"
+#include "storage/engine/scans.h"
 #include "storage/engine/sites.h"
 #include "mail/model/projections.h"
 
@@ -105,16 +106,12 @@ static struct error *drop_old_locations(struct op *op, const struct head *head, 
 	return NULL;
 }
 
-struct error *message_rows_read(struct op *op, struct mail_store *store,
-	const struct pending_changes *pending, struct message_id id, struct message_rows *ret_rows)
+static struct error *overlay_rows(struct op *op, struct mail_store *store,
+	const struct pending_changes *pending, struct message_id id, struct engine_rows rows,
+	struct message_rows *ret_rows)
 {
-	struct arena *arena = &op->arena;
-	struct engine_rows rows;
-	struct slice partition = key_id(arena, id.uuid);
-	*ret_rows = (struct message_rows){.places = buf_in(arena)};
-	TRY(engine_scan(store->engine, op, &message_table, partition,
-		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_DELETION + 1),
-		SIZE_MAX, false, READ_NORMAL, &rows));
+	const struct slice partition = ID_SLICE(id);
+	*ret_rows = (struct message_rows){.places = buf_in(&op->arena)};
 	struct row_changes changes = pending_changes_of(op, pending, id);
 	for (size_t i = 0; i < rows.count; i++) {
 		bool found = true;
@@ -139,16 +136,46 @@ struct error *message_rows_read(struct op *op, struct mail_store *store,
 		op, store->commit, pending->account, drop_old_locations, &ret_rows->places);
 }
 
-struct error *message_rows_now(struct op *op, struct mail_store *store, struct account_id account,
-	struct message_id id, struct message_rows *ret_rows)
+struct error *message_rows_read_many(struct op *op, struct mail_store *store,
+	const struct pending_changes *pending, const struct message_id *ids, size_t count,
+	struct message_rows *ret_rows)
+{
+	struct arena *arena = &op->arena;
+	struct engine_range *ranges = ARENA_ARRAY(arena, struct engine_range, count + 1);
+	for (size_t i = 0; i < count; i++)
+		ranges[i] = (struct engine_range){&message_table, key_id(arena, ids[i].uuid),
+			key_kind_row(arena, MESSAGE_SUMMARY),
+			key_kind_row(arena, MESSAGE_DELETION + 1), SIZE_MAX};
+	TRY(engine_scan_many(store->engine, op, ranges, count));
+	for (size_t i = 0; i < count; i++)
+		TRY(overlay_rows(op, store, pending, ids[i], ranges[i].rows, &ret_rows[i]));
+	return NULL;
+}
+
+struct error *message_rows_read(struct op *op, struct mail_store *store,
+	const struct pending_changes *pending, struct message_id id, struct message_rows *ret_rows)
+{
+	return message_rows_read_many(op, store, pending, &id, 1, ret_rows);
+}
+
+struct error *message_rows_now_many(struct op *op, struct mail_store *store,
+	struct account_id account, const struct message_id *ids, size_t count,
+	struct message_rows *ret_rows)
 {
 	struct account_static state;
 	struct pending_changes pending = {0};
 	TRY(commit_read_state(op, store->commit, account, &state));
 	struct error *err = pending_changes_find(op, store, account, &state, &pending);
 	if (!err)
-		err = message_rows_read(op, store, &pending, id, ret_rows);
-	ret_rows->modseq = pending.modseq;
+		err = message_rows_read_many(op, store, &pending, ids, count, ret_rows);
+	for (size_t i = 0; i < count; i++)
+		ret_rows[i].modseq = pending.modseq;
 	hash_map_done(&pending.last);
 	return err;
+}
+
+struct error *message_rows_now(struct op *op, struct mail_store *store, struct account_id account,
+	struct message_id id, struct message_rows *ret_rows)
+{
+	return message_rows_now_many(op, store, account, &id, 1, ret_rows);
 }

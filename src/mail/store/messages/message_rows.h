@@ -39,3 +39,11 @@ MUST_CHECK struct error *message_rows_read(struct op *op, struct mail_store *sto
 /* Calls both functions above for one message. */
 MUST_CHECK struct error *message_rows_now(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, struct message_rows *ret_rows);
+
+/* These read several messages side by side. `ret_rows` receives one item for each id. */
+MUST_CHECK struct error *message_rows_read_many(struct op *op, struct mail_store *store,
+	const struct pending_changes *pending, const struct message_id *ids, size_t count,
+	struct message_rows *ret_rows);
+MUST_CHECK struct error *message_rows_now_many(struct op *op, struct mail_store *store,
+	struct account_id account, const struct message_id *ids, size_t count,
+	struct message_rows *ret_rows);

@@ -6,8 +6,8 @@
 #include "mail/store/internal.h"
 
 #define READ_BATCH 100
-/* The limit on messages with the same INTERNALDATE that are compared, newest first. */
-#define COMPARED_MAX 100
+/* The limit on stored rows with the same INTERNALDATE that are compared, newest first. */
+#define COMPARED_MAX 200
 
 static struct error *read_batch(struct op *op, struct engine *engine, const struct message_id *ids,
 	size_t count, struct message_id *ret_origins)
@@ -39,23 +39,30 @@ struct error *message_origins(struct op *op, struct mail_store *store, const str
 	return NULL;
 }
 
-struct error *message_find_by_origin(struct op *op, struct mail_store *store,
-	struct account_id account, struct message_id origin, uint64_t date_us, bool *ret_found,
-	struct date_key *ret_copy)
+struct error *messages_find_by_origin(struct op *op, struct mail_store *store,
+	struct account_id account, struct origin_query *queries, size_t count)
 {
-	const struct date_key later = {.date_us = date_us + 1};
-	const struct date_query query = {.after = &later, .limit = COMPARED_MAX};
-	struct message_id ids[COMPARED_MAX], origins[COMPARED_MAX];
+	const struct arena_mark mark = arena_mark(&op->arena);
+	uint64_t *dates_us = ARENA_ARRAY(&op->arena, uint64_t, count + 1);
 	struct date_page page;
-	size_t count = 0;
-	TRY(messages_by_date(op, store, account, &query, &page));
-	for (; count < page.count && page.items[count].key.date_us == date_us; count++)
-		ids[count] = page.items[count].key.message;
-	TRY(message_origins(op, store, ids, count, origins));
-	*ret_found = false;
-	for (size_t i = 0; i < count && !*ret_found; i++) {
-		*ret_found = ID_EQUAL(origins[i], origin);
-		*ret_copy = page.items[i].key;
+	for (size_t i = 0; i < count; i++)
+		dates_us[i] = queries[i].date_us;
+	TRY(messages_at_dates(op, store, account, dates_us, count, COMPARED_MAX, &page));
+
+	struct message_id *ids = ARENA_ARRAY(&op->arena, struct message_id, page.count + 1);
+	struct message_id *origins = ARENA_ARRAY(&op->arena, struct message_id, page.count + 1);
+	for (size_t i = 0; i < page.count; i++)
+		ids[i] = page.items[i].key.message;
+	TRY(message_origins(op, store, ids, page.count, origins));
+
+	for (struct origin_query *query = queries; query < queries + count; query++) {
+		query->found = false;
+		for (size_t i = 0; i < page.count && !query->found; i++) {
+			query->copy = page.items[i].key;
+			query->found = query->copy.date_us == query->date_us &&
+				       ID_EQUAL(origins[i], query->origin);
+		}
 	}
+	arena_release(&op->arena, mark);
 	return NULL;
 }

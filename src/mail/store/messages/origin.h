@@ -11,7 +11,14 @@
 MUST_CHECK struct error *message_origins(struct op *op, struct mail_store *store,
 	const struct message_id *ids, size_t count, struct message_id *ret_origins);
 
-/* Finds a message in the account's folders that has this origin and INTERNALDATE. */
-MUST_CHECK struct error *message_find_by_origin(struct op *op, struct mail_store *store,
-	struct account_id account, struct message_id origin, uint64_t date_us, bool *ret_found,
-	struct date_key *ret_copy);
+struct origin_query {
+	struct message_id origin;
+	uint64_t date_us; /* INTERNALDATE */
+	/* Results. */
+	bool found;
+	struct date_key copy;
+};
+
+/* Finds, for each query, a message in the account's folders that has its origin and date. */
+MUST_CHECK struct error *messages_find_by_origin(struct op *op, struct mail_store *store,
+	struct account_id account, struct origin_query *queries, size_t count);
