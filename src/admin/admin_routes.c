@@ -62,6 +62,7 @@ static const struct admin_field path_fields[] = {
 	{"checkpoint", ADMIN_UUID, "The id of a checkpoint"},
 	{"operation", ADMIN_UUID, "The id of an operation"},
 	{"uid", ADMIN_NUMBER, "The UID of a message", 0, 1, UINT32_MAX},
+	{"last_uid", ADMIN_NUMBER, "The last UID of a range", 0, 1, UINT32_MAX},
 	{"session", ADMIN_NUMBER, "The number of a session of this node", 0, 1},
 	{"letter", ADMIN_TEXT, "The name of a dead letter", 0, 1, 320},
 	{"selector", ADMIN_TEXT, "The selector of a DKIM key", 0, 1, 63},

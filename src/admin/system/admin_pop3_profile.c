@@ -13,6 +13,7 @@ static const struct {
 } unsupported[] = {
 	{"folders", NO_FOLDERS},
 	{"messages", NO_FOLDERS},
+	{"contents", NO_FOLDERS},
 	{"exports", NO_FOLDERS},
 	{"acl", NO_FOLDERS},
 	{"expire", NO_FOLDERS},

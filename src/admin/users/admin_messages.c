@@ -5,6 +5,7 @@
 #include "admin/admin_private.h"
 #include "node/ahead.h"
 #include "base/sync.h"
+#include "jobs/migrate/files/contents.h"
 #include "jobs/task/archive_kind.h"
 #include "jobs/task/task.h"
 #include "mail/snapshot/snapshot.h"
@@ -12,12 +13,14 @@
 #include "mail/store/content/room.h"
 #include "mail/store/content/upload_ahead.h"
 #include "mail/store/store.h"
+#include "mail/store/messages/append_several.h"
 #include "mail/store/messages/keywords.h"
 
-/* Routes for single messages, which imports use to store messages and to verify them. */
+/* Routes that store messages for imports, and read them for exports and verification. */
 
 #define ADDRESS(request) ((request)->parts[2])
 #define UID(request) ((request)->parts[4])
+#define LAST_UID(request) ((request)->parts[5])
 #define FLAGS_MAX 64
 
 static const struct admin_field new_message_fields[] = {
@@ -46,6 +49,18 @@ static const struct admin_field added_fields[] = {
 	{"repeated", ADMIN_BOOL, "Whether an earlier request had already stored it"},
 	{0},
 };
+static const struct admin_field batch_fields[] = {
+	{"messages", ADMIN_LIST, "Up to 50, in the order of their UIDs",
+		.fields = new_message_fields},
+	{0}};
+static const struct admin_field added_batch_fields[] = {
+	{"messages", ADMIN_LIST,
+		"Those that are stored; the list ends before the first that was refused",
+		.fields = added_fields},
+	{"refusal", ADMIN_TEXT, "Why that message was refused; the later ones were not tried",
+		ADMIN_OPTIONAL},
+	{"wanted_bytes", ADMIN_NUMBER, "How much mail to send next time on the control socket"},
+	{0}};
 static const struct admin_field upload_fields[] = {
 	{"contents", ADMIN_TEXTS, "Up to 50 messages of up to 1 MiB, in base64", 0, 1,
 		AHEAD_MESSAGE_MAX / 3 * 4 + 4},
@@ -85,9 +100,9 @@ static struct error *account_named(struct admin_request *request, struct account
 	return NULL;
 }
 
-static struct error *read_flags(struct admin_request *request, struct append_request *append)
+static struct error *read_flags(
+	struct admin_request *request, const json_t *list, struct append_request *append)
 {
-	json_t *list = json_object_get(request->body, "flags");
 	struct slice *keywords = ARENA_ARRAY(&request->op.arena, struct slice, FLAGS_MAX);
 	if (json_array_size(list) > FLAGS_MAX)
 		return op_fail(&request->op, ERR_INVALID, "more than %d flags", FLAGS_MAX);
@@ -109,9 +124,9 @@ static struct error *read_flags(struct admin_request *request, struct append_req
 
 /* Derives the idempotency key from the source, the content and the mailbox's id. A mailbox that was
  * recreated under the same name has another id, and so takes the message again. */
-static struct error *put_once(struct admin_request *request, struct append_request *append)
+static struct error *put_once(
+	struct admin_request *request, struct slice source, struct append_request *append)
 {
-	struct slice source = admin_text_field(request, "source");
 	struct buf text = buf_in(&request->op.arena);
 	uint8_t *digest = arena_alloc(&request->op.arena, SHA256_SIZE);
 	struct mailbox_status mailbox;
@@ -132,32 +147,85 @@ static struct error *put_once(struct admin_request *request, struct append_reque
 	return NULL;
 }
 
+/* `fields` has been validated against new_message_fields. */
+static struct error *read_message(struct admin_request *request, struct account_id account,
+	const json_t *fields, struct append_request *append)
+{
+	struct op *op = &request->op;
+	uint64_t uid;
+	admin_whole_number(json_object_get(fields, "uid"), &uid);
+	*append = (struct append_request){.account = account,
+		.path = json_member_slice(fields, "mailbox"),
+		.uid = (uint32_t)uid};
+	if (!base64_decode(&op->arena, json_member_slice(fields, "content"), &append->content))
+		return op_fail(op, ERR_INVALID, "\"content\" must be base64");
+	if (append->content.len > admin_max_message_bytes()) {
+		request->status = MHD_HTTP_CONTENT_TOO_LARGE;
+		return op_fail(op, ERR_INVALID, "the message is larger than admin.max_message");
+	}
+	if (!append->content.len)
+		return op_fail(op, ERR_INVALID, "the message is empty");
+	TRY(read_flags(request, json_object_get(fields, "flags"), append));
+	admin_whole_number(json_object_get(fields, "received_us"), &append->internal_date_us);
+	uuid_parse(json_member_slice(fields, "origin"), &append->origin.uuid);
+	TRY(mail_store_require_room(op, request->context->store, append->content.len));
+	return put_once(request, json_member_slice(fields, "source"), append);
+}
+
+static json_t *added_json(const struct append_request *append, const struct append_result *result)
+{
+	return json_pack("{s:o, s:I, s:I, s:b}", "mailbox", admin_json_text(append->path),
+		"uidvalidity", (json_int_t)result->uidvalidity, "uid", (json_int_t)result->uid,
+		"repeated", result->was_done_before);
+}
+
 static struct error *add_message(struct admin_request *request)
 {
-	struct append_request append = {.path = admin_text_field(request, "mailbox"),
-		.uid = (uint32_t)admin_number_field(request, "uid")};
+	struct account_id account;
+	struct append_request append;
 	struct append_result result;
-	TRY(account_named(request, &append.account));
-	if (!base64_decode(
-		    &request->op.arena, admin_text_field(request, "content"), &append.content))
-		return op_fail(&request->op, ERR_INVALID, "\"content\" must be base64");
-	if (append.content.len > admin_max_message_bytes()) {
-		request->status = MHD_HTTP_CONTENT_TOO_LARGE;
-		return op_fail(
-			&request->op, ERR_INVALID, "the message is larger than admin.max_message");
-	}
-	if (!append.content.len)
-		return op_fail(&request->op, ERR_INVALID, "the message is empty");
-	TRY(read_flags(request, &append));
-	if (json_object_get(request->body, "received_us"))
-		append.internal_date_us = admin_number_field(request, "received_us");
-	uuid_parse(admin_text_field(request, "origin"), &append.origin.uuid);
-	TRY(mail_store_require_room(&request->op, request->context->store, append.content.len));
-	TRY(put_once(request, &append));
+	TRY(account_named(request, &account));
+	TRY(read_message(request, account, request->body, &append));
 	TRY(mailbox_append(&request->op, request->context->store, &append, &result));
-	request->answer = json_pack("{s:o, s:I, s:I, s:b}", "mailbox", admin_json_text(append.path),
-		"uidvalidity", (json_int_t)result.uidvalidity, "uid", (json_int_t)result.uid,
-		"repeated", result.was_done_before);
+	request->answer = added_json(&append, &result);
+	return NULL;
+}
+
+static bool is_refusal(const struct error *err)
+{
+	return err->kind == ERR_INVALID || err->kind == ERR_NOT_FOUND || err->kind == ERR_LIMIT;
+}
+
+static struct error *add_messages(struct admin_request *request)
+{
+	const json_t *list = json_object_get(request->body, "messages");
+	struct append_request appends[AHEAD_BATCH];
+	struct append_result results[AHEAD_BATCH];
+	struct account_id account;
+	TRY(account_named(request, &account));
+	if (json_array_size(list) > AHEAD_BATCH)
+		return op_fail(&request->op, ERR_INVALID, "more than %zu messages", AHEAD_BATCH);
+
+	struct error *unreadable = NULL;
+	size_t count = 0, done;
+	while (count < json_array_size(list) &&
+		!(unreadable = read_message(
+			  request, account, json_array_get(list, count), &appends[count])))
+		count++;
+	/* A message that is too large does not decide the status of the whole request. */
+	request->status = 0;
+	struct error *err = mailbox_append_several(
+		&request->op, request->context->store, appends, count, results, &done);
+	err = err ? err : unreadable;
+	if (err && !is_refusal(err))
+		return err;
+
+	json_t *added = json_array();
+	for (size_t i = 0; i < done; i++)
+		json_array_append_new(added, added_json(&appends[i], &results[i]));
+	request->answer = json_pack("{s:o, s:o*, s:I}", "messages", added, "refusal",
+		err ? admin_json_text(slice_from_cstr(err->message)) : NULL, "wanted_bytes",
+		(json_int_t)MIN_OF(ahead_request_bytes(), admin_max_message_bytes()));
 	return NULL;
 }
 
@@ -240,7 +308,7 @@ static struct error *find_named(struct admin_request *request, struct account_id
 	return find_message(request, *ret_account, ret_mailbox, uid, ret_message);
 }
 
-/* An export or a verification reads a mailbox with one request for each message. Requests have no
+/* A verification reads a mailbox with one request for each message. Requests have no
  * session, so the run is found by the mailbox; two that share a slot are merely slower. */
 static void follow_run(struct admin_request *request, struct account_id account,
 	const struct snapshot *snapshot, uint32_t uid)
@@ -292,6 +360,63 @@ static struct error *get_content(struct admin_request *request)
 		&request->op, request->context->store, message, 0, UINT64_MAX, &content));
 	buf_append(&request->text, content);
 	request->content_type = "message/rfc822";
+	return NULL;
+}
+
+/* A message that is left out shows its error when the caller asks for it alone. */
+static void write_contents(
+	struct admin_request *request, const struct message *messages, size_t count)
+{
+	struct op *op = &request->op;
+	struct buf out = buf_heap();
+	READ_AHEAD(ahead, request->context->store, AHEAD_FOR_JOB);
+	read_ahead_add(&ahead, messages, count);
+
+	const struct arena_mark mark = arena_mark(&op->arena);
+	for (size_t i = 0; i < count; i++, arena_release(&op->arena, mark)) {
+		struct slice content;
+		const struct error *err = message_content(
+			op, request->context->store, &messages[i], 0, UINT64_MAX, &content);
+		if (err && error_is_outage(err))
+			break;
+		if (err)
+			continue;
+		buf_printf(&out, "%u %zu\n", messages[i].uid, content.len);
+		buf_append(&out, content);
+	}
+	buf_append(&request->text, buf_as_slice(&out));
+	buf_done(&out);
+}
+
+static struct error *get_contents(struct admin_request *request)
+{
+	struct op *op = &request->op;
+	struct mail_store *store = request->context->store;
+	struct uid_set uids = {.arena = &op->arena};
+	struct account_id account;
+	struct mailbox_status mailbox;
+	struct snapshot *snapshot;
+	uint32_t first = 0, last = 0;
+	slice_parse_u32(UID(request), &first);
+	slice_parse_u32(LAST_UID(request), &last);
+	TRY(account_named(request, &account));
+	TRY(mailbox_find(op, store, account, admin_argument(request, "mailbox"), &mailbox));
+	TRY(mailbox_snapshot(op, store, account, mailbox.id, &snapshot));
+	const uint32_t from = snapshot_lower_bound(snapshot, first);
+	for (uint32_t at = from; at < snapshot_count(snapshot) && at - from < CONTENTS_MAX &&
+				 snapshot_at(snapshot, at).uid <= last;
+		at++)
+		uid_set_add(&uids, snapshot_at(snapshot, at).uid);
+	snapshot_unref(snapshot);
+
+	struct message *messages;
+	size_t count, fitting = 0;
+	TRY(mailbox_messages(op, store, account, mailbox.id, &uids, &messages, &count));
+	for (uint64_t bytes = 0;
+		fitting < count && (bytes += messages[fitting].size) <= CONTENTS_BYTES_MAX;)
+		fitting++;
+	write_contents(request, messages, fitting);
+	request->content_type = "application/octet-stream";
 	return NULL;
 }
 
@@ -374,6 +499,8 @@ static const struct admin_route routes[] = {
 	{"GET", "v1/users/{address}/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, list_messages, "Lists the messages in a mailbox", mailbox_query, NULL, list_fields, NULL, true, .is_audited = true},
 	{"GET", "v1/users/{address}/messages/{uid}/content", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_content, "Returns a message's content", mailbox_query, NULL, NULL, "message/rfc822", .is_audited = true},
 	{"POST", "v1/users/{address}/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, add_message, "Imports a message into a mailbox", NULL, new_message_fields, added_fields},
+	{"POST", "v1/users/{address}/imports/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, add_messages, "Imports several messages in their order, until one is refused", NULL, batch_fields, added_batch_fields},
+	{"GET", "v1/users/{address}/contents/{uid}/{last_uid}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_contents, "Returns the first 100 messages of a UID range, up to 4 MiB, each after a line with its UID and size; unreadable ones are left out", mailbox_query, NULL, NULL, "application/octet-stream", .is_audited = true},
 	{"POST", "v1/users/{address}/imports/uploads", ADMIN_ADMIN, ADMIN_SERVER, 200, upload_contents, "Uploads messages to the bucket side by side, before they are imported through this node within five minutes", NULL, upload_fields, uploaded_fields},
 	{"GET", "v1/users/{address}/messages/{uid}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_message, "Shows a message's SHA-256, flags and date", mailbox_query, NULL, message_fields, .is_audited = true},
 };

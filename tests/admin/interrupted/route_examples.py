@@ -360,6 +360,7 @@ MAIL = [
     route("DELETE users/{address}/folders", query="?path=Archive", at={"address": BOB}, variant="with mail"),
     route("POST users/{address}/subscribe-all"),
     route("POST users/{address}/messages", IMPORTED),
+    route("POST users/{address}/imports/messages", {"messages": [IMPORTED, IMPORTED | {"source": "older"}]}),
     route("DELETE users/{address}/messages", query="?mailbox=Work"),
     route("DELETE users/{address}/imports", prepare=IMPORT),
     route("POST users/{address}/imports/changes", CHANGE),

@@ -32,6 +32,7 @@ UNREAD = {
     "v1/users/{address}/undo v1/users/{address}/undo/{task} v1/uncertain/{operation} v1/backup v1/blobs",
     "one item of a list": "v1/users/{account}/vault/{message} v1/dead-letters/{letter} v1/queue/mails/{mail} "
     "v1/users/{address}/messages/{uid} v1/users/{address}/messages/{uid}/content v1/domains/{domain}/dkim/{selector} "
+    "v1/users/{address}/contents/{uid}/{last_uid} "
     "v1/repositories/{repository}/mails/{mail} v1/repositories/{repository}/mails/{mail}/content "
     "v1/repositories/{repository}/mails/{mail}/preview v1/queue/mails/{mail}/subject",
     "DNS": "v1/domains/{domain}/dns v1/domains/{domain}/dns/check v1/domains/{domain}/diagnosis",

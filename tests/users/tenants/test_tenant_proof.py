@@ -369,6 +369,7 @@ class World:
             "tenant": sorted(self.tenants),
             "mailbox": ["INBOX"],
             "uid": ["1", "2"],
+            "last_uid": ["2"],
             "script": ["main"],
             "selector": ["none"],
             "message": own_ids,

@@ -23,10 +23,9 @@ struct file_source {
 
 /* Valid during the visitor's call. */
 struct file_message {
-	const char *where;       /* for people: the file, and the position in an mbox */
-	struct slice name;       /* with the content, identifies the message in its folder */
-	const char *folder;      /* the destination */
-	const char *file_folder; /* the destination without Gmail labels */
+	const char *where;  /* for people: the file, and the position in an mbox */
+	struct slice name;  /* with the content, identifies the message in its folder */
+	const char *folder; /* the destination */
 	struct slice content;
 	struct slice flags;   /* migrate/flag_list.h */
 	uint64_t received_us; /* 0: unknown */

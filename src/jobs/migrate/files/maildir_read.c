@@ -97,7 +97,6 @@ static struct error *read_message(struct op *op, const struct walk *walk, struct
 			.uidl = kept.uidl,
 			.name = name.unique,
 			.folder = folder->destination,
-			.file_folder = folder->destination,
 			.content = lines_with_crlf(&op->arena, plain),
 			.flags = flags_of(&op->arena, folder, name),
 			.received_us = file->mtime_us};

@@ -60,7 +60,6 @@ static struct error *read_message(
 		.where = arena_printf(&op->arena, "%s, message %zu", mbox->path, mbox->position),
 		.name = name_of(op, mbox, content),
 		.folder = mbox->destination,
-		.file_folder = mbox->destination,
 		.content = content,
 		.flags = state.flags,
 		.received_us = found->received * US_PER_S};

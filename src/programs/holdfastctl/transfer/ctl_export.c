@@ -1,8 +1,8 @@
 /* Exports a user's mail through the admin API: it pages through each folder's listing, and fetches
- * one message at a time. A Maildir file is named after the message's date, UIDVALIDITY and UID, so
- * a repeated export recognises it and does not fetch it again. An mbox is always a new file, and is
- * removed if the export stops early. A message that the server refuses is reported and skipped, but
- * a lost connection ends the export. */
+ * the messages in batches. A Maildir file is named after the message's date, UIDVALIDITY and UID,
+ * so a repeated export recognises it and does not fetch it again. An mbox is always a new file, and
+ * is removed if the export stops early. A message that the server refuses is reported and skipped,
+ * but a lost connection ends the export. */
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,6 +14,7 @@
 #include "programs/holdfastctl/ctl_progress.h"
 #include "programs/holdfastctl/transfer/import.h"
 #include "programs/holdfastctl/ctl_run.h"
+#include "jobs/migrate/files/contents.h"
 #include "jobs/migrate/files/files.h"
 #include "jobs/migrate/flag_list.h"
 #include "jobs/migrate/files/maildir_write.h"
@@ -43,13 +44,13 @@ struct export_call {
 
 struct exported {
 	uint32_t uidvalidity, uid;
-	uint64_t received_us;
+	uint64_t received_us, size;
 	struct slice flags;
-	struct slice content;
+	struct slice content; /* without a pointer: not fetched yet */
 };
 
-typedef struct error *(*message_visitor)(
-	struct op *op, struct export_call *call, struct exported *message);
+typedef struct error *(*page_visitor)(
+	struct op *op, struct export_call *call, struct exported *messages, size_t count);
 
 static void report_failure(struct export_call *call, const char *what, const char *why)
 {
@@ -99,12 +100,13 @@ static struct error *write_to_maildir(
 }
 
 static struct error *note_keywords(
-	struct op *op, struct export_call *call, struct exported *message)
+	struct op *op, struct export_call *call, struct exported *messages, size_t count)
 {
 	struct slice name;
-	while (flag_list_next(&message->flags, &name))
-		if (keyword_is_valid(name))
-			flag_list_add(&call->keywords, name);
+	for (size_t i = 0; i < count; i++)
+		while (flag_list_next(&messages[i].flags, &name))
+			if (keyword_is_valid(name))
+				flag_list_add(&call->keywords, name);
 	return NULL;
 }
 
@@ -164,14 +166,10 @@ static struct error *close_manifest(struct op *op, struct export_call *call)
 
 /* ---- Reading ---- */
 
-static struct error *export_message(
-	struct op *op, struct export_call *call, struct exported *message)
+/* Reports a message that the server refuses, and leaves it without content. */
+static struct error *fetch_one(struct op *op, struct export_call *call, struct exported *message)
 {
 	struct ctl_reply reply;
-	if (!call->mbox && maildir_writer_has(&call->maildir, name_of(&op->arena, message))) {
-		call->skipped++;
-		return NULL;
-	}
 	struct error *err = ask(op, call,
 		arena_printf(&op->arena, "messages/%u/content?mailbox=%s", message->uid,
 			ctl_encode(&op->arena, call->folder)),
@@ -184,12 +182,86 @@ static struct error *export_message(
 			err->message);
 		return NULL;
 	}
-	message->content = reply.text;
+	message->content = reply.text.ptr ? reply.text : SLICE("");
 	json_decref(reply.json);
-	TRY((call->mbox ? write_to_mbox : write_to_maildir)(op, call, message));
+	return NULL;
+}
+
+/* The server may leave messages out, or refuse the request. fetch_one() then finds the reason. */
+static struct error *fetch_several(
+	struct op *op, struct export_call *call, struct exported *messages, size_t count)
+{
+	struct ctl_reply reply;
+	struct error *err = ask(op, call,
+		arena_printf(&op->arena, "contents/%u/%u?mailbox=%s", messages->uid,
+			messages[count - 1].uid, ctl_encode(&op->arena, call->folder)),
+		&reply);
+	if (err)
+		return call->must_stop ? err : NULL;
+	json_decref(reply.json);
+
+	struct slice rest = reply.text;
+	for (size_t i = 0; i < count; i++) {
+		const struct slice line = slice_from_cstr(arena_printf(&op->arena, "%u %llu\n",
+			messages[i].uid, (unsigned long long)messages[i].size));
+		if (!slice_starts_with(rest, line) || rest.len - line.len < messages[i].size)
+			continue;
+		messages[i].content = slice_range(rest, line.len, line.len + messages[i].size);
+		rest = slice_from(rest, line.len + messages[i].size);
+	}
+	return NULL;
+}
+
+static struct error *export_message(
+	struct op *op, struct export_call *call, struct exported message)
+{
+	if (!message.content.ptr)
+		TRY(fetch_one(op, call, &message));
+	if (!message.content.ptr)
+		return NULL;
+	TRY((call->mbox ? write_to_mbox : write_to_maildir)(op, call, &message));
 	call->written++;
 	ctl_progress_report(&call->progress, call->written, "messages");
-	return note_exported(op, call, message);
+	return note_exported(op, call, &message);
+}
+
+static struct error *export_batch(
+	struct op *op, struct export_call *call, struct exported *messages, size_t count)
+{
+	if (count > 1)
+		TRY(fetch_several(op, call, messages, count));
+	const struct arena_mark mark = arena_mark(&op->arena);
+	for (size_t i = 0; i < count; i++)
+		TRY(op_release(op, mark, export_message(op, call, messages[i])));
+	return NULL;
+}
+
+static bool is_exported(
+	struct op *op, const struct export_call *call, const struct exported *message)
+{
+	return !call->mbox && maildir_writer_has(&call->maildir, name_of(&op->arena, message));
+}
+
+/* A batch is a run of messages that the target lacks, so that its range of UIDs has no others. */
+static struct error *export_page(
+	struct op *op, struct export_call *call, struct exported *messages, size_t count)
+{
+	const struct arena_mark mark = arena_mark(&op->arena);
+	for (size_t at = 0, end; at < count; at = end) {
+		end = at + 1;
+		if (is_exported(op, call, &messages[at])) {
+			call->skipped++;
+			continue;
+		}
+		for (uint64_t bytes = messages[at].size; end < MIN_OF(count, at + CONTENTS_MAX);
+			end++) {
+			bytes += messages[end].size;
+			if (bytes > CONTENTS_BYTES_MAX || is_exported(op, call, &messages[end]))
+				break;
+		}
+		TRY(op_release(op, mark, export_batch(op, call, messages + at, end - at)));
+	}
+	return NULL;
 }
 
 static struct exported listed_message(struct arena *arena, const json_t *item)
@@ -198,35 +270,30 @@ static struct exported listed_message(struct arena *arena, const json_t *item)
 		.uidvalidity = (uint32_t)json_integer_value(json_object_get(item, "uidvalidity")),
 		.uid = (uint32_t)json_integer_value(json_object_get(item, "uid")),
 		.received_us = (uint64_t)json_integer_value(json_object_get(item, "received_us")),
+		.size = (uint64_t)json_integer_value(json_object_get(item, "bytes")),
 		.flags = flags_from_json(arena, json_object_get(item, "flags"))};
 }
 
-static struct error *each_message(struct op *op, struct export_call *call, message_visitor visit)
+static struct error *each_page(struct op *op, struct export_call *call, page_visitor visit)
 {
 	char after[32] = "";
 	do {
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct ctl_reply reply;
-		struct error *err = NULL;
 		TRY(ask(op, call,
 			arena_printf(&op->arena, "messages?mailbox=%s%s%s",
 				ctl_encode(&op->arena, call->folder), *after ? "&after=" : "",
 				after),
 			&reply));
 		json_t *list = json_object_get(reply.json, "messages");
-		for (size_t i = 0; !err && i < json_array_size(list); i++) {
-			struct arena_mark inner = arena_mark(&op->arena);
-			struct exported message =
-				listed_message(&op->arena, json_array_get(list, i));
-			err = visit(op, call, &message);
-			if (!err)
-				arena_release(&op->arena, inner);
-		}
+		const size_t count = json_array_size(list);
+		struct exported *messages = ARENA_ARRAY(&op->arena, struct exported, count + 1);
+		for (size_t i = 0; i < count; i++)
+			messages[i] = listed_message(&op->arena, json_array_get(list, i));
 		const char *next = json_string_value(json_object_get(reply.json, "next"));
 		snprintf(after, sizeof(after), "%s", next ? next : "");
 		json_decref(reply.json);
-		TRY(err);
-		arena_release(&op->arena, mark);
+		TRY(op_release(op, mark, visit(op, call, messages, count)));
 	} while (*after);
 	return NULL;
 }
@@ -238,7 +305,7 @@ static struct error *export_to_maildir(struct op *op, struct export_call *call, 
 	struct error *err =
 		maildir_writer_open(op, &call->maildir, call->target, call->mailbox ? NULL : path);
 	if (!err)
-		err = each_message(op, call, export_message);
+		err = each_page(op, call, export_page);
 	if (!err)
 		err = maildir_writer_sync(op, &call->maildir);
 	maildir_writer_done(&call->maildir);
@@ -273,9 +340,9 @@ static struct error *run_mbox(struct op *op, struct export_call *call)
 	if (!call->mbox)
 		return file_error(op, "create", call->target);
 	call->folder = call->mailbox;
-	struct error *err = call->writes_flags ? each_message(op, call, note_keywords) : NULL;
+	struct error *err = call->writes_flags ? each_page(op, call, note_keywords) : NULL;
 	if (!err)
-		err = each_message(op, call, export_message);
+		err = each_page(op, call, export_page);
 	if (!err && (fflush(call->mbox) != 0 || fsync(file) != 0))
 		err = file_error(op, "write", call->target);
 	if (fclose(call->mbox) != 0 && !err)
@@ -323,11 +390,11 @@ static int export_mail(struct ctl *ctl)
 /* clang-format off */
 const struct ctl_command ctl_export_commands[] = {
 	{"export", "maildir", "ADDRESS FOLDER [--folder PATH] [--flags] [--manifest FILE]",
-		{"GET /v1/users/{address}/messages", "GET /v1/users/{address}/messages/{uid}/content"},
+		{"GET /v1/users/{address}/messages", "GET /v1/users/{address}/messages/{uid}/content", "GET /v1/users/{address}/contents/{uid}/{last_uid}"},
 		"Writes a user's mail as a Maildir++ tree, with its flags even without --flags. Files from an earlier export are kept.",
 		"alice@example.org /srv/export/alice", .run = export_mail, .done = "Exported the mail to $2."},
 	{"export", "mbox", "ADDRESS FILE --folder PATH [--flags] [--manifest FILE]",
-		{"GET /v1/users/{address}/messages", "GET /v1/users/{address}/messages/{uid}/content"},
+		{"GET /v1/users/{address}/messages", "GET /v1/users/{address}/messages/{uid}/content", "GET /v1/users/{address}/contents/{uid}/{last_uid}"},
 		"Writes one mailbox to a new mbox file (mboxrd). --flags adds Status, X-Status and X-Keywords fields to the messages.",
 		"alice@example.org inbox.mbox --folder INBOX", .run = export_mail, .done = "Exported the mail to $2."},
 	{0},

@@ -71,12 +71,12 @@ static int verify(struct ctl *ctl)
 /* clang-format off */
 const struct ctl_command ctl_import_commands[] = {
 	{"import", "maildir", "FOLDER ADDRESS --manifest FILE [--into PATH] [--sync] [--keep-uids] [--uidl-format FORMAT]",
-		{"POST /v1/users/{address}/messages", "POST /v1/users/{address}/imports/changes", "POST /v1/users/{address}/imports/uids", "POST /v1/users/{address}/imports/uidls", "POST /v1/users/{address}/imports/uploads"},
+		{"POST /v1/users/{address}/messages", "POST /v1/users/{address}/imports/changes", "POST /v1/users/{address}/imports/uids", "POST /v1/users/{address}/imports/uidls", "POST /v1/users/{address}/imports/messages"},
 		"Imports a Maildir tree (Maildir++ or nested directories) with flags, keywords and dates. Messages listed in the manifest are skipped, so the command can be repeated. A repetition applies flag changes and moves, with or without --sync. --keep-uids takes UIDs and POP3 UIDLs from dovecot-uidlist; --uidl-format does the same with Dovecot's pop3_uidl_format.",
 		"/home/alice/Maildir alice@example.org --manifest alice.manifest",
 		.allows_empty = true, .run = import_mail, .done = "Imported $1."},
 	{"import", "mbox", "FILE|FOLDER ADDRESS --manifest FILE [--into PATH] [--sync] [--format NAME|--mboxo]",
-		{"POST /v1/users/{address}/messages", "POST /v1/users/{address}/imports/changes"},
+		{"POST /v1/users/{address}/messages", "POST /v1/users/{address}/imports/changes", "POST /v1/users/{address}/imports/messages"},
 		"Imports an mbox file into INBOX or PATH, or a directory of mbox files as a folder tree, with flags, keywords and Gmail labels. The format is auto, mboxrd, mboxo, mboxcl or mboxcl2; --mboxo means --format mboxo. A repetition applies flag changes and moves, with or without --sync.",
 		"old.mbox alice@example.org --manifest alice.manifest",
 		.allows_empty = true, .run = import_mail, .done = "Imported $1."},

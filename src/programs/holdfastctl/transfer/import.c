@@ -7,6 +7,7 @@
 #include "node/ahead.h"
 #include "base/buf.h"
 #include "base/digest.h"
+#include "base/world.h"
 #include "format/text/charset.h"
 #include "format/text/encoding.h"
 #include "programs/holdfastctl/ctl_client.h"
@@ -16,7 +17,13 @@
 
 #define TEXT_SHOWN 2000
 #define UIDLS_AT_ONCE 500
-#define FIRST_BATCH_BYTES KIB(256)
+#define FIRST_BATCH_BYTES KIB(512)
+
+/* A new message that waits for its batch to fill. */
+struct waiting {
+	struct file_message message;
+	struct manifest_entry entry;
+};
 
 struct import {
 	const struct import_target *target;
@@ -30,10 +37,9 @@ struct import {
 	uint32_t kept_uidvalidity; /* of the current folder; 0: it does not keep its UIDs */
 	json_t *uidls;             /* of INBOX, still to be sent */
 
-	/* For a server with a bucket, messages wait so that it can upload them side by side. */
-	uint64_t batch_bytes; /* 0: none waits */
-	struct arena arena;   /* holds those that wait */
-	struct file_message waiting[AHEAD_BATCH];
+	uint64_t batch_bytes; /* the limit on the content that waits */
+	struct arena arena;   /* holds the messages that wait */
+	struct waiting waiting[AHEAD_BATCH];
 	size_t waiting_count, waiting_bytes;
 };
 
@@ -99,10 +105,34 @@ struct response {
 	const char *fault; /* why the server rejected the request, or NULL */
 	uint32_t uidvalidity, uid;
 	bool is_repeated;
-	uint64_t wanted_bytes;
 };
 
-/* Releases the body. A failure that says nothing about the message is an error. */
+static struct response response_of(const json_t *json)
+{
+	return (struct response){
+		.uidvalidity = (uint32_t)json_integer_value(json_object_get(json, "uidvalidity")),
+		.uid = (uint32_t)json_integer_value(json_object_get(json, "uid")),
+		.is_repeated = json_is_true(json_object_get(json, "repeated"))};
+}
+
+/* Releases the body. A failure that says nothing about the message is an error. The caller releases
+ * the reply, also after an error. */
+static struct error *send_post(struct op *op, const struct import *import, const char *resource,
+	json_t *body, struct ctl_reply *ret_reply)
+{
+	struct error *err = ctl_request(op, import->target->socket_path, "POST",
+		arena_printf(&op->arena, "v1/users/%s/%s",
+			ctl_encode(&op->arena, import->target->address), resource),
+		body, ret_reply);
+	json_decref(body);
+	TRY(err);
+	const long status = ret_reply->status;
+	if (status == 503 || status == 500 || status == 401 || status == 403)
+		return op_fail(op, ERR_UNAVAILABLE, "%s", ctl_fault(ret_reply));
+	return NULL;
+}
+
+/* As send_post(), for a response about one message or folder. */
 static struct error *post(struct op *op, const struct import *import, const char *resource,
 	json_t *body, struct response *ret_response)
 {
@@ -111,26 +141,13 @@ static struct error *post(struct op *op, const struct import *import, const char
 		*ret_response = (struct response){.fault = "its name is not valid UTF-8"};
 		return NULL;
 	}
-	struct error *err = ctl_request(op, import->target->socket_path, "POST",
-		arena_printf(&op->arena, "v1/users/%s/%s",
-			ctl_encode(&op->arena, import->target->address), resource),
-		body, &reply);
-	json_decref(body);
-	TRY(err);
-	*ret_response = (struct response){.status = reply.status,
-		.fault = ctl_fault(&reply) ? arena_printf(&op->arena, "%s", ctl_fault(&reply))
-					   : NULL,
-		.uidvalidity =
-			(uint32_t)json_integer_value(json_object_get(reply.json, "uidvalidity")),
-		.uid = (uint32_t)json_integer_value(json_object_get(reply.json, "uid")),
-		.is_repeated = json_is_true(json_object_get(reply.json, "repeated")),
-		.wanted_bytes =
-			(uint64_t)json_integer_value(json_object_get(reply.json, "wanted_bytes"))};
+	struct error *err = send_post(op, import, resource, body, &reply);
+	*ret_response = response_of(reply.json);
+	ret_response->status = reply.status;
+	if (ctl_fault(&reply))
+		ret_response->fault = arena_printf(&op->arena, "%s", ctl_fault(&reply));
 	json_decref(reply.json);
-	if (reply.status == 503 || reply.status == 500 || reply.status == 401 ||
-		reply.status == 403)
-		return op_fail(op, ERR_UNAVAILABLE, "%s", ret_response->fault);
-	return NULL;
+	return err;
 }
 
 /* *ret_fault is NULL if the folder exists now. */
@@ -257,8 +274,21 @@ static json_t *message_body(struct op *op, const struct import *import,
 	return body;
 }
 
-static struct error *add(struct op *op, struct import *import, const struct file_message *message,
-	struct manifest_entry *entry)
+static struct error *record_added(struct op *op, struct import *import,
+	struct manifest_entry *entry, struct response response)
+{
+	if (import->kept_uidvalidity && !response.is_repeated &&
+		response.uidvalidity != import->kept_uidvalidity)
+		report_not_kept(import, entry->key.folder);
+	import->counts->there += response.is_repeated;
+	import->counts->added += !response.is_repeated;
+	entry->uidvalidity = response.uidvalidity;
+	entry->uid = response.uid;
+	return import_manifest_add(op, &import->manifest, entry, NULL);
+}
+
+static struct error *add_alone(struct op *op, struct import *import,
+	const struct file_message *message, struct manifest_entry *entry)
 {
 	static const struct slice system_flags =
 		SLICE_INIT("\\Seen \\Answered \\Flagged \\Deleted \\Draft");
@@ -277,17 +307,94 @@ static struct error *add(struct op *op, struct import *import, const struct file
 	}
 	if (fault)
 		report_failure(import, message->where, fault);
-	if (response.fault)
-		return NULL;
-	if (import->kept_uidvalidity && !response.is_repeated &&
-		response.uidvalidity != import->kept_uidvalidity)
-		report_not_kept(import, message->folder);
-	import->counts->there += response.is_repeated;
-	import->counts->added += !response.is_repeated;
-	entry->uidvalidity = response.uidvalidity;
-	entry->uid = response.uid;
-	return import_manifest_add(op, &import->manifest, entry, NULL);
+	return response.fault ? NULL : record_added(op, import, entry, response);
 }
+
+/* ---- Batches ---- */
+
+/* The server stops at the first message that it refuses, and an older one refuses the request. The
+ * rest is then sent singly, which gives each message its own reason. */
+static struct error *send_batch(struct op *op, struct import *import, struct ctl_reply *reply)
+{
+	json_t *bodies = json_array();
+	for (const struct waiting *one = import->waiting;
+		one < import->waiting + import->waiting_count; one++)
+		if (json_array_append_new(
+			    bodies, message_body(op, import, &one->message, &one->entry)) != 0)
+			break;
+	TRY(send_post(
+		op, import, "imports/messages", json_pack("{s:o}", "messages", bodies), reply));
+	if (!ctl_fault(reply))
+		import->batch_bytes =
+			(uint64_t)json_integer_value(json_object_get(reply->json, "wanted_bytes"));
+	return NULL;
+}
+
+/* `added` is the server's response for this message; NULL: the batch has not stored it. */
+static struct error *finish_waiting(
+	struct op *op, struct import *import, struct waiting *one, const json_t *added)
+{
+	TRY(added ? record_added(op, import, &one->entry, response_of(added))
+		  : add_alone(op, import, &one->message, &one->entry));
+	return note_uidl(op, import, &one->message);
+}
+
+static struct error *add_waiting(struct op *op, struct import *import)
+{
+	const struct arena_mark mark = arena_mark(&op->arena);
+	struct ctl_reply reply = {0};
+	struct error *err = import->waiting_count > 1
+				    ? op_release(op, mark, send_batch(op, import, &reply))
+				    : NULL;
+	const json_t *added = json_object_get(reply.json, "messages");
+	for (size_t i = 0; !err && i < import->waiting_count; i++)
+		err = op_release(op, mark,
+			finish_waiting(op, import, &import->waiting[i], json_array_get(added, i)));
+
+	json_decref(reply.json);
+	arena_done(&import->arena);
+	import->waiting_count = import->waiting_bytes = 0;
+	return err;
+}
+
+static bool is_waiting(const struct import *import, struct manifest_key key)
+{
+	for (size_t i = 0; i < import->waiting_count; i++) {
+		const struct manifest_key *other = &import->waiting[i].entry.key;
+		if (strcmp(other->sha256, key.sha256) == 0 &&
+			slice_equal(other->source, key.source) &&
+			strcmp(other->folder, key.folder) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Makes the message wait, unless it is too large for a batch. */
+static struct error *add(struct op *op, struct import *import, const struct file_message *message,
+	struct manifest_entry *entry)
+{
+	if (import->waiting_count == BATCH_LIMIT(AHEAD_BATCH) ||
+		import->waiting_bytes + message->content.len > import->batch_bytes)
+		TRY(add_waiting(op, import));
+	if (message->content.len > import->batch_bytes)
+		return add_alone(op, import, message, entry);
+
+	struct arena *arena = &import->arena;
+	struct waiting *copy = &import->waiting[import->waiting_count++];
+	*copy = (struct waiting){*message, *entry};
+	copy->message.where = arena_printf(arena, "%s", message->where);
+	copy->message.content = arena_dup(arena, message->content);
+	copy->message.uidl = arena_dup(arena, message->uidl);
+	copy->entry.key.folder = copy->message.folder = arena_printf(arena, "%s", message->folder);
+	copy->entry.key.source = copy->message.name = arena_dup(arena, message->name);
+	copy->entry.flags = copy->message.flags = arena_dup(arena, message->flags);
+	copy->entry.key.sha256 = copy->entry.sha256 = arena_printf(arena, "%s", entry->sha256);
+	copy->entry.identity = arena_printf(arena, "%s", entry->identity);
+	import->waiting_bytes += message->content.len;
+	return NULL;
+}
+
+/* ---- Changes ---- */
 
 /* Brings the stored message of `earlier` to the folder and flags of `entry`. */
 static struct error *change(struct op *op, struct import *import,
@@ -297,6 +404,9 @@ static struct error *change(struct op *op, struct import *import,
 	struct response response = {.uidvalidity = earlier->uidvalidity, .uid = earlier->uid};
 	bool moves = strcmp(earlier->key.folder, entry->key.folder) != 0;
 	bool updates = !flag_list_equal(earlier->flags, entry->flags);
+	/* The destination's UIDs follow the order of the source. */
+	if (moves)
+		TRY(add_waiting(op, import));
 	if (moves || updates)
 		TRY(post(op, import, "imports/changes",
 			json_pack("{s:s, s:I, s:s, s:I, s:o, s:o, s:s}", "mailbox",
@@ -387,15 +497,6 @@ static struct manifest_entry *take_vanished(
 
 /* ---- Importing ---- */
 
-/* A manifest without origins comes from a release that ignored Gmail labels. */
-static bool was_imported_without_labels(struct op *op, const struct import *import,
-	const struct file_message *message, struct manifest_key key)
-{
-	key.folder = message->file_folder;
-	const struct manifest_entry *entry = import_entry(op, &import->manifest, key);
-	return entry && !entry->origin;
-}
-
 static struct error *add_in_place_of(struct op *op, struct import *import,
 	const struct file_message *message, struct manifest_entry *entry)
 {
@@ -412,6 +513,9 @@ static struct error *import_content(
 	struct op *op, struct import *import, const struct file_message *message)
 {
 	struct manifest_key key = import_key(&op->arena, message);
+	/* A Maildir can have a file in both new and cur, and the second must find the first. */
+	if (is_waiting(import, key))
+		TRY(add_waiting(op, import));
 	const struct manifest_entry *earlier = import_entry(op, &import->manifest, key);
 	const char *fault = utf8_is_valid(message->name) ? NULL : "its name is not valid UTF-8";
 	ctl_progress_report(&import->progress, ++import->messages, "messages");
@@ -451,83 +555,10 @@ static struct error *import_message(
 	return note_uidl(op, context, message);
 }
 
-/* ---- Uploading ahead ---- */
-
-static bool is_new(struct op *op, const struct import *import, const struct file_message *message)
-{
-	const struct manifest_key key = import_key(&op->arena, message);
-	return message->content.len && !import_entry(op, &import->manifest, key) &&
-	       !was_imported_without_labels(op, import, message, key) &&
-	       !hash_map_find(&import->vanished,
-		       slice_from_cstr(hex_digest(&op->arena, message->content, mbox_identity)));
-}
-
-/* A server that refuses the request, such as an older one, uploads each message in its turn. */
-static struct error *upload_waiting(struct op *op, struct import *import)
-{
-	json_t *contents = json_array();
-	for (size_t i = 0; i < import->waiting_count; i++) {
-		struct buf text = buf_in(&op->arena);
-		if (!is_new(op, import, &import->waiting[i]))
-			continue;
-		base64_encode(&text, import->waiting[i].content);
-		json_array_append_new(contents, json_stringn(text.ptr, text.len));
-	}
-	if (json_array_size(contents) < 2) {
-		json_decref(contents);
-		return NULL;
-	}
-
-	struct response response;
-	TRY(post(op, import, "imports/uploads", json_pack("{s:o}", "contents", contents),
-		&response));
-	import->batch_bytes = response.wanted_bytes;
-	return NULL;
-}
-
-static struct error *import_waiting(struct op *op, struct import *import)
-{
-	const struct arena_mark mark = arena_mark(&op->arena);
-	struct error *err = op_release(op, mark, upload_waiting(op, import));
-	for (size_t i = 0; !err && i < import->waiting_count; i++)
-		err = op_release(op, mark, import_message(op, import, &import->waiting[i]));
-
-	arena_done(&import->arena);
-	arena_init(&import->arena);
-	import->waiting_count = import->waiting_bytes = 0;
-	return err;
-}
-
-static struct error *take_message(struct op *op, void *context, const struct file_message *message)
-{
-	struct import *import = context;
-	if (!import->batch_bytes || message->content.len > AHEAD_MESSAGE_MAX) {
-		TRY(import_waiting(op, import));
-		return import_message(op, import, message);
-	}
-
-	struct arena *arena = &import->arena;
-	struct file_message *copy = &import->waiting[import->waiting_count++];
-	*copy = *message;
-	copy->where = arena_printf(arena, "%s", message->where);
-	copy->folder = arena_printf(arena, "%s", message->folder);
-	copy->file_folder = arena_printf(arena, "%s", message->file_folder);
-	copy->name = arena_dup(arena, message->name);
-	copy->content = arena_dup(arena, message->content);
-	copy->flags = arena_dup(arena, message->flags);
-	copy->uidl = arena_dup(arena, message->uidl);
-
-	import->waiting_bytes += message->content.len;
-	const bool is_full =
-		import->waiting_count == AHEAD_BATCH ||
-		(import->waiting_count > 1 && import->waiting_bytes >= import->batch_bytes);
-	return is_full ? import_waiting(op, import) : NULL;
-}
-
 static struct error *take_uids(struct op *op, void *context, const char *folder,
 	uint32_t uidvalidity, uint32_t uidnext, bool is_complete)
 {
-	TRY(import_waiting(op, context));
+	TRY(add_waiting(op, context));
 	return keep_uids(op, context, folder, uidvalidity, uidnext, is_complete);
 }
 
@@ -536,7 +567,7 @@ static struct error *take_uids(struct op *op, void *context, const char *folder,
 static struct error *import_all(
 	struct op *op, struct import *import, const struct file_source *source)
 {
-	const struct file_visitor visitor = {take_message, import_empty_folder, report_failure,
+	const struct file_visitor visitor = {import_message, import_empty_folder, report_failure,
 		report_notice, import, take_uids};
 	struct file_source absolute = *source;
 	char *path = realpath(source->path, NULL);
@@ -548,7 +579,7 @@ static struct error *import_all(
 	bool was_incomplete = import->origin->is_incomplete;
 	TRY(import_manifest_set_incomplete(op, &import->manifest, import->origin, true));
 	struct error *err = file_source_read(op, source, &visitor);
-	struct error *unsent = import_waiting(op, import);
+	struct error *unsent = add_waiting(op, import);
 	err = err ? err : unsent;
 	/* A mistyped path is not a source that verification should look for. */
 	bool is_no_source = err && (err->kind == ERR_INVALID || err->kind == ERR_NOT_FOUND);
