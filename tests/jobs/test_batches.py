@@ -115,7 +115,9 @@ def test_a_message_that_crashes_the_server_is_set_aside_alone(site, tmp_path):
 def test_the_route_lists_what_it_stored_before_a_refusal(site):
     path = f"/v1/users/{ALICE}/imports/messages"
     good = {"mailbox": "INBOX", "content": base64.b64encode(MAILS[0]).decode()}
-    for stored, flaw in enumerate([{"content": "?"}, {"mailbox": "Missing"}, {"flags": ["a b"]}], 1):
+    site.settings["admin.max_message"] = "1 KiB"
+    site.reload()
+    for stored, flaw in enumerate([{"content": "AAAA" * 400}, {"mailbox": "Missing"}, {"flags": ["a b"]}], 1):
         answer = json.loads(control.succeed(site.data, "POST", path, {"messages": [good, good | flaw, good]}))
         assert [one["uid"] for one in answer["messages"]] == [stored] and answer["refusal"]
 

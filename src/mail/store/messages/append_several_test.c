@@ -5,6 +5,7 @@
 #include "mail/gc/gc.h"
 #include "storage/blob/blob.h"
 #include "storage/commit/commit.h"
+#include "storage/schema/content.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
@@ -179,6 +180,12 @@ static void an_uncertain_batch_keeps_its_content_and_is_not_doubled(void **state
 	commit_settings.resolve_budget_ms = 0;
 	fault_on_call(w->engine, FAULT_CAS, 2, FAULT_UNCERTAIN_LATER);
 	then_stops_at(w, 50, ERR_UNCERTAIN);
+	struct slice *candidates;
+	size_t count;
+	assert_null(engine_partitions(
+		w->engine, &w->op, &blob_candidate_table, SLICE_NONE, 1, &candidates, &count));
+	assert_int_equal(count, 0);
+
 	fault_apply_late(w->engine);
 	then_a_repetition_completes(w, 100);
 	assert_int_equal(blobs_after_collection(w), COUNT);
