@@ -15,7 +15,7 @@
 static const struct {
 	unsigned all_of, one_of;
 	bool needs_read_write;
-	const char *refusal; /* NULL: the general text */
+	const char *refusal; /* NULL: the default error text is used */
 } rules[] = {
 	[ACCESS_LIST] = {.all_of = RIGHT_LOOKUP},
 	[ACCESS_READ] = {.all_of = RIGHT_READ},
@@ -45,7 +45,7 @@ static bool has_rights(const struct access_mailbox *mailbox, enum access_action 
 	       (!rules[action].one_of || (mailbox->rights & rules[action].one_of));
 }
 
-/* NULL: the action is allowed. */
+/* Returns the error text that refuses the action, or NULL if the action is allowed. */
 static const char *refusal(const struct access_mailbox *mailbox, enum access_action action)
 {
 	if (rules[action].needs_read_write && mailbox->is_read_only)
@@ -122,7 +122,8 @@ static struct error *evaluate(struct op *op, struct acl_user user, struct accoun
 	return NULL;
 }
 
-/* Special use and subscription belong to the owner, and the children may be invisible. */
+/* Clears the attributes that another user must not see: special use and subscription belong to the
+ * owner, and the mailbox's children may be invisible to that user. */
 static void hide_owners_view(struct mailbox_status *status)
 {
 	status->special_use = 0;

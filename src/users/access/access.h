@@ -19,46 +19,49 @@ static inline bool principal_owns(struct principal who, struct account_id accoun
 	return ID_EQUAL(who.account, account);
 }
 
-/* The principal as the ACLs of this owner see it. The owner needs no groups, and gets none. */
+/* Returns the principal with the groups that count in the ACLs of `owner`. An owner needs no groups
+ * in its own account, and gets none. */
 MUST_CHECK struct error *access_acl_user(
 	struct op *op, struct principal who, struct account_id owner, struct acl_user *ret_user);
 
-/* A mailbox and the principal's rights on it. Only access/ fills it in. It holds no pointers, so a
- * session can keep it between operations and update it with access_refresh. */
+/* A mailbox and the principal's rights on it. Only the functions of access/ fill this struct in.
+ * The struct holds no pointers, so a session can keep it between operations and update it with
+ * access_refresh(). */
 struct access_mailbox {
 	struct account_id owner;
 	struct mailbox_id id;
-	unsigned rights; /* enum right; front ends only print them */
+	unsigned rights; /* bits of enum right; front ends only print these */
 	bool is_read_only;
-	bool is_home_away; /* it is read-only for this reason alone */
+	/* The mailbox is read-only only because the account's home is unavailable. */
+	bool is_home_away;
 	bool is_inbox;
 };
 
 enum access_action {
-	ACCESS_LIST,        /* see its name */
-	ACCESS_READ,        /* read its messages, counts, UIDs and quota */
-	ACCESS_SHOW_RIGHTS, /* see one's own rights on it */
+	ACCESS_LIST,        /* see the mailbox's name */
+	ACCESS_READ,        /* read the mailbox's messages, counts, UIDs and quota */
+	ACCESS_SHOW_RIGHTS, /* see the principal's own rights on the mailbox */
 	ACCESS_APPEND,
-	ACCESS_WRITE, /* it is not open read-only; each change needs its own right too */
+	ACCESS_WRITE, /* the mailbox is not open read-only; each change needs its own right too */
 	ACCESS_SET_KEYWORDS,
 	ACCESS_EXPUNGE, /* remove the messages that are marked as deleted */
 	ACCESS_REMOVE,  /* remove any message: move, replace, POP3 DELE */
-	ACCESS_CREATE,  /* a mailbox below it */
-	ACCESS_POST,    /* send mail to it */
-	ACCESS_DELETE,  /* the mailbox */
+	ACCESS_CREATE,  /* create a child of the mailbox */
+	ACCESS_POST,    /* send mail to the mailbox */
+	ACCESS_DELETE,  /* delete the mailbox */
 	ACCESS_RENAME,
 	ACCESS_ADMINISTER,
-	ACCESS_METADATA, /* read shared entries, read and write one's private entries */
+	ACCESS_METADATA, /* read shared entries, read and write the principal's private entries */
 	ACCESS_ACTION_COUNT,
 };
 
 bool access_allows(const struct access_mailbox *mailbox, enum access_action action);
 
-/* May the principal change anything in it, or about it? */
+/* Returns whether the principal may change the mailbox or any of its messages. */
 bool access_may_change(const struct access_mailbox *mailbox);
 
-/* access_allows() as ERR_DENIED. Every operation checks for itself; a front end calls this only to
- * refuse a command before it does other work. */
+/* Fails with ERR_DENIED unless access_allows() the action. Every operation checks its own rights; a
+ * front end calls this function only to refuse a command before it does other work. */
 MUST_CHECK struct error *access_check(
 	struct op *op, const struct access_mailbox *mailbox, enum access_action action);
 
@@ -68,7 +71,7 @@ uint16_t access_settable_flags(const struct access_mailbox *mailbox);
 struct access_name {
 	struct account_id owner;
 	struct slice path;  /* in the owner's account */
-	struct slice shown; /* what the client calls it, for error messages */
+	struct slice shown; /* the name that the client used, for error messages */
 };
 
 /* The error for a mailbox that does not exist or that the principal must not know about. */
@@ -85,16 +88,16 @@ MUST_CHECK struct error *access_find(struct op *op, struct principal who, struct
 MUST_CHECK struct error *access_open(struct op *op, struct principal who, struct access_name name,
 	bool read_only, struct access_mailbox *ret_mailbox, struct mailbox_status *ret_status);
 
-/* Can an account's home be another data centre? */
+/* Returns whether an account's home can be another data centre. */
 bool access_has_remote_homes(struct principal who);
 
-/* Is the account served from a read-only copy? After the operation has read the account, this asks
- * no store. */
+/* Checks whether the account is served from a read-only copy. Once the operation has read the
+ * account, this check needs no further read. */
 MUST_CHECK struct error *access_is_home_away(
 	struct op *op, struct principal who, struct account_id owner, bool *ret_is_away);
 
-/* Makes a writable mailbox read-only while its home is away, and writable again afterwards.
- * Meanwhile changes fail with ERR_UNAVAILABLE. */
+/* Makes a writable mailbox read-only while the account's home is unavailable, and writable again
+ * afterwards. Meanwhile changes fail with ERR_UNAVAILABLE. */
 MUST_CHECK struct error *access_follow_home(
 	struct op *op, struct principal who, struct access_mailbox *mailbox);
 
@@ -103,15 +106,17 @@ MUST_CHECK struct error *access_follow_home(
 MUST_CHECK struct error *access_refresh(
 	struct op *op, struct principal who, struct access_mailbox *mailbox);
 
-/* Reads the rights on the mailbox with this owner and id. ERR_NOT_FOUND: there is none. */
+/* Reads the rights on the mailbox that has the given owner and id. ERR_NOT_FOUND: there is no such
+ * mailbox. */
 MUST_CHECK struct error *access_find_id(
 	struct op *op, struct principal who, struct access_mailbox *inout_mailbox);
 
-/* The owner's mailboxes that the principal may list, and the access to each (`ret_access` may be
- * NULL). Another user's account that is gone or damaged has none. */
+/* Lists the owner's mailboxes that the principal may list, and the access to each (`ret_access` may
+ * be NULL). The list is empty for another user's account that is removed or damaged. */
 MUST_CHECK struct error *access_list(struct op *op, struct principal who, struct account_id owner,
 	struct mailbox_list *ret_list, struct access_mailbox **ret_access);
-/* The same for a part of them. In another user's account, `has_children` then covers that part. */
+/* Like access_list(), but lists only the mailboxes that `choice` selects. In another user's
+ * account, `has_children` then counts only the selected mailboxes. */
 MUST_CHECK struct error *access_list_chosen(struct op *op, struct principal who,
 	struct account_id owner, struct mailbox_choice choice, struct mailbox_list *ret_list,
 	struct access_mailbox **ret_access);

@@ -33,7 +33,7 @@ static struct error *check_create(struct op *op, struct principal who, struct ac
 		if (err->kind != ERR_NOT_FOUND)
 			return err;
 	}
-	/* At the top, only a grant of the whole account counts. */
+	/* Without a parent, the principal needs a grant of the whole account. */
 	const unsigned needed = RIGHT_WHOLE_ACCOUNT | RIGHT_CREATE;
 	unsigned rights;
 	TRY(access_account_rights(op, who, name.owner, &rights));
@@ -79,7 +79,7 @@ struct error *access_rename(struct op *op, struct principal who,
 struct error *access_rename_children(
 	struct op *op, struct principal who, struct access_name from, struct access_name to)
 {
-	/* A bare name has no ACL, so only the owner has rights to it. */
+	/* A parent that is only a name has no ACL, so only the owner has rights to it. */
 	if (!principal_owns(who, from.owner))
 		return access_no_mailbox(op, from.shown);
 	if (!ID_EQUAL(from.owner, to.owner))

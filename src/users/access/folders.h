@@ -5,12 +5,13 @@
 
 #include "users/access/access.h"
 
-/* In another user's account this needs the create right on the nearest existing parent, and no
- * special use may be set: *ret_use_is_denied reports that refusal. */
+/* Creates a mailbox. In another user's account the principal needs the create right on the nearest
+ * existing parent, and may set no special use: *ret_use_is_denied reports that refusal. */
 MUST_CHECK struct error *access_create(struct op *op, struct principal who, struct access_name name,
 	uint32_t special_use, struct mailbox_id *ret_id, bool *ret_use_is_denied);
 
-/* `path` is where the mailbox was found. ERR_NOT_FOUND: it is no longer there. */
+/* Deletes a mailbox that was found at `path`. ERR_NOT_FOUND: the mailbox is no longer at that
+ * path. */
 MUST_CHECK struct error *access_delete(struct op *op, struct principal who,
 	const struct access_mailbox *mailbox, struct slice path);
 MUST_CHECK struct error *access_delete_empty(struct op *op, struct principal who,
@@ -22,6 +23,6 @@ MUST_CHECK struct error *access_rename(struct op *op, struct principal who,
 MUST_CHECK struct error *access_subscribe(
 	struct op *op, struct principal who, struct slice name, bool subscribed);
 
-/* Renames a deleted parent, which is only a name, and so the mailboxes below it. */
+/* Renames the mailboxes below a parent that was deleted and remains only as a name. */
 MUST_CHECK struct error *access_rename_children(
 	struct op *op, struct principal who, struct access_name from, struct access_name to);

@@ -1,3 +1,5 @@
+/* Writes a row of former_rights_table for each grant that a user makes in another user's folder. */
+
 #include "users/access/given_rights.h"
 
 #include "base/clock.h"
@@ -53,7 +55,8 @@ struct error *given_rights_record(struct op *op, struct principal who, struct ac
 	buf_append(&key, uuid_as_slice(&given.grantee));
 	buf_u32(&key, given.rights | (uint32_t)given.is_negative << 31);
 
-	/* The first time stays, because it tells which folders may have inherited the entry. */
+	/* An existing record keeps its time, because the time of the first grant shows which
+	 * folders may have inherited the entry. */
 	struct engine *engine = mail_store_engine(who.store);
 	struct given_rights first;
 	bool found;

@@ -11,22 +11,24 @@ struct access_target {
 	struct slice path;
 };
 
-/* Reads nothing for the principal's own account: the commit looks the path up. */
+/* Finds the mailbox to append to. In the principal's own account nothing is read, because the
+ * commit looks the path up. */
 MUST_CHECK struct error *access_find_target(struct op *op, struct principal who,
 	struct access_name name, struct access_target *ret_target);
 
 struct access_append {
 	const struct access_target *target;
-	/* access_append sets their destination and drops the flags that may not be set. */
+	/* access_append() sets each request's destination and drops the flags that may not be
+	 * set. */
 	struct append_request *requests;
 	size_t count;
 	/* A message that is expunged in the same commit (RFC 8508); NULL: none. */
 	const struct access_mailbox *replaced_in;
 	uint32_t replaced_uid;
-	bool replaced_is_gone; /* result: the reason for ERR_NOT_FOUND */
+	bool replaced_is_gone; /* result: ERR_NOT_FOUND refers to the replaced message */
 };
 
-/* The checks of access_append, for a caller that has yet to assemble the messages. */
+/* Runs the checks of access_append(), for a caller that has yet to assemble the messages. */
 MUST_CHECK struct error *access_check_append(struct op *op, const struct access_append *append);
 MUST_CHECK struct error *access_append(struct op *op, struct principal who,
 	struct access_append *append, struct append_result *ret_results);
@@ -36,7 +38,8 @@ MUST_CHECK struct error *access_change_flags(struct op *op, struct principal who
 	const struct access_mailbox *mailbox, const struct uid_set *uids,
 	struct flag_change *inout_change, struct flag_result *ret_result);
 
-/* `uids` NULL: all. Needs ACCESS_EXPUNGE with `only_deleted`, and ACCESS_REMOVE without. */
+/* Expunges the messages in `uids`, or all messages if `uids` is NULL. The principal needs
+ * ACCESS_EXPUNGE with `only_deleted`, and ACCESS_REMOVE without. */
 MUST_CHECK struct error *access_expunge(struct op *op, struct principal who,
 	const struct access_mailbox *mailbox, const struct uid_set *uids, bool only_deleted,
 	struct expunge_result *ret_result);

@@ -61,7 +61,7 @@ struct error *access_change_metadata(struct op *op, struct principal who,
 	bool is_own = !mailbox || principal_owns(who, mailbox->owner);
 	if (!is_own && (change->sets_special_use || (shared && !(mailbox->rights & RIGHT_WRITE))))
 		return op_fail(op, ERR_DENIED, "Permission denied for this mailbox");
-	/* One change is one commit, so it stays in one account. */
+	/* A change is a single commit, so all its entries must be stored in the same account. */
 	if (!is_own && shared && shared != change->count)
 		return op_fail(op, ERR_INVALID,
 			"In another user's mailbox, set private and shared entries in separate "

@@ -5,16 +5,17 @@
 
 #include "users/access/access.h"
 
-/* The entries of both accounts. Read them only through access_metadata_of. */
+/* The metadata entries of the principal's account and of the owner's. Read the entries only through
+ * access_metadata_of(). */
 struct access_metadata {
 	struct metadata_list of_user, of_owner;
 };
 
-/* Reads what is needed for the principal's own mailboxes and for the server. */
+/* Reads the entries that are needed for the principal's own mailboxes and for the server. */
 MUST_CHECK struct error *access_metadata_read(
 	struct op *op, struct principal who, struct access_metadata *ret_metadata);
 
-/* Turns such a result into one for the mailboxes of `owner`. */
+/* Adapts a result of access_metadata_read() to the mailboxes of `owner`. */
 MUST_CHECK struct error *access_metadata_read_owner(struct op *op, struct principal who,
 	struct account_id owner, struct access_metadata *inout_metadata);
 
@@ -22,6 +23,7 @@ MUST_CHECK struct error *access_metadata_read_owner(struct op *op, struct princi
 struct metadata_list access_metadata_of(struct arena *arena, const struct access_metadata *metadata,
 	const struct access_mailbox *mailbox);
 
-/* `mailbox` NULL: the server's entries. Sets the `mailbox` and `is_elsewhere` of the change. */
+/* Changes entries of a mailbox, or of the server if `mailbox` is NULL. This function sets
+ * change->mailbox and change->is_elsewhere. */
 MUST_CHECK struct error *access_change_metadata(struct op *op, struct principal who,
 	const struct access_mailbox *mailbox, struct metadata_change *change);

@@ -125,7 +125,8 @@ struct error *access_file_shared(struct op *op, struct principal who, struct sli
 			err = find_for_filing(op, who, resolved, &mailbox);
 	}
 	TRY(err);
-	/* The owner may be a recipient too, with the same key. */
+	/* The owner may be a recipient of the same message, with the same idempotency key, so the
+	 * key is combined with the mailbox's id. */
 	struct buf named = buf_in(&op->arena);
 	uint8_t key[IDEMPOTENCY_KEY_SIZE];
 	buf_append(&named, request.once_key.len ? request.once_key : uuid_as_slice(&op->id));

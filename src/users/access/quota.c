@@ -4,8 +4,9 @@
 
 #include "users/directory/quota/quota_policy.h"
 
-/* Finds the user of a quota root: "" is the principal's own, and any other is an address. *ret_may:
- * the principal may set it. ERR_NOT_FOUND also hides a root that the principal may not see. */
+/* Finds the user of a quota root: "" is the principal's own root, and any other root is an address.
+ * *ret_may tells whether the principal may set the quota. ERR_NOT_FOUND also hides a root that the
+ * principal may not see. */
 static struct error *find_root(struct op *op, struct principal who, struct slice root,
 	struct user_info *ret_user, bool *ret_may)
 {

@@ -11,8 +11,8 @@ struct access_quota_root {
 	struct slice address; /* may be empty for the principal's own account */
 };
 
-/* By its user's address; empty: the principal's own. Other roots are visible only to their quota
- * administrators: ERR_NOT_FOUND. */
+/* Finds a quota root by its user's address; an empty address means the principal's own root.
+ * ERR_NOT_FOUND: the root is another user's, and the principal is not its quota administrator. */
 MUST_CHECK struct error *access_find_quota_root(struct op *op, struct principal who,
 	struct slice address, struct access_quota_root *ret_root);
 
@@ -23,7 +23,7 @@ MUST_CHECK struct error *access_quota_root_of(struct op *op, struct principal wh
 MUST_CHECK struct error *access_quota(struct op *op, struct principal who,
 	const struct access_quota_root *root, struct quota *ret_quota);
 
-/* ERR_DENIED unless the principal is a quota administrator of that user, also if there is no such
- * user. */
+/* Sets a user's quota. ERR_DENIED: the principal is not a quota administrator of that user, or
+ * there is no such user. */
 MUST_CHECK struct error *access_set_quota(struct op *op, struct principal who, struct slice address,
 	struct quota_limits limits, struct access_quota_root *ret_root);

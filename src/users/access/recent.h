@@ -4,13 +4,14 @@
 
 #include "users/access/access.h"
 
-/* Refreshes this node's copy of the marker. Without `rereads`, a copy that it has is good enough.
- */
+/* Refreshes this node's copy of the \Recent marker. Without `rereads`, a copy that the node already
+ * has is kept. */
 MUST_CHECK struct error *access_load_recent(struct op *op, struct principal who,
 	const struct access_mailbox *mailbox, uint32_t uidnext, bool rereads);
 
-/* The lowest UID that no session has claimed, by this node's copy. With `claims`, and unless the
- * mailbox is open read-only, the snapshot's messages are recent to nobody else from now on. */
+/* Returns the lowest UID that no session has claimed, according to this node's copy of the marker.
+ * With `claims`, and unless the mailbox is open read-only, the snapshot's messages are no longer
+ * recent to any other session. */
 uint32_t access_take_recent(struct principal who, const struct access_mailbox *mailbox,
 	const struct snapshot *snapshot, bool claims);
 

@@ -74,7 +74,8 @@ static struct error *unknown(struct op *op, struct slice name)
 	return op_fail(op, ERR_INVALID, is_group_name(name) ? "Unknown group" : "Unknown user");
 }
 
-/* ERR_NOT_FOUND leaves it open whether this is a user whose address begins with "$". */
+/* Finds the group that "$name" refers to. After ERR_NOT_FOUND, the name may still be that of a user
+ * whose address begins with "$". */
 static struct error *find_group(struct op *op, struct principal who, struct account_id owner,
 	struct slice name, struct group *ret_group)
 {
@@ -180,7 +181,7 @@ static struct error *resolve_allowed(struct op *op, struct principal who, struct
 	struct acl_entry *ret_entry)
 {
 	TRY(resolve(op, who, owner, status, grantee, is_removal, ret_entry));
-	/* The reply does not tell whether the other domain has such a user. */
+	/* The error must not reveal whether the other domain has such a user. */
 	bool is_barred;
 	TRY(access_is_barred(op, who, owner, ret_entry->name, &is_barred));
 	bool is_listed = false;

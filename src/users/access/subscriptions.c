@@ -1,6 +1,7 @@
-/* A folder of a wholly shared account is subscribed without a stored subscription, because neither
- * a new folder nor a new member of a group could write one. What is stored is an unsubscription, as
- * the user's private annotation of that folder. */
+/* Lists and changes a user's subscriptions. A folder of a wholly shared account counts as
+ * subscribed without a stored subscription, because neither a new folder nor a new member of a
+ * group could write a subscription. Only an unsubscription is stored, as the user's private
+ * annotation of the folder. */
 
 #include <stdlib.h>
 

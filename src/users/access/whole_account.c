@@ -54,7 +54,8 @@ static struct error *acl_name_of(struct op *op, struct principal owner, struct s
 	return NULL;
 }
 
-/* The grant would pass to the next person who gets that address. */
+/* Refuses an alias that leads to a single user, because the grant would pass to the next person who
+ * gets that address. */
 static struct error *refuse_personal_alias(struct op *op, struct principal owner, struct slice name)
 {
 	struct account_id person = {0};
@@ -67,7 +68,8 @@ static struct error *refuse_personal_alias(struct op *op, struct principal owner
 		SLICE_ARG(name), SLICE_ARG(name));
 }
 
-/* All but INBOX. With `keeps_exceptions`, only those whose entry comes from an earlier grant. */
+/* Sets the grantee's rights on every folder but INBOX. With `keeps_exceptions`, a folder changes
+ * only if its entry comes from an earlier grant of the whole account. */
 static struct error *share_other_folders(struct op *op, struct principal owner, struct slice name,
 	unsigned rights, bool keeps_exceptions)
 {
@@ -90,8 +92,8 @@ static struct error *share_other_folders(struct op *op, struct principal owner, 
 	return NULL;
 }
 
-/* The entry of INBOX marks a grant as made, so an interrupted one is repeated whole. The last pass
- * finds the folders that were created before they could inherit it. */
+/* The entry of INBOX marks a grant as complete, so an interrupted grant is repeated from the start.
+ * The last pass finds the folders that were created before they could inherit the entry. */
 static struct error *share_all_folders(
 	struct op *op, struct principal owner, struct slice name, unsigned rights)
 {
@@ -141,7 +143,8 @@ struct error *access_account_rights(
 	return acl_rights(op, inbox.acl, user, ret_rights);
 }
 
-/* A delegate may do only what the owner may, so a disabled owner stops both. */
+/* A delegate may do only what the owner may, so disabling the owner also stops the delegate from
+ * sending. */
 static struct error *sends_as_delegate(struct op *op, struct principal who, struct account_id owner,
 	struct slice address, bool *ret_may)
 {
@@ -155,7 +158,8 @@ struct error *access_may_send_as(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice address, bool *ret_may)
 {
 	const struct principal who = {account, accounts_store(accounts), accounts};
-	/* Reading too, so that a negative entry excludes one member of a group. */
+	/* The read right is required too, so that a negative entry can exclude one member of a
+	 * group. */
 	const unsigned needed = RIGHT_SEND_AS | RIGHT_READ;
 	struct account_id owner = {0};
 	struct slice own;
@@ -173,7 +177,7 @@ struct error *access_may_send_as(struct op *op, struct accounts *accounts,
 		TRY(sends_as_delegate(op, who, owner, address, &is_granted));
 	if (!is_granted)
 		return NULL;
-	/* A disabled user sends for nobody. */
+	/* A disabled user may not send for another account. */
 	TRY(account_address(op, accounts, account, &own));
 	bool is_foreign;
 	TRY(tenants_differ(op, accounts, own, address, &is_foreign));

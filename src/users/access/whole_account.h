@@ -1,30 +1,32 @@
 #pragma once
 
 /* Shares all present and future folders of an account, such as info@, with a user or a group. The
- * grant is an ordinary entry in each folder's ACL, and that of INBOX stands for the account. So
- * backups, failovers, renames and undo need to know nothing of it. Any thread. */
+ * grant is an ordinary entry in each folder's ACL, and the entry of INBOX stands for the account.
+ * So backups, failovers, renames and undo need no special handling for such grants. Any thread. */
 
 #include "users/access/sharing.h"
 
-/* "read", "write" or "full"; anything else reads. */
+/* Returns the rights of the level "read", "write" or "full". Any other level means "read". */
 unsigned access_level_rights(struct slice level);
-/* One of these, "other" or "denied". */
+/* Returns the level of an entry: "read", "write", "full", "other" or "denied". */
 const char *access_level_of(const struct acl_entry *entry);
 
-/* `grantee` is a user or a group. No rights revoke. After an error, repeat the call. */
+/* Grants the whole account to `grantee`, a user or a group. If `rights` is 0, the grant is revoked.
+ * After an error, repeat the call. */
 MUST_CHECK struct error *access_share_account(
 	struct op *op, struct principal owner, struct slice grantee, unsigned rights);
 
-/* The rights on another account's INBOX. None if it has been removed. */
+/* Returns the principal's rights on another account's INBOX, or 0 if the account has been
+ * removed. */
 MUST_CHECK struct error *access_account_rights(
 	struct op *op, struct principal who, struct account_id owner, unsigned *ret_rights);
 
-/* The stored subscriptions, and the folders of wholly shared accounts that the user has not
- * unsubscribed from. Ascending, in the operation's arena. */
+/* Lists the stored subscriptions, and the folders of wholly shared accounts that the user has not
+ * unsubscribed from. The names are in ascending order, in the operation's arena. */
 MUST_CHECK struct error *access_subscriptions(
 	struct op *op, struct principal who, struct slice **ret_names, size_t *ret_count);
 
-/* The same, but of the wholly shared accounts only `owner`'s counts. */
+/* Like access_subscriptions(), but includes no wholly shared account other than `owner`. */
 MUST_CHECK struct error *access_subscriptions_in(struct op *op, struct principal who,
 	struct account_id owner, struct slice **ret_names, size_t *ret_count);
 

@@ -1,3 +1,6 @@
+/* Passes logins to the recorder, about once an hour for each credential and protocol, and lists the
+ * stored rows. */
+
 #include "users/activity/last_login.h"
 
 #include <stdatomic.h>
@@ -10,7 +13,8 @@
 #define RECENT_SLOTS 16384
 #define LOGINS_MAX 1000
 
-/* Hashes of a row's key and the hour in which it was written. A collision costs another write. */
+/* Each slot holds a hash of a row's key and of the hour in which the row was written. A collision
+ * only costs another write. */
 static _Atomic uint64_t recent[RECENT_SLOTS];
 
 void last_login_record(struct arena *arena, struct account_id account, struct uuid credential,

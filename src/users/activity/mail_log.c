@@ -20,10 +20,11 @@
 #define TEXT_MAX 320
 #define FIELD_READ_MAX 2000
 
-/* For one node and one hour. They bound a partition, and what strangers can make us store. */
+/* These limits apply to each node and hour. They bound the size of a partition, and the amount that
+ * outside senders can make the server store. */
 #define EVENTS_MAX 100000
 #define REFUSALS_MAX 5000
-/* Senders are counted by a hash, so that their number takes no memory. */
+/* Senders are counted in slots chosen by a hash, so that more senders take no more memory. */
 #define SENDER_SLOTS 16384
 
 #define SCAN_PAGE 500
@@ -120,7 +121,7 @@ static bool take_room(uint64_t *all, uint16_t *own, uint64_t most)
 }
 static_assert(EVENTS_MAX / 2 < UINT16_MAX, "a sender's count fits");
 
-/* False: the hour has no room for the event. */
+/* Counts an event. Returns false if the hour has no room to log the event. */
 static bool count_event(struct arena *arena, uint32_t hour, const struct mail_event *event)
 {
 	const enum mail_outcome outcome = event->outcome;
@@ -188,11 +189,11 @@ void mail_log_add(struct arena *arena, struct mail_event event)
 
 /* ---- Reading ---- */
 
-/* It replaces an erased event, because a delete would count towards Cassandra's tombstone limit.
- * Readers skip an outcome that they do not know. */
+/* This value overwrites an erased event, because a delete would count towards Cassandra's tombstone
+ * limit. Readers skip an outcome that they do not know. */
 static const struct mail_event erased_event = {.outcome = UINT8_MAX};
 
-/* It sorts before every id of that millisecond. */
+/* Returns a position that sorts before every id of the given millisecond. */
 static struct uuid position_at(uint64_t at_us)
 {
 	struct uuid position = {0};
@@ -208,7 +209,7 @@ static uint64_t hour_before(struct uuid position)
 	return (at_us - uuid_equal(position, position_at(at_us))) / US_PER_HOUR;
 }
 
-/* Moves the position past one page. *inout_budget becomes 0 if the visitor has had enough. */
+/* Moves the position past one page. *inout_budget becomes 0 if the visitor ends the search. */
 static struct error *search_page(struct op *op, struct engine *engine, struct mail_search *search,
 	struct uuid oldest, size_t *inout_budget)
 {

@@ -1,4 +1,4 @@
-/* Implements activity/recorder.h with one thread. */
+/* The recorder gathers rows in a buffer, which one background thread writes in batches. */
 
 #include "storage/engine/rows.h"
 #include "base/background.h"
@@ -74,7 +74,8 @@ void recorder_put(
 	buf_u64(pending, recorder.version);
 }
 
-/* After a failure the rest is dropped too, so that a store that is down delays no stop. */
+/* After a failed write the remaining rows are dropped too, so that an unavailable store does not
+ * delay shutdown. */
 static void write_rows(struct slice bytes)
 {
 	AUTO_OP(op, "activity");
@@ -98,7 +99,7 @@ static void write_rows(struct slice bytes)
 	health_record(&write_health, &op, err);
 }
 
-/* Empty when it is time to stop. */
+/* Waits for rows and takes all of them. An empty result tells the thread to stop. */
 static struct buf take_pending(void)
 {
 	AUTO_LOCK(&recorder.lock);

@@ -11,17 +11,19 @@
 #define PIECE KIB(16)
 #define SOURCE_MAX 100
 #define DETAIL_MAX 200
-/* Sums of such counts cannot overflow. */
+/* Counts are limited to this value, so that their sums cannot overflow. */
 #define COUNT_MAX UINT64_C(1000000000)
 
-/* The other methods of zip let the file choose how much memory they take. */
+/* Only these two zip methods are accepted, because the others let the file choose how much memory
+ * unpacking takes. */
 static bool is_stored_or_deflated(struct archive *archive)
 {
 	const char *format = archive_format_name(archive);
 	return strstr(format, "(deflation)") || strstr(format, "(uncompressed)");
 }
 
-/* Both stop soon after REPORT_BYTES_MAX, and return whether they have reached the end. */
+/* This function and gunzip() stop soon after REPORT_BYTES_MAX, and return whether they have reached
+ * the end of the file. */
 static bool unzip_first_file(struct slice bytes, struct buf *out)
 {
 	struct archive *archive = archive_read_new();
@@ -38,7 +40,8 @@ static bool unzip_first_file(struct slice bytes, struct buf *out)
 	return len == 0;
 }
 
-/* libarchive would also unpack gzip within gzip, which can work for hours without any output. */
+/* zlib is called directly because libarchive would also unpack gzip within gzip, which can run for
+ * hours without any output. */
 static bool gunzip(struct slice bytes, struct buf *out)
 {
 	z_stream stream = {.next_in = (const Bytef *)bytes.ptr, .avail_in = (uInt)bytes.len};

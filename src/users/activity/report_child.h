@@ -1,7 +1,7 @@
 #pragma once
 
-/* Parses a stranger's report in a child process, so that a flaw in an archive, XML or JSON library
- * reaches no mail and no key. Any thread. */
+/* Parses an untrusted report in a child process, so that a flaw in an archive, XML or JSON library
+ * exposes no mail and no key. Any thread. */
 
 #include "users/activity/report.h"
 

@@ -12,7 +12,7 @@ enum value {
 	REPORT_ID,
 	BEGIN,
 	DOMAIN,
-	/* Of one record. */
+	/* The remaining values belong to the current record. */
 	SOURCE,
 	COUNT,
 	ALIGNED_DKIM,
@@ -126,7 +126,8 @@ static void take_text(void *context, const char *text, int len)
 	buf_append(&p->text, slice_range(slice_of(text, (size_t)len), 0, TEXT_MAX - p->text.len));
 }
 
-/* It could declare entities that expand without bounds. */
+/* A document type declaration is refused, because it could declare entities that expand without
+ * bounds. */
 static void refuse_doctype(void *context, const char *name, const char *system_id,
 	const char *public_id, int has_subset)
 {

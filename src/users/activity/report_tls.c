@@ -20,7 +20,7 @@ static uint64_t count_of(const json_t *object, const char *name)
 	return count > 0 ? (uint64_t)count : 0;
 }
 
-/* Only the day matters. 0: it is no date. */
+/* Returns the start of the date's day in seconds, or 0 if the text is not a date. */
 static uint64_t seconds_of(struct op *op, struct slice text)
 {
 	struct tm day = {0};

@@ -1,3 +1,6 @@
+/* Finds DMARC and TLS reports among a message's attachments, records them, and sums up the stored
+ * reports of a domain. */
+
 #include "users/activity/reports.h"
 
 #include <stdlib.h>
@@ -51,7 +54,8 @@ static struct error *take_report(struct op *op, struct slice domain, struct slic
 	struct buf lines = buf_in(arena), name = buf_in(arena);
 	uint8_t hash[SHA256_SIZE];
 	struct error *err = report_parse_in_child(op, bytes, report);
-	/* A stranger's bad report is no fault of the server. */
+	/* An invalid report is the sender's fault, so it does not count against the server's
+	 * health. */
 	if (!err || err->kind == ERR_UNAVAILABLE)
 		health_record(&parser_fails, op, err);
 	TRY(err);

@@ -1,14 +1,15 @@
 #pragma once
 
-/* The DMARC and TLS reports that other servers send about our domains. Any thread. */
+/* Records and summarises the DMARC and TLS reports that other servers send about our domains. Any
+ * thread. */
 
 #include "storage/engine/engine.h"
 #include "storage/schema/activity.h"
 
 bool reports_are_read(void);
 
-/* Records the reports on `domain`, which is normalised, that are attached to a message. It never
- * waits for the store. A report that cannot be used is logged. */
+/* Records the reports that are attached to a message and concern `domain`, which is normalised. The
+ * call never waits for the store. A report that cannot be used is logged. */
 void reports_take(const struct op *cause, struct slice domain, struct slice message);
 
 #define REPORTERS_MAX 10
@@ -16,14 +17,15 @@ void reports_take(const struct op *cause, struct slice domain, struct slice mess
 struct report_total {
 	enum report_kind kind;
 	struct report_line line;
-	/* The first REPORTERS_MAX who have reported it, as they name themselves. */
+	/* The first REPORTERS_MAX reporters of this line, by the names that they give
+	 * themselves. */
 	struct slice *reporters;
 	size_t reporter_count;
 };
 
 struct report_summary {
 	size_t report_count;
-	struct report_total *totals; /* those with most failures first, then those with most mail */
+	struct report_total *totals; /* sorted by most failures, then by most mail */
 	size_t total_count;
 };
 
