@@ -20,8 +20,8 @@
 
 #define SECRET_BYTES 32
 
-/* How long the cached tokens are used, even if the store cannot be read: another node may have
- * revoked one. */
+/* The cached tokens are used no longer than this, even if the store cannot be read, because another
+ * node may have revoked a token. */
 #define FRESH_NS (5 * NS_PER_S)
 /* A token's last use is written at most this often. */
 #define USE_NOTED_EVERY_US (3600 * US_PER_S)
@@ -35,11 +35,11 @@ struct use {
 struct admin_tokens {
 	struct engine *engine;
 	struct mutex lock;
-	/* Under lock */
+	/* `lock` protects the remaining fields. */
 	struct arena arena; /* holds `infos` */
 	struct admin_token_info *infos;
 	size_t count;
-	uint64_t read_ns;     /* 0: never */
+	uint64_t read_ns;     /* 0: the tokens have never been read */
 	uint64_t changes;     /* counts this node's changes */
 	struct hash_map uses; /* id -> struct use */
 };
@@ -211,7 +211,7 @@ static void write_use(struct op *op, struct admin_tokens *tokens, struct uuid id
 		key_id_row(&op->arena, USE_ROW, id),
 		row_encode_in(&op->arena, &admin_token_use_row, &use), now_us);
 	struct error *err = engine_write(tokens->engine, op, rows.items, rows.count, RELAXED);
-	/* The request goes on; the time of the last use is only informative. */
+	/* The request continues, because the time of the last use is only informative. */
 	if (err)
 		log_debug(op, "admin-token-use-not-written", FIELD_ERROR(op, err));
 }

@@ -1,10 +1,10 @@
 #pragma once
 
-/* Tokens for the admin API over HTTP. Each has 256 random bits, and only its hash is stored.
+/* Stores the tokens for the admin API over HTTP. Each token has 256 random bits, and only its hash
+ * is stored.
  *
  * A node caches the tokens for five seconds, so a revocation on another node takes effect within
- * that time. While the store cannot be read, the cache is used for up to five minutes, because an
- * outage is when administration is needed most. Thread-safe. */
+ * that time. After that, no token is accepted until the store can be read. Thread-safe. */
 
 #include "storage/engine/engine.h"
 #include "storage/schema/admin.h"
@@ -17,16 +17,16 @@ struct admin_token_info {
 	uint64_t used_us; /* approximate; 0: no use is known */
 };
 
-/* Borrows the engine. */
+/* The result borrows the engine. */
 struct admin_tokens *admin_tokens_new(struct engine *engine);
 void admin_tokens_free(struct admin_tokens *tokens);
 
-/* Finds the token whose secret followed "Authorization: Bearer". ERR_DENIED: it is unknown or has
- * expired. */
+/* Finds the token whose secret followed "Authorization: Bearer". ERR_DENIED: the token is unknown
+ * or has expired. */
 MUST_CHECK struct error *admin_token_find(struct op *op, struct admin_tokens *tokens,
 	struct slice secret, struct admin_token_info *ret_info);
 
-/* By id. */
+/* Lists the tokens in order of id. */
 MUST_CHECK struct error *admin_token_list(struct op *op, struct admin_tokens *tokens,
 	struct admin_token_info **ret_infos, size_t *ret_count);
 
@@ -34,6 +34,6 @@ MUST_CHECK struct error *admin_token_list(struct op *op, struct admin_tokens *to
 MUST_CHECK struct error *admin_token_create(struct op *op, struct admin_tokens *tokens,
 	struct admin_token *token, struct uuid *ret_id, struct slice *ret_secret);
 
-/* ERR_NOT_FOUND */
+/* ERR_NOT_FOUND: no token has this id. */
 MUST_CHECK struct error *admin_token_revoke(
 	struct op *op, struct admin_tokens *tokens, struct uuid id);

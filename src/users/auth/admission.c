@@ -82,8 +82,8 @@ struct error *admit_identity(struct op *op, const struct sasl_terms *terms,
 	return NULL;
 }
 
-/* The position of the "*" in "user*actor", or name.len. A local part may contain one too, so a
- * user of the whole name comes first. */
+/* Returns the position of the "*" in "user*actor", or name.len. A local part may contain "*" too,
+ * so a user who has the whole name takes precedence. */
 static struct error *find_separator(
 	struct op *op, const struct auth_backend *backend, struct slice name, size_t *ret_position)
 {

@@ -1,3 +1,6 @@
+/* Makes and verifies Argon2 hashes. libsodium computes the hashes of Holdfast's own form, and
+ * libargon2 all others. */
+
 #include "users/auth/argon.h"
 
 #include <pthread.h>
@@ -65,7 +68,8 @@ static bool decode(struct slice text, uint8_t *ret_bytes, size_t size)
 				   BASE64) == 0;
 }
 
-/* Accepts only what prints the same again, and leaves every other spelling to libargon2. */
+/* Accepts only a hash that print() reproduces exactly, and leaves every other spelling to
+ * libargon2. */
 static bool parse(struct arena *arena, struct slice text, struct usual_hash *usual)
 {
 	struct slice rest = text, salt;

@@ -1,8 +1,9 @@
-/* libgsasl runs SCRAM and LOGIN, while PLAIN and the OAuth mechanisms are decoded without it. The
- * library never verifies a plaintext password: its callback only notes that one has arrived, so
- * that the check can be repeated in another lane. For SCRAM, a user without stored keys gets a
- * random key, and the exchange fails at the same point as for a wrong password. A SCRAM proof
- * counts against the same limit on guesses as a password does. */
+/* Runs the server's side of SASL exchanges. libgsasl runs SCRAM and LOGIN, while PLAIN and the
+ * OAuth mechanisms are decoded without it. The library never verifies a plaintext password: its
+ * callback only records that a password has arrived, so that the check can be repeated in another
+ * lane. For SCRAM, a user without stored keys gets a random key, and the exchange fails at the same
+ * point as for a wrong password. A SCRAM proof counts against the same limit on guesses as a
+ * password does. */
 
 #include "users/auth/auth.h"
 
@@ -27,7 +28,7 @@
 #include "net/session/session.h"
 #include "users/auth/login_share.h"
 
-/* What one step may bring; the longest is an OAuth token in base64. */
+/* This is the maximum input of one step. The longest input is an OAuth token in base64. */
 #define INPUT_MAX KIB(24)
 
 struct sasl_exchange {
@@ -35,18 +36,18 @@ struct sasl_exchange {
 	uint8_t binding[64];
 	Gsasl_session *native; /* NULL for the OAuth mechanisms */
 	char *oauth_user;
-	bool is_refused;   /* the OAuth error was sent; any answer ends the exchange */
-	bool has_password; /* the library has read it, and it is still to be checked */
-	struct account_id scram_account; /* whose keys the proof is checked with */
-	char *scram_address;             /* NULL: nobody's */
+	bool is_refused;   /* the OAuth error was sent; any response ends the exchange */
+	bool has_password; /* a password has arrived and is still to be checked */
+	struct account_id scram_account; /* the account whose keys verify the proof */
+	char *scram_address;             /* NULL: the keys belong to no user */
 	struct account_id account;
 	bool has_account;
 	/* The mechanism is done; the client must confirm with an empty response. */
 	bool is_last_word;
 	bool began;
-	const struct mechanism *mechanism; /* static */
+	const struct mechanism *mechanism; /* points into `mechanisms` */
 
-	/* Valid during a step. */
+	/* The next two fields are valid only during a step. */
 	struct op *op;
 	struct error *error; /* a store error that occurred in a callback of the library */
 };
@@ -126,7 +127,8 @@ static bool is_scram_key(Gsasl_property property)
 static int answer_library(Gsasl *context, Gsasl_session *native, Gsasl_property property)
 {
 	struct sasl_exchange *exchange = gsasl_session_hook_get(native);
-	/* It is checked outside the library, because the check may move to another lane. */
+	/* The password is checked outside the library, because the check may move to another
+	 * lane. */
 	if (property == GSASL_VALIDATE_SIMPLE) {
 		exchange->has_password = true;
 		return GSASL_OK;
@@ -145,7 +147,7 @@ static int answer_library(Gsasl *context, Gsasl_session *native, Gsasl_property 
 struct mechanism {
 	struct slice name;
 	bool asks_name; /* the first challenge only asks for the name */
-	/* For the mechanisms that the library lacks: */
+	/* The remaining fields are for the OAuth mechanisms, which libgsasl lacks. */
 	bool (*parse_oauth)(
 		struct arena *arena, struct slice input, struct oauth_message *ret_message);
 	const char *invalid_status, *scope_status;
@@ -299,7 +301,8 @@ static struct error *finish_scram(
 	return NULL;
 }
 
-/* A SCRAM proof is a guess too. False: the client must not learn whether it was right. */
+/* A SCRAM proof counts as a password guess. Returns false if a limit on guesses is reached; the
+ * client must then not learn whether the proof was right. */
 static bool admit_proof(struct op *op, const struct sasl_exchange *exchange, bool is_right)
 {
 	const struct sasl_terms *terms = &exchange->terms;
@@ -360,8 +363,8 @@ static struct error *step_oauth(struct op *op, struct sasl_exchange *exchange, s
 	return NULL;
 }
 
-/* RFC 4616. The library's PLAIN passes on the password only after SASLprep, but imported hashes,
- * LDAP and the old server need what was typed. */
+/* Decodes PLAIN (RFC 4616). libgsasl passes on the password only after SASLprep, but imported
+ * hashes, LDAP and the old server need the password as it was typed. */
 static struct error *step_plain(struct op *op, struct sasl_exchange *exchange, struct slice input,
 	enum sasl_outcome *ret_outcome)
 {

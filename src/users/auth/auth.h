@@ -15,7 +15,7 @@ struct sasl_terms {
 	const struct auth_backend *backend;
 	bool is_private;              /* TLS or loopback, so plaintext passwords are allowed */
 	struct slice channel_binding; /* tls-exporter, or empty */
-	struct session *session;      /* learns who acts for its user; may be NULL */
+	struct session *session;      /* is told of a login as another user; may be NULL */
 	bool may_hash;                /* for sasl_login: the caller runs in LANE_AUTH */
 };
 
@@ -41,23 +41,25 @@ MUST_CHECK struct error *sasl_begin(struct op *op, const struct sasl_terms *term
 	struct slice mechanism, struct sasl_exchange **ret_exchange);
 void sasl_free(struct sasl_exchange *exchange);
 
-/* Input and output in base64, as the protocols carry them. An initial response of "=" is an empty
- * one; an empty first input asks for the first challenge. An error means that the store could not
- * be asked; the exchange is over then, as after any outcome but SASL_CONTINUE and SASL_NEEDS_HASH.
- */
+/* Runs one step of the exchange. Input and output are in base64, as the protocols carry them. An
+ * initial response of "=" is an empty response; an empty first input asks for the first challenge.
+ * An error means that the store could not be read. The exchange ends with an error, and with any
+ * outcome but SASL_CONTINUE and SASL_NEEDS_HASH. */
 MUST_CHECK struct error *sasl_step(struct op *op, struct sasl_exchange *exchange,
 	struct slice input, struct slice *ret_output, enum sasl_outcome *ret_outcome);
 
-/* After SASL_SIGNED_IN. With an authorization identity it is that user's. */
+/* Returns the session's account after SASL_SIGNED_IN. If the client gave an authorization identity,
+ * the account belongs to that identity. */
 struct account_id sasl_account(const struct sasl_exchange *exchange);
 
-/* For the log, until sasl_free. The name as the client or its token gave it; empty while it has
- * given none. */
+/* These two results are for the log, and are valid until sasl_free(). The user name is as the
+ * client or its token gave it, and is empty until then. */
 struct slice sasl_mechanism(const struct sasl_exchange *exchange);
 struct slice sasl_user_name(const struct sasl_exchange *exchange);
 
-/* Name and password by themselves (POP3 USER and PASS, IMAP LOGIN): SASL_SIGNED_IN, SASL_WRONG,
- * SASL_LIMITED or, without terms->may_hash, SASL_NEEDS_HASH. The name may be "user*actor". */
+/* Logs in with a name and a password outside SASL (POP3 USER and PASS, IMAP LOGIN). The outcome is
+ * SASL_SIGNED_IN, SASL_WRONG, SASL_LIMITED or, without terms->may_hash, SASL_NEEDS_HASH. The name
+ * may be "user*actor". */
 MUST_CHECK struct error *sasl_login(struct op *op, const struct sasl_terms *terms,
 	struct slice user_name, struct slice password, struct account_id *ret_account,
 	enum sasl_outcome *ret_outcome);

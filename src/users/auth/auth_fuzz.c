@@ -1,3 +1,5 @@
+/* Fuzzes SASL exchanges against a backend with fixed users. */
+
 #include <assert.h>
 
 #include "users/auth/auth.h"

@@ -23,13 +23,14 @@ enum credential_kind {
 struct auth_identity {
 	struct account_id account;
 	struct slice address; /* in the operation's arena */
-	/* Names the password or token. A new password has another. */
+	/* Identifies the password or token. A new password has a different id. */
 	struct uuid credential;
 	struct slice credential_name; /* of an app password or token; in the arena */
 	uint64_t expires_us;          /* of the credential; 0: never */
 	bool is_by_former_address;    /* the name that was given is from before a rename */
-	bool is_password_undated;     /* LDAP does not date the password, so a new one has the same
-				   `credential` */
+	/* LDAP does not date the password, so `credential` stays the same when the password
+	 * changes. */
+	bool is_password_undated;
 	enum credential_kind kind;
 	uint8_t protocols; /* as in struct user_token */
 };
@@ -48,7 +49,8 @@ struct auth_backend {
 	struct error *(*verify)(struct op *op, const struct auth_backend *backend,
 		struct slice name, struct slice password, struct auth_identity *ret_identity,
 		bool *ret_is_valid);
-	/* The identity that the right password would give, without the cost of checking one. */
+	/* Finds the identity that the right password would give, without the cost of checking a
+	 * password. */
 	struct error *(*find_identity)(struct op *op, const struct auth_backend *backend,
 		struct slice name, struct auth_identity *ret_identity, bool *ret_may_log_in);
 	/* Optional: SCRAM is not offered if this is NULL. A name without keys still gets a stable
@@ -56,11 +58,11 @@ struct auth_backend {
 	struct error *(*find_scram_keys)(struct op *op, const struct auth_backend *backend,
 		struct slice name, struct scram_keys *ret_keys);
 
-	/* What runtime/logins.c adds for the front ends. Each may be NULL. */
+	/* runtime/logins.c sets the remaining fields for the front ends. Each may be NULL. */
 	struct accounts *accounts; /* stores app passwords and delegations */
 	struct login_cache *cache;
 	struct oidc *oidc;
-	/* The administrator's rules for logins. An error is a temporary failure. */
+	/* Applies the administrator's rules for logins. An error is a temporary failure. */
 	struct error *(*ask_rules)(struct op *op, struct rules *rules,
 		const struct login_facts *facts, bool *ret_allows);
 	struct rules *rules;

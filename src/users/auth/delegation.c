@@ -85,7 +85,8 @@ struct error *delegation_list(struct op *op, struct accounts *accounts, struct a
 	return NULL;
 }
 
-/* A delegate whose account cannot be read goes by its id. */
+/* Records the change in the owner's journal. A delegate whose account cannot be read is named by
+ * its id. */
 static void note_change(struct op *op, struct accounts *accounts, struct account_id owner,
 	const char *verb, struct account_id delegate)
 {
@@ -131,7 +132,8 @@ struct error *delegation_revoke(struct op *op, struct accounts *accounts, struct
 	bool found;
 	TRY(delegation_index_set(op, accounts, owner, delegate, false));
 
-	/* JMAP goes by the index, so a failure from here on leaves it revoked in part. */
+	/* JMAP relies on the index, so a failure from here on leaves the delegation partly
+	 * revoked. */
 	TRY(error_reclassify(rows_find_to_delete(engine_of(accounts), op, &delegation_table,
 				     ID_SLICE(owner), key_of(op, delegate), &found, &row),
 		ERR_UNCERTAIN));

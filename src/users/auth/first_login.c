@@ -1,4 +1,5 @@
-/* Implements first_login.h. */
+/* Creates a user at the first OpenID Connect login, unless the address is in use or carries
+ * rights. */
 
 #include "users/auth/first_login.h"
 

@@ -4,7 +4,7 @@
 
 #include "users/directory/account.h"
 
-/* The user gets no password. It does nothing if the address is or was anybody's, or carries rights.
- */
+/* Creates the user, without a password. Nothing is created if the address is or was in use, or
+ * carries rights. */
 MUST_CHECK struct error *first_login_create_user(
 	struct op *op, struct accounts *accounts, struct slice name);

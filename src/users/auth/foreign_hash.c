@@ -1,8 +1,9 @@
-/* Each scheme is a row of a table, with one function that validates a hash and one that checks a
- * password against it. A hash names its own cost, and anyone can cause a check by trying to log in.
- * So validation also limits the rounds and the memory. It runs when the hash is imported, and a
- * check relies on that. Only the cost of SHA-crypt is limited again at the check, because it grows
- * with the length of the password. */
+/* Validates and checks password hashes that were imported from other servers. Each scheme is a row
+ * of a table, with one function that validates a hash and one that checks a password against it. A
+ * hash names its own cost, and anyone can cause a check by trying to log in, so validation also
+ * limits the rounds and the memory. Validation runs when the hash is imported, and a check relies
+ * on it. Only the cost of SHA-crypt is limited again at the check, because that cost grows with the
+ * length of the password. */
 
 #include "users/auth/foreign_hash.h"
 
@@ -37,7 +38,7 @@ struct scheme {
 	struct error *(*check)(struct op *op, const struct scheme *scheme, struct slice text,
 		struct slice password, bool *ret_matches);
 	const EVP_MD *(*digest)(void);
-	bool is_salted; /* the digest */
+	bool is_salted; /* applies to the digest schemes */
 	bool is_hex;
 };
 
@@ -75,7 +76,7 @@ static const char *md5_fault(struct slice settings)
 	return is_salt(settings, 8) ? NULL : malformed;
 }
 
-/* "salt", or "rounds=5000$salt". */
+/* SHA-crypt's parameters have the form "salt" or "rounds=5000$salt". */
 static const char *sha_fault(struct slice settings)
 {
 	uint64_t rounds = 5000;
@@ -109,7 +110,8 @@ static const char *scrypt_memory_fault(uint64_t log2, uint64_t size, uint64_t la
 		       : NULL;
 }
 
-/* "j9T$salt": the only form that crypt_gensalt(3) writes. */
+/* yescrypt's parameters must have the form "j9T$salt", the only form that crypt_gensalt(3)
+ * writes. */
 static const char *yescrypt_fault(struct slice settings)
 {
 	struct slice salt = slice_from(settings, 4);
@@ -129,7 +131,7 @@ static uint64_t scrypt_number(struct slice digits)
 	return number;
 }
 
-/* "CU..../....salt" */
+/* scrypt's parameters have the form "CU..../....salt". */
 static const char *scrypt_fault(struct slice settings)
 {
 	if (settings.len < 12 || !has_crypt_digits(settings))
@@ -220,7 +222,7 @@ static bool is_bare_base64(struct slice text)
 	return text.len % 4 != 1 && ascii_all_alnum_or(text, "+/");
 }
 
-/* "$argon2id$v=19$m=65536,t=3,p=1$salt$hash" */
+/* An Argon2 hash has the form "$argon2id$v=19$m=65536,t=3,p=1$salt$hash". */
 static const char *argon_fault(struct op *op, const struct scheme *scheme, struct slice text)
 {
 	uint64_t version, memory_kib, passes, lanes;
@@ -303,7 +305,7 @@ static struct error *digest_check(struct op *op, const struct scheme *scheme, st
 	return NULL;
 }
 
-/* "$1$salt$5000$", and the key in hex or base64 */
+/* A PBKDF2 hash has the form "$1$salt$5000$", followed by the key in hex or base64. */
 static bool pbkdf2_parse(struct op *op, const struct scheme *scheme, struct slice text,
 	struct slice *ret_salt, uint64_t *ret_rounds, struct slice *ret_key)
 {
@@ -410,7 +412,7 @@ static bool find_scheme(struct slice name, struct scheme *ret_scheme)
 	return false;
 }
 
-/* Splits "{SCHEME}text". False: it has no such form. */
+/* Splits "{SCHEME}text". Returns false if the hash does not have that form. */
 static bool split(struct slice hash, struct slice *ret_name, struct slice *ret_text)
 {
 	size_t end = slice_find_char(hash, '}');

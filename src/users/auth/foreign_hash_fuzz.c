@@ -1,3 +1,5 @@
+/* Fuzzes the parser and the checks of imported password hashes. */
+
 #include <assert.h>
 
 #include "users/auth/foreign_hash.h"

@@ -1,4 +1,4 @@
-/* Leaky buckets of wrong passwords, in a table of fixed size. */
+/* Counts wrong passwords in leaky buckets, which are kept in a table of fixed size. */
 
 #include "users/auth/guess_limit.h"
 
@@ -29,8 +29,8 @@ METRIC_COUNTER(refusals, "auth_limited_total",
 
 struct bucket {
 	uint64_t key;
-	uint64_t empty_ns; /* when it has forgotten every failure */
-			   /* Only for PER_NAME. */
+	uint64_t empty_ns; /* when the bucket will have forgotten every failure */
+			   /* The remaining fields are used only for PER_NAME. */
 	uint64_t user;
 	uint8_t network[16];
 	uint32_t guesses[GUESSES_KEPT]; /* keyed hashes, too short to identify a password */
@@ -38,16 +38,16 @@ struct bucket {
 
 struct limit {
 	uint64_t key;
-	uint64_t failures; /* 0: none applies */
+	uint64_t failures; /* 0: no limit applies */
 };
 
 enum { PER_NAME, PER_ADDRESS, PER_USER, LIMIT_COUNT };
 static const char *const setting_names[] = {
 	"auth.failures_per_name", "auth.failures_per_address", "auth.failures_per_user"};
 
-/* Who is guessed at, and from where. */
+/* The user and the client address of a login attempt, with the limits that apply. */
 struct attempt {
-	struct account_id account; /* nil: the name is nobody's */
+	struct account_id account; /* nil: no user has the name */
 	uint64_t user;
 	struct peer_address peer;
 	struct limit limits[LIMIT_COUNT];
@@ -77,15 +77,15 @@ static uint64_t hash_of(struct slice first, struct slice second)
 	return number;
 }
 
-/* The limits then apply as to a stranger. */
+/* A failed lookup is only logged. The limits then apply as they do to an unknown user or client. */
 static void log_failure(struct op *op, const struct error *err)
 {
 	if (err && err->kind != ERR_NOT_FOUND && !op->has_to_wait)
 		log_info(op, "login-limit-lookup-failed", FIELD_ERROR(op, err));
 }
 
-/* All names of a user share their buckets. The keys depend on the stored password, so a new one
- * lifts the locks on every node. */
+/* All login names of a user share the same buckets. The keys depend on the stored password, so a
+ * new password lifts the locks on every node. */
 static struct attempt attempt_at(
 	struct op *op, const struct auth_backend *backend, struct slice name)
 {
@@ -99,8 +99,9 @@ static struct attempt attempt_at(
 	return (struct attempt){login.account, hash_of(ID_SLICE(login.account), login.password)};
 }
 
-/* A user's own devices neither suffer from the failures of others nor add to them. Anyone can be
- * behind a webmail host, so a login there widens nothing. */
+/* A user's known clients are neither locked by the failures of other clients nor add to those
+ * counts. Anyone can be behind a webmail host, so a login from such a host does not raise its
+ * limit. */
 static void choose_limits(struct attempt *attempt)
 {
 	struct slice network = slice_of(attempt->peer.key, sizeof(attempt->peer.key));
@@ -118,7 +119,7 @@ static void choose_limits(struct attempt *attempt)
 		(struct limit){attempt->user, is_apart ? 0 : login_config.failures_per_user};
 }
 
-/* False: no limit applies. */
+/* Describes the attempt. Returns false if no limit applies. */
 static bool describe(struct op *op, const struct auth_backend *backend, struct guesser who,
 	struct attempt *ret_attempt)
 {
@@ -133,7 +134,8 @@ static bool describe(struct op *op, const struct auth_backend *backend, struct g
 	return true;
 }
 
-/* Only failures pay for this read. An unknown name does too, so that it takes the same time. */
+/* Loads the user's known clients. Only a failed login causes this read. An unknown name causes it
+ * too, so that timing does not reveal which users exist. */
 static void recall_logins(
 	struct op *op, const struct auth_backend *backend, struct attempt *attempt)
 {
@@ -142,7 +144,7 @@ static void recall_logins(
 	choose_limits(attempt);
 }
 
-/* Under the lock: the key's bucket, or else the emptiest of its set. */
+/* Returns the key's bucket, or else the emptiest bucket of its set. The caller holds the lock. */
 static struct bucket *place_of(uint64_t key)
 {
 	struct bucket *set = buckets[key % SETS], *emptiest = set;
@@ -161,7 +163,8 @@ static uint64_t step_ns(struct limit limit)
 	return login_config.failure_window_ms * NS_PER_MS / limit.failures;
 }
 
-/* Under the lock. 0: the limit is not reached. */
+/* Returns how long the limit still blocks logins, or 0 if the limit is not reached. The caller
+ * holds the lock. */
 static uint64_t wait_ns(struct limit limit)
 {
 	const struct bucket *bucket = place_of(limit.key);
@@ -171,7 +174,7 @@ static uint64_t wait_ns(struct limit limit)
 	return bucket->empty_ns - MIN_OF(bucket->empty_ns, full_ns);
 }
 
-/* The first limit that is reached; without one, `setting` is NULL. */
+/* Returns the first limit that is reached. If no limit is reached, `setting` is NULL. */
 static struct login_lock lock_of(const struct attempt *attempt)
 {
 	AUTO_LOCK(&lock);
@@ -183,7 +186,7 @@ static struct login_lock lock_of(const struct attempt *attempt)
 	return (struct login_lock){0};
 }
 
-/* Under the lock. */
+/* The caller holds the lock. */
 static struct bucket *take_bucket(const struct attempt *attempt, size_t kind)
 {
 	uint64_t key = attempt->limits[kind].key;
@@ -204,14 +207,16 @@ bool guess_is_allowed(struct op *op, const struct auth_backend *backend, struct 
 	if (!lock_of(&attempt).setting)
 		return true;
 	metric_add(&refusals, 1);
-	/* The helpdesk must also see a user who is kept out by the failures of others. */
+	/* The bucket lets the helpdesk also see a user who is locked out by the failures of other
+	 * clients. */
 	AUTO_LOCK(&lock);
 	if (!ID_IS_NIL(attempt.account))
 		take_bucket(&attempt, PER_NAME);
 	return false;
 }
 
-/* False: it is a repetition. `guess` is 0 if it is unknown. */
+/* Counts a failure, or returns false if the guess repeats a recent guess. `guess` is 0 if the
+ * password is unknown. */
 static bool count_failure(const struct attempt *attempt, uint32_t guess)
 {
 	AUTO_LOCK(&lock);
@@ -269,7 +274,7 @@ static void peer_of(const struct bucket *bucket, struct peer_address *ret_peer)
 {
 	struct sockaddr_in6 address = {.sin6_family = AF_INET6};
 	memcpy(&address.sin6_addr, bucket->network, sizeof(bucket->network));
-	/* That is what the /64 leaves of ::1. */
+	/* Masking ::1 to its /64 gives the unspecified address. */
 	if (IN6_IS_ADDR_UNSPECIFIED(&address.sin6_addr))
 		address.sin6_addr = in6addr_loopback;
 	peer_address_from((const struct sockaddr *)&address, ret_peer);
@@ -290,7 +295,8 @@ size_t guess_list_locks(struct op *op, const struct auth_backend *backend, struc
 		choose_limits(&attempt);
 		attempt.limits[PER_USER].failures = 0;
 		locks[count] = lock_of(&attempt);
-		/* An address that has become known leaves its first bucket behind. */
+		/* A client that has become known uses a new bucket, so its earlier bucket is
+		 * skipped. */
 		if (locks[count].setting && tried[i].key == attempt.limits[PER_NAME].key)
 			locks[count++].client = arena_printf(&op->arena, "%s", attempt.peer.text);
 	}

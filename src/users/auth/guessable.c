@@ -9,10 +9,12 @@
 
 /* This is log2(10^8), from which zxcvbn calls a password safe against online guessing. */
 #define BITS_MIN 26.6
-/* The library's time grows faster than the length, and so many bytes decide the matter. */
+/* zxcvbn's running time grows faster than the password's length, and this many bytes are enough for
+ * a verdict. */
 #define JUDGED_BYTES_MAX 100
 
-/* The address, its two halves and each of its words, ended by NULL. */
+/* Returns the address, its local part, its domain and each of its words, as a NULL-terminated
+ * array. */
 static const char **words_of(struct arena *arena, struct slice address)
 {
 	const char **words = ARENA_ARRAY(arena, const char *, address.len + 5), **next = words;

@@ -4,5 +4,6 @@
 
 #include "base/op.h"
 
-/* Would it be among the first 100 million guesses of an attacker who knows the user's address? */
+/* Returns whether the password would be among the first 100 million guesses of an attacker who
+ * knows the user's address. */
 bool password_is_guessable(struct op *op, struct slice password, struct slice address);

@@ -1,3 +1,5 @@
+/* Parses and checks Apache James's password hashes: PBKDF2 and plain digests. */
+
 #include "users/auth/james_hash.h"
 
 #include <openssl/crypto.h>
@@ -5,7 +7,7 @@
 
 #include "format/text/encoding.h"
 
-/* Rounds times the blocks of the key, which keeps one check below about a second. */
+/* This limit on rounds times key blocks keeps one check below about a second. */
 #define WORK_MAX 2000000
 #define KEY_BYTES_MIN 16
 #define KEY_BYTES_MAX 128
@@ -17,7 +19,8 @@ struct james_hash {
 	struct slice salt, value;
 };
 
-/* "PBKDF2" or "PBKDF2-SHA512", then optionally "-ROUNDS" and "-BITS"; or a digest's name. */
+/* The algorithm is either a digest's name, or "PBKDF2" or "PBKDF2-SHA512", optionally followed by
+ * "-ROUNDS" and "-BITS". */
 static bool parse_algorithm(struct arena *arena, struct slice name, struct james_hash *hash)
 {
 	if (!slice_starts_with(name, SLICE("PBKDF2"))) {
@@ -80,7 +83,7 @@ const char *james_hash_fault(struct op *op, struct slice text)
 	return parse(&op->arena, text, &(struct james_hash){0});
 }
 
-/* As Java converts UTF-8 text to ISO 8859-1, with '?' for a character that it lacks. */
+/* Converts UTF-8 text to ISO 8859-1 as Java does, with '?' for a character outside that set. */
 static void append_latin1(struct buf *out, struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++) {

@@ -1,11 +1,11 @@
 #pragma once
 
-/* Apache James's password hashes, as "ALGORITHM$NAME$VALUE": the three columns of its table of
- * users. The name is the salt. */
+/* Checks Apache James's password hashes, given as "ALGORITHM$NAME$VALUE": the three columns of
+ * James's table of users. The name is the salt. */
 
 #include "base/op.h"
 
-/* NULL, or why the text cannot be used. */
+/* Returns the reason why the hash cannot be used, or NULL. */
 const char *james_hash_fault(struct op *op, struct slice text);
 
 MUST_CHECK struct error *james_hash_check(

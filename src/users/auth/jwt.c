@@ -12,7 +12,7 @@
 #include "format/text/base64url.h"
 
 #define KEYS_MAX 64
-/* 2048 and 16384 bits, in base64. */
+/* These are the base64 lengths of an RSA modulus of 2048 and of 16384 bits. */
 #define MODULUS_MIN 342
 #define MODULUS_MAX 2731
 
@@ -62,7 +62,7 @@ bool jwt_algorithm_is_supported(struct slice name)
 	return find_algorithm(name) != NULL;
 }
 
-/* cjose aborts on misplaced padding, so it gets only what passes here. */
+/* cjose aborts on misplaced padding, so it is given only text that passes this check. */
 static bool is_base64url(struct slice text)
 {
 	return text.len && text.len % 4 != 1 && ascii_all_alnum_or(text, "-_");
@@ -101,7 +101,8 @@ void jwt_done(struct jwt *jwt)
 	json_decref(jwt->claims);
 }
 
-/* Without the padding that some providers add. Empty: it is missing or malformed. */
+/* Returns a key's parameter without the padding that some providers add. The result is empty if the
+ * parameter is missing or malformed. */
 static struct slice parameter(const json_t *key, const char *name)
 {
 	struct slice text = member(key, name);
@@ -110,7 +111,7 @@ static struct slice parameter(const json_t *key, const char *name)
 	return is_base64url(text) ? text : SLICE_NONE;
 }
 
-/* Only the public parameters, and only if all are there. */
+/* Returns the key's public parameters, or NULL unless all of them are present. */
 static json_t *public_part(const json_t *key)
 {
 	struct slice n = parameter(key, "n"), e = parameter(key, "e");
@@ -128,7 +129,7 @@ static void add_key(struct jwt_keys *keys, const json_t *key)
 {
 	json_auto_t *parameters = member_is_absent_or(key, "use", "sig") ? public_part(key) : NULL;
 	cjose_jwk_t *native = parameters ? cjose_jwk_import_json(parameters, NULL) : NULL;
-	/* A later TLS call of this thread would take the queued errors for its own. */
+	/* A later TLS call in this thread would mistake OpenSSL's queued errors for its own. */
 	ERR_clear_error();
 	if (!native)
 		return;

@@ -17,11 +17,11 @@ struct jwt {
 	json_t *header, *claims; /* not trustworthy before jwt_verify */
 };
 
-/* Only algorithms with public keys are. */
+/* Only public-key algorithms are supported. */
 bool jwt_algorithm_is_supported(struct slice name);
 
-/* NULL, or what is wrong. `algorithms` lists the accepted ones. The result borrows the text, and
- * needs jwt_done in either case. */
+/* Parses a token, and returns a description of its problem, or NULL. `algorithms` lists the
+ * accepted algorithms. The result borrows the text, and needs jwt_done() in either case. */
 const char *jwt_parse(
 	struct arena *arena, struct slice text, const char *algorithms, struct jwt *ret_jwt);
 void jwt_done(struct jwt *jwt);

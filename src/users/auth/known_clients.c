@@ -1,5 +1,5 @@
-/* A table of fixed size. It is apart from the wrong passwords, so that a guesser cannot push anyone
- * out of it. */
+/* Keeps the known clients in a table of fixed size. The table is separate from that of wrong
+ * passwords, so that guessing cannot evict a known client. */
 
 #include "users/auth/known_clients.h"
 
@@ -28,7 +28,7 @@ static uint64_t key_of(struct account_id account, const struct peer_address *pee
 		peer->key, sizeof(peer->key), XXH3_64bits(&account, sizeof(account)));
 }
 
-/* Under the lock: the key's entry, or else the oldest of its set. */
+/* Returns the key's entry, or else the oldest entry of its set. The caller holds the lock. */
 static struct client *place_of(uint64_t key)
 {
 	struct client *set = clients[key % SETS], *oldest = set;

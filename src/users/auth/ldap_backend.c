@@ -47,7 +47,8 @@ static struct error *verify(struct op *op, const struct auth_backend *backend, s
 			op, ldap->local, name, password, ret_identity, ret_is_valid);
 	if (login.is_enabled)
 		TRY(ldap_login_check_password(op, ldap->accounts, &login, password, ret_is_valid));
-	/* An unknown name costs a hash, so a wrong password must cost one too. */
+	/* A login with an unknown name computes a hash, so a wrong LDAP password must take that
+	 * time too. */
 	if (!*ret_is_valid)
 		return password_check(op, NULL, password, &unused);
 	*ret_identity = identity_of(&login);

@@ -13,9 +13,10 @@ struct ldap_backend {
 	const struct auth_backend *local;
 };
 
-/* Borrows both. It offers no SCRAM, because a bind needs the password itself. */
+/* The result borrows `accounts` and `local`. The backend offers no SCRAM, because a bind needs the
+ * password itself. */
 struct ldap_backend ldap_backend_of(struct accounts *accounts, const struct auth_backend *local);
 
-/* password_import() that also accepts the mark of an LDAP user. */
+/* Like password_import(), but also accepts the mark of an LDAP user in place of a hash. */
 MUST_CHECK struct error *password_import_or_ldap(
 	struct op *op, struct slice hash, struct password_record *ret_record);

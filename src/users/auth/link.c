@@ -1,6 +1,6 @@
 /* A link's secret holds its account, its kind and 256 random bits. The link is bound to the user's
  * state: the address, the password hash and the domain's owner. A rename, a transfer or any new
- * password therefore ends it, whether or not its row is deleted. */
+ * password therefore invalidates the link, whether or not its row is deleted. */
 
 #include "users/auth/link.h"
 

@@ -38,8 +38,8 @@ static struct error *find(struct op *op, const struct local_backend *local, stru
 	return err;
 }
 
-/* Replaces a foreign hash by our own, with SCRAM keys. The login succeeds even if this fails; the
- * next one tries again. */
+/* Replaces a foreign hash with a native hash and SCRAM keys. The login succeeds even if the
+ * replacement fails; the next login tries again. */
 static void renew_password(struct op *op, const struct local_backend *local,
 	const struct login *login, struct slice password)
 {
@@ -76,7 +76,8 @@ static void fake_scram_parameters(
 	login->scram_iterations = password_scram_iterations();
 }
 
-/* Returns 0 if the domain is not ours, has no key or cannot be read. That must not fail a login. */
+/* Returns 0 if the domain is not ours, has no key or cannot be read, because none of these cases
+ * may fail a login. */
 static uint64_t find_salt_key(struct op *op, const struct local_backend *local, struct slice name)
 {
 	uint64_t key = 0;
@@ -128,7 +129,8 @@ static struct error *find_scram_keys(struct op *op, const struct auth_backend *b
 	struct login login;
 	bool found;
 	TRY(find(op, local, name, &login, &found));
-	/* Read for every name, so that the response time does not reveal which users exist. */
+	/* The key is read for every name, so that the response time does not reveal which users
+	 * exist. */
 	uint64_t salt_key = find_salt_key(op, local, name);
 	bool has_keys = found && login.scram_stored_key.len;
 	if (!has_keys)

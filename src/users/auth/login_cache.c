@@ -66,7 +66,7 @@ static struct entry make_entry(const struct login_cache *cache,
 	return entry;
 }
 
-/* With the lock held: the account's entry, or else the oldest of its set. */
+/* Returns the account's entry, or else the oldest entry of its set. The caller holds the lock. */
 static struct entry *place_of(struct login_cache *cache, struct account_id account)
 {
 	uint32_t number;
@@ -96,7 +96,8 @@ static bool check(struct login_cache *cache, const struct entry *given, uint64_t
 		uuid_equal(entry->credential, given->credential) &&
 		CRYPTO_memcmp(entry->proof, given->proof, sizeof(given->proof)) == 0)
 		return true;
-	/* Otherwise passwords could be guessed at the speed of this cache. */
+	/* A miss clears the entry. Otherwise passwords could be guessed at the speed of this
+	 * cache. */
 	*entry = (struct entry){0};
 	return false;
 }

@@ -1,4 +1,4 @@
-/* The setting auth.default_domain, and its use. */
+/* Declares the setting auth.default_domain, and appends that domain to login names. */
 
 #include "users/auth/login_name.h"
 

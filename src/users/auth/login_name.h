@@ -10,5 +10,6 @@ extern const size_t login_name_setting_count;
 /* ERR_INVALID: auth.default_domain is not a domain name. */
 MUST_CHECK struct error *login_name_check_settings(struct op *op);
 
-/* The name with auth.default_domain if it has no "@", in the arena; otherwise the name itself. */
+/* Appends auth.default_domain to a name without "@", in the arena. Any other name is returned
+ * unchanged. */
 struct slice login_name_qualify(struct op *op, struct slice name);

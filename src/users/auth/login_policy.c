@@ -1,3 +1,6 @@
+/* Applies an app password's protocol limits, the tenant's suspension and the administrator's rules
+ * to a login. */
+
 #include "users/auth/login_policy.h"
 
 #include "base/log.h"
@@ -14,7 +17,7 @@ const char *const credential_kind_names[] = {"password", "app-password", "token"
 struct login_facts login_facts_of(const struct session *session, const struct auth_identity *actor,
 	const struct auth_identity *user)
 {
-	/* The SMTP listeners go by several names. */
+	/* SMTP is the default, because its listeners have several protocol names. */
 	struct login_facts facts = {
 		LOGIN_BY_SMTP, session_peer(session), session_is_tls(session), actor, user};
 	for (enum login_protocol one = LOGIN_BY_IMAP; one <= LOGIN_BY_MANAGESIEVE; one++)
@@ -52,7 +55,8 @@ struct error *login_policy_allows(struct op *op, const struct auth_backend *back
 			FIELD_TEXT("peer", facts.client));
 		return NULL;
 	}
-	/* The console must work while the store does not, and shows a tenant its suspension. */
+	/* The console skips the tenant check: it must work while the store is unavailable, and must
+	 * show a tenant that it is suspended. */
 	if (facts.protocol != LOGIN_BY_CONSOLE)
 		TRY(check_tenant(op, backend, &facts, ret_allows));
 	if (!*ret_allows || !backend->ask_rules)

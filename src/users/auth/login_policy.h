@@ -5,7 +5,7 @@
 
 #include "users/auth/backend.h"
 
-/* Stored, as the bits of user_token.protocols. */
+/* These values are stored, as the bit positions of user_token.protocols. */
 enum login_protocol {
 	LOGIN_BY_IMAP,
 	LOGIN_BY_POP3,
@@ -17,7 +17,7 @@ enum login_protocol {
 	LOGIN_BY_CALENDAR,
 };
 
-/* Each is in the order of its enum, and ends with NULL. */
+/* Each array is in the order of its enum, and ends with NULL. */
 extern const char *const login_protocol_names[];
 extern const char *const app_password_protocol_names[];
 extern const char *const credential_kind_names[];
@@ -26,10 +26,10 @@ struct login_facts {
 	enum login_protocol protocol;
 	const char *client;
 	bool is_tls;
-	const struct auth_identity *actor; /* whose credential it is */
-	const struct auth_identity *user;  /* whose account is opened; NULL: the actor's */
-	/* May be NULL. It is set if a user who has the right credential should be told why the
-	 * login is refused. */
+	const struct auth_identity *actor; /* the user whose credential was given */
+	const struct auth_identity *user;  /* the user whose account is opened; NULL: the actor */
+	/* Receives the reason for a refusal, if a user who has the right credential should be told
+	 * that reason. May be NULL. */
 	const char **ret_reason;
 };
 

@@ -1,3 +1,5 @@
+/* Counts logins for the failure rate that the health check reports. */
+
 #include "users/auth/login_share.h"
 
 #include "node/health_share.h"

@@ -10,6 +10,7 @@ struct oauth_message {
 	struct slice token; /* empty: the client only asks which provider and scope to use */
 };
 
-/* False: it is malformed. The result borrows from the input and the arena. */
+/* Both parsers return false if the message is malformed. The result borrows from the input and the
+ * arena. */
 bool oauthbearer_parse(struct arena *arena, struct slice input, struct oauth_message *ret_message);
 bool xoauth2_parse(struct arena *arena, struct slice input, struct oauth_message *ret_message);

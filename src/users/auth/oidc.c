@@ -28,7 +28,7 @@ struct check {
 	enum oidc_purpose purpose;
 	json_t *claims;
 	const char *problem; /* NULL: the token is valid so far */
-	bool is_routine;     /* the problem does not point to a wrong setting */
+	bool is_routine;     /* the problem does not suggest a wrong setting */
 	struct slice user;
 };
 
@@ -98,7 +98,7 @@ static struct error *add_userinfo(struct op *op, struct check *check)
 	return NULL;
 }
 
-/* These must never be sent to the provider. */
+/* Recognises Holdfast's own tokens and app passwords, which must never be sent to the provider. */
 static bool is_own_secret(struct slice token)
 {
 	return looks_like_user_token(token) || looks_like_app_password(token) ||
@@ -180,7 +180,8 @@ static struct error *find_user(struct op *op, const struct auth_backend *backend
 		TRY(err);
 		TRY(backend->find_identity(op, backend, check->user, ret_identity, &may_log_in));
 	}
-	/* To the provider, "ann+x" and "ann" are different people. */
+	/* The provider treats "ann+x" and "ann" as different people, so a token for "ann+x" must
+	 * not open the account of "ann". */
 	if (!may_log_in || ret_identity->is_by_former_address ||
 		(has_plus(check->user) && !has_plus(ret_identity->address)))
 		check->problem = "its user is unknown or disabled";

@@ -11,7 +11,8 @@
 
 enum oidc_verdict { OIDC_INVALID, OIDC_LACKS_SCOPE, OIDC_VALID };
 
-/* For mail. Requires backend->oidc. A user who is unknown or disabled makes the token invalid. */
+/* Logs in for access to mail. Requires backend->oidc. A user who is unknown or disabled makes the
+ * token invalid. */
 MUST_CHECK struct error *oidc_log_in(struct op *op, const struct auth_backend *backend,
 	struct slice token, struct auth_identity *ret_identity, enum oidc_verdict *ret_verdict);
 
@@ -21,7 +22,7 @@ struct oidc_operator {
 	enum oidc_role role;
 };
 
-/* For the admin API. The token's subject need not be a user of this server. */
+/* Validates a token for the admin API. The token's subject need not be a user of this server. */
 MUST_CHECK struct error *oidc_find_operator(
 	struct op *op, struct oidc *oidc, struct slice token, struct oidc_operator *ret_operator);
 

@@ -6,11 +6,12 @@
 #include "users/auth/settings.h"
 #include "base/clock.h"
 
-/* For the difference between the provider's clock and ours. */
+/* This leeway allows for a difference between the provider's clock and ours. */
 #define LEEWAY_S 30
 #define LATEST_S 1e11
 
-/* A claim of exactly this name, or else a path through objects: "realm_access.roles". */
+/* Finds the claim with exactly this name, or else follows the name as a path through objects, as in
+ * "realm_access.roles". */
 static const json_t *find_claim(const json_t *claims, const char *name)
 {
 	struct slice rest = slice_from_cstr(name), part;
@@ -23,7 +24,7 @@ static const json_t *find_claim(const json_t *claims, const char *name)
 	return value;
 }
 
-/* The claim is that string, or an array with it. */
+/* Returns whether the claim is the string `wanted`, or an array that contains that string. */
 static bool holds(const json_t *claim, struct slice wanted)
 {
 	if (!wanted.len)
@@ -34,7 +35,7 @@ static bool holds(const json_t *claim, struct slice wanted)
 	return slice_equal(json_slice(claim), wanted);
 }
 
-/* The same, or a string with that word. */
+/* Like holds(), but also accepts a string that has `wanted` among its space-separated words. */
 static bool holds_word(const json_t *claim, struct slice wanted)
 {
 	struct slice rest = json_slice(claim), word;
@@ -82,7 +83,7 @@ const char *oidc_claims_problem(
 	if (start && (!json_is_number(start) ||
 			     json_number_value(start) > (double)now_us / US_PER_S + LEEWAY_S))
 		return "it is not valid yet";
-	/* RFC 7800: such a token is not valid without a proof of possession. */
+	/* A token with "cnf" is not valid without a proof of possession (RFC 7800). */
 	return json_object_get(claims, "cnf") ? "it is bound to a key of the client" : NULL;
 }
 
@@ -95,9 +96,9 @@ static bool has_any(const json_t *claims, const char *names)
 	return false;
 }
 
-/* Keycloak names the kind in "typ", and Cognito in "token_use". Otherwise the claims of OpenID
- * Connect Core section 2 show it. Some providers copy those into access tokens, but these also have
- * a scope, the type of RFC 9068, or authentik's "uid". */
+/* Keycloak names the kind of token in "typ", and Cognito in "token_use". Otherwise the claims of
+ * OpenID Connect Core section 2 mark an ID token. Some providers copy those claims into access
+ * tokens, but an access token also has a scope, the type of RFC 9068, or authentik's "uid". */
 bool oidc_claims_are_of_id_token(const json_t *claims, const json_t *header)
 {
 	const struct slice kind = json_member_slice(claims, "typ");

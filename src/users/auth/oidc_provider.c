@@ -21,20 +21,21 @@ HEALTH_SIGNAL(provider_health, HEALTH_LOGINS, 1,
 	"the last request to the OpenID provider failed; check it and the oidc settings");
 
 #define ANSWER_MAX MIB(1)
-/* Keys that cannot be refreshed are trusted for so long after they became due. */
+/* Keys that cannot be refreshed are trusted for this long after their refresh became due. */
 #define KEYS_GRACE_NS (86400 * NS_PER_S)
 
 struct oidc {
 	struct http_client *anonymous;
-	struct http_client *client; /* with oidc.client_id; NULL without introspection */
-	bool is_probe;              /* its requests are not counted */
-	struct mutex lock;          /* for all below; never held during a request */
+	/* Authenticates as oidc.client_id; NULL without introspection. */
+	struct http_client *client;
+	bool is_probe;     /* a probe's requests are not counted */
+	struct mutex lock; /* protects the fields below; never held during a request */
 	struct condition fetched;
-	char *introspection_url, *userinfo_url; /* once discovered */
+	char *introspection_url, *userinfo_url; /* NULL until discovered */
 	struct jwt_keys *keys;
-	uint64_t keys_ns;         /* when they were fetched */
+	uint64_t keys_ns;         /* when the keys were fetched */
 	uint64_t retry_ns;        /* the earliest time for the next fetch of the keys */
-	uint64_t paused_until_ns; /* after a timeout */
+	uint64_t paused_until_ns; /* a timeout pauses requests until this time */
 	bool is_fetching, has_failed;
 };
 
@@ -80,7 +81,7 @@ static struct oidc *oidc_new(struct op *op)
 	mutex_init(&oidc->lock);
 	condition_init(&oidc->fetched);
 	if (oidc_config.validation == OIDC_BY_INTROSPECTION) {
-		/* RFC 6749 2.3.1 */
+		/* The client id is form-encoded for Basic authentication (RFC 6749 2.3.1). */
 		http.user = form_encode(op, slice_from_cstr(oidc_config.client_id));
 		oidc->client = http_client_new(&http);
 	}
@@ -239,13 +240,15 @@ struct error *oidc_verify_signature(
 
 /* ---- Introspection and userinfo ---- */
 
-/* `known` is the field of `oidc` that keeps the URL. `given` is NULL unless a setting has it. */
+/* Finds the URL of an endpoint. `known` is the field of `oidc` that caches the URL. `given` is the
+ * URL from a setting, or NULL. */
 static struct error *find_endpoint(struct op *op, struct oidc *oidc, const char *name,
 	const char *given, char **known, const char **ret_url)
 {
 	{
 		AUTO_LOCK(&oidc->lock);
-		/* Otherwise a provider that hangs would occupy every thread of the lane. */
+		/* Without this pause, a provider that hangs would occupy every thread of the
+		 * lane. */
 		if (clock_monotonic_ns() < oidc->paused_until_ns)
 			return op_fail(
 				op, ERR_UNAVAILABLE, "the OpenID provider has just timed out");
@@ -276,7 +279,7 @@ static struct error *introspect(
 	TRY(find_endpoint(op, oidc, "introspection_endpoint", oidc_config.introspection_url,
 		&oidc->introspection_url, &request.url));
 	struct error *err = send_request(op, oidc, oidc->client, &request, &answer);
-	/* Some providers answer so for a JWT, which is the client's fault and no outage. */
+	/* Some providers return this error for a JWT. It is the client's fault, not an outage. */
 	if (slice_equal(json_member_slice(answer, "error"), SLICE("unsupported_token_type")))
 		return NULL;
 	TRY(err);
@@ -297,7 +300,7 @@ struct error *oidc_introspect(
 	return err;
 }
 
-/* RFC 6750 2.1. Anything else could end the header field. */
+/* A Bearer token (RFC 6750 2.1) must be visible ASCII; other bytes could end the header field. */
 static bool is_bearer_token(struct slice token)
 {
 	return ascii_all_visible(token);

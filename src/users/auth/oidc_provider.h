@@ -8,15 +8,16 @@
 
 struct oidc;
 
-/* Sends nothing, so the server starts while the provider is down. */
+/* Opening sends no request, so the server can start while the provider is down. */
 MUST_CHECK struct error *oidc_open(struct op *op, struct oidc **ret_oidc);
 void oidc_close(struct oidc *oidc);
 
-/* https, or http on loopback. */
+/* A URL is safe if it uses https, or http to a loopback address. */
 bool oidc_url_is_safe(struct slice url);
 const char *oidc_discovery_url(struct arena *arena);
 
-/* Fetches the keys if they are old or none fits, at most once per oidc.retry_interval. */
+/* Verifies a token's signature. The provider's keys are fetched if they are old or none of them
+ * matches, at most once per oidc.retry_interval. */
 MUST_CHECK struct error *oidc_verify_signature(
 	struct op *op, struct oidc *oidc, const struct jwt *jwt, bool *ret_is_valid);
 
@@ -29,5 +30,6 @@ MUST_CHECK struct error *oidc_introspect(
 MUST_CHECK struct error *oidc_userinfo(
 	struct op *op, struct oidc *oidc, struct slice token, json_t **ret_claims);
 
-/* Asks the provider on a new connection, unless health already reports it. */
+/* Checks on a new connection that the provider responds, unless the health check already reports it
+ * as failing. */
 MUST_CHECK struct error *oidc_probe(struct op *op);

@@ -1,8 +1,9 @@
-/* The password is checked by logging in to the old server with it. For IMAP, POP3 and ManageSieve,
- * that connection then becomes the session's proxy; for submission it is closed. The old server
- * knows nothing of this server's disabled users, two-step login, login rules or limits on guessing,
- * so those are applied first. A successful login creates a user who is unknown here, and may store
- * the password's hash, so that the password still works after the move. */
+/* Logs in a user who lives on the old server. The password is checked by logging in to the old
+ * server with it. For IMAP, POP3 and ManageSieve, that connection then becomes the session's proxy;
+ * for submission it is closed. The old server knows nothing of this server's disabled users,
+ * two-step login, login rules or limits on guessing, so those checks come first. A successful login
+ * creates a user who is unknown here, and may store the password's hash, so that the password still
+ * works after the move. */
 
 #include "users/auth/old_server_login.h"
 
@@ -30,7 +31,7 @@
 
 #define HOLD_WAIT_NS (10 * NS_PER_S)
 #define HOLD_POLL_NS (100 * NS_PER_MS)
-/* Each occupies a thread of LANE_LOGIN. */
+/* Few logins may wait for the switch of a move, because each occupies a thread of LANE_LOGIN. */
 #define WAITERS_MAX 4
 #define CHECK_DEADLINE_NS (10 * NS_PER_S)
 #define IDLE_CHECK_MS 10000
@@ -38,8 +39,8 @@
 
 /* ---- Storing passwords ---- */
 
-/* Remembers which passwords are stored already, which spares most logins a hash. The lock also
- * keeps the hashes to one processor. */
+/* `stored` remembers which passwords are stored already, which spares most logins a hash. The lock
+ * also limits the hashing to one CPU. */
 static pthread_mutex_t stored_lock = PTHREAD_MUTEX_INITIALIZER;
 static uint8_t stored[STORED_SLOTS][SHA256_SIZE];
 static uint64_t stored_salt;
@@ -72,7 +73,8 @@ static struct error *store_hash(struct op *op, struct accounts *accounts,
 	return user_renew_password(op, accounts, &login, &record);
 }
 
-/* Some servers accept the master's password under any user's name. */
+/* The master user's password is never stored, because some servers accept it under any user's
+ * name. */
 static struct error *store_password(struct op *op, struct accounts *accounts,
 	const struct residence *user, struct slice password)
 {
@@ -101,7 +103,8 @@ static bool is_still_away(void *accounts, struct slice address)
 	return !err && user.state == LIVES_AWAY && !user.is_disabled;
 }
 
-/* An idle POP3 session may lock the maildrop against the last pass, so it is checked more often. */
+/* Hands the connection to the session's proxy. An idle POP3 session may lock the maildrop against
+ * the last pass of a move, so such a session is checked more often. */
 static void hand_over(struct op *op, const struct sasl_terms *terms, enum remote_protocol protocol,
 	struct slice address, struct remote *remote)
 {
@@ -116,7 +119,7 @@ static void hand_over(struct op *op, const struct sasl_terms *terms, enum remote
 	session_prepare_proxy(terms->session, &proxy);
 }
 
-/* False for submission, which only has its password checked. */
+/* Returns false for submission, which uses the old server only to check the password. */
 static bool is_proxied(const struct session *session, enum remote_protocol *ret_protocol)
 {
 	const char *name = session_protocol(session)->name;
@@ -128,7 +131,8 @@ static bool is_proxied(const struct session *session, enum remote_protocol *ret_
 
 /* ---- Logins ---- */
 
-/* A client shows a failed login to its user, but not a slow one. */
+/* Waits while the user's move is in its hold, because a client shows a failed login to its user,
+ * but not a slow login. */
 static struct error *await_switch(struct op *op, struct accounts *accounts, struct residence *user)
 {
 	static atomic_uint waiters;
@@ -146,8 +150,8 @@ static struct error *await_switch(struct op *op, struct accounts *accounts, stru
 		       : NULL;
 }
 
-/* The move unlocks the account just after the switch. A login may come first, or a crash between.
- */
+/* The move unlocks the account just after the switch. A login may arrive before the unlock, or a
+ * crash may prevent it, so the login unlocks the account too. */
 static struct error *unlock(struct op *op, struct mail_store *store, struct account_id account)
 {
 	bool is_locked;
@@ -155,7 +159,7 @@ static struct error *unlock(struct op *op, struct mail_store *store, struct acco
 	return is_locked ? account_unlock(op, store, account) : NULL;
 }
 
-/* The old server knows a user who is unknown here. LDAP may know them too. */
+/* Creates a user whom the old server knows and this server does not, unless LDAP has that user. */
 static struct error *create_user(struct op *op, struct accounts *accounts, struct residence *user)
 {
 	struct user_info info;
@@ -166,8 +170,8 @@ static struct error *create_user(struct op *op, struct accounts *accounts, struc
 	return residence_get(op, accounts, user->address, user);
 }
 
-/* The old server knows neither that the owner of a password is disabled here, nor of their TOTP or
- * our rules. */
+/* Applies the checks that the old server cannot make: whether the password's owner is disabled here
+ * or has TOTP, and this server's login rules. */
 static struct error *check_actor(struct op *op, const struct sasl_terms *terms,
 	const struct residence *actor, const struct residence *user)
 {
@@ -184,7 +188,8 @@ static struct error *check_actor(struct op *op, const struct sasl_terms *terms,
 	return suffices ? NULL : op_fail(op, ERR_DENIED, "the login is refused");
 }
 
-/* Disabling the actor then ends the session. A master user need not exist here. */
+/* Records the actor in the session, so that disabling the actor ends the session. A master user
+ * need not exist on this server. */
 static void note_login(struct op *op, struct session *session, const struct residence *actor)
 {
 	if (!actor->has_user)
@@ -233,7 +238,8 @@ static struct error *log_in(struct op *op, const struct sasl_terms *terms,
 	return err;
 }
 
-/* A password can change only on the old server, so a hash from before must follow it there. */
+/* The password can be changed only on the old server, so a hash that is already stored here must be
+ * kept up to date. */
 static void keep_password(struct op *op, struct accounts *accounts,
 	const struct old_server_attempt *attempt, const struct residence *user)
 {
@@ -279,7 +285,8 @@ struct error *old_server_admit(
 		return NULL;
 	struct remote_refusal refusal = {0};
 	struct error *err = log_in_by_turns(op, terms, attempt, &user, &refusal);
-	/* The usual reply to a wrong password must not tell where a user lives. */
+	/* The old server's usual reply to a wrong password is not passed on, because it would
+	 * reveal where the user lives. */
 	if (refusal.reason && (err->kind != ERR_DENIED ||
 				      !slice_starts_with_nocase(slice_from_cstr(refusal.reason),
 					      SLICE("Authentication failed"))))

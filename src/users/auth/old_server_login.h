@@ -1,15 +1,15 @@
 #pragma once
 
-/* Logins of users who live on the old server, which checks their passwords. */
+/* Logs in users whose mail is still on the old server. The old server checks their passwords. */
 
 #include "users/auth/auth.h"
 
 struct old_server_attempt {
 	struct slice name, password;
-	struct slice other; /* whom `name` asks to be; empty: itself */
+	struct slice other; /* the user that `name` asks to log in as; empty: itself */
 
-	/* Results. */
-	bool is_decided; /* false: the user lives here */
+	/* old_server_admit() sets the remaining fields. */
+	bool is_decided; /* false: the user lives on this server */
 	enum sasl_outcome outcome;
 	struct account_id account;
 };

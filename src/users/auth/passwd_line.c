@@ -1,3 +1,5 @@
+/* Parses and writes one line of a passwd-file, including the quota in its extra fields. */
+
 #include "users/auth/passwd_line.h"
 
 #include "base/quantity.h"
@@ -11,7 +13,7 @@ static bool parse_size(struct op *op, struct slice text, uint64_t unit, uint64_t
 	return !quantity_parse_size(op, text, unit, ret_bytes);
 }
 
-/* "storage=1G", "bytes=1000", "messages=1000" */
+/* Parses a limit such as "storage=1G", "bytes=1000" or "messages=1000". */
 static bool take_limit(struct op *op, struct slice limit, struct quota_limits *quota)
 {
 	size_t end = slice_find_char(limit, '=');
@@ -37,7 +39,7 @@ static bool take_rule(struct op *op, struct slice rule, struct quota_limits *quo
 	return true;
 }
 
-/* They say where the old server keeps the mail. */
+/* Recognises the extra fields that say where the old server keeps the mail. */
 static bool is_location(struct slice name)
 {
 	struct slice rest = SLICE("mail mail_path mail_driver home uid gid"), one;
@@ -55,7 +57,7 @@ static bool take_extra(struct op *op, struct slice field, struct passwd_line *li
 		name = slice_from(name, strlen("userdb_"));
 	if (slice_starts_with(name, SLICE("quota_rule")))
 		return take_rule(op, value, &line->quota);
-	/* Since Dovecot 2.4 */
+	/* Dovecot has used the next two names since version 2.4. */
 	if (slice_equal(name, SLICE("quota_storage_size")))
 		return parse_size(op, value, 1, &line->quota.bytes);
 	if (slice_equal(name, SLICE("quota_message_count")))

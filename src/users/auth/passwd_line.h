@@ -1,16 +1,16 @@
 #pragma once
 
-/* Lines of Dovecot's passwd-file: user:hash:uid:gid:gecos:home:shell:extra fields. Only what an
- * account here can have is read: the user, the hash, the quota, and whether he may sign in.
- * /etc/shadow has the first two in the same places, and docker-mailserver writes user|hash|extra
- * fields. Pure, any thread. */
+/* Parses and writes lines of Dovecot's passwd-file: user:hash:uid:gid:gecos:home:shell:extra
+ * fields. Only the properties that a Holdfast account has are read: the user, the hash, the quota,
+ * and whether the user may log in. /etc/shadow has the user and the hash in the same positions, and
+ * docker-mailserver writes user|hash|extra fields. Pure, any thread. */
 
 #include "users/directory/account.h"
 #include "base/buf.h"
 
 struct passwd_line {
 	struct slice user;
-	struct slice hash; /* not looked into; may be empty */
+	struct slice hash; /* not validated; may be empty */
 	struct quota_limits quota;
 	bool is_disabled;
 	struct slice dropped; /* the names of extra fields that have no effect here */

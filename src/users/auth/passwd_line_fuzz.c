@@ -1,3 +1,5 @@
+/* Fuzzes the parser and the writer of passwd-file lines. */
+
 #include <assert.h>
 
 #include "users/auth/passwd_line.h"

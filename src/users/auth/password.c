@@ -73,7 +73,7 @@ static bool can_be_typed(struct slice password)
 	       slice_find_char(password, '\0') == password.len;
 }
 
-/* Applies SASLprep. False: no stored password can have this form. */
+/* Applies SASLprep. Returns false if no stored password can have this form. */
 static bool prepare(struct op *op, struct slice password, char **ret_prepared)
 {
 	if (!can_be_typed(password))
@@ -107,7 +107,7 @@ static bool hmac(const uint8_t key[static SHA256_SIZE], const char *text,
 		       ret_digest, &len) != NULL;
 }
 
-/* RFC 5802 3: StoredKey and ServerKey. */
+/* Derives SCRAM's StoredKey and ServerKey (RFC 5802 3). */
 static struct error *derive_scram(
 	struct op *op, const char *prepared, struct password_record *record)
 {
@@ -160,7 +160,8 @@ struct error *password_adopt(
 	err = hash(op, typed, &text);
 	explicit_bzero(typed, password.len);
 	TRY(err);
-	/* Every release checks a foreign hash against what was typed. */
+	/* The hash is stored as a foreign hash, because every release checks foreign hashes against
+	 * the password as it was typed. */
 	bool is_password;
 	*ret_record = (struct password_record){0};
 	return foreign_hash_parse(op,
@@ -198,8 +199,8 @@ struct error *password_import(
 /* ---- Checks ---- */
 
 /* The foreign hash that was checked last. Timing must not reveal whether a user exists or which
- * kind of hash the user has, so every wrong password costs one check of our own kind and one of
- * this kind. */
+ * kind of hash the user has, so every wrong password costs one check of a native hash and one of a
+ * foreign hash. */
 static struct {
 	struct mutex lock;
 	char hash[FOREIGN_HASH_MAX];
@@ -221,7 +222,7 @@ static struct slice recall_foreign(struct op *op)
 
 struct attempt {
 	struct slice typed;
-	char *prepared; /* by SASLprep */
+	char *prepared; /* the password after SASLprep */
 	bool is_possible;
 };
 

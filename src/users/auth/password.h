@@ -11,24 +11,25 @@
 extern const struct setting password_settings[];
 extern const size_t password_setting_count;
 
-/* The setting password.scram: whether SCRAM keys are stored. */
+/* Returns the setting password.scram: whether SCRAM keys are stored. */
 bool password_wants_scram(void);
 uint32_t password_scram_iterations(void);
-/* The setting password.offer_scram. */
+/* Returns the setting password.offer_scram. */
 bool password_offers_scram(void);
 
 /* ERR_INVALID: the password is empty, or SASLprep rejects it. */
 MUST_CHECK struct error *password_make(
 	struct op *op, struct slice password, bool with_scram, struct password_record *ret_record);
 
-/* For a password that is in use on another server, and so cannot be refused. If SASLprep does not
- * allow it, the record is a foreign hash of its bytes, without keys for SCRAM. */
+/* Makes a record for a password that is in use on another server, and so cannot be refused. If
+ * SASLprep rejects the password, the record is a foreign hash of its bytes, without SCRAM keys. */
 MUST_CHECK struct error *password_adopt(
 	struct op *op, struct slice password, bool with_scram, struct password_record *ret_record);
 
-/* ERR_INVALID: it is shorter than password.min_length. */
+/* ERR_INVALID: the password is shorter than password.min_length. */
 MUST_CHECK struct error *password_check_length(struct op *op, struct slice password);
-/* For a password that a user or an administrator chooses: it also applies password.min_length. */
+/* Makes a record for a password that a user or an administrator chooses, and enforces
+ * password.min_length. */
 MUST_CHECK struct error *password_make_new(
 	struct op *op, struct slice password, struct password_record *ret_record);
 

@@ -15,8 +15,9 @@
 
 #define ABANDONED_AFTER_NS (2 * NS_PER_S)
 
-/* A client that has closed its sending side may be a script that still reads. That is likely if it
- * has sent more than the login, and costs nobody anything while no other login waits. */
+/* A client that has closed its sending side may be a script that still reads. A script is likely if
+ * the client has sent more than the login. While no other login waits, hashing for such a client
+ * delays nobody. */
 bool login_is_abandoned(enum client_presence presence, uint64_t waited_ns)
 {
 	if (presence == CLIENT_PRESENT)

@@ -1,3 +1,6 @@
+/* Finds the rights of a user, including those gained as a delegate, that a restricted administrator
+ * lacks. */
+
 #include "users/auth/rank.h"
 
 #include "users/auth/delegation_index.h"

@@ -1,3 +1,5 @@
+/* Matches an address against the lists in admin.users and auth.administrators. */
+
 #include "users/auth/server_rights.h"
 
 #include "base/log.h"

@@ -1,7 +1,7 @@
 #pragma once
 
-/* The rights over the whole server that settings give to addresses. A later owner of a listed
- * address does not have them until an administrator confirms that. Any thread. */
+/* Checks the server-wide rights that settings give to addresses. A later owner of a listed address
+ * does not have the rights until an administrator confirms them. Any thread. */
 
 #include "users/directory/account.h"
 

@@ -31,9 +31,10 @@ extern struct oidc_config oidc_config;
 extern const struct setting login_settings[], oidc_settings[];
 extern const size_t login_setting_count, oidc_setting_count;
 
-/* Takes the next item that is not empty off a list that is separated by commas. */
+/* Takes the next non-empty item off a comma-separated list. */
 bool login_list_next(struct slice *rest, struct slice *ret_item);
 bool login_list_has(const char *list, struct slice wanted);
 
-/* ERR_INVALID, and the setting that is at fault. */
+/* Validates the login settings. With ERR_INVALID, *ret_setting names the setting that is at
+ * fault. */
 MUST_CHECK struct error *login_check_settings(struct op *op, const char **ret_setting);

@@ -15,18 +15,19 @@ struct token_info {
 	struct user_token row;
 };
 
-/* *ret_secret cannot be read again. It fills in the hash and the creation time. ERR_LIMIT: the user
- * has too many. */
+/* Creates a token, and fills in its hash and creation time. *ret_secret cannot be retrieved later.
+ * ERR_LIMIT: the user has too many tokens. */
 MUST_CHECK struct error *token_create(struct op *op, struct accounts *accounts,
 	struct account_id account, struct user_token token, struct uuid *ret_id,
 	struct slice *ret_secret);
 
-/* Ascending by id, expired ones included. */
+/* Lists the user's tokens of one kind in order of id, including expired tokens. */
 MUST_CHECK struct error *token_list(struct op *op, struct accounts *accounts,
 	struct account_id account, enum token_kind kind, struct token_info **ret_tokens,
 	size_t *ret_count);
 
-/* ERR_NOT_FOUND. The caller ends the user's sessions. */
+/* Revokes a token. The caller ends the user's sessions. ERR_NOT_FOUND: the user has no such
+ * token. */
 MUST_CHECK struct error *token_revoke(struct op *op, struct accounts *accounts,
 	struct account_id account, enum token_kind kind, struct uuid id);
 
@@ -35,7 +36,7 @@ MUST_CHECK struct error *token_verify(struct op *op, struct accounts *accounts,
 	const struct auth_backend *backend, struct slice secret, struct auth_identity *ret_identity,
 	bool *ret_is_valid);
 
-/* These test only the form of the secret. */
+/* These two functions test only the form of the secret. */
 bool looks_like_user_token(struct slice secret);
 bool looks_like_app_password(struct slice password);
 
@@ -44,7 +45,7 @@ MUST_CHECK struct error *app_password_verify(struct op *op, const struct auth_ba
 	struct slice name, struct slice password, struct auth_identity *ret_identity,
 	bool *ret_is_valid);
 
-/* Would the password or token of an earlier login still be accepted? */
+/* Checks whether the password or token of an earlier login would still be accepted. */
 MUST_CHECK struct error *credential_is_current(struct op *op, struct accounts *accounts,
 	const struct auth_backend *backend, const struct auth_identity *identity,
 	bool *ret_is_current);

@@ -1,9 +1,9 @@
-/* An account has three rows: its key, the hashes of its recovery codes, and a record of use. That
- * record has the last accepted time step, which stops a code from being used again, and the recent
- * failures, which limit guessing. A lock orders the checks of codes within one node, and a
- * claim keeps two nodes from accepting one recovery code. A pass is its
- * expiry time and an HMAC of that under the user's key, so any node can verify it without stored
- * state, and a new key ends all passes. */
+/* Stores TOTP keys and verifies codes. An account has three rows: its key, the hashes of its
+ * recovery codes, and a record of use. That record has the last accepted time step, which stops a
+ * code from being used again, and the recent failures, which limit guessing. A lock orders the
+ * checks of codes within one node, and a claim keeps two nodes from accepting the same recovery
+ * code. A pass is an expiry time and its HMAC under the user's key, so any node can verify a pass
+ * without stored state, and a new key ends all passes. */
 
 #include "mail/store/account/setting_note.h"
 #include "storage/engine/rows.h"
@@ -27,20 +27,22 @@
 #define PASS_LIFETIME_US (US_PER_S * 8 * 3600)
 /* The limit is per account, so that more client addresses give no more guesses. */
 #define FAILURES_MAX 5
-/* After this time, every node has long seen that the code is used. */
+/* A claim of a recovery code is kept this long. By then every node has seen that the code is
+ * used. */
 #define CLAIM_KEPT_US (24 * 3600 * US_PER_S)
 #define FAILURE_WINDOW_US (900 * US_PER_S)
-/* Enough that a fast hash protects a code. It makes 16 symbols. */
+/* A recovery code is long enough for a fast hash to protect it. These bytes make 16 symbols. */
 #define RECOVERY_CODE_BYTES 10
 
 struct stored {
-	struct totp_key key; /* empty: there is none */
+	struct totp_key key; /* empty: the user has no key */
 	struct totp_use use;
 	struct totp_recovery recovery;
 	uint64_t versions[3];
 };
 
-/* Requests that come at once would otherwise share one failure, or one code. */
+/* Without this lock, concurrent requests would count as a single failure, or could use the same
+ * code. */
 static struct mutex code_lock = MUTEX_INIT;
 
 static struct engine *engine_of(struct accounts *accounts)
@@ -78,12 +80,13 @@ static bool is_same(struct slice given, const char *expected)
 	return given.len == strlen(expected) && CRYPTO_memcmp(given.ptr, expected, given.len) == 0;
 }
 
-/* The time step of a code, allowing for one step of clock drift. 0: it is wrong. */
+/* Returns the time step of a code, allowing for one step of clock drift, or 0 if the code is
+ * wrong. */
 static uint64_t step_of(struct arena *arena, struct slice key, struct slice code)
 {
 	uint64_t now = clock_realtime_us() / STEP_US;
 	for (uint64_t step = now + 1; step >= now - 1; step--) {
-		/* RFC 4226 5.3 */
+		/* The code is the dynamic truncation of the HMAC (RFC 4226 5.3). */
 		struct slice mac = sign(arena, EVP_sha1(), key, step);
 		struct reader part = reader_of(slice_from(mac, AT(mac, mac.len - 1) & 15));
 		if (is_same(code, arena_printf(arena, "%06u",
@@ -120,7 +123,7 @@ static struct error *read_row(struct op *op, struct accounts *accounts, struct a
 	return row_decode(op, totp_table.rows[kind], row.value, decoded[kind]);
 }
 
-/* `row` NULL: it is deleted. */
+/* Writes one of the account's rows, or deletes it if `row` is NULL. */
 static struct error *write_row(struct op *op, struct accounts *accounts, struct account_id account,
 	enum totp_row_kind kind, const struct stored *stored, const void *row)
 {
@@ -254,9 +257,9 @@ struct error *totp_count_recovery_codes(
 	return NULL;
 }
 
-/* Each attempt writes its claim before it reads the others, so of two attempts at least one sees
- * the other. The claims stay until the user is removed, because a node that spends another code at
- * the same time writes this one back. */
+/* Claims a recovery code. Each attempt writes its claim before it reads the other claims, so of two
+ * attempts at least one sees the other. A claim stays for CLAIM_KEPT_US, because a node that spends
+ * another code at the same time writes this code back. */
 static struct error *claim_code(struct op *op, struct accounts *accounts, struct account_id account,
 	struct slice hash, bool *ret_is_alone)
 {
