@@ -16,7 +16,7 @@ struct address {
 	struct slice text; /* local@domain */
 };
 
-/* Both fail with ERR_INVALID for malformed input. */
+/* Both functions fail with ERR_INVALID for malformed input. */
 MUST_CHECK struct error *domain_normalise(
 	struct op *op, struct slice text, struct slice *ret_domain);
 MUST_CHECK struct error *address_normalise(
@@ -30,7 +30,7 @@ MUST_CHECK struct error *address_must_suit_user(struct op *op, const struct addr
 struct login {
 	struct account_id account;
 	struct slice address;
-	bool is_by_former_address; /* the name asked for is from before a rename */
+	bool is_by_former_address; /* the login name is an address from before a rename */
 	bool is_enabled;
 	struct slice password; /* an argon2id PHC string, or a foreign hash (foreign_hash.h) */
 	struct slice scram_salt;
@@ -44,8 +44,9 @@ struct login {
 MUST_CHECK struct error *account_find_login(
 	struct op *op, struct accounts *accounts, struct slice user_name, struct login *ret_login);
 
-/* While an operation points to one of these, account_find_login() reads a name only once. The limit
- * on guesses, the login cache and the hash then all see the same record. It starts zeroed. */
+/* While an operation points to a login_memo, account_find_login() reads a name only once. The limit
+ * on guesses, the login cache and the hash check then all see the same record. The memo starts
+ * zeroed. */
 struct login_memo {
 	struct slice name;
 	struct login login;
@@ -54,7 +55,7 @@ struct login_memo {
 
 /* ---- For mail ---- */
 
-/* outbound.enabled. Only then may a target be outside our domains. */
+/* The setting outbound.enabled. A target may be outside our domains only if it is set. */
 extern bool sending_is_enabled;
 
 enum target_kind {
@@ -64,17 +65,21 @@ enum target_kind {
 };
 
 struct delivery_target {
-	struct account_id account; /* TARGET_OUTSIDE: of the user who forwards; nil: none does */
-	struct slice address; /* of the account, outside, or the one that is mapped to an error */
+	/* TARGET_OUTSIDE: the forwarding user's account; nil if no user forwards. */
+	struct account_id account;
+	/* The account's address, the outside address, or the address that is mapped to an error. */
+	struct slice address;
 	enum target_kind kind;
 	struct slice reply; /* TARGET_ERROR: an SMTP reply, such as "550 5.1.6 Ann has left" */
 	bool is_away;       /* TARGET_ACCOUNT: its mail is on the old server (residence.h) */
-	/* The last address that led out of its tenant or of this server; empty: none did. */
+	/* The last address that led out of its tenant or out of this server; empty if no address
+	 * did. */
 	struct slice via;
-	/* The first name on the way that is outside the recipient's tenant; empty: none is. */
+	/* The first name in the resolution that is outside the recipient's tenant; empty if there
+	 * is no such name. */
 	struct slice exit;
-	/* The users whose forwards the recipient's mail passes, as an array of struct
-	 * account_id. Only the first target of a recipient has it. */
+	/* The users whose forwards the recipient's mail passes through, as an array of struct
+	 * account_id. Only the first target of a recipient has this field set. */
 	struct slice forwarders;
 };
 
@@ -82,16 +87,17 @@ struct delivery_target {
  * a user whom another node has just removed; that account refuses the delivery.
  *
  * ERR_NOT_FOUND: no such user. ERR_DENIED: the domain is not ours. ERR_UNAVAILABLE also means too
- * many targets, because none may be dropped. */
+ * many targets, because no target may be dropped. */
 MUST_CHECK struct error *account_resolve(struct op *op, struct accounts *accounts,
 	struct slice recipient, struct delivery_target **ret_targets, size_t *ret_count);
 
-/* The sender of a mail, which decides whether a closed group accepts it. */
+/* The sender of a message. A closed group accepts mail only from certain senders. */
 struct writer {
 	enum { WRITER_SERVER, WRITER_STRANGER, WRITER_USER } kind;
 	struct account_id account; /* nil for a user on a trusted network */
 	/* Reports whether a user blocks the sender. That user's forward is then not followed, so
-	 * the mail is addressed to the mailbox, where the drop list applies. It may be NULL. */
+	 * the mail is addressed to the mailbox, where the drop list applies. The callback may be
+	 * NULL. */
 	struct error *(*is_blocked)(
 		struct op *op, const void *context, struct account_id user, bool *ret_is);
 	const void *context;
@@ -101,22 +107,23 @@ struct writer {
 #define GROUP_TOO_LARGE "the alias expands to more than 10000 addresses"
 #define CLOSED_GROUP_REPLY SLICE("550 5.7.2 You are not allowed to write to this group")
 
-/* The same, but a group that is closed to the writer becomes a target with that reply. */
+/* Like account_resolve(), but a group that is closed to the writer becomes a target with
+ * CLOSED_GROUP_REPLY. */
 MUST_CHECK struct error *account_resolve_from(struct op *op, struct accounts *accounts,
 	struct writer writer, struct slice recipient, struct delivery_target **ret_targets,
 	size_t *ret_count);
 
-/* May this account send as this address: its own, or an alias or domain alias that leads to it?
- * Forwards, patterns and catch-alls grant nothing. Not while its user
- * may not sign in. */
+/* Checks whether the account may send as this address: its own address, or an alias or domain alias
+ * that leads to the account. Forwards, patterns and catch-alls grant nothing. A user who may not
+ * log in may not send at all. */
 MUST_CHECK struct error *account_may_send_as(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice address, bool *ret_may);
 
-/* May the account set the quota of the user with this address? It may if it receives the mail for
- * accounts.quota_admin in that user's domain. */
+/* Checks whether the account may set the quota of the user with this address. The account may if it
+ * receives the mail for accounts.quota_admin in that user's domain. */
 MUST_CHECK struct error *account_may_set_quota(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice address, bool *ret_may);
-/* Is accounts.quota_admin set? */
+/* Returns whether accounts.quota_admin is set. */
 bool account_has_quota_admins(void);
 
 /* Returns the account's address, or ERR_NOT_FOUND. */
@@ -145,25 +152,26 @@ struct user_info {
 	bool is_leaving; /* being removed */
 	struct quota_limits quota;
 	uint64_t created_us;
-	uint64_t has_address_since_us; /* its creation, or its last rename */
+	uint64_t has_address_since_us; /* the time of the user's creation or last rename */
 	struct slice password;         /* the hash, as in struct login */
-	uint64_t successor_since_us;   /* not 0: until then, the address was another account's */
+	uint64_t successor_since_us;   /* if not 0, another account had the address until then */
 	bool has_confirmed_rights;
-	bool has_left;                    /* user_mark_as_left */
-	bool is_locked_down;              /* user_mark_as_locked_down */
-	uint64_t shares_revoked_us;       /* user_mark_shares_as_revoked */
-	bool is_locked;                   /* disabled by the operator */
-	struct account_id former_account; /* not nil: see replacement.h */
+	bool has_left;              /* set by user_mark_as_left() */
+	bool is_locked_down;        /* set by user_mark_as_locked_down() */
+	uint64_t shares_revoked_us; /* set by user_mark_shares_as_revoked() */
+	bool is_locked;             /* disabled by the operator */
+	/* If not nil, a replaced account is still to be removed (replacement.h). */
+	struct account_id former_account;
 };
 
-/* Stored. */
+/* These values are stored. */
 enum group_writers { WRITERS_ANYONE, WRITERS_USERS, WRITERS_MEMBERS };
 
 struct alias_info {
 	struct slice address;
 	struct slice *targets;
 	size_t target_count;
-	bool is_group; /* it was created with several targets, or by alias_add_group_member */
+	bool is_group; /* created with several targets, or by alias_add_group_member() */
 	enum group_writers writers;
 	bool forbids_send_as;
 	uint32_t revision;
@@ -177,12 +185,12 @@ struct list_part {
 	size_t limit;
 	bool has_more;     /* result: more names follow */
 	struct slice last; /* result: the `after` of the next page */
-	/* Further filters; see tenants.h. */
+	/* The remaining filters select by tenant; see tenants.h. */
 	struct slice domains; /* only this set of domains; empty: all */
 	bool skips_tenants;   /* only the operator's domains */
 };
 
-/* What a user's password becomes: made by auth/password.h. */
+/* The stored form of a password, which auth/password.h makes. */
 struct password_record {
 	struct slice password;
 	struct slice scram_salt;
@@ -202,8 +210,9 @@ MUST_CHECK struct error *domain_list(struct op *op, struct accounts *accounts,
 MUST_CHECK struct error *domain_set_quota(
 	struct op *op, struct accounts *accounts, struct slice name, struct quota_limits quota);
 
-/* Returns the domain's secret from which the fake SCRAM salts of unknown users are derived. It is
- * stored, so it is the same on every node and after a restart. 0: the domain has none. */
+/* Returns the domain's secret from which the fake SCRAM salts of unknown users are derived, or 0 if
+ * the domain has none. The secret is stored, so it is the same on every node and after a
+ * restart. */
 MUST_CHECK struct error *domain_salt_key(
 	struct op *op, struct accounts *accounts, struct slice user_name, uint64_t *ret_key);
 
@@ -215,22 +224,22 @@ struct new_user {
 	struct account_id account; /* the id of the new account; nil: any */
 };
 
-/* Creates the account too, with INBOX, Drafts, Sent, Junk, Trash and Archive. */
+/* Creates a user and the user's account, with INBOX, Drafts, Sent, Junk, Trash and Archive. */
 MUST_CHECK struct error *user_add(struct op *op, struct accounts *accounts,
 	const struct new_user *user, struct account_id *ret_account);
 /* Adds an enabled user with the default quota. */
 MUST_CHECK struct error *user_create(struct op *op, struct accounts *accounts, struct slice address,
 	const struct password_record *password, struct account_id *ret_account);
-/* The first step of a removal: the user can no longer log in or receive mail. user_delete includes
- * it; call it separately to do other work in between. ERR_NOT_FOUND: the address has no user, or
- * now belongs to another account. */
+/* Takes the first step of a removal: the user can no longer log in or receive mail. user_delete()
+ * includes this step; call user_leave() separately to do other work in between. ERR_NOT_FOUND: the
+ * address has no user, or now belongs to another account. */
 MUST_CHECK struct error *user_leave(
 	struct op *op, struct accounts *accounts, struct slice address, struct account_id account);
 /* Removes the user and the mail. The content is collected after the grace period. */
 MUST_CHECK struct error *user_delete(
 	struct op *op, struct accounts *accounts, struct slice address, struct account_id account);
 
-/* What others had that named a removed user or alias. */
+/* The aliases, forwards and ACLs that named a removed user or alias. */
 struct user_references {
 	struct slice *groups; /* aliases that lost the user as a target */
 	bool *was_last;       /* the alias had no other target, and was removed too */
@@ -241,9 +250,10 @@ struct user_references {
 	size_t acl_failed; /* accounts whose ACLs could not be changed */
 };
 
-/* Between user_leave and user_delete: takes the user out of aliases and other users' ACLs, so that
- * a new user with this address inherits nothing. It can be repeated. An ACL entry names the account
- * id and grants a new user nothing, so a failure there is counted and does not stop the removal. */
+/* Takes the user out of aliases and other users' ACLs, so that a new user with this address
+ * inherits nothing. Call this function between user_leave() and user_delete(); it is idempotent. An
+ * ACL entry names the account id and grants a new user nothing, so a failure to change an ACL is
+ * counted and does not stop the removal. */
 MUST_CHECK struct error *user_remove_references(struct op *op, struct accounts *accounts,
 	struct slice address, struct account_id account, struct user_references *ret_removed);
 
@@ -260,8 +270,8 @@ MUST_CHECK struct error *user_set_quota(
 	struct op *op, struct accounts *accounts, struct slice address, struct quota_limits quota);
 MUST_CHECK struct error *user_set_enabled(
 	struct op *op, struct accounts *accounts, struct slice address, bool enabled);
-/* The same for an administrator. ERR_DENIED: the operator has disabled this user of a tenant, and
- * only the operator can undo that. */
+/* Like user_set_enabled(), on behalf of an administrator. ERR_DENIED: the operator has disabled
+ * this user of a tenant, and only the operator can enable the user again. */
 MUST_CHECK struct error *user_set_enabled_by(struct op *op, struct accounts *accounts,
 	struct slice address, bool enabled, bool is_operator);
 /* Marks a disabled user as a leaver (leavers.h) until enabled again. Succeeds without marking if
@@ -271,14 +281,15 @@ MUST_CHECK struct error *user_mark_as_left(
 /* Records why the user is disabled, for the console. The mark lasts until the user is enabled. */
 MUST_CHECK struct error *user_mark_as_locked_down(
 	struct op *op, struct accounts *accounts, struct slice address);
-/* Records the time for the calendar service, which keeps shares of its own. The time outlasts the
- * lockdown, because that service may read it only after the user is enabled again. */
+/* Records the time at which the user's shares were revoked, for the calendar service, which keeps
+ * shares of its own. The time outlasts the lockdown, because that service may read it only after
+ * the user is enabled again. */
 MUST_CHECK struct error *user_mark_shares_as_revoked(
 	struct op *op, struct accounts *accounts, struct slice address);
 MUST_CHECK struct error *user_confirm_rights(
 	struct op *op, struct accounts *accounts, struct slice address);
-/* Earlier releases kept the password hash in the record of a removed or renamed user. `name` is
- * normalised. It does nothing to a user who exists. */
+/* Erases the password hash that earlier releases kept in the record of a removed or renamed user. A
+ * user who exists is not changed. `name` is normalised. */
 MUST_CHECK struct error *user_erase_remains(
 	struct op *op, struct accounts *accounts, struct slice name);
 
@@ -289,7 +300,7 @@ MUST_CHECK struct error *alias_set(struct op *op, struct accounts *accounts, str
 /* Like alias_set(), but fails with ERR_EXISTS if the alias has changed since it had `revision`. */
 MUST_CHECK struct error *alias_set_if_unchanged(struct op *op, struct accounts *accounts,
 	struct slice address, const struct slice *targets, size_t target_count, uint32_t revision);
-/* Also ends the group's policy and its ACL entries. */
+/* Deletes the alias, with its group policy and the ACL entries that name it. */
 MUST_CHECK struct error *alias_delete(
 	struct op *op, struct accounts *accounts, struct slice address);
 /* Like alias_delete(), but first takes the alias out of other aliases, forwards and patterns. */

@@ -1,5 +1,7 @@
 #pragma once
 
+/* Types and functions that the files of users/directory share. */
+
 #include "users/directory/accounts.h"
 #include "users/directory/addresses/inbound_route.h"
 #include "users/directory/recent.h"
@@ -17,9 +19,9 @@ struct accounts {
 	struct recent quotas;        /* account_id -> struct quota_limits */
 	struct recent domains;       /* name -> encoded struct domain, for live domains */
 	struct recent tenants;       /* name -> encoded struct tenant, without its domains */
-	struct recent problems;      /* tenants.c */
+	struct recent problems;      /* domain -> its DNS problem; see tenants.c */
 	struct recent recipients;    /* address -> account_id, for users who receive mail */
-	struct recent groups;        /* groups.c */
+	struct recent groups;        /* group memberships; see groups.c */
 	struct ldap_directory *ldap; /* NULL: LDAP is off */
 	_Atomic uint64_t default_bytes, default_count; /* the stored default quota */
 	rename_listener on_rename;
@@ -35,19 +37,21 @@ void ldap_directory_free(struct ldap_directory *ldap);
 /* `name` is normalised. The state is RECORD_DELETED if there is no such user. */
 MUST_CHECK struct error *user_read(
 	struct op *op, struct accounts *accounts, struct slice name, struct user *ret_user);
-/* Marks the record as deleted, and keeps only what stops the account from returning. */
+/* Marks the record as deleted, and keeps only the fields that stop the account from returning. */
 void user_retire(struct user *user);
-/* For a record that replaces `before` under one address. `before` is zeroed if there was none. */
+/* Prepares a record that replaces `before` under the same address. `before` is zeroed if the
+ * address had no record. */
 void user_succeed(struct user *user, const struct user *before);
 bool user_is_from_ldap(const struct user *user);
 
-/* Create and remove the mailboxes or the maildrop behind a user. */
+/* These two functions create and remove a user's mailboxes or maildrop. */
 MUST_CHECK struct error *user_make_account(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice name, bool is_away);
 MUST_CHECK struct error *user_remove_account(
 	struct op *op, struct accounts *accounts, struct account_id account, struct slice name);
 
-/* After an alias got these stored targets: adds them to the index of group members. */
+/* Adds an alias's stored targets to the index of group members. Call this function after the alias
+ * was written. */
 MUST_CHECK struct error *groups_index_targets(struct op *op, struct accounts *accounts,
 	struct slice alias, const struct slice *targets, size_t count);
 
@@ -69,8 +73,8 @@ MUST_CHECK struct error *alias_find_state(
 MUST_CHECK struct error *alias_remove_if_emptied(
 	struct op *op, struct accounts *accounts, struct slice name);
 
-/* Ends what an alias without targets has kept: its policy, its ACL entries and its listing. It does
- * nothing to an alias with targets. `name` is normalised. */
+/* Removes what an alias without targets has kept: its policy, its ACL entries and its name in the
+ * listing. An alias with targets is not changed. `name` is normalised. */
 MUST_CHECK struct error *alias_end_emptied(
 	struct op *op, struct accounts *accounts, struct slice name);
 
@@ -80,8 +84,8 @@ MUST_CHECK struct error *record_read(struct op *op, struct accounts *accounts,
 	const struct table *table, struct slice name, void *ret_row, struct slice *ret_encoded,
 	bool *ret_found);
 
-/* Replaces the record if it still equals `expected`, and otherwise fails with ERR_CONFLICT. It
- * tries to resolve an uncertain write by reading the record. */
+/* Replaces the record if it still equals `expected`, and otherwise fails with ERR_CONFLICT. After
+ * an uncertain write, the function reads the record to find the outcome. */
 MUST_CHECK struct error *record_write(struct op *op, struct accounts *accounts,
 	const struct table *table, struct slice name, struct slice expected, const void *row,
 	uint32_t revision);
@@ -92,15 +96,15 @@ struct record_change {
 	const struct table *table;
 	struct slice name;
 	void *row;
-	uint32_t *revision; /* in row */
+	uint32_t *revision; /* points into `row` */
 	struct error *(*change)(struct op *op, void *row, bool found, void *context);
 	void *context;
 };
 MUST_CHECK struct error *record_change(
 	struct op *op, struct accounts *accounts, const struct record_change *change);
 
-/* Callers list a name before they create its record, and unlist it after they delete that, so a
- * crash can only leave a surplus name. */
+/* Callers list a name before they create its record, and unlist the name after they delete the
+ * record, so a crash can only leave a surplus name. */
 MUST_CHECK struct error *directory_list_name(struct op *op, struct accounts *accounts,
 	enum directory_kind kind, struct slice name, struct account_id account);
 /* `as_of_us` is a time from before the record's deletion, so that the name stays listed if it has
@@ -114,24 +118,24 @@ MUST_CHECK struct error *directory_has_name(struct op *op, struct accounts *acco
 MUST_CHECK struct error *directory_repair_name(struct op *op, struct accounts *accounts,
 	enum directory_kind kind, struct slice name, struct repair_report *report);
 
-/* The visitor sets *ret_taken if the name counts towards the page's limit. What it allocated for
- * such a name is kept. */
+/* The visitor sets *ret_taken if the name counts towards the page's limit. The memory that the
+ * visitor allocated for such a name is kept. */
 typedef struct error *(*directory_visitor)(struct op *op, struct accounts *accounts,
 	struct slice name, void *context, bool *ret_taken);
 
-/* Visits the listed names that match `part` in ascending order, and sets its results. Only a
- * bounded number of names is in memory at a time. A limit of 0 visits none, and only sets
- * has_more. */
+/* Visits the listed names that match `part` in ascending order, and sets the result fields of
+ * `part`. Only a bounded number of names is in memory at a time. A limit of 0 visits no name, and
+ * only sets has_more. */
 MUST_CHECK struct error *directory_each(struct op *op, struct accounts *accounts,
 	enum directory_kind kind, struct list_part *part, directory_visitor visit, void *context);
 
-/* One page of names, without reading their records. */
+/* Lists one page of names, without reading their records. */
 MUST_CHECK struct error *directory_names(struct op *op, struct accounts *accounts,
 	enum directory_kind kind, struct list_part *part, struct slice **ret_names,
 	size_t *ret_count);
 
-/* Takes one target out of an alias, and removes the alias if it was the last. Both names are
- * normalised. ERR_NOT_FOUND: the alias does not have it. */
+/* Takes one target out of an alias, and removes the alias if that was its last target. Both names
+ * are normalised. ERR_NOT_FOUND: the alias does not have this target. */
 MUST_CHECK struct error *alias_remove_target(struct op *op, struct accounts *accounts,
 	struct slice name, struct slice target, bool *ret_was_last);
 
@@ -143,20 +147,21 @@ static inline struct slice domain_of(struct slice address)
 
 MUST_CHECK struct error *domain_must_exist(
 	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_domain);
-/* The same for a new user or alias. ERR_NOT_FOUND also while the domain is being removed. */
+/* Like domain_must_exist(), for adding a user or an alias: the result is ERR_NOT_FOUND also while
+ * the domain is being removed. */
 MUST_CHECK struct error *domain_must_take_names(
 	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_domain);
-/* The same for a mail's recipient: a domain may have gone moments ago, when it had no users left.
- * It is cached, and so comes without alias_of and patterns.
- */
+/* Like domain_must_exist(), for a recipient's domain. The record is cached, and so lacks alias_of
+ * and patterns. The domain may have been removed moments ago, but then it had no users left. */
 MUST_CHECK struct error *domain_of_recipient(
 	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_domain);
-/* The same, but a domain that is not ours has the state RECORD_DELETED. */
+/* Like domain_of_recipient(), but a domain that is not ours is returned with the state
+ * RECORD_DELETED. */
 MUST_CHECK struct error *domain_read_cached(
 	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_domain);
 MUST_CHECK struct error *domain_is_ours(
 	struct op *op, struct accounts *accounts, struct slice name, bool *ret_is);
-/* record_change() for a domain. */
+/* Runs record_change() on a domain's record. */
 MUST_CHECK struct error *domain_change(struct op *op, struct accounts *accounts, struct slice name,
 	struct error *(*edit)(struct op *op, void *row, bool found, void *context), void *context,
 	struct domain *ret_domain);

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Creating, configuring and repairing the directory. account.h has its everyday functions. */
+/* Creates, configures and repairs the directory. account.h has the functions for everyday use. */
 
 #include "users/directory/account.h"
 #include "base/setting.h"
@@ -9,7 +9,8 @@
 struct account_config {
 	bool deliver_detail;    /* mail to user+detail@ goes to user@ */
 	const char *delimiters; /* the characters that start a detail */
-	/* Default if neither the user nor the domain has a quota; 0: unlimited. */
+	/* The default quota, which applies if neither the user nor the domain has one; 0:
+	 * unlimited. */
 	uint64_t quota_bytes;
 	uint64_t quota_messages;
 	const char *operator_address; /* NULL: not set */

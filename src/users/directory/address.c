@@ -1,3 +1,5 @@
+/* Validates and normalises addresses and domain names, and matches text within names. */
+
 #include "users/directory/account_private.h"
 
 #include <idn2.h>
@@ -80,7 +82,7 @@ static bool is_local_char(unsigned char c)
 
 static struct error *normalise_local(struct op *op, struct slice text, struct slice *ret_local)
 {
-	/* A quoted local part that needs no quotes is the same address without them. */
+	/* A quoted local part that needs no quotes is the same address as its unquoted form. */
 	if (text.len >= 2 && AT(text, 0) == '"' && AT(text, text.len - 1) == '"')
 		text = slice_range(text, 1, text.len - 1);
 	if (!text.len || text.len > LOCAL_PART_MAX)

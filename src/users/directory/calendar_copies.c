@@ -1,3 +1,5 @@
+/* Stores each copy of a user's calendars as rows: its parts, and a row that lists the copy. */
+
 #include "users/directory/calendar_copies.h"
 
 #include "base/buf.h"

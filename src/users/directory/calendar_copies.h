@@ -11,7 +11,7 @@
 struct calendar_copies {
 	struct calendar_copy *items; /* the newest first, in the operation's arena */
 	size_t count;
-	bool is_erased; /* never for an account that is merely unknown */
+	bool is_erased; /* false for an account that is merely unknown */
 };
 
 /* Lists the newest 1,000 copies. */
@@ -21,7 +21,8 @@ MUST_CHECK struct error *calendar_copies_list(struct op *op, struct mail_store *
 MUST_CHECK struct error *calendar_copy_read(struct op *op, struct mail_store *store,
 	struct account_id account, struct calendar_copy copy, struct slice *ret_content);
 
-/* Also deletes the copies beyond CALENDAR_COPIES_KEPT, unless the account is on legal hold. */
+/* Adds a copy, and deletes the copies beyond CALENDAR_COPIES_KEPT unless the account is on legal
+ * hold. */
 MUST_CHECK struct error *calendar_copy_add(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice content);
 

@@ -1,3 +1,6 @@
+/* Declares calendars.status_path, and turns the calendar service's status file into health
+ * findings. */
+
 #include "users/directory/calendar_service.h"
 
 #include <sys/stat.h>

@@ -1,6 +1,7 @@
 #pragma once
 
-/* What the server knows of the calendar service that etc/calendars sets up. Any thread. */
+/* The server's settings and health checks for the calendar service that etc/calendars sets up. Any
+ * thread. */
 
 #include "base/health.h"
 #include "base/setting.h"
@@ -15,5 +16,6 @@ bool calendars_are_set_up(void);
 MUST_CHECK struct error *calendars_are_offered(
 	struct op *op, struct accounts *accounts, struct slice address, bool *ret_are);
 
-/* Adds the problems that the service reports, or that it has stopped reporting. */
+/* Adds the problems that the calendar service reports, or a finding that the service has stopped
+ * reporting. */
 void calendars_find_faults(struct op *op, struct health_report *report);

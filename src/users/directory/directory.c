@@ -1,9 +1,9 @@
+/* Verifies the listing of names against the records, and repairs it. */
+
 #include "users/directory/account_private.h"
 
 #include "base/clock.h"
 #include "users/directory/addresses/target_index.h"
-
-/* Verifies the listing of names against the records, and repairs it. */
 
 /* A name is listed before its record is created, so a name without a record is left alone for this
  * long. */

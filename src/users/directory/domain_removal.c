@@ -94,7 +94,8 @@ struct error *domain_end_removal(struct op *op, struct accounts *accounts, struc
 	const uint64_t before_us = clock_realtime_us();
 	TRY(domain_change(op, accounts, domain, delete_domain, NULL, &row));
 
-	/* These only list the name, and readers skip one whose record is deleted. */
+	/* The tenant's list and the directory's listing are cleaned up last, because their readers
+	 * skip a name whose record is deleted. */
 	if (row.tenant.len)
 		TRY(tenant_release_domain(op, accounts, row.tenant, domain));
 	return directory_unlist_name(op, accounts, DIRECTORY_DOMAIN, domain, before_us);

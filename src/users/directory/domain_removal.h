@@ -4,7 +4,8 @@
 
 #include "users/directory/account.h"
 
-/* Closes the domain to new users and aliases. ERR_INVALID while it has any. */
+/* Closes the domain to new users and aliases. ERR_INVALID: the domain still has users or
+ * aliases. */
 MUST_CHECK struct error *domain_begin_removal(
 	struct op *op, struct accounts *accounts, struct slice domain);
 
@@ -12,6 +13,6 @@ MUST_CHECK struct error *domain_begin_removal(
 MUST_CHECK struct error *domain_end_removal(
 	struct op *op, struct accounts *accounts, struct slice domain);
 
-/* Did a domain with this name exist, which does not now? */
+/* Checks whether a domain with this name once existed and has been removed. */
 MUST_CHECK struct error *domain_was_removed(
 	struct op *op, struct accounts *accounts, struct slice domain, bool *ret_was);

@@ -1,3 +1,5 @@
+/* Creates, reads, changes and lists the records of domains. */
+
 #include "users/directory/addresses/targets.h"
 
 #include "base/clock.h"

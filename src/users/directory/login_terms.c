@@ -1,4 +1,4 @@
-/* Implements login_terms.h, apart from the change of a user, which is in users.c. */
+/* Implements login_terms.h, except for user_replace_password(), which is in users.c. */
 
 #include "users/directory/login_terms.h"
 
@@ -59,7 +59,8 @@ struct error *address_is_unclaimed(
 		ldap_base_of(accounts, address->domain))
 		return NULL;
 
-	/* The records of removed users and aliases stay. */
+	/* The records of removed users and aliases stay, so they show whether the address was ever
+	 * used. */
 	TRY(record_read(op, accounts, &user_table, address->text, &(struct user){0},
 		&(struct slice){0}, &had_user));
 	TRY(alias_find_state(op, accounts, address->text, &alias));

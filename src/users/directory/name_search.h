@@ -4,8 +4,8 @@
 
 #include "base/op.h"
 
-/* Folds the case as for a stored name. Text that no name could contain is returned as it is. */
+/* Folds the case as for a stored name. Text that no name could contain is returned unchanged. */
 struct slice name_fold(struct op *op, struct slice text);
 
-/* Both must be folded. An international domain matches in ASCII and in Unicode. */
+/* Both arguments must be folded. An international domain matches in ASCII and in Unicode. */
 bool name_contains(struct op *op, struct slice name, struct slice part);

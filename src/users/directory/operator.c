@@ -1,3 +1,5 @@
+/* Resolves the operator's address, which defaults to the postmaster of the oldest domain. */
+
 #include "users/directory/operator.h"
 
 #include "base/health.h"
@@ -10,8 +12,8 @@ HEALTH_SIGNAL(unreachable, HEALTH_SERVICE, 1,
 	"nobody; "
 	"set server.operator to a user or an alias of this server");
 
-/* The oldest domain is the operator's own. No other stands in for it, because that may be a
- * customer's. */
+/* The oldest domain is the operator's own. There is no fallback to another domain, because that
+ * domain may be a customer's. */
 static struct error *find_first_postmaster(
 	struct op *op, struct accounts *accounts, struct slice *ret_address)
 {
@@ -46,7 +48,7 @@ struct error *operator_resolve(struct op *op, struct accounts *accounts, struct 
 		size_t count;
 		TRY(engine_partitions(
 			accounts->engine, op, &user_table, SLICE_NONE, 1, &users, &count));
-		/* A new installation is not at fault before it has its first user. */
+		/* A new installation raises no finding before it has its first user. */
 		if (count || account_config.operator_address)
 			health_raise(&unreachable, arena_cstr(&op->arena, address));
 		return op_fail(op, ERR_NOT_FOUND, "the operator's address leads to nobody");

@@ -39,7 +39,8 @@ struct error *overrides_apply(
 	struct op *op, struct accounts *accounts, struct slice name, struct user *inout_user)
 {
 	struct engine_rows rows;
-	/* Without any order there has been no failover. */
+	/* If no order about a data centre exists, there has been no failover, and so no
+	 * override. */
 	if (!sites_digest(accounts->engine->sites))
 		return NULL;
 	TRY(engine_scan_for_display(accounts->engine, op, &user_override_table, name, SLICE_NONE,

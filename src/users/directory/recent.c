@@ -1,3 +1,5 @@
+/* Implements the cache as a hash map under a lock, whose values expire. */
+
 #include "users/directory/recent.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #pragma once
 
-/* A short-lived cache by name, for records that every mail needs and that rarely change. After a
- * change on this node, call recent_forget. A change on another node is seen within RECENT_NS.
+/* A short-lived cache by name, for records that every message needs and that rarely change. After a
+ * change on this node, call recent_forget(). A change on another node is seen within RECENT_NS.
  * Thread-safe. */
 
 #include "base/arena.h"
@@ -21,10 +21,11 @@ struct recent {
 void recent_init(struct recent *recent, size_t size);
 void recent_done(struct recent *recent);
 
-/* Copies the value. False: it is absent or has expired. */
+/* Copies the value. Returns false if the value is absent or has expired. */
 bool recent_find(struct recent *recent, struct slice name, void *ret_value);
 void recent_keep(struct recent *recent, struct slice name, const void *value);
-/* The same for values of any length, each with its own lifetime. The copy is in the arena. */
+/* These variants take values of any length, each with its own lifetime. The copy is in the
+ * arena. */
 bool recent_find_bytes(
 	struct recent *recent, struct arena *arena, struct slice name, struct slice *ret_value);
 void recent_keep_bytes(

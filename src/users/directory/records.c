@@ -1,3 +1,8 @@
+/* Reads and writes the directory's records, and lists their names. Domains, users and aliases are
+ * single rows, each changed by a CAS on its revision. An uncertain CAS is resolved by a serial
+ * read. The names are kept in a separate, sharded listing, whose shards are merged into sorted
+ * pages. */
+
 #include "users/directory/account_private.h"
 
 #include <stdlib.h>
@@ -11,17 +16,17 @@
 #include "users/directory/tenants/tenants.h"
 #include "users/directory/addresses/target_index.h"
 
-/* Domains, users and aliases are single rows, each changed by a CAS on its revision. */
-
-/* Names read per shard at a time. The number doubles while pages have no match. */
+/* This many names are read from each shard at a time. The number doubles while pages have no
+ * match. */
 #define PAGE_NAMES 100
 #define PAGE_NAMES_MAX 3200
 /* The limit of RFC 5321 4.5.3.1, with room for case folding. */
 #define ADDRESS_MAX 1024
 #define ATTEMPTS 16
 
-/* A weaker read, so that users can log in and read mail while the store takes no writes. It may
- * miss a row, so "not found" is not trusted and returns the original failure. */
+/* Falls back to a relaxed read, so that users can log in and read mail while the store takes no
+ * writes. A relaxed read may miss a row, so "not found" is not trusted, and the original failure is
+ * returned. */
 static struct error *read_relaxed(struct op *op, struct accounts *accounts,
 	const struct table *table, struct slice name, bool *ret_found, struct engine_row *ret_row,
 	struct error *failure)
@@ -107,8 +112,8 @@ struct error *record_write(struct op *op, struct accounts *accounts, const struc
 	return err;
 }
 
-/* Which overrides a user's record has taken in belongs to the address, whatever replaces the user.
- */
+/* The fields that say which overrides a user's record has merged belong to the address, so they are
+ * kept even if the change replaces the user. */
 static struct error *edit_record(struct op *op, const struct record_change *change, bool found)
 {
 	if (change->table != &user_table)
@@ -189,11 +194,12 @@ struct listing {
 	size_t page_names;
 };
 
-/* The names after `after`, sorted, up to the point to which every shard has been read. */
+/* A page holds the sorted names that follow `after`, up to the name to which every shard has been
+ * read. */
 struct page {
 	struct slice *names;
 	size_t count;
-	struct slice end; /* that point; empty: all shards are exhausted */
+	struct slice end; /* that name; empty: all shards are exhausted */
 };
 
 static struct error *read_page(

@@ -1,5 +1,7 @@
 /* Renames a user in steps that can each be repeated. The alias for the old address is written
- * first: a user hides an alias of the same name, so meanwhile it only marks the rename as begun. */
+ * first: a user hides an alias of the same name, so until the old user is retired, the alias only
+ * marks the rename as begun. The user's record is then copied to the new address. The aliases,
+ * patterns and ACL entries that name the old address are updated too. */
 
 #include "mail/store/account/legal_hold.h"
 #include "users/directory/ldap/ldap_search.h"
@@ -24,7 +26,7 @@ struct renaming {
 	struct account_id account;
 	struct quota_limits quota; /* for the limits that the user lacks */
 	bool keeps_alias;
-	bool ignores_user; /* with the new address */
+	bool ignores_user; /* a user who has the new address is no obstacle */
 };
 
 static struct error *leads_only_to(struct op *op, struct accounts *accounts, struct slice alias,
@@ -50,7 +52,8 @@ static struct error *check(struct op *op, struct renaming *r)
 	if (r->user.move_state != LIVES_HERE)
 		return op_fail(
 			op, ERR_INVALID, "the user's move from the old server is not finished");
-	/* The former account would stay in the old domain, out of reach of the new one's hold. */
+	/* The former account would stay in the old domain, where a legal hold on the new domain
+	 * would not cover it. */
 	if (!uuid_is_nil(r->user.former_account))
 		return op_fail(
 			op, ERR_INVALID, "the user's delete-data is not finished; repeat it");
@@ -71,7 +74,7 @@ static struct error *change(struct op *op, struct renaming *r, const struct tabl
 	struct error *(*edit)(struct op *op, void *row, bool found, void *context))
 {
 	union {
-		uint32_t revision; /* the first member of both */
+		uint32_t revision; /* the first member of both records */
 		struct user user;
 		struct alias alias;
 	} row;
@@ -141,7 +144,8 @@ static struct error *unless_missing(struct error *err)
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
-/* Also with a domain alias, which would otherwise lead to the old address's next owner. */
+/* A spelling of the old address in a domain alias counts too, because it would otherwise lead to
+ * that address's next owner. */
 static struct error *is_old_address(
 	struct op *op, const struct renaming *r, struct slice target, bool *ret_is)
 {
@@ -151,7 +155,7 @@ static struct error *is_old_address(
 	return NULL;
 }
 
-/* Adds the targets that it replaces to `replaced`. */
+/* Replaces the old address in the alias's targets, and adds the replaced targets to `replaced`. */
 static struct error *replace_targets(struct op *op, const struct renaming *r,
 	struct alias_info *alias, struct name_list *replaced)
 {
@@ -232,7 +236,7 @@ static struct error *update_targets(struct op *op, struct renaming *r)
 	return directory_each(op, r->accounts, DIRECTORY_DOMAIN, &domains, update_patterns, r);
 }
 
-/* ACL entries name the account's id. Only the name that they show is changed. */
+/* ACL entries refer to the account by its id, so only the name that they display is changed. */
 static struct error *update_acls_of(
 	struct op *op, const struct renaming *r, struct account_id owner)
 {
@@ -288,7 +292,7 @@ static struct error *take_steps(struct op *op, struct renaming *r)
 	return directory_unlist_name(op, accounts, DIRECTORY_USER, r->from, before_us);
 }
 
-/* Empties *inout_other unless it is a second user of the account. */
+/* Empties *inout_other unless that name is a second user of the account. */
 static struct error *verify_other_name(struct op *op, struct accounts *accounts, struct slice name,
 	struct account_id account, struct slice *inout_other)
 {
@@ -300,7 +304,8 @@ static struct error *verify_other_name(struct op *op, struct accounts *accounts,
 	return NULL;
 }
 
-/* It reads only the directory, so that access can be ended while the account is unreadable. */
+/* This function reads only the directory, so that access can be ended while the account is
+ * unreadable. */
 struct error *user_find_other_name(
 	struct op *op, struct accounts *accounts, struct slice name, struct slice *ret_other)
 {
@@ -320,8 +325,8 @@ struct error *user_find_other_name(
 	return verify_other_name(op, accounts, name, account, ret_other);
 }
 
-/* Also finds the old name of a rename that began below feature level 6, while the account has it.
- */
+/* Like user_find_other_name(), but also finds the old name of a rename that began below feature
+ * level 6, as long as the account still has that name. */
 static struct error *find_other_name(struct op *op, struct accounts *accounts, struct slice name,
 	struct account_id account, struct slice *ret_other)
 {
@@ -349,7 +354,7 @@ struct error *user_must_be_sole_name(
 	return other.len ? unfinished(op, other) : NULL;
 }
 
-/* An account that leaves a domain on legal hold takes the hold along. */
+/* An account that leaves a domain on legal hold gets a legal hold of its own. */
 static struct error *keep_hold(struct op *op, const struct renaming *r)
 {
 	struct slice scopes[RETENTION_SCOPES];

@@ -5,21 +5,22 @@
 
 #include "users/directory/account.h"
 
-/* Lets a higher layer follow every rename, also one by LDAP. It is called when the account has its
- * new address, and again if the rename is repeated. Set it before the first one. */
+/* Lets a higher layer follow every rename, including a rename by LDAP. The listener is called when
+ * the account has its new address, and again if the rename is repeated. Set the listener before the
+ * first rename. */
 typedef struct error *(*rename_listener)(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice former_address);
 void accounts_on_rename(struct accounts *accounts, rename_listener listener);
 
-/* Both addresses are normalised. After ERR_UNCERTAIN both may be users of the one account, and the
- * call must be repeated. With the new address, the user gets those limits of `quota` that the user
- * lacks. */
+/* Renames a user; both addresses are normalised. After ERR_UNCERTAIN both addresses may be users of
+ * the same account, and the call must be repeated. With the new address, the user gets each limit
+ * of `quota` that the user lacks. */
 MUST_CHECK struct error *user_rename(struct op *op, struct accounts *accounts, struct slice from,
 	struct slice to, struct quota_limits quota);
 
-/* Before the user who has the address `to` is removed in favour of a rename. It fails as
- * user_rename would, and otherwise makes `to` an alias of `from`, which takes over when that user
- * leaves. */
+/* Prepares a rename onto `to`, before the user who has that address is removed. The call fails as
+ * user_rename() would. Otherwise it makes `to` an alias of `from`; the alias takes effect when the
+ * user at `to` leaves. */
 MUST_CHECK struct error *user_reserve_address(
 	struct op *op, struct accounts *accounts, struct slice from, struct slice to);
 
@@ -27,12 +28,12 @@ MUST_CHECK struct error *user_reserve_address(
 MUST_CHECK struct error *user_move(
 	struct op *op, struct accounts *accounts, struct slice from, struct slice to);
 
-/* *ret_other: the second user of an unfinished rename from or to this normalised name; empty if
- * there is none. Whatever ends access must end it for both. */
+/* Finds the second user of an unfinished rename from or to this normalised name. *ret_other is
+ * empty if there is no such user. Code that ends access must end it for both users. */
 MUST_CHECK struct error *user_find_other_name(
 	struct op *op, struct accounts *accounts, struct slice name, struct slice *ret_other);
 
-/* ERR_INVALID if an unfinished rename has left the account with a second user. Removing either
- * would take the other's mail. */
+/* ERR_INVALID if an unfinished rename has left the account with a second user. Removing either user
+ * would remove the other's mail. */
 MUST_CHECK struct error *user_must_be_sole_name(
 	struct op *op, struct accounts *accounts, struct slice address, struct account_id account);

@@ -1,3 +1,5 @@
+/* Switches a user's record to a new account, and removes the former account. */
+
 #include "users/directory/replacement.h"
 
 #include "base/clock.h"
@@ -8,7 +10,8 @@ struct replacing {
 	struct account_id former, successor;
 };
 
-/* Everything else in the record stays, such as the password, the quota and the state. */
+/* Switches the record to the new account. The password, the quota and the state stay as they
+ * are. */
 static struct error *change_over(struct op *op, void *row, bool found, void *context)
 {
 	const struct replacing *replacing = context;
@@ -22,7 +25,8 @@ static struct error *change_over(struct op *op, void *row, bool found, void *con
 
 	user->account_id = replacing->successor.uuid;
 	user->former_account = replacing->former.uuid;
-	/* The removal may have ended the protections, such as two-step login. */
+	/* A user who was being removed stays disabled, because the removal may have ended
+	 * protections such as two-step login. */
 	if (user->state == USER_LEAVING)
 		user->state = USER_DISABLED;
 	user->may_forward = false;

@@ -6,7 +6,7 @@
 #include "users/directory/account_private.h"
 #include "storage/engine/sites.h"
 
-/* A recipient that leads to more names, and to no user, is a broken alias. */
+/* A recipient that leads to more names than this, and to no user, is a broken alias. */
 #define NAMES_MAX 8
 #define ATTEMPT_NS (2 * NS_PER_S)
 
@@ -20,7 +20,8 @@ static struct error *read_within(struct op *op, struct engine *engine, struct en
 	return err;
 }
 
-/* A serial read needs only a majority, but contends with others of the same row. */
+/* A serial read needs only a majority, but contends with other serial reads of the same row, so a
+ * read from every data centre is tried first. */
 static struct error *read_majority(
 	struct op *op, struct engine *engine, struct engine_read *reads, size_t count)
 {

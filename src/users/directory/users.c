@@ -1,8 +1,9 @@
-/* A user is one record, keyed by address and changed by a CAS. Creating or removing a user also
- * changes the account and the listing of names, and no transaction spans these. The order of the
- * writes makes an interruption harmless. A creation writes the record last, so no user lacks an
- * account. A removal marks the record as leaving first and as deleted last, so it can be repeated.
- * The deleted record stays, which lets a later user of the address be known as a successor. */
+/* Creates, changes, removes and lists users. A user is one record, keyed by address and changed by
+ * a CAS. Creating or removing a user also changes the account and the listing of names, and no
+ * transaction spans these, so the order of the writes makes an interruption harmless. A creation
+ * writes the record last, so no user lacks an account. A removal marks the record as leaving first
+ * and as deleted last, so it can be repeated. The deleted record stays, which lets a later user of
+ * the address be known as a successor. */
 
 #include "users/directory/account_private.h"
 #include "mail/store/account/setting_note.h"
@@ -51,8 +52,8 @@ static struct error *find_user(struct op *op, struct accounts *accounts, struct 
 	return NULL;
 }
 
-/* Replaces the deleted record of a renamed user with the current one, while the former address
- * leads only there. */
+/* Replaces the deleted record of a renamed user with the current record, as long as the former
+ * address leads only to that user. */
 static struct error *follow_rename(
 	struct op *op, struct accounts *accounts, struct user *inout_user, struct slice *inout_name)
 {
@@ -235,11 +236,13 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 	TRY(record_read(op, accounts, &user_table, parsed.text, &row, &encoded, &found));
 	if (found && row.state != RECORD_DELETED)
 		return op_fail(op, ERR_EXISTS, "the user already exists");
-	/* Who is in LDAP is the operator's decision, and their mail must not bounce. */
+	/* LDAP users are exempt from the tenant's limit on users, because the operator decides who
+	 * is in LDAP, and their mail must not bounce. */
 	const bool is_limited = !slice_equal(user->password->password, LDAP_PASSWORD_MARK);
 	if (is_limited)
 		TRY(tenant_check_room(op, accounts, domain.tenant, 1));
-	/* This follows the checks, so that a refused user does not open a closed group. */
+	/* The emptied alias is removed only after the checks, so that a refused creation does not
+	 * open a closed group. */
 	if (alias == ALIAS_EMPTIED)
 		TRY(alias_remove(op, accounts, parsed.text, &(struct user_references){0}));
 	/* Create the account first: after a crash, an account without a user is harmless, but a
@@ -257,9 +260,10 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 	TRY(write_new_user(op, accounts, &change, making.account));
 	if (ret_account)
 		*ret_account = making.account;
-	/* The domain may have been removed meanwhile. We write the user and then read the domain,
-	 * and domain_begin_removal does the reverse, so at least one of us sees the other. The same
-	 * holds for two users who take a tenant's last place. */
+	/* The domain may have been removed meanwhile. This function writes the user and then reads
+	 * the domain, and domain_begin_removal() does the reverse, so at least one of the two sees
+	 * the other's write. The same holds for two new users who compete for the last free place
+	 * under a tenant's limit. */
 	struct error *err = domain_must_take_names(op, accounts, parsed.domain, &domain);
 	if (!err && is_limited)
 		err = tenant_check_room(op, accounts, domain.tenant, 0);
@@ -285,10 +289,11 @@ struct editing {
 	bool marks_as_left, marks_as_locked_down, revokes_shares, confirms_rights;
 	bool leave;
 	bool remove;
-	bool is_last_step; /* of the removal */
-	/* The account that the address must have; nil: any, and it is filled in. */
+	bool is_last_step; /* the last step of the removal */
+	/* The account that the address must have. If this field is nil, any account matches, and is
+	 * stored here. */
 	struct account_id account;
-	bool has_changed_quota; /* a result */
+	bool has_changed_quota; /* result */
 };
 
 static struct error *edit_user(struct op *op, void *row, bool found, void *context)
@@ -348,7 +353,8 @@ static struct error *write_edit(struct op *op, struct accounts *accounts, struct
 	struct error *err = record_change(op, accounts,
 		&(struct record_change){
 			&user_table, name, ret_row, &ret_row->revision, edit_user, editing});
-	/* An override cannot compare the hash that it replaces. */
+	/* An override cannot compare the hash that it replaces, so a conditional change of password
+	 * gets no override. */
 	bool ends_access = (editing->password && !editing->replaced) ||
 			   (editing->enabled && !*editing->enabled);
 	if (err && (err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT) && ends_access &&
@@ -360,8 +366,9 @@ static struct error *write_edit(struct op *op, struct accounts *accounts, struct
 	return NULL;
 }
 
-/* During a rename the account has two users, and each can log in. Without this, the other one would
- * keep a stolen password, or undo the change when the rename is repeated. */
+/* During a rename the account has two users, and each can log in, so the edit is applied to both.
+ * Otherwise the other user would keep a stolen password, or undo the change when the rename is
+ * repeated. */
 static struct error *edit_other_name(
 	struct op *op, struct accounts *accounts, struct slice name, struct editing *editing)
 {
@@ -408,7 +415,8 @@ static struct error *change_user(
 	return directory_unlist_name(op, accounts, DIRECTORY_USER, parsed.text, before_us);
 }
 
-/* Only the leaver's record keeps the entry's password out. */
+/* Refuses to remove a leaver whose LDAP entry is still enabled, because only the leaver's record
+ * stops a login with the entry's password. */
 static struct error *refuse_while_in_ldap(
 	struct op *op, struct accounts *accounts, struct slice address)
 {

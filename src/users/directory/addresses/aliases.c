@@ -1,9 +1,10 @@
 /* Stores aliases, and users' forwards, which are aliases under a prefixed name.
  *
  * An alias that loses its last target is "emptied": its row is marked as deleted, but its name
- * stays in the directory's listing. It keeps its policy, its ACL entries and its place in other
- * aliases, which apply again when it gets new targets. A removed alias is not listed, and keeps
- * none of these. The policy of an LDAP group is stored like that of an emptied alias. */
+ * stays in the directory's listing. An emptied alias keeps its policy, its ACL entries and its
+ * place in other aliases, which apply again when it gets new targets. A removed alias is not
+ * listed, and keeps none of these. The policy of an LDAP group is stored like that of an emptied
+ * alias. */
 
 #include "base/clock.h"
 #include "mail/store/account/setting_note.h"
@@ -70,10 +71,10 @@ struct error *alias_find(struct op *op, struct accounts *accounts, struct slice 
 struct alias_edit {
 	struct slice *targets; /* in their stored form */
 	size_t count;
-	bool adds; /* to the present targets */
+	bool adds; /* the targets are added to the present targets */
 	bool makes_group;
 	bool is_successor;        /* the address has been a user's or a removed alias's */
-	const uint32_t *revision; /* that the alias must still have; NULL: any */
+	const uint32_t *revision; /* the revision that the alias must still have; NULL: any */
 };
 
 static struct error *put_alias(struct op *op, void *row, bool found, void *context)
@@ -89,7 +90,8 @@ static struct error *put_alias(struct op *op, void *row, bool found, void *conte
 	const bool has_all_users = targets_have_all_users(edit->targets, edit->count);
 	if (is_live && (edit->adds || has_all_users))
 		TRY(alias_decode_targets(op, alias->targets, &present, &count));
-	/* The group is closed in the same write, so that no stranger ever reaches everyone. */
+	/* The group is closed in the same write, so that an outside sender can never reach all
+	 * users. */
 	if (has_all_users && !targets_have_all_users(present, count)) {
 		alias->writers =
 			alias->writers == WRITERS_ANYONE ? WRITERS_MEMBERS : alias->writers;
@@ -199,8 +201,8 @@ struct error *alias_find_state(
 	return NULL;
 }
 
-/* Finds out whether a new alias follows a removed one. 0.9.0 has left the ACL entries of such an
- * alias in place, so they are ended here. */
+/* Finds out whether a new alias follows a removed alias. Release 0.9.0 left the ACL entries of a
+ * removed alias in place, so they are removed here. */
 static struct error *note_predecessor(
 	struct op *op, struct accounts *accounts, struct slice name, struct alias_edit *edit)
 {
@@ -471,8 +473,8 @@ struct error *forward_set(struct op *op, struct accounts *accounts, struct slice
 	struct user_info info;
 	struct user row;
 	TRY(user_get(op, accounts, user, &info));
-	/* The mark comes last, so a forward that an earlier user of this address left never
-	 * applies. */
+	/* The user's record is marked last, so that a forward left by an earlier user of this
+	 * address never applies. */
 	TRY(store_targets(
 		op, accounts, info.address, targets, (struct alias_edit){.count = count}, true));
 	struct record_change change = {.table = &user_table,
@@ -623,7 +625,7 @@ struct error *alias_list_stored(struct op *op, struct accounts *accounts, struct
 	struct alias_info **ret_aliases, size_t *ret_count)
 {
 	struct error *err = list_at_once(op, accounts, part, ret_aliases, ret_count);
-	/* Single reads can skip a damaged record. */
+	/* The fallback reads the records one by one, and so can skip a damaged record. */
 	return err && err->kind == ERR_CORRUPT
 		       ? list(op, accounts, part, true, ret_aliases, ret_count)
 		       : err;

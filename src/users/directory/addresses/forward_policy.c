@@ -1,3 +1,5 @@
+/* Declares accounts.max_outside_forwards, and checks the targets of users' forwards. */
+
 #include "users/directory/addresses/forward_policy.h"
 
 #include "users/directory/addresses/targets.h"

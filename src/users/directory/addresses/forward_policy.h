@@ -1,6 +1,7 @@
 #pragma once
 
-/* What users may forward to other servers: how many targets, and nothing once they are disabled. */
+/* Limits users' forwards to other servers: the number of targets, and no forwarding while the user
+ * is disabled. */
 
 #include "base/setting.h"
 #include "users/directory/account.h"
@@ -13,18 +14,21 @@ extern struct forward_policy forward_policy;
 extern const struct setting forward_policy_settings[];
 extern const size_t forward_policy_setting_count;
 
-/* How many of these targets, as a caller gives them, are in other domains. */
+/* Counts the targets that are in other domains. The targets are as the caller gives them, not in
+ * their stored form. */
 MUST_CHECK struct error *forward_count_outside(struct op *op, struct accounts *accounts,
 	const struct slice *targets, size_t count, size_t *ret_outside);
 
-/* ERR_INVALID: too many of them are. */
+/* ERR_INVALID: too many of the targets are in other domains. */
 MUST_CHECK struct error *forward_check_targets(
 	struct op *op, struct accounts *accounts, const struct slice *targets, size_t count);
 
-/* ERR_INVALID names a new target in the user's own tenant at which mail would reach nobody. */
+/* Fails with ERR_INVALID, and names the target, if a new target in the user's own tenant would
+ * deliver to no recipient. */
 MUST_CHECK struct error *forward_check_reachable(struct op *op, struct accounts *accounts,
 	struct slice user, const struct slice *targets, size_t count);
 
-/* Is the user disabled, here or in LDAP, and does that stop their mail to other servers? */
+/* Checks whether the user's forwarding to other servers is suspended because the user is disabled,
+ * here or in LDAP. */
 MUST_CHECK struct error *forwarding_is_suspended(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice address, bool *ret_is);

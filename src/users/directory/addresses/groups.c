@@ -62,7 +62,7 @@ static struct error *is_indexed(
 	return NULL;
 }
 
-/* Visits each name once, so a cycle of aliases ends. */
+/* A walk visits each name once, so that a cycle of aliases ends. */
 struct walk {
 	struct op *op;
 	struct accounts *accounts;
@@ -255,7 +255,7 @@ static struct error *collect(
 	return NULL;
 }
 
-/* Spares installations without group ACLs all other reads. */
+/* This cached check spares an installation without group ACLs all other reads. */
 static struct error *has_registered_groups(struct op *op, struct accounts *accounts, bool *ret_has)
 {
 	if (recent_find(&accounts->groups, SLICE(" "), ret_has))
@@ -320,7 +320,8 @@ static struct error *find_member(struct op *op, struct accounts *accounts, struc
 struct error *group_has_member(struct op *op, struct accounts *accounts, struct slice name,
 	struct slice address, bool *ret_has)
 {
-	/* It is longer than an account id, which is the other key of this cache. */
+	/* This key is longer than an account id, so it cannot collide with the cache's other
+	 * keys. */
 	const struct slice key = slice_from_cstr(
 		arena_printf(&op->arena, "is a member of the group: " SLICE_FMT " " SLICE_FMT,
 			SLICE_ARG(address), SLICE_ARG(name)));

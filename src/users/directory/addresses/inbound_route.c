@@ -1,3 +1,5 @@
+/* Passes lookups of inbound routes to the callback that inbound_route_set_finder() has set. */
+
 #include "users/directory/addresses/inbound_route.h"
 
 #include "users/directory/account_private.h"

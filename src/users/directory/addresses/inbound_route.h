@@ -1,6 +1,7 @@
 #pragma once
 
-/* The domains whose unknown addresses belong to an inner server. The routes file names them. */
+/* Finds the inbound route of a domain whose unknown addresses belong to an inner server. The routes
+ * file names these domains. */
 
 #include "users/directory/account.h"
 
@@ -10,5 +11,5 @@ typedef struct slice (*inbound_route_finder)(struct op *op, void *context, struc
 /* `find` is NULL if there is no inbound route. */
 void inbound_route_set_finder(struct accounts *accounts, inbound_route_finder find, void *context);
 
-/* It never blocks. Any thread. */
+/* The call never blocks. Any thread. */
 struct slice inbound_route_of(struct op *op, struct accounts *accounts, struct slice address);

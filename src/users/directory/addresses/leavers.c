@@ -1,13 +1,17 @@
+/* Follows the spellings of an address to its user, and reads the address's history from the user
+ * and alias records. */
+
 #include "users/directory/addresses/leavers.h"
 
 #include "users/directory/account_private.h"
 #include "users/directory/addresses/rewriting.h"
 #include "users/directory/addresses/targets.h"
 
-/* It ends a stored loop. */
+/* This limit ends a loop in the stored records. */
 #define SPELLINGS_MAX 8
 
-/* *ret_next is empty if the name, which is no user's, is not a spelling of another. */
+/* Finds the address of which `name`, which has no user, is another spelling. *ret_next is empty if
+ * there is no such address. */
 static struct error *respell(struct op *op, struct accounts *accounts, struct slice name,
 	bool was_renamed, struct slice *ret_next)
 {
@@ -74,11 +78,12 @@ struct error *address_names_leaver(
 
 /* The history of an address. */
 struct succession {
-	bool is_vacant;    /* it has had a user or an alias, and has none now */
-	uint64_t since_us; /* when its present owner followed another one, or 0 */
+	bool is_vacant;    /* the address has had a user or an alias, and has none now */
+	uint64_t since_us; /* when the present owner followed an earlier owner, or 0 */
 };
 
-/* A name in a domain alias that has no record of its own has the history of the name behind it. */
+/* A name in a domain alias that has no record of its own shares the history of the same name in the
+ * target domain. */
 static struct error *find_succession(
 	struct op *op, struct accounts *accounts, struct slice name, struct succession *ret)
 {
@@ -127,7 +132,7 @@ struct error *address_is_of_former_user(struct op *op, struct accounts *accounts
 	if (*ret_is || !succession.is_vacant)
 		return NULL;
 	TRY(account_explain(op, accounts, parsed.text, &steps, &count));
-	/* The steps that only respell the address come first. */
+	/* The steps through domain aliases come first, and are skipped. */
 	while (count && strcmp(steps->rule, "domain alias") == 0)
 		steps++, count--;
 	*ret_is = count &&

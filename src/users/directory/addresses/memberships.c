@@ -1,3 +1,6 @@
+/* Finds what leads to a user by examining aliases and forwards, through the target index if it is
+ * complete. */
+
 #include "users/directory/addresses/memberships.h"
 
 #include <stdlib.h>
@@ -56,7 +59,7 @@ static struct error *examine(struct op *op, struct finding *f, const struct alia
 	for (size_t i = 0; i < alias->target_count; i++) {
 		struct slice target = target_text(alias->targets[i]);
 		bool is_own = is_known(f, target, &is_alike);
-		/* Its domain may be an alias of the user's. */
+		/* The target's domain may be an alias of the user's domain. */
 		if (!is_own && is_alike)
 			TRY(is_other_spelling(op, f, target, &is_own));
 		if (!is_own)
@@ -131,7 +134,8 @@ struct error *memberships_find(struct op *op, struct accounts *accounts,
 	size_t known;
 	bool has_index;
 	TRY(target_index_is_complete(op, accounts, &has_index));
-	/* A group may have the user under an alias that a pass finds only later. */
+	/* The passes repeat, because a group may name the user by an alias that a pass finds only
+	 * later. */
 	do {
 		known = f.sole.count;
 		TRY((has_index ? examine_indexed : examine_all)(op, &f));

@@ -1,13 +1,16 @@
 #pragma once
 
+/* Finds the account that owns an address. resolve.c implements these functions. */
+
 #include "users/directory/account.h"
 
-/* Is it the account's address, or an alias that leads to this account alone? Groups, forwards,
- * patterns and catch-alls are nobody's own. */
+/* Checks whether the address is the account's own, or an alias that leads to this account alone.
+ * Groups, forwards, patterns and catch-alls have no owner. */
 MUST_CHECK struct error *account_owns_address(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice address, bool *ret_owns);
 
-/* The one account that an address belongs to in that sense; nil if there is none. */
+/* Finds the account that owns the address, as account_owns_address() defines it. The result is nil
+ * if no account does. */
 MUST_CHECK struct error *address_find_owner(struct op *op, struct accounts *accounts,
 	struct slice address, struct account_id *ret_owner);
 

@@ -1,4 +1,5 @@
-/* What a domain does with addresses that are no user or alias: patterns and the domain alias. */
+/* Stores and applies a domain's rules for addresses that are neither users nor aliases: its
+ * patterns and its domain alias. */
 
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
@@ -55,7 +56,7 @@ static unsigned group_at(struct slice target, size_t at)
 	return is_group ? (unsigned)(AT(target, at + 1) - '0') : 0;
 }
 
-/* Empty if the result is not an address. */
+/* Replaces $1 to $9 in a pattern's target. The result is empty if it is not an address. */
 static struct slice substitute(struct op *op, struct slice target, const struct slice *groups)
 {
 	struct buf out = buf_in(&op->arena);
@@ -166,7 +167,8 @@ static struct error *edit_patterns(struct op *op, void *row, bool found, void *c
 			buf_slice(&out, list.patterns[i].target);
 		}
 	domain->patterns = buf_as_slice(&out);
-	/* Not every address can be tried. A loop that this sample misses ends in a refusal. */
+	/* The loop check cannot try every address, so it tries a sample. Mail in a loop that the
+	 * sample misses is refused. */
 	struct slice sample[GROUPS];
 	for (size_t i = 0; i < GROUPS; i++)
 		sample[i] = SLICE("x");
@@ -263,7 +265,8 @@ struct error *domain_set_alias(
 	return domain_change(op, accounts, edit.domain, edit_alias, &edit, &row);
 }
 
-/* Visitors for directory_each(). They take no name, so one call visits every domain. */
+/* The following functions are visitors for directory_each(). They never set *ret_taken, so one call
+ * visits every domain. */
 
 static struct error *refuse_alias(
 	struct op *op, struct accounts *accounts, struct slice name, void *context, bool *ret_taken)

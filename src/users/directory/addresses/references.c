@@ -15,7 +15,8 @@ static void add_group(
 	*ARENA_PUSH(&op->arena, removed->was_last, removed->group_count) = was_last;
 }
 
-/* A group with a policy keeps only that, so that it does not open when it gets new members. */
+/* Removes an alias that loses its last target. A group with a policy is emptied instead and keeps
+ * only the policy, so that the group is still closed when it gets new members. */
 static struct error *end_with_last_target(
 	struct op *op, struct accounts *accounts, struct slice name)
 {
@@ -28,7 +29,8 @@ static struct error *end_with_last_target(
 	return alias_empty(op, accounts, name);
 }
 
-/* An alias goes only after those that name it, so that a repetition still finds them. */
+/* An alias is removed only after the aliases that name it, so that a repeated removal still finds
+ * those aliases. */
 static struct error *leave_groups(struct op *op, struct accounts *accounts,
 	const struct user_info *user, struct user_references *removed)
 {
@@ -76,14 +78,15 @@ static struct error *leave_acls_of(struct op *op, struct mail_store *store, stru
 	return NULL;
 }
 
-/* Another account's damage must not block a removal for good. An outage fails it, because only then
- * can a repetition finish the work. */
+/* Damage in another account must not block a removal permanently, so such a failure is only
+ * counted. An outage does fail the removal, because only then can a retry finish the work. */
 struct error *acls_remove_grantee(struct op *op, struct mail_store *store,
 	struct account_id account, struct user_references *removed)
 {
 	struct account_id *owners;
 	size_t count = 0;
-	/* With "anyone": a negative entry has no index row, and takes away what "anyone" grants. */
+	/* Accounts that share with "anyone" are included, because a negative entry has no index
+	 * row, and takes away what "anyone" grants. */
 	struct error *failure = mailbox_sharers(
 		op, store, (struct acl_user){.account = account}, true, &owners, &count);
 	removed->acl_failed += failure != NULL;

@@ -1,4 +1,8 @@
-/* Follows a recipient through users, forwards, aliases, LDAP, patterns and domain aliases. */
+/* Resolves a recipient through users, forwards, aliases, LDAP, patterns and domain aliases. A walk
+ * keeps a list of names and follows each name once, so a stored loop ends. Following a name adds
+ * further names or delivery targets. The walk's purpose selects the rules that apply, so the same
+ * code also decides who may send as an address, explains a resolution and checks a change for
+ * loops. */
 
 #include "users/directory/ldap/ldap_search.h"
 #include "users/directory/addresses/leavers.h"
@@ -13,12 +17,12 @@
 
 enum purpose { FOR_MAIL, FOR_SENDER, FOR_EXPLAINING, FOR_LOOPS };
 
-/* How the walk came to a name. */
+/* How the walk reached a name. */
 struct arrival {
 	struct slice via, exit;      /* as in struct delivery_target */
-	bool must_exist;             /* another tenant has named it, so its absence is reported */
-	struct account_id forwarder; /* whose forward names it; nil: none does */
-	bool is_target;              /* a rule has led to it; the sender has not named it */
+	bool must_exist;             /* another tenant named it, so its absence is reported */
+	struct account_id forwarder; /* the user whose forward names it, or nil */
+	bool is_target;              /* a rule led to the name; the sender did not give it */
 };
 
 struct walk {
@@ -31,8 +35,8 @@ struct walk {
 	struct domain rules;
 	const struct loop_check *check;
 	bool has_looped;
-	bool counts_disabled; /* FOR_SENDER leaves disabled users out otherwise */
-	bool is_for_send_as;  /* FOR_SENDER stops at groups that forbid it */
+	bool counts_disabled; /* otherwise FOR_SENDER leaves disabled users out */
+	bool is_for_send_as;  /* FOR_SENDER stops at groups that forbid send-as */
 	bool is_for_members;  /* FOR_SENDER enters LDAP groups too */
 	struct writer writer;
 	struct absent_names absent;
@@ -44,7 +48,7 @@ struct walk {
 	struct account_id *forwarders; /* all users whose forwards were followed */
 	size_t forwarder_count;
 	struct slice *names;
-	struct arrival *arrivals; /* of each name */
+	struct arrival *arrivals; /* parallel to `names` */
 	size_t name_count;
 	struct arrival at; /* of the name that is being followed */
 	bool has_dead_end; /* a name leads to no user or alias of this server */
@@ -72,8 +76,8 @@ static void add_target(struct walk *walk, struct delivery_target target)
 
 static struct error *add_name(struct walk *walk, struct slice name, struct arrival arrival)
 {
-	/* Each user's forward to another server is a mail of its own, because a refusal leaves it
-	 * with that user. */
+	/* Each user's forward to another server is a separate message, because after a refusal the
+	 * message stays with that user. */
 	arrival.forwarder = walk->forwarder;
 	arrival.is_target = walk->name_count || walk->is_probe;
 	const struct slice key = slice_starts_with(name, OUTSIDE_PREFIX)
@@ -81,7 +85,8 @@ static struct error *add_name(struct walk *walk, struct slice name, struct arriv
 					 : name;
 	if (hash_map_find(&walk->seen, key))
 		return NULL;
-	/* Delivering to a part of them would be reported to the sender as delivery to all. */
+	/* The walk fails, because delivery to only some of the targets would be reported to the
+	 * sender as delivery to all. */
 	if (walk->name_count == RESOLVED_MAX)
 		return op_fail(walk->op, ERR_UNAVAILABLE, GROUP_TOO_LARGE);
 	hash_map_put(&walk->seen, key, walk);
@@ -95,8 +100,8 @@ static struct error *add_name(struct walk *walk, struct slice name, struct arriv
 }
 
 /* Sets *ret_leaves if a stored target is outside the server or the tenant of `from`. This is
- * decided for each mail, because domains come, go and change hands after a target is stored. A
- * target that is on another server by now gets OUTSIDE_PREFIX. */
+ * decided for each message, because domains are added, removed and transferred after a target is
+ * stored. A target that is now on another server gets OUTSIDE_PREFIX. */
 static struct error *classify(
 	struct walk *walk, struct slice from, struct slice *inout_to, bool *ret_leaves)
 {
@@ -122,7 +127,7 @@ static struct error *find_local_name(struct walk *walk, struct slice *inout_targ
 	struct address parsed;
 	struct domain domain;
 	const struct slice address = target_text(*inout_target);
-	/* What we cannot parse, such as a long SRS address, is no local address. */
+	/* An address that cannot be parsed, such as a long SRS address, is not local. */
 	if (address.len == inout_target->len ||
 		address_normalise(walk->op, walk->accounts, address, &parsed))
 		return NULL;
@@ -134,7 +139,7 @@ static struct error *find_local_name(struct walk *walk, struct slice *inout_targ
 	return NULL;
 }
 
-/* `rule` leads from a name to a stored target. */
+/* Follows `rule` from a name to a stored target. */
 static struct error *lead(struct walk *walk, struct slice from, const char *rule, struct slice to)
 {
 	if (slice_starts_with(to, ERROR_PREFIX)) {
@@ -149,7 +154,7 @@ static struct error *lead(struct walk *walk, struct slice from, const char *rule
 	TRY(find_local_name(walk, &to));
 	walk->has_looped |= walk->check && slice_equal(to, walk->check->name);
 	TRY(classify(walk, from, &to, &leaves));
-	/* To be the target of another tenant's alias gives no right. */
+	/* Being the target of another tenant's alias gives no right to send as that alias. */
 	if (leaves && walk->purpose == FOR_SENDER && !slice_starts_with(to, OUTSIDE_PREFIX))
 		to = join_texts(walk->op, OUTSIDE_PREFIX, to);
 	const struct arrival crossing = {from, walk->at.exit.len ? walk->at.exit : to, true};
@@ -169,9 +174,9 @@ static struct error *follow_outside(struct walk *walk, struct slice name)
 	return NULL;
 }
 
-/* Takes the leavers out of the targets of `from`, whose mail must not follow theirs. With
- * `follows_all`, targets that are all leavers stay, because that address is only another name for
- * them. */
+/* Takes the leavers out of the targets of `from`, so that mail to `from` does not follow a leaver's
+ * mail. With `follows_all`, the targets stay if all of them are leavers, because `from` is then
+ * only another name for those leavers. */
 static struct error *skip_leavers(struct walk *walk, struct slice from, bool follows_all,
 	struct slice *targets, size_t *inout_count)
 {
@@ -226,7 +231,8 @@ static struct error *probe(struct walk *walk, struct slice from, struct slice to
 	return err;
 }
 
-/* Sets *ret_obstacle if the user gets the mail instead of this target of their forward. */
+/* Sets *ret_obstacle if this target of the user's forward cannot be used, so that the user gets the
+ * mail instead. */
 static struct error *find_obstacle(struct walk *walk, struct slice name, const struct user *user,
 	struct slice target, const char **ret_obstacle)
 {
@@ -236,7 +242,8 @@ static struct error *find_obstacle(struct walk *walk, struct slice name, const s
 	if (walk->purpose == FOR_LOOPS || slice_starts_with(target, ERROR_PREFIX))
 		return NULL;
 	TRY(classify(walk, name, &stored, &leaves));
-	/* A leaver's target is not probed, because nobody would read the copy. */
+	/* The target of a leaver's forward is not probed, because nobody would read a copy in the
+	 * leaver's mailbox. */
 	if (!slice_starts_with(stored, OUTSIDE_PREFIX) && !user->has_left)
 		TRY(probe(walk, name, target, &reaches));
 	if (leaves && user->state == USER_DISABLED)
@@ -269,10 +276,11 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 	if (user->may_forward && !is_forward_skipped && walk->purpose != FOR_SENDER)
 		TRY(alias_find(op, accounts, join_texts(op, FORWARD_PREFIX, name), &targets, &count,
 			&forwards));
-	/* A leaver's mail goes on to the successor of a successor who has left too. */
+	/* If a leaver's successor has left too, the mail goes on to that successor's successor. */
 	if (forwards)
 		TRY(skip_leavers(walk, name, user->has_left, targets, &count));
-	/* Mail that a user keeps has arrived, so two users may copy each other. */
+	/* A forward that keeps a copy is no loop, because the mail has been delivered. So two users
+	 * may forward copies to each other. */
 	for (size_t i = 0; forwards && walk->purpose == FOR_LOOPS && i < count; i++)
 		if (slice_equal(targets[i], name))
 			return NULL;
@@ -332,7 +340,7 @@ static bool is_absent(const struct walk *walk, struct slice name)
 	return false;
 }
 
-/* For a name that is neither a user nor an alias. */
+/* Follows a name that is neither a user nor an alias. */
 static struct error *follow_unknown(struct walk *walk, struct slice name)
 {
 	struct op *op = walk->op;
@@ -347,7 +355,8 @@ static struct error *follow_unknown(struct walk *walk, struct slice name)
 	TRY(patterns_apply(op, walk->rules.patterns, local, &target));
 	if (target.len)
 		return walk->purpose == FOR_SENDER ? NULL : lead(walk, name, "pattern", target);
-	/* An inner server gets the names that the domain behind a domain alias lacks. */
+	/* In a domain alias with an inbound route, a name that the target domain lacks goes to the
+	 * inner server. */
 	const struct slice route = inbound_route_of(op, walk->accounts, name);
 	bool is_aliased = walk->rules.alias_of.len;
 	if (is_aliased)
@@ -386,8 +395,8 @@ static struct error *follow_unknown(struct walk *walk, struct slice name)
 	if (!found)
 		TRY(alias_find(op, walk->accounts, catch_all, &targets, &count, &found));
 	enum alias_state state = ALIAS_NEVER_SET;
-	/* The catch-all must not get a group's or a user's mail while a target is without members.
-	 */
+	/* If a target of a group or a forward is an emptied alias, its mail must not go to the
+	 * catch-all. */
 	if (found && walk->at.is_target)
 		TRY(alias_find_state(op, walk->accounts, name, &state));
 	if (found && state != ALIAS_EMPTIED)
@@ -443,7 +452,7 @@ static bool has_reached(const struct walk *walk, struct account_id account)
 	return false;
 }
 
-/* This walk has no writer, so it starts no further one. */
+/* This walk has no writer, so it never starts a nested walk. */
 struct error *resolve_has_member(struct op *op, struct accounts *accounts, struct slice group,
 	struct account_id account, bool *ret_has)
 {
@@ -460,7 +469,7 @@ static struct error *may_write(
 	const struct writer *writer = &walk->writer;
 	*ret_may = writers == WRITERS_ANYONE || writer->kind == WRITER_SERVER;
 	if (writers == WRITERS_USERS && writer->kind == WRITER_USER) {
-		/* A trusted network has no address, and so is the operator's. */
+		/* A sender on a trusted network has no address, and so counts as the operator's. */
 		struct slice address = SLICE_NONE;
 		bool is_foreign;
 		if (!ID_IS_NIL(writer->account))
@@ -473,8 +482,8 @@ static struct error *may_write(
 	return resolve_has_member(walk->op, walk->accounts, group, writer->account, ret_may);
 }
 
-/* Replaces the target that stands for all users by those who have not left. It stops beyond
- * RESOLVED_MAX, where add_name() refuses the group. */
+/* Replaces the target that stands for all users with the users who have not left. The expansion
+ * stops beyond RESOLVED_MAX, where add_name() refuses the group. */
 static struct error *expand_all_users(
 	struct walk *walk, struct slice name, struct alias_info *alias)
 {
@@ -520,8 +529,8 @@ static struct error *follow_group(
 	return NULL;
 }
 
-/* For a name that is no local user or alias. A user who has left LDAP keeps the account, but not
- * the address. A group's members may not send as the group. */
+/* Follows a name that is not a local user or alias. A user who is no longer in LDAP keeps the
+ * account, but not the address. An LDAP group's members may not send as the group. */
 static struct error *follow_ldap(
 	struct walk *walk, struct slice name, struct user *user, enum group_writers writers)
 {
@@ -639,7 +648,8 @@ struct error *account_resolve_from(struct op *op, struct accounts *accounts, str
 		directory_may_lag(accounts)) {
 		TRY(directory_confirm_unknown(
 			op, accounts, walk.domain_name, walk.names, walk.name_count));
-		/* A record may have arrived since the walk read it. */
+		/* A record may have been replicated since the walk read it, so the walk is
+		 * repeated. */
 		walk = fresh;
 		TRY(resolve(&walk, recipient));
 	}

@@ -6,11 +6,11 @@
 
 #include "users/directory/account.h"
 
-/* Each is one compare-and-set, so concurrent edits are all kept. Adding creates a missing alias,
- * and removing the last member removes it. */
+/* Each of these edits is one compare-and-set, so concurrent edits are all kept. Adding a member
+ * creates a missing alias, and removing the last member removes the alias. */
 MUST_CHECK struct error *alias_add_member(
 	struct op *op, struct accounts *accounts, struct slice address, struct slice target);
-/* Also marks the alias as a group. */
+/* Like alias_add_member(), but also marks the alias as a group. */
 MUST_CHECK struct error *alias_add_group_member(
 	struct op *op, struct accounts *accounts, struct slice address, struct slice target);
 MUST_CHECK struct error *alias_remove_member(
@@ -22,7 +22,8 @@ struct group_policy {
 	const bool *forbids_send_as;
 };
 
-/* Both also take the address of an LDAP group. The first sets only the fields of the policy. */
+/* Both functions also take the address of an LDAP group. alias_get_policy() sets only the policy
+ * fields of *ret_group. */
 MUST_CHECK struct error *alias_get_policy(struct op *op, struct accounts *accounts,
 	struct slice address, struct alias_info *ret_group);
 MUST_CHECK struct error *alias_set_policy(
@@ -51,10 +52,10 @@ struct domain_rewriting {
 
 MUST_CHECK struct error *domain_get_rewriting(struct op *op, struct accounts *accounts,
 	struct slice domain, struct domain_rewriting *ret_rewriting);
-/* An empty target ends the alias. */
+/* An empty target removes the domain alias. */
 MUST_CHECK struct error *domain_set_alias(
 	struct op *op, struct accounts *accounts, struct slice domain, struct slice target);
-/* Appends the pattern, or replaces its target. An empty target removes it. */
+/* Appends the pattern, or replaces its target. An empty target removes the pattern. */
 MUST_CHECK struct error *domain_set_pattern(struct op *op, struct accounts *accounts,
 	struct slice domain, struct address_pattern pattern);
 
@@ -64,6 +65,6 @@ struct resolve_step {
 	struct slice result; /* the next address or the reply; may be empty */
 };
 
-/* The steps that account_resolve() takes, also if they reach nobody. */
+/* Lists the steps that account_resolve() takes, even if they reach no recipient. */
 MUST_CHECK struct error *account_explain(struct op *op, struct accounts *accounts,
 	struct slice recipient, struct resolve_step **ret_steps, size_t *ret_count);

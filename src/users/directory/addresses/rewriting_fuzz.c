@@ -1,3 +1,5 @@
+/* Fuzzes the encoding of targets and SRS. */
+
 #include <assert.h>
 
 #include "storage/blob/blob.h"
@@ -28,7 +30,8 @@ static bool is_one_line(struct slice text)
 	return slice_find_char(text, '\r') == text.len && slice_find_char(text, '\n') == text.len;
 }
 
-/* No target, and no address that SRS makes or returns, can end an SMTP command. */
+/* No stored target, and no address that SRS makes or returns, may contain a line break that would
+ * end an SMTP command. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	static struct accounts *accounts;

@@ -104,7 +104,8 @@ struct error *send_as_allows(struct op *op, struct accounts *accounts, struct ac
 	struct slice *domains;
 	size_t count = 0;
 	*ret_may = false;
-	/* A name without a domain would be given the default one, but would leave without it. */
+	/* A sender without a domain is refused, because the check would add the default domain, but
+	 * the message would be sent without it. */
 	if (slice_find_char(sender, '@') == sender.len ||
 		address_normalise(op, accounts, sender, &parsed))
 		return NULL;

@@ -16,7 +16,7 @@
 #define DAY_CYCLE 1024
 #define VALID_DAYS 21
 
-/* Forwarders may change the case of an address, so nothing depends on it. */
+/* The encoding is case-insensitive, because forwarders may change the case of an address. */
 static const char base32[] = "abcdefghijklmnopqrstuvwxyz234567";
 
 static unsigned today(void)
@@ -24,7 +24,8 @@ static unsigned today(void)
 	return (unsigned)(clock_realtime_us() / (86400 * US_PER_S) % DAY_CYCLE);
 }
 
-/* The local part without its quoting. False if the address has no domain. */
+/* Splits an address, and removes the quoting of its local part. Returns false if the address has no
+ * domain. */
 static bool split(
 	struct op *op, struct slice address, struct slice *ret_local, struct slice *ret_domain)
 {
@@ -103,7 +104,7 @@ struct error *srs_forward(struct op *op, struct accounts *accounts, struct slice
 	*ret_sender = sender;
 	if (!split(op, sender, &local, &domain))
 		return NULL;
-	if (!domain_normalise(op, domain, &name)) { /* else an address literal */
+	if (!domain_normalise(op, domain, &name)) { /* fails for an address literal */
 		bool is_ours, is_elsewhere = false, is_foreign = false;
 		TRY(domain_is_ours(op, accounts, name, &is_ours));
 		if (is_ours) {
@@ -150,7 +151,8 @@ struct error *srs_sign(struct op *op, struct accounts *accounts, struct slice ad
 		return op_fail(op, ERR_INVALID, "not an SRS address");
 	TRY(domain_normalise(op, domain, &domain));
 	TRY(find_key(op, accounts, domain, false, &key));
-	/* No address has a line break, so this hash is never valid as that of an address. */
+	/* No address contains a line break, so this hash is never valid as the hash of an
+	 * address. */
 	const char *payload = arena_printf(
 		&op->arena, SLICE_FMT "\n" SLICE_FMT, SLICE_ARG(local), SLICE_ARG(text));
 	*ret_hash = hash_of(op, key, true, slice_from_cstr(payload));

@@ -1,8 +1,8 @@
-/* A row is written before its alias and is never deleted, so the index may name too many aliases
- * but never too few. It goes by the local part alone, so that it also finds a target in a domain
- * that is, or later becomes, an alias of the user's. Rows are written at every feature level, which
- * older releases ignore. So no change can slip past the fill, which starts after the last of their
- * nodes has gone. */
+/* An index row is written before its alias and is never deleted, so the index may name too many
+ * aliases but never too few. The key is the local part alone, so that the index also finds a target
+ * in a domain that is, or later becomes, an alias of the user's domain. Rows are written at every
+ * feature level, and older releases ignore them. So target_index_fill() misses no change, because
+ * it starts after the last node of an older release has gone. */
 
 #include "users/directory/addresses/target_index.h"
 
@@ -25,7 +25,7 @@ static struct slice partition_of(struct arena *arena, uint64_t hash)
 	return buf_as_slice(&key);
 }
 
-/* The hash is stored, so it must never change. It is never 0. */
+/* The hash is stored, so this function must never change. The result is never 0. */
 static uint64_t hash_of(struct arena *arena, struct slice address)
 {
 	struct buf local = buf_in(arena);
@@ -64,7 +64,7 @@ struct error *target_index_add(struct op *op, struct accounts *accounts, struct 
 	struct mutations rows;
 	struct slice *targets;
 	size_t count;
-	/* A record that cannot be decoded only costs more rows. */
+	/* If the former record cannot be decoded, the only cost is that more rows are written. */
 	if (former.ptr && !row_decode(op, &alias_row, former, &replaced) &&
 		replaced.state == RECORD_LIVE &&
 		!alias_decode_targets(op, replaced.targets, &targets, &count))

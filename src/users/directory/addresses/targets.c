@@ -12,7 +12,7 @@ struct slice join_texts(struct op *op, struct slice first, struct slice second)
 	return buf_as_slice(&out);
 }
 
-/* "5xx 5.x.y text" */
+/* An error target must have the form "5xx 5.x.y text". */
 static bool is_refusal(struct slice reply)
 {
 	for (size_t i = 0; i < reply.len; i++)

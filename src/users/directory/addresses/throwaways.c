@@ -1,6 +1,6 @@
-/* A throw-away address is an ordinary alias, so the resolver and renames know nothing of it.
- * Closing replaces its target with a refusal. The user's own table has the note, and proves who
- * made it. */
+/* A throw-away address is an ordinary alias, so the resolver and renames need no special handling
+ * for it. Closing the address replaces its target with a refusal. A row in the user's own partition
+ * holds the address's note, and proves who made the address. */
 
 #include "users/directory/addresses/throwaways.h"
 
@@ -12,7 +12,7 @@
 #include "storage/schema/feature_level.h"
 #include "users/directory/addresses/targets.h"
 
-/* Closed ones count too, because their aliases stay. */
+/* Closed addresses count towards this limit too, because their aliases stay. */
 #define THROWAWAYS_MAX 200
 #define PREFIX "tmp"
 #define RANDOM_LENGTH 13
@@ -27,7 +27,7 @@ bool looks_like_throwaway(struct slice address)
 	for (size_t i = strlen(PREFIX); i < at; i++)
 		if (!strchr(SYMBOLS, AT(address, i)))
 			return false;
-	/* The digit tells it from a name that a person has chosen. */
+	/* The digit distinguishes a throw-away address from a name that a person has chosen. */
 	return ascii_is_digit(AT(address, strlen(PREFIX)));
 }
 
@@ -88,7 +88,7 @@ struct error *throwaway_create(struct op *op, struct accounts *accounts,
 			"closed ones",
 			THROWAWAYS_MAX);
 
-	/* The row comes first, because the user could not close an alias without one. */
+	/* The row is written first, because the user could not close an alias that has no row. */
 	TRY(rows_put(accounts->engine, op, &throwaway_table, ID_SLICE(user->account),
 		key_text_row(&op->arena, address), &throwaway_row, &row, row.created_us));
 	TRY(alias_set(op, accounts, address, &user->address, 1));
@@ -111,7 +111,7 @@ struct error *throwaway_close(struct op *op, struct accounts *accounts,
 	if (!found)
 		return op_fail(op, ERR_NOT_FOUND, "the user has no such throw-away address");
 
-	/* An administrator may have given the alias to somebody else. */
+	/* An administrator may have given the alias to another user. */
 	TRY(alias_read(op, accounts, parsed.text, &alias, &found));
 	if (!leads_to(&alias, user))
 		return NULL;

@@ -11,7 +11,7 @@
 #include "users/directory/ldap/ldap_search.h"
 #include "users/directory/rename.h"
 
-/* Any change of a binding clears it, and the next refusal raises it again. */
+/* Any change of a binding clears this signal, and the next refusal raises it again. */
 HEALTH_SIGNAL(changed_entry, HEALTH_LOGINS, 1,
 	"an address has a new LDAP entry, so its mail and that of its groups waits; rebind, rename "
 	"or remove the account");
@@ -29,7 +29,8 @@ static struct slice id_of(const struct accounts *accounts, struct ldap_record re
 	return ldap_record_value(record, accounts->ldap->layout.id_attribute);
 }
 
-/* A missing row is zeroed. *ret_version is one that replaces the row. */
+/* Reads a row; a missing row is zeroed. *ret_version is a version with which a write replaces the
+ * row. */
 static struct error *read_row(struct op *op, struct accounts *accounts, const struct table *table,
 	struct slice partition, void *ret_row, uint64_t *ret_version)
 {
@@ -56,7 +57,7 @@ static struct error *read_binding(struct op *op, struct accounts *accounts, stru
 		ret_version);
 }
 
-/* A NULL row deletes. */
+/* Writes the row, or deletes it if `row` is NULL. */
 static struct error *write_row(struct op *op, struct accounts *accounts, const struct table *table,
 	struct slice partition, const void *row, uint64_t version)
 {
@@ -82,7 +83,7 @@ static struct error *remove_from_index(
 }
 
 /* An empty entry id removes the binding. The binding is written last, so that the next attempt
- * completes an interrupted one. */
+ * completes an interrupted write. */
 static struct error *write_binding(
 	struct op *op, struct accounts *accounts, struct uuid account, struct ldap_binding binding)
 {
@@ -122,7 +123,9 @@ struct error *ldap_binding_remove(
 	return write_binding(op, accounts, account.uuid, (struct ldap_binding){0});
 }
 
-/* An account without a binding may be that of any entry that has the address. */
+/* Reads the binding and verifies it against the LDAP entry. An account without a binding could
+ * belong to any entry with the address, so it is refused if disabled entries have the address
+ * too. */
 static struct error *read_verified(struct op *op, struct accounts *accounts, struct slice name,
 	const struct ldap_match *match, const struct user *user, struct ldap_binding *ret_binding)
 {
@@ -158,7 +161,8 @@ static struct error *is_name_of(struct op *op, struct accounts *accounts, struct
 	return NULL;
 }
 
-/* A cached result may be older than a move by another node, and must not undo it. */
+/* Reads the entry again without the cache, because a cached result may be older than a move by
+ * another node, and must not undo that move. */
 static struct error *must_be_current(
 	struct op *op, struct accounts *accounts, struct slice name, struct ldap_record record)
 {
@@ -175,7 +179,8 @@ static struct error *must_be_current(
 		       : op_fail(op, ERR_UNAVAILABLE, "the LDAP entry's address has just changed");
 }
 
-/* Does nothing if `from` is not the account's address, or no longer. */
+/* Moves the account to the address `to`, unless `from` is no longer, or never was, the account's
+ * address. */
 static struct error *move(struct op *op, struct accounts *accounts, struct slice from,
 	struct slice to, struct ldap_record record, struct uuid account)
 {
@@ -204,7 +209,8 @@ struct error *ldap_binding_update(struct op *op, struct accounts *accounts, stru
 	if (slice_equal(binding.address, name) || user->state == USER_LEAVING ||
 		!id_of(accounts, match->record).len)
 		return NULL;
-	/* This finishes an interrupted move. */
+	/* A binding that has another address was left by an interrupted move, which is finished
+	 * here. */
 	if (binding.address.len)
 		TRY(move(op, accounts, binding.address, name, match->record, user->account_id));
 	return ldap_binding_set(op, accounts, name, match->record, user);
@@ -216,7 +222,7 @@ struct error *ldap_binding_follow(struct op *op, struct accounts *accounts, stru
 	struct slice entry_id = id_of(accounts, record), address;
 	struct ldap_account indexed;
 	struct ldap_binding binding;
-	/* A maildrop's address is fixed. */
+	/* A maildrop's address is fixed, so a maildrop cannot follow its entry. */
 	if (!ldap_binds_accounts(accounts) || !entry_id.len ||
 		mail_store_maildrops(accounts->store))
 		return NULL;
@@ -232,7 +238,8 @@ struct error *ldap_binding_follow(struct op *op, struct accounts *accounts, stru
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
 
-	/* The other tenant's administrators would get the account's mail. */
+	/* An account must not follow its entry to another tenant, whose administrators would get
+	 * the account's mail. */
 	bool changes_tenant;
 	TRY(tenants_differ(op, accounts, address, name, &changes_tenant));
 	if (changes_tenant) {

@@ -6,13 +6,14 @@
 #define ENTRIES_MAX 10000
 #define MEMBER_UID SLICE("memberUid")
 
-/* Visits each entry once, so a cycle of groups ends. */
+/* A search visits each entry once, so that a cycle of groups ends. */
 struct search {
 	struct op *op;
 	struct accounts *accounts;
 	struct hash_map seen;
-	struct name_list pending;  /* DNs */
-	struct slice address_base; /* if set, only the groups below it count with their address */
+	struct name_list pending; /* DNs */
+	/* If set, only the groups below this DN count with their address. */
+	struct slice address_base;
 };
 
 static struct error *visit_later(struct search *search, struct slice dn, bool *ret_is_new)
@@ -28,7 +29,7 @@ static struct error *visit_later(struct search *search, struct slice dn, bool *r
 	return NULL;
 }
 
-/* `base` is the domain's. */
+/* `base` is the domain's search base, which applies unless ldap.group_base is set. */
 static struct ldap_query group_query(
 	const struct accounts *accounts, const char *base, const char *attributes)
 {
@@ -82,7 +83,7 @@ static struct error *visit_members(
 	return NULL;
 }
 
-/* A member that is no user, such as a contact, may have any address. */
+/* A member that is not a user, such as a contact, may have an address in any domain. */
 static struct error *add_member(
 	struct search *search, struct ldap_record record, struct name_list *members)
 {
@@ -223,7 +224,8 @@ static struct error *add_groups(struct search *search, struct slice result, stru
 	return NULL;
 }
 
-/* Appends a struct ldap_group for each group above the user. */
+/* Appends a struct ldap_group for each group that contains the user, directly or through other
+ * groups. */
 static struct error *climb(
 	struct search *search, const char *base, struct ldap_record user, struct buf *groups)
 {
@@ -232,7 +234,8 @@ static struct error *climb(
 	const char *domain = ldap_domain_dn(op, user);
 	bool is_new;
 	struct slice result;
-	/* A group can contain Domain Users, which is usually outside the base. */
+	/* A group can contain the group Domain Users, which is usually outside the search base, so
+	 * the search covers the whole domain. */
 	if (domain && is_below(slice_from_cstr(query.base), slice_from_cstr(domain))) {
 		search->address_base = slice_from_cstr(query.base);
 		query.base = domain;

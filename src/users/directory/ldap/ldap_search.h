@@ -14,10 +14,10 @@ struct ldap_directory {
 	struct recent results;
 };
 
-/* NULL: LDAP is off, or does not serve this domain. */
+/* Returns the domain's search base, or NULL if LDAP is off or does not serve this domain. */
 const char *ldap_base_of(const struct accounts *accounts, struct slice domain);
 
-/* Sets *ret_base to NULL also if the domain is not local. */
+/* Like ldap_base_of(), but *ret_base is also NULL if the domain is not local. */
 MUST_CHECK struct error *ldap_base_of_local(
 	struct op *op, struct accounts *accounts, struct slice domain, const char **ret_base);
 
@@ -28,11 +28,11 @@ MUST_CHECK struct error *ldap_cached_search(struct op *op, struct accounts *acco
 MUST_CHECK struct error *ldap_search_any(struct op *op, struct accounts *accounts,
 	struct ldap_query query, const struct buf *alternatives, struct slice *ret_result);
 
-/* Reads one entry. *ret_found: it exists and matches the query's filter. */
+/* Reads one entry. *ret_found is set if the entry exists and matches the query's filter. */
 MUST_CHECK struct error *ldap_read_entry(struct op *op, struct accounts *accounts, struct slice dn,
 	struct ldap_query query, struct ldap_record *ret_record, bool *ret_found);
 
-/* One comparison for each of the attributes, which may be NULL. */
+/* Adds a comparison with `value` for each of the attributes. `attributes` may be NULL. */
 void ldap_add_alternatives(struct buf *alternatives, const char *attributes, struct slice value);
 
 /* The comparisons that match an entry with this address or alias. */
@@ -42,8 +42,8 @@ struct buf ldap_address_alternatives(
 /* The value of proxyAddresses that is marked as primary with "SMTP:", or an empty slice. */
 struct slice ldap_proxy_address(struct ldap_record record);
 
-/* The first of the entry's addresses that is in a local domain that LDAP serves, normalised. It is
- * empty if there is none. proxyAddresses counts if the entry has no other address. */
+/* Returns the first of the entry's addresses that is in a local domain that LDAP serves,
+ * normalised, or an empty slice. proxyAddresses counts if the entry has no other address. */
 MUST_CHECK struct error *ldap_primary_address(struct op *op, struct accounts *accounts,
 	struct ldap_record record, struct slice *ret_address);
 
@@ -57,10 +57,10 @@ void name_list_add(struct op *op, struct name_list *list, struct slice name);
 /* ---- ldap_users.c ---- */
 
 struct ldap_match {
-	bool is_user; /* the address is the primary one of `record` */
+	bool is_user; /* the address is the primary address of `record` */
 	struct ldap_record record;
 	bool has_disabled_rivals; /* disabled entries have the same primary address */
-	struct name_list owners;  /* else the users who have it as an alias */
+	struct name_list owners;  /* if not is_user, the users who have the address as an alias */
 };
 MUST_CHECK struct error *ldap_match_address(
 	struct op *op, struct accounts *accounts, struct slice name, struct ldap_match *ret_match);
@@ -68,11 +68,12 @@ MUST_CHECK struct error *ldap_match_address(
 MUST_CHECK struct error *ldap_user_is_disabled(
 	struct op *op, struct accounts *accounts, struct ldap_record record, bool *ret_is_disabled);
 
-/* user_read(). *ret_is_local: a local user or alias has the name, and takes precedence. */
+/* Like user_read(), and sets *ret_is_local if a local user or alias has the name, and so takes
+ * precedence over LDAP. */
 MUST_CHECK struct error *ldap_read_unless_local(struct op *op, struct accounts *accounts,
 	struct slice name, struct user *ret_user, bool *ret_is_local);
 
-/* For a name that has no user: creates one if LDAP has it. */
+/* Creates the user for a name that has no user, if LDAP has an entry with that name. */
 MUST_CHECK struct error *ldap_user_discover(
 	struct op *op, struct accounts *accounts, struct slice name, struct user *inout_user);
 
@@ -85,7 +86,7 @@ MUST_CHECK struct error *ldap_user_store(struct op *op, struct accounts *account
 
 bool ldap_binds_accounts(const struct accounts *accounts);
 
-/* Binds the user's account to the entry, whatever it was bound to. */
+/* Binds the user's account to the entry, and replaces any earlier binding. */
 MUST_CHECK struct error *ldap_binding_set(struct op *op, struct accounts *accounts,
 	struct slice name, struct ldap_record record, const struct user *user);
 MUST_CHECK struct error *ldap_binding_remove(
@@ -94,18 +95,19 @@ MUST_CHECK struct error *ldap_binding_remove(
 /* ERR_UNAVAILABLE if the user's account may be another entry's. */
 MUST_CHECK struct error *ldap_binding_verify(struct op *op, struct accounts *accounts,
 	struct slice name, const struct ldap_match *match, const struct user *user);
-/* The same, and an account without a binding adopts the entry's id. */
+/* Like ldap_binding_verify(), and binds an account that has no binding to the entry's id. */
 MUST_CHECK struct error *ldap_binding_update(struct op *op, struct accounts *accounts,
 	struct slice name, const struct ldap_match *match, const struct user *user);
 
-/* For a name that has no user. If the entry has an account under another address, moves it here
- * and sets *ret_user. */
+/* If the entry has an account under another address, moves that account to `name`, which must have
+ * no user, and sets *ret_user. */
 MUST_CHECK struct error *ldap_binding_follow(struct op *op, struct accounts *accounts,
 	struct slice name, struct ldap_record record, struct user *ret_user);
 
 /* ---- ldap_contacts.c ---- */
 
-/* The entry's address as a stored outside target (targets.h); empty if it has none. */
+/* Returns the entry's address as a stored outside target (targets.h), or an empty slice if the
+ * entry has no address. */
 struct slice ldap_outside_target(
 	struct op *op, struct accounts *accounts, struct ldap_record record);
 
@@ -115,14 +117,14 @@ MUST_CHECK struct error *ldap_contact_targets(
 
 /* ---- ldap_primary_group.c ---- */
 
-/* The DC components at the end of the DN of an entry that has an objectSid; else NULL. */
+/* Returns the DC components at the end of the entry's DN, or NULL if the entry has no objectSid. */
 const char *ldap_domain_dn(struct op *op, struct ldap_record record);
 
 /* Finds the user's primary group with the filter and the attributes of `query`. */
 MUST_CHECK struct error *ldap_primary_group(struct op *op, struct accounts *accounts,
 	struct ldap_record user, struct ldap_query query, struct slice *ret_result);
 
-/* The users whose primary group this is. The group must have been read with its objectSid. */
+/* Lists the users whose primary group is `group`, which must have been read with its objectSid. */
 MUST_CHECK struct error *ldap_primary_members(struct op *op, struct accounts *accounts,
 	struct ldap_record group, struct ldap_record **ret_users, size_t *ret_count);
 
@@ -137,7 +139,8 @@ struct ldap_group {
 	struct slice address; /* may be empty */
 };
 
-/* `name` is an address, or a cn in the domain's base. ERR_NOT_FOUND; ERR_INVALID if ambiguous. */
+/* `name` is an address, or a cn in the domain's base. ERR_NOT_FOUND: no group has the name.
+ * ERR_INVALID: the name is ambiguous. */
 MUST_CHECK struct error *ldap_group_find(struct op *op, struct accounts *accounts,
 	struct slice name, struct slice domain, struct ldap_group *ret_group);
 

@@ -28,7 +28,8 @@ static struct error *ambiguous(
 	return op_fail(op, ERR_UNAVAILABLE, "several LDAP entries have this name");
 }
 
-/* A directory often keeps the disabled entry of an address's former user. */
+/* Chooses the enabled entry among those with the same address, because a directory often keeps the
+ * disabled entry of an address's former user. */
 static struct error *choose_enabled(struct op *op, struct accounts *accounts, struct slice name,
 	const struct ldap_record *records, size_t count, struct ldap_match *match)
 {
@@ -100,7 +101,7 @@ struct error *ldap_user_is_disabled(
 	if (*ret_is_disabled)
 		return NULL;
 
-	/* The attribute 1.1 requests none (RFC 4511 section 4.5.1.8). */
+	/* The attribute name "1.1" requests no attributes (RFC 4511 section 4.5.1.8). */
 	const struct ldap_query query = {
 		.filter = accounts->ldap->layout.disabled_filter, .attributes = "1.1"};
 	return ldap_read_entry(op, accounts, record.dn, query, &record, ret_is_disabled);
@@ -199,8 +200,8 @@ static struct error *match_login_value(struct op *op, struct accounts *accounts,
 	return NULL;
 }
 
-/* Who else has a name. It is then no login name, because an OIDC token for their address would
- * open another user's account. */
+/* The other owners of a name. A name that has another owner is not accepted as a login name,
+ * because an OIDC token for that owner's address would open another user's account. */
 struct claims {
 	bool is_stored; /* a local user or alias, or a former LDAP user */
 	struct name_list alias_owners;

@@ -1,16 +1,16 @@
 #pragma once
 
-/* Users whose address and password are in LDAP. Each gets a local user and an account when it is
- * first needed. That user only holds the account: LDAP decides each time whether the user exists.
- * While LDAP cannot be asked, the functions of this folder fail with ERR_UNAVAILABLE. */
+/* Serves users whose address and password are in LDAP. Each gets a local user record and an account
+ * when first needed. The record only holds the account: LDAP decides each time whether the user
+ * exists. While LDAP is unavailable, the functions of this folder fail with ERR_UNAVAILABLE. */
 
 #include "users/directory/account.h"
 
-/* What the local user has in place of a password hash. */
+/* The record of an LDAP user has this mark in place of a password hash. */
 #define LDAP_PASSWORD_MARK SLICE("{LDAP}")
 
-/* Starts to use the ldap settings, if there are any. Call it before other threads use `accounts`.
- */
+/* Starts to use the ldap settings, if there are any. Call this function before other threads use
+ * `accounts`. */
 MUST_CHECK struct error *accounts_open_ldap(struct op *op, struct accounts *accounts);
 bool accounts_have_ldap(const struct accounts *accounts);
 

@@ -1,3 +1,6 @@
+/* Declares and checks the move settings, prepares logins to the old server, and limits how many
+ * logins run at once. */
+
 #include "users/directory/moving/old_server.h"
 
 #include <stdatomic.h>
@@ -12,9 +15,9 @@
 #define CA_FILE_MAX MIB(1)
 #define LOGIN_TIMEOUT_MS 20000
 #define MASTER_TIMEOUT_MS 120000
-/* Half of what lanes.login has at least by default. */
+/* This is half of the minimum number of threads that lanes.login has by default. */
 #define LOGINS_AT_ONCE 8
-/* Longer than Dovecot delays its reply to a wrong password. */
+/* This time is longer than the delay of Dovecot's reply to a wrong password. */
 #define STALL_NS (3 * NS_PER_S)
 #define TURN_POLL_NS (10 * NS_PER_MS)
 
@@ -58,10 +61,11 @@ struct error *old_server_ca(struct op *op, struct slice *ret_pem)
 	return ret_pem->len ? NULL : op_fail(op, ERR_INVALID, "%s is empty", old_server.ca_file);
 }
 
-/* Loading the system's CAs takes too long to repeat for each login. */
+/* The TLS context is cached, because loading the system's CAs takes too long to repeat for each
+ * login. */
 static struct error *get_trust(struct op *op, SSL_CTX **ret_trust)
 {
-	/* Earlier contexts stay, because logins borrow them. */
+	/* Earlier TLS contexts are never freed, because logins borrow them. */
 	static struct trust {
 		struct trust *older;
 		const char *version;

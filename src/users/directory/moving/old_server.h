@@ -1,6 +1,7 @@
 #pragma once
 
-/* The server that users are moving away from: its settings, and logins there. Any thread. */
+/* The settings of the old server, which users are moving away from, and logins to that server. Any
+ * thread. */
 
 #include "base/setting.h"
 #include "wire/remote/remote.h"
@@ -8,8 +9,7 @@
 enum old_user_names { OLD_NAMES_ADDRESS, OLD_NAMES_LOCAL_PART };
 
 struct old_server_config {
-	const char
-		*urls[REMOTE_PROTOCOLS]; /* NULL: not set; "none": it does not have this service */
+	const char *urls[REMOTE_PROTOCOLS]; /* NULL: not set; "none": no such service there */
 	const char *ca_file;
 	const char *master_user, *master_password_file;
 	int user_names; /* enum old_user_names */
@@ -31,27 +31,29 @@ static inline bool old_server_has(enum remote_protocol protocol)
 	return old_server.urls[protocol] && strcmp(old_server.urls[protocol], "none") != 0;
 }
 
-/* Checks the settings and the files that they name. *ret_setting names the one at fault. */
+/* Checks the settings and the files that they name. *ret_setting names the setting at fault. */
 MUST_CHECK struct error *old_server_check(struct op *op, const char **ret_setting);
 
-/* The login name that the user with this normalised address has there. */
+/* Returns the login name on the old server of the user with this normalised address. */
 struct slice old_server_name_of(struct slice address);
 
-/* Empty: the system's CAs apply. */
+/* Returns the CA certificates for the old server, or an empty slice if the system's CAs apply. */
 MUST_CHECK struct error *old_server_ca(struct op *op, struct slice *ret_pem);
 
 /* Sets the address, trust and timeout of a login. ERR_UNAVAILABLE: the service is not set. */
 MUST_CHECK struct error *old_server_locate(
 	struct op *op, enum remote_protocol protocol, struct remote_login *login);
 
-/* The same, and the credentials with which the master user acts for this address. */
+/* Like old_server_locate(), and also sets the credentials with which the master user acts for this
+ * address. */
 MUST_CHECK struct error *old_server_as_master(struct op *op, enum remote_protocol protocol,
 	struct slice address, struct remote_login *ret_login);
 
-/* Limits the threads that wait for the old server, so that users who live here can log in while it
- * hangs. It waits for a turn only while other logins get through. After success, end the login. */
+/* Limits the threads that wait for the old server, so that users who live here can log in while the
+ * old server hangs. The call waits for a free slot only while other logins make progress. After
+ * success, call old_server_end_login(). */
 MUST_CHECK struct error *old_server_begin_login(struct op *op);
 void old_server_end_login(void);
 
-/* After ERR_UNAVAILABLE, other logins do not wait for a turn. */
+/* Records a login's result. After ERR_UNAVAILABLE, other logins do not wait for a free slot. */
 void old_server_note_login(const struct error *err);

@@ -1,4 +1,4 @@
-/* A hold is named by its expiry time. */
+/* Reads and changes users' residences. A hold is identified by its expiry time. */
 
 #include "users/directory/moving/residence.h"
 

@@ -1,7 +1,7 @@
+/* An account's limits are its own, else its domain's, else the global default. */
+
 #include "users/directory/account_private.h"
 #include "users/directory/quota/quota_policy.h"
-
-/* An account's limits are its own, else its domain's, else the global default. */
 
 static struct quota_limits limits_of(
 	const struct accounts *accounts, const struct user *user, const struct domain *domain)
@@ -10,8 +10,9 @@ static struct quota_limits limits_of(
 		(struct quota_limits){domain->quota_bytes, domain->quota_count});
 }
 
-/* Many users share a domain, whose row would otherwise be among the most read. It is kept briefly,
- * because its age adds to that of the user's limits. */
+/* A domain's limits are cached, because many users share a domain, whose row would otherwise be
+ * among the most read. They are cached only briefly, because their age adds to the age of the
+ * user's cached limits. */
 static struct error *read_domain_limits(struct op *op, struct accounts *accounts, struct slice name,
 	struct quota_limits *ret_limits)
 {

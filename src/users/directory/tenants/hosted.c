@@ -1,8 +1,11 @@
+/* Looks up a name and its parents among the local domains. */
+
 #include "users/directory/tenants/hosted.h"
 
 #include "users/directory/account_private.h"
 
-/* A sender chooses the name, so only its shortest parents are looked up in addition to itself. */
+/* A sender chooses the name, so the number of lookups is limited: only the name itself and its
+ * shortest parents are looked up. */
 #define PARENT_LABELS_MAX 6
 
 struct error *hosted_domain_of(

@@ -1,3 +1,6 @@
+/* Finds and removes the links between a leaving domain and other domains, and records a holdfastctl
+ * command that recreates each link. */
+
 #include "users/directory/tenants/tenant_links.h"
 
 #include "base/log.h"
@@ -15,7 +18,7 @@ struct parting {
 	bool ends_outside; /* targets in any other domain count, not only in the tenant's */
 };
 
-/* Does it lead from the leaving domain to another one, or back? */
+/* Returns whether the target leads from the leaving domain to another domain, or the reverse. */
 static bool is_link(const struct parting *p, struct slice from, struct slice to)
 {
 	return !slice_starts_with(to, ERROR_PREFIX) &&
@@ -23,7 +26,8 @@ static bool is_link(const struct parting *p, struct slice from, struct slice to)
 	       domain_set_has(p->domain, from) != domain_set_has(p->domain, target_text(to));
 }
 
-/* The customer has chosen the word, and the operator will paste it into a shell. */
+/* Appends a word, quoted if necessary, because the customer has chosen the word and the operator
+ * will paste it into a shell. */
 static void append_word(struct buf *command, struct slice word)
 {
 	bool is_plain = true;
@@ -44,7 +48,7 @@ static void append_word(struct buf *command, struct slice word)
 		buf_append_char(command, '\'');
 }
 
-/* `options` follows the words as it is. */
+/* Records the holdfastctl command that recreates a link. `options` is appended without quoting. */
 static void note(const struct parting *p, const char *verb, struct slice subject,
 	const struct slice *words, size_t count, const char *options)
 {

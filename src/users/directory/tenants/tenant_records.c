@@ -1,5 +1,6 @@
-/* Stores tenants. A domain's own row decides whose it is. The tenant lists the domain before that
- * row names the tenant, and until it no longer does, so a crash can only leave a surplus name. */
+/* Stores tenants. A domain's own row decides which tenant has the domain. The tenant's record lists
+ * the domain from before that row names the tenant until after it no longer does, so a crash can
+ * only leave a surplus name. */
 
 #include "base/clock.h"
 #include "storage/schema/feature_level.h"
@@ -12,12 +13,12 @@
 
 struct edit {
 	struct slice tenant, domain;
-	bool adds;            /* the domain; otherwise it is taken out */
+	bool adds;            /* true: add the domain; false: take it out */
 	uint64_t released_by; /* for the domain's row */
 	bool creates, removes;
 	struct tenant_terms terms;
-	struct account_id administrator; /* nil: none changes */
-	bool appoints;                   /* otherwise the administrator is dismissed */
+	struct account_id administrator; /* nil: no administrator changes */
+	bool appoints;                   /* false: the administrator is dismissed */
 	struct accounts *accounts;
 };
 
@@ -94,7 +95,8 @@ bool tenant_has_administrator(const struct tenant *row, struct account_id accoun
 	return false;
 }
 
-/* Empty if the user has been removed, or is in none of these domains. */
+/* Finds an administrator's address. The result is empty if the user has been removed, or is in none
+ * of these domains. */
 static struct error *find_administrator(struct op *op, struct accounts *accounts,
 	struct slice domains, struct account_id account, struct slice *ret_address)
 {
@@ -120,7 +122,7 @@ struct error *tenant_administrators(struct op *op, struct accounts *accounts,
 	return NULL;
 }
 
-/* It also drops those who have left the tenant. */
+/* Appoints or dismisses an administrator, and drops the administrators who have left the tenant. */
 static struct error *edit_administrators(
 	struct op *op, struct tenant *tenant, const struct edit *edit)
 {
@@ -260,7 +262,8 @@ static struct error *assign_domain(struct op *op, void *row, bool found, void *c
 			SLICE_ARG(edit->domain));
 	if (is_live && edit->adds != is_own)
 		domain_change_hands(domain);
-	/* The resolver must know whose a removed domain was. */
+	/* A removed domain keeps its tenant, because the resolver must know which tenant had the
+	 * domain. */
 	if (is_live) {
 		domain->tenant = edit->adds ? edit->tenant : SLICE_NONE;
 		domain->released_by = edit->released_by;

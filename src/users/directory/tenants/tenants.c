@@ -1,14 +1,15 @@
-/* Finds out which tenant a name belongs to, and what follows from that. */
+/* Finds the tenant that a name belongs to, and applies that tenant's suspension and limits. */
 
 #include "users/directory/tenants/tenants.h"
 
 #include "users/directory/account_private.h"
 #include "base/fair_share.h"
 
-/* The next check replaces the note long before. */
+/* The next DNS check replaces a stored problem long before this lifetime ends. */
 #define PROBLEM_LASTS_NS (7 * 86400 * NS_PER_S)
 
-/* A name that is not ours, which includes a malformed one, gets an empty row that is deleted. */
+/* For a name that is not ours, or is malformed, the result is an empty row in the state
+ * RECORD_DELETED. */
 static struct error *read_domain(
 	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_row)
 {
@@ -260,7 +261,8 @@ struct error *tenant_check_room(
 	if (users + more <= row.max_users)
 		return NULL;
 
-	/* An interrupted request may have left a name without a user, so the records decide. */
+	/* An interrupted request may have left a listed name without a user, so the records are
+	 * counted before the request is refused. */
 	users = 0;
 	TRY(directory_each(op, accounts, DIRECTORY_USER,
 		&(struct list_part){.domains = row.domains, .limit = 1}, count_record, &users));

@@ -1,10 +1,11 @@
 #pragma once
 
-/* Tenants: named sets of domains whose owners do not know each other. The domains without a tenant
- * are the operator's, who counts as the tenant with the empty name. Any thread.
+/* A tenant is a named set of domains; the owners of different tenants do not know each other. The
+ * domains without a tenant belong to the operator, who counts as the tenant with the empty name.
+ * Any thread.
  *
- * A `name` is an address or a domain. Its tenant is cached for RECENT_NS. A suspension is never
- * cached, so it applies at once on every node. */
+ * A `name` is an address or a domain. The tenant of a name is cached for RECENT_NS. A suspension is
+ * never cached, so it applies at once on every node. */
 
 #include "base/domain_set.h"
 #include "storage/schema/directory.h"
@@ -13,36 +14,39 @@
 
 /* ---- Who belongs to whom ---- */
 
-/* Empty also for a name that is not ours. */
+/* The result is empty for the operator's names, and for a name that is not ours. */
 MUST_CHECK struct error *tenant_of(
 	struct op *op, struct accounts *accounts, struct slice name, struct slice *ret_tenant);
-/* The tenant's key in the pools of base/fair_share.h. If it cannot be read, the work counts as the
- * operator's, because sharing must not stop mail or logins. */
+/* Returns the tenant's key in the pools of base/fair_share.h. If the tenant cannot be read, the
+ * work counts as the operator's, because fair sharing must not stop mail or logins. */
 uint64_t tenant_share_key(struct op *op, struct accounts *accounts, struct slice name);
-/* The cached record of the tenant of `name`, without its domains. Zeroed if there is none. */
+/* Returns the cached record of the tenant of `name`, without its domains. The record is zeroed if
+ * `name` has no tenant. */
 MUST_CHECK struct error *tenant_terms_of(
 	struct op *op, struct accounts *accounts, struct slice name, struct tenant *ret_row);
-/* What a record stores about the present owner of `name`. It is zeroed for a name that is not ours.
- */
+/* Returns the reference with which a record names the present tenant of `name`. The reference is
+ * zeroed for a name that is not ours. */
 MUST_CHECK struct error *tenant_ref_of(
 	struct op *op, struct accounts *accounts, struct slice name, struct tenant_ref *ret_ref);
-/* Whether `address` is a user's, and has been that user's since `since_us`. False for an alias,
- * because nothing records where it used to lead. */
+/* Checks whether `address` is a user's, and has been that user's since `since_us`. The result is
+ * false for an alias, because nothing records where an alias used to lead. */
 MUST_CHECK struct error *user_has_had_address(struct op *op, struct accounts *accounts,
 	struct slice address, uint64_t since_us, bool *ret_has);
-/* Whether the tenant that a record names is suspended. Without an id, `name` decides. */
+/* Checks whether the tenant that `ref` names is suspended. If `ref` has no id, the tenant of `name`
+ * counts. */
 MUST_CHECK struct error *tenant_ref_is_suspended(struct op *op, struct accounts *accounts,
 	struct tenant_ref ref, struct slice name, bool *ret_is);
-/* Sets the recipient's and the target's tenant. `recipient` is empty if it is on another server.
- * The names of a domain that is hosted elsewhere so count only for mail that arrives here. */
+/* Sets the recipient's and the target's tenant. `recipient` is empty if the recipient is on another
+ * server. So an address in a domain that is hosted elsewhere counts as its tenant's only for mail
+ * that arrives here. */
 MUST_CHECK struct error *tenants_of_delivery(struct op *op, struct accounts *accounts,
 	struct slice recipient, const struct delivery_target *target, struct mail_tenants *tenants);
 MUST_CHECK struct error *tenants_differ(struct op *op, struct accounts *accounts, struct slice name,
 	struct slice other, bool *ret_differ);
-/* The same without the cache, for a decision that lasts as long as a session. */
+/* Like tenants_differ(), but bypasses the cache, for a decision that lasts as long as a session. */
 MUST_CHECK struct error *tenants_differ_now(struct op *op, struct accounts *accounts,
 	struct slice name, struct slice other, bool *ret_differ);
-/* An account that is gone belongs with nobody. */
+/* A removed account counts as differing from every other account. */
 MUST_CHECK struct error *tenants_of_accounts_differ(struct op *op, struct accounts *accounts,
 	struct account_id account, struct account_id other, bool *ret_differ);
 MUST_CHECK struct error *tenant_is_suspended(
@@ -55,23 +59,25 @@ MUST_CHECK struct error *tenant_confine(
 MUST_CHECK struct error *tenant_count_outside(struct op *op, struct accounts *accounts,
 	struct slice tenant, struct slice recipient, const struct delivery_target *targets,
 	size_t count, uint64_t *inout_count);
-/* ERR_LIMIT if the tenant has no room for so many more users. */
+/* ERR_LIMIT: adding `more` users would exceed the tenant's limit. */
 MUST_CHECK struct error *tenant_check_room(
 	struct op *op, struct accounts *accounts, struct slice tenant, uint64_t more);
 
 MUST_CHECK struct error *domain_is_elsewhere(
 	struct op *op, struct accounts *accounts, struct slice name, bool *ret_is);
 
-/* For struct inbound_mail, whose context is the accounts. */
+/* This is a callback for struct inbound_mail; its context is the struct accounts. */
 MUST_CHECK struct error *domain_is_hosted_here(
 	struct op *op, void *accounts, struct slice domain, bool *ret_is);
 
 /* ---- Administration ---- */
 
-/* The record as it is stored, which may list too many domains. ERR_NOT_FOUND. */
+/* Reads the record as it is stored, which may list too many domains. ERR_NOT_FOUND: there is no
+ * such tenant. */
 MUST_CHECK struct error *tenant_read(
 	struct op *op, struct accounts *accounts, struct slice tenant, struct tenant *ret_row);
-/* The same with exactly its domains, as a set that is never the empty text. */
+/* Like tenant_read(), but the record lists exactly the tenant's domains. The set is never the empty
+ * text, even if it has no domain. */
 MUST_CHECK struct error *tenant_get(
 	struct op *op, struct accounts *accounts, struct slice tenant, struct tenant *ret_row);
 MUST_CHECK struct error *tenant_list(struct op *op, struct accounts *accounts,
@@ -83,11 +89,11 @@ MUST_CHECK struct error *tenant_count_users(struct op *op, struct accounts *acco
 /* Succeeds also if the tenant exists. */
 MUST_CHECK struct error *tenant_create(
 	struct op *op, struct accounts *accounts, struct slice tenant);
-/* ERR_INVALID while it has domains. Repeating it finishes it, even if that ends in ERR_NOT_FOUND.
- */
+/* Deletes a tenant. ERR_INVALID: the tenant still has domains. Repeating an interrupted call
+ * finishes the deletion, even if the repetition returns ERR_NOT_FOUND. */
 MUST_CHECK struct error *tenant_delete(
 	struct op *op, struct accounts *accounts, struct slice tenant);
-/* The domain is normalised. ERR_EXISTS: it is another tenant's. */
+/* `domain` is normalised. ERR_EXISTS: the domain belongs to another tenant. */
 MUST_CHECK struct error *tenant_add_domain(
 	struct op *op, struct accounts *accounts, struct slice tenant, struct slice domain);
 /* ERR_INVALID during a suspension, because the domain's held mail would then be sent. */
@@ -106,22 +112,23 @@ struct tenant_terms {
 MUST_CHECK struct error *tenant_set_terms(
 	struct op *op, struct accounts *accounts, struct slice tenant, struct tenant_terms terms);
 
-/* Lets a user of the tenant sign in to the console for it, or ends that. The right belongs to the
- * account, and holds only while the user's domain is the tenant's. */
+/* Grants or revokes a user's right to log in to the console as the tenant's administrator. The
+ * right belongs to the account, and holds only while the user's domain is the tenant's. */
 MUST_CHECK struct error *tenant_set_administrator(struct op *op, struct accounts *accounts,
 	struct slice tenant, const struct user_info *user, bool is_one);
 bool tenant_has_administrator(const struct tenant *row, struct account_id account);
-/* The addresses of those who have the right now. `row` is from tenant_get. */
+/* Lists the addresses of the tenant's present administrators. `row` is from tenant_get(). */
 MUST_CHECK struct error *tenant_administrators(struct op *op, struct accounts *accounts,
 	const struct tenant *row, struct slice **ret_addresses, size_t *ret_count);
 
 MUST_CHECK struct error *domain_set_elsewhere(
 	struct op *op, struct accounts *accounts, struct slice domain, bool is_elsewhere);
 
-/* What this node's last DNS check has found wrong with a tenant's domain; empty: nothing. */
+/* These two functions store and return the problem that this node's last DNS check found in a
+ * tenant's domain. An empty text means no problem. */
 void tenant_note_dns_problem(struct accounts *accounts, struct slice domain, struct slice text);
 struct slice tenant_dns_problem(struct op *op, struct accounts *accounts, struct slice domain);
 
-/* Is the domain one that another tenant than this has released? */
+/* Checks whether a tenant other than `tenant` has released the domain. */
 MUST_CHECK struct error *domain_was_another_tenants(struct op *op, struct accounts *accounts,
 	struct slice tenant, struct slice domain, bool *ret_was);
