@@ -1,4 +1,7 @@
-/* Stores identities, and keeps the default ones in step with the directory. */
+/* Stores a user's identities, as the items of one collection in the account. The default identities
+ * stand for the addresses that the user may send as: the user's own, those of aliases, and those of
+ * accounts that let the user send for them. A read with `refreshes` finds these addresses again and
+ * updates the stored defaults. */
 
 #include "users/access/whole_account.h"
 #include "users/auth/delegation_index.h"
@@ -9,7 +12,8 @@
 #include "users/directory/addresses/target_index.h"
 #include "users/directory/addresses/targets.h"
 
-/* The directory has no index from a user to the aliases, so finding them takes a read for each. */
+/* Without the target index, finding a user's aliases takes a read for each alias, so their number
+ * is limited. */
 #define ALIASES_READ_MAX 1000
 #define DEFAULTS_MAX (IDENTITIES_MAX / 2)
 
@@ -96,7 +100,7 @@ static struct error *find(
 /* ---- Defaults ---- */
 
 struct defaults {
-	struct slice addresses[DEFAULTS_MAX]; /* the user's own is the first */
+	struct slice addresses[DEFAULTS_MAX]; /* the user's own address comes first */
 	size_t count;
 };
 
@@ -108,7 +112,8 @@ static bool has_address(const struct defaults *defaults, struct slice address)
 	return false;
 }
 
-/* "*@domain" is the name of a catch-all, but to a JMAP client it means any address there. */
+/* "*@domain" is never an identity: it is the name of a catch-all, but to a JMAP client it means any
+ * address in the domain. */
 static struct error *may_use(
 	struct op *op, struct identity_owner owner, struct slice address, bool *ret_may)
 {
@@ -291,7 +296,7 @@ struct error *identities_read(struct op *op, struct identity_owner owner, bool r
 		err = collection_edit(op, name_of(owner), apply_defaults, &defaults);
 	if (!err)
 		return read_stored(op, owner, ret_identities);
-	/* An account that is read-only for now can still show what it has. */
+	/* If the account is temporarily read-only, its stored identities can still be shown. */
 	if (!ret_identities->count || !error_is_outage(err))
 		return err;
 	log_warn(op, "identities-not-refreshed", FIELD_ID("account", op, owner.account.uuid),

@@ -22,7 +22,7 @@ struct identity_addresses {
 
 struct identity {
 	struct uuid id;
-	bool is_default; /* made for the user's address or an alias; it cannot be removed */
+	bool is_default; /* made for the user's address or an alias; cannot be removed */
 	struct slice email, name;
 	struct identity_addresses reply_to, bcc;
 	struct slice text_signature, html_signature;
@@ -43,17 +43,18 @@ struct identity_owner {
 	struct account_id account;
 };
 
-/* Without `refreshes` the defaults are as they were last stored. With it, they are first compared
- * with the directory, which reads its aliases. */
+/* Reads the user's identities. Without `refreshes`, the default identities are as they were last
+ * stored. With `refreshes`, they are first compared with the directory, which requires reading
+ * aliases. */
 MUST_CHECK struct error *identities_read(struct op *op, struct identity_owner owner, bool refreshes,
 	struct identities *ret_identities);
 
-/* ERR_NOT_FOUND. */
+/* ERR_NOT_FOUND: the user has no such identity. */
 MUST_CHECK struct error *identity_get(
 	struct op *op, struct identity_owner owner, struct uuid id, struct identity *ret_identity);
 
-/* Sets the id. ERR_DENIED: the user may not send as this address. ERR_LIMIT: there are too many.
- * ERR_INVALID: it is too large. */
+/* Creates an identity, and sets its id. ERR_DENIED: the user may not send as this address.
+ * ERR_LIMIT: the user has too many identities. ERR_INVALID: the identity is too large. */
 MUST_CHECK struct error *identity_create(
 	struct op *op, struct identity_owner owner, struct identity *identity);
 
@@ -61,22 +62,22 @@ MUST_CHECK struct error *identity_create(
 MUST_CHECK struct error *identity_name_new_user(
 	struct op *op, struct identity_owner owner, struct slice address, struct slice name);
 
-/* It may run more than once, and must keep `id`, `email` and `is_default`. */
+/* The editor may run more than once, and must not change `id`, `email` or `is_default`. */
 typedef struct error *(*identity_editor)(struct identity *identity, void *context);
 
-/* ERR_NOT_FOUND. ERR_INVALID: it would be too large. */
+/* ERR_NOT_FOUND: the user has no such identity. ERR_INVALID: the identity would be too large. */
 MUST_CHECK struct error *identity_update(struct op *op, struct identity_owner owner, struct uuid id,
 	identity_editor edit, void *context);
 
-/* ERR_NOT_FOUND. ERR_DENIED: it is a default. */
+/* ERR_NOT_FOUND: the user has no such identity. ERR_DENIED: the identity is a default identity. */
 MUST_CHECK struct error *identity_remove(
 	struct op *op, struct identity_owner owner, struct uuid id);
 
-/* The result borrows from the item. ERR_CORRUPT. */
+/* The result borrows from the item. ERR_CORRUPT: the item cannot be decoded. */
 MUST_CHECK struct error *identity_decode(
 	struct op *op, const struct collection_item *item, struct identity *ret_identity);
 
-/* After a rename: gives the default identity of the new address the name, signatures and other
- * properties of the former one's, unless it has a name or a signature of its own. */
+/* After a rename, copies the name, signatures and other properties of the former address's default
+ * identity to that of the new address, unless the latter has a name or a signature of its own. */
 MUST_CHECK struct error *identities_follow_rename(
 	struct op *op, struct identity_owner owner, struct slice former_address);

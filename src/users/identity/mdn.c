@@ -54,7 +54,7 @@ bool mdn_is_field_value(struct slice value)
 
 /* ---- Parsing ---- */
 
-/* "manual-action/MDN-sent-manually (comment); displayed/error" */
+/* Parses a value such as "manual-action/MDN-sent-manually (comment); displayed/error". */
 static void parse_disposition(struct arena *arena, struct slice value, struct mdn *mdn)
 {
 	struct buf plain = buf_in(arena);
@@ -186,7 +186,7 @@ static void put_notification(struct buf *out, const struct mdn *mdn)
 		SLICE_ARG(slice_from(mdn->sending_mode, strlen("mdn"))), SLICE_ARG(mdn->type));
 	for (size_t i = 0; i < mdn->extension_count; i++)
 		put_field(&fields, mdn->extensions[i].name, mdn->extensions[i].value);
-	/* RFC 6533 has the type for fields in UTF-8. */
+	/* Fields in UTF-8 need the content type of RFC 6533. */
 	buf_append(out, slice_is_ascii(buf_as_slice(&fields))
 				? SLICE("Content-Type: message/disposition-notification\r\n\r\n")
 				: SLICE("Content-Type: "

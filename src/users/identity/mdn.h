@@ -24,16 +24,16 @@ struct mdn {
 	size_t extension_count;
 };
 
-/* False unless the message has a notification with a valid Disposition field. Error and extension
- * fields beyond MDN_FIELDS_MAX are ignored. */
+/* Returns false unless the message has a notification with a valid Disposition field. Error and
+ * extension fields beyond MDN_FIELDS_MAX are ignored. */
 bool mdn_parse(struct arena *arena, struct slice message, struct mdn *ret_mdn);
 
 bool mdn_has_valid_disposition(const struct mdn *mdn);
 
-/* A field name that RFC 8098 does not define. */
+/* Returns whether `name` is a field name that RFC 8098 does not define. */
 bool mdn_is_extension_name(struct slice name);
 
-/* One line of at most MDN_VALUE_MAX octets. */
+/* Returns whether `value` is one line of at most MDN_VALUE_MAX octets. */
 bool mdn_is_field_value(struct slice value);
 
 struct mdn_route {

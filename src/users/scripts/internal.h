@@ -1,6 +1,6 @@
 #pragma once
 
-/* Within filter only. */
+/* Declarations that only the files of users/scripts use. */
 
 #include <stdatomic.h>
 
@@ -9,7 +9,7 @@
 
 struct compiled_script {
 	struct slice name;
-	struct sieve_program *program; /* NULL: it does not compile, and `problem` says why */
+	struct sieve_program *program; /* NULL: the script does not compile; `problem` says why */
 	struct sieve_problem problem;
 };
 
@@ -24,25 +24,25 @@ struct compiled {
 	struct op op; /* its arena owns the lists and their texts */
 	size_t bytes;
 	struct compiled_list includes;
-	/* The administrator's. */
+	/* The next two lists are set only for the administrator's scripts. */
 	struct compiled_list before, after;
-	/* A user's. */
+	/* The remaining fields are set only for a user's scripts. */
 	const struct compiled_script *active;
-	struct compiled_list out_of_office; /* none or one */
-	struct out_of_office dates;         /* without its texts */
+	struct compiled_list out_of_office; /* has at most one script */
+	struct out_of_office dates;         /* the reply's settings, without its texts */
 	struct script_targets targets;
 };
 
 struct compiled *compiled_new(void);
-void compiled_unref(struct compiled *compiled); /* NULL is fine */
-/* The list must have room. */
+void compiled_unref(struct compiled *compiled); /* accepts NULL */
+/* Compiles a script and appends it to the list, which must have room for it. */
 const struct compiled_script *compiled_add(struct compiled *compiled, struct compiled_list *list,
 	struct slice name, struct slice source);
 
 MUST_CHECK struct error *site_scripts_read(
 	struct op *op, const char **ret_setting, struct compiled **ret_scripts);
 
-/* The caller owns one reference of each. */
+/* The next two functions give the caller a reference, which it releases with compiled_unref(). */
 struct compiled *filters_site_scripts(struct filters *filters);
 MUST_CHECK struct error *filters_user_scripts(struct op *op, struct filters *filters,
 	struct blob_id version, struct compiled **ret_scripts);

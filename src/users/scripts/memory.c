@@ -21,7 +21,7 @@ static struct slice keyed_partition(struct op *op, struct account_id account, st
 struct error *sieve_memory_has(struct op *op, struct mail_store *store, struct account_id account,
 	struct slice key, bool *ret_has)
 {
-	/* The second partition is from before the store was encrypted. */
+	/* The second partition has the entries that were written before the store was encrypted. */
 	const struct slice partitions[] = {
 		keyed_partition(op, account, key), key_idempotency(&op->arena, account, key)};
 	struct sieve_memory memory = {0};

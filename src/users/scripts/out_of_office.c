@@ -53,7 +53,7 @@ static void put_quoted(struct buf *out, struct slice text)
 	buf_append_char(out, '"');
 }
 
-/* Quoted-printable, which cannot contain the boundary. */
+/* The part is encoded as quoted-printable, which cannot contain the MIME boundary. */
 static void put_part(struct buf *out, const char *subtype, struct slice text)
 {
 	buf_printf(out,
@@ -79,7 +79,8 @@ static struct slice mime_body(struct arena *arena, const struct out_of_office *a
 	return buf_as_slice(&out);
 }
 
-/* The handle has the dates, so each new absence replies again to those who wrote before. */
+/* The vacation handle includes the dates, so each new absence also replies to senders who got an
+ * earlier reply. */
 struct slice out_of_office_script(struct arena *arena, const struct out_of_office *away)
 {
 	struct buf out = buf_in(arena), handle = buf_in(arena);

@@ -7,7 +7,7 @@
 #define OUT_OF_OFFICE_SUBJECT_MAX 1000
 #define OUT_OF_OFFICE_BODY_MAX KIB(16)
 
-/* ERR_INVALID says what is wrong with it. */
+/* Validates the reply. The message of ERR_INVALID names the problem. */
 MUST_CHECK struct error *out_of_office_check(struct op *op, const struct out_of_office *away);
 
 bool out_of_office_applies(const struct out_of_office *away, uint64_t now_us);

@@ -1,3 +1,5 @@
+/* Stores the Sieve quotas of single users and of all users, and finds the quota in force. */
+
 #include "users/scripts/quota.h"
 
 #include "storage/engine/rows.h"

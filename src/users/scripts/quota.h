@@ -1,12 +1,13 @@
 #pragma once
 
-/* The total size that a user's scripts may have: the user's own quota, else the one that is stored
- * for all users, else sieve.quota. The nil account stands for all users. */
+/* The Sieve quota limits the total size of a user's scripts. It is the user's own quota, else the
+ * quota that is stored for all users, else sieve.quota. The nil account stands for all users. */
 
 #include "mail/store/store.h"
 
 #define SIEVE_QUOTA_UNSET UINT64_MAX
-/* All scripts are one document, which a delivery reads whole. A higher quota counts as this. */
+/* A higher quota is capped to this size, because all scripts are one document, which a delivery
+ * reads whole. */
 #define SIEVE_QUOTA_MAX MIB(8)
 
 MUST_CHECK struct error *sieve_quota_get(

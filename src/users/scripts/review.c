@@ -1,3 +1,6 @@
+/* Follows the active script's includes, checks the folders that the scripts name, and runs the
+ * active script on a sample message. */
+
 #include "users/scripts/review.h"
 
 #include "base/clock.h"

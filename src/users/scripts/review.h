@@ -1,6 +1,6 @@
 #pragma once
 
-/* Finds out whether scripts from another server would work here. It changes nothing. */
+/* Checks whether scripts from another server would work here, without changing anything. */
 
 #include "users/scripts/script_set.h"
 
@@ -10,13 +10,14 @@ struct script_review {
 	const struct slice *folders; /* the paths that the account will have */
 	size_t folder_count;
 	bool checks_folders;
-	/* Whether the name meant a public folder or a colleague's on the other server, and that
-	 * folder's path here, which is empty if it has none. */
+	/* Reports whether the name meant a public folder or another user's folder on the other
+	 * server. *ret_path is that folder's path here, or empty if it has none. */
 	struct error *(*find_foreign)(struct op *op, void *context, struct slice name,
 		bool *ret_is_foreign, struct slice *ret_path);
 	void *context;
 
-	/* Results: sentences about the active script and those that it includes. */
+	/* Result: a sentence for each problem in the active script and in the scripts that it
+	 * includes. */
 	const char **faults;
 	size_t fault_count;
 };

@@ -84,7 +84,8 @@ static struct error *is_filed_as_junk(
 	return NULL;
 }
 
-/* The sender of spam is usually forged. A later script may be the one that files it as junk. */
+/* Removes the vacation reply to junk, because the sender of spam is usually forged. The check runs
+ * on the final result, because a later script may file the message as junk. */
 static struct error *withhold_reply_to_junk(
 	struct op *op, const struct asking *asking, struct sieve_result *result)
 {
@@ -103,7 +104,8 @@ static struct error *withhold_reply_to_junk(
 	return NULL;
 }
 
-/* False if one of them does not compile any more, which *ret_result then says. */
+/* Returns false, and puts the problem into *ret_result, if one of the scripts no longer
+ * compiles. */
 static bool add_scripts(struct op *op, struct buf *scripts, const struct compiled_script *items,
 	size_t count, bool is_beside, struct sieve_result *ret_result)
 {
@@ -122,7 +124,7 @@ static bool add_scripts(struct op *op, struct buf *scripts, const struct compile
 	return true;
 }
 
-/* A user's script that is unusable must not keep the administrator's from running before it. */
+/* The administrator's `before` scripts must run even if the user's script is unusable. */
 static void choose_scripts(struct op *op, const struct asking *asking, const struct filter_run *run,
 	struct sieve_input *input, struct sieve_result *failure)
 {

@@ -1,4 +1,4 @@
-/* Applies one edit to the stored scripts, and repeats it if another client was faster. */
+/* Applies one edit to the stored scripts, and retries after a concurrent change. */
 
 #include "mail/store/account/setting_note.h"
 #include "users/scripts/script_edits.h"
@@ -217,7 +217,8 @@ static struct journal_objects objects_of(struct arena *arena, const struct scrip
 	return (struct journal_objects){objects, set->count};
 }
 
-/* NULL if nothing has changed. `before` is NULL for a new script. */
+/* Returns the verb that describes the change, or NULL if nothing has changed. `before` is NULL for
+ * a new script. */
 static const char *verb_for(const struct user_script *before, const struct user_script *after)
 {
 	if (!before || !slice_equal(before->source, after->source))

@@ -1,15 +1,16 @@
 #pragma once
 
 /* Reads and changes a user's scripts, for ManageSieve, JMAP and the admin API. Each change is one
- * commit. Any thread. */
+ * commit. Any thread. Each comment in enum script_edit_kind names the fields of struct script_edit
+ * that the edit uses. */
 
 #include "users/scripts/script_set.h"
 #include "mail/store/store.h"
 
 enum script_edit_kind {
-	SCRIPT_PUT,      /* `name`, `source`; with `activates` it also becomes the active one */
+	SCRIPT_PUT,      /* `name`, `source`; with `activates` the script becomes active */
 	SCRIPT_FITS,     /* only checks whether `size` octets could be put under `name` */
-	SCRIPT_ACTIVATE, /* `name`; empty: none */
+	SCRIPT_ACTIVATE, /* `name`; an empty name leaves no script active */
 	SCRIPT_DELETE,   /* `name` */
 	SCRIPT_RENAME,   /* `name`, `new_name` */
 	SCRIPT_CREATE,   /* `name`, which must be unused, `source`, and the new script's `id` */
@@ -33,22 +34,23 @@ enum script_fault {
 struct script_edit {
 	enum script_edit_kind kind;
 	struct slice name, new_name, source;
-	struct uuid id; /* not nil: it selects the script instead of `name` */
+	struct uuid id; /* if not nil, selects the script instead of `name` */
 	uint64_t size;
 	bool activates;
 	struct out_of_office out_of_office;
 	struct error *(*edit_out_of_office)(struct out_of_office *away, void *context);
 	void *context;
 	enum script_fault fault; /* result */
-	/* Results: the script that has the name already, and the one that was active before. */
+	/* Results: the script that already has the name, and the script that was active before. */
 	struct uuid existing, was_active;
-	uint64_t quota_bytes; /* private */
+	uint64_t quota_bytes; /* used only by scripts_edit() */
 };
 
 MUST_CHECK struct error *scripts_read(struct op *op, struct mail_store *store,
 	struct account_id account, struct script_set *ret_set);
 
-/* ERR_INVALID for a script that does not compile: "line 3: ... (column 7)". */
+/* A script that does not compile gives ERR_INVALID, with a message such as "line 3: ... (column
+ * 7)". */
 MUST_CHECK struct error *scripts_edit(struct op *op, struct mail_store *store,
 	struct account_id account, struct script_edit *edit);
 
@@ -56,5 +58,5 @@ MUST_CHECK struct error *scripts_edit(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *scripts_remove_all(
 	struct op *op, struct mail_store *store, struct account_id account);
 
-/* ERR_INVALID as above. */
+/* A script that does not compile gives ERR_INVALID, as in scripts_edit(). */
 MUST_CHECK struct error *script_check(struct op *op, struct slice source);

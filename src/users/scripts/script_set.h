@@ -10,23 +10,23 @@
 #define SCRIPT_SET_DOCUMENT SLICE("sieve")
 
 struct user_script {
-	struct uuid id; /* it survives changes and renames */
+	struct uuid id; /* stays the same through changes and renames */
 	struct slice name;
 	struct slice source;
-	bool is_active; /* of at most one */
+	bool is_active; /* at most one script is active */
 };
 
 struct out_of_office {
 	bool is_enabled;
 	uint64_t from_us, to_us; /* 0: open-ended */
-	struct slice subject;    /* empty: derived from the message's */
+	struct slice subject;    /* empty: derived from the message's subject */
 	struct slice text, html;
 };
 
 /* An address that the scripts redirect to or notify. */
 struct script_target {
 	struct slice text; /* the command's argument, as it stands in a script */
-	uint64_t named_us; /* since when some script has named it without a break */
+	uint64_t named_us; /* since when the scripts have named it without a break */
 };
 
 struct script_targets {
@@ -39,19 +39,20 @@ struct script_set {
 	size_t count;
 	struct out_of_office out_of_office;
 	struct journal journal; /* of the scripts */
-	/* It is empty in a set that was stored below feature level 9; see script_targets.h. */
+	/* The targets are empty in a set that was stored below feature level 9; see
+	 * script_targets.h. */
 	struct script_targets targets;
 	struct blob_id version; /* of the document; set by scripts_read */
 };
 
-/* Empty if the set and its journal are. */
+/* The result is empty if both the set and its journal are empty. */
 struct slice script_set_encode(struct arena *arena, const struct script_set *set);
 
-/* The set borrows from `bytes`. ERR_CORRUPT. */
+/* The set borrows from `bytes`. ERR_CORRUPT: the bytes cannot be decoded. */
 MUST_CHECK struct error *script_set_decode(
 	struct op *op, struct slice bytes, struct script_set *ret_set);
 
-/* NULL if there is none. */
+/* These three functions return NULL if there is no such script. */
 struct user_script *script_set_find(const struct script_set *set, struct slice name);
 struct user_script *script_set_find_id(const struct script_set *set, struct uuid id);
 struct user_script *script_set_active(const struct script_set *set);

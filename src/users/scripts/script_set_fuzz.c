@@ -16,7 +16,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 			script_set_decode(&op, script_set_encode(&op.arena, &set), &again);
 		assert(!err && again.count == set.count);
 	}
-	/* No text can end its string, so only the checks of the texts themselves can fail. */
+	/* No text can break out of its Sieve string, so only the checks of the texts themselves can
+	 * fail. */
 	const struct out_of_office away = {.subject = slice_range(input, 0, 20),
 		.text = input,
 		.html = size % 2 ? input : SLICE_NONE};

@@ -1,3 +1,6 @@
+/* Collects the addresses that a user's scripts redirect to or notify, each with the time since
+ * which it has been named. */
+
 #include "users/scripts/script_targets.h"
 
 #include "base/clock.h"

@@ -6,10 +6,10 @@
 
 #include "users/scripts/script_set.h"
 
-/* Returns the targets of `edited`. Those that `stored` has too keep their time. */
+/* Returns the targets of `edited`. A target that `stored` also has keeps its time. */
 struct script_targets script_targets_renew(
 	struct op *op, const struct script_set *stored, const struct script_set *edited);
 
-/* `version` is that of the document which `targets` come from. */
+/* `version` is the version of the document that `targets` come from. */
 uint64_t script_targets_named_us(
 	struct script_targets targets, struct blob_id version, struct slice address);

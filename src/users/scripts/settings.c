@@ -1,3 +1,5 @@
+/* Declares the settings in the section `sieve`. */
+
 #include "users/scripts/settings.h"
 
 #include "users/scripts/script_set.h"

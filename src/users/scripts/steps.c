@@ -1,4 +1,4 @@
-/* Folders and flags of Sieve's store actions. */
+/* Translates the folders and flags of Sieve's store actions. */
 
 #include "users/scripts/steps.h"
 

@@ -5,10 +5,11 @@
 #include "mail/store/transaction.h"
 #include "format/sieve/sieve.h"
 
-/* The folder's path as IMAP would spell it. The store refuses one that cannot be a name. */
+/* Returns the folder's path as IMAP would spell it. The store refuses a path that is not a valid
+ * name. */
 struct slice sieve_store_path(struct arena *arena, const struct sieve_action *action);
 
-/* False if the action does not create its folder. */
+/* Returns false if the action does not create its folder. */
 bool sieve_store_folder_step(
 	struct arena *arena, const struct sieve_action *action, struct mail_step *ret_step);
 
