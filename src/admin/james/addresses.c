@@ -12,7 +12,7 @@ static bool is_group(const json_t *alias)
 	return json_is_true(json_object_get(alias, "group"));
 }
 
-/* The size of the list if the address is not in it. */
+/* Returns the address's index in the list, or the list's size if the address is absent. */
 static size_t find_target(const json_t *targets, struct slice address)
 {
 	size_t at = 0;
@@ -134,7 +134,7 @@ static struct error *show_forward(struct james_call *call)
 	return NULL;
 }
 
-/* *ret_entry is NULL if there is none. */
+/* *ret_entry is NULL if the entry does not exist. */
 static struct error *read_entry(struct james_call *call, const char *path, json_t **ret_entry)
 {
 	return james_allow(call, 404, james_v1(call, V1("GET", path, {call->names[0]}), ret_entry));
@@ -145,7 +145,8 @@ static struct error *change_forward(struct james_call *call)
 	bool adds = strcmp(call->route->method, "PUT") == 0;
 	json_t *forward;
 	TRY(read_entry(call, "users/*/forward", &forward));
-	/* A rename leaves a forward in James, and an alias here. */
+	/* A rename leaves a forward in James but an alias here, so removing a forward may have to
+	 * remove an alias. */
 	if (!adds && !forward) {
 		json_t *alias;
 		TRY(read_entry(call, "aliases/*", &alias));

@@ -12,22 +12,23 @@ struct james_call {
 	struct admin_request *request;
 	struct op *op;
 	const struct james_route *route;
-	struct slice names[JAMES_NAMES_MAX]; /* what stands for each * of the route's path */
-	json_t *kept;                        /* everything in it is freed when the call ends */
-	json_t *answer;                      /* owned; NULL: no body */
-	unsigned status;                     /* of the response; initially the route's */
-	unsigned failure;                    /* the HTTP status of the last error */
-	bool has_changed;                    /* an internal request has changed something */
-	uint64_t again_ns;                   /* see james_answer */
+	struct slice names[JAMES_NAMES_MAX]; /* the segment for each * of the route's path */
+	json_t *kept;      /* an array of values that are freed when the call ends */
+	json_t *answer;    /* owned; NULL: no body */
+	unsigned status;   /* of the response; initially the route's */
+	unsigned failure;  /* the HTTP status of the last error */
+	bool has_changed;  /* an internal request has changed something */
+	uint64_t again_ns; /* see james_answer */
 };
 
 enum james_flag {
-	JAMES_OPEN = 1,      /* it needs no token */
-	JAMES_ARGUMENT = 2,  /* its 404 has the type InvalidArgument */
-	JAMES_EXCLUSIVE = 4, /* it reads, modifies and writes; one such call runs at a time */
+	JAMES_OPEN = 1,     /* the route needs no token */
+	JAMES_ARGUMENT = 2, /* the route's 404 has the type InvalidArgument */
+	/* The route reads, modifies and writes; one such call runs at a time. */
+	JAMES_EXCLUSIVE = 4,
 };
 
-/* A table of these ends with one without a method. */
+/* A table of routes ends with a row that has no method. */
 struct james_route {
 	const char *method;
 	const char *path;
@@ -58,16 +59,16 @@ extern const struct james_route james_vault_routes[];
 #define james_fail(call, status, ...) \
 	((call)->failure = (status), op_fail((call)->op, ERR_INVALID, __VA_ARGS__))
 
-/* Takes the value, and returns it borrowed until the call ends. */
+/* Takes ownership of the value, and returns a reference that is valid until the call ends. */
 json_t *james_keep(struct james_call *call, json_t *value);
 
-/* Its ptr is NULL if the parameter is absent. */
+/* Returns a query parameter. The result's ptr is NULL if the parameter is absent. */
 struct slice james_parameter(const struct james_call *call, const char *name);
 bool james_parameter_is(const struct james_call *call, const char *name, const char *value);
 MUST_CHECK struct error *james_require(
 	struct james_call *call, const char *name, const char *value);
 
-/* These leave the value alone if the parameter is absent. */
+/* These two functions leave the value unchanged if the parameter is absent. */
 MUST_CHECK struct error *james_number(
 	struct james_call *call, const char *name, uint64_t min, uint64_t *inout_number);
 MUST_CHECK struct error *james_duration(
@@ -76,7 +77,7 @@ MUST_CHECK struct error *james_duration(
 /* Applies the parameters offset and limit to a list. */
 MUST_CHECK struct error *james_window(struct james_call *call, json_t *list);
 
-/* The body, whatever its Content-Type. */
+/* These two functions read the body, whatever its Content-Type. */
 MUST_CHECK struct error *james_body(struct james_call *call, json_t **ret_object);
 struct slice james_body_text(const struct james_call *call);
 
@@ -97,15 +98,15 @@ struct james_v1 {
 /* A body that lasts as long as the call. */
 #define BODY(call, ...) .body = james_keep((call), json_pack(__VA_ARGS__))
 
-/* The reply lasts until the call ends; ret_reply may be NULL. A reply that is not JSON becomes the
- * response. */
+/* Makes an internal /v1 request. The reply lasts until the call ends; ret_reply may be NULL. A
+ * reply that is not JSON becomes the response to the client. */
 MUST_CHECK struct error *james_v1(
 	struct james_call *call, const struct james_v1 *v1, json_t **ret_reply);
 
 /* Drops the error if it has this status. */
 MUST_CHECK struct error *james_allow(struct james_call *call, unsigned status, struct error *err);
 
-/* Gives the error another status if it has `from`. */
+/* Changes the error's HTTP status to `to` if the status is `from`. */
 MUST_CHECK struct error *james_restate(
 	struct james_call *call, unsigned from, unsigned to, struct error *err);
 
@@ -125,11 +126,12 @@ struct james_list {
 
 bool james_next(struct james_call *call, struct james_list *list);
 
-/* Answers with one field of each item, under the name `as` in an object unless that is NULL. */
+/* Answers with a list of one field of each item. Unless `as` is NULL, each value is wrapped in an
+ * object, under the name `as`. */
 MUST_CHECK struct error *james_answer_fields(
 	struct james_call *call, struct james_list list, const char *field, const char *as);
 
-/* 404 unless the user exists. */
+/* Fails with 404 unless the user exists. */
 MUST_CHECK struct error *james_find_user(struct james_call *call, struct slice address);
 
 /* ---- Tasks ---- */
@@ -137,12 +139,13 @@ MUST_CHECK struct error *james_find_user(struct james_call *call, struct slice a
 /* Makes a request that starts a task, and answers with its id. */
 MUST_CHECK struct error *james_start_task(struct james_call *call, const struct james_v1 *v1);
 
-/* For work that James does in a task and /v1 does at once: lists it as a task that has ended, and
- * answers with its id. `counts` is an object or NULL; a "failed" above 0 makes the task fail. */
+/* Records work that James does in a task, and that /v1 has done at once, as a finished task, and
+ * answers with the task's id. `counts` is an object or NULL; a "failed" above 0 makes the task
+ * fail. */
 MUST_CHECK struct error *james_record_task(
 	struct james_call *call, const char *type, struct slice user, const json_t *counts);
 
 /* ---- Domains ---- */
 
-/* An object that maps each domain alias to its target. */
+/* Returns an object that maps each domain alias to its target. */
 MUST_CHECK struct error *james_domain_aliases(struct james_call *call, json_t **ret_aliases);

@@ -1,4 +1,5 @@
-/* James's routes for connections. Only those that close a named user's reach other nodes. */
+/* James's routes for connections. Only the routes that close a named user's connections reach other
+ * nodes. */
 
 #include "admin/james/call.h"
 
@@ -46,7 +47,7 @@ static struct error *list_connected_users(struct james_call *call)
 	return list.err;
 }
 
-/* As in James, an unknown user is one without connections. */
+/* As in James, an unknown user counts as a user without connections. */
 static struct error *disconnect(struct james_call *call, struct slice user)
 {
 	return james_allow(
@@ -58,7 +59,7 @@ static struct error *disconnect_one(struct james_call *call)
 	return disconnect(call, call->names[0]);
 }
 
-/* The list is read first, because clients come back while it is worked off. */
+/* The whole list is read first, because clients reconnect while their sessions are being closed. */
 static struct error *disconnect_all(struct james_call *call)
 {
 	struct james_list list = SESSIONS(call);
@@ -91,7 +92,8 @@ static struct error *disconnect_many(struct james_call *call)
 	if (!is_valid)
 		return james_fail(call, 400, "the body must be empty, or an array of user names");
 
-	/* A name that is no address is reported last, so that it keeps nobody else connected. */
+	/* A name that is not an address is reported last, so that the other users are still
+	 * disconnected. */
 	struct slice invalid = SLICE_NONE;
 	for (size_t i = 0; i < json_array_size(users); i++) {
 		const struct slice user = json_slice(json_array_get(users, i));

@@ -1,4 +1,4 @@
-/* James's routes for dead letters. A group is one of our consumers. */
+/* James's routes for dead letters. What James calls a group is a consumer here. */
 
 #include "admin/james/call.h"
 

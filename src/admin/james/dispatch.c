@@ -107,8 +107,8 @@ bool james_has_path(const struct admin_request *request)
 	return false;
 }
 
-/* A slash at the end is ignored where that is harmless. It is also what a script sends for an empty
- * name, and without the name, DELETE and PATCH apply to every mailbox or mail. */
+/* A trailing slash is ignored, except for DELETE and PATCH. A script sends such a slash for an
+ * empty name, and without the name these methods apply to every mailbox or mail. */
 static size_t count_parts(const struct admin_request *request)
 {
 	bool is_strict =
@@ -135,7 +135,8 @@ static bool path_matches(struct james_call *call, const struct james_route *rout
 	return at == count;
 }
 
-/* Returns the methods that the path has, if the request's is not among them. */
+/* Sets call->route. If the path does not support the request's method, returns the methods that it
+ * does support. */
 static const char *find_route(struct james_call *call)
 {
 	const char *method = call->request->method, *allow = NULL;
@@ -156,7 +157,8 @@ static const char *find_route(struct james_call *call)
 	return allow;
 }
 
-/* /v1 checks the exact role. This covers the calls that find nothing to ask it. */
+/* /v1 checks the exact role. This coarser check covers the calls that end up making no /v1
+ * request. */
 static struct error *check_caller(struct james_call *call)
 {
 	struct admin_request *request = call->request;
@@ -188,7 +190,8 @@ static bool is_accepted(const struct james_route *route, struct slice name)
 	return false;
 }
 
-/* An ignored filter could make a request delete more than the caller meant. */
+/* Unknown parameters are refused, because an ignored filter could make a request delete more than
+ * the caller meant. */
 static struct error *check_input(struct james_call *call)
 {
 	const struct admin_request *request = call->request;
@@ -270,7 +273,7 @@ static void answer_error(struct james_call *call, const struct error *err)
 		message = arena_printf(&call->op->arena,
 			"earlier steps of the request were applied, but a later one failed: %s",
 			message);
-	/* The errors of the parsers have no status. */
+	/* An error from a parser has no HTTP status, and becomes a 400. */
 	call->request->status = call->failure && call->failure != 422 ? call->failure : 400;
 	write_error(call->request, slice_from_cstr(message),
 		call->route && call->route->flags & JAMES_ARGUMENT);

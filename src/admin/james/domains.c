@@ -73,7 +73,7 @@ static struct error *list_aliases(struct james_call *call)
 	return NULL;
 }
 
-/* James would keep both targets, so the present one is not replaced. */
+/* An existing target is not replaced, because James would keep both targets. */
 static struct error *set_alias(struct james_call *call, struct slice source, struct slice target)
 {
 	json_t *present;

@@ -1,4 +1,4 @@
-/* James's health checks: our readiness and our health findings. */
+/* Serves James's health checks from this node's readiness and health findings. */
 
 #include "admin/james/call.h"
 
@@ -18,8 +18,8 @@ struct check {
 	(CONCERN(STORAGE) | CONCERN(READ_LEVEL) | CONCERN(WRITE_LEVEL) | CONCERN(DELETE_LEVEL) | \
 		CONCERN(UNCERTAIN))
 
-/* The first two cover everything, and are listed. The others are James's names for parts of them.
- */
+/* The first two components cover everything, and only they are listed. The other components are
+ * James's names for parts of those two. */
 #define LISTED 2
 static const struct component {
 	const char *name;
@@ -67,8 +67,8 @@ static struct check judge(
 	return (struct check){component->name, cause ? DEGRADED : HEALTHY, cause};
 }
 
-/* `chosen` has a bit for each component; 0: the listed ones. Not through /v1, because the overall
- * status needs no token. */
+/* `chosen` has a bit for each component to check; 0 selects the listed components. The checks
+ * bypass /v1, because the overall status needs no token. */
 static enum health run_checks(struct james_call *call, unsigned chosen, json_t **ret_checks)
 {
 	const struct admin_context *context = call->request->context;
@@ -98,7 +98,7 @@ static struct error *choose(struct james_call *call, struct slice name, unsigned
 	return james_fail(call, 404, "no such component; Readiness and Findings cover all others");
 }
 
-/* The checks are for callers who may read the node's status. */
+/* Only a caller who may read the node's status may see the individual checks. */
 static struct error *authorise(struct james_call *call)
 {
 	return james_v1(call, V1("GET", "status"), NULL);

@@ -6,7 +6,8 @@
 
 #define USER(call) ((call)->names[0])
 
-/* Our path of the mailbox that the request names; empty if it names none. */
+/* Returns the Holdfast path of the mailbox that the request names, or an empty slice if it names no
+ * mailbox. */
 static struct slice named_path(struct james_call *call)
 {
 	struct slice path = james_swap_separators(&call->op->arena, call->names[1]);
@@ -31,8 +32,8 @@ static struct error *list_mailboxes(struct james_call *call)
 	call->answer = json_array();
 	for (size_t i = 0; i < json_array_size(folders); i++) {
 		const struct slice path = james_text(json_array_get(folders, i), "path");
-		/* No table leads from a mailbox's own id to its account, so this one spells both.
-		 */
+		/* No table maps a mailbox's own id to its account, so the id in the reply encodes
+		 * both the user and the path. */
 		const char *id = base64url_encode(&call->op->arena,
 			slice_from_cstr(arena_printf(&call->op->arena, SLICE_FMT "/" SLICE_FMT,
 				SLICE_ARG(call->names[0]), SLICE_ARG(path))));
@@ -44,7 +45,7 @@ static struct error *list_mailboxes(struct james_call *call)
 	return NULL;
 }
 
-/* Answers with one field of the mailbox, or with nothing. */
+/* Answers with one field of the mailbox, or without a body if `field` is NULL. */
 static struct error *show(struct james_call *call, const char *field)
 {
 	struct slice path = named_path(call);
@@ -94,7 +95,8 @@ static bool is_within(struct slice path, struct slice top)
 	       (slice_starts_with(path, top) && (path.len == top.len || AT(path, top.len) == '/'));
 }
 
-/* Children come after their parents in the list, so it is read backwards. INBOX always exists. */
+/* Children follow their parents in the list, so the list is read backwards. INBOX must always
+ * exist, so it is only emptied. */
 static struct error *remove_mailboxes(struct james_call *call)
 {
 	struct slice top = named_path(call);

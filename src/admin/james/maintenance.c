@@ -58,7 +58,7 @@ static struct error *reindex_mailbox(struct james_call *call)
 	return reindex(call);
 }
 
-/* The index has no work for a single message, so this covers its account. */
+/* The index cannot rebuild a single message, so this request reindexes the message's account. */
 static struct error *reindex_message(struct james_call *call)
 {
 	const struct admin_context *context = call->request->context;
@@ -66,7 +66,8 @@ static struct error *reindex_message(struct james_call *call)
 	const struct slice text = call->names[0];
 	struct uuid id;
 	TRY(james_require(call, "task", "reIndex"));
-	/* It refuses a token for one domain, which must not learn of other domains' messages. */
+	/* This request refuses a token for one domain, which must not learn of other domains'
+	 * messages. */
 	TRY(james_v1(call, V1("GET", "status"), NULL));
 	if (!uuid_parse(slice_from(text, slice_starts_with(text, SLICE("M"))), &id))
 		return james_fail(call, 400, "that is no id of a message");
@@ -121,13 +122,13 @@ static struct error *collect_blobs(struct james_call *call)
 	return submit(call, "gc");
 }
 
-/* James needs a periodic request for what here expires by itself, and is never served afterwards.
- */
+/* James needs a periodic request to expire this data. Here the data expires by itself and is never
+ * served afterwards, so the request only records a finished task. */
 static struct error *confirm_expiry(struct james_call *call)
 {
 	const bool is_vault = strcmp(call->route->path, "deletedMessages") == 0;
 	TRY(james_require(call, "scope", "expired"));
-	/* It refuses a token for one domain. */
+	/* This request refuses a token for one domain. */
 	TRY(james_v1(call, V1("GET", "status"), NULL));
 	return james_record_task(call,
 		is_vault ? "deleted-messages-blob-store-based-garbage-collection"

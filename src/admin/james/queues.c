@@ -1,5 +1,5 @@
-/* James's routes for mail queues, and the one that sends a mail. Our queue is "outgoing". We
- * process mail before we accept it, so "spool" is always empty. */
+/* James's routes for mail queues, and the route that sends a mail. Holdfast's queue is "outgoing".
+ * Holdfast processes mail before accepting it, so "spool" is always empty. */
 
 #include "base/json_text.h"
 #include "admin/james/call.h"
@@ -34,7 +34,7 @@ static json_t *mail_json(const json_t *recipient)
 		james_time_json(james_integer(recipient, "next_attempt_us")));
 }
 
-/* /v1 lists recipients, and those of one mail need not be adjacent. */
+/* /v1 lists recipients, and the recipients of one mail need not be adjacent. */
 static struct error *list_mails(struct james_call *call)
 {
 	struct james_list list = {V1("GET", "queue/mails"), "recipients"};
@@ -78,7 +78,7 @@ static struct error *change(
 	return is_outgoing ? james_repeat(call, V1("POST", path, .body = filter), ret_sums) : NULL;
 }
 
-/* James deletes a mail that has this recipient for all of its recipients. */
+/* As in James, a mail that has this recipient is deleted for all of its recipients. */
 static struct error *remove_for_recipient(
 	struct james_call *call, struct slice recipient, json_t **ret_sums)
 {
@@ -115,7 +115,8 @@ static struct error *remove_selected(struct james_call *call, json_t **ret_sums)
 		return change(call, "queue/delete",
 			james_keep(call, json_pack("{s:o}", "id", admin_json_text(value))),
 			ret_sums);
-	/* /v1 would take anything else for a domain, and delete all of its mail. */
+	/* /v1 would treat a value that is not an address as a domain, and delete all of that
+	 * domain's mail. */
 	if (!at || at + 1 >= value.len)
 		return james_fail(call, 400, "sender and recipient must be addresses");
 	if (james_parameter(call, "recipient").ptr)
@@ -147,7 +148,7 @@ static struct error *flush(struct james_call *call)
 	return change(call, "queue/flush", james_keep(call, json_pack("{s:b}", "all", 1)), &sums);
 }
 
-/* *inout_address may be an alias of one user. */
+/* If *inout_address is an alias with a single target, replaces it with that target. */
 static struct error *find_sender(struct james_call *call, struct slice *inout_address)
 {
 	json_t *alias;

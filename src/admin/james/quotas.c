@@ -4,7 +4,7 @@
 
 #include "base/json_text.h"
 
-/* The most that /v1/quota-use lists. */
+/* /v1/quota-use lists at most this many users. */
 #define RANKED_MAX 10000
 
 struct level {
@@ -55,7 +55,7 @@ static struct error *show_global(struct james_call *call)
 	return NULL;
 }
 
-/* Adds "global", "domain" and "computed". */
+/* Adds the fields "global", "domain" and "computed" to `detail`. */
 static struct error *add_inherited(struct james_call *call, struct slice name, json_t *detail)
 {
 	json_t *global, *domain;
@@ -89,8 +89,8 @@ static double max_ratio(const json_t *user)
 	return MAX_OF(ratio(user, "bytes"), ratio(user, "count"));
 }
 
-/* The limit in force is 0 both for James's -1 and for none, so it does not say which one applies.
- */
+/* /v1 reports a limit in force of 0 both for James's -1 and for no limit, so the user's own quota
+ * must decide which of the two applies. */
 static void compute_limit(
 	json_t *inherited, const char *name, const json_t *user, const char *field)
 {
@@ -189,7 +189,7 @@ static struct error *read_ratio(struct james_call *call, const char *name, doubl
 	return NULL;
 }
 
-/* An object whose keys are the users in the requested range. */
+/* Adds the users in the requested range of occupation to the object `found`, as keys. */
 static struct error *find_in_range(struct james_call *call, json_t *found)
 {
 	double min = 0, max = (double)JAMES_UNLIMITED;

@@ -1,3 +1,6 @@
+/* Splits James's regular expression into a local part and a domain, and translates the group
+ * references in its target. */
+
 #include "admin/james/regex_mapping.h"
 
 #include "base/buf.h"
@@ -5,8 +8,9 @@
 #define MAPPING_MAX 1000
 #define GROUPS_MAX 9
 
-/* Finds the last "@" that is in no class and no group, and counts the groups before it. Returns the
- * length if there is none, or if an alternative would leave out one of its sides. */
+/* Finds the last "@" outside character classes and groups, and counts the groups before it. Returns
+ * the length of the regex if there is no such "@", or if a top-level "|" would leave out one side
+ * of the "@". */
 static size_t find_separator(struct slice regex, unsigned *ret_groups)
 {
 	size_t found = regex.len;
@@ -48,7 +52,8 @@ static bool matches_domain(struct op *op, struct slice regex, struct slice domai
 	       slice_equal_nocase(buf_as_slice(&plain), domain);
 }
 
-/* ${N} becomes $N, or the domain for the group after the local part's. */
+/* ${N} becomes $N. A reference to the first group after those of the local part becomes the
+ * domain. */
 static struct slice translate_target(
 	struct op *op, struct slice target, unsigned groups, struct slice domain)
 {

@@ -9,6 +9,7 @@ struct james_pattern {
 };
 
 /* `source` is an address or *@DOMAIN, and `mapping` is LOCAL@DOMAIN:TARGET. James matches the whole
- * address and a pattern only the local part, so DOMAIN must be the source's, or match any. */
+ * address, but a pattern matches only the local part, so DOMAIN must be the source's domain, or
+ * match any domain. */
 MUST_CHECK struct error *james_parse_regex_mapping(struct op *op, struct slice source,
 	struct slice mapping, struct james_pattern *ret_pattern);

@@ -6,7 +6,7 @@
 #include "format/james_names.h"
 #include "mta/repository/repository.h"
 
-/* /v1/repositories stops counting here. */
+/* /v1/repositories stops counting at this number of mails. */
 #define COUNTED_MAX 1000
 
 #define NAME(call) james_repository_name(&(call)->op->arena, (call)->names[0])
@@ -37,7 +37,7 @@ static struct slice address_filter(const struct james_call *call, const char *na
 	return slice_starts_with(value, SLICE("*@")) ? slice_from(value, 2) : value;
 }
 
-/* The ids of the first `count` mails that match. */
+/* Reads the ids of the first `count` mails that match the request's filters. */
 static struct error *read_ids(struct james_call *call, uint64_t count, json_t **ret_ids)
 {
 	struct james_list list = {
@@ -81,7 +81,7 @@ static struct error *show_repository(struct james_call *call)
 	return NULL;
 }
 
-/* A repository needs no creation, so this only checks the name. */
+/* A repository need not be created, so this handler only checks the name. */
 static struct error *create_repository(struct james_call *call)
 {
 	TRY(james_v1(call, V1("GET", "repositories"), NULL));
@@ -139,8 +139,8 @@ static struct error *clear(struct james_call *call)
 	return james_record_task(call, "clear-mail-repository", SLICE_NONE, sums);
 }
 
-/* The ids are read first, because the rules may store a mail in the repository again. /v1 gives 409
- * for a mail that stays. */
+/* The caller has read all ids first, because the rules may store a mail in the repository again.
+ * /v1 returns 409 for a mail that stays in the repository. */
 static struct error *reprocess_each(struct james_call *call, const json_t *ids, const char *type)
 {
 	json_int_t done = 0, failed = 0;

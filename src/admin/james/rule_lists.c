@@ -4,7 +4,7 @@
 
 /* ---- Drop lists ---- */
 
-/* Both APIs have the owner, if there is one, before the sender. */
+/* In the paths of both APIs, the list's owner, if any, comes before the sender. */
 static const char *list_path(const struct james_call *call)
 {
 	if (strstr(call->route->path, "/user/"))
@@ -123,7 +123,7 @@ static struct error *store_rule(struct james_call *call, const json_t *rule, jso
 		call, V1("PUT", "domains/*/dlp/*", {call->names[0], id}, .body = body), NULL);
 }
 
-/* The old rules go last, so that a refused rule does not leave the domain unprotected. */
+/* The old rules are removed last, so that a refused rule does not leave the domain unprotected. */
 static struct error *replace_rules(struct james_call *call)
 {
 	json_t *given, *stored = james_keep(call, json_object());

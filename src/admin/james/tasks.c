@@ -88,7 +88,7 @@ static const char *status_of(const json_t *task)
 	return james_text_is(task, "state", "queued") ? "waiting" : "inProgress";
 }
 
-/* A recorded task has its counts as JSON in its only finding. */
+/* A task from james_record_task() has its counts as JSON in its only finding. */
 static json_t *information_json(const json_t *task)
 {
 	json_t *findings = json_object_get(task, "findings");
@@ -174,7 +174,8 @@ static struct error *show_task(struct james_call *call)
 	return NULL;
 }
 
-/* The HTTP server does not watch a connection while its request is worked on. */
+/* The socket is polled here, because the HTTP server does not watch a connection while its request
+ * is being processed. */
 static bool client_has_left(const struct james_call *call)
 {
 	struct pollfd watched = {http_descriptor(call->request->connection), POLLRDHUP, 0};
@@ -199,7 +200,7 @@ static struct error *await_task(struct james_call *call)
 	return NULL;
 }
 
-/* /v1 gives 422 for a task that has ended. */
+/* /v1 returns 422 for a task that has already ended, which is no error here. */
 static struct error *cancel_task(struct james_call *call)
 {
 	return james_allow(

@@ -72,7 +72,8 @@ static struct error *delete_data(struct james_call *call)
 	const struct james_v1 *v1 = V1("POST", "users/*/delete-data", {USER(call)});
 	TRY(james_require(call, "action", "deleteData"));
 	struct error *err = james_v1(call, v1, NULL);
-	/* With `force`, the user may have been deleted first, which here takes the data along. */
+	/* With `force`, the user may have been deleted already, which in Holdfast deletes the data
+	 * too. */
 	TRY(james_parameter(call, "force").ptr ? james_allow(call, 404, err)
 					       : james_restate(call, 404, 400, err));
 	return james_record_task(call, "DeleteUserDataTask", USER(call), NULL);
