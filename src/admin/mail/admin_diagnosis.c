@@ -1,5 +1,5 @@
-/* The route that collects the reasons why a domain's mail may not arrive, and orders them by how
- * likely each is the cause. It changes nothing, because anyone can forge a report. */
+/* This route collects the reasons why a domain's mail may not arrive, and orders them by how likely
+ * each is to be the cause. The route changes nothing, because anyone can forge a report. */
 
 #include <stdlib.h>
 
@@ -19,7 +19,8 @@
 #define BLOCK_LISTS_MAX 4
 #define DEFAULT_BLOCK_LISTS "zen.spamhaus.org,bl.spamcop.net"
 
-/* A fault comes before its symptoms, and what is measured here before what a stranger reports. */
+/* A fault outweighs its symptoms, and what this server measures outweighs what an outside server
+ * reports. */
 enum weight {
 	WEIGHT_OTHER_REFUSAL = 10,
 	WEIGHT_TLS_REPORT = 20,
@@ -61,7 +62,7 @@ struct finding {
 	const char *text;
 };
 
-/* The recipients of one domain. */
+/* The delivery results for the recipients in one domain. */
 struct provider {
 	struct slice domain;
 	uint64_t bounced, delayed;
@@ -72,7 +73,7 @@ struct provider {
 
 struct diagnosis {
 	struct admin_request *request;
-	struct arena arena; /* it outlasts the pages of the mail log */
+	struct arena arena; /* outlasts the pages of the mail log */
 	struct domain_dns dns;
 	struct admin_view view;
 	struct provider *providers;
@@ -97,8 +98,8 @@ static void add_unchecked(struct diagnosis *d, const char *text)
 
 /* ---- Refusals ---- */
 
-/* The sender counts only for the operator, because anyone can forge it. The targets of a user's
- * forward are private. */
+/* The envelope sender counts only for the operator, because anyone can forge a sender. Forwarded
+ * mail does not count, because the targets of a user's forward are private. */
 static bool is_own_outbound(struct diagnosis *d, uint64_t at_us, const struct mail_event *event)
 {
 	if (!uuid_is_nil(event->account) || !slice_equal(event->recipient, event->target))
@@ -116,7 +117,7 @@ static struct provider *find_provider(struct diagnosis *d, struct slice domain)
 	return NULL;
 }
 
-/* RFC 3463 3.8 */
+/* The enhanced status codes X.7.X mean a refusal by policy (RFC 3463 3.8). */
 static bool is_by_policy(struct arena *arena, struct slice reply)
 {
 	return utf8_contains(arena, reply, SLICE("5.7.")) ||
@@ -180,8 +181,8 @@ static struct error *find_refusals(struct diagnosis *d)
 
 /* ---- DNS ---- */
 
-/* `word` is in lower case, and is how a refusal would name the fault. */
-/* `words` are separated by commas. A provider's refusal with one of them adds to the weight. */
+/* `words` is a comma-separated list of the lower-case words by which a refusal would name the
+ * fault. A provider's refusal that contains one of the words adds to the weight. */
 static void judge(struct diagnosis *d, enum source source, unsigned weight, const char *words,
 	const struct domain_record *record)
 {

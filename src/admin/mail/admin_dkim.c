@@ -11,7 +11,7 @@
 
 #define SELECTOR(request) ((request)->parts[4])
 
-/* In the order of their enums. */
+/* These names are in the order of their enums. */
 static const char *const algorithms[] = {"rsa", "ed25519", NULL};
 static const char *const states[] = {"pending", "active", "retired", NULL};
 
@@ -136,8 +136,8 @@ static struct error *get_key(struct admin_request *request)
 	return NULL;
 }
 
-/* A failed lookup is not a missing record. The key is checked as an active one, because a retired
- * key may be absent. */
+/* Refuses a key whose record is not published; a failed lookup gives only a warning. The key is
+ * checked as if it were active, because the check allows a retired key's record to be absent. */
 static struct error *require_published(
 	struct admin_request *request, struct slice domain, struct dkim_key_info info)
 {
@@ -188,7 +188,7 @@ static const struct admin_field private_key_fields[] = {
 	{0},
 };
 
-/* No token may read a private key. A user of the socket can read the store anyway. */
+/* No token may read a private key. A caller on the local socket can read the store anyway. */
 static struct error *export_key(struct admin_request *request)
 {
 	struct op *op = &request->op;

@@ -11,7 +11,7 @@
 #include "net/net.h"
 #include "users/directory/tenants/tenants.h"
 
-/* In the order of their enums. */
+/* These names are in the order of their enums. */
 static const char *const purposes[] = {"mx", "spf", "dkim", "dmarc", NULL};
 static const char *const statuses[] = {"ok", "missing", "different", "lookup_failed", NULL};
 
@@ -54,7 +54,7 @@ static const struct admin_field records_fields[] = {
 
 /* ---- This node ---- */
 
-/* Receivers never see such an address (RFC 1918, RFC 6598, RFC 4193). */
+/* Receiving servers never see a private address (RFC 1918, RFC 6598, RFC 4193). */
 static bool is_behind_nat(const struct ip_address *address)
 {
 	const uint8_t first = address->bytes[0], second = address->bytes[1];
@@ -91,7 +91,8 @@ static void add_origins(struct arena *arena, const struct route *route, struct s
 	struct mail_origin v4 = origin_of(route, AF_INET, host);
 	if (route->relay_count)
 		return;
-	/* Without source addresses, the host's own count, whichever families it has. */
+	/* A route without source addresses sends from the host's own addresses, of whichever
+	 * families the host has. */
 	const bool is_one = has_v4 && has_v6 && route->source_v4.any.sa_family == AF_UNSPEC;
 	v4.lacks_v6 = !is_one;
 	if (has_v4)

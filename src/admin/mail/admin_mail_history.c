@@ -1,4 +1,5 @@
-/* Implements admin/mail/admin_mail_history.h. It reads each account's journal once. */
+/* Adds the later history of filed messages to the events of the mail log. Each account's journal is
+ * read once. */
 
 #include "admin/mail/admin_mail_history.h"
 
@@ -9,7 +10,8 @@
 #include "base/time_text.h"
 #include "mail/undo/journal.h"
 
-/* The commit comes before the entry of the mail log, and may have been on another node. */
+/* The journal is read from this much earlier, because the commit precedes the entry of the mail
+ * log, and may have happened on another node. */
 #define MARGIN_US (60 * US_PER_S)
 #define READING_TIME_NS (3 * NS_PER_S)
 #define EVENTS_MAX 10000
@@ -22,7 +24,8 @@ static int by_account_and_time(const void *left, const void *right)
 	return order ? order : (a->at_us > b->at_us) - (a->at_us < b->at_us);
 }
 
-/* NULL: the event belongs to the delivery. */
+/* Returns the words for the event's action, or NULL if the event is part of the delivery or is not
+ * shown. */
 static const char *words_of(const struct journal_event *event)
 {
 	static const char *const words[][2] = {{"move", "Moved to"}, {"copy", "Copied to"},
@@ -54,7 +57,7 @@ static void put_step(struct buf *out, const struct journal_event *event)
 		actor_text(out->arena, &event->actor));
 }
 
-/* Adds the latest steps, the oldest of them first. */
+/* Appends the message's latest steps to the event's text, in chronological order. */
 static void tell(struct arena *arena, const struct journal_page *page, struct filed_mail *mail)
 {
 	const struct journal_event *steps[STEPS_MAX];
@@ -69,7 +72,8 @@ static void tell(struct arena *arena, const struct journal_page *page, struct fi
 	json_object_set_new(mail->event, "text", admin_json_text(buf_as_slice(&text)));
 }
 
-/* False: something may be left untold. The mails are of one account, the oldest first. */
+/* Adds the history of the mails of one account, which are sorted oldest first. Returns false if the
+ * history may be incomplete. */
 static bool tell_account(struct admin_request *request, struct filed_mail *mails, size_t count)
 {
 	struct op *op = &request->op;

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Tells from the accounts' journals what became of messages after they were filed. */
+/* Reads the accounts' journals to show what happened to messages after they were filed. */
 
 #include "admin/admin_private.h"
 
@@ -11,8 +11,8 @@ struct filed_mail {
 	json_t *event; /* borrowed; its field "text" is extended */
 };
 
-/* It reorders the mails. A journal that cannot be read, or not in time, sets the request's warning.
- */
+/* Adds each mail's history to its event, and reorders `mails`. If a journal cannot be read, or not
+ * in time, the request's warning is set. */
 void admin_add_mail_history(struct admin_request *request, struct filed_mail *mails, size_t count);
 
 /* Finds the id of the accepting operation, which our own Received field contains. */

@@ -11,7 +11,8 @@
 #include "admin/admin_login.h"
 #include "admin/admin_view.h"
 
-/* In the order of enum mail_outcome. The last is for what the caller may not see. */
+/* These names are in the order of enum mail_outcome. The last name replaces an outcome that the
+ * caller may not see. */
 static const char *const outcomes[] = {"refused", "deferred", "quarantined", "discarded", "filed",
 	"junk", "redirected", "queued", "delayed", "sent", "bounced", "accepted", NULL};
 #define MAIL_ACCEPTED MAIL_OUTCOME_COUNT
@@ -68,7 +69,7 @@ static const struct admin_field events_fields[] = {
 struct finding {
 	struct admin_request *request;
 	struct arena *arena;
-	struct slice sender, recipient, subject; /* folded */
+	struct slice sender, recipient, subject; /* case-folded */
 	struct admin_view view;
 	size_t limit;
 	json_t *events;
@@ -82,7 +83,8 @@ static bool is_in(struct slice address, struct slice domains)
 	return slice_find_char(address, '@') < address.len && domain_set_has(domains, address);
 }
 
-/* The log does not say whose forward it was, and an alias may lead to one in another domain. */
+/* The log does not record whose forward was followed, and an alias may lead to a forward in another
+ * domain, so the recipient is resolved again. */
 static bool is_own_forward(const struct finding *f, const struct mail_event *event)
 {
 	struct admin_request *request = f->request;
@@ -125,8 +127,9 @@ static bool names_foreign_drop_list(const struct finding *f, const struct mail_e
 	       !domain_set_has(f->view.domains, owner);
 }
 
-/* The sender does not count, because anyone can forge it. What becomes of the mail in another local
- * domain is that domain's affair. False: nothing of the event may be shown. */
+/* Removes from an event what a restricted caller may not see, and returns false if nothing may be
+ * shown. The sender does not make an event the caller's, because anyone can forge a sender. What
+ * happens to the mail in another local domain is private to that domain. */
 static bool confine(struct finding *f, uint64_t at_us, struct mail_event *event)
 {
 	const bool is_outside = uuid_is_nil(event->account);
@@ -236,7 +239,8 @@ static struct slice sentence_of(struct arena *arena, const struct mail_event *ev
 	return buf_as_slice(&out);
 }
 
-/* The subject of a mail to a higher administrator may have a code that gives more rights. */
+/* The subject of a mail to an administrator with more rights than the caller is hidden, because it
+ * may contain a code that gives those rights. */
 static void hide_subject_if_outranked(struct finding *f, struct mail_event *event)
 {
 	struct error *err = is_in(event->target, f->view.domains)
@@ -251,7 +255,8 @@ static void hide_subject_if_outranked(struct finding *f, struct mail_event *even
 static bool take_event(void *context, uint64_t at_us, struct mail_event *event)
 {
 	struct finding *f = context;
-	/* What is hidden must not match either. */
+	/* The event is matched again after fields were hidden, so that a search cannot match a
+	 * hidden field. */
 	if (!matches(f, event) || (f->view.domains.len && !confine(f, at_us, event)))
 		return true;
 	hide_subject_if_outranked(f, event);
@@ -275,7 +280,7 @@ static bool take_event(void *context, uint64_t at_us, struct mail_event *event)
 	return json_array_size(f->events) < f->limit;
 }
 
-/* People paste "Ann <ann@example.net>". */
+/* Users paste addresses with a display name, such as "Ann <ann@example.net>". */
 static struct slice without_name(struct slice text)
 {
 	const size_t open = slice_find_char(text, '<'), close = slice_find_char(text, '>');

@@ -1,5 +1,7 @@
-/* A stored search is open only to a caller who could make it now: one who has its domains, and at
- * least the rank of its maker. Each hit is checked again against that caller. */
+/* The routes that search across mailboxes, and that list, download, recall and put back the hits. A
+ * search, a recall and a put-back each run as a task, and the search is stored with its hits. A
+ * stored search is open only to a caller who could make it now: the caller must have the search's
+ * domains, and at least the rank of its creator. Each hit is checked again against that caller. */
 
 #include "admin/mail/admin_mail_search.h"
 
@@ -18,7 +20,7 @@
 #define TENANT_PREFIX SLICE("tenant:")
 #define LISTED_MAX 1000
 
-/* In the order of enum hit_state. */
+/* These names are in the order of enum hit_state. */
 static const char *const states[] = {"found", "recalling", "recalled", "missing", "put_back", NULL};
 
 static const struct admin_field new_search_fields[] = {
@@ -133,7 +135,8 @@ static struct error *may_use(struct admin_request *request, const struct search_
 	return NULL;
 }
 
-/* A restricted caller cannot tell another's search from one that does not exist. */
+/* A restricted caller gets the same error for another caller's search as for a search that does not
+ * exist. */
 static struct error *open_search(struct admin_request *request, struct search_user *ret_user)
 {
 	struct uuid id = {0};
@@ -260,7 +263,8 @@ static struct error *start_put_back(struct admin_request *request)
 	return start_on_hits(request, "mail-put-back");
 }
 
-/* The findings can name accounts of other domains, so only the operator gets them. */
+/* The task's findings can name accounts of other domains, so only the operator gets the
+ * findings. */
 static struct error *follow_task(struct admin_request *request)
 {
 	struct search_user user;

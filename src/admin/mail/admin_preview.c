@@ -49,7 +49,8 @@ static struct slice file_name_of(struct arena *arena, const struct mime_part *pa
 	return SLICE_NONE;
 }
 
-/* Line breaks stay, but no other control character reaches a terminal. */
+/* Line breaks are kept, but other control characters are removed, so that they cannot reach a
+ * terminal. */
 static json_t *lines_json(struct arena *arena, struct slice text)
 {
 	struct buf out = buf_in(arena);
@@ -102,8 +103,9 @@ static struct error *preview(struct admin_request *request)
 	return err;
 }
 
-/* A repository has the recipients as they were given, so an alias is resolved as a release would.
- * An address that was on another server, or another tenant's, leads to nobody. */
+/* A repository stores the recipients as they were given, so an alias is resolved here as a release
+ * would resolve it. An address that was on another server, or belonged to another tenant, matches
+ * no account. */
 static struct error *is_for(struct admin_request *request, const struct repository_mail *mail,
 	struct account_id account, bool *ret_is)
 {
@@ -130,15 +132,15 @@ static struct error *is_for(struct admin_request *request, const struct reposito
 	return NULL;
 }
 
-/* Earlier mail was for a former owner of the address. */
+/* Mail that is older than the user's ownership of the address was meant for a former owner. */
 static bool is_recent(const struct repository_mail *mail, const struct user_info *user)
 {
 	return uuid_made_at_us(mail->id) >=
 	       MAX_OF(user->created_us, user->successor_since_us) / 1000 * 1000;
 }
 
-/* Finds the recipient that is the user's alone, in a mail that was held as spam. *ret_index is
- * mail->recipient_count if there is none. */
+/* Finds the recipient address that belongs to the user alone, in a mail that was quarantined as
+ * spam. *ret_index is mail->recipient_count if there is no such recipient. */
 static struct error *find_releasable(struct admin_request *request,
 	const struct repository_mail *mail, struct account_id account, size_t *ret_index)
 {
@@ -156,7 +158,8 @@ static struct error *find_releasable(struct admin_request *request,
 	return NULL;
 }
 
-/* The reason and the other recipients are the administrator's to know. */
+/* The reason for the quarantine and the other recipients are left out, because only the
+ * administrator may see them. */
 static struct error *list_own(struct admin_request *request)
 {
 	struct op *op = &request->op;
@@ -194,7 +197,7 @@ static struct error *list_own(struct admin_request *request)
 	return NULL;
 }
 
-/* Another user's mail looks like none at all. */
+/* Another user's mail gives the same error as a mail that does not exist. */
 static struct error *find_own(struct admin_request *request, const struct user_info *user,
 	struct repository_mail *ret_mail)
 {

@@ -140,7 +140,7 @@ static json_t *recipient_json(
 			: NULL);
 }
 
-/* `filter` NULL: finished recipients too. */
+/* If `filter` is NULL, all recipients are listed, including the finished recipients. */
 static json_t *items_json(struct op *op, const struct queue_item *items, size_t count,
 	const struct queue_filter *filter)
 {
@@ -162,8 +162,8 @@ static json_t *next_json(const struct queue_page *page)
 	return page->next.len ? admin_json_text(page->next) : json_null();
 }
 
-/* Leaves in a group only what the caller's tenant may see. What an address of others leads to is
- * their affair, and so is a copy that a rule adds. */
+/* Removes from a queued group of recipients what the caller's tenant may not see. The targets of
+ * another tenant's address are private, and so is a copy that a rule adds. */
 static void confine(struct admin_view *view, struct queue_item *item)
 {
 	const uint64_t at_us = item->envelope.accepted_us;

@@ -8,7 +8,8 @@ extern const struct admin_routes admin_queue_routes;
 
 struct queue_trace {
 	size_t step_count;
-	struct buf accounts; /* struct uuid of each mailbox that the mail itself was delivered to */
+	/* A struct uuid for each account that the mail itself was delivered to. */
+	struct buf accounts;
 };
 
 /* Appends to `steps` what the queue knows of the mail with this id or Message-ID. */

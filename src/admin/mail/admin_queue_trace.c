@@ -1,4 +1,4 @@
-/* The queue's part of a trace: each attempt, each report, and what is still pending. */
+/* Adds the queue's part of a trace: each attempt, each report, and what is still pending. */
 
 #include "admin/mail/admin_queue.h"
 #include "mta/queue/manage.h"

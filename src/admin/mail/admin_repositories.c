@@ -138,7 +138,8 @@ static struct error *list(struct admin_request *request)
 	return NULL;
 }
 
-/* The header and our Received field tie the entries to the earlier ones of the mail. */
+/* The mail's header and our Received field link the new log entries to the mail's earlier
+ * entries. */
 static void log_deletion(struct admin_request *request, const struct repository_mail *mail)
 {
 	struct op *op = &request->op;
@@ -165,14 +166,15 @@ static void log_deletion(struct admin_request *request, const struct repository_
 	for (size_t i = 0; i < mail->recipient_count; i++) {
 		const struct repository_recipient *one = &mail->recipients[i];
 		event.recipient = event.target = one->original.len ? one->original : one->address;
-		/* `tenant` is that of `address`, so it says nothing about `original`. */
+		/* `tenant` is the tenant of `address`, so it says nothing about `original`. */
 		event.tenants.recipient = event.tenants.target =
 			one->original.len ? (struct uuid){0} : one->tenant;
 		mail_log_add(&op->arena, event);
 	}
 }
 
-/* The log reads the subjects after the deletion, which works until the content is collected. */
+/* log_deletion() reads each mail's subject after the deletion, which works until the content is
+ * garbage-collected. */
 static struct error *delete_mails(
 	struct admin_request *request, const struct repository_mail *mails, size_t count)
 {
@@ -215,7 +217,8 @@ static struct error *show(struct admin_request *request)
 	return NULL;
 }
 
-/* A browser renders message/rfc822, and this content is hostile. */
+/* The type is application/octet-stream, because a browser renders message/rfc822, and this content
+ * may be hostile. */
 static struct error *download(struct admin_request *request)
 {
 	struct repository_mail mail;
@@ -234,7 +237,7 @@ static struct error *discard(struct admin_request *request)
 	return delete_mails(request, &mail, 1);
 }
 
-/* `rules` NULL: the mail is released. */
+/* Reprocesses the mail with `rules`, or releases it if `rules` is NULL. */
 static struct error *take_out(struct admin_request *request, struct rules *rules)
 {
 	const struct delivery_service *service = request->context->delivery;

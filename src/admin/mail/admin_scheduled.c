@@ -36,7 +36,7 @@ static struct error *find_owner(struct admin_request *request, struct owner *ret
 		&ret_owner->tenant);
 }
 
-/* Mail from before the domain changed hands is the former tenant's. */
+/* Mail from before the domain changed its tenant belongs to the former tenant. */
 static bool is_own(const struct owner *owner, const struct queue_item *item)
 {
 	bool is_scheduled = false;
@@ -46,7 +46,8 @@ static bool is_own(const struct owner *owner, const struct queue_item *item)
 	       uuid_equal(item->envelope.login_tenant.id, owner->tenant.id);
 }
 
-/* The queue drops the mail of a cancelled submission a moment later. */
+/* The submission is checked, because the queue drops the mail of a cancelled submission only a
+ * moment later. */
 static struct error *is_cancelled(
 	struct admin_request *request, const struct queue_item *item, bool *ret_is)
 {
@@ -75,7 +76,7 @@ static void add_recipients(json_t *names, const struct queue_item *item)
 	}
 }
 
-/* A mail has an item for each group of recipients. `by_id` joins them. */
+/* A mail has a queue item for each group of recipients. `by_id` merges the items of one mail. */
 static struct error *add_item(
 	struct admin_request *request, const struct queue_item *item, json_t *by_id, json_t *mails)
 {
@@ -130,7 +131,7 @@ static struct error *list(struct admin_request *request)
 	return NULL;
 }
 
-/* Such a recipient would still get the mail once the hold ends. */
+/* A recipient on hold would still get a cancelled mail once the hold ends. */
 static bool has_held_recipient(const struct queue_item *items, size_t count)
 {
 	const struct queue_filter held = {.phase = PHASE_HELD};
@@ -159,7 +160,8 @@ static struct error *cancel(struct admin_request *request)
 	if (at == count)
 		return op_fail(op, ERR_NOT_FOUND, NOT_SCHEDULED);
 
-	/* The user's JMAP clients then show the mail as cancelled. */
+	/* Cancelling through the submission makes the user's JMAP clients show the mail as
+	 * cancelled. */
 	if (!uuid_is_nil(items[at].envelope.submission))
 		return submission_cancel(op, request->context->store, queue, owner.user.account,
 			items[at].envelope.submission);

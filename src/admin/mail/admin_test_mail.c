@@ -1,4 +1,5 @@
-/* The routes that send a test mail or a given one, the way a user's own mail is sent. */
+/* The routes that send a test mail or a given message, in the same way as a user's own mail is
+ * sent. */
 
 #include "admin/admin_private.h"
 #include "format/text/encoding.h"

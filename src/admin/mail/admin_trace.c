@@ -44,19 +44,19 @@ struct trace {
 	/* The Message-ID without brackets, if an ENVELOPE has it verbatim; else empty. */
 	struct slice name;
 	uint64_t until_ns;
-	struct trace_position after; /* if goes_on: the previous response's cursor */
+	struct trace_position after; /* set if goes_on: the previous response's cursor */
 	bool goes_on;
 	bool has_moved;             /* the search has made progress, so it may stop */
 	struct trace_position next; /* if is_cut: where the search must continue */
 	uint64_t examined;
 	bool found_here; /* `message` was found in the current account */
 	struct message_id message;
-	bool is_deleted; /* it is in the vault, and so in no mailbox */
+	bool is_deleted; /* the message is in the vault, and so in no mailbox */
 	bool is_cut;     /* the search stopped before its end */
 	bool has_room;   /* no account was omitted because of a limit */
 	bool has_tries;
 	struct queue_trace queued;
-	bool is_only_queued; /* it went to no mailbox here */
+	bool is_only_queued; /* the mail went to no mailbox here */
 	json_t *steps;
 	size_t found;
 };
@@ -153,7 +153,7 @@ static void add_attempts(struct trace *trace, struct uuid operation)
 
 /* ---- Searching stored mail ---- */
 
-/* Does the topmost Received field, which is ours, name the operation? */
+/* Returns whether the topmost Received field, which this server added, names the operation. */
 static bool names_operation(struct slice header, struct slice id)
 {
 	struct header_field field;
@@ -293,7 +293,8 @@ static bool is_over(struct trace *trace, struct trace_position next)
 	return trace->is_cut;
 }
 
-/* An operation stores one message in an account. Once that is found, only its copies can match. */
+/* An operation stores one message in an account. Once that message is found, only its copies can
+ * match. */
 static bool is_another(const struct trace *trace, const struct message *message)
 {
 	return !may_be(trace, message) ||
@@ -314,8 +315,8 @@ static struct error *examine(struct trace *trace, struct account_id account,
 	return add_location(trace, &location);
 }
 
-/* Envelopes are read in a batch, but contents one by one. So skip the content of a message whose
- * envelope lacks the Message-ID. */
+/* Envelopes are read in a batch, but contents one by one, so the content of a message is skipped if
+ * its envelope lacks the Message-ID. */
 static struct error *examine_page(struct trace *trace, struct account_id account,
 	const struct mailbox_status *mailbox, const struct uid_set *uids)
 {
@@ -406,7 +407,7 @@ static struct error *saved_at(struct trace *trace, struct account_id account,
 }
 
 /* Finds the first position whose message was saved at `us` or later. Save dates ascend with the
- * UIDs, so it is a binary search. */
+ * UIDs, which allows a binary search. */
 static struct error *first_saved(struct trace *trace, struct account_id account,
 	const struct snapshot *snapshot, uint64_t us, uint32_t *ret_position)
 {
@@ -425,7 +426,7 @@ static struct error *first_saved(struct trace *trace, struct account_id account,
 	return NULL;
 }
 
-/* An operation's id contains its start time, so only messages saved shortly after that can
+/* An operation's id contains its start time, so only messages saved shortly after that time can
  * match. */
 static struct error *narrow_by_time(struct trace *trace, struct account_id account,
 	const struct snapshot *snapshot, struct uid_set *uids)
@@ -566,8 +567,8 @@ static void add_account(struct accounts *accounts, struct uuid id)
 		accounts->ids[accounts->count++].uuid = id;
 }
 
-/* Looks the Message-ID up by its hash, and adds the accounts that it finds to `accounts`.
- * *ret_is_done: no further search is needed. */
+/* Looks the Message-ID up by its hash, and adds the accounts that have it to `accounts`.
+ * *ret_is_done is set if no further search is needed. */
 static struct error *find_by_message_id(struct trace *trace, const struct account_id *account,
 	struct accounts *accounts, bool *ret_is_done)
 {
@@ -654,7 +655,7 @@ static void tell_end(struct trace *trace)
 }
 
 /* Returns the Message-ID without brackets if an ENVELOPE would contain it verbatim: printable ASCII
- * that needs no escaping. Otherwise it returns nothing. */
+ * that needs no escaping. Otherwise the result is empty. */
 static struct slice bare_name(struct slice id)
 {
 	id = slice_trim(id);

@@ -102,7 +102,8 @@ struct error *admin_require_backup(struct admin_request *request)
 					      "backup.s3_read_versions)");
 }
 
-/* A run that is under way began earlier, so it would not have the latest mail. This one waits. */
+/* A backup run that is already in progress would lack the latest mail, so this request submits a
+ * new run, which waits for the earlier run. */
 static struct error *start_backup(struct admin_request *request)
 {
 	const struct backup_request options = {
@@ -114,7 +115,7 @@ static struct error *start_backup(struct admin_request *request)
 				 .input = task_backup_input(&request->op.arena, &options)});
 }
 
-/* On a disk without any room, not even a task can be recorded. */
+/* Prunes within the request, because on a full disk not even a task can be recorded. */
 static struct error *prune_at_once(struct op *op, struct engine *engine, uint32_t removed_run)
 {
 	struct backup_survey survey;

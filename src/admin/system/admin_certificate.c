@@ -11,7 +11,7 @@
 
 #define DOMAINS_PAGE 1000
 
-/* In the order of their enums. */
+/* These names are in the order of their enums. */
 const char *const admin_certificate_states[] = {"ok", "expiring", "self_signed", "missing", NULL};
 static const char *const statuses[] = {"ok", "missing", "different", "lookup_failed", NULL};
 
@@ -32,7 +32,8 @@ static const struct admin_field names_fields[] = {
 static const struct admin_field challenge_fields[] = {
 	{"response", ADMIN_TEXT, "The key authorization, TOKEN.THUMBPRINT", 0, 1, 511}, {0}};
 
-/* Only the first two, the server's own, can come again. */
+/* Only the first two names, which are the server's own, can occur again, so only they are checked
+ * for duplicates. */
 static void add_name(
 	struct op *op, struct slice **inout_names, size_t *inout_count, struct slice name)
 {

@@ -1,8 +1,8 @@
+/* Routes for checkpoints: consistent snapshots of the data directory, which a backup copies. */
+
 #include "storage/checkpoint/checkpoint.h"
 #include "admin/admin_private.h"
 #include "node/disk_room.h"
-
-/* Routes for checkpoints: consistent snapshots of the data directory, which a backup copies. */
 
 static const struct admin_field checkpoint_fields[] = {
 	{"id", ADMIN_UUID, "The checkpoint"},

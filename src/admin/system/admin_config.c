@@ -1,3 +1,5 @@
+/* The route that lists this node's settings with their values and sources. */
+
 #include "admin/system/admin_config.h"
 
 #include "admin/admin_private.h"

@@ -4,5 +4,5 @@
 
 #include "base/config/config.h"
 
-/* Call it before the admin API starts. It borrows the configuration. */
+/* Call this function before the admin API starts. It borrows the configuration. */
 void admin_config_use(struct config *config);

@@ -1,3 +1,5 @@
+/* The routes for consistency levels, uncertain writes and the list of nodes. */
+
 #include <stdlib.h>
 
 #include "base/clock.h"

@@ -1,4 +1,6 @@
-/* Routes for the consumers of account logs, their dead letters, storage usage and the bus. */
+/* Routes for the consumers of account logs, their dead letters, storage usage and the bus. Dead
+ * letters can be redelivered or deleted singly, or all at once by a filter. A request for many dead
+ * letters works for a limited time, and returns a cursor with which the client continues. */
 
 #include "base/clock.h"
 #include "base/metric.h"
@@ -253,12 +255,13 @@ static struct error *delete_letter(struct admin_request *request)
 	return letter_delete(&request->op, request->context->consumers, &letter);
 }
 
-/* An action on all matching dead letters. It stops at their end or after GROUP_NS. */
+/* An action on all matching dead letters. The action stops after the last dead letter or after
+ * GROUP_NS. */
 struct group {
 	struct error *(*run)(
 		struct admin_request *request, const struct letter *letter, bool *ret_done);
 	uint64_t done, failed;
-	struct slice last; /* empty: there are no more */
+	struct slice last; /* the cursor; empty: no dead letter is left */
 };
 
 static struct error *run_group(struct admin_request *request, struct group *group)

@@ -9,9 +9,10 @@
 #include "jobs/task/reconcile_kind.h"
 #include "jobs/task/task.h"
 
-/* Six missed heartbeats. */
+/* A node counts as silent after six missed heartbeats. */
 #define SILENT_US (30 * US_PER_S)
-/* The status is wanted most during a cut, so no read of it waits for a store's own time-out. */
+/* The status is needed most during a cut, so its reads have short deadlines and do not wait for the
+ * store's own timeout. */
 #define READ_NS (2 * NS_PER_S)
 #define READ_IN_CUT_NS (500 * NS_PER_MS)
 

@@ -1,4 +1,4 @@
-/* The metrics holdfast_health_findings and holdfast_health_outages. */
+/* Updates the metrics holdfast_health_findings and holdfast_health_outages. */
 
 #include <stdio.h>
 
@@ -8,8 +8,8 @@
 #include "base/sync.h"
 #include "admin/admin_private.h"
 
-/* The whole check asks the stores, so a scrape repeats it only when it is older than this or a
- * health signal has changed. */
+/* The full health check queries the stores, so a scrape repeats the check only when its result is
+ * older than this or a health signal has changed. */
 #define CHECK_AGE_MAX_NS (30 * NS_PER_S)
 
 METRIC_GAUGE(outages, "health_outages",
@@ -19,7 +19,7 @@ static struct metric gauges[HEALTH_CONCERN_COUNT];
 static char labels[HEALTH_CONCERN_COUNT][40];
 
 static struct mutex lock = MUTEX_INIT;
-static int64_t checked_signals[HEALTH_CONCERN_COUNT]; /* under lock, like the next */
+static int64_t checked_signals[HEALTH_CONCERN_COUNT]; /* under lock, like the next variable */
 static uint64_t checked_ns;
 
 __attribute__((constructor)) static void register_gauges(void)

@@ -1,5 +1,5 @@
-/* Samples some metrics every PERIOD_S seconds, and keeps six hours of them in memory for the
- * console's charts. A restart loses them; for a longer history, scrape /metrics. */
+/* Samples some metrics every PERIOD_S seconds, and keeps six hours of samples in memory for the
+ * console's charts. A restart loses the samples; for a longer history, scrape /metrics. */
 
 #include <math.h>
 #include <stdlib.h>
@@ -44,12 +44,12 @@ static const struct {
 
 struct admin_history {
 	struct periodic job;
-	/* The sampler's */
+	/* Only the sampling thread uses the next two fields. */
 	int64_t last_values[SERIES_COUNT];
 	uint64_t last_buckets[SERIES_COUNT][METRIC_BUCKETS];
 
 	struct mutex lock;
-	/* Under lock */
+	/* `lock` protects the remaining fields. */
 	float values[SERIES_COUNT][SAMPLES]; /* a ring buffer; NAN: no value */
 	size_t count, next;
 	uint64_t until_us; /* of the last sample */

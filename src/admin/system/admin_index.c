@@ -1,7 +1,7 @@
+/* The routes that show and rebuild the search index of one account. */
+
 #include "admin/admin_private.h"
 #include "search/indexer/search.h"
-
-/* The search index of one account. */
 
 static const struct admin_field index_fields[] = {
 	{"messages", ADMIN_NUMBER, "Messages in the account"},

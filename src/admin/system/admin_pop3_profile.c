@@ -1,4 +1,4 @@
-/* The routes and tasks that the pop3-multi-dc preset lacks, and why. */
+/* Lists the routes and tasks that the pop3-multi-dc preset lacks, with the reason for each. */
 
 #include "admin/system/admin_pop3_profile.h"
 
@@ -7,7 +7,7 @@
 #define NO_FOLDERS "an account has only an INBOX, which is read over POP3"
 #define NO_HOMES "accounts have no home, and every data centre serves all of them"
 
-/* By a fixed part of the route's path. */
+/* A route is unsupported if its path has one of these fixed segments. */
 static const struct {
 	const char *part, *reason;
 } unsupported[] = {
@@ -39,7 +39,8 @@ static const struct {
 	{"rejoin", NO_HOMES},
 };
 
-/* The other kinds only visit mailboxes, so they would report success without doing anything. */
+/* Only these kinds of task are allowed. The other kinds only visit mailboxes, so they would report
+ * success without doing anything. */
 static const char *const task_kinds[] = {
 	"check", "repair", "gc", "scrub", "directory", "audit", "tidy", "tidy-force", "reconcile"};
 

@@ -1,8 +1,8 @@
 /* Routes that report on the node, and that audit stored content. Liveness and readiness need no
  * token, so that a supervisor or a load balancer can ask for them; the findings and the metrics
- * need one. An audit of all content is too long for one request. So each request works for about
- * two seconds and returns a cursor with the position and the totals, and the server keeps no state
- * between the requests. */
+ * need a token. An audit of all content is too long for one request. So each request works for
+ * about two seconds and returns a cursor with the position and the totals, and the server keeps no
+ * state between the requests. */
 
 #include <unistd.h>
 
@@ -91,7 +91,7 @@ static struct error *get_health(struct admin_request *request)
 	return NULL;
 }
 
-/* A crash is no finding, because nothing is left to repair. */
+/* A recent crash is reported, but not as a finding, because nothing is left to repair. */
 static const char *recent_crash(struct arena *arena)
 {
 	const uint64_t minutes = (clock_realtime_us() - suspects_last_crash_us()) / (60 * US_PER_S);
@@ -103,8 +103,8 @@ static const char *recent_crash(struct arena *arena)
 		(unsigned)minutes);
 }
 
-/* It is no finding, because the operator may copy the backup to another machine. A cluster's mail
- * is not in the data directory. */
+/* A backup on the data disk is reported, but not as a finding, because the operator may copy the
+ * backup to another machine. A cluster's mail is not in the data directory. */
 static const char *describe_backup(const struct admin_context *context)
 {
 	return backup_is_on_data_disk() && !mail_store_engine(context->store)->is_shared
@@ -205,9 +205,9 @@ static struct error *get_status(struct admin_request *request)
 /* The time budget of one request. The next request continues from the cursor. */
 #define AUDIT_NS (2 * NS_PER_S)
 
-/* A cursor names its pass. An audit checks the messages in its second pass, and `tidy` collects the
- * orphans. These differ, so that an audit's cursor cannot make `tidy` skip its first pass, which
- * guards against removing too much. */
+/* A cursor names its pass. In the second pass, an audit checks the messages, and `tidy` collects
+ * the orphans. The two second passes have different values, so that an audit's cursor cannot make
+ * `tidy` skip its first pass, which guards against removing too much. */
 enum audit_pass { PASS_FIRST, PASS_MESSAGES, PASS_COLLECTING };
 
 /* The cursor carries the running totals, so the last response has the whole result. */
@@ -217,8 +217,8 @@ struct audit_cursor {
 	struct audit_report report;
 };
 
-/* The totals and the pass decide what is collected, so a cursor must be one that the server has
- * made lately. An older one may describe rows that have been lost or restored since. */
+/* A cursor's totals and pass decide what is collected, so only a cursor that the server has made
+ * recently is accepted. An older cursor may describe rows that have been lost or restored since. */
 #define CURSOR_PERIOD_US (600 * US_PER_S)
 
 static const char *cursor_checksum(struct arena *arena, struct slice fields, uint64_t period)
@@ -336,7 +336,8 @@ static struct error *tidy(struct admin_request *request)
 static const struct admin_field idle_query[] = {
 	{"seconds", ADMIN_NUMBER, "How long to wait; default 60", ADMIN_OPTIONAL, 1, 3600}, {0}};
 
-/* It occupies a thread and defeats batching, so it is not offered over the network. */
+/* Waiting for an idle node occupies a thread and defeats batching, so this route is not offered
+ * over the network. */
 static struct error *await_idle(struct admin_request *request)
 {
 	struct buf busy = buf_in(&request->op.arena);

@@ -1,4 +1,4 @@
-/* The store's record, and the server's side of a copy to another engine. */
+/* The routes for the store's record, and for the server's side of a copy to another engine. */
 
 #include <signal.h>
 #include <unistd.h>
@@ -61,7 +61,8 @@ static struct error *get_store(struct admin_request *request)
 	return NULL;
 }
 
-/* A user of the socket can also read the data directory and signal the process. */
+/* These routes give a caller on the local socket no new power: such a caller can also read the data
+ * directory and signal the process. */
 static struct error *require_socket(struct admin_request *request)
 {
 	return request->is_local ? NULL
@@ -109,7 +110,8 @@ static struct error *stop_node(struct admin_request *request)
 	return NULL;
 }
 
-/* Another site's backup, or a disk that is not mounted, needs `backup run --take-over`. */
+/* Submits a run that takes the backup over, if the destination awaits that. A destination that
+ * holds another site's backup, or whose disk is not mounted, needs `backup run --take-over`. */
 static struct error *continue_backup(struct admin_request *request, struct engine *engine)
 {
 	struct op *op = &request->op;

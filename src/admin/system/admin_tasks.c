@@ -1,3 +1,5 @@
+/* Routes for tasks: background work that outlives the request that submitted it. */
+
 #include "admin/admin_private.h"
 #include "mail/store/store.h"
 #include "jobs/task/runner.h"
@@ -5,8 +7,6 @@
 #include "storage/commit/gone_back.h"
 #include "users/directory/tenants/tenants.h"
 #include "admin/admin_view.h"
-
-/* Routes for tasks: background work that outlives the request that submitted it. */
 
 static const char *const states[] = {"queued", "running", "done", "failed", "cancelled", NULL};
 
@@ -173,8 +173,8 @@ static struct error *show_task(struct admin_request *request)
 	return answer_task(request, id);
 }
 
-/* Checks that the subject's account and mailbox exist, and replaces their names by the canonical
- * ones. */
+/* Checks that the subject's account and mailbox exist, and replaces their names with the canonical
+ * names. */
 static struct error *find_subject(struct admin_request *request, struct slice *inout_subject)
 {
 	struct op *op = &request->op;
@@ -182,7 +182,7 @@ static struct error *find_subject(struct admin_request *request, struct slice *i
 	struct mailbox_status mailbox;
 	struct task_subject subject = task_subject_parse(*inout_subject);
 
-	/* The log names accounts by their ids. */
+	/* The subject may be an account's id, because the log names accounts by their ids. */
 	struct account_id id;
 	const bool is_id = uuid_parse(subject.address, &id.uuid);
 	if (is_id)
