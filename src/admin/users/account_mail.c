@@ -94,8 +94,8 @@ static struct delivery_mail compose(
 		.cause = request->op.id};
 }
 
-/* A recovery address must stay outside, because its domain may have been added here since, and a
- * stranger could then own the address. */
+/* A recovery address must still be on another server, because its domain may have been added here
+ * since, and another person could then own the address. */
 static struct error *send_letter(struct admin_request *request, const struct letter *letter,
 	struct slice to, bool must_be_outside)
 {
@@ -151,8 +151,8 @@ static struct error *charge(
 	return refusal.len ? op_fail(op, ERR_LIMIT, SLICE_FMT, SLICE_ARG(refusal)) : NULL;
 }
 
-/* A reset link is not counted, because any stranger can ask for one, and could use up the limits.
- */
+/* A reset link does not count towards the sending limits, because anyone can request such a link,
+ * and could use up the limits. */
 static struct error *admit_link_mail(struct admin_request *request, const struct user_info *user,
 	enum link_kind kind, struct slice to)
 {
@@ -165,8 +165,8 @@ static struct error *admit_link_mail(struct admin_request *request, const struct
 	return kind == LINK_RESET ? NULL : charge(request, user, to);
 }
 
-/* The host is the configured one, because a client chooses the request's. A browser does not send
- * the fragment, so no proxy logs it. */
+/* The URL has the configured host, because the client chooses the request's Host header. The secret
+ * is in the fragment, which a browser does not send, so no proxy logs it. */
 static const char *url_of(struct admin_request *request, struct slice secret)
 {
 	const struct client_setup *clients = request->context->clients;
@@ -200,7 +200,8 @@ struct error *account_mail_make_link(struct admin_request *request, const struct
 	return send_letter(request, &letter, link.sent_to, kind != LINK_INVITATION);
 }
 
-/* A thief may have set a forward or a script, or filled the mailbox, so none of these applies. */
+/* The notice bypasses forwards, scripts and the quota, because an intruder may have set a forward
+ * or a script, or filled the mailbox. */
 static struct error *put_into_inbox(struct admin_request *request, const struct letter *letter)
 {
 	const struct user_info *user = letter->user;

@@ -1,4 +1,7 @@
-/* The routes for users. */
+/* The routes that list, add, show and remove users, set and verify passwords, set quotas, and
+ * repair an account. The handlers validate the request and call users/directory, except that
+ * jobs/lifecycle takes the steps of a removal. Setting a password also closes the user's
+ * sessions. */
 
 #include "jobs/lifecycle/queued.h"
 #include "jobs/lifecycle/referrers.h"
@@ -23,7 +26,7 @@
 #include "admin/admin_login.h"
 #include "users/directory/calendar_service.h"
 
-/* The name in paths such as "v1/users/{address}". */
+/* The user's address in paths such as "v1/users/{address}". */
 #define NAME(request) ((request)->parts[2])
 
 static const struct admin_field user_fields[] = {
@@ -158,7 +161,7 @@ static void list_user(
 	struct arena *arena = &request->op.arena;
 	const struct slice name = admin_argument(request, "name");
 	json_auto_t *entry = user_json(&request->op, user);
-	/* An account that cannot be read, such as one that is being removed, stays listed. */
+	/* A user stays in the list even if the account cannot be read, as during its removal. */
 	if ((name.len || admin_number_argument(request, "details")) &&
 		admin_add_user_details(request, user, entry))
 		request->warning = "the details of some users cannot be read";
@@ -255,7 +258,7 @@ static struct error *password_given(
 		return op_fail(&request->op, ERR_INVALID,
 			"exactly one of \"password\" and \"password_hash\" is required");
 	/* A failed login in any domain also checks the last foreign hash that was used (see
-	 * auth/password.c), so an expensive hash would slow them all. */
+	 * auth/password.c), so an expensive hash would slow the logins of all domains. */
 	if (hash.len && request->caller.domains.len)
 		return op_fail(&request->op, ERR_DENIED,
 			"a token restricted to one domain may not set a password hash");
@@ -290,7 +293,7 @@ static struct error *post_user(struct admin_request *request)
 	return NULL;
 }
 
-/* Without the aliases of domains that the caller may not see. */
+/* The list leaves out the aliases of domains that the caller may not see. */
 static json_t *groups_json(
 	struct admin_request *request, const struct user_references *removed, bool was_last)
 {
@@ -340,8 +343,8 @@ static void report_remains(struct admin_request *request, const struct lifecycle
 
 static struct error *delete_user(struct admin_request *request)
 {
-	/* The response has the account's id, because only that finds its vault once the user is
-	 * gone. */
+	/* The response has the account's id, because once the user is gone, the vault can be found
+	 * only by that id. */
 	struct op *op = &request->op;
 	struct lifecycle life;
 	struct user_references removed;
@@ -357,8 +360,9 @@ static struct error *delete_user(struct admin_request *request)
 	return NULL;
 }
 
-/* A first password, or a newer hash from the old server, prepares the move. A reset would leave the
- * former password in force. */
+/* For a user who lives on the old server, a first password or a newer hash from that server is
+ * accepted, because it prepares the move. A reset is refused, because the former password would
+ * stay in force. */
 static struct error *refuse_reset_while_away(struct admin_request *request)
 {
 	struct residence user;

@@ -3,7 +3,7 @@
 #include "users/access/sharing.h"
 #include "admin/admin_private.h"
 
-/* In the order of enum right. */
+/* These letters are in the order of enum right. */
 static const char letters[] = "lrswipkxtea";
 
 static const struct admin_field mailbox_query[] = {

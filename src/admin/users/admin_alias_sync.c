@@ -1,6 +1,7 @@
-/* The route that makes a domain's aliases equal to those of a Postfix table. It plans every change
- * before it stores the first, because a generator that has failed may leave a damaged or partial
- * file. Only the differences are stored, so the request can be repeated after an interruption. */
+/* The route that makes a domain's aliases equal to those of a Postfix table. The route plans every
+ * change before it stores the first change, because a failed program that generates the table may
+ * leave a damaged or partial file. Only the differences are stored, so the request can be repeated
+ * after an interruption. */
 
 #include "admin/admin_login.h"
 #include "admin/admin_private.h"
@@ -65,12 +66,12 @@ struct sync {
 	struct slice domain;
 	struct entry *wanted, *removals;
 	size_t wanted_count, removal_count, stored_count;
-	struct hash_map by_address; /* of `wanted` */
+	struct hash_map by_address; /* indexes `wanted` */
 	const struct entry **changes;
 	size_t change_count;
 	json_t *kept, *skipped;
 	bool has_live_line;  /* the targets of some line reach a mailbox or another server */
-	bool has_sound_line; /* every target of some line does */
+	bool has_sound_line; /* some line has only such targets */
 };
 
 static bool has_target(const struct slice *targets, size_t count, struct slice target)
@@ -81,7 +82,8 @@ static bool has_target(const struct slice *targets, size_t count, struct slice t
 	return false;
 }
 
-/* The address stays as it is stored, so the entry is neither applied nor missing from the file. */
+/* Skips a line. Its address stays as it is stored, so the line is not applied, and the address does
+ * not count as missing from the file. */
 static void skip(struct sync *sync, struct entry *entry, const char *reason)
 {
 	entry->is_skipped = true;
@@ -217,8 +219,8 @@ static bool has_same_targets(const struct entry *entry, const struct alias_info 
 	return is_same;
 }
 
-/* The file's owner does not know the role addresses of RFC 2142, nor a renamed user's former
- * address. */
+/* An alias that the file lacks is removed, except abuse@ and postmaster@ (RFC 2142) and a renamed
+ * user's former address, which the file's author does not know about. */
 static struct error *plan_missing(struct sync *sync, const struct alias_info *alias)
 {
 	struct user former = {0};
@@ -236,7 +238,8 @@ static struct error *plan_missing(struct sync *sync, const struct alias_info *al
 	return NULL;
 }
 
-/* A table cannot express a group of all users. `entry` is the line with its name, or NULL. */
+/* A group of all users is kept, because a Postfix table cannot express it. `entry` is the line with
+ * the group's name, or NULL. */
 static void keep_group(struct sync *sync, const struct alias_info *alias, struct entry *entry)
 {
 	json_array_append_new(sync->kept, admin_json_text(alias->address));
@@ -279,7 +282,7 @@ static bool is_removed(const struct sync *sync, struct slice address)
 	return false;
 }
 
-/* Does mail to this local address reach anybody now? */
+/* Checks whether mail to this local address reaches any recipient now. */
 static struct error *is_live(struct sync *sync, struct slice address, bool *ret_is)
 {
 	struct op *op = sync->op;
@@ -292,7 +295,7 @@ static struct error *is_live(struct sync *sync, struct slice address, bool *ret_
 
 static struct error *find_reach(struct sync *sync, struct entry *entry, size_t depth);
 
-/* Will mail to this stored target reach anybody after the changes? */
+/* Checks whether mail to this stored target will reach any recipient after the changes. */
 static struct error *will_be_live(
 	struct sync *sync, struct slice target, size_t depth, bool *ret_will)
 {
@@ -346,8 +349,8 @@ static struct error *find_reach(struct sync *sync, struct entry *entry, size_t d
 	return NULL;
 }
 
-/* An alias is stored after those that it leads to. Otherwise their former targets could look like
- * a loop. */
+/* An alias is stored after the aliases that it leads to. Otherwise the former targets of those
+ * aliases could look like a loop. */
 static struct error *plan_in_order(struct sync *sync, struct entry *entry, size_t depth)
 {
 	struct op *op = sync->op;
@@ -395,7 +398,8 @@ static struct error *plan(struct sync *sync)
 	return NULL;
 }
 
-/* A file whose every line has an unknown target may be an error message with an address in it. */
+/* Removals also need `force` if every line has an unknown target, because such a file may be an
+ * error message that contains an address. */
 static bool needs_force(const struct sync *sync)
 {
 	return (sync->removal_count > REMOVALS_WITHOUT_FORCE &&

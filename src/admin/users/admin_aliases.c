@@ -1,3 +1,8 @@
+/* The routes for addresses that lead to other addresses: aliases, groups and their policies,
+ * forwards, domain aliases and patterns. The handlers call users/directory/addresses, which stores
+ * the changes and refuses loops. An alias's target need not exist yet, so a target that reaches no
+ * recipient gives only a warning. */
+
 #include "admin/admin_private.h"
 
 #include "base/json_text.h"
@@ -5,8 +10,6 @@
 #include "users/directory/addresses/rewriting.h"
 #include "users/directory/name_search.h"
 #include "users/directory/tenants/tenants.h"
-
-/* Addresses that lead to others: aliases, forwards, domain aliases and patterns. */
 
 #define NAME(request) ((request)->parts[2])
 
@@ -23,7 +26,7 @@ static const struct admin_field shown_forward_fields[] = {
 		ADMIN_OPTIONAL},
 	{0},
 };
-/* In the order of enum group_writers. */
+/* These names are in the order of enum group_writers. */
 static const char *const writer_names[] = {"anyone", "users", "members", NULL};
 static const char group_help[] = "Whether it was created with several targets, or got a member";
 static const struct admin_field listed_fields[] = {
@@ -153,8 +156,8 @@ static struct error *get_alias(struct admin_request *request)
 	size_t reached = 0;
 	for (size_t i = 0; !err && i < count; i++) {
 		bool is_foreign = false;
-		/* How many mailboxes are behind another tenant's address is that tenant's affair.
-		 */
+		/* The number of mailboxes behind another tenant's address is private to that
+		 * tenant. */
 		if (request->caller.domains.len && behind[i].via.len)
 			TRY(tenants_differ(&request->op, accounts, alias.address,
 				behind[i].kind == TARGET_OUTSIDE ? behind[i].via
@@ -170,7 +173,7 @@ static struct error *get_alias(struct admin_request *request)
 	return add_leavers(request, &alias);
 }
 
-/* With room for one more. */
+/* Returns the body's targets, in an array that has room for one more target. */
 static struct slice *targets_of(struct admin_request *request, size_t *ret_count)
 {
 	json_t *field = json_object_get(request->body, "targets");
@@ -184,7 +187,7 @@ static struct slice *targets_of(struct admin_request *request, size_t *ret_count
 	return targets;
 }
 
-/* A list can be long, so the error names the target that is no address. */
+/* A list can be long, so the error names the target that is not an address. */
 static struct error *check_addresses(
 	struct admin_request *request, const struct slice *targets, size_t count)
 {
@@ -203,14 +206,14 @@ static struct error *check_addresses(
 	return NULL;
 }
 
-/* A target need not exist yet, but more often it is a typing mistake. */
+/* A target need not exist yet, but a missing target is more often a typing mistake. */
 static void warn_of_dead_end(struct admin_request *request)
 {
 	struct resolve_step *steps;
 	size_t count;
 	if (account_explain(
 		    &request->op, request->context->accounts, NAME(request), &steps, &count))
-		return; /* the alias is set, and showing it reports this */
+		return; /* the alias is stored; showing it reports the error */
 	for (size_t i = 0; i < count; i++)
 		if (strcmp(steps[i].rule, "unknown") == 0)
 			request->warning = slice_is_ascii(steps[i].address) &&
@@ -227,7 +230,8 @@ static struct error *put_alias(struct admin_request *request)
 	struct slice *targets = targets_of(request, &count);
 	TRY(check_addresses(request, targets, count));
 	struct accounts *accounts = request->context->accounts;
-	/* Another node may have removed a member since If-Match was checked. */
+	/* The write is conditional, because another node may have removed a member since If-Match
+	 * was checked. */
 	TRY(request->if_match.ptr
 			? alias_set_if_unchanged(&request->op, accounts, NAME(request), targets,
 				  count, request->read_revision)
@@ -364,7 +368,7 @@ static void warn_of_closed_group(struct admin_request *request)
 	size_t count;
 	if (account_explain(
 		    &request->op, request->context->accounts, NAME(request), &steps, &count))
-		return; /* the forward is set, and resolving the address reports this */
+		return; /* the forward is stored; resolving the address reports the error */
 	for (size_t i = 0; i < count; i++)
 		if (strcmp(steps[i].rule, "policy") == 0)
 			request->warning =
@@ -402,7 +406,7 @@ static struct error *get_domain_alias(struct admin_request *request)
 	return NULL;
 }
 
-/* Without a body, it removes the alias. */
+/* A request without a body removes the domain alias. */
 static struct error *set_domain_alias(struct admin_request *request)
 {
 	struct slice target =

@@ -23,7 +23,7 @@ static const struct admin_field copies_fields[] = {
 static const struct admin_field new_fields[] = {
 	{"content", ADMIN_BASE64, "The copy, in the calendar service's format"}, {0}};
 
-/* The route has checked that it is a UUID. */
+/* The route's validation has checked that the path segment is a UUID. */
 static struct account_id path_account(const struct admin_request *request)
 {
 	struct account_id account = {0};

@@ -8,7 +8,7 @@
 #include "users/auth/admin_token.h"
 #include "users/directory/tenants/tenants.h"
 
-/* The name in paths such as "v1/domains/{domain}". */
+/* The domain's name in paths such as "v1/domains/{domain}". */
 #define NAME(request) ((request)->parts[2])
 
 static const struct admin_field domain_fields[] = {

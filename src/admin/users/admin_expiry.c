@@ -34,7 +34,7 @@ static struct error *empty_folder(struct admin_request *request)
 	return NULL;
 }
 
-/* `user` NULL: all users. */
+/* If `user` is NULL, the task covers all users. */
 static struct error *submit_expiry(struct admin_request *request, const struct user_info *user)
 {
 	struct op *op = &request->op;

@@ -65,7 +65,7 @@ static struct error *delete_folder(struct admin_request *request)
 static const struct admin_field subscribed_fields[] = {
 	{"subscribed", ADMIN_NUMBER, "Folders that were not subscribed before"}, {0}};
 
-/* Other subscriptions stay, for they may be to other users' folders. */
+/* Other subscriptions are kept, because they may name other users' folders. */
 static struct error *subscribe_all(struct admin_request *request)
 {
 	struct op *op = &request->op;

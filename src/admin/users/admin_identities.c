@@ -25,7 +25,7 @@ static const struct admin_field new_fields[] = {
 		SIGNATURE_MAX},
 	{0},
 };
-/* The address of an identity is fixed. */
+/* A change takes every field of a new identity except the address, which is fixed. */
 #define CHANGE_FIELDS (new_fields + 1)
 
 static struct error *find_owner(struct admin_request *request, struct identity_owner *ret_owner)

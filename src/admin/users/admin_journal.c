@@ -1,4 +1,4 @@
-/* The route that tells who changed what in an account. */
+/* The route that shows who changed what in an account. */
 
 #include <stdlib.h>
 
@@ -79,7 +79,7 @@ static void add_page(
 			MAX_OF(listing->complete_from, page->events[page->count - 1].at_us);
 }
 
-/* What the user has done in this other account's shared folders. */
+/* Adds the changes that the user has made in the shared folders of the account `owner`. */
 static struct error *add_guest_events(struct admin_request *request, const struct user_info *user,
 	struct account_id owner, struct journal_filter filter, struct listing *listing)
 {
@@ -164,7 +164,7 @@ static struct error *get_journal(struct admin_request *request)
 	struct user_info user = {.address = request->parts[2]};
 	struct listing listing = {0};
 	struct journal_page own;
-	/* The id is for the account of a removed user. */
+	/* An account id is accepted, so that the journal of a removed user can be read. */
 	const bool is_id = uuid_parse(user.address, &user.account.uuid);
 	if (!is_id)
 		TRY(admin_path_user(request, &user));

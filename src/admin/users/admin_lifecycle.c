@@ -75,7 +75,8 @@ const struct admin_field admin_ended_links_fields[] = {
 	{0},
 };
 
-/* Programs expect 204 from these routes, so the body goes only to one that asks (RFC 7240). */
+/* Programs expect 204 from these routes, so only a client that sends "Prefer:
+ * return=representation" gets the body (RFC 7240). */
 void admin_answer_ended_links(struct admin_request *request, const struct ended_links *links)
 {
 	const char *prefer =

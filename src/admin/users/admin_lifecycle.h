@@ -1,5 +1,7 @@
 #pragma once
 
+/* Connects the handlers for users and domains to the procedures of jobs/lifecycle. */
+
 #include "admin/admin_private.h"
 #include "jobs/lifecycle/domain.h"
 #include "jobs/lifecycle/lifecycle.h"
@@ -9,10 +11,11 @@ MUST_CHECK struct error *admin_lifecycle(struct admin_request *request, struct l
 
 struct lifecycle admin_lifecycle_of(struct admin_request *request, const struct user_info *user);
 
-/* Warns of what still names the former owner of a new user's address. */
+/* Warns if anything still refers to the former owner of a new user's address. */
 void admin_warn_of_predecessor(struct admin_request *request, const struct user_info *user);
 
-/* Turns the 204 of a request that has ended links into a 200 that lists them. */
+/* Turns the 204 of a request that has removed links between domains (tenant_links.h) into a 200
+ * that lists those links. */
 extern const struct admin_field admin_ended_links_fields[];
 void admin_answer_ended_links(struct admin_request *request, const struct ended_links *links);
 

@@ -1,6 +1,6 @@
-/* The routes that open and redeem a link. Their caller has not logged in, so each checks everything
- * again: the link, its user, and the right of its maker. Both use POST, because mail scanners
- * follow links. */
+/* The routes that open and redeem a link. The caller has not logged in, so each route checks
+ * everything again: the link, its user, and the right of its creator. Both routes use POST, because
+ * mail scanners follow links. */
 
 #include "admin/admin_login.h"
 #include "admin/users/account_mail.h"
@@ -61,9 +61,9 @@ static struct error *is_still_allowed(
 	return NULL;
 }
 
-/* Every refusal looks the same, so that a former holder of the link learns nothing of the user. It
- * is no failed login: nobody can guess 256 bits, and a delay would hit everyone behind the same IP
- * address. */
+/* Every refusal looks the same, so that a former holder of the link learns nothing of the user. A
+ * refusal does not count as a failed login: nobody can guess 256 bits, and a delay would hit every
+ * client behind the same IP address. */
 static struct error *find_link(struct admin_request *request, struct opened_link *ret_link)
 {
 	bool is_valid;
@@ -74,8 +74,8 @@ static struct error *find_link(struct admin_request *request, struct opened_link
 	return is_valid ? NULL : op_fail(&request->op, ERR_DENIED, INVALID);
 }
 
-/* Only an invitation enrols, and no link replaces a key. A recovery address therefore never stands
- * in for the second factor. */
+/* Only an invitation can enrol a TOTP key, and no link replaces an existing key. A recovery address
+ * therefore never stands in for the second factor. */
 static struct error *find_enrolment(struct admin_request *request, const struct opened_link *link,
 	bool *ret_may_enrol, bool *ret_is_required)
 {
@@ -119,7 +119,8 @@ static struct error *check_key(
 }
 
 /* Storing the password invalidates the link, so all checks come first. If two requests use the link
- * at once, only one can store its password, and only that one goes on to enrol a key. */
+ * at once, only one request can store its password, and only that request goes on to enrol a
+ * key. */
 static struct error *set_password(
 	struct admin_request *request, const struct opened_link *link, struct slice recovery)
 {
@@ -132,7 +133,8 @@ static struct error *set_password(
 	TRY(check_key(request, link, &key));
 	TRY(admin_judge_password(request, user->address, password));
 	TRY(password_make_new(op, password, &record));
-	/* An invitation replaces a stolen password, and the thief may have set the address. */
+	/* An invitation may replace a stolen password, and the intruder may have set the recovery
+	 * address. */
 	if (link->kind == LINK_INVITATION)
 		TRY(recovery_address_remove(op, accounts, user->account));
 	TRY(user_replace_password(op, accounts, user, &record));

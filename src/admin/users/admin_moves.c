@@ -67,7 +67,8 @@ static const char *state_name(enum residence_state state, const struct move_reco
 	return state == LIVES_HELD ? "switching" : "moved";
 }
 
-/* *ret_move is NULL for a user whom no move concerns, unless `is_wanted`. */
+/* Describes a user's move. Unless `is_wanted`, *ret_move is NULL for a user who is not part of any
+ * move. */
 static struct error *describe(
 	struct admin_request *request, struct slice address, bool is_wanted, json_t **ret_move)
 {

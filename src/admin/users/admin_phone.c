@@ -40,7 +40,8 @@ static struct error *set_up_phone(struct admin_request *request)
 		(struct user_token){
 			.kind = TOKEN_APP_PASSWORD, .name = admin_text_field(request, "name")},
 		&id, &password));
-	/* A browser does not send the fragment, so no proxy logs it. */
+	/* The password is in the URL's fragment, which a browser does not send, so no proxy logs
+	 * it. */
 	const char *url =
 		arena_printf(&op->arena, "https://" SLICE_FMT ":%u/phone.html#" SLICE_FMT ".%s%s",
 			SLICE_ARG(clients->host), clients->ports[CLIENT_SELF_SERVICE_TLS],

@@ -1,11 +1,13 @@
 #pragma once
 
+/* Serves the Apple profile that sets up a phone. */
+
 #include "admin/admin_private.h"
 
 #define PHONE_PROFILE_PATH "/mail.mobileconfig"
 
-/* Makes the Apple profile the response to a request of the phone's page. It reads no store. */
+/* Answers a request from the phone's set-up page with the Apple profile. No store is read. */
 void admin_answer_phone_profile(struct admin_request *request);
 
-/* Do the settings give a phone a page to open? */
+/* Returns whether the settings provide a set-up page that a phone can open. */
 bool admin_sets_up_phones(const struct admin_context *context);

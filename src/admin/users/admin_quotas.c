@@ -1,4 +1,5 @@
-/* The routes for the default quota, the domains' caps, and the users who are closest to theirs. */
+/* The routes for the default quota, the domains' caps, and the users who are closest to their
+ * quota. */
 
 #include <stdlib.h>
 
@@ -120,9 +121,9 @@ struct ranked {
 };
 
 struct ranking {
-	struct arena arena;      /* of the uses and the addresses */
+	struct arena arena;      /* holds the uses and the addresses */
 	struct hash_map uses;    /* account -> struct quota_limits */
-	struct hash_map domains; /* name -> its quota, once its uses are read */
+	struct hash_map domains; /* domain -> its quota, once its users' use has been read */
 	struct buf users;        /* struct ranked */
 };
 

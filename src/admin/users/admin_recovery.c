@@ -12,7 +12,8 @@
 #define HOUR_US (3600 * US_PER_S)
 #define CONFIRMATION_US (24 * HOUR_US)
 #define RESET_US HOUR_US
-/* In this time, a user gets one link, and a client may ask REQUESTS_MAX times on each node. */
+/* Within this window, a user gets at most one link, and a client may make REQUESTS_MAX requests to
+ * each node. */
 #define WINDOW_US (600 * US_PER_S)
 #define REQUESTS_MAX 30
 #define CLIENT_SLOTS 4096
@@ -97,8 +98,8 @@ static bool client_may_ask(const struct peer_address *peer)
 	return slots[at].count++ < REQUESTS_MAX;
 }
 
-/* An administrator or a delegate gets no link, because a mailbox elsewhere must not open other
- * people's mail. */
+/* An administrator or a delegate gets no reset link, because access to a mailbox on another server
+ * must not open other people's mail. */
 static struct error *send_reset_link(struct admin_request *request, struct slice name)
 {
 	struct op *op = &request->op;

@@ -27,8 +27,8 @@ static struct error *replace_unused(struct admin_request *request, const struct 
 			       : err;
 	const bool is_from_ldap = slice_equal(user.password, LDAP_PASSWORD_MARK);
 
-	/* The heir's own account is there after an unfinished rename, or because it has just
-	 * followed its LDAP entry. The latter leaves no alias. */
+	/* The address already has the heir's own account after an unfinished rename, or because the
+	 * account has just followed its LDAP entry. The latter case leaves no alias. */
 	if (ID_EQUAL(user.account, heir->account)) {
 		err = user_rename(op, accounts, heir->address, address, quota);
 		return err && err->kind == ERR_NOT_FOUND && is_from_ldap
@@ -39,7 +39,8 @@ static struct error *replace_unused(struct admin_request *request, const struct 
 	const struct lifecycle life = admin_lifecycle_of(request, &user);
 	TRY(lifecycle_make_way(op, &life, heir->address));
 	TRY(user_rename(op, accounts, heir->address, address, quota));
-	/* Setting the mark binds the account to the entry that has the address now. */
+	/* Setting LDAP_PASSWORD_MARK binds the account to the LDAP entry that has the address
+	 * now. */
 	return is_from_ldap ? user_set_password(op, accounts, address,
 				      &(struct password_record){LDAP_PASSWORD_MARK})
 			    : NULL;
@@ -63,7 +64,8 @@ static struct error *end_sessions(struct admin_request *request, const struct us
 	return lifecycle_end_shared_sessions(&request->op, &life);
 }
 
-/* A rename that was interrupted at its last writes has left only an alias, and the sessions. */
+/* A rename that was interrupted at its last writes has left only an alias at the old address, and
+ * sessions that must still be closed. */
 static struct error *end_sessions_of_renamed(struct admin_request *request, struct slice to)
 {
 	struct alias_info alias;

@@ -34,9 +34,11 @@ static const struct admin_field scopes_fields[] = {
 
 struct scope {
 	struct slice name;
-	struct slice keys[RETENTION_SCOPES]; /* its own, and the wider ones */
+	/* The scope's own key, then the keys of wider scopes. */
+	struct slice keys[RETENTION_SCOPES];
 	size_t key_count;
-	struct account_id former; /* not nil: an unfinished delete-data has left mail there */
+	/* If not nil, an unfinished delete-data has left mail in this account. */
+	struct account_id former;
 };
 
 static struct engine *engine_of(const struct admin_request *request)
@@ -61,7 +63,8 @@ static struct error *account_scope(
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
-/* A hold outlives its domain, so a domain need not exist unless something is set. */
+/* A legal hold outlives its domain, so the domain must exist only when a rule or a hold is being
+ * set. */
 static struct error *find_scope(
 	struct admin_request *request, struct slice name, bool must_exist, struct scope *ret_scope)
 {
@@ -69,7 +72,8 @@ static struct error *find_scope(
 	struct user_info user;
 	struct domain_info domain;
 	*ret_scope = (struct scope){WHOLE_SERVER, {RETENTION_SERVER, RETENTION_SERVER}, 1};
-	/* The route's own check takes the word for the name of a domain. */
+	/* A restricted caller is refused here, because the route's scope check treats WHOLE_SERVER
+	 * as the name of a domain. */
 	if (slice_equal(name, WHOLE_SERVER))
 		return request->caller.domains.len
 			       ? op_fail(op, ERR_DENIED, "this token is restricted to one domain")
@@ -138,7 +142,7 @@ static struct error *add_scope(struct admin_request *request, struct slice key, 
 	json_auto_t *item = NULL;
 	struct error *err = find_scope(
 		request, slice_equal(key, RETENTION_SERVER) ? WHOLE_SERVER : key, false, &scope);
-	/* An interrupted delete-data can leave a hold for an account that it has never made. */
+	/* An interrupted delete-data can leave a hold for an account that was never created. */
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
 	TRY(scope_json(request, &scope, &item));

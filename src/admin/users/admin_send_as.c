@@ -1,5 +1,5 @@
 /* Routes for the right to send as any address of a domain. Only the server's administrators grant
- * it. */
+ * this right. */
 
 #include "admin/admin_private.h"
 #include "users/directory/addresses/send_as.h"

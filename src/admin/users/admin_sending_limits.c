@@ -1,5 +1,6 @@
-/* Routes for the daily limits of recipients, and the brake. Only the server's administrators change
- * them, because all domains share its reputation. */
+/* Routes for the daily limits of recipients, and for the brake, which holds the mail of a login
+ * whose password may be stolen. Only the server's administrators change either, because all domains
+ * share the server's reputation. */
 
 #include "admin/admin_private.h"
 #include "mta/limits/brake.h"

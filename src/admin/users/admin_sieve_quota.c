@@ -1,4 +1,5 @@
-/* Routes for the total size of Sieve scripts, of one user or of each. */
+/* Routes for the Sieve quota, which limits the total size of a user's scripts: one user's quota, or
+ * the default for all users. */
 
 #include "admin/admin_private.h"
 #include "users/scripts/quota.h"

@@ -1,4 +1,7 @@
-/* The routes for tenants: their domains, limits, suspension, use and problems. */
+/* The routes for tenants: their domains, administrators, limits, suspension, use and problems. A
+ * change such as a transfer or a suspension takes several steps, on the records, tokens, sessions
+ * and queued mail. The steps are ordered so that repeating an interrupted request completes it.
+ * Giving a tenant a domain that the operator uses requires "take_over". */
 
 #include "admin/mail/admin_domain_dns.h"
 #include "admin/users/admin_user_tokens.h"
@@ -158,7 +161,7 @@ static struct error *read_use(struct op *op, void *tenants, size_t index)
 	return sent_counter_read_tenant(op, context->delivery->sent, tenant->row.id, &tenant->sent);
 }
 
-/* Appends those of the tenants that exist to the list. */
+/* Appends the named tenants to the list, and skips the names that do not exist. */
 static struct error *describe(
 	struct admin_request *request, const struct slice *names, size_t count, json_t *list)
 {
@@ -252,7 +255,8 @@ static struct error *end_sessions(
 	return NULL;
 }
 
-/* After these domains have come under a suspension, or out of one. */
+/* Updates the sessions and the queued mail of these domains after their suspension has begun or
+ * ended. */
 static struct error *follow_suspension(
 	struct admin_request *request, struct uuid tenant, struct slice domains, bool is_suspended)
 {
@@ -280,7 +284,8 @@ static struct error *set_suspended(struct admin_request *request)
 
 /* ---- Changing ---- */
 
-/* Normalises the request's domains into a set, so that a bad one is found before any change. */
+/* Normalises the request's domains into a set, so that an invalid domain is found before any
+ * change. */
 static struct error *check_domains(
 	struct admin_request *request, struct slice tenant, struct buf *set)
 {
@@ -311,7 +316,8 @@ static bool is_domain_of(struct op *op, const char *name, struct slice domain)
 	       slice_equal(normalised, domain);
 }
 
-/* What gives an existing domain addresses; NULL if nothing does. */
+/* Describes what gives an existing domain addresses, such as users or aliases. *ret_use is NULL if
+ * nothing does. */
 static struct error *find_use(
 	struct op *op, struct accounts *accounts, struct slice domain, const char **ret_use)
 {
@@ -337,7 +343,8 @@ static struct error *find_use(
 	return NULL;
 }
 
-/* Why giving the domain to a tenant takes something from the operator; NULL if it does not. */
+/* Explains what the operator would lose by giving the domain to a tenant. *ret_reason is NULL if
+ * nothing would be lost. */
 static struct error *find_take_over(
 	struct admin_request *request, struct slice domain, const char **ret_reason)
 {
@@ -358,7 +365,8 @@ static struct error *find_take_over(
 	return NULL;
 }
 
-/* A sign-up form runs this with whatever the customer has typed. */
+/* Taking a domain over must be explicit, because a sign-up form sends this request with whatever
+ * domain the customer has typed. */
 static struct error *guard_take_over(struct admin_request *request, struct slice domains)
 {
 	struct op *op = &request->op;
@@ -376,7 +384,8 @@ static struct error *guard_take_over(struct admin_request *request, struct slice
 	return NULL;
 }
 
-/* A delegate's right is checked at the login, and ends at the tenant. */
+/* Closes the domain's sessions after a transfer, because a delegate's right is checked only at the
+ * login, and does not reach into another tenant. */
 static struct error *follow_transfer(struct admin_request *request, struct slice domain)
 {
 	struct error *err = end_sessions(request, domain, true);
@@ -394,8 +403,8 @@ static void add_warning(struct admin_request *request, const char *text)
 				 : text;
 }
 
-/* This comes before the transfer, after which a repeated request no longer knows of the former
- * tenant. */
+/* This step precedes the transfer, because after the transfer a repeated request no longer knows
+ * the former tenant. */
 static struct error *end_former_access(
 	struct admin_request *request, struct slice tenant, struct slice domain)
 {
@@ -441,8 +450,9 @@ static struct error *give_domain(
 {
 	struct accounts *accounts = request->context->accounts;
 	const bool is_elsewhere = json_is_true(json_object_get(request->body, "elsewhere"));
-	/* Otherwise the tenant would get what other tenants send to a domain that it only claims.
-	 */
+	/* A domain whose MX records may lead to another server is added as hosted elsewhere.
+	 * Otherwise the tenant would get the mail that other tenants send to a domain that it only
+	 * claims. */
 	const char *doubt = NULL;
 	if (!is_elsewhere)
 		TRY(admin_domain_may_be_elsewhere(request, domain, &doubt));
@@ -460,7 +470,8 @@ static struct error *give_domain(
 	if (!err)
 		return tenant_add_domain(&request->op, accounts, tenant, domain);
 
-	/* A domain that the tenant has already may be past its cutover. */
+	/* A domain that the tenant already has is not marked as hosted elsewhere, because its mail
+	 * may already have been switched to this server. */
 	struct domain_info before;
 	TRY(domain_get(&request->op, accounts, domain, &before));
 	if (is_elsewhere && !before.tenant.len)
@@ -474,7 +485,7 @@ static struct error *give_domain(
 	TRY(end_former_access(request, tenant, domain));
 	TRY(tenant_add_domain(&request->op, accounts, tenant, domain));
 
-	/* Only a request that may take users over can be a transfer, or the repetition of one. */
+	/* Only a request with "take_over" can be a transfer, or the repetition of a transfer. */
 	const bool may_transfer = json_is_true(json_object_get(request->body, "take_over"));
 	return may_transfer ? follow_transfer(request, domain) : NULL;
 }
@@ -512,7 +523,8 @@ static struct error *release_domain(struct admin_request *request)
 	TRY(domain_normalise(op, request->parts[4], &domain));
 	TRY(tenant_get(op, request->context->accounts, NAME(request), &tenant));
 	TRY(domain_may_leave_tenant(op, request->context->accounts, domain));
-	/* These go first, because a repeated request no longer finds the domain. */
+	/* The tokens and links are removed first, because a repeated request no longer finds the
+	 * domain in the tenant. */
 	struct ended_links links = {0};
 	if (domain_set_has(tenant.domains, domain)) {
 		TRY(admin_revoke_tokens(request, domain, SLICE_NONE));
@@ -522,7 +534,7 @@ static struct error *release_domain(struct admin_request *request)
 
 	struct error *err =
 		tenant_release_domain(op, request->context->accounts, NAME(request), domain);
-	/* An interrupted release may have left nothing but the sessions. */
+	/* An interrupted release may have done everything except close the sessions. */
 	struct slice owner = SLICE_NONE;
 	if (err && err->kind == ERR_NOT_FOUND)
 		TRY(tenant_of(op, request->context->accounts, domain, &owner));

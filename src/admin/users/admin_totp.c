@@ -89,7 +89,7 @@ struct error *admin_totp_key_given(struct admin_request *request, struct slice *
 }
 
 /* Below feature level 9 a key cannot be stored as unconfirmed. A key that an administrator enrolled
- * with the mail password alone would then open the console, so that is refused. */
+ * with the mail password alone would then open the console, so such an enrolment is refused. */
 static struct error *refuse_for_administrator(
 	struct admin_request *request, const struct user_info *user)
 {
@@ -111,7 +111,8 @@ static struct error *enable(struct admin_request *request)
 	TRY(admin_path_user(request, &user));
 	TRY(admin_totp_key_given(request, &key));
 
-	/* The self-service listener restricts its caller to a domain too. */
+	/* A caller on the self-service listener is restricted to a domain too, and so does not
+	 * count as the operator. */
 	const bool is_by_operator = !request->caller.domains.len;
 	const bool can_record = features_allow(FEATURE_LEVEL_9);
 	if (!is_by_operator && !can_record)

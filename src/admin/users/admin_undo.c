@@ -16,7 +16,7 @@ static const struct admin_field undo_fields[] = {
 		1000},
 	{0},
 };
-/* The same without the code. */
+/* A preview takes the fields of an undo, except the code. */
 #define PREVIEW_QUERY (undo_fields + 1)
 
 static const struct admin_field line_fields[] = {
@@ -80,7 +80,8 @@ static bool is_undo_of(const struct task *task, struct slice address)
 	return slice_equal(task->kind, SLICE("undo")) && slice_equal(task->subject, address);
 }
 
-/* Users start these tasks too, and must not be able to fill the list. */
+/* An account has one undo at a time, because users start these tasks too, and must not be able to
+ * fill the task list. */
 static struct error *refuse_second(struct admin_request *request, struct slice address)
 {
 	struct task_entry *tasks;

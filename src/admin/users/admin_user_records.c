@@ -1,4 +1,4 @@
-/* Bulk import and export of users with their password hashes, for moving between servers. */
+/* Imports and exports users in bulk with their password hashes, for a move between servers. */
 
 #include "base/json_text.h"
 #include "users/auth/foreign_hash.h"
@@ -8,10 +8,11 @@
 #include "mail/store/store.h"
 #include "admin/admin_private.h"
 
-/* How many users are added concurrently. Each takes several writes in sequence, and concurrent
- * writes share the disk's sync or overlap their round trips. */
+/* This many users are added concurrently. Each user takes several writes in sequence, and
+ * concurrent writes share the disk's sync or overlap their round trips. */
 #define AT_ONCE 32
-/* How many plaintext passwords are hashed concurrently. Each hash needs much memory. */
+/* Only this many plaintext passwords are hashed concurrently, because each hash needs much
+ * memory. */
 #define HASHED_AT_ONCE 4
 #define NAMED_MAX 10
 
@@ -48,10 +49,10 @@ struct batch {
 	size_t count;
 	struct mutex hashing[HASHED_AT_ONCE];
 	struct mutex lock;
-	/* Under lock */
+	/* `lock` protects the remaining fields. */
 	size_t next;
 	json_int_t added, there;
-	bool *keeps_password;  /* of each user: one who exists, and may have another password */
+	bool *keeps_password;  /* per user: exists already, and may have another password */
 	const char **errors;   /* per user; NULL: none */
 	struct error *failure; /* a failure of the store, which stops the batch */
 };
@@ -105,7 +106,8 @@ static struct error *look_for_user(struct op *op, struct accounts *accounts, str
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
 
-/* A clear password is not compared, which would cost a hash for each user of a repeated import. */
+/* A plaintext password is not compared, because that would cost a hash for each user of a repeated
+ * import. */
 static bool may_differ(struct op *op, struct slice given, struct slice stored)
 {
 	struct slice text;
@@ -141,7 +143,7 @@ static bool is_of_the_user(const struct error *err)
 	return err->kind == ERR_INVALID || err->kind == ERR_NOT_FOUND || err->kind == ERR_EXISTS;
 }
 
-/* False: no user is left, or the batch has failed. */
+/* Returns false if no user is left, or the batch has failed. */
 static bool next_user(struct batch *batch, size_t *ret_index)
 {
 	AUTO_LOCK(&batch->lock);
@@ -156,7 +158,8 @@ static void note(struct batch *batch, size_t index, const struct error *err, boo
 {
 	AUTO_LOCK(&batch->lock);
 	struct op *op = &batch->request->op;
-	op->may_have_written |= engine_possible_writes() != 0; /* by this thread, which is new */
+	/* The count is per thread, and starts at 0 in a thread that was started for this batch. */
+	op->may_have_written |= engine_possible_writes() != 0;
 	batch->there += !err && is_there;
 	batch->added += !err && !is_there;
 	if (err && is_of_the_user(err))
@@ -189,7 +192,8 @@ static json_t *errors_json(const struct batch *batch)
 	return list;
 }
 
-/* They are taken, because their users log in with them at the old server. */
+/* Short passwords are imported with a warning, because their users log in with them at the old
+ * server. */
 static void warn_of_short_passwords(struct admin_request *request, const json_t *users)
 {
 	struct op *op = &request->op;
@@ -217,7 +221,8 @@ static void warn_of_short_passwords(struct admin_request *request, const json_t 
 			arena_cstr(&op->arena, buf_as_slice(&names)));
 }
 
-/* Such as the postmaster whom init has created, and who has a mailbox on the old server too. */
+/* Warns of existing users who keep their password here, such as the postmaster, whom `init` has
+ * created and who has a mailbox on the old server too. */
 static void warn_of_kept_passwords(struct admin_request *request, const struct batch *batch)
 {
 	struct op *op = &request->op;

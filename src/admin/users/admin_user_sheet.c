@@ -1,5 +1,8 @@
-/* The route that imports users and aliases from CSV or a Postfix table. It only adds, so a file can
- * be sent again. A row is checked whole before any of it is stored. */
+/* The route that imports users and aliases from CSV or a Postfix table. The import only adds, so a
+ * file can be sent again. The names in the file are indexed first, so that a row can refer to a
+ * later row. Each row is then checked whole, and planned as a struct addition, before any of it is
+ * stored; a dry run stops at the plan. A request works for a few seconds, and the client continues
+ * with another request. */
 
 #include "admin/admin_login.h"
 #include "admin/admin_private.h"
@@ -27,7 +30,7 @@
 #include "users/directory/ldap/ldap_users.h"
 
 #define REQUEST_NS (3 * NS_PER_S)
-/* Of one entry of a Postfix table */
+/* The report shows at most this many links of one entry of a Postfix table. */
 #define LINKS_SHOWN 3
 
 enum result { ADDED, THERE_ALREADY, SKIPPED, FAILED, RESULT_COUNT };
@@ -75,8 +78,8 @@ struct import {
 	struct accounts *accounts;
 	struct user_sheet sheet;
 	struct hash_map users;   /* by address: the first row of each user in the file */
-	struct hash_map aliases; /* the same for aliases */
-	struct hash_map domains; /* and for the domains of both */
+	struct hash_map aliases; /* by address: the first row of each alias */
+	struct hash_map domains; /* the domains of these users and aliases */
 	struct hash_map
 		planned; /* by tenant: the number of users that a dry run would have added */
 	bool is_dry_run, makes_domains, invites;
@@ -90,12 +93,14 @@ struct link {
 /* What one row adds. */
 struct addition {
 	const struct sheet_row *row;
-	struct new_user user; /* without an address: none */
+	struct new_user user; /* no user is added if the address is empty */
 	struct slice secret;
-	bool is_clear;             /* the secret is a password, not a hash */
-	struct user_info nameless; /* a user who lacks only the name; without an address: none */
+	bool is_clear; /* the secret is a password, not a hash */
+	/* An existing user who lacks only the name. The address is empty if there is no such
+	 * user. */
+	struct user_info nameless;
 	struct slice invited,
-		invite_to; /* a user, and where the link is mailed; both may be empty */
+		invite_to; /* the user to invite, and where to mail the link; both may be empty */
 	const char *url;
 	struct link *links;
 	size_t link_count;
@@ -105,7 +110,7 @@ struct addition {
 	size_t forward_count;
 	struct link domain_alias;
 	bool is_skipped;
-	bool is_suspended; /* the forward, as far as it leads to other domains */
+	bool is_suspended; /* the forward is suspended as far as it leads to other domains */
 	struct buf detail;
 };
 
@@ -187,7 +192,7 @@ static struct error *look_up(struct import *import, struct slice address, bool *
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
 
-/* A target need not exist yet, but more often it is a typing mistake. */
+/* A target need not exist yet, but a missing target is more often a typing mistake. */
 static struct error *warn_of_dead_end(struct import *import, size_t line, struct slice target)
 {
 	struct resolve_step *steps;
@@ -203,7 +208,7 @@ static struct error *warn_of_dead_end(struct import *import, size_t line, struct
 	return NULL;
 }
 
-/* A later row may be the first of the target's domain. */
+/* The target's domain may first occur in a later row, so the domain is planned here too. */
 static struct error *read_target(
 	struct import *import, struct addition *add, struct slice name, struct address *ret_target)
 {
@@ -213,7 +218,7 @@ static struct error *read_target(
 		return plan_domain(import, add, ret_target->domain);
 	if (!slice_equal(ret_target->domain, SLICE("localhost")))
 		return NULL;
-	/* mailcow discards mail, or trains its filter, through such addresses. */
+	/* mailcow discards mail, or trains its filter, through addresses at localhost. */
 	struct error *err = domain_get(import->op, import->accounts, ret_target->domain, &domain);
 	if (!err || err->kind != ERR_NOT_FOUND)
 		return err;
@@ -222,7 +227,8 @@ static struct error *read_target(
 		SLICE_ARG(name));
 }
 
-/* A local target is stored without its detail. *ret_is_outside: it is in none of our domains. */
+/* A local target is stored without its detail. *ret_is_outside is set if the target is in none of
+ * our domains. */
 static struct error *check_target(struct import *import, size_t line, struct slice from,
 	const struct address *target, bool *ret_is_outside)
 {
@@ -334,7 +340,7 @@ static struct error *plan_password(struct import *import, struct addition *add)
 			      : op_fail(op, ERR_INVALID, "the hash is missing");
 	if (!err)
 		return add->is_clear ? password_check_length(op, add->secret) : NULL;
-	/* The user's mail must arrive all the same. */
+	/* The user is still added, without a password, so that the user's mail arrives. */
 	warn(import, arena_printf(&op->arena,
 			     "line %zu: " SLICE_FMT " cannot log in until you set a password: %s",
 			     row->line, SLICE_ARG(add->user.address), err->message));
@@ -343,8 +349,8 @@ static struct error *plan_password(struct import *import, struct addition *add)
 	return NULL;
 }
 
-/* An interrupted import leaves a user without the name. The password distinguishes that user from a
- * colleague who has the row's address. */
+/* An interrupted import can leave a user without the display name. The row's password distinguishes
+ * that user from another person who has the row's address. */
 static struct error *plan_name(
 	struct import *import, struct addition *add, const struct user_info *user)
 {
@@ -366,7 +372,8 @@ static struct error *plan_name(
 	return NULL;
 }
 
-/* A newcomer's row may ask for an address that a colleague has. */
+/* A new user's row may ask for an address that belongs to another person, so the display names are
+ * compared. */
 static struct error *check_name(struct import *import, struct addition *add, struct slice address)
 {
 	const struct slice name = add->row->name;
@@ -463,7 +470,7 @@ static bool is_vacation_hook(struct slice target, struct slice user)
 	       slice_equal_nocase(slice_range(target, at + 1, user.len), slice_from(user, at + 1));
 }
 
-/* "@domain" keeps the local part. */
+/* In a Postfix table, the target "@domain" keeps the address's local part. */
 static struct slice whole_target(struct import *import, struct slice address, struct slice name)
 {
 	if (import->sheet.is_postfix && slice_starts_with(name, SLICE("@")))
@@ -472,7 +479,8 @@ static struct slice whole_target(struct import *import, struct slice address, st
 	return qualify(import, name);
 }
 
-/* The suspension guards against a stolen account. It spares aliases, which users cannot make. */
+/* A disabled user's forward to other domains is suspended, as a guard against a stolen account.
+ * Aliases are not suspended, because users cannot create them. */
 static struct error *warn_if_suspended(struct import *import, struct addition *add,
 	struct slice address, struct slice outside, struct slice inside)
 {
@@ -501,7 +509,8 @@ static struct error *warn_if_suspended(struct import *import, struct addition *a
 	return NULL;
 }
 
-/* Relayed mail passes the old server's tables, unless it goes straight to the mailboxes by LMTP. */
+/* Mail that is relayed to the old server passes through that server's tables too, unless it goes
+ * straight to the mailboxes by LMTP. */
 static void warn_of_old_table(
 	struct import *import, size_t line, struct slice address, const char *harm)
 {
@@ -576,7 +585,8 @@ static struct error *plan_forward(struct import *import, struct addition *add, s
 			: "the user's mail goes to");
 	for (size_t i = 0; i < add->forward_count; i++)
 		buf_printf(&add->detail, "%s " SLICE_FMT, i ? "," : "", SLICE_ARG(add->forward[i]));
-	/* Until its domain exists, a target would count as an outside one. */
+	/* A dry run creates no domains, so a target in a new domain would wrongly count as an
+	 * outside target. */
 	return import->is_dry_run && import->makes_domains
 		       ? NULL
 		       : forward_check_targets(
@@ -624,7 +634,7 @@ static struct error *plan_postfix_row(
 		TRY(plan_link(
 			import, add, (struct link){address, whole_target(import, address, name)}));
 	}
-	/* As an alias, it would take the place of the mailbox that it also leads to. */
+	/* As an alias, this entry would take the place of the mailbox that it also leads to. */
 	if (add->is_skipped && add->link_count)
 		return op_fail(import->op, ERR_INVALID,
 			"it keeps a copy, but is no user here; import the users first");
@@ -636,7 +646,8 @@ static struct error *plan_postfix_row(
 	return NULL;
 }
 
-/* Addresses are resolved without their detail, but a rule sees it. */
+/* An alias cannot have a +detail, because addresses are resolved without their detail. A rule does
+ * see the detail, so the error suggests a rule. */
 static struct error *refuse_detail(
 	struct import *import, struct addition *add, const struct address *key)
 {
@@ -662,7 +673,8 @@ static struct error *refuse_detail(
 		SLICE_ARG(buf_as_slice(&targets)));
 }
 
-/* Microsoft also lists the user's own address, and one in a domain of Microsoft's. */
+/* Microsoft's proxy addresses also include the user's own address, and an address in one of
+ * Microsoft's domains. */
 static struct error *plan_proxy(
 	struct import *import, struct addition *add, struct slice name, struct slice user)
 {
@@ -808,7 +820,8 @@ static struct error *store_row(struct import *import, struct addition *add)
 	return admin_invite(import->request, &user, add->invite_to, INVITATION_DAYS, &add->url);
 }
 
-/* An error is the store's, so the next rows would fail too. */
+/* This function returns only errors of the store, with which the next rows would fail too. A row's
+ * own error goes into the report. */
 static struct error *import_row(struct import *import, const struct sheet_row *row, json_t *report)
 {
 	struct op *op = import->op;

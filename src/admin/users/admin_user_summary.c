@@ -1,5 +1,5 @@
-/* What the helpdesk wants to know of a user: who they are, their devices, and where their mail
- * goes. */
+/* Summarises a user for the helpdesk: who the user is, the user's devices, and where the user's
+ * mail goes. */
 
 #include "admin/users/admin_lifecycle.h"
 #include "admin/users/admin_user_summary.h"
@@ -135,7 +135,8 @@ static struct error *summarise(struct admin_request *request)
 	struct lifecycle life;
 	struct ways ways = {0};
 	TRY(admin_lifecycle(request, &life));
-	/* Groups and aliases take a reading of all aliases, which a user may not cause. */
+	/* Finding groups and aliases can require reading all aliases, which a self-service request
+	 * must not cause. */
 	for (enum way_kind kind = 0; kind < (request->is_self_service ? WAY_GROUP : WAY_KIND_COUNT);
 		kind++)
 		TRY(ways_find(&request->op, &life, kind, &ways));

@@ -1,5 +1,7 @@
 #pragma once
 
+/* Adds details to the entries in a list of users. */
+
 #include "admin/admin_private.h"
 
 /* Adds "name", "used" and "last_login_us" to a user's entry in a list. */
