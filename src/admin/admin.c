@@ -93,7 +93,8 @@ static struct error *bind_local(struct op *op, struct admin *admin, const char *
 	return NULL;
 }
 
-/* An odd file is no error, because an error would keep the old token in force. */
+/* A suspicious token file causes only a warning, because an error would keep the old token in
+ * force. */
 static void warn_of_odd_token(struct op *op, struct slice token)
 {
 	const char *problem = NULL;
@@ -178,7 +179,7 @@ static struct error *open_local_endpoint(struct op *op, struct admin *admin)
 	if (admin->listener < 0)
 		return NULL;
 	TRY(http_server_start(op, &admin->local.server, admin->listener));
-	admin->listener = -1; /* libmicrohttpd closes it */
+	admin->listener = -1; /* libmicrohttpd closes the socket */
 	return NULL;
 }
 

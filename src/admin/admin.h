@@ -21,8 +21,8 @@ struct resolver;
 struct dkim_signer;
 struct health_report;
 
-/* The services that the handlers use. The caller fills it before admin_start, and keeps it until
- * admin_free. */
+/* The services that the handlers use. The caller fills this struct before admin_start(), and keeps
+ * it until admin_free(). */
 struct admin_context {
 	struct accounts *accounts;
 	const struct auth_backend *auth;
@@ -44,11 +44,12 @@ struct admin_context {
 	const struct http_document *documents; /* the self-service listeners serve them too */
 	const char *version;
 	const char *engine;
-	const char *durability; /* what a failover of the database risks; NULL: nothing to say */
-	/* What health does not check here, or NULL. Itself NULL until the node has started. */
+	const char *durability; /* what a failover of the database risks; may be NULL */
+	/* Returns a text on what the health check does not cover here, or NULL. The pointer is NULL
+	 * until the node has started. */
 	const char *(*promises_off)(struct arena *arena);
-	/* A note if mail from the internet is not filtered, or NULL. It is set like the one above.
-	 */
+	/* Returns a notice if mail from the internet is not filtered, or NULL. The pointer is NULL
+	 * until the node has started. */
 	const char *(*describe_filtering)(struct op *op, const struct rules *rules);
 	bool has_levels; /* the engine has consistency levels (consistency/levels.h) */
 	bool (*is_ready)(void *context);
@@ -63,14 +64,14 @@ extern const size_t admin_setting_count;
 
 MUST_CHECK struct error *admin_check_settings(struct op *op, const char **ret_setting);
 
-/* Binds the listeners and the local socket at `socket_path`, and reads admin.token_file. It serves
- * nothing yet. */
+/* Binds the listeners and the local socket at `socket_path`, and reads admin.token_file. No request
+ * is served yet. */
 MUST_CHECK struct error *admin_bind(struct op *op, struct net *net, const char *socket_path,
 	const struct admin_context *context, struct admin **ret_admin);
 
-/* Optional, before admin_start: answers readiness, status and health on the local socket while the
- * stores are not open, and everything else with 503. Of `context`, which is copied, only version,
- * engine, is_ready and find_faults are used. */
+/* Serves readiness, status and health on the local socket while the stores are not open, and
+ * answers everything else with 503. The call is optional, and precedes admin_start(). `context` is
+ * copied; only its version, engine, is_ready and find_faults are used. */
 MUST_CHECK struct error *admin_start_early(
 	struct op *op, struct admin *admin, const struct admin_context *context);
 
@@ -79,5 +80,5 @@ MUST_CHECK struct error *admin_start(struct op *op, struct admin *admin);
 /* Finishes the requests in progress and closes the listeners. Accepts NULL. */
 void admin_stop(struct admin *admin);
 
-/* Call it after net_free. Accepts NULL. */
+/* Call this function after net_free(). It accepts NULL. */
 void admin_free(struct admin *admin);

@@ -1,3 +1,5 @@
+/* The HTTP listener of acme.listen, which answers certificate challenges and nothing else. */
+
 #include "admin/admin_acme.h"
 
 #include <stdatomic.h>
@@ -33,7 +35,8 @@ bool acme_is_served(void)
 	return addresses != NULL;
 }
 
-/* This waits on the listener's own thread, so strangers cause one read at a time at most. */
+/* The read blocks the listener's own thread, so outside clients can cause at most one read at a
+ * time. */
 static unsigned find_answer(
 	struct op *op, struct acme_server *server, struct slice path, struct slice *ret_text)
 {

@@ -1,7 +1,7 @@
 #pragma once
 
 /* Answers a certificate authority's HTTP-01 challenges (RFC 8555 8.3) from the store that all nodes
- * share, because a challenge for a shared name may reach any of them. */
+ * share, because a challenge for a shared name may reach any node. */
 
 #include "base/setting.h"
 #include "net/net.h"
@@ -22,5 +22,5 @@ MUST_CHECK struct error *acme_server_start(
 	struct op *op, struct acme_server *server, struct engine *engine);
 void acme_server_stop(struct acme_server *server);
 
-/* After the net is freed. */
+/* Call this function after net_free(). */
 void acme_server_free(struct acme_server *server);

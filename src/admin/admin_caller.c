@@ -114,7 +114,8 @@ static struct error *find_by_token(
 	return NULL;
 }
 
-/* To the login rules, an API token is its maker's, and an operator has the provider's name. */
+/* Applies the login rules. For the rules, an API token has the identity of its creator, and an
+ * OpenID operator has the name that the provider gives. */
 static struct error *apply_rules(struct admin_request *request, bool is_oidc)
 {
 	struct auth_identity identity = {.account = request->caller.account,

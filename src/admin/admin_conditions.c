@@ -10,8 +10,9 @@
 
 #define LOCK_COUNT 64
 
-/* On this node, no conditional change comes between the check of another and its write. A lock is
- * chosen by the route's path, so that a slow account does not hold up the changes of aliases. */
+/* These locks keep a conditional change on this node from coming between the check and the write of
+ * another. A lock is chosen by the route's path, so that a slow account does not hold up the
+ * changes of aliases. */
 static struct mutex change_locks[LOCK_COUNT] = {[0 ... LOCK_COUNT - 1] = MUTEX_INIT};
 
 static const struct admin_route *sibling(const struct admin_route *route, const char *method)

@@ -109,7 +109,7 @@ static struct error *check_texts(
 	return NULL;
 }
 
-/* 2^53: above it, a double cannot represent every integer. */
+/* Above this value, 2^53, a double cannot represent every integer. */
 #define EXACT_MAX 9007199254740992.0
 
 bool admin_whole_number(const json_t *value, uint64_t *ret_number)

@@ -14,7 +14,7 @@ enum admin_type {
 	ADMIN_TIME, /* microseconds since 1970 */
 	ADMIN_UUID,
 	ADMIN_REAL,
-	ADMIN_OBJECT, /* of `fields` */
+	ADMIN_OBJECT, /* an object with `fields` */
 	ADMIN_COUNTS, /* an object with any keys and integer values */
 	ADMIN_TEXTS,  /* an array of strings; min and max apply to each */
 	ADMIN_LIST,   /* an array of objects with `fields` */
@@ -26,7 +26,7 @@ enum admin_type {
 enum admin_field_flag {
 	ADMIN_OPTIONAL = 1,
 	ADMIN_NULLABLE = 2,  /* responses only */
-	ADMIN_NOT_EMPTY = 4, /* lists */
+	ADMIN_NOT_EMPTY = 4, /* for lists only */
 };
 
 /* An array of fields ends with a row that has no name. */
@@ -39,7 +39,7 @@ struct admin_field {
 		/* Bounds of a number, or of a string's length in characters; a max of 0 selects the
 		 * default. */
 		max;
-	const char *const *choices; /* texts; NULL-ended */
+	const char *const *choices; /* the allowed texts, ended by NULL */
 	const struct admin_field *fields;
 };
 
@@ -50,7 +50,7 @@ struct admin_field {
 MUST_CHECK struct error *admin_check_object(
 	struct op *op, const struct admin_field *fields, const json_t *object);
 
-/* Reads a non-negative integer. It accepts 7.0 too, because JSON does not distinguish that from
+/* Reads a non-negative integer. 7.0 is accepted too, because JSON does not distinguish 7.0 from
  * 7. */
 bool admin_whole_number(const json_t *value, uint64_t *ret_number);
 
@@ -58,8 +58,8 @@ bool admin_whole_number(const json_t *value, uint64_t *ret_number);
 MUST_CHECK struct error *admin_check_text(
 	struct op *op, const struct admin_field *field, struct slice text);
 
-/* Return the JSON Schema of one field, or of an object, owned by the caller. A request's schema has
- * the limits and forbids unknown fields. A response's schema allows them, because a later release
- * may add some. */
+/* These functions return the JSON Schema of a field or of an object; the caller owns the result. A
+ * request's schema has the limits and forbids unknown fields. A response's schema allows unknown
+ * fields, because a later release may add some. */
 json_t *admin_field_schema(const struct admin_field *field, bool is_request);
 json_t *admin_object_schema(const struct admin_field *fields, bool is_request);

@@ -1,4 +1,7 @@
-/* Takes one HTTP request from a listener, through a worker's thread, to its response. */
+/* Takes one HTTP request from a listener, through a worker thread, to its response. The listener's
+ * thread collects the request, suspends the connection and queues the request in the pool for its
+ * kind. A worker authenticates the caller, waits for the tenant's share of the pool, runs the route
+ * and resumes the connection. */
 
 #include "admin/admin_http.h"
 
@@ -114,7 +117,7 @@ static bool read_arguments(struct admin_request *request)
 	return !reader.is_broken;
 }
 
-/* An empty header, as from an unset variable, must not count as an absent one. */
+/* An empty header, as from an unset variable, must not count as an absent header. */
 static struct slice condition(struct MHD_Connection *connection, const char *name)
 {
 	const char *value = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, name);
@@ -190,7 +193,8 @@ static enum MHD_Result begin_request(struct admin_endpoint *endpoint,
 	return MHD_YES;
 }
 
-/* Before the stores are open there are no workers, and only routes that need no store work. */
+/* Before the stores are open there are no workers, so only the routes that need no store are
+ * served. */
 static void answer_early(struct admin_request *request)
 {
 	static const char *const served[] = {"health", "v1/health", "v1/status"};
@@ -269,7 +273,8 @@ static struct error *find_caller(struct admin *admin, struct admin_request *requ
 {
 	if (request->is_local)
 		return NULL;
-	/* A login can change the account, as when it uses a recovery code. */
+	/* The actor is set before the login, because a login can change the account, as when it
+	 * uses a recovery code. */
 	request->op.actor = (struct actor){.kind = ACTOR_USER,
 		.protocol = request->is_self_service ? SLICE("self-service") : SLICE("admin"),
 		.address = slice_from_cstr(request->peer.text)};
@@ -283,7 +288,8 @@ static struct error *find_caller(struct admin *admin, struct admin_request *requ
 	return admin_find_caller(request, token);
 }
 
-/* A domain's token counts for the domain's tenant, or else is a tenant of its own. */
+/* A domain's token uses the share of the domain's tenant. If the domain has no tenant, the token
+ * gets a share of its own. */
 static uint64_t share_key_of(struct admin_request *request)
 {
 	const struct admin_caller *caller = &request->caller;
@@ -321,8 +327,8 @@ static void release_thread(struct admin *admin, struct admin_request *request)
 	fair_share_release(&admin->open_requests, request->share_key, 1);
 }
 
-/* Returns when the request must run again; 0: it is answered. A request that waits for its share
- * keeps its caller, because a one-time code cannot be checked twice. */
+/* Returns the time at which the request must run again, or 0 if it is answered. A request that
+ * waits for its share keeps its caller, because a one-time code cannot be checked twice. */
 static uint64_t try_to_answer(struct admin *admin, struct admin_request *request)
 {
 	struct arena_mark mark = arena_mark(&request->op.arena);
@@ -352,7 +358,7 @@ static uint64_t try_to_answer(struct admin *admin, struct admin_request *request
 	release_thread(admin, request);
 
 	if (again_ns) {
-		/* The token is checked again each time. */
+		/* The caller is cleared, so that the token is checked again in each run. */
 		if (!request->is_local)
 			request->caller = (struct admin_caller){0};
 		request->pass = NULL;

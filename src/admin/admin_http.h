@@ -17,28 +17,29 @@ struct admin_endpoint {
 	struct http_server server;
 };
 
-/* Threads that the tenants share. Each kind of request has its own, so that it cannot starve the
- * others. */
+/* Pools of threads that the tenants share. Each kind of request has its own pool, so that it cannot
+ * starve the other kinds. */
 enum admin_pool_kind { POOL_ADMIN, POOL_SELF_SERVICE, POOL_PROBES, POOL_DNS, ADMIN_POOL_COUNT };
 
 struct admin_pool {
-	struct http_work *work; /* NULL: it is not needed */
+	struct http_work *work; /* NULL: the pool is not needed */
 	unsigned threads;
 	struct fair_share running; /* under the lock of struct admin */
 };
 
 struct admin {
 	const struct admin_context *context;
-	struct admin_context early_context; /* in its place until is_started */
+	struct admin_context early_context; /* replaces `context` until is_started */
 	atomic_bool is_started;
-	char token[256]; /* under lock, with its length */
+	char token[256]; /* under lock, as is token_len */
 	size_t token_len;
 	char *socket_path;
 	int listener; /* the local socket, until libmicrohttpd owns it */
 	struct admin_tokens *tokens;
 	struct admin_pool pools[ADMIN_POOL_COUNT];
 	struct mutex lock;
-	struct fair_share open_requests; /* under lock: running or waiting; each has a connection */
+	/* Counts the running and waiting requests, each of which has a connection. Under lock. */
+	struct fair_share open_requests;
 	struct admin_history *history;
 	struct admin_endpoint local;
 	struct admin_endpoint http;

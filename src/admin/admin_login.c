@@ -1,8 +1,8 @@
-/* A login checks the transport, the password, the login rules, the right to use the console if that
- * is needed, and the TOTP code last. A user without that right gets the same response as for a
- * wrong password. The file also keeps a restricted administrator from gaining rights: a caller who
- * may change a user can set that user's password, so such a caller may not change a user who has
- * more rights than the caller. */
+/* Logs users in to the web pages. A login checks the transport, the password, the login rules, the
+ * right to use the console if that is needed, and the TOTP code last. A user without that right
+ * gets the same response as for a wrong password. The file also keeps a restricted administrator
+ * from gaining rights: a caller who may change a user can set that user's password, so such a
+ * caller may not change a user who has more rights than the caller. */
 
 #include "admin/admin_login.h"
 
@@ -22,7 +22,7 @@
 #define LOGIN_CACHE_MS 60000
 #define CREDENTIALS_MAX 2048
 
-/* RFC 7617 */
+/* Reads the credentials of HTTP Basic authentication (RFC 7617). */
 static bool read_credentials(
 	struct admin_request *request, struct slice *ret_name, struct slice *ret_password)
 {
@@ -39,8 +39,9 @@ static bool read_credentials(
 	return true;
 }
 
-/* Only the user's own password counts. The backend knows nothing of tokens and impersonation. An
- * app password is kept from it, because a directory may lock the account after failures. */
+/* Only the user's own password counts; the backend knows nothing of tokens and impersonation. An
+ * app password is never passed to the backend, because a directory may lock the account after
+ * failures. */
 static struct error *verify(struct admin_request *request, struct slice name, struct slice password,
 	struct auth_identity *ret_identity, enum password_verdict *ret_verdict)
 {
@@ -111,7 +112,8 @@ static bool is_listed(struct admin_request *request, enum server_right right, st
 	return server_right_is_listed(&request->op, request->context->accounts, right, address);
 }
 
-/* A tenant could otherwise remove or rename the user, and add the address again. */
+/* Refuses changes to a user whom the operator has disabled, because a tenant could otherwise remove
+ * or rename the user, and add the address again. */
 static struct error *refuse_if_locked(struct admin_request *request, struct slice address)
 {
 	struct slice tenant;
@@ -165,8 +167,8 @@ struct error *admin_login_is_allowed(
 	return ask_policy(request, identity, ret_is, NULL);
 }
 
-/* The tenant of `address`, with exactly its domains. The name is empty if there is none. The cache
- * is not asked, because a domain may just have changed hands. */
+/* Reads the tenant of `address`, with exactly its domains. *ret_name is empty if the address has no
+ * tenant. The cache is bypassed, because a domain may just have changed its tenant. */
 static struct error *read_tenant(struct admin_request *request, struct slice address,
 	struct slice *ret_name, struct tenant *ret_row)
 {
@@ -244,8 +246,9 @@ static struct error *find_token_maker(
 	return NULL;
 }
 
-/* A lockdown ends the maker's authenticator, so a thief's links stay void after the maker's return.
- */
+/* The link's creator must have had the same authenticator since before the link was made. A
+ * lockdown removes the authenticator, so an intruder's links stay void after the user is enabled
+ * again. */
 static struct error *find_user_maker(
 	struct admin_request *request, const struct user_link *link, struct admin_caller *ret_maker)
 {
@@ -264,7 +267,8 @@ static struct error *find_user_maker(
 		       : NULL;
 }
 
-/* The checks are those of the maker's own request, so they run with the maker as the caller. */
+/* The checks are the same as for the creator's own request, so they run with the creator as the
+ * caller. */
 static struct error *check_as(
 	struct admin_request *request, struct admin_caller maker, struct slice address)
 {
@@ -304,7 +308,7 @@ struct error *admin_require_privacy(struct admin_request *request)
 		       : op_fail(&request->op, ERR_DENIED, "logging in requires HTTPS");
 }
 
-/* On the admin listeners, it also sets *ret_caller. */
+/* On the admin listeners, this function also sets *ret_caller. */
 static struct error *log_in(struct admin_request *request, struct auth_identity *ret_identity,
 	struct admin_caller *ret_caller)
 {
@@ -333,7 +337,7 @@ struct error *admin_log_in(struct admin_request *request, struct auth_identity *
 	return log_in(request, ret_identity, &(struct admin_caller){0});
 }
 
-/* Where nobody can sign in with a password, the listener does not test any. */
+/* If no user could log in to the console with a password, the listener tests no password. */
 static struct error *takes_password(struct admin_request *request, bool *ret_takes)
 {
 	struct slice name, password;

@@ -1,9 +1,9 @@
 #pragma once
 
 /* Logs a user in to one of the web pages. Every request carries the password, so that no node has
- * to keep a session. With TOTP it also carries the header Holdfast-Code: a code, or the pass that
- * the response to a code has in the same header. A response with "required" there asks for a code.
- */
+ * to keep a session. With TOTP, a request also carries the header Holdfast-Code, with either a code
+ * or a pass; the response to a right code has the pass in the same header. A response with
+ * "required" in that header asks for a code. */
 
 #include "storage/schema/user_link.h"
 #include "users/auth/admin_token.h"
@@ -17,7 +17,7 @@
 MUST_CHECK struct error *admin_login_is_allowed(
 	struct admin_request *request, const struct auth_identity *identity, bool *ret_is);
 
-/* For the self-service listeners. */
+/* Logs a user in on a self-service listener. */
 MUST_CHECK struct error *admin_log_in(
 	struct admin_request *request, struct auth_identity *ret_identity);
 
@@ -28,14 +28,15 @@ MUST_CHECK struct error *admin_log_in_administrator(struct admin_request *reques
 /* ERR_DENIED if the user is in admin.users and the caller has only one domain. The caller could
  * otherwise replace the password and the TOTP key, and so get the whole server. */
 MUST_CHECK struct error *admin_may_change_user(struct admin_request *request, struct slice name);
-/* The same for a read of the user's mail, which may have links and codes that give those rights. */
+/* Like admin_may_change_user(), for reading the user's mail, which may have links and codes that
+ * give the user's rights. */
 MUST_CHECK struct error *admin_may_read_mail_of(struct admin_request *request, struct slice name);
 
-/* Is the user in admin.users, or an administrator of a tenant? */
+/* Checks whether the user is in admin.users, or is an administrator of a tenant. */
 MUST_CHECK struct error *admin_has_console_right(
 	struct admin_request *request, const struct user_info *user, bool *ret_has);
 
-/* A bit for each right that the user has over other users' mail. */
+/* Returns a bit for each right that the user has over other users' mail. */
 MUST_CHECK struct error *admin_find_rights(
 	struct admin_request *request, const struct user_info *user, uint8_t *ret_rights);
 
@@ -43,7 +44,7 @@ MUST_CHECK struct error *admin_find_rights(
 MUST_CHECK struct error *admin_caller_of_token(struct admin_request *request,
 	struct admin_token_info info, struct admin_caller *ret_caller);
 
-/* Could the maker of this invitation still change its user? */
+/* Checks whether the creator of this invitation could still change the invited user. */
 MUST_CHECK struct error *admin_maker_may_change_user(struct admin_request *request,
 	const struct user_link *link, struct slice address, bool *ret_may);
 

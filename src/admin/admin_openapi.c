@@ -100,8 +100,8 @@ static json_t *answers_of(const struct admin_route *route)
 	json_t *answers = json_object();
 	snprintf(status, sizeof(status), "%u", route->status);
 	json_object_set_new(answers, status, good_answer(route, route->status));
-	/* Such a route has a body only if the client prefers one, and there is something to report.
-	 */
+	/* A 204 route with an `answer` has a body only if the client prefers a body and there is
+	 * something to report. */
 	if (route->status == MHD_HTTP_NO_CONTENT && route->answer)
 		json_object_set_new(answers, "200", good_answer(route, MHD_HTTP_OK));
 	add_problem(answers, MHD_HTTP_BAD_REQUEST, "The request is malformed");
@@ -130,7 +130,7 @@ static json_t *answers_of(const struct admin_route *route)
 	return answers;
 }
 
-/* "GET v1/users/{address}/quota" is "get_users_address_quota". */
+/* For example, "GET v1/users/{address}/quota" becomes "get_users_address_quota". */
 static const char *operation_id(struct arena *arena, const struct admin_route *route)
 {
 	struct buf id = buf_in(arena);

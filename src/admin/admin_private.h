@@ -16,18 +16,19 @@
 #define ADMIN_PATH_PARTS_MAX 6
 #define ADMIN_ARGUMENTS_MAX 16
 
-/* Each role includes the rights of those before it. */
+/* Each role includes the rights of the roles before it. */
 enum admin_role { ADMIN_OPEN, ADMIN_READ, ADMIN_OPERATE, ADMIN_ADMIN };
 
-/* Where a request names the domain that it concerns. A token that is restricted to one domain is
- * checked against that. */
+/* Says where a request names the domain that it concerns. A token that is restricted to one domain
+ * is checked against that domain. */
 enum admin_scope {
-	ADMIN_SERVER,       /* it concerns more than one domain */
-	ADMIN_PATH_DOMAIN,  /* the third path segment is a domain or an address */
-	ADMIN_QUERY_DOMAIN, /* the query parameter "domain"; the handler applies the token's */
+	ADMIN_SERVER,      /* the request concerns more than one domain */
+	ADMIN_PATH_DOMAIN, /* the third path segment is a domain or an address */
+	/* The query parameter "domain"; the handler applies the token's domain. */
+	ADMIN_QUERY_DOMAIN,
 	ADMIN_BODY_DOMAIN,  /* the body's field "address" */
 	ADMIN_SCOPE_IS_OWN, /* the handler reveals nothing of other domains */
-	ADMIN_TENANT,       /* the same for a tenant's token; a domain's token is refused */
+	ADMIN_TENANT,       /* as above for a tenant's token; a domain's token is refused */
 };
 
 /* The authenticated caller. */
@@ -35,14 +36,14 @@ struct admin_caller {
 	struct slice name; /* for the log */
 	enum admin_role role;
 	struct slice domains; /* a set, as in domain_set.h; empty: all domains */
-	struct slice tenant;  /* whose domains they are, for a tenant's token */
+	struct slice tenant;  /* for a tenant's token: the tenant that has `domains` */
 	/* The person responsible: for a token, its creator. Empty: unknown. */
 	struct slice person;
-	struct account_id account; /* nil: that is no user of this server */
+	struct account_id account; /* nil: the person is not a user of this server */
 	struct uuid token;         /* nil: the caller has no stored API token */
 };
 
-/* May the caller use a route with this scope at all? */
+/* Returns whether the caller may use any route with this scope. */
 static inline bool admin_scope_admits(enum admin_scope scope, const struct admin_caller *caller)
 {
 	return !caller->domains.len ||
@@ -70,14 +71,14 @@ struct admin_request {
 	struct admin_tokens *tokens;
 	struct admin_history *history;
 	struct http_work *work;
-	struct admin_pool *pool; /* of `work` */
+	struct admin_pool *pool; /* the pool that `work` belongs to */
 	uint64_t share_key;      /* of the caller, as in base/fair_share.h */
-	bool is_waiting;         /* for its tenant's share of the pool; the caller is known */
+	bool is_waiting;         /* waits for its tenant's share of the pool; the caller is known */
 	bool is_local;
-	bool is_self_service; /* it came to the users' listener */
+	bool is_self_service; /* the request came to a self-service listener */
 	bool is_tls;
 	bool is_answered;         /* the response is ready to be sent */
-	struct peer_address peer; /* over HTTP */
+	struct peer_address peer; /* set only over HTTP */
 	uint64_t hold_ms;         /* delay of the response, after a wrong token */
 	struct MHD_Connection *connection;
 	const struct admin_route *route; /* NULL: no route matches */
@@ -86,8 +87,8 @@ struct admin_request {
 	size_t part_count;
 	struct admin_argument arguments[ADMIN_ARGUMENTS_MAX]; /* the query parameters, decoded */
 	size_t argument_count;
-	struct slice if_match, if_none_match; /* without a pointer: the header is absent */
-	uint32_t read_revision;               /* of the alias that If-Match was compared with */
+	struct slice if_match, if_none_match; /* a NULL ptr means that the header is absent */
+	uint32_t read_revision; /* the revision of the alias that If-Match was compared with */
 	struct buf upload;
 	bool is_too_big;
 	json_t *body; /* NULL: none */
@@ -102,9 +103,9 @@ struct admin_request {
 	const char *etag;      /* NULL: none */
 	const char *warning;   /* about a request that succeeded; NULL: none */
 	const char *pass;      /* for the header Holdfast-Code, as in admin_login.h */
-	const char *challenge; /* of 401 */
-	const char *allow;     /* of 405 */
-	const char *origin;    /* of the page that may read the answer; NULL: none */
+	const char *challenge; /* the WWW-Authenticate header of a 401 */
+	const char *allow;     /* the Allow header of a 405 */
+	const char *origin;    /* the origin that may read the response; NULL: none */
 };
 
 typedef struct error *(*admin_handler)(struct admin_request *request);
@@ -113,7 +114,7 @@ typedef struct error *(*admin_handler)(struct admin_request *request);
  * rows. */
 struct admin_route {
 	const char *method;
-	const char *path; /* "v1/users/{address}/folders" */
+	const char *path; /* such as "v1/users/{address}/folders" */
 	enum admin_role role;
 	enum admin_scope scope;
 	unsigned status; /* on success: 200, 201 or 204; a 204 with `answer` may become 200 */
@@ -124,8 +125,8 @@ struct admin_route {
 	const struct admin_field *answer; /* NULL: none, or text of `content_type` */
 	const char *content_type;         /* of the response; NULL: JSON */
 	bool is_paged;                    /* takes "limit" and "after", and returns "next" */
-	bool is_audited;                  /* it reveals mail or password hashes */
-	bool waits_for_dns;               /* so it runs on separate threads */
+	bool is_audited;                  /* the route reveals mail or password hashes */
+	bool waits_for_dns;               /* the route runs in POOL_DNS */
 };
 
 struct admin_routes {
@@ -201,14 +202,15 @@ extern const struct admin_routes admin_vault_routes;
 /* Returns the n-th route, or NULL after the last. */
 const struct admin_route *admin_route_at(size_t n);
 
-/* Returns the request's route. If there is none, *ret_allow lists the methods that the path does
+/* Returns the request's route. If no route matches, *ret_allow lists the methods that the path does
  * support, or is NULL for an unknown path. */
 const struct admin_route *admin_route_find(struct admin_request *request, const char **ret_allow);
 
 /* Returns the field that validates the path parameter "{name}". */
 const struct admin_field *admin_path_field(struct slice name);
 
-/* Validate the path parameters and the query parameters. They fail with ERR_INVALID. */
+/* These functions validate the path parameters and the query parameters, and fail with
+ * ERR_INVALID. */
 MUST_CHECK struct error *admin_check_path(struct admin_request *request);
 MUST_CHECK struct error *admin_check_query(struct admin_request *request);
 
@@ -224,7 +226,7 @@ extern const char *const admin_certificate_states[];
 /* A task's counters by name; owned by the caller. */
 json_t *admin_task_counts_json(const struct task *task);
 
-/* ERR_INVALID: no destination is set, so no node would take the task. */
+/* ERR_INVALID: no backup destination is set, so no node would run the task. */
 MUST_CHECK struct error *admin_require_backup(struct admin_request *request);
 
 /* Answers as GET v1/tasks/{task} does. */
@@ -236,29 +238,32 @@ extern const struct admin_field admin_task_id_fields[];
 MUST_CHECK struct error *admin_submit_task(
 	struct admin_request *request, const struct task_request *task);
 
-/* GET openapi.json */
+/* Handles GET openapi.json. */
 MUST_CHECK struct error *admin_openapi(struct admin_request *request);
 
 /* ---- Requests ---- */
 
-/* Splits the path into segments and decodes them. False: it is malformed or has too many. */
+/* Splits the path into segments and decodes them. Returns false if the path is malformed or has too
+ * many segments. */
 bool admin_path_parse(struct admin_request *request, const char *url);
 
-/* Adds a query parameter. False: it is malformed or repeated, or there are too many. */
+/* Adds a query parameter. Returns false if the parameter is malformed or repeated, or there are too
+ * many parameters. */
 bool admin_add_argument(struct admin_request *request, const char *name, const char *value);
 
-/* Return a field of the validated body. An optional field that is absent reads as empty or 0. */
+/* These functions return a field of the validated body. An optional field that is absent reads as
+ * empty or 0. */
 struct slice admin_text_field(struct admin_request *request, const char *name);
 uint64_t admin_number_field(struct admin_request *request, const char *name);
 
-/* Return a query parameter. One that is absent reads as empty or 0. */
+/* These functions return a query parameter. An absent parameter reads as empty or 0. */
 struct slice admin_argument(struct admin_request *request, const char *name);
 uint64_t admin_number_argument(struct admin_request *request, const char *name);
 
 /* Returns a folder's path as it is stored. People write INBOX in any case. */
 struct slice admin_folder_path(struct admin_request *request, struct slice path);
 
-/* The user that the third part of the path names. */
+/* Reads the user that the third segment of the path names. */
 MUST_CHECK struct error *admin_path_user(struct admin_request *request, struct user_info *ret_user);
 
 /* Fails with ERR_DENIED if the caller is restricted to another domain than that of `name`, which is
@@ -298,7 +303,7 @@ struct admin_page {
 	bool has_more;
 };
 
-/* {"bytes": …, "count": …} */
+/* A quota has the JSON form {"bytes": …, "count": …}. */
 extern const struct admin_field admin_quota_fields[];
 json_t *admin_quota_json(struct quota_limits quota);
 struct quota_limits admin_quota_given(struct admin_request *request);
@@ -306,21 +311,22 @@ struct quota_limits admin_quota_given(struct admin_request *request);
  * `domain` stands for the default quota. */
 void admin_quota_changed(struct admin_request *request, struct slice domain);
 
-/* For a failure after the item was created. It becomes ERR_UNCERTAIN, so that the client is not
- * told that nothing was changed. */
+/* Turns a failure after the item was created into ERR_UNCERTAIN, so that the client is not told
+ * that nothing was changed. */
 MUST_CHECK struct error *admin_read_back(struct op *op, struct error *err);
 
 /* Builds the filter for a list of addresses from the page and the query parameters "domain" and
  * "contains". */
 struct list_part admin_list_part(struct admin_request *request, const struct admin_page *page);
 
-/* For a list whose handler filters the items further: moves `part` past what was read, and returns
- * whether the page has room and time for more. A page can thus be short and still have a next. */
+/* Moves `part` past the names that were read, and returns whether the page has room and time for
+ * more. A handler that filters the items further calls this function, so its page can be short and
+ * still have a "next". */
 bool admin_page_goes_on(
 	struct admin_request *request, struct admin_page *page, struct list_part *part);
 
-/* Reads the domains of the page. If `only` is not empty, it reads just that domain, and the caller
- * must check admin_page_wants. */
+/* Reads the domains of the page. If `only` is not empty, just that domain is read, and the caller
+ * must check admin_page_wants(). */
 MUST_CHECK struct error *admin_domains(struct admin_request *request, struct slice only,
 	struct admin_page *page, struct domain_info **ret_domains, size_t *ret_count);
 
@@ -328,7 +334,7 @@ MUST_CHECK struct error *admin_domains(struct admin_request *request, struct sli
 MUST_CHECK struct error *admin_add_domain(struct admin_request *request, struct slice name,
 	bool is_elsewhere, struct domain_info *ret_domain);
 
-/* Revokes the tokens for this domain and those for this tenant. Either may be empty. */
+/* Revokes the tokens for this domain and the tokens for this tenant. Either name may be empty. */
 MUST_CHECK struct error *admin_revoke_tokens(
 	struct admin_request *request, struct slice domain, struct slice tenant);
 
@@ -338,7 +344,8 @@ void admin_refresh_health_metrics(struct admin_request *request);
 
 struct admin_page admin_page_begin(struct admin_request *request);
 
-/* Does the item with this name belong on the page? Offer the items in ascending order of name. */
+/* Returns whether the item with this name belongs on the page. Offer the items in ascending order
+ * of name. */
 bool admin_page_wants(struct admin_page *page, struct slice name);
 void admin_page_add(struct admin_page *page, struct slice name, json_t *item);
 
@@ -355,7 +362,7 @@ void admin_history_stop(struct admin_history *history);
 /* ---- The console ---- */
 
 struct admin_page_file {
-	const char *path; /* "/app.js" */
+	const char *path; /* such as "/app.js" */
 	const char *content_type;
 	const char *bytes;
 	size_t len;

@@ -1,8 +1,8 @@
 /* Takes an admin API request from its route to its response. The route's row declares the required
- * role, the valid parameters and body, and the scope of domains. They are checked here in that
- * order before the handler runs, so a caller without the role learns nothing from validation. An
- * error becomes a problem document (RFC 9457) through one table of error kinds. Changes by
- * authenticated callers are logged whether they succeed or not. */
+ * role, the valid parameters and body, and the scope of domains. These requirements are checked
+ * here in that order before the handler runs, so a caller without the role learns nothing from
+ * validation. An error becomes a problem document (RFC 9457) through one table of error kinds.
+ * Changes by authenticated callers are logged whether they succeed or not. */
 
 #include <assert.h>
 
@@ -22,9 +22,9 @@
 
 static const struct {
 	unsigned status;
-	bool shows_message; /* else the client gets `standard`, and the details are only logged */
+	bool shows_message; /* if false, the client gets `standard`; details are only logged */
 	const char *standard;
-	bool says_unchanged; /* unless the request may have written */
+	bool says_unchanged; /* reports that nothing changed, unless the request may have written */
 } answers[] = {
 	[ERR_INVALID] = {MHD_HTTP_UNPROCESSABLE_CONTENT, true, "invalid request"},
 	[ERR_DENIED] = {MHD_HTTP_FORBIDDEN, true, "not allowed"},
@@ -322,9 +322,9 @@ static struct actor actor_of(const struct admin_request *request)
 	return actor;
 }
 
-/* A removal from a user or a domain may find nothing to do, because an earlier attempt is visible
- * that a failover could still undo. The response then waits for the same confirmation as a write.
- */
+/* A DELETE under a user or a domain may find nothing to remove, because an earlier attempt has
+ * taken effect here, although a failover could still undo that attempt. The response therefore
+ * waits for the same confirmation as a write. */
 static struct error *confirm_removal(struct admin_request *request, struct error *outcome)
 {
 	const struct admin_route *route = request->route;
@@ -379,7 +379,7 @@ static void write_json(struct admin_request *request, const char *content_type)
 	free(text);
 }
 
-/* RFC 9457 */
+/* Writes a problem document (RFC 9457). */
 static void write_problem(struct admin_request *request, const char *detail)
 {
 	json_decref(request->answer);
@@ -398,8 +398,8 @@ void admin_refuse(struct admin_request *request, unsigned status, const char *de
 	write_json(request, "application/problem+json");
 }
 
-/* An error's kind describes only the last request to a store, so the operation says what the
- * earlier ones may have done. */
+/* An error's kind describes only the last request to a store, so the operation records whether its
+ * earlier requests may have written. */
 static const char *explain(struct admin_request *request, const struct error *err)
 {
 	struct arena *arena = &request->op.arena;

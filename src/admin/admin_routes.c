@@ -1,3 +1,6 @@
+/* Lists the route tables, finds a request's route, validates its path and query, and builds paged
+ * lists. */
+
 #include "admin/mail/admin_dkim.h"
 #include "admin/mail/admin_extensions.h"
 #include "admin/mail/admin_mail_search.h"

@@ -12,14 +12,14 @@
 
 struct user_route {
 	const char *method, *path;
-	const char *fields[FIELDS_MAX]; /* of the body; all others are refused */
+	const char *fields[FIELDS_MAX]; /* the allowed fields of the body; all others are refused */
 	bool needs_local_password;
-	bool is_exclusive;  /* the admin listeners do not serve it */
+	bool is_exclusive;  /* the admin listeners do not serve the route */
 	const char *notice; /* what the user is told by mail afterwards */
 };
 
-/* Except in the first and in those that need no login, the third part of the path is the user's
- * address. */
+/* The third segment of each path is the user's address, except in the first route and in the routes
+ * that need no login. */
 static const struct user_route user_routes[] = {
 	{"GET", "v1/caller"},
 	{"POST", "v1/forgot-password", {"address"}, .is_exclusive = true},

@@ -1,8 +1,8 @@
+/* Routes for the client sessions. */
+
 #include "admin/admin_private.h"
 #include "admin/users/admin_user_tokens.h"
 #include "net/session/session.h"
-
-/* Routes for the client sessions. */
 
 static const struct admin_field session_fields[] = {
 	{"session", ADMIN_NUMBER, "The session number on this node"},
@@ -38,7 +38,7 @@ static json_t *session_json(struct admin_request *request, const struct session_
 		address.ptr ? admin_json_text(address) : json_null());
 }
 
-/* Zero-padded, so that cursors sort like the numbers. */
+/* The number is zero-padded, so that cursors sort like the numbers. */
 static struct slice cursor_of(struct arena *arena, const struct session_info *info)
 {
 	return slice_from_cstr(arena_printf(arena, "%020llu", (unsigned long long)info->number));

@@ -1,10 +1,10 @@
+/* Routes for the tokens that give access to the admin API over HTTP. */
+
 #include "base/clock.h"
 #include "admin/admin_private.h"
 #include "users/auth/admin_token.h"
 #include "users/auth/login_name.h"
 #include "users/directory/tenants/tenants.h"
-
-/* Routes for the tokens that give access to the admin API over HTTP. */
 
 #define US_PER_DAY (86400 * US_PER_S)
 
@@ -86,7 +86,8 @@ static uint8_t role_given(struct admin_request *request)
 	return ADMIN_READ;
 }
 
-/* An operator from the OpenID provider may be a user too. */
+/* Finds the account of the token's creator. An operator from the OpenID provider may be a user of
+ * this server too. */
 static struct error *find_maker(struct admin_request *request, struct uuid *ret_account)
 {
 	const struct slice prefix = SLICE("oidc:"), person = request->caller.person;

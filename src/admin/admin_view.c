@@ -1,3 +1,5 @@
+/* Compares the tenant and the time of a stored record with the caller's tenant and domains. */
+
 #include "admin/admin_view.h"
 
 #include "users/directory/tenants/tenants.h"
@@ -22,7 +24,7 @@ struct error *admin_view_open(
 	return NULL;
 }
 
-/* False: the domain cannot be read, so its records stay hidden. */
+/* Returns false if the domain cannot be read; its records then stay hidden. */
 static bool read_domain(struct admin_view *view, struct slice name)
 {
 	if (view->last.name.len && slice_equal_nocase(view->last.name, name))
@@ -36,7 +38,8 @@ static bool read_domain(struct admin_view *view, struct slice name)
 	if (err)
 		return false;
 
-	/* The caller may release its arena between records, but not the set. */
+	/* The name must point into the view's set of domains, because the caller may release its
+	 * arena between records. */
 	view->last = (struct domain_info){
 		.created_us = info.created_us, .is_elsewhere = info.is_elsewhere};
 	for (struct slice rest = view->domains, one; domain_set_next(&rest, &one);)
@@ -73,7 +76,7 @@ struct error *admin_view_has_removed(
 	if (!*ret_has)
 		return NULL;
 
-	/* A token for one domain also requires that the domain has existed since then. */
+	/* A token for one domain also requires that the domain has existed since the removal. */
 	TRY(admin_view_open(request, SLICE_NONE, &view));
 	*ret_has = uuid_equal(row.tenant, view.tenant) &&
 		   (request->caller.tenant.len || admin_view_has(&view, (struct uuid){0},
