@@ -28,7 +28,7 @@ struct rule_decision admission_ask_rules(struct op *op, struct rules *rules, enu
 		.reply = arena_dup(arena, made.reply),
 		.err = made.err,
 		.fired = made.fired};
-	/* A reload may free the names once the run has ended. */
+	/* Copy the rules' names, because a reload may free them once the run has ended. */
 	for (struct rule_firing *fired = decision.fired; fired; fired = fired->next)
 		fired->rule = arena_printf(arena, "%s", fired->rule);
 	rules_end(run, decision.verdict == VERDICT_DEFER);
@@ -70,9 +70,9 @@ const char *admission_content_refusal(struct slice content)
 }
 
 /* Refuses a recipient whose mailbox is already full at RCPT, which is cheaper than after DATA. The
- * append makes the binding check. It alone considers the message's size, because an earlier attempt
- * may have stored the message already. An alias is accepted if any of its targets has room; the
- * full ones then fail at delivery. */
+ * append makes the binding check. Only the append considers the message's size, because an earlier
+ * attempt may have stored the message already. An alias is accepted if any of its targets has room;
+ * the full ones then fail at delivery. */
 static struct error *check_quota(struct op *op, const struct delivery_service *service,
 	const struct delivery_target *targets, size_t count)
 {
@@ -94,8 +94,8 @@ static struct slice mapped_refusal(const struct delivery_recipient *recipient)
 	return recipient->target_count ? recipient->targets[0].reply : SLICE_NONE;
 }
 
-/* A node with an empty store asks the inner server about its own users too. confirm_refusal()
- * defers their mail then, which the inner server would refuse for good. */
+/* A node with an empty store takes its own users for the inner server's, and that server would
+ * refuse them permanently. confirm_refusal() defers the mail in that case. */
 static struct error *ask_inner_server(struct op *op, const struct delivery_service *service,
 	const struct delivery_recipient *recipient, struct slice *ret_refusal)
 {

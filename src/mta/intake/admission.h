@@ -15,22 +15,23 @@ struct rule_decision admission_ask_rules(struct op *op, struct rules *rules, enu
 MUST_CHECK struct error *admission_resolve(struct op *op, const struct delivery_service *service,
 	struct slice sender, bool may_relay, struct delivery_recipient *recipient);
 
-/* Resolves a recipient, and checks that one of its targets has room. A permanent error has words
- * for the client. *ret_refusal is the reply of an error mapping, or empty. */
+/* Resolves a recipient, and checks that one of its targets has room. The text of a permanent error
+ * is meant for the client. *ret_refusal is the reply of an error mapping, or empty. */
 MUST_CHECK struct error *admission_check_recipient(struct op *op,
 	const struct delivery_service *service, struct slice sender, bool may_relay,
 	struct delivery_recipient *recipient, struct slice *ret_refusal);
 
-/* For a resolved recipient after `accepted` others: the daily limit of `login`, which may be nil,
- * and the restriction of SRS addresses to bounces. *ret_refusal is an SMTP reply, or empty. */
+/* Checks a resolved recipient that follows `accepted` others against the daily limit of `login`,
+ * which may be nil, and against the rule that SRS addresses take only bounces. *ret_refusal is an
+ * SMTP reply, or empty. */
 MUST_CHECK struct error *admission_check_abuse(struct op *op,
 	const struct delivery_service *service, struct account_id login, struct slice sender,
 	size_t accepted, const struct delivery_recipient *recipient, struct slice *ret_refusal);
 
-/* NULL, or the SMTP reply that refuses the message. */
+/* Returns NULL, or the SMTP reply that refuses the message. */
 const char *admission_content_refusal(struct slice content);
 
 /* Waits for room in the memory budget; the wait does not count against the operation's deadline.
- * ERR_UNAVAILABLE. */
+ * ERR_UNAVAILABLE: there is no room. */
 MUST_CHECK struct error *admission_reserve_memory(struct op *op, uint64_t tenant,
 	uint64_t message_size, struct memory_reservation *ret_reservation);

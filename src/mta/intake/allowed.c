@@ -31,7 +31,7 @@ struct slice plan_only_author(const struct plan *plan)
 	}
 	for (size_t i = 0; i < list.count; i++) {
 		const struct header_address *one = &list.items[i];
-		/* "Doe, Ann <ann@example.org>" reads as a word and an address. */
+		/* The parser splits "Doe, Ann <ann@example.org>" into a word and an address. */
 		if (one->kind != ADDRESS_MAILBOX || !one->host.len)
 			continue;
 		if (author.len)
@@ -51,7 +51,8 @@ static void note_failure(struct plan *plan, const struct error *err)
 static bool is_in_list(struct plan *plan, struct list_owner owner)
 {
 	const struct rule_list *list;
-	/* A store that hangs is not asked again for each recipient. */
+	/* After one failure the lists are not read again, or a store that hangs would delay every
+	 * recipient. */
 	if (plan->may_have_allowed_author)
 		return false;
 	struct error *err = rule_list_acquire(
@@ -85,7 +86,7 @@ static bool is_listed(struct plan *plan, const struct delivery_recipient *recipi
 	return false;
 }
 
-/* It needs no DMARC record. */
+/* Returns the author's alignment, which is known even without a DMARC record. */
 static enum auth_result alignment_of(const struct plan *plan)
 {
 	const struct auth_results *auth = plan->facts.auth;

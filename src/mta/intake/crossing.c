@@ -8,7 +8,8 @@
 #include "mta/rules/rule.h"
 #include "users/directory/tenants/tenants.h"
 
-/* On another server, the forwarder would have rewritten the sender, so both addresses count. */
+/* Checks the sender and the forwarder against the drop lists. Between separate servers, the
+ * forwarder would have rewritten the sender, so both addresses count. */
 static struct error *check_drop_lists(
 	struct plan *plan, struct addressee *one, struct slice forwarder, struct slice entered)
 {
@@ -49,8 +50,8 @@ static struct error *owns_authors(struct plan *plan, struct slice forwarder, boo
 	return NULL;
 }
 
-/* The client is one that no SPF record names, so only a signature that has survived the edit can
- * authenticate the author. */
+/* Authenticates the mail as if it came from a client that no SPF record names. Only a signature
+ * that has survived the edit can then authenticate the author. */
 static struct error *check_as_stranger(struct plan *plan)
 {
 	const struct inbound_mail mail = {.resolver = plan->service->rules->options.resolver,
@@ -105,7 +106,7 @@ struct error *plan_check_crossing(struct plan *plan, struct addressee *one)
 	if (!plan->service->rules || target->kind == TARGET_ERROR)
 		return NULL;
 
-	/* The mail of a user who has just been removed still has to leave. */
+	/* The user may have just been removed. The mail must still be sent. */
 	struct slice owner = mail->forwarder;
 	if (!owner.len && !ID_IS_NIL(mail->script_owner)) {
 		struct error *err = account_address(

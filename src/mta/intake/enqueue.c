@@ -27,8 +27,8 @@ struct acceptance {
 	size_t count;
 };
 
-/* A sender's retry has the same key if the mail has a Received id. Otherwise the key only joins our
- * own attempts. */
+/* A sender's retry has the same key if the mail has a Received id. Otherwise only this server's own
+ * attempts share the key. */
 struct slice idempotency_key_of(
 	struct op *op, const struct delivery_mail *mail, const struct delivery_recipient *recipient)
 {
@@ -40,7 +40,8 @@ struct slice idempotency_key_of(
 	return slice_of(key, IDEMPOTENCY_KEY_SIZE);
 }
 
-/* `reply` is an SMTP reply; one with a temporary code cannot be retried either. */
+/* Fails the target with the SMTP reply `reply`. The failure is permanent even if the reply has a
+ * temporary code. */
 static void fail(struct queue_target *target, struct slice reply)
 {
 	struct slice rest = slice_from(reply, 4), status;
@@ -86,7 +87,7 @@ static struct error *rewrite_sender(
 	return err && err->kind != ERR_INVALID ? err : NULL;
 }
 
-/* A forwarded mail names the address that it has passed, which shows a loop when it comes back. */
+/* Adds Delivered-To with the forwarding address, which reveals a loop if the mail comes back. */
 static struct error *prepare_forward(struct acceptance *a,
 	const struct delivery_recipient *recipient, struct queue_target *target)
 {
@@ -96,7 +97,8 @@ static struct error *prepare_forward(struct acceptance *a,
 	}
 	target->header = slice_from_cstr(arena_printf(
 		&a->op->arena, "Delivered-To: " SLICE_FMT "\r\n", SLICE_ARG(recipient->address)));
-	/* Where one tenant's alias leads to another's, the mail leaves in the name of the last. */
+	/* If one tenant's alias leads to another tenant's alias, the mail is sent in the name of
+	 * the last alias. */
 	bool has_crossed = false;
 	if (target->via.len)
 		TRY(tenants_differ(a->op, a->service->accounts, recipient->address, target->via,
@@ -104,7 +106,8 @@ static struct error *prepare_forward(struct acceptance *a,
 	return rewrite_sender(a, has_crossed ? target->via : recipient->address, target);
 }
 
-/* The mail of a user who has just been removed still has to leave. */
+/* Records the user who forwards the mail. That user may have just been removed, and the mail must
+ * still be sent. */
 static struct error *attribute(
 	struct acceptance *a, struct account_id user, struct queue_target *target)
 {
@@ -136,7 +139,8 @@ static struct error *assign_flow(
 	return NULL;
 }
 
-/* Records whose the target is now, because its domains may change hands while it is queued. */
+/* Records the target's present tenants, because a domain may change hands while the mail is
+ * queued. */
 static struct error *record_tenants(struct acceptance *a,
 	const struct delivery_recipient *recipient, struct queue_target *target)
 {
@@ -150,7 +154,7 @@ static struct error *record_tenants(struct acceptance *a,
 		&target->owner_tenant);
 }
 
-/* A rule's route comes first. */
+/* Applies the tenant's route, unless a rule has chosen a route. */
 static struct error *choose_tenants_route(struct acceptance *a, struct queue_target *target)
 {
 	struct tenant tenant;
@@ -163,8 +167,8 @@ static struct error *choose_tenants_route(struct acceptance *a, struct queue_tar
 }
 
 /* The inner server gets the sender unchanged. The route's name is stored, so that neither a
- * tenant's route nor a node without this one sends the mail elsewhere. A rule's route comes first.
- */
+ * tenant's route nor a node without this one sends the mail elsewhere. A route that a rule has
+ * chosen takes precedence. */
 static struct error *prepare_inbound(
 	struct acceptance *a, struct slice route, struct queue_target *target)
 {
@@ -245,7 +249,8 @@ static struct error *write_mail(struct acceptance *a, struct uuid *ret_id)
 	buf_reserve(&content, mail->received_by_us.len + mail->content.len);
 	buf_append(&content, mail->received_by_us);
 	buf_append(&content, mail->content);
-	/* The id in the Received field names the first queued mail, and leads to any other. */
+	/* The first queued mail gets the id in the Received field. Any further mail refers to that
+	 * id as its cause. */
 	bool is_first = uuid_is_nil(mail->cause);
 	struct queue_request request = {.id = is_first ? a->op->id : uuid_v7(),
 		.cause = mail->cause,
@@ -267,8 +272,8 @@ static struct error *write_mail(struct acceptance *a, struct uuid *ret_id)
 		a->op, a->service->accounts, mail->login, &request.envelope.login_tenant));
 	TRY(ownership_to_record(a->op, a->service->accounts, mail->sender_owner, mail->sender,
 		&request.envelope.sender_tenant));
-	/* A mail may be split. Its later parts get ids of their own, to which the first one leads.
-	 */
+	/* Rules may split a mail. The later parts get ids of their own, and the first part as their
+	 * cause. */
 	if (!uuid_is_nil(mail->queue_id) && !uuid_equal(mail->cause, mail->queue_id))
 		request.id = mail->cause = mail->queue_id;
 	else if (is_first)

@@ -10,7 +10,8 @@
 #include "mta/intake/own_mail.h"
 #include "mta/intake/plan.h"
 
-/* It survives the client's retry, unless nothing tells a retry from a second, equal mail. */
+/* Returns a name for the mail that stays the same when the client retries, unless a retry cannot be
+ * distinguished from a second, equal mail. */
 static struct slice name_of_mail(const struct plan *plan)
 {
 	struct arena *arena = &plan->op->arena;
@@ -42,7 +43,8 @@ static struct error *find_sent_folder(const struct plan *plan, struct mail_step 
 	return NULL;
 }
 
-/* The login decides whose account it is, because anybody can give a local sender. */
+/* Files a copy for the sender. The login selects the account, because any client can give a local
+ * envelope sender. */
 static struct error *file_for_sender(const struct plan *plan, struct slice path)
 {
 	struct op *op = plan->op;
@@ -81,7 +83,8 @@ static bool has_mailbox(const struct plan *plan, struct account_id account)
 	return false;
 }
 
-/* A user who keeps a copy replies when that is delivered. */
+/* Sends the out-of-office replies of users who forward without a copy. For a user who keeps a copy,
+ * the delivery of that copy sends the reply. */
 static void reply_for_forwarders(const struct plan *plan, const struct delivery_recipient *given)
 {
 	struct op *op = plan->op;

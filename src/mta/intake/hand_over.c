@@ -3,7 +3,8 @@
 #include "mta/intake/dsn_request.h"
 #include "mta/intake/enqueue.h"
 
-/* A client would wait too long for more members of groups, give up, and send the mail again. */
+/* Limits the group members that are delivered to directly. With more, the client would wait too
+ * long, give up, and send the mail again. */
 #define DIRECT_MEMBERS_MAX 100
 
 static bool needs_queue(
@@ -23,7 +24,8 @@ static bool needs_queue(
 	return members > DIRECT_MEMBERS_MAX;
 }
 
-/* The client does not wait for a takeover: the queue's attempt does that. */
+/* A direct delivery leaves a takeover to the queue's attempt, so that the client does not wait for
+ * it. */
 static void deliver_directly(struct op *op, const struct delivery_service *service,
 	struct delivery_mail *mail, struct addressee *addressee, bool needs_key)
 {
@@ -60,19 +62,21 @@ void hand_over(struct op *op, const struct delivery_service *service, struct del
 	bool may_queue = service->local_queue || (service->queue && (count > 1 || must_report));
 	struct addressee **failed = ARENA_ARRAY(&op->arena, struct addressee *, count);
 	size_t failed_count = 0;
-	/* If nobody gets the mail the client is told, which spares a bounce to a forged sender. */
+	/* If no recipient gets the mail, the reply refuses it, which avoids a bounce to a forged
+	 * sender. */
 	bool is_accepted = must_report;
 	for (size_t i = 0; i < count; i++) {
 		deliver_directly(op, service, mail, group[i], may_queue || mail->has_received_id);
 		const struct error *err = group[i]->outcome.err;
 		bool waits = service->local_queue && error_is_temporary(err);
 		is_accepted |= !err || waits;
-		/* Without sending there are no bounces, so permanent failures stay refused. */
+		/* With sending off there are no bounces, so permanent failures stay refused. */
 		if (err && (waits || service->queue))
 			failed[failed_count++] = group[i];
 	}
-	/* Without sending, no bounce can report a full mailbox, and a refusal would be wrong for
-	 * the recipients who have the mail. Mail from a repository stays there instead. */
+	/* With sending off, no bounce can report a full mailbox, and a refusal would be wrong for
+	 * the recipients who have the mail. Mail from a repository stays in the repository
+	 * instead. */
 	const bool overfills = is_accepted && !service->queue && uuid_is_nil(mail->stored_id);
 	for (size_t i = 0; overfills && i < count; i++) {
 		if (!group[i]->outcome.err || group[i]->outcome.err->kind != ERR_LIMIT)

@@ -17,7 +17,8 @@ static bool is_named(const struct header_field *field, const char *name)
 	return slice_equal_nocase(field->name, slice_from_cstr(name));
 }
 
-/* Writes the list `first` with the addresses of the fields of that name in `rest`. */
+/* Writes the address field `first`, extended by the addresses of all fields of the same name in
+ * `rest`. */
 static void put_joined(struct buf *out, const struct header_field *first, struct slice rest)
 {
 	struct header_field field;
@@ -96,7 +97,7 @@ struct slice header_repair(struct arena *arena, struct slice content)
 		while (i < ARRAY_SIZE(single_fields) && !is_named(&field, single_fields[i].name))
 			i++;
 		const bool is_single = i < ARRAY_SIZE(single_fields);
-		/* An empty field gives way to a later one of its name. */
+		/* An empty field is dropped if a later field has the same name. */
 		if (is_single && (is_seen[i] || (!slice_trim(field.value).len &&
 							header_find(rest, field.name,
 								&(struct header_field){0}))))

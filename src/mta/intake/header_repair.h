@@ -1,7 +1,7 @@
 #pragma once
 
 /* Repairs a submitted header that large providers would refuse, or that an inner server would
- * rewrite. Pure. */
+ * rewrite. It does no I/O. */
 
 #include "base/arena.h"
 

@@ -47,7 +47,8 @@ struct error *inner_server_needs_field(
 	struct header_field field;
 	const bool is_trusted = mail->flags & QUEUE_MAY_SIGN;
 	*ret_needs = false;
-	/* A trusted network could have any mail signed directly. */
+	/* Mail from a trusted network needs no field, because that network could have any mail
+	 * signed directly. */
 	if (is_trusted && ID_IS_NIL(mail->submitter))
 		return NULL;
 

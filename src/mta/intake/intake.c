@@ -1,5 +1,9 @@
-/* Carries out the plan for a mail. Nothing happens for a reply that will be a deferral, and what a
- * rule wants kept is stored before anything is delivered. */
+/* Carries out the plan for a complete mail. plan.c splits the recipients into addressees, one for
+ * each final target, and asks the filters and rules for a decision on each. This file then stores
+ * the mail in repositories, hands it over for delivery, and gives every addressee an outcome, from
+ * which reply.c derives the client's replies. An addressee is open until it has an outcome. A
+ * temporary failure defers all open addressees of the same reply, because the client will send the
+ * mail again for all of them. The comment on process() explains the order of the steps. */
 
 #include "mta/intake/intake.h"
 
@@ -16,9 +20,10 @@
 
 struct processing {
 	struct plan plan;
-	/* By reply. Within one: copies first, then those that get the same message together. */
+	/* The addressees, sorted by reply. Within a reply the copies come first, and addressees
+	 * that get the same message are adjacent. */
 	struct addressee **sorted;
-	size_t *starts; /* of each reply in `sorted`, and the end of the last */
+	size_t *starts; /* the index in `sorted` of each reply, and the end of the last */
 	/* The last edited form of the mail; consecutive recipients usually share it. */
 	struct op memory;
 	const struct edits *edits;
@@ -84,8 +89,8 @@ static void sort_by_reply(struct processing *p, size_t reply_count)
 
 /* ---- Deferring ---- */
 
-/* The client will send the mail again for everyone who shares this addressee's reply, so nothing
- * more is done for them. */
+/* Defers all open addressees that share the reply of `cause`. The client will send the mail again
+ * for them, so nothing more is done now. */
 static void defer_reply(
 	struct processing *p, const struct addressee *cause, struct error *err, struct slice reply)
 {
@@ -120,7 +125,8 @@ static struct rule_storing storing_of(const struct addressee *addressee, bool is
 	return is_there ? (struct rule_storing){0} : decision->stored_copy;
 }
 
-/* Stores the mail once for all addressees from `first` on that have its repository and reason. */
+/* Stores the mail once for all open addressees from index `first` on that have the same repository
+ * and reason as the first. */
 static void keep_group(struct processing *p, size_t first, bool is_extra, bool *is_done)
 {
 	struct plan *plan = &p->plan;
@@ -153,7 +159,9 @@ static void keep_group(struct processing *p, size_t first, bool is_extra, bool *
 	}
 }
 
-/* `is_extra`: the copies that are kept in addition to whatever else happens. */
+/* Stores the mail in the repositories that the decisions name. With `is_extra`, it stores the
+ * additional copies (`stored_copy`), and the addressees stay open. Otherwise it stores the mail in
+ * place of a delivery (`stored`), which is the addressees' outcome. */
 static void keep_all(struct processing *p, bool is_extra)
 {
 	struct plan *plan = &p->plan;
@@ -166,7 +174,7 @@ static void keep_all(struct processing *p, bool is_extra)
 
 /* ---- Legal holds ---- */
 
-/* `done` has the users who were dealt with. */
+/* `done` has the accounts that have been handled already. */
 static struct error *keep_for_forwarders(
 	struct plan *plan, const struct delivery_recipient *recipient, struct hash_map *done)
 {
@@ -238,7 +246,8 @@ static struct error *edited_mail(
 	return NULL;
 }
 
-/* The addressees get the same message. For those that a rule rejects, that is a bounce. */
+/* Delivers one message to all addressees of `group`. If a rule has rejected them, they are
+ * bounced. */
 static void deliver_group(
 	struct processing *p, struct addressee *const *group, size_t count, bool must_report)
 {
@@ -265,7 +274,8 @@ static void deliver_group(
 	variant.is_rule_priority = group[0]->decision.has_priority;
 	if (group[0]->decision.has_priority)
 		variant.priority = group[0]->decision.priority;
-	/* Otherwise a script's spamtest would bring the verdict back. */
+	/* For an allowed author, reset the spam level, or a script's spamtest would restore the
+	 * verdict. */
 	if (group[0]->allows_author)
 		variant.spam_level = MIN_OF(variant.spam_level, 1);
 	if (group[0]->sender.ptr && !is_rejected(group[0])) {
@@ -302,8 +312,8 @@ static bool is_redundant(struct processing *p, const struct addressee *copy)
 	return false;
 }
 
-/* A copy that fails defers the mail, because nobody else would learn of the failure. Only a
- * forwarding loop, which is refused, does not. */
+/* A failed copy defers the mail, because the failure is not reported to anyone else. The exception
+ * is a forwarding loop, which is refused and logged. */
 static void deliver_copy(struct processing *p, struct addressee *copy)
 {
 	struct op *op = p->plan.op;
@@ -320,7 +330,7 @@ static void deliver_copy(struct processing *p, struct addressee *copy)
 			FIELD_SLICE("reply", copy->outcome.reply));
 }
 
-/* Can one reply be right for all of them, whether the delivery succeeds or fails? */
+/* Can one reply be right for all these addressees, whether the delivery succeeds or fails? */
 static bool are_alike(struct addressee *const *all, size_t count)
 {
 	const struct addressee *first = NULL;
@@ -337,7 +347,7 @@ static bool are_alike(struct addressee *const *all, size_t count)
 }
 
 /* If the recipients of one reply are treated differently, the reply accepts the mail and every
- * failure is bounced. Without sending there are no bounces, so the reply tells of the failure. */
+ * failure is bounced. With sending off there are no bounces, so the reply reports the failure. */
 static void deliver_recipients(struct processing *p, struct addressee *const *all, size_t total)
 {
 	struct op *op = p->plan.op;
@@ -375,7 +385,8 @@ static void deliver_reply(struct processing *p, struct addressee *const *all, si
 
 /* ---- The whole mail ---- */
 
-/* The only exit. An addressee without an outcome is a bug, and the client keeps the mail. */
+/* Returns the final outcome; every addressee passes through here. A missing outcome is a bug, and
+ * is turned into a refusal, so that the client keeps the mail. */
 static struct intake_outcome conclude(struct plan *plan, struct addressee *addressee)
 {
 	struct intake_outcome *outcome = &addressee->outcome;
@@ -419,8 +430,9 @@ static bool are_all_deferred(const struct intake_reply *replies, size_t count)
 	return true;
 }
 
-/* The event `sent` is committed before the mail, so that no crash can lose it. Returns whether it
- * has been. A webhook must not stop mail, so after a failure the mail goes first. */
+/* Commits the event `sent` before the mail, so that no crash can lose the event, and returns
+ * whether it was committed. A webhook must not stop mail, so after a failure the mail is delivered
+ * first. */
 static bool record_sent_ahead(const struct plan *plan)
 {
 	const struct intake_request *request = plan->request;
@@ -443,6 +455,23 @@ static void record_sent_afterwards(const struct plan *plan)
 			FIELD_ERROR(op, err));
 }
 
+/* Decides and carries out what happens to a mail. A delivery cannot be taken back, so the other
+ * steps that can defer the mail come before it:
+ *
+ * 1. plan_make() asks the filters and rules about every addressee, and stores no mail.
+ * 2. A rule's deferral defers all addressees of its reply, which the later steps then skip.
+ * 3. Copies are stored for the legal holds of users who forward the mail, and of a bounce of
+ *    forwarded mail. A failure defers the reply, here and in the next step.
+ * 4. keep_all() stores the mail in repositories, in two calls. The first stores the additional
+ *    copies, and leaves the addressees open. The second stores the mail in place of a delivery,
+ *    which gives addressees their outcome, so after it they would get no additional copy.
+ * 5. The event `sent` is committed, so that no crash after a delivery can lose it.
+ * 6. The addressees of each reply are delivered or queued. Copies go first, so that a failed copy
+ *    can still defer the mail before a recipient has it.
+ * 7. The outcomes are logged, and become the replies.
+ *
+ * The remaining steps depend on the replies, and cannot change them: the event `sent` if step 5
+ * failed, notices and other follow-ups, and refunds to the daily limits and the rate counters. */
 static struct intake_result process(
 	struct op *op, const struct delivery_service *service, const struct intake_request *request)
 {
@@ -503,8 +532,9 @@ struct intake_result intake(
 	struct op *op, const struct delivery_service *service, const struct intake_request *request)
 {
 	AUTO_MAIL_GUARD(guard);
-	/* Without any backup, the queue and the repositories are no safer than a mailbox. Mail that
-	 * the server makes must still reach the operator. */
+	/* Known damage that affects all accounts defers the mail: without any backup, the queue and
+	 * the repositories are no safer than a mailbox. Mail that the server makes must still reach
+	 * the operator. */
 	struct error *err = request->rules ? known_damage_admit(op, DAMAGE_ALL_ACCOUNTS) : NULL;
 	if (!err)
 		err = mail_guard_enter(op, request->mail->sender, request->mail->content, &guard);

@@ -10,11 +10,11 @@ struct intake_request {
 	struct delivery_mail *mail;                  /* filters may change it */
 	const struct delivery_recipient *recipients; /* resolved */
 	size_t recipient_count;
-	bool has_own_replies; /* each recipient gets one, as in LMTP */
+	bool has_own_replies; /* each recipient gets its own reply, as in LMTP */
 	bool must_report;     /* no client waits for a reply, so every failure is bounced */
 
-	/* For the spam and virus filters and the data stage. */
-	struct rules *rules; /* NULL: they are skipped */
+	/* The rules for the spam and virus filters and for the data stage. */
+	struct rules *rules; /* NULL: filters and rules are skipped */
 	struct rule_client client;
 	const struct auth_results *auth; /* NULL: not checked yet */
 	struct slice signed_content;     /* as received, for DKIM; empty: mail->content */
@@ -24,7 +24,7 @@ struct intake_request {
 enum outcome_kind {
 	OUTCOME_NONE,      /* only while the mail is being processed */
 	OUTCOME_STORED,    /* in a mailbox, in the folders `name` */
-	OUTCOME_QUEUED,    /* it will be delivered, or reported to the sender */
+	OUTCOME_QUEUED,    /* the queue will deliver or bounce the mail */
 	OUTCOME_KEPT,      /* in the repository `name` */
 	OUTCOME_DISCARDED, /* by the rule, filter or script `name` */
 	OUTCOME_REFUSED,   /* the client remains responsible */
@@ -36,14 +36,15 @@ struct intake_outcome {
 	size_t given; /* the index of the recipient in the request */
 	bool is_copy; /* a rule or a filter added it, and the sender must not learn of it */
 	struct slice name;
-	struct error *err;    /* a refusal has this, */
-	struct slice reply;   /* or else this SMTP reply */
+	struct error *err;    /* the cause of a refusal, unless `reply` is set */
+	struct slice reply;   /* the SMTP reply of a refusal without `err` */
 	struct uuid queue_id; /* nil for mail that a script has redirected */
 	bool is_direct;       /* the account has processed the mail during this call */
-	bool is_retry;        /* it had the mail from an earlier attempt */
+	bool is_retry;        /* the account had the mail from an earlier attempt */
 };
 
-/* What the client is told. Without `err` and `refusal`, the server is responsible for the mail. */
+/* The reply to the client. If `err` and `refusal` are both unset, the server has accepted
+ * responsibility for the mail. */
 struct intake_reply {
 	struct error *err;
 	struct slice about;   /* the recipient that `err` is about, if any */
@@ -69,12 +70,13 @@ static inline bool intake_is_accepted(const struct intake_reply *reply)
 	return !reply->err && !reply->refusal.len;
 }
 
-/* For mail that the server itself sends, with `must_report`. A deferral is an error too, because
- * nothing has been stored. */
+/* Takes in mail that the server itself sends; the request has `must_report`. A deferral is returned
+ * as an error too, because nothing has been stored. */
 MUST_CHECK struct error *intake_own(struct op *op, const struct delivery_service *service,
 	const struct intake_request *request);
 
-/* The index of the first recipient that equals this one. Only that has outcomes. */
+/* Returns the index of the first recipient that equals recipient `index`. Only the first has
+ * outcomes. */
 size_t intake_first_mention(const struct intake_request *request, size_t index);
 
 /* Resolves a recipient of mail that the server itself sends. An address that does not exist gets a

@@ -4,7 +4,7 @@
 #include "users/directory/tenants/tenants.h"
 #include "mta/envelope/ownership.h"
 
-/* Of a group or a forward, only the target that was held back is kept. */
+/* For a group or a forward, the repository records only the target that was held back. */
 static struct repository_recipient kept_form(const struct delivery_recipient *recipient)
 {
 	struct repository_recipient kept = {.address = recipient->address,

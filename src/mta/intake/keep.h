@@ -5,7 +5,7 @@
 #include "mta/local/deliver.h"
 #include "mta/rules/rules.h"
 
-/* NULL: the mail is durable. A partial recipient must have one target. */
+/* The mail is durable when this returns NULL. A partial recipient must have one target. */
 MUST_CHECK struct error *keep_in_repository(struct op *op, struct mail_store *store,
 	struct accounts *accounts, struct rule_storing where, const struct rule_client *client,
 	const struct delivery_mail *mail, const struct delivery_recipient *recipients,

@@ -12,8 +12,8 @@
 #include "users/directory/addresses/srs.h"
 #include "users/directory/tenants/tenants.h"
 
-/* Its value is a hash, and then "user ACCOUNT", or "alias TENANT ADDRESS", or "copy" if the user
- * has kept the mail anyway. */
+/* The value of this field is a hash, followed by "user ACCOUNT", or "alias TENANT ADDRESS", or
+ * "copy" if the user has kept the mail anyway. */
 #define FORWARDER_FIELD "X-Holdfast-Forwarder: "
 
 static const char *describe_forwarder(
@@ -75,7 +75,8 @@ struct late_bounce late_bounce_read(struct slice content)
 	return bounce;
 }
 
-/* No script runs, because it would redirect the bounce to the same target. */
+/* Stores the bounce without running the user's script, which would redirect it to the same
+ * target. */
 static struct error *keep_in_inbox(const struct plan *plan, struct account_id account)
 {
 	struct op *op = plan->op;
@@ -98,8 +99,8 @@ static struct error *keep_in_inbox(const struct plan *plan, struct account_id ac
 		&(struct append_result){0});
 }
 
-/* The bounce is stored like a forward that the queue has given up. So a release gives it to the
- * present targets of `address`, unless that has passed to another user or tenant. */
+/* Stores the bounce like a forward that the queue has given up. A release therefore delivers it to
+ * the present targets of `address`, unless the address has passed to another user or tenant. */
 static struct error *keep_in_forwards(const struct plan *plan, struct slice address)
 {
 	struct delivery_mail mail = *plan->request->mail;
@@ -114,7 +115,8 @@ static struct error *keep_in_forwards(const struct plan *plan, struct slice addr
 		&plan->facts.client, &mail, &recipient, 1);
 }
 
-/* The bounce's owner is unknown or gone. An address without a domain is no tenant's. */
+/* Keeps a bounce whose owner is unknown or removed. An address without a domain belongs to no
+ * tenant. */
 static struct error *keep_for_operator(const struct plan *plan)
 {
 	return keep_in_forwards(plan, SLICE("postmaster"));

@@ -6,13 +6,14 @@
 
 #include "mta/intake/plan.h"
 
-/* Appends that field to the header of a target that has an SRS sender. */
+/* Appends the signed field that names the forwarder to the header of a target with an SRS
+ * sender. */
 MUST_CHECK struct error *late_bounce_prepare(
 	struct op *op, struct accounts *accounts, bool has_copy, struct queue_target *target);
 
 /* What a bounce says about the mail that it returns. None of it is verified. */
 struct late_bounce {
-	bool is_failure;         /* it does not only report a delay or a delivery */
+	bool is_failure;         /* the bounce reports more than a delay or a delivery */
 	bool is_of_forward;      /* the returned header has Delivered-To */
 	struct slice hash, text; /* the two parts of the signed field; empty without one */
 };

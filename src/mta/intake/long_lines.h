@@ -1,7 +1,7 @@
 #pragma once
 
 /* Repairs lines that are too long for SMTP (RFC 5321 4.5.3.1.6). A later server would refuse them,
- * or break them and with them our signature. Pure. */
+ * or break them and with them our signature. This module does no I/O. */
 
 #include "base/arena.h"
 

@@ -5,8 +5,8 @@
 
 #include "base/suspects.h"
 
-/* ERR_UNAVAILABLE: the mail has crashed this node too often. Within another mail's guard on the
- * same thread it does nothing, so a crash counts against the mail that began the work. */
+/* ERR_UNAVAILABLE: the mail has crashed this node too often. Inside another mail's guard on the
+ * same thread, the call does nothing, so a crash counts against the mail that began the work. */
 MUST_CHECK struct error *mail_guard_enter(
 	struct op *op, struct slice sender, struct slice content, struct suspect_guard *guard);
 void mail_guard_leave(struct suspect_guard *guard);

@@ -54,7 +54,7 @@ static struct error *add_to_queue(struct op *op, const struct delivery_service *
 			.forwarder_has_copy = outgoing->forwarder.len && outgoing->memory_key.len};
 		TRY(resolve(op, service, outgoing, &recipients[i]));
 	}
-	/* The second half of the claim is for the write, and for clocks that differ. */
+	/* The second half of the claim's time is reserved for the write and for clock skew. */
 	if (clock_realtime_us() > uuid_made_at_us(entry->queue_id) + OUTBOX_CLAIM_US / 2)
 		return op_fail(op, ERR_TIMEOUT, "the claim on the outbox entry is about to end");
 	const struct intake_request request = {.mail = &mail,
@@ -92,7 +92,8 @@ struct earlier_claim {
 	bool is_in_queue;
 };
 
-/* The history is written before the rows are deleted, so it is read again after them. */
+/* The queue writes a mail's history before it deletes the rows, so the history is read again after
+ * the rows. */
 static struct error *find_earlier(struct op *op, struct queue *queue,
 	const struct outbox_entry *entry, struct earlier_claim *ret)
 {
@@ -123,8 +124,8 @@ static bool has_final_result(const struct queue_history *history, struct slice a
 }
 
 /* Rows in the queue and deferred attempts prove nothing: the node whose addition failed may still
- * discard the mail, and may have added only a part of it. Only a final result for everybody does.
- */
+ * discard the mail, and may have added only a part of it. The mail is finished only if every
+ * recipient has a final result. */
 static struct error *check_finished(struct op *op, const struct delivery_service *service,
 	struct account_id account, const struct outgoing *outgoing,
 	const struct queue_history *history, bool *ret_is_finished)

@@ -1,6 +1,6 @@
 #pragma once
 
-/* The way from an account's outbox into the queue. */
+/* Moves mail from an account's outbox into the queue. */
 
 #include "mta/local/outgoing.h"
 

@@ -42,7 +42,7 @@ static struct slice header_of(struct slice message)
 	return slice_range(message, 0, header_length(message));
 }
 
-/* The whole fields that fit into the maximum. */
+/* Returns as many whole fields as fit into outbound.max_returned_size. */
 static struct slice returned_header(struct slice header)
 {
 	struct slice rest = header;
@@ -75,8 +75,8 @@ static bool is_suspect(unsigned flags)
 	return flags & QUEUE_IS_JUNK || !mail_may_be_answered(flags);
 }
 
-/* An operator must hear of held mail even if a program wrote it. A notice that stays here starts no
- * loop, and one that a script sends on keeps its empty sender. */
+/* The operator must be notified of held mail even if a program wrote that mail. A notice to a local
+ * mailbox starts no loop, and a notice that a script redirects keeps its null sender. */
 static bool may_report_automatic(
 	struct op *op, const struct notifier *notifier, const struct rule_notice *notice)
 {
@@ -92,8 +92,8 @@ static bool may_report_automatic(
 	return true;
 }
 
-/* Why the notice must not go out (RFC 3834 2, RFC 5436 2.7); NULL if it may. Each notice is marked
- * as automatic, so none leads to another. */
+/* Returns why the notice must not be sent (RFC 3834 2, RFC 5436 2.7), or NULL. Every notice is
+ * marked as automatic, so no notice causes another. */
 static const char *find_obstacle(struct op *op, const struct notifier *notifier,
 	const struct rule_notice *notice, unsigned flags, struct slice parameters)
 {
@@ -192,8 +192,8 @@ static struct error *send_notice(struct op *op, const struct notifier *notifier,
 	else
 		put_parts(&out, notifier, &notice, flags, id);
 	bool is_ascii = slice_is_ascii(from) && slice_is_ascii(notice.to);
-	/* It may quote the mail, so it must not pass a Sieve redirect that would withhold the mail.
-	 */
+	/* The notice may quote the mail, so it is marked as junk too. A Sieve redirect that would
+	 * withhold the mail then withholds the notice. */
 	bool is_junk = notice.is_for_recipient && is_suspect(flags);
 	struct delivery_mail mail = {.content = buf_as_slice(&out),
 		.flags = QUEUE_MAY_SIGN | (is_ascii ? 0 : QUEUE_IS_UTF8) |
@@ -205,7 +205,8 @@ static struct error *send_notice(struct op *op, const struct notifier *notifier,
 	return intake_own(op, notifier->service, &request);
 }
 
-/* The sender gets one notice from a rule, so that many recipients do not multiply a mail. */
+/* Names a notice. The sender gets one notice from each rule, so that a mail with many recipients
+ * does not cause many notices. */
 static struct slice name_of(
 	struct arena *arena, const struct notifier *notifier, const struct rule_notice *notice)
 {

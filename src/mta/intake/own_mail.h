@@ -1,13 +1,14 @@
 #pragma once
 
-/* What reports and the notices of rules share, and the sending of those notices. */
+/* Sends the notices of rules, and has the code that they share with delivery reports. */
 
 #include "base/buf.h"
 #include "mta/local/deliver.h"
 #include "mta/rules/rules.h"
 
-/* The server's mail comes from one of our domains, so that it is signed and passes DMARC: that of
- * the recipient, else of the sender, else of the server's name, else the first. */
+/* Chooses one of our domains for mail from the server, so that the mail is signed and passes DMARC.
+ * The order of preference is the domain of the recipient, of the sender, of the server's name, and
+ * then the first domain. */
 MUST_CHECK struct error *own_mail_domain(struct op *op, const struct delivery_service *service,
 	struct slice recipient, struct slice sender, struct slice *ret_domain);
 
@@ -20,13 +21,13 @@ struct notifier {
 	const struct delivery_service *service;
 	struct slice sender, received_by_us, content;
 	struct uuid id;
-	struct slice name;     /* the same when the work is repeated */
-	bool is_about_results; /* which differ among the recipients, so the sender hears of each */
+	struct slice name;     /* stays the same when the work is repeated */
+	bool is_about_results; /* results differ by recipient, so the sender gets each notice */
 	struct slice *sent;
 	size_t sent_count;
 };
 
-/* Sends those of one recipient's notices that have not gone out for another. `flags` are the
- * mail's, and `parameters` those of RCPT. A failure is logged, and stops no mail. */
+/* Sends one recipient's notices, except those already sent for another recipient. `flags` are the
+ * mail's, and `parameters` are those of RCPT. A failure is logged, and stops no mail. */
 void notifier_send(struct op *op, struct notifier *notifier, const struct rule_decision *decision,
 	unsigned flags, struct slice parameters);

@@ -23,7 +23,8 @@ static void add(struct plan *plan, const struct addressee *addressee)
 	*ARENA_PUSH(&plan->op->arena, plan->addressees, plan->count) = *addressee;
 }
 
-/* The address comes from the administrator, so a fault in it is never the sender's. */
+/* Resolves an address from a rule or a filter. The administrator has configured it, so an error is
+ * never the sender's fault. */
 static struct error *resolve(
 	struct plan *plan, struct slice address, struct delivery_recipient *ret_recipient)
 {
@@ -41,7 +42,8 @@ static struct error *resolve(
 	return NULL;
 }
 
-/* The members of a group often have the same copy or redirect. */
+/* Has the addressee been added already? The members of a group often have the same copy or
+ * redirect. */
 static bool is_added(const struct plan *plan, const struct addressee *wanted)
 {
 	for (size_t i = plan->count;
@@ -56,7 +58,7 @@ static bool is_added(const struct plan *plan, const struct addressee *wanted)
 	return false;
 }
 
-/* The new targets stand behind the original recipient, like those of a forward, so they get sender
+/* The new targets belong to the original recipient, like those of a forward, so they get sender
  * rewriting and loop detection. The sender must not learn of a copy from a bounce. */
 static struct error *add_others(struct plan *plan, const struct addressee *original,
 	const struct rule_addresses *addresses, bool is_copy)
@@ -70,8 +72,8 @@ static struct error *add_others(struct plan *plan, const struct addressee *origi
 		other.decision.verdict = VERDICT_REDIRECT;
 		other.decision.stored = other.decision.stored_copy = (struct rule_storing){0};
 		other.decision.fired = NULL;
-		/* A null sender stays, because it is what ends a loop of reports. The reports that
-		 * the client has asked for are not the new sender's. */
+		/* A null sender is not replaced, because it ends loops of reports. The DSN
+		 * parameters are dropped, because the new sender has not asked for reports. */
 		if (addresses->sender.ptr && plan->facts.sender.len) {
 			other.sender = addresses->sender;
 			other.recipient.parameters = SLICE_NONE;
@@ -120,7 +122,7 @@ static void decide(struct plan *plan, struct addressee addressee)
 	recipient->route = decision->route;
 	recipient->flags = decision->flags;
 	add(plan, &addressee);
-	/* What is redirected is not delivered to this target. */
+	/* A redirect replaces the delivery to the original target. */
 	if (decision->verdict == VERDICT_REDIRECT) {
 		plan->addressees[index].decision.verdict = VERDICT_DISCARD;
 		plan->addressees[index].is_replaced = true;
@@ -132,7 +134,7 @@ static void decide(struct plan *plan, struct addressee addressee)
 		defer(plan, &plan->addressees[index], err);
 }
 
-/* Changes the mail as the filters ask. */
+/* Runs the spam and virus filters, and changes the mail as they ask. */
 static struct scan_verdict scan(struct plan *plan)
 {
 	struct op *op = plan->op;
@@ -182,7 +184,8 @@ static struct scan_verdict scan(struct plan *plan)
 	return verdict;
 }
 
-/* VERDICT_ACCEPT leaves the recipient to the rules. `address` is empty for one that was added. */
+/* Turns the filters' verdict into a decision. VERDICT_ACCEPT leaves the recipient to the rules.
+ * `address` is empty for a recipient that a filter has added. */
 static struct rule_decision decision_of(const struct scan_verdict *verdict, struct slice address)
 {
 	if (verdict->action == SCAN_REFUSE)
@@ -249,8 +252,9 @@ static const struct addressee *mark_replaced(struct plan *plan, const struct sca
 	return first;
 }
 
-/* If a filter has removed recipients, those that it adds take their place, and the sender hears of
- * a failure. Otherwise they are copies, which share the reply of the last recipient. */
+/* If a filter has removed recipients, the added recipients replace them, and a failure is reported
+ * to the sender. Otherwise the added recipients are copies, which share the reply of the last
+ * recipient. */
 static void add_from_filters(struct plan *plan, const struct scan_verdict *verdict)
 {
 	if (!verdict->added_count || verdict->action >= SCAN_DISCARD || !plan->count)

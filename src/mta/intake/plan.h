@@ -12,13 +12,13 @@
 struct addressee {
 	struct delivery_recipient recipient; /* with one target */
 	struct rule_decision decision;
-	struct slice sender; /* a rule's envelope sender; a NULL pointer: the mail's */
-	bool is_replaced;    /* it is discarded because other addressees get the mail instead */
+	struct slice sender; /* set by a rule; a NULL pointer: the mail's sender */
+	bool is_replaced;    /* discarded, because other addressees get the mail instead */
 	struct intake_outcome outcome;
-	struct uuid message; /* in its account, if it was stored directly */
-	bool is_charged;     /* to the user who forwards it */
+	struct uuid message; /* the message's id, if it was stored directly */
+	bool is_charged;     /* counted against the limit of the user who forwards */
 	bool is_over_limit;  /* this mailbox gets the mail in place of its forward */
-	bool allows_author;  /* so the spam verdict does not apply */
+	bool allows_author;  /* the author is allowed, so the spam verdict does not apply */
 };
 
 struct inbound_verdict;
@@ -31,21 +31,22 @@ struct plan {
 	struct rule_run *run;
 	struct addressee *addressees;
 	size_t count;
-	bool is_charged; /* to the daily limit of the user who sends it */
+	bool is_charged; /* the mail counts against its submitter's daily limit */
 	struct tenant_charge tenant_charge;
 	struct slice spam_reasons;
-	struct error *fault;       /* it turns the mail away for every recipient */
-	bool is_stopped_by_filter; /* a spam or virus filter wants it refused or discarded */
-	struct slice author; /* of scanned mail: its only From address, normalised; may be empty */
-	bool has_allowed_author;      /* it is authenticated, and on a list of some recipient */
-	bool may_have_allowed_author; /* a list or the DNS has failed */
-	const struct inbound_verdict *as_stranger; /* crossing.c; NULL: not checked yet */
+	struct error *fault;       /* a failure that affects every recipient */
+	bool is_stopped_by_filter; /* a spam or virus filter refuses or discards the mail */
+	struct slice author;     /* a scanned mail's only From address, normalised; may be empty */
+	bool has_allowed_author; /* the author is authenticated and on an allow list */
+	bool may_have_allowed_author;              /* reading a list or the DNS has failed */
+	const struct inbound_verdict *as_stranger; /* for crossing.c; NULL: not checked yet */
 };
 
 /* The caller ends plan->run. An addressee whose rules fail is deferred. */
 void plan_make(struct plan *plan);
 
-/* protect.c. plan_charge returns an SMTP reply that defers the mail, or nothing. */
+/* protect.c: charges the mail to the daily limits. Returns an SMTP reply that defers the mail, or
+ * an empty slice. */
 struct slice plan_charge(struct plan *plan);
 void plan_refund(const struct plan *plan);
 void plan_protect(struct plan *plan);
@@ -58,7 +59,8 @@ MUST_CHECK struct error *plan_has_copy(
  * into another tenant that would not take this mail from outside. */
 MUST_CHECK struct error *plan_check_crossing(struct plan *plan, struct addressee *one);
 
-/* allowed.c. The first sets the plan's fields about the author, and may set facts.auth. */
+/* allowed.c: plan_find_allowed_author() sets the plan's fields about the author, and may set
+ * facts.auth. */
 void plan_find_allowed_author(struct plan *plan);
 
 /* Returns the normalised From address, or nothing if there is not exactly one. */

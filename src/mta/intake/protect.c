@@ -18,7 +18,8 @@ METRIC_COUNTER(withheld, "forwards_withheld_total",
 
 #define TEMPORARY_FAILURE SLICE("451 4.3.0 Temporary failure, try again later")
 
-/* Unlike a login's limit, that of its tenant counts what the recipients expand to. */
+/* Charges the login's tenant. Unlike a login's limit, a tenant's limit counts the targets that the
+ * recipients expand to. */
 static struct error *charge_tenant(struct plan *plan, struct slice *ret_refusal)
 {
 	const struct intake_request *request = plan->request;
@@ -37,7 +38,8 @@ static struct error *charge_tenant(struct plan *plan, struct slice *ret_refusal)
 		plan->op, plan->service->sent, tenant, outside, &plan->tenant_charge, ret_refusal);
 }
 
-/* It comes before the mail is queued, so that the mail which sets the brake is held too. */
+/* Counts the submission before the mail is queued, so that the mail which sets the brake is held
+ * too. */
 static void count_for_brake(const struct plan *plan)
 {
 	const struct intake_request *request = plan->request;
@@ -79,7 +81,7 @@ void plan_refund(const struct plan *plan)
 			SENT_OWN, plan->request->recipient_count);
 }
 
-/* The addressee of the same recipient that has this account; NULL if there is none. */
+/* Returns the addressee for the forwarding user's own mailbox under the same recipient, or NULL. */
 static struct addressee *find_mailbox(struct plan *plan, const struct addressee *forward)
 {
 	for (struct addressee *one = plan->addressees; one < plan->addressees + plan->count; one++)
@@ -128,8 +130,9 @@ static struct addressee *keep_in_mailbox(
 	return forward;
 }
 
-/* No setting lets an inner server have junk or forged mail, because what it sends back is trusted.
- * The forged mail of a trusted client has returned from there: see inner_server.h. */
+/* Junk and forged mail never goes to an inner server, whatever the settings, because mail that
+ * returns from there is trusted. Forged mail from a trusted client is such returned mail: see
+ * inner_server.h. */
 static bool is_withheld(struct plan *plan, const struct addressee *one, unsigned flags)
 {
 	const struct delivery_target *target = one->recipient.targets;
@@ -166,10 +169,10 @@ static void withhold_forward(struct plan *plan, struct addressee *one)
 	one->decision.stored = (struct rule_storing){SLICE(REPOSITORY_QUARANTINE), reason};
 }
 
-/* The check at RCPT sees no single user behind an address with several targets. The other targets
- * get the mail, so it cannot be refused, and a bounce would show who is in the group. A script's
- * redirect has passed no RCPT. If it has one target, it is refused, so that the script's owner
- * keeps the mail. */
+/* Applies the drop lists that RCPT could not check, because the address has several targets. The
+ * other targets get the mail, so the mail cannot be refused, and a bounce would show who is in the
+ * group. A script's redirect has passed no RCPT. A redirect with one target is refused, so that the
+ * script's owner keeps the mail. */
 static void apply_drop_lists(struct plan *plan, struct addressee *one)
 {
 	const struct rule_recipient recipient = {one->recipient.address, one->recipient.targets};
@@ -196,7 +199,8 @@ static void apply_drop_lists(struct plan *plan, struct addressee *one)
 }
 
 /* A bounce of mail that a user has forwarded would go to the target that has just refused that
- * mail, and end there. It is recognised by the Delivered-To field in the header that it returns. */
+ * mail, and be lost. So the bounce stays in the user's mailbox. It is recognised by the
+ * Delivered-To field in the returned header. */
 static void keep_bounce_of_forward(struct plan *plan, struct addressee *one)
 {
 	const struct delivery_mail *mail = plan->request->mail;
@@ -222,7 +226,8 @@ struct error *plan_has_copy(const struct plan *plan, struct account_id account, 
 	return NULL;
 }
 
-/* After an error the copy counts as missing, which at worst stores a refused forward twice. */
+/* Predicts whether the forwarding user also gets a copy. After an error the copy counts as missing,
+ * which at worst stores a refused forward twice. */
 static void predict_copy(struct plan *plan, struct addressee *one)
 {
 	const struct delivery_target *target = one->recipient.targets;

@@ -17,7 +17,7 @@ static void describe_refusal(const struct addressee *one, struct mail_event *eve
 		err ? error_is_temporary(err) : slice_starts_with(one->outcome.reply, SLICE("4"));
 	event->outcome = is_temporary ? MAIL_DEFERRED : MAIL_REFUSED;
 	event->place = slice_from_cstr(one->decision.rule);
-	/* The words of a temporary error are for the server's log alone. */
+	/* The text of a temporary error goes only to the server's log. */
 	event->reason = !err                     ? one->outcome.reply
 			: is_temporary           ? SLICE("a failure in this server")
 			: err->kind == ERR_LIMIT ? SLICE("the mailbox is full")
@@ -40,7 +40,7 @@ static void describe(const struct plan *plan, const struct addressee *one, struc
 	case OUTCOME_QUEUED:
 		event->outcome = uuid_is_nil(outcome->queue_id) ? MAIL_REDIRECTED : MAIL_QUEUED;
 		event->mail = uuid_is_nil(outcome->queue_id) ? event->mail : outcome->queue_id;
-		/* Only its report is queued, so the queue logs no attempt. */
+		/* For a failed target only the report is queued, so the queue logs no attempt. */
 		if (one->recipient.targets->kind == TARGET_ERROR) {
 			event->outcome = MAIL_BOUNCED;
 			event->reason = one->recipient.targets->reply;
@@ -76,7 +76,7 @@ static bool is_kept_out(const struct plan *plan, const struct mail_event *event)
 		       (event->outcome == MAIL_REFUSED || event->outcome == MAIL_DISCARDED));
 }
 
-/* An entry whose tenants cannot be read is still written, for the operator. */
+/* If the tenants cannot be read, the entry is written without them, for the operator. */
 static struct mail_tenants tenants_of(
 	const struct plan *plan, struct slice user, const struct delivery_recipient *recipient)
 {
@@ -127,7 +127,7 @@ static void log_outcomes(const struct plan *plan)
 		mail_log_count_message(&plan->op->arena, !is_received);
 }
 
-/* Junk is not read, because its sender may be forged. */
+/* Reads the reports in mail for a postmaster. Junk is skipped, because its sender may be forged. */
 static void take_reports(const struct plan *plan)
 {
 	struct slice done = SLICE_NONE;

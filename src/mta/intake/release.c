@@ -26,7 +26,7 @@ static struct error *find_owners(struct op *op, struct accounts *accounts,
 }
 
 /* The idempotency key comes from the mail's id, so a repeated call gives a mailbox no second copy.
- * The operation may handle many mails, so its id cannot name this one. */
+ * The operation may handle many mails, so the operation's id cannot identify this mail. */
 static struct delivery_mail mail_of(
 	struct op *op, const struct repository_mail *stored, const struct owners *owners)
 {
@@ -78,15 +78,16 @@ static struct error *require_same_neighbours(struct op *op, const struct deliver
 	return NULL;
 }
 
-/* Only a refused forward comes from the queue with the address that had led to its target. */
+/* Only a refused forward has both the protocol "queue" and an original address. */
 static bool is_refused_forward(
 	const struct repository_mail *stored, const struct repository_recipient *kept)
 {
 	return kept->original.len && slice_equal(stored->envelope.protocol, SLICE("queue"));
 }
 
-/* If the alias or forward still has the target that refused the mail, only that one gets it.
- * Otherwise the operator has corrected it, and all present targets do. */
+/* If the alias or forward still has the target that refused the mail, only that target gets the
+ * mail. Otherwise the operator has corrected the address, and all its present targets get the
+ * mail. */
 static struct error *resolve_forward(struct op *op, const struct delivery_service *service,
 	const struct repository_mail *stored, const struct repository_recipient *kept,
 	struct delivery_recipient *ret_recipient)
@@ -122,8 +123,8 @@ static struct error *resolve_forward(struct op *op, const struct delivery_servic
 	return require_same_neighbours(op, service, stored, &now);
 }
 
-/* A final target is not expanded again, unless its address has stopped being one. An address that
- * was local stays so, even if its domain has been removed since. */
+/* A final target is not expanded again, unless its address is no longer final. An address that was
+ * local stays local, even if its domain has been removed since. */
 static struct error *resolve(struct op *op, const struct delivery_service *service,
 	const struct repository_mail *stored, const struct owners *owners, size_t index,
 	struct delivery_recipient *ret_recipient)
@@ -172,7 +173,7 @@ static void drop_repeats(struct hash_map *seen, struct delivery_recipient *recip
 	recipient->target_count = count;
 }
 
-/* A recipient that cannot be resolved has no targets, and its error in `errors`. */
+/* A recipient that cannot be resolved gets no targets, and its error is put in `errors`. */
 static struct delivery_recipient *resolve_all(struct op *op, const struct delivery_service *service,
 	const struct repository_mail *stored, const struct owners *owners, struct error **errors)
 {
@@ -197,7 +198,8 @@ static struct error *failure_of(struct op *op, const struct intake_reply *reply)
 		"the mail is refused: " SLICE_FMT, SLICE_ARG(reply->refusal));
 }
 
-/* A failure of the server keeps its kind, so that the caller knows to try again. */
+/* Returns the error kind for mail that stays in the repository. A refusal becomes ERR_EXISTS. A
+ * failure of the server keeps its kind, so that the caller knows to retry. */
 static enum error_kind kind_of_stay(const struct error *cause)
 {
 	bool is_refusal = cause->kind == ERR_INVALID || cause->kind == ERR_DENIED ||
@@ -253,7 +255,7 @@ struct error *release_mail(
 		error_chain(&op->arena, first));
 }
 
-/* The mail stays in the repository. */
+/* Takes the mail through intake again, but does not remove it from the repository. */
 static struct error *process_again(struct op *op, const struct delivery_service *service,
 	struct rules *rules, const struct repository_mail *stored, bool lifts_spam_verdict,
 	struct intake_result *ret_result)
@@ -269,7 +271,7 @@ static struct error *process_again(struct op *op, const struct delivery_service 
 	const struct intake_request request = {.mail = &mail,
 		.recipients = resolve_all(op, service, stored, &owners, errors),
 		.recipient_count = count,
-		/* What comes from the queue is already past the data stage. */
+		/* Mail that comes from the queue has passed the data stage already. */
 		.rules = slice_equal(envelope->protocol, SLICE("queue")) ? NULL : rules,
 		.lifts_spam_verdict = lifts_spam_verdict,
 		.client = {.listener = envelope->protocol,

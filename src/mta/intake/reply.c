@@ -1,4 +1,5 @@
-/* Derives the client's reply from the outcomes. It must be temporary if a retry can help anyone. */
+/* Derives the client's reply from the outcomes. The reply must be temporary if a retry can help any
+ * recipient. */
 
 #include "mta/intake/plan.h"
 
@@ -35,7 +36,8 @@ static struct slice partial_refusal(struct op *op, const struct addressee *refus
 		arena_cstr(&op->arena, refused->recipient.address), arena_cstr(&op->arena, text)));
 }
 
-/* The sender reads this, and must not learn who is behind an address or how much mail they have. */
+/* The sender reads this text, and must not learn which users an address leads to or how much mail
+ * they have. */
 static void describe_failure(
 	struct op *op, const struct addressee *worst, struct intake_reply *reply)
 {

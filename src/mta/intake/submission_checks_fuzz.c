@@ -9,7 +9,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 
-/* Repaired lines need no second repair, and the other parsers of user text do not crash. */
+/* Checks that repaired lines need no second repair, and that the other parsers of submitted text do
+ * not crash. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	AUTO_OP(op, "fuzz");

@@ -1,4 +1,8 @@
-/* Takes a submission through the stages of an SMTP session, and records it. */
+/* Submits mail that does not arrive by SMTP. The mail passes the stages of an authenticated SMTP
+ * session: the rules and checks for the sender and each recipient, the preparation of the content,
+ * and then intake(). A tracked submission is recorded before the mail is handed over. The record is
+ * confirmed if the mail is accepted, destroyed if the mail is refused, and left as it is if the
+ * outcome is uncertain. */
 
 #include "mta/intake/submit.h"
 
@@ -21,11 +25,11 @@
 #include "mta/tracking/records.h"
 #include "users/directory/tenants/tenants.h"
 
-/* Rules and filters treat it as mail from this listener. */
+/* Rules and filters see a submission as mail from this listener. */
 #define LISTENER "submission"
 
 struct submitting {
-	struct delivery_tracker tracker; /* first, for casts */
+	struct delivery_tracker tracker; /* must be the first member, for casts */
 	struct op *op;
 	const struct submit_service *service;
 	struct submit_request *request;
@@ -34,9 +38,9 @@ struct submitting {
 	struct delivery_recipient *recipients;
 	size_t count;
 	struct delivery_mail mail;
-	/* For what the tracker learns: delivery releases parts of the operation's arena. */
+	/* Holds the tracker's data, because delivery releases parts of the operation's arena. */
 	struct arena tracked;
-	bool is_counted; /* for health */
+	bool is_counted; /* the result has been counted for health */
 	bool has_queued;
 };
 
@@ -52,7 +56,7 @@ static struct error *refuse_by_rule(struct submitting *s, struct slice reply)
 		s, slice_starts_with(reply, SLICE("4")) ? SUBMIT_DEFERRED : SUBMIT_REFUSED, reply);
 }
 
-/* Empty, or the reply that refuses the stage. */
+/* Returns the SMTP reply with which the rules refuse the stage, or an empty slice. */
 static struct slice ask_rules(
 	struct submitting *s, enum rule_stage stage, const struct delivery_recipient *recipient)
 {
@@ -73,7 +77,7 @@ static struct slice ask_rules(
 
 /* ---- The envelope ---- */
 
-/* Could the address stand in MAIL or RCPT as it is? One that is not ASCII implies SMTPUTF8. */
+/* Is the address valid in MAIL or RCPT as it is? A non-ASCII address turns SMTPUTF8 on. */
 static bool take_address(struct submitting *s, struct slice address)
 {
 	struct buf line = buf_in(&s->op->arena);
@@ -123,7 +127,7 @@ static struct error *check_sizes(struct submitting *s)
 	return NULL;
 }
 
-/* A permanent error is about this recipient. */
+/* A permanent error concerns only this recipient. */
 static struct error *resolve(struct submitting *s, struct delivery_recipient *recipient)
 {
 	struct op *op = s->op;
@@ -254,14 +258,14 @@ static struct error *begin_record(struct submitting *s)
 		submission_begin(s->op, s->service->delivery->store, s->request->account, record);
 	if (err && err->kind == ERR_LIMIT)
 		return refuse(s, SUBMIT_DEFERRED, slice_from_cstr(err->message));
-	/* Whatever became of the record, the mail is not sent. */
+	/* The mail is not sent, whether or not the record was written. */
 	return err ? op_fail(s->op, ERR_UNAVAILABLE, "record the submission: %s",
 			     error_chain(&s->op->arena, err))
 		   : NULL;
 }
 
-/* Records what became of a recipient that the queue does not follow. The sender learns nothing of
- * a rule that has kept or discarded the mail, or of the single members of a group. */
+/* Records the result for a recipient that the queue does not track. The sender is not told of a
+ * rule that has kept or discarded the mail, or of the individual members of a group. */
 static void settle(struct submitting *s, struct submission_recipient *recipient,
 	const struct intake_result *result, size_t given)
 {
@@ -305,7 +309,8 @@ static void settle_unqueued(struct submitting *s, const struct intake_request *r
 	}
 }
 
-/* The mail's fate is decided, so a failure here must not be reported as the submission's. */
+/* The mail has already been accepted or refused, so a failure here is logged and does not fail the
+ * submission. */
 static void end_record(struct submitting *s, bool is_accepted)
 {
 	struct mail_store *store = s->service->delivery->store;
@@ -321,7 +326,8 @@ static void end_record(struct submitting *s, bool is_accepted)
 
 /* ---- Handing over ---- */
 
-/* NULL also if only some recipients have refused it for good: sending it again would not help. */
+/* Turns the reply into the submission's error. Returns NULL also if only some recipients were
+ * refused permanently, because sending the mail again would not help. */
 static struct error *judge(struct submitting *s, const struct intake_reply *reply)
 {
 	bool has_reached_some = reply->has_direct || !uuid_is_nil(reply->queue_id);
@@ -353,7 +359,8 @@ static struct error *take_in(struct submitting *s)
 		.signed_content = s->request->content};
 	const struct intake_result result = intake(s->op, s->service->delivery, &request);
 	struct error *err = judge(s, result.replies);
-	/* A rule or a filter has decided, so a deferral may be their policy. */
+	/* Without an error, a rule or a filter has decided, so a deferral may be policy and not a
+	 * fault. */
 	s->is_counted = !result.replies->err;
 	if (s->is_counted && (!err || result.replies->fault))
 		deferrals_count(s->op, err ? result.replies->fault : NULL);

@@ -14,7 +14,7 @@ struct submit_service {
 };
 
 enum submit_fault {
-	SUBMIT_OTHER, /* the error's kind tells; ERR_UNCERTAIN: it may be sent all the same */
+	SUBMIT_OTHER, /* see the error's kind; after ERR_UNCERTAIN the mail may still be sent */
 	SUBMIT_BAD_PARAMETER,
 	SUBMIT_BAD_SENDER,
 	SUBMIT_BAD_AUTHOR,
@@ -45,7 +45,8 @@ struct submit_request {
 	size_t bad_recipient_count;
 };
 
-/* NULL: the mail is durable. `op` must serve no other mail, because its id names this one. */
+/* The mail is durable when this returns NULL. `op` must serve no other mail, because the
+ * operation's id becomes the mail's id. */
 MUST_CHECK struct error *submit(
 	struct op *op, const struct submit_service *service, struct submit_request *request);
 

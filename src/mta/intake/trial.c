@@ -34,7 +34,8 @@ static void add_outcome(struct trying *t, struct slice recipient, enum rule_stag
 	buf_append(&t->outcomes, slice_of(&outcome, sizeof(outcome)));
 }
 
-/* False, and nothing is added, if the mail goes on. */
+/* Adds the outcome of a verdict that stops the mail. Returns false, and adds nothing, if the mail
+ * continues. */
 static bool add_verdict(struct trying *t, struct slice recipient, enum rule_stage stage,
 	const struct rule_decision *decision)
 {
@@ -52,7 +53,7 @@ static bool add_verdict(struct trying *t, struct slice recipient, enum rule_stag
 	return names[decision->verdict];
 }
 
-/* False if the stage refuses the recipient or, without one, the whole mail. */
+/* Returns false if the stage refuses the recipient or, if `recipient` is NULL, the whole mail. */
 static bool try_envelope(struct trying *t, enum rule_stage stage,
 	const struct delivery_recipient *recipient, size_t recipient_count)
 {

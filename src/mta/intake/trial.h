@@ -23,7 +23,7 @@ struct trial_step {
 
 struct trial_outcome {
 	struct slice recipient;
-	enum rule_stage stage; /* the last one that it reached */
+	enum rule_stage stage; /* the last stage that the mail reached */
 	/* "deliver", "send", "copy", "redirect", "reject", "defer", "bounce", "discard" or "store"
 	 */
 	const char *result;
