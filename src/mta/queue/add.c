@@ -17,7 +17,7 @@ METRIC_COUNTER(accepted, "queue_accepted_total", "Recipients added to the queue"
 /* Content up to this size is stored in a row, so that most mail takes one write to add and one to
  * remove. */
 #define ROW_CONTENT_MAX KIB(64)
-/* Every server must take so many in one transaction (RFC 5321 4.5.3.1.8). */
+/* Every server must take this many recipients in one transaction (RFC 5321 4.5.3.1.8). */
 #define GROUP_RECIPIENTS_MAX 100
 #define LEASE_WAIT_NS (3 * NS_PER_S)
 
@@ -31,7 +31,7 @@ struct addition {
 	uint64_t begun_ns; /* boot time */
 };
 
-/* Empty for local recipients. */
+/* Returns the recipient's domain, or an empty slice for a local recipient. */
 static struct slice domain_of(const struct queue_recipient *recipient)
 {
 	const char *at = recipient->address.len
@@ -116,7 +116,8 @@ static struct error *store_content(
 	return NULL;
 }
 
-/* The jobs exist before the rows, so the shard's `low` cannot pass a write that is under way. */
+/* Creates the jobs before the rows are written, so that the shard's `low` cannot pass a write that
+ * is in progress. */
 static struct error *reserve_jobs(struct op *op, struct addition *add)
 {
 	struct queue *queue = add->queue;
@@ -159,8 +160,9 @@ static void put_links(struct mutations *rows, const struct queue_request *reques
 		history_put_link(rows, request->cause, request->id);
 }
 
-/* The envelope makes the mail exist, so without atomic writes it follows everything that it needs.
- * The hold follows it, so that no hold is left without a mail. */
+/* A mail exists once its envelope row does, so without atomic writes the envelope is written after
+ * all rows that it needs. The content hold is written last, so that no hold is left without a
+ * mail. */
 static struct error *write_rows(struct op *op, struct addition *add, struct mutations *rows,
 	const struct mutations *hold, bool *ret_may_have_written)
 {
@@ -197,7 +199,8 @@ static struct error *write_rows(struct op *op, struct addition *add, struct muta
 	return NULL;
 }
 
-/* After the lease has ended, a successor may have scanned past the entries before they arrived. */
+/* The addition fails if the lease has ended, because a successor may have scanned past the entries
+ * before they were written. */
 static struct error *start_jobs(
 	struct op *op, struct addition *add, struct error *err, bool may_have_written)
 {

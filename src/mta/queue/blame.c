@@ -23,12 +23,13 @@ HEALTH_SHARE(empty_sender_refused, .concern = HEALTH_QUEUE, .subjects = 3, .perc
 	.advice = "set outbound.relay_bounce_domain, or the route's bounce_domain, to a domain "
 		  "that the relay accepts");
 
-/* Deferrals count from when greylisting is over, but not for all the days that a mail is tried. */
+/* A deferral counts only while the mail's age is in this range: after greylisting is over, but not
+ * for all the days of retries. */
 #define DEFERRAL_FROM_MS UINT64_C(1800000)
 #define DEFERRAL_UNTIL_MS (8 * DEFERRAL_FROM_MS)
 #define RELAY_PREFIX SLICE("relay:")
 
-/* The name of the route, if it has a relay. */
+/* Returns the name of the recipient's route if that route has a relay. */
 static struct slice relay_of(struct op *op, struct queue *queue, const struct queue_item *item,
 	const struct queue_recipient *one)
 {
@@ -50,13 +51,14 @@ static bool has_peer_reply(const struct queue_recipient *one, const char *prefix
 	return one->peer.len && slice_starts_with(one->reply, slice_from_cstr(prefix));
 }
 
-/* A store, a rule, the signer or a route has failed. */
+/* Has a store, a rule, the signer or a route of this server failed? */
 static bool has_failed_here(const struct queue_recipient *one)
 {
 	return (has_status(one, "4.3.0") || has_status(one, "4.3.5")) && !has_peer_reply(one, "4");
 }
 
-/* Without an enhanced status, only the words tell a mistyped address from a block list. */
+/* Without an enhanced status code, only the reply's text distinguishes a mistyped address from a
+ * block list. */
 static bool speaks_of_recipient(struct op *op, struct slice reply)
 {
 	static const char *const words[] = {"unknown", "no such", "not found", "not exist",
@@ -68,7 +70,8 @@ static bool speaks_of_recipient(struct op *op, struct slice reply)
 	return false;
 }
 
-/* Not for the recipient's address or mailbox, nor for the size or form of the message. */
+/* Was the mail refused because of its sender, and not because of the recipient's address or
+ * mailbox, or the size or form of the message? */
 static bool is_refused_for_sender(struct op *op, const struct queue_recipient *one)
 {
 	if (one->state != QUEUE_FAILED || !has_peer_reply(one, "5"))
@@ -102,7 +105,7 @@ static bool is_turned_away_by_relay(struct op *op, const struct queue_recipient 
 	       (has_status(one, "4.3.") && has_peer_reply(one, "4"));
 }
 
-/* The host has greeted us, but TLS or the connection has failed. */
+/* Has TLS or the connection failed after the host's greeting? */
 static bool has_broken_session(const struct queue_recipient *one)
 {
 	return one->state == QUEUE_PENDING && !has_peer_reply(one, "4") &&
@@ -115,9 +118,10 @@ static struct slice domain_of(struct slice address)
 	return at ? slice_from(address, (size_t)(at - address.ptr)) : address;
 }
 
-/* Bounces and automatic replies go to addresses that strangers have chosen. A dead domain is tried
- * for days, so only the first attempt counts, and a greeting with 4xx may be a greylister's. One
- * mail to an old list of addresses counts once. */
+/* Does the failure count against this server? Bounces and automatic replies do not count, because
+ * strangers have chosen their addresses. A dead domain is tried for days, so only the first attempt
+ * counts, and a 4xx greeting may be greylisting. One mail to an old list of addresses counts
+ * once. */
 static bool counts_against_us(struct op *op, const struct queue_item *item,
 	const struct queue_recipient *one, bool is_down)
 {
@@ -142,14 +146,15 @@ static uint64_t provider_of(struct slice peer)
 	return XXH3_64bits(SPAN(peer, start, end - start), end - start);
 }
 
-/* A large provider hosts few of the domains, but may get much of the mail. */
+/* Refusals are also counted by provider, because a large provider hosts few of the domains but may
+ * get much of the mail. */
 static void count_for_provider(struct op *op, const struct queue_recipient *one)
 {
 	static struct mutex lock = MUTEX_INIT;
 	static struct refusals {
 		uint64_t provider, first_domain, count;
-		bool concerns_all_mail; /* several domains have refused, or a reply names a block
-					   list */
+		/* several domains have refused, or a reply names a block list */
+		bool concerns_all_mail;
 	} all[PROVIDERS];
 	if (!one->peer.len)
 		return;
@@ -208,7 +213,8 @@ void blame_count(struct op *op, struct queue *queue, const struct queue_item *it
 		health_share_record(&refused, op, NULL);
 		count_for_provider(op, one);
 	} else if (relay.len) {
-		/* A relay that answers may dislike just one mail, however often that is tried. */
+		/* A relay that answers may be refusing only this mail, so all attempts of one mail
+		 * count once. */
 		const bool affects_all =
 			is_down || (has_broken_session(one) && has_status(one, "4.7.5"));
 		health_share_record_for(&stuck, op,
@@ -219,8 +225,8 @@ void blame_count(struct op *op, struct queue *queue, const struct queue_item *it
 		health_share_record(
 			&stuck, op, op_fail(op, ERR_UNAVAILABLE, SLICE_FMT, SLICE_ARG(one->reply)));
 	} else if (counts_against_us(op, item, one, is_down)) {
-		/* However many domains dislike one tenant's mail, that is no fault of the server.
-		 */
+		/* Refusals of one tenant's mail are no fault of the server, however many domains
+		 * refuse it. */
 		const bool is_tenants =
 			slice_starts_with(item->group.flow, SLICE(QUEUE_TENANT_PREFIX)) &&
 			!is_down && !blame_is_block(op, one, false);

@@ -1,6 +1,7 @@
 #pragma once
 
-/* Private to mta/queue: decides whose fault a failed attempt is, and tells health of ours. */
+/* Private to mta/queue: decides whose fault a failed attempt is, and reports this server's faults
+ * to health. */
 
 #include "mta/queue/queue.h"
 

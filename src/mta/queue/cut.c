@@ -73,7 +73,8 @@ static uint64_t state_of(struct sites *sites)
 	return state ^ sites_digest(sites);
 }
 
-/* A flush that has not begun serves for every change before it. */
+/* Requests a flush of the local groups. A flush that has not begun yet covers all earlier changes,
+ * so no second one is added. */
 static void flush_local(struct op *op, struct lease *lease)
 {
 	for (struct wake *wake = lease->wakes; wake; wake = wake->next)

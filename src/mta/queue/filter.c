@@ -14,7 +14,7 @@ enum queue_order recipient_order(
 	while (exceptions.rest.len) {
 		struct slice address = reader_slice(&exceptions);
 		uint8_t order = reader_u8(&exceptions);
-		/* A damaged order is not guessed. */
+		/* A damaged order counts as a hold, so that nothing is guessed. */
 		if (exceptions.failed || order > ORDER_BOUNCE)
 			return ORDER_HOLD;
 		if (slice_equal(address, recipient->address))
@@ -71,7 +71,8 @@ static bool is_of_tenant(const struct queue_filter *filter, const struct queue_i
 						      queue_item_owner(item)));
 }
 
-/* An account takes no queued mail along when its domain changes hands. */
+/* Mail stays with the tenants recorded for it, even if the account's domain passes to another
+ * tenant. */
 static bool is_within_reach(struct uuid tenant, const struct queue_item *item)
 {
 	const struct uuid login = item->envelope.login_tenant.id,

@@ -1,4 +1,5 @@
-/* The delivery history of queued mail, for traces. It outlives the mail and decides nothing. */
+/* The delivery history of queued mail, for traces. The history outlives the mail, and the queue
+ * decides nothing by it. */
 
 #include <stdlib.h>
 
@@ -7,7 +8,7 @@
 #include "format/summary.h"
 #include "mta/queue/internal.h"
 
-/* From this number on, a deferral replaces the one before it. */
+/* After this many deferrals, each further one replaces the last. */
 #define DEFERRALS_KEPT 10
 #define MAILS_MAX 32
 #define ROWS_MAX 2000

@@ -19,7 +19,7 @@ METRIC_COUNTER(taken_over, "queue_taken_over_total",
 #define GROUP_DEADLINE_NS (20 * NS_PER_S)
 #define CHECK_INTERVAL_NS (5 * NS_PER_S)
 #define RETRY_INTERVAL_NS (60 * NS_PER_S)
-/* Rows may still arrive from the hints of a third data centre. */
+/* The takeover is repeated, because rows may still arrive from the hints of a third data centre. */
 #define REPEAT_INTERVAL_NS (3600 * NS_PER_S)
 
 static bool is_ours_to_take(struct sites *sites, unsigned site)
@@ -35,8 +35,8 @@ static bool has_any_to_take(struct sites *sites)
 	return false;
 }
 
-/* The work falls to the live owner of the lowest shard, and to a node that can send before one that
- * cannot. If two nodes both think so, the result is a duplicate. */
+/* The takeover is the task of the live owner of the lowest shard; a node that can send is
+ * preferred. If two nodes both take the task, the result is a duplicate. */
 static struct error *check_turn(struct op *op, struct queue *queue, bool *ret_is_ours)
 {
 	const struct queue_shard *best = NULL;
@@ -127,7 +127,8 @@ static struct error *take_group(
 	enum item_presence presence;
 	struct mutations rows;
 	TRY(item_read(op, queue->engine, at.mail, at.group, true, &item, &presence));
-	/* It was sent, or has not arrived. Its own data centre may still need the entry. */
+	/* The mail was sent, or its rows have not arrived. The entry stays, because the mail's own
+	 * data centre may still need it. */
 	if (presence != ITEM_PRESENT)
 		return NULL;
 	if (!item_is_finished(&item)) {
@@ -156,7 +157,7 @@ static void take_or_postpone(struct queue *queue, struct slice partition, struct
 	AUTO_OP(op, "queue takeover");
 	op.deadline_ns = clock_monotonic_ns() + GROUP_DEADLINE_NS;
 	struct error *err = take_group(&op, queue, partition, at);
-	/* One example is enough for each pass. */
+	/* Only the first failure of each pass is logged. */
 	if (err && !queue->inheritance.left++)
 		log_warn(&op, "queue-takeover-postponed", FIELD_ID("mail", &op, at.mail),
 			FIELD_ERROR(&op, err));

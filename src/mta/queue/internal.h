@@ -16,7 +16,7 @@
 #define SHARDS_MAX 1024
 /* Workers for local recipients, in addition to outbound.concurrency. */
 #define LOCAL_CONCURRENCY 16
-/* Ends the owner's name in the shards of a node with a local-only carrier. */
+/* A node with a local-only carrier appends this to the owner's name in its shards. */
 #define LOCAL_ONLY_SUFFIX " (local mail only)"
 
 /* A position in one shard's index. */
@@ -28,7 +28,7 @@ struct position {
 
 struct entry {
 	struct position at;
-	struct queue_entry row; /* zero if it is damaged */
+	struct queue_entry row; /* zero if the row is damaged */
 };
 
 /* A command that is being carried out. */
@@ -38,7 +38,7 @@ struct wake {
 	uint64_t begun_us; /* shard time */
 	uint64_t stepped_ns;
 	bool has_begun;
-	bool is_for_local; /* it skips groups for other servers */
+	bool is_for_local; /* the command skips groups for other servers */
 	struct buf encoded;
 };
 
@@ -48,21 +48,21 @@ struct lease {
 	uint32_t shard;
 	uint64_t epoch;
 	bool is_lost;
-	bool is_drained;         /* adopted, and nothing is left in it */
+	bool is_drained;         /* the shard was adopted, and is now empty */
 	uint64_t valid_until_ns; /* boot time */
 	uint64_t renewed_ns;
 	uint64_t clock_us, clock_ns; /* shard time at one moment of boot time */
 	struct position cursor;      /* earlier entries were loaded */
 	uint64_t scanned_to_us;      /* a scan may have missed entries that are due by this time */
 	uint32_t low, stored_low, dropped;
-	uint32_t checked_slot;    /* when it was last checked for being drained */
+	uint32_t checked_slot;    /* the slot of the last check for being drained */
 	uint64_t empty_before_us; /* how far an unfinished check has come */
 	struct hash_map jobs;     /* by mail and group */
 	struct wake *wakes;
-	struct buf taken_commands; /* they stay in the shard's row until they have run */
+	struct buf taken_commands; /* kept in the shard's row until they have run */
 
-	/* cut.c */
-	uint64_t flushed_view;   /* the `view` for which its local groups were flushed */
+	/* The following members belong to cut.c. */
+	uint64_t flushed_view;   /* the `view` at the last flush of the local groups */
 	struct hash_map exposed; /* struct exposure, by mail and group */
 	uint64_t waiting_count, exposed_count; /* recipients */
 };
@@ -71,48 +71,49 @@ enum job_place { JOB_WAITING, JOB_ACTIVE, JOB_PAUSED };
 
 /* A group that is due. While it exists, its shard's `low` stays at or below `slot`. */
 struct queue_job {
-	struct waiter waiter; /* first, for casts */
+	struct waiter waiter; /* must be first, for casts */
 	struct lease *lease;
 	struct destination *destination;
-	/* Where it waits or runs: its destination, its host, a backlog or the overflow. */
+	/* Where the job waits or runs: its destination, its host, a backlog or the overflow. */
 	struct destination *wait_queue;
-	/* Its MX host, once it has asked for it. In the host's wait queue it keeps its place among
-	 * the active jobs of its destination, but occupies no worker. */
+	/* The job's MX host, once the job has asked for one. While the job is in the host's wait
+	 * queue, it still counts among the active jobs of its destination, but occupies no
+	 * worker. */
 	struct destination *host;
-	bool is_at_host; /* it is among the host's active jobs */
+	bool is_at_host; /* the job is among the host's active jobs */
 	struct uuid mail;
 	uint32_t group;
 	uint32_t slot;
 	uint64_t since_ns;
 	enum job_place place;
 	bool is_fresh;
-	bool is_forced;    /* attempt it even if it is not due */
-	bool runs_again;   /* a command arrived while it was active */
-	bool is_discarded; /* its mail was never acknowledged */
+	bool is_forced;    /* attempt the group even if it is not due */
+	bool runs_again;   /* a command arrived while the job was active */
+	bool is_discarded; /* the mail was never acknowledged */
 	struct uuid discarded_content;
 	uint32_t discarded_groups;
 };
 
-/* What another node's shard looked like, and since when. */
+/* The last seen count of renewals of another node's shard, and when it was first seen. */
 struct sighting {
 	uint64_t renewals;
 	uint64_t since_ns;
 };
 
-/* The progress of queue_inherit, which alone uses it. */
+/* The progress of a takeover. Only queue_inherit() uses it. */
 struct inheritance {
 	uint64_t orders;      /* the digest of the orders for which the pass is made */
 	uint64_t next_ns;     /* when the next pass begins */
 	struct buf after;     /* the last partition of the index that this pass has finished */
 	size_t left;          /* groups that this pass has postponed */
-	size_t reported_left; /* of the last whole pass; the queue's lock guards it */
+	size_t reported_left; /* `left` of the last whole pass; the queue's lock guards it */
 };
 
 /* The workers for other servers, or those for local mail. */
 struct worker_pool {
 	struct fair_share active;
-	/* By tenant: a wait queue of the jobs that could run, if their tenant did not have its
-	 * share. */
+	/* Maps a tenant to a wait queue of the jobs that could run if the tenant had not used up
+	 * its share. */
 	struct hash_map backlogs;
 };
 
@@ -120,7 +121,7 @@ struct queue {
 	struct mail_store *store;
 	struct engine *engine;
 	struct queue_carrier carrier;
-	struct uuid run; /* names this process as an owner */
+	struct uuid run; /* identifies this process as the owner of a shard */
 	char *node_name;
 
 	struct mutex order_lock; /* held from reading control rows to writing them */
@@ -129,9 +130,9 @@ struct queue {
 	bool is_stopping;
 	struct lease *leases;
 	struct lease *own;            /* new mail goes here; NULL: none */
-	struct hash_map destinations; /* and MX hosts */
+	struct hash_map destinations; /* also has the MX hosts */
 	struct destination *overflow;
-	struct due_queue ready, throttled; /* destinations */
+	struct due_queue ready, throttled; /* of destinations */
 	struct worker_pool remote, local;
 	size_t job_count;
 	uint64_t turns;
@@ -144,8 +145,8 @@ struct queue {
 	uint64_t view;        /* counts the changes of `sites_state`; 0 with one data centre */
 
 	struct inheritance inheritance;
-	struct sighting sightings[SHARDS_MAX]; /* queue_keep_leases only */
-	uint64_t surveyed_ns;                  /* likewise: when it last read every shard */
+	struct sighting sightings[SHARDS_MAX]; /* used only by queue_keep_leases() */
+	uint64_t surveyed_ns;                  /* when queue_keep_leases() last read every shard */
 };
 
 static inline uint32_t slot_of(uint64_t shard_us)
@@ -181,7 +182,7 @@ struct shard_row {
 MUST_CHECK struct error *shards_read(
 	struct op *op, struct engine *engine, struct shard_row **ret_rows, uint32_t *ret_count);
 
-/* The shard's time by this node's wall clock. */
+/* Returns the shard's time, computed from this node's wall clock. */
 uint64_t shard_clock_us(const struct queue_shard *state);
 /* An upper bound for the due time of the shard's entries. */
 uint64_t shard_end_us(const struct queue_shard *state);
@@ -216,11 +217,11 @@ void entry_put(struct mutations *out, struct engine *engine, const struct queue_
 	uint64_t started_in, uint64_t written_us);
 
 /* Reads entries from *from on that are due by `to_us`, from one slot only, and moves *from past
- * them. It is finished when from->due_us > to_us. */
+ * them. The range is exhausted when from->due_us > to_us. */
 MUST_CHECK struct error *entries_read(struct op *op, struct engine *engine, uint32_t shard,
 	struct position *from, uint64_t to_us, struct entry **ret_entries, size_t *ret_count);
 
-/* The same for a shard of any data centre. */
+/* Like entries_read(), for a shard of any data centre. */
 MUST_CHECK struct error *entries_read_in(struct op *op, struct engine *engine,
 	struct slice datacenter, uint32_t shard, struct position *from, uint64_t to_us,
 	struct entry **ret_entries, size_t *ret_count);
@@ -237,12 +238,13 @@ enum item_presence { ITEM_PRESENT, ITEM_WITHOUT_GROUP, ITEM_ABSENT };
 MUST_CHECK struct error *item_read(struct op *op, struct engine *engine, struct uuid id,
 	uint32_t number, bool with_content, struct queue_item *ret_item,
 	enum item_presence *ret_presence);
-/* How many groups its mail has, as far as this one shows. */
+/* Returns the number of groups in the item's mail, as far as this item shows it. */
 uint32_t item_count_groups(const struct queue_item *item, enum item_presence presence);
 MUST_CHECK struct error *item_content(struct op *op, struct queue *queue,
 	const struct queue_item *item, struct slice *ret_content);
 
-/* Raises the version so that the writes of this owner beat the late writes of every earlier one. */
+/* Raises the version so that the writes of this owner win over the late writes of every earlier
+ * owner. */
 void item_fence(struct queue_item *item, uint64_t epoch);
 
 /* Each call uses the next version. */
@@ -255,15 +257,16 @@ void item_put_group_delete(struct mutations *out, const struct queue_item *item)
 
 bool item_has_pending(const struct queue_item *item);
 bool item_owes_report(const struct queue_item *item);
-bool item_owes(const struct queue_item *item, unsigned debts); /* any of them */
-/* No recipient is pending, and everybody has been told. */
+/* does the item have any of these debts? */
+bool item_owes(const struct queue_item *item, unsigned debts);
+/* An item is finished when no recipient is pending, and no report or debt is outstanding. */
 bool item_is_finished(const struct queue_item *item);
-/* For a recipient whose state is new. */
+/* Adds the debts for a recipient whose state has just changed. */
 void recipient_add_debts(const struct queue *queue, struct queue_recipient *recipient);
 /* Does the group need more than this queue's local-only carrier can do? */
 bool item_needs_sending(const struct queue *queue, const struct queue_item *item);
 
-/* Deletes the rows of a mail with so many groups; no later write can bring them back. */
+/* Deletes the rows of a mail that has `group_count` groups. No later write can bring them back. */
 void mail_put_deletes(
 	struct mutations *out, struct engine *engine, struct uuid id, uint32_t group_count);
 
@@ -276,7 +279,7 @@ MUST_CHECK struct error *recipients_decode(struct op *op, struct slice encoded,
 
 void history_put_link(struct mutations *out, struct uuid name, struct uuid mail);
 
-/* `changed`: the recipients that the event is about. Call it before item_put_group. */
+/* `changed` has the recipients that the event is about. Call this before item_put_group(). */
 void history_put_event(struct mutations *out, const struct queue *queue, struct queue_item *item,
 	const struct queue_recipient *changed, size_t count, struct slice tls);
 
@@ -296,7 +299,7 @@ bool filter_matches(const struct queue_filter *filter, const struct queue_item *
 /* A command asks a shard's owner to look at the matching groups now. */
 struct command_request {
 	struct queue_filter filter;
-	uint8_t is_flush; /* else only groups with a new control row */
+	uint8_t is_flush; /* if 0, only groups with a new control row are affected */
 };
 
 struct slice command_encode(struct arena *arena, const struct command_request *command);
@@ -317,30 +320,35 @@ struct queue_job *job_new(struct queue *queue, struct lease *lease, struct posit
 void schedule_admit(struct queue *queue, struct queue_job *job);
 void job_free(struct queue *queue, struct queue_job *job);
 
-/* Why the job must be deferred without an attempt, in the arena; NULL if it may be attempted. */
+/* Returns the reason, in the arena, why the job must be deferred without an attempt, or NULL if the
+ * job may be attempted. */
 const char *schedule_excuse(struct arena *arena, const struct queue *queue,
 	const struct queue_job *job, bool *ret_is_down);
 
-/* Tells the destination how an attempt went. `failure` is empty if a server answered. */
+/* Records the result of an attempt at the job's destination. `failure` is empty if a server
+ * answered. */
 void schedule_learn(struct queue_job *job, struct slice failure, bool is_throttled);
 
-/* Records that the destination has refused our address with this reply; empty: it has taken mail.
- */
+/* Records that the destination has refused our address with `reply`. An empty reply means that it
+ * has accepted mail. */
 void schedule_note_block(struct queue_job *job, struct slice reply);
 /* A finding about the routes that a receiver blocks; NULL: there are none. */
 const char *schedule_find_blocks(struct arena *arena, const struct queue *queue);
 
-/* Takes one of the MX host's connections for the active job. False: there is none. */
+/* Takes one of the MX host's connections for the active job. Returns false if none is free. */
 bool schedule_enter_host(struct queue *queue, struct queue_job *job, struct slice name);
-/* After that has failed: the job runs again when the host has room. */
+/* Makes the job wait after schedule_enter_host() has failed. It runs again when the host has
+ * room. */
 void schedule_await_host(struct queue *queue, struct queue_job *job);
 
-/* The job has run. `next_due_us` is the time of its next entry; 0: it has none. */
+/* Ends a run of the job. `next_due_us` is the time of the group's next entry, or 0 if it has
+ * none. */
 void schedule_finish(struct queue *queue, struct queue_job *job, uint64_t next_due_us);
-/* The job has failed, and runs again in a moment. */
+/* Pauses a job that has failed. It runs again shortly. */
 void schedule_pause(struct queue *queue, struct queue_job *job);
 
-/* Resumes paused jobs, moves long waiters aside, forgets idle destinations, and sets each `low`. */
+/* Resumes paused jobs, moves jobs that have waited long to the overflow, forgets idle destinations,
+ * and sets each `low`. */
 void schedule_sweep(struct queue *queue);
 bool schedule_is_full(const struct queue *queue);
 void schedule_forget_failures(struct queue *queue);
@@ -369,5 +377,6 @@ void outcome_forget_ages(struct queue *queue, uint32_t shard);
 /* The time since the mail could first be sent. */
 uint64_t item_age_ms(const struct queue_item *item);
 
-/* The reason that the recipients of a suspect show: base/suspects.h. */
+/* The reply that recipients show if their mail is suspected of crashing the server
+ * (base/suspects.h). */
 #define SET_ASIDE_REPLY "Set aside, because the server crashed while sending it"

@@ -4,9 +4,10 @@
 #include "mail/store/content/held_content.h"
 #include "mta/queue/internal.h"
 
-/* Versions count up from the time in the mail's id, and the delete beats them all. */
+/* Versions count up from the time in the mail's id. The delete's version is above all of them. */
 #define DELETE_VERSION_OFFSET (UINT64_C(1) << 32)
-/* More than the writes of one job, which is all that a stalled owner can still finish. */
+/* Each epoch skips this many versions. That is more than the writes of one job, which are all that
+ * a stalled owner can still finish. */
 #define EPOCH_VERSIONS 256
 
 struct slice recipients_encode(
@@ -77,7 +78,7 @@ struct error *item_read(struct op *op, struct engine *engine, struct uuid id, ui
 	}
 	if (reads[READ_CONTROL].found) {
 		ret_item->control_version = reads[READ_CONTROL].row.version;
-		/* A damaged order is not guessed: the group waits for a new one. */
+		/* A damaged order counts as a hold, so the group waits for a new order. */
 		if (row_decode(op, &queue_control_row, reads[READ_CONTROL].row.value,
 			    &ret_item->control))
 			ret_item->control = (struct queue_control){.order = ORDER_HOLD};
@@ -96,7 +97,7 @@ struct error *item_read(struct op *op, struct engine *engine, struct uuid id, ui
 	if (reads[READ_GROUP].found || number >= ret_item->envelope.group_count ||
 		ret_item->control.order == ORDER_DELETE)
 		return NULL;
-	/* The rows are not read at one moment, so the mail may just have come or gone. */
+	/* The rows are not read atomically, so the mail may just have been added or deleted. */
 	TRY(engine_get_many(engine, op, reads, READ_CONTROL, READ_NORMAL));
 	if (!reads[READ_ENVELOPE].found) {
 		*ret_presence = ITEM_ABSENT;

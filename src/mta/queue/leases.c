@@ -1,5 +1,8 @@
-/* Shard ownership. A node adds mail to one shard of its own, and adopts the shards of nodes that
- * have been silent for a whole lease until they are empty. */
+/* Shard ownership. A node adds mail to one shard of its own. It adopts the shards of nodes that
+ * have been silent for a whole lease, and keeps them until they are empty. A node acquires, renews
+ * and releases a shard by compare-and-set on the shard's row, and each acquisition raises the
+ * epoch. The row also carries administrators' commands to the owner, and `low`, the slot at which a
+ * successor starts to scan. */
 
 #include <stdlib.h>
 
@@ -16,7 +19,8 @@ METRIC_GAUGE(shards_owned, "queue_shards", "Queue shards that this node owns");
 #define COMMANDS_MAX_BYTES KIB(64)
 #define COMMAND_TRIES 20
 #define UNCERTAIN_TRIES 3
-/* An owner stops before its successor may start, even if their clocks run at different rates. */
+/* An owner uses only this part of a lease, so it stops before a successor may start, even if their
+ * clocks run at different rates. */
 #define LEASE_USED_PERCENT 90
 
 static uint64_t lease_ns(void)
@@ -83,8 +87,8 @@ struct error *shards_read(
 	return NULL;
 }
 
-/* Shard time after the time in which nobody wrote the row. A longer gap is not counted, because
- * everything is due by then. */
+/* Advances the stored shard time by the time since the row was last written. The gap is capped,
+ * because all entries are due after the cap. */
 uint64_t shard_clock_us(const struct queue_shard *state)
 {
 	uint64_t now_us = clock_realtime_us();
@@ -179,7 +183,7 @@ static struct lease *find_lease(struct queue *queue, uint32_t shard)
 	return lease;
 }
 
-/* The scanner frees it when its last job has ended. */
+/* Ends a lease. The scanner frees the lease when its last job has ended. */
 static void give_up(struct queue *queue, struct lease *lease)
 {
 	AUTO_LOCK(&queue->lock);
@@ -267,7 +271,7 @@ static struct slice drop_finished(const struct lease *lease, struct slice comman
 							       : commands;
 }
 
-/* False if there is nothing to write yet. */
+/* Returns false if there is nothing to write yet. */
 static bool plan_renewal(struct queue *queue, struct lease *lease, const struct shard_row *row,
 	bool releases, struct queue_shard *ret_next)
 {
@@ -305,7 +309,7 @@ static struct error *renew(struct op *op, struct queue *queue, struct lease *lea
 	struct queue_shard next;
 	uint64_t begun_ns = clock_boottime_ns();
 	if (row->state.epoch < lease->epoch)
-		return NULL; /* the read was behind our own write */
+		return NULL; /* the read does not show our own write yet */
 	if (row->state.epoch > lease->epoch || !uuid_equal(row->state.owner, queue->run)) {
 		log_warn(op, "queue-shard-lost", FIELD_U64("shard", lease->shard),
 			FIELD_SLICE("to", row->state.owner_name));
@@ -329,7 +333,8 @@ static struct error *renew(struct op *op, struct queue *queue, struct lease *lea
 	return NULL;
 }
 
-/* The time is counted from after the read, so it starts after the owner's own count. */
+/* The silence is measured from after the read that first saw the renewal, so it starts later than
+ * the owner's lease. */
 static bool has_been_silent(struct queue *queue, uint32_t shard, const struct queue_shard *state,
 	uint64_t read_begun_ns)
 {
@@ -364,7 +369,7 @@ static bool should_acquire(struct queue *queue, uint32_t shard, const struct que
 }
 
 /* If each node read all shards at every step, the load would grow with the square of their number.
- * One that has only its own shard looks at the others five times per lease. */
+ * A node that has only its own shard looks at the others five times per lease. */
 static struct lease *find_only_lease(struct queue *queue, uint64_t now_ns)
 {
 	AUTO_LOCK(&queue->lock);

@@ -1,4 +1,7 @@
-/* Walks the queue for administrators, and stores their orders. */
+/* Lists queued mail for administrators, and stores their orders. Both use one walk, which reads the
+ * index of each shard in order of due time, a page at a time, and visits each group at its current
+ * entry. A change writes the group's control row, and then sends a command to the shard's owner,
+ * which acts on the order. An attempt that is in progress is not stopped. */
 
 #include "base/clock.h"
 #include "base/parallel.h"
@@ -27,7 +30,7 @@ struct walk {
 	bool keeps_items;
 	size_t room; /* visits that are left */
 	uint64_t until_ns;
-	struct hash_map visited; /* a group that is postponed during the walk comes up again */
+	struct hash_map visited; /* a group that is rescheduled during the walk appears twice */
 	struct buf items;
 
 	enum queue_action action;
@@ -71,8 +74,9 @@ struct page_rest {
 	uint64_t end_us;
 };
 
-/* A group's earlier entries stay in the index, and only its current one counts. If that was written
- * after the page was read and belongs into the page, the last one before it stands in. */
+/* A group's earlier entries stay in the index, and only its current entry counts. If the current
+ * entry belongs in the page but was written after the page was read, the last entry before it
+ * represents the group. */
 static bool stands_for_group(const struct page_rest *rest, uint64_t due_us)
 {
 	struct position at = rest->entries[0].at;
@@ -133,8 +137,8 @@ static struct error *find_gone(struct op *op, struct engine *engine, const struc
 }
 
 /* The entries of a mail that has left the queue stay until their slot is dropped, and often come in
- * thousands. So after one of them, the envelopes of the next entries are read together. *at is the
- * end of the page, and moves back to the first entry that was not visited. */
+ * thousands. So after one such entry, the envelopes of the next entries are read together. *at is
+ * the end of the page, and moves back to the first entry that was not visited. */
 static struct error *visit_entries(struct walk *walk, struct op *page, const struct entry *entries,
 	size_t count, struct position *at)
 {
@@ -176,8 +180,9 @@ static struct error *probe_slot(struct op *op, void *context, size_t index)
 	return NULL;
 }
 
-/* Most slots are empty, so they are read in parallel up to the first that is not. What was read
- * behind that one does not count: its groups may move there before they are visited. */
+/* Most slots are empty, so slots are read in parallel up to the first that has entries. The results
+ * for later slots are discarded, because that slot's groups may move there before they are
+ * visited. */
 static struct error *skip_empty_slots(
 	struct walk *walk, uint32_t shard, uint64_t end_us, struct position *at)
 {
@@ -340,7 +345,8 @@ static bool selects_everything(const struct queue_filter *filter)
 	       filter->phase == PHASE_ANY;
 }
 
-/* Changes *order as the action says. False if the action does not apply to this recipient. */
+/* Changes *order as the action says. Returns false if the action does not apply to this
+ * recipient. */
 static bool apply_action(const struct walk *walk, const struct queue_item *item,
 	enum queue_phase phase, enum queue_order *order)
 {
@@ -350,14 +356,16 @@ static bool apply_action(const struct walk *walk, const struct queue_item *item,
 		return phase == PHASE_NEW || phase == PHASE_DEFERRED;
 	case QUEUE_HOLD:
 		*order = ORDER_HOLD;
-		/* An operator's hold replaces that of a disabled user, which enabling would end. */
+		/* An operator's hold replaces the hold of a disabled user, which enabling the user
+		 * would end. */
 		return !is_held || walk->is_restore ||
 		       (item->control.is_restored == RESTORED && !walk->is_for_login &&
 			       (!uuid_is_nil(walk->filter->submitter) ||
 				       (is_operators_hold(walk) &&
 					       !selects_everything(walk->filter)))) ||
 		       (item->control.is_for_login && !walk->is_for_login) ||
-		       /* It also replaces a tenant's, which the tenant could end. */
+		       /* An operator's hold also replaces a tenant's, which the tenant could
+			* end. */
 		       (!uuid_is_nil(item->control.held_by) && is_operators_hold(walk));
 	case QUEUE_RELEASE:
 		*order = ORDER_NONE;
@@ -425,8 +433,8 @@ static uint64_t version_step(const struct walk *walk)
 	return steps[walk->action] - (uint64_t)walk->is_for_login;
 }
 
-/* A tenant must not probe where another tenant's address leads, so it names recipients only in
- * groups that it owns. */
+/* A tenant must not probe where another tenant's address leads, so it may filter by recipient only
+ * in groups that it owns. */
 static bool is_for_acting_tenant(const struct walk *walk, const struct queue_item *item)
 {
 	const struct uuid tenant = walk->filter->acting_tenant;
@@ -477,7 +485,8 @@ static struct error *give_order(struct walk *walk, struct queue_item *item)
 	return NULL;
 }
 
-/* An order that seems to be in force may come from a write that a failover can still undo. */
+/* Confirms what was read, because an order that seems to be in force may come from a write that a
+ * failover can still undo. */
 static struct error *confirm_reads(struct op *op, struct engine *engine)
 {
 	struct engine_row row;
@@ -514,8 +523,9 @@ static struct error *wake_owners(struct op *op, struct queue *queue, enum queue_
 	struct shard_row *rows;
 	uint32_t count;
 	if (!command.is_flush)
-		command.filter.phase = PHASE_ANY; /* the order has changed it */
-	/* A command must fit into the shard's row, and to look at more mail does no harm. */
+		command.filter.phase = PHASE_ANY; /* the order has changed the phase */
+	/* A command must fit into the shard's row. Without the domains, the owner only looks at
+	 * more mail, which does no harm. */
 	if (filter->domains.len > COMMAND_DOMAINS_MAX)
 		command.filter.domains = SLICE_NONE;
 	struct slice encoded = command_encode(&op->arena, &command);

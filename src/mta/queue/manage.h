@@ -23,24 +23,25 @@ enum queue_phase queue_recipient_phase(
 struct queue_filter {
 	struct uuid id;
 	struct slice sender;    /* a pattern, as in format/address_filter.h */
-	struct slice recipient; /* the same, for a pending recipient */
+	struct slice recipient; /* a pattern for a pending recipient */
 	uint8_t phase;          /* enum queue_phase */
 	uint64_t older_than_ms;
 	uint64_t until_us;  /* accepted at or before this time; a flush ignores it */
 	struct slice login; /* a pattern */
 	struct uuid submitter;
-	/* A tenant, whose is the group's owner or the login. Its set of domains decides for mail
-	 * that has no tenant ids. */
+	/* Selects the mail of a tenant: the group's owner or the login belongs to it. For mail
+	 * without tenant ids, the tenant's `domains` decide. */
 	struct slice domains;
 	struct uuid tenant;
-	bool is_only_submitted; /* by that tenant's logins; not what it only forwards */
-	/* For queue_change; nil: the operator acts. A tenant reaches no mail that is recorded as
-	 * another's. Its hold is recorded as its own, and its other actions apply only to such
-	 * holds. */
+	bool is_only_submitted; /* only mail that the tenant's logins submitted, not forwards */
+	/* The tenant that calls queue_change(), or nil for the operator. A tenant cannot change
+	 * mail that is recorded as another tenant's. A tenant's hold is recorded as its own, and
+	 * its other actions apply only to such holds. */
 	struct uuid acting_tenant;
 };
 
-/* Is an address of queued mail, with the tenant that was recorded for it, the filter's tenant's? */
+/* Does this address of queued mail, for which the tenant `recorded` was stored, belong to the
+ * filter's tenant? */
 bool queue_filter_owns(
 	const struct queue_filter *filter, struct uuid recorded, struct slice address);
 
@@ -61,7 +62,7 @@ MUST_CHECK struct error *queue_list(struct op *op, struct queue *queue,
 	const struct queue_filter *filter, struct queue_page *page, struct queue_item **ret_items,
 	size_t *ret_count);
 
-/* All groups of one mail. ERR_NOT_FOUND. */
+/* Returns all groups of one mail, or ERR_NOT_FOUND. */
 MUST_CHECK struct error *queue_show(struct op *op, struct queue *queue, struct uuid id,
 	struct queue_item **ret_items, size_t *ret_count);
 
@@ -76,23 +77,25 @@ MUST_CHECK struct error *queue_change(struct op *op, struct queue *queue, enum q
 MUST_CHECK struct error *queue_preview(struct op *op, struct queue *queue, enum queue_action action,
 	const struct queue_filter *filter, struct queue_page *page, uint64_t *ret_recipients);
 
-/* Reads the start of a queued message, which has its header. ERR_NOT_FOUND. */
+/* Reads the start of a queued message, including its header. ERR_NOT_FOUND: the mail is not
+ * queued. */
 MUST_CHECK struct error *queue_read_start(
 	struct op *op, struct queue *queue, struct uuid id, struct slice *ret_start);
 
 /* Is outbound.hold on? */
 bool queue_holds_outbound(void);
 
-/* Holds the mail that a user has submitted, or releases what was held so. Mail that an
- * administrator has held stays held. `acting_tenant` is as in the filter. */
+/* Holds the mail that a user has submitted, or releases mail that was held in this way. Mail that
+ * an administrator has held stays held. `acting_tenant` is as in the filter. */
 MUST_CHECK struct error *queue_hold_for_login(struct op *op, struct queue *queue,
 	struct account_id account, struct uuid acting_tenant, bool holds, uint64_t *ret_recipients);
 
-/* Flushes the mail of a tenant, also if a suspension holds it. It does not wait. */
+/* Flushes the mail of a tenant, including mail that a suspension holds. The call does not wait for
+ * the attempts. */
 MUST_CHECK struct error *queue_reconsider(
 	struct op *op, struct queue *queue, struct uuid tenant, struct slice domains);
 
-/* The same for the mail that a user has submitted. */
+/* Like queue_reconsider(), for the mail that a user has submitted. */
 MUST_CHECK struct error *queue_flush_login(
 	struct op *op, struct queue *queue, struct account_id account);
 
@@ -102,12 +105,13 @@ MUST_CHECK struct error *queue_hold_restored(
 /* Releases the mail that is on hold only because of queue_hold_restored(). */
 MUST_CHECK struct error *queue_release_restored(struct op *op, struct queue *queue);
 
-/* What an operator should know, one sentence each, appended to `findings` as slices. */
+/* Appends the queue's health findings to `findings` as slices, one sentence each. */
 MUST_CHECK struct error *queue_find_faults(
 	struct op *op, struct queue *queue, struct buf *findings);
 
-/* This node's pending recipients that wait for an unreachable home, or were accepted while a data
- * centre was cut off. It reads nothing; a restart forgets those that do not wait for a home. */
+/* Counts this node's pending recipients that wait for an unreachable home, or were accepted while a
+ * data centre was cut off. The count is kept in memory, so a restart forgets the recipients that do
+ * not wait for a home. */
 uint64_t queue_count_unreplicated(struct queue *queue);
 
 /* ---- History, kept for seven days ---- */

@@ -87,8 +87,8 @@ struct error *item_read_start(
 			     : held_content_read_start(op, queue->store, id, ret_start);
 }
 
-/* Mail that ends without an attempt has not been read, but people search for it by its subject.
- * Content that has crashed the server is not touched. */
+/* Reads the header of mail that ends without an attempt, because administrators search the mail log
+ * by subject. Content that has crashed the server is not read. */
 static struct slice header_for_log(struct op *op, struct queue *queue,
 	const struct queue_item *item, const struct queue_recipient *changed, size_t count)
 {
@@ -163,7 +163,7 @@ static bool is_unreturnable(const struct queue *queue, const struct queue_item *
 	return item_needs_sending(queue, item) || item_age_ms(item) >= queue_config.lifetime_ms;
 }
 
-/* The value of a tracked group. It is never NULL. */
+/* Returns the hash map value for a tracked group, which encodes the shard and is never NULL. */
 static void *mark_of(uint32_t shard)
 {
 	return (void *)((uintptr_t)shard + 1);

@@ -36,7 +36,7 @@ struct queue_item {
 	struct queue_recipient *recipients;
 	size_t recipient_count;
 	uint64_t group_version, control_version;
-	struct slice stored_content; /* if it is in a row, and was asked for */
+	struct slice stored_content; /* set if the content is in a row and was asked for */
 	bool has_leftovers;          /* the mail is not in the queue, but a row of it exists */
 	bool is_damaged;             /* only `id`, `number` and the control are known */
 	struct address_owner sender_owner; /* set by the carrier's find_owners */
@@ -64,8 +64,8 @@ static inline struct mail_tenants queue_item_tenants(
 		item->envelope.login_tenant.id, recipient->original_tenant, recipient->tenant};
 }
 
-/* The address that chooses the route. Mail without a sender, such as a vacation reply, takes its
- * owner's. */
+/* The address that chooses the route. Mail without a sender, such as a vacation reply, uses its
+ * owner's address. */
 static inline struct slice queue_item_origin(const struct queue_item *item)
 {
 	return item->group.sender.len ? item->group.sender : queue_item_owner(item);
@@ -107,10 +107,11 @@ struct queue_route {
 struct queue_attempt {
 	struct queue_item *item;
 	struct slice content;
-	/* Must be called before the end of the data is sent to another server. False: do not. */
+	/* Must be called before the end of the data is sent to another server. If it returns false,
+	 * the data must not be ended. */
 	bool (*may_finish)(void *context);
-	/* Must be called before an MX host is contacted. False: do not; the queue repeats the
-	 * attempt when the host has room. */
+	/* Must be called before an MX host is contacted. If it returns false, the host must not be
+	 * contacted, and the queue repeats the attempt when the host has room. */
 	bool (*may_connect)(void *context, struct slice host);
 	void *context;
 
@@ -121,7 +122,8 @@ struct queue_attempt {
 };
 
 struct queue_carrier {
-	/* Must not block. It is not asked about local recipients. `name` is the group's route. */
+	/* Chooses the destination, and must not block. It is not called for local recipients.
+	 * `name` is the group's route. */
 	struct queue_route (*route)(struct op *op, void *context, struct slice sender,
 		struct slice recipient, struct slice name);
 	/* Sets the state and the last reply of each pending recipient, and DOUBT_LOST_REPLY. */
@@ -134,30 +136,32 @@ struct queue_carrier {
 	struct error *(*report)(
 		struct op *op, void *context, const struct queue_item *item, struct slice content);
 	void *context;
-	/* It only delivers to local mailboxes and cannot report, so no mail may fail or expire. */
+	/* The carrier delivers only to local mailboxes and cannot report, so no mail may fail or
+	 * expire. */
 	bool is_local_only;
 	/* The following are called only for mail whose envelope names a submission. */
-	/* Has the user cancelled this delayed mail? If not, and it `is_due`, they no longer can. */
+	/* Has the user cancelled this delayed mail? If not, and `is_due` is set, the mail can no
+	 * longer be cancelled. */
 	struct error *(*check_cancelled)(struct op *op, void *context,
 		const struct queue_item *item, bool is_due, bool *ret_is_cancelled);
 	/* Durably passes on the recipients' states. It may be repeated. */
 	struct error *(*track)(struct op *op, void *context, const struct queue_item *item);
-	/* Who wants to know the recipient's new state: enum queue_pending_work. NULL: nobody ever
-	 * does. */
+	/* Returns the debts for the recipient's new state, as a set of enum queue_pending_work. If
+	 * it is NULL, there are never any debts. */
 	unsigned (*debts_for)(void *context, const struct queue_recipient *recipient);
-	/* Durably serves the recipients that have this debt. It is repeated after an error or a
-	 * crash. PENDING_RULES comes before the report, and may clear `owes_report`. `content` as
-	 * there. */
+	/* Durably settles this debt for the recipients that have it. The call is repeated after an
+	 * error or a crash. PENDING_RULES comes before the report, and may clear `owes_report`.
+	 * `content` is as for `report`. */
 	struct error *(*settle)(struct op *op, void *context, struct queue_item *item,
 		enum queue_pending_work debt, struct slice content);
-	/* Must the group wait, because its tenant is suspended? NULL: none ever must. */
+	/* Must the group wait, because its tenant is suspended? May be NULL. */
 	struct error *(*check_suspended)(struct op *op, void *context,
 		const struct queue_item *item, bool *ret_is_suspended);
 	/* Sets the owners of the sender and the recipients, before each call of `send`, `report`
 	 * and `settle`. An error defers that call. May be NULL. */
 	struct error *(*find_owners)(struct op *op, void *context, struct queue_item *item);
-	/* Durably gives a user the mail that they forward, before an administrator's order deletes
-	 * it. It may be repeated, and may be NULL. */
+	/* Durably stores forwarded mail for the user who forwards it, before an administrator's
+	 * order deletes the mail. The call may be repeated. May be NULL. */
 	struct error *(*keep_forward)(
 		struct op *op, void *context, const struct queue_item *item, struct slice content);
 };
@@ -170,7 +174,7 @@ void queue_free(struct queue *queue);
 /* ---- Adding mail ---- */
 
 struct queue_target {
-	/* It may have failed already; then only its report is left to send. */
+	/* The recipient may have failed already. Then only its report remains to be sent. */
 	struct queue_recipient recipient;
 	/* As in struct queue_group. */
 	struct slice sender, header, route;
@@ -182,8 +186,8 @@ struct queue_target {
 
 struct queue_request {
 	struct uuid id;
-	struct queue_envelope envelope; /* up to `release_us`; `accepted_us` 0: now */
-	struct queue_control control;   /* of every group */
+	struct queue_envelope envelope; /* set up to `release_us`; `accepted_us` 0: now */
+	struct queue_control control;   /* applies to every group */
 	struct slice content;
 	struct queue_target *targets; /* reordered by the call */
 	size_t target_count;
@@ -191,7 +195,8 @@ struct queue_request {
 	bool is_inherited; /* from another queue, so the recipients have their debts already */
 };
 
-/* NULL: the mail is durable and will be attempted. After an error the queue discards whatever was
- * written; only a crash or the loss of its shard before that can still send it. */
+/* The mail is durable and will be attempted if this returns NULL. After an error the queue discards
+ * whatever was written. The mail can then be sent only if the node crashes or loses its shard
+ * first. */
 MUST_CHECK struct error *queue_add(
 	struct op *op, struct queue *queue, struct queue_request *request);

@@ -9,7 +9,7 @@
 
 #define PAGE 256
 
-/* *ret_due_us: a time that the shard's next owner has yet to scan. */
+/* *ret_due_us is a due time that the shard's next owner has yet to scan. */
 static struct error *make_shard(struct op *op, struct engine *engine, uint64_t *ret_due_us)
 {
 	const uint64_t now_us = clock_realtime_us();
@@ -48,7 +48,7 @@ static void put_group(
 	control.is_restored = queue_restored_mark(item);
 	if (!order_is_final(control.order))
 		control.order = ORDER_HOLD;
-	/* Without exceptions that would release a recipient. */
+	/* Drop the exceptions that would release a recipient. */
 	struct buf exceptions = buf_in(arena);
 	for (size_t i = 0; i < item->recipient_count; i++) {
 		enum queue_order order = recipient_order(item, &item->recipients[i]);
@@ -76,7 +76,7 @@ static struct error *adopt_mail(struct op *op, struct engine *engine, struct sli
 	bool found;
 	TRY(engine_get(
 		engine, op, &queue_mail_table, partition, key, READ_NORMAL, &found, &stored));
-	/* Without an envelope, it was being added or removed. */
+	/* A mail without an envelope was being added or removed. */
 	if (!found || !uuid_from_slice(partition, &id))
 		return NULL;
 	TRY(row_decode(op, &queue_envelope_row, stored.value, &envelope));

@@ -1,8 +1,8 @@
 #pragma once
 
 /* Makes a queue of the `queue_mail` rows that a restore has written, before any node runs. Every
- * mail goes into shard 0 of this data centre, on hold and marked as possibly sent. It can be
- * repeated. */
+ * mail goes into shard 0 of this data centre, on hold and marked as possibly sent. The rebuild can
+ * be repeated. */
 
 #include "storage/engine/engine.h"
 
@@ -11,7 +11,7 @@ MUST_CHECK struct error *queue_adopt_restored(
 
 struct queue_item;
 
-/* The enum queue_restored that a restore gives the group. */
+/* Returns the enum queue_restored that a restore gives the group. */
 uint8_t queue_restored_mark(const struct queue_item *item);
 
 /* If a known copy has taken over, this releases the mail that it had inherited. Otherwise it does

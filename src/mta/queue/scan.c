@@ -8,10 +8,12 @@
 #include "mta/queue/internal.h"
 
 #define SWEEP_INTERVAL_NS NS_PER_S
-/* While so many jobs exist a command goes on slowly, so that its jobs do not overflow. */
+/* While this many jobs exist, a command proceeds slowly, so that its jobs do not go to the
+ * overflow. */
 #define COMMAND_JOBS_MAX 9000
 #define COMMAND_PAUSE_NS NS_PER_S
-/* A slow store must not use up the step's time before any progress is kept. */
+/* Limits the slots of one step, so that a slow store cannot use up the step's time before any
+ * progress is saved. */
 #define SLOTS_PER_STEP BATCH_LIMIT(16)
 
 enum offer { OFFER_DUE, OFFER_CHANGED, OFFER_FLUSHED };
@@ -69,7 +71,8 @@ static struct error *wake_group(struct op *op, struct queue *queue, struct lease
 	struct queue_item item;
 	enum item_presence presence;
 	TRY(item_read(op, queue->engine, at.mail, at.group, false, &item, &presence));
-	/* A lost group has been ordered deleted, and its job ends the finding and the mail. */
+	/* The group's row is lost, and an administrator has ordered its deletion. The job removes
+	 * the mail and its finding. */
 	if (presence == ITEM_WITHOUT_GROUP && item.control.order == ORDER_DELETE)
 		offer(op, queue, lease, &(struct entry){.at = {UINT64_MAX, at.mail, at.group}},
 			OFFER_CHANGED);
@@ -80,7 +83,7 @@ static struct error *wake_group(struct op *op, struct queue *queue, struct lease
 		return NULL;
 	if (!command->is_flush && item.control_version == item.group.control_version)
 		return NULL;
-	/* What needs no connection does not wait for the destination. */
+	/* A job that needs no connection does not wait at the destination. */
 	bool is_remote = !item.is_damaged && !queue_item_is_local(&item) &&
 			 (item.control.order == ORDER_NONE || item.control.exceptions.len);
 	struct entry entry = {.at = {UINT64_MAX, at.mail, at.group}, .row = entry_of(&item)};
@@ -107,7 +110,7 @@ static struct error *wake_mail(struct op *op, struct queue *queue, struct lease 
 	return NULL;
 }
 
-/* One page of the index. */
+/* Applies the command to one page of the index. */
 static struct error *wake_some(struct op *op, struct queue *queue, struct lease *lease,
 	struct wake *wake, bool *ret_is_done)
 {
@@ -136,7 +139,7 @@ static struct error *wake_some(struct op *op, struct queue *queue, struct lease 
 		struct arena_mark mark = arena_mark(&op->arena);
 		if (wake->is_for_local && entries[i].row.recipient.len)
 			continue;
-		/* What was rescheduled since the command came has had its attempt. */
+		/* A group that was rescheduled after the command arrived has had its attempt. */
 		if (!command.is_flush ||
 			entries[i].row.written_us < wake->begun_us + wake->is_for_local)
 			TRY(op_release(
@@ -172,7 +175,7 @@ static struct error *run_commands(
 
 /* ---- Housekeeping ---- */
 
-/* Only slots below the stored mark go: a successor starts from it. */
+/* Only slots below the stored `low` are dropped, because a successor starts from there. */
 static struct error *drop_slot(
 	struct op *op, struct queue *queue, struct lease *lease, bool *inout_has_more)
 {
@@ -191,7 +194,7 @@ static struct error *drop_slot(
 }
 
 /* Nothing adds entries to an adopted shard that has no jobs, and only this thread makes its jobs.
- * If it becomes the node's own shard meanwhile, it stays that and is never released as drained. */
+ * If the shard becomes the node's own meanwhile, it stays so and is never released as drained. */
 static struct error *check_drained(
 	struct op *op, struct queue *queue, struct lease *lease, unsigned *inout_reads_left)
 {
@@ -267,7 +270,7 @@ struct error *queue_scan(struct op *op, struct queue *queue, bool *ret_has_more)
 		struct error *err = scan_lease(op, queue, lease, ret_has_more);
 		first = first ? first : err;
 	}
-	/* This comes last, so that no due mail waits for it. */
+	/* This check comes last, so that it delays no mail that is due. */
 	unsigned reads_left = SLOTS_PER_STEP;
 	for (struct lease *lease = leases; lease && reads_left; lease = lease->next) {
 		struct error *err = check_drained(op, queue, lease, &reads_left);

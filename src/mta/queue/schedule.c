@@ -1,6 +1,9 @@
-/* The jobs in memory: which one runs next, within the limits of its destination. What a destination
- * cannot take soon goes to the overflow, which only reschedules it, so memory stays bounded and one
- * slow destination never keeps the scanner from the others. */
+/* Schedules the jobs in memory: decides which job runs next, within the limits of its destination.
+ * Each destination and each MX host has a wait queue and a window of connections, which grows with
+ * successes and is halved when the server asks for less mail. A job whose tenant has used up its
+ * share of the workers waits in the tenant's backlog. A job that its destination cannot take soon
+ * goes to the overflow, which only reschedules it. Memory therefore stays bounded, and one slow
+ * destination never keeps the scanner from the others. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,7 +26,8 @@ METRIC_GAUGE(active_jobs, "queue_active", "Delivery attempts in progress");
 #define FIRST_WINDOW 2
 #define FAILURES_UNTIL_DOWN 5
 #define DOWN_MAX_MS 60000
-/* The pause after a server has asked for less mail, as parts of queue.retry_min: 1 to 5 s. */
+/* The first and the longest pause after a server has asked for less mail are queue.retry_min
+ * divided by these numbers: 1 s and 5 s by default. */
 #define THROTTLE_FIRST_PART 300
 #define THROTTLE_LAST_PART 60
 #define DEFERRING_CONCURRENCY 16
@@ -31,7 +35,7 @@ METRIC_GAUGE(active_jobs, "queue_active", "Delivery attempts in progress");
 #define BLOCK_LASTS_NS (3600 * NS_PER_S)
 
 struct destination {
-	struct due_entry turn;   /* first, for casts */
+	struct due_entry turn;   /* must be first, for casts */
 	struct due_queue *among; /* the queue's `ready` or `throttled`; NULL: neither */
 	struct turns waiting;
 	size_t users;
@@ -40,10 +44,11 @@ struct destination {
 	uint64_t allowed_ns, used_ns, down_until_ns;
 	bool is_local;
 	unsigned failures;
-	unsigned throttles; /* in a row */
+	unsigned throttles; /* consecutive requests for less mail */
 	char *failure;
-	uint64_t paused_flow, paused_until_ns; /* who was last asked for less mail */
-	unsigned refusals;                     /* of our address, in a row */
+	/* the flow that was last throttled, and the end of its pause */
+	uint64_t paused_flow, paused_until_ns;
+	unsigned refusals; /* consecutive refusals of our address */
 	uint64_t refused_ns;
 	char *refusal;
 };
@@ -107,7 +112,7 @@ static bool is_down(const struct destination *destination)
 	return destination->down_until_ns && clock_monotonic_ns() < destination->down_until_ns;
 }
 
-/* How many jobs it runs at once. */
+/* Returns how many jobs the wait queue may run at once. */
 static uint64_t window_of(const struct destination *wait_queue)
 {
 	return is_down(wait_queue) ? DEFERRING_CONCURRENCY
@@ -119,7 +124,7 @@ static struct waiter *next_except(const struct destination *wait_queue, uint64_t
 	return turns_next(&wait_queue->waiting, flow, &wait_queue->active, window_of(wait_queue));
 }
 
-/* The job to run next, which is the paused flow's only if no other waits. */
+/* Returns the job to run next. A job of the paused flow is chosen only if no other job waits. */
 static struct queue_job *next_job(const struct destination *wait_queue)
 {
 	struct waiter *other = wait_queue->paused_until_ns > clock_monotonic_ns()
@@ -136,7 +141,7 @@ static uint64_t allowed_ns_for(const struct destination *wait_queue, const struc
 }
 
 /* Lists the destination as ready, as throttled, or not at all if it has no job that may run. Ready
- * ones of equal rank are served round-robin. */
+ * destinations of equal rank are served round-robin. */
 static void place(struct queue *queue, struct destination *destination)
 {
 	const struct queue_job *best = next_job(destination);
@@ -187,7 +192,7 @@ struct queue_job *job_new(struct queue *queue, struct lease *lease, struct posit
 		destination =
 			destination_new(route->destination.len ? FIRST_WINDOW : LOCAL_CONCURRENCY);
 		destination->is_local = !route->destination.len;
-		/* A local group can take long, so workers are kept for the other flows. */
+		/* A local group can take long, so one flow may not use all local workers. */
 		if (destination->is_local)
 			destination->waiting.running_max = LOCAL_CONCURRENCY * 3 / 4;
 		hash_map_put(&queue->destinations, route->destination, destination);
@@ -235,7 +240,7 @@ static void wait_in(struct queue *queue, struct queue_job *job, struct destinati
 	move_to(queue, job, wait_queue);
 }
 
-/* How many jobs may wait in one wait queue before this one overflows. */
+/* Returns how many jobs may be in a wait queue before this job goes to the overflow. */
 static size_t room_for(const struct queue *queue, const struct queue_job *job)
 {
 	const size_t room =
@@ -286,7 +291,8 @@ static struct destination *find_backlog(struct worker_pool *pool, uint64_t tenan
 	return tenant ? hash_map_find(&pool->backlogs, slice_of(&tenant, sizeof(tenant))) : NULL;
 }
 
-/* Takes a waiting job out of its wait queue, with the place that it may have at its destination. */
+/* Takes a waiting job out of its wait queue. A job that waits for a host also stops counting as
+ * active at its destination. */
 static void withdraw(struct queue *queue, struct queue_job *job)
 {
 	turns_remove(&job->wait_queue->waiting, &job->waiter, false);
@@ -296,8 +302,8 @@ static void withdraw(struct queue *queue, struct queue_job *job)
 		place(queue, job->wait_queue);
 }
 
-/* Moves a job out of the way of other tenants' jobs. A backlog has no window, so nothing runs from
- * it. */
+/* Moves a job to its tenant's backlog, so that other tenants' jobs can run. A backlog has no
+ * window, so no job runs from it. */
 static void hold_back(struct queue *queue, struct queue_job *job)
 {
 	struct worker_pool *pool = pool_of(queue, job);
@@ -313,7 +319,7 @@ static void hold_back(struct queue *queue, struct queue_job *job)
 }
 
 /* Returns jobs to their destinations while the tenant's share has room, until one of them can run.
- * Starting that one calls this again. */
+ * The start of that job calls this function again. */
 static void resume_backlog(struct queue *queue, struct destination *backlog)
 {
 	for (struct queue_job *job;
@@ -336,7 +342,7 @@ static void count_active(struct queue *queue, const struct queue_job *job, bool 
 	resume_backlog(queue, find_backlog(pool, job->waiter.tenant));
 }
 
-/* A tenant's share also grows when others finish. */
+/* Resumes the backlogs, because a tenant's share also grows when other tenants finish. */
 static void sweep_backlogs(struct queue *queue, struct worker_pool *pool)
 {
 	struct hash_map left = {0};
@@ -368,13 +374,13 @@ static struct destination *next_wait_queue(struct queue *queue)
 		       : NULL;
 }
 
-/* The next job that may run. A job that is only deferred ends at once, so it needs no
+/* Returns the next job that may run. A job that will only be deferred ends at once, so it needs no
  * share. */
 static struct queue_job *next_within_shares(struct queue *queue)
 {
 	for (struct destination *wait_queue; (wait_queue = next_wait_queue(queue));) {
 		struct queue_job *job = next_job(wait_queue);
-		/* Its window may have shrunk since it became ready. */
+		/* The wait queue's window may have shrunk since it became ready. */
 		if (!job)
 			place(queue, wait_queue);
 		else if (wait_queue == queue->overflow || is_down(wait_queue) ||
@@ -438,8 +444,9 @@ const char *schedule_excuse(struct arena *arena, const struct queue *queue,
 		       : NULL;
 }
 
-/* Halves the connections and pauses, or else grants one more connection. The pause is only that of
- * `flow`, unless this is 0 or the server has just said the same to another flow. */
+/* If the server throttles us, this halves the window and starts a pause. Otherwise it adds one
+ * connection to the window. The pause applies only to `flow`, unless `flow` is 0 or the server has
+ * just throttled another flow too. */
 static void adjust_pace(struct destination *destination, bool is_throttled, uint64_t flow)
 {
 	if (!is_throttled) {
@@ -557,7 +564,7 @@ void schedule_await_host(struct queue *queue, struct queue_job *job)
 	wait_in(queue, job, job->host);
 }
 
-/* Gives up the job's places among the active jobs of its wait queue and its host. */
+/* Removes the job from the active jobs of its wait queue and its host. */
 static void release_places(struct queue *queue, struct queue_job *job)
 {
 	struct destination *host = job->host;
@@ -605,8 +612,8 @@ void schedule_pause(struct queue *queue, struct queue_job *job)
 	job->place = JOB_PAUSED;
 }
 
-/* A job that waits for its host keeps its place at the destination. If the host has paused only the
- * job's flow, it must give that place to another flow. */
+/* A job that waits for its host still counts as active at the destination. If the host has paused
+ * only the job's flow, the job must make room for another flow. */
 static bool keeps_others_waiting(const struct queue_job *job, uint64_t now_ns)
 {
 	return job->place == JOB_WAITING && job->host && job->host->paused_until_ns > now_ns &&

@@ -2,12 +2,12 @@
 
 #include <stdlib.h>
 
-/* Part of a turn. A flow that arrives with fresh mail goes before those that have had a turn or
- * only retry, so a single mail does not wait for a whole round. */
+/* This bit of a turn sorts a flow later. A flow that arrives with fresh mail goes before flows that
+ * have had a turn or only retry, so a single mail does not wait for a whole round. */
 #define TURN_LATER (UINT64_C(1) << (RANK_PRIORITY_SHIFT - 1))
 
 struct flow {
-	struct due_entry rank; /* first, for casts */
+	struct due_entry rank; /* must be first, for casts */
 	struct due_queue waiters;
 	uint64_t id, turn;
 	size_t running;
@@ -96,8 +96,8 @@ struct search {
 	uint64_t capacity;
 };
 
-/* The best flow at or below this node of the heap. It descends only past flows that are refused,
- * which have places and so are few. */
+/* Returns the best flow at or below this node of the heap. The search descends only past flows that
+ * are refused, and those are few, because their tenants have running jobs. */
 static const struct flow *best_from(const struct search *search, size_t node)
 {
 	if (node > search->order->count)

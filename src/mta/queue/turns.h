@@ -15,14 +15,15 @@
 
 /* A job's entry in a wait queue. The job embeds it. */
 struct waiter {
-	struct due_entry rank; /* first, for casts */
+	struct due_entry rank; /* must be first, for casts */
 	uint64_t flow;         /* a hash; never 0 */
 	uint64_t tenant;       /* of the flow, as in base/fair_share.h */
-	/* Lower goes first: within the flow, and among the flows. */
+	/* A lower value goes first. `own_urgency` orders the jobs of a flow, and `urgency` the
+	 * flows. */
 	uint8_t own_urgency, urgency;
 };
 
-/* A zeroed one is empty. */
+/* A zeroed struct is empty. */
 struct turns {
 	struct hash_map flows;
 	struct due_queue order; /* of the flows that wait and may run */
@@ -33,7 +34,7 @@ struct turns {
 
 void turns_done(struct turns *turns);
 void turns_add(struct turns *turns, struct waiter *waiter, bool is_fresh);
-/* `runs`: its flow has had its turn, and turns_finish follows. */
+/* `runs` means that the waiter's flow has had its turn. turns_finish() must then follow. */
 void turns_remove(struct turns *turns, struct waiter *waiter, bool runs);
 void turns_finish(struct turns *turns, const struct waiter *waiter);
 
@@ -42,5 +43,5 @@ void turns_finish(struct turns *turns, const struct waiter *waiter);
 struct waiter *turns_next(const struct turns *turns, uint64_t except,
 	const struct fair_share *active, uint64_t capacity);
 
-/* Is the wait queue `room` long, with this flow holding an equal part of that or more? */
+/* Does the wait queue have `room` jobs, of which this flow has at least an equal part? */
 bool turns_are_full_for(const struct turns *turns, uint64_t flow, size_t room);

@@ -1,4 +1,7 @@
-/* Does one job: reads the group, attempts it if it is due, records the result, and sends reports.
+/* Runs one job. It reads the group, sends any report left from an earlier run, and applies
+ * administrators' orders and cancellations. If the group is due, the carrier attempts it. The
+ * result is recorded before reports and events are sent, and the mail is deleted when all its
+ * groups are finished.
  *
  * A job ends only when its group is finished or has an entry ahead of the scanner. Every writer
  * stores that entry before the group that names it, so this holds whichever write wins. */
@@ -39,7 +42,7 @@ struct work {
 	struct slice content;
 	struct slice tls;
 	struct queue_recipient *before; /* the recipients before the attempt */
-	uint64_t wait_ms;               /* not 0: the group must wait so long without an attempt */
+	uint64_t wait_ms;               /* if not 0, the group waits this long without an attempt */
 	uint64_t next_due_us;
 	struct memory_reservation memory;
 	bool has_memory;
@@ -60,7 +63,8 @@ static bool is_stopping(struct work *w)
 
 /* ---- Writing ---- */
 
-/* Giving up would repeat the attempt, so this only ends with success or a stop. */
+/* Retries the write until it succeeds or the queue stops, because giving up would repeat the
+ * delivery attempt. */
 static struct error *write_until_done(struct work *w, const struct mutation *rows, size_t count)
 {
 	USE_DISK_RESERVE(w->op);
@@ -114,7 +118,8 @@ static struct error *delete_mail(struct work *w, struct uuid content_id, uint32_
 	return engine_write(w->queue->engine, w->op, rows.items, rows.count, DURABLE);
 }
 
-/* Another group's job may not have passed on its result yet, and could not after the deletion. */
+/* Passes on the states of the mail's other groups. Their jobs may not have done so yet, and cannot
+ * once the mail is deleted. */
 static struct error *track_others(struct work *w)
 {
 	const struct queue_carrier *carrier = &w->queue->carrier;
@@ -132,7 +137,8 @@ static struct error *track_others(struct work *w)
 	return NULL;
 }
 
-/* Each group is recorded before it looks at the others, so the last one sees them all finished. */
+/* Each job records its group before it reads the others, so the last job sees all groups
+ * finished. */
 static struct error *delete_if_finished(struct work *w)
 {
 	const struct queue_envelope *envelope = &w->item.envelope;
@@ -152,7 +158,7 @@ static struct error *delete_if_finished(struct work *w)
 
 /* ---- Crashes ---- */
 
-/* Each group of a mail is judged by itself. */
+/* Each group of a mail is a separate suspect. */
 static struct uuid suspect_id(const struct queue_job *job)
 {
 	struct uuid id = job->mail;
@@ -189,7 +195,8 @@ static void defer_all(struct work *w, const char *status, const char *reply)
 			queue_set_result(&w->item.recipients[i], QUEUE_PENDING, status, reply);
 }
 
-/* The marker lets the next attempt know that this one may have delivered the mail. */
+/* Sets the marker `is_sending`, from which the next attempt learns that this one may have delivered
+ * the mail. */
 static bool may_finish(void *context)
 {
 	struct work *w = context;
@@ -260,7 +267,7 @@ static bool reserve_memory(struct work *w)
 	return w->has_memory;
 }
 
-/* A report asks again, because an address can change hands during a slow attempt. */
+/* This is called again for a report, because an address can change hands during a slow attempt. */
 static struct error *find_owners(struct work *w)
 {
 	const struct queue_carrier *carrier = &w->queue->carrier;
@@ -300,13 +307,14 @@ static void attempt(struct work *w)
 		.context = w};
 	send_unheld(w, &attempt);
 	w->tls = attempt.tls;
-	/* What a rule or another route has done meanwhile must be recorded. */
+	/* The job cannot simply wait for the host if a rule or another route has produced a result,
+	 * which must be recorded. */
 	for (size_t i = 0; i < item->recipient_count; i++)
 		w->awaits_host &=
 			item->recipients[i].state == w->before[i].state && !item->group.is_sending;
 	if (w->awaits_host)
 		return;
-	/* Waiting for a home does not lengthen the delays that follow it. */
+	/* Attempts that only wait for a home do not lengthen the later retry delays. */
 	if (item_waits_for_home(item))
 		item->group.attempts = 1;
 	if (item->group.is_sending && !owns_shard(w))
@@ -332,7 +340,7 @@ static uint64_t backoff_ms(struct work *w)
 	const struct queue_item *item = &w->item;
 	uint64_t delay_ms = queue_config.retry_min_ms;
 	uint64_t age_ms = item_age_ms(item);
-	/* Then the attempt was cut short here, and says nothing about the destination. */
+	/* This node has cut the attempt short, so it says nothing about the destination. */
 	if (is_stopping(w) || !owns_shard(w))
 		return 0;
 	if (w->excuse && !w->is_down)
@@ -384,7 +392,8 @@ static void apply_age(
 	}
 }
 
-/* A retry that fails like the one before is no news, nor is a wait for this server's own limits. */
+/* Is the result worth recording as an event? A retry that fails like the one before is not, nor is
+ * a wait for this server's own limits. */
 static bool is_news(const struct work *w, const struct queue_recipient *before,
 	const struct queue_recipient *now)
 {
@@ -392,7 +401,7 @@ static bool is_news(const struct work *w, const struct queue_recipient *before,
 	       ((!w->excuse || w->is_down) && !slice_equal(now->status, before->status));
 }
 
-/* One write can both record the result and delete the mail. */
+/* Can one write both record the result and delete the mail? */
 static bool ends_at_once(struct work *w)
 {
 	const struct queue_item *item = &w->item;
@@ -440,8 +449,8 @@ static struct error *record(struct work *w, bool *ret_is_deleted)
 	return NULL;
 }
 
-/* The sender must hear of the failure even if the message cannot be returned, or is dangerous.
- * `debt` is 0 for the report. */
+/* The failure must be reported even if the content is unreadable or has crashed the server. `debt`
+ * is 0 for the report. */
 static struct error *hand_over(struct work *w, unsigned debt)
 {
 	const struct queue_carrier *carrier = &w->queue->carrier;
@@ -479,7 +488,8 @@ static struct error *settle(struct work *w, enum queue_pending_work debt)
 	return write_until_done(w, rows.items, rows.count);
 }
 
-/* A failure must not delay the next attempt, after which the debt is still there. */
+/* A failure to publish must not delay the next attempt. The debt remains, and is settled after that
+ * attempt. */
 static struct error *publish_results(struct work *w)
 {
 	struct error *err = settle(w, PENDING_EVENT);
@@ -513,7 +523,7 @@ static struct error *send_report(struct work *w)
 
 /* ---- Deciding ---- */
 
-/* Held mail never expires, so it may be forgotten. */
+/* Held mail never expires, so health reports it before it is forgotten. */
 static bool is_on_hold(const struct queue_item *item)
 {
 	for (size_t i = 0; i < item->recipient_count; i++)
@@ -523,7 +533,7 @@ static bool is_on_hold(const struct queue_item *item)
 	       item->envelope.release_us <= clock_realtime_us();
 }
 
-/* How long the group must wait without an attempt; 0: not at all. */
+/* Returns how long the group must wait without an attempt, or 0. */
 static uint64_t wait_ms(const struct queue *queue, const struct queue_item *item)
 {
 	uint64_t now_us = clock_realtime_us();
@@ -532,7 +542,7 @@ static uint64_t wait_ms(const struct queue *queue, const struct queue_item *item
 		has_sendable |= is_sendable(item, &item->recipients[i]);
 	if (item->group.is_suspended)
 		return queue_config.retry_max_ms;
-	/* Each visit renews the finding, which a restart forgets. */
+	/* Held mail is visited regularly to renew its finding, which a restart forgets. */
 	if (!has_sendable && is_on_hold(item))
 		return queue_config.retry_max_ms;
 	if (!has_sendable || item_needs_sending(queue, item))
@@ -615,7 +625,8 @@ static bool end_stopped(struct work *w, bool is_cancelled)
 	return has_ended;
 }
 
-/* It does not expire meanwhile. One more crash sets it aside again. */
+/* Sets aside a group that keeps crashing the server. The group does not expire meanwhile, and one
+ * more crash sets it aside again. */
 static struct error *set_aside(struct work *w)
 {
 	w->item.group.crashes = SUSPECT_CRASHES_MAX - 1;
@@ -631,7 +642,7 @@ static struct error *set_aside(struct work *w)
 	return NULL;
 }
 
-/* Only a real attempt clears a suspect. */
+/* Makes the attempt under the crash guard. Only a real attempt resets the count of crashes. */
 static struct error *guard_attempt(struct work *w, bool *ret_is_deleted)
 {
 	const enum suspect_verdict verdict = suspect_enter(&w->guard);
@@ -641,7 +652,8 @@ static struct error *guard_attempt(struct work *w, bool *ret_is_deleted)
 		w->wait_ms = SUSPECT_RETRY_MS;
 		return record(w, ret_is_deleted);
 	}
-	/* Stored beforehand, so that a node that inherits the mail goes on from this count. */
+	/* The count is stored before the attempt, so that a node that inherits the mail continues
+	 * from it. */
 	if (w->guard.crashes)
 		TRY(store_crashes(w, w->guard.crashes + 1));
 	attempt(w);
@@ -691,7 +703,8 @@ static struct error *advance(struct work *w, bool *ret_is_deleted)
 	return record(w, ret_is_deleted);
 }
 
-/* Nothing can be sent and nothing is guessed: it stays listed until an administrator deletes it. */
+/* A damaged group cannot be sent, and is not repaired by guessing. It stays listed until an
+ * administrator deletes it. */
 static struct error *keep_damaged(struct work *w)
 {
 	struct queue_item *item = &w->item;
@@ -710,7 +723,8 @@ static struct error *keep_damaged(struct work *w)
 	return engine_write(w->queue->engine, w->op, rows.items, rows.count, DURABLE);
 }
 
-/* A failure must not delay the next attempt, after which the states are passed on again. */
+/* A failure to pass on the states must not delay the next attempt. They are passed on again after
+ * that attempt. */
 static struct error *track(struct work *w)
 {
 	const struct queue_carrier *carrier = &w->queue->carrier;
@@ -730,8 +744,8 @@ static struct error *do_job(struct work *w)
 	bool is_deleted = false;
 	if (!owns_shard(w))
 		return op_fail(w->op, ERR_CANCELLED, "the queue shard's lease has ended");
-	/* Only with the lease: a successor may have adopted the mail, and others may rely on that.
-	 */
+	/* Discarding requires the lease, because a successor may have adopted the mail, and others
+	 * may rely on that. */
 	if (job->is_discarded)
 		return delete_mail(w, job->discarded_content, job->discarded_groups);
 	TRY(item_read(w->op, w->queue->engine, job->mail, job->group, true, item, &presence));
@@ -779,7 +793,8 @@ struct error *queue_work(struct op *op, struct queue *queue, struct queue_job *j
 	}
 	if (!err && queue->view)
 		cut_track(job->lease, &w.item, false);
-	/* The flush for that change may have missed the group's new entry. */
+	/* The data centres' state has changed during the job, and the flush for that change may
+	 * have missed the group's new entry. */
 	if (view != queue->view && w.next_due_us && queue_item_is_local(&w.item))
 		job->is_forced = job->runs_again = true;
 	if (err && !job->lease->is_lost)

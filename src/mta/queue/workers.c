@@ -29,9 +29,10 @@ HEALTH_SIGNAL(work_health, HEALTH_QUEUE, 10, "queued mail cannot be processed; c
 #define RELEASE_DEADLINE_NS (2 * NS_PER_S)
 #define IDLE_WAIT_NS (60 * NS_PER_S)
 #define WARNING_INTERVAL_NS (10 * NS_PER_S)
-/* A shortage of tasks leaves this many, so that one slow receiver does not hold up all mail. */
+/* A shortage of tasks leaves at least this many workers, so that one slow receiver does not hold up
+ * all mail. */
 #define WORKERS_MIN ((size_t)2)
-/* Afterwards, one more worker is allowed at this interval. */
+/* After a shortage of tasks, one more worker is allowed at this interval. */
 #define REGAIN_NS (30 * NS_PER_S)
 
 struct worker {
@@ -51,13 +52,13 @@ struct queue_workers {
 	bool is_stopping;
 	struct worker *slots;
 	size_t count, idle, limit;
-	size_t halved_to; /* by a shortage of tasks, at halved_ns */
+	size_t halved_to; /* the limit after the shortage of tasks at halved_ns */
 	uint64_t halved_ns;
-	uint64_t shortage_ns; /* the last one that was seen */
+	uint64_t shortage_ns; /* the last shortage that was seen */
 	uint64_t warned_ns;
 };
 
-/* False when it is time to stop. */
+/* Returns false when the workers must stop. */
 static bool pause_for(struct queue_workers *workers, uint64_t duration_ns)
 {
 	uint64_t until_ns = clock_monotonic_ns() + duration_ns;
@@ -122,8 +123,9 @@ static void *inherit(void *argument)
 
 static void *work(void *argument);
 
-/* Under the lock. An attempt needs a child process besides its thread, so workers that had taken
- * all tasks could never send. A shortage halves them, and again if it outlasts that. */
+/* The caller holds the lock. An attempt needs a child process besides its thread, so workers that
+ * had taken all tasks could never send. A shortage of tasks therefore halves the number of workers,
+ * and halves it again if the shortage persists. */
 static size_t allowed_workers(struct queue_workers *workers)
 {
 	const uint64_t shortage_ns = shortage_of_tasks_ns();
@@ -142,7 +144,8 @@ static size_t allowed_workers(struct queue_workers *workers)
 	return workers->halved_to;
 }
 
-/* The caller is about to be busy. It leaves an idle worker behind if there may be more. */
+/* The calling worker is about to be busy. If it was the last idle one, this starts another worker
+ * where the limit allows. */
 static void leave_idle(struct queue_workers *workers)
 {
 	AUTO_LOCK(&workers->lock);
@@ -161,7 +164,7 @@ static void leave_idle(struct queue_workers *workers)
 	workers->idle += is_started;
 }
 
-/* False: this worker is one too many, and must end. */
+/* Returns false if there are too many workers, and this one must end. */
 static bool stay_idle(struct worker *worker, bool was_busy)
 {
 	struct queue_workers *workers = worker->all;

@@ -10,6 +10,6 @@ struct queue_workers;
 struct queue_workers *queue_workers_start(
 	struct queue *queue, void (*tick)(void *context), void *context);
 
-/* Call queue_begin_stop and cancel the carrier's attempts first. This waits for them, and releases
- * the shards. `workers` may be NULL. */
+/* Call queue_begin_stop and cancel the carrier's attempts first. This waits for the threads, and
+ * releases the shards. `workers` may be NULL. */
 void queue_workers_stop(struct queue_workers *workers);
