@@ -197,7 +197,7 @@ static struct error *apply_route(
 	return NULL;
 }
 
-/* They have few values, so that strangers cannot make repositories at will. */
+/* These variables have few possible values, so strangers cannot create repositories at will. */
 static const char *const repository_variables[] = {
 	"sender_domain", "recipient_domain", "rule", NULL};
 

@@ -13,7 +13,7 @@
 
 #define ZONES_MAX 20
 
-/* A text that cannot be a DNS name does not exist. */
+/* A text that is not a valid DNS name gets the answer for a name that does not exist. */
 static struct error *lookup(
 	struct rule_run *run, struct slice name, enum dns_type type, struct dns_answer *ret_answer)
 {
@@ -75,8 +75,8 @@ static struct error *ask_list(
 	for (size_t i = 0; i < answer.count && !*ret_is_listed; i++) {
 		union smtp_socket_address address = ip_from_bytes(answer.records[i].data);
 		const char *code = ip_text(arena, &address);
-		/* Lists answer so when they refuse a resolver, and expired zones with other
-		 * networks. */
+		/* Block lists answer with 127.0.0.1 or 127.255.255.0/24 when they refuse a
+		 * resolver, and expired zones answer with other networks. */
 		bool is_listing = networks_contain(SLICE("127.0.0.0/8"), code) &&
 				  !networks_contain(SLICE("127.0.0.1, 127.255.255.0/24"), code);
 		*ret_is_listed =
@@ -189,7 +189,7 @@ static struct error *test_sender_resolves(
 	return answer.count || !answer.name_exists ? NULL : has_address(run, domain, ret_holds);
 }
 
-/* A PTR record whose name leads back to the address. */
+/* Holds if the address has a PTR record whose name resolves back to it. */
 static struct error *test_reverse_dns(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
@@ -231,7 +231,7 @@ static bool is_result(
 static struct error *is_no_local_domain(
 	struct op *op, void *context, struct slice domain, bool *ret_is_local)
 {
-	*ret_is_local = false; /* it affects only the verdict, which rules do not use */
+	*ret_is_local = false; /* this affects only the verdict, which rules do not use */
 	return NULL;
 }
 
@@ -285,7 +285,7 @@ static struct error *test_spf(
 	return NULL;
 }
 
-/* The best result of all signatures, since anyone can add a bad one. */
+/* The best result of all signatures counts, because anyone can add a bad signature. */
 static struct error *test_dkim(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
@@ -303,7 +303,7 @@ static struct error *test_dkim(
 	return NULL;
 }
 
-/* A key that cannot be looked up says neither that the domain has signed, nor that it has not. */
+/* If the key's lookup fails, it is unknown whether the domain has signed. */
 static struct error *test_dkim_domain(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
@@ -323,7 +323,7 @@ static struct error *test_dkim_domain(
 		       : NULL;
 }
 
-/* The worst result of all authors, since anyone can add a domain of their own. */
+/* The worst result of all authors counts, because anyone can add an author in their own domain. */
 static struct error *test_dmarc(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {

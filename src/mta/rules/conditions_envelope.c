@@ -120,7 +120,7 @@ static struct error *test_helo(
 	return run_match(run, &condition->patterns, run->facts->client.helo, ret_holds);
 }
 
-/* RFC 5321 4.1.1.1: a fully qualified domain name or an address literal. */
+/* A valid HELO name is a fully qualified domain name or an address literal (RFC 5321 4.1.1.1). */
 static struct error *test_helo_valid(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
@@ -132,7 +132,7 @@ static struct error *test_helo_valid(
 	return NULL;
 }
 
-/* Another spelling of an address must not get past a rule. */
+/* The normalised address is matched too, so that another spelling cannot evade a rule. */
 static struct error *match_address(
 	struct rule_run *run, const struct patterns *patterns, struct slice given, bool *ret_holds)
 {
@@ -182,7 +182,7 @@ static struct error *test_recipient(
 	return match_address(run, &condition->patterns, recipient->target->address, ret_holds);
 }
 
-/* Only the domain is normalised, and only its case. */
+/* Matches the address as it was given, except that its domain is in lower case. */
 static struct error *match_spelling(
 	struct rule_run *run, const struct patterns *patterns, struct slice given, bool *ret_holds)
 {
@@ -204,7 +204,8 @@ static struct error *test_given_recipient(
 	return match_spelling(run, &condition->patterns, run->recipient->address, ret_holds);
 }
 
-/* Only this server's own spellings of an address are known to be the same. */
+/* The normalised address is matched only for a local recipient, because we do not know which
+ * spellings another server treats as equal. */
 static struct error *test_addressed_to(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
@@ -290,7 +291,7 @@ static struct error *test_over_quota(
 	return NULL;
 }
 
-/* For its own users and networks, a tenant ends where the server ends for a stranger. */
+/* For a client that has logged in or is trusted, a recipient in another tenant is not local. */
 static struct error *test_recipient_local(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {

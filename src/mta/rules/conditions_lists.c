@@ -95,7 +95,7 @@ static struct error *parse_dlp(
 	return NULL;
 }
 
-/* The targets that are the same for every recipient. */
+/* Matches the parts of the mail that are the same for every recipient. */
 static struct error *match_message(
 	struct rule_run *run, const struct list_entry *entry, bool *ret_holds)
 {
@@ -114,7 +114,7 @@ static struct error *match_message(
 	return *ret_holds ? NULL : run_match_body(run, patterns, ret_holds);
 }
 
-/* The match is the pattern's name, because the matched text is the secret. */
+/* The pattern's name is reported as the match, because the matched text is confidential. */
 static struct error *match_list(struct rule_run *run, const struct rule_list *list,
 	struct condition_memo *memo, bool *ret_holds)
 {
@@ -153,7 +153,8 @@ static struct error *match_domain(struct rule_run *run, const struct rule_condit
 	return err;
 }
 
-/* The login counts too, or a user could avoid the patterns with an empty or aliased sender. */
+/* The login's domain counts too, or a user could evade the patterns with an empty or aliased
+ * sender. */
 static struct error *test_dlp(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {

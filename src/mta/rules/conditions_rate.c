@@ -1,10 +1,11 @@
-/* The condition rate_over. It holds if the mail would exceed a limit, and otherwise counts it. */
+/* The condition rate_over. It holds if the mail would exceed a limit. Otherwise the mail is
+ * counted. */
 
 #include "base/digest.h"
 #include "mta/rules/rule.h"
 
 #define PERIOD_MAX_MS (31 * UINT64_C(86400000))
-/* Redis scripts count in doubles. */
+/* Redis scripts count in doubles, which must represent a limit exactly. */
 #define LIMIT_MAX (UINT64_C(1) << 50)
 
 enum rate_subject { PER_SERVER, PER_CLIENT, PER_LOGIN, PER_SENDER, PER_RECIPIENT };
@@ -12,7 +13,7 @@ enum rate_subject { PER_SERVER, PER_CLIENT, PER_LOGIN, PER_SENDER, PER_RECIPIENT
 struct rate {
 	enum rate_subject per;
 	struct rate_limit limit;
-	const char *name; /* of its counters; it survives a reload and is the same on every node */
+	const char *name; /* names the counters; the same after a reload and on every node */
 };
 
 /* In the order of enum rate_measure. */
@@ -69,7 +70,8 @@ static struct slice subject_of(struct rule_run *run, enum rate_subject per)
 {
 	switch (per) {
 	case PER_CLIENT:
-		/* A gateway's own address stands for all strangers. */
+		/* A gateway's own address is not counted, because it brings the mail of all
+		 * strangers. */
 		if (run->facts->client.is_gateway && run->stage != STAGE_DATA)
 			return SLICE_NONE;
 		return run->facts->client.address;

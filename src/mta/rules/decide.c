@@ -10,7 +10,8 @@
 METRIC_COUNTER(fired_total, "rules_fired_total", "Rules that fired, counted for each recipient");
 METRIC_COUNTER(failed_total, "rules_failed_total", "Rules that could not be evaluated");
 
-/* A step is about a nanosecond. Envelope rules may run on a reactor thread. */
+/* The budgets for matching. A step takes about a nanosecond. Envelope rules get less, because they
+ * may run on a reactor thread. */
 #define ENVELOPE_STEPS UINT64_C(50000000)
 #define CONTENT_STEPS UINT64_C(10000000000)
 #define MATCH_MAX 100
@@ -113,7 +114,8 @@ void rules_trace(struct uuid id, uint64_t name_hash, const struct rule_firing *f
 	steps_record(&note);
 }
 
-/* With it, a trace finds a mail by its Message-ID even if no mailbox has it. */
+/* Returns the hash by which a trace finds the mail by its Message-ID, even if no mailbox has the
+ * mail. */
 static uint64_t name_hash_of(struct rule_run *run)
 {
 	const struct view_field *field =
@@ -217,7 +219,7 @@ static struct error *run_optional_rule(
 	struct rule_addresses **end_of_copies = end_of(&decision->copies);
 	const struct rule_tag *tags = run->tags;
 	struct error *err = run_rule(run, rule, decision);
-	/* That is no failure: the stage is run again on a thread that may wait. */
+	/* Having to wait is not a failure: the stage is run again on a thread that may wait. */
 	if (!err || run->op->has_to_wait)
 		return err;
 	before.edits.items = decision->edits.items;
@@ -245,7 +247,8 @@ static void fail(struct rule_run *run, const struct rule *rule, struct error *er
 	record_failure(run, rule, err);
 }
 
-/* Its condition is then not tested either, because a failed lookup would defer the mail. */
+/* Would the rule's actions have no effect? Its condition is then not tested either, because a
+ * failed lookup would defer the mail. */
 static bool is_pointless(const struct rule_run *run, const struct rule *rule)
 {
 	if (run->facts->is_released &&

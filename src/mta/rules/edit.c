@@ -64,7 +64,7 @@ static void append_word(struct buf *out, struct slice word, size_t *column)
 	*column += 1 + word.len;
 }
 
-/* RFC 2047, without splitting a character. */
+/* Appends the text as encoded words (RFC 2047), without splitting a character. */
 static void append_encoded(struct buf *out, struct slice text, size_t *column)
 {
 	while (text.len) {
@@ -103,8 +103,8 @@ struct buf field_of(struct arena *arena, struct slice name, struct slice value)
 	return field;
 }
 
-/* New fields go on top. White space at the start of a message would continue one, so it stays
- * first. */
+/* New fields go on top. Lines at the start of a message that begin with white space stay first,
+ * because they would continue a new field. */
 static struct slice edit_header(struct arena *arena, struct slice content, struct slice name,
 	const struct buf *added, bool removes)
 {

@@ -12,21 +12,20 @@ enum edit_kind {
 	EDIT_PREFIX_SUBJECT,
 	EDIT_FOOTER,
 	EDIT_STRIP,
-	EDIT_REPLACE_PART, /* these come first, so that footers and the filters of strips apply */
-	EDIT_SIGN, /* with the key in the file `name`; only the last counts, after all other edits
-		    */
+	EDIT_REPLACE_PART, /* applied first, so that footers and strip filters see the result */
+	EDIT_SIGN, /* signs with the key file `name` after all other edits; only the last counts */
 };
 
 struct attachment_filter;
 
 struct edit {
 	enum edit_kind kind;
-	struct slice name;                      /* of a field */
+	struct slice name;                      /* the field's name */
 	struct slice text;                      /* UTF-8; a footer's lines end with LF */
-	struct slice html;                      /* of a footer; empty: made from the text */
+	struct slice html;                      /* a footer's HTML; empty: made from the text */
 	const struct attachment_filter *filter; /* NULL: all attachments */
-	/* Of a replaced part, whose content is `text` and whose file name is `name`. */
-	size_t part;       /* its index in the unchanged message */
+	/* For a replaced part, `text` is the content and `name` is the file name. */
+	size_t part;       /* the part's index in the unchanged message */
 	struct slice type; /* empty: as before */
 	bool is_attachment;
 };

@@ -7,7 +7,7 @@
 #include "mta/rules/edit.h"
 #include "mta/rules/patterns.h"
 
-/* An attachment is removed if either matches. */
+/* An attachment is removed if its name or its type matches. */
 struct attachment_filter {
 	struct patterns names, types;
 };
@@ -16,7 +16,7 @@ struct attachment_filter {
 struct rewrite {
 	struct slice content;
 	struct buf out;
-	size_t copied; /* of `content` */
+	size_t copied; /* the bytes of `content` copied so far */
 	bool has_changed;
 };
 
@@ -26,7 +26,8 @@ void rewrite_part(
 	struct rewrite *rewrite, const struct mime_part *part, bool (*drops)(struct slice name));
 struct slice rewrite_finish(struct rewrite *rewrite);
 
-/* For `drops`: every Content- field; those that describe the encoded bytes; those and the type. */
+/* Predicates for `drops`. In this order, they select every Content- field, the fields that describe
+ * the encoded bytes, and those fields together with the type. */
 bool is_content_field(struct slice name);
 bool is_coding_field(struct slice name);
 bool is_type_or_coding_field(struct slice name);
@@ -38,13 +39,14 @@ void append_base64_lines(struct buf *out, struct slice bytes);
  * part in the message. */
 void append_encoded_body(struct buf *out, struct slice bytes, bool is_text, struct slice rest);
 
-/* The scanner invents such a part for a multipart without a boundary line. It cannot get fields. */
+/* The MIME scanner invents an implicit part for a multipart without a boundary line. Such a part
+ * cannot get header fields. */
 static inline bool part_is_implicit(const struct mime_part *part)
 {
 	return part->parent && part->header_start == part->body_start;
 }
 
-/* A signed or encrypted container, or a signature. */
+/* Is the part a signed or encrypted container, or a signature? */
 bool part_is_protected(const struct mime_part *part);
 
 /* edit.c. A folded and encoded field, without its last line break. */

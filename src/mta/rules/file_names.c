@@ -1,5 +1,5 @@
-/* Tests an attachment's name as any mail program may read it. They disagree on repeated fields and
- * parameters, on missing or stray quotes, and on which encodings they undo. */
+/* Tests an attachment's name as any mail program may read it. Mail programs disagree on repeated
+ * fields and parameters, on missing or stray quotes, and on which encodings they undo. */
 
 #include "base/buf.h"
 #include "format/header.h"
@@ -30,7 +30,8 @@ static struct error *test_name(struct search *s, struct slice name)
 	return NULL;
 }
 
-/* Also the part before a NUL or the name of an NTFS stream, and the part after a directory. */
+/* Tests the name, and also its base: the part after a directory, and before a NUL or the name of an
+ * NTFS stream. */
 static struct error *test_forms(struct search *s, struct slice name)
 {
 	TRY(test_name(s, name));
@@ -53,7 +54,8 @@ static struct error *charge(struct search *s, size_t bytes)
 	return NULL;
 }
 
-/* As it stands, and decoded by RFC 2047 and by RFC 2231, whichever the parameter claims. */
+/* Tests the value as it is, and decoded by RFC 2047 and by RFC 2231, regardless of which encoding
+ * the parameter claims. */
 static struct error *test_value(struct search *s, struct slice value)
 {
 	struct arena *arena = &s->op->arena;
@@ -68,7 +70,7 @@ static struct error *test_value(struct search *s, struct slice value)
 	return test_forms(s, value);
 }
 
-/* What a program reads that takes the text as it comes and only drops the quotes. */
+/* Tests the name that a program sees if it takes the raw text and only drops the quotes. */
 static struct error *test_unquoted(struct search *s, struct slice text)
 {
 	struct buf value = buf_in(&s->op->arena);
@@ -90,7 +92,8 @@ static bool is_name_parameter(struct slice name)
 	       slice_equal_nocase(name, SLICE("filename"));
 }
 
-/* A parameter need not follow a semicolon, and its value may end at any of three places. */
+/* Tests the field as lenient programs parse it: a parameter need not follow a semicolon, and its
+ * value may end at any of three points. */
 static struct error *test_loosely(struct search *s, struct slice field)
 {
 	for (size_t at = 0; at < field.len && !s->found.len; at++) {
@@ -103,7 +106,7 @@ static struct error *test_loosely(struct search *s, struct slice field)
 		while (start && !memchr("; \t\"=)", AT(field, start - 1), 6))
 			start--;
 		struct slice name = slice_range(field, start, end);
-		/* One piece of a continued name is no name. */
+		/* A single piece of a continued name is not tested. */
 		if (!is_name_parameter(name) || slice_find_char(name, '*') + 1 < name.len)
 			continue;
 		struct slice rest = slice_trim(slice_from(field, at + 1));

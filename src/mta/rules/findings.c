@@ -5,7 +5,7 @@
 #include "users/directory/addresses/groups.h"
 
 #define DEADLINE_NS (2 * NS_PER_S)
-/* On a server with more domains, a name without a domain is not checked. */
+/* On a server with more domains than this, a group name without a domain is not checked. */
 #define DOMAINS_MAX 20
 
 /* ERR_NOT_FOUND only if no domain has the group. */
@@ -37,7 +37,7 @@ static void find_unknown_groups(struct op *op, struct rules *rules, struct healt
 		const struct slice name = set->tested_groups[i];
 		const struct error *err = find_group(op, rules->options.accounts, name);
 		if (err && error_is_outage(err))
-			break; /* it has a finding of its own */
+			break; /* an outage has a finding of its own */
 		if (err)
 			buf_printf(&names, "%s" SLICE_FMT, names.len ? ", " : "", SLICE_ARG(name));
 	}

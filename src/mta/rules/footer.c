@@ -55,7 +55,7 @@ static struct slice text_footer(struct footing *f, bool is_flowed)
 	return buf_as_slice(&out);
 }
 
-/* Always ASCII, so it fits whatever charset the document declares. */
+/* The HTML footer is always ASCII, so it fits whatever charset the document declares. */
 static struct slice html_footer(struct footing *f)
 {
 	bool is_markup = f->edit->html.len;
@@ -76,7 +76,7 @@ static struct slice html_footer(struct footing *f)
 	return buf_as_slice(&out);
 }
 
-/* Before the last </body>, or else the last </html>, or at the end. */
+/* The footer goes before the last </body>, or else before the last </html>, or else at the end. */
 static size_t html_footer_offset(struct slice html)
 {
 	const struct slice tags[] = {SLICE("</body"), SLICE("</html")};
@@ -98,7 +98,7 @@ static bool extends_ascii(struct arena *arena, struct slice charset, struct slic
 	return !charset_to_utf8(arena, charset, sample, &decoded) || slice_equal(decoded, sample);
 }
 
-/* False if the conversion would lose something. */
+/* Converts the body to UTF-8. Returns false if the conversion would lose characters. */
 static bool convert(struct arena *arena, struct slice charset, struct slice *inout_body)
 {
 	const struct slice replacement = SLICE("\xef\xbf\xbd");
@@ -120,8 +120,8 @@ static bool may_be_boundary(const struct mime_part *part, struct slice line)
 	return false;
 }
 
-/* Can the footer follow `before` without a transfer encoding? Its first line break ends a line of
- * the sender's, which must not become a boundary either. */
+/* Can the footer follow `before` without a transfer encoding? The footer's first line break ends a
+ * line of the original text, which must not become a boundary either. */
 static bool fits_unencoded(const struct mime_part *part, struct slice before, struct slice footer)
 {
 	size_t start = before.len;
@@ -209,7 +209,8 @@ static bool is_file(struct footing *f, const struct mime_part *part)
 	       view_parameter(f->arena, part->disposition_parameters, SLICE("filename")).len;
 }
 
-/* The body is every alternative, and otherwise the first part that is not an attached file. */
+/* Adds the footer to every alternative of a multipart/alternative, and otherwise to the first part
+ * that is not an attached file. */
 static void add_to_part(struct footing *f, const struct mime_part *part)
 {
 	bool is_html = slice_equal_nocase(part->subtype, SLICE("html"));

@@ -1,5 +1,5 @@
-/* Rate counters in memory. They also follow what Redis has admitted, so an outage does not reset
- * them. */
+/* Rate counters in memory. The counters also count what Redis has admitted, so an outage does not
+ * reset them. */
 
 #include "mta/rules/limiter.h"
 
@@ -52,8 +52,8 @@ static uint64_t weight(const struct counter *counter, uint64_t now_ns)
 		       : 0;
 }
 
-/* The key's counter, or the one to replace: the least used, so that a flood of new keys does not
- * free a heavy sender. */
+/* Returns the key's counter, or else the least used counter of the bucket for replacement. A flood
+ * of new keys therefore does not reset a heavy sender. */
 static struct counter *find(struct limiter *limiter, const uint8_t *key, uint64_t now_ns)
 {
 	if (!limiter->counters)

@@ -23,6 +23,7 @@ struct limiter;
 MUST_CHECK struct error *limiter_open(struct op *op, struct limiter **ret_limiter);
 void limiter_close(struct limiter *limiter); /* may be NULL */
 
-/* Returns the measure that would exceed its limit, and then counts nothing; else RATE_MEASURES. */
+/* If a measure would exceed its limit, this returns that measure and counts nothing. Otherwise it
+ * returns RATE_MEASURES. */
 enum rate_measure limiter_charge(
 	struct limiter *limiter, const struct rate_charge *charge, bool is_dry_run);

@@ -7,7 +7,7 @@
 #include "mta/transport/names.h"
 
 #define AUTHORITY_MAX 1000
-/* Bounds the work for a text that repeats a few hosts endlessly. */
+/* The limit bounds the work for a text that repeats a few hosts endlessly. */
 #define LINKS_MAX 10000
 
 static void add(struct link_domains *domains, struct slice name)

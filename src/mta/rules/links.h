@@ -1,12 +1,14 @@
 #pragma once
 
-/* Finds the domains that a message links to, in the form that URI block lists are asked. Pure. */
+/* Finds the domains that a message links to, in the form in which URI block lists are queried. It
+ * does no I/O. */
 
 #include "format/sieve/message.h"
 
 #define LINK_DOMAINS_MAX 40
 
-/* For each host, its last two and last three labels; an IPv4 address is reversed. No duplicates. */
+/* Has the last two and the last three labels of each host, without duplicates. An IPv4 address is
+ * reversed. */
 struct link_domains {
 	struct slice names[LINK_DOMAINS_MAX];
 	size_t count;

@@ -21,7 +21,7 @@ struct rule_lists {
 	struct mutex lock;
 	struct hash_map cache; /* by partition */
 	size_t bytes;
-	uint64_t changes; /* made through this node */
+	uint64_t changes; /* counts the changes made through this node */
 };
 
 /* ---- Reading ---- */
@@ -134,7 +134,7 @@ void rule_lists_free(struct rule_lists *lists)
 	free(lists);
 }
 
-/* With the lock held. */
+/* The caller holds the lock. */
 static void evict(struct rule_lists *lists, struct slice partition)
 {
 	struct rule_list *list = hash_map_remove(&lists->cache, partition);
@@ -157,7 +157,7 @@ static void keep(
 	struct rule_lists *lists, struct slice partition, struct rule_list *list, uint64_t changes)
 {
 	AUTO_LOCK(&lists->lock);
-	/* A change during the read may have made its result stale. */
+	/* If a list changed during the read, the result may be stale and is not cached. */
 	if (changes != lists->changes)
 		return;
 	evict(lists, partition);

@@ -14,7 +14,7 @@
 
 enum list_kind { LIST_DROP, LIST_ALLOW, LIST_DLP };
 
-/* A user's account or a normalised domain; with neither, the server. */
+/* The owner of a list: a user's account, a normalised domain, or the server if both are unset. */
 struct list_owner {
 	struct account_id account;
 	struct slice domain;
@@ -26,12 +26,12 @@ struct list_entry {
 	struct patterns patterns; /* the expression of a DLP pattern */
 };
 
-/* Immutable. */
+/* A list is immutable. */
 struct rule_list {
 	struct list_entry *entries; /* sorted by name */
 	size_t count;
 
-	/* Private. */
+	/* The following members are private. */
 	atomic_uint references;
 	struct arena arena;
 	size_t bytes;
@@ -45,14 +45,15 @@ struct rule_lists;
 struct rule_lists *rule_lists_new(struct engine *engine);
 void rule_lists_free(struct rule_lists *lists);
 
-/* The first may answer from the cache, and the second asks the store. Release the result. */
+/* rule_list_acquire() may answer from the cache, and rule_list_read() always reads the store. The
+ * caller releases the result. */
 MUST_CHECK struct error *rule_list_acquire(struct op *op, struct rule_lists *lists,
 	enum list_kind kind, struct list_owner owner, const struct rule_list **ret_list);
 MUST_CHECK struct error *rule_list_read(struct op *op, struct rule_lists *lists,
 	enum list_kind kind, struct list_owner owner, const struct rule_list **ret_list);
 void rule_list_release(const struct rule_list *shared);
 
-/* NULL if it is absent. */
+/* Returns NULL if the entry is absent. */
 const struct list_entry *rule_list_find(const struct rule_list *list, struct slice name);
 
 /* Adds or replaces an entry. ERR_INVALID: a bad expression, or the list is full. */

@@ -1,4 +1,4 @@
-/* The login stage, the conditions that only it has, and those on groups. */
+/* The login stage, the conditions that exist only at that stage, and the conditions on groups. */
 
 #include "mta/rules/rule.h"
 #include "users/auth/login_policy.h"
@@ -117,7 +117,7 @@ static struct error *test_sender_groups(
 	TRY(run_is_local_domain(run, sender.domain, &is_local));
 	if (!is_local)
 		return NULL;
-	/* This finds a user of LDAP who has neither logged in nor had mail. */
+	/* user_get() also finds an LDAP user who has neither logged in nor received mail. */
 	struct error *err = user_get(run->op, run->rules->options.accounts, sender.text, &user);
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;

@@ -165,7 +165,7 @@ static int add_scalar(struct arena *arena, yaml_document_t *document, struct sli
 		YAML_PLAIN_SCALAR_STYLE);
 }
 
-/* A footer has no variables, so it needs no protection from them. */
+/* Variables are not expanded in a footer, so its text needs no escaping. */
 static enum text_freedom freedom_below(const char *key, enum text_freedom outer)
 {
 	if (outer == VERBATIM || strcmp(key, "footer") == 0)

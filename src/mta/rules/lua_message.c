@@ -59,7 +59,8 @@ static uint64_t body_size(struct extension_message *message, size_t index)
 	return part->body_end - part->body_start;
 }
 
-/* An action sees earlier replacements; otherwise its own would silently take them back. */
+/* An action sees the replacements of earlier actions. Otherwise its own replacement would silently
+ * undo them. */
 static struct error *decode(
 	struct op *op, struct extension_message *message, size_t index, struct slice *ret_content)
 {

@@ -8,8 +8,8 @@
 struct rule_message {
 	struct extension_message base;
 	struct rule_run *run;
-	const struct edits *earlier; /* of the decision so far */
-	struct edits added;          /* by this call */
+	const struct edits *earlier; /* the edits of the decision so far */
+	struct edits added;          /* the edits of this call */
 	bool is_examined;
 };
 

@@ -6,7 +6,7 @@
 #define TEXT_MAX KIB(16)
 
 struct notification {
-	struct rule_notice model; /* with its templates */
+	struct rule_notice model; /* its texts are unexpanded templates */
 	struct slice to[ADDRESSEES_MAX];
 };
 

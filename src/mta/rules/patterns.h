@@ -1,6 +1,7 @@
 #pragma once
 
-/* The patterns of a rule, on Sieve's matching, and how they apply to attachments. Pure. */
+/* The patterns of a rule, which use Sieve's matching, and their application to attachments. These
+ * functions do no I/O. */
 
 #include "base/op.h"
 #include "format/sieve/match.h"
@@ -31,7 +32,8 @@ MUST_CHECK struct error *patterns_match(struct op *op, const struct patterns *pa
 MUST_CHECK struct error *all_parts(
 	struct op *op, struct message_view *view, struct view_part **ret_parts, size_t *ret_count);
 
-/* It has a file name, is marked as an attachment, or is neither text nor a container. */
+/* A part is an attachment if it has a file name, is marked as an attachment, or is neither text nor
+ * a container. */
 bool part_is_attachment(struct message_view *view, const struct view_part *part);
 
 /* Tests every plausible reading of the part's name. *ret_name is the one that matches, or empty. */
@@ -39,5 +41,5 @@ MUST_CHECK struct error *patterns_match_file_name(struct op *op, const struct pa
 	const struct message_view *view, const struct view_part *part, uint64_t *steps,
 	struct slice *ret_name);
 
-/* "type/subtype". */
+/* Returns "type/subtype". */
 struct slice part_media_type(struct arena *arena, const struct mime_part *part);

@@ -124,7 +124,7 @@ static struct error *call(struct op *op, redisContext *connection, const struct 
 	return NULL;
 }
 
-/* A real write, because a replica or a full server answers PING but cannot count. */
+/* The probe is a real write, because a replica or a full server answers PING but cannot count. */
 static struct error *probe(struct op *op, redisContext *connection)
 {
 	enum rate_measure exceeded;
@@ -186,7 +186,8 @@ struct error *redis_probe(struct op *op)
 	return err;
 }
 
-/* Returns a connection to the pool. After a failure, all idle ones are closed with it. */
+/* Returns a connection to the pool. After a failure, the connection is closed, and so are all idle
+ * connections. */
 static void give_back(
 	struct op *op, struct redis *redis, redisContext *connection, const struct error *err)
 {

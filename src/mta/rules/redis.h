@@ -14,7 +14,7 @@ MUST_CHECK struct error *redis_check(struct op *op, const char **ret_setting);
 MUST_CHECK struct error *redis_open(struct op *op, struct redis **ret_redis);
 void redis_close(struct redis *redis); /* may be NULL */
 
-/* As limiter_charge. False: Redis gave no answer. */
+/* Like limiter_charge(). Returns false if Redis gave no answer. */
 bool redis_charge(struct redis *redis, const struct rate_charge *charge, bool is_dry_run,
 	enum rate_measure *ret_exceeded);
 

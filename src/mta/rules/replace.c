@@ -1,10 +1,10 @@
-/* Gives parts of a message new content. A part keeps the fields and parameters that still hold. */
+/* Gives parts of a message new content. A part keeps the fields and parameters that remain true. */
 
 #include "format/header.h"
 #include "format/text/encoding.h"
 #include "mta/rules/edit_parts.h"
 
-/* Neither quoted-printable nor base64 can contain it. */
+/* Neither quoted-printable nor base64 text can contain this boundary. */
 #define BOUNDARY "=_attachment"
 
 bool part_is_replaceable(struct message_view *view, struct view_part *part)
@@ -52,7 +52,7 @@ static void append_parameters(
 	}
 }
 
-/* RFC 2231, unless the name is plain. */
+/* Appends the filename parameter, encoded by RFC 2231 unless the name is plain. */
 static void append_file_name(struct buf *out, struct slice name)
 {
 	bool is_plain = true;

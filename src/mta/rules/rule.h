@@ -12,8 +12,8 @@
 #include "mta/rules/patterns.h"
 #include "mta/rules/rules.h"
 
-/* Sets of stages. The ranges end before the result stage, where the mail can no longer be changed:
- * it has the conditions of the send stage, and only the actions that name it. */
+/* Sets of stages. The ranges end before the result stage, where the mail can no longer be changed.
+ * That stage has the conditions of the send stage, and only the actions that name it. */
 #define AT_STAGE(stage) (1U << (stage))
 #define AT_ALL (AT_STAGE(STAGE_RESULT) - 1)
 #define AT_FROM(stage) (AT_ALL & ~(AT_STAGE(stage) - 1))
@@ -35,8 +35,8 @@ struct rule_action;
 /* ---- Conditions ---- */
 
 enum condition_flag {
-	CONDITION_WAITS = 1,     /* for the DNS, a store or Redis */
-	CONDITION_RECIPIENT = 2, /* it depends on the recipient; others are tested once per run */
+	CONDITION_WAITS = 1,     /* waits for the DNS, a store or Redis */
+	CONDITION_RECIPIENT = 2, /* depends on the recipient; others are tested once per run */
 };
 
 struct condition_kind {
@@ -44,7 +44,7 @@ struct condition_kind {
 	unsigned stages, flags;
 	struct error *(*parse)(
 		struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition);
-	/* It may set run->match. The result is compared with condition->expected. */
+	/* `test` may set run->match. Its result is compared with condition->expected. */
 	struct error *(*test)(
 		struct rule_run *run, const struct rule_condition *condition, bool *ret_holds);
 };
@@ -76,17 +76,17 @@ extern const char *const rule_outcome_names[]; /* ends with NULL */
 
 enum action_flag {
 	ACTION_WAITS = 1,
-	ACTION_IS_FINAL = 2,          /* it always ends the stage */
-	ACTION_SENDS = 4,             /* it requires outbound.enabled */
-	ACTION_IS_BARE = 8,           /* it may be written without a value */
-	ACTION_STORES = 16,           /* instead of delivery */
-	ACTION_IS_FOR_STRANGERS = 32, /* it does nothing unless client_is_stranger() */
+	ACTION_IS_FINAL = 2,          /* always ends the stage */
+	ACTION_SENDS = 4,             /* requires outbound.enabled */
+	ACTION_IS_BARE = 8,           /* may be written without a value */
+	ACTION_STORES = 16,           /* stores the mail instead of delivering it */
+	ACTION_IS_FOR_STRANGERS = 32, /* does nothing unless client_is_stranger() */
 };
 
 struct action_kind {
 	const char *name;
 	unsigned stages, flags;
-	/* `node` is NULL for a bare action. Without this function, it takes no value. */
+	/* `node` is NULL for a bare action. An action without this function takes no value. */
 	struct error *(*parse)(
 		struct rule_parser *p, const yaml_node_t *node, struct rule_action *action);
 	/* A verdict other than VERDICT_ACCEPT ends the stage. */
@@ -121,11 +121,11 @@ struct rule {
 	struct rule_condition condition;
 	struct rule_action *actions;
 	size_t action_count;
-	bool is_optional; /* it is skipped if it cannot be evaluated */
+	bool is_optional; /* the rule is skipped if it cannot be evaluated */
 	_Atomic uint64_t fired;
 };
 
-/* Immutable but for its counters. */
+/* A rule set is immutable, except for its counters. */
 struct rule_set {
 	atomic_uint references;
 	struct arena arena;
@@ -133,20 +133,20 @@ struct rule_set {
 	size_t count, condition_count;
 	unsigned stages, waiting_stages;
 	bool tests_drop_lists;
-	bool applies_drop_lists;     /* it has the built-in rule */
+	bool applies_drop_lists;     /* the set has the built-in rule for drop lists */
 	struct slice *groups;        /* the groups that its login rules name */
-	struct slice *tested_groups; /* those of all stages */
+	struct slice *tested_groups; /* the groups that rules of any stage name */
 	size_t group_count, tested_group_count;
 };
 
-/* What a file is checked against. */
+/* The configuration that a rules file is checked against. */
 struct rule_environment {
 	bool sends;
 	const char **routes;
 	size_t route_count;
 };
 
-/* ERR_INVALID: "line N: ...". */
+/* The text of an ERR_INVALID starts with "line N: ". */
 MUST_CHECK struct error *rule_set_parse(struct op *op, struct slice text,
 	const struct rule_environment *environment, struct rule_set **ret_set);
 
@@ -180,7 +180,7 @@ struct rule_parser {
 	struct rule *rule;
 	struct slice key;   /* of the condition or action being parsed */
 	size_t rate_count;  /* of the rule's rate conditions so far */
-	size_t depth, cost; /* YAML aliases can make a small file endless */
+	size_t depth, cost; /* limited, because YAML aliases can make a small file endless */
 };
 
 struct error *parse_error(struct rule_parser *p, const yaml_node_t *node, const char *format, ...)
@@ -193,7 +193,7 @@ MUST_CHECK struct error *parse_charge(struct rule_parser *p, const yaml_node_t *
 /* Empty for a node that is not a scalar. It borrows from the document. */
 struct slice node_text(const yaml_node_t *node);
 
-/* A list's items; any other node is a list of itself. */
+/* Counts a list's items. Any other node counts as a list that holds only itself. */
 size_t node_count(const yaml_node_t *node);
 const yaml_node_t *node_item(struct rule_parser *p, const yaml_node_t *node, size_t index);
 
@@ -206,7 +206,8 @@ MUST_CHECK struct error *parse_choice(struct rule_parser *p, const yaml_node_t *
 MUST_CHECK struct error *parse_choices(struct rule_parser *p, const yaml_node_t *node,
 	const char *const *choices, uint64_t *ret_bits);
 
-/* Not empty, and without control characters; the second allows line breaks. */
+/* Both parse a text that is not empty and has no control characters, except that parse_lines()
+ * allows line breaks. */
 MUST_CHECK struct error *parse_line(
 	struct rule_parser *p, const yaml_node_t *node, struct slice *ret_text);
 MUST_CHECK struct error *parse_lines(
@@ -222,8 +223,8 @@ MUST_CHECK struct error *parse_size(
 MUST_CHECK struct error *parse_duration(
 	struct rule_parser *p, const yaml_node_t *node, uint64_t max_ms, uint64_t *ret_ms);
 
-/* A text, a list of texts, or a mapping from match types to either. `plain` is the type of the
- * first two. */
+/* Parses a text, a list of texts, or a mapping from match types to either. `plain` is the match
+ * type where no mapping gives one. */
 MUST_CHECK struct error *parse_patterns(struct rule_parser *p, const yaml_node_t *node,
 	enum match_type plain, struct patterns *ret_patterns);
 /* The match types are in the order of their enum. `values` has a node or NULL for each key. */
@@ -234,7 +235,8 @@ MUST_CHECK struct error *parse_pattern_groups(
 MUST_CHECK struct error *parse_pattern_group(struct rule_parser *p, const yaml_node_t *node,
 	enum match_type type, struct patterns *patterns);
 
-/* For rows of condition tables: "yes" or "no"; wildcards. */
+/* Parsers for rows of the condition tables: one for "yes" or "no", and one for patterns with
+ * wildcards. */
 MUST_CHECK struct error *parse_flag_condition(
 	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition);
 MUST_CHECK struct error *parse_pattern_condition(
@@ -244,12 +246,12 @@ MUST_CHECK struct error *parse_pattern_condition(
 MUST_CHECK struct error *parse_conditions(
 	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition);
 
-/* The value of `then`, into p->rule. */
+/* Parses the value of `then` into p->rule. */
 MUST_CHECK struct error *parse_actions(struct rule_parser *p, const yaml_node_t *node);
 
 /* ---- Variables in texts: variables.c ---- */
 
-/* A line whose ${variables} exist. */
+/* Parses a line, and checks that its ${variables} exist. */
 MUST_CHECK struct error *parse_template(
 	struct rule_parser *p, const yaml_node_t *node, struct slice *ret_text);
 
@@ -276,7 +278,7 @@ struct condition_memo {
 	struct condition_memo *next;
 };
 
-/* Never changed once it is linked, so an earlier list stays valid. */
+/* A tag never changes once it is linked, so an earlier list of tags stays valid. */
 struct rule_tag {
 	struct slice name;
 	const struct rule_tag *next;
@@ -299,8 +301,8 @@ struct rule_run {
 	const struct rule *rule;
 	struct slice drop_list_owner; /* as in struct rule_decision */
 	const struct rule_recipient *recipient;
-	const struct rule_decision *decision; /* so far, for this recipient */
-	const struct rule_tag *tags;          /* the same */
+	const struct rule_decision *decision; /* the decision so far for this recipient */
+	const struct rule_tag *tags;          /* the tags so far for this recipient */
 	struct slice match;
 };
 
@@ -331,7 +333,7 @@ MUST_CHECK struct error *run_parts(
 /* Do the patterns match one of the message's fields of this name? Without patterns, any does. */
 MUST_CHECK struct error *run_match_field(
 	struct rule_run *run, const struct patterns *patterns, struct slice name, bool *ret_holds);
-/* The same for its text parts, and for the names of its attachments. */
+/* Like run_match_field(), for the message's text parts and for the names of its attachments. */
 MUST_CHECK struct error *run_match_body(
 	struct rule_run *run, const struct patterns *patterns, bool *ret_holds);
 MUST_CHECK struct error *run_match_file_names(

@@ -11,7 +11,7 @@
 #include "wire/dns/dns.h"
 
 enum rule_stage {
-	STAGE_LOGIN, /* of every protocol; the others are the path of a mail */
+	STAGE_LOGIN, /* applies to every protocol; the other stages are the path of a mail */
 	STAGE_CONNECT,
 	STAGE_HELO,
 	STAGE_AUTH,
@@ -60,8 +60,8 @@ void rule_set_release(struct rule_set *set); /* may be NULL */
 
 struct rule_lists *rules_lists(struct rules *rules);
 
-/* Does the stage have rules? Do they wait for the DNS or a store? Neither takes a lock, and `rules`
- * may be NULL. */
+/* These functions tell whether the stage has rules, and whether its rules wait for the DNS or a
+ * store. Neither takes a lock, and `rules` may be NULL. */
 bool rules_exist(const struct rules *rules, enum rule_stage stage);
 bool rules_may_wait(const struct rules *rules, enum rule_stage stage);
 
@@ -84,13 +84,13 @@ struct rule_client {
 	struct slice tls_version; /* for the filters */
 	bool is_tls;
 	bool is_jmap;
-	/* It is in smtp.gateways. At the data stage, `address` and `helo` are those of its client.
-	 */
+	/* The client is in smtp.gateways. At the data stage, `address` and `helo` are those of the
+	 * gateway's own client. */
 	bool is_gateway;
 	bool is_trusted; /* authenticated, or from outbound.networks */
 };
 
-/* A gateway counts too, because it brings the mail of strangers. */
+/* A gateway counts as a stranger too, because it brings the mail of strangers. */
 static inline bool client_is_stranger(const struct rule_client *client)
 {
 	return !client->is_trusted && slice_equal(client->listener, SLICE("smtp"));
@@ -125,7 +125,7 @@ struct rule_result {
 
 struct rule_recipient {
 	struct slice address;                 /* as given */
-	const struct delivery_target *target; /* NULL: it has several */
+	const struct delivery_target *target; /* NULL: the recipient has several targets */
 	bool is_relayed;
 	const struct rule_result *result; /* at STAGE_RESULT */
 	struct slice notify;              /* the value of NOTIFY, at STAGE_RCPT and STAGE_DATA */
@@ -146,7 +146,7 @@ enum rule_verdict {
 struct rule_firing {
 	enum rule_stage stage;
 	const char *rule;
-	const char *actions; /* "add_header, junk"; NULL: it could not be evaluated */
+	const char *actions; /* "add_header, junk"; NULL: the rule could not be evaluated */
 	struct slice match;  /* what matched, such as a file name; printable ASCII */
 	struct rule_firing *next;
 };
@@ -185,8 +185,9 @@ struct rule_decision {
 	/* If that rule has found the sender on a drop list, this names the list's owner. */
 	struct slice drop_list_owner;
 	struct slice reply; /* reject, defer, bounce: one line of printable ASCII with its codes */
-	/* A rule could not be evaluated, and the verdict is VERDICT_DEFER. With ERR_LIMIT, it never
-	 * can be for this message. With ERR_NOT_FOUND, the DNS of the client's name fails. */
+	/* A rule could not be evaluated, and the verdict is VERDICT_DEFER. With ERR_LIMIT, the rule
+	 * can never be evaluated for this message. With ERR_NOT_FOUND, the DNS of the client's name
+	 * fails. */
 	struct error *err;
 	bool is_junk;
 	struct slice folder, route;
@@ -202,7 +203,7 @@ struct rule_decision {
 	struct rule_firing *fired;
 };
 
-/* One stage for one mail. It keeps what is the same for every recipient. */
+/* A run is one stage for one mail. It caches the results that are the same for every recipient. */
 struct rule_run;
 
 /* NULL if the stage has no rules. The run lives in the operation's arena, which must not be
@@ -213,7 +214,8 @@ struct rule_run *rules_begin(
 /* `recipient` is NULL before STAGE_RCPT. The decision is valid until rules_end. */
 struct rule_decision rules_decide(struct rule_run *run, const struct rule_recipient *recipient);
 
-/* `is_deferred`: the mail will come again, so it is taken off the rate counters. */
+/* If `is_deferred` is set, the mail will come again, so its charges to the rate counters are
+ * refunded. */
 void rules_end(struct rule_run *run, bool is_deferred);
 
 /* Adds a firing to the trace of a mail. `name_hash` is that of its Message-ID, or 0. */

@@ -14,7 +14,7 @@ static struct error *require_verification(struct rule_parser *p, const yaml_node
 	return smime_config.ca_file ? NULL : parse_fail(p, node, "requires smime.ca_file");
 }
 
-/* A rule that refuses whatever has not passed must not refuse it for our own fault. */
+/* Fails the rule, so that a rule that refuses unverified mail defers it when the fault is ours. */
 static struct error *not_checked(struct rule_run *run)
 {
 	return op_fail(run->op, ERR_UNAVAILABLE, "the S/MIME signature could not be checked");
@@ -62,7 +62,7 @@ const struct condition_kind smime_conditions[] = {
 
 /* ---- Signing ---- */
 
-/* What an action has found for the run's first recipient. */
+/* The key that an action has chosen for the run's first recipient. */
 struct signing_memo {
 	struct slice name; /* of the key; empty: the login's own */
 	const char *path;  /* NULL: the mail is not signed */

@@ -36,7 +36,7 @@ static struct slice without_ours(struct arena *arena, struct slice text)
 struct smime_verdict smime_fields_renew(
 	struct op *op, struct slice *inout_our_fields, struct slice *inout_content)
 {
-	/* James's words, which filters and mail programs made for it expect. */
+	/* These are James's status texts, which filters and mail programs made for James expect. */
 	static const char *const statuses[] = {[SMIME_PASS] = "Good signature",
 		[SMIME_FAIL] = "Bad signature",
 		[SMIME_UNTRUSTED] = "Bad signature",
@@ -53,7 +53,8 @@ struct smime_verdict smime_fields_renew(
 		return verdict;
 	const char *details = arena_printf(arena, "%s; " SLICE_FMT,
 		smime_result_names[verdict.result], SLICE_ARG(verdict.detail));
-	/* They come first, because white space at the start of the content continues our last. */
+	/* The S/MIME fields go first, because white space at the start of the content continues the
+	 * last of our fields. */
 	struct buf fields = field_of(arena, SLICE(DETAILS_FIELD), slice_from_cstr(details));
 	buf_printf(&fields, "\r\n" STATUS_FIELD ": %s\r\n",
 		verdict.lacks_crl ? "Revocation not checked" : statuses[verdict.result]);

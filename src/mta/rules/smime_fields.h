@@ -10,8 +10,8 @@ static inline bool fields_end_header(struct slice our_fields)
 	return slice_ends_with(our_fields, SLICE("\r\n\r\n"));
 }
 
-/* Without smime.ca_file, it does nothing. Otherwise it removes such fields from both texts,
- * verifies the content, and puts the fields for a signed message before our other ones. The results
- * are in the operation's arena. */
+/* Does nothing without smime.ca_file. Otherwise removes the S/MIME status fields from both texts,
+ * verifies the content, and, for a signed message, puts new ones before our other fields. The
+ * results are in the operation's arena. */
 struct smime_verdict smime_fields_renew(
 	struct op *op, struct slice *inout_our_fields, struct slice *inout_content);

@@ -46,7 +46,7 @@ const yaml_node_t *node_item(struct rule_parser *p, const yaml_node_t *node, siz
 	return yaml_document_get_node(p->document, node->data.sequence.items.start[index]);
 }
 
-/* "a, b or c" */
+/* Joins the names as "a, b or c". */
 static const char *listed(struct rule_parser *p, const char *const *names)
 {
 	const char *text = names[0];
