@@ -6,7 +6,7 @@
 
 #define ARC_SETS_MAX 50
 
-/* In the order in which a seal signs them. */
+/* The fields of an ARC set, in the order in which a seal signs them. */
 enum arc_field { ARC_RESULTS, ARC_SIGNATURE, ARC_SEAL, ARC_FIELD_COUNT };
 
 static const struct slice field_names[ARC_FIELD_COUNT] = {SLICE_INIT("ARC-Authentication-Results"),
@@ -17,7 +17,7 @@ struct chain {
 	size_t count;
 };
 
-/* 0 if it has no valid instance. */
+/* Returns the field's instance number, or 0 if it has no valid one. */
 static uint32_t instance_of(enum arc_field kind, struct slice value)
 {
 	struct slice digits = SLICE_NONE;
@@ -37,7 +37,7 @@ static uint32_t instance_of(enum arc_field kind, struct slice value)
 	return slice_parse_u32(digits, &instance) && instance <= ARC_SETS_MAX ? instance : 0;
 }
 
-/* Returns NULL, or what is wrong. */
+/* Collects the message's ARC sets. Returns NULL, or a text that says what is wrong. */
 static const char *collect(const struct split_message *message, struct chain *chain)
 {
 	for (size_t i = 0; i < message->field_count; i++) {

@@ -9,7 +9,7 @@
 struct arc_result arc_verify(
 	struct op *op, struct resolver *resolver, struct split_message *message);
 
-/* Whether a sealer recorded that the mail was authenticated for `domain`, and that sealer and all
- * later ones are in `trusted`, a list separated by commas. It does not look at arc->result. */
+/* Returns whether a sealer recorded that the mail was authenticated for `domain`, and that sealer
+ * and all later ones are in `trusted`, a list separated by commas. arc->result is not checked. */
 bool arc_vouches_for(
 	struct op *op, const struct arc_result *arc, struct slice trusted, struct slice domain);

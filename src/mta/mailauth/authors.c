@@ -20,7 +20,8 @@ static void add_domain(struct op *op, struct authors *authors, struct slice text
 	if (!text.len || AT(text, 0) == '[' || authors->is_incomplete)
 		return;
 	if (domain_normalise(op, text, &domain) || slice_ends_with(domain, SLICE("."))) {
-		/* Without a dot it is rather a word of an unquoted name, as in Team @ Home! */
+		/* Text without a dot is more likely a word of an unquoted name, as in Team @
+		 * Home! */
 		authors->is_incomplete = slice_find_char(text, '.') < text.len;
 		return;
 	}
@@ -81,7 +82,7 @@ static void add_value(struct op *op, struct authors *authors, struct slice value
 {
 	value = encoded_names_mask(&op->arena, value);
 	scan_value(op, authors, value);
-	/* This is what IMAP clients get in the envelope. */
+	/* IMAP clients get the result of this parser in the envelope, so its domains count too. */
 	struct address_list list;
 	address_list_parse(&op->arena, value, &list);
 	for (size_t i = 0; i < list.count; i++)

@@ -61,7 +61,7 @@ static void sink_add(struct body_sink *sink, struct slice bytes)
 	}
 }
 
-/* The line does not end in white space. */
+/* `line` must not end in white space. */
 static void sink_add_relaxed(struct body_sink *sink, struct slice line)
 {
 	size_t start = 0;

@@ -5,7 +5,7 @@
 #include "format/text/encoding.h"
 #include "mta/mailauth/signature.h"
 
-/* 8 characters of base64 (RFC 6008 4). */
+/* These bytes give the 8 characters of base64 that identify a signature (RFC 6008 4). */
 #define SIGNATURE_PREFIX_BYTES 6
 
 static const char *check_dkim_tags(struct op *op, struct signature *signature)

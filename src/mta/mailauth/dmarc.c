@@ -2,7 +2,7 @@
 
 #include "mta/mailauth/authors.h"
 
-/* After the first name, a walk continues at no more than this many labels. */
+/* After the first name, the tree walk continues with a name of at most this many labels. */
 #define WALK_LABELS_MAX 7
 
 struct published {
@@ -141,7 +141,7 @@ enum auth_result dmarc_align(struct op *op, struct resolver *resolver,
 	const struct dmarc_discovery *discovery, const struct auth_results *results)
 {
 	enum auth_result alignment = AUTH_FAIL;
-	/* Without the record, only an exact match is certain. */
+	/* If the DMARC record could not be read, only an exact match is certain to align. */
 	bool is_unknown = discovery->failure != NULL;
 	for (size_t i = 0; i < results->dkim_count; i++)
 		consider(op, resolver, discovery->domain, results->dkim[i].domain,

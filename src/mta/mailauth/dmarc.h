@@ -8,11 +8,11 @@
 
 struct dmarc_discovery {
 	struct slice domain;
-	struct error *failure; /* of a lookup; the rest is then unknown */
+	struct error *failure; /* a failed lookup; the other members are then unknown */
 	bool is_found;
 	struct slice found_at; /* the domain, or the parent whose record applies */
 	struct dmarc_record record;
-	enum dmarc_policy policy; /* the one of the record's policies that applies */
+	enum dmarc_policy policy; /* which of the record's policies applies */
 };
 
 struct dmarc_discovery dmarc_discover(
@@ -22,6 +22,6 @@ struct dmarc_discovery dmarc_discover(
 enum auth_result dmarc_align(struct op *op, struct resolver *resolver,
 	const struct dmarc_discovery *discovery, const struct auth_results *results);
 
-/* Uses the SPF and DKIM results. */
+/* Evaluates DMARC from the SPF and DKIM results. */
 struct dmarc_result dmarc_evaluate(struct op *op, struct resolver *resolver,
 	const struct dmarc_discovery *discovery, const struct auth_results *results);

@@ -23,7 +23,7 @@ static bool tag_is(const struct tag_list *tags, const char *name, const char *va
 	return slice_equal_nocase(value_of(tags, name), slice_from_cstr(value));
 }
 
-/* An absent tag leaves *policy unchanged. False for an invalid value. */
+/* An absent tag leaves *policy unchanged. Returns false for an invalid value. */
 static bool read_policy(const struct tag_list *tags, const char *name, enum dmarc_policy *policy)
 {
 	for (enum dmarc_policy each = DMARC_NONE; each <= DMARC_REJECT; each++) {

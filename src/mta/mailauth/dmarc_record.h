@@ -8,8 +8,8 @@ enum dmarc_psd { DMARC_PSD_UNKNOWN, DMARC_PSD_YES, DMARC_PSD_NO };
 
 struct dmarc_record {
 	bool has_policy; /* false: p, sp or np is invalid, and DMARC does not apply */
-	/* For the domain, its subdomains, and subdomains that do not exist. Test mode has already
-	 * lowered them by one level. */
+	/* The policies for the domain, its subdomains, and subdomains that do not exist. In test
+	 * mode, they are already lowered by one level. */
 	enum dmarc_policy own, subdomains, nonexistent;
 	bool is_dkim_strict, is_spf_strict;
 	enum dmarc_psd psd;

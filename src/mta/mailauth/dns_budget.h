@@ -1,14 +1,14 @@
 #pragma once
 
-/* A resolver for the lookups of one operation. They share a deadline, and each distinct question
- * is asked once. Answers live in the operation's arena. */
+/* A resolver for the lookups of one operation. The lookups share a deadline, and each distinct
+ * question is asked once. Answers live in the operation's arena. */
 
 #include "wire/dns/dns.h"
 
 struct dns_budget {
-	struct resolver resolver; /* use this one */
+	struct resolver resolver; /* the interface for callers */
 	struct resolver *inner;
-	uint64_t deadline_ns;    /* monotonic; it may be changed between lookups */
+	uint64_t deadline_ns;    /* monotonic; may be changed between lookups */
 	struct error *cancelled; /* set once the inner resolver was cancelled */
 	struct remembered_lookup *lookups;
 };

@@ -37,7 +37,8 @@ static void add_mx(struct arena *arena, struct domain_dns *dns, struct slice hos
 		slice_from_cstr(arena_printf(arena, "10 " SLICE_FMT ".", SLICE_ARG(host)))};
 }
 
-/* A list that lacks this node, or has a wildcard, does not say where mail should go. */
+/* Plans the MX records. A list of MX hosts that lacks this node, or has a wildcard, does not say
+ * where mail should go. */
 static void plan_mx(struct op *op, struct domain_dns *dns)
 {
 	struct slice rest = slice_from_cstr(dns->mx_hosts), item, hosts[MX_HOSTS_MAX];
@@ -57,8 +58,8 @@ static void plan_mx(struct op *op, struct domain_dns *dns)
 		add_mx(&op->arena, dns, hosts[i]);
 }
 
-/* "mx" covers the addresses of this node's name. With -all, some receivers reject forwarded mail
- * before they look at its signature. */
+/* "mx" covers the addresses of this node's name. The record avoids -all, with which some receivers
+ * reject forwarded mail before they look at its signature. */
 static struct slice plan_spf(struct arena *arena, const struct domain_dns *dns)
 {
 	struct buf text = buf_in(arena);
@@ -163,7 +164,7 @@ static void add_origin_lines(struct arena *arena, struct buf *out, const struct 
 struct slice domain_dns_optional_lines(
 	struct arena *arena, const struct domain_dns *dns, const struct client_setup *clients)
 {
-	/* RFC 6186, RFC 8314 5.1 and RFC 8620 2.2 */
+	/* The SRV service names are those of RFC 6186, RFC 8314 5.1 and RFC 8620 2.2. */
 	static const char *const services[CLIENT_SERVICE_COUNT] = {[CLIENT_IMAP_TLS] = "imaps",
 		[CLIENT_POP3_TLS] = "pop3s",
 		[CLIENT_SUBMISSION_TLS] = "submissions",
@@ -198,7 +199,7 @@ struct slice domain_dns_optional_lines(
 	return buf_as_slice(&out);
 }
 
-/* Our texts contain no quotes or backslashes. */
+/* The text is not escaped, because our records contain no quotes or backslashes. */
 struct slice domain_record_line(struct arena *arena, const struct domain_record *record)
 {
 	struct buf line = buf_in(arena);
@@ -229,7 +230,8 @@ struct checking {
 	struct domain_record *record;
 };
 
-/* Returns NULL, so that a check can end with it. */
+/* Sets the record's status and explanation. Returns NULL, so that a check can return the call's
+ * result. */
 static PRINTF_LIKE(3, 4) struct error *conclude(
 	struct checking *c, enum record_status status, const char *format, ...)
 {
@@ -310,7 +312,7 @@ static bool is_of_this_machine(const struct addresses *addresses)
 }
 
 /* The records agree with server.name, but that name may still lead to an old machine. Behind NAT or
- * a load balancer, this cannot be told from here. */
+ * a load balancer, this node cannot detect that. */
 static struct error *conclude_mx(struct checking *c, const char *preface)
 {
 	struct addresses ours;
@@ -390,7 +392,8 @@ static struct error *check_mx(struct checking *c)
 	return conclude_mx(c, "");
 }
 
-/* Concludes and returns false if the result shows a problem that concerns every client. */
+/* If the result shows a problem that concerns every client, this concludes the check and returns
+ * false. */
 static bool evaluate_spf(
 	struct checking *c, const struct ip_address *client, enum auth_result *ret_result)
 {
@@ -416,7 +419,8 @@ static bool evaluate_spf(
 
 static struct error *check_spf(struct checking *c)
 {
-	/* Reserved (RFC 1112), so no record has a reason to list it. It is only compared. */
+	/* This address is reserved (RFC 1112), so no SPF record has a reason to list it. It is
+	 * compared, never contacted. */
 	static const struct ip_address stranger = {{240, 0, 0, 1}, 4};
 	struct addresses ours;
 	enum auth_result result;
@@ -558,8 +562,8 @@ static struct error *check_ptr(struct checking *c)
 	return NULL;
 }
 
-/* Leaves the status alone if the host has no usable record. Records count without DNSSEC too,
- * because they do harm as soon as the zone is signed. */
+/* Leaves the status alone if the host has no usable record. TLSA records are checked even without
+ * DNSSEC, because they do harm as soon as the zone is signed. */
 static struct error *check_host_tlsa(struct checking *c, struct slice host)
 {
 	struct arena *arena = &c->op->arena;
@@ -705,8 +709,8 @@ struct domain_record domain_dns_check_reverse(
 	return record;
 }
 
-/* Lists answer with 127.0.0.1 or 127.255.255.0/24 when they refuse a resolver, and expired zones
- * with other networks. */
+/* Block lists answer with 127.0.0.1 or 127.255.255.0/24 when they refuse a resolver, and expired
+ * zones answer with other networks. Neither is a listing. */
 static bool is_listing(struct slice code)
 {
 	return code.len == 4 && AT(code, 0) == 127 && !slice_equal(code, SLICE("\177\0\0\1")) &&
@@ -746,7 +750,8 @@ static struct error *check_block_list(struct checking *c)
 	if (c->record->status != RECORD_OK)
 		return NULL;
 
-	/* Every block list lists 127.0.0.2 (RFC 5782), which tells it from a mistyped name. */
+	/* Every block list lists 127.0.0.2 (RFC 5782), which distinguishes a real list from a
+	 * mistyped name. */
 	struct dns_answer answer;
 	TRY(dns_lookup(c->op, c->resolver,
 		slice_from_cstr(arena_printf(
@@ -777,7 +782,7 @@ struct domain_record domain_dns_check_tlsa(
 	return record;
 }
 
-/* holdfastctl waits two minutes for a response. */
+/* The time for all names must be below the two minutes that holdfastctl waits for a response. */
 #define ALL_NAMES_NS (90 * NS_PER_S)
 
 struct name_check {
@@ -802,7 +807,8 @@ static void check_host_name(
 						    : RECORD_MISSING;
 }
 
-/* A domain whose servers do not answer must not use up the time of all. */
+/* Each name has its own deadline, so that a domain whose servers do not answer cannot use up the
+ * time of the others. */
 static struct error *check_further_name(struct op *op, void *context, size_t index)
 {
 	const struct name_check *check = context;
@@ -817,7 +823,8 @@ static struct error *check_further_name(struct op *op, void *context, size_t ind
 struct error *host_names_check(struct op *op, struct resolver *resolver, const struct slice *names,
 	size_t count, size_t own_count, enum record_status *ret_statuses)
 {
-	/* Each call starts elsewhere, so that no name is always the one left out. */
+	/* Each call starts at a random name, so that a timeout does not always skip the same
+	 * names. */
 	struct name_check check = {resolver,
 		{.host = names[0], .nodes = names + 1, .node_count = own_count - 1}, names,
 		ret_statuses, count, random_below(count), clock_monotonic_ns() + ALL_NAMES_NS};

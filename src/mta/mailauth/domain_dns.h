@@ -22,9 +22,9 @@ enum record_status { RECORD_OK, RECORD_MISSING, RECORD_DIFFERENT, RECORD_LOOKUP_
 
 struct domain_record {
 	enum record_purpose purpose;
-	struct slice name;  /* without the final dot */
-	struct slice value; /* MX: "10 host."; the others are TXT records, and this is their text */
-	const struct dkim_key *key; /* RECORD_DKIM */
+	struct slice name;          /* without the final dot */
+	struct slice value;         /* for MX "10 host."; otherwise the text of a TXT record */
+	const struct dkim_key *key; /* for RECORD_DKIM */
 	/* Set by domain_dns_check(). */
 	enum record_status status;
 	const char *explanation; /* printable ASCII */
@@ -37,10 +37,10 @@ struct domain_record {
 /* A way in which the domain's mail leaves this node without a relay. */
 struct mail_origin {
 	struct slice helo;
-	/* With length 0, the addresses of `host` stand for it. */
+	/* If this is empty, the addresses of `host` are used. */
 	struct ip_address address;
 	struct slice host;
-	bool lacks_v4, lacks_v6; /* then those of `host` are not used either */
+	bool lacks_v4, lacks_v6; /* the origin does not use that address family of `host` */
 };
 
 struct domain_dns {
@@ -56,7 +56,7 @@ struct domain_dns {
 	size_t (*served_chains)(struct arena *arena, void *context, struct slice name,
 		struct slice ret_chains[static SERVED_CHAINS_MAX]);
 	void *context;
-	bool is_for_customer; /* who cannot correct the records of the server's own name */
+	bool is_for_customer; /* a customer cannot correct the records of the server's name */
 	/* Set by domain_dns_plan(). */
 	struct domain_record records[MX_HOSTS_MAX + DKIM_KEYS_MAX + 2];
 	size_t count;
@@ -72,31 +72,31 @@ MUST_CHECK struct error *domain_dns_plan(
 
 void domain_dns_check(struct op *op, struct resolver *resolver, struct domain_dns *dns);
 
-/* Receivers require that each address of the origins has a PTR record which names its HELO name,
- * and leads back to it. */
+/* Checks that each address of the origins has a PTR record which names its HELO name and resolves
+ * back to the address, as receivers require. */
 struct domain_record domain_dns_check_reverse(
 	struct op *op, struct resolver *resolver, const struct domain_dns *dns);
 
-/* Looks up each address of the origins in a block list (RFC 5782). RECORD_DIFFERENT: one is listed.
- * A list that refuses the resolver counts as RECORD_LOOKUP_FAILED. */
+/* Looks up each address of the origins in a block list (RFC 5782). RECORD_DIFFERENT: an address is
+ * listed. A list that refuses the resolver counts as RECORD_LOOKUP_FAILED. */
 struct domain_record domain_dns_check_block_list(
 	struct op *op, struct resolver *resolver, const struct domain_dns *dns, struct slice zone);
 
-/* Compares the TLSA records of those MX hosts of the domain that are this node with what it serves.
- * `dns->host` counts as one even before the MX record names it. RECORD_MISSING: there are none,
- * which is no fault. */
+/* Compares the TLSA records of those MX hosts of the domain that are this node with the
+ * certificates that this node serves. `dns->host` counts as an MX host even before the MX record
+ * names it. RECORD_MISSING: there are no TLSA records, which is no fault. */
 struct domain_record domain_dns_check_tlsa(
 	struct op *op, struct resolver *resolver, const struct domain_dns *dns);
 
-/* Whether each name has an address, and shares one with any of the first `own_count` names.
+/* Checks whether each name has an address, and shares one with any of the first `own_count` names.
  * ERR_TIMEOUT: some names were not looked up, and have RECORD_LOOKUP_FAILED. */
 MUST_CHECK struct error *host_names_check(struct op *op, struct resolver *resolver,
 	const struct slice *names, size_t count, size_t own_count,
 	enum record_status *ret_statuses);
 
-/* The records that a domain can do without, as lines of a zone file: those by which mail programs
- * find the server, MTA-STS, TLS reports, and SPF for HELO names. What belongs in another zone is a
- * comment, and so is what domain_dns_check() has found for CalDAV and CardDAV. */
+/* Returns the optional records, as lines of a zone file: those by which mail programs find the
+ * server, MTA-STS, TLS reports, and SPF for HELO names. Records for another zone are written as
+ * comments, and so are the results of domain_dns_check() for CalDAV and CardDAV. */
 struct slice domain_dns_optional_lines(
 	struct arena *arena, const struct domain_dns *dns, const struct client_setup *clients);
 

@@ -147,12 +147,13 @@ struct error *inbound_check(
 	struct dns_budget budget = dns_budget_of(
 		mail->resolver, start_ns + mailauth_config.dns_timeout_ms * NS_PER_MS);
 	struct resolver *resolver = &budget.resolver;
-	/* Signatures may cover the forged results, so they are verified on the original. */
+	/* Signatures may cover forged Authentication-Results fields, so they are verified on the
+	 * original content. */
 	struct split_message message = message_split(&op->arena, mail->content);
 	struct authors authors = authors_find(op, &message);
 
-	/* The policies come first, before name servers that the sender chose can use up the time.
-	 */
+	/* The DMARC policies are fetched first, before name servers that the sender chose can use
+	 * up the time. */
 	struct dmarc_discovery policies[AUTHOR_DOMAINS_MAX] = {0};
 	for (size_t i = 0; i < authors.count; i++)
 		policies[i] = dmarc_discover(op, resolver, authors.domains[i]);

@@ -1,7 +1,7 @@
 #pragma once
 
 /* Sender authentication of mail that arrives from another server: SPF, DKIM, DMARC, ARC, and the
- * policy that turns their results into a verdict. Any thread; it blocks on DNS lookups. */
+ * policy that turns their results into a verdict. Any thread. The check blocks on DNS lookups. */
 
 #include "base/setting.h"
 #include "mta/mailauth/result.h"
@@ -45,7 +45,7 @@ struct inbound_verdict {
 	struct slice reply;
 	/* The Authentication-Results field, with its CRLF. It goes above our Received field. */
 	struct slice field;
-	/* As auth_results_remove() returns it. */
+	/* The message as auth_results_remove() returns it. */
 	struct slice content;
 	struct auth_results results;
 	bool is_sender_forged; /* SPF fails, and no signature of an aligned domain passes */

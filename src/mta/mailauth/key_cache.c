@@ -1,4 +1,4 @@
-/* The signer's cache of parsed keys. It also remembers the domains that have none. */
+/* The signer's cache of parsed keys. It also remembers the domains that have no key. */
 
 #include <stdlib.h>
 
@@ -81,7 +81,7 @@ struct error *key_cache_get(struct op *op, struct dkim_signer *signer, struct sl
 		return NULL;
 	TRY(dkim_keys_load(op, signer->engine, domain, ret_keys));
 	AUTO_LOCK(&signer->lock);
-	/* A change during the read may have made its result stale. */
+	/* If the keys changed during the read, the result may be stale and is not cached. */
 	if (generation != signer->generation)
 		return NULL;
 	if (signer->cache.count >= CACHED_DOMAINS_MAX) {

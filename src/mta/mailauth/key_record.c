@@ -2,7 +2,7 @@
 
 #include "mta/mailauth/tags.h"
 
-/* Bounds the cost of a verification. */
+/* The limit on the key size bounds the cost of a verification. */
 #define RSA_VERIFY_BITS_MAX 8192
 
 static const char *check_purpose(const struct tag_list *tags)

@@ -1,4 +1,7 @@
-/* Stores DKIM keys. Each change is one CAS on the domain's partition. */
+/* Stores the DKIM keys of our domains. A domain's partition has a head row and one row for each
+ * key. Every change reads the whole set, edits it, and writes it with one compare-and-set on that
+ * partition, and starts again after a conflict. Keys that an earlier domain of the same name has
+ * left behind are ignored, and the next write deletes them. */
 
 #include "base/clock.h"
 #include "base/random.h"
@@ -112,7 +115,8 @@ static struct error *write_set(struct op *op, struct engine *engine, struct key_
 
 typedef struct error *(*key_change)(struct op *op, struct key_set *set, void *context);
 
-/* `change` may be NULL. An uncertain write is reported: the list of keys shows its outcome. */
+/* `change` may be NULL. An uncertain write is returned as an error. The list of keys then shows the
+ * outcome. */
 static struct error *change_set(struct op *op, struct dkim_signer *signer, struct slice domain,
 	key_change change, void *context)
 {
@@ -169,7 +173,7 @@ bool dkim_selector_is_valid(struct slice selector)
 	return true;
 }
 
-/* Random, because resolvers may still cache the record of a removed key. */
+/* The selector has a random part, because resolvers may still cache the record of a removed key. */
 static struct slice choose_selector(struct arena *arena, const struct dkim_key *key)
 {
 	const char *day = time_text_utc(arena, "%Y%m%d", (int64_t)(key->created_us / US_PER_S));

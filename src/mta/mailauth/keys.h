@@ -11,7 +11,7 @@
 #define DKIM_KEYS_MAX 8
 #define DKIM_SELECTOR_MAX 63
 
-/* dkim.key_for_new_domains and tests.dkim_bits */
+/* The settings dkim.key_for_new_domains and tests.dkim_bits. */
 extern bool dkim_new_domains_get_key;
 extern uint64_t dkim_new_domain_bits;
 
@@ -32,7 +32,7 @@ struct dkim_new_key {
 MUST_CHECK struct error *dkim_keys_add(struct op *op, struct dkim_signer *signer,
 	struct slice domain, const struct dkim_new_key *request, struct dkim_key_info *ret_key);
 
-/* Sorted by selector. */
+/* The keys are sorted by selector. */
 MUST_CHECK struct error *dkim_keys_list(struct op *op, struct dkim_signer *signer,
 	struct slice domain, struct dkim_key_info **ret_keys, size_t *ret_count);
 
@@ -40,8 +40,8 @@ MUST_CHECK struct error *dkim_keys_list(struct op *op, struct dkim_signer *signe
 MUST_CHECK struct error *dkim_keys_rotate(
 	struct op *op, struct dkim_signer *signer, struct slice domain);
 
-/* Records whether DNS shows a rotating key, and activates the key once it has for a day. It does
- * nothing to other keys. */
+/* Records whether DNS publishes a rotating key, and activates the key once it has been published
+ * for a day. Other keys are not affected. */
 MUST_CHECK struct error *dkim_keys_note_publication(struct op *op, struct dkim_signer *signer,
 	struct slice domain, struct slice selector, bool is_published, bool *ret_is_activated);
 
@@ -56,7 +56,8 @@ MUST_CHECK struct error *dkim_keys_retire(
 MUST_CHECK struct error *dkim_keys_remove(
 	struct op *op, struct dkim_signer *signer, struct slice domain, struct slice selector);
 
-/* Deletes the keys that a removed domain of this name left behind. They never sign in any case. */
+/* Deletes the keys that a removed domain of this name left behind. Such keys never sign, even if
+ * they are not purged. */
 MUST_CHECK struct error *dkim_keys_purge(
 	struct op *op, struct dkim_signer *signer, struct slice domain);
 
@@ -64,5 +65,5 @@ MUST_CHECK struct error *dkim_keys_purge(
 struct slice dkim_record_name(struct arena *arena, struct slice selector, struct slice domain);
 struct slice dkim_record_text(struct arena *arena, const struct dkim_key *key);
 
-/* Whether it is one or more DNS labels, separated by dots. */
+/* Is the selector one or more DNS labels, separated by dots? */
 bool dkim_selector_is_valid(struct slice selector);

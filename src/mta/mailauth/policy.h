@@ -9,7 +9,7 @@ struct policy_input {
 	const struct auth_results *results; /* its DMARC results are in the order of the authors */
 	const struct authors *authors;
 	bool is_author_local[AUTHOR_DOMAINS_MAX];
-	/* For a trusted ARC chain that could not be validated because a lookup failed. */
+	/* Set if a trusted ARC chain could not be validated because a lookup failed. */
 	bool may_be_overridden[AUTHOR_DOMAINS_MAX];
 	bool is_sender_local;
 	enum auth_result sender_alignment; /* of a local envelope sender, as in dmarc_result */

@@ -5,7 +5,7 @@
 
 #include "base/slice.h"
 
-/* RFC 8601 2.7. */
+/* The result names of RFC 8601 2.7. */
 enum auth_result {
 	AUTH_NONE,
 	AUTH_PASS,
@@ -28,8 +28,8 @@ struct spf_result {
 	enum auth_result result;
 	struct slice domain;
 	bool is_helo;             /* the sender is empty, so the HELO name was checked */
-	const char *reason;       /* of an error; otherwise NULL */
-	struct slice explanation; /* of AUTH_FAIL, if the domain publishes one; printable ASCII */
+	const char *reason;       /* the reason for an error result; otherwise NULL */
+	struct slice explanation; /* the domain's text for AUTH_FAIL, if any; printable ASCII */
 };
 
 struct dkim_result {
@@ -48,8 +48,8 @@ struct dmarc_result {
 	/* AUTH_PASS, AUTH_FAIL or AUTH_TEMPERROR: whether SPF or DKIM passed for an aligned domain.
 	 * It is also set for a domain without a DMARC record. */
 	enum auth_result alignment;
-	bool is_policy_unknown; /* its lookup failed */
-	bool is_overridden;     /* it did not pass here, but did at a trusted ARC sealer */
+	bool is_policy_unknown; /* the lookup of the policy failed */
+	bool is_overridden;     /* DMARC did not pass here, but did at a trusted ARC sealer */
 	const char *reason;     /* may be NULL */
 };
 

@@ -96,7 +96,8 @@ bool results_show_pass(struct op *op, struct slice value, struct slice domain)
 
 /* ---- forged results ---- */
 
-/* It accepts more than the grammar does, because the programs that trust the field may do so. */
+/* This parser accepts more than the grammar does, because the programs that trust the field may do
+ * so too. */
 static bool starts_with_name(struct op *op, struct slice value, struct slice server_name)
 {
 	struct slice quoted;

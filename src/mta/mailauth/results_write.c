@@ -3,7 +3,7 @@
 #include "base/buf.h"
 #include "mta/mailauth/dmarc_record.h"
 
-/* Three values and a reason stay below the limit of 998 characters per line. */
+/* With this limit, three values and a reason fit into a line of 998 characters. */
 #define VALUE_MAX 253
 
 static bool is_token_char(char c)

@@ -10,7 +10,8 @@ enum der_tag { INTEGER = 2, BIT_STRING = 3, OBJECT_ID = 6, SEQUENCE = 0x30 };
 /* rsaEncryption (RFC 8017 A.1) */
 #define RSA_ID SLICE("\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01")
 
-/* The content of the next element (X.690 8.1). If it has another tag, both readers fail. */
+/* Returns a reader for the content of the next DER element (X.690 8.1). If the element has another
+ * tag, both readers fail. */
 static struct reader enter(struct reader *reader, enum der_tag tag)
 {
 	reader->failed |= reader_u8(reader) != tag;

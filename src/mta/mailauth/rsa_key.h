@@ -6,6 +6,6 @@
 
 #include "base/slice.h"
 
-/* Takes a SubjectPublicKeyInfo, as nearly all records hold, or the bare RSAPublicKey that
- * RFC 6376 3.6.1 names. NULL if it is neither. */
+/* Takes a SubjectPublicKeyInfo, as nearly all records hold, or the bare RSAPublicKey that RFC 6376
+ * 3.6.1 names. Returns NULL if `der` is neither. */
 EVP_PKEY *rsa_key_parse(struct slice der);

@@ -1,4 +1,5 @@
-/* Reads any bytes as an RSA public key. What OpenSSL would write itself must give the same key. */
+/* Reads any bytes as an RSA public key. An encoding that OpenSSL would write itself must give the
+ * same key as in OpenSSL. */
 
 #include <assert.h>
 #include <openssl/err.h>

@@ -9,7 +9,7 @@
 
 #define SIGNED_NAMES_MAX 512
 #define KEY_RECORDS_MAX 3
-/* Allows for a verifier's clock that is fast. */
+/* The grace period after a signature's expiry allows for a verifier's clock that is fast. */
 #define EXPIRY_GRACE_S 300
 
 static struct signature_result result_of(enum auth_result result, const char *reason)
@@ -148,7 +148,8 @@ static struct signature_result check_body(struct arena *arena, const struct tag_
 	if ((length.ptr && limit > hash.length) ||
 		!slice_equal(expected, slice_of(hash.digest, sizeof(hash.digest))))
 		return result_of(AUTH_FAIL, "the body hash does not match");
-	/* Anybody can append text to such a message (RFC 6376 8.2). */
+	/* An attacker can append text to a message whose body is only partly signed (RFC 6376
+	 * 8.2). */
 	return limit < hash.length ? result_of(AUTH_FAIL, "the end of the body is not signed")
 				   : result_of(AUTH_PASS, NULL);
 }

@@ -23,7 +23,8 @@ struct signature_result {
 	const char *reason; /* may be NULL */
 };
 
-/* Reads the tags that all three fields have. Returns NULL, or what is wrong. */
+/* Reads the tags that all three kinds of signature field have. Returns NULL, or a text that says
+ * what is wrong. */
 const char *signature_parse(
 	struct op *op, const struct header_field *field, struct signature *ret_signature);
 

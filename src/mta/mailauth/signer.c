@@ -16,7 +16,8 @@
 METRIC_COUNTER(signatures_made, "dkim_signatures_total", "DKIM signatures made for outbound mail.");
 
 /* An oversigned name is listed once more than it occurs, so that adding such a field breaks the
- * signature (RFC 6376 8.15). The others are fields that relays and lists may add. */
+ * signature (RFC 6376 8.15). The names that are not oversigned are fields that relays and lists may
+ * add. */
 static const struct {
 	const char *name;
 	bool is_oversigned;
@@ -103,7 +104,8 @@ static struct error *sign_with(struct op *op, const struct signing_key *key, str
 	return NULL;
 }
 
-/* The result is empty for several domains, because none of them vouches for another's author. */
+/* The result is empty if From has several domains, because no domain may vouch for an author of
+ * another. */
 static struct slice author_domain(struct op *op, const struct split_message *message)
 {
 	const struct authors authors = authors_find(op, message);

@@ -9,7 +9,7 @@
 
 struct dkim_signer {
 	struct engine *engine;
-	struct mutex lock;     /* of the next two */
+	struct mutex lock;     /* guards the next two members */
 	struct hash_map cache; /* domain name to struct cached_keys */
 	uint64_t generation;   /* counts the changes made on this node */
 };
@@ -30,11 +30,11 @@ struct signing_keys {
 MUST_CHECK struct error *dkim_keys_load(
 	struct op *op, struct engine *engine, struct slice domain, struct signing_keys *ret_keys);
 
-/* The same through the cache. */
+/* Like dkim_keys_load(), but reads through the cache. */
 MUST_CHECK struct error *key_cache_get(struct op *op, struct dkim_signer *signer,
 	struct slice domain, struct signing_keys *ret_keys);
 
-/* Releases what the two functions above return. */
+/* Releases the keys from dkim_keys_load() or key_cache_get(). */
 void signing_keys_done(struct signing_keys *keys);
 
 void key_cache_forget(struct dkim_signer *signer, struct slice domain);

@@ -10,7 +10,7 @@
 #include "mta/mailauth/spf_macro.h"
 #include "mta/mailauth/spf_record.h"
 
-/* The limits of RFC 7208 4.6.4. The first also bounds the recursion. */
+/* The limits of RFC 7208 4.6.4. DNS_TERMS_MAX also bounds the recursion. */
 #define DNS_TERMS_MAX 10
 #define VOID_LOOKUPS_MAX 2
 #define HOST_NAMES_MAX 10
@@ -23,7 +23,7 @@ struct evaluation {
 	struct op *op;
 	const struct spf_request *request;
 	struct slice local_part, sender_domain;
-	struct slice domain; /* whose record is being evaluated */
+	struct slice domain; /* the domain whose record is being evaluated */
 	unsigned dns_terms, void_lookups;
 	/* AUTH_NONE, or the error that ends the evaluation. */
 	enum auth_result error;
@@ -59,7 +59,7 @@ static bool is_dns_name(struct slice name)
 	return true;
 }
 
-/* A name that cannot exist has no records. False if the lookup failed. */
+/* A name that cannot exist has no records. Returns false if the lookup failed. */
 static bool try_lookup(
 	struct evaluation *e, struct slice name, enum dns_type type, struct dns_answer *ret_answer)
 {
@@ -127,7 +127,7 @@ static bool has_client(const struct evaluation *e, struct dns_answer addresses, 
 
 static struct slice macro_value(void *context, char letter);
 
-/* Failed lookups only leave names out (RFC 7208 5.5). */
+/* A failed lookup is not an error here: its name is left out (RFC 7208 5.5). */
 static void find_validated_names(struct evaluation *e)
 {
 	struct slice reverse = SLICE_NONE;
@@ -229,7 +229,7 @@ static struct slice target_name(struct evaluation *e, struct slice domain_spec)
 
 static struct outcome check_host(struct evaluation *e, struct slice domain);
 
-/* For include and redirect, whose target must have a record. */
+/* Evaluates the target of an include or a redirect, which must have an SPF record. */
 static struct outcome check_target(struct evaluation *e, struct slice target)
 {
 	struct slice current = e->domain;

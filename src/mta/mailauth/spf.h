@@ -16,7 +16,7 @@ struct slice ip_address_text(struct arena *arena, const struct ip_address *addre
 
 struct spf_request {
 	struct resolver *resolver;
-	struct ip_address client; /* 0.0.0.0: it is unknown, and the result is "none" */
+	struct ip_address client; /* 0.0.0.0: unknown, which gives the result "none" */
 	struct slice helo;
 	struct slice sender;   /* empty: the HELO name is checked */
 	struct slice receiver; /* our name, for explanations */

@@ -10,9 +10,9 @@
 
 /* A literal character, an escape such as %_, or a macro in braces. */
 struct piece {
-	bool is_macro; /* it begins with % */
+	bool is_macro; /* the piece begins with % */
 	struct slice literal;
-	char letter;   /* 0: `literal` is its value */
+	char letter;   /* 0: the piece's value is `literal` */
 	uint32_t keep; /* the number of parts to keep at the right */
 	bool is_reversed;
 	struct slice delimiters;
@@ -39,7 +39,7 @@ static bool take_macro(struct slice *rest, bool is_explanation, struct piece *pi
 	return piece->keep && lex_take_char(rest, '}');
 }
 
-/* *rest is not empty. False for a syntax error. */
+/* *rest must not be empty. Returns false for a syntax error. */
 static bool take_piece(struct slice *rest, bool is_explanation, struct piece *piece)
 {
 	unsigned char c = (unsigned char)AT(*rest, 0);

@@ -47,7 +47,8 @@ bool spf_is_record(struct slice text)
 	       (text.len == VERSION.len || AT(text, VERSION.len) == ' ');
 }
 
-/* Takes `separator` and a number off the end, if they are there. False for an invalid number. */
+/* Takes `separator` and a number off the end, if they are there. Returns false for an invalid
+ * number. */
 static bool take_prefix(struct slice *text, struct slice separator, unsigned *prefix)
 {
 	size_t start = text->len;

@@ -12,7 +12,7 @@ struct spf_directive {
 	enum auth_result qualifier;
 	enum spf_mechanism mechanism;
 	struct slice domain_spec;  /* empty: the current domain */
-	struct ip_address network; /* SPF_IP */
+	struct ip_address network; /* for SPF_IP */
 	unsigned prefix4, prefix6;
 };
 

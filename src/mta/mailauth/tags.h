@@ -17,11 +17,11 @@ struct tag_list {
 	size_t count;
 };
 
-/* False if a tag is malformed or repeated, or the list is too long. The list then still has the
- * first occurrence of each well-formed tag within the limits. */
+/* Returns false if a tag is malformed or repeated, or the list is too long. The list then still has
+ * the first occurrence of each well-formed tag within the limits. */
 bool tags_parse(struct slice text, struct tag_list *ret_tags);
 
-/* NULL if it is absent. Names are case-sensitive. */
+/* Returns NULL if the tag is absent. Names are case-sensitive. */
 const struct tag *tags_find(const struct tag_list *tags, const char *name);
 
 /* The trimmed value; ptr is NULL if the tag is absent. */

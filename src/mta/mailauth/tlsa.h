@@ -5,14 +5,14 @@
 
 #include "wire/dns/dns.h"
 
-/* From the worst to the best. */
+/* The values are ordered from the worst match to the best. */
 enum tlsa_match {
 	TLSA_MISMATCH,
 	TLSA_CERTIFICATE, /* only the whole certificate matches, which a renewal replaces */
-	TLSA_LASTING,     /* its key or an issuer matches */
+	TLSA_LASTING,     /* the certificate's key or an issuer matches */
 };
 
-/* SMTP senders ignore any other record. */
+/* Would an SMTP sender use this TLSA record? Senders ignore the unusable ones. */
 bool tlsa_is_usable(struct slice record);
 
 /* `chain` is certificates in DER, the server's first. */
