@@ -20,7 +20,8 @@
 #include "mta/intake/own_mail.h"
 #include "mta/transport/names.h"
 
-/* A larger message is returned only if the sender has asked for it, and never above the maximum. */
+/* A report returns a larger message only if the sender has asked for it, and never one above
+ * outbound.max_returned_size. */
 #define RETURNED_DEFAULT_MAX KIB(100)
 #define LINE_WIDTH 76
 #define LINE_MAX_BYTES 900
@@ -32,7 +33,7 @@ struct report {
 	const char *server_name;
 	bool is_utf8; /* an address in the report is not ASCII */
 	bool has_failure, has_delay;
-	struct site_text own[QUEUE_DELETED]; /* by state */
+	struct site_text own[QUEUE_DELETED]; /* the site's wording for each queue state */
 	struct buf out;
 };
 
@@ -42,7 +43,7 @@ struct report {
 		recipient++)                                                              \
 		if (recipient->owes_report)
 
-/* Other people's text cannot end a line or a field. */
+/* Replaces control characters, so that text from outside cannot end a line or a field. */
 static struct slice printable(const struct report *report, struct slice text)
 {
 	bool keeps_utf8 = report->is_utf8 && utf8_is_valid(text);
@@ -93,7 +94,7 @@ static uint64_t expiry_us(const struct queue_envelope *envelope)
 	       queue_config.lifetime_ms * 1000;
 }
 
-/* Which mailboxes are behind a local address is not the sender's business. */
+/* The sender must not learn which mailboxes a local address leads to. */
 static struct slice shown_address(const struct queue_recipient *recipient)
 {
 	return uuid_is_nil(recipient->account) ? recipient->address : recipient->original;
@@ -174,7 +175,8 @@ static void put_built_in_section(struct report *report, enum queue_state state)
 	put_section(report, state, headings[state]);
 }
 
-/* For templates, so it has no English unless the mail may have arrived. */
+/* Lists the recipients in `state` for a template. The list has no English text, except for a
+ * warning that the mail may have arrived. */
 static struct slice details_of(const struct report *report, enum queue_state state)
 {
 	struct report part = *report;
@@ -198,7 +200,8 @@ static struct slice details_of(const struct report *report, enum queue_state sta
 	return slice_trim(buf_as_slice(&part.out));
 }
 
-/* The sender is the reader, so their domain comes first. Empty if nobody has this state. */
+/* Returns the site's wording, or an empty text if no recipient is in `state`. The sender reads the
+ * report, so the template of the sender's domain is preferred. */
 static struct site_text own_wording(const struct report *report, enum queue_state state,
 	struct slice message, struct slice domain)
 {
@@ -391,7 +394,8 @@ struct dsn dsn_compose(struct arena *arena, const struct queue_item *item, struc
 	}
 	report.own[QUEUE_FAILED] = own_wording(&report, QUEUE_FAILED, message, domain);
 	report.own[QUEUE_PENDING] = own_wording(&report, QUEUE_PENDING, message, domain);
-	/* It is also the boundary, which the returned message's author cannot have guessed. */
+	/* The id is also the MIME boundary. It is random, so the author of the returned message
+	 * cannot have guessed it. */
 	const char *id = uuid_text(arena, uuid_random());
 	put_header(&report, message, domain, id);
 	buf_printf(&report.out, "\r\n--%s\r\n", id);

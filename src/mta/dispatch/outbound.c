@@ -56,7 +56,8 @@ struct outbound {
 	struct queue_workers *workers;
 };
 
-/* The sender may read the reply, so the error's own words go to the log. */
+/* Defers the recipient after an error. The sender may read the reply, so the error's text goes only
+ * to the log. */
 static void defer_after(struct op *op, const struct queue_item *item,
 	struct queue_recipient *recipient, const struct error *err)
 {
@@ -81,7 +82,7 @@ static bool is_home_away(
 	const struct error *unread = account_status_get(op, store, account, &facts);
 	if (!unread)
 		return facts.is_read_only;
-	/* It has no copy here. */
+	/* The read failed, so this data centre has no copy of the account. */
 	return error_is_outage(unread) &&
 	       (sites_are_cut(engine->sites) || !sites_are_settled(engine->sites));
 }
@@ -152,7 +153,7 @@ static void deliver_locally(struct op *op, struct outbound *outbound, const stru
 		queue_set_result(recipient, QUEUE_FAILED, "5.7.1", err->message);
 	else if (err->kind == ERR_LIMIT && item->envelope.sender.len && may_fail)
 		queue_set_result(recipient, QUEUE_FAILED, "5.2.2", "Mailbox full");
-	else if (err->kind == ERR_LIMIT) /* a report cannot be returned, so it waits for room */
+	else if (err->kind == ERR_LIMIT) /* a report cannot bounce, so it waits for room */
 		queue_set_result(recipient, QUEUE_PENDING, QUEUE_STATUS_FULL, "Mailbox full");
 	else
 		defer_after(op, item, recipient, err);
@@ -169,7 +170,7 @@ static struct queue_route route(struct op *op, void *context, struct slice sende
 	return (struct queue_route){found.destination, found.concurrency, found.mails_per_minute};
 }
 
-/* Mail without a user behind it comes from a trusted network, or is the server's own. */
+/* Mail without a submitter comes from a trusted network, or from the server itself. */
 static struct error *sign(struct op *op, struct outbound *outbound, const struct queue_item *item,
 	struct slice content, struct slice *ret_fields)
 {
@@ -238,7 +239,7 @@ static struct slice notify_of(
 		       : SLICE("NEVER");
 }
 
-/* What the envelope says; the caller adds the content and the recipients. */
+/* Starts an attempt from the envelope. The caller adds the content and the recipients. */
 static struct transport_attempt attempt_of(const struct queue_item *item)
 {
 	const struct queue_envelope *envelope = &item->envelope;
@@ -293,8 +294,8 @@ static struct error *take_back(struct op *op, struct outbound *outbound,
 	return NULL;
 }
 
-/* We have accepted a stranger's overlong lines for an inner server, which may refuse them. Other
- * mail stays as it is, to keep its signature. */
+/* Repairs overlong lines in mail for an inner server, which might refuse what we have accepted.
+ * Other mail is not changed, so that its signature stays valid. */
 static struct slice content_for(struct op *op, struct outbound *outbound,
 	const struct queue_item *item, const struct send_batch *batch)
 {
@@ -307,7 +308,8 @@ static struct slice content_for(struct op *op, struct outbound *outbound,
 		&op->arena, submission_fix_line_ends(&op->arena, batch->content, false));
 }
 
-/* A user does not choose the targets of a forward, a script or a group, so those do not count. */
+/* Counts a final result for the brake. The targets of a forward, a script or a group do not count,
+ * because the user did not choose them. */
 static void count_for_brake(struct op *op, struct outbound *outbound, const struct queue_item *item,
 	const struct queue_recipient *recipient)
 {
@@ -368,7 +370,8 @@ static void send_remote(
 
 /* ---- Users who live on the old server ---- */
 
-/* SMTP has no other way to carry the verdict. The first such field is the one that filters read. */
+/* Returns an X-Spam-Flag field for junk, because SMTP has no other way to carry the verdict.
+ * Filters read only the first field of that name. */
 static const char *junk_field(const struct queue_envelope *envelope, struct slice content)
 {
 	struct slice header = slice_range(content, 0, header_length(content));
@@ -383,7 +386,8 @@ static const char *junk_field(const struct queue_envelope *envelope, struct slic
 		       : "X-Spam-Flag: YES\r\n";
 }
 
-/* The mail has arrived, so a failure must not have it relayed again. */
+/* The old server already has the mail, so a failure here is only logged. An error would have the
+ * mail relayed again. */
 static void note_relayed(struct op *op, struct outbound *outbound, struct slice address)
 {
 	op->deadline_ns = clock_monotonic_ns() + STORE_DEADLINE_NS;
@@ -435,7 +439,8 @@ static void relay_to_old_server(struct op *op, struct outbound *outbound,
 	mail_log_add(&op->arena, event);
 }
 
-/* Each attempt asks where the user lives, because queued mail outlasts a switch. */
+/* Each attempt looks up which server has the user, because a move may switch the user while the
+ * mail is queued. */
 static void deliver_or_relay(struct op *op, struct outbound *outbound,
 	const struct queue_item *item, struct delivery_mail *mail,
 	struct queue_recipient *recipient)
@@ -447,7 +452,7 @@ static void deliver_or_relay(struct op *op, struct outbound *outbound,
 						: NULL;
 	bool was_unknown =
 		uuid_equal(recipient->account, residence_placeholder(recipient->address).uuid);
-	/* Without an account, only the address says whose mail it is. */
+	/* If the recipient had no account, only the address identifies the mail's owner. */
 	const bool has_changed = was_unknown && recipient->owner.has_changed;
 	op->deadline_ns = 0;
 	if (err)
@@ -586,7 +591,8 @@ static bool wants_report(const struct queue_item *item, const struct queue_recip
 	return sender_wants_report(item, recipient) || forward_has_failed(item, recipient);
 }
 
-/* The same report, made again after a crash, reaches a local sender once. */
+/* Returns a stable name, so that a local sender gets one copy of a report that is made again after
+ * a crash. */
 static struct slice report_name(struct arena *arena, const struct queue_item *item)
 {
 	struct buf name = buf_in(arena);
@@ -597,7 +603,7 @@ static struct slice report_name(struct arena *arena, const struct queue_item *it
 	return buf_as_slice(&name);
 }
 
-/* Nobody can be told of the failure, so an administrator gets the chance to see the mail. */
+/* Keeps failed mail that cannot be returned to its sender, so that an administrator can see it. */
 static struct error *keep_unreturnable(struct op *op, struct outbound *outbound,
 	const struct queue_item *item, struct slice content)
 {
@@ -626,13 +632,13 @@ static struct error *find_sender(
 		!delivery_inbound_route(op, &outbound->delivery, sender->targets).len)
 		return NULL;
 
-	/* Without an answer, the report waits in the queue for that server. */
+	/* If the inner server does not answer, the report waits for it in the queue. */
 	struct error *err =
 		prober_ask_inner(op, outbound->prober, sender->targets->address, &refusal);
 	return err && err->kind == ERR_NOT_FOUND ? err : NULL;
 }
 
-/* An application or a system user, such as PHP's, may send with an address that nobody has. The
+/* An application or a system user, such as PHP's, may send with an address that does not exist. The
  * report then goes to the application's login, or else to the operator. */
 static struct error *resolve_sender(struct op *op, struct outbound *outbound,
 	const struct queue_envelope *envelope, struct delivery_recipient *sender)

@@ -19,7 +19,7 @@ struct outbound_options {
 	struct rules *rules;       /* may be NULL */
 	struct sent_counter *sent; /* may be NULL */
 	const char *server_name;
-	/* Does a webhook or a listener subscribe to the event of this name? */
+	/* Each flag is set if a webhook or a listener subscribes to the event of that name. */
 	bool tells_relayed, tells_delayed, tells_bounced;
 	bool is_local_only; /* as in struct queue_carrier */
 };
@@ -36,6 +36,6 @@ MUST_CHECK struct error *outbound_find_faults(
 	struct op *op, struct outbound *outbound, struct buf *findings);
 void outbound_start(struct outbound *outbound);
 
-/* Ends the attempts in progress by cancelling the resolver too. Nothing may add mail any more.
- * `outbound` may be NULL. */
+/* Ends the attempts in progress, and cancels the resolver too. No thread may add mail during or
+ * after the call. `outbound` may be NULL. */
 void outbound_close(struct outbound *outbound);

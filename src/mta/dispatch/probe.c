@@ -8,14 +8,16 @@
 #include "users/directory/moving/residence.h"
 
 #define PROBE_NS (10 * NS_PER_S)
-/* An inner server that hangs or asks back must not occupy all threads that deliver mail. */
+/* Limits the probes of one route, so that an inner server that hangs or probes us in turn cannot
+ * occupy all delivery threads. */
 #define ROUTE_PROBES_MAX 16
 
 struct prober {
 	struct accounts *accounts;
 	struct transport *transport;
 	struct mutex lock;
-	/* An old server that asks back would otherwise recurse until no thread is left. */
+	/* The probes in progress. Without this record, an old server that probes us in turn would
+	 * cause a recursion until no thread is left. */
 	struct hash_map under_way;
 	struct hash_map counts; /* by inbound route: its probes under way, as a size_t in `arena` */
 	struct arena arena;
@@ -75,7 +77,7 @@ struct error *prober_check(struct op *op, void *prober, struct slice address)
 		"mail cannot be relayed to move.mail_host: " SLICE_FMT, SLICE_ARG(to.reply));
 }
 
-/* The other server's own words may name its hosts and paths. */
+/* The refusal omits the other server's text, which may name that server's hosts and paths. */
 static struct slice refusal_of(struct op *op, const struct transport_recipient *to)
 {
 	return slice_from_cstr(arena_printf(

@@ -31,7 +31,7 @@ static struct uuid forwarder_of(const struct queue_item *item)
 		       : item->group.forwarder;
 }
 
-/* A script also sends replies and notices, which only the content tells from a redirect. */
+/* A script also sends replies and notices. Only the content distinguishes a redirect from them. */
 static bool is_forwarded(const struct queue_item *item, const struct queue_recipient *recipient,
 	struct slice content)
 {
@@ -72,7 +72,7 @@ struct error *failed_mail_describe(struct op *op, struct accounts *accounts,
 	return NULL;
 }
 
-/* No script runs, because it would redirect the mail again. */
+/* Appends without running the user's script, which would redirect the mail again. */
 static struct error *append_once(struct op *op, const struct delivery_service *service,
 	struct append_request request, const char *name)
 {
@@ -131,8 +131,8 @@ static struct error *keep_in_mailbox(struct op *op, const struct delivery_servic
 	if (!failed->forwarder_has_copy)
 		TRY(append_copy(op, service, item, content, false));
 
-	/* A script may have named another tenant's alias, whose targets and their replies are not
-	 * for this user. */
+	/* A script may have redirected to another tenant's alias. The user must not see that
+	 * alias's targets or their replies. */
 	struct queue_recipient shown = *failed;
 	if (uuid_equal(account.uuid, item->envelope.submitter) && !item->envelope.login.len &&
 		!slice_equal_nocase(failed->address, failed->original)) {
@@ -168,7 +168,8 @@ struct error *refused_forward_keep(struct op *op, const struct delivery_service 
 			FIELD_ERROR(op, err));
 	}
 
-	/* Mail that cannot be returned goes to the repository undeliverable, which is limited. */
+	/* Mail that cannot be returned goes to the repository `undeliverable` instead, which has a
+	 * limit. */
 	if (!item->envelope.sender.len || !mail_may_be_answered(item->envelope.flags))
 		return NULL;
 	struct repository_mail mail;

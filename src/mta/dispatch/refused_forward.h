@@ -11,15 +11,15 @@
  */
 bool forward_has_failed(const struct queue_item *item, const struct queue_recipient *recipient);
 
-/* Stores the mail in the mailbox of the user who forwards it, unless it is there, and notifies that
- * user at most once a day. If there is no such mailbox, or it is full, the mail goes to
- * REPOSITORY_FORWARDS. It does nothing unless a recipient with `owes_report` has failed in that
- * way, and may be repeated. */
+/* Stores the mail in the mailbox of the user who forwards it, unless the mailbox has it, and
+ * notifies that user at most once a day. If there is no such mailbox, or it is full, the mail goes
+ * to REPOSITORY_FORWARDS. The call does nothing unless a recipient with `owes_report` has failed in
+ * that way, and may be repeated. */
 MUST_CHECK struct error *refused_forward_keep(struct op *op, const struct delivery_service *service,
 	const struct queue_item *item, struct slice content);
 
 /* Stores mail that an administrator deletes from the queue in the mailbox of the user who forwards
- * it, even if that is full. It does nothing for other mail, and may be repeated. */
+ * it, even if the mailbox is full. The call does nothing for other mail, and may be repeated. */
 MUST_CHECK struct error *deleted_forward_keep(struct op *op, const struct delivery_service *service,
 	const struct queue_item *item, struct slice content);
 

@@ -119,7 +119,7 @@ static bool are_alike(const struct rule_decision *a, const struct rule_decision 
 	       edits_compare(&a->edits, &b->edits) == 0;
 }
 
-/* The recipients from `first` on that have the same decision. */
+/* Collects the recipients from index `first` on that have the same decision as the first. */
 static struct send_batch import_batch(struct sending *s, size_t first)
 {
 	struct queue_item *item = s->attempt->item;
@@ -136,7 +136,7 @@ static struct send_batch import_batch(struct sending *s, size_t first)
 	return batch;
 }
 
-/* True: the batch is to be sent. */
+/* Applies a decision to the batch. Returns true if the batch must be sent. */
 static bool carry_out(
 	struct sending *s, const struct rule_decision *decision, struct send_batch *batch)
 {

@@ -13,14 +13,14 @@
 struct send_batch {
 	struct queue_recipient **recipients;
 	size_t count;
-	struct slice route; /* empty: by the domains */
+	struct slice route; /* empty: the domains select the route */
 	struct slice content;
 };
 
 typedef void (*batch_sender)(struct op *op, void *context, struct queue_attempt *attempt,
 	const struct send_batch *batch);
 
-/* These two serve the result stage too. */
+/* The result stage uses the next two functions too. */
 struct rule_facts queued_facts(const struct queue_item *item, struct slice content);
 MUST_CHECK struct error *keep_queued(struct op *op, struct mail_store *store,
 	struct accounts *accounts, const struct queue_item *item, const struct send_batch *batch,

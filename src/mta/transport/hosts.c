@@ -122,8 +122,8 @@ struct error *host_find_addresses(struct op *op, struct resolver *resolver,
 			continue;
 		struct error *err =
 			dns_lookup(op, resolver, host->name, i ? DNS_AAAA : DNS_A, &answers[i]);
-		/* The other family may be unreachable, which would then pass for the host's fault.
-		 */
+		/* Our own failure ends the lookup. The other address family may be unreachable, and
+		 * the host would then get the blame. */
 		if (err && err->kind == ERR_INTERNAL)
 			return err;
 		if (err) {

@@ -15,7 +15,7 @@ struct host_list {
 	const char *status, *reason;
 };
 
-/* Leaves out `own_name` and every host that is not preferred to it. An error is temporary. */
+/* Leaves out `own_name` and every host that is not preferred to it. Every error is temporary. */
 MUST_CHECK struct error *hosts_find(struct op *op, struct resolver *resolver, struct slice domain,
 	struct slice own_name, struct host_list *ret_list);
 
@@ -29,7 +29,7 @@ struct host_addresses {
 	struct slice canonical_name;
 };
 
-/* `route` limits the address families; NULL allows both. An error is temporary. */
+/* `route` limits the address families; NULL allows both. Every error is temporary. */
 MUST_CHECK struct error *host_find_addresses(struct op *op, struct resolver *resolver,
 	const struct route *route, const struct mail_host *host,
 	struct host_addresses *ret_addresses);

@@ -33,7 +33,7 @@ struct setback setback_of_reply(struct op *op, const struct smtp_response *respo
 }
 
 /* IPv4 and IPv6 have different source addresses, and a receiver may refuse only one of them, for
- * example for its lack of a PTR record. Refusals of the recipient (RFC 3463) hold for both. */
+ * example for its lack of a PTR record. Refusals of the recipient (RFC 3463) apply to both. */
 static bool may_pass_otherwise(
 	const struct job *job, const struct job_recipient *recipient, const struct setback *result)
 {
@@ -49,7 +49,8 @@ void job_record(struct job *job, struct job_recipient *recipient, const struct s
 		return;
 	}
 
-	/* Many machines can never connect over IPv6, so there only a reply counts. */
+	/* Many machines can never connect over IPv6, so over IPv6 only a reply counts as a
+	 * deferral. */
 	if (result->status[0] == '4' && (result->is_peer_reply || !job->is_ipv6))
 		recipient->was_deferred[job->is_ipv6] = true;
 	to->outcome = result->status[0] == '2'   ? TRANSPORT_DELIVERED

@@ -14,10 +14,10 @@ struct setback {
 };
 
 enum recipient_state {
-	RECIPIENT_WAITING,   /* for a transaction with this host */
-	RECIPIENT_ACCEPTED,  /* in the current transaction */
-	RECIPIENT_OVERFLOW,  /* for the next transaction, because this one is full */
-	RECIPIENT_POSTPONED, /* for the next host */
+	RECIPIENT_WAITING,   /* waits for a transaction with this host */
+	RECIPIENT_ACCEPTED,  /* accepted in the current transaction */
+	RECIPIENT_OVERFLOW,  /* waits for the next transaction, because this one is full */
+	RECIPIENT_POSTPONED, /* waits for the next host */
 	RECIPIENT_SETTLED,
 };
 
@@ -25,7 +25,7 @@ struct job_recipient {
 	struct transport_recipient *result;
 	struct slice path; /* quoted as needed, with the domain in ASCII */
 	enum recipient_state state;
-	bool was_deferred[2]; /* over IPv4, and over IPv6 */
+	bool was_deferred[2]; /* [0]: over IPv4; [1]: over IPv6 */
 };
 
 struct job {
@@ -38,12 +38,12 @@ struct job {
 	size_t count;
 
 	struct smtp_data_traits header_traits, content_traits;
-	bool needs_utf8;   /* for the sender or the header */
+	bool needs_utf8;   /* the sender or the header requires SMTPUTF8 */
 	bool requires_tls; /* REQUIRETLS, unless the mail is a bounce */
 	bool waives_tls;   /* TLS-Required: No */
 
-	struct slice peer; /* the one being tried */
-	bool is_ipv6;      /* of that peer */
+	struct slice peer; /* the host that is being tried */
+	bool is_ipv6;      /* that host is tried over IPv6 */
 	bool is_abandoned; /* no further host is tried */
 };
 
@@ -61,7 +61,7 @@ struct setback setback_of_reply(struct op *op, const struct smtp_response *respo
  * the recipient; a temporary failure postpones it. */
 void job_record(struct job *job, struct job_recipient *recipient, const struct setback *result);
 
-/* The same for every recipient in `state`. */
+/* Like job_record(), for every recipient in `state`. */
 void job_record_all(struct job *job, enum recipient_state state, const struct setback *result);
 
 /* Returns the number of recipients that were in state `from`. */

@@ -1,10 +1,11 @@
 #pragma once
 
-/* Domain names and IP addresses as text. Pure functions. */
+/* Converts domain names and IP addresses to and from text. These functions do no I/O. */
 
 #include "wire/smtp/link.h"
 
-/* A host or domain name in lower-case ASCII, without a final dot. False: it is not valid. */
+/* Converts a host or domain name to lower-case ASCII without a final dot. Returns false if the name
+ * is invalid. */
 bool name_to_ascii(struct arena *arena, struct slice text, struct slice *ret_name);
 
 bool ip_parse(struct slice text, union smtp_socket_address *ret_address);

@@ -13,13 +13,13 @@ METRIC_COUNTER(connections, "outbound_connections_total", "Outbound SMTP connect
 METRIC_COUNTER(fallbacks, "outbound_tls_fallbacks_total",
 	"Outbound connections repeated without TLS because opportunistic TLS failed.");
 
-/* Its functions return false after setting request->setback. */
+/* The functions that take this struct return false after setting request->setback. */
 struct opening {
 	struct op *op;
 	struct job *job;
 	struct peer_request *request;
 	struct smtp_peer *peer;
-	struct smtp_response response; /* the last one */
+	struct smtp_response response; /* the last response */
 	bool skips_tls;
 	bool tls_failed;
 	bool is_own_fault; /* the child for TLS has failed, which says nothing about the peer */
@@ -38,7 +38,7 @@ static bool fail_on(struct opening *self, const char *status, const char *what, 
 	return fail(self, status, what, error_chain(&self->op->arena, err));
 }
 
-/* Before MAIL, even a 5xx reply says nothing about the mail, so it only defers it. */
+/* Before MAIL, even a 5xx reply says nothing about the mail, so the mail is only deferred. */
 static bool refused(struct opening *self)
 {
 	self->request->setback = setback_of_reply(self->op, &self->response);
@@ -46,7 +46,8 @@ static bool refused(struct opening *self)
 	return false;
 }
 
-/* A host that lacks the TLS which only the mail demands will not have it later either. */
+/* If only the mail's REQUIRETLS demands the missing TLS, the failure is permanent, because the host
+ * will not have it later either. */
 static bool tls_is_missing(struct opening *self, const char *why)
 {
 	const struct tls_policy *policy = self->request->policy;

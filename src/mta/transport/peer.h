@@ -10,12 +10,12 @@ struct smtp_peer {
 	struct smtp_offer offer;
 	const char *tls; /* static text for transport_attempt.tls */
 	bool is_verified;
-	bool is_broken; /* it is in no state for another command */
+	bool is_broken; /* the session cannot take another command */
 	bool is_lost;   /* the connection failed during a transaction */
 	bool is_reused;
 	uint64_t opened_ns;
 
-	/* The pool's. */
+	/* The following members belong to the pool. */
 	char *key;
 	size_t key_length;
 	uint64_t idle_since_ns;
@@ -30,12 +30,12 @@ struct peer_request {
 	int cancel_fd;
 
 	/* Results. */
-	bool was_greeted; /* and not refused at the login */
+	bool was_greeted; /* the host has greeted us, and has not refused the login */
 	bool is_ourselves;
-	struct setback setback; /* if there is no session */
+	struct setback setback; /* set if no session was opened */
 };
 
-/* NULL on failure. */
+/* Returns NULL on failure. */
 struct smtp_peer *peer_open(struct job *job, struct peer_request *request);
 
 /* Logs and counts that the job's peer is tried again without TLS. */

@@ -9,8 +9,8 @@
 enum tls_level {
 	TLS_NONE,
 	TLS_OPPORTUNISTIC,
-	TLS_ENCRYPTED, /* required, but not authenticated: no TLSA record is usable */
-	TLS_VERIFIED,  /* by a CA, for the host's name */
+	TLS_ENCRYPTED, /* TLS is required but not authenticated: no TLSA record is usable */
+	TLS_VERIFIED,  /* a CA has certified the host's name */
 	TLS_DANE,
 };
 
@@ -35,11 +35,11 @@ struct domain_policy {
 /* True if the recipient domain's DANE and MTA-STS policies apply to this mail. */
 bool policy_follows_domain(const struct job *job);
 
-/* False: the host must not be used. */
+/* Returns false if the host must not be used. */
 bool policy_choose(struct job *job, struct resolver *resolver, const struct domain_policy *domain,
 	const struct mail_host *host, const struct host_addresses *addresses,
 	struct tls_policy *ret_policy, struct setback *ret_setback);
 
-/* Appends bytes that are equal only for equal policies. */
+/* Appends a key for the policy. Two keys are equal only if their policies are. */
 struct buf;
 void policy_append_key(const struct tls_policy *policy, struct buf *key);

@@ -8,7 +8,8 @@
 #include "mta/transport/settings.h"
 
 #define IDLE_MAX ((size_t)256)
-/* Then a session is replaced, so that a better host and a new certificate are noticed. */
+/* A session is replaced after this time, so that a better host and a new certificate are
+ * noticed. */
 #define LIFETIME_NS (300 * NS_PER_S)
 
 struct smtp_peer *pool_take(struct peer_pool *pool, struct slice key)
@@ -25,7 +26,7 @@ struct smtp_peer *pool_take(struct peer_pool *pool, struct slice key)
 	return NULL;
 }
 
-/* Under the lock. */
+/* The caller holds the lock. */
 static size_t room_for_idle(const struct peer_pool *pool)
 {
 	if (shortage_of_tasks_ns() || pool->attempts >= children_planned_max)

@@ -8,19 +8,21 @@
 struct peer_pool {
 	struct mutex lock;
 	struct smtp_peer *idle; /* the most recently used first */
-	size_t attempts;        /* under way */
+	size_t attempts;        /* the attempts in progress */
 };
 
-/* An attempt has one child process at a time, for a policy or for TLS. Its beginning closes the
- * idle sessions whose children no longer fit, so that an attempt is never refused one. */
+/* An attempt has one child process at a time, for a policy or for TLS. This closes the idle
+ * sessions whose children no longer fit, so that the attempt is never refused a child. */
 void pool_begin_attempt(struct peer_pool *pool);
 void pool_end_attempt(struct peer_pool *pool);
 
-/* `key` must cover everything that the session was opened with. NULL if there is none. */
+/* `key` must cover everything that the session was opened with. Returns NULL if no such session is
+ * idle. */
 struct smtp_peer *pool_take(struct peer_pool *pool, struct slice key);
 
 /* Keeps the session, or closes it. */
 void pool_give(struct peer_pool *pool, struct slice key, struct smtp_peer *peer);
 
-/* Closes those that have been idle for this long, and the oldest if there are too many. */
+/* Closes the sessions that have been idle for `idle_ns`, and the oldest sessions if there are too
+ * many. */
 void pool_close_idle(struct peer_pool *pool, uint64_t idle_ns);

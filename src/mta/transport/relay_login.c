@@ -1,4 +1,4 @@
-/* Makes the lines of AUTH for a relay, and caches each route's OAuth token. */
+/* Builds the lines of AUTH for a relay, and caches each route's OAuth token. */
 
 #include "mta/transport/relay_login.h"
 
@@ -50,7 +50,8 @@ static struct error *fetch_token(struct op *op, struct relay_logins *logins,
 		route->oauth_scope, .is_cancelled = logins->is_cancelled};
 	struct oauth_token issued;
 	struct error *err = oauth_request_token(op, logins->client, &grant, &issued);
-	/* Mail must wait for the operator to correct a refused secret. */
+	/* A refused secret is a temporary failure, so that mail waits for the operator to correct
+	 * it. */
 	if (err)
 		return op_fail(op, ERR_UNAVAILABLE, "%s", err->message);
 

@@ -10,12 +10,12 @@
 
 struct relay_logins;
 
-/* `is_cancelled` ends requests for tokens. */
+/* Setting *is_cancelled aborts requests for tokens. */
 struct relay_logins *relay_logins_new(const atomic_bool *is_cancelled);
 void relay_logins_free(struct relay_logins *logins);
 
-/* The AUTH command and the responses to its challenges; unused lines are NULL. It reads the
- * password file each time, so a new password needs no restart. */
+/* Returns the AUTH command and the responses to its challenges; unused lines are NULL. The password
+ * file is read each time, so a new password needs no restart. */
 MUST_CHECK struct error *relay_login_begin(struct op *op, struct relay_logins *logins,
 	const struct route *route, const struct smtp_offer *offer,
 	const char *ret_lines[static RELAY_LOGIN_LINES]);

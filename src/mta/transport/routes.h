@@ -17,7 +17,7 @@ enum route_family { ROUTE_ANY_FAMILY, ROUTE_IPV4, ROUTE_IPV6 };
 
 /* A relay or an MX host. */
 struct mail_host {
-	struct slice name; /* or an IP address */
+	struct slice name; /* a host name or an IP address */
 	uint16_t port;
 	uint16_t preference;
 };
@@ -36,7 +36,7 @@ struct route {
 	enum route_tls tls;
 	enum route_protocol protocol;
 	const char *user, *password_file;
-	/* With a URL, the password is the client secret. */
+	/* With `oauth_url`, the password is the OAuth client secret. */
 	const char *oauth_url, *oauth_client_id, *oauth_scope;
 	bool allows_insecure_auth;
 	union smtp_socket_address source_v4, source_v6;
@@ -45,24 +45,24 @@ struct route {
 	/* The relay gets MAILER-DAEMON in this domain instead of the empty sender. May be NULL. */
 	const char *bounce_domain;
 	bool signs;
-	bool is_for_rules; /* it matches no mail by itself */
-	bool is_inbound;   /* it takes anyone's mail for `recipients` to an inner server */
+	bool is_for_rules; /* only a rule can select the route */
+	bool is_inbound;   /* takes any client's mail for `recipients` to an inner server */
 	uint64_t concurrency, mails_per_minute;
 	size_t line; /* in the routes file */
 };
 
 struct routes {
-	struct route *items; /* of the file */
+	struct route *items; /* from the routes file */
 	size_t count;
-	struct route fallback;   /* of the settings */
-	struct route old_server; /* without relays if there is none */
+	struct route fallback;   /* from the settings */
+	struct route old_server; /* has no relays if there is no old server */
 };
 
 /* Reads the settings and their files into the operation's arena. */
 MUST_CHECK struct error *routes_load(
 	struct op *op, struct routes *ret_routes, const char **ret_setting);
 
-/* Parses a routes file, given routes->fallback. It reads no password file. */
+/* Parses a routes file. routes->fallback must be set already. No password file is read. */
 MUST_CHECK struct error *routes_parse(struct op *op, struct slice text, struct routes *routes);
 
 /* The first route that matches both domains. */

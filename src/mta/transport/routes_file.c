@@ -27,7 +27,7 @@ static struct slice scalar(const yaml_node_t *node)
 		       : SLICE_NONE;
 }
 
-/* A text, or a list of texts joined by commas. */
+/* Reads a text, or a list of texts, which it joins with commas. */
 static struct error *read_value(
 	struct op *op, yaml_document_t *document, const yaml_node_t *node, struct slice *ret_value)
 {
@@ -92,7 +92,7 @@ static struct error *set_name(struct op *op, struct route *route, struct slice n
 				  ROUTE_NAME_MAX);
 }
 
-/* The keys whose values are written as in the configuration file. */
+/* Sets a key whose value has the same syntax as in the configuration file. */
 static struct error *set_typed(
 	struct op *op, struct route *route, struct slice key, struct slice value)
 {
@@ -168,7 +168,7 @@ static struct error *set_key(
 	return NULL;
 }
 
-/* Among the pairs before `end`. */
+/* Does one of the pairs before `end` have this key? */
 static bool has_key(yaml_document_t *document, const yaml_node_t *mapping,
 	const yaml_node_pair_t *end, struct slice key)
 {
@@ -178,7 +178,7 @@ static bool has_key(yaml_document_t *document, const yaml_node_t *mapping,
 	return false;
 }
 
-/* An inbound route takes anyone's mail, so it must say exactly for whom, and where that goes. */
+/* An inbound route takes any client's mail, so it must name its recipient domains exactly. */
 static const char *fault_of_inbound(const struct route *route)
 {
 	if (route->senders.count || route->is_for_rules)

@@ -17,7 +17,7 @@
 
 struct entry {
 	char id[STS_ID_MAX + 1]; /* of the last fetch, whether or not it succeeded */
-	uint64_t next_fetch_ns;  /* unless the id changes */
+	uint64_t next_fetch_ns;  /* no fetch before this time, unless the id changes */
 	uint64_t expires_ns;
 	char *text; /* NULL: no fetch has succeeded */
 	size_t length;
@@ -120,8 +120,8 @@ static void log_store_failure(struct op *op, struct slice domain, const struct e
 			FIELD_ERROR(op, err));
 }
 
-/* Caches the stored policy, if it has not expired. False: the store has failed. A damaged row
- * counts as absent, because it would otherwise stop the domain's mail for good. */
+/* Caches the stored policy, if it has not expired. Returns false if the store has failed. A damaged
+ * row counts as absent, because it would otherwise stop the domain's mail for good. */
 static bool load(struct op *op, struct sts_cache *cache, struct slice domain)
 {
 	struct stored_sts_policy row;
@@ -168,8 +168,8 @@ struct error *sts_find(struct op *op, struct sts_cache *cache, struct resolver *
 	} else if (has_record && !ret_policy->text.len) {
 		err = op_fail(op, ERR_UNAVAILABLE, "the last fetch failed");
 	}
-	/* RFC 8461 3.3 goes on without a policy that the domain fails to serve, but not so after a
-	 * failure of our own. */
+	/* RFC 8461 3.3 lets delivery continue without a policy that the domain fails to serve. A
+	 * failure of our own does not allow that. */
 	is_unreadable |= err && err->kind == ERR_INTERNAL;
 	ret_policy->is_unreadable = is_unreadable && !ret_policy->text.len;
 	return ret_policy->text.len || (err && err->kind == ERR_INVALID) ? NULL : err;

@@ -26,14 +26,15 @@ struct stored_sts_policy;
 struct sts_cache *sts_cache_new(struct engine *engine);
 void sts_cache_free(struct sts_cache *cache);
 
-/* The mode is STS_NONE if the domain has no policy. It is so too after an error, which means that
+/* The mode is STS_NONE if the domain has no policy, and also after an error. An error means that
  * the domain may have a policy that is neither cached nor obtainable now. Any thread. */
 MUST_CHECK struct error *sts_find(struct op *op, struct sts_cache *cache, struct resolver *resolver,
 	const atomic_bool *is_cancelled, struct slice domain, struct sts_policy *ret_policy);
 
 /* sts_parse.c */
 
-/* The id in a domain's TXT records. False unless exactly one of them is a valid STSv1 record. */
+/* Finds the policy id in a domain's TXT records. Returns false unless exactly one of them is a
+ * valid STSv1 record. */
 bool sts_parse_records(const struct dns_answer *answer, struct slice *ret_id);
 bool sts_parse_policy(struct slice text, struct sts_policy *ret_policy);
 bool sts_allows_host(const struct sts_policy *policy, struct slice host);
@@ -45,7 +46,7 @@ MUST_CHECK struct error *sts_fetch(struct op *op, struct resolver *resolver,
 
 /* sts_store.c. Without an engine, nothing is stored. */
 
-/* The body is empty if there is none. */
+/* The body is empty if no policy is stored. */
 MUST_CHECK struct error *sts_store_read(struct op *op, struct engine *engine, struct slice domain,
 	struct stored_sts_policy *ret_row);
 MUST_CHECK struct error *sts_store_write(struct op *op, struct engine *engine, struct slice domain,

@@ -1,4 +1,8 @@
-/* Sends a mail over an open session: MAIL, RCPT and the data. */
+/* Sends a mail over an open session: MAIL, RCPT and the data. The envelope commands are pipelined
+ * if the peer allows it, but the data is sent only after all their replies have been read.
+ * Recipients beyond the peer's limit go into a further transaction. If the reply to the end of the
+ * data is lost, the recipients are deferred and marked as possibly delivered. An unexpected reply
+ * ends the session, so that it cannot be taken for a delivery. */
 
 #include "mta/transport/transaction.h"
 
@@ -24,15 +28,16 @@ struct transaction {
 	struct job *job;
 	struct smtp_peer *peer;
 	/* Only binary mail is sent with BDAT. The reply 354 to DATA shows that the peer's replies
-	 * are in step, while after a surplus 250, a refused BDAT would pass for a delivery. */
+	 * are in step. BDAT has no such reply, so after a surplus 250 a refused BDAT would be taken
+	 * for a delivery. */
 	bool is_binary;
 	bool is_utf8;
 	uint64_t size;
 
 	bool is_open;     /* MAIL was accepted, and the transaction has not ended */
 	bool awaits_data; /* DATA was accepted */
-	size_t accepted;  /* recipients */
-	bool is_refused;  /* as a whole, by `setback` */
+	size_t accepted;  /* the number of accepted recipients */
+	bool is_refused;  /* the whole transaction is refused, by `setback` */
 	struct setback setback;
 };
 
@@ -46,7 +51,8 @@ static bool has_8bit(const struct job *job)
 	return job->header_traits.has_8bit || job->content_traits.has_8bit;
 }
 
-/* Returns false, so that the caller can return it. The first reason counts. */
+/* Refuses the transaction, and returns false for the caller to return. Only the first reason is
+ * kept. */
 static bool refuse(struct transaction *self, struct setback setback)
 {
 	if (!self->is_refused)
@@ -153,7 +159,7 @@ static struct slice rcpt_line(const struct transaction *self, const struct job_r
 	return buf_as_slice(&line);
 }
 
-/* True if the transaction is full, and another one may take this recipient. */
+/* Returns true if the transaction is full, so that another transaction may take this recipient. */
 static bool take_rcpt_reply(struct transaction *self, struct job_recipient *recipient,
 	const struct smtp_response *response)
 {
@@ -175,7 +181,7 @@ static bool take_rcpt_reply(struct transaction *self, struct job_recipient *reci
 	return recipient->state == RECIPIENT_OVERFLOW;
 }
 
-/* A reply that is not the expected one, and must not pass for a delivery. */
+/* Refuses the transaction after an unexpected reply, which must not be taken for a delivery. */
 static bool refuse_by(struct transaction *self, const struct smtp_response *response)
 {
 	struct setback setback = setback_of_reply(self->op, response);
@@ -185,7 +191,7 @@ static bool refuse_by(struct transaction *self, const struct smtp_response *resp
 	return refuse(self, setback);
 }
 
-/* Reads the reply to a command. False: the session has ended. */
+/* Reads the reply to a command. Returns false if the session has ended. */
 static bool take_reply(struct transaction *self, const struct command *command, bool *is_full)
 {
 	static const char *const silence[] = {
@@ -231,8 +237,8 @@ static size_t list_commands(const struct transaction *self, struct command **ret
 	return count;
 }
 
-/* True if the data is to be sent. It is never pipelined with the envelope: a dead connection must
- * show before the mail can have arrived. */
+/* Returns true if the data must be sent. The data is never pipelined with the envelope, so that a
+ * dead connection is noticed before the mail can have arrived. */
 static bool send_envelope(struct transaction *self)
 {
 	struct command *commands;
@@ -241,7 +247,7 @@ static bool send_envelope(struct transaction *self)
 	bool is_full = false;
 	for (size_t next = 0; next < count && !self->is_refused;) {
 		if (is_full && commands[next].kind == COMMAND_RCPT) {
-			next++; /* it waits for the next transaction */
+			next++; /* the recipient waits for the next transaction */
 			continue;
 		}
 		if (commands[next].kind == COMMAND_DATA && !self->accepted)
@@ -261,7 +267,7 @@ static bool send_envelope(struct transaction *self)
 	}
 	if (self->is_refused || !self->accepted)
 		return false;
-	/* A surplus reply would be taken for the one to the data. */
+	/* A surplus reply would be taken for the reply to the data. */
 	if (smtp_link_has_input(self->peer->link))
 		return lose(self, "Protocol error",
 			op_fail(self->op, ERR_UNAVAILABLE, "the peer sent a reply to no command"));
@@ -415,7 +421,8 @@ bool transaction_run(struct job *job, struct smtp_peer *peer)
 			else
 				send_data(&self);
 		} else if (is_planned && peer->is_reused && (peer->is_broken || !self.is_open)) {
-			/* It timed out at the peer, or has reached a limit of mails. */
+			/* The reused session has timed out at the peer, or has reached the peer's
+			 * limit of mails. */
 			peer->is_broken = true;
 			job_move(job, RECIPIENT_ACCEPTED, RECIPIENT_WAITING);
 			job_move(job, RECIPIENT_OVERFLOW, RECIPIENT_WAITING);

@@ -1,4 +1,8 @@
-/* Tries the hosts and addresses of a destination until every recipient has a result. */
+/* Tries the hosts and addresses of a destination until every recipient has a result. The hosts are
+ * the route's relays, or else the domain's MX hosts. Each host gets its own TLS policy, and each
+ * address is tried with an idle session from the pool before a new session is opened. Recipients
+ * that one host postpones go on to the next. If no host can be used, the recipients fail only when
+ * every host has a permanent fault, and are deferred otherwise. */
 
 #include "mta/transport/transport.h"
 
@@ -14,7 +18,7 @@
 #include "mta/transport/transaction.h"
 #include "wire/dns/resolver.h"
 
-/* Per attempt, for MX hosts. Every relay of a route is tried. */
+/* These limits apply to the MX hosts of one attempt. Every relay of a route is tried. */
 #define TRIED_ADDRESSES_MAX 6
 #define SESSIONS_MAX 2
 
@@ -40,7 +44,7 @@ struct walk {
 	size_t addresses, sessions;
 	bool was_greeted;
 	bool has_reached_fault; /* a host that was reached had a temporary fault */
-	bool was_admitted;      /* by may_connect */
+	bool was_admitted;      /* may_connect has allowed the attempt */
 	bool has_lost_tls;      /* the last session used TLS, and its connection failed */
 	/* Recipients fail only if every host that was tried has a permanent fault. */
 	bool has_temporary_fault, has_permanent_fault;
@@ -180,7 +184,8 @@ static bool is_stopped(const struct walk *walk)
 	return atomic_load(&walk->transport->is_cancelled) || !op_time_left_ns(walk->job->op);
 }
 
-/* Also makes the recipients that the last host postponed wait for the next one. */
+/* Must another host or address be tried? The recipients that the last host postponed are set to
+ * waiting again. */
 static bool goes_on(struct walk *walk)
 {
 	struct job *job = walk->job;
@@ -190,7 +195,7 @@ static bool goes_on(struct walk *walk)
 		       (walk->addresses < TRIED_ADDRESSES_MAX && walk->sessions < SESSIONS_MAX));
 }
 
-/* The host cannot take the mail. */
+/* Records that the host cannot take the mail. */
 static void note_fault(struct walk *walk, const struct setback *fault)
 {
 	if (fault->status[0] == '5') {
@@ -222,7 +227,7 @@ static struct slice select_peer(struct walk *walk, const struct tls_policy *poli
 	return buf_as_slice(&key);
 }
 
-/* False: the session was stale, and a new one should be tried. */
+/* Returns false if the session was stale, and a new one should be tried. */
 static bool use_session(struct walk *walk, struct slice key, struct smtp_peer *peer)
 {
 	struct job *job = walk->job;
@@ -239,7 +244,8 @@ static bool use_session(struct walk *walk, struct slice key, struct smtp_peer *p
 	}
 	walk->was_greeted |= is_done;
 	walk->has_lost_tls = is_done && peer->is_lost && strcmp(peer->tls, "none") != 0;
-	/* The next mail would take this session first, and never learn what IPv4 replies. */
+	/* Close the IPv6 session. The next mail would otherwise reuse it, and never be tried over
+	 * IPv4. */
 	peer->is_lost |= job->is_ipv6 && job_count(job, RECIPIENT_POSTPONED);
 	pool_give(&walk->transport->pool, key, peer);
 	return is_done;
@@ -323,8 +329,8 @@ static void try_addresses(
 	}
 }
 
-/* A provider's hosts have many names, so a host is known by its lowest address. The attempt keeps
- * its place there while it tries further hosts. */
+/* Asks may_connect about the host. A provider's hosts have many names, so a host is identified by
+ * its lowest address. The attempt stays counted at that host while it tries further hosts. */
 static bool is_admitted(struct walk *walk, const struct host_addresses *addresses)
 {
 	struct job *job = walk->job;
@@ -374,7 +380,7 @@ static void try_host(struct walk *walk)
 		try_addresses(walk, &policy, &addresses);
 		return;
 	} else {
-		/* The refusal may be this mail's alone, so it must not delay others. */
+		/* The refusal may concern only this mail, so it must not delay other mail. */
 		walk->was_greeted = true;
 	}
 	note_fault(walk, &fault);

@@ -1,8 +1,8 @@
 #pragma once
 
 /* One attempt to hand a mail to another server: routes, MX lookup, TLS policy and the SMTP
- * dialogue. It knows nothing of the queue. An attempt blocks its thread; many threads may make one
- * at once. */
+ * dialogue. This module knows nothing of the queue. An attempt blocks its thread; many threads may
+ * make one at once. */
 
 #include "base/setting.h"
 #include "wire/dns/dns.h"
@@ -16,8 +16,8 @@ struct transport_route {
 	 * rate limits. It is the recipient's domain in lower-case ASCII, followed by a space and
 	 * the route unless that is the default; or it names a relay. */
 	struct slice destination;
-	bool signs;                /* with DKIM */
-	bool is_inbound;           /* it leads to an inner server */
+	bool signs;                /* the mail is signed with DKIM */
+	bool is_inbound;           /* the route leads to an inner server */
 	uint64_t concurrency;      /* 0: the default */
 	uint64_t mails_per_minute; /* 0: the default */
 };
@@ -39,7 +39,7 @@ struct transport_recipient {
 		reply; /* the peer's reply with its code, or our explanation; at most 900 bytes */
 	bool is_peer_reply;    /* `reply` came from the peer */
 	struct slice peer;     /* "mx.example.net[192.0.2.1]:25"; empty if none was tried */
-	bool peer_takes_dsn;   /* delivered to a peer that offers DSN, which now owes any report */
+	bool peer_takes_dsn;   /* delivered to a peer that offers DSN, which now sends any report */
 	bool may_have_arrived; /* deferred, but the end of the data was sent and no reply was read
 				*/
 };
@@ -53,18 +53,18 @@ struct transport_attempt {
 	bool is_retry;             /* an earlier attempt has failed */
 	bool is_probe;             /* ends after RCPT; accepted recipients count as delivered */
 	int priority;              /* MT-PRIORITY, -9 to 9 */
-	struct slice route;        /* the name of one; empty: chosen by the domains */
+	struct slice route;        /* a route's name; empty: chosen by the domains */
 	struct slice origin;       /* chooses the route if `sender` is empty */
 	struct slice added_header; /* whole fields, sent before the content; may be empty */
 	struct slice content;
 	struct transport_recipient *recipients; /* all with the same destination */
 	size_t recipient_count;
 
-	/* Called before the end of the data is sent. False: the attempt is abandoned, so that the
-	 * peer discards the mail, and its recipients are deferred. */
+	/* Called before the end of the data is sent. If it returns false, the attempt is abandoned,
+	 * so that the peer discards the mail, and its recipients are deferred. */
 	bool (*may_finish)(void *context);
-	/* Called with a name for the first MX host, before it is contacted. False: the recipients
-	 * are deferred without a connection. May be NULL. */
+	/* Called with a name for the first MX host, before it is contacted. If it returns false,
+	 * the recipients are deferred without a connection. May be NULL. */
 	bool (*may_connect)(void *context, struct slice host);
 	void *context;
 
@@ -104,16 +104,17 @@ bool transport_has_inbound(const struct transport *transport);
 
 struct inbound_domain {
 	struct slice name;
-	const char *route;       /* the name of a route that lists the domain */
-	const char *first_route; /* the name of the route that gets its mail; the same pointer if
-				    that is `route` */
+	const char *route; /* the name of a route that lists the domain */
+	/* the name of the route that gets the domain's mail; the same pointer as `route` if they
+	 * are the same route */
+	const char *first_route;
 };
 
 /* Lists the domains of each inbound route, and returns their number. */
 size_t transport_inbound_domains(struct arena *arena, const struct transport *transport,
 	struct inbound_domain **ret_domains);
 
-/* Every recipient has its result afterwards. */
+/* Every recipient has a result when this returns. */
 void transport_send(struct op *op, struct transport *transport, struct transport_attempt *attempt);
 
 /* Closes the cached connections that have been idle for too long. Call it about once a second. */
