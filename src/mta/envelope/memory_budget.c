@@ -11,9 +11,10 @@
 METRIC_GAUGE(
 	reserved, "mail_memory_reserved_bytes", "The part of smtp.memory_budget that is in use");
 
-/* Smaller messages are limited by the number of threads alone, so they never wait. */
+/* Messages below this size never wait for memory. Only the number of threads limits them. */
 #define SMALL_MESSAGE KIB(256)
-/* Half of the threads for incoming mail, by default. The others stay free for small messages. */
+/* At most this many threads wait for memory: half of the default number for incoming mail. The
+ * other threads stay free for small messages. */
 #define WAITERS_MAX 32
 
 /* How many copies of a message exist at once: as received, with trace fields, edited or
@@ -25,8 +26,8 @@ static struct condition has_room;
 static bool is_ready;
 static struct fair_share reserved_bytes[MEMORY_POOL_COUNT], waiters[MEMORY_POOL_COUNT];
 
-/* Counted without parsing, so text that only looks like them counts too. The parsers' limits bound
- * the total. */
+/* The weights of a MIME part and of a field, parameter or address. These are counted without
+ * parsing, so text that only resembles them counts too. The parsers' limits bound the total. */
 #define WEIGHT_OF_PART 256
 #define WEIGHT_OF_ITEM 32
 #define ADDED_WEIGHT_MAX MIB(16)

@@ -5,7 +5,8 @@
 
 #include "base/slice.h"
 
-/* Each has half of the budget, so mail that hangs at other servers cannot stop incoming mail. */
+/* Each pool has half of the budget, so mail that hangs at other servers cannot stop incoming
+ * mail. */
 enum memory_pool { MEMORY_INCOMING, MEMORY_OUTGOING, MEMORY_POOL_COUNT };
 
 struct memory_reservation {
@@ -20,11 +21,11 @@ struct memory_reservation {
  * larger than it is, because each becomes a structure when it is parsed. */
 uint64_t memory_weight(struct slice message);
 
-/* Reserves room for the working copies of a message of this size. False: there was none within
- * `wait_ns`, or too many are waiting. A message that exceeds the pool runs without another such.
- * `tenant` is a key of base/fair_share.h. */
+/* Reserves room for the working copies of a message of this size. Returns false if there was no
+ * room within `wait_ns`, or if too many threads are waiting. Messages that exceed the pool run one
+ * at a time. `tenant` is a key of base/fair_share.h. */
 MUST_CHECK bool memory_reserve(struct memory_reservation *ret_reservation, enum memory_pool pool,
 	uint64_t tenant, uint64_t message_size, uint64_t wait_ns);
 
-/* It may be zeroed, or the result of a failed call. */
+/* `reservation` may be zeroed, or the result of a failed memory_reserve(). */
 void memory_release(struct memory_reservation *reservation);

@@ -1,7 +1,8 @@
 #pragma once
 
 /* Decides whether an address in stored mail has changed hands. Only the code that loads mail from
- * the queue, a repository or an outbox asks; all later steps read its result. Any thread. */
+ * the queue, a repository or an outbox calls this module; all later steps read the result. Any
+ * thread. */
 
 #include "storage/schema/address_owner.h"
 #include "users/directory/account.h"
@@ -12,6 +13,6 @@ MUST_CHECK struct error *ownership_decide(struct op *op, struct accounts *accoun
 	struct uuid recorded, uint64_t recorded_us, struct slice address,
 	struct address_owner *ret_owner);
 
-/* The tenant that a new record stores for the address. */
+/* Returns the tenant id that a new record must store for the address. */
 MUST_CHECK struct error *ownership_to_record(struct op *op, struct accounts *accounts,
 	struct address_owner owner, struct slice address, struct uuid *ret_id);

@@ -14,7 +14,8 @@ extern struct safeguards safeguards;
 extern const struct setting safeguard_settings[];
 extern const size_t safeguard_setting_count;
 
-/* `flags`: enum queue_mail_flag. Forwarded mail gets our envelope sender, which vouches for it. */
+/* `flags` is a set of enum queue_mail_flag. Forwarding gives the mail our envelope sender, so we
+ * vouch for it. */
 static inline bool mail_may_be_forwarded(unsigned flags)
 {
 	return !safeguards.withholds_junk || !(flags & (QUEUE_IS_JUNK | QUEUE_HAS_FORGED_AUTHOR));

@@ -70,7 +70,7 @@ static struct error *check_field(const struct author_check *check, const struct 
 	address_list_parse(&op->arena, value, &list);
 	bool is_good = list.count <= AUTHORS_MAX && value.len && !has_hidden_address(value, &list);
 	for (size_t i = 0; is_good && i < list.count; i++) {
-		/* "Doe, Ann <ann@example.org>" reads as a word and an address. */
+		/* The parser splits "Doe, Ann <ann@example.org>" into a word and an address. */
 		if (list.items[i].kind != ADDRESS_MAILBOX || !list.items[i].host.len)
 			continue;
 		authors++;
@@ -125,7 +125,7 @@ struct error *submission_check_reply_author(
 		content);
 }
 
-/* All fields with this name, as a header of their own. */
+/* Returns a header that consists of all fields with this name. */
 static struct slice fields_named(struct arena *arena, struct slice content, const char *name)
 {
 	struct buf fields = buf_in(arena);

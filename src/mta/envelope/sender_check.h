@@ -4,25 +4,27 @@
 
 #include "users/directory/account.h"
 
-/* Every address in From and Sender must be the account's to use. A message that the account passes
- * on with Resent-From may keep an author from another domain. ERR_DENIED says what is wrong. */
+/* The account must have the right to use every address in From and Sender. A message that the
+ * account passes on with Resent-From may keep an author from another domain. The text of an
+ * ERR_DENIED says what is wrong. */
 MUST_CHECK struct error *submission_check_author(
 	struct op *op, struct accounts *accounts, struct account_id account, struct slice content);
 
-/* The same for a Sieve script, which never has its owner's right to send for a domain. */
+/* Checks the author of a Sieve script's message. A script never has its owner's right to send for a
+ * whole domain. */
 MUST_CHECK struct error *submission_check_script_author(
 	struct op *op, struct accounts *accounts, struct account_id account, struct slice content);
 
-/* The same for an automatic reply, which a disabled user sends too. */
+/* Checks the author of an automatic reply, which a disabled user may send too. */
 MUST_CHECK struct error *submission_check_reply_author(
 	struct op *op, struct accounts *accounts, struct account_id account, struct slice content);
 
-/* ERR_DENIED unless the account may use this envelope sender. An account that may send as itself
- * may also use the empty one, as read receipts do (RFC 8098 3). */
+/* Returns ERR_DENIED unless the account may use this envelope sender. An account that may send as
+ * itself may also use the null sender, as read receipts do (RFC 8098 3). */
 MUST_CHECK struct error *submission_check_sender(
 	struct op *op, struct accounts *accounts, struct account_id account, struct slice sender);
 
-/* For a message that the user's script has edited. ERR_DENIED: a changed From, Sender or
+/* Checks a message that the user's script has edited. ERR_DENIED: a changed From, Sender or
  * Resent-From field names an address that is not the user's. */
 MUST_CHECK struct error *submission_check_edited_author(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice original, struct slice edited);

@@ -12,7 +12,7 @@ struct smtp_config {
 	uint64_t max_header_fields, max_header_bytes, max_hops, max_errors;
 	uint64_t idle_timeout_ms;
 	uint64_t max_hold_ms;
-	uint64_t memory_budget; /* 0: none */
+	uint64_t memory_budget; /* 0: unlimited */
 	bool hides_client;
 	const char *networks, *gateways;
 	int bare_lf; /* enum smtp_bare_lf */

@@ -46,7 +46,7 @@ static bool take_notify(struct mail_parameters *given, struct slice value)
 	return value.len && smtp_is_notify(value);
 }
 
-/* "rfc822;user+40example.org" */
+/* Checks an ORCPT value, such as "rfc822;user+40example.org". */
 static bool take_orcpt(struct mail_parameters *given, struct slice value)
 {
 	size_t semicolon = slice_find_char(value, ';');

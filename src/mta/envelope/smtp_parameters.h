@@ -16,10 +16,10 @@ struct mail_parameters {
 	uint64_t declared_size;
 };
 
-/* Both return NULL, or the reply that says what is wrong. */
+/* Both functions return NULL, or the SMTP reply that refuses the parameters. */
 const char *smtp_read_mail_parameters(
 	struct slice text, unsigned offers, struct mail_parameters *ret_given);
 const char *smtp_check_rcpt_parameters(struct slice text);
 
-/* As enum queue_mail_flag. */
+/* Returns the parameters as a set of enum queue_mail_flag. */
 uint8_t mail_parameters_flags(const struct mail_parameters *given);

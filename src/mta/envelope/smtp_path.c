@@ -38,7 +38,7 @@ static struct slice without_route(struct slice address)
 	return slice_from(address, slice_find_char(address, ':') + 1);
 }
 
-/* No control characters, no bare spaces or brackets outside quotes. */
+/* A plausible address has no control characters, and no spaces or brackets outside quotes. */
 static bool is_plausible(struct slice address, bool *ret_is_ascii)
 {
 	bool is_quoted = false;

@@ -7,7 +7,7 @@
 
 struct smtp_path {
 	struct slice address;    /* without <>, without a source route; empty for <> */
-	struct slice parameters; /* all of them, as given */
+	struct slice parameters; /* all parameters, as given */
 	bool is_ascii;
 };
 

@@ -8,7 +8,8 @@
 #include "users/directory/accounts.h"
 #include "users/directory/addresses/send_as.h"
 
-/* The mail that a release lets go would otherwise set the brake again. */
+/* The brake is not set for this long after a release. The released mail would otherwise set it
+ * again. */
 #define TRUSTED_US (86400 * US_PER_S)
 #define NAMED_MAX 5
 #define HEALTH_DEADLINE_NS NS_PER_S
@@ -23,7 +24,7 @@ static struct slice partition_of(struct op *op, struct accounts *accounts)
 	return key_queue_shard(&op->arena, 0, engine_of(accounts)->datacenter);
 }
 
-/* A damaged row holds the mail, and a release replaces it. */
+/* A damaged row counts as a brake that is set. A release replaces the row. */
 static struct sending_brake decode(struct op *op, const struct engine_row *row)
 {
 	struct sending_brake brake;

@@ -24,7 +24,7 @@ METRIC_COUNTER(refusals, "sending_limit_refusals_total",
 #define RUNS_MAX 10000
 #define NAMED_MAX 5
 
-/* What the store says about a login. */
+/* A login's limit and the counts of other runs, as read from the store. */
 struct reading {
 	uint64_t limit, others[SENT_KIND_COUNT];
 	uint64_t at_ns, changes;
@@ -33,8 +33,8 @@ struct reading {
 struct tally {
 	struct reading reading;
 	uint64_t own[SENT_KIND_COUNT], version;
-	uint64_t refused_ns;  /* 0: not since the limit was last changed */
-	char *login, *tenant; /* the tally of a tenant has neither */
+	uint64_t refused_ns;  /* 0: no refusal since the limit was last changed */
+	char *login, *tenant; /* both NULL in the tally of a tenant */
 };
 
 struct sent_counter {
@@ -43,7 +43,7 @@ struct sent_counter {
 	struct uuid run;
 	struct mutex lock;
 	uint32_t day;
-	struct hash_map tallies; /* of that day, by account */
+	struct hash_map tallies; /* the tallies of `day`, by account */
 };
 
 struct sent_counter *sent_counter_new(struct accounts *accounts)
@@ -81,7 +81,7 @@ static uint32_t today(void)
 	return (uint32_t)(clock_realtime_us() / DAY_US);
 }
 
-/* Under the lock. The result is valid only until the lock is released. */
+/* The caller holds the lock. The result is valid only until the lock is released. */
 static struct tally *tally_of(struct sent_counter *counter, struct account_id account)
 {
 	if (counter->day != today()) {
@@ -166,7 +166,7 @@ static bool was_refused_lately(const struct tally *tally)
 	return tally->refused_ns && clock_monotonic_ns() < tally->refused_ns + FINDING_NS;
 }
 
-/* Under the lock. */
+/* The caller holds the lock. */
 static struct slice admit(
 	struct op *op, struct tally *tally, enum sent_kind kind, uint64_t recipients)
 {
@@ -186,7 +186,7 @@ static struct slice admit(
 		(unsigned long long)limit));
 }
 
-/* Under the lock. */
+/* The caller holds the lock. */
 static struct mutation row_of(
 	struct op *op, struct sent_counter *counter, struct account_id account, struct tally *tally)
 {

@@ -7,7 +7,8 @@
 
 struct sent_counter;
 
-/* Strangers can cause the last two, so they must not use up the first. */
+/* Strangers can cause notifications and forwards, so those are counted apart and cannot use up the
+ * user's own limit. */
 enum sent_kind {
 	SENT_OWN,       /* what the user submits, and the user's forwards of that */
 	SENT_NOTIFIED,  /* by Sieve's notify */
@@ -18,15 +19,15 @@ enum sent_kind {
 struct sent_counter *sent_counter_new(struct accounts *accounts);
 void sent_counter_free(struct sent_counter *counter); /* may be NULL */
 
-/* *ret_refusal is an SMTP reply if so many more recipients would exceed the limit, and empty
- * otherwise. The second function then counts them. */
+/* *ret_refusal is an SMTP reply if `recipients` more would exceed the limit, and empty otherwise.
+ * sent_counter_charge() also counts the recipients if they fit. */
 MUST_CHECK struct error *sent_counter_check(struct op *op, struct sent_counter *counter,
 	struct account_id account, uint64_t recipients, struct slice *ret_refusal);
 MUST_CHECK struct error *sent_counter_charge(struct op *op, struct sent_counter *counter,
 	struct account_id account, enum sent_kind kind, uint64_t recipients,
 	struct slice *ret_refusal);
 
-/* For charged recipients whose mail was not accepted. */
+/* Takes back the charge for recipients whose mail was not accepted. */
 void sent_counter_refund(struct op *op, struct sent_counter *counter, struct account_id account,
 	enum sent_kind kind, uint64_t recipients);
 

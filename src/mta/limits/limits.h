@@ -11,13 +11,13 @@ extern const size_t sending_limit_setting_count;
 extern uint64_t sending_forward_factor;
 extern bool sending_brake_is_on;
 
-/* A user's account, or else a normalised domain. */
+/* The owner of a limit: a user's account, or else a normalised domain. */
 struct limit_owner {
 	struct account_id account;
 	struct slice domain;
 };
 
-/* What is set for the owner itself; 0: nothing. */
+/* Returns the limit that is set for the owner itself, or 0 if none is set. */
 MUST_CHECK struct error *sending_limit_get(
 	struct op *op, struct accounts *accounts, struct limit_owner owner, uint64_t *ret_limit);
 

@@ -1,5 +1,6 @@
-/* There are two signs. A thief's list has many dead addresses, which only a server that delivers
- * directly learns at once. And a thief sends much from a network that the user has not used. */
+/* Looks for two signs of a stolen login. First, a thief's list has many dead addresses, although
+ * only a server that delivers directly learns that at once. Second, a thief sends much mail from a
+ * network that the user has not used before. */
 
 #include "mta/limits/suspicion.h"
 
@@ -19,12 +20,13 @@
 
 #define WINDOW_NS (3600 * NS_PER_S)
 #define DAY_US (86400 * US_PER_S)
-/* Different unknown recipients, which must also be one in UNKNOWN_SHARE of all results. */
+/* The brake is set at this many different unknown recipients, if they are also at least one in
+ * UNKNOWN_SHARE of all results. */
 #define UNKNOWN_MIN 30
 #define UNKNOWN_SHARE 4
 #define UNKNOWN_BITS 4096
 #define FROM_NEW_NETWORKS_MIN 200
-/* Above that number, the networks are read again after this many recipients. */
+/* Above FROM_NEW_NETWORKS_MIN, the networks are read again each time after this many recipients. */
 #define RECHECK_AFTER 20
 #define NETWORKS_MAX 16
 #define HISTORY_ROWS_MAX 10000
@@ -44,7 +46,7 @@ struct tally {
 };
 
 static struct mutex lock = MUTEX_INIT;
-static struct hash_map tallies; /* by account; under the lock, like the next */
+static struct hash_map tallies; /* by account; the lock guards this and the next variable */
 static uint64_t window_ends_ns;
 
 static bool is_watching(void)

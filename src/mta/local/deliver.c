@@ -1,8 +1,8 @@
 /* Resolves recipients, and stores a message for one of them. An address is looked up in the
- * directory first. It may then turn out to belong to an inner server, to the operator, to the old
- * server or, for a client that may relay, to another domain. Each copy is the received bytes after
- * the recipient's own trace fields, so a large message can be stored once for all recipients. The
- * copy then goes to a maildrop, or through the user's filters into a folder. */
+ * directory first. The address may then turn out to belong to an inner server, to the operator, to
+ * the old server or, for a client that may relay, to another domain. Each copy is the received
+ * bytes after the recipient's own trace fields, so a large message can be stored once for all
+ * recipients. The copy then goes to a maildrop, or through the user's filters into a folder. */
 
 #include <sys/utsname.h>
 
@@ -50,8 +50,8 @@ void delivery_prepare(struct delivery_mail *mail, size_t copies)
 	mail->is_for_many = copies > 1 && many && copies >= many;
 }
 
-/* For a domain that is not local. Strangers may write only to the machine's postmaster, and return
- * the mail of its system users. */
+/* Is this address, whose domain is not local, for the machine itself? Strangers may write only to
+ * the machine's postmaster, and bounce the mail of its system users. */
 static bool is_for_machine(const struct delivery_service *service,
 	const struct delivery_recipient *recipient, bool may_relay)
 {
@@ -70,7 +70,8 @@ static bool is_for_machine(const struct delivery_service *service,
 		       (may_relay && slice_starts_with_nocase(address, SLICE("root@"))));
 }
 
-/* Of one recipient. The old server decides about further ones when the mail is relayed. */
+/* At most this many targets of one recipient are probed. The old server decides about further
+ * targets when the mail is relayed. */
 #define ABSENT_MAX 16
 
 static bool has_other_target(const struct delivery_recipient *recipient,
@@ -87,8 +88,8 @@ static bool has_other_target(const struct delivery_recipient *recipient,
 	return false;
 }
 
-/* An address that is unknown here belongs to the old server, until that says "no such user". It is
- * asked only if a catch-all or a shorter name would then take the mail. */
+/* An address that is unknown here belongs to the old server, until that server replies "no such
+ * user". The old server is asked only if a catch-all or a shorter name would then take the mail. */
 static struct error *pass_over_old_server(
 	struct op *op, const struct delivery_service *service, struct delivery_recipient *recipient)
 {
@@ -156,7 +157,7 @@ static void set_own_target(struct op *op, struct delivery_recipient *recipient)
 struct error *delivery_resolve(struct op *op, const struct delivery_service *service,
 	bool may_relay, struct delivery_recipient *recipient)
 {
-	/* RFC 5321 4.5.1 */
+	/* "postmaster" without a domain must be accepted (RFC 5321 4.5.1). */
 	if (slice_equal_nocase(recipient->address, SLICE("postmaster")))
 		return operator_resolve(op, service->accounts, &(struct slice){0},
 			&recipient->targets, &recipient->target_count);
@@ -194,7 +195,8 @@ struct error *delivery_has_room(struct op *op, const struct delivery_service *se
 		err = account_status_get(op, service->store, account, &facts);
 	if (err && (op->has_to_wait || !error_is_outage(err)))
 		return err;
-	/* A copy may be out of date, and a refusal is final. */
+	/* Assume room if only a copy of the account was read: the copy may be stale, and a refusal
+	 * is final. */
 	if (err || facts.is_read_only)
 		*ret_has_room = true;
 	return NULL;
@@ -311,7 +313,7 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 	struct maildrops *drops = mail_store_maildrops(service->store);
 	const struct filing filing = {service, mail, recipient, target, request};
 	struct error *err = file_or_repeat(op, filing, &result, ret_result);
-	/* The sender is to read the script's own words. */
+	/* The error is not wrapped, so that the sender reads the script's own text. */
 	if (err && err->kind == ERR_DENIED)
 		return err;
 	if (err) {

@@ -16,8 +16,8 @@ struct delivery_service {
 	struct accounts *accounts;
 	struct mail_store *store;
 	struct queue *queue; /* NULL: sending is off */
-	/* With several data centres, where mail waits that a mailbox cannot take now, whether or
-	 * not sending is on. NULL: the client has to retry. */
+	/* With several data centres, this queue holds mail that a mailbox cannot take now, whether
+	 * or not sending is on. If it is NULL, the client has to retry. */
 	struct queue *local_queue;
 	struct filters *filters; /* users/scripts/filters.h; NULL: no scripts run */
 	const char *server_name;
@@ -30,27 +30,28 @@ struct delivery_service {
 	/* Asks the old server about a recipient. *ret_refusal is an SMTP reply, or empty. */
 	struct error *(*ask_old_server)(
 		struct op *op, void *context, struct slice address, struct slice *ret_refusal);
-	/* The same for the server of an inbound route. ERR_NOT_FOUND: it does not know the address.
-	 */
+	/* Asks the server of an inbound route about a recipient. ERR_NOT_FOUND: that server does
+	 * not know the address. */
 	struct error *(*ask_inner_server)(
 		struct op *op, void *context, struct slice address, struct slice *ret_refusal);
-	void *prober; /* the context of both */
-	/* Asked before a recipient is refused as unknown. An error defers the mail. May be NULL. */
+	void *prober; /* the context of both callbacks */
+	/* Is called before a recipient is refused as unknown. An error defers the mail. May be
+	 * NULL. */
 	struct error *(*confirm_refusal)(struct op *op, struct engine *engine);
-	/* For mail that enters another tenant, also where no stage of the rules runs. May be NULL.
-	 */
+	/* The rules for mail that enters another tenant. They apply even where no stage of the
+	 * rules runs. May be NULL. */
 	struct rules *rules;
 };
 
-/* Names the recipient in mail that is relayed to the old server or an inner one, which shows a
- * loop. */
+/* Names the recipient in mail that is relayed to the old server or an inner one. The field reveals
+ * a loop. */
 #define RELAYED_TO_FIELD "X-Holdfast-Relayed-To"
 
 /* Marks mail for the old server or an inner one that no user here has written. Its value is the
  * domain in From. See mta/intake/inner_server.h. */
 #define STRANGER_FIELD "X-Holdfast-Stranger"
 
-/* Is the first field of mail that a script redirects. */
+/* This is the first field of mail that a script redirects. */
 #define SIEVE_REDIRECTED_FIELD "X-Sieve-Redirected-From"
 
 /* Marks a redirected copy that a script has edited. It stays on through further redirects, because
@@ -82,25 +83,26 @@ struct delivery_mail {
 
 	/* For the queue. */
 	int priority;
-	bool is_rule_priority; /* a rule has set it */
+	bool is_rule_priority; /* a rule has set `priority` */
 	uint64_t release_us;
-	struct slice name;      /* of mail that the server makes: equal names are one mail */
+	struct slice name;      /* for mail that the server makes; equal names mean the same mail */
 	struct uuid cause;      /* as in struct queue_request */
-	struct uuid queue_id;   /* not nil: it is queued under this id */
-	struct slice forwarder; /* of a redirect: the user's address */
-	struct account_id script_owner;   /* whose script sends it; nil: none does */
-	bool cannot_be_refused;           /* nobody could be told, so a script's reject keeps it */
+	struct uuid queue_id;   /* if not nil, the mail is queued under this id */
+	struct slice forwarder; /* the address of the user who redirects the mail */
+	struct account_id script_owner; /* the user whose script sends the mail, or nil */
+	/* a refusal could not be reported, so a script's reject keeps the mail */
+	bool cannot_be_refused;
 	struct delivery_tracker *tracker; /* may be NULL */
 
-	bool ignores_quota;    /* no full mailbox refuses it */
-	uint64_t queued_us;    /* when the queue accepted it; 0: it does not come from there */
-	struct uuid stored_id; /* of mail from a repository: it stands in for a Received id */
+	bool ignores_quota;    /* a full mailbox takes the mail too */
+	uint64_t queued_us;    /* when the queue accepted the mail; 0: not from the queue */
+	struct uuid stored_id; /* the id in a repository, which replaces a Received id */
 
-	/* By delivery_prepare(). */
+	/* delivery_prepare() sets the following members. */
 	bool has_received_id;
 	uint8_t digest[32]; /* SHA-256 of the content */
 	bool is_shared;     /* the content is stored once for all recipients */
-	bool is_for_many;   /* likewise, unless a copy would be stored inline */
+	bool is_for_many;   /* like `is_shared`, unless a copy would be stored inline */
 	struct shared_content shared;
 };
 
@@ -111,14 +113,14 @@ struct delivery_recipient {
 	size_t target_count;
 	bool is_relayed; /* the address itself is in another domain */
 	bool is_partial; /* the address leads to other targets too */
-	/* Where mail goes that no script files elsewhere; created if missing. Empty: INBOX or Junk.
-	 */
+	/* The folder for mail that no script files elsewhere. It is created if it is missing. Empty
+	 * means INBOX or Junk. */
 	struct slice folder;
 	struct slice flags;      /* IMAP flags and keywords for each copy, separated by spaces */
 	struct slice route;      /* for other servers; empty: chosen by the domains */
 	struct writer writer;    /* for delivery_resolve */
 	bool forwarder_has_copy; /* the user who forwards or redirects the mail also stores it */
-	bool has_null_sender;    /* of the mail, for delivery_resolve */
+	bool has_null_sender;    /* the mail has the null sender; for delivery_resolve */
 };
 
 /* The address as given, unless it is on another server. */
@@ -131,8 +133,8 @@ static inline struct slice delivery_local_address(const struct delivery_recipien
 void delivery_prepare(struct delivery_mail *mail, size_t copies);
 
 /* Sets the targets of recipient->address. ERR_NOT_FOUND: there are none. An address in another
- * domain is its own target if `may_relay` is set and sending is on, and ERR_DENIED otherwise. One
- * that an inbound route takes is its own target for every client. */
+ * domain is its own target if `may_relay` is set and sending is on, and ERR_DENIED otherwise. An
+ * address that an inbound route takes is its own target for every client. */
 MUST_CHECK struct error *delivery_resolve(struct op *op, const struct delivery_service *service,
 	bool may_relay, struct delivery_recipient *recipient);
 
@@ -146,7 +148,7 @@ MUST_CHECK struct error *delivery_has_room(struct op *op, const struct delivery_
 
 struct delivery_result {
 	enum { DELIVERY_STORED, DELIVERY_REDIRECTED, DELIVERY_DISCARDED } kind;
-	bool is_retry;   /* an earlier attempt had done it already */
+	bool is_retry;   /* an earlier attempt had already delivered the mail */
 	char script[64]; /* the script that discarded the mail */
 	/* For the mail log. */
 	char folders[160];
@@ -155,7 +157,7 @@ struct delivery_result {
 };
 
 /* The recipient has one target, which is an account. `once_key` may be empty. ERR_DENIED: a script
- * has rejected the mail. After ERR_UNCERTAIN and the temporary errors, it must be tried again. */
+ * has rejected the mail. After ERR_UNCERTAIN and the temporary errors, the caller must retry. */
 MUST_CHECK struct error *deliver_to_account(struct op *op, const struct delivery_service *service,
 	struct delivery_mail *mail, const struct delivery_recipient *recipient,
 	struct slice once_key, struct delivery_result *ret_result);

@@ -1,4 +1,9 @@
-/* Runs the scripts for one delivery and commits what they decide. */
+/* Runs the Sieve scripts for one delivery, and commits what they decide. The scripts are chosen
+ * from the account's cached head. Their actions become the steps of one transaction, which also
+ * checks that the scripts are still current; if they are not, the delivery starts again. If a
+ * folder, a flag or an address makes the transaction fail, the mail is kept anyway, in INBOX as a
+ * last resort. Mail that a script sends is committed to the outbox, and is moved to the queue
+ * afterwards. */
 
 #include "mta/local/filing.h"
 
@@ -56,7 +61,8 @@ static void report_failure(const struct work *w, const char *text)
 		FIELD_TEXT("error", text));
 }
 
-/* What is left over is harmless, or finished in the background. */
+/* Only logs the failure of a step after the commit. The unfinished work is harmless, or is
+ * completed in the background. */
 static void report_leftover(const struct work *w, const struct error *err)
 {
 	if (err)
@@ -64,7 +70,7 @@ static void report_leftover(const struct work *w, const struct error *err)
 			FIELD_SLICE("user", w->filing->target->address), FIELD_ERROR(w->op, err));
 }
 
-/* Without a commit, a read has to show that the scripts were current. */
+/* Checks by a read that the scripts are still current, where no commit checks it. */
 static struct error *confirm_scripts(struct work *w)
 {
 	struct blob_id version;
@@ -90,7 +96,7 @@ static struct mail_step *add_step(struct work *w, struct mail_step step)
 	return &w->transaction.steps[w->transaction.count++];
 }
 
-/* INBOX, or for junk the folder that is meant for it. */
+/* Returns INBOX, or the Junk folder for junk. */
 static struct error *find_default_folder(struct work *w, struct slice *ret_path)
 {
 	struct mailbox_list list;
@@ -118,7 +124,8 @@ static bool is_same_message(const struct append_request *a, const struct append_
 	return is_same;
 }
 
-/* A keep and a fileinto may name one folder. Copies share their content. */
+/* Adds the step that stores the message, unless a keep or a fileinto has already named the same
+ * folder. Copies share their content. */
 static void plan_message(struct work *w, struct append_request request)
 {
 	const struct mail_step *original = NULL;
@@ -140,8 +147,8 @@ static void plan_message(struct work *w, struct append_request request)
 			     : (struct mail_step){.kind = MAIL_APPEND, .append = request});
 }
 
-/* A shared folder is in another account, so it takes a commit of its own, which comes first. If it
- * refuses the mail for good, the user's default folder gets it. */
+/* A shared folder is in another account, so it needs its own commit, which comes first. If the
+ * shared folder refuses the mail permanently, the mail goes to the user's default folder. */
 static struct error *file_shared(struct work *w, struct append_request request, bool creates)
 {
 	const struct delivery_service *service = w->filing->service;
@@ -173,7 +180,7 @@ static struct error *plan_filing(
 	return NULL;
 }
 
-/* For mail that no script files elsewhere. A rule may have chosen the folder. */
+/* Plans the delivery of mail that no script files elsewhere. A rule may have chosen the folder. */
 static struct error *plan_keep(struct work *w, struct append_request request)
 {
 	request.path = w->filing->recipient->folder;
@@ -250,7 +257,7 @@ static struct error *commit(struct work *w)
 	return NULL;
 }
 
-/* Is it the folder's, the flags' or an address's fault, so that INBOX may still take the mail? */
+/* Did a folder, a flag or an address cause the error, so that INBOX may still take the mail? */
 static bool may_fall_back(const struct work *w, const struct error *err)
 {
 	return err && !w->guard.is_stale && err->kind != ERR_DENIED && !error_is_temporary(err);
@@ -287,8 +294,8 @@ static void release_unused(
 				w, held_content_release(w->op, w->store, sends[i].send.content));
 }
 
-/* A failover does not take the outbox along. So with several data centres a delivery succeeds only
- * when its mail is in the queue; otherwise the commit is enough. */
+/* The outbox does not survive a failover. With several data centres, a delivery therefore succeeds
+ * only when its outgoing mail is in the queue. Otherwise the commit is enough. */
 static struct error *empty_outbox(
 	struct work *w, const struct mail_step *sends, const struct outgoing *mails, size_t count)
 {
@@ -367,7 +374,8 @@ static struct error *carry_out(struct work *w, const struct sieve_result *action
 		w, (const struct outgoing *)(void *)mails.ptr, mails.len / sizeof(struct outgoing));
 }
 
-/* An id is remembered only after the delivery, so a failed one is no duplicate (RFC 7352 3). */
+/* An id is remembered only after the delivery, so the retry of a failed delivery does not count as
+ * a duplicate (RFC 7352 3). */
 static void conclude(struct work *w, const struct sieve_result *actions)
 {
 	bool is_stored = sieve_result_stores(actions), is_sent = false;
@@ -512,7 +520,7 @@ struct error *filing_run(struct op *op, const struct filing *filing,
 	struct append_result *ret_result, struct delivery_result *ret_outcome)
 {
 	const struct actor sender = op->actor;
-	/* The recipient's journal does not show how the sender logs in. */
+	/* The recipient's journal must not show how the sender logs in. */
 	op->actor.credential = SLICE_NONE;
 	if (sender.name.len)
 		op->actor.address = SLICE_NONE;

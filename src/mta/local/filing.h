@@ -1,6 +1,6 @@
 #pragma once
 
-/* Puts a message where the recipient's scripts want it, with all their actions in one commit. */
+/* Files a message as the recipient's scripts decide, with all their actions in one commit. */
 
 #include "mta/local/deliver.h"
 
@@ -9,7 +9,8 @@ struct filing {
 	const struct delivery_mail *mail;
 	const struct delivery_recipient *recipient;
 	const struct delivery_target *target;
-	struct append_request request; /* of the message with our trace fields, without a folder */
+	/* appends the message with our trace fields; has no folder yet */
+	struct append_request request;
 };
 
 /* Sends the user's out-of-office reply, if one is due, and stores nothing. */

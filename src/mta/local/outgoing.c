@@ -7,7 +7,7 @@
 
 #define FORMAT 1
 #define RECIPIENTS_MAX 1000
-/* It matters only for content whose commit never happened. */
+/* The duration of the content hold. It matters only if the outbox entry is never committed. */
 #define HOLD_US (365 * UINT64_C(86400) * US_PER_S)
 
 static struct slice encode(struct arena *arena, const struct outgoing *outgoing)

@@ -14,16 +14,17 @@ struct outgoing {
 	struct slice content;
 	uint8_t flags, spam_level, virus_level;
 	struct uuid cause;
-	struct uuid sender_tenant; /* of a redirect */
-	/* Not empty: it is sent only if Sieve does not remember this key, and then remembered. */
+	struct uuid sender_tenant; /* the sender's tenant, for a redirect */
+	/* If this key is not empty, the mail is sent only if Sieve does not remember the key. Sieve
+	 * then remembers it. */
 	struct slice memory_key;
 	uint64_t memory_seconds;
 };
 
-/* Stores it, and makes the entry for a MAIL_SEND step. */
+/* Stores the outgoing mail, and makes the entry for a MAIL_SEND step. */
 MUST_CHECK struct error *outgoing_store(struct op *op, const struct delivery_service *service,
 	const struct outgoing *outgoing, struct outbox_entry *ret_entry);
 
-/* The result borrows from `bytes`. ERR_CORRUPT. */
+/* The result borrows from `bytes`. Returns ERR_CORRUPT if they are malformed. */
 MUST_CHECK struct error *outgoing_decode(
 	struct op *op, struct slice bytes, struct outgoing *ret_outgoing);

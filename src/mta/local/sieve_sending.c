@@ -1,4 +1,8 @@
-/* Turns redirect, reject, vacation and notify into outgoing mail. */
+/* Turns the Sieve actions redirect, reject, vacation and notify into outgoing mail. The admission
+ * charges redirects and notifications to the daily limits, and takes out the recipients in other
+ * domains that the user may not reach. The planning builds a struct outgoing for each mail, and has
+ * the server vouch only for a message that the user could have submitted. Nothing is sent here:
+ * filing.c commits the mail to the outbox. */
 
 #include "mta/local/sieve_sending.h"
 
@@ -26,7 +30,7 @@ static void note_skipped(struct op *op, const struct filing *filing, const char 
 		op, filing->target->account.uuid, "sieve", "not sent", slice_from_cstr(why));
 }
 
-/* The next delivery adds a Return-Path of its own. */
+/* Builds the redirected message. Return-Path is removed, because the next delivery adds its own. */
 static struct slice redirected_content(
 	struct op *op, const struct filing *filing, struct slice content, bool is_edited)
 {
@@ -109,8 +113,8 @@ static struct slice with_author(struct arena *arena, struct slice content, struc
 	return buf_as_slice(&out);
 }
 
-/* Replaces an author who is not the user's to name. The content becomes empty if the user cannot be
- * the author either. */
+/* Replaces an author address that the user may not use. The content becomes empty if the user
+ * cannot be the author either. */
 static struct error *correct_author(
 	struct op *op, const struct filing *filing, struct slice *inout_content)
 {
@@ -198,8 +202,8 @@ static struct error *plan_message(struct op *op, const struct filing *filing,
 	return NULL;
 }
 
-/* A refusal cannot go to a forged sender, so an MDN is sent only for a reason that no SMTP reply
- * can hold (RFC 5429 2.2). */
+/* A refusal in the SMTP session cannot reach a forged sender, so it is preferred. An MDN is sent
+ * only for a reason that does not fit into an SMTP reply (RFC 5429 2.2). */
 static struct error *plan_reject(struct op *op, const struct filing *filing,
 	const struct sieve_action *action, struct buf *list)
 {
@@ -227,7 +231,7 @@ bool sieve_result_stores(const struct sieve_result *result)
 	return false;
 }
 
-/* Why the action may not reach other domains; NULL if it may. */
+/* Sets *ret_obstacle to the reason why the action may not reach other domains, or to NULL. */
 static struct error *find_obstacle(struct op *op, const struct filing *filing,
 	const struct sieve_action *action, const char **ret_obstacle)
 {
@@ -243,7 +247,8 @@ static struct error *find_obstacle(struct op *op, const struct filing *filing,
 	return NULL;
 }
 
-/* A user's forward behind the address is charged when the mail is queued. */
+/* The targets of a user's forward do not count here, because they are charged when the mail is
+ * queued. */
 static bool leaves_the_server(const struct delivery_recipient *recipient)
 {
 	for (size_t i = 0; i < recipient->target_count; i++)

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Decides what the sending actions of a script come to. */
+/* Decides which mail the sending actions of a script produce. */
 
 #include "mta/limits/counter.h"
 #include "mta/local/filing.h"
@@ -17,17 +17,17 @@ MUST_CHECK struct error *sieve_sending_plan(struct op *op, const struct filing *
 	const struct sieve_result *result, struct buf *list);
 
 struct sieve_admission {
-	bool is_withheld; /* a redirect to another domain */
+	bool is_withheld; /* a redirect to another domain was withheld */
 	bool is_over_limit;
 	uint64_t charged[SENT_KIND_COUNT];
 	struct tenant_charge tenant_charge;
 };
 
 /* Charges redirects and notifications to the user's daily limits. Recipients in other domains are
- * taken out if they exceed those, if the user is disabled, or if the action redirects junk or
- * forged mail. A message whose redirect is withheld is kept. */
+ * taken out if they exceed those limits, if the user is disabled, or if the action redirects junk
+ * or forged mail. A message whose redirect is withheld is kept. */
 MUST_CHECK struct error *sieve_sending_admit(struct op *op, const struct filing *filing,
 	struct sieve_result *result, struct sieve_admission *admission);
-/* For a delivery that has sent nothing after all. */
+/* Takes back the charges of a delivery that has sent nothing after all. */
 void sieve_sending_refund(
 	struct op *op, const struct filing *filing, struct sieve_admission *admission);

@@ -16,17 +16,17 @@ static inline uint32_t repository_day_of(uint64_t at_us)
 /* The partition of a mail. */
 struct slice repository_partition(struct arena *arena, struct slice name, struct uuid id);
 
-/* The row of a mail, with the recipients that it has now. */
+/* Encodes the row of a mail, with its present recipients. */
 struct slice repository_encode(struct arena *arena, const struct repository_mail *mail);
 
 /* A day on which a repository has had mail. */
 struct repository_bucket {
 	struct slice name;
 	uint32_t day;
-	uint64_t version; /* of its row */
+	uint64_t version; /* the version of the bucket's row */
 };
 
-/* Of all repositories, newest first. */
+/* Returns the buckets of all repositories, newest first. */
 MUST_CHECK struct error *repository_buckets(struct op *op, struct engine *engine,
 	struct repository_bucket **ret_buckets, size_t *ret_count);
 

@@ -5,7 +5,7 @@
 #include "base/setting.h"
 #include "mta/repository/repository.h"
 
-/* repository.* */
+/* The settings repository.*. */
 extern const struct setting repository_settings[];
 extern const size_t repository_setting_count;
 
@@ -19,8 +19,8 @@ struct repository_filter {
 struct repository_page {
 	struct uuid after; /* nil: from the newest */
 	size_t limit;
-	/* Results. One call reads a limited number of rows, so even an empty page can have a next.
-	 */
+	/* The following members are results. One call reads a limited number of rows, so even an
+	 * empty page can have a next page. */
 	struct repository_mail *mails; /* newest first, without their content */
 	size_t count;
 	struct uuid next; /* nil: this was the last page */
@@ -33,14 +33,14 @@ struct repository_summary {
 	size_t count; /* up to REPOSITORY_COUNT_MAX */
 };
 
-/* Those that have mail, and always quarantine and errors; by name. */
+/* Lists the repositories that have mail, and always quarantine and errors, sorted by name. */
 MUST_CHECK struct error *repository_summaries(struct op *op, struct mail_store *store,
 	struct repository_summary **ret_summaries, size_t *ret_count);
 
 MUST_CHECK struct error *repository_list(struct op *op, struct mail_store *store, struct slice name,
 	const struct repository_filter *filter, struct repository_page *page);
 
-/* Without its content. ERR_NOT_FOUND. */
+/* Reads a mail without its content. Returns ERR_NOT_FOUND if it does not exist. */
 MUST_CHECK struct error *repository_get(struct op *op, struct mail_store *store, struct slice name,
 	struct uuid id, struct repository_mail *ret_mail);
 
@@ -48,11 +48,12 @@ MUST_CHECK struct error *repository_get(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *repository_read_content(
 	struct op *op, struct mail_store *store, struct repository_mail *mail);
 
-/* Stores the mail's list of recipients, which the caller has shortened. A delete still wins. */
+/* Stores the mail's list of recipients, which the caller has shortened. A concurrent delete takes
+ * precedence. */
 MUST_CHECK struct error *repository_save_recipients(
 	struct op *op, struct mail_store *store, const struct repository_mail *mail);
 
-/* It can be repeated. */
+/* The deletion can be repeated. */
 MUST_CHECK struct error *repository_delete(
 	struct op *op, struct mail_store *store, const struct repository_mail *mails, size_t count);
 

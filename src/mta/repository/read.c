@@ -53,7 +53,8 @@ static struct error *decode_envelope(
 	return NULL;
 }
 
-/* A damaged row hides no other, and its content can still be downloaded. */
+/* A damaged row is listed as such, so that it hides no other mail and its content can still be
+ * downloaded. */
 static struct repository_mail decode(
 	struct op *op, struct slice name, struct uuid id, const struct engine_row *row)
 {
@@ -86,7 +87,7 @@ struct error *repository_bucket_read(struct op *op, struct engine *engine,
 	return NULL;
 }
 
-/* `filter->contains` is folded. */
+/* `filter->contains` must be case-folded. */
 static bool matches(struct arena *arena, const struct repository_mail *mail,
 	const struct repository_filter *filter)
 {
@@ -102,7 +103,8 @@ static bool matches(struct arena *arena, const struct repository_mail *mail,
 		       utf8_contains(arena, mail->envelope.reason, filter->contains));
 }
 
-/* Ids start with their time in milliseconds, so an age is a position. */
+/* Ids start with their time in milliseconds, so a minimum age translates into a position in the
+ * list. */
 static struct uuid first_position(const struct repository_filter *filter, struct uuid after)
 {
 	uint64_t now_ms = clock_realtime_us() / 1000;
@@ -160,7 +162,8 @@ struct error *repository_list(struct op *op, struct mail_store *store, struct sl
 	size_t count;
 	if (filter->contains.len)
 		l.filter.contains = utf8_fold(&op->arena, filter->contains);
-	/* Mail is deleted and released by this listing, and a blank would match nearly all. */
+	/* Bulk deletions and releases use this listing, and a blank text would match nearly all
+	 * mail. */
 	if (filter->contains.len && !slice_trim(l.filter.contains).len)
 		return op_fail(op, ERR_INVALID, "the text to search for is empty");
 

@@ -33,8 +33,8 @@ struct error *repository_save_recipients(
 	return engine_write(mail_store_engine(store), op, &row, 1, DURABLE);
 }
 
-/* The holds go first: after a crash the mail is still listed and can be deleted again, whereas a
- * hold without a mail would keep its content for ever. */
+/* The content holds are released first. After a crash the mail is then still listed and can be
+ * deleted again, whereas a hold without a mail would keep its content for ever. */
 struct error *repository_delete(
 	struct op *op, struct mail_store *store, const struct repository_mail *mails, size_t count)
 {
@@ -59,7 +59,7 @@ struct error *repository_delete(
 struct expiry {
 	struct mail_store *store;
 	struct engine *engine;
-	enum read_level level; /* a day is forgotten only if no data centre has mail in it */
+	enum read_level level; /* a day is dropped only if no data centre has mail in it */
 	bool (*goes_on)(void *context);
 	void *context;
 	uint64_t count;

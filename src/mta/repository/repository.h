@@ -17,17 +17,17 @@ struct repository_mail {
 	size_t recipient_count;
 	struct slice received_by_us; /* as in struct delivery_mail */
 	struct slice content;
-	/* Set when it is read. */
+	/* The following members are set when the mail is read. */
 	struct slice repository;
 	struct uuid id;
-	uint64_t version; /* of its row */
+	uint64_t version; /* the version of the mail's row */
 	bool is_damaged;  /* the envelope cannot be read, and is empty */
 };
 
-/* 1 to REPOSITORY_NAME_MAX lower-case letters, digits, '-' and '_'. */
+/* A valid name has 1 to REPOSITORY_NAME_MAX lower-case letters, digits, '-' and '_'. */
 bool repository_name_is_valid(struct slice name);
 
-/* Without an error the mail is durable. After one it may still be there, and the client must
- * retry. `ret_id` may be NULL. */
+/* The mail is durable when this returns NULL. After an error the mail may have been stored, but the
+ * client must retry. `ret_id` may be NULL. */
 MUST_CHECK struct error *repository_store(struct op *op, struct mail_store *store,
 	struct slice name, const struct repository_mail *mail, struct uuid *ret_id);

@@ -10,7 +10,7 @@
 
 METRIC_COUNTER(stored, "repository_stored_total", "Messages stored in a mail repository");
 
-#define TEXT_MAX 1000 /* of a subject or a reason */
+#define TEXT_MAX 1000 /* bytes of a subject or a reason */
 
 bool repository_name_is_valid(struct slice name)
 {
@@ -38,7 +38,6 @@ struct slice repository_encode(struct arena *arena, const struct repository_mail
 	return row_encode_in(arena, &repository_envelope_row, &envelope);
 }
 
-/* Does not split a UTF-8 sequence. */
 static struct slice shortened(struct slice text)
 {
 	return slice_truncate_utf8(text, TEXT_MAX);
@@ -52,7 +51,8 @@ static struct slice subject_of(struct arena *arena, struct slice content)
 	return shortened(encoded_words_decode(arena, slice_range(field.value, 0, KIB(8))));
 }
 
-/* The mail's row comes last, so a mail that is listed has its hold and its day. */
+/* The mail's row is written last, so a mail that is listed has its content hold and its day's
+ * row. */
 static struct error *write_mail(struct op *op, struct mail_store *store, struct slice name,
 	struct repository_mail mail, struct uuid *ret_id)
 {

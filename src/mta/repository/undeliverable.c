@@ -1,5 +1,5 @@
-/* Limits what is added each day. Dropping old mail instead would let a flood fill the day's
- * partition with tombstones. */
+/* Limits how much undeliverable mail is added each day. Dropping old mail instead would let a flood
+ * fill the day's partition with tombstones. */
 
 #include "mta/repository/undeliverable.h"
 
@@ -8,7 +8,7 @@
 #include "base/health.h"
 #include "mta/repository/internal.h"
 
-/* Every mail counts as at least this, which limits their number too. */
+/* Every mail counts as at least this size, which also limits the number of mails. */
 #define CHARGE_MIN KIB(64)
 #define FULL_FOR_NS (60 * NS_PER_S)
 
@@ -19,7 +19,7 @@ HEALTH_SIGNAL(dropping, HEALTH_REPOSITORIES, 1,
 
 uint64_t undeliverable_retention_ms;
 static uint64_t bytes_per_day;
-/* During a flood, the day's rows are not read for each mail. */
+/* Caches that the day is full, so that a flood does not read the day's rows for each mail. */
 static _Atomic uint64_t full_until_ns;
 
 /* clang-format off */

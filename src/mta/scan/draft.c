@@ -29,7 +29,8 @@ void draft_init(struct draft *draft, struct arena *arena, struct slice content)
 	draft->separator = slice_range(content, used, length);
 }
 
-/* No value can end the field or the header: each further line is indented, and blank ones go. */
+/* Appends the value so that it cannot end the field or the header: each further line is indented,
+ * and blank lines are dropped. */
 static void append_folded(struct buf *out, struct slice value)
 {
 	struct slice line;

@@ -1,7 +1,7 @@
 #pragma once
 
 /* A message that filters are changing. It borrows the original, and copies it only if something has
- * changed. Pure. */
+ * changed. It does no I/O. */
 
 #include "base/buf.h"
 #include "format/header.h"

@@ -25,12 +25,12 @@ struct scan_config {
 	const char *milters;
 	uint64_t max_message; /* the largest mail that rspamd takes */
 	bool reports_blocked_resolver;
-	struct filter rspamd, milter; /* `milter` has the defaults of each */
+	struct filter rspamd, milter; /* `milter` has the defaults for every milter */
 };
 
 extern struct scan_config scan_config;
 
-/* The entries of milter.servers, in `arena`. ERR_INVALID. */
+/* Parses the entries of milter.servers into `arena`. Returns ERR_INVALID for a bad entry. */
 MUST_CHECK struct error *milters_parse(struct op *op, struct arena *arena,
 	struct filter ret_milters[static MILTERS_MAX], size_t *ret_count);
 
@@ -40,7 +40,7 @@ struct scan {
 	const char *hostname;
 	const struct scan_request *request;
 	struct slice client_name;    /* confirmed by a forward lookup; empty: unknown */
-	const struct filter *filter; /* the one that is being asked */
+	const struct filter *filter; /* the filter that is being asked */
 	struct draft draft;
 	struct scan_verdict verdict;
 	/* The envelope's recipients as they are now. */
@@ -52,14 +52,14 @@ struct scan {
 /* A stricter action replaces a milder one. */
 void scan_decide(struct scan *scan, enum scan_action action, struct slice reply);
 
-/* For an action that says no more than that the message is spam. */
+/* Like scan_decide(), for an action that only says that the message is spam. */
 void scan_decide_spam(struct scan *scan, enum scan_action action, struct slice reply);
 void scan_set_score(struct scan *scan, double score, double threshold, struct slice reasons);
 
 /* Printable ASCII on one line, short enough for an SMTP reply. */
 struct slice scan_printable(struct arena *arena, struct slice text);
 
-/* After an error, these two have changed nothing. */
+/* After an error, the next two functions have changed nothing. */
 MUST_CHECK struct error *rspamd_scan(struct scan *scan, struct http_client *client);
 MUST_CHECK struct error *milter_scan(struct scan *scan);
 
@@ -81,7 +81,7 @@ struct milter_result {
 	struct slice reply;
 	struct buf rejections;    /* struct scan_rejection */
 	struct buf modifications; /* struct milter_reply */
-	struct buf body;          /* all pieces; `modifications` has only the first */
+	struct buf body;          /* all pieces of a new body; `modifications` has only the first */
 	bool has_body;
 	bool has_leading_space; /* field values include the space after the colon */
 };

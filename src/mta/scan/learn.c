@@ -57,7 +57,8 @@ static enum folder_role role_of(const struct lesson *lesson, struct uuid mailbox
 	return ROLE_GONE;
 }
 
-/* A delivery, and the merge after a failover, are no decisions of the user. */
+/* Classifies the log entry. Deliveries and the merge after a failover are not the user's decisions,
+ * so they teach nothing. */
 static struct error *survey(struct lesson *lesson)
 {
 	struct log_item item;
@@ -142,9 +143,9 @@ static struct error *require_classifier(struct lesson *lesson)
 	return NULL;
 }
 
-/* A message that was learned before gets 208, or 404 with the SQLite backend. 204: rspamd does not
- * want it, as when it has too few words. An rspamd without a classifier also responds with 204
- * (version 3.4) or that 404 (3.12). */
+/* A message that was learned before gets 208, or 404 with the SQLite backend. With 204, rspamd
+ * declines the message, for example because it has too few words. An rspamd without a classifier
+ * also responds with 204 (version 3.4) or that 404 (3.12). */
 static struct error *post(struct lesson *lesson, struct slice content, bool is_spam)
 {
 	struct http_request request = {.method = "POST", .body = content};
@@ -187,8 +188,8 @@ static struct error *teach(struct lesson *lesson, const struct log_item *item)
 	return NULL;
 }
 
-/* An event waits for as long as rspamd is down. If rspamd keeps refusing it, it becomes a dead
- * letter. */
+/* An event waits for as long as rspamd is down. If rspamd keeps refusing the event, it becomes a
+ * dead letter. */
 static struct error *take(struct op *op, void *context, const struct consumer_event *event,
 	struct consumer_outcome *ret_outcome)
 {

@@ -4,5 +4,5 @@
 
 #include "events/consumer/consumer.h"
 
-/* Adds it if rspamd.learn_url is set. Borrows the store. */
+/* Adds the consumer if rspamd.learn_url is set. Borrows the store. */
 void learning_add_consumer(struct consumers *consumers, struct mail_store *store);

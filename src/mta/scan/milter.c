@@ -14,7 +14,7 @@ static void remove_recipient(struct scan *scan, struct slice address)
 	scan->recipient_count = kept;
 }
 
-/* The list has room for it. */
+/* The list of recipients always has room for the address. */
 static void add_recipient(struct scan *scan, struct slice address)
 {
 	remove_recipient(scan, address);

@@ -11,7 +11,7 @@
 #define MODIFICATIONS_MAX 10000
 #define GROWTH_MAX MIB(16)
 
-/* Protocol flags. We offer all but the one for recipients that were rejected before. */
+/* Protocol flags. We offer all but the flag that asks for recipients that were already rejected. */
 #define WANTS_REJECTED (1U << 11)
 #define LEADING_SPACE (1U << 20)
 #define OFFERED (((1U << 21) - 1) & ~WANTS_REJECTED)
@@ -42,7 +42,7 @@ struct replay {
 	uint32_t protocol;
 	bool is_decided;
 	char skipped;   /* the command that the milter needs no more of */
-	size_t changed; /* bytes in its modifications */
+	size_t changed; /* the bytes in the milter's modifications */
 };
 
 static void add_string(struct buf *out, struct slice text)
@@ -61,8 +61,9 @@ static struct slice string_of(struct arena *arena, struct slice text, bool is_pa
 	return buf_as_slice(&out);
 }
 
-/* A milter's reply can have several lines, each with the codes, and doubles its '%'. The client
- * gets one line. 421 would promise to close the connection. */
+/* Converts a milter's reply into one SMTP line. The reply can have several lines, each with the
+ * codes, and has each '%' doubled. 421 becomes 451, because 421 promises to close the
+ * connection. */
 static struct slice smtp_reply_of(struct arena *arena, struct slice text)
 {
 	struct buf out = buf_in(arena);

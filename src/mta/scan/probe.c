@@ -3,7 +3,8 @@
 #include "base/secret_file.h"
 #include "mta/scan/internal.h"
 
-/* Any other status passes, because rspamd's proxy and web servers need not know these paths. */
+/* Only a missing response, 401 and 403 fail the probe, because rspamd's proxy and web servers need
+ * not know these paths. */
 static struct error *ask(struct op *op, const char *origin, const char *path, const char *password)
 {
 	if (!origin)

@@ -4,7 +4,7 @@
 
 #include "base/op.h"
 
-/* Tries the worker, the controller and its password. */
+/* Tests rspamd's worker, its controller and the controller's password. */
 MUST_CHECK struct error *rspamd_probe(struct op *op);
 
 MUST_CHECK struct error *milters_probe(struct op *op);

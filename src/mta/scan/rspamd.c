@@ -42,8 +42,8 @@ static const char *path_header(struct arena *arena, const char *name, struct sli
 		slice_from_cstr(arena_printf(arena, "<" SLICE_FMT ">", SLICE_ARG(address))));
 }
 
-/* rspamd is not failing, and a retry cannot succeed. So the mail is not deferred, and otherwise
- * gets the outcome of rspamd.on_failure. */
+/* Decides on mail that is too large for rspamd. A retry cannot succeed, so the mail is never
+ * deferred. Apart from that, rspamd.on_failure gives the outcome. */
 static void decide_too_large(struct scan *scan)
 {
 	if (scan->filter->on_failure == FAILURE_QUARANTINE)
@@ -64,7 +64,7 @@ struct error *rspamd_scan(struct scan *scan, struct http_client *client)
 		{"IP", request->client_address}, {"Hostname", scan->client_name},
 		{"Helo", request->helo}, {"User", request->login}, {"Queue-Id", request->id},
 		{"TLS-Version", request->tls_version},
-		/* Otherwise a high score may end the scan before the virus check. */
+		/* Without "Pass: all", a high score may end the scan before the virus check. */
 		{"Pass", request->defers_spam_verdict ? SLICE("all") : SLICE_NONE},
 		{"MTA-Name", slice_from_cstr(scan->hostname)}};
 	const char **headers =

@@ -11,7 +11,8 @@
 #include "format/text/charset.h"
 #include "mta/scan/internal.h"
 
-/* Not every message is looked up in every list, so one without a refusal does not end this. */
+/* Not every message is looked up in every list, so a message without a refusal does not end this
+ * finding. */
 HEALTH_SIGNAL(resolver_health, HEALTH_FILTERS, 1,
 	"a blocklist refuses rspamd's DNS resolver, so more spam gets through; give rspamd a "
 	"recursive resolver of its own, or set rspamd.report_blocked_resolver to no",
@@ -59,7 +60,8 @@ static struct slice spaced(struct arena *arena, const json_t *value)
 	return slice_from_cstr(arena_printf(arena, " %s", json_string_value(value)));
 }
 
-/* 0 means all; a negative number counts from the last. */
+/* Removes the field with this name and `number`. 0 removes all, and a negative number counts from
+ * the last. */
 static void remove_field(struct draft *draft, struct slice name, json_int_t number)
 {
 	json_int_t seen = 0;
@@ -180,7 +182,8 @@ static int compare_weights(const void *left, const void *right)
 	return order ? order : strcmp(a->name, b->name);
 }
 
-/* The symbols that weigh most. Their options are left out, because they quote the message. */
+/* Lists the symbols with the highest scores. Their options are left out, because they quote the
+ * message. */
 static struct slice reasons_of(struct arena *arena, json_t *symbols)
 {
 	struct symbol *all = ARENA_ARRAY(arena, struct symbol, json_object_size(symbols) + 1);
@@ -252,7 +255,7 @@ static struct error *apply(struct scan *scan, json_t *result)
 			"an invalid field name, or more than %d header changes", CHANGES_MAX);
 	if (scan_config.reports_blocked_resolver)
 		report_blocked_resolver(arena, json_object_get(result, "symbols"));
-	/* A module can ask for one of these two in place of a rejection. */
+	/* A module can ask for "quarantine" or "discard" in place of a rejection. */
 	const char *instead = json_string_value(json_object_get(milter, "reject"));
 	if (strcmp(action->name, "reject") == 0 && instead &&
 		(strcmp(instead, "quarantine") == 0 || strcmp(instead, "discard") == 0))

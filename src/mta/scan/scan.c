@@ -22,7 +22,8 @@ HEALTH_SIGNAL(filter_health, HEALTH_FILTERS, 1,
 	"a spam or virus filter is failing, so its on_failure setting decides about mail; check "
 	"the filter");
 
-/* An SMTP client waits 10 minutes for the reply to its data (RFC 5321 4.5.3.2.6). */
+/* The scan must end well within the 10 minutes that an SMTP client waits for the reply to its data
+ * (RFC 5321 4.5.3.2.6). */
 #define SCAN_MAX_NS (300 * NS_PER_S)
 #define REVERSE_LOOKUP_MAX_NS (10 * NS_PER_S)
 #define REPLY_TEXT_MAX 400
@@ -31,7 +32,7 @@ struct scanners {
 	struct arena arena;
 	const char *hostname;
 	struct resolver *resolver;
-	struct http_client *client; /* NULL: no rspamd; else it is the first filter */
+	struct http_client *client; /* NULL: no rspamd; otherwise rspamd is the first filter */
 	struct filter filters[1 + MILTERS_MAX];
 	size_t count;
 	atomic_uint failing; /* bit n: the last use of filter n has failed */
@@ -140,8 +141,8 @@ static bool applies_to(const struct filter *filter, const struct scan_request *r
 	return filter->clients != (request->is_trusted ? CLIENTS_UNTRUSTED : CLIENTS_TRUSTED);
 }
 
-/* rspamd sees these fields, because a signature may cover them. A milter does not, because it may
- * skip writing a field that already has the right value. */
+/* Removes a stranger's X-Spam fields. rspamd sees them, because a signature may cover them. A
+ * milter does not, because it may skip writing a field that already has the right value. */
 static void remove_foreign_spam_fields(struct scan *scan)
 {
 	struct draft *draft = &scan->draft;

@@ -7,7 +7,7 @@
 struct resolver;
 struct scanners;
 
-/* rspamd.* and milter.* */
+/* The settings rspamd.* and milter.*. */
 extern const struct setting scan_settings[];
 extern const size_t scan_setting_count;
 
@@ -18,7 +18,7 @@ MUST_CHECK struct error *scan_check(struct op *op, const char **ret_setting);
 MUST_CHECK struct error *scanners_open(struct op *op, const char *hostname,
 	struct resolver *resolver, struct scanners **ret_scanners);
 
-/* NULL is fine. */
+/* `scanners` may be NULL. */
 void scanners_close(struct scanners *scanners);
 
 struct scan_request {
@@ -33,13 +33,13 @@ struct scan_request {
 	struct slice content;
 	bool is_trusted;          /* authenticated, or from outbound.networks */
 	struct slice tls_version; /* empty: no TLS */
-	bool defers_spam_verdict; /* the caller applies it, to some of the recipients */
+	bool defers_spam_verdict; /* the caller applies the spam verdict, by recipient */
 };
 
-/* The reason begins so if rspamd has quarantined the mail. */
+/* The reason starts with this text if rspamd has quarantined the mail. */
 #define SCAN_SPAM_REASON "rspamd score "
 
-/* From the mildest to the strictest. */
+/* The actions are ordered from the mildest to the strictest. */
 enum scan_action { SCAN_ACCEPT, SCAN_JUNK, SCAN_QUARANTINE, SCAN_DISCARD, SCAN_REFUSE };
 
 struct scan_rejection {
@@ -49,7 +49,7 @@ struct scan_rejection {
 
 struct scan_verdict {
 	enum scan_action action;
-	struct slice filter;   /* which one decided */
+	struct slice filter;   /* the filter that decided */
 	struct error *failure; /* of a filter whose on_failure setting has refused the mail */
 	/* SCAN_REFUSE: one SMTP reply, 4xx or 5xx. SCAN_QUARANTINE: the reason. */
 	struct slice reply;
@@ -57,22 +57,23 @@ struct scan_verdict {
 	/* The recipients that a milter has rejected or removed, and those that it has added. */
 	const struct slice *removed, *added;
 	size_t removed_count, added_count;
-	/* Those of the removed that were rejected: the sender has to be notified. */
+	/* The removed recipients that a milter has rejected. The sender must be notified of
+	 * them. */
 	const struct scan_rejection *rejections;
 	size_t rejection_count;
 	struct slice sender; /* the request's, unless a milter has changed it */
 	bool is_spam_tested;
 	double spam_score;
 	struct slice spam_reasons; /* the filter's rules that matched */
-	/* With `defers_spam_verdict`: what `action` and `reply` leave out. */
+	/* With `defers_spam_verdict`, the spam verdict is here and not in `action` and `reply`. */
 	enum scan_action spam_action;
 	struct slice spam_reply;
 	unsigned spam_percent; /* for Sieve's spamtest: 0 to 100 */
 	unsigned virus_level;  /* for Sieve's virustest: 0 (not tested) to 5 */
 };
 
-/* `scanners` NULL: none is configured, and the message is accepted. A filter that is down gives the
- * verdict that its setting names. The operation's deadline is extended by the time that the filters
- * took. */
+/* If `scanners` is NULL, no filter is configured, and the message is accepted. A filter that is
+ * down gives the verdict that its setting names. The operation's deadline is extended by the time
+ * that the filters took. */
 void scan_message(struct op *op, struct scanners *scanners, const struct scan_request *request,
 	struct scan_verdict *ret_verdict);

@@ -1,4 +1,4 @@
-/* What signing and verifying both ask of OpenSSL. */
+/* The OpenSSL helpers that signing and verifying share. */
 
 #include <limits.h>
 #include <openssl/err.h>

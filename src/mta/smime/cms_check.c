@@ -27,7 +27,7 @@ static struct smime_verdict verdict_of(enum smime_result result, const char *det
 	return (struct smime_verdict){result, slice_from_cstr(detail)};
 }
 
-/* NULL, or what is wrong. */
+/* Returns NULL, or what is wrong with the form of the CMS structure. */
 static const char *form_problem(const struct checking *c)
 {
 	STACK_OF(CMS_SignerInfo) *infos = CMS_get0_SignerInfos(c->cms);
@@ -70,8 +70,9 @@ static const char *signature_problem(const struct checking *c)
 	return status == 1 ? NULL : openssl_reason();
 }
 
-/* Lets a chain pass that only lacks a current revocation list, and notes that for a certificate
- * which names a source of such lists or an OCSP responder. A trusted certificate needs none. */
+/* Lets a chain pass that only lacks a current revocation list, and records that lack for a
+ * certificate which names a source of such lists or an OCSP responder. A trusted certificate needs
+ * none. */
 static int tolerate_missing_crl(int is_valid, X509_STORE_CTX *context)
 {
 	const int error = X509_STORE_CTX_get_error(context);
@@ -100,7 +101,8 @@ static const char *trust_problem(const struct checking *c, X509 *signer, bool *r
 		X509_VERIFY_PARAM_set_time(parameters, (time_t)c->now_s);
 		X509_VERIFY_PARAM_set_depth(parameters, CHAIN_DEPTH_MAX);
 		X509_VERIFY_PARAM_set_auth_level(parameters, SECURITY_LEVEL);
-		/* The file may name an intermediate authority, or a single correspondent. */
+		/* smime.ca_file may contain an intermediate authority, or a single correspondent's
+		 * certificate. */
 		X509_VERIFY_PARAM_set_flags(parameters, X509_V_FLAG_PARTIAL_CHAIN |
 								X509_V_FLAG_CRL_CHECK |
 								X509_V_FLAG_CRL_CHECK_ALL);

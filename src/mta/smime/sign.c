@@ -42,7 +42,7 @@ static void signer_done(struct signer *signer)
 	ERR_clear_error();
 }
 
-/* NULL, or why recipients would not accept its signatures. */
+/* Returns NULL, or why recipients would not accept the signer's signatures. */
 static const char *problem_of(const struct signer *signer)
 {
 	time_t now = (time_t)(clock_realtime_us() / US_PER_S);
@@ -61,7 +61,8 @@ static const char *problem_of(const struct signer *signer)
 	return NULL;
 }
 
-/* PKCS #12 has no order, and after a renewal it may have several certificates of one key. */
+/* Picks the key's certificate that expires last. PKCS #12 has no order, and after a renewal a file
+ * may have several certificates for one key. */
 static X509 *take_own_certificate(struct signer *signer)
 {
 	const X509 *best = NULL;
@@ -84,7 +85,7 @@ static struct error *signer_read(struct op *op, const char *path, struct signer 
 	struct slice pem;
 	char no_password[] = "";
 	*ret_signer = (struct signer){0};
-	/* A node without the directory must not take every user for one who has no key. */
+	/* A missing directory is an error. Otherwise every user would seem to have no key. */
 	if (access(smime_config.key_directory, X_OK) != 0)
 		return op_fail(op, ERR_UNAVAILABLE, "cannot open smime.key_directory: %m");
 	if (access(path, F_OK) != 0 && errno == ENOENT)

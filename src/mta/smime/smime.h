@@ -20,7 +20,7 @@ enum smime_result {
 	SMIME_NONE, /* the message as a whole is not signed */
 	SMIME_PASS,
 	SMIME_FAIL,      /* the signature is malformed, or the content has changed */
-	SMIME_UNTRUSTED, /* the certificate, or the algorithm */
+	SMIME_UNTRUSTED, /* the certificate or the algorithm is not trusted */
 	SMIME_MISMATCH,  /* the certificate does not name the author */
 	SMIME_TEMPERROR, /* our own fault */
 	SMIME_UNCHECKED, /* only within mta/smime: there is a signature to check */
@@ -37,7 +37,7 @@ struct smime_verdict {
 	bool lacks_crl;
 };
 
-/* Requires smime.ca_file. It may wait for a child process. */
+/* Requires smime.ca_file. The call may wait for a child process. */
 struct smime_verdict smime_verify(struct op *op, struct slice message);
 
 /* The address in From; empty unless there is one such field with one address. */
@@ -45,7 +45,8 @@ struct slice smime_author(struct arena *arena, struct slice message);
 
 /* ---- Signing ---- */
 
-/* The file for this name in smime.key_directory. NULL: it cannot be a file's name. */
+/* Returns the path for this name in smime.key_directory, or NULL if the name is not a valid file
+ * name. */
 const char *smime_key_path(struct arena *arena, struct slice name);
 
 /* Checks that the file can sign now, and tells whether its certificate has the address.

@@ -27,7 +27,8 @@ const char *const smime_result_names[] = {
 
 /* ---- Finding the signature ---- */
 
-/* NULL unless there is exactly one. Mail programs disagree about which of several counts. */
+/* Returns NULL unless exactly one field has this name. Mail programs disagree about which of
+ * several fields counts. */
 static struct view_field *only_field(struct message_view *view, struct slice name)
 {
 	struct view_field *field = view_find(view_header(view), name, NULL);

@@ -5,7 +5,7 @@
 
 #include "mta/smime/internal.h"
 
-/* The seeds' certificates are valid then. */
+/* The seeds' certificates are valid at this time. */
 #define NOW_S 2000000000
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);

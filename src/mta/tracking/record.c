@@ -131,7 +131,7 @@ static enum submission_outcome outcome_of(const struct queue_recipient *state)
 	return state->state == QUEUE_PENDING ? SUBMISSION_QUEUED : SUBMISSION_FAILED;
 }
 
-/* The queue's own texts have no reply code. */
+/* Returns the recipient's reply. A code is added to the queue's own texts, which have none. */
 static struct slice reply_of(struct arena *arena, const struct queue_recipient *state)
 {
 	struct slice reply = state->reply;
@@ -148,7 +148,7 @@ static struct slice reply_of(struct arena *arena, const struct queue_recipient *
 void submission_take_state(
 	struct arena *arena, struct submission_record *record, const struct queue_recipient *state)
 {
-	/* Another data centre has taken it over, and its copy goes on. */
+	/* Another data centre has taken the mail over, and continues with its copy. */
 	if (state->state == QUEUE_DELETED && !slice_starts_with(state->status, SLICE("5")))
 		return;
 	uint8_t digest[SHA256_SIZE];

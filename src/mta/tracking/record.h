@@ -1,6 +1,6 @@
 #pragma once
 
-/* What is remembered of one submitted mail, and its stored form. Pure. */
+/* The record of one submitted mail, and its stored form. These functions do no I/O. */
 
 #include "mail/store/documents/collection.h"
 #include "mta/queue/queue.h"
@@ -27,13 +27,13 @@ struct submission_address {
 
 struct submission_recipient {
 	struct submission_address given;
-	struct slice reply; /* the last one, or that of a failure; empty: none yet */
+	struct slice reply; /* the last reply, or that of a failure; empty: none yet */
 	struct submission_target *targets;
 	size_t target_count, target_capacity;
 };
 
 struct submission_record {
-	struct uuid id; /* also of the mail in the queue and in traces */
+	struct uuid id; /* also the mail's id in the queue and in traces */
 	struct uuid identity, email, thread;
 	struct slice message_id;
 	struct submission_address sender;
@@ -41,24 +41,25 @@ struct submission_record {
 	size_t recipient_count;
 	uint64_t send_at_us, changed_us;
 	uint8_t undo;
-	bool is_accepted;  /* until then, nobody knows whether the mail will be sent */
+	bool is_accepted;  /* until this is set, it is unknown whether the mail will be sent */
 	bool is_confirmed; /* `targets` is complete */
-	bool is_destroyed; /* it is kept only to stop its cancelled mail */
+	bool is_destroyed; /* the record is kept only to stop its cancelled mail */
 };
 
 struct collection_item submission_record_encode(
 	struct arena *arena, const struct submission_record *record);
 
-/* The result borrows from the item. ERR_CORRUPT. */
+/* The result borrows from the item. Returns ERR_CORRUPT if the item is malformed. */
 MUST_CHECK struct error *submission_record_decode(
 	struct op *op, const struct collection_item *item, struct submission_record *ret_record);
 
-/* Sets the outcome of one of the recipient's targets, unless it is final already. Without a reply,
- * a known target stays as it is. */
+/* Sets the outcome of one of the recipient's targets, unless that outcome is final already. Without
+ * a reply, a known target stays as it is. */
 void submission_set_target(struct arena *arena, struct submission_recipient *recipient,
 	struct submission_target target, struct slice reply);
 
-/* The same from the queue, for a recipient of the record. It borrows nothing. */
+/* Like submission_set_target(), with a recipient's state from the queue. The record borrows nothing
+ * from `state`. */
 void submission_take_state(
 	struct arena *arena, struct submission_record *record, const struct queue_recipient *state);
 

@@ -8,9 +8,10 @@
 
 #define DAY_US (86400 * US_PER_S)
 #define FINISHED_KEPT_US (7 * DAY_US)
-/* Longer than the largest queue.lifetime. */
+/* An unfinished record is kept for longer than the largest queue.lifetime. */
 #define UNFINISHED_KEPT_US (101 * DAY_US)
-/* The records are in the account's head. Above the first size, finished ones expire early. */
+/* The records are in the account's head, so their size is limited. Above USUAL_BYTES_MAX, finished
+ * records expire early. */
 #define USUAL_BYTES_MAX KIB(128)
 #define BYTES_MAX KIB(4096)
 
@@ -147,8 +148,8 @@ struct error *submission_destroy(
 
 /* ---- Adding ---- */
 
-/* Does the queue still need it? The stored outcomes count, because a cancellation is not finished
- * until the queue has dropped the mail. */
+/* Does the queue still need the record? The stored outcomes decide, because a cancellation is not
+ * finished until the queue has dropped the mail. */
 static bool is_unfinished(const struct submission_record *record)
 {
 	if (!record->is_confirmed)
@@ -233,8 +234,8 @@ static struct error *release(struct op *op, struct submission_record *record, co
 	return NULL;
 }
 
-/* Any copy of the account will do for a decision that is made already, because it never changes.
- * Mail whose record or account is gone is sent. */
+/* A decision never changes once it is made, so any copy of the account can supply it. Mail whose
+ * record or account is gone is sent. */
 struct error *submission_check_cancelled(struct op *op, struct mail_store *store,
 	const struct queue_item *item, bool is_due, bool *ret_is_cancelled)
 {
@@ -265,14 +266,16 @@ struct error *submission_track(
 	bool has_news = false;
 	for (size_t i = 0; i < item->recipient_count; i++)
 		has_news |= item->recipients[i].reply.len > 0;
-	/* Scheduled mail has no news, but must be listed even if its confirmation was lost. */
+	/* Scheduled mail has no new state to record, but must be listed even if its confirmation
+	 * was lost. */
 	if (!has_news && !item->envelope.release_us)
 		return NULL;
 	struct error *err = collection_edit(
 		op, name_of(store, (struct account_id){item->envelope.submitter}), apply, &change);
 	if (!err || err->kind == ERR_NOT_FOUND)
 		return NULL;
-	/* Repeating it cannot help, and would keep the finished mail in the queue for ever. */
+	/* Other errors are only logged: a retry cannot help, and would keep the finished mail in
+	 * the queue for ever. */
 	if (error_is_outage(err) || err->kind == ERR_CONFLICT)
 		return err;
 	log_warn(

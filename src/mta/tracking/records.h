@@ -17,15 +17,16 @@ struct submission_list {
 MUST_CHECK struct error *submissions_read(struct op *op, struct mail_store *store,
 	struct account_id account, struct submission_list *ret_list);
 
-/* ERR_NOT_FOUND. It also finds a record whose acceptance could not be stored. */
+/* Returns ERR_NOT_FOUND for an unknown id. A record whose acceptance could not be stored is found
+ * too. */
 MUST_CHECK struct error *submission_get(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid id, struct submission_record *ret_record);
 
-/* ERR_NOT_FOUND. ERR_DENIED: it is too late. `queue` may be NULL. */
+/* ERR_NOT_FOUND: the id is unknown. ERR_DENIED: it is too late to cancel. `queue` may be NULL. */
 MUST_CHECK struct error *submission_cancel(struct op *op, struct mail_store *store,
 	struct queue *queue, struct account_id account, struct uuid id);
 
-/* Removes the record, which does not affect its mail. ERR_NOT_FOUND. */
+/* Removes the record, which does not affect its mail. ERR_NOT_FOUND: the id is unknown. */
 MUST_CHECK struct error *submission_destroy(
 	struct op *op, struct mail_store *store, struct account_id account, struct uuid id);
 
@@ -36,8 +37,8 @@ MUST_CHECK struct error *submission_destroy(
 MUST_CHECK struct error *submission_begin(struct op *op, struct mail_store *store,
 	struct account_id account, const struct submission_record *record);
 
-/* Marks it as accepted, and adds the targets and the `undo` of `record` to what the queue has
- * reported meanwhile. `record` then is what is stored. */
+/* Marks the record as accepted, and adds the targets and the `undo` of `record` to what the queue
+ * has reported meanwhile. `record` is updated to the stored result. */
 MUST_CHECK struct error *submission_confirm(struct op *op, struct mail_store *store,
 	struct account_id account, struct submission_record *record);
 
