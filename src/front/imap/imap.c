@@ -328,8 +328,9 @@ static struct error *finish(
 	return NULL;
 }
 
-/* NO to a FETCH tells a client that the message cannot be had. That is true of one that is damaged
- * or needs too much memory, but not during an outage. */
+/* NO to a FETCH tells a client that the message cannot be fetched. That is true of a message that
+ * is damaged or needs too much memory, but not during an outage, which closes the session
+ * instead. */
 static void fail(struct op *op, struct imap_session *imap, const struct imap_command *row,
 	const struct imap_args *args, const struct error *err)
 {
@@ -350,9 +351,9 @@ static void answer(struct op *op, struct imap_session *imap, const struct imap_c
 	struct error *sync_err = args->is_bad ? NULL : finish(op, imap, row, args->is_uid);
 	if (sync_err) {
 		log_warn(op, "imap-sync-failed", FIELD_ERROR(op, sync_err));
-		/* Only a read-only command fails with its update. A change has been committed, and
-		 * a client that got NO would repeat it and duplicate its mail. An IDLE has begun
-		 * regardless, and responds when it ends. */
+		/* A failed update fails only a read-only command. Any other command has committed
+		 * its change, and a client that got NO would repeat it and duplicate mail. An IDLE
+		 * has begun regardless, and responds when it ends. */
 		if (!err && !leaves && (row->flags & IMAP_IS_READ_ONLY))
 			err = sync_err;
 	}
@@ -436,7 +437,8 @@ static enum step execute(struct op *op, struct session *session, struct command 
 {
 	struct imap_session *imap = begin_step(session);
 	const struct imap_command *row = command->row;
-	/* Within a literal, nothing else can be said. The failure is logged. */
+	/* Inside a literal no error response can be sent, so the session is closed. The failure is
+	 * logged. */
 	if (imap->backlog && imap_backlog_send(op, imap))
 		return STEP_CLOSE;
 	if (imap->backlog)

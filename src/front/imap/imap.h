@@ -18,7 +18,8 @@ struct imap_context {
 
 extern const struct protocol imap_protocol;
 
-/* The URL of the JMAP session, or NULL. Set before any client is served; it needs no escapes. */
+/* The URL of the JMAP session, or NULL. It must be set before any client is served, and must need
+ * no escaping. */
 extern const char *imap_jmap_url;
 
 /* imap.*: an array of imap_setting_count rows. */

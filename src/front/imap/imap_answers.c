@@ -1,3 +1,5 @@
+/* Writes the responses that end a command, and maps errors to response codes. */
+
 #include <assert.h>
 
 #include "base/log.h"

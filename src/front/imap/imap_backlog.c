@@ -6,7 +6,7 @@ struct imap_backlog {
 	struct arena arena;
 	struct download download;
 	bool is_binary;
-	struct buf after; /* up to the next one's download */
+	struct buf after; /* the output between this download and the next */
 	struct imap_backlog *next;
 };
 

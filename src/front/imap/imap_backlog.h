@@ -1,6 +1,7 @@
 #pragma once
 
-/* Output that waits behind large literals, which are read as the client takes them. */
+/* Output that is queued after large literals. The literals are read from the store as fast as the
+ * client takes them. */
 
 #include "front/imap/imap_private.h"
 #include "mail/store/content/download.h"
@@ -9,12 +10,12 @@
  * which keeps sizes and offsets. */
 void imap_append_literal_bytes(struct buf *out, struct slice bytes, bool is_binary);
 
-/* What is left of the download belongs at the present end of session->out. From here to the end of
- * the step, session->out is the backlog. The step must ask for another. */
+/* Queues the rest of the download at the present end of session->out. For the rest of the step,
+ * session->out is the backlog. The step must ask for another step. */
 void imap_backlog_add(
 	struct imap_session *session, const struct download *download, bool is_binary);
 
-/* Sends one piece. session->backlog is NULL after the last. */
+/* Sends one piece of the backlog. session->backlog is NULL after the last piece. */
 MUST_CHECK struct error *imap_backlog_send(struct op *op, struct imap_session *session);
 
 void imap_backlog_drop(struct imap_session *session);

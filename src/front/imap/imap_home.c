@@ -65,7 +65,7 @@ const char *imap_explain_refusal(struct op *op, struct imap_session *session,
 		return NULL;
 	if (is_for_selected && session->selected.is_home_away)
 		return HOME_AWAY_TEXT;
-	/* If this read fails too, the general text is right. */
+	/* If this read fails too, the general error text is used. */
 	if (!access_has_remote_homes(who) ||
 		access_is_home_away(
 			op, who, is_for_selected ? session->selected.owner : who.account, &is_away))

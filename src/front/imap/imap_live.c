@@ -233,7 +233,7 @@ static struct error *bring_up(struct op *op, struct imap_session *session, struc
 	uid_set_init(&update->come, &op->arena);
 	uid_set_init(&update->gone, &op->arena);
 	TRY(match_touched(op, session, live, update));
-	/* RFC 5465 7 */
+	/* New matches get the requested FETCH items (RFC 5465 7). */
 	uid_set_intersect(&op->arena, &update->come, update->added, &new);
 	imap_notify_fetch(op, session, update->now, &new, live->items);
 	write_change(op, session, live, update->now, "REMOVEFROM", &update->gone);

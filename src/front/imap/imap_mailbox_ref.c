@@ -1,3 +1,5 @@
+/* Resolves mailbox names to the accounts that have the mailboxes (RFC 2342, RFC 4314). */
+
 #include "users/access/sharing.h"
 #include "users/directory/account.h"
 #include "front/imap/imap_private.h"

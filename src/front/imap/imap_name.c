@@ -1,3 +1,5 @@
+/* Writes mailbox names in the client's encoding. */
+
 #include "format/imap/imap_string.h"
 #include "format/text/utf7.h"
 #include "front/imap/imap_private.h"

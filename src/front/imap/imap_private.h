@@ -29,7 +29,7 @@ struct imap_session {
 	enum imap_state state;
 	struct account_id account;
 
-	/* Selected: */
+	/* The following members describe the selected mailbox. */
 	struct imap_view *view;
 	struct access_mailbox selected; /* the rights are refreshed with each command */
 	struct imap_seen seen;
@@ -75,9 +75,9 @@ static inline struct principal imap_principal(const struct imap_session *session
 void imap_write_ok(struct imap_session *session, const struct imap_args *args, struct slice name);
 void imap_write_error(struct op *op, struct imap_session *session, const struct imap_args *args,
 	const struct error *err);
-/* Says BYE for a command whose outcome is unknown; the caller closes the session. */
+/* Writes BYE for a command whose outcome is unknown. The caller closes the session. */
 void imap_write_uncertain(struct op *op, struct imap_session *session, const struct error *err);
-/* The same for a command that failed because the store is unavailable. */
+/* Writes BYE for a command that failed because the store is unavailable. */
 void imap_write_outage(struct op *op, struct imap_session *session, const struct error *err);
 void imap_write_bad(struct imap_session *session, struct slice tag, const char *text);
 
@@ -94,22 +94,25 @@ void imap_enable_utf8(struct imap_session *session);
 
 /* ---- imap_home.c ---- */
 
-/* If `now` is older than what the session has seen of the mailbox, this releases it, says BYE, and
- * fails. */
+/* If `now` is older than what the session has seen of the mailbox, this releases `now`, writes BYE,
+ * and fails. */
 MUST_CHECK struct error *imap_check_not_older(
 	struct op *op, struct imap_session *session, struct mailbox_id id, struct snapshot *now);
 
-/* The selected mailbox's current snapshot, checked in that way. */
+/* Returns the selected mailbox's current snapshot, after imap_check_not_older(). */
 MUST_CHECK struct error *imap_selected_snapshot(
 	struct op *op, struct imap_session *session, struct snapshot **ret_now);
 
-/* The untagged OK that says why SELECT is read-only. */
+/* Writes the untagged OK that says that SELECT is read-only because the account's home is
+ * unavailable. */
 void imap_write_home_away(struct imap_session *session);
 
-/* Makes such a mailbox writable, and says so, once its home is back. */
+/* Makes a mailbox that was read-only for that reason writable once its home is back, and tells the
+ * client. */
 void imap_notice_home(struct op *op, struct imap_session *session);
 
-/* The text for a change that failed because the account's home is away; else NULL. */
+/* Returns the text for a change that failed because the account's home is unavailable, or else
+ * NULL. */
 const char *imap_explain_refusal(struct op *op, struct imap_session *session,
 	const struct imap_command *row, const struct error *err);
 
@@ -124,7 +127,7 @@ extern bool imap_unauthenticate_is_offered;
 
 struct imap_mailbox_ref {
 	struct account_id account;
-	struct slice prefix; /* of the account's names for this client; empty: its own */
+	struct slice prefix; /* of the account's mailbox names; empty: the user's own account */
 	struct slice path;   /* in the account; empty: the root of a namespace */
 	struct slice name;   /* as the client gave it */
 };
@@ -165,7 +168,7 @@ static inline bool imap_is_own(const struct imap_session *session, struct accoun
 	return ID_EQUAL(session->account, account);
 }
 
-/* access_find and access_open, by the name that the client uses. */
+/* These wrap access_find() and access_open(), and take the name that the client uses. */
 MUST_CHECK struct error *imap_find(struct op *op, struct imap_session *session, struct slice name,
 	enum access_action action, struct imap_found *ret_found);
 MUST_CHECK struct error *imap_open(struct op *op, struct imap_session *session, struct slice name,
@@ -184,29 +187,29 @@ void imap_write_myrights(
 
 /* ---- imap_recent.c ---- */
 
-/* Takes the unclaimed messages from this UID on as \Recent; 1 when the mailbox is opened. A session
- * that may write claims them, so that they are recent to no other. */
+/* Makes the unclaimed messages from `from_uid` on \Recent; `from_uid` is 1 when the mailbox is
+ * opened. A session that may write claims the messages, so that they are not recent to any other
+ * session. */
 void imap_recent_take(
 	struct op *op, struct imap_session *session, const struct snapshot *now, uint32_t from_uid);
 
-/* "* 3 RECENT", except to an IMAP4rev2 client. */
+/* Writes "* 3 RECENT", except to an IMAP4rev2 client. */
 void imap_recent_write(struct imap_session *session, const struct snapshot *now, bool if_changed);
 
-/* The RECENT of STATUS. */
+/* Counts the messages for the RECENT item of STATUS. */
 MUST_CHECK struct error *imap_recent_count(struct op *op, struct imap_session *session,
 	const struct access_mailbox *mailbox, const struct mailbox_status *status,
 	uint32_t *ret_count);
 
 /* ---- imap_select.c ---- */
 
-/* FLAGS and PERMANENTFLAGS. */
+/* Writes FLAGS and PERMANENTFLAGS. */
 void imap_write_flag_lists(struct imap_session *session, const struct snapshot *snapshot);
 
-/* The same if the snapshot's keywords are not those that the client was last sent. It must precede
- * any FETCH response with flags from that snapshot. */
+/* Writes the flag lists if the snapshot's keywords differ from those that the client was last sent.
+ * This must precede any FETCH response with flags from that snapshot. */
 void imap_announce_keywords(struct imap_session *session, const struct snapshot *snapshot);
 
-/* Deselects the mailbox. */
 void imap_leave_mailbox(struct imap_session *session);
 
 /* Enables CONDSTORE, unless it is enabled already (RFC 7162 3.1). */
@@ -237,8 +240,9 @@ void imap_report_held_back(struct imap_session *session);
 /* Reports the selected mailbox's changes to the client. */
 MUST_CHECK struct error *imap_sync(struct op *op, struct imap_session *session, bool may_expunge);
 
-/* The same after a command that has succeeded, where a failure to read the changes is no error: the
- * next command reports them. Returns false in that case, and if the mailbox is gone. */
+/* Like imap_sync(), after a command that has succeeded. A failure to read the changes is then not
+ * an error, because the next command reports them. Returns false in that case, and if the mailbox
+ * is gone. */
 bool imap_sync_done(struct op *op, struct imap_session *session);
 
 /* Reports the changes up to one snapshot, and takes the reference to it. `told` may list messages
@@ -271,7 +275,7 @@ MUST_CHECK struct error *imap_status_items_parse(
 struct imap_status_items imap_status_items_of(struct slice names);
 void imap_write_status(struct op *op, struct imap_session *session,
 	const struct mailbox_status *status, struct imap_status_items wanted, uint32_t recent);
-/* The same for items that a client chose, which may include RECENT. */
+/* Writes the STATUS response for items that a client chose, which may include RECENT. */
 MUST_CHECK struct error *imap_answer_status(struct op *op, struct imap_session *session,
 	const struct access_mailbox *mailbox, const struct mailbox_status *status,
 	struct imap_status_items wanted);
@@ -315,7 +319,7 @@ bool imap_progress_ends_step(struct imap_session *session, const struct imap_pro
 /* ERR_CANCELLED: the client no longer waits for the response. */
 MUST_CHECK struct error *imap_progress_check(struct op *op, struct imap_session *session);
 
-/* The two functions above, for a query. */
+/* Applies the step's time limit and imap_progress_check() to a query. */
 struct imap_pace {
 	struct query_pace pace;
 	struct imap_session *session;

@@ -1,3 +1,5 @@
+/* Divides long commands into steps, and sends their progress responses (RFC 9585). */
+
 #include "base/clock.h"
 #include "format/imap/imap_string.h"
 #include "front/imap/imap_private.h"

@@ -10,7 +10,8 @@ void imap_recent_take(
 	const struct principal who = imap_principal(session);
 	if (session->has_rev2)
 		return;
-	/* Mail that arrives in a selected mailbox costs no read. */
+	/* The \Recent marker is read again only when the mailbox is opened, so mail that arrives
+	 * later costs no read. */
 	struct error *err = access_load_recent(
 		op, who, &session->selected, snapshot_uidnext(now), from_uid == 1);
 	/* RFC 3501 2.3.2: where it cannot be determined, a message counts as recent. */
@@ -39,7 +40,7 @@ struct error *imap_recent_count(struct op *op, struct imap_session *session,
 		return NULL;
 	if (session->state != IMAP_SELECTED || !ID_EQUAL(session->selected.id, status->id))
 		return access_count_recent(op, imap_principal(session), mailbox, status, ret_count);
-	/* The session's own, and those that it is about to be notified of. */
+	/* Count the session's own recent messages, and those that it is about to be notified of. */
 	struct snapshot *now;
 	const struct imap_view *view = session->view;
 	TRY(mailbox_snapshot(op, session->store, mailbox->owner, status->id, &now));

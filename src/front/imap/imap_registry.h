@@ -18,15 +18,15 @@ enum imap_state {
 
 enum imap_command_flag {
 	IMAP_ENDS_PIPELINE = 1 << 0,
-	IMAP_SPOOLS_LITERAL = 1 << 1, /* literals after its first argument are messages */
+	IMAP_SPOOLS_LITERAL = 1 << 1, /* literals after the first argument are messages */
 	IMAP_KEEPS_SEQUENCE = 1 << 2, /* no EXPUNGE while it runs (RFC 9051 7.5.1) */
-	IMAP_HAS_UID_FORM = 1 << 3,   /* it may be prefixed with UID */
+	IMAP_HAS_UID_FORM = 1 << 3,   /* the command may be prefixed with UID */
 	IMAP_TRIES_SIGN_IN = 1 << 4,
-	IMAP_NO_UPDATE = 1 << 5,      /* no updates follow it: it deselects, or reads nothing */
+	IMAP_NO_UPDATE = 1 << 5,      /* no updates follow: it deselects, or reads nothing */
 	IMAP_ENDS_BY_ITSELF = 1 << 6, /* the handler writes the tagged response */
-	IMAP_IS_READ_ONLY = 1 << 7,   /* it is read-only, so it allows stale reads */
+	IMAP_IS_READ_ONLY = 1 << 7,   /* the command allows stale reads */
 	IMAP_LEAVES = 1 << 8,         /* a logout, which cancels running searches */
-	IMAP_ADDS_MESSAGES = 1 << 9,  /* its handler reports a partial result as ERR_UNCERTAIN */
+	IMAP_ADDS_MESSAGES = 1 << 9,  /* the handler reports a partial result as ERR_UNCERTAIN */
 };
 
 typedef struct error *(*imap_handler)(
@@ -40,5 +40,5 @@ struct imap_command {
 	unsigned flags;
 };
 
-/* Ignores case. NULL: there is no such command. */
+/* Ignores case. Returns NULL if there is no such command. */
 const struct imap_command *imap_command_find(struct slice name);

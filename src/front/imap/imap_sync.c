@@ -170,7 +170,8 @@ static void write_changed(struct imap_session *session, const struct snapshot *n
 	}
 }
 
-/* Somebody deleted the mailbox (RFC 2180 3.3), or a takeover replaced it by one with a new id. */
+/* Ends the session, because the mailbox was deleted (RFC 2180 3.3), or a takeover replaced it by
+ * one with a new id. */
 static struct error *leave_deleted(struct imap_session *session)
 {
 	buf_append(session->out, SLICE("* BYE The selected mailbox was deleted or replaced\r\n"));

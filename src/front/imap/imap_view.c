@@ -127,7 +127,8 @@ uint32_t imap_view_count_recent(const struct imap_view *view, const struct snaps
 	uint32_t count = 0;
 	for (size_t i = 0; i < view->recent.count; i++) {
 		struct uid_range range = view->recent.ranges[i];
-		/* The ends need no search, which would unpack a block of the snapshot. */
+		/* The first and last positions need no search, which would unpack a block of the
+		 * snapshot. */
 		uint32_t end = range.last + 1 >= snapshot_uidnext(snapshot)
 				       ? snapshot_count(snapshot)
 				       : snapshot_lower_bound(snapshot, range.last + 1);

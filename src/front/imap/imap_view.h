@@ -2,7 +2,7 @@
 
 /* One client's view of its selected mailbox, which maps sequence numbers to messages. It shows one
  * snapshot, and moves to a later one only when the protocol allows the changes to be reported. A
- * session owns it. It does no I/O. */
+ * session owns its view. These functions do no I/O. */
 
 #include "front/imap/parse/imap_parser.h"
 #include "mail/model/uid_cursor.h"
@@ -22,7 +22,7 @@ struct imap_view {
 	size_t saved_count;
 };
 
-/* Takes the reference. */
+/* Takes over the caller's reference to the snapshot. */
 struct imap_view *imap_view_new(struct snapshot *takes);
 void imap_view_free(struct imap_view *view);
 
@@ -41,7 +41,7 @@ MUST_CHECK struct error *imap_view_uids(struct op *op, struct imap_args *args,
 	const struct imap_view *view, const struct imap_sequence *sequence, bool by_uid,
 	struct uid_set *ret_uids);
 
-/* The same for a search key, where numbers beyond the last message match nothing. */
+/* Like imap_view_uids(), for a search key, where numbers beyond the last message match nothing. */
 void imap_view_existing_uids(struct arena *arena, const struct imap_view *view,
 	const struct imap_sequence *sequence, bool by_uid, struct uid_set *ret_uids);
 
@@ -53,7 +53,6 @@ uint32_t imap_view_count_recent(const struct imap_view *view, const struct snaps
 
 void imap_view_save(struct imap_view *view, const struct uid_set *uids);
 
-/* UIDs in both. */
 void uid_set_intersect(struct arena *arena, const struct uid_set *a, const struct uid_set *b,
 	struct uid_set *ret_both);
 

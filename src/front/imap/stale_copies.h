@@ -2,5 +2,5 @@
 
 #include <stdbool.h>
 
-/* For op->refuses_copies, by imap.risk_stale_mailboxes. */
+/* Returns the value for op->refuses_copies, which follows imap.risk_stale_mailboxes. */
 bool imap_refuses_copies(void);

@@ -5,7 +5,8 @@
 #include "front/imap/parse/imap_parser.h"
 #include "mail/store/folders/acl.h"
 
-/* In the order of output. The last two are the obsolete rights of RFC 4314 2.1.1. */
+/* The letters of the rights, in the order of output. The last two are the obsolete rights of RFC
+ * 4314 2.1.1. */
 #define RIGHT_LETTERS 13
 struct right_letter {
 	char letter;
@@ -15,8 +16,8 @@ extern const struct right_letter right_letters[RIGHT_LETTERS];
 
 struct acl_args {
 	struct slice mailbox;
-	struct slice identifier; /* as it was given */
-	struct slice name;       /* without its dash */
+	struct slice identifier; /* as the client gave it */
+	struct slice name;       /* the identifier without its leading dash */
 	bool is_negative;
 	enum acl_mode mode;
 	unsigned rights;

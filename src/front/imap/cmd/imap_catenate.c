@@ -1,3 +1,5 @@
+/* Builds the message of an APPEND with CATENATE (RFC 4469) from literals and URLs. */
+
 #include "front/imap/cmd/imap_append.h"
 
 #include "format/imap/imap_url.h"

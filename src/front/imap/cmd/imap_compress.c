@@ -1,7 +1,9 @@
+/* The COMPRESS command (RFC 4978). */
+
 #include "front/imap/imap_private.h"
 
-/* COMPRESS (RFC 4978). After the OK, both directions are compressed until the connection ends or
- * the user unauthenticates. */
+/* After the OK, both directions are compressed until the connection ends or the user
+ * unauthenticates. */
 IMAP_HANDLER(imap_compress)
 {
 	struct slice mechanism;

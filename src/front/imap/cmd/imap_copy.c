@@ -1,3 +1,5 @@
+/* The commands COPY and MOVE. */
+
 #include "users/access/messages.h"
 #include "front/imap/imap_limit.h"
 #include "mail/store/mailbox.h"
@@ -116,7 +118,8 @@ IMAP_HANDLER(imap_copy)
 	if (uid_set_is_empty(&copy.uids))
 		return NULL;
 	TRY(imap_limit_check(op, args, uid_set_size(&copy.uids), &copy.uids));
-	/* By number all are copied or none (RFC 9051 6.4.7); a UID that is gone is skipped. */
+	/* With sequence numbers, all messages are copied or none (RFC 9051 6.4.7). With UIDs, a
+	 * message that is gone is skipped. */
 	enum access_copy_kind kind = args->is_uid ? ACCESS_COPY_EXISTING : ACCESS_COPY_ALL;
 	struct error *err = copy_or_move(op, session, args, &copy.uids, &target, kind, &result);
 	if (result.is_refused)
@@ -155,7 +158,7 @@ IMAP_HANDLER(imap_move)
 	}
 	if (result.count)
 		report_modseq(op, session);
-	/* NO would mean that none has moved. */
+	/* NO would tell the client that no message has moved. */
 	if (err && result.count)
 		return error_reclassify(err, ERR_UNCERTAIN);
 	TRY(note_quota(args, err));

@@ -1,3 +1,5 @@
+/* The commands EXPUNGE and UID EXPUNGE. */
+
 #include "users/access/messages.h"
 #include "front/imap/imap_limit.h"
 #include "mail/store/mailbox.h"

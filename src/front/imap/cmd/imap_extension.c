@@ -31,7 +31,8 @@ static void write_value(struct imap_session *session, const json_t *value)
 		buf_append(session->out, SLICE("NIL"));
 }
 
-/* Each row of the result is one response. The server quotes, so no value can end its line. */
+/* Each row of the script's result is one response. The server quotes the values, so none can end
+ * its line. */
 struct error *imap_extension(struct op *op, struct imap_session *session, struct imap_args *args)
 {
 	struct imap_args again;

@@ -17,15 +17,16 @@
 /* At most this many messages without a row are checked by check_rowless. */
 #define ROWLESS_MAX 16
 
-/* A step keeps its thread for this long after its first message, to be worth its set-up. */
+/* A step keeps its thread for this long after its first message, so that the cost of setting up the
+ * step pays off. */
 #define TURN_NS (50 * NS_PER_MS)
 
 struct fetch {
 	struct fetch_request request;
 	struct uid_set uids;           /* the messages to return */
-	struct uid_set seen;           /* those on which this command has set \Seen */
+	struct uid_set seen;           /* the messages on which this command has set \Seen */
 	struct uid_cursor cursor;      /* the position after the last finished message */
-	uint32_t next;                 /* UIDs below are done */
+	uint32_t next;                 /* all lower UIDs are done */
 	uint32_t page_end;             /* the last UID of the page that is being written */
 	uint32_t read_ahead_to;        /* the last UID whose content was read ahead */
 	bool misses_some;              /* a sequence number names an expunged message */
@@ -161,10 +162,11 @@ static struct error *set_seen(struct op *op, struct imap_session *session,
 		OP_MODE(op, allows_stale_read, false);
 		err = access_change_flags(op, who, &session->selected, &unseen, &change, &result);
 	}
-	/* The flag was certainly not set. Return the mail anyway, since it can be read. */
+	/* The flag was certainly not set. Return the message anyway, because it can be read. */
 	if (err && err->kind == ERR_UNAVAILABLE)
 		return NULL;
-	/* A cut has just begun. If the flag was set, a later update reports it. */
+	/* A cut between data centres has just begun. If the flag was set, a later update reports
+	 * it. */
 	if (err && has_remote_homes && (err->kind == ERR_TIMEOUT || err->kind == ERR_UNCERTAIN))
 		return NULL;
 	TRY(err);
@@ -214,8 +216,8 @@ static struct error *begin(struct op *op, struct imap_session *session, struct i
 	return NULL;
 }
 
-/* A step that has paused within a page is continued with the rest of that page, whose rows are
- * cached. One further row would make it read them all again. */
+/* A step that has paused within a page continues with only the rest of that page, whose rows are
+ * cached. Adding even one further row would read all rows again. */
 static void take_page(struct op *op, struct fetch *fetch, struct uid_set *ret_page)
 {
 	struct uid_cursor cursor = fetch->cursor;
@@ -262,7 +264,8 @@ static struct error *write_one(struct op *op, struct imap_session *session,
 	fetch->has_unknown_encoding = message.has_unknown_encoding;
 	/* The content of an expunged message may have been collected. */
 	if (!is_there || (err && err->kind == ERR_NOT_FOUND && row && row->is_expunged)) {
-		/* Either it was expunged too long ago for the log, or its row is lost. */
+		/* Either the message was expunged too long ago for the log to have it, or its row
+		 * is lost. */
 		if (!row && fetch->rowless_count < ROWLESS_MAX)
 			fetch->rowless[fetch->rowless_count++] = uid;
 		fetch->misses_some = fetch->misses_some || !fetch->request.by_uid;
@@ -308,7 +311,8 @@ static struct error *read_rows(struct op *op, struct imap_session *session,
 	return NULL;
 }
 
-/* Previews and the list fields come from the summary. */
+/* Must each message's content be read? Previews and the list fields come from the summary
+ * instead. */
 static bool reads_each(const struct fetch_request *request)
 {
 	for (size_t i = 0; i < request->item_count; i++) {
@@ -331,8 +335,8 @@ static bool reads_summaries(const struct fetch_request *request)
 	return false;
 }
 
-/* The start of a large message usually has its header and its first part. It is wasted if the whole
- * message follows. */
+/* Chooses what to read ahead. The start of a large message usually has its header and its first
+ * part, but reading the start is wasted if the whole message is needed. */
 static unsigned ahead_mode(const struct fetch_request *request)
 {
 	unsigned mode = AHEAD_SMALL_MESSAGES;
@@ -352,7 +356,8 @@ static unsigned ahead_mode(const struct fetch_request *request)
 	return mode;
 }
 
-/* What an earlier step has read ahead is left out, even if the cache has evicted it. */
+/* Plans the read-ahead. Content that an earlier step has read ahead is left out, even if the cache
+ * has evicted it. */
 static void plan_reads(struct op *op, struct imap_session *session, const struct snapshot *now,
 	const struct fetch *fetch, const struct message *rows, size_t count,
 	struct read_ahead *ahead)
@@ -453,8 +458,8 @@ static struct error *write_pages(
 	return err;
 }
 
-/* Checks the UIDs for which FETCH found no row. If one is still in the current snapshot, it was not
- * expunged and its row is lost. That is ERR_CORRUPT, so that the client is not told
+/* Checks the UIDs for which FETCH found no row. If such a UID is still in the current snapshot, it
+ * was not expunged and its row is lost. That is ERR_CORRUPT, so that the client is not told
  * EXPUNGEISSUED. */
 static struct error *check_rowless(
 	struct op *op, struct imap_session *session, const struct fetch *fetch)

@@ -10,7 +10,7 @@
 
 /* The data that an item needs. Each level includes the earlier ones. */
 enum fetch_need {
-	FETCH_NEEDS_SNAPSHOT, /* memory */
+	FETCH_NEEDS_SNAPSHOT, /* already in memory */
 	FETCH_NEEDS_ROW,
 	FETCH_NEEDS_SUMMARY, /* precomputed when the message arrived */
 	FETCH_NEEDS_CONTENT,
@@ -37,7 +37,7 @@ enum fetch_kind {
 
 struct fetch_item {
 	enum fetch_kind kind;
-	struct slice label; /* its name in the response; for a section, without `<origin>` */
+	struct slice label; /* the name in the response; for a section, without `<origin>` */
 	struct section section;
 	bool has_partial;
 	uint32_t offset, length;

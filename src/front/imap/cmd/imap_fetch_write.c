@@ -123,14 +123,15 @@ static struct error *locate(struct op *op, struct imap_session *session, struct 
 	return NULL;
 }
 
-/* `more` bytes will follow, which may hold NUL. */
+/* `more` is the number of further bytes that will follow, which may contain NUL. */
 static void write_literal(struct buf *out, struct slice bytes, uint64_t more, bool is_binary)
 {
 	bool is_literal8 = is_binary && (more || slice_find_char(bytes, 0) < bytes.len);
 	buf_append(out, is_literal8 ? SLICE("~{") : SLICE("{"));
 	buf_decimal(out, bytes.len + more);
 	buf_append(out, SLICE("}\r\n"));
-	/* With room for the end of the response, which would else copy all of it. */
+	/* Reserve room for the end of the response too, or appending that end would copy the whole
+	 * buffer. */
 	buf_reserve(out, bytes.len + 256);
 	imap_append_literal_bytes(out, bytes, is_binary);
 }
@@ -198,7 +199,7 @@ static struct error *write_binary(struct op *op, struct imap_session *session,
 	return NULL;
 }
 
-/* The section of a large message; decoded, unless the item is BODY[]. */
+/* Finds the section of a large message. The section is decoded unless the item is BODY[]. */
 static struct error *find_download(struct op *op, struct imap_session *session,
 	struct content *content, const struct fetch_item *item, struct download *ret_download,
 	bool *ret_found)
@@ -242,7 +243,8 @@ static struct error *write_download(struct op *op, struct imap_session *session,
 	return NULL;
 }
 
-/* A small message is read once for all items. Of a large one, each reads its own range. */
+/* A small message is read once for all items. For a large message, each item reads its own
+ * range. */
 static struct error *write_content(struct op *op, struct imap_session *session,
 	struct content *content, const struct fetch_item *item)
 {
@@ -297,7 +299,7 @@ static void write_date(struct buf *out, struct slice name, uint64_t us)
 /* The largest message for which a LAZY preview is made on demand. */
 #define PREVIEW_LAZY_BYTES KIB(64)
 
-/* For a message whose summary has no preview. */
+/* Makes the preview for a message whose summary has none. */
 static struct error *make_preview(struct op *op, struct imap_session *session,
 	struct content *content, struct slice *ret_text)
 {
@@ -364,7 +366,7 @@ static struct error *write_item(struct op *op, struct imap_session *session,
 		write_date(out, SLICE("INTERNALDATE"), message->row->internal_date_us);
 		return NULL;
 	case FETCH_SAVEDATE:
-		/* It is unknown for an expunged message (RFC 8514 4.2). */
+		/* The save date of an expunged message is unknown (RFC 8514 4.2). */
 		if (message->row->is_expunged)
 			buf_append(out, SLICE("SAVEDATE NIL"));
 		else
@@ -381,8 +383,9 @@ static struct error *write_item(struct op *op, struct imap_session *session,
 		buf_printf(out, "EMAILID (M%s)", uuid_text(&op->arena, message->row->id.uuid));
 		return NULL;
 	case FETCH_THREADID:
-		/* RFC 8474 5.2: NIL until the upgrade task has reached an old message. In another
-		 * user's folder, the id would tell about the mail in that user's other folders. */
+		/* THREADID is NIL until the upgrade task has reached an old message (RFC 8474 5.2).
+		 * It is also NIL in another user's folder, where it would reveal mail in that
+		 * user's other folders. */
 		if (uuid_is_nil(message->row->thread_id) ||
 			!principal_owns(imap_principal(session), session->selected.owner))
 			buf_append(out, SLICE("THREADID NIL"));

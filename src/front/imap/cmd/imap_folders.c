@@ -1,3 +1,5 @@
+/* The commands CREATE, DELETE, RENAME, SUBSCRIBE and UNSUBSCRIBE. */
+
 #include "users/access/folders.h"
 #include "front/imap/imap_private.h"
 #include "mail/store/folders/special_use.h"

@@ -1,3 +1,5 @@
+/* The IDLE command (RFC 2177). */
+
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
 #include "net/session/watch.h"
@@ -32,7 +34,7 @@ static enum step idle_done(struct op *op, struct session *session, struct comman
 	return imap->next_step;
 }
 
-/* IDLE (RFC 2177). The `woken` step sends updates until the client says DONE. */
+/* The `woken` step sends updates until the client sends DONE. */
 IMAP_HANDLER(imap_idle)
 {
 	TRY(imap_end(op, args));

@@ -1,4 +1,4 @@
-/* Tells a client where it finds the same mail over JMAP. */
+/* Tells a client the URL at which it finds the same mail over JMAP. */
 
 #include "front/imap/cmd/imap_jmap.h"
 

@@ -46,21 +46,22 @@ struct list_request {
 	bool has_empty_pattern; /* before the reference is prepended */
 	struct imap_status_items status;
 	struct imap_words metadata_names;
-	struct access_metadata metadata; /* of the user; if it is asked for */
+	struct access_metadata metadata; /* the user's; read only if it is asked for */
 };
 
 /* A candidate for the response: a mailbox, or a subscribed name without one. */
 struct entry {
 	struct slice path;
-	const struct mailbox_status *mailbox;   /* NULL: no such mailbox */
-	const struct access_metadata *metadata; /* its account's, if requested */
-	const struct access_mailbox *access;    /* with `mailbox` */
+	const struct mailbox_status *mailbox; /* NULL: no such mailbox */
+	/* the metadata of the mailbox's account, if requested */
+	const struct access_metadata *metadata;
+	const struct access_mailbox *access; /* set if `mailbox` is */
 	bool is_root;   /* only a level of the hierarchy: a namespace, a user, a deleted parent */
-	bool is_hidden; /* such a level in another account: shown only if no child is */
+	bool is_hidden; /* such a level in another account; shown only if no child is shown */
 	bool has_children;
 	bool is_subscribed;
-	bool is_matched;  /* a pattern matches it */
-	bool is_selected; /* by the selection options; else it can appear only for its children */
+	bool is_matched;  /* a pattern matches the name */
+	bool is_selected; /* by the selection options; else listed only for its children */
 	bool has_matched_child, has_unmatched_child; /* among its selected descendants */
 };
 
@@ -208,7 +209,8 @@ static void note_path(struct entries *entries, size_t at)
 		hash_map_put(&entries->by_path, entries->items[at].path, (void *)(at + 1));
 }
 
-/* A client could subscribe to names with a huge number of missing parents. */
+/* Limits the missing parents, because a client could subscribe to names with a huge number of
+ * them. */
 #define LOST_PARENTS_MAX 10000
 
 struct collecting {
@@ -237,7 +239,8 @@ static struct entry *add_named(struct op *op, struct collecting *c, struct slice
 	return entry;
 }
 
-/* Adds a mailbox after the levels above it that are no mailboxes, or none that the user may see. */
+/* Adds a mailbox, after adding the levels above it that are not mailboxes or that the user may not
+ * see. */
 static struct entry *add_mailbox(
 	struct op *op, struct collecting *c, const struct mailbox_status *mailbox, bool is_own)
 {
@@ -271,7 +274,7 @@ static struct error *read_metadata(struct op *op, struct collecting *c, struct a
 		       : NULL;
 }
 
-/* Could a name with this prefix match? It compares each pattern up to its first wildcard. */
+/* Could a name with this prefix match? Each pattern is compared only up to its first wildcard. */
 static bool may_match_below(const struct list_request *request, struct slice prefix)
 {
 	for (size_t i = 0; i < request->pattern_count; i++) {
@@ -332,7 +335,8 @@ static struct error *add_shared_account(struct op *op, struct collecting *c)
 	return place.prefix.len ? add_shared(op, c, &place) : NULL;
 }
 
-/* The user's own mailboxes have it in their status already. */
+/* Marks the subscribed mailboxes of other accounts. The status of the user's own mailboxes has that
+ * mark already. */
 static struct error *note_subscribed(struct op *op, struct collecting *c, size_t own_count)
 {
 	struct slice *names;
@@ -380,8 +384,8 @@ static struct error *add_lost_subscriptions(struct op *op, struct collecting *c)
 	return NULL;
 }
 
-/* Returns bytes with which every matching path of the user's own starts. With a prefix for all
- * names, a path is not the name that the patterns match. */
+/* Returns a prefix of every matching path in the user's own account. The result is empty if all
+ * names have an INBOX prefix, because the patterns then match names that differ from the paths. */
 static struct slice common_prefix(const struct list_request *request)
 {
 	if (naming_config.has_inbox_prefix || !request->pattern_count)
@@ -399,7 +403,7 @@ static struct slice common_prefix(const struct list_request *request)
 	return prefix;
 }
 
-/* The listing is still of use if hidden folders cannot be renamed now. */
+/* A failure to rename hidden folders does not fail the listing. */
 static struct error *list_own(struct op *op, struct principal who, struct slice prefix,
 	struct mailbox_list *ret_list, struct access_mailbox **ret_access)
 {
@@ -430,7 +434,7 @@ static struct error *collect_all(struct op *op, struct collecting *c)
 		entry->metadata = &c->request->metadata;
 		entry->access = &access[i];
 		entry->is_subscribed = list.items[i].is_subscribed;
-		/* INBOX is the first. */
+		/* INBOX is the first mailbox of the list. */
 		entry->has_children |= naming_config.has_inbox_prefix && !i && list.count > 1;
 	}
 	/* Another user's unreachable home must neither fail the listing nor hide folders from it.
@@ -468,8 +472,8 @@ static void mark_parent(struct entry *above, const struct entry *child)
 	*(child->is_matched ? &above->has_matched_child : &above->has_unmatched_child) = true;
 }
 
-/* Marks all ancestors of a selected entry. It stops at one that is marked already, because then its
- * ancestors are too. */
+/* Marks all ancestors of a selected entry. The walk stops at an ancestor that is marked already,
+ * because the higher ones are then marked too. */
 static void mark_ancestors(struct entries *entries, const struct entry *child)
 {
 	struct entry *inbox = find_entry(entries, SLICE("INBOX"));
@@ -547,7 +551,7 @@ static struct error *write_details(struct op *op, struct imap_session *session,
 		TRY(access_is_home_away(
 			op, imap_principal(session), entry->access->owner, &is_away));
 	}
-	/* RFC 5819 2, RFC 5464 3.3: these need the same rights as STATUS and GETMETADATA. */
+	/* RFC 5819 2, RFC 5464 3.3: the details need the same rights as STATUS and GETMETADATA. */
 	if ((request->options & LIST_RETURN_STATUS) && !is_away &&
 		access_allows(entry->access, ACCESS_READ))
 		TRY(imap_answer_status(

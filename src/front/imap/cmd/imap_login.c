@@ -95,7 +95,7 @@ IMAP_HANDLER(imap_unauthenticate)
 /* The result of a SASL exchange or of LOGIN. */
 struct attempt {
 	enum sasl_outcome outcome;
-	struct account_id account; /* SASL_SIGNED_IN */
+	struct account_id account; /* set for SASL_SIGNED_IN */
 	struct slice mechanism;
 	struct slice user_name;
 };

@@ -101,7 +101,8 @@ static void add_entry(struct metadata_list *list, struct slice name, struct slic
 		list->items[list->count++] = (struct metadata_entry){.name = name, .value = value};
 }
 
-/* With what is kept elsewhere. `status` and `mailbox` NULL: the server's. */
+/* Returns the stored entries together with those that are kept elsewhere. `status` and `mailbox`
+ * are NULL for the server's entries. */
 static struct metadata_list whole_list(struct op *op, const struct access_metadata *metadata,
 	const struct access_mailbox *mailbox, const struct mailbox_status *status)
 {

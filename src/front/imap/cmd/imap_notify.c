@@ -37,7 +37,7 @@ struct imap_notify {
 	struct arena arena; /* holds the request */
 	struct notify_group groups[NOTIFY_GROUPS_MAX];
 	size_t group_count;
-	const struct notify_group *selected; /* one of them, or NULL */
+	const struct notify_group *selected; /* one of the request's groups, or NULL */
 	struct imap_mailbox_ref *others;     /* other users with matching mailboxes */
 	size_t other_count;
 	struct arena known_arena;
@@ -121,11 +121,11 @@ static struct error *write_added(struct op *op, struct imap_session *session,
 	struct message *rows;
 	size_t count;
 	args.line = args.rest = items;
-	/* With so many new messages, leave the fetching to the client. */
+	/* Above NOTIFY_ADDED_MAX new messages, the client must fetch them itself. */
 	if (uid_set_size(added) > NOTIFY_ADDED_MAX)
 		return NULL;
 	TRY(imap_fetch_items(op, &args, &request));
-	/* RFC 7162 3.2.4 */
+	/* With CONDSTORE, the responses must include UID and MODSEQ (RFC 7162 3.2.4). */
 	request.by_uid |= session->has_condstore;
 	request.has_changed_since |= session->has_condstore;
 	TRY(mailbox_messages(op, session->store, session->selected.owner, session->selected.id,
@@ -149,7 +149,8 @@ void imap_notify_fetch(struct op *op, struct imap_session *session, const struct
 {
 	if (!items.len || uid_set_is_empty(added))
 		return;
-	/* A failure is only logged: the client has seen EXISTS, and can fetch them itself. */
+	/* A failure is only logged: the client has seen EXISTS, and can fetch the messages
+	 * itself. */
 	struct error *err = write_added(op, session, now, added, items);
 	if (err)
 		log_warn(op, "imap-notify-fetch-failed", FIELD_ERROR(op, err));
@@ -321,8 +322,8 @@ static struct slice split_path(struct slice path, struct slice *ret_name)
 	return slice_range(path, 0, at ? at - 1 : 0);
 }
 
-/* Was it renamed only as the child of a parent whose rename is reported? Then it gets no response
- * of its own (RFC 5465 5.4). */
+/* Was the mailbox renamed only as the child of a parent whose rename is reported? Then it gets no
+ * response of its own (RFC 5465 5.4). */
 static bool went_along(const struct imap_notify *notify, const struct known *known, size_t count,
 	const struct known *old, const struct known *new)
 {
@@ -360,12 +361,12 @@ bool imap_notify_has_left(const struct imap_session *session)
 	return session->notify->has_left;
 }
 
-/* Reports one mailbox's changes. Gaining its first child or losing its last counts as one. */
+/* Reports one mailbox's changes. Gaining its first child or losing its last counts as a change. */
 static void report_mailbox(struct op *op, struct imap_session *session, const struct known *old,
 	const struct known *new, const struct mailbox_status *status, bool is_renamed)
 {
 	bool has_news = !old || is_renamed || old->has_children != new->has_children;
-	/* Other groups may have matched it under its old name or subscription. */
+	/* Other groups may have matched the mailbox under its old name or subscription. */
 	unsigned events = new->events | (old ? old->events : 0);
 	if ((events & NOTIFY_MAILBOX_NAME) && has_news)
 		write_list(op, session, attributes_of(status), new->path,
@@ -402,7 +403,7 @@ static void overflow(struct imap_session *session)
 /* The current state of the mailboxes. */
 struct look {
 	struct mailbox_list list;
-	struct known *known; /* those that a group matches, sorted by id */
+	struct known *known; /* the mailboxes that a group matches, sorted by id */
 	size_t known_count;
 };
 
@@ -450,7 +451,7 @@ static struct error *read_others(
 	return err;
 }
 
-/* *ret_fits false: too many mailboxes match, and notifications have been turned off. */
+/* *ret_fits becomes false if too many mailboxes match. Notifications have then been turned off. */
 static struct error *read_mailboxes(struct op *op, struct imap_session *session,
 	struct imap_notify *notify, struct look *ret_look, bool *ret_fits)
 {
@@ -524,8 +525,8 @@ static struct error *report_no_access(
 	return NULL;
 }
 
-/* Subscribes to another user's account. That comes before its mailboxes are read, so that no change
- * is missed. *ret_fits false: there are too many users. */
+/* Subscribes to another user's account before its mailboxes are read, so that no change is missed.
+ * *ret_fits becomes false if there are too many users. */
 static void add_other(struct imap_session *session, struct imap_notify *notify,
 	const struct imap_mailbox_ref *place, bool *ret_fits)
 {
@@ -601,8 +602,8 @@ static struct error *add_others(
 	return NULL;
 }
 
-/* Where things stand at the beginning; told only if STATUS was said. FlagChange then implies
- * HIGHESTMODSEQ, whether CONDSTORE is enabled or not (RFC 5465 3.1). */
+/* Records the mailboxes' initial state, and reports it only if the request has STATUS. FlagChange
+ * then implies HIGHESTMODSEQ, whether CONDSTORE is enabled or not (RFC 5465 3.1). */
 static struct error *begin(
 	struct op *op, struct imap_session *session, struct imap_notify *notify, bool wants_status)
 {

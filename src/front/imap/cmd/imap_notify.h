@@ -81,13 +81,13 @@ void imap_notify_added(struct op *op, struct imap_session *session, const struct
 void imap_notify_fetch(struct op *op, struct imap_session *session, const struct snapshot *now,
 	const struct uid_set *added, struct slice items);
 
-/* Call it when an existing mailbox is deselected. imap_notify_report then reports its unreported
- * changes as for any other mailbox. */
+/* Call this when an existing mailbox is deselected. imap_notify_report() then reports the mailbox's
+ * unreported changes as for any other mailbox. */
 void imap_notify_leave(struct imap_session *session);
 bool imap_notify_has_left(const struct imap_session *session);
 
-/* Does NOTIFY cover metadata at all? Does it cover that of this mailbox, or for NULL that of the
- * server? */
+/* The first function tells whether NOTIFY covers any metadata. The second tells whether it covers
+ * that of one mailbox, or of the server for NULL. */
 bool imap_notify_wants_metadata(const struct imap_session *session);
 bool imap_notify_means_metadata(
 	const struct imap_session *session, const struct mailbox_status *status);

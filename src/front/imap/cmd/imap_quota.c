@@ -1,3 +1,5 @@
+/* The quota commands (RFC 9208). */
+
 #include "users/access/quota.h"
 #include "base/log.h"
 #include "format/imap/imap_string.h"

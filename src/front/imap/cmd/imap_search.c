@@ -33,7 +33,7 @@ struct summary {
 	uint64_t modseq;        /* the highest among `uids` */
 	struct uid_set uids;    /* the returned messages: all, or MIN, MAX and the page */
 	struct uid_set numbers; /* all or the page, as UIDs or sequence numbers */
-	struct buf scores;      /* their relevancy scores, as text (RFC 6203 4) */
+	struct buf scores;      /* the relevancy scores of `numbers`, as text (RFC 6203 4) */
 };
 
 static uint64_t modseq_of(const struct snapshot *now, uint32_t uid)
@@ -229,10 +229,10 @@ static struct error *begin(
 	struct op *op, struct imap_session *session, struct imap_args *args, struct search *search)
 {
 	TRY(imap_search_parse(op, args, &search->request));
-	/* RFC 5267 4.3 */
+	/* The tag of an updating search must be unique (RFC 5267 4.3). */
 	if ((search->request.returns & SEARCH_RETURN_UPDATE) && imap_live_has(session, args->tag))
 		return imap_bad(op, args, "The tag is in use by an updating search");
-	/* RFC 9755 3 */
+	/* CHARSET is not allowed after UTF8=ACCEPT (RFC 9755 3). */
 	if (session->has_utf8 && search->request.has_charset)
 		return imap_bad(op, args, "CHARSET is not allowed with UTF8=ACCEPT");
 	return imap_search_begin(op, session, args, &search->request, &search->run);

@@ -11,7 +11,8 @@
 
 #define SEARCH_NODES_MAX 4000
 
-/* The parser makes every SEARCH_UID node as one of these; imap_search_begin resolves the set. */
+/* The parser allocates every SEARCH_UID node as this struct. imap_search_begin() resolves the
+ * set. */
 struct imap_set_node {
 	struct search_node node;
 	struct imap_sequence sequence;
@@ -26,7 +27,7 @@ enum search_return {
 	SEARCH_RETURN_SAVE = 1 << 4,
 	SEARCH_RETURN_PARTIAL = 1 << 5,
 	SEARCH_RETURN_UPDATE = 1 << 6,
-	SEARCH_RETURN_CONTEXT = 1 << 7, /* a hint */
+	SEARCH_RETURN_CONTEXT = 1 << 7, /* only a hint */
 	SEARCH_RETURN_RELEVANCY = 1 << 8,
 };
 
@@ -79,7 +80,7 @@ struct query_scope imap_query_scope(const struct imap_session *session);
 MUST_CHECK struct error *imap_search_begin(struct op *op, struct imap_session *session,
 	struct imap_args *args, struct search_request *request, struct search_run *ret_run);
 
-/* Searches for one step. *ret_more: call again. */
+/* Searches for one step. If *ret_more is set, call this again. */
 MUST_CHECK struct error *imap_search_run(struct op *op, struct imap_session *session,
 	const struct snapshot *now, struct search_run *run, bool *ret_more);
 

@@ -320,7 +320,7 @@ IMAP_HANDLER(imap_unselect)
 IMAP_HANDLER(imap_close)
 {
 	TRY(imap_end(op, args));
-	/* RFC 4314 4: without the right to expunge, it only closes. */
+	/* RFC 4314 4: without the right to expunge, CLOSE only deselects the mailbox. */
 	if (access_allows(&session->selected, ACCESS_EXPUNGE)) {
 		struct expunge_result result;
 		TRY(access_expunge(

@@ -6,7 +6,7 @@
 #include "search/query/order.h"
 
 struct sort_request {
-	struct search_request search; /* which messages */
+	struct search_request search; /* selects the messages */
 	struct sort_order order;
 };
 

@@ -1,3 +1,5 @@
+/* The STATUS command, and the STATUS responses that other commands send. */
+
 #include "front/imap/imap_private.h"
 #include "mail/store/mailbox.h"
 

@@ -71,7 +71,8 @@ static void write_modseq_fetch(struct imap_session *session, uint32_t sequence, 
 	buf_append(session->out, SLICE(")\r\n"));
 }
 
-/* Writes one message's FETCH response, if one is due. False: it is not in the view. */
+/* Writes one message's FETCH response, if one is due. Returns false if the message is not in the
+ * view. */
 static bool write_one(struct imap_session *session, const struct snapshot *now,
 	const struct snapshot_message *message, bool by_uid, bool is_silent)
 {
@@ -92,8 +93,8 @@ static struct keyword_set named_keywords(
 		snapshot_keyword_names(snapshot), change->keywords, change->keyword_count);
 }
 
-/* The keywords that the client knows of a message, by the slots of `now`. False: the slot of one of
- * them has been reused, so the message has changed. */
+/* Translates the keywords that the client knows of a message into the slots of `now`. Returns false
+ * if the slot of one keyword has been reused, which means that the message has changed. */
 static bool known_keywords(const struct snapshot *shown, const struct snapshot_message *known,
 	const struct snapshot *now, struct keyword_set *ret_keywords)
 {
@@ -177,8 +178,8 @@ static void set_modified(struct op *op, struct imap_session *session, struct ima
 	args->ok_code = buf_as_slice(&code);
 }
 
-/* A plain OK to a conditional STORE says that the condition held. It did not for a message that was
- * expunged first, so that counts as modified. */
+/* A plain OK to a conditional STORE says that the condition held. It did not hold for a message
+ * that was expunged first, so such a message is reported as modified. */
 static void report_expunged(struct op *op, struct imap_session *session, struct imap_args *args,
 	const struct store_request *request, const struct uid_set *gone,
 	const struct flag_result *result)
@@ -206,7 +207,8 @@ static void report_result(struct op *op, struct imap_session *session, struct im
 	struct uid_set gone;
 	struct error *err = imap_selected_snapshot(op, session, &now);
 	if (err) {
-		/* The change is committed, so only log this. The next command reports it. */
+		/* The change is committed, so the error is only logged. The next command reports
+		 * the change. */
 		log_warn(op, "imap-sync-failed", FIELD_ERROR(op, err));
 		return;
 	}

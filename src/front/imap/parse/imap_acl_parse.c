@@ -1,3 +1,5 @@
+/* Parses the arguments of the ACL commands (RFC 4314). */
+
 #include "front/imap/cmd/imap_acl.h"
 
 const struct right_letter right_letters[RIGHT_LETTERS] = {

@@ -1,3 +1,5 @@
+/* Parses the arguments of APPEND and REPLACE. */
+
 #include "base/clock.h"
 #include "format/date.h"
 #include "front/imap/cmd/imap_append.h"

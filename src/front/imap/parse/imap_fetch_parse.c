@@ -12,7 +12,7 @@ struct item_name {
 	enum fetch_need need;
 	enum { PLAIN, TAKES_SECTION } form;
 	bool sets_seen;
-	enum section_text text; /* RFC822.HEADER and RFC822.TEXT */
+	enum section_text text; /* for RFC822.HEADER and RFC822.TEXT */
 };
 
 static const struct item_name item_names[] = {

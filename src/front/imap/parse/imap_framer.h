@@ -38,11 +38,11 @@ struct imap_framer {
 	bool is_too_big;
 	bool message_is_too_big;
 	bool has_arguments; /* the command's name is followed by an argument */
-	bool may_append;    /* a login has been attempted */
+	bool may_append;    /* a login has been attempted, so APPEND's literals are accepted */
 	bool into_body;
-	uint64_t text_bytes;   /* of this command so far */
+	uint64_t text_bytes;   /* the text of this command so far */
 	uint64_t literal_left; /* bytes */
-	uint64_t body_bytes;   /* of this command's bodies so far */
+	uint64_t body_bytes;   /* the bodies of this command so far */
 	unsigned body_count;
 	const struct imap_command *row;
 	unsigned flags;

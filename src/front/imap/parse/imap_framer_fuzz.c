@@ -1,3 +1,5 @@
+/* Fuzzes the IMAP framer. */
+
 #include <assert.h>
 
 #include "front/imap/parse/imap_framer.h"

@@ -1,3 +1,5 @@
+/* Parses the arguments of GETMETADATA and SETMETADATA (RFC 5464). */
+
 #include "front/imap/cmd/imap_metadata.h"
 
 #include "base/ascii.h"

@@ -1,3 +1,5 @@
+/* Parses the arguments of NOTIFY (RFC 5465). */
+
 #include "front/imap/cmd/imap_notify.h"
 
 #include "front/imap/cmd/imap_fetch.h"

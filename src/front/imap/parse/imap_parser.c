@@ -83,8 +83,8 @@ static size_t count_spaces(const struct imap_args *args)
 	return count;
 }
 
-/* Clients send several spaces where one separates, and spaces just inside parentheses. Those before
- * a ")" separate nothing. */
+/* Clients send several spaces where one separates, and spaces just inside parentheses. Spaces
+ * before a ")" separate nothing. */
 bool imap_take_char(struct imap_args *args, char c)
 {
 	size_t spaces = c == ' ' || c == ')' ? count_spaces(args) : 0;
@@ -165,7 +165,7 @@ static struct error *take_quoted(
 	if (end >= args->rest.len)
 		return imap_bad(op, args, "Unterminated quoted string");
 	struct slice raw = slice_range(take(args, end + 1), 1, end);
-	/* RFC 6855 3 */
+	/* With UTF8=ACCEPT, a quoted string must be valid UTF-8 (RFC 6855 3). */
 	if (args->has_utf8 && !utf8_is_valid(raw))
 		return imap_bad(op, args, "A quoted string is not UTF-8");
 	if (!escaped) {

@@ -9,7 +9,8 @@
 #include "search/query/page.h"
 #include "net/session/spool.h"
 
-/* Lists within lists; levels of a search after ORs within ORs are flattened. */
+/* The maximum nesting of lists. For a search, it counts the levels after nested ORs are
+ * flattened. */
 #define IMAP_NESTING_MAX 50
 /* The maximum length of a list, such as the ranges of a sequence set. */
 #define IMAP_ITEMS_MAX 10000
@@ -35,7 +36,7 @@ struct imap_args {
 	uint32_t limited_to;  /* RFC 9738: lower UIDs were skipped; 0: none were */
 };
 
-/* Splits off the tag and the command's name. False: the line does not begin with both. */
+/* Splits off the tag and the command's name. Returns false if the line does not begin with both. */
 bool imap_args_begin(struct slice line, struct imap_args *ret_args, struct slice *ret_name);
 
 /* Sets is_bad, and returns the error. */
@@ -80,9 +81,9 @@ MUST_CHECK struct error *imap_list_pattern(
 /* Consume the character or word if it comes next, and return whether it did. */
 bool imap_take_char(struct imap_args *args, char c);
 bool imap_take_word(struct imap_args *args, struct slice word);
-/* A space and "(word)". */
+/* Consumes a space and "(word)", if they come next. */
 bool imap_take_list_of(struct imap_args *args, struct slice word);
-/* A space, "(" and this text come next. Takes nothing. */
+/* Do a space, "(" and this text come next? Nothing is consumed. */
 bool imap_list_follows(const struct imap_args *args, struct slice start);
 bool imap_next_is(const struct imap_args *args, char c);
 bool imap_at_end(const struct imap_args *args);

@@ -1,3 +1,5 @@
+/* Fuzzes the parsers of IMAP arguments. */
+
 #include "front/imap/cmd/imap_acl.h"
 #include "front/imap/cmd/imap_append.h"
 #include "front/imap/cmd/imap_fetch.h"

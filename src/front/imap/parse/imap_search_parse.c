@@ -139,7 +139,7 @@ static struct error *take_date(struct op *op, struct imap_args *args, struct sea
 	return NULL;
 }
 
-/* Seconds (RFC 5032 3) */
+/* Parses an interval in seconds (RFC 5032 3). */
 static struct error *take_interval(struct op *op, struct imap_args *args, struct search_node *node)
 {
 	uint32_t seconds;
@@ -231,12 +231,13 @@ static struct error *take_argument(struct op *op, struct imap_args *args,
 }
 
 /* A key whose operands are being read. Clients write a list of alternatives as ORs within ORs, with
- * or without parentheses, so the parser keeps these on a stack of its own and flattens them. */
+ * or without parentheses, so the parser keeps the open keys on a stack of its own and flattens
+ * them. */
 struct open_key {
 	struct open_key *outer;
 	struct search_node *node; /* a group and FUZZY are SEARCH_AND */
 	unsigned operands;        /* still to come; 0: a group, which ends at its ")" */
-	bool is_fuzzy;            /* RFC 6203 3: a property of the keys within */
+	bool is_fuzzy;            /* the keys inside are fuzzy (RFC 6203 3) */
 	size_t height;            /* of the tree below the node */
 };
 
@@ -313,7 +314,7 @@ static void add_operand(struct open_key *key, struct search_node *node, size_t h
 	key->height = MAX_OF(key->height, height + !merges);
 }
 
-/* Gives a finished key to the open ones, and closes those that it completes. */
+/* Adds a finished key as an operand of the open keys, and closes the keys that it completes. */
 static struct error *end_key(struct op *op, struct imap_args *args, struct search_request *request,
 	struct open_key **top, struct search_node **inout_node)
 {

@@ -1,3 +1,5 @@
+/* Parses the arguments of SORT and THREAD (RFC 5256). */
+
 #include "front/imap/cmd/imap_sort.h"
 
 static const struct slice key_names[SORT_KEY_COUNT] = {
@@ -61,7 +63,7 @@ struct error *imap_sort_parse(
 	TRY(imap_space(op, args));
 	if (imap_take_word(args, SLICE("RETURN")))
 		TRY(imap_search_take_returns(op, args, &ret_request->search));
-	/* These would require CONTEXT=SORT. */
+	/* PARTIAL, UPDATE and CONTEXT would require CONTEXT=SORT. */
 	if (ret_request->search.returns &
 		(SEARCH_RETURN_PARTIAL | SEARCH_RETURN_UPDATE | SEARCH_RETURN_CONTEXT))
 		return imap_bad(op, args, "PARTIAL and UPDATE are supported only for SEARCH");
